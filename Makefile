@@ -69,7 +69,7 @@ check: ## Formatting, vet, staticcheck, tidy module file, import directions.
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
 	$(GO) mod tidy -diff
-	$(GO) test -count=1 -run 'TestImportsPointDownwards|TestTableHasNoCycle|TestPackageNamesSayWhatIsInside|TestOnlyPgHoldsSQL' .
+	$(GO) test -count=1 -run 'TestImportsPointDownwards|TestTableHasNoCycle|TestPackageNamesSayWhatIsInside|TestOnlyPgHoldsSQL' ./internal/repotest
 
 # How long each target is fuzzed, and which packages' targets.
 FUZZTIME ?= 30s

@@ -30,7 +30,7 @@ func TestDeadLettersOfAMessageAreFoundByIndex(t *testing.T) {
 	_, err = conn.Exec(t.Context(), "analyze waggle.dead_letter")
 	require.NoError(t, err)
 	for _, file := range []string{"buried_message.sql", "delete_buried.sql"} {
-		text, err := os.ReadFile(file)
+		text, err := os.ReadFile("sql/admin/" + file)
 		require.NoError(t, err)
 		rows, err := conn.Query(t.Context(), "explain "+string(text), int64(7), uuid.New(), "txn-5", uuid.New())
 		require.NoError(t, err)

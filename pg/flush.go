@@ -3,7 +3,6 @@ package pg
 import (
 	"cmp"
 	"context"
-	"embed"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,18 +11,6 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgconn"
 )
-
-//go:embed *.sql
-var statements embed.FS
-
-// statement reads the text of one .sql file; a missing one is a mistake of the build.
-func statement(name string) string {
-	text, err := statements.ReadFile(name + ".sql")
-	if err != nil {
-		panic(err)
-	}
-	return string(text)
-}
 
 // Segment is a stored segment. Body is nil when retention emptied it or when the caller said that it has it.
 type Segment struct {

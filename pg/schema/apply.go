@@ -100,19 +100,19 @@ func (s Statement) short() string {
 }
 
 var (
-	//go:embed create_schema.sql
+	//go:embed sql/create_schema.sql
 	createSchemaSQL string
-	//go:embed create_trail.sql
+	//go:embed sql/create_trail.sql
 	createTrailSQL string
-	//go:embed record_step.sql
+	//go:embed sql/record_step.sql
 	recordStepSQL string
-	//go:embed no_timeout.sql
+	//go:embed sql/no_timeout.sql
 	noTimeoutSQL string
-	//go:embed try_lock.sql
+	//go:embed sql/try_lock.sql
 	tryLockSQL string
-	//go:embed unlock.sql
+	//go:embed sql/unlock.sql
 	unlockSQL string
-	//go:embed lock_holder.sql
+	//go:embed sql/lock_holder.sql
 	lockHolderSQL string
 )
 

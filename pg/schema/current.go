@@ -7,11 +7,11 @@ import (
 )
 
 var (
-	//go:embed look.sql
+	//go:embed sql/look.sql
 	lookSQL string
-	//go:embed read_trail.sql
+	//go:embed sql/read_trail.sql
 	readTrailSQL string
-	//go:embed gate_read.sql
+	//go:embed sql/gate_read.sql
 	gateReadSQL string
 )
 

@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 )
 
-//go:embed gate_lock.sql
+//go:embed sql/gate_lock.sql
 var gateLockSQL string
 
 const (

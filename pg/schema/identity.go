@@ -15,9 +15,9 @@ import (
 const KeyLength = 32
 
 var (
-	//go:embed identity_renew.sql
+	//go:embed sql/identity_renew.sql
 	identityRenewSQL string
-	//go:embed identity_read.sql
+	//go:embed sql/identity_read.sql
 	identityReadSQL string
 )
 

@@ -26,7 +26,7 @@ type Index struct {
 var (
 	//go:embed indexes
 	indexFiles embed.FS
-	//go:embed index_look.sql
+	//go:embed sql/index_look.sql
 	indexLookSQL string
 )
 

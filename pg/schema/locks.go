@@ -19,9 +19,9 @@ import (
 const CodeStatementBlocked = "WG0053"
 
 var (
-	//go:embed holders.sql
+	//go:embed sql/holders.sql
 	holdersSQL string
-	//go:embed live_brokers.sql
+	//go:embed sql/live_brokers.sql
 	liveBrokersSQL string
 )
 

@@ -146,27 +146,27 @@ type RefusedError struct{ Text string }
 func (e *RefusedError) Error() string { return e.Text }
 
 var (
-	//go:embed migrate_brokers.sql
+	//go:embed sql/migrate_brokers.sql
 	migrateBrokersSQL string
-	//go:embed migrate_look.sql
+	//go:embed sql/migrate_look.sql
 	migrateLookSQL string
-	//go:embed migrate_database.sql
+	//go:embed sql/migrate_database.sql
 	migrateDatabaseSQL string
-	//go:embed migrate_queues.sql
+	//go:embed sql/migrate_queues.sql
 	migrateQueuesSQL string
-	//go:embed migrate_steps.sql
+	//go:embed sql/migrate_steps.sql
 	migrateStepsSQL string
-	//go:embed hold_read.sql
+	//go:embed sql/hold_read.sql
 	holdReadSQL string
-	//go:embed hold_write.sql
+	//go:embed sql/hold_write.sql
 	holdWriteSQL string
-	//go:embed hold_lift.sql
+	//go:embed sql/hold_lift.sql
 	holdLiftSQL string
-	//go:embed gate_raise.sql
+	//go:embed sql/gate_raise.sql
 	gateRaiseSQL string
-	//go:embed gate_lower.sql
+	//go:embed sql/gate_lower.sql
 	gateLowerSQL string
-	//go:embed forget_steps.sql
+	//go:embed sql/forget_steps.sql
 	forgetStepsSQL string
 )
 

@@ -22,7 +22,7 @@ func (*PoolerError) Error() string {
 // UnfitToLead marks the error as one that trying again does not mend.
 func (*PoolerError) UnfitToLead() bool { return true }
 
-//go:embed session_pid.sql
+//go:embed sql/session_pid.sql
 var sessionPIDSQL string
 
 // ProvePrivate is the pooler test, to be done before any setting or lock: our backend pid, that of a second connection that

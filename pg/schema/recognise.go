@@ -16,7 +16,7 @@ const (
 	CodeHalfApplied = "WG0056"
 )
 
-//go:embed recognise.sql
+//go:embed sql/recognise.sql
 var recogniseSQL string
 
 // StrangerError says that the schema waggle of a database is not what this program made, or only a part of it. Its text says

@@ -13,19 +13,19 @@ import (
 )
 
 var (
-	//go:embed records_up.sql
+	//go:embed sql/records_up.sql
 	recordsUpSQL string
-	//go:embed records_down.sql
+	//go:embed sql/records_down.sql
 	recordsDownSQL string
-	//go:embed records_missing.sql
+	//go:embed sql/records_missing.sql
 	recordsMissingSQL string
-	//go:embed records_hurry.sql
+	//go:embed sql/records_hurry.sql
 	recordsHurrySQL string
-	//go:embed records_floor.sql
+	//go:embed sql/records_floor.sql
 	recordsFloorSQL string
-	//go:embed record_default_write.sql
+	//go:embed sql/record_default_write.sql
 	recordDefaultWriteSQL string
-	//go:embed record_default_read.sql
+	//go:embed sql/record_default_read.sql
 	recordDefaultReadSQL string
 )
 

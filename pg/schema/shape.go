@@ -20,11 +20,11 @@ const CodeShape = "WG0054"
 var (
 	//go:embed shapes.json
 	shapesJSON []byte
-	//go:embed shape_read.sql
+	//go:embed sql/shape_read.sql
 	shapeReadSQL string
-	//go:embed shape_keys.sql
+	//go:embed sql/shape_keys.sql
 	shapeKeysSQL string
-	//go:embed shape_indexes.sql
+	//go:embed sql/shape_indexes.sql
 	shapeIndexesSQL string
 )
 

@@ -19,7 +19,7 @@ func (e *UnfitError) Error() string { return "the database is unfit: " + e.Reaso
 // ErrStandby is the error of CheckServer for a server that follows another one. It may be promoted at any time.
 var ErrStandby = &UnfitError{"it is a standby in recovery", "point the database url at the primary, or list all hosts with target_session_attrs=read-write"}
 
-//go:embed check_server.sql
+//go:embed sql/check_server.sql
 var checkServerSQL string
 
 // CheckServer refuses servers that are too old, and sessions that cannot write. The error is a *UnfitError then.

@@ -1,10 +1,9 @@
-package main_test
+package repotest_test
 
 import (
 	"bufio"
 	"bytes"
 	"context"
-	_ "embed"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -27,19 +26,6 @@ import (
 
 	"waggle/cli"
 )
-
-// asProgram makes this test binary the waggle program, so that the documents can be run without a second build.
-const asProgram = "DOCS_TEST_AS_PROGRAM"
-
-//go:embed version.txt
-var buildVersion string
-
-func TestMain(m *testing.M) {
-	if os.Getenv(asProgram) != "" {
-		os.Exit(cli.Main(buildVersion))
-	}
-	os.Exit(m.Run())
-}
 
 // document is a page that people read.
 type document struct {

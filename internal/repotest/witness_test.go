@@ -1,4 +1,4 @@
-package main_test
+package repotest_test
 
 import (
 	"net/http"

@@ -1,4 +1,4 @@
-package main_test
+package repotest_test
 
 import (
 	"go/parser"
@@ -38,14 +38,20 @@ var mayImport = map[string][]string{
 	"client":         nil,
 	"codes":          nil,
 	// The suite judges brokers from outside, ours among others.
-	"conformance": nil,
-	"leader":      nil,
-	"mesh":        nil,
-	"pg":          nil,
+	"conformance":       nil,
+	"leader":            nil,
+	"mesh":              nil,
+	"pg":                nil,
+	"internal/repotest": nil,
+	"internal/retry":    nil,
+	"internal/sqlfs":    nil,
 	// These judge what is deployed, and are modules of their own.
 	"deploy/kubernetes":      nil,
 	"deploy/test/kubernetes": nil,
 }
+
+// libraries import nothing of ours, and any package may import them.
+var libraries = []string{"internal/retry", "internal/sqlfs"}
 
 // onlyForTests are packages that no program may contain.
 var onlyForTests = []string{"pg/pgtest", "mesh/meshtest"}
@@ -127,7 +133,7 @@ func room(folder string) (string, bool) {
 
 func allowed(from, to string) bool {
 	target, known := room(to)
-	return known && (from == target || slices.Contains(mayImport[from], target))
+	return known && (from == target || slices.Contains(libraries, target) || slices.Contains(mayImport[from], target))
 }
 
 func TestImportsPointDownwards(t *testing.T) {
