@@ -33,6 +33,10 @@ type CLI struct {
 	Bench   BenchCmd   `cmd:"" help:"Measure a cluster against the machine it stands on."`
 	Explain ExplainCmd `cmd:"" help:"Say what a code such as WG0022 means, and what to do."`
 	Version VersionCmd `cmd:"" help:"Print the version of this program."`
+
+	Help       helpCmd       `cmd:"" help:"Show help for a command."`
+	Completion completionCmd `cmd:"" help:"Print a completion script for bash, zsh or fish."`
+	Complete   completeCmd   `cmd:"" name:"__complete" hidden:"" help:"Print candidates for the completion scripts."`
 }
 
 // Session is what a command may touch of the process it runs in.
@@ -118,7 +122,7 @@ func parse(s *Session) (command *kong.Context, code int) {
 	if err != nil {
 		return nil, report(s.Stderr, fmt.Errorf("build command line: %w", err))
 	}
-	command, errs := parseAll(parser, environment, s.Args)
+	command, errs := parseAll(parser, environment, expandVersionFlag(s.Args))
 	if len(errs) > 0 && command != nil {
 		if serve, ok := command.Selected().Target.Addr().Interface().(*ServeCmd); ok {
 			errs = append(errs, serve.errorsBesides(environment.unread, s)...)
