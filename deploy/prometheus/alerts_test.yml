@@ -209,8 +209,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
-              summary: No broker of waggle answers.
-              description: Nothing can be pushed or popped. Look at the last line of a broker's log and at its exit code; 3 is the gate, 5 is the database.
+              summary: No broker in waggle is responding.
+              description: All pushes and pops fail. Check a broker's last log entry and exit code (3 is an incompatible schema, 5 is a database failure).
               runbook: docs/operations.md#exit-codes
 
   - name: WaggleBrokerDown

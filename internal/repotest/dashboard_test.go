@@ -133,18 +133,18 @@ func (c *devCluster) work(ctx context.Context, t require.TestingT, calls *client
 
 // quiet are the panels that show zeros in this test, or nothing where they leave zeros out.
 var quiet = map[string]string{
-	"Brokers down":                       "none is",
-	"Failed flushes, 5 min":              "the database is well",
-	"Failing requests":                   "the database is well",
-	"Peers not heard":                    "the network is well",
-	"Live brokers not heard":             "the network is well",
-	"Dropped and lost":                   "the network is well",
-	"Packets of strangers":               "there are none",
-	"Appends that had to wait or repeat": "there is one producer",
-	"Failed job runs":                    "none fails",
-	"Refused because of who asked":       "tokens are off",
-	"Messages pushed by queue":           "it is about the last whole minute",
-	"Messages popped by queue":           "it is about the last whole minute",
+	"Brokers down":                   "none is",
+	"Failed flushes, 5 min":          "the database is well",
+	"Failing requests":               "the database is well",
+	"Unreachable peers":              "the network is well",
+	"Unreachable peers by broker":    "the network is well",
+	"Dropped and lost":               "the network is well",
+	"Packets from untrusted senders": "there are none",
+	"Delayed or retried appends":     "there is one producer",
+	"Failed job runs":                "none fails",
+	"Access denied by reason":        "tokens are off",
+	"Messages pushed by queue":       "it is about the last whole minute",
+	"Messages popped by queue":       "it is about the last whole minute",
 }
 
 var legendLabel = regexp.MustCompile(`{{(\w+)}}`)
