@@ -17,13 +17,13 @@ import (
 type DoctorCmd struct {
 	Database
 	Output
-	URL     []string      `name:"url" sep:"," default:"http://127.0.0.1:6632" help:"URLs of brokers, separated by commas or given several times; each is asked, and so are the others that it tells of."`
-	Token   string        `secret:"" help:"Bearer token of the role read-only or more."`
-	Cluster string        `env:"-" type:"path" help:"cluster.json of a dev cluster, in place of all URLs."`
-	Pool    int           `default:"16" help:"The --pool of the brokers."`
-	Lanes   int           `default:"0" help:"The --lanes of the brokers; 0 stands for what they choose themselves."`
-	FailOn  string        `env:"-" enum:"problem,warning" default:"warning" help:"What counts as a failure: problem (exit code 1), or warning as well (7)."`
-	Lag     time.Duration `env:"-" default:"5m" help:"How long a message may wait for a group."`
+	URL     []string      `name:"url" sep:"," default:"http://127.0.0.1:6632" help:"Broker URLs, comma-separated or repeated. Each broker and the peers it reports are checked."`
+	Token   string        `secret:"" help:"Bearer token with the read-only role or higher."`
+	Cluster string        `env:"-" type:"path" help:"Path to a dev cluster's cluster.json. Replaces the broker and database URLs."`
+	Pool    int           `default:"16" help:"The brokers' --pool setting."`
+	Lanes   int           `default:"0" help:"The brokers' --lanes setting; 0 means automatic."`
+	FailOn  string        `env:"-" enum:"problem,warning" default:"warning" help:"Lowest severity that fails the command: problem (exit code 1) or warning (exit code 7)."`
+	Lag     time.Duration `env:"-" default:"5m" help:"Maximum acceptable consumer group lag."`
 }
 
 // chosenLanes is the most that a broker chooses itself.

@@ -22,7 +22,7 @@ func TestDoctorPrintsFindingsAndExitsByThem(t *testing.T) {
 	}
 	got := run(t, "", "doctor", "--url", "http://127.0.0.1:1", "--database-url", "postgres://x:y@127.0.0.1:1/z")
 	requireCode(t, ExitDatabase, got)
-	require.Regexp(t, `(?m)^PROBLEM +database-unreachable: the database at 127\.0\.0\.1:1 does not answer: .*\. Start it`, got.stdout)
+	require.Regexp(t, `(?m)^PROBLEM +database-unreachable: the database at 127\.0\.0\.1:1 is unreachable: .*\. Start it`, got.stdout)
 
 	empty := pgtest.New(t, pgtest.Empty())
 	got = run(t, "", "doctor", "--url", broker.URL, "--database-url", empty.URL)
@@ -48,7 +48,7 @@ func TestDoctorFindsTheDatabaseByLibpqsVariables(t *testing.T) {
 	t.Setenv("PGPORT", "1")
 	got := run(t, "", "doctor", "--url", "http://127.0.0.1:1")
 	requireCode(t, ExitDatabase, got)
-	require.Contains(t, got.stdout, "the database at 127.0.0.1:1 does not answer")
+	require.Contains(t, got.stdout, "the database at 127.0.0.1:1 is unreachable")
 }
 
 func TestTheExitCodeIsThatOfTheWorst(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 // ExplainCmd says what a code of the log or of an error means.
 type ExplainCmd struct {
 	Output
-	Code string `arg:"" optional:"" help:"Code, such as WG0022 or 22; without one all are listed."`
+	Code string `arg:"" optional:"" help:"Code to explain, such as WG0022 or 22. Omit to list all codes."`
 }
 
 // Run implements the command.
@@ -33,18 +33,18 @@ func (c *ExplainCmd) Run(s *Session) error {
 			near = append(near, n.ID)
 		}
 		if near == nil {
-			return Fail(ExitUsage, fmt.Errorf("there is no code %q: they are WG and four digits; what an HTTP answer has in `code` stands in its `error` in words", c.Code))
+			return Fail(ExitUsage, fmt.Errorf("unknown code %q: expected WG and four digits; for the `code` in an HTTP response, see that response's `error` field", c.Code))
 		}
-		return Fail(ExitUsage, fmt.Errorf("there is no code %q; near it: %s; `waggle explain` lists all", c.Code, strings.Join(near, ", ")))
+		return Fail(ExitUsage, fmt.Errorf("unknown code %q; nearest: %s; run `waggle explain` to list all codes", c.Code, strings.Join(near, ", ")))
 	}
 	return c.print(s.Stdout, code, func(w io.Writer) {
 		fmt.Fprintf(w, "%s  %s\n\nCause:   %s\nRemedy:  %s\n", code.ID, code.Text, code.Meaning, code.Remedy)
 		switch {
 		case code.Look == "":
 		case strings.HasPrefix(code.Look, "waggle "):
-			fmt.Fprintf(w, "\nTo look deeper:\n  %s\n", code.Look)
+			fmt.Fprintf(w, "\nTo investigate, run:\n  %s\n", code.Look)
 		default:
-			fmt.Fprintf(w, "\nTo look deeper, in psql:\n  %s;\n", code.Look)
+			fmt.Fprintf(w, "\nTo investigate, run in psql:\n  %s;\n", code.Look)
 		}
 	})
 }

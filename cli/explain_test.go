@@ -17,8 +17,8 @@ func TestExplain(t *testing.T) {
 		got := run(t, "", "explain", name)
 		requireCode(t, ExitDone, got)
 		require.Contains(t, got.stdout, "WG0022  the database is older than this build needs")
-		require.Contains(t, got.stdout, "Cause:   Steps of the schema are missing")
-		require.Contains(t, got.stdout, "To look deeper:\n  waggle migrate status\n")
+		require.Contains(t, got.stdout, "Cause:   Required schema migrations have not been applied")
+		require.Contains(t, got.stdout, "To investigate, run:\n  waggle migrate status\n")
 	}
 	require.Contains(t, run(t, "", "explain", "WG0205").stdout, "in psql:\n  select name, last_start")
 	var code codes.Code
@@ -31,11 +31,11 @@ func TestExplain(t *testing.T) {
 
 	got = run(t, "", "explain", "version_conflict")
 	requireCode(t, ExitUsage, got)
-	require.Contains(t, got.stderr, `there is no code "version_conflict": they are WG and four digits`)
+	require.Contains(t, got.stderr, `unknown code "version_conflict": expected WG and four digits`)
 	got = run(t, "", "explain", "WG0009")
 	requireCode(t, ExitUsage, got)
-	require.Contains(t, got.stderr, "near it: WG0008, WG0022")
-	require.NotContains(t, got.stderr, "says more", "there is nothing to say of it")
+	require.Contains(t, got.stderr, "nearest: WG0008, WG0022")
+	require.NotContains(t, got.stderr, "waggle explain WG", "an unknown code gets no explain hint")
 }
 
 // Commands that the table of codes recommends are commands.

@@ -1,5 +1,5 @@
-// Package codes holds the codes that waggle gives to warnings, errors and reasons: what each means, and what to do about
-// it. A code keeps its meaning over versions; texts may change. docs/codes.md is written from it.
+// Package codes lists waggle's warning, error and readiness codes, each with its cause and remedy. A code's meaning is
+// stable across versions, but its text may change. docs/codes.md is generated from this package.
 package codes
 
 import (
@@ -54,9 +54,11 @@ func Document() string {
 	var b strings.Builder
 	b.WriteString(`# Codes
 
-Every warning and error in the log, and every reason of ` + "`/health/ready`" + `, has a code in its field ` + "`code`" + `. Codes keep their
-meaning over versions; texts may change. Debug and info lines have none: they ask for nothing. ` + "`waggle explain CODE`" + ` says
-the same on the command line. This page is written from the table in ` + "`codes/table.go`" + `.
+Every logged warning and error, and every ` + "`/health/ready`" + ` failure, has a ` + "`code`" + ` field. A code's meaning is stable
+across versions, but its text may change. Debug and info entries need no action and have no code. In the Text column,
+"by route" means that the message depends on the request.
+
+` + "`waggle explain CODE`" + ` prints the same information. This page is generated from ` + "`codes/table.go`" + `.
 
 | Code | Text | Meaning | What to do |
 |---|---|---|---|
@@ -68,7 +70,7 @@ the same on the command line. This page is written from the table in ` + "`codes
 		}
 		b.WriteString("| " + c.ID + " | " + text + " | " + c.Meaning + " | " + c.Remedy + " |\n")
 	}
-	b.WriteString("\n## To look deeper\n\nQueries are for `psql`; commands are those of `waggle`.\n\n| Code | Query or command |\n|---|---|\n")
+	b.WriteString("\n## Diagnostics\n\nRun the queries in `psql` and the `waggle` commands in a shell.\n\n| Code | Query or command |\n|---|---|\n")
 	for _, c := range table {
 		if c.Look != "" {
 			b.WriteString("| " + c.ID + " | `" + strings.ReplaceAll(c.Look, "|", `\|`) + "` |\n")

@@ -21,14 +21,14 @@ func reach(f *Facts) []Finding {
 		case b.Err == nil:
 		case b.Code != "":
 			out = append(out, found("broker-unhealthy", "%s is not ready: %s", b.URL, b.Reason).
-				with("Its log says what it waits for, and `waggle explain %s` what to do.", b.Code))
+				with("Check its log for what it is waiting for, and run `waggle explain %s` for the remedy.", b.Code))
 		case errors.As(b.Err, &refused):
-			out = append(out, found("broker-unhealthy", "%s is not well: %s", b.URL, complaint(&b, refused)))
+			out = append(out, found("broker-unhealthy", "%s is unhealthy: %s", b.URL, complaint(&b, refused)))
 		case errors.Is(b.Err, context.DeadlineExceeded):
-			out = append(out, found("broker-unreachable", "%s accepts no call within %v: it hangs, or the network drops packets", b.URL, brokerPatience).
-				with("Restart it if its process is there; else look at the way to it."))
+			out = append(out, found("broker-unreachable", "%s timed out after %v: the broker is hung or the network is dropping packets", b.URL, brokerPatience).
+				with("Restart the broker if its process is running; otherwise check the network path."))
 		default:
-			out = append(out, found("broker-unreachable", "%s does not answer: %v", b.URL, b.Err))
+			out = append(out, found("broker-unreachable", "%s does not respond: %v", b.URL, b.Err))
 		}
 	}
 	live := f.live()
@@ -50,9 +50,9 @@ func unasked(f *Facts, live []liveBroker) []Finding {
 	if len(others) == 0 || !slices.ContainsFunc(f.Brokers, func(b BrokerFacts) bool { return b.Cluster != nil }) {
 		return nil
 	}
-	finding := found("broker-not-asked", "%s %s, and could not be asked from here", strings.Join(others, ", "), isOrAre(others, "lives", "live"))
+	finding := found("broker-not-asked", "%s %s alive but could not be queried from this host", strings.Join(others, ", "), isOrAre(others, "is", "are"))
 	if all := strings.Join(urls, ","); !strings.Contains(all, "https:") { // which a token must not leave
-		finding = finding.with("Run this command beside the brokers, or name all of them by addresses that lead there from here: --url %s", all)
+		finding = finding.with("Run this command on the brokers' network, or list every broker by an address reachable from this host: --url %s", all)
 	}
 	return []Finding{finding}
 }
@@ -76,7 +76,7 @@ func lost(f *Facts, live []liveBroker) []Finding {
 	miss := func(name, address, when string) {
 		if !present[name] {
 			present[name] = true // once is enough
-			out = append(out, found("broker-lost", "%s (%s) went without a word%s", name, address, when))
+			out = append(out, found("broker-lost", "%s (%s) disappeared without a clean shutdown%s", name, address, when))
 		}
 	}
 	if f.Database != nil {

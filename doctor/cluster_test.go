@@ -81,7 +81,7 @@ func TestAHealthyClusterIsFoundHealthy(t *testing.T) {
 	report := settled(t, config, "split-mesh", false)
 	require.Equal(t, 3, report.Brokers)
 	require.True(t, report.Database)
-	require.Regexp(t, `^a commit takes [\d.]+ ms \([\d,]+ a second\): `, requireFinding(t, report, "expected-throughput").Text)
+	require.Regexp(t, `^a commit takes [\d.]+ ms \([\d,]+ per second\): `, requireFinding(t, report, "expected-throughput").Text)
 	require.Regexp(t, `^\d+\.\d+$`, report.PostgreSQL)
 	for _, f := range report.Findings {
 		// The snapshots are those of the brokers' own statements, which a test finds old after a millisecond.
@@ -107,7 +107,7 @@ func TestBrokersWhoseOwnAddressesLeadNowhere(t *testing.T) {
 	report := settled(t, Config{URLs: []string{front}}, "broker-not-asked", true)
 	require.Equal(t, 1, report.Brokers)
 	f := requireFinding(t, report, "broker-not-asked")
-	require.Contains(t, f.Text, "broker-2 lives")
+	require.Contains(t, f.Text, "broker-2 is alive")
 	require.Contains(t, f.Remedy, "--url "+front+","+outside.Replace(urls[1]))
 }
 
@@ -122,7 +122,7 @@ func TestJobsOfALeader(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(cl.Close)
 	for _, config := range []Config{{URLs: urls}, {DirectURL: db.SuperURL}} {
-		saying(t, config, "job-failing", "traces fails: ")
+		saying(t, config, "job-failing", "traces failed: ")
 		saying(t, config, "job-overdue", "forgotten should have run 1h0m")
 	}
 	require.NoError(t, cl.SwitchJob(t.Context(), "forgotten", false))
@@ -177,7 +177,7 @@ func TestBrokersThatAreNotWell(t *testing.T) {
 	proxy.Redirect(t, "postgres://127.0.0.1:1/")
 	proxy.Cut()
 	report := settled(t, Config{URLs: []string{urls[0], "http://127.0.0.1:1"}}, "broker-unhealthy", true)
-	require.Contains(t, requireFinding(t, report, "broker-unhealthy").Text, urls[0]+" is not well: its database is disconnected")
+	require.Contains(t, requireFinding(t, report, "broker-unhealthy").Text, urls[0]+" is unhealthy: its database is disconnected")
 	require.Contains(t, requireFinding(t, report, "broker-unreachable").Text, "refused")
 }
 
@@ -187,7 +187,7 @@ func TestABrokerThatHangs(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = listener.Close() })
 	report := examine(t, Config{URLs: []string{"http://" + listener.Addr().String()}})
-	require.Contains(t, requireFinding(t, report, "broker-unreachable").Text, "it hangs")
+	require.Contains(t, requireFinding(t, report, "broker-unreachable").Text, "the broker is hung")
 }
 
 func TestRoomForBrokers(t *testing.T) {
@@ -202,11 +202,11 @@ func TestRoomForBrokers(t *testing.T) {
 	db := pgtest.New(t, pgtest.On(server))
 	config := Config{DirectURL: db.SuperURL}
 	startBrokers(t, db.URL, asIs, asIs)
-	f := saying(t, config, "no-room-for-restart", "may need 54 connections, max_connections leaves 42")
+	f := saying(t, config, "no-room-for-restart", "may need 54 connections, but max_connections leaves 42")
 	require.Equal(t, "Set max_connections to 57 or more.", f.Remedy)
 
 	startBrokers(t, db.URL, func(c *node.Config) { c.Name = "broker-3" })
-	f = saying(t, config, "too-few-connections", "3 brokers with --pool 16 may open 54 connections, max_connections leaves 42")
+	f = saying(t, config, "too-few-connections", "3 brokers with --pool 16 may open 54 connections, but max_connections leaves 42")
 	require.Contains(t, f.Remedy, "Set max_connections to 75 or more")
 	allow(75)
 	require.False(t, settled(t, config, "too-few-connections", false).Has("no-room-for-restart"))
@@ -226,7 +226,7 @@ func TestABrokerThatWasKilled(t *testing.T) {
 	// The others forget it after a minute. The database does not, and is asked alone here.
 	execute(t, db.URL, "update waggle.broker set seen_at = seen_at - interval '5 minutes' where name = 'victim'")
 	config = Config{DirectURL: db.URL}
-	require.Regexp(t, `victim \(`+address+`\) went without a word 5m\d+s ago`, requireFinding(t, examine(t, config), "broker-lost").Text)
+	require.Regexp(t, `victim \(`+address+`\) disappeared without a clean shutdown 5m\d+s ago`, requireFinding(t, examine(t, config), "broker-lost").Text)
 
 	startProcess(t, "victim", db.URL)
 	require.False(t, examine(t, config).Has("broker-lost"), "it came back")

@@ -78,7 +78,7 @@ func TestWhatIsWrongInADatabase(t *testing.T) {
 		"missing-rights": {[]string{"revoke delete, update on waggle.cursor from " + pgtest.Role}, "delete, update on cursor"},
 		"tables-differ":  {[]string{"alter table waggle.queue drop column namespace"}, "namespace"},
 		"gate-closed":    {[]string{"update waggle.gate set system_floor = 999", "alter table waggle.queue drop column namespace"}, schema.CodeDatabaseNewer},
-		"schema-held":    {[]string{"insert into waggle.setting (name, value) values ('schema_hold', '10')"}, "step 10"},
+		"schema-held":    {[]string{"insert into waggle.setting (name, value) values ('schema_hold', '10')"}, "migration 10"},
 		"autovacuum-off": {[]string{"alter table waggle.cursor set (autovacuum_enabled = off)"}, "cursor"},
 		"dead-rows": {[]string{
 			"alter table waggle.touched set (autovacuum_enabled = off)",
@@ -123,7 +123,7 @@ func TestADatabaseWaitsForTheEndOfAnUpgrade(t *testing.T) {
 func TestADatabaseThatCannotBeReached(t *testing.T) {
 	t.Parallel()
 	report := examine(t, Config{DirectURL: "postgres://somebody:secret@127.0.0.1:1/waggle"})
-	require.Equal(t, "the database at 127.0.0.1:1 does not answer: connection refused", requireFinding(t, report, "database-unreachable").Text)
+	require.Equal(t, "the database at 127.0.0.1:1 is unreachable: connection refused", requireFinding(t, report, "database-unreachable").Text)
 	report = examine(t, Config{DirectURL: strings.Replace(pgtest.New(t).URL, pgtest.Role, "nobody", 1)})
 	require.Contains(t, requireFinding(t, report, "database-unreachable").Text, "nobody")
 	require.False(t, report.Database)
@@ -170,8 +170,8 @@ func TestWhoWaitsForALockHoldsUpOthers(t *testing.T) {
 		_, _ = waiter.Exec(t.Context(), "begin; lock table waggle.cursor in access exclusive mode") // ended below
 	}()
 	f := saying(t, Config{DirectURL: db.URL}, "table-locked", `application "vacuum"`)
-	require.Contains(t, f.Text, "waits behind another one for AccessExclusiveLock on cursor")
-	_, remedy, _ := strings.Cut(f.Remedy, "End it: ")
+	require.Contains(t, f.Text, "is queued behind another session for AccessExclusiveLock on cursor")
+	_, remedy, _ := strings.Cut(f.Remedy, "Terminate the session: ")
 	execute(t, db.URL, remedy)
 	<-done
 	require.False(t, examine(t, Config{DirectURL: db.URL}).Has("table-locked"))
@@ -188,8 +188,8 @@ func TestASlotThatNobodyReadsFillsTheDisk(t *testing.T) {
 	}
 	execute(t, server.SuperURL(), "checkpoint")
 	f := requireFinding(t, examine(t, config), "slot-holds-wal")
-	require.Contains(t, f.Text, "forgotten (inactive) keeps ")
-	_, remedy, _ := strings.Cut(f.Remedy, "if there is none: ")
+	require.Contains(t, f.Text, "forgotten (inactive) retains ")
+	_, remedy, _ := strings.Cut(f.Remedy, "if it is unused: ")
 	execute(t, server.SuperURL(), remedy)
 	require.False(t, examine(t, config).Has("slot-holds-wal"))
 }
@@ -279,7 +279,7 @@ func TestAStandbyHoldsRows(t *testing.T) {
 	require.Contains(t, saying(t, config, "slot-holds-rows", "slot reader (active)").Remedy, "End the old query on the standby")
 
 	standby.Stop()
-	_, remedy, _ := strings.Cut(saying(t, config, "slot-holds-rows", "slot reader (inactive)").Remedy, "if nothing does: ")
+	_, remedy, _ := strings.Cut(saying(t, config, "slot-holds-rows", "slot reader (inactive)").Remedy, "if it is unused: ")
 	execute(t, primary.SuperURL(), remedy)
 	require.False(t, examine(t, config).Has("slot-holds-rows"))
 }

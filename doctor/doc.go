@@ -1,7 +1,9 @@
-// Package doctor examines a deployment from outside, as an operator would who is woken at night: it asks the brokers over
-// HTTP and looks into the database, changes nothing, and says what is wrong, worst first, with what to do about it.
+// Package doctor diagnoses a deployment without modifying it. It queries the brokers over HTTP, inspects the database, and
+// reports findings in order of severity, each with a remedy.
 //
-// Examine gathers Facts and judges them. The rules are pure functions from Facts to findings, a file an area; what was not
-// looked at is nil in Facts, and the finding not-looked-at says so. Each finding has a name that stays the same over versions
-// and one severity. They stand in table.go, and docs/doctor.md is written from there.
+// [Examine] collects [Facts] and evaluates the rules, which are pure functions from Facts to findings, one file per area.
+// Data that could not be collected is nil in Facts and is reported as the not-looked-at finding.
+//
+// Each finding has a fixed severity and a name that is stable across versions. Findings are defined in table.go, from which
+// the table in docs/doctor.md is generated.
 package doctor

@@ -48,7 +48,7 @@ func Examine(ctx context.Context, config Config) (*Report, error) {
 		return nil, err
 	}
 	if !config.LookAtDatabase {
-		facts.Missed = append(facts.Missed, "the database: neither --database-url nor --direct-url is given")
+		facts.Missed = append(facts.Missed, "database not checked: neither --database-url nor --direct-url is set")
 	} else {
 		facts.askDatabase(ctx, &config)
 	}
@@ -120,7 +120,7 @@ func (f *Facts) ask(ctx context.Context, brokers []*client.Client) []BrokerFacts
 	all.Wait()
 	for i, err := range missed {
 		if err != nil {
-			f.Missed = append(f.Missed, fmt.Sprintf("what %s sees of the others: %v", answers[i].URL, err))
+			f.Missed = append(f.Missed, fmt.Sprintf("could not read the cluster state from %s: %v", answers[i].URL, err))
 		}
 		if f.Leader == nil {
 			f.Leader = leaders[i]
@@ -225,10 +225,10 @@ func lastingLocks(ctx context.Context, e *pg.Examination) ([]pg.TableLock, error
 func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, config *Config) {
 	look := func(what string, read func(ctx context.Context) error) {
 		if err := patiently(ctx, read); err != nil {
-			f.Missed = append(f.Missed, what+": "+err.Error())
+			f.Missed = append(f.Missed, "could not check "+what+": "+err.Error())
 		}
 	}
-	look("the settings of the server", func(ctx context.Context) error {
+	look("server settings", func(ctx context.Context) error {
 		state, err := e.Server(ctx)
 		if err == nil {
 			d.Server, d.Ahead = &state, time.Until(state.Clock)
@@ -239,7 +239,7 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 		d.Locks, err = lastingLocks(ctx, e)
 		return err
 	})
-	look("the speed of commits", func(ctx context.Context) error {
+	look("commit latency", func(ctx context.Context) error {
 		speed, err := e.Speed(ctx)
 		if err == nil {
 			d.Speed = &speed
@@ -256,7 +256,7 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 		d.Slots, err = e.WALSlots(ctx)
 		return err
 	})
-	look("the rights of the role", func(ctx context.Context) (err error) {
+	look("role privileges", func(ctx context.Context) (err error) {
 		d.Rights, err = e.MissingRights(ctx)
 		return err
 	})
@@ -264,11 +264,11 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 	if d.Schema == nil || d.Schema.Database.Current < schema.BuildNeeds {
 		return
 	}
-	look("the statistics of tables", func(ctx context.Context) (err error) {
+	look("table statistics", func(ctx context.Context) (err error) {
 		d.Tables, err = e.Tables(ctx)
 		return err
 	})
-	look("the registry of brokers", func(ctx context.Context) (err error) {
+	look("the broker registry", func(ctx context.Context) (err error) {
 		d.Registry, err = e.Brokers(ctx)
 		return err
 	})
@@ -279,11 +279,11 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 		}
 		return err
 	})
-	look("the leader's jobs", func(ctx context.Context) (err error) {
+	look("leader jobs", func(ctx context.Context) (err error) {
 		d.Jobs, err = e.Jobs(ctx)
 		return err
 	})
-	look("what waits in queues", func(ctx context.Context) (err error) {
+	look("queue backlogs", func(ctx context.Context) (err error) {
 		if d.Unread, err = e.Unread(ctx, unreadFor, shown); err == nil {
 			d.Lag, err = e.Lag(ctx, weighed)
 		}

@@ -18,7 +18,7 @@ const sessionOfOurs = "waggle leader "
 func leadership(f *Facts) []Finding {
 	if f.Database == nil || f.Database.Leader == nil {
 		if f.Leader != nil && f.Leader.Name == "" {
-			return []Finding{found("no-leader", "no broker leads: nothing is cleaned up")}
+			return []Finding{found("no-leader", "the cluster has no leader: cleanup jobs are not running")}
 		}
 		return nil
 	}
@@ -29,13 +29,13 @@ func leadership(f *Facts) []Finding {
 	stranger := slices.IndexFunc(l.Holders, func(h pg.LockHolder) bool { return !strings.HasPrefix(h.Application, sessionOfOurs) })
 	if stranger >= 0 {
 		h := l.Holders[stranger]
-		return []Finding{found("foreign-lock-holder", "no broker can lead: session %d (user %s, application %q) holds the leader lock",
-			h.PID, h.Role, h.Application).with("End it: select pg_terminate_backend(%d);", h.PID)}
+		return []Finding{found("foreign-lock-holder", "no broker can become leader: session %d (user %s, application %q) holds the leader lock",
+			h.PID, h.Role, h.Application).with("Terminate the session: select pg_terminate_backend(%d);", h.PID)}
 	}
 	if len(f.live()) == 0 {
-		return []Finding{found("no-leader", "no broker leads, and none lives by the registry").with("Start brokers on this database.")}
+		return []Finding{found("no-leader", "the cluster has no leader and the registry lists no live brokers").with("Start brokers on this database.")}
 	}
-	return []Finding{found("no-leader", "no broker leads: nothing is cleaned up")}
+	return []Finding{found("no-leader", "the cluster has no leader: cleanup jobs are not running")}
 }
 
 const (
@@ -57,13 +57,13 @@ func jobs(f *Facts) []Finding {
 		late := now.Sub(j.NextDue)
 		switch {
 		case !j.Enabled:
-			out = append(out, found("job-off", "the leader's job %s is switched off", j.Name).with("`waggle leader enable %s`", j.Name))
+			out = append(out, found("job-off", "leader job %s is disabled", j.Name).with("`waggle leader enable %s`", j.Name))
 		case j.LastError != "":
-			out = append(out, found("job-failing", "the leader's job %s fails: %s", j.Name, strings.ReplaceAll(j.LastError, "\n", " ")))
+			out = append(out, found("job-failing", "leader job %s failed: %s", j.Name, strings.ReplaceAll(j.LastError, "\n", " ")))
 		case led && late > jobLate && !underWay(j, now):
-			out = append(out, found("job-overdue", "the leader's job %s should have run %v ago", j.Name, late.Round(time.Second)).
-				with("`waggle leader step-down` gives the work to another broker; its log says more. A job that came with a newer release than the "+
-					"brokers run waits for that one."))
+			out = append(out, found("job-overdue", "leader job %s should have run %v ago", j.Name, late.Round(time.Second)).
+				with("Check the leader's log. `waggle leader step-down` moves the jobs to another broker. A job added by a newer release "+
+					"does not run until the brokers are upgraded to that release."))
 		}
 	}
 	return out

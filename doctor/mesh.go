@@ -32,8 +32,8 @@ func mesh(f *Facts) []Finding {
 		case off:
 			without = append(without, b.Cluster.Self)
 		case len(silent) > 0:
-			out = append(out, found("split-mesh", "%s does not hear %s", b.Cluster.Self, strings.Join(silent, ", ")).
-				with("Mend the reason in brackets; `waggle mesh members --url %s` says more.", b.URL))
+			out = append(out, found("split-mesh", "%s receives no mesh traffic from %s", b.Cluster.Self, strings.Join(silent, ", ")).
+				with("Fix the cause shown in parentheses; see `waggle mesh members --url %s` for details.", b.URL))
 		}
 	}
 	if len(without) > 0 {

@@ -193,10 +193,10 @@ func TestThroughputIsThatOfTheBenchmarks(t *testing.T) {
 func TestOnlyWhatBindsIsExpected(t *testing.T) {
 	t.Parallel()
 	for commit, want := range map[time.Duration]string{
-		time.Millisecond: "a commit takes 1.0 ms (1,000 a second): expect, in messages a second, " +
-			"about 20,000 for each processor core pushed one by one, and about 170,000 for each processor core by the hundred",
-		10 * time.Millisecond: "a commit takes 10.0 ms (100 a second): expect, in messages a second, " +
-			"up to 11,000 pushed one by one, and up to 77,000 by the hundred",
+		time.Millisecond: "a commit takes 1.0 ms (1,000 per second): expect " +
+			"about 20,000 messages/s per CPU core with single-message pushes and about 170,000 messages/s per CPU core with batches of 100",
+		10 * time.Millisecond: "a commit takes 10.0 ms (100 per second): expect " +
+			"up to 11,000 messages/s with single-message pushes and up to 77,000 messages/s with batches of 100",
 	} {
 		require.Equal(t, want, expected(commit).Text)
 	}
@@ -204,7 +204,7 @@ func TestOnlyWhatBindsIsExpected(t *testing.T) {
 
 func TestFinalizeMayRunOnceNoOlderBrokerDoes(t *testing.T) {
 	t.Parallel()
-	for blocks, want := range map[bool]string{false: "may be applied now", true: "waits until no older build is needed"} {
+	for blocks, want := range map[bool]string{false: "can be applied now", true: "is pending until older builds are no longer needed"} {
 		status := &schema.Status{
 			Database: schema.DatabaseStatus{Current: 10}, Build: schema.BuildStatus{Verdict: schema.Admitted, PendingFinalize: []int{11}},
 			Brokers: []schema.Member{{Blocks: blocks}},

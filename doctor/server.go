@@ -21,23 +21,23 @@ func server(f *Facts) []Finding {
 		var connect *pgconn.ConnectError
 		switch {
 		case errors.As(err, &refused) && refused.Code == tooManyConnections:
-			out = append(out, found("connections-used-up", "the database has no connection left: %s", refused.Message))
+			out = append(out, found("connections-used-up", "the database has no free connections: %s", refused.Message))
 		case errors.As(err, &refused):
-			out = append(out, found("database-unreachable", "the database refuses: %s", refused.Message))
+			out = append(out, found("database-unreachable", "the database rejected the connection: %s", refused.Message))
 		case errors.As(err, &connect) && f.served():
-			out = append(out, found("not-looked-at", "the database at %s:%d does not answer this machine; brokers reach it", connect.Config.Host, connect.Config.Port).
-				with("Run this command beside a broker."))
+			out = append(out, found("not-looked-at", "the database at %s:%d is unreachable from this host, but brokers can reach it", connect.Config.Host, connect.Config.Port).
+				with("Run this command on a broker's host."))
 		case errors.As(err, &connect):
 			// The driver repeats itself for each address that it tried; the last words are the reason.
 			text := err.Error()
-			out = append(out, found("database-unreachable", "the database at %s:%d does not answer: %s", connect.Config.Host, connect.Config.Port,
+			out = append(out, found("database-unreachable", "the database at %s:%d is unreachable: %s", connect.Config.Host, connect.Config.Port,
 				text[strings.LastIndex(text, ": ")+2:]))
 		default:
 			out = append(out, found("database-unreachable", "%v", err))
 		}
 	}
 	for _, d := range f.Unfit {
-		out = append(out, found("database-unfit", "the database at %s cannot carry waggle: %s", d.Address, d.Reason).
+		out = append(out, found("database-unfit", "waggle cannot use the database at %s: %s", d.Address, d.Reason).
 			with("%s%s.", strings.ToUpper(d.Remedy[:1]), d.Remedy[1:]))
 	}
 	d := f.Database
@@ -47,13 +47,13 @@ func server(f *Facts) []Finding {
 	for _, name := range d.Server.Off {
 		switch name {
 		case "fsync", "full_page_writes", "synchronous_commit":
-			out = append(out, found("not-durable", "%s is off: what was acknowledged may be lost when the server crashes", name))
+			out = append(out, found("not-durable", "%s is off: acknowledged messages may be lost if the server crashes", name))
 		default:
-			out = append(out, found("autovacuum-off", "%s is off: dead rows pile up and everything gets slower", name))
+			out = append(out, found("autovacuum-off", "%s is off: dead rows accumulate and performance degrades", name))
 		}
 	}
 	if len(d.Server.ShortTimeouts) > 0 {
-		out = append(out, found("short-timeouts", "the role's sessions have %s: statements of brokers may be ended",
+		out = append(out, found("short-timeouts", "the role's sessions have %s: broker statements may be cancelled",
 			strings.Join(d.Server.ShortTimeouts, ", ")))
 	}
 	var indexes int64
@@ -61,7 +61,7 @@ func server(f *Facts) []Finding {
 		indexes += t.Indexes
 	}
 	if indexes > d.Server.SharedBuffers {
-		out = append(out, found("small-shared-buffers", "the indexes take %s, shared_buffers is %s", bytes(indexes), bytes(d.Server.SharedBuffers)))
+		out = append(out, found("small-shared-buffers", "indexes use %s, but shared_buffers is %s", bytes(indexes), bytes(d.Server.SharedBuffers)))
 	}
 	return out
 }
@@ -81,17 +81,17 @@ func access(f *Facts) []Finding {
 	if len(lacking) > 5 {
 		lacking, more = lacking[:5], ", and more"
 	}
-	return []Finding{found("missing-rights", "the role of the database url lacks %s%s", strings.Join(lacking, "; "), more)}
+	return []Finding{found("missing-rights", "the database role lacks privileges: %s%s", strings.Join(lacking, "; "), more)}
 }
 
 // poolers finds transaction poolers. The leader's session needs a way past them.
 func poolers(f *Facts) []Finding {
 	var out []Finding
 	if slices.Contains(f.Pooled, "direct-url") {
-		out = append(out, found("direct-url-pooled", "a transaction pooler stands before --direct-url: no broker can lead"))
+		out = append(out, found("direct-url-pooled", "--direct-url points to a transaction pooler: no broker can become leader"))
 	}
 	if slices.Contains(f.Pooled, "database-url") {
-		out = append(out, found("database-url-pooled", "a transaction pooler stands before --database-url"))
+		out = append(out, found("database-url-pooled", "--database-url points to a transaction pooler"))
 	}
 	return out
 }
@@ -111,11 +111,11 @@ func connections(f *Facts) []Finding {
 	switch {
 	case brokers == 0:
 	case brokers*perBroker > usable:
-		out = append(out, found("too-few-connections", "%s with --pool %d may open %d connections, max_connections leaves %d",
+		out = append(out, found("too-few-connections", "%s with --pool %d may open %d connections, but max_connections leaves %d available",
 			count(brokers, "broker"), f.Pool, brokers*perBroker, usable).
 			with("Set max_connections to %d or more, or run fewer brokers.", (brokers+1)*perBroker+s.Reserved))
 	case (brokers+1)*perBroker > usable:
-		out = append(out, found("no-room-for-restart", "one more broker, as in a rolling restart, may need %d connections, max_connections leaves %d",
+		out = append(out, found("no-room-for-restart", "with one more broker, as in a rolling restart, the cluster may need %d connections, but max_connections leaves %d available",
 			(brokers+1)*perBroker, usable).with("Set max_connections to %d or more.", (brokers+1)*perBroker+s.Reserved))
 	}
 	return out

@@ -31,17 +31,17 @@ func speed(f *Facts) []Finding {
 	s := f.Database.Speed
 	var out []Finding
 	if s.Trip > farTrip {
-		out = append(out, found("far-database", "a trip from here to the database takes %s", milliseconds(s.Trip)))
+		out = append(out, found("far-database", "a round trip from this host to the database takes %s", milliseconds(s.Trip)))
 	}
 	if disk := s.Commit - s.Trip; disk > slowCommit {
-		out = append(out, found("slow-commits", "a commit takes %s, of which %s are the server's", timeAndRate(s.Commit), milliseconds(disk)))
+		out = append(out, found("slow-commits", "a commit takes %s, including %s on the server", timeAndRate(s.Commit), milliseconds(disk)))
 	}
 	return append(out, expected(s.Commit))
 }
 
 // expected translates the time of a commit into messages.
 func expected(commit time.Duration) Finding {
-	return found("expected-throughput", "a commit takes %s: expect, in messages a second, %s pushed one by one, and %s by the hundred",
+	return found("expected-throughput", "a commit takes %s: expect %s with single-message pushes and %s with batches of 100",
 		timeAndRate(commit), published[0].bound(commit), published[1].bound(commit))
 }
 
@@ -49,14 +49,14 @@ func expected(commit time.Duration) Finding {
 func (b benchmark) bound(commit time.Duration) string {
 	disk, core := 1/max(commit, time.Microsecond).Seconds()/b.commits, 1/b.cpu.Seconds()
 	if disk < core {
-		return "up to " + rounded(disk)
+		return "up to " + rounded(disk) + " messages/s"
 	}
-	return "about " + rounded(core) + " for each processor core"
+	return "about " + rounded(core) + " messages/s per CPU core"
 }
 
 // timeAndRate also says how many fit into a second, one after the other.
 func timeAndRate(d time.Duration) string {
-	return fmt.Sprintf("%s (%s a second)", milliseconds(d), rounded(1/max(d, time.Microsecond).Seconds()))
+	return fmt.Sprintf("%s (%s per second)", milliseconds(d), rounded(1/max(d, time.Microsecond).Seconds()))
 }
 
 func milliseconds(d time.Duration) string {

@@ -26,10 +26,10 @@ func locks(f *Facts) []Finding {
 		}
 		holds := "holds"
 		if l.Waits {
-			holds = "waits behind another one for" // and everybody else behind it
+			holds = "is queued behind another session for" // and everybody else behind it
 		}
-		out = append(out, found("table-locked", "session %d (user %s, application %q, %s) %s %s on %s, in a transaction since %v: brokers wait",
-			l.PID, l.Role, l.Application, l.State, holds, l.Mode, l.Table, age.Round(time.Second)).with("End it: select pg_terminate_backend(%d);", l.PID))
+		out = append(out, found("table-locked", "session %d (user %s, application %q, %s) %s %s on %s, in a transaction open for %v: brokers are blocked",
+			l.PID, l.Role, l.Application, l.State, holds, l.Mode, l.Table, age.Round(time.Second)).with("Terminate the session: select pg_terminate_backend(%d);", l.PID))
 	}
 	return out
 }
@@ -46,7 +46,7 @@ func holders(f *Facts) []Finding {
 	for _, t := range f.Database.Tables {
 		dead += t.Dead
 	}
-	cost := fmt.Sprintf("rows replaced since then cannot be cleaned up (%d dead rows now)", dead)
+	cost := fmt.Sprintf("vacuum cannot remove rows replaced since then (currently %d dead rows)", dead)
 	var out []Finding
 	for _, h := range f.Database.Holders {
 		age := time.Duration(h.Seconds * float64(time.Second))
@@ -57,22 +57,22 @@ func holders(f *Facts) []Finding {
 		age = age.Round(time.Second)
 		switch {
 		case h.Kind == "prepared":
-			out = append(out, found("forgotten-prepared-transaction", "%q of user %s was prepared %v ago and never ended: %s", h.Name, h.Role, age, cost).
-				with("Ask its owner, then: rollback prepared '%s';", strings.ReplaceAll(h.Name, "'", "''")))
+			out = append(out, found("forgotten-prepared-transaction", "transaction %q of user %s was prepared %v ago and never resolved: %s", h.Name, h.Role, age, cost).
+				with("Check with its owner, then run: rollback prepared '%s';", strings.ReplaceAll(h.Name, "'", "''")))
 		case h.Kind == "slot":
 			f := found("slot-holds-rows", "replication slot %s (%s) is %d transactions behind: %s", h.Name, h.State, h.Transactions, cost)
 			if h.State == "active" {
 				// Its reader keeps up, and asks for these rows.
-				f = f.with("End the old query on the standby that reads it, or turn hot_standby_feedback off there.")
+				f = f.with("End the old query on the standby that uses the slot, or disable hot_standby_feedback there.")
 			} else {
-				f = f.with("Start what reads it; if nothing does: select pg_drop_replication_slot('%s');", h.Name)
+				f = f.with("Start the slot's consumer, or drop the slot if it is unused: select pg_drop_replication_slot('%s');", h.Name)
 			}
 			out = append(out, f)
 		case ageless:
 			out = append(out, found("slot-holds-rows", "standby %s reports a query that is %d transactions old: %s", h.Name, h.Transactions, cost).
-				with("End that query on the standby, or turn hot_standby_feedback off there."))
+				with("End that query on the standby, or disable hot_standby_feedback there."))
 		default:
-			out = append(out, found("old-snapshot", "session %d (user %s, application %q, %s) holds a snapshot since %v: %s", h.PID, h.Role, h.Name, h.State, age, cost).
+			out = append(out, found("old-snapshot", "session %d (user %s, application %q, %s) has held a snapshot for %v: %s", h.PID, h.Role, h.Name, h.State, age, cost).
 				with("%s", endSession(h)))
 		}
 	}
@@ -90,8 +90,8 @@ func slots(f *Facts) []Finding {
 		if s.Active {
 			state = "active"
 		}
-		out = append(out, found("slot-holds-wal", "replication slot %s (%s) keeps %s of the log: when the disk is full, nothing can be pushed",
-			s.Name, state, bytes(s.Bytes)).with("Let its reader catch up; if there is none: select pg_drop_replication_slot('%s');", s.Name))
+		out = append(out, found("slot-holds-wal", "replication slot %s (%s) retains %s of WAL: pushes will fail if the disk fills up",
+			s.Name, state, bytes(s.Bytes)).with("Let the slot's consumer catch up, or drop the slot if it is unused: select pg_drop_replication_slot('%s');", s.Name))
 	}
 	return out
 }
@@ -99,9 +99,9 @@ func slots(f *Facts) []Finding {
 // endSession says what to do about a session that works for too long. A backup, or an index that a broker builds, is worth the wait.
 func endSession(h pg.Holder) string {
 	if h.Name == "pg_dump" || h.Name == "pg_basebackup" || strings.HasPrefix(h.Name, "waggle") {
-		return "Let it finish, if it gets on; a backup is better taken from a standby."
+		return "Let it finish if it is making progress. Prefer taking backups from a standby."
 	}
-	return fmt.Sprintf("Ask its owner, then end it: select pg_terminate_backend(%d);", h.PID)
+	return fmt.Sprintf("Check with its owner, then terminate the session: select pg_terminate_backend(%d);", h.PID)
 }
 
 const (
@@ -123,16 +123,16 @@ func tables(f *Facts) []Finding {
 	var out []Finding
 	for _, t := range f.Database.Tables {
 		if t.Unvacuumed {
-			out = append(out, found("autovacuum-off", "autovacuum is off for %s: dead rows pile up and everything gets slower", t.Name).
+			out = append(out, found("autovacuum-off", "autovacuum is off for %s: dead rows accumulate and performance degrades", t.Name).
 				with("alter table waggle.%s reset (autovacuum_enabled);", t.Name))
 		}
 		if t.Dead >= manyDead && t.Dead > t.Live {
-			out = append(out, found("dead-rows", "%s has %d dead rows and %d live ones", t.Name, t.Dead, t.Live).
-				with("End what holds them (old-snapshot, if it is listed), then: vacuum waggle.%s;", t.Name))
+			out = append(out, found("dead-rows", "%s has %d dead rows and %d live rows", t.Name, t.Dead, t.Live).
+				with("End the transaction or slot that holds back vacuum (see old-snapshot, if listed), then run: vacuum waggle.%s;", t.Name))
 		}
 		if t.Updates >= enoughUpdates && float64(t.HOT) < leastHOT[t.Name]*float64(t.Updates) {
-			out = append(out, found("costly-updates", "%d %% of %d updates of %s had to write every index", 100-100*t.HOT/t.Updates, t.Updates, t.Name).
-				with("An old snapshot is the usual reason; when it has gone: vacuum waggle.%s;", t.Name))
+			out = append(out, found("costly-updates", "%d%% of %d updates of %s were not HOT and wrote to every index", 100-100*t.HOT/t.Updates, t.Updates, t.Name).
+				with("The usual cause is an old snapshot. Once it is released, run: vacuum waggle.%s;", t.Name))
 		}
 	}
 	return out
@@ -145,7 +145,7 @@ func queues(f *Facts) []Finding {
 	}
 	var out []Finding
 	for _, q := range f.Database.Unread {
-		out = append(out, found("queue-without-consumer", "queue %s%s grew by %d messages lately and nobody asked for one; %d wait",
+		out = append(out, found("queue-without-consumer", "queue %s%s grew by %d messages recently and none was popped; %d pending",
 			q.Name, tenant(q.Tenant), q.Pushed, q.Pending))
 	}
 	lags := slices.SortedFunc(slices.Values(f.Database.Lag), func(a, b pg.GroupLag) int { return cmp.Compare(b.Seconds, a.Seconds) })
@@ -153,7 +153,7 @@ func queues(f *Facts) []Finding {
 		waits := time.Duration(l.Seconds * float64(time.Second)).Round(time.Second)
 		unread := slices.ContainsFunc(f.Database.Unread, func(q pg.UnreadQueue) bool { return q.Name == l.Queue && q.Tenant == l.Tenant.String() })
 		if l.Records > 0 && waits >= f.Lag && !unread {
-			out = append(out, found("group-behind", "group %s of queue %s%s has %d messages to consume, the oldest waits for %v",
+			out = append(out, found("group-behind", "group %s of queue %s%s has %d messages to consume; the oldest has waited %v",
 				l.Group, l.Queue, tenant(l.Tenant.String()), l.Records, waits))
 		}
 	}
@@ -177,8 +177,8 @@ func missed(f *Facts) []Finding {
 		out = append(out, found("not-looked-at", "%s", text))
 	}
 	if f.Database != nil && f.Database.Hidden > 0 {
-		out = append(out, found("not-looked-at", "%s of other users in the database: old snapshots may be there", count(f.Database.Hidden, "session")).
-			with("As superuser: grant pg_read_all_stats to the role of the database url; or give a superuser's url."))
+		out = append(out, found("not-looked-at", "could not check %s of other users for old snapshots", count(f.Database.Hidden, "session")).
+			with("As a superuser, grant pg_read_all_stats to the database role, or run this command with a superuser's URL."))
 	}
 	return out
 }
