@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
 	"waggle/pg"
 )
@@ -50,11 +51,11 @@ func (b *Broker) answer(ctx context.Context, outcome popOutcome) (*PopAnswer, er
 			continue
 		}
 		p := job.entries[i].partition
-		var segments []*tailSegment
+		var segments []*tail.Entry
 		var err error
 		if outcome.recalled != nil {
 			segments = outcome.recalled[i].segments
-			b.tail.recalled(len(segments))
+			b.tail.CountHits(len(segments))
 		} else {
 			segments, err = b.segmentsOf(ctx, p, c)
 		}
@@ -125,10 +126,10 @@ func (part *PopPart) size() int64 {
 }
 
 // take adds the claimed records of one segment.
-func (part *PopPart) take(s *tailSegment, c *pg.Claiming, hold *heldPart, partition int64) error {
-	for at := max(s.base, c.First); at < s.end() && at <= c.Last; at++ {
-		i := int(at - s.base)
-		m, err := messageAt(s.segment, i, s.createdAt, at, partition)
+func (part *PopPart) take(s *tail.Entry, c *pg.Claiming, hold *heldPart, partition int64) error {
+	for at := max(s.Base, c.First); at < s.End() && at <= c.Last; at++ {
+		i := int(at - s.Base)
+		m, err := messageAt(s.Segment, i, s.CreatedAt, at, partition)
 		if err != nil {
 			return err
 		}
@@ -140,7 +141,7 @@ func (part *PopPart) take(s *tailSegment, c *pg.Claiming, hold *heldPart, partit
 			// Records that retention took away between two that it left have nothing to resolve.
 			hold.ids = append(hold.ids, make([]byte, segment.HashSize)...)
 		}
-		hold.ids = append(hold.ids, s.ids[i*segment.HashSize:(i+1)*segment.HashSize]...)
+		hold.ids = append(hold.ids, s.IDs[i*segment.HashSize:(i+1)*segment.HashSize]...)
 	}
 	return nil
 }
@@ -163,14 +164,14 @@ func (b *Broker) skipEmptied(ctx context.Context, held []heldPart, lease uuid.UU
 }
 
 // segmentsOf returns the segments of a claim, decoded, in order; those that retention emptied are left out.
-func (b *Broker) segmentsOf(ctx context.Context, p *partition, c *pg.Claiming) ([]*tailSegment, error) {
-	out := make([]*tailSegment, len(c.Segments))
+func (b *Broker) segmentsOf(ctx context.Context, p *partition, c *pg.Claiming) ([]*tail.Entry, error) {
+	out := make([]*tail.Entry, len(c.Segments))
 	var absent []pg.Place
 	var absentAt []int
 	for i := range c.Segments {
 		s := &c.Segments[i]
 		if s.Body == nil {
-			if cached, ok := b.tail.get(p.id, s.Base, s.CreatedAt); ok {
+			if cached, ok := b.tail.Get(p.id, s.Base, s.CreatedAt); ok {
 				out[i] = cached
 				continue
 			}
@@ -207,7 +208,7 @@ func (b *Broker) segmentsOf(ctx context.Context, p *partition, c *pg.Claiming) (
 }
 
 // keep decodes a committed segment and remembers it.
-func (b *Broker) keep(p *partition, s *pg.Segment) (*tailSegment, error) {
+func (b *Broker) keep(p *partition, s *pg.Segment) (*tail.Entry, error) {
 	decoded, err := b.open(p.queue, p.id, s)
 	if err != nil {
 		return nil, fmt.Errorf("segment %d of partition %d: %w", s.Base, p.id, err)
@@ -215,8 +216,8 @@ func (b *Broker) keep(p *partition, s *pg.Segment) (*tailSegment, error) {
 	if len(s.IDs) != s.Count*segment.HashSize {
 		return nil, fmt.Errorf("segment %d of partition %d: %w: ids", s.Base, p.id, segment.ErrCorrupt)
 	}
-	b.tail.add(p.id, s.Base, s.CreatedAt, decoded, s.IDs, 0)
-	return &tailSegment{partition: p.id, base: s.Base, createdAt: s.CreatedAt, segment: decoded, ids: s.IDs}, nil
+	b.tail.Add(p.id, s.Base, s.CreatedAt, decoded, s.IDs, 0)
+	return &tail.Entry{Base: s.Base, CreatedAt: s.CreatedAt, Segment: decoded, IDs: s.IDs}, nil
 }
 
 // GiveBack ends the answer's lease without charge: its client was gone before the first byte.

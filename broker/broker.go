@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/sync/singleflight"
 
+	"waggle/broker/internal/tail"
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
 	"waggle/pg"
@@ -92,7 +93,7 @@ type Broker struct {
 	// claims is a lane that carries nothing but claims: they neither wait for the commit of appends and acks, nor need one on disk.
 	claims *lane
 	watch  *watch
-	tail   *tailCache
+	tail   *tail.Cache
 	leases *leaseMemory
 	room   *room
 	limits *limiter
@@ -167,7 +168,7 @@ func New(config Config) *Broker {
 	conns, bundles := int(config.DB.Pool().Config().MaxConns), config.DB.BundleConns()
 	b := &Broker{
 		db: config.DB, ids: config.IDs, hints: config.Hints, log: config.Logger, config: config,
-		tail: newTailCache(config.TailBytes), leases: newLeaseMemory(config.LeaseBytes), room: newRoom(waitingBytes),
+		tail: tail.New(config.TailBytes), leases: newLeaseMemory(config.LeaseBytes), room: newRoom(waitingBytes),
 		limits: newLimiter(config.DB, config.Limits), crew: newCrew(), tidings: newTidings(), touched: newTouched(),
 		activities: newActivities(max(conns/2, 1)), fetching: semaphore.NewWeighted(fetchMemory),
 		solo: turns(config.DB.FlushConns() - config.Lanes - 2), wide: turns(1), lookups: turns(maxLookups), unknown: turns(maxUnknown),
@@ -201,7 +202,7 @@ func (b *Broker) spawn(work func()) bool { return b.crew.spawn(work) }
 func (b *Broker) forget() {
 	b.log.Warn("database history changed, caches emptied", zap.String("code", "WG0407"))
 	b.catalog.forget()
-	b.tail.forget()
+	b.tail.Clear()
 	b.leases.forget()
 	for _, l := range b.lanes {
 		l.forget()

@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/pg"
@@ -386,14 +387,14 @@ func (u *bundle) tell(p *part, a *pg.Appending) {
 	if p.known < 0 {
 		return
 	}
-	var segments []remembered
+	var segments []dedup.Segment
 	for _, m := range a.Missed {
-		segments = append(segments, remembered{m.Base, m.CreatedAt.UnixMicro(), m.IDs})
+		segments = append(segments, dedup.Segment{Base: m.Base, Micros: m.CreatedAt.UnixMicro(), IDs: m.IDs})
 	}
 	if a.Outcome == pg.Appended {
 		base := a.Base
 		for _, s := range p.builders {
-			segments = append(segments, remembered{base, a.CreatedAt.UnixMicro(), s.IDs()})
+			segments = append(segments, dedup.Segment{Base: base, Micros: a.CreatedAt.UnixMicro(), IDs: s.IDs()})
 			base += int64(s.Len())
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 	"waggle/pg"
 )
@@ -45,7 +46,7 @@ type partition struct {
 	packer segment.Packer
 
 	// The rest belongs to the lane's goroutine, or to the one that has taken the partition aside.
-	window  *window
+	window  *dedup.Window
 	fresh   bool // the window was made for groups that have not used it yet
 	aside   bool
 	skips   int32

@@ -40,10 +40,10 @@ func (c *windowCheck) compare(l *lane, p *part, g *pushGroup) {
 		c.forgotten = p.dedups() && g.hasIDs()
 		return
 	}
-	if !w.compares(g.hasIDs()) {
+	if !needsComparison(w, g.hasIDs()) {
 		return
 	}
-	c.known, c.epoch = w.head, w.epoch
+	c.known, c.epoch = w.Head, w.Epoch
 	oldest := p.oldest(l)
 	for _, r := range g.records {
 		if id, found := p.stands(w, g, r, oldest); found {

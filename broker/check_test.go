@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 )
 
@@ -58,13 +59,13 @@ func TestLanesHearOnlyWhatFollowsOnWhatTheyKnow(t *testing.T) {
 	one := make([]byte, segment.HashSize)
 	one[0] = 1
 	for name, n := range map[string]news{
-		"of another history of the database": {p, check.epoch - 1, []remembered{{0, 1, one}}},
-		"behind a gap":                       {p, check.epoch, []remembered{{7, 1, one}}},
+		"of another history of the database": {p, check.epoch - 1, []dedup.Segment{{Base: 0, Micros: 1, IDs: one}}},
+		"behind a gap":                       {p, check.epoch, []dedup.Segment{{Base: 7, Micros: 1, IDs: one}}},
 	} {
 		p.lane.tell(n)
 		require.Zero(t, tb.checked(b, "q", "p").known, name)
 	}
-	p.lane.tell(news{p, check.epoch, []remembered{{0, 1, one}, {0, 1, one}, {1, 1, one}}})
+	p.lane.tell(news{p, check.epoch, []dedup.Segment{{Base: 0, Micros: 1, IDs: one}, {Base: 0, Micros: 1, IDs: one}, {Base: 1, Micros: 1, IDs: one}}})
 	require.Equal(t, int64(2), tb.checked(b, "q", "p").known)
 }
 
@@ -106,8 +107,8 @@ func TestAnIDKnownAtALookIsStillKnownAfterIt(t *testing.T) {
 	lane := g.partition.lane
 	lane.setAside(g.partition)
 	w := lane.windowOf(g.partition)
-	g.looked(w, w.head) // for another id that came with it
-	w.condense(0)
+	g.looked(w, w.Head) // for another id that came with it
+	w.Condense(0)
 	p := &part{partition: g.partition}
 	p.add(g)
 	require.Nil(t, p.needs(lane))
@@ -171,7 +172,7 @@ func TestWindowsCatchUpTogether(t *testing.T) {
 	for _, l := range b.lanes {
 		l.mu.Lock()
 		for p := range l.warm {
-			p.window.used = p.window.used.Add(-2 * catchUpAfter)
+			p.window.Used = p.window.Used.Add(-2 * catchUpAfter)
 		}
 		l.mu.Unlock()
 	}

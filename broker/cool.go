@@ -3,12 +3,16 @@ package broker
 import (
 	"maps"
 	"time"
+
+	"waggle/broker/internal/dedup"
 )
 
 const (
 	coolEvery = 100 * time.Millisecond
 	// coolAtOnce bounds how many windows, and how many segments, are looked at in one go: pushes and pops wait meanwhile.
 	coolAtOnce = 1024
+	// idleTicks is the number of ticks for which an unused segment stays cached.
+	idleTicks = uint32(missedWithin / coolEvery)
 )
 
 // cool lets go of what stands still, however much room there is: a million small pieces of partitions that nobody uses took the
@@ -21,7 +25,7 @@ func (b *Broker) cool() {
 		case <-b.ctx.Done():
 			return
 		case <-ticker.C:
-			b.tail.turn()
+			b.tail.Tick(idleTicks, coolAtOnce)
 			for _, l := range b.lanes {
 				if l.bytes.Load() > 0 {
 					l.cooling.Store(true)
@@ -32,13 +36,20 @@ func (b *Broker) cool() {
 	}
 }
 
+// evictable reports whether a window is idle and cheap to lose: one page reloads it, or its contents have expired or belong to
+// another epoch. A window with a gap has no last-use time and is kept.
+func evictable(w *dedup.Window, now time.Time, epoch int64) bool {
+	idle := now.Sub(w.Used)
+	return !w.Used.IsZero() && idle > missedWithin && (w.Segments < firstPage || idle > w.Kept+dedup.ClockSlack || w.Epoch != epoch)
+}
+
 // cool drops some of the windows that stand still. Only the lane's goroutine calls it.
 func (l *lane) cool(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	seen := 0
 	for p := range l.warm { // begins anywhere
-		if !p.aside && !p.fresh && p.window.standsStill(now, l.epoch.Load()) {
+		if !p.aside && !p.fresh && evictable(p.window, now, l.epoch.Load()) {
 			l.setWindow(p, nil)
 			l.cooled++
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 )
 
@@ -19,23 +20,21 @@ func TestWhatStandsStillIsForgottenAndReadAgain(t *testing.T) {
 	kept := func() (windows, segments int) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		_, segments, _, _ = b.tail.stats()
+		_, segments, _, _ = b.tail.Stats()
 		return len(l.warm), segments
 	}
-	turns := uint32(missedWithin / coolEvery)
-	age := func(by uint32) {
-		b.tail.mu.Lock()
-		b.tail.turns += by
-		b.tail.mu.Unlock()
-		b.tail.turn()
+	age := func(ticks uint32) {
+		for range ticks {
+			b.tail.Tick(idleTicks, coolAtOnce)
+		}
 	}
 	l.cool(time.Now())
-	age(turns / 2)
+	age(idleTicks / 2)
 	windows, segments := kept()
 	require.Equal(t, []int{1, 1}, []int{windows, segments}, "it may be used again soon")
 
 	l.cool(time.Now().Add(missedWithin + time.Second))
-	age(turns)
+	age(idleTicks)
 	windows, segments = kept()
 	require.Equal(t, []int{0, 0}, []int{windows, segments})
 	require.Zero(t, l.bytes.Load())
@@ -49,17 +48,17 @@ func TestWhatStandsStillIsForgottenAndReadAgain(t *testing.T) {
 func TestOnlyWhatIsReadAgainInOnePageIsForgottenSoon(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	w := &window{kept: time.Hour, used: now.Add(-2 * missedWithin)}
+	w := &dedup.Window{Kept: time.Hour, Used: now.Add(-2 * missedWithin)}
 	for base := range int64(firstPage - 1) {
-		w.add(remembered{base: base, ids: make([]byte, segment.HashSize)}) // segments without ids have to be read, too
+		w.Add(dedup.Segment{Base: base, IDs: make([]byte, segment.HashSize)}) // segments without ids have to be read, too
 	}
-	require.True(t, w.standsStill(now, 0))
-	require.True(t, w.add(remembered{base: firstPage - 1, ids: make([]byte, segment.HashSize)}))
-	require.False(t, w.standsStill(now, 0))
-	require.True(t, w.standsStill(now, 1), "it is of another history")
-	require.True(t, w.standsStill(now.Add(time.Hour), 0), "all of it has expired")
-	w.used = time.Time{}
-	require.False(t, w.standsStill(now, 0), "a moment ago it may have been in use")
+	require.True(t, evictable(w, now, 0))
+	require.True(t, w.Add(dedup.Segment{Base: firstPage - 1, IDs: make([]byte, segment.HashSize)}))
+	require.False(t, evictable(w, now, 0))
+	require.True(t, evictable(w, now, 1), "it is of another history")
+	require.True(t, evictable(w, now.Add(time.Hour), 0), "all of it has expired")
+	w.Used = time.Time{}
+	require.False(t, evictable(w, now, 0), "a moment ago it may have been in use")
 }
 
 // What others have stored meanwhile would all be read, by the next push with ids, while it waits.
@@ -73,7 +72,7 @@ func TestRecordsWithoutIDsKeepNoOldWindowAlive(t *testing.T) {
 	l := b.lanes[0]
 	l.mu.Lock()
 	for p := range l.warm {
-		p.window.used = p.window.used.Add(-2 * catchUpAfter)
+		p.window.Used = p.window.Used.Add(-2 * catchUpAfter)
 	}
 	l.mu.Unlock()
 	require.Equal(t, Queued, b.Push(t.Context(), DefaultTenant, "", plain)[0].Status)
@@ -95,4 +94,16 @@ func TestACallThatNeedsAllOfAQueueEndsTheRests(t *testing.T) {
 	began := time.Now()
 	b.watch.rest(s, time.Hour)
 	require.Less(t, time.Since(began), time.Second)
+}
+
+// While a flush reads what others have written, it holds the partition.
+func TestRecordsWithoutIDsAreComparedWithLittle(t *testing.T) {
+	t.Parallel()
+	w := &dedup.Window{Used: time.Now()}
+	require.True(t, needsComparison(w, false))
+	w.Used = w.Used.Add(-catchUpAfter)
+	require.False(t, needsComparison(w, false))
+	require.True(t, needsComparison(w, true), "it has just caught up")
+	w = nil
+	require.False(t, needsComparison(w, true))
 }

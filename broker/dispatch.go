@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"waggle/broker/internal/tail"
 	"waggle/broker/wireid"
 	"waggle/pg"
 )
@@ -161,7 +162,7 @@ const (
 // recalled is what a claim takes of one partition, when that is all in memory.
 type recalled struct {
 	pg.Recalled
-	segments []*tailSegment
+	segments []*tail.Entry
 }
 
 // recall finds what the call is to be given in memory, for the first of the entries. What does not fill the batch has to be all that there
@@ -194,12 +195,12 @@ func (w *watch) recall(s *readySet, c *popCall, entries []*readyEntry) (runs []r
 		if i == len(entries)-1 {
 			run.Last += min(left, 0)
 		}
-		if run.segments = w.b.tail.recall(e.partition.id, run.First, run.Last, bytes); len(run.segments) == 0 {
+		if run.segments = w.b.tail.Recall(e.partition.id, run.First, run.Last, bytes); len(run.segments) == 0 {
 			return nil
 		}
 		for _, s := range run.segments {
-			run.Base, run.CreatedAt = s.base, s.createdAt
-			bytes -= s.segment.Size()
+			run.Base, run.CreatedAt = s.Base, s.CreatedAt
+			bytes -= s.Segment.Size()
 		}
 		runs = append(runs, run)
 	}
@@ -250,9 +251,9 @@ func (w *watch) job(s *readySet, c *popCall, entries []*readyEntry, runs []recal
 		case runs != nil:
 			claim.Recalled = runs[i].Recalled
 		case j.newestOnly:
-			claim.CachedFrom, claim.CachedTo = w.b.tail.run(e.partition.id, -1, c.batch())
+			claim.CachedFrom, claim.CachedTo = w.b.tail.Run(e.partition.id, -1, c.batch())
 		default:
-			claim.CachedFrom, claim.CachedTo = w.b.tail.run(e.partition.id, e.next, c.batch())
+			claim.CachedFrom, claim.CachedTo = w.b.tail.Run(e.partition.id, e.next, c.batch())
 		}
 		j.claims = append(j.claims, claim)
 	}
@@ -322,7 +323,7 @@ func (w *watch) passOn(acks []*ackJob) (jobs []*claimJob) {
 		if c == nil || c.asksPilot(w.b.config.Autopilot) || c.wants(s) != 1 {
 			continue
 		}
-		from, to := w.b.tail.run(e.partition.id, e.next, c.batch())
+		from, to := w.b.tail.Run(e.partition.id, e.next, c.batch())
 		if from > e.next || to < min(e.newest+1, e.next+int64(c.batch())) {
 			continue // pushes must not wait until it is read
 		}

@@ -230,8 +230,8 @@ func (b *Broker) fetchPartition(ctx context.Context, p *partition, segments []pg
 		}
 		segments = segments[n:]
 		for _, s := range read {
-			for at := max(s.base, entry.Offset); at < s.end(); at++ {
-				m, err := messageAt(s.segment, int(at-s.base), s.createdAt, at, p.id)
+			for at := max(s.Base, entry.Offset); at < s.End(); at++ {
+				m, err := messageAt(s.Segment, int(at-s.Base), s.CreatedAt, at, p.id)
 				if err != nil {
 					return err
 				}

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/dedup"
 	"waggle/pg"
 )
 
@@ -308,27 +309,27 @@ func (f *flight) returned(again []*pushGroup, moved []*part) {
 // learn keeps what the append showed of the partition's log.
 func (f *flight) learn(p *part, a *pg.Appending) {
 	w := f.l.windowOf(p.partition)
-	if w == nil || p.known < 0 && a.Base != w.head {
+	if w == nil || p.known < 0 && a.Base != w.Head {
 		return // without a comparison nobody read what others have stored before: the window stays as it was, and as old
 	}
-	before := w.bytes()
-	w.used = time.Now()
-	add := func(s remembered) {
-		if !w.add(s) {
-			w.used = time.Time{} // a broken connection took the ids that others stored before
+	before := w.Bytes()
+	w.Used = time.Now()
+	add := func(s dedup.Segment) {
+		if !w.Add(s) {
+			w.Used = time.Time{} // a broken connection took the ids that others stored before
 		}
 	}
 	for i := range a.Missed {
-		add(rememberedOf(&a.Missed[i]))
+		add(dedup.SegmentOf(&a.Missed[i]))
 	}
 	if a.Outcome == pg.Appended {
 		base, micros := a.Base, a.CreatedAt.UnixMicro()
 		for _, b := range p.builders {
-			add(remembered{base: base, micros: micros, ids: b.IDs()})
+			add(dedup.Segment{Base: base, Micros: micros, IDs: b.IDs()})
 			base += int64(b.Len())
 		}
 	}
-	f.l.bytes.Add(int64(w.bytes() - before))
+	f.l.bytes.Add(int64(w.Bytes() - before))
 }
 
 // sendAlone flushes one partition apart from the lane, waiting for its lock, so that nobody else does.

@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/dedup"
 	"waggle/pg"
 )
 
@@ -104,7 +105,7 @@ func (l *lane) again(groups []*pushGroup) {
 
 // land ends a time aside: these groups come first, then those that waited meanwhile. A window that was made
 // meanwhile comes with them.
-func (l *lane) land(p *partition, groups []*pushGroup, made *window) {
+func (l *lane) land(p *partition, groups []*pushGroup, made *dedup.Window) {
 	l.mu.Lock()
 	if made != nil {
 		l.setWindow(p, made)
@@ -194,7 +195,7 @@ func (l *lane) run() {
 type news struct {
 	partition *partition
 	epoch     int64 // of the window that the bundle was compared with
-	segments  []remembered
+	segments  []dedup.Segment
 }
 
 // maxNews bounds those that wait for the lane; what is dropped is read from the database by the next append.
@@ -224,17 +225,17 @@ func (l *lane) hear() {
 	l.mu.Unlock()
 	for _, n := range heard {
 		w := l.windowOf(n.partition)
-		if w == nil || w.epoch != n.epoch {
+		if w == nil || w.Epoch != n.epoch {
 			continue
 		}
-		before := w.bytes()
+		before := w.Bytes()
 		for _, s := range n.segments {
-			w.add(s) // what is known already is no news, and behind a gap it is of no use
+			w.Add(s) // what is known already is no news, and behind a gap it is of no use
 		}
-		if !w.used.IsZero() {
-			w.used = time.Now()
+		if !w.Used.IsZero() {
+			w.Used = time.Now()
 		}
-		l.bytes.Add(int64(w.bytes() - before))
+		l.bytes.Add(int64(w.Bytes() - before))
 	}
 }
 
@@ -364,7 +365,7 @@ func (l *lane) trim() {
 			if p.aside || p.fresh {
 				continue
 			}
-			if oldest == nil || p.window.used.Before(oldest.window.used) {
+			if oldest == nil || p.window.Used.Before(oldest.window.Used) {
 				oldest = p
 			}
 			if seen++; seen == trimSample {
@@ -374,7 +375,7 @@ func (l *lane) trim() {
 		if oldest == nil {
 			return
 		}
-		if time.Since(oldest.window.used) < missedWithin {
+		if time.Since(oldest.window.Used) < missedWithin {
 			l.b.metrics.evicted.Inc()
 		}
 		l.setWindow(oldest, nil)
@@ -382,20 +383,20 @@ func (l *lane) trim() {
 }
 
 // setWindow gives the partition a window, or takes it away, and keeps the account. It is called with mu held.
-func (l *lane) setWindow(p *partition, w *window) {
+func (l *lane) setWindow(p *partition, w *dedup.Window) {
 	if p.window != nil {
-		l.bytes.Add(-int64(p.window.bytes()))
+		l.bytes.Add(-int64(p.window.Bytes()))
 		delete(l.warm, p)
 	}
 	if p.window = w; w != nil {
-		l.bytes.Add(int64(w.bytes()))
+		l.bytes.Add(int64(w.Bytes()))
 		l.warm[p] = struct{}{}
 	}
 }
 
 // windowOf is what the lane remembers of the partition, nil for nothing. Only who owns the partition calls it.
-func (l *lane) windowOf(p *partition) *window {
-	if p.window == nil || p.window.epoch != l.epoch.Load() {
+func (l *lane) windowOf(p *partition) *dedup.Window {
+	if p.window == nil || p.window.Epoch != l.epoch.Load() {
 		return nil
 	}
 	return p.window

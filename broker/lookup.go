@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/pg"
@@ -59,30 +60,30 @@ func (p *part) needs(l *lane) *lookup {
 	}
 	w, window := l.windowOf(p.partition), p.queue.options.dedupWindow()
 	switch {
-	case w == nil || w.kept < window:
+	case w == nil || w.Kept < window:
 		for _, g := range p.groups { // what they know was found with another window
 			g.forgetLooks()
 		}
 		return &lookup{part: p, kind: lookHydrate, epoch: l.epoch.Load()}
-	case time.Since(w.used) > catchUpAfter:
-		return &lookup{part: p, kind: lookCatchUp, epoch: w.epoch}
+	case time.Since(w.Used) > catchUpAfter:
+		return &lookup{part: p, kind: lookCatchUp, epoch: w.Epoch}
 	}
-	need := &lookup{part: p, kind: lookIDs, below: w.head}
-	w.kept = window
-	before := w.bytes()
-	w.expire(p.oldest(l) - windowSlack.Microseconds())
-	l.bytes.Add(int64(w.bytes() - before))
+	need := &lookup{part: p, kind: lookIDs, below: w.Head}
+	w.Kept = window
+	before := w.Bytes()
+	w.Expire(p.oldest(l) - dedup.ClockSlack.Microseconds())
+	l.bytes.Add(int64(w.Bytes() - before))
 	for _, g := range p.groups {
 		for _, r := range g.records {
 			if r.hash == (segment.Hash{}) {
 				continue
 			}
-			low, high := w.unsure(r.hash, g.probed)
+			low, high := w.Candidates(r.hash, g.probed)
 			derived := r.derived != nil && r.derived.Partition == p.partition.id && !r.derivedAsked
 			if low > high && !derived {
 				continue
 			}
-			if _, exact := w.recent.find(r.hash); exact {
+			if _, exact := w.Find(r.hash); exact {
 				continue
 			}
 			if low <= high {
@@ -97,6 +98,12 @@ func (p *part) needs(l *lane) *lookup {
 		return nil
 	}
 	return need
+}
+
+// needsComparison reports whether an append must be compared with what other brokers wrote since the window was last used.
+// Records without IDs skip this for a stale window: the flush might read millions of IDs while it holds the partition lock.
+func needsComparison(w *dedup.Window, hasIDs bool) bool {
+	return w != nil && (hasIDs || time.Since(w.Used) <= catchUpAfter)
 }
 
 func (p *part) hasIDs() bool { return slices.ContainsFunc(p.groups, (*pushGroup).hasIDs) }
@@ -126,7 +133,7 @@ func (l *lane) lookUp(lookups []*lookup) {
 	}
 }
 
-func (l *lane) landed(need *lookup, made *window, err error) {
+func (l *lane) landed(need *lookup, made *dedup.Window, err error) {
 	p := need.part
 	if err == nil {
 		l.land(p.partition, p.groups, made)
@@ -144,45 +151,19 @@ type loading struct {
 	need   *lookup
 	began  time.Time // when what is at the head was read
 	below  int64
-	recent []pg.Hydrated // what will be held exactly
-	exact  int           // records in it
-	read   int           // segments
-	older  []*filter     // newest first
+	loader dedup.Loader
 }
 
-// take keeps a page of up to limit segments and returns the window once it is whole.
-func (at *loading) take(page []pg.Hydrated, limit int) *window {
-	kept := at.need.part.queue.options.dedupWindow()
-	whole := len(page) < limit
-	at.read += len(page)
-	for _, s := range page {
-		at.below = s.Base
-		whole = whole || s.Age > kept+windowSlack
-		if at.exact < maxExact/2 {
-			at.recent, at.exact = append(at.recent, s), at.exact+s.Count
-		} else if hasID(s.IDs) {
-			at.older = withRoom(at.older, s.Count)
-			at.older[len(at.older)-1].take(rememberedOf(&s.Segment))
-		}
+// take adds a page of up to limit segments. It returns the window once it is complete, and nil before that.
+func (at *loading) take(page []pg.Hydrated, limit int) *dedup.Window {
+	if len(page) > 0 {
+		at.below = page[len(page)-1].Base
 	}
-	if !whole {
-		return nil
+	w := at.loader.AddPage(page, limit, at.need.part.queue.options.dedupWindow())
+	if w != nil {
+		w.Epoch, w.Used = at.need.epoch, at.began
 	}
-	w := &window{kept: kept, epoch: at.need.epoch, used: at.began}
-	slices.Reverse(at.older)
-	w.filters = at.older
-	if n := len(at.recent); n > 0 {
-		w.head = at.recent[n-1].Base
-	}
-	for _, s := range slices.Backward(at.recent) {
-		w.add(rememberedOf(&s.Segment))
-	}
-	w.segments = at.read
 	return w
-}
-
-func rememberedOf(s *pg.Segment) remembered {
-	return remembered{base: s.Base, micros: s.CreatedAt.UnixMicro(), ids: s.IDs}
 }
 
 // hydrate reads the windows of cold partitions, a first page of some in one round trip, then the long ones. Each lands when it is whole.
@@ -281,34 +262,34 @@ func (l *lane) catchUpFar(need *lookup) bool {
 // follow adds the newest segments, which come newest first, to the part's window. It tells whether they are all that it lacked.
 func (l *lane) follow(p *part, newest []pg.Hydrated) bool {
 	w := p.partition.window
-	before := w.bytes()
-	defer func() { l.bytes.Add(int64(w.bytes() - before)) }()
+	before := w.Bytes()
+	defer func() { l.bytes.Add(int64(w.Bytes() - before)) }()
 	for _, s := range slices.Backward(newest) {
-		if s.Base >= w.head && !w.add(rememberedOf(&s.Segment)) {
+		if s.Base >= w.Head && !w.Add(dedup.SegmentOf(&s.Segment)) {
 			return false
 		}
 	}
-	w.used = time.Now()
+	w.Used = time.Now()
 	return true
 }
 
 // followFar is for a window that lacks more than a page; false when part of that is deleted already.
 func (l *lane) followFar(ctx context.Context, p *part) (near bool, err error) {
 	w := p.partition.window
-	before := w.bytes()
-	defer func() { l.bytes.Add(int64(w.bytes() - before)) }()
+	before := w.Bytes()
+	defer func() { l.bytes.Add(int64(w.Bytes() - before)) }()
 	for {
-		page, err := l.b.db.IDsAfter(ctx, p.partition.id, w.head-1, nextPage)
+		page, err := l.b.db.IDsAfter(ctx, p.partition.id, w.Head-1, nextPage)
 		if err != nil {
 			return false, err
 		}
 		for i := range page {
-			if !w.add(rememberedOf(&page[i])) {
+			if !w.Add(dedup.SegmentOf(&page[i])) {
 				return false, nil
 			}
 		}
 		if len(page) < nextPage {
-			w.used = time.Now()
+			w.Used = time.Now()
 			return true, nil
 		}
 	}
@@ -358,7 +339,7 @@ func (l *lane) findEach(ctx context.Context, p *part, low, high int64, asked []i
 	}
 	found, err := l.b.db.FindIDs(ctx, queries, p.queue.options.dedupWindow())
 	for _, f := range found {
-		asked[f.Query].group.found(asked[f.Query].record, place{offset: f.Offset, micros: f.CreatedAt.UnixMicro()})
+		asked[f.Query].group.found(asked[f.Query].record, dedup.Place{Offset: f.Offset, Micros: f.CreatedAt.UnixMicro()})
 	}
 	return err
 }
@@ -375,16 +356,16 @@ func (l *lane) findAll(ctx context.Context, p *part, low, high int64, asked []id
 			return err
 		}
 		for i := range page {
-			s := rememberedOf(&page[i])
-			for k := range s.count() {
+			s := dedup.SegmentOf(&page[i])
+			for k := range s.Count() {
 				// The newest place counts, and comes last.
-				for _, q := range wanted[segment.Hash(s.ids[k*segment.HashSize:])] {
-					if offset := s.base + int64(k); offset >= low && offset <= high && s.micros >= oldest {
-						q.group.found(q.record, place{offset: offset, micros: s.micros})
+				for _, q := range wanted[segment.Hash(s.IDs[k*segment.HashSize:])] {
+					if offset := s.Base + int64(k); offset >= low && offset <= high && s.Micros >= oldest {
+						q.group.found(q.record, dedup.Place{Offset: offset, Micros: s.Micros})
 					}
 				}
 			}
-			after = s.base + int64(s.count()) - 1
+			after = s.Base + int64(s.Count()) - 1
 		}
 		if len(page) < nextPage {
 			break
@@ -394,18 +375,18 @@ func (l *lane) findAll(ctx context.Context, p *part, low, high int64, asked []id
 }
 
 // found keeps where a record's transaction id stands.
-func (g *pushGroup) found(r *pushRecord, at place) {
+func (g *pushGroup) found(r *pushRecord, at dedup.Place) {
 	if g.probes == nil {
-		g.probes = map[segment.Hash]*place{}
+		g.probes = map[segment.Hash]*dedup.Place{}
 	}
 	g.probes[r.hash] = &at
 }
 
 // looked notes that nothing below the offset need be looked up for the group any more. What the window holds exactly may move into a
 // filter before the group is stored, and would not be looked for there.
-func (g *pushGroup) looked(w *window, below int64) {
+func (g *pushGroup) looked(w *dedup.Window, below int64) {
 	for _, r := range g.records {
-		if at, exact := w.recent.find(r.hash); exact && r.hash != (segment.Hash{}) {
+		if at, exact := w.Find(r.hash); exact && r.hash != (segment.Hash{}) {
 			g.found(r, at)
 		}
 	}

@@ -114,8 +114,8 @@ func (m *metrics) gauges(registerer prometheus.Registerer, b *Broker) {
 	gauge("ready_entries", "Partitions known to ready sets.", func() float64 { _, n, _ := b.watch.counts(); return float64(n) })
 	gauge("cached_queues", "Queues remembered.", func() float64 { n, _ := b.catalog.counts(); return float64(n) })
 	gauge("cached_partitions", "Partitions remembered.", func() float64 { _, n := b.catalog.counts(); return float64(n) })
-	gauge("tail_cache_bytes", "Memory of decoded segments.", func() float64 { n, _, _, _ := b.tail.stats(); return float64(n) })
-	gauge("tail_cache_segments", "Decoded segments held.", func() float64 { _, n, _, _ := b.tail.stats(); return float64(n) })
+	gauge("tail_cache_bytes", "Memory of decoded segments.", func() float64 { n, _, _, _ := b.tail.Stats(); return float64(n) })
+	gauge("tail_cache_segments", "Decoded segments held.", func() float64 { _, n, _, _ := b.tail.Stats(); return float64(n) })
 	gauge("lease_memory_bytes", "Memory of what was handed out.", func() float64 { n, _ := b.leases.stats(); return float64(n) })
 	gauge("dedup_window_bytes", "Memory of transaction ids.", func() float64 {
 		n := int64(0)
@@ -127,8 +127,8 @@ func (m *metrics) gauges(registerer prometheus.Registerer, b *Broker) {
 	count := func(name, help string, value func() float64) {
 		registerer.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "waggle_broker_" + name, Help: help}, value))
 	}
-	count("tail_cache_hits_total", "Claimed segments found in memory.", func() float64 { _, _, n, _ := b.tail.stats(); return float64(n) })
-	count("tail_cache_misses_total", "Claimed segments that had to be read.", func() float64 { _, _, _, n := b.tail.stats(); return float64(n) })
+	count("tail_cache_hits_total", "Claimed segments found in memory.", func() float64 { _, _, n, _ := b.tail.Stats(); return float64(n) })
+	count("tail_cache_misses_total", "Claimed segments that had to be read.", func() float64 { _, _, _, n := b.tail.Stats(); return float64(n) })
 }
 
 func (m *metrics) flushing(f *flight) {

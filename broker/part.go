@@ -3,13 +3,13 @@ package broker
 import (
 	"context"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/pg"
@@ -62,8 +62,8 @@ func (p *part) build(l *lane) bool {
 	if !p.dedups() {
 		w = nil
 	}
-	if p.known = -1; w.compares(p.hasIDs()) {
-		p.known = w.head
+	if p.known = -1; needsComparison(w, p.hasIDs()) {
+		p.known = w.Head
 	}
 	var leaders map[segment.Hash]*pushRecord
 	if p.dedups() && len(p.groups) > 1 {
@@ -141,8 +141,8 @@ func (p *part) body(i int) []byte {
 
 // stands tells whether the record is stored already, and its id: only from commits that are known. A recorded
 // transaction id comes before the message id of a record without one.
-func (p *part) stands(w *window, g *pushGroup, r *pushRecord, oldest int64) (id [16]byte, found bool) {
-	at, exact, _, _ := w.find(r.hash, math.MaxInt64)
+func (p *part) stands(w *dedup.Window, g *pushGroup, r *pushRecord, oldest int64) (id [16]byte, found bool) {
+	at, exact := w.Find(r.hash)
 	switch {
 	case exact:
 	case g.probes[r.hash] != nil:
@@ -152,11 +152,11 @@ func (p *part) stands(w *window, g *pushGroup, r *pushRecord, oldest int64) (id 
 	default:
 		return id, false
 	}
-	if at.micros < oldest {
+	if at.Micros < oldest {
 		return id, false
 	}
 	// A place that has no id gets the zero id, as the contract has it for an original that cannot be read back.
-	id, _ = wireid.Message(time.UnixMicro(at.micros), at.offset, p.partition.id)
+	id, _ = wireid.Message(time.UnixMicro(at.Micros), at.Offset, p.partition.id)
 	return id, true
 }
 
@@ -171,7 +171,7 @@ func (p *part) stored(l *lane, a *pg.Appending, history pg.History) {
 func (p *part) publish(b *Broker, a *pg.Appending, history pg.History) {
 	offset, base := a.Base, a.Base
 	for _, s := range p.builders {
-		b.tail.add(p.partition.id, base, a.CreatedAt, s.Segment(), s.IDs(), history)
+		b.tail.Add(p.partition.id, base, a.CreatedAt, s.Segment(), s.IDs(), history)
 		base += int64(s.Len())
 	}
 	for _, r := range p.records {
@@ -250,7 +250,7 @@ func (p *part) skippedTooOften() bool {
 }
 
 // derivedPlace checks that a record stands where a message id points and that it has no id of its own; nil otherwise.
-func (b *Broker) derivedPlace(ctx context.Context, at wireid.Place) (*place, error) {
+func (b *Broker) derivedPlace(ctx context.Context, at wireid.Place) (*dedup.Place, error) {
 	found, err := b.db.IDsBetween(ctx, []int64{at.Partition}, []int64{at.Offset - 1}, []int64{at.Offset})
 	if err != nil {
 		return nil, err
@@ -261,7 +261,7 @@ func (b *Broker) derivedPlace(ctx context.Context, at wireid.Place) (*place, err
 		}
 		i := int(at.Offset-s.Base) * segment.HashSize
 		if segment.Hash(s.IDs[i:i+segment.HashSize]) == (segment.Hash{}) {
-			return &place{offset: at.Offset, micros: s.CreatedAt.UnixMicro()}, nil
+			return &dedup.Place{Offset: at.Offset, Micros: s.CreatedAt.UnixMicro()}, nil
 		}
 	}
 	return nil, nil

@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 )
@@ -26,7 +27,7 @@ type pushGroup struct {
 	placed    int // how often its queue or partition had to be found again
 	// probes holds what the database said of hashes that the window could not decide; probed is the offset below
 	// which it was asked.
-	probes map[segment.Hash]*place
+	probes map[segment.Hash]*dedup.Place
 	probed int64
 	done   func()
 	// check is set for a group of a bundle, which goes through the lane only to be compared with what is stored.
@@ -49,7 +50,7 @@ type pushRecord struct {
 	followers []*PushResult
 	// derived is set when the transaction id reads as a message id; derivedAt is the record that it names, once asked.
 	derived      *wireid.Place
-	derivedAt    *place
+	derivedAt    *dedup.Place
 	derivedAsked bool
 	// leader is a record of another group in the same flush that has the same transaction id and came first.
 	leader *pushRecord

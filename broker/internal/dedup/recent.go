@@ -1,4 +1,4 @@
-package broker
+package dedup
 
 import (
 	"encoding/binary"
@@ -20,17 +20,18 @@ type recent struct {
 	next  int // number of the next record
 }
 
-// remembered is what is kept of a segment.
-type remembered struct {
-	base   int64
-	micros int64
-	ids    []byte
+// Segment is the cached part of a log segment: its base offset, creation time in Unix microseconds and one hash per record.
+type Segment struct {
+	Base   int64
+	Micros int64
+	IDs    []byte
 }
 
-func (s *remembered) count() int { return len(s.ids) / segment.HashSize }
+// Count returns the number of records.
+func (s *Segment) Count() int { return len(s.IDs) / segment.HashSize }
 
 type numbered struct {
-	remembered
+	Segment
 	first int // number of its first record
 }
 
@@ -39,18 +40,18 @@ const (
 	maxNumber  = 1<<numberBits - 1
 	minSlots   = 16
 	slotCost   = 4
-	// rememberedCost is what a remembered segment takes besides its ids.
-	rememberedCost = 48
+	// segmentCost is what a Segment takes besides its ids.
+	segmentCost = 48
 )
 
 func (r *recent) bytes() int {
-	return len(r.slots)*slotCost + len(r.segments)*rememberedCost + r.entries*segment.HashSize
+	return len(r.slots)*slotCost + len(r.segments)*segmentCost + r.entries*segment.HashSize
 }
 
 // add takes the next segment, of which at least one record has an id.
-func (r *recent) add(s remembered) {
-	count := s.count()
-	r.segments = append(r.segments, numbered{remembered: s})
+func (r *recent) add(s Segment) {
+	count := s.Count()
+	r.segments = append(r.segments, numbered{Segment: s})
 	r.entries += count
 	if 2*(r.taken+count) > len(r.slots) || r.next+count > maxNumber {
 		r.remake()
@@ -79,8 +80,8 @@ func (r *recent) remake() {
 func (r *recent) enter(s *numbered) {
 	s.first = r.next
 	mask := len(r.slots) - 1
-	for i := 0; i < len(s.ids); i += segment.HashSize {
-		h := segment.Hash(s.ids[i:])
+	for i := 0; i < len(s.IDs); i += segment.HashSize {
+		h := segment.Hash(s.IDs[i:])
 		if h == (segment.Hash{}) {
 			continue
 		}
@@ -90,7 +91,7 @@ func (r *recent) enter(s *numbered) {
 		r.slots[at] = mark | uint32(s.first+i/segment.HashSize)
 		r.taken++
 	}
-	r.next += s.count()
+	r.next += s.Count()
 }
 
 // slotOf is where the search for a hash begins, before the mask, and the bits that mark its slot.
@@ -100,9 +101,9 @@ func slotOf(h segment.Hash) (at int, mark uint32) {
 }
 
 // find returns the place of the newest record with this hash.
-func (r *recent) find(h segment.Hash) (found place, ok bool) {
+func (r *recent) find(h segment.Hash) (found Place, ok bool) {
 	if len(r.slots) == 0 {
-		return place{}, false
+		return Place{}, false
 	}
 	mask := len(r.slots) - 1
 	at, mark := slotOf(h)
@@ -110,7 +111,7 @@ func (r *recent) find(h segment.Hash) (found place, ok bool) {
 		if r.slots[at]&^maxNumber != mark {
 			continue
 		}
-		if here, same := r.read(int(r.slots[at]&maxNumber), h); same && (!ok || here.offset > found.offset) {
+		if here, same := r.read(int(r.slots[at]&maxNumber), h); same && (!ok || here.Offset > found.Offset) {
 			found, ok = here, true
 		}
 	}
@@ -118,25 +119,25 @@ func (r *recent) find(h segment.Hash) (found place, ok bool) {
 }
 
 // read returns the place of the record with this number, if it is still here and the hash is its.
-func (r *recent) read(number int, h segment.Hash) (place, bool) {
+func (r *recent) read(number int, h segment.Hash) (Place, bool) {
 	i := sort.Search(len(r.segments), func(i int) bool { return r.segments[i].first > number }) - 1
 	if i < 0 {
-		return place{}, false
+		return Place{}, false
 	}
 	s := &r.segments[i]
 	n := number - s.first
-	if segment.Hash(s.ids[n*segment.HashSize:]) != h {
-		return place{}, false
+	if segment.Hash(s.IDs[n*segment.HashSize:]) != h {
+		return Place{}, false
 	}
-	return place{offset: s.base + int64(n), micros: s.micros}, true
+	return Place{Offset: s.Base + int64(n), Micros: s.Micros}, true
 }
 
 // drop takes out the oldest segment.
-func (r *recent) drop() remembered {
-	old := r.segments[0].remembered
+func (r *recent) drop() Segment {
+	old := r.segments[0].Segment
 	r.segments[0] = numbered{}
 	r.segments = r.segments[1:]
-	r.entries -= old.count()
+	r.entries -= old.Count()
 	if len(r.segments) == 0 {
 		*r = recent{}
 	}

@@ -1,4 +1,4 @@
-package broker
+package dedup
 
 import (
 	"testing"
@@ -14,7 +14,7 @@ func TestRecentIDsAreFoundWhereTheyStand(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		var r recent
-		var segments []remembered
+		var segments []Segment
 		base := int64(0)
 		hash := func(n int) (h segment.Hash) {
 			if n > 0 {
@@ -29,23 +29,23 @@ func TestRecentIDsAreFoundWhereTheyStand(t *testing.T) {
 				segments = segments[1:]
 				continue
 			}
-			s := remembered{base: base, micros: base * 10}
+			s := Segment{Base: base, Micros: base * 10}
 			for i := range rapid.IntRange(1, 300).Draw(t, "count") {
 				h := hash(1 + i) // at least one has an id
 				if i > 0 {
 					h = hash(rapid.IntRange(0, ids).Draw(t, "id"))
 				}
-				s.ids = append(s.ids, h[:]...)
+				s.IDs = append(s.IDs, h[:]...)
 			}
-			base += int64(len(s.ids)/segment.HashSize + rapid.IntRange(0, 5).Draw(t, "gap"))
+			base += int64(len(s.IDs)/segment.HashSize + rapid.IntRange(0, 5).Draw(t, "gap"))
 			segments = append(segments, s)
 			r.add(s)
 		}
-		newest := map[segment.Hash]place{}
+		newest := map[segment.Hash]Place{}
 		entries := 0
 		for _, s := range segments {
-			for i := range len(s.ids) / segment.HashSize {
-				newest[segment.Hash(s.ids[i*segment.HashSize:])] = place{s.base + int64(i), s.micros}
+			for i := range len(s.IDs) / segment.HashSize {
+				newest[segment.Hash(s.IDs[i*segment.HashSize:])] = Place{s.Base + int64(i), s.Micros}
 				entries++
 			}
 		}

@@ -1,4 +1,4 @@
-package broker
+package dedup
 
 import (
 	"fmt"
@@ -17,34 +17,34 @@ import (
 // naiveLog knows every record for ever.
 type naiveLog struct {
 	head     int64
-	records  map[segment.Hash][]place
+	records  map[segment.Hash][]Place
 	segments []pg.Hydrated
 }
 
-func (n *naiveLog) add(micros int64, ids []byte) remembered {
+func (n *naiveLog) add(micros int64, ids []byte) Segment {
 	s := pg.Segment{Base: n.head, CreatedAt: time.UnixMicro(micros), Count: len(ids) / segment.HashSize, IDs: ids}
 	n.segments = append(n.segments, pg.Hydrated{Segment: s})
 	for i := 0; i < len(ids); i += segment.HashSize {
 		h := segment.Hash(ids[i:])
-		n.records[h] = append(n.records[h], place{offset: n.head, micros: micros})
+		n.records[h] = append(n.records[h], Place{Offset: n.head, Micros: micros})
 		n.head++
 	}
-	return rememberedOf(&s)
+	return SegmentOf(&s)
 }
 
-// window reads the log as hydrate does, in pages of up to limit segments.
-func (n *naiveLog) window(limit int, now int64) *window {
-	options := Options{DedupWindowSeconds: 3600}
-	at := &loading{need: &lookup{part: &part{queue: &queue{options: options}}}, below: math.MaxInt64}
+// window reads the log newest first, in pages of up to limit segments.
+func (n *naiveLog) window(limit int, now int64) *Window {
+	var loader Loader
+	below := int64(math.MaxInt64)
 	for {
 		var page []pg.Hydrated
 		for _, s := range slices.Backward(n.segments) {
-			if s.Base < at.below && len(page) < limit {
+			if s.Base < below && len(page) < limit {
 				s.Age = time.UnixMicro(now).Sub(s.CreatedAt)
-				page = append(page, s)
+				page, below = append(page, s), s.Base
 			}
 		}
-		if w := at.take(page, limit); w != nil {
+		if w := loader.AddPage(page, limit, time.Hour); w != nil {
 			return w
 		}
 	}
@@ -54,10 +54,10 @@ func (n *naiveLog) window(limit int, now int64) *window {
 func TestAWindowOnlyNarrows(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		n := &naiveLog{records: map[segment.Hash][]place{}}
+		n := &naiveLog{records: map[segment.Hash][]Place{}}
 		id := func(i int) segment.Hash { return segment.HashOf(fmt.Sprint(i)) }
 		now, next := time.Hour.Microseconds(), 0
-		appendSome := func() remembered {
+		appendSome := func() Segment {
 			var ids []byte
 			named := rapid.IntRange(0, 3).Draw(t, "named") > 0
 			for range rapid.IntRange(1, 1000).Draw(t, "count") {
@@ -80,34 +80,35 @@ func TestAWindowOnlyNarrows(t *testing.T) {
 			switch rapid.IntRange(0, 9).Draw(t, "step") {
 			case 0:
 				expired = max(expired, now-rapid.Int64Range(0, time.Hour.Microseconds()).Draw(t, "age"))
-				w.expire(expired)
+				w.Expire(expired)
 			case 1:
-				w.condense(rapid.IntRange(0, 2000).Draw(t, "keep"))
+				w.Condense(rapid.IntRange(0, 2000).Draw(t, "keep"))
 			case 2: // another broker's append is heard of after the next one
 				first, second := appendSome(), appendSome()
-				require.False(t, w.add(second))
-				require.True(t, w.add(first))
-				require.True(t, w.add(second))
+				require.False(t, w.Add(second))
+				require.True(t, w.Add(first))
+				require.True(t, w.Add(second))
 			default:
-				require.True(t, w.add(appendSome()))
+				require.True(t, w.Add(appendSome()))
 			}
 			require.GreaterOrEqual(t, w.recent.entries, 0)
 		}
-		require.Equal(t, n.head, w.head)
+		require.Equal(t, n.head, w.Head)
 		for range 50 {
 			h := id(rapid.IntRange(0, next+20).Draw(t, "id"))
 			since := int64(0)
 			if rapid.Bool().Draw(t, "since") {
 				since = rapid.Int64Range(0, n.head).Draw(t, "from")
 			}
-			at, exact, low, high := w.find(h, since)
+			at, exact := w.Find(h)
+			low, high := w.Candidates(h, since)
 			if exact {
 				require.Contains(t, n.records[h], at)
 				continue
 			}
 			for _, where := range n.records[h] {
-				if where.offset >= since && where.micros >= expired {
-					require.True(t, low <= where.offset && where.offset <= high, "%+v is not in [%d, %d]", where, low, high)
+				if where.Offset >= since && where.Micros >= expired {
+					require.True(t, low <= where.Offset && where.Offset <= high, "%+v is not in [%d, %d]", where, low, high)
 				}
 			}
 		}
@@ -116,26 +117,26 @@ func TestAWindowOnlyNarrows(t *testing.T) {
 
 func TestAWindowForgetsWhatGrewOld(t *testing.T) {
 	t.Parallel()
-	w := &window{}
+	w := &Window{}
 	for i := range 100 {
 		ids := make([]byte, 0, 1000*segment.HashSize)
 		for k := range 1000 {
 			h := segment.HashOf(fmt.Sprint(i, "/", k))
 			ids = append(ids, h[:]...)
 		}
-		w.add(remembered{base: int64(i) * 1000, micros: int64(i), ids: ids})
+		w.Add(Segment{Base: int64(i) * 1000, Micros: int64(i), IDs: ids})
 	}
 	require.LessOrEqual(t, w.recent.entries, maxExact)
-	require.Less(t, w.bytes(), 100*1000*20, "old ids cost less than half of what they are")
+	require.Less(t, w.Bytes(), 100*1000*20, "old ids cost less than half of what they are")
 	asked := 0
 	for k := range 10000 {
-		if _, exact, low, high := w.find(segment.HashOf(fmt.Sprint("other", k)), 0); !exact && low <= high {
+		if low, high := w.Candidates(segment.HashOf(fmt.Sprint("other", k)), 0); low <= high {
 			asked++
 		}
 	}
 	require.Less(t, asked, 50, "a new id is seldom looked for")
-	w.expire(1000)
-	require.Equal(t, windowCost, w.bytes())
+	w.Expire(1000)
+	require.Equal(t, windowCost, w.Bytes())
 }
 
 func TestFiltersSeldomCallForALook(t *testing.T) {
@@ -154,16 +155,4 @@ func TestFiltersSeldomCallForALook(t *testing.T) {
 		}
 	}
 	require.Less(t, wrong, 100, "of a million")
-}
-
-// While a flush reads what others have written, it holds the partition.
-func TestRecordsWithoutIDsAreComparedWithLittle(t *testing.T) {
-	t.Parallel()
-	w := &window{used: time.Now()}
-	require.True(t, w.compares(false))
-	w.used = w.used.Add(-catchUpAfter)
-	require.False(t, w.compares(false))
-	require.True(t, w.compares(true), "it has just caught up")
-	w = nil
-	require.False(t, w.compares(true))
 }
