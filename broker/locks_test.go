@@ -44,7 +44,7 @@ func (tb *testBundle) hold(conn *pgx.Conn, partition string) (release func()) {
 func TestTheSameIDPushedWhileTheLockIsHeldIsStoredOnce(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 2)
-	conn := tb.connect()
+	conn, observer := tb.connect(), tb.connect()
 	for i := range 2 {
 		tb.push(tb.brokers[i], "q", "p", i, i+1) // both brokers know the partition
 	}
@@ -58,7 +58,7 @@ func TestTheSameIDPushedWhileTheLockIsHeldIsStoredOnce(t *testing.T) {
 				all[i] = tb.brokers[i].Push(t.Context(), DefaultTenant, "", []PushItem{item("q", "p", n), item("q", "p", 1000+10*round+i)})
 			})
 		}
-		time.Sleep(40 * time.Millisecond) // both wait for the lock, or in their lanes
+		tb.awaitLockWaiters(observer, 2)
 		release()
 		wg.Wait()
 		statuses := []PushStatus{all[0][0].Status, all[1][0].Status}
@@ -81,6 +81,7 @@ func TestAHeldPartitionIsSkipped(t *testing.T) {
 	for i := range 20 {
 		go func() { stuck <- b.Push(t.Context(), DefaultTenant, "", []PushItem{item("q", "held", 1+i)}) }()
 	}
+	tb.awaitLockWaiters(tb.connect(), 1)
 	for i := range 200 {
 		started := time.Now()
 		tb.push(b, "q", "free", 1+i, 2+i)
@@ -121,7 +122,7 @@ func TestManyHeldPartitionsLeaveTheLanesTheirConnections(t *testing.T) {
 			require.Equal(t, Queued, b.Push(t.Context(), DefaultTenant, "", []PushItem{item("q", fmt.Sprint("held", i), 1)})[0].Status)
 		})
 	}
-	time.Sleep(100 * time.Millisecond)
+	tb.awaitLockWaiters(tb.connect(), cap(b.solo))
 	for i := range 50 {
 		started := time.Now()
 		tb.push(b, "q", "free", 1+i, 2+i)
@@ -392,9 +393,7 @@ func TestDeletingAQueueLocksItOnlyAtTheEnd(t *testing.T) {
 		deleted <- err
 	}()
 	look := tb.connect()
-	require.Eventually(t, func() bool {
-		return tb.count(look, "select count(*) from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'") > 0
-	}, 10*time.Second, 5*time.Millisecond)
+	tb.awaitLockWaiters(look, 1)
 	for _, table := range []string{"queue", "partition", "cursor"} {
 		_, err := look.Exec(t.Context(), "select from "+pgx.Identifier{"waggle", table}.Sanitize()+" for update nowait")
 		require.NoError(t, err, table)
@@ -420,16 +419,15 @@ func TestAcksThatWaitForALockLeaveConnections(t *testing.T) {
 	_, err = tx.Exec(t.Context(), `select from waggle.cursor c join waggle.partition p on p.id = c.partition_id join waggle.queue q on q.id = p.queue_id
 		where q.name = 'held' for update of c`)
 	require.NoError(t, err)
+	tb.labelGoroutines()
 	var waiting sync.WaitGroup
 	for range 20 {
 		waiting.Go(func() { b.Ack(t.Context(), DefaultTenant, QueueMode, held) })
 		waiting.Go(func() { _, _ = b.Extend(t.Context(), DefaultTenant, lease.Lease.String(), 30) })
 	}
 	look := tb.connect()
-	require.Eventually(t, func() bool {
-		return tb.count(look, "select count(*) from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'") > 0
-	}, 10*time.Second, 5*time.Millisecond)
-	time.Sleep(100 * time.Millisecond) // all of them are waiting, for the lock or for a turn
+	tb.awaitLockWaiters(look, 1)
+	tb.awaitSemaphoreUsers(40)
 	began := time.Now()
 	require.True(t, b.Ack(t.Context(), DefaultTenant, QueueMode, free)[0].Success)
 	require.Less(t, time.Since(began), 5*time.Second)
@@ -450,6 +448,7 @@ func TestALockedQueueIsTheTroubleOfItsOwnCalls(t *testing.T) {
 	require.NoError(t, err)
 	_, err = conn.Exec(t.Context(), "select from waggle.queue where name = 'held' for update")
 	require.NoError(t, err)
+	tb.labelGoroutines()
 	var pushes sync.WaitGroup
 	for n := range 40 {
 		name := fmt.Sprint("new", n)
@@ -463,7 +462,8 @@ func TestALockedQueueIsTheTroubleOfItsOwnCalls(t *testing.T) {
 			_, _ = b.Pop(t.Context(), req)
 		})
 	}
-	time.Sleep(200 * time.Millisecond) // for them to begin
+	tb.awaitLockWaiters(tb.connect(), 1)
+	tb.awaitSemaphoreUsers(120)
 	began := time.Now()
 	for n := range 10 {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
@@ -493,11 +493,14 @@ func TestALockedQueueStopsNoOtherTransactions(t *testing.T) {
 	_, err = tx.Exec(t.Context(), `select from waggle.cursor c join waggle.partition p on p.id = c.partition_id join waggle.queue q on q.id = p.queue_id
 		where q.name = 'held' for update of c`)
 	require.NoError(t, err)
+	tb.labelGoroutines()
 	var waiting sync.WaitGroup
 	for range 30 {
 		waiting.Go(func() { _, _ = tb.transact(b, held...) })
 	}
-	time.Sleep(2 * time.Second) // all of them have met the lock
+	tb.awaitSemaphoreUsers(30)
+	tb.await("transactions to retry with the long lock timeout", func() bool { return len(b.joint) == cap(b.joint) })
+	tb.awaitLockWaiters(tb.connect(), cap(b.joint))
 	began := time.Now()
 	_, err = tb.transact(b, free...)
 	require.NoError(t, err)
