@@ -12,6 +12,7 @@ import (
 
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
+	"waggle/internal/retry"
 	"waggle/pg"
 )
 
@@ -250,6 +251,7 @@ const (
 // insist tries to end leases of a queue until the database has done so: nobody else gets their messages before they expire. A broker that
 // stops tries once.
 func (b *Broker) insist(of *activity, end func(context.Context) error) error {
+	backoff := retry.Policy{Initial: 2 * lockedPause, Max: returnPause}.Start()
 	for try := 1; ; try++ {
 		patience := dbTimeout
 		if b.ctx.Err() != nil {
@@ -261,10 +263,7 @@ func (b *Broker) insist(of *activity, end func(context.Context) error) error {
 		if err == nil || try == returnTries || b.ctx.Err() != nil {
 			return err
 		}
-		select {
-		case <-time.After(min(lockedPause<<try, returnPause)):
-		case <-b.ctx.Done():
-		}
+		_ = backoff.Wait(b.ctx) // shutdown ends the wait and leaves one last attempt
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
+	"waggle/internal/retry"
 	"waggle/pg"
 )
 
@@ -62,16 +62,17 @@ const (
 	ReasonDatabase    = "db_error"
 )
 
-const (
-	bundleTries = 12
-	bundlePause = 5 * time.Millisecond
-)
+const bundleTries = 12
+
+// bundleRetry spaces the attempts of a bundle under contention. The delays add up to about 370 ms.
+var bundleRetry = retry.Policy{Initial: 7 * time.Millisecond, Max: 40 * time.Millisecond, Jitter: 0.3}
 
 // run tries until the bundle is committed or given up, and publishes it.
 func (u *bundle) run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*dbTimeout)
 	defer cancel()
 	var held error // what others had locked, if that is why the time is over
+	backoff := bundleRetry.Start()
 	for try := 1; ; try++ {
 		err := u.once(ctx, held != nil)
 		if pg.LockTimedOut(err) {
@@ -93,10 +94,8 @@ func (u *bundle) run(ctx context.Context) error {
 		if errors.Is(err, errAgain) {
 			continue
 		}
-		select {
-		case <-time.After(time.Duration(try)*bundlePause + rand.N(bundlePause)):
-		case <-ctx.Done():
-			return errors.Join(err, context.Cause(ctx))
+		if cause := backoff.Wait(ctx); cause != nil {
+			return errors.Join(err, cause)
 		}
 	}
 }

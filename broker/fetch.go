@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/segment"
+	"waggle/internal/retry"
 	"waggle/pg"
 )
 
@@ -86,7 +87,9 @@ func (b *Broker) Fetch(ctx context.Context, req FetchRequest) (answers []Fetched
 	deadline := time.NewTimer(req.MaxWait)
 	defer deadline.Stop()
 	var looked time.Time
-	for pause, last := firstFetchPause, req.MaxWait <= 0 || len(req.Entries) == 0; ; pause = min(2*pause, lastFetchPause) {
+	backoff := retry.Policy{Initial: firstFetchPause, Max: lastFetchPause}.Start()
+	last := req.MaxWait <= 0 || len(req.Entries) == 0
+	for {
 		if err := b.fetching.Acquire(ctx, wanted); err != nil {
 			return nil, nil, err
 		}
@@ -108,7 +111,7 @@ func (b *Broker) Fetch(ctx context.Context, req FetchRequest) (answers []Fetched
 			return answers, release, nil
 		}
 		release()
-		look := time.NewTimer(pause)
+		look := time.NewTimer(backoff.Next())
 		select {
 		case <-news:
 			time.Sleep(newsPause - time.Since(looked))

@@ -16,6 +16,8 @@ import (
 	"github.com/MicahParks/keyfunc/v3"
 	"github.com/golang-jwt/jwt/v5"
 	"go.uber.org/zap"
+
+	"waggle/internal/retry"
 )
 
 const (
@@ -143,19 +145,19 @@ func (p *published) current() *keySet { return p.set.Load() }
 func (p *published) run(ctx context.Context) error {
 	defer p.client.CloseIdleConnections()
 	defer p.finish()
-	retry := firstRetry
+	backoff := retry.Policy{Initial: firstRetry, Max: maxRetry}.Start()
 	for {
 		p.begin()
 		wait := p.refresh
 		if err := p.fetch(ctx); err != nil && ctx.Err() == nil {
-			wait = min(retry, p.refresh)
-			if p.arrived.Load() { // until then the broker takes no traffic
-				retry = min(2*retry, maxRetry)
+			if !p.arrived.Load() { // the broker is not ready without keys, so keep the delay short
+				backoff.Reset()
 			}
+			wait = min(backoff.Next(), p.refresh)
 			p.logger.Warn("keys for tokens cannot be fetched; the last ones stay", zap.String("code", "WG0043"), zap.String("url", p.shown),
 				zap.Duration("next_try", wait), zap.Error(err))
 		} else {
-			retry = firstRetry
+			backoff.Reset()
 		}
 		p.finish()
 		timer := time.NewTimer(wait)
