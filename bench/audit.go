@@ -70,7 +70,7 @@ func (t *Tally) String() string {
 	if t.Stored == nil || t.Delivered > 0 {
 		text += fmt.Sprintf(", %d delivered", t.Delivered)
 	}
-	return text + fmt.Sprintf(", %d lost, %d twice, %d out of order, %d foreign", t.Lost, t.Duplicates, t.Disordered, t.Foreign)
+	return text + fmt.Sprintf(", %d lost, %d duplicated, %d out of order, %d foreign", t.Lost, t.Duplicates, t.Disordered, t.Foreign)
 }
 
 // tallyStored compares what was acknowledged with what the database holds. Of calls that were never answered either may be true.

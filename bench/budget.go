@@ -64,18 +64,18 @@ type rowSpec struct {
 var budget = []rowSpec{
 	{
 		name: "push1", work: "batch 1, 256 connections, 16 partitions",
-		side: sidePush1, yardstick: sideNoStore, against: "the same requests parsed and answered, not stored", budget: 0.55,
+		side: sidePush1, yardstick: sideNoStore, against: "the same requests handled without storing them", budget: 0.55,
 	},
 	{
 		name: "push1wide", work: "batch 1, 256 connections, 1,000 partitions",
-		side: sidePush1Wide, yardstick: sideNoStore, against: "the same requests parsed and answered, not stored", budget: 0.40,
+		side: sidePush1Wide, yardstick: sideNoStore, against: "the same requests handled without storing them", budget: 0.40,
 	},
 	{
 		name: "push100", work: "batch 100, 16 connections, 16 partitions",
-		side: sidePush100, yardstick: sideBlobs, against: "16 connections inserting ready blobs of 100, one commit each", budget: 0.6,
+		side: sidePush100, yardstick: sideBlobs, against: "16 connections inserting prebuilt blobs of 100 messages, one commit each", budget: 0.6,
 	},
 	{
-		name: "drain100", work: "pop and ack of stored records in no cache, 16 consumers, batch 100",
+		name: "drain100", work: "pop and ack of stored, uncached records, 16 consumers, batch 100",
 		side: sideDrain100, yardstick: sidePush100, against: "push100", budget: 0.8,
 	},
 	{
@@ -95,19 +95,19 @@ var budget = []rowSpec{
 		side: sideCluster, yardstick: sidePush100, against: "push100 on one broker", budget: 0.8,
 	},
 	{
-		name: "autopilot64", work: "4 consumers that leave batch and partitions to the broker, 64 sparse partitions",
+		name: "autopilot64", work: "4 consumers that let the broker choose batch size and partition count, 64 sparse partitions",
 		side: sidePilot64, yardstick: sideFixed64, against: "the same with the defaults (200, 1)", budget: 1.3,
 	},
 	{
-		name: "autopilot1", work: "the same, 1 dense partition",
+		name: "autopilot1", work: "4 autopilot consumers, 1 dense partition",
 		side: sidePilot1, yardstick: sideFixed1, against: "the same with the defaults (200, 1)", budget: 0.97,
 	},
 	{
-		name: "autopilot16", work: "16 such consumers, 16 dense partitions",
+		name: "autopilot16", work: "16 autopilot consumers, 16 dense partitions",
 		side: sidePilot16, yardstick: sideFixed16, against: "the same with the defaults (200, 1)", budget: 0.97,
 	},
 	{
-		name: "move100", work: "pop 100, then one transaction that acknowledges them and pushes them on; 16 consumers keeping up",
+		name: "move100", work: "pop 100, then ack and forward them in one transaction; 16 consumers keeping up",
 		side: sideMove, yardstick: sideMoveApart, against: "the same with a push and an ack instead of the transaction", budget: 0.8,
 	},
 	{
@@ -115,35 +115,35 @@ var budget = []rowSpec{
 		side: sideSparse, yardstick: sideDense, against: "the same 1,000 alone", budget: 0.8,
 	},
 	{
-		name: "pipeline", work: "three stages: pop 100, one transaction that acknowledges and pushes on; counted at the end of the last",
+		name: "pipeline", work: "three stages that each pop 100, then ack and forward in one transaction; counted after the last stage",
 		side: sidePipeline, yardstick: sidePipeApart, against: "the same with a push and an ack instead of each transaction",
 	},
 	{
-		name: "fan-out", work: "push100 with --groups groups that each consume everything; deliveries",
+		name: "fan-out", work: "push100 with --groups groups that each consume every message; counts deliveries",
 		side: sideFanOut, yardstick: sideOneGroup, against: "one group",
 	},
 	{
-		name: "mixed", work: "push, drain, pipeline, fan-out and wake at once, a tenant for each; messages of all",
-		side: sideMixed, yardstick: sideMixedOne, against: "the same by one tenant",
+		name: "mixed", work: "push, drain, pipeline, fan-out and wake concurrently, one tenant each; counts all messages",
+		side: sideMixed, yardstick: sideMixedOne, against: "the same with a single tenant",
 	},
 	{
 		name: "held", work: "live100 at half its rate, open loop, 16 partitions, a snapshot held for --held",
-		side: sideHeld, yardstick: sideUnheld, against: "the same without; p99 of the last sixth <= 3x that of the first", budget: 0.9,
+		side: sideHeld, yardstick: sideUnheld, against: "the same without the snapshot; p99 of the last sixth <= 3x that of the first", budget: 0.9,
 	},
 	{
-		name: "idle", work: "SQL statements a second of the busiest broker, --standing partitions that were used once, 1,000 parked pops",
+		name: "idle", work: "SQL statements per second on the busiest broker, with --standing partitions used once and 1,000 waiting long polls",
 		side: sideStanding, against: "at most 5",
 	},
 	{
-		name: "memory", work: "kB of a broker for a parked pop at --parked-pops, and for an idle partition at --standing",
+		name: "memory", work: "broker memory in kB per waiting long poll at --parked-pops, and per idle partition at --standing",
 		side: sideStanding, against: "at most 30 and 1",
 	},
 	{
 		name: "wake50", work: "wake while push100 runs at half its rate, open loop",
-		side: sideWake50, yardstick: sideUpdate, against: "one-row UPDATE and COMMIT of an idle machine; for information",
+		side: sideWake50, yardstick: sideUpdate, against: "one-row UPDATE and COMMIT on an idle machine; informational",
 	},
 	{
-		name: "wake", work: "push on one broker to the answer of a pop parked on another, idle",
+		name: "wake", work: "latency from a push on one broker to the long-poll response on another, idle cluster",
 		side: sideWake, yardstick: sideUpdate, against: "one-row UPDATE and COMMIT: p50 <= 2x + 1 ms, p99 <= 3x + 5 ms",
 	},
 }

@@ -49,7 +49,7 @@ func LoadCluster(path string) (Cluster, error) {
 		return Cluster{}, fmt.Errorf("read cluster file %s: %w", path, err)
 	}
 	if len(c.Brokers) == 0 {
-		return Cluster{}, fmt.Errorf("cluster file %s names no brokers", path)
+		return Cluster{}, fmt.Errorf("cluster file %s lists no brokers", path)
 	}
 	return c, nil
 }
@@ -85,7 +85,7 @@ type OwnCluster struct {
 func StartCluster(ctx context.Context, program string, brokers int, flags ...string) (*OwnCluster, error) {
 	dir, err := os.MkdirTemp("", "waggle-bench-")
 	if err != nil {
-		return nil, fmt.Errorf("make directory: %w", err)
+		return nil, fmt.Errorf("create directory: %w", err)
 	}
 	own := &OwnCluster{dir: dir}
 	// PostgreSQL may have to run under another account, which must be able to pass.
@@ -122,7 +122,7 @@ func (o *OwnCluster) awaitReady(ctx context.Context, path string) (Cluster, erro
 		}
 		select {
 		case <-o.process.done:
-			return Cluster{}, fmt.Errorf("dev cluster ended: %w\n%s", o.process.err, o.process.tail())
+			return Cluster{}, fmt.Errorf("dev cluster exited: %w\n%s", o.process.err, o.process.tail())
 		case <-ctx.Done():
 			return Cluster{}, fmt.Errorf("wait for dev cluster: %w\n%s", ctx.Err(), o.process.tail())
 		case <-time.After(50 * time.Millisecond):
@@ -147,7 +147,7 @@ func freePorts(n int) (int, error) {
 			return base, nil
 		}
 	}
-	return 0, fmt.Errorf("find %d free ports in a row: none", n)
+	return 0, fmt.Errorf("cannot find %d consecutive free ports", n)
 }
 
 func listenAll(n int) (base int, err error) {
@@ -218,7 +218,7 @@ func (p *process) stop() error {
 	}
 	_ = p.command.Process.Kill()
 	<-p.done
-	return fmt.Errorf("%s did not end within %v and was killed", p.command.Path, stopPatience)
+	return fmt.Errorf("%s did not exit within %v and was killed", p.command.Path, stopPatience)
 }
 
 // tail is the end of the child's output.

@@ -68,7 +68,7 @@ func statusBytes(pid int, field string) (int64, error) {
 			return n << 10, err
 		}
 	}
-	return 0, fmt.Errorf("no %s", field)
+	return 0, fmt.Errorf("missing field %s", field)
 }
 
 // ticksPerSecond is USER_HZ, in which the kernel reports processor time to programs on every Linux.
@@ -95,7 +95,7 @@ func readProcess(pid int) (processStat, error) {
 func parseProcess(content []byte) (processStat, error) {
 	at := bytes.LastIndexByte(content, ')')
 	if at < 0 {
-		return processStat{}, errors.New("no program name")
+		return processStat{}, errors.New("missing program name")
 	}
 	fields := strings.Fields(string(content[at+1:]))
 	const state, parent, user, childSystem = 3, 4, 14, 17

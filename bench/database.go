@@ -133,7 +133,7 @@ func (d *database) settle(ctx context.Context) error {
 // stored is how many messages the log of a queue holds.
 func (d *database) stored(ctx context.Context, queue string) (messages int64, err error) {
 	if err := d.conn.QueryRow(ctx, countStored, queue).Scan(&messages); err != nil {
-		return 0, fmt.Errorf("count what was stored: %w", err)
+		return 0, fmt.Errorf("count stored messages: %w", err)
 	}
 	return messages, nil
 }
@@ -154,7 +154,7 @@ func (d *database) awaitNone(ctx context.Context, patience time.Duration, what, 
 	for {
 		var left int64
 		if err := d.conn.QueryRow(ctx, count, args...).Scan(&left); err != nil {
-			return fmt.Errorf("count partitions that wait for their %s: %w", what, err)
+			return fmt.Errorf("count partitions awaiting their %s: %w", what, err)
 		}
 		if left == 0 {
 			return nil

@@ -1,15 +1,15 @@
-// Package bench measures a cluster against the machine it stands on.
+// Package bench measures a cluster relative to the machine it runs on.
 //
-// A row of the report is a ratio: what the cluster does, divided by a yardstick that the same machine managed in the
-// same run. A yardstick is the least that the work could cost: the same requests answered without storing them, ready
-// blobs inserted straight into the same PostgreSQL, one row updated. Ratios survive a change of machine, absolute
-// numbers do not.
+// Each scenario (Row) reports a ratio: the cluster's result divided by a baseline measured on the same machine in the
+// same run. A baseline is the minimum cost of the work: handling the same requests without storing them, inserting
+// prebuilt blobs directly into the same PostgreSQL server, or updating one row. Ratios are comparable across machines;
+// absolute numbers are not.
 //
-// Work is done in sides, a few seconds each. A round runs each needed side once, in turn, so that a slow minute of
-// the machine hits value and yardstick alike; a row is the median of its rounds. Every side also counts the processor
-// time of brokers, of PostgreSQL and of this load generator, and the commits and WAL it caused: regressions show there
-// first. What is drained is audited: each message must arrive once, in the order in which its connection pushed it.
+// A measurement (side) lasts a few seconds. A round runs each required measurement once, in sequence, so a temporary
+// slowdown affects the result and its baseline equally. A scenario reports the median of its rounds. Each measurement
+// also records commits, WAL volume and the CPU time of the brokers, PostgreSQL and the load generator, where regressions
+// appear first. Consumed messages are audited: each must arrive exactly once, in the order its connection pushed it.
 //
-// The load generator shares the processors with what it measures, so it must be cheap: requests are byte templates in
-// which ids are patched in place, connections are plain sockets, answers are searched rather than parsed.
+// The load generator shares CPUs with the system under test, so it must be cheap: requests are byte templates with IDs
+// patched in place, connections are plain sockets, and responses are scanned rather than parsed.
 package bench

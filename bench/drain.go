@@ -80,7 +80,7 @@ func (l *drainLoad) work(ctx context.Context, s span, deadline time.Time, c *cou
 		if err == nil {
 			for _, mark := range taken.marks {
 				if !l.audit.delivered(mark) {
-					err = fmt.Errorf("pop: a message of somebody else: %q", mark)
+					err = fmt.Errorf("pop: received a message from another producer: %q", mark)
 				}
 			}
 		}
@@ -239,12 +239,12 @@ func (d *delivery) decode(body []byte) error {
 			return fmt.Errorf("pop: decode payload: %w", err)
 		}
 		if payload.Bench != m.TransactionID {
-			return fmt.Errorf("pop: payload %q under transaction id %q", payload.Bench, m.TransactionID)
+			return fmt.Errorf("pop: payload %q does not match transaction id %q", payload.Bench, m.TransactionID)
 		}
 		d.marks, d.partitions = append(d.marks, []byte(m.TransactionID)), append(d.partitions, []byte(m.PartitionID))
 	}
 	if len(d.marks) == 0 {
-		return errors.New("pop: no messages in a 200")
+		return errors.New("pop: status 200 with no messages")
 	}
 	return nil
 }

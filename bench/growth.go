@@ -71,7 +71,7 @@ const activePartitions = 1000
 
 var growthAxes = []growthAxis{
 	{
-		name: "partitions", work: "partitions of the queue, at most 1,000 of them in use", unit: "messages/s",
+		name: "partitions", work: "partitions in the queue, at most 1,000 of them active", unit: "messages/s",
 		sizes: []int64{10, 100, 1_000, 10_000, 100_000, 1_000_000},
 		measure: func(r *runner, ctx context.Context, at int64) (*sample, float64, error) {
 			shape := live100Shape()
@@ -82,8 +82,8 @@ var growthAxes = []growthAxis{
 		},
 	},
 	{
-		name: "groups", work: "groups that each consume everything, 16 consumers or one a group", unit: "deliveries/s",
-		judged: "each group is given every message",
+		name: "groups", work: "groups that each consume every message, with 16 consumers or one per group", unit: "deliveries/s",
+		judged: "each group receives every message",
 		sizes:  []int64{1, 3, 10, 30, 100},
 		measure: func(r *runner, ctx context.Context, at int64) (*sample, float64, error) {
 			shape := live100Shape()
@@ -93,7 +93,7 @@ var growthAxes = []growthAxis{
 	},
 	{
 		name: "connections", work: "connections that push one message at a time", unit: "messages/s",
-		judged: "few connections do not fill the machine",
+		judged: "a few connections do not saturate the machine",
 		sizes:  []int64{1, 10, 100, 300, 1_000, 3_000, 10_000},
 		measure: func(r *runner, ctx context.Context, at int64) (*sample, float64, error) {
 			got, err := r.pushSide(ctx, "growth", int(at), 1, partitions, r.targets[:1])
@@ -104,7 +104,7 @@ var growthAxes = []growthAxis{
 		},
 	},
 	{
-		name: "parked", work: "pops that are parked on another queue of the same broker", unit: "messages/s",
+		name: "parked", work: "long polls waiting on another queue of the same broker", unit: "messages/s",
 		sizes: []int64{0, 100, 1_000, 10_000},
 		measure: func(r *runner, ctx context.Context, at int64) (*sample, float64, error) {
 			queue, _, err := r.newQueue(ctx, "parked", 1)
@@ -123,8 +123,8 @@ var growthAxes = []growthAxis{
 		},
 	},
 	{
-		name: "payload", work: "bytes of a payload, up to 1 MB in a batch", unit: "MB/s",
-		judged: "messages of a size are not comparable with those of another",
+		name: "payload", work: "payload size in bytes, up to 1 MB per batch", unit: "MB/s",
+		judged: "message rates are not comparable across payload sizes",
 		sizes:  []int64{100, 1_000, 10_000, 100_000, 1_000_000},
 		measure: func(r *runner, ctx context.Context, at int64) (*sample, float64, error) {
 			shape := live100Shape()
@@ -135,7 +135,7 @@ var growthAxes = []growthAxis{
 		},
 	},
 	{
-		name: "backlog", work: "records that wait when it begins", unit: "messages/s",
+		name: "backlog", work: "records in the backlog at the start", unit: "messages/s",
 		sizes: []int64{0, 10_000, 100_000, 1_000_000, 10_000_000},
 		measure: func(r *runner, ctx context.Context, at int64) (*sample, float64, error) {
 			shape := live100Shape()
@@ -144,7 +144,7 @@ var growthAxes = []growthAxis{
 		},
 	},
 	{
-		name: "days", work: "days of retention, 100,000 old records a day, of which one day's expire meanwhile", unit: "messages/s",
+		name: "days", work: "days of retention, with 100,000 old records per day; one day of records expires during the run", unit: "messages/s",
 		sizes: []int64{0, 1, 3, 10, 30},
 		measure: func(r *runner, ctx context.Context, at int64) (*sample, float64, error) {
 			shape := live100Shape()
@@ -323,7 +323,7 @@ func (g *GrowthReport) add(p Point) {
 }
 
 func (p *Point) String() string {
-	return fmt.Sprintf("%-11s %9d  %10.0f %s, %.2f of the best smaller, p99 %.1f ms", p.Axis, p.At, p.Rate, p.Unit, p.Relative, p.P99)
+	return fmt.Sprintf("%-11s %9d %10.0f %s, %.2f of the best smaller size, p99 %.1f ms", p.Axis, p.At, p.Rate, p.Unit, p.Relative, p.P99)
 }
 
 // verdict says of a whole axis whether it is flat, and where it is not.
@@ -371,13 +371,13 @@ const (
 // fillDays stores what a queue of so many days holds, and lets retention have the oldest of them from now on.
 func (r *runner) fillDays(ctx context.Context, load pushLoad, days int) error {
 	if r.db == nil {
-		return errors.New("the database's URL is needed")
+		return errors.New("a database URL is required")
 	}
 	if _, err := fillBefore(ctx, load, int64(days)*recordsPerDay); err != nil {
 		return err
 	}
 	if _, err := r.db.conn.Exec(ctx, ageLog, load.queue, days, expiresWithin); err != nil {
-		return fmt.Errorf("age the log: %w", err)
+		return fmt.Errorf("backdate records: %w", err)
 	}
 	if err := r.db.settle(ctx); err != nil {
 		return err
@@ -392,12 +392,12 @@ func (r *runner) fillDays(ctx context.Context, load pushLoad, days int) error {
 func (r *runner) checkRetired(ctx context.Context, queue string) error {
 	var retired int64
 	if err := r.db.conn.QueryRow(ctx, countRetired, queue).Scan(&retired); err != nil {
-		return fmt.Errorf("count what retention took: %w", err)
+		return fmt.Errorf("count records deleted by retention: %w", err)
 	}
 	if retired == 0 {
-		r.note("days: retention took nothing within a side of %v", r.config.Side)
+		r.note("days: retention deleted nothing during a measurement of %v", r.config.Side)
 	} else {
-		r.say("retention took %d records", retired)
+		r.say("retention deleted %d records", retired)
 	}
 	return nil
 }
@@ -405,7 +405,7 @@ func (r *runner) checkRetired(ctx context.Context, queue string) error {
 // WriteText writes the report as a table.
 func (g *GrowthReport) WriteText(w io.Writer) {
 	out := tabwriter.NewWriter(w, 0, 4, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(out, "axis\tat\trate\tunit\trelative\tflat\tp50 ms\tp99 ms\tbroker us\tpostgres us\tbroker MB\tlost\ttwice\tout of order\t")
+	fmt.Fprintln(out, "axis\tat\trate\tunit\trelative\tflat\tp50 ms\tp99 ms\tbroker us\tpostgres us\tbroker MB\tlost\tduplicated\tout of order\t")
 	for _, p := range g.Points {
 		flat := "no"
 		if p.Flat {
@@ -419,7 +419,7 @@ func (g *GrowthReport) WriteText(w io.Writer) {
 			p.BrokerMicros, p.PostgresMicros, float64(p.Resident)/(1<<20), audit)
 	}
 	out.Flush()
-	fmt.Fprintf(w, "Flat is what lies at most %.0f %% below the best of the smaller sizes. Closed loops: a latency grows with what is in flight.\n",
+	fmt.Fprintf(w, "Flat means at most %.0f %% below the best result at a smaller size. The load is closed-loop, so latency grows with the requests in flight.\n",
 		100*flatWithin)
 	for _, a := range append(slices.Clone(growthAxes), axisOfBrokers) {
 		if !slices.ContainsFunc(g.Points, func(p Point) bool { return p.Axis == a.name }) {

@@ -76,12 +76,12 @@ type hostileCase struct {
 var hostileCases = []hostileCase{
 	{name: "snapshot", work: "a snapshot is held", begin: (*runner).holdSnapshot},
 	{name: "idle", work: "a session that has read the hot tables stays idle in its transaction", begin: (*runner).holdIdle},
-	{name: "checkpoints", work: "checkpoints without a pause", begin: repeating(&checkpoint, 0)},
-	{name: "vacuum", work: "vacuum of the hot tables without a pause", begin: repeating(&vacuumHotTables, 0)},
-	{name: "backends", work: "all connections of the brokers are ended every second", begin: repeating(&endBackends, time.Second)},
-	{name: "restart", work: "PostgreSQL is shut down and started again", blow: true, lacks: lacksServer, begin: (*runner).restart},
+	{name: "checkpoints", work: "continuous checkpoints", begin: repeating(&checkpoint, 0)},
+	{name: "vacuum", work: "continuous vacuum of the hot tables", begin: repeating(&vacuumHotTables, 0)},
+	{name: "backends", work: "all broker database connections are terminated every second", begin: repeating(&endBackends, time.Second)},
+	{name: "restart", work: "PostgreSQL is shut down and restarted", blow: true, lacks: lacksServer, begin: (*runner).restart},
 	{
-		name: "crash", work: "a server process is killed: PostgreSQL ends all others and recovers", blow: true, lacks: lacksProcesses,
+		name: "crash", work: "a backend is killed: PostgreSQL terminates all others and runs crash recovery", blow: true, lacks: lacksProcesses,
 		begin: (*runner).crash,
 	},
 	{name: "broker", work: "one broker of several is killed; consumers are on another one", blow: true, lacks: lacksBroker, begin: (*runner).killBroker},
@@ -104,22 +104,22 @@ func Hostile(ctx context.Context, cluster Cluster, config Config, names []string
 		return nil, err
 	}
 	if r.db == nil {
-		return nil, errors.New("the database's URL is needed")
+		return nil, errors.New("a database URL is required")
 	}
 	out := &HostileReport{Cases: []HostileCase{}}
 	r.round, r.current = r.config.Rounds-1, sideLive100 // there is one round
 	most, err := r.maximum(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("measure the maximum: %w", err)
+		return nil, fmt.Errorf("measure maximum throughput: %w", err)
 	}
-	r.say("maximum %.0f/s, offered is half of it", most)
+	r.say("maximum %.0f/s; offering half that rate", most)
 	for _, c := range hostileCases {
 		if !slices.Contains(names, c.name) {
 			continue
 		}
 		if c.lacks != nil {
 			if missing := c.lacks(r); missing != "" {
-				r.note("%s is left out: %s", c.name, missing)
+				r.note("%s skipped: %s", c.name, missing)
 				continue
 			}
 		}
@@ -128,7 +128,7 @@ func Hostile(ctx context.Context, cluster Cluster, config Config, names []string
 			return nil, fmt.Errorf("case %s: %w", c.name, err)
 		}
 		out.Cases = append(out.Cases, *got)
-		r.say("%-12s kept %.2f, p99 %.1f / %.1f / %.1f ms, longest gap %.0f ms, %d failed calls, %s",
+		r.say("%-12s kept %.2f, p99 %.1f / %.1f / %.1f ms, longest gap %.0f ms, %d failed requests, %s",
 			c.name, got.Kept, got.P99Before, got.P99During, got.P99After, got.LongestGap, got.Failed, &got.Audit)
 	}
 	info := r.report(nil)
@@ -357,7 +357,7 @@ func repeating(sql *string, pause time.Duration) func(*runner, context.Context) 
 
 func lacksServer(r *runner) string {
 	if r.cluster.restart == nil {
-		return "it takes the server of a cluster that bench has started"
+		return "requires a PostgreSQL server started by bench"
 	}
 	return ""
 }
@@ -390,7 +390,7 @@ func (r *runner) crash(ctx context.Context) (func() error, error) {
 
 func lacksBroker(r *runner) string {
 	if n := len(r.cluster.Brokers); n < 2 || r.cluster.Brokers[n-1].PID <= 0 {
-		return "it takes two brokers on this machine"
+		return "requires two brokers on this machine"
 	}
 	return ""
 }
@@ -419,7 +419,7 @@ func (r *runner) reopen(ctx context.Context) error {
 // WriteText writes the report as a table.
 func (h *HostileReport) WriteText(w io.Writer) {
 	out := tabwriter.NewWriter(w, 0, 4, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(out, "case\toffered/s\tkept\tp99 before\tduring\tafter ms\tlongest gap ms\trecovery ms\tfailed\tlost\ttwice\tout of order\t")
+	fmt.Fprintln(out, "case\toffered/s\tkept\tp99 before\tduring\tafter ms\tlongest gap ms\trecovery ms\tfailed\tlost\tduplicated\tout of order\t")
 	for _, c := range h.Cases {
 		fmt.Fprintf(out, "%s\t%.0f\t%.2f\t%.1f\t%.1f\t%.1f\t%.0f\t%s\t%d\t%d\t%d\t%d\t\n", c.Name, c.Offered, c.Kept, c.P99Before, c.P99During, c.P99After,
 			c.LongestGap, cell("%.0f", c.Recovery), c.Failed, c.Audit.Lost, c.Audit.Duplicates, c.Audit.Disordered)

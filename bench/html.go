@@ -101,7 +101,7 @@ func ratioPlot(row Row) pages.HTML {
 	if row.Ratio != nil {
 		median = *row.Ratio
 	}
-	return barPlot(row.Name+" of each round", median, points, budget)
+	return barPlot(row.Name+" per round", median, points, budget)
 }
 
 // barPlot draws a value as a bar, single measurements of it as dots, and a limit as a line.

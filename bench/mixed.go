@@ -54,12 +54,12 @@ func (c *commonStart) await(ctx context.Context) span {
 func (r *runner) mixedSide(ctx context.Context, side string) (*sample, error) {
 	parts := mixedParts
 	if len(r.targets) < 2 {
-		r.note("one broker only: mixed has no part wake")
+		r.note("only one broker: mixed runs without its wake workload")
 		parts = parts[:len(parts)-1]
 	}
 	apart := side == sideMixed
 	if apart && !r.tenancy(ctx) {
-		r.note("the brokers serve one tenant only: so does mixed")
+		r.note("the brokers are single-tenant: mixed uses one tenant")
 		apart = false
 	}
 	start := &commonStart{ready: make(chan struct{}, len(parts)), begun: make(chan struct{})}

@@ -38,7 +38,7 @@ func ServeNoStore(ctx context.Context, lifeline io.Reader, out io.Writer) error 
 		Draining: func() bool { return false }, Gatherer: registry, Registerer: registry, Logger: zap.NewNop(),
 	})
 	if err != nil {
-		return fmt.Errorf("build http side: %w", err)
+		return fmt.Errorf("create HTTP server: %w", err)
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -112,7 +112,7 @@ type noStore struct {
 func startNoStore(ctx context.Context, program string) (*noStore, error) {
 	dir, err := os.MkdirTemp("", "waggle-bench-")
 	if err != nil {
-		return nil, fmt.Errorf("make directory: %w", err)
+		return nil, fmt.Errorf("create directory: %w", err)
 	}
 	n := &noStore{dir: dir}
 	command := exec.Command(program, "bench", "no-store")

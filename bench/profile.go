@@ -181,7 +181,7 @@ func (r *runner) statements(ctx context.Context) (map[int64]statementCount, bool
 	}
 	rows, err := r.db.conn.Query(ctx, readStatements)
 	if err != nil {
-		r.note("no statements in the profile, pg_stat_statements is not to be had: %v", err)
+		r.note("no statements in the profile: pg_stat_statements is unavailable: %v", err)
 		return nil, false
 	}
 	defer rows.Close()
@@ -196,7 +196,7 @@ func (r *runner) statements(ctx context.Context) (map[int64]statementCount, bool
 		out[id] = c
 	}
 	if err := rows.Err(); err != nil {
-		r.note("no statements in the profile, pg_stat_statements is not to be had: %v", err)
+		r.note("no statements in the profile: pg_stat_statements is unavailable: %v", err)
 		return nil, false
 	}
 	return out, true
@@ -256,16 +256,16 @@ func (p *Profile) text() string {
 	var out strings.Builder
 	table := tabwriter.NewWriter(&out, 0, 0, 2, ' ', 0)
 	functions := func(title string, list []FunctionShare) {
-		fmt.Fprintf(table, "%s\town %%\twith callees %%\n", title)
+		fmt.Fprintf(table, "%s\tself %%\tcumulative %%\n", title)
 		for _, f := range list {
 			fmt.Fprintf(table, "%s\t%.1f\t%.1f\n", withoutTypes(f.Function), 100*f.Own, 100*f.All)
 		}
 		fmt.Fprintln(table)
 	}
-	functions("processor time of the first broker", p.CPU)
+	functions("CPU time of the first broker", p.CPU)
 	functions("bytes allocated by the first broker", p.Allocations)
 	if len(p.Statements) > 0 {
-		fmt.Fprintln(table, "statement\tcalls\tms\tus a call\trows\tWAL bytes\tblocks")
+		fmt.Fprintln(table, "statement\tcalls\tms\tus per call\trows\tWAL bytes\tblocks")
 		for _, s := range p.Statements {
 			fmt.Fprintf(table, "%s\t%d\t%.0f\t%.0f\t%d\t%d\t%d\n", s.Statement, s.Calls, s.Millis, 1000*s.Millis/float64(s.Calls), s.Rows, s.WAL, s.Blocks)
 		}

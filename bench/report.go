@@ -125,7 +125,7 @@ func (r *runner) report(specs []rowSpec) *Report {
 	if r.db != nil {
 		out.Run.Postgres = r.db.version
 		if r.db.cannotCheckpoint {
-			out.Notes = append(out.Notes, "no right to checkpoint: sides did not start alike")
+			out.Notes = append(out.Notes, "no privilege to run CHECKPOINT: measurements did not start from the same state")
 		}
 	}
 	for _, spec := range specs {
@@ -344,7 +344,7 @@ func perMessage(samples []*sample, of func(*sample) float64) *float64 {
 // WriteText writes the report as a table.
 func (r *Report) WriteText(w io.Writer) {
 	out := tabwriter.NewWriter(w, 0, 4, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(out, "row\tvalue\tyardstick\tratio\tof rounds\tbudget\tmet\tp50 ms\tp99 ms\tbroker us\tpostgres us\tload us\tcommits\twal B\tpeak MB\t")
+	fmt.Fprintln(out, "scenario\tvalue\tbaseline\tratio\trange\ttarget\tmet\tp50 ms\tp99 ms\tbroker us\tpostgres us\tload us\tcommits\twal B\tpeak MB\t")
 	for _, row := range r.Rows {
 		format := "%.0f"
 		yardstick := row.Yardstick
@@ -362,8 +362,8 @@ func (r *Report) WriteText(w io.Writer) {
 			cell("%.4f", row.Commits), cell("%.0f", row.WAL), megabytes(row.PeakMemory))
 	}
 	out.Flush()
-	fmt.Fprintf(w, "\nCosts are processor time, writing transactions and WAL a message; the peak is that of one broker. Medians of %d rounds of %.1f s\n"+
-		"a side, beside them the lowest and the highest ratio of a round, or value where there is no ratio;\n"+
+	fmt.Fprintf(w, "\nCosts are CPU time, write transactions and WAL per message; peak memory is per broker. Medians of %d rounds of %.1f s\n"+
+		"per measurement. The range is the lowest and highest ratio across rounds, or value if there is no ratio.\n"+
 		"%d processors, %d brokers, PostgreSQL %s, waggle %s, ack of %s.\n",
 		r.Run.Rounds, r.Run.Side, r.Run.Processors, r.Run.Brokers, orUnknown(r.Run.Postgres), r.Run.Version, r.Run.Ack)
 	for _, row := range r.Rows {
@@ -379,19 +379,19 @@ func (r *Report) WriteText(w io.Writer) {
 			fmt.Fprintf(w, "  p99 of the first sixth %.2f ms, of the last %.2f ms\n", *row.P99First, *row.P99Last)
 		}
 		if row.Mean != nil {
-			fmt.Fprintf(w, "  the busiest broker, which leads: %.1f statements/s; all in the mean: %.1f\n", *row.Busiest, *row.Mean)
+			fmt.Fprintf(w, "  busiest broker (the leader): %.1f statements/s; mean of all brokers: %.1f\n", *row.Busiest, *row.Mean)
 		}
 		if row.PartitionKB != nil {
-			fmt.Fprintf(w, "  %.2f kB a parked pop (limit %.0f), %.2f kB an idle partition (limit %.0f)\n", row.Value, *row.Budget, *row.PartitionKB, *row.PartitionLimit)
+			fmt.Fprintf(w, "  %.2f kB per waiting long poll (limit %.0f), %.2f kB per idle partition (limit %.0f)\n", row.Value, *row.Budget, *row.PartitionKB, *row.PartitionLimit)
 		}
 		for _, p := range row.Parts {
 			fmt.Fprintf(w, "  %s: %.0f messages/s, p50 %.1f ms, p99 %.1f ms\n", p.Name, p.Rate, p.P50, p.P99)
 		}
 		for _, c := range row.Standing {
-			fmt.Fprintf(w, "  %s, %d of them: %.2f kB each, together %+.2f statements/s and broker\n", c.Thing, c.Count, c.Bytes/1024, c.Statements)
+			fmt.Fprintf(w, "  %s (count %d): %.2f kB each, in total %+.2f statements/s per broker\n", c.Thing, c.Count, c.Bytes/1024, c.Statements)
 		}
 		if row.Failed > 0 {
-			fmt.Fprintf(w, "  %d calls failed\n", row.Failed)
+			fmt.Fprintf(w, "  %d requests failed\n", row.Failed)
 		}
 	}
 	writeProfiles(w, r.Profiles)

@@ -135,7 +135,7 @@ func selectRows(names []string) ([]rowSpec, error) {
 	}
 	for _, name := range names {
 		if !slices.Contains(RowNames(), name) {
-			return nil, fmt.Errorf("there is no row %q", name)
+			return nil, fmt.Errorf("unknown scenario %q", name)
 		}
 	}
 	return specs, nil
@@ -151,7 +151,7 @@ func (r *runner) open(ctx context.Context) error {
 		}
 	}
 	if r.cluster.Postgres == "" {
-		r.note("the database's URL is not known: no yardsticks on it, no counters")
+		r.note("no database URL: database baselines and counters are skipped")
 		return nil
 	}
 	var err error
@@ -234,13 +234,13 @@ func (r *runner) sidesOf(specs []rowSpec) []string {
 		delete(needed, sideUpdate)
 	}
 	if len(r.cluster.Brokers) < 2 && (needed[sideCluster] || needed[sideWake] || needed[sideWake50]) {
-		r.note("cluster and wake need two brokers and are left out")
+		r.note("cluster and wake skipped: they require two brokers")
 		delete(needed, sideCluster)
 		delete(needed, sideWake)
 		delete(needed, sideWake50)
 	}
 	if r.db == nil && needed[sideHeld] {
-		r.note("held needs the database's URL and is left out")
+		r.note("held skipped: it requires a database URL")
 		delete(needed, sideHeld)
 		delete(needed, sideUnheld)
 	}
@@ -268,10 +268,10 @@ func (r *runner) measure(ctx context.Context, round int, side string) error {
 		if got.failure != nil {
 			return got.failure
 		}
-		return errors.New("nothing got through")
+		return errors.New("no messages were processed")
 	}
 	if got.failed > 0 {
-		r.note("%s: failed calls, the first one: %v", side, got.failure)
+		r.note("%s: requests failed; first error: %v", side, got.failure)
 	}
 	r.samples[side] = append(r.samples[side], got)
 	r.say("round %d/%d  %-10s %s", round+1, r.config.Rounds, side, describe(side, got))
@@ -280,11 +280,11 @@ func (r *runner) measure(ctx context.Context, round int, side string) error {
 
 func describe(side string, got *sample) string {
 	if got.standing != nil {
-		return fmt.Sprintf("%.1f statements/s (%.1f the busiest broker), %.1f kB a parked pop, %.2f kB an idle partition",
+		return fmt.Sprintf("%.1f statements/s (%.1f on the busiest broker), %.1f kB per waiting long poll, %.2f kB per idle partition",
 			got.standing.statements, got.standing.busiest, got.standing.pop/1024, got.standing.partition/1024)
 	}
 	if side == sideWake || side == sideWake50 || side == sideUpdate {
-		return fmt.Sprintf("p50 %.2f ms, p99 %.2f ms of %d", got.quantile(50), got.quantile(99), got.messages)
+		return fmt.Sprintf("p50 %.2f ms, p99 %.2f ms over %d samples", got.quantile(50), got.quantile(99), got.messages)
 	}
 	text := fmt.Sprintf("%.0f/s, p50 %.2f ms, p99 %.2f ms", got.rate, got.quantile(50), got.quantile(99))
 	if us := func(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1000 / float64(got.messages) }; got.cost.postgres >= 0 {
@@ -313,7 +313,7 @@ func (r *runner) newQueue(ctx context.Context, side string, partitions int) (nam
 		}
 		for _, result := range results {
 			if result.Status != client.Queued {
-				return "", "", fmt.Errorf("create partitions: an item was %s", result.Status)
+				return "", "", fmt.Errorf("create partitions: unexpected item status %s", result.Status)
 			}
 		}
 	}
@@ -324,10 +324,10 @@ func (r *runner) newQueue(ctx context.Context, side string, partitions int) (nam
 func (r *runner) beginGroup(ctx context.Context, queue, group string) error {
 	got, err := r.client.Pop(ctx, client.PopRequest{Queue: queue, Group: group, Mode: "new", Batch: 1})
 	if err == nil && got != nil {
-		err = errors.New("it got a message from before its time")
+		err = errors.New("received a message pushed before the subscription started")
 	}
 	if err != nil {
-		return fmt.Errorf("begin group %s: %w", group, err)
+		return fmt.Errorf("subscribe group %s: %w", group, err)
 	}
 	return nil
 }
@@ -340,18 +340,18 @@ func (r *runner) takePrimes(ctx context.Context, queue, group string, partitions
 			Queue: queue, Group: group, Mode: "all", Batch: partitions, Partitions: -1, Wait: true, Timeout: 5 * time.Second,
 		})
 		if err != nil {
-			return fmt.Errorf("consume primes: %w", err)
+			return fmt.Errorf("consume setup messages: %w", err)
 		}
 		if got == nil {
-			return fmt.Errorf("consume primes: only %d of %d came", taken, partitions)
+			return fmt.Errorf("consume setup messages: received only %d of %d", taken, partitions)
 		}
 		results, err := r.client.AckBatch(ctx, group, got.Completed())
 		if err != nil {
-			return fmt.Errorf("acknowledge primes: %w", err)
+			return fmt.Errorf("acknowledge setup messages: %w", err)
 		}
 		for _, result := range results {
 			if !result.Success {
-				return fmt.Errorf("acknowledge primes: %s", result.Error)
+				return fmt.Errorf("acknowledge setup messages: %s", result.Error)
 			}
 		}
 		taken += len(got.Messages)

@@ -77,7 +77,7 @@ func (r *runner) side(ctx context.Context, side string) (*sample, error) {
 	case sideWake:
 		return r.wakeSide(ctx)
 	}
-	return nil, fmt.Errorf("there is no side %q", side)
+	return nil, fmt.Errorf("unknown measurement %q", side)
 }
 
 // nextSpan begins after a warm-up from now.
@@ -173,7 +173,7 @@ func (r *runner) fillToDrain(ctx context.Context, records int64) (*drainLoad, er
 		return nil, err
 	}
 	if len(r.targets) < 2 {
-		r.note("one broker only: part of what is drained may come from its cache")
+		r.note("only one broker: some drained messages may come from its cache")
 	}
 	ledger := newAudit(prefix, connections100, partitions)
 	var stored, wanted, consumed atomic.Int64
@@ -217,7 +217,7 @@ func (r *runner) drainWithin(ctx context.Context, patience time.Duration) (*samp
 	if at := drain.drained.Load(); at != 0 {
 		end = time.Unix(0, at)
 	} else if ctx.Err() == nil {
-		r.note("drain100: not all was consumed within %v", patience)
+		r.note("drain100: not all messages were consumed within %v", patience)
 	}
 	got.rate = float64(got.messages) / end.Sub(begin).Seconds()
 	tally := drain.audit.result()
@@ -301,7 +301,7 @@ func (r *runner) liveSide(ctx context.Context, side string, shape liveShape) (*s
 			if ctx.Err() != nil {
 				return nil, err
 			}
-			r.note("%s: fresh partitions were still being counted: %v", side, err)
+			r.note("%s: new partitions were still being counted: %v", side, err)
 		}
 	}
 	var move func() *mover

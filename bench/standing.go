@@ -135,7 +135,7 @@ func (r *runner) standingQueues(ctx context.Context) ([]StandingCost, error) {
 		tenants []string
 	}{{"idle queue", own}, {"idle tenant with a queue", tenants}}
 	if !r.tenancy(ctx) {
-		r.note("the brokers serve one tenant only: what another costs is not measured")
+		r.note("the brokers are single-tenant: per-tenant cost is not measured")
 		kinds = kinds[:1]
 	}
 	var out []StandingCost
@@ -228,7 +228,7 @@ func useOnce(ctx context.Context, c *client.Client, queue string) error {
 		return err
 	}
 	if got == nil {
-		return errors.New("pop: nothing came")
+		return errors.New("pop: no messages returned")
 	}
 	_, err = c.AckBatch(ctx, standingGroup, got.Completed())
 	return err
@@ -277,7 +277,7 @@ func parkAll(ctx context.Context, targets []target, queue string, n int) (*parke
 			_, err = conn.Write(whole)
 		}
 		if err != nil {
-			return p, fmt.Errorf("park pop %d of %d: %w", i+1, n, err)
+			return p, fmt.Errorf("start long poll %d of %d: %w", i+1, n, err)
 		}
 	}
 	return p, nil
@@ -368,7 +368,7 @@ func readMetrics(ctx context.Context, from target, names ...string) (map[string]
 		return nil, fmt.Errorf("read metrics: %w", err)
 	}
 	if len(values) < len(names) {
-		return nil, fmt.Errorf("read metrics: not all of %v are there", names)
+		return nil, fmt.Errorf("read metrics: one or more of %v are missing", names)
 	}
 	return values, nil
 }

@@ -35,10 +35,10 @@ func newTarget(b Broker, token, tenant string) (target, error) {
 	}
 	ports := map[string]string{"http": "80", "https": "443"}
 	if ports[parsed.Scheme] == "" || parsed.Host == "" || parsed.User != nil || strings.Trim(parsed.Path, "/") != "" {
-		return target{}, fmt.Errorf("broker url %q: the load generator takes http or https and a host, no user and no path", parsed.Redacted())
+		return target{}, fmt.Errorf("broker url %q: the load generator requires http or https and a host, without a user or path", parsed.Redacted())
 	}
 	if strings.ContainsAny(token+tenant, "\r\n") {
-		return target{}, errors.New("a token or tenant of several lines")
+		return target{}, errors.New("token and tenant must not contain line breaks")
 	}
 	t := target{address: net.JoinHostPort(parsed.Hostname(), cmp.Or(parsed.Port(), ports[parsed.Scheme]))}
 	if parsed.Scheme == "https" {

@@ -165,7 +165,7 @@ func (l *wakeLoad) consume(ctx context.Context, deadline time.Time, arrivals cha
 			err = taken.checkAcked(status, body, false)
 		}
 		if err != nil {
-			send(ctx, arrivals, arrival{err: fmt.Errorf("parked consumer: %w", err)})
+			send(ctx, arrivals, arrival{err: fmt.Errorf("long-polling consumer: %w", err)})
 			return
 		}
 	}
@@ -193,7 +193,7 @@ func updateLoad(ctx context.Context, d *database, s span) (*sample, error) {
 		_ = got.latencies.RecordValue(min(time.Since(at), maxLatency).Microseconds()) // cannot be out of range
 	}
 	if got.messages == 0 {
-		return nil, errors.New("update probe: the side was too short")
+		return nil, errors.New("update probe: the measurement was too short")
 	}
 	return got, nil
 }

@@ -89,7 +89,7 @@ func (w *wire) do(ctx context.Context, request []byte) (status int, body []byte,
 		w.close()
 	}
 	if err != nil {
-		return 0, nil, fmt.Errorf("read answer: %w", err)
+		return 0, nil, fmt.Errorf("read response: %w", err)
 	}
 	return status, body, nil
 }
@@ -106,10 +106,10 @@ func (w *wire) read() (status int, body []byte, last bool, err error) {
 		return 0, nil, false, err
 	}
 	if len(line) < len("HTTP/1.1 200") || !bytes.HasPrefix(line, []byte("HTTP/1.")) {
-		return 0, nil, false, fmt.Errorf("no HTTP answer: %q", line)
+		return 0, nil, false, fmt.Errorf("invalid HTTP response: %q", line)
 	}
 	if status, err = strconv.Atoi(string(line[9:12])); err != nil {
-		return 0, nil, false, fmt.Errorf("no status: %q", line)
+		return 0, nil, false, fmt.Errorf("invalid HTTP status line: %q", line)
 	}
 	length, chunked := 0, false
 	for {
@@ -125,7 +125,7 @@ func (w *wire) read() (status int, body []byte, last bool, err error) {
 		case hasFold(line, headerLength):
 			length, err = strconv.Atoi(string(bytes.TrimSpace(line[len(headerLength):])))
 			if err != nil || length < 0 {
-				return 0, nil, false, fmt.Errorf("bad length: %q", line)
+				return 0, nil, false, fmt.Errorf("invalid Content-Length: %q", line)
 			}
 		case hasFold(line, headerEncoding):
 			chunked = true
@@ -168,7 +168,7 @@ func (w *wire) readChunks() error {
 		size, _, _ := bytes.Cut(bytes.TrimRight(line, "\r\n"), []byte(";"))
 		n, err := strconv.ParseUint(string(size), 16, 31)
 		if err != nil {
-			return fmt.Errorf("bad chunk: %q", line)
+			return fmt.Errorf("invalid chunk: %q", line)
 		}
 		if n > 0 {
 			if err := w.readFull(int(n)); err != nil {

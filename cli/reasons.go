@@ -56,14 +56,14 @@ func reasonsOf(f *deliveryFacts) []Reason {
 	var reasons []Reason
 	if f.away != nil {
 		reasons = append(reasons, Reason{
-			Name: "database_away", Text: strings.Join(f.away, ", ") + " cannot reach the database, where all messages are: nothing can be delivered until it is back.",
-			Remedy: "`waggle doctor` says what is wrong with it.",
+			Name: "database_away", Text: strings.Join(f.away, ", ") + " cannot reach the database, which stores all messages: nothing can be delivered until it is available again.",
+			Remedy: "Run `waggle doctor` to diagnose the database.",
 		})
 	}
 	for _, h := range f.starting {
 		reasons = append(reasons, Reason{
 			Name: "broker_starting", Text: h.URL + " is not ready: " + h.Reason + ".",
-			Remedy: "Its log says what it waits for, and `waggle explain " + h.Code + "` what to do.",
+			Remedy: "Check the broker log for what it is waiting on, and run `waggle explain " + h.Code + "` for the remedy.",
 		})
 	}
 	if reasons != nil {
@@ -74,8 +74,8 @@ func reasonsOf(f *deliveryFacts) []Reason {
 	}
 	if d.PopsPaused {
 		reasons = append(reasons, Reason{
-			Name: "pops_paused", Text: "pop maintenance is on: every pop of the cluster finds nothing.",
-			Remedy: `An administrator ends it with POST /api/v1/system/maintenance/pop {"enabled":false}.`,
+			Name: "pops_paused", Text: "pop maintenance is enabled: every pop in the cluster returns no messages.",
+			Remedy: `An administrator can disable it with POST /api/v1/system/maintenance/pop {"enabled":false}.`,
 		})
 	}
 	waits := d.Pending > 0
@@ -100,13 +100,13 @@ func reasonsOf(f *deliveryFacts) []Reason {
 }
 
 func (f *deliveryFacts) missingName() Reason {
-	r := Reason{Name: "no_such_queue", Text: fmt.Sprintf("there is no queue %q.", f.asked.Queue), Remedy: "`waggle queue list` shows those that there are, by tenant."}
+	r := Reason{Name: "no_such_queue", Text: fmt.Sprintf("queue %q does not exist.", f.asked.Queue), Remedy: "Run `waggle queue list` to list the queues of a tenant."}
 	name := f.asked.Queue
 	if f.missing == missingPartition {
 		name = f.asked.Partition
 		r = Reason{
-			Name: "no_such_partition", Text: fmt.Sprintf("queue %s has no partition %q: nothing was ever pushed there.", f.asked.Queue, name),
-			Remedy: "`waggle queue describe " + shellWord(f.asked.Queue) + "` shows those that there are.",
+			Name: "no_such_partition", Text: fmt.Sprintf("queue %s has no partition %q: nothing has been pushed to it.", f.asked.Queue, name),
+			Remedy: "Run `waggle queue describe " + shellWord(f.asked.Queue) + "` to list the partitions.",
 		}
 	}
 	r.Text += nearIt(name, f.names)
@@ -119,7 +119,7 @@ func nearIt(name string, names []string) string {
 	if len(near) == 0 {
 		return ""
 	}
-	return " Near it: " + strings.Join(near, ", ") + "."
+	return " Similar names: " + strings.Join(near, ", ") + "."
 }
 
 func (f *deliveryFacts) unknownGroup() Reason {
@@ -127,17 +127,17 @@ func (f *deliveryFacts) unknownGroup() Reason {
 	r := Reason{
 		Name: "no_such_group", Messages: d.Pending,
 		Text: fmt.Sprintf("%s has never popped from %s.", whose(d.Group), d.Queue),
-		Remedy: "Its first pop decides where it begins. With --default-subscription-mode new, which is the default, that is behind all that is " +
-			"there now; subscriptionMode=all, or `waggle pop --from all`, takes that too.",
+		Remedy: "A group's first pop sets its start position. With --default-subscription-mode new (the default), it skips all existing " +
+			"messages; use subscriptionMode=all or `waggle pop --from all` to include them.",
 	}
 	others := slices.DeleteFunc(slices.Clone(f.names), func(name string) bool { return name == client.QueueModeGroup })
 	if d.Group != client.QueueModeGroup {
 		r.Text += nearIt(d.Group, others)
 	} else {
-		r.Text = fmt.Sprintf("nobody has ever popped from %s without a group.", d.Queue)
-		r.Remedy = "The first pop takes all that is there."
+		r.Text = fmt.Sprintf("no consumer has ever popped from %s without a group.", d.Queue)
+		r.Remedy = "The first pop starts at the oldest stored message."
 		if len(others) > 0 {
-			r.Remedy = "Its groups are " + strings.Join(others[:min(len(others), 10)], ", ") + ": ask again with --group."
+			r.Remedy = "The queue's groups are " + strings.Join(others[:min(len(others), 10)], ", ") + ": run the command again with --group."
 		}
 	}
 	return r
@@ -152,8 +152,8 @@ func (f *deliveryFacts) message() (reasons []Reason, waits bool) {
 	if m == nil {
 		if reasons == nil {
 			reasons = append(reasons, Reason{
-				Name: "no_such_message", Text: fmt.Sprintf("partition %s does not know %s.", f.asked.Partition, name),
-				Remedy: "It was never stored there, or retention has forgotten its id too. Look at what its push answered.",
+				Name: "no_such_message", Text: fmt.Sprintf("partition %s has no record of %s.", f.asked.Partition, name),
+				Remedy: "It was never stored in this partition, or retention has also deleted its ID. Check the push response.",
 			})
 		}
 		return reasons, false
@@ -161,15 +161,15 @@ func (f *deliveryFacts) message() (reasons []Reason, waits bool) {
 	at, subscription := &d.Partitions[0], d.Subscription
 	switch {
 	case m.Removed:
-		return append(reasons, f.removed(fmt.Sprintf("retention has taken %s, which was pushed at %s.", name, moment(m.PushedAt)))), false
+		return append(reasons, f.removed(fmt.Sprintf("retention deleted %s, which was pushed at %s.", name, moment(m.PushedAt)))), false
 	case subscription == nil:
 		return append(reasons, f.unknownGroup()), false
 	case m.Offset >= at.Next:
 		if ahead := m.Offset - at.Next; ahead > 0 && (at.Lease == nil || m.Offset >= at.Lease.To) {
 			reasons = append(reasons, Reason{
 				Name: "behind", Messages: ahead, Partition: at.Partition,
-				Text:   fmt.Sprintf("%s come before it in partition %s, which is read in order.", messages(ahead), at.Partition),
-				Remedy: "What holds them up holds it up.",
+				Text:   fmt.Sprintf("it is behind %s in partition %s, which is delivered in order.", messages(ahead), at.Partition),
+				Remedy: "It cannot be delivered until the earlier messages are.",
 			})
 		}
 		return reasons, true
@@ -182,8 +182,8 @@ func (f *deliveryFacts) message() (reasons []Reason, waits bool) {
 	case subscription.Conflation:
 		return []Reason{{
 			Name: "conflated", Partition: at.Partition,
-			Text:   fmt.Sprintf("the group conflates: it is given only the newest message of a partition, and is past %s.", name),
-			Remedy: "A group that is to see every message has to begin without conflation.",
+			Text:   fmt.Sprintf("the group uses conflation: it receives only the newest message of each partition, and its cursor is past %s.", name),
+			Remedy: "To receive every message, start a group without conflation.",
 		}}, false
 	}
 	return []Reason{f.consumed(fmt.Sprintf("%s has consumed %s.", whose(d.Group), name))}, false
@@ -212,12 +212,12 @@ func (f *deliveryFacts) nothingWaits() (reasons []Reason) {
 	switch {
 	case f.isEmpty() && taken == 0:
 		return append(reasons, Reason{
-			Name: "empty", Text: "nothing was ever pushed there." + nearIt(d.Queue, f.queues), Remedy: "Look at what the producers' pushes answer, and at their queue, partition and tenant.",
+			Name: "empty", Text: "no messages have been pushed." + nearIt(d.Queue, f.queues), Remedy: "Check the producers' push responses, and which queue, partition and tenant they use.",
 		})
 	case f.isEmpty():
-		return append(reasons, f.removed("retention has taken all "+messages(taken)+" that were there, the newest of "+moment(newest)+"."))
+		return append(reasons, f.removed("retention deleted everything ("+messages(taken)+"); the newest message was pushed at "+moment(newest)+"."))
 	case skipped:
-		return append(reasons, f.beforeStart("the newest message is of "+moment(newest)))
+		return append(reasons, f.beforeStart("the newest message was pushed at "+moment(newest)))
 	case d.Subscription.Mode == "":
 		for i := range d.Partitions {
 			if p := &d.Partitions[i]; p.End > p.Start && !p.Given {
@@ -225,7 +225,7 @@ func (f *deliveryFacts) nothingWaits() (reasons []Reason) {
 			}
 		}
 	}
-	return append(reasons, f.consumed(fmt.Sprintf("%s has consumed all that is there, the newest of %s.", whose(d.Group), moment(newest))))
+	return append(reasons, f.consumed(fmt.Sprintf("%s has consumed all messages; the newest was pushed at %s.", whose(d.Group), moment(newest))))
 }
 
 // isEmpty tells whether nothing is stored, as far as all partitions are known.
@@ -239,16 +239,16 @@ func (f *deliveryFacts) deadLettered() Reason {
 	newest := d.DeadLetters.Newest
 	return Reason{
 		Name: "dead_lettered", Messages: d.DeadLetters.Count, Partition: newest.Partition,
-		Text: fmt.Sprintf("%s gave up %s, the last one (%s in partition %s) at %s after %d retries: %s", whose(d.Group),
+		Text: fmt.Sprintf("%s dead-lettered %s, most recently %s in partition %s at %s after %d retries: %s", whose(d.Group),
 			messages(d.DeadLetters.Count), newest.TransactionID, newest.Partition, moment(newest.FailedAt), newest.RetryCount, orDash(newest.Error)),
-		Remedy: "`waggle dlq list " + shellWord(d.Queue) + f.groupFlag() + "` shows them, `waggle dlq replay` brings them back.",
+		Remedy: "Run `waggle dlq list " + shellWord(d.Queue) + f.groupFlag() + "` to list them and `waggle dlq replay` to replay them.",
 	}
 }
 
 func (f *deliveryFacts) removed(text string) Reason {
 	return Reason{
 		Name: "removed", Text: text,
-		Remedy: fmt.Sprintf("retentionSeconds is %d, completedRetentionSeconds %d, maxWaitTimeSeconds %d; `waggle queue configure %s` changes them.",
+		Remedy: fmt.Sprintf("retentionSeconds is %d, completedRetentionSeconds %d, maxWaitTimeSeconds %d; change them with `waggle queue configure %s`.",
 			f.option("retentionSeconds"), f.option("completedRetentionSeconds"), f.option("maxWaitTimeSeconds"), shellWord(f.delivery.Queue)),
 	}
 }
@@ -257,8 +257,8 @@ func (f *deliveryFacts) beforeStart(what string) Reason {
 	d := f.delivery
 	return Reason{
 		Name:   "before_start",
-		Text:   fmt.Sprintf("%s, and %s begins at %s (subscription mode %s).", what, whose(d.Group), moment(*d.Subscription.From), d.Subscription.Mode),
-		Remedy: "`" + f.seek("beginning") + "` lets it read from the first message that is left; what it has consumed since comes again.",
+		Text:   fmt.Sprintf("%s, but %s starts at %s (subscription mode %s).", what, whose(d.Group), moment(*d.Subscription.From), d.Subscription.Mode),
+		Remedy: "`" + f.seek("beginning") + "` moves the group to the oldest retained message; messages it has already consumed are redelivered.",
 	}
 }
 
@@ -266,17 +266,17 @@ func (f *deliveryFacts) beforeStart(what string) Reason {
 func (f *deliveryFacts) beforeFirstPop(p *client.DeliveryPartition) Reason {
 	return Reason{
 		Name: "before_start", Partition: p.Partition,
-		Text: fmt.Sprintf("%s only pops single partitions and begins in each with its first pop there. It was never given anything of %s: "+
-			"that pop has not come, or came after what is there.", whose(f.delivery.Group), p.Partition),
-		Remedy: "`" + f.seekIn(p.Partition, "beginning") + "` lets it read all that is there; a first pop with subscriptionMode=all does too.",
+		Text: fmt.Sprintf("%s only pops named partitions, so its first pop from each sets its start position there. It has received nothing from %s: "+
+			"it has not popped that partition yet, or first did so after the messages were pushed.", whose(f.delivery.Group), p.Partition),
+		Remedy: "`" + f.seekIn(p.Partition, "beginning") + "` delivers all stored messages, as does a first pop with subscriptionMode=all.",
 	}
 }
 
 func (f *deliveryFacts) consumed(text string) Reason {
 	return Reason{
 		Name: "consumed", Text: text,
-		Remedy: "An ack, a pop with autoAck or a seek went past it; which one is not recorded. `" + f.seek("10m") +
-			"` reads all of the last ten minutes again.",
+		Remedy: "An ack, a pop with autoAck or a seek advanced the cursor; which one is not recorded. `" + f.seek("10m") +
+			"` redelivers all messages from the last ten minutes.",
 	}
 }
 
@@ -329,9 +329,9 @@ func (f *deliveryFacts) held() []Reason {
 		if p := &d.Partitions[i]; p.Next < p.End && p.Deliveries > 1 {
 			reasons = append(reasons, Reason{
 				Name: "retried", Partition: p.Partition,
-				Text: fmt.Sprintf("what comes next in partition %s was handed out %d times and not acknowledged; %d of %d retries are used up.",
+				Text: fmt.Sprintf("the next message in partition %s was delivered %d times and not acknowledged; %d of %d retries used.",
 					p.Partition, p.Deliveries, p.Retries, f.option("retryLimit")),
-				Remedy: "Look at what its consumer says of it. Leases that end without an ack cost no retry: such a message comes again for ever.",
+				Remedy: "Check the consumer's errors. A lease that expires without an ack does not count as a retry, so such a message is redelivered indefinitely.",
 			})
 			break // one shows how it is
 		}
@@ -382,12 +382,12 @@ func (f *deliveryFacts) consumerOf(lease *client.DeliveryLease) string {
 	switch {
 	case c != nil:
 	case len(f.unasked) > 0:
-		return "a consumer (which one is not known: these brokers could not be asked: " + strings.Join(f.unasked, ", ") + ")"
+		return "an unknown consumer (these brokers could not be queried: " + strings.Join(f.unasked, ", ") + ")"
 	default:
-		return "a consumer (which one is not known: the broker that gave it the lease has gone, or has forgotten)"
+		return "an unknown consumer (the broker that granted the lease has stopped or no longer has a record of it)"
 	}
 	var more []string
-	for _, detail := range [][2]string{{"said to be ", c.ForwardedFor}, {"token of ", c.Subject}, {"program ", c.UserAgent}} {
+	for _, detail := range [][2]string{{"forwarded for ", c.ForwardedFor}, {"token subject ", c.Subject}, {"user agent ", c.UserAgent}} {
 		if detail[1] != "" {
 			more = append(more, detail[0]+detail[1])
 		}
@@ -413,34 +413,34 @@ func (f *deliveryFacts) describe(name string, h *hold) Reason {
 	}
 	switch name {
 	case "leased":
-		r.Text = fmt.Sprintf("%s: %s holds the first %d of %s until %s, with lease %s; what follows there waits for them.",
+		r.Text = fmt.Sprintf("%s: %s holds the first %d in %s until %s, with lease %s; later messages in that partition are blocked.",
 			waiting, f.consumerOf(p.Lease), p.Lease.To-p.Next, p.Partition, ends, p.Lease.ID)
-		r.Remedy = fmt.Sprintf("An ack of all of them frees it at once; without one they come again when the lease ends. leaseTime is %d s.", f.option("leaseTime"))
+		r.Remedy = fmt.Sprintf("Acknowledging all leased messages unblocks the partition immediately; otherwise they are redelivered when the lease expires. leaseTime is %d s.", f.option("leaseTime"))
 	case "buffered":
-		r.Text = fmt.Sprintf("%s: a partition is given out once nothing was pushed to it for windowBuffer, %d s; %s at %s.", waiting, f.option("windowBuffer"), p.Partition, ends)
-		r.Remedy = "Each push begins that time anew. `waggle queue configure " + shellWord(d.Queue) + " windowBuffer=0` ends it."
+		r.Text = fmt.Sprintf("%s: a partition is delivered only after windowBuffer (%d s) passes without a push; %s becomes available at %s.", waiting, f.option("windowBuffer"), p.Partition, ends)
+		r.Remedy = "Each push restarts the window. `waggle queue configure " + shellWord(d.Queue) + " windowBuffer=0` disables buffering."
 	case "delayed":
-		r.Text = fmt.Sprintf("%s: messages are given out delayedProcessing, %d s, after their push; the next of %s at %s.", waiting, f.option("delayedProcessing"), p.Partition, ends)
-		r.Remedy = "`waggle queue configure " + shellWord(d.Queue) + " delayedProcessing=0` ends it."
+		r.Text = fmt.Sprintf("%s: delayedProcessing delays each message for %d s after its push; the next one in %s becomes available at %s.", waiting, f.option("delayedProcessing"), p.Partition, ends)
+		r.Remedy = "`waggle queue configure " + shellWord(d.Queue) + " delayedProcessing=0` disables the delay."
 	case "no_key":
-		r.Text = fmt.Sprintf("%s: the broker that answered cannot open what comes next in %s: %s.", waiting, p.Partition, p.Closed)
-		r.Remedy = "Give every broker the same --encryption-keys-file, with the old keys in it."
+		r.Text = fmt.Sprintf("%s: the responding broker cannot decrypt the next message in %s: %s.", waiting, p.Partition, p.Closed)
+		r.Remedy = "Give every broker the same --encryption-keys-file, including the old keys."
 	case "no_consumer":
-		last := "no pop of the queue in the last week is recorded yet"
+		last := "no pop from the queue has been recorded in the last week"
 		if at := d.Consumers.LastPopAt; at != nil {
-			last = "the last pop of the queue, by any group, was at about " + moment(*at)
+			last = "the last pop from the queue, by any group, was at about " + moment(*at)
 		}
-		r.Text = fmt.Sprintf("%s: nothing holds that back, but %s has not popped in the last minute; %s.", waiting, whose(d.Group), last)
+		r.Text = fmt.Sprintf("%s: ready for delivery, but %s has not popped in the last minute; %s.", waiting, whose(d.Group), last)
 		if len(f.unasked) > 0 {
-			r.Text = fmt.Sprintf("%s: nothing holds that back. Whether %s pops is not known: these brokers could not be asked: %s; %s.", waiting,
+			r.Text = fmt.Sprintf("%s: ready for delivery. It is unknown whether %s has active consumers, because these brokers could not be queried: %s; %s.", waiting,
 				whose(d.Group), strings.Join(f.unasked, ", "), last)
 		}
-		r.Remedy = "Look whether the consumers run, and pop this queue with this group and tenant."
+		r.Remedy = "Check that the consumers are running and use this queue, group and tenant."
 	case "ready":
-		r.Text = fmt.Sprintf("%s: nothing holds that back, and %s has popped in the last minute. Its next pop takes from there.", waiting, whose(d.Group))
-		r.Remedy = "If it stays, consumers are slower than producers, or pop only other partitions."
+		r.Text = fmt.Sprintf("%s: ready for delivery, and %s has popped in the last minute. Delivery continues with its next pop.", waiting, whose(d.Group))
+		r.Remedy = "If the backlog persists, consumers are slower than producers or only pop other partitions."
 		if wait := f.option("minPopWaitTime"); wait > 0 {
-			r.Remedy += fmt.Sprintf(" A waiting pop is held for up to minPopWaitTime, %d ms, to fill.", wait)
+			r.Remedy += fmt.Sprintf(" A long poll waits up to minPopWaitTime (%d ms) to fill its batch.", wait)
 		}
 	}
 	return r
@@ -457,15 +457,15 @@ func (f *deliveryFacts) late() (reasons []Reason) {
 	if len(unheard) > 0 {
 		reasons = append(reasons, Reason{
 			Name: "mesh_cut",
-			Text: "the mesh does not reach every broker: " + strings.Join(unheard, ", ") + ". Unless those have just ended, what is pushed at one " +
-				"broker reaches pops that wait at another up to a second late.",
-			Remedy: "`waggle mesh members` says more.",
+			Text: "the mesh does not reach every broker: " + strings.Join(unheard, ", ") + ". Unless those brokers have just stopped, messages pushed to one " +
+				"broker reach long polls on another up to a second late.",
+			Remedy: "Run `waggle mesh members` for details.",
 		})
 	}
 	if took := f.delivery.DatabaseMillis; took >= slowDatabase {
 		reasons = append(reasons, Reason{
-			Name: "database_slow", Text: fmt.Sprintf("the smallest of reads took the database %.0f ms; each push, pop and ack waits for it.", took),
-			Remedy: "Look at its load, its disks and the way to it.",
+			Name: "database_slow", Text: fmt.Sprintf("a minimal database read took %.0f ms; this latency affects every push, pop and ack.", took),
+			Remedy: "Check the database's load, disks and network connection.",
 		})
 	}
 	return reasons

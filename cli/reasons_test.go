@@ -137,21 +137,21 @@ func TestReasonsBeginWithWhatHoldsMost(t *testing.T) {
 	require.Equal(t, whyNow.Add(time.Second), *reasons[0].Until)
 	require.Equal(t, "leased", reasons[1].Name)
 	require.Equal(t, "busy", reasons[1].Partition)
-	require.Contains(t, reasons[1].Text, "holds the first 3 of busy until 2031-04-05T06:00:30Z (in 30s)")
+	require.Contains(t, reasons[1].Text, "holds the first 3 in busy until 2031-04-05T06:00:30Z (in 30s)")
 }
 
 func TestWhoHasALeaseIsSaidAsFarAsItIsKnown(t *testing.T) {
 	t.Parallel()
 	f := factsOf(0, 5, lease)
 	text := func() string { return reasonsOf(f)[0].Text }
-	require.Contains(t, text(), "the broker that gave it the lease has gone")
+	require.Contains(t, text(), "the broker that granted the lease has stopped")
 	f.unasked = []string{"b", "c"}
-	require.Contains(t, text(), "could not be asked: b, c")
+	require.Contains(t, text(), "could not be queried: b, c")
 	consumer := &client.LeaseConsumer{Address: "10.0.0.7:4711"}
 	f.delivery.Partitions[0].Lease.Consumer = consumer
 	require.Contains(t, text(), "the consumer at 10.0.0.7:4711 holds")
 	consumer.ForwardedFor, consumer.Subject, consumer.UserAgent = "192.0.2.1", "billing", "curl/8"
-	require.Contains(t, text(), "(said to be 192.0.2.1, token of billing, program curl/8) holds")
+	require.Contains(t, text(), "(forwarded for 192.0.2.1, token subject billing, user agent curl/8) holds")
 }
 
 func TestAlikeFindsWhatWasMeant(t *testing.T) {

@@ -19,15 +19,15 @@ type WhyCmd struct {
 	Connection
 	Output
 	Queue         string `arg:"" help:"Queue name."`
-	Group         string `default:"__QUEUE_MODE__" help:"Consumer group; without it that of pops without a group."`
-	Partition     string `env:"-" help:"Only this partition."`
-	TransactionID string `name:"transaction-id" env:"-" help:"Only this message, by its transaction id or message id; needs --partition."`
+	Group         string `default:"__QUEUE_MODE__" help:"Consumer group. The default is queue mode (pops without a group)."`
+	Partition     string `env:"-" help:"Check only this partition."`
+	TransactionID string `name:"transaction-id" env:"-" help:"Check only the message with this transaction ID or message ID. Requires --partition."`
 }
 
 // Run implements the command. That there is no such queue is an answer like any other.
 func (c *WhyCmd) Run(ctx context.Context, s *Session) error {
 	if c.TransactionID != "" && c.Partition == "" {
-		return usageError("--transaction-id needs --partition: a transaction id means one message of a partition")
+		return usageError("--transaction-id requires --partition: a transaction ID identifies a message only within a partition")
 	}
 	cl, err := c.connect()
 	if err != nil {
@@ -48,9 +48,9 @@ func (c *WhyCmd) Run(ctx context.Context, s *Session) error {
 		gap := ""
 		if d := facts.delivery; d != nil && d.Subscription != nil { // of one that never popped the reason says it all
 			gap = "\n"
-			fmt.Fprintf(w, "%s: %s to come for %s, %d of them leased.\n", d.Queue, messages(d.Pending), whose(d.Group), d.Processing)
+			fmt.Fprintf(w, "%s: %s pending for %s, %d leased.\n", d.Queue, messages(d.Pending), whose(d.Group), d.Processing)
 			if shown := len(d.Partitions); int64(shown) < d.PartitionCount {
-				fmt.Fprintf(w, "What follows is of the %d partitions with most of them, out of %d.\n", shown, d.PartitionCount)
+				fmt.Fprintf(w, "Showing the %d partitions with the largest backlog, out of %d.\n", shown, d.PartitionCount)
 			}
 		}
 		for i, reason := range answer.Reasons {
@@ -84,13 +84,13 @@ func (c *WhyCmd) gather(ctx context.Context, cl *client.Client) (*deliveryFacts,
 			}
 			return facts, named("list partitions", err)
 		case "no_such_route":
-			return nil, fmt.Errorf("this broker is too old to say why: %w", err)
+			return nil, fmt.Errorf("this broker is too old to support `waggle why`; upgrade it: %w", err)
 		}
 	}
 	if err != nil {
 		var unreachable *client.UnreachableError
 		if !errors.As(err, &unreachable) {
-			return nil, fmt.Errorf("ask for what decides on delivery: %w", err)
+			return nil, fmt.Errorf("fetch delivery state: %w", err)
 		}
 		for _, h := range cl.Health(ctx) {
 			switch {
@@ -103,7 +103,7 @@ func (c *WhyCmd) gather(ctx context.Context, cl *client.Client) (*deliveryFacts,
 		if facts.away != nil || facts.starting != nil {
 			return facts, nil
 		}
-		return nil, fmt.Errorf("ask for what decides on delivery: %w", err)
+		return nil, fmt.Errorf("fetch delivery state: %w", err)
 	}
 	if facts.delivery.Subscription == nil {
 		groups, err := cl.Groups(ctx)

@@ -23,7 +23,7 @@ func TestWhyNamesWhatIsNear(t *testing.T) {
 	}
 	got := run(t, "", "why", "ordres", "--url", f.URL)
 	requireCode(t, ExitDone, got)
-	require.True(t, strings.HasPrefix(got.stdout, `1. no_such_queue: there is no queue "ordres". Near it: orders.`), got.stdout)
+	require.True(t, strings.HasPrefix(got.stdout, `1. no_such_queue: queue "ordres" does not exist. Similar names: orders.`), got.stdout)
 }
 
 // A pop of a misspelt name makes a queue. A group that never popped is not said to have something to come.
@@ -42,24 +42,24 @@ func TestWhyNamesWhatIsNearWhereNothingIs(t *testing.T) {
 	}
 	got := run(t, "", "why", "ordres", "--url", f.URL)
 	requireCode(t, ExitDone, got)
-	require.True(t, strings.HasPrefix(got.stdout, "1. empty: nothing was ever pushed there. Near it: orders.\n"), got.stdout)
+	require.True(t, strings.HasPrefix(got.stdout, "1. empty: no messages have been pushed. Similar names: orders.\n"), got.stdout)
 
 	delivery = `{"queue":"orders","group":"bilng","pending":9,"partitionCount":1,"partitions":[{"partition":"p","end":9}]}`
 	got = run(t, "", "why", "orders", "--group", "bilng", "--url", f.URL)
 	requireCode(t, ExitDone, got)
-	require.True(t, strings.HasPrefix(got.stdout, "1. no_such_group: group bilng has never popped from orders. Near it: billing.\n"), got.stdout)
+	require.True(t, strings.HasPrefix(got.stdout, "1. no_such_group: group bilng has never popped from orders. Similar names: billing.\n"), got.stdout)
 }
 
 func TestWhyRefusesWhatItCannotAnswer(t *testing.T) {
 	t.Parallel()
 	got := run(t, "", "why", "orders", "--transaction-id", "t-1")
 	requireCode(t, ExitUsage, got)
-	require.Contains(t, got.stderr, "--transaction-id needs --partition")
+	require.Contains(t, got.stderr, "--transaction-id requires --partition")
 
 	old := answering(t, http.StatusNotFound, `{"error":"Not Found","code":"no_such_route"}`)
 	got = run(t, "", "why", "orders", "--url", old.URL)
 	requireCode(t, ExitFailed, got)
-	require.Contains(t, got.stderr, "this broker is too old to say why")
+	require.Contains(t, got.stderr, "this broker is too old to support `waggle why`")
 }
 
 // It says that its database is disconnected, as the contract wants of a broker that cannot serve, and why.
@@ -79,8 +79,8 @@ func TestABrokerThatStartsHasNotLostItsDatabase(t *testing.T) {
 	got := run(t, "", "why", "orders", "--url", f.URL)
 	requireCode(t, ExitDone, got)
 	require.Equal(t, "1. broker_starting: "+f.URL+" is not ready: starting.\n"+
-		"   Its log says what it waits for, and `waggle explain WG0001` what to do.\n", got.stdout)
+		"   Check the broker log for what it is waiting on, and run `waggle explain WG0001` for the remedy.\n", got.stdout)
 	got = run(t, "", "doctor", "--url", f.URL)
 	requireCode(t, ExitFailed, got)
-	require.Contains(t, got.stdout, "broker-unhealthy: "+f.URL+" is not ready: starting. Its log says")
+	require.Contains(t, got.stdout, "broker-unhealthy: "+f.URL+" is not ready: starting.")
 }

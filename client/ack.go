@@ -122,7 +122,7 @@ func (c *Client) ack(ctx context.Context, path string, to Ack, body any, want in
 		results[i].Doubtful = got.again && !results[i].Success
 	}
 	if len(results) != want {
-		return nil, fmt.Errorf("ack of %d messages was answered with %d results", want, len(results))
+		return nil, fmt.Errorf("ack of %d messages returned %d results", want, len(results))
 	}
 	return results, nil
 }

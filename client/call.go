@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"waggle/internal/retry"
 )
 
 const (
@@ -68,9 +70,10 @@ func (c *Client) do(ctx context.Context, k call) (*answer, error) {
 	failures := &UnreachableError{}
 	again := false
 	k.wrote = &atomic.Int32{}
+	backoff := retry.Policy{Initial: firstPause, Max: maxPause}.Start()
 	for round := range c.config.Rounds {
 		if round > 0 {
-			if err := sleep(ctx, min(firstPause<<(round-1), maxPause)); err != nil {
+			if err := backoff.Wait(ctx); err != nil {
 				return nil, fmt.Errorf("%w: %w", err, failures)
 			}
 		}
@@ -196,7 +199,7 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 	defer resp.Body.Close()
 	content, err := readAll(resp)
 	if err != nil {
-		return nil, fmt.Errorf("read answer: %w", err)
+		return nil, fmt.Errorf("read response: %w", err)
 	}
 	if resp.StatusCode/100 == 2 {
 		return &answer{status: resp.StatusCode, body: content, from: s, date: resp.Header.Get("Date")}, nil
@@ -215,12 +218,12 @@ func readAll(resp *http.Response) ([]byte, error) {
 }
 
 // errFrozen ends an attempt at a broker that takes connections and says nothing.
-var errFrozen = errors.New("it does not answer, not even whether it lives")
+var errFrozen = errors.New("broker is not responding, even to liveness checks")
 
 // watchOver gives the attempt up when the broker does not live. One that is only slow is waited for: what it does counts, and would be
 // refused when it is repeated elsewhere.
 func (c *Client) watchOver(ctx context.Context, s *server, every time.Duration, giveUp context.CancelCauseFunc) {
-	for sleep(ctx, every) == nil {
+	for retry.Sleep(ctx, every) == nil {
 		if !c.lives(ctx, s) {
 			giveUp(errFrozen)
 			return
@@ -235,7 +238,7 @@ func (c *Client) doJSON(ctx context.Context, k call, out any) (*answer, error) {
 		return got, err
 	}
 	if err := json.Unmarshal(got.body, out); err != nil {
-		return nil, fmt.Errorf("decode answer of %s %s: %w", k.method, k.path, err)
+		return nil, fmt.Errorf("decode response to %s %s: %w", k.method, k.path, err)
 	}
 	return got, nil
 }
@@ -278,15 +281,4 @@ func shorten(err error) error {
 		return wrapped.Err
 	}
 	return err
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

@@ -57,7 +57,7 @@ func TestPushRefusesWhatIsNotJSON(t *testing.T) {
 	require.Empty(t, f.got())
 
 	_, err = c.Push(t.Context(), []Item{{Queue: "q"}})
-	require.ErrorContains(t, err, "answered with 0 results")
+	require.ErrorContains(t, err, "returned 0 results")
 	got, err := c.Push(t.Context(), nil)
 	require.NoError(t, err)
 	require.Empty(t, got)

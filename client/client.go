@@ -122,7 +122,7 @@ func baseURL(text string) (*url.URL, error) {
 	parsed, err := url.Parse(text)
 	if err != nil {
 		if strings.Contains(text, "@") { // the reason could quote a password
-			return nil, errors.New("parse broker url: a user name or password in it needs its special characters escaped")
+			return nil, errors.New("parse broker url: special characters in the user name or password must be escaped")
 		}
 		return nil, fmt.Errorf("parse broker url: %w", err)
 	}
@@ -130,10 +130,10 @@ func baseURL(text string) (*url.URL, error) {
 		return nil, fmt.Errorf("broker url %q: scheme must be http or https", parsed.Redacted())
 	}
 	if parsed.Host == "" {
-		return nil, fmt.Errorf("broker url %q names no host", parsed.Redacted())
+		return nil, fmt.Errorf("broker url %q has no host", parsed.Redacted())
 	}
 	if parsed.RawQuery != "" || parsed.Fragment != "" {
-		return nil, fmt.Errorf("broker url %q must not carry a query or fragment", parsed.Redacted())
+		return nil, fmt.Errorf("broker url %q must not contain a query or fragment", parsed.Redacted())
 	}
 	parsed.Path, parsed.RawPath = strings.TrimRight(parsed.Path, "/"), strings.TrimRight(parsed.RawPath, "/")
 	return parsed, nil
@@ -157,7 +157,7 @@ func newTransport() *http.Transport {
 }
 
 // errRedirect guards against names that a server in between would "clean": no broker ever redirects.
-var errRedirect = errors.New("broker answered with a redirect")
+var errRedirect = errors.New("broker responded with a redirect")
 
 func refuseRedirect(*http.Request, []*http.Request) error { return errRedirect }
 

@@ -74,7 +74,7 @@ func (c *Client) Clock(ctx context.Context) (time.Time, error) {
 	}
 	at, err := http.ParseTime(got.date)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("read date of an answer: %w", err)
+		return time.Time{}, fmt.Errorf("parse Date header of response: %w", err)
 	}
 	return at, nil
 }
@@ -119,7 +119,7 @@ type Leader struct {
 func (c *Client) Member(m Member, timeout time.Duration) (*Client, error) {
 	isTLS := func(url string) bool { return strings.HasPrefix(url, "https:") }
 	if c.config.Token != "" && !isTLS(m.HTTP) && slices.ContainsFunc(c.URLs(), isTLS) {
-		return nil, fmt.Errorf("%s would be sent the token in clear", m.HTTP)
+		return nil, fmt.Errorf("refusing to send the token unencrypted to %s", m.HTTP)
 	}
 	config := c.config
 	config.URLs, config.Timeout, config.Rounds = []string{m.HTTP}, timeout, 1

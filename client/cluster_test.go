@@ -27,7 +27,7 @@ func TestATokenThatGoesByHTTPSIsNotSentInClear(t *testing.T) {
 			require.NoError(t, err)
 			one, err := c.Member(Member{HTTP: row.member}, time.Second)
 			if row.refused {
-				require.ErrorContains(t, err, "in clear")
+				require.ErrorContains(t, err, "token unencrypted")
 				return
 			}
 			require.NoError(t, err)

@@ -1,16 +1,18 @@
-// Package client speaks to a waggle cluster over HTTP.
+// Package client is the HTTP client for a waggle cluster.
 //
-// A Client knows the URLs of some or all brokers. Any broker serves any call, so a call goes to one of them and, when
-// that one cannot be reached or answers with a server error, to the next. A broker that failed is left alone for five
-// seconds unless no other is left. Calls about one queue prefer one broker, which keeps that broker's caches warm.
+// A Client is configured with the URLs of some or all brokers. Any broker can serve any request, so the client fails
+// over to the next one when a broker is unreachable or returns a server error. A failed broker is skipped for five
+// seconds unless no other is available. Requests for the same queue prefer the same broker, to keep its caches warm.
 //
-// What is repeated and what is not:
-//   - Push is repeated. Items without a transaction id are given one first, so that a repeat is a duplicate, not a
-//     second message, as long as the queue's de-duplication window is on.
-//   - Pop is repeated, but with AutoAck only while no broker can have done anything: a lost answer would then be lost
-//     messages, and the caller has to know. A server error counts as a lost answer, but for that of a broker without a
-//     connection to its database. Without AutoAck a lost answer is redelivered when its lease ends.
-//   - Ack, AckBatch, Extend, Configure (without IfVersion), DeleteQueue and all reads are repeated.
+// Retry behavior:
+//   - Push is retried. Items without a transaction ID are assigned one first, so a retry is detected as a duplicate
+//     rather than stored twice, provided the queue's deduplication window is enabled.
+//   - Pop is retried. Without AutoAck, the messages of a lost response are redelivered when their lease expires. With
+//     AutoAck, a lost response means lost messages, so the pop is retried only if it cannot have taken effect;
+//     otherwise the caller gets a *LostAnswerError. A server error counts as a lost response, unless it reports that
+//     the broker has no database connection.
+//   - Ack, AckBatch, Extend, Configure (without IfVersion), DeleteQueue and all reads are retried.
 //
-// A refusal by a broker is an *Error, no broker reachable an *UnreachableError. Payloads are raw JSON both ways.
+// A request rejected by a broker returns an *Error. If no broker is reachable, it returns an *UnreachableError.
+// Payloads are raw JSON in both directions.
 package client

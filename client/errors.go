@@ -58,7 +58,7 @@ func (e *UnreachableError) Error() string {
 		}
 		parts[i] = fmt.Sprintf("%s (%s)", a.URL, reason)
 	}
-	return "no broker could serve the call; tried " + strings.Join(parts, ", ")
+	return "no broker could serve the request; tried " + strings.Join(parts, ", ")
 }
 
 // Unwrap gives the failures to errors.Is and errors.As.
@@ -94,7 +94,7 @@ func (e *LostAnswerError) Error() string {
 	if errors.As(e.Err, &refused) {
 		reason = refused.reason()
 	}
-	return fmt.Sprintf("the answer of %s was lost, the call may have taken effect: %s", e.URL, reason)
+	return fmt.Sprintf("the response from %s was lost; the request may have taken effect: %s", e.URL, reason)
 }
 
 // Unwrap is the transport's error, or the *Error.

@@ -92,7 +92,7 @@ func (c *Client) Pop(ctx context.Context, r PopRequest) (*PopAnswer, error) {
 	}
 	got, err := readPop(from.body)
 	if err != nil {
-		return nil, fmt.Errorf("decode answer of %s %s: %w", k.method, k.path, err)
+		return nil, fmt.Errorf("decode response to %s %s: %w", k.method, k.path, err)
 	}
 	if len(got.Messages) == 0 {
 		return nil, nil
@@ -118,9 +118,9 @@ func popPath(r PopRequest) (string, error) {
 			path += "/partition/" + url.PathEscape(r.Partition)
 		}
 	case r.Partition != "":
-		return "", errors.New("pop of a partition needs its queue")
+		return "", errors.New("pop from a partition requires a queue")
 	case r.Namespace == "" && r.Task == "":
-		return "", errors.New("pop needs a queue, a namespace or a task")
+		return "", errors.New("pop requires a queue, a namespace or a task")
 	default:
 		set(query, "namespace", r.Namespace)
 		set(query, "task", r.Task)

@@ -37,7 +37,7 @@ func readPop(body []byte) (*PopAnswer, error) {
 		return nil, err
 	}
 	if _, err := r.decoder.ReadToken(); err != io.EOF {
-		return nil, fmt.Errorf("more follows the answer: %w", err)
+		return nil, fmt.Errorf("unexpected data after the response: %w", err)
 	}
 	return got, nil
 }
@@ -65,7 +65,7 @@ func (r popReader) object(field func(name []byte) error) error {
 func (r popReader) open(kind jsontext.Kind) error {
 	token, err := r.decoder.ReadToken()
 	if err == nil && token.Kind() != kind {
-		err = fmt.Errorf("%v where %v was expected", token.Kind(), kind)
+		err = fmt.Errorf("got %v, expected %v", token.Kind(), kind)
 	}
 	return err
 }

@@ -108,7 +108,7 @@ func (c *Client) push(ctx context.Context, items []Item) ([]PushResult, *server,
 		return nil, nil, err
 	}
 	if len(results) != len(items) {
-		return nil, nil, fmt.Errorf("push of %d items was answered with %d results", len(items), len(results))
+		return nil, nil, fmt.Errorf("push of %d items returned %d results", len(items), len(results))
 	}
 	return results, got.from, nil
 }
@@ -131,7 +131,7 @@ func appendPush(dst []byte, items []Item) ([]byte, error) {
 		if id == "" {
 			fresh, err := uuid.NewV7()
 			if err != nil {
-				return nil, fmt.Errorf("make transaction id: %w", err)
+				return nil, fmt.Errorf("generate transaction id: %w", err)
 			}
 			id = fresh.String()
 		}

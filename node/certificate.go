@@ -46,9 +46,9 @@ func (c *Config) checkCertificate(refuse func(flag string, value any, cause stri
 	switch {
 	case c.TLSCert == "" && c.TLSKey == "":
 	case c.TLSCert == "":
-		refuse("tls-cert", "", "--tls-key needs the certificate that it belongs to")
+		refuse("tls-cert", "", "--tls-key requires the matching certificate")
 	case c.TLSKey == "":
-		refuse("tls-key", "", "--tls-cert needs its private key")
+		refuse("tls-key", "", "--tls-cert requires the matching private key")
 	default:
 		_, err := openCertificate(c.TLSCert, c.TLSKey, nil)
 		if refused, ok := errors.AsType[*ConfigError](err); ok {

@@ -86,8 +86,8 @@ func TestBadCertificatesAreRefusedWithTheirFlag(t *testing.T) {
 	cert, key := authority.Certify(t, "a")
 	_, other := authority.Certify(t, "a")
 	for name, row := range map[string]struct{ cert, key, flag, says string }{
-		"only a certificate":    {cert, "", "--tls-key", "--tls-cert needs its private key"},
-		"only a key":            {"", key, "--tls-cert", "--tls-key needs the certificate"},
+		"only a certificate":    {cert, "", "--tls-key", "--tls-cert requires the matching private key"},
+		"only a key":            {"", key, "--tls-cert", "--tls-key requires the matching certificate"},
 		"no such certificate":   {cert + ".gone", key, "--tls-cert", "no such file"},
 		"no such key":           {cert, key + ".gone", "--tls-key", "no such file"},
 		"somebody else's key":   {cert, other, "--tls-cert", "does not match"},
@@ -186,7 +186,7 @@ func TestTokensGoToVerifiedPeersOnly(t *testing.T) {
 		"its address":                 {own(chained, chainedKey), own(ours.Certify(t, "127.0.0.1")).certificate, ""},
 		"no name in common":           {own(chained, chainedKey), own(ours.Certify(t, "two.example.com")).certificate, "127.0.0.1"},
 		"a name, by another signer":   {own(chained, chainedKey), own(NewAuthority(t).Certify(t, "waggle.example.com")).certificate, "unknown authority"},
-		"no certificate, clear text":  {own(chained, chainedKey), nil, "in clear"},
+		"no certificate, clear text":  {own(chained, chainedKey), nil, "token unencrypted"},
 		"a caller without TLS itself": {&cluster{}, own(shared, sharedKey).certificate, "certificate"},
 	} {
 		t.Run(name, func(t *testing.T) {

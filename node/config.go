@@ -158,7 +158,7 @@ func (c *Config) Validate() error {
 		c.Name = hostName()
 	}
 	if !brokerName.MatchString(c.Name) {
-		refuse("name", c.Name, "must be 1 to 64 of A-Z, a-z, 0-9, dot, underscore and dash")
+		refuse("name", c.Name, "must be 1 to 64 characters from A-Z, a-z, 0-9, dot, underscore and dash")
 	}
 	c.checkDatabase(refuse)
 	c.readEncryptionKeys(refuse)
@@ -227,8 +227,8 @@ func (c *Config) Validate() error {
 		}
 	}
 	if c.Tenancy && !c.TrustedProxy {
-		refuse("tenancy-header", true, "the header is believed from anybody; set --trusted-proxy "+
-			"(or QUEEN_KV_TRUSTED_PROXY=1) to state that a proxy in front sets it")
+		refuse("tenancy-header", true, "any client could set the tenant header; set --trusted-proxy "+
+			"(or QUEEN_KV_TRUSTED_PROXY=1) to confirm that a reverse proxy sets it")
 	}
 	if c.JWTEnabled {
 		c.JWT.Validate(func(setting, value, cause string) { refuse("jwt-"+setting, value, cause) })
@@ -261,7 +261,7 @@ func checkListen(address string) error {
 		return errors.New("must be host:port or :port")
 	}
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
-		return fmt.Errorf("port %q is not a number up to 65535", port)
+		return fmt.Errorf("port %q must be a number between 0 and 65535", port)
 	}
 	return nil
 }
@@ -287,7 +287,7 @@ func (c *Config) checkDatabase(refuse func(string, any, string)) {
 		}
 	}
 	if c.DatabaseURL == "" && c.DirectURL == "" && os.Getenv("PGHOST") == "" && os.Getenv("PGDATABASE") == "" && os.Getenv("PGSERVICE") == "" {
-		refuse("database-url", "", "no database is named; set it, DATABASE_URL, PG_HOST or libpq's PGHOST")
+		refuse("database-url", "", "no database is configured; set this flag, DATABASE_URL, PG_HOST or libpq's PGHOST")
 	}
 	if c.DirectURL == "" {
 		c.DirectURL = c.DatabaseURL

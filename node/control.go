@@ -95,7 +95,7 @@ func (c *cluster) StepDown(ctx context.Context, caller api.Caller) (string, erro
 	}
 	var answer struct{ SteppedDown string }
 	if err := json.Unmarshal(body, &answer); err != nil {
-		return "", fmt.Errorf("read the leader's answer: %w", err)
+		return "", fmt.Errorf("decode leader response: %w", err)
 	}
 	return answer.SteppedDown, nil
 }
@@ -123,13 +123,13 @@ func (c *cluster) post(ctx context.Context, address string, caller api.Caller) (
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, address, http.NoBody)
 	if err != nil {
-		return nil, fmt.Errorf("address the leader: %w", err)
+		return nil, fmt.Errorf("build request to leader: %w", err)
 	}
 	// Such calls are seldom: no connection is kept.
 	transport := &http.Transport{DisableKeepAlives: true}
 	if c.certificate != nil {
 		if caller.Authorization != "" && request.URL.Scheme != "https" {
-			return nil, fmt.Errorf("the leader at %s speaks no TLS yet, and would be sent the token in clear: ask it directly", address)
+			return nil, fmt.Errorf("the leader at %s does not use TLS yet, so forwarding would send the token unencrypted; send the request to the leader directly", address)
 		}
 		transport.TLSClientConfig = c.certificate.forPeer(request.URL.Hostname())
 	}
@@ -139,17 +139,17 @@ func (c *cluster) post(ctx context.Context, address string, caller api.Caller) (
 	}
 	response, err := (&http.Client{Transport: transport}).Do(request)
 	if err != nil {
-		return nil, fmt.Errorf("ask the leader: %w", err)
+		return nil, fmt.Errorf("forward request to leader: %w", err)
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, 64<<10))
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("read the leader's answer: %w", err)
+		return nil, fmt.Errorf("read leader response: %w", err)
 	case response.StatusCode == http.StatusConflict:
 		return nil, api.ErrLeaderMoved
 	case response.StatusCode != http.StatusOK:
-		return nil, fmt.Errorf("the leader at %s answered %d: %.200s", address, response.StatusCode, body)
+		return nil, fmt.Errorf("the leader at %s returned status %d: %.200s", address, response.StatusCode, body)
 	}
 	return body, nil
 }

@@ -29,13 +29,13 @@ func ExplainDatabase(err error) error {
 	case errors.As(err, &refused):
 		switch refused.Code[:2] {
 		case "28":
-			return fmt.Errorf("the database refuses the login: %s; check user and password of --database-url", refused.Message)
+			return fmt.Errorf("database authentication failed: %s; check the user and password in --database-url", refused.Message)
 		case "3D":
-			return fmt.Errorf("%s; create it, or name another one in --database-url", refused.Message)
+			return fmt.Errorf("%s; create it, or specify another database in --database-url", refused.Message)
 		case "42":
-			return fmt.Errorf("the database refuses: %s; see the rights in the operations guide", refused.Message)
+			return fmt.Errorf("the database rejected a statement: %s; see the required privileges in the operations guide", refused.Message)
 		}
-		return fmt.Errorf("the database refuses: %s", refused.Message)
+		return fmt.Errorf("the database returned an error: %s", refused.Message)
 	case errors.As(err, &connect):
 		host := connect.Config.Host
 		cause := strings.ReplaceAll(lastCause(connect).Error(), "\n", " ")
@@ -86,12 +86,12 @@ func newPoolCollector(db *pg.DB) *poolCollector {
 	return &poolCollector{
 		db:      db,
 		conns:   desc("connections", "Connections by state.", "state"),
-		limit:   desc("connections_limit", "Most connections that the pool opens."),
-		waits:   desc("acquires_waited_total", "Times that a connection was not free at once."),
-		seconds: desc("acquire_seconds_total", "Time spent on getting connections."),
-		givenUp: desc("acquires_given_up_total", "Times that a call ended before it got a connection."),
+		limit:   desc("connections_limit", "Maximum number of connections in the pool."),
+		waits:   desc("acquires_waited_total", "Connection acquisitions that had to wait."),
+		seconds: desc("acquire_seconds_total", "Total time spent acquiring connections."),
+		givenUp: desc("acquires_given_up_total", "Connection acquisitions canceled before a connection was available."),
 		statements: prometheus.NewDesc("waggle_pg_statements_total",
-			"SQL statements sent by this process, without transaction control and settings.", nil, nil),
+			"SQL statements sent by this process, excluding transaction control and settings.", nil, nil),
 	}
 }
 
@@ -123,6 +123,6 @@ func (c *poolCollector) Collect(out chan<- prometheus.Metric) {
 
 func newBuildInfo(version string) prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "waggle_build_info", Help: "1, with the version of this build.", ConstLabels: prometheus.Labels{"version": version},
+		Name: "waggle_build_info", Help: "Always 1, labeled with the build version.", ConstLabels: prometheus.Labels{"version": version},
 	}, func() float64 { return 1 })
 }

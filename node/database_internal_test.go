@@ -18,7 +18,7 @@ func TestMetricsShowEveryPool(t *testing.T) {
 	require.NoError(t, err)
 	defer db.Close()
 	const name = "waggle_pg_pool_connections_limit"
-	require.NoError(t, testutil.CollectAndCompare(newPoolCollector(db), strings.NewReader("# HELP "+name+" Most connections that the pool opens.\n# TYPE "+name+" gauge\n"+
+	require.NoError(t, testutil.CollectAndCompare(newPoolCollector(db), strings.NewReader("# HELP "+name+" Maximum number of connections in the pool.\n# TYPE "+name+" gauge\n"+
 		name+"{pool=\"bundle\"} 3\n"+name+"{pool=\"flush\"} 8\n"+name+"{pool=\"general\"} 4\n"+name+"{pool=\"probe\"} 4\n"), name))
 	require.Equal(t, 3+8+4+4, config.PoolConns())
 }

@@ -18,6 +18,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/internal/retry"
 	"waggle/pg"
 	"waggle/pg/local"
 )
@@ -88,10 +89,10 @@ type clusterBroker struct {
 func RunDev(ctx context.Context, config DevConfig) (err error) {
 	d := &Dev{config: config, exits: make(chan exit, config.Brokers)}
 	if d.config.Dir, err = filepath.Abs(config.Dir); err != nil {
-		return fmt.Errorf("find data folder: %w", err)
+		return fmt.Errorf("resolve data directory: %w", err)
 	}
 	if err := os.MkdirAll(d.config.Dir, 0o755); err != nil {
-		return fmt.Errorf("make data folder: %w", err)
+		return fmt.Errorf("create data directory: %w", err)
 	}
 	// Asked before anything is started: a mistyped port should not cost the making of a database.
 	if _, err := devPorts(config.Port, config.Brokers); err != nil {
@@ -126,7 +127,8 @@ func (d *Dev) start(ctx context.Context) (err error) {
 	for i, port := range ports {
 		b := &brokerProcess{
 			name: "broker-" + strconv.Itoa(i+1), port: port, log: filepath.Join(d.config.Dir, fmt.Sprintf("broker-%d.log", i+1)),
-			tls: slices.ContainsFunc(d.config.Environ, servesTLS),
+			tls:     slices.ContainsFunc(d.config.Environ, servesTLS),
+			backoff: retry.Policy{Initial: minRespawnPause, Max: maxRespawnPause}.Start(),
 		}
 		if d.config.Admin {
 			admin, err := devPorts(0, 1)
@@ -150,7 +152,7 @@ func (d *Dev) start(ctx context.Context) (err error) {
 	if err := d.writeFile(ctx); err != nil {
 		return err
 	}
-	d.say("ready in %.1f s: brokers %s to %s, PostgreSQL on port %d, logs and cluster.json in %s, Ctrl-C stops",
+	d.say("ready in %.1f s: brokers %s to %s, PostgreSQL on port %d, logs and cluster.json in %s; press Ctrl-C to stop",
 		time.Since(started).Seconds(), d.brokers[0].url(), d.brokers[len(d.brokers)-1].url(), d.postgres.Port(), d.config.Dir)
 	return nil
 }
@@ -242,9 +244,9 @@ func (d *Dev) awaitHealthy(ctx context.Context, b *brokerProcess) error {
 		}
 		select {
 		case <-b.ended():
-			return fmt.Errorf("%s ended before it was ready (%s), its log %s ends with: %s", b.name, b.cause(), b.log, b.lastLine())
+			return fmt.Errorf("%s exited before it was ready (%s); last line of %s: %s", b.name, b.cause(), b.log, b.lastLine())
 		case <-ctx.Done():
-			return fmt.Errorf("%s was not ready in time, see %s", b.name, b.log)
+			return fmt.Errorf("timed out waiting for %s to become ready; see %s", b.name, b.log)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
@@ -261,21 +263,21 @@ func (d *Dev) watch(ctx context.Context) error {
 				return nil
 			}
 			if err := d.postgres.Wait(); err != nil {
-				return &DatabaseError{fmt.Errorf("PostgreSQL ended: %w", err)}
+				return &DatabaseError{fmt.Errorf("PostgreSQL exited: %w", err)}
 			}
-			return &DatabaseError{errors.New("PostgreSQL was stopped by somebody else")}
+			return &DatabaseError{errors.New("PostgreSQL was stopped by another process")}
 		case <-d.config.Restart:
 			if err := d.restartPostgres(ctx); err != nil && ctx.Err() == nil {
 				return err
 			}
 		case e := <-d.exits:
 			if !d.config.Respawn {
-				d.say("%s ended (%s) and stays dead; --respawn would start it again", e.broker.name, e.cause)
+				d.say("%s exited (%s); use --respawn to restart brokers automatically", e.broker.name, e.cause)
 				continue
 			}
-			d.say("%s ended (%s), starting it again", e.broker.name, e.cause)
+			d.say("%s exited (%s); restarting it", e.broker.name, e.cause)
 			if err := d.respawn(ctx, e.broker); err != nil && ctx.Err() == nil {
-				d.say("%s did not come back: %v", e.broker.name, err)
+				d.say("%s failed to restart: %v", e.broker.name, err)
 			}
 		}
 	}
@@ -283,11 +285,8 @@ func (d *Dev) watch(ctx context.Context) error {
 
 func (d *Dev) respawn(ctx context.Context, b *brokerProcess) error {
 	// A broker that dies at once must not be started in a tight loop.
-	b.pause = min(max(2*b.pause, minRespawnPause), maxRespawnPause)
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(b.pause):
+	if err := b.backoff.Wait(ctx); err != nil {
+		return err
 	}
 	if err := d.launch(b); err != nil {
 		return err
@@ -297,7 +296,7 @@ func (d *Dev) respawn(ctx context.Context, b *brokerProcess) error {
 	if err := d.awaitHealthy(ctx, b); err != nil {
 		return err
 	}
-	b.pause = 0
+	b.backoff.Reset()
 	return d.writeFile(ctx)
 }
 
@@ -326,7 +325,7 @@ func (d *Dev) stop() error {
 		d.db.Close()
 	}
 	errs = append(errs, d.postgres.Stop(ctx))
-	d.say("stopped in %.1f s, data stay in %s", time.Since(began).Seconds(), d.config.Dir)
+	d.say("stopped in %.1f s; data is kept in %s", time.Since(began).Seconds(), d.config.Dir)
 	return errors.Join(errs...)
 }
 

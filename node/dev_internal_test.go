@@ -15,7 +15,7 @@ func TestAStopDuringARestartOfPostgreSQLIsNoFailure(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, postgres.Stop(t.Context()))
 	d := &Dev{postgres: postgres}
-	require.ErrorContains(t, d.watch(t.Context()), "stopped by somebody else")
+	require.ErrorContains(t, d.watch(t.Context()), "stopped by another process")
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
 	for range 50 { // both have ended, and a select takes either

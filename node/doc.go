@@ -1,12 +1,11 @@
-// Package node is one running broker: it takes a checked configuration, builds every part, starts them in order and
-// takes them down in reverse. It also runs the dev cluster, which is a private PostgreSQL and some brokers as
-// processes.
+// Package node runs one broker. It takes a validated configuration, builds the components, starts them in order and
+// stops them in reverse. It also runs the dev cluster: a private PostgreSQL server and several broker processes.
 //
-//	New -> Start: database, schema, registry, mesh, data plane, campaign, listener, ready
-//	    -> Run:   until the context ends, or a part fails
-//	    -> Stop:  resign, not ready, parked pops go over the drain delay, listener closes, calls in flight finish,
-//	              data plane, mesh, registry, database
+//	New -> Start: database, schema, registry, mesh, data plane, leader election, listener, report ready
+//	    -> Run:   until the context is canceled or a component fails
+//	    -> Stop:  resign leadership, report not ready, release waiting long polls gradually over the drain delay,
+//	              close the listener, finish in-flight requests, then stop data plane, mesh, registry and database
 //
-// A part that fails for good takes the process down with one line. What comes back by itself (a database that is
-// away for a while, a peer that is gone) does not.
+// A permanent component failure exits the process with a one-line error. Transient failures, such as a temporarily
+// unavailable database or a lost peer broker, do not.
 package node

@@ -39,7 +39,7 @@ func (c *Config) readEncryptionKeys(refuse func(flag string, value any, cause st
 func (n *Node) makeKeyring() error {
 	keys, err := seal.NewKeyring(n.config.encryptionKeys, n.installation.ClusterID, n.installation.Former...)
 	if err != nil {
-		return fmt.Errorf("make keyring: %w", err)
+		return fmt.Errorf("create keyring: %w", err)
 	}
 	n.keys = keys
 	return nil

@@ -21,7 +21,7 @@ type AddressError struct {
 }
 
 func (e *AddressError) Error() string {
-	return fmt.Sprintf("--%s %s: %v; stop what listens there or choose another address", e.Flag, e.Address, e.Cause)
+	return fmt.Sprintf("--%s %s: %v; stop the process using this address or choose another address", e.Flag, e.Address, e.Cause)
 }
 
 // Unwrap is the reason.

@@ -165,7 +165,7 @@ func (n *Node) beat(stop context.Context) error {
 // broker: mesh keys, the leader's lock and what is encrypted go by that, so that the two would neither hear each other nor have one
 // leader. Started again, this one belongs to the new cluster.
 func (n *Node) leaveCluster(now uuid.UUID) error {
-	err := fmt.Errorf("the database belongs to cluster %v now, and this broker to %v: start it again", now, n.installation.ClusterID)
+	err := fmt.Errorf("the database now belongs to cluster %v, but this broker joined cluster %v; restart the broker", now, n.installation.ClusterID)
 	n.logger.Error("the database has got another identity", zap.String("code", "WG0106"), zap.Error(err))
 	n.setReadiness(false, "WG0106", err.Error())
 	return &DatabaseError{err}

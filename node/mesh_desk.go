@@ -63,7 +63,7 @@ func meshMembers(self uuid.UUID, view *mesh.View, rows []pg.Broker, now pg.MeshR
 		case row != nil && m.State != mesh.StateLeft:
 			member.Hint = silence(own, row, held)
 		case m.State == mesh.StateDead:
-			member.Hint = "gone without a word"
+			member.Hint = "disappeared without a graceful shutdown"
 		}
 		members = append(members, member)
 	}
@@ -75,7 +75,7 @@ func meshMembers(self uuid.UUID, view *mesh.View, rows []pg.Broker, now pg.MeshR
 		}
 		switch {
 		case row.Mesh == "":
-			member.State, member.Hint = stateOff, "it runs with --mesh=off"
+			member.State, member.Hint = stateOff, "that broker runs with --mesh=off"
 		case !meshOn:
 			member.Hint = "this broker runs with --mesh=off"
 		default:
@@ -94,16 +94,16 @@ func silence(own, other *pg.Broker, held []string) string {
 	switch source := other.Keys.Source; {
 	case source == "":
 	case source == pg.KeysOff && held != nil:
-		return "in the registry, but its mesh is not encrypted and this broker's is: its packets are dropped"
+		return "registered, but mesh encryption is off for that broker and on for this one: its packets are dropped"
 	case source != pg.KeysOff && held == nil:
-		return "in the registry, but its mesh is encrypted and this broker's is not: it drops our packets"
+		return "registered, but mesh encryption is on for that broker and off for this one: it drops this broker's packets"
 	case source != pg.KeysOff && !slices.Contains(held, other.Keys.Fingerprint):
-		return "in the registry, but it encrypts with a key that this broker does not have (" + string(source) +
+		return "registered, but it encrypts with a key that this broker does not have (" + string(source) +
 			"): its packets are dropped"
 	case own != nil && own.Keys.Source != source:
-		return "in the registry, but its keys come from elsewhere (" + string(source) + "): perhaps it lacks ours"
+		return "registered, but it uses a different key source (" + string(source) + "): it may not have this broker's key"
 	}
-	return "in the registry, but not heard: it has just stopped, or a firewall drops TCP or UDP on its mesh port"
+	return "registered, but not responding: it has just stopped, or a firewall blocks TCP or UDP on its mesh port"
 }
 
 func holderOf(row *pg.Broker, ring int64) api.MeshHolder {

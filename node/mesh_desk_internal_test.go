@@ -22,7 +22,7 @@ func TestMembersOfTheMeshAreShownWithWhatMayBeWrong(t *testing.T) {
 		return []mesh.Member{own, {Name: "b", StartID: other, State: state}}
 	}
 	alone := []mesh.Member{own}
-	const firewall, lacks = "a firewall drops", "with a key that this broker does not have (database)"
+	const firewall, lacks = "a firewall blocks", "with a key that this broker does not have (database)"
 	for name, row := range map[string]struct {
 		view      []mesh.Member
 		mine      pg.HeldKeys
@@ -36,7 +36,7 @@ func TestMembersOfTheMeshAreShownWithWhatMayBeWrong(t *testing.T) {
 		"behind":                      {seen(mesh.StateAlive), fromDatabase, new(row(other, "b", pg.HeldKeys{Source: pg.KeysFromDatabase, Ring: 2})), []string{"ours"}, "alive", "", false},
 		"an older build":              {seen(mesh.StateAlive), fromDatabase, new(row(other, "b", pg.HeldKeys{})), []string{"ours"}, "alive", "", false},
 		"left":                        {seen(mesh.StateLeft), fromDatabase, nil, []string{"ours"}, "left", "", false},
-		"dead":                        {seen(mesh.StateDead), fromDatabase, nil, []string{"ours"}, "dead", "gone without a word", false},
+		"dead":                        {seen(mesh.StateDead), fromDatabase, nil, []string{"ours"}, "dead", "without a graceful shutdown", false},
 		"dead here, live there":       {seen(mesh.StateDead), fromDatabase, new(row(other, "b", fromDatabase)), []string{"ours"}, "dead", firewall, true},
 		"suspect":                     {seen(mesh.StateSuspect), fromDatabase, new(row(other, "b", fromDatabase)), []string{"ours"}, "suspect", firewall, true},
 		"never heard":                 {alone, fromDatabase, new(row(other, "b", fromDatabase)), []string{"ours"}, "unheard", firewall, true},
@@ -46,16 +46,16 @@ func TestMembersOfTheMeshAreShownWithWhatMayBeWrong(t *testing.T) {
 			alone, fromDatabase, new(row(other, "b", pg.HeldKeys{Source: pg.KeysFromFile, Fingerprint: "x"})), []string{"ours"}, "unheard", "does not have (file)", false,
 		},
 		"our key in a file": {
-			alone, fromDatabase, new(row(other, "b", pg.HeldKeys{Source: pg.KeysFromFile, Fingerprint: "ours"})), []string{"ours"}, "unheard", "perhaps it lacks ours", false,
+			alone, fromDatabase, new(row(other, "b", pg.HeldKeys{Source: pg.KeysFromFile, Fingerprint: "ours"})), []string{"ours"}, "unheard", "may not have this broker's key", false,
 		},
-		"clear text": {alone, fromDatabase, new(row(other, "b", pg.HeldKeys{Source: pg.KeysOff})), []string{"ours"}, "unheard", "its mesh is not encrypted", false},
+		"clear text": {alone, fromDatabase, new(row(other, "b", pg.HeldKeys{Source: pg.KeysOff})), []string{"ours"}, "unheard", "encryption is off for that broker", false},
 		"we speak in clear text": {
-			alone, pg.HeldKeys{Source: pg.KeysOff}, new(row(other, "b", fromDatabase)), nil, "unheard", "its mesh is encrypted and this broker's is not", true,
+			alone, pg.HeldKeys{Source: pg.KeysOff}, new(row(other, "b", fromDatabase)), nil, "unheard", "encryption is on for that broker and off for this one", true,
 		},
 		"both in clear text": {
 			alone, pg.HeldKeys{Source: pg.KeysOff}, new(row(other, "b", pg.HeldKeys{Source: pg.KeysOff})), nil, "unheard", firewall, false,
 		},
-		"without a mesh":  {alone, fromDatabase, &pg.Broker{Registration: pg.Registration{StartID: other, Name: "b"}}, []string{"ours"}, "off", "it runs with --mesh=off", false},
+		"without a mesh":  {alone, fromDatabase, &pg.Broker{Registration: pg.Registration{StartID: other, Name: "b"}}, []string{"ours"}, "off", "that broker runs with --mesh=off", false},
 		"we have no mesh": {nil, pg.HeldKeys{}, new(row(other, "b", fromDatabase)), nil, "unheard", "this broker runs with --mesh=off", true},
 	} {
 		rows := []pg.Broker{{Registration: pg.Registration{StartID: self, Name: "a", Mesh: "10.0.0.2:6633", Keys: row.mine}}}

@@ -21,6 +21,7 @@ import (
 	"waggle/broker"
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
+	"waggle/internal/retry"
 	"waggle/leader"
 	"waggle/mesh"
 	"waggle/pg"
@@ -83,7 +84,7 @@ func New(config Config, logger *zap.Logger) (*Node, error) {
 	}
 	startID, err := uuid.NewV7()
 	if err != nil {
-		return nil, fmt.Errorf("make start id: %w", err)
+		return nil, fmt.Errorf("generate start ID: %w", err)
 	}
 	n := &Node{
 		config: config, logger: logger, startID: startID, build: schema.ThisBuild(config.Version),
@@ -282,7 +283,9 @@ func (n *Node) checkShape(ctx context.Context) error {
 // for: a wrong password is not.
 func (n *Node) awaitDatabase(ctx context.Context) error {
 	deadline := time.Now().Add(n.config.StartPatience)
-	for wait := 200 * time.Millisecond; ; wait = min(2*wait, 3*time.Second) {
+	backoff := retry.Policy{Initial: 200 * time.Millisecond, Max: 3 * time.Second}.Start()
+	for {
+		wait := backoff.Next()
 		err := schema.CheckServer(ctx, n.db.Pool())
 		switch {
 		case err == nil:
@@ -296,10 +299,8 @@ func (n *Node) awaitDatabase(ctx context.Context) error {
 		}
 		n.logger.Warn("waiting for the database", zap.String("code", "WG0007"), zap.Duration("patience_left", time.Until(deadline).Round(time.Second)),
 			zap.Error(ExplainDatabase(err)))
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, wait) != nil {
 			return ctx.Err()
-		case <-time.After(wait):
 		}
 	}
 }
@@ -307,7 +308,7 @@ func (n *Node) awaitDatabase(ctx context.Context) error {
 func (n *Node) startBroker(ctx context.Context) error {
 	ids, err := wireid.NewCodec(n.installation.IDKey)
 	if err != nil {
-		return fmt.Errorf("make ids: %w", err)
+		return fmt.Errorf("create ID codec: %w", err)
 	}
 	if err := n.makeKeyring(); err != nil {
 		return err

@@ -10,7 +10,8 @@ import (
 	"strconv"
 	"sync"
 	"syscall"
-	"time"
+
+	"waggle/internal/retry"
 )
 
 // brokerProcess is one broker of a dev cluster.
@@ -22,8 +23,8 @@ type brokerProcess struct {
 	log string
 	// admin is the address of its admin listener; empty for none.
 	admin string
-	// pause is the last one before a start, while starts fail.
-	pause time.Duration
+	// backoff delays restarts. It is reset once the broker is healthy.
+	backoff retry.Backoff
 
 	mu      sync.Mutex // guards what follows
 	command *exec.Cmd

@@ -59,9 +59,9 @@ func (c *queenCollector) Collect(out chan<- prometheus.Metric) {
 	}
 	n, totals, cluster := c.node, c.node.broker.Totals(), c.lastMinute()
 	size, idle := n.db.Conns()
-	send(gauge, "uptime_seconds", "Seconds since this process began.", time.Since(c.start).Seconds())
+	send(gauge, "uptime_seconds", "Seconds since this process started.", time.Since(c.start).Seconds())
 	send(gauge, "event_loop_lag_avg_milliseconds", "Always 0: there is no event loop.", 0)
-	send(gauge, "process_resident_memory_bytes", "Memory of this process.", float64(residentBytes()))
+	send(gauge, "process_resident_memory_bytes", "Resident memory of this process.", float64(residentBytes()))
 	send(gauge, "maintenance_mode_enabled", "Always 0: there is no push maintenance.", 0)
 	send(gauge, "file_buffer_pending", "Always 0: there is no spool.", 0)
 	send(gauge, "file_buffer_failed", "Always 0: there is no spool.", 0)
@@ -69,10 +69,10 @@ func (c *queenCollector) Collect(out chan<- prometheus.Metric) {
 	if cluster.answered {
 		healthy = 1
 	}
-	send(gauge, "file_buffer_db_healthy", "Whether the database answered when it was last asked for these numbers.", healthy)
-	send(gauge, "db_pool_size", "Connections to the database.", float64(size))
-	send(gauge, "db_pool_idle", "Connections that are idle.", float64(idle))
-	send(gauge, "db_pool_active", "Connections at work.", float64(size-idle))
+	send(gauge, "file_buffer_db_healthy", "Whether the last database query for these metrics succeeded.", healthy)
+	send(gauge, "db_pool_size", "Open database connections.", float64(size))
+	send(gauge, "db_pool_idle", "Idle database connections.", float64(idle))
+	send(gauge, "db_pool_active", "Database connections in use.", float64(size-idle))
 	for _, kind := range []struct {
 		name               string
 		requests, messages int64
@@ -81,8 +81,8 @@ func (c *queenCollector) Collect(out chan<- prometheus.Metric) {
 		{"pop", totals.PopRequests, totals.PopMessages},
 		{"ack", totals.AckRequests, totals.AckMessages},
 	} {
-		send(counter, "process_"+kind.name+"_requests_total", "Requests of this process.", float64(kind.requests))
-		send(counter, "process_"+kind.name+"_messages_total", "Messages of this process.", float64(kind.messages))
+		send(counter, "process_"+kind.name+"_requests_total", "Requests handled by this process.", float64(kind.requests))
+		send(counter, "process_"+kind.name+"_messages_total", "Messages handled by this process.", float64(kind.messages))
 	}
 	parked, shown, rest := n.broker.ParkedByName(), 0, int64(0)
 	for queue, waiting := range parked {
@@ -90,10 +90,10 @@ func (c *queenCollector) Collect(out chan<- prometheus.Metric) {
 			rest += waiting
 			continue
 		}
-		send(gauge, "parked_long_polls", "Pops that wait here.", float64(waiting), "queue", queue)
+		send(gauge, "parked_long_polls", "Long polls waiting on this broker.", float64(waiting), "queue", queue)
 	}
 	if rest > 0 {
-		send(gauge, "parked_long_polls", "Pops that wait here.", float64(rest), "queue", otherQueues)
+		send(gauge, "parked_long_polls", "Long polls waiting on this broker.", float64(rest), "queue", otherQueues)
 	}
 	c.batching(send)
 	if cluster.known {
@@ -110,24 +110,24 @@ func (c *queenCollector) Collect(out chan<- prometheus.Metric) {
 		each := func(name, help string, value int64, labels ...string) {
 			send(gauge, name, help, float64(value), append([]string{"queue", queue}, labels...)...)
 		}
-		each("dlq_depth_by_queue", "Dead letters.", m.Letters)
-		each("queue_push_messages_per_minute", "Of the last whole minute, of all brokers.", m.PushMessages)
-		each("queue_push_requests_per_minute", "Of the last whole minute, of all brokers.", m.PushRequests)
-		each("queue_pop_messages_per_minute", "Of the last whole minute, of all brokers.", m.PopMessages)
-		each("queue_pop_empty_per_minute", "Of the last whole minute, of all brokers.", m.PopEmpty)
-		each("queue_conflated_per_minute", "Of the last whole minute, of all brokers.", m.Conflated)
-		each("queue_transactions_per_minute", "Of the last whole minute, of all brokers.", m.Transactions)
-		each("queue_ack_per_minute", "Of the last whole minute, of all brokers.", m.AckSuccess, "result", "success")
-		each("queue_ack_per_minute", "Of the last whole minute, of all brokers.", m.AckFailed, "result", "failed")
-		each("queue_parked_consumers", "Pops that waited at the end of the last whole minute.", m.Parked)
-		send(gauge, "queue_metrics_age_seconds", "How old the numbers of the queue are.", m.Age+time.Since(cluster.read).Seconds(), "queue", queue)
+		each("dlq_depth_by_queue", "Dead letters per queue.", m.Letters)
+		each("queue_push_messages_per_minute", "Messages pushed in the last full minute, across all brokers.", m.PushMessages)
+		each("queue_push_requests_per_minute", "Push requests in the last full minute, across all brokers.", m.PushRequests)
+		each("queue_pop_messages_per_minute", "Messages popped in the last full minute, across all brokers.", m.PopMessages)
+		each("queue_pop_empty_per_minute", "Empty pops in the last full minute, across all brokers.", m.PopEmpty)
+		each("queue_conflated_per_minute", "Messages conflated in the last full minute, across all brokers.", m.Conflated)
+		each("queue_transactions_per_minute", "Transactions in the last full minute, across all brokers.", m.Transactions)
+		each("queue_ack_per_minute", "Acks by result in the last full minute, across all brokers.", m.AckSuccess, "result", "success")
+		each("queue_ack_per_minute", "Acks by result in the last full minute, across all brokers.", m.AckFailed, "result", "failed")
+		each("queue_parked_consumers", "Long polls waiting at the end of the last full minute.", m.Parked)
+		send(gauge, "queue_metrics_age_seconds", "Age of the queue's metrics.", m.Age+time.Since(cluster.read).Seconds(), "queue", queue)
 		if m.LagCount > 0 {
-			send(gauge, "queue_pop_lag_milliseconds", "How old messages were when they were popped.", float64(m.LagSumMillis)/float64(m.LagCount), "queue", queue, "stat", "avg")
-			each("queue_pop_lag_milliseconds", "How old messages were when they were popped.", m.LagMaxMillis, "stat", "max")
+			send(gauge, "queue_pop_lag_milliseconds", "Message age at the time of the pop.", float64(m.LagSumMillis)/float64(m.LagCount), "queue", queue, "stat", "avg")
+			each("queue_pop_lag_milliseconds", "Message age at the time of the pop.", m.LagMaxMillis, "stat", "max")
 		}
 	}
 	if cluster.known {
-		send(gauge, "dlq_depth", "Dead letters of the cluster.", letters, "scope", "cluster")
+		send(gauge, "dlq_depth", "Dead letters in the cluster.", letters, "scope", "cluster")
 	}
 }
 
@@ -144,20 +144,20 @@ func (c *queenCollector) batching(send sender) {
 	c.before, c.scraped = now, at
 	c.mu.Unlock()
 	for _, op := range now.Ops {
-		send(counter, "batches_fired_total", "Flushes that carried calls of the kind.", float64(op.Batches), "op", op.Op)
-		send(counter, "batch_items_fired_total", "Messages, pops or acknowledgements that they carried.", float64(op.Items), "op", op.Op)
-		send(gauge, "fusion_items_per_batch", "How many one flush carries on average.", float64(op.Items)/float64(max(op.Batches, 1)), "op", op.Op)
+		send(counter, "batches_fired_total", "Flushes (group commits) that included this operation.", float64(op.Batches), "op", op.Op)
+		send(counter, "batch_items_fired_total", "Messages, pops or acks included in flushes.", float64(op.Items), "op", op.Op)
+		send(gauge, "fusion_items_per_batch", "Average number of items per flush.", float64(op.Items)/float64(max(op.Batches, 1)), "op", op.Op)
 	}
 	send(counter, "pop_fill_wait_total", "Pops that waited for a fuller batch.", float64(now.FillWaits))
-	send(counter, "pop_fill_wait_microseconds_total", "How long they waited.", float64(now.FillWait.Microseconds()))
-	send(counter, "pop_targeted_total", "Pops of one named partition.", float64(now.Targeted))
-	send(counter, "pop_wildcard_total", "Pops of any partition.", float64(now.Wildcard))
+	send(counter, "pop_fill_wait_microseconds_total", "Total time that pops waited for a fuller batch.", float64(now.FillWait.Microseconds()))
+	send(counter, "pop_targeted_total", "Pops from a named partition.", float64(now.Targeted))
+	send(counter, "pop_wildcard_total", "Pops from any partition.", float64(now.Wildcard))
 	flushes := now.Flushes - before.Flushes
-	send(gauge, "admission_budget", "Lanes: flushes that may be on their way at once.", float64(now.Lanes))
-	send(gauge, "admission_inflight", "Flushes on their way.", float64(now.InFlight))
-	send(gauge, "admission_waiting", "Calls that wait for the next flush.", float64(now.Waiting))
-	send(gauge, "admission_cycle_ms", "How long a flush took on average.", float64((now.FlushTime-before.FlushTime).Microseconds())/1000/float64(max(flushes, 1)))
-	send(gauge, "admission_trains_per_s", "Flushes a second.", float64(flushes)/span.Seconds())
+	send(gauge, "admission_budget", "Maximum number of concurrent flushes (lanes).", float64(now.Lanes))
+	send(gauge, "admission_inflight", "Flushes in progress.", float64(now.InFlight))
+	send(gauge, "admission_waiting", "Requests waiting for the next flush.", float64(now.Waiting))
+	send(gauge, "admission_cycle_ms", "Average flush duration.", float64((now.FlushTime-before.FlushTime).Microseconds())/1000/float64(max(flushes, 1)))
+	send(gauge, "admission_trains_per_s", "Flushes per second.", float64(flushes)/span.Seconds())
 	send(gauge, "admission_txn_per_train", "Always 1: a flush is one transaction.", 1)
 }
 
@@ -167,17 +167,17 @@ func sendTotals(send sender, t *pg.ClusterTotals) {
 		value      int64
 		labels     []string
 	}{
-		{"push_requests", "Requests of all brokers.", t.PushRequests, nil},
-		{"push_messages", "Messages of all brokers.", t.PushMessages, nil},
-		{"pop_requests", "Requests of all brokers.", t.PopRequests, nil},
-		{"pop_messages", "Messages of all brokers.", t.PopMessages, nil},
-		{"ack_requests", "Requests of all brokers.", t.AckRequests, nil},
-		{"ack_messages", "Messages of all brokers.", t.AckSuccess + t.AckFailed, nil},
+		{"push_requests", "Requests handled by all brokers.", t.PushRequests, nil},
+		{"push_messages", "Messages handled by all brokers.", t.PushMessages, nil},
+		{"pop_requests", "Requests handled by all brokers.", t.PopRequests, nil},
+		{"pop_messages", "Messages handled by all brokers.", t.PopMessages, nil},
+		{"ack_requests", "Requests handled by all brokers.", t.AckRequests, nil},
+		{"ack_messages", "Messages handled by all brokers.", t.AckSuccess + t.AckFailed, nil},
 		{"ack", "Acknowledged messages by result.", t.AckSuccess, []string{"result", "success"}},
 		{"ack", "Acknowledged messages by result.", t.AckFailed, []string{"result", "failed"}},
-		{"db_errors", "Flushes that the database did not take.", t.DBErrors, nil},
+		{"db_errors", "Flushes that failed with a database error.", t.DBErrors, nil},
 		{"dlq", "Messages dead-lettered.", t.DeadLetters, nil},
-		{"transactions", "Transactions that were committed.", t.Transactions, nil},
+		{"transactions", "Committed transactions.", t.Transactions, nil},
 	} {
 		send(prometheus.CounterValue, "cluster_"+total.name+"_total", total.help, float64(total.value), append([]string{"scope", "cluster"}, total.labels...)...)
 	}

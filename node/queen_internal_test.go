@@ -29,7 +29,7 @@ func TestMetricsSayWhetherTheDatabaseAnswers(t *testing.T) {
 		t.Helper()
 		const name = "queen_file_buffer_db_healthy"
 		require.NoError(t, testutil.CollectAndCompare(c, strings.NewReader("# HELP "+name+
-			" Whether the database answered when it was last asked for these numbers.\n# TYPE "+name+" gauge\n"+name+" "+healthy+"\n"), name))
+			" Whether the last database query for these metrics succeeded.\n# TYPE "+name+" gauge\n"+name+" "+healthy+"\n"), name))
 	}
 	says("1")
 	db.Pool().Close()

@@ -228,7 +228,7 @@ func TestABrokerOfAnotherClusterEnds(t *testing.T) {
 	_, err := connectTo(t, database.SuperURL).Exec(t.Context(), "update waggle.installation set cluster_id = gen_random_uuid()")
 	require.NoError(t, err)
 	require.Equal(t, exitDatabase, m.exitCode(t, patience))
-	require.Contains(t, m.log.tail(1), "start it again")
+	require.Contains(t, m.log.tail(1), "restart the broker")
 }
 
 // A database whose floor is above what this build knows takes nothing more from it, and the broker leaves.

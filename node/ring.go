@@ -32,7 +32,7 @@ func (c *Config) readMeshKeys(refuse func(flag string, value any, cause string))
 		return
 	}
 	if c.MeshPlaintext {
-		refuse("mesh-encryption", "off", "--mesh-key-file names keys that would not be used")
+		refuse("mesh-encryption", "off", "the keys in --mesh-key-file would not be used; enable mesh encryption or remove that flag")
 	}
 	text, err := os.ReadFile(c.MeshKeyFile)
 	if err == nil {

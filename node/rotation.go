@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/internal/retry"
 	"waggle/leader"
 	"waggle/mesh"
 	"waggle/pg"
@@ -22,9 +23,9 @@ const (
 
 // rotation is one reign's work at the mesh key.
 type rotation struct {
-	n      *Node
-	fenced *pg.Fenced
-	pause  time.Duration
+	n       *Node
+	fenced  *pg.Fenced
+	backoff retry.Backoff
 	// waitingSince is when the ring of this number was first found unconfirmed; told, that the log has said by whom.
 	number       int64
 	waitingSince time.Time
@@ -33,7 +34,7 @@ type rotation struct {
 
 // rotationJob rotates the mesh key when that is asked for, until every live broker has confirmed the last step.
 func (n *Node) rotationJob(fenced *pg.Fenced) leader.Job {
-	r := &rotation{n: n, fenced: fenced, pause: rotationLook}
+	r := &rotation{n: n, fenced: fenced, backoff: retry.Policy{Initial: rotationLook, Max: rotationLookMax}.Start()}
 	return leader.Job{Name: pg.RotationJob, Every: rotationEvery, Timeout: rotationEvery, Batch: r.step}
 }
 
@@ -44,7 +45,7 @@ func (r *rotation) step(ctx context.Context) (rows int64, more bool, err error) 
 	case err != nil:
 		return 0, false, err
 	case advanced:
-		r.pause = rotationLook
+		r.backoff.Reset()
 		r.n.logger.Info("mesh key rotation goes on", zap.Int64("ring", ring.Number), zap.String("step", orDone(ring.Step)))
 		r.n.spreadRing()
 		return 1, ring.Step != pg.NoRotation, nil
@@ -63,11 +64,7 @@ func (r *rotation) step(ctx context.Context) (rows int64, more bool, err error) 
 		r.n.logger.Warn("mesh key rotation waits for brokers", zap.String("code", "WG0312"), zap.String("step", string(ring.Step)),
 			zap.Strings("brokers", reasons))
 	}
-	select {
-	case <-time.After(r.pause):
-	case <-ctx.Done():
-	}
-	r.pause = min(2*r.pause, rotationLookMax)
+	_ = r.backoff.Wait(ctx) // the job runner handles cancellation between batches
 	return 0, true, nil
 }
 

@@ -249,7 +249,7 @@ func TestABrokerWithAnotherKeyIsRefusedAndShown(t *testing.T) {
 	require.Equal(t, "alive", seen["broker-2"].State)
 	require.Empty(t, seen["broker-2"].Hint)
 	for name, hint := range map[string]string{
-		"broker-3": "encrypts with a key that this broker does not have (file)", "broker-4": "encrypts with a key", "broker-5": "its mesh is not encrypted",
+		"broker-3": "encrypts with a key that this broker does not have (file)", "broker-4": "encrypts with a key", "broker-5": "encryption is off for that broker",
 	} {
 		require.Equal(t, "unheard", seen[name].State)
 		require.True(t, seen[name].Registered)
@@ -258,7 +258,7 @@ func TestABrokerWithAnotherKeyIsRefusedAndShown(t *testing.T) {
 	}
 	require.Equal(t, "file", seen["broker-3"].Keys.Source)
 	require.Contains(t, members(c[2])["broker-1"].Hint, "encrypts with a key that this broker does not have (database)")
-	require.Contains(t, members(c[4])["broker-1"].Hint, "its mesh is encrypted and this broker's is not")
+	require.Contains(t, members(c[4])["broker-1"].Hint, "encryption is on for that broker and off for this one")
 
 	_, err := newClient(t, c[0].url).Push(t.Context(), []client.Item{{Queue: "jobs"}})
 	require.NoError(t, err)
@@ -282,9 +282,9 @@ func TestABadKeyFileIsRefusedAtTheStart(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "mesh.keys")
 	require.NoError(t, os.WriteFile(file, []byte("# ours\nc2hvcnQ=\n"), 0o600))
 	for says, settings := range map[string][]string{
-		"line 2: not 16, 24 or 32 bytes":                    {"WAGGLE_MESH_KEY_FILE=" + file},
-		"no such file":                                      {"WAGGLE_MESH_KEY_FILE=" + file + ".gone"},
-		"--mesh-key-file names keys that would not be used": {"WAGGLE_MESH_KEY_FILE=" + file, "WAGGLE_MESH_ENCRYPTION=off"},
+		"line 2: not 16, 24 or 32 bytes":                {"WAGGLE_MESH_KEY_FILE=" + file},
+		"no such file":                                  {"WAGGLE_MESH_KEY_FILE=" + file + ".gone"},
+		"the keys in --mesh-key-file would not be used": {"WAGGLE_MESH_KEY_FILE=" + file, "WAGGLE_MESH_ENCRYPTION=off"},
 	} {
 		p := startProcess(t, append(settings, "WAGGLE_DATABASE_URL=postgres://nowhere/x"), nil, "serve")
 		require.Equal(t, 2, p.exitCode(t, patience))

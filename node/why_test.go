@@ -158,11 +158,11 @@ func TestWhySaysWhatHoldsMessages(t *testing.T) {
 		})
 	}
 	for name, text := range map[string]string{
-		"leased": `^2 messages in partition p: the consumer at 127\.0\.0\.1:\d+ \(said to be 203\.0\.113\.7, program Go-http-client/1\.1\) ` +
-			`holds the first 1 of p until 2\S+Z \(in (5m0s|4m\d+s)\), with lease `,
-		"delayed":       `60 s, after their push; the next of p at 2\S+Z \(in (1m0s|\d\ds)\)\.$`,
-		"buffered":      `windowBuffer, 60 s; p at 2\S+Z \(in (1m0s|\d\ds)\)\.$`,
-		"dead_lettered": `^group g gave up 1 message, the last one \(t-0 in partition p\) at 2\S+Z after 0 retries: no such account$`,
+		"leased": `^2 messages in partition p: the consumer at 127\.0\.0\.1:\d+ \(forwarded for 203\.0\.113\.7, user agent Go-http-client/1\.1\) ` +
+			`holds the first 1 in p until 2\S+Z \(in (5m0s|4m\d+s)\), with lease `,
+		"delayed":       `60 s after its push; the next one in p becomes available at 2\S+Z \(in (1m0s|\d\ds)\)\.$`,
+		"buffered":      `windowBuffer \(60 s\) passes without a push; p becomes available at 2\S+Z \(in (1m0s|\d\ds)\)\.$`,
+		"dead_lettered": `^group g dead-lettered 1 message, most recently t-0 in partition p at 2\S+Z after 0 retries: no such account$`,
 	} {
 		said := why(t, c[1], "why-"+name, "--group", "g")
 		at := slices.Index(said.names(), name)
@@ -214,5 +214,5 @@ func TestWhySaysWhatHoldsMessages(t *testing.T) {
 	c[0].kill()
 	c[0].restart(t)
 	require.Equal(t, "no_consumer", ask(c[1])[0])
-	require.Contains(t, why(t, c[1], "why-leased", "--group", "g")[0].Text, "the broker that gave it the lease has gone")
+	require.Contains(t, why(t, c[1], "why-leased", "--group", "g")[0].Text, "the broker that granted the lease has stopped")
 }

@@ -68,7 +68,7 @@ func percentilesOf(spans []time.Duration) percentiles {
 }
 
 func (s single) String() string {
-	return fmt.Sprintf("%8.0f messages/s, %7.1f us of processor each (%.1f without the clients), publish %v, delivery %v, lost %d, doubled %d, out of order %d",
+	return fmt.Sprintf("%8.0f messages/s, %7.1f us CPU per message (%.1f excluding clients), publish %v, delivery %v, lost %d, duplicated %d, out of order %d",
 		s.rate, s.cpu, s.servers, s.publish, s.delivery, s.lost, s.doubled, s.disordered)
 }
 
@@ -121,10 +121,10 @@ func measure(ctx context.Context, s system, w work, side time.Duration) (got sin
 	default:
 	}
 	if got.rate == 0 {
-		return got, errors.New("nothing came through")
+		return got, errors.New("no messages were delivered")
 	}
 	if l.foreign > 0 {
-		return got, fmt.Errorf("%d payloads are not what was published", l.foreign)
+		return got, fmt.Errorf("%d payloads differ from what was published", l.foreign)
 	}
 	got.lost, got.doubled, got.disordered = l.published.Load()-l.consumed.Load(), l.doubled, l.disordered
 	return got, ctx.Err()

@@ -27,10 +27,10 @@ type options struct {
 
 func main() {
 	var o options
-	flag.StringVar(&o.waggle, "waggle", "../../bin/waggle", "the program of waggle")
-	flag.StringVar(&o.only, "systems", "", "only these systems, by name and separated by commas; default all that can be had here")
-	flag.IntVar(&o.rounds, "rounds", 3, "rounds; each figure is the median")
-	flag.DurationVar(&o.side, "side", 4*time.Second, "how long each measurement counts")
+	flag.StringVar(&o.waggle, "waggle", "../../bin/waggle", "path to the waggle binary")
+	flag.StringVar(&o.only, "systems", "", "comma-separated systems to run (default: all available on this machine)")
+	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds; each figure is the median")
+	flag.DurationVar(&o.side, "side", 4*time.Second, "duration of each measurement")
 	flag.BoolVar(&o.json, "json", false, "write JSON")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -61,7 +61,7 @@ func run(ctx context.Context, o options) error {
 		names := strings.Split(o.only, ",")
 		for _, name := range names {
 			if !slices.ContainsFunc(all, func(s system) bool { return s.name() == name }) {
-				return fmt.Errorf("there is no system %q", name)
+				return fmt.Errorf("unknown system %q", name)
 			}
 		}
 		all = slices.DeleteFunc(all, func(s system) bool { return !slices.Contains(names, s.name()) })

@@ -35,9 +35,9 @@ func (n *nats) name() string {
 func (n *nats) settings() string {
 	if n.syncAlways {
 		return fmt.Sprintf("JetStream in this process, file storage, sync always; a batch published atomically; a subject for each consumer, which fetches %d "+
-			"or waits for %d ms, and acknowledges the last message for all before it (AckAll); what was consumed stays", fetch, rest.Milliseconds())
+			"or waits for %d ms, and acknowledges cumulatively (AckAll); consumed messages are retained", fetch, rest.Milliseconds())
 	}
-	return "the same without sync always, a batch published asynchronously: for information, it loses acknowledged messages when the machine fails"
+	return "the same without sync always, batches published asynchronously; informational, as it loses acknowledged messages if the machine fails"
 }
 
 func (n *nats) start(_ context.Context, folder string) error {
@@ -176,7 +176,7 @@ func (t *natsTopic) publishAtomically(conn *natsclient.Conn, batch []message) er
 			return err
 		}
 		if !bytes.Contains(answer.Data, fmt.Appendf(nil, `"count":%d`, len(batch))) {
-			return fmt.Errorf("batch answered %.200s", answer.Data)
+			return fmt.Errorf("unexpected batch response: %.200s", answer.Data)
 		}
 	}
 	return nil

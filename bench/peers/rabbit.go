@@ -28,7 +28,7 @@ const rabbitFlags = "+sbwt none +sbwtdcpu none +sbwtdio none"
 
 func (r *rabbit) name() string { return "rabbitmq-quorum" }
 func (r *rabbit) settings() string {
-	return fmt.Sprintf("a quorum queue for each consumer; publisher confirms awaited once a batch; prefetch %d, one ack for %d messages or those of %d ms; "+
+	return fmt.Sprintf("a quorum queue per consumer; publisher confirms awaited once per batch; prefetch %d, one ack per %d messages or %d ms; "+
 		"Erlang with %s", 2*fetch, fetch, rest.Milliseconds(), rabbitFlags)
 }
 

@@ -22,7 +22,7 @@ type redisStreams struct {
 
 func (r *redisStreams) name() string { return "redis-streams" }
 func (r *redisStreams) settings() string {
-	return fmt.Sprintf("appendfsync always; XADD, and XACK with XDEL, in pipelines; XREADGROUP with count %d, and no rest, which makes it no cheaper", fetch)
+	return fmt.Sprintf("appendfsync always; XADD, and XACK with XDEL, in pipelines; XREADGROUP with count %d and no polling delay, since a delay does not lower its cost", fetch)
 }
 
 func (r *redisStreams) start(ctx context.Context, folder string) error {

@@ -26,10 +26,10 @@ func (s *skipLocked) name() string {
 
 func (s *skipLocked) settings() string {
 	if s.lease {
-		return "the same, but taken with a visibility timeout as by pgmq and deleted after the work; pages have room for the second version of each row"
+		return "the same, but rows are claimed with a visibility timeout as in pgmq and deleted after processing; pages have space for a second version of each row"
 	}
-	return fmt.Sprintf("a table; one insert a batch; delete of what select for update skip locked limit %d finds, in a transaction that is open during the work; "+
-		"a consumer that was given fewer rests for %d ms; keys are hashed onto a column, and each consumer has a value of it; PostgreSQL: %s",
+	return fmt.Sprintf("a table; one insert per batch; deletes the rows from select for update skip locked limit %d, in a transaction held open during processing; "+
+		"a consumer sleeps for %d ms after a partial batch; keys are hashed into a column, with one value per consumer; PostgreSQL: %s",
 		fetch, rest.Milliseconds(), postgresSettings)
 }
 

@@ -88,7 +88,7 @@ var targets = map[string]map[int]float64{
 
 // writeTable prints each result beside waggle's of the same work, as Markdown, and how each system was set up.
 func writeTable(w io.Writer, results []result) {
-	fmt.Fprintln(w, "| system | batch | order | consumers | messages/s | CPU us a message | of it servers | messages a CPU second | waggle does | target | publish p50 / p99 ms | delivery p50 / p99 ms | lost / doubled / out of order |")
+	fmt.Fprintln(w, "| system | batch | order | consumers | messages/s | CPU us per message | servers only | messages per CPU second | waggle ratio | target | publish p50 / p99 ms | delivery p50 / p99 ms | lost / duplicated / out of order |")
 	fmt.Fprintln(w, "|---|---|---|---|---|---|---|---|---|---|---|---|---|")
 	for _, r := range results {
 		times, target := "", ""

@@ -40,11 +40,11 @@ func (w *waggle) name() string {
 
 func (w *waggle) settings() string {
 	if w.ownClient {
-		return "the same with waggle's own client for Go"
+		return "the same with waggle's Go client"
 	}
-	return fmt.Sprintf("one broker, HTTP and JSON; in any order %d partitions at batch 1 and %d at batch 100, and as many consumers work at once; otherwise one "+
-		"for each key; pops with autopilot, and minPopWaitTime %d ms; the last message of each partition acknowledged, which completes those before it; "+
-		"de-duplication on; what was consumed is removed after a second; the client is written by hand (fasthttp), while others use their official one; PostgreSQL: %s",
+	return fmt.Sprintf("one broker, HTTP and JSON; unordered runs use %d partitions at batch 1 and %d at batch 100, with as many concurrent consumers; ordered runs use one "+
+		"per key; pops with autopilot and minPopWaitTime %d ms; cumulative ack of the last message of each partition; "+
+		"deduplication on; consumed messages are deleted after a second; a custom client (fasthttp), while other systems use their official one; PostgreSQL: %s",
 		w.partitions(work{batch: 1}), w.partitions(work{batch: 100}), rest.Milliseconds(), postgresSettings)
 }
 
@@ -67,7 +67,7 @@ func (w *waggle) start(ctx context.Context, folder string) error {
 		return err
 	}
 	if _, err := os.Stat(program); err != nil {
-		return fmt.Errorf("%w; `make build` makes it", err)
+		return fmt.Errorf("%w; run `make build` first", err)
 	}
 	pool, err := w.postgres.database(ctx, "waggle")
 	if err != nil {
@@ -170,7 +170,7 @@ func (t *waggleTopic) producer(context.Context) (func(context.Context, []message
 		body = append(body, `]}`...)
 		answer, err := c.post("/api/v1/push", body)
 		if err == nil && bytes.Count(answer, []byte(`"queued"`)) != len(batch) {
-			err = fmt.Errorf("push answered %.200s", answer)
+			err = fmt.Errorf("unexpected push response: %.200s", answer)
 		}
 		return err
 	}, nil
@@ -220,7 +220,7 @@ func (t *waggleTopic) consume(ctx context.Context, _ int, handle func([][]byte))
 			return err
 		}
 		if bytes.Contains(result, []byte(`"success":false`)) {
-			return fmt.Errorf("ack answered %.300s", result)
+			return fmt.Errorf("unexpected ack response: %.300s", result)
 		}
 	}
 	return nil

@@ -29,7 +29,7 @@ func (t *waggleClientTopic) producer(context.Context) (func(context.Context, []m
 		results, err := t.own.Push(ctx, items)
 		for _, r := range results {
 			if r.Status != client.Queued {
-				return fmt.Errorf("push answered %s: %s", r.Status, r.Error)
+				return fmt.Errorf("push returned %s: %s", r.Status, r.Error)
 			}
 		}
 		return err
@@ -56,7 +56,7 @@ func (t *waggleClientTopic) consume(ctx context.Context, _ int, handle func([][]
 		}
 		for _, r := range results {
 			if !r.Success {
-				return fmt.Errorf("ack answered %s", r.Error)
+				return fmt.Errorf("ack failed: %s", r.Error)
 			}
 		}
 	}
