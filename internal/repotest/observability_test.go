@@ -202,7 +202,7 @@ var tableOfAlerts = regexp.MustCompile(`(?s)(<!-- alerts:begin[^\n]*-->\n).*(<!-
 
 func requireTableOfAlerts(t *testing.T, rules []alertRule) {
 	var table strings.Builder
-	table.WriteString("| Alert | After | What it means, and what to do |\n|---|---|---|\n")
+	table.WriteString("| Alert | Fires after | Cause and remedy |\n|---|---|---|\n")
 	for _, rule := range rules {
 		after := rule.For
 		if after == "" {
@@ -218,7 +218,7 @@ func requireTableOfAlerts(t *testing.T, rules []alertRule) {
 		require.NoError(t, os.WriteFile(observabilityPage, []byte(written), 0o644))
 		return
 	}
-	require.Equal(t, written, text, "run: go test . -run TestAlertRules -update-docs")
+	require.Equal(t, written, text, "run: go test ./internal/repotest -run TestAlertRules -update-docs")
 }
 
 // runPromtool has Prometheus's own program read the configuration, the rules and the dashboard's expressions, and run the
