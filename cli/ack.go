@@ -19,12 +19,12 @@ const ackBatch = 1000
 type AckCmd struct {
 	Connection
 	Output
-	TransactionIDs []string `arg:"" optional:"" name:"transaction-id" help:"Messages to acknowledge. Without any, standard input is read: lines as pop writes them."`
-	PartitionID    string   `env:"-" help:"Partition id of the messages given by id."`
-	Lease          string   `env:"-" help:"Lease id of the messages given by id. Without one the ack is not checked against a lease."`
-	Group          string   `help:"Consumer group of the messages given by id; none means queue mode."`
-	Status         string   `env:"-" enum:"completed,failed,retry,dlq" default:"completed" help:"completed, failed (charges the retry budget), retry (does not) or dlq."`
-	Error          string   `env:"-" help:"Reason of a failure, kept with a dead letter."`
+	TransactionIDs []string `arg:"" optional:"" name:"transaction-id" help:"Transaction IDs of the messages to acknowledge. If omitted, reads pop output from standard input."`
+	PartitionID    string   `env:"-" help:"Partition ID of the messages given as arguments."`
+	Lease          string   `env:"-" help:"Lease ID of the messages given as arguments. If omitted, the lease is not checked."`
+	Group          string   `help:"Consumer group of the messages given as arguments. Omit for queue mode."`
+	Status         string   `env:"-" enum:"completed,failed,retry,dlq" default:"completed" help:"Ack status: completed, failed (counts toward the retry limit), retry (does not count) or dlq."`
+	Error          string   `env:"-" help:"Failure reason, stored with the dead letter."`
 }
 
 // ackReport is the answer of the command.
@@ -49,7 +49,7 @@ func leaseOf(a client.Ack) heldLease { return heldLease{a.LeaseID, a.PartitionID
 // Run implements the command; it fails when any acknowledgement was refused.
 func (c *AckCmd) Run(ctx context.Context, s *Session) error {
 	if len(c.TransactionIDs) > 0 && c.PartitionID == "" {
-		return usageError("--partition-id is needed for messages given by id")
+		return usageError("--partition-id is required when transaction IDs are given as arguments")
 	}
 	cl, err := c.connect()
 	if err != nil {
@@ -83,7 +83,7 @@ func (c *AckCmd) Run(ctx context.Context, s *Session) error {
 	if err := c.print(s.Stdout, got, func(w io.Writer) {
 		fmt.Fprintf(w, "acknowledged %d, refused %d, dead-lettered %d\n", got.Acknowledged, got.Refused, got.DeadLettered)
 		if got.Again > 0 {
-			fmt.Fprintf(w, "%d come again: what is said of the first message of a partition frees those after it\n", got.Again)
+			fmt.Fprintf(w, "%d will be redelivered: rejecting a partition's first message also releases the messages after it\n", got.Again)
 		}
 	}); err != nil {
 		return err
@@ -148,7 +148,7 @@ func (c *AckCmd) scan(ctx context.Context, r io.Reader) <-chan *ackLine {
 			case err != nil:
 				err = fmt.Errorf("read message %d: %w", n, err)
 			case l.PartitionID == "":
-				err = fmt.Errorf("message %d has no partitionId: ack reads what pop writes without --data-only", n)
+				err = fmt.Errorf("message %d has no partitionId: ack expects the output of pop without --data-only", n)
 			}
 			select {
 			case out <- &ackLine{l.Group, c.ack(l.TransactionID, l.PartitionID, l.LeaseID), err}:

@@ -16,57 +16,57 @@ import (
 
 // BenchCmd groups the measurements.
 type BenchCmd struct {
-	Push        BenchWorkload `cmd:"" help:"Rows push1, push1wide and push100."`
-	Drain       BenchWorkload `cmd:"" help:"Row drain100."`
-	Live        BenchWorkload `cmd:"" help:"Rows live100, live1 and through1."`
-	Wake        BenchWorkload `cmd:"" help:"Rows wake and wake50."`
-	Autopilot   BenchWorkload `cmd:"" help:"Rows autopilot64, autopilot1 and autopilot16."`
-	Transaction BenchWorkload `cmd:"" help:"Row move100."`
-	Sparse      BenchWorkload `cmd:"" help:"Row sparse."`
-	Held        BenchWorkload `cmd:"" help:"Row held."`
-	Standing    BenchWorkload `cmd:"" help:"Rows idle and memory."`
-	Pipeline    BenchWorkload `cmd:"" help:"Row pipeline."`
-	FanOut      BenchWorkload `cmd:"" help:"Row fan-out."`
-	Mixed       BenchWorkload `cmd:"" help:"Row mixed: all of these at once, for several tenants."`
-	Growth      BenchGrowth   `cmd:"" help:"How throughput changes with partitions, groups, connections, parked pops, payload, backlog and brokers."`
-	Hostile     BenchHostile  `cmd:"" help:"What a held snapshot, a crash or ended connections do to a steady load."`
-	Budget      BenchWorkload `cmd:"" help:"All rows that have a budget of their own."`
-	NoStore     NoStoreCmd    `cmd:"" name:"no-store" hidden:"" help:"Serve the no-store yardstick until standard input ends."`
+	Push        BenchWorkload `cmd:"" help:"Measure push throughput (push1, push1wide, push100)."`
+	Drain       BenchWorkload `cmd:"" help:"Measure draining a backlog (drain100)."`
+	Live        BenchWorkload `cmd:"" help:"Measure concurrent producers and consumers (live100, live1, through1)."`
+	Wake        BenchWorkload `cmd:"" help:"Measure long-poll wake-up latency (wake, wake50)."`
+	Autopilot   BenchWorkload `cmd:"" help:"Measure pops sized by the broker (autopilot64, autopilot1, autopilot16)."`
+	Transaction BenchWorkload `cmd:"" help:"Measure push-and-ack transactions (move100)."`
+	Sparse      BenchWorkload `cmd:"" help:"Measure throughput with many idle partitions (sparse)."`
+	Held        BenchWorkload `cmd:"" help:"Measure throughput while a database snapshot is held (held)."`
+	Standing    BenchWorkload `cmd:"" help:"Measure idle database load and memory use (idle, memory)."`
+	Pipeline    BenchWorkload `cmd:"" help:"Measure a multi-stage pipeline (pipeline)."`
+	FanOut      BenchWorkload `cmd:"" help:"Measure delivery to many consumer groups (fan-out)."`
+	Mixed       BenchWorkload `cmd:"" help:"Measure a mixed workload across several tenants (mixed)."`
+	Growth      BenchGrowth   `cmd:"" help:"Measure how throughput scales with partitions, groups, connections, long polls, payload size, backlog and brokers."`
+	Hostile     BenchHostile  `cmd:"" help:"Inject faults, such as a held snapshot, a crash or terminated connections, under steady load."`
+	Budget      BenchWorkload `cmd:"" help:"Run every scenario that has a performance target."`
+	NoStore     NoStoreCmd    `cmd:"" name:"no-store" hidden:"" help:"Serve the no-store baseline until standard input closes."`
 }
 
 // BenchWorkload measures some rows of the budget. Which ones follows from the command's name.
 type BenchWorkload struct {
 	Output
-	HTML        string        `type:"path" help:"Write the report as a page to this file, too."`
-	Profile     bool          `help:"Show what the first broker and PostgreSQL spend their time on, in the last round of each side."`
-	Brokers     []string      `sep:"," env:"-" help:"Broker URLs of a running cluster. Without these or --cluster, bench starts a dev cluster of its own."`
-	DatabaseURL string        `help:"Database of the cluster given by --brokers, for the yardsticks on it."`
-	Token       string        `secret:"" help:"Bearer token of the role admin, for the cluster given by --brokers or --cluster."`
-	Tenant      string        `help:"Tenant, for a cluster that runs with tenancy by header."`
-	Cluster     string        `type:"path" help:"cluster.json of a running dev cluster."`
-	OwnBrokers  int           `default:"3" help:"Brokers of the cluster that bench starts."`
-	Rows        []string      `sep:"," help:"Only these rows."`
-	Rounds      int           `default:"5" help:"Rounds; each row is the median."`
-	Side        time.Duration `default:"5s" help:"How long each side of a round counts."`
-	WarmUp      time.Duration `default:"1s" help:"How long each side runs before it counts."`
-	Records     int64         `default:"1000000" help:"How many messages a drain starts with."`
-	Idle        int           `name:"idle-partitions" default:"99000" help:"Partitions that stand beside the active ones in the row sparse."`
-	HeldFor     time.Duration `name:"held" default:"60s" help:"How long the row held holds a snapshot."`
-	Partitions  int           `name:"standing" default:"100000" help:"Partitions that stand still in the rows idle and memory."`
-	Pops        int           `name:"parked-pops" default:"10000" help:"Pops that are parked in the row memory."`
-	IdleFor     time.Duration `name:"idle-for" default:"30s" help:"How long the row idle counts statements."`
-	Groups      int           `default:"10" help:"Groups of the row fan-out."`
+	HTML        string        `type:"path" help:"Also write the report to this file as HTML."`
+	Profile     bool          `help:"Profile the first broker and PostgreSQL during the last round of each measurement."`
+	Brokers     []string      `sep:"," env:"-" help:"Broker URLs of a running cluster. Without this or --cluster, bench starts its own dev cluster."`
+	DatabaseURL string        `help:"PostgreSQL URL of the --brokers cluster, used for the database baselines."`
+	Token       string        `secret:"" help:"Bearer token with the admin role, for use with --brokers or --cluster."`
+	Tenant      string        `help:"Tenant, for brokers that run with --tenancy-header."`
+	Cluster     string        `type:"path" help:"Path to the cluster.json of a running dev cluster."`
+	OwnBrokers  int           `default:"3" help:"Number of brokers when bench starts its own cluster."`
+	Rows        []string      `sep:"," help:"Run only these scenarios."`
+	Rounds      int           `default:"5" help:"Number of rounds; the median is reported."`
+	Side        time.Duration `default:"5s" help:"Duration of each measurement (scenario or baseline) in a round."`
+	WarmUp      time.Duration `default:"1s" help:"Warm-up time before each measurement."`
+	Records     int64         `default:"1000000" help:"Number of messages in the backlog when a drain starts."`
+	Idle        int           `name:"idle-partitions" default:"99000" help:"Number of idle partitions in the sparse scenario."`
+	HeldFor     time.Duration `name:"held" default:"60s" help:"How long the held scenario holds its snapshot."`
+	Partitions  int           `name:"standing" default:"100000" help:"Number of idle partitions in the idle and memory scenarios."`
+	Pops        int           `name:"parked-pops" default:"10000" help:"Number of waiting long polls in the memory scenario."`
+	IdleFor     time.Duration `name:"idle-for" default:"30s" help:"How long the idle scenario counts SQL statements."`
+	Groups      int           `default:"10" help:"Number of consumer groups in the fan-out scenario."`
 	Ack         string        `env:"-" enum:"each,last" default:"each" help:"Acknowledge each message of a batch, or only the last."`
 }
 
 // Help says what is compared with what.
 func (c *BenchWorkload) Help() string {
-	return `Each row is a ratio to a yardstick of the same machine in the same run: the same requests answered but not
-stored, plain blobs inserted straight into the same PostgreSQL, one row updated. With --output json standard output
-holds only the report; progress goes to standard error. The exit code is 0 when it measured, budget met or not.
+	return `Each result is a ratio to a baseline measured on the same machine in the same run: the same requests without
+storage, plain blob inserts into the same PostgreSQL, or a single-row update. With --output json, standard output contains
+only the report; progress goes to standard error. The exit code is 0 if the run completes, even if it misses a target.
 
-A cluster that asks for tokens is measured with --brokers https://a,https://b --token TOKEN; the role has to be admin, because queues are
-deleted afterwards. The yardsticks check no tokens.`
+For a cluster that requires authentication, use --brokers https://a,https://b --token TOKEN. The token needs the admin role
+because bench deletes its queues afterwards. The baselines do not verify tokens.`
 }
 
 // Run implements the commands.
@@ -77,7 +77,7 @@ func (c *BenchWorkload) Run(ctx context.Context, s *Session, command *kong.Conte
 	}
 	program, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find own program: %w", err)
+		return fmt.Errorf("locate the waggle executable: %w", err)
 	}
 	cluster, stop, err := c.cluster(ctx, s, program)
 	if err != nil {
@@ -144,7 +144,7 @@ func (c *BenchWorkload) rows(workload string) ([]string, error) {
 	case c.OwnBrokers < 1:
 		return nil, usageError("--own-brokers %d: must be at least 1", c.OwnBrokers)
 	case c.Cluster != "" && len(c.Brokers) > 0:
-		return nil, usageError("--cluster and --brokers exclude each other")
+		return nil, usageError("--cluster and --brokers are mutually exclusive")
 	}
 	all := bench.Workloads[workload]
 	if len(c.Rows) == 0 {
@@ -152,7 +152,7 @@ func (c *BenchWorkload) rows(workload string) ([]string, error) {
 	}
 	for _, row := range c.Rows {
 		if !slices.Contains(all, row) {
-			return nil, usageError("--rows %s: bench %s has the rows %v", row, workload, all)
+			return nil, usageError("--rows %s: unknown scenario; bench %s supports %v", row, workload, all)
 		}
 	}
 	return c.Rows, nil

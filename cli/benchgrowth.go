@@ -13,15 +13,15 @@ import (
 // BenchGrowth measures how throughput changes with size.
 type BenchGrowth struct {
 	BenchWorkload
-	Axes []string `sep:"," help:"Only these axes."`
-	Most int64    `name:"max" default:"100000" help:"Largest size on an axis; 0 for the full range, which takes hours and gigabytes."`
-	Only []int64  `name:"sizes" sep:"," help:"Only these sizes of an axis."`
+	Axes []string `sep:"," help:"Measure only these axes."`
+	Most int64    `name:"max" default:"100000" help:"Maximum size on each axis. 0 measures the full range, which takes hours and gigabytes."`
+	Only []int64  `name:"sizes" sep:"," help:"Measure only these sizes."`
 }
 
 // Help says what grows.
 func (c *BenchGrowth) Help() string {
-	return fmt.Sprintf(`One axis at a time, everything else as in the row live100: %v. The axis brokers starts clusters of its own.
---rounds and --side count for each size.`, bench.GrowthAxes())
+	return fmt.Sprintf(`Varies one axis of the live100 scenario at a time: %v. The brokers axis starts its own clusters.
+--rounds and --side apply to each size.`, bench.GrowthAxes())
 }
 
 // Run implements the command.
@@ -35,7 +35,7 @@ func (c *BenchGrowth) Run(ctx context.Context, s *Session) error {
 	}
 	program, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find own program: %w", err)
+		return fmt.Errorf("locate the waggle executable: %w", err)
 	}
 	cluster, stop, err := c.cluster(ctx, s, program)
 	if err != nil {
@@ -53,14 +53,14 @@ func (c *BenchGrowth) Run(ctx context.Context, s *Session) error {
 // BenchHostile measures what bad things do to a steady load.
 type BenchHostile struct {
 	BenchWorkload
-	Cases []string      `sep:"," help:"Only these cases."`
-	Hold  time.Duration `default:"20s" help:"How long each bad thing lasts; the load runs as long before and after, at most 30s."`
+	Cases []string      `sep:"," help:"Inject only these faults."`
+	Hold  time.Duration `default:"20s" help:"Duration of each fault. The load also runs this long, up to 30s, before and after it."`
 }
 
 // Help says what happens.
 func (c *BenchHostile) Help() string {
-	return fmt.Sprintf(`An open loop at half of the maximum runs on while something bad happens: %v. With --brokers or --cluster the
-cases crash and broker kill processes of that cluster.`, bench.HostileCases())
+	return fmt.Sprintf(`Injects faults under an open-loop load at half the maximum throughput: %v. With --brokers or --cluster, the
+crash and broker cases kill processes of that cluster.`, bench.HostileCases())
 }
 
 // Run implements the command.
@@ -77,7 +77,7 @@ func (c *BenchHostile) Run(ctx context.Context, s *Session) error {
 	}
 	program, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find own program: %w", err)
+		return fmt.Errorf("locate the waggle executable: %w", err)
 	}
 	cluster, stop, err := c.cluster(ctx, s, program)
 	if err != nil {
@@ -95,7 +95,7 @@ func (c *BenchHostile) Run(ctx context.Context, s *Session) error {
 func chosen(flag string, asked, all []string) ([]string, error) {
 	for _, name := range asked {
 		if !slices.Contains(all, name) {
-			return nil, usageError("--%s %s: there are %v", flag, name, all)
+			return nil, usageError("--%s %s: must be one of %v", flag, name, all)
 		}
 	}
 	if len(asked) == 0 {

@@ -15,24 +15,24 @@ import (
 
 // CLI is the command tree.
 type CLI struct {
-	Serve   ServeCmd   `cmd:"" help:"Run one broker."`
-	Dev     DevCmd     `cmd:"" help:"Run a cluster on a private PostgreSQL, to try and to develop."`
-	Push    PushCmd    `cmd:"" help:"Store JSON lines of a file or of standard input in a queue."`
-	Pop     PopCmd     `cmd:"" help:"Take messages from a queue and write them as JSON lines."`
-	Ack     AckCmd     `cmd:"" help:"Acknowledge messages, by id or as lines that pop wrote."`
+	Serve   ServeCmd   `cmd:"" help:"Run a broker."`
+	Dev     DevCmd     `cmd:"" help:"Run a local development cluster with its own PostgreSQL."`
+	Push    PushCmd    `cmd:"" help:"Push JSON lines from a file or standard input to a queue."`
+	Pop     PopCmd     `cmd:"" help:"Consume messages from a queue and print them as JSON lines."`
+	Ack     AckCmd     `cmd:"" help:"Acknowledge messages by ID or from pop output."`
 	Queue   QueueCmd   `cmd:"" help:"List, describe, configure and delete queues."`
 	Group   GroupCmd   `cmd:"" help:"List, describe and delete consumer groups."`
 	Seek    SeekCmd    `cmd:"" help:"Move a consumer group backwards or forwards in a queue."`
 	DLQ     DLQCmd     `cmd:"" name:"dlq" help:"List, replay and delete dead letters."`
-	Migrate MigrateCmd `cmd:"" help:"Look at the schema of a database, and move it."`
-	Leader  LeaderCmd  `cmd:"" help:"Look at the broker that does the background work, and steer it."`
-	Why     WhyCmd     `cmd:"" help:"Say why messages of a queue are not delivered, and what to do."`
-	Health  HealthCmd  `cmd:"" help:"Ask brokers how they are."`
-	Doctor  DoctorCmd  `cmd:"" help:"Examine brokers and database, and say what is wrong and what to do."`
-	Mesh    MeshCmd    `cmd:"" help:"Look at the gossip between brokers, and rotate its key."`
-	Bench   BenchCmd   `cmd:"" help:"Measure a cluster against the machine it stands on."`
-	Explain ExplainCmd `cmd:"" help:"Say what a code such as WG0022 means, and what to do."`
-	Version VersionCmd `cmd:"" help:"Print the version of this program."`
+	Migrate MigrateCmd `cmd:"" help:"Inspect and migrate the database schema."`
+	Leader  LeaderCmd  `cmd:"" help:"Inspect and control the leader and its maintenance jobs."`
+	Why     WhyCmd     `cmd:"" help:"Diagnose why a queue's messages are not being delivered."`
+	Health  HealthCmd  `cmd:"" help:"Check broker health."`
+	Doctor  DoctorCmd  `cmd:"" help:"Check the brokers and database for problems and suggest fixes."`
+	Mesh    MeshCmd    `cmd:"" help:"Inspect the gossip mesh and rotate its encryption key."`
+	Bench   BenchCmd   `cmd:"" help:"Benchmark a cluster against baselines on the same machine."`
+	Explain ExplainCmd `cmd:"" help:"Show the cause and remedy for a code such as WG0022."`
+	Version VersionCmd `cmd:"" help:"Print the version (also: waggle --version)."`
 
 	Help       helpCmd       `cmd:"" help:"Show help for a command."`
 	Completion completionCmd `cmd:"" help:"Print a completion script for bash, zsh or fish."`
@@ -76,7 +76,7 @@ func Main(version string) int {
 		stop()
 		for <-signals == syscall.SIGHUP {
 		}
-		fmt.Fprintln(os.Stderr, "waggle: forced to end")
+		fmt.Fprintln(os.Stderr, "waggle: forced shutdown")
 		if do := s.beforeForcedEnd.Load(); do != nil {
 			(*do)()
 		}
@@ -112,7 +112,7 @@ func parse(s *Session) (command *kong.Context, code int) {
 	parser, err := kong.New(
 		&CLI{},
 		kong.Name("waggle"),
-		kong.Description("A message broker on PostgreSQL. Every setting is a flag and an environment variable; what a command acts on has to be said."),
+		kong.Description("A message broker on PostgreSQL. Every setting is available as a flag and as an environment variable. The target of a command, such as a queue, must be given on the command line."),
 		kong.Writers(s.Stdout, s.Stderr),
 		kong.Exit(func(code int) { panic(exited(code)) }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, FlagsLast: true}),

@@ -85,7 +85,7 @@ func TestEnvironment(t *testing.T) {
 
 	got = with("WAGGLE_TOKEN_FILE="+token+"-missing", "WAGGLE_URL="+f.URL)
 	requireCode(t, ExitUsage, got)
-	require.Contains(t, got.stderr, "--token: read file that WAGGLE_TOKEN_FILE names")
+	require.Contains(t, got.stderr, "--token: read the file named by WAGGLE_TOKEN_FILE")
 	got = with("WAGGLE_TOKEN=direct", "WAGGLE_TOKEN_FILE="+token, "WAGGLE_FROM=nonsense", "WAGGLE_URL="+f.URL)
 	requireCode(t, ExitDone, got)
 	require.Equal(t, "Bearer direct", authorization)
@@ -170,7 +170,7 @@ func TestPop(t *testing.T) {
 		}
 		ack := run(t, "", "ack", "one", "two", "--partition-id", "p", "--status", "dlq", "--url", f.URL)
 		requireCode(t, ExitDone, ack)
-		require.Contains(t, ack.stdout, "acknowledged 1, refused 0, dead-lettered 1\n1 come again: ")
+		require.Contains(t, ack.stdout, "acknowledged 1, refused 0, dead-lettered 1\n1 will be redelivered: ")
 	})
 	t.Run("sends nothing of a lease that it has ended", func(t *testing.T) {
 		t.Parallel()
@@ -185,7 +185,7 @@ func TestPop(t *testing.T) {
 		}
 		ack := run(t, lines, "ack", "--status", "retry", "--url", f.URL)
 		requireCode(t, ExitDone, ack)
-		require.Contains(t, ack.stdout, "acknowledged 1, refused 0, dead-lettered 0\n1 come again: ")
+		require.Contains(t, ack.stdout, "acknowledged 1, refused 0, dead-lettered 0\n1 will be redelivered: ")
 		require.Len(t, f.bodies, 1)
 	})
 	t.Run("acknowledges what it has written", func(t *testing.T) {
@@ -223,7 +223,7 @@ func TestPop(t *testing.T) {
 		got := invocation{}.run(ctx, "pop", "q", "--follow", "--batch", "1", "--ack", "--data-only", "--url", f.URL)
 		requireCode(t, ExitDone, got)
 		require.Equal(t, "1\n2\n", got.stdout)
-		require.Contains(t, got.stderr, "trying on")
+		require.Contains(t, got.stderr, "retrying")
 		require.Contains(t, f.popped()[0], "timeout=30000&wait=true")
 		require.Equal(t, 2, f.acked())
 	})
@@ -266,7 +266,7 @@ func TestPop(t *testing.T) {
 		requireCode(t, ExitFailed, got)
 		require.Equal(t, "1\n", got.stdout)
 		require.Contains(t, got.stderr, "invalid or expired lease")
-		require.Contains(t, got.stderr, "they may come again")
+		require.Contains(t, got.stderr, "they may be redelivered")
 	})
 	t.Run("refuses flags that contradict each other", func(t *testing.T) {
 		t.Parallel()
@@ -335,7 +335,7 @@ func TestQueueCommands(t *testing.T) {
 	remove := answering(t, 200, `{"deleted":false,"existed":false}`)
 	got = run(t, "", "queue", "delete", "x", "--url", remove.URL)
 	requireCode(t, ExitDone, got)
-	require.Equal(t, "there was no queue x\n", got.stdout)
+	require.Equal(t, "queue x does not exist\n", got.stdout)
 }
 
 func TestQueueConfigure(t *testing.T) {
@@ -344,8 +344,8 @@ func TestQueueConfigure(t *testing.T) {
 	got := run(t, "", "queue", "configure", "q", "leaseTime=30", "retentionSinkHold=a-b", "deadLetterQueue=false", "ttl=", "odd=1",
 		"--namespace", "n", "--replace", "--if-version", "3", "--url", f.URL)
 	requireCode(t, ExitFailed, got)
-	require.Equal(t, "waggle: this broker knows no option leaseTme and has stored only the others; did you mean leaseTime?; "+
-		"this broker knows no option odd and has stored only the others\n", got.stderr)
+	require.Equal(t, "waggle: unknown option leaseTme: the broker stored only the other options; did you mean leaseTime?; "+
+		"unknown option odd: the broker stored only the other options\n", got.stderr)
 	require.Regexp(t, `leaseTime +30\nretryDelay +9 +accepted, no effect\n`, got.stdout)
 	var body map[string]any
 	require.NoError(t, json.Unmarshal([]byte(f.bodies[0]), &body))

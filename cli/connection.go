@@ -11,9 +11,9 @@ import (
 
 // Connection are the flags of every command that talks to a cluster.
 type Connection struct {
-	URL    []string `name:"url" sep:"," default:"http://127.0.0.1:6632" help:"Broker URLs, separated by commas or given several times; a call fails over from one to the next."`
+	URL    []string `name:"url" sep:"," default:"http://127.0.0.1:6632" help:"Broker URLs, comma-separated or repeated. Requests fail over to the next URL."`
 	Token  string   `secret:"" help:"Bearer token."`
-	Tenant string   `help:"Tenant, for brokers that run with tenancy by header."`
+	Tenant string   `help:"Tenant, for brokers that run with --tenancy-header."`
 }
 
 // connect makes the client; bad flags are usage errors.

@@ -12,8 +12,8 @@ import (
 // Database are the flags of every command that talks to PostgreSQL itself. The env tags hold the names that the compatible
 // broker and common platforms use for the same settings.
 type Database struct {
-	DatabaseURL string `name:"database-url" env:"DATABASE_URL" secret:"" help:"PostgreSQL. Without it libpq's PG* variables count."`
-	DirectURL   string `name:"direct-url" secret:"" help:"PostgreSQL past any pooler, for the leader's session and schema changes; default the same."`
+	DatabaseURL string `name:"database-url" env:"DATABASE_URL" secret:"" help:"PostgreSQL connection URL. Defaults to the libpq PG* variables."`
+	DirectURL   string `name:"direct-url" secret:"" help:"PostgreSQL URL that bypasses any connection pooler, for the leader session and migrations. Defaults to the database URL."`
 	PGHost      string `name:"pg-host" env:"PG_HOST" hidden:""`
 	PGPort      string `name:"pg-port" env:"PG_PORT" hidden:""`
 	PGUser      string `name:"pg-user" env:"PG_USER" hidden:""`

@@ -16,16 +16,16 @@ const forcedEndPatience = 15 * time.Second
 
 // DevCmd runs a cluster for one person: a private PostgreSQL and some brokers.
 type DevCmd struct {
-	Brokers int    `env:"-" default:"3" help:"How many brokers."`
-	Data    string `env:"-" default:".waggle" type:"path" help:"Folder for data, logs and cluster.json."`
-	Port    int    `env:"-" default:"6632" help:"Port of the first broker; the others follow. 0 lets the kernel choose."`
-	Respawn bool   `env:"-" help:"Start a broker again that has died."`
-	Admin   bool   `env:"-" help:"Give each broker a listener for /debug/pprof, named in cluster.json, and have PostgreSQL count statements."`
+	Brokers int    `env:"-" default:"3" help:"Number of brokers."`
+	Data    string `env:"-" default:".waggle" type:"path" help:"Directory for data, logs and cluster.json."`
+	Port    int    `env:"-" default:"6632" help:"Port of the first broker; the others use consecutive ports. 0 picks free ports."`
+	Respawn bool   `env:"-" help:"Restart brokers that exit."`
+	Admin   bool   `env:"-" help:"Serve /debug/pprof on each broker (addresses are in cluster.json) and enable PostgreSQL statement statistics."`
 }
 
 // Help says what else the command listens to.
 func (c *DevCmd) Help() string {
-	return "SIGUSR1 restarts PostgreSQL, to see what clients and brokers make of that."
+	return "Send SIGUSR1 to restart PostgreSQL and test how clients and brokers recover."
 }
 
 // Run implements the command.
@@ -34,11 +34,11 @@ func (c *DevCmd) Run(ctx context.Context, s *Session) error {
 	case c.Brokers < 1 || c.Brokers > 50:
 		return usageError("--brokers %d: must be between 1 and 50", c.Brokers)
 	case c.Port < 0 || c.Port > 65535-c.Brokers:
-		return usageError("--port %d: must leave room for %d brokers", c.Port, c.Brokers)
+		return usageError("--port %d: must be between 0 and %d for %d brokers", c.Port, 65535-c.Brokers, c.Brokers)
 	}
 	program, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find own program: %w", err)
+		return fmt.Errorf("locate the waggle executable: %w", err)
 	}
 	// PostgreSQL is no part of this process's group: it would outlive a forced end.
 	hurry, ended := make(chan struct{}), make(chan struct{})

@@ -11,7 +11,7 @@ import (
 // DLQCmd groups the commands about dead letters.
 type DLQCmd struct {
 	List   DLQListCmd   `cmd:"" help:"List dead letters, newest failure first."`
-	Replay DLQReplayCmd `cmd:"" help:"Move dead letters back into their queue, or into another."`
+	Replay DLQReplayCmd `cmd:"" help:"Move dead letters back to their original queue or to another queue."`
 	Delete DLQDeleteCmd `cmd:"" help:"Delete the dead letters of a queue."`
 }
 
@@ -19,10 +19,10 @@ type DLQCmd struct {
 type DLQListCmd struct {
 	Connection
 	Output
-	Queue  string `arg:"" optional:"" help:"Only those of this queue."`
-	Group  string `help:"Only those of this consumer group."`
-	Limit  int    `env:"-" default:"100" help:"At most so many."`
-	Offset int    `env:"-" help:"Skip so many."`
+	Queue  string `arg:"" optional:"" help:"Filter by queue."`
+	Group  string `help:"Filter by consumer group."`
+	Limit  int    `env:"-" default:"100" help:"Maximum number of dead letters to list."`
+	Offset int    `env:"-" help:"Number of dead letters to skip."`
 }
 
 // Run implements the command.
@@ -54,9 +54,9 @@ func (c *DLQListCmd) Run(ctx context.Context, s *Session) error {
 type DLQReplayCmd struct {
 	Connection
 	Output
-	IDs       []string `arg:"" name:"id" help:"Ids of dead letters, as list shows them."`
-	Queue     string   `env:"-" help:"Move them into this queue instead of their own."`
-	Partition string   `env:"-" help:"Move them into this partition instead of their own."`
+	IDs       []string `arg:"" name:"id" help:"Dead letter IDs, as shown by dlq list."`
+	Queue     string   `env:"-" help:"Destination queue. Defaults to the original queue."`
+	Partition string   `env:"-" help:"Destination partition. Defaults to the original partition."`
 }
 
 // Run implements the command. It goes on after a dead letter that cannot be moved, and fails in the end.
@@ -93,7 +93,7 @@ type DLQDeleteCmd struct {
 	Connection
 	Output
 	Queue string `arg:"" help:"Queue name."`
-	Group string `help:"Only those of this consumer group."`
+	Group string `help:"Delete only this consumer group's dead letters."`
 }
 
 // Run implements the command.
@@ -112,6 +112,6 @@ func (c *DLQDeleteCmd) Run(ctx context.Context, s *Session) error {
 		Deleted int64  `json:"deleted"`
 	}{c.Queue, deleted}
 	return c.print(s.Stdout, answer, func(w io.Writer) {
-		fmt.Fprintf(w, "deleted %d dead letters of %s\n", deleted, c.Queue)
+		fmt.Fprintf(w, "deleted %d dead letters from %s\n", deleted, c.Queue)
 	})
 }

@@ -1,10 +1,9 @@
-// Package cli is the command line: it parses, calls, prints and chooses the exit code. What the commands do lives in
-// the packages they call.
+// Package cli implements the waggle command line. It parses arguments, calls the packages that do the work, prints the
+// results and selects the exit code.
 //
-// One struct, CLI, is the source of flags, environment variables and help. Each flag is also the variable
-// WAGGLE_<FLAG>; `env` tags add further names. A command is a struct with a Run method that may ask for a
-// context.Context, which ends with the first signal, and for the *Session.
+// The [CLI] struct defines all commands, flags, environment variables, help texts and shell completions. A flag can also be
+// set with the variable WAGGLE_<FLAG>; an env tag adds aliases, and env:"-" disables the variable. A command is a struct
+// whose Run method may take a *[Session] and a context.Context, which is canceled by the first termination signal.
 //
-// Answers go to standard output, everything else to standard error. A failure is one line. The exit codes are the Exit
-// constants.
+// Results go to standard output and diagnostics to standard error, one line per error. The Exit constants list the exit codes.
 package cli

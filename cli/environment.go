@@ -80,7 +80,7 @@ func (e *environment) Resolve(c *kong.Context, _ *kong.Path, flag *kong.Flag) (a
 		if flag.Tag.Has(secretTag) && strings.HasSuffix(name, fileSuffix) {
 			content, err := os.ReadFile(value)
 			if err != nil {
-				e.refuse(flag, fmt.Errorf("--%s: read file that %s names: %w", flag.Name, name, err))
+				e.refuse(flag, fmt.Errorf("--%s: read the file named by %s: %w", flag.Name, name, err))
 				return nil, nil
 			}
 			value = strings.TrimSpace(string(content))
@@ -102,7 +102,7 @@ func (e *environment) refuse(flag *kong.Flag, err error) {
 
 func refusedValue(flag *kong.Flag, name, value string, err error) error {
 	if flag.Tag.Has(secretTag) {
-		return fmt.Errorf("--%s: %s has a bad value", flag.Name, name)
+		return fmt.Errorf("--%s: %s has an invalid value", flag.Name, name)
 	}
 	return fmt.Errorf("%s=%q: %w", name, value, err)
 }

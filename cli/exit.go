@@ -61,7 +61,7 @@ func report(w io.Writer, err error) int {
 	default:
 		text := strings.ReplaceAll(err.Error(), "\n", "; ")
 		if code, found := codes.Find(operatorCode.FindString(text)); found {
-			text += "; `waggle explain " + code.ID + "` says more"
+			text += "; run `waggle explain " + code.ID + "` for details"
 		}
 		fmt.Fprintln(w, "waggle: "+text)
 	}

@@ -14,17 +14,17 @@ import (
 
 // GroupCmd groups the commands about consumer groups.
 type GroupCmd struct {
-	List     GroupListCmd     `cmd:"" help:"List consumer groups and how far behind they are."`
-	Lagging  GroupLaggingCmd  `cmd:"" help:"List partitions whose messages have waited for long."`
-	Describe GroupDescribeCmd `cmd:"" help:"Show where a group stands in each partition."`
-	Delete   GroupDeleteCmd   `cmd:"" help:"Forget where a group stands, and how it began."`
+	List     GroupListCmd     `cmd:"" help:"List consumer groups and their lag."`
+	Lagging  GroupLaggingCmd  `cmd:"" help:"List partitions with old unconsumed messages."`
+	Describe GroupDescribeCmd `cmd:"" help:"Show a group's position in each partition."`
+	Delete   GroupDeleteCmd   `cmd:"" help:"Delete a group's cursors and its registered start position."`
 }
 
 // GroupListCmd lists groups.
 type GroupListCmd struct {
 	Connection
 	Output
-	Queue string `arg:"" optional:"" help:"Only those on this queue."`
+	Queue string `arg:"" optional:"" help:"Filter by queue."`
 }
 
 // Run implements the command.
@@ -64,7 +64,7 @@ func seconds(n float64) string {
 type GroupLaggingCmd struct {
 	Connection
 	Output
-	MinLag time.Duration `default:"1m" help:"Only where the oldest message has waited for so long."`
+	MinLag time.Duration `default:"1m" help:"Minimum age of a partition's oldest unconsumed message."`
 }
 
 // Run implements the command.
@@ -94,7 +94,7 @@ func (c *GroupLaggingCmd) Run(ctx context.Context, s *Session) error {
 type GroupDescribeCmd struct {
 	Connection
 	Output
-	Group string `arg:"" help:"Group name; __QUEUE_MODE__ stands for pops without a group."`
+	Group string `arg:"" help:"Group name. Use __QUEUE_MODE__ for pops without a group."`
 }
 
 // Run implements the command; a group that nobody knows is a failure.
@@ -109,7 +109,7 @@ func (c *GroupDescribeCmd) Run(ctx context.Context, s *Session) error {
 		return fmt.Errorf("describe group: %w", err)
 	}
 	if len(queues) == 0 {
-		return fmt.Errorf("there is no group %q: `waggle group list` shows those that there are", c.Group)
+		return fmt.Errorf("group %q not found; run `waggle group list` to list groups", c.Group)
 	}
 	return c.print(s.Stdout, queues, func(w io.Writer) {
 		rows := [][]string{{"QUEUE", "PARTITION", "CONSUMED", "LAG", "WAITING", "LEASED"}}
@@ -130,8 +130,8 @@ type GroupDeleteCmd struct {
 	Connection
 	Output
 	Group            string `arg:"" help:"Group name."`
-	Queue            string `env:"-" help:"Only on this queue."`
-	KeepRegistration bool   `env:"-" help:"Keep how the group began: its next pop begins there again."`
+	Queue            string `env:"-" help:"Delete the group from this queue only."`
+	KeepRegistration bool   `env:"-" help:"Keep the registered start position, so the group's next pop restarts from it."`
 }
 
 // Run implements the command. Deleting what is not there succeeds, and says so.

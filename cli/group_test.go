@@ -43,7 +43,7 @@ func TestGroupCommands(t *testing.T) {
 	f, _ = noting(t, `{}`)
 	got = run(t, "", "group", "describe", "nobody", "--url", f.URL)
 	requireCode(t, ExitFailed, got)
-	require.Contains(t, got.stderr, `there is no group "nobody"`)
+	require.Contains(t, got.stderr, `group "nobody" not found`)
 
 	f, asked = noting(t, `{"success":true,"consumerGroup":"g","deletedPartitions":3,"metadataDeleted":true}`)
 	got = run(t, "", "group", "delete", "g", "--url", f.URL)
@@ -68,7 +68,7 @@ func TestSeekCommand(t *testing.T) {
 	}, *asked)
 	f, asked = noting(t, `{"success":true,"partitionName":"p","updated":true}`)
 	got := run(t, "", "seek", "bills", "--group", "g", "--partition", "p", "--to", "now", "--url", f.URL)
-	require.Equal(t, "moved g on bills in 1 partitions\ngroup g was new here: `waggle group list bills` shows the others\n", got.stdout)
+	require.Equal(t, "moved g on bills in 1 partitions\ngroup g is new on this queue; run `waggle group list bills` to list its groups\n", got.stdout)
 	require.Equal(t, `POST /api/v1/consumer-groups/g/queues/bills/partitions/p/seek {"toEnd":true}`, (*asked)[1])
 	f, _ = noting(t, `{"subscription":{"mode":"all"},"partitionsUpdated":4}`)
 	require.Equal(t, "moved g on bills in 4 partitions\n", run(t, "", "seek", "bills", "--group", "g", "--to", "end", "--url", f.URL).stdout)
@@ -115,6 +115,6 @@ func TestReplayAndDeleteDeadLetters(t *testing.T) {
 
 	f, asked = noting(t, `{"success":true,"deleted":3}`)
 	got = run(t, "", "dlq", "delete", "bills", "--group", "g", "--url", f.URL)
-	require.Equal(t, "deleted 3 dead letters of bills\n", got.stdout)
+	require.Equal(t, "deleted 3 dead letters from bills\n", got.stdout)
 	require.Equal(t, []string{"DELETE /api/v1/dlq?consumerGroup=g&queue=bills "}, *asked)
 }

@@ -14,7 +14,7 @@ import (
 // HealthCmd asks each broker on its own.
 type HealthCmd struct {
 	Connection
-	Ready bool `env:"-" help:"Ask only whether the broker of this machine or container should get traffic: for the health check of a container."`
+	Ready bool `env:"-" help:"Check only whether the local broker is ready for traffic. Intended for container health checks."`
 	// The settings of serve that say where that broker listens.
 	Listen   string `hidden:""`
 	Port     string `env:"PORT" hidden:""`

@@ -7,15 +7,16 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/retry"
 )
 
 // LeaderCmd groups the commands about the broker that does the background work.
 type LeaderCmd struct {
-	Status   LeaderStatusCmd   `cmd:"" help:"Show who leads, and how the jobs are."`
-	StepDown LeaderStepDownCmd `cmd:"" help:"Make the leader resign, so that another broker leads."`
-	Run      LeaderRunCmd      `cmd:"" help:"Make a job due now."`
-	Enable   LeaderEnableCmd   `cmd:"" help:"Switch a job on."`
-	Disable  LeaderDisableCmd  `cmd:"" help:"Switch a job off, for the whole cluster, until it is switched on."`
+	Status   LeaderStatusCmd   `cmd:"" help:"Show the current leader and the status of its jobs."`
+	StepDown LeaderStepDownCmd `cmd:"" help:"Make the leader resign so that another broker takes over."`
+	Run      LeaderRunCmd      `cmd:"" help:"Schedule a job to run now."`
+	Enable   LeaderEnableCmd   `cmd:"" help:"Enable a job."`
+	Disable  LeaderDisableCmd  `cmd:"" help:"Disable a job across the cluster until it is enabled again."`
 }
 
 // LeaderStatusCmd shows the leader.
@@ -37,15 +38,15 @@ func (c *LeaderStatusCmd) Run(ctx context.Context, s *Session) error {
 	}
 	return c.print(s.Stdout, status, func(w io.Writer) {
 		if status.Name == "" {
-			fmt.Fprintln(w, "no broker leads at the moment")
+			fmt.Fprintln(w, "no leader is currently elected")
 		} else {
-			fmt.Fprintf(w, "%s leads since %s, epoch %d\n", status.Name, momentOrDash(status.Since), status.Epoch)
+			fmt.Fprintf(w, "%s has been the leader since %s, epoch %d\n", status.Name, momentOrDash(status.Since), status.Epoch)
 		}
 		if len(status.Jobs) == 0 {
 			return
 		}
 		fmt.Fprintln(w)
-		rows := [][]string{{"JOB", "ENABLED", "NEXT DUE", "LAST SUCCESS", "ROWS", "ALL ROWS", "ERROR"}}
+		rows := [][]string{{"JOB", "ENABLED", "NEXT DUE", "LAST SUCCESS", "ROWS", "TOTAL ROWS", "ERROR"}}
 		for _, j := range status.Jobs {
 			enabled, failure := "yes", "-"
 			if !j.Enabled {
@@ -105,7 +106,7 @@ func (c *LeaderStepDownCmd) Run(ctx context.Context, s *Session) error {
 		Epoch       int64  `json:"epoch"`
 	}{name, after.Name, after.Epoch}
 	return c.print(s.Stdout, answer, func(w io.Writer) {
-		fmt.Fprintf(w, "%s stepped down, %s leads, epoch %d\n", name, after.Name, after.Epoch)
+		fmt.Fprintf(w, "%s stepped down, %s is the leader, epoch %d\n", name, after.Name, after.Epoch)
 	})
 }
 
@@ -118,12 +119,10 @@ func awaitSuccessor(ctx context.Context, cl *client.Client, epoch int64) (client
 		case status.Name != "" && status.Epoch > epoch:
 			return status, nil
 		case time.Since(began) > successorPatience:
-			return status, Fail(ExitFailed, fmt.Errorf("the leader stepped down and nobody leads after %v; do all brokers run with --never-lead?", successorPatience))
+			return status, Fail(ExitFailed, fmt.Errorf("the leader stepped down but no successor was elected within %v; check that at least one broker runs without --never-lead", successorPatience))
 		}
-		select {
-		case <-ctx.Done():
-			return status, context.Cause(ctx)
-		case <-time.After(successorPoll):
+		if err := retry.Sleep(ctx, successorPoll); err != nil {
+			return status, err
 		}
 	}
 }
@@ -132,7 +131,7 @@ func awaitSuccessor(ctx context.Context, cl *client.Client, epoch int64) (client
 type jobCommand struct {
 	Connection
 	Output
-	Job string `arg:"" help:"Job, as status lists it."`
+	Job string `arg:"" help:"Job name, as shown by leader status."`
 }
 
 func (c *jobCommand) do(ctx context.Context, s *Session, what string, call func(*client.Client) error) error {

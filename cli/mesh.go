@@ -11,10 +11,10 @@ import (
 
 // MeshCmd groups the commands about the gossip between brokers.
 type MeshCmd struct {
-	Members   MeshMembersCmd   `cmd:"" help:"List the brokers as one of them sees them."`
-	Keys      MeshKeysCmd      `cmd:"" help:"Show the mesh keys by their fingerprints, and who has confirmed them."`
-	Ping      MeshPingCmd      `cmd:"" help:"Measure the way over the mesh to the other brokers and back."`
-	RotateKey MeshRotateKeyCmd `cmd:"" help:"Replace the mesh key everywhere, without a restart."`
+	Members   MeshMembersCmd   `cmd:"" help:"List the mesh members as seen by one broker."`
+	Keys      MeshKeysCmd      `cmd:"" help:"Show mesh key fingerprints and which brokers have confirmed them."`
+	Ping      MeshPingCmd      `cmd:"" help:"Measure the mesh round-trip time to peer brokers."`
+	RotateKey MeshRotateKeyCmd `cmd:"" help:"Rotate the mesh key on all brokers without a restart."`
 }
 
 // MeshMembersCmd lists members.
@@ -39,7 +39,7 @@ func (c *MeshMembersCmd) Run(ctx context.Context, s *Session) error {
 		Members []client.MeshMember `json:"members"`
 	}{self, members}
 	return c.print(s.Stdout, shown, func(w io.Writer) {
-		fmt.Fprintf(w, "as %s sees them\n", orDash(self))
+		fmt.Fprintf(w, "members as seen by %s\n", orDash(self))
 		rows := [][]string{{"NAME", "ADDRESS", "STATE", "VERSION", "FRAMES", "KEYS", "CONFIRMED", "HINT"}}
 		for _, m := range members {
 			rows = append(rows, []string{
@@ -105,14 +105,14 @@ func (c *MeshKeysCmd) Run(ctx context.Context, s *Session) error {
 		fmt.Fprintln(w)
 		switch r := keys.Rotation; {
 		case r != nil:
-			fmt.Fprintf(w, "rotation: %s, asked for by %s at %s\n", stepText(r.Step), r.RequestedBy, moment(r.RequestedAt))
+			fmt.Fprintf(w, "rotation: %s, requested by %s at %s\n", stepText(r.Step), r.RequestedBy, moment(r.RequestedAt))
 			for _, b := range r.WaitingFor {
 				fmt.Fprintf(w, "waiting for %s: %s\n", b.Name, b.Reason)
 			}
 		case keys.LastRotated != nil:
-			fmt.Fprintf(w, "no rotation under way, the last one ended at %s\n", moment(*keys.LastRotated))
+			fmt.Fprintf(w, "no rotation in progress; the last one finished at %s\n", moment(*keys.LastRotated))
 		default:
-			fmt.Fprintln(w, "no rotation under way, and there never was one")
+			fmt.Fprintln(w, "no rotation in progress; the key has never been rotated")
 		}
 	})
 }
@@ -121,7 +121,7 @@ func (c *MeshKeysCmd) Run(ctx context.Context, s *Session) error {
 type MeshPingCmd struct {
 	Connection
 	Output
-	Name string `arg:"" optional:"" help:"Only to the broker of this name."`
+	Name string `arg:"" optional:"" help:"Ping only the broker with this name."`
 }
 
 // Run implements the command; a peer that does not answer is a failure.

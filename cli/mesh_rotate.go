@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/retry"
 )
 
 // rotationPoll is how often the progress of a rotation is asked for.
@@ -19,8 +20,8 @@ const rotationPoll = 200 * time.Millisecond
 type MeshRotateKeyCmd struct {
 	Connection
 	Output
-	NoWait  bool          `env:"-" help:"Do not wait for the end; the rotation goes on by itself."`
-	Timeout time.Duration `env:"-" default:"5m" help:"How long to wait for the end."`
+	NoWait  bool          `env:"-" help:"Return immediately; the rotation continues in the background."`
+	Timeout time.Duration `env:"-" default:"5m" help:"How long to wait for the rotation to finish."`
 }
 
 // Run implements the command. A rotation that is under way already is joined.
@@ -42,16 +43,16 @@ func (c *MeshRotateKeyCmd) Run(ctx context.Context, s *Session) error {
 		progress = io.Discard
 	}
 	if started {
-		fmt.Fprintln(progress, "rotation begun")
+		fmt.Fprintln(progress, "rotation started")
 	} else {
-		fmt.Fprintln(progress, "a rotation is under way already")
+		fmt.Fprintln(progress, "a rotation is already in progress")
 	}
 	if c.NoWait {
 		keys, err := cl.MeshKeys(ctx)
 		if err != nil {
 			return fmt.Errorf("show mesh keys: %w", err)
 		}
-		return c.print(s.Stdout, keys, func(w io.Writer) { fmt.Fprintln(w, "`waggle mesh keys` shows how far it is") })
+		return c.print(s.Stdout, keys, func(w io.Writer) { fmt.Fprintln(w, "run `waggle mesh keys` to check progress") })
 	}
 	keys, err := c.follow(ctx, cl, &rotationReport{out: progress, steps: rotationSteps})
 	if err != nil {
@@ -109,7 +110,7 @@ func (c *MeshRotateKeyCmd) follow(ctx context.Context, cl *client.Client, report
 	for {
 		keys, err := cl.MeshKeys(ctx)
 		if err != nil {
-			return keys, fmt.Errorf("follow rotation, which goes on by itself: %w", err)
+			return keys, fmt.Errorf("check progress (the rotation continues in the background): %w", err)
 		}
 		report.tell(keys.Rotation)
 		if keys.Rotation == nil {
@@ -120,12 +121,10 @@ func (c *MeshRotateKeyCmd) follow(ctx context.Context, cl *client.Client, report
 			for line := range strings.Lines(waitingText(keys.Rotation)) {
 				state += "; " + strings.TrimSpace(line)
 			}
-			return keys, Fail(ExitRefused, fmt.Errorf("the rotation has not ended within %v and goes on by itself: %s", c.Timeout, state))
+			return keys, Fail(ExitRefused, fmt.Errorf("the rotation did not finish within %v and continues in the background: %s", c.Timeout, state))
 		}
-		select {
-		case <-ctx.Done():
-			return keys, context.Cause(ctx)
-		case <-time.After(rotationPoll):
+		if err := retry.Sleep(ctx, rotationPoll); err != nil {
+			return keys, err
 		}
 	}
 }
@@ -134,13 +133,13 @@ func (c *MeshRotateKeyCmd) follow(ctx context.Context, cl *client.Client, report
 func stepText(step string) string {
 	switch step {
 	case "requested":
-		return "waits for the leader to begin"
+		return "waiting for the leader to start"
 	case "install":
-		return "step 1 of 3, install: every broker takes the new key beside the old one"
+		return "step 1 of 3, install: every broker adds the new key to its keyring"
 	case "use":
 		return "step 2 of 3, use: every broker encrypts with the new key"
 	case "remove":
-		return "step 3 of 3, remove: every broker forgets the old key"
+		return "step 3 of 3, remove: every broker removes the old key"
 	}
 	return step
 }

@@ -17,7 +17,7 @@ func TestMeshMembersCommand(t *testing.T) {
 		`"keys":{"source":"off","fingerprint":"","ring":0,"confirmed":false},"hint":"not encrypted"}]}`)
 	got := run(t, "", "mesh", "members", "--url", f.URL)
 	requireCode(t, ExitDone, got)
-	require.Equal(t, "as b1 sees them\n"+
+	require.Equal(t, "members as seen by b1\n"+
 		"NAME  ADDRESS        STATE    VERSION  FRAMES  KEYS         CONFIRMED  HINT\n"+
 		"b1    10.0.0.1:6633  alive    0.1.0    1-2     database:aa  ring 3     -\n"+
 		"b2    10.0.0.2:6633  unheard  0.1.0    1-2     off          no         not encrypted\n", got.stdout)
@@ -39,7 +39,7 @@ func TestMeshKeysCommand(t *testing.T) {
 	requireCode(t, ExitDone, got)
 	require.Equal(t, "ring 4 in the database\nFINGERPRINT  USE\naa           encrypts and decrypts\nbb           decrypts\n\n"+
 		"BROKER  KEYS         CONFIRMED\nb1      database:aa  ring 4\nb2      database:bb  no, ring 3\n\n"+
-		"rotation: step 2 of 3, use: every broker encrypts with the new key, asked for by b1 at 2030-01-02T03:04:05Z\n"+
+		"rotation: step 2 of 3, use: every broker encrypts with the new key, requested by b1 at 2030-01-02T03:04:05Z\n"+
 		"waiting for b2: its build is old\n", got.stdout)
 	require.Equal(t, []string{"GET /api/v1/cluster/mesh/keys "}, *asked)
 }
@@ -93,14 +93,14 @@ func TestMeshRotateKeyCommand(t *testing.T) {
 		looks []string
 		says  string
 	}{
-		"step by step": {[]string{"requested", "install", "use", "use", "remove", ""}, "rotation begun\n" + three + done},
+		"step by step": {[]string{"requested", "install", "use", "use", "remove", ""}, "rotation started\n" + three + done},
 		"with somebody to wait for": {
 			[]string{"requested b2 is old", "requested b2 is old", "requested", "install", "use b2 is slow", "use b2 is slow", "remove", ""},
-			"rotation begun\n  waiting for b2: b2 is old\n" + stepText("install") + "\n" + stepText("use") + "\n  waiting for b2: b2 is slow\n" +
+			"rotation started\n  waiting for b2: b2 is old\n" + stepText("install") + "\n" + stepText("use") + "\n  waiting for b2: b2 is slow\n" +
 				stepText("remove") + "\n" + done,
 		},
-		"with steps that nobody saw": {[]string{"use", ""}, "rotation begun\n" + three + done},
-		"over at once":               {[]string{""}, "rotation begun\n" + three + done},
+		"with steps that nobody saw": {[]string{"use", ""}, "rotation started\n" + three + done},
+		"over at once":               {[]string{""}, "rotation started\n" + three + done},
 	} {
 		got := run(t, "", "mesh", "rotate-key", "--url", rotating(t, row.looks...).URL)
 		requireCode(t, ExitDone, got)
@@ -117,7 +117,7 @@ func TestMeshRotateKeyCommand(t *testing.T) {
 
 	got = run(t, "", "mesh", "rotate-key", "--url", rotating(t, "use b2 is old").URL, "--no-wait")
 	requireCode(t, ExitDone, got)
-	require.Equal(t, "rotation begun\n`waggle mesh keys` shows how far it is\n", got.stdout)
+	require.Equal(t, "rotation started\nrun `waggle mesh keys` to check progress\n", got.stdout)
 
 	f := newFake(t)
 	f.answer = func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {

@@ -14,15 +14,15 @@ import (
 
 // MigrateCmd groups the commands about the schema. They work on the database itself, whether brokers run or not.
 type MigrateCmd struct {
-	Status   MigrateStatusCmd   `cmd:"" help:"Show where the database, this build and every live broker stand."`
-	Versions MigrateVersionsCmd `cmd:"" help:"List the steps of the schema, and which of them were applied."`
-	Up       MigrateUpCmd       `cmd:"" help:"Apply the steps that older builds can live with, as a boot does, and lift a hold."`
-	Finalize MigrateFinalizeCmd `cmd:"" help:"Finish an upgrade: shut out builds that do not know the last step, and apply what waited for that."`
-	Down     MigrateDownCmd     `cmd:"" help:"Take the schema back to an earlier step, and hold it there until up."`
+	Status   MigrateStatusCmd   `cmd:"" help:"Show the schema versions of the database, this build and each live broker."`
+	Versions MigrateVersionsCmd `cmd:"" help:"List migrations and whether they have been applied."`
+	Up       MigrateUpCmd       `cmd:"" help:"Apply backward-compatible migrations, as broker startup does, and release any hold."`
+	Finalize MigrateFinalizeCmd `cmd:"" help:"Finish an upgrade: lock out builds that lack the latest migration, then apply the deferred migrations."`
+	Down     MigrateDownCmd     `cmd:"" help:"Roll the schema back to an earlier version and hold it there until migrate up."`
 
-	Check       MigrateCheckCmd       `cmd:"" help:"Compare the tables with what this build needs, and print the SQL that mends them."`
-	Queue       MigrateQueueCmd       `cmd:"" help:"Look at the format of stored records, and move queues to another."`
-	NewIdentity MigrateNewIdentityCmd `cmd:"" name:"new-identity" help:"Make a physical copy of a database another installation. A restored dump needs it not."`
+	Check       MigrateCheckCmd       `cmd:"" help:"Check the tables against this build's schema and print SQL to repair them."`
+	Queue       MigrateQueueCmd       `cmd:"" help:"Inspect and change the record format of queues."`
+	NewIdentity MigrateNewIdentityCmd `cmd:"" name:"new-identity" help:"Give a physical copy of a database its own cluster identity. Not needed after restoring a dump."`
 }
 
 // Migrator is the flags and the connection of all of them.
@@ -33,7 +33,7 @@ type Migrator struct {
 
 // Target chooses a step.
 type Target struct {
-	TargetVersion int `name:"target-version" env:"-" help:"Step to go to; default the last one possible."`
+	TargetVersion int `name:"target-version" env:"-" help:"Schema version to migrate to. Defaults to the latest possible."`
 }
 
 func (m *Migrator) open(ctx context.Context, s *Session) (*schema.Migration, error) {
@@ -67,14 +67,14 @@ func (c *MigrateVersionsCmd) Run(ctx context.Context, s *Session) error {
 		return databaseError(err)
 	}
 	return c.print(s.Stdout, list, func(w io.Writer) {
-		rows := [][]string{{"SCOPE", "STEP", "NAME", "KIND", "DOWN", "APPLIED", "BY"}}
+		rows := [][]string{{"SCOPE", "VERSION", "NAME", "KIND", "DOWN", "APPLIED", "BY"}}
 		for _, step := range list {
 			kind, down, applied := "additive", "no", "-"
 			switch {
 			case !step.Known:
 				kind, down = "unknown to this build", "-"
 			case step.RaisesFloor:
-				kind = "raises the floor"
+				kind = "raises the minimum version"
 			}
 			if step.Reversible {
 				down = "yes"
@@ -108,7 +108,7 @@ func movedBy(result schema.Result) moved {
 type MigrateUpCmd struct {
 	Migrator
 	Target
-	Print bool `env:"-" help:"Change nothing; print the SQL, for a role that may do more than brokers'."`
+	Print bool `env:"-" help:"Print the SQL instead of applying it, so that a more privileged role can run it."`
 }
 
 // Run implements the command.
@@ -124,7 +124,7 @@ func (c *MigrateUpCmd) Run(ctx context.Context, s *Session) error {
 			return databaseError(err)
 		}
 		if script == "" {
-			script = "-- nothing is to be applied\n"
+			script = "-- nothing to apply\n"
 		}
 		_, err = io.WriteString(s.Stdout, script)
 		return err
@@ -139,12 +139,12 @@ func (c *MigrateUpCmd) Run(ctx context.Context, s *Session) error {
 	}
 	return c.print(s.Stdout, movedBy(result), func(w io.Writer) {
 		if len(result.Applied) == 0 {
-			fmt.Fprintf(w, "nothing to apply: the database is at step %d\n", result.After)
+			fmt.Fprintf(w, "nothing to apply: the database is at version %d\n", result.After)
 		} else {
-			fmt.Fprintf(w, "the database is at step %d, it was at step %d\n", result.After, result.Before)
+			fmt.Fprintf(w, "the database is at version %d (previously %d)\n", result.After, result.Before)
 		}
 		if waiting := status.Build.PendingFinalize; len(waiting) > 0 {
-			fmt.Fprintf(w, "steps %s wait for `waggle migrate finalize`\n", numbers(waiting))
+			fmt.Fprintf(w, "migrations %s require `waggle migrate finalize`\n", numbers(waiting))
 		}
 	})
 }
@@ -153,8 +153,8 @@ func (c *MigrateUpCmd) Run(ctx context.Context, s *Session) error {
 type MigrateFinalizeCmd struct {
 	Migrator
 	Target
-	DryRun       bool `env:"-" help:"Change nothing; print which live brokers block it."`
-	RecordFormat int  `env:"-" help:"Choose the record format of queues that are made from now on."`
+	DryRun       bool `env:"-" help:"List the live brokers that block finalizing, without changing anything."`
+	RecordFormat int  `env:"-" help:"Record format for new queues."`
 }
 
 // Run implements the command.
@@ -178,11 +178,11 @@ func (c *MigrateFinalizeCmd) Run(ctx context.Context, s *Session) error {
 	return c.print(s.Stdout, answer, func(w io.Writer) {
 		switch {
 		case c.DryRun:
-			fmt.Fprintf(w, "nothing blocks a floor at step %d\n", done.Floor)
+			fmt.Fprintf(w, "nothing blocks raising the minimum compatible version to %d\n", done.Floor)
 		case len(done.Applied) == 0:
-			fmt.Fprintf(w, "nothing to finalize: the database is at step %d, floor %d\n", done.After, done.Floor)
+			fmt.Fprintf(w, "nothing to finalize: the database is at version %d, minimum compatible version %d\n", done.After, done.Floor)
 		default:
-			fmt.Fprintf(w, "the database is at step %d, floor %d; builds that do not know step %d are shut out\n", done.After, done.Floor, done.Floor)
+			fmt.Fprintf(w, "the database is at version %d, minimum compatible version %d; builds that lack migration %d are locked out\n", done.After, done.Floor, done.Floor)
 		}
 	})
 }
@@ -209,7 +209,7 @@ func (m *Migrator) blocked(s *Session, err error) error {
 	}
 	text := fmt.Sprintf("%s is blocked by %d live brokers; %s them", blocked.What, len(blocked.Blockers), remedy)
 	if blocked.Anyway != nil {
-		text = fmt.Sprintf("%s is blocked by %d live brokers, and not possible without them: %v", blocked.What, len(blocked.Blockers), blocked.Anyway)
+		text = fmt.Sprintf("%s is blocked by %d live brokers and would still fail if they were stopped: %v", blocked.What, len(blocked.Blockers), blocked.Anyway)
 	}
 	return Fail(ExitRefused, errors.New(text))
 }
@@ -217,7 +217,7 @@ func (m *Migrator) blocked(s *Session, err error) error {
 // MigrateDownCmd undoes steps.
 type MigrateDownCmd struct {
 	Migrator
-	TargetVersion int `name:"target-version" env:"-" required:"" help:"Step to go back to."`
+	TargetVersion int `name:"target-version" env:"-" required:"" help:"Schema version to roll back to."`
 }
 
 // Run implements the command.
@@ -236,9 +236,9 @@ func (c *MigrateDownCmd) Run(ctx context.Context, s *Session) error {
 		return databaseError(err)
 	}
 	return c.print(s.Stdout, movedBy(result), func(w io.Writer) {
-		fmt.Fprintf(w, "the database is at step %d and held there until `waggle migrate up`; it was at step %d\n", result.After, result.Before)
+		fmt.Fprintf(w, "the database is held at version %d until `waggle migrate up` (previously %d)\n", result.After, result.Before)
 		if floor := status.Database.RecordFloor; floor > schema.RecordNeeds {
-			fmt.Fprintf(w, "builds that do not read record format %d are still kept out: see `waggle migrate queue status`\n", floor)
+			fmt.Fprintf(w, "builds that cannot read record format %d are still locked out: see `waggle migrate queue status`\n", floor)
 		}
 	})
 }
@@ -261,22 +261,22 @@ func (c *MigrateNewIdentityCmd) Run(ctx context.Context, s *Session) error {
 		Before string `json:"before"`
 		After  string `json:"after"`
 	}{before.String(), after.String()}, func(w io.Writer) {
-		fmt.Fprintf(w, "the cluster of this database is %s now, it was %s; brokers started on it do not meet those of the original\n", after, before)
+		fmt.Fprintf(w, "the cluster ID is now %s (previously %s); brokers on this database will not join the original cluster\n", after, before)
 	})
 }
 
 // MigrateQueueCmd groups the commands about the format of stored records.
 type MigrateQueueCmd struct {
-	Status MigrateQueueStatusCmd `cmd:"" help:"Show the record formats of queues that have left the first one."`
-	Up     MigrateQueueUpCmd     `cmd:"" help:"Let queues write a later record format; builds that cannot read it are shut out."`
-	Down   MigrateQueueDownCmd   `cmd:"" help:"Let queues write an earlier record format; the leader rewrites what is stored."`
+	Status MigrateQueueStatusCmd `cmd:"" help:"List queues that use a record format other than 1."`
+	Up     MigrateQueueUpCmd     `cmd:"" help:"Switch queues to a newer record format. Builds that cannot read it are locked out."`
+	Down   MigrateQueueDownCmd   `cmd:"" help:"Switch queues to an older record format. The leader rewrites stored records."`
 }
 
 // Chosen chooses queues.
 type Chosen struct {
-	Queues []string   `arg:"" optional:"" name:"queue" help:"Queues to move."`
-	All    bool       `env:"-" help:"Every queue of the tenant, or of all tenants."`
-	Tenant *uuid.UUID `help:"Tenant of the queues; default the one of calls without a tenant, with --all every tenant."`
+	Queues []string   `arg:"" optional:"" name:"queue" help:"Queues to migrate."`
+	All    bool       `env:"-" help:"Migrate all queues, or all queues of --tenant."`
+	Tenant *uuid.UUID `help:"Tenant that owns the queues. Defaults to the default tenant, or to all tenants with --all."`
 }
 
 // defaultTenant owns the queues of calls that name no tenant.
@@ -285,7 +285,7 @@ var defaultTenant = uuid.MustParse("00000000-0000-0000-0000-000000000001")
 func (c *Chosen) queues() (schema.Queues, error) {
 	switch {
 	case c.All == (len(c.Queues) > 0):
-		return schema.Queues{}, Fail(ExitUsage, errors.New("name queues, or say --all"))
+		return schema.Queues{}, Fail(ExitUsage, errors.New("specify either queue names or --all"))
 	case c.All:
 		return schema.Queues{Tenant: c.Tenant}, nil
 	case c.Tenant == nil:
@@ -314,7 +314,7 @@ func (c *MigrateQueueStatusCmd) Run(ctx context.Context, s *Session) error {
 		NewQueues int                  `json:"newQueues"`
 		Queues    []schema.QueueFormat `json:"queues"`
 	}{status.Database.RecordFormat, moved}, func(w io.Writer) {
-		fmt.Fprintf(w, "new queues write record format %d; queues that are not listed are at 1\n", status.Database.RecordFormat)
+		fmt.Fprintf(w, "new queues write record format %d; unlisted queues use format 1\n", status.Database.RecordFormat)
 		writeQueues(w, moved)
 	})
 }
@@ -323,11 +323,11 @@ func writeQueues(w io.Writer, queues []schema.QueueFormat) {
 	if len(queues) == 0 {
 		return
 	}
-	rows := [][]string{{"QUEUE", "TENANT", "WRITES FORMAT", "READ FLOOR", ""}}
+	rows := [][]string{{"QUEUE", "TENANT", "WRITE FORMAT", "MIN READER FORMAT", ""}}
 	for _, q := range queues {
 		note := ""
 		if q.ReadFloor > q.WriteFormat {
-			note = "the leader is rewriting it"
+			note = "rewrite in progress"
 		}
 		rows = append(rows, []string{q.Name, q.Tenant.String(), number(int64(q.WriteFormat)), number(int64(q.ReadFloor)), note})
 	}
@@ -338,7 +338,7 @@ func writeQueues(w io.Writer, queues []schema.QueueFormat) {
 type MigrateQueueUpCmd struct {
 	Migrator
 	Chosen
-	Format int `name:"target-version" env:"-" help:"Record format; default the last one of this build."`
+	Format int `name:"target-version" env:"-" help:"Record format. Defaults to the newest that this build supports."`
 }
 
 // Run implements the command.
@@ -347,7 +347,7 @@ func (c *MigrateQueueUpCmd) Run(ctx context.Context, s *Session) error {
 	if format == 0 {
 		format = schema.RecordKnows
 	}
-	return c.move(ctx, s, &c.Chosen, format, (*schema.Migration).RecordsUp, "write record format %d from now on; what is stored stays as it is\n")
+	return c.move(ctx, s, &c.Chosen, format, (*schema.Migration).RecordsUp, "now write record format %d; stored records are unchanged\n")
 }
 
 // MigrateQueueDownCmd moves queues back to an earlier record format.
@@ -360,7 +360,7 @@ type MigrateQueueDownCmd struct {
 // Run implements the command.
 func (c *MigrateQueueDownCmd) Run(ctx context.Context, s *Session) error {
 	return c.move(ctx, s, &c.Chosen, c.Format, (*schema.Migration).RecordsDown,
-		"write record format %d from now on; the leader rewrites what is stored, `waggle migrate queue status` shows when it is done\n")
+		"now write record format %d; the leader rewrites stored records; run `waggle migrate queue status` to check progress\n")
 }
 
 func (m *Migrator) move(ctx context.Context, s *Session, chosen *Chosen, format int,
@@ -381,7 +381,7 @@ func (m *Migrator) move(ctx context.Context, s *Session, chosen *Chosen, format 
 	}
 	return m.print(s.Stdout, moved, func(w io.Writer) {
 		if len(moved) == 0 {
-			fmt.Fprintln(w, "nothing to move")
+			fmt.Fprintln(w, "nothing to migrate")
 			return
 		}
 		fmt.Fprintf(w, "%d queues "+said, len(moved), format)
@@ -413,7 +413,7 @@ func (c *MigrateCheckCmd) Run(ctx context.Context, s *Session) error {
 		Differences []schema.Difference `json:"differences"`
 	}{differences}, func(w io.Writer) {
 		if len(differences) == 0 {
-			fmt.Fprintln(w, "-- the tables are as this build needs them")
+			fmt.Fprintln(w, "-- the tables match this build's schema")
 			return
 		}
 		fmt.Fprint(w, (&schema.ShapeError{Differences: differences}).Script())

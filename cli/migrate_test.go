@@ -35,7 +35,7 @@ func TestMigrateLooksAndMoves(t *testing.T) {
 	require.Contains(t, got.stderr, "`migrate up` makes it")
 
 	got = migrate(ExitDone, "up")
-	require.Contains(t, got.stdout, "it was at step 0")
+	require.Contains(t, got.stdout, "(previously 0)")
 	got = migrate(ExitDone, "up")
 	require.Contains(t, got.stdout, "nothing to apply")
 	got = migrate(ExitDone, "status", "--output", "json")
@@ -119,7 +119,7 @@ func TestMigrateStatusListsAllQueues(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, listed(), 32)
 	text := status("text")
-	require.Contains(t, text, "32, and 30 of them not at record format 1")
+	require.Contains(t, text, "32, of which 30 use a record format other than 1")
 	require.Equal(t, 20, strings.Count(text, tenant), "the others are on another page")
 	require.Contains(t, text, "migrate queue status")
 }

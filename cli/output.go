@@ -11,7 +11,7 @@ import (
 
 // Output is the flag of every command that answers a question.
 type Output struct {
-	Output string `enum:"text,json" default:"text" help:"text or json."`
+	Output string `enum:"text,json" default:"text" help:"Output format: text or json."`
 	JSON   bool   `name:"json" env:"-" help:"Short for --output json."`
 }
 
@@ -31,7 +31,7 @@ func (o *Output) print(w io.Writer, v any, text func(io.Writer)) error {
 	checked := &checkedWriter{w: w}
 	text(checked)
 	if checked.err != nil {
-		return fmt.Errorf("write answer: %w", checked.err)
+		return fmt.Errorf("write output: %w", checked.err)
 	}
 	return nil
 }
@@ -57,7 +57,7 @@ func writeJSON(w io.Writer, v any, indent string) error {
 	encoder.SetEscapeHTML(false)
 	encoder.SetIndent("", indent)
 	if err := encoder.Encode(v); err != nil {
-		return fmt.Errorf("write answer: %w", err)
+		return fmt.Errorf("write output: %w", err)
 	}
 	return nil
 }

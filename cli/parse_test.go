@@ -70,7 +70,7 @@ func TestACheckFindsMissingTokenKeys(t *testing.T) {
 	} {
 		got := run(t, "", append([]string{"serve", "--check", "--database-url", "postgres://u@127.0.0.1:1/x", "--jwt-enabled"}, row.args...)...)
 		if row.want == "" {
-			require.Equal(t, outcome{stdout: "configuration is good\n"}, got)
+			require.Equal(t, outcome{stdout: "configuration is valid\n"}, got)
 			continue
 		}
 		requireCode(t, ExitUsage, got)

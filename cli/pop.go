@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/retry"
 )
 
 // createdAtLayout is the wire's: six decimals, always.
@@ -49,20 +50,20 @@ const followPause = time.Second
 type PopCmd struct {
 	Connection
 	Queue      string        `arg:"" help:"Queue name."`
-	Group      string        `help:"Consumer group; none means queue mode, where each message goes to one consumer."`
-	Partition  string        `help:"Only this partition."`
-	Batch      int           `default:"100" help:"At most so many messages a call."`
-	Partitions int           `help:"Claim at most so many partitions a call; 0 means no cap."`
-	Wait       bool          `help:"Wait for messages when there are none."`
-	Timeout    time.Duration `default:"30s" help:"How long to wait."`
-	Follow     bool          `short:"f" help:"Go on until interrupted; implies --wait."`
-	Ack        bool          `negatable:"" help:"Acknowledge messages once they are written and flushed. Without it they come again when their lease ends."`
-	AutoAck    bool          `help:"Let the broker acknowledge while it answers: at most once, a lost answer is lost."`
-	Lease      time.Duration `help:"Lease time instead of the queue's, in whole seconds."`
-	From       string        `env:"-" help:"Where a new group starts: all, new, or an RFC 3339 time."`
-	Limit      int           `help:"Go on until there were so many messages."`
-	DataOnly   bool          `help:"Write only the payloads."`
-	Verbose    bool          `short:"v" env:"-" help:"Say on standard error which calls failed, those too that succeeded when they were repeated."`
+	Group      string        `help:"Consumer group. Omit for queue mode, where each message goes to one consumer."`
+	Partition  string        `help:"Consume from this partition only."`
+	Batch      int           `default:"100" help:"Maximum number of messages per request."`
+	Partitions int           `help:"Maximum number of partitions to lease per request; 0 means no limit."`
+	Wait       bool          `help:"Wait for messages if none are available (long poll)."`
+	Timeout    time.Duration `default:"30s" help:"Long-poll timeout."`
+	Follow     bool          `short:"f" help:"Keep consuming until interrupted; implies --wait."`
+	Ack        bool          `negatable:"" help:"Acknowledge messages after they are written and flushed. Otherwise they are redelivered when the lease expires."`
+	AutoAck    bool          `help:"Acknowledge on delivery (at most once): if a response is lost, so are its messages."`
+	Lease      time.Duration `help:"Lease duration in whole seconds. Defaults to the queue's lease time."`
+	From       string        `env:"-" help:"Start position of a new group: all, new, or an RFC 3339 time."`
+	Limit      int           `help:"Keep consuming up to this total number of messages."`
+	DataOnly   bool          `help:"Print only the payloads."`
+	Verbose    bool          `short:"v" env:"-" help:"Report failed requests on standard error, including those that succeed on retry."`
 }
 
 // popLine is one line of output; ack reads it back.
@@ -83,10 +84,10 @@ type popLine struct {
 
 // Help explains the output.
 func (c *PopCmd) Help() string {
-	return `Each line is one compact JSON object: queue, partition, partitionId, id, transactionId, group, leaseId,
-deliveryAttempt, createdAt, data. "waggle ack" reads such lines. By itself pop makes one call; with --limit it goes on
-until it has so many messages or there is nothing more to take, with --follow until it is interrupted. Nothing to take
-is success.`
+	return `Each output line is a JSON object with the fields queue, partition, partitionId, id, transactionId, group, leaseId,
+deliveryAttempt, createdAt and data. "waggle ack" reads this format. By default, pop sends one request. With --limit it
+continues until it reaches the limit or no messages are available; with --follow, until interrupted. An empty result is
+not an error.`
 }
 
 // Run implements the command.
@@ -109,7 +110,7 @@ func (c *PopCmd) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	if p.unacknowledged > 0 {
-		return fmt.Errorf("%d messages were written but not acknowledged; they may come again", p.unacknowledged)
+		return fmt.Errorf("%d messages were written but not acknowledged; they may be redelivered", p.unacknowledged)
 	}
 	return nil
 }
@@ -130,9 +131,9 @@ func (c *PopCmd) request() (client.PopRequest, error) {
 	case c.Limit < 0:
 		return r, usageError("--limit %d: must not be negative", c.Limit)
 	case c.Ack && c.AutoAck:
-		return r, usageError("--ack and --auto-ack exclude each other")
+		return r, usageError("--ack and --auto-ack are mutually exclusive")
 	case c.From != "" && c.Group == "":
-		return r, usageError("--from needs --group: queue mode always starts at the first message")
+		return r, usageError("--from requires --group: queue mode always starts at the first message")
 	}
 	switch c.From {
 	case "":
@@ -184,7 +185,7 @@ func (p *popper) run(ctx context.Context, request client.PopRequest) error {
 			p.explainStart(ctx)
 			if !p.command.Follow {
 				if p.written > 0 && !p.command.Ack && !p.command.AutoAck {
-					fmt.Fprintf(p.stderr, "waggle: stopped after %d messages: more of their partitions can only be had with --ack\n", p.written)
+					fmt.Fprintf(p.stderr, "waggle: stopped after %d messages: use --ack to consume more from the same partitions\n", p.written)
 				}
 				return nil
 			}
@@ -227,7 +228,7 @@ func (p *popper) explainStart(ctx context.Context) {
 		return // it began there, perhaps just now
 	}
 	facts := deliveryFacts{asked: asked, delivery: d}
-	fmt.Fprintf(p.stderr, "waggle: group %s has already begun, and --from is only for new ones; `%s` moves it\n", c.Group, facts.seek(to))
+	fmt.Fprintf(p.stderr, "waggle: group %s already exists and --from applies only to new groups; run `%s` to move it\n", c.Group, facts.seek(to))
 }
 
 // sitOut waits while a follower cannot reach any broker; false means that err is not that kind of failure.
@@ -238,13 +239,10 @@ func (p *popper) sitOut(ctx context.Context, err error) bool {
 		return false
 	}
 	if !p.complained || lost != nil {
-		fmt.Fprintf(p.stderr, "waggle: pop: %v; trying on\n", err)
+		fmt.Fprintf(p.stderr, "waggle: pop: %v; retrying\n", err)
 		p.complained = true
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(followPause):
-	}
+	_ = retry.Sleep(ctx, followPause) // the caller handles cancellation
 	return true
 }
 
@@ -266,7 +264,7 @@ func (p *popper) deliver(ctx context.Context, got *client.PopAnswer) error {
 	if err != nil {
 		p.unacknowledged += len(got.Messages)
 		if p.command.Follow {
-			fmt.Fprintf(p.stderr, "waggle: acknowledge: %v; trying on\n", err)
+			fmt.Fprintf(p.stderr, "waggle: acknowledge: %v; retrying\n", err)
 			return nil
 		}
 		return fmt.Errorf("acknowledge: %w", err)
@@ -276,7 +274,7 @@ func (p *popper) deliver(ctx context.Context, got *client.PopAnswer) error {
 		if !r.Success {
 			refused++
 			if reason = r.Error; r.Doubtful {
-				reason += ", perhaps because an earlier try has acknowledged them"
+				reason += ", possibly because an earlier attempt acknowledged them"
 			}
 		}
 	}
@@ -301,7 +299,7 @@ func (p *popper) holdLease(ctx context.Context, lease string) (release func()) {
 		if p.command.Lease <= 0 {
 			hold = slowReaderLease
 		}
-		for pause := firstLeaseExtend; pauseFor(ctx, pause); pause = hold / 3 {
+		for pause := firstLeaseExtend; retry.Sleep(ctx, pause) == nil; pause = hold / 3 {
 			_, _ = p.client.Extend(ctx, lease, hold) // if it fails, so does the ack, which says why
 		}
 	})

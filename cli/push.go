@@ -30,28 +30,28 @@ const defaultMaxLine = 1048576
 type PushCmd struct {
 	Connection
 	Output
-	Queue       string        `arg:"" help:"Queue name; a missing queue is created."`
-	File        string        `arg:"" optional:"" default:"-" help:"File of JSON lines; - is standard input."`
+	Queue       string        `arg:"" help:"Queue name. The queue is created if it does not exist."`
+	File        string        `arg:"" optional:"" default:"-" help:"JSON Lines file, or - for standard input."`
 	Partition   string        `xor:"partition" help:"Partition for all lines."`
-	PartitionBy string        `xor:"partition" help:"Field of each line, at its top level, that names its partition."`
-	Batch       int           `default:"500" help:"At most so many lines a call."`
-	From        int64         `default:"1" env:"-" help:"First line to store; how to resume."`
-	Source      string        `help:"Name that the lines' transaction ids are made of, instead of the file's absolute path."`
-	Concurrency int           `default:"4" help:"Calls in flight; lines of one partition always stay in order."`
-	MaxLine     int           `default:"1048576" help:"Longest line in bytes; longer ones are refused."`
-	RetryFor    time.Duration `default:"30s" help:"How long to try on when no broker stores a batch, once some line was stored."`
+	PartitionBy string        `xor:"partition" help:"Top-level JSON field to use as each line's partition."`
+	Batch       int           `default:"500" help:"Maximum number of lines per request."`
+	From        int64         `default:"1" env:"-" help:"Line number to start from, for resuming a push."`
+	Source      string        `help:"Source name used to derive transaction IDs. Defaults to the file's absolute path."`
+	Concurrency int           `default:"4" help:"Number of concurrent requests. Order within a partition is preserved."`
+	MaxLine     int           `default:"1048576" help:"Maximum line length in bytes; longer lines are refused."`
+	RetryFor    time.Duration `default:"30s" help:"How long to retry a failed batch after at least one line has been stored."`
 }
 
 // Help explains what the flags cannot.
 func (c *PushCmd) Help() string {
-	return `Each line is one JSON value and becomes one message; blank lines are skipped. A line that is not JSON, is too
-long or lacks the field of --partition-by is refused with its number; the rest is stored, and the exit code is 1.
+	return `Each line is one JSON value and becomes one message; blank lines are skipped. A line that is invalid JSON, is too
+long or lacks the --partition-by field is refused and reported by number. The other lines are stored, and the exit code is 1.
 
-The transactionId of a line is a hash of the source, the line's number and its text: pushing the same source again within
-the queue's de-duplication window stores nothing twice, so a push that was cut off can be resumed with --from, or just
-repeated. The source is the file's absolute path. Where files of the same name hold the same lines and all of them count,
-on several hosts say, give each a name of its own with --source. Standard input and pipes are a new source each time
-unless --source names it; the last line of output says under which name to resume.`
+A line's transactionId is a hash of the source name, line number and text. Pushing the same source again within the
+queue's deduplication window creates no duplicates, so you can rerun an interrupted push or resume it with --from.
+The source name defaults to the file's absolute path. To store identical lines from files with the same path, for example
+on several hosts, give each file its own --source. Standard input and pipes get a new source name on every run unless
+--source is set; the last line of output shows the name to resume with.`
 }
 
 // pushReport is the answer of the command.
@@ -137,7 +137,7 @@ func (c *PushCmd) check() error {
 	case c.Batch < 1:
 		return usageError("--batch %d: must be at least 1", c.Batch)
 	case c.From < 1:
-		return usageError("--from %d: lines are counted from 1", c.From)
+		return usageError("--from %d: line numbers start at 1", c.From)
 	case c.Concurrency < 1 || c.Concurrency > 256:
 		return usageError("--concurrency %d: must be between 1 and 256", c.Concurrency)
 	case c.MaxLine < 1:
@@ -154,7 +154,7 @@ func (c *PushCmd) open(stdin io.Reader) (io.ReadCloser, int64, error) {
 	file, err := os.Open(c.File)
 	if err != nil {
 		if json.Valid([]byte(c.File)) {
-			return nil, 0, usageError("%s is taken for the name of a file; to push it, write: printf %%s %s | waggle push %s", c.File, shellWord(c.File), shellWord(c.Queue))
+			return nil, 0, usageError("%s was interpreted as a file name; to push it as a message, run: printf %%s %s | waggle push %s", c.File, shellWord(c.File), shellWord(c.Queue))
 		}
 		return nil, 0, fmt.Errorf("open input: %w", err)
 	}
@@ -179,7 +179,7 @@ func (c *PushCmd) source(stream bool) (string, error) {
 	case stream:
 		fresh, err := uuid.NewV7()
 		if err != nil {
-			return "", fmt.Errorf("name the input: %w", err)
+			return "", fmt.Errorf("generate source name: %w", err)
 		}
 		return "stream-" + fresh.String(), nil
 	}

@@ -72,7 +72,7 @@ func checkJSON(text []byte) error {
 		if errors.As(err, &syntax) && syntax.Err != nil {
 			return fmt.Errorf("not JSON: %w at byte %d", syntax.Err, syntax.ByteOffset+1)
 		}
-		return errors.New("not JSON: the line ends too early")
+		return errors.New("not JSON: unexpected end of line")
 	}
 	return errors.New("not JSON: more than one value")
 }
@@ -87,11 +87,11 @@ func lineID(source string, line int64, text []byte) string {
 func fieldOf(text []byte, field string) (string, error) {
 	var object map[string]json.RawMessage
 	if err := json.Unmarshal(text, &object); err != nil || object == nil {
-		return "", fmt.Errorf("no object, so it has no field %q to partition by", field)
+		return "", fmt.Errorf("not a JSON object: cannot read partition field %q", field)
 	}
 	raw, ok := object[field]
 	if !ok {
-		return "", fmt.Errorf("has no field %q to partition by", field)
+		return "", fmt.Errorf("partition field %q is missing", field)
 	}
 	var value any
 	if err := json.Unmarshal(raw, &value); err != nil {
@@ -100,11 +100,11 @@ func fieldOf(text []byte, field string) (string, error) {
 	switch v := value.(type) {
 	case string:
 		if v == "" {
-			return "", fmt.Errorf("field %q to partition by is empty", field)
+			return "", fmt.Errorf("partition field %q is empty", field)
 		}
 		return v, nil
 	case float64, bool:
 		return string(raw), nil
 	}
-	return "", fmt.Errorf("field %q to partition by is no string, number or bool", field)
+	return "", fmt.Errorf("partition field %q must be a string, number or boolean", field)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/retry"
 )
 
 const (
@@ -217,7 +218,7 @@ func (p *pipeline) collect(first entry, queue <-chan entry) []entry {
 
 // send stores a batch, or notes every line of it that it could not store.
 func (p *pipeline) send(ctx context.Context, batch []entry) error {
-	started, pause := time.Now(), retryPause
+	started, backoff := time.Now(), retry.Policy{Initial: retryPause, Max: maxRetryPause}.Start()
 	for {
 		left, err := p.try(ctx, batch)
 		if err == nil {
@@ -227,13 +228,12 @@ func (p *pipeline) send(ctx context.Context, batch []entry) error {
 			return p.divide(ctx, batch, err)
 		}
 		batch = left
-		if !p.worthRetrying(err, started) || !pauseFor(ctx, pause) {
+		if !p.worthRetrying(err, started) || backoff.Wait(ctx) != nil {
 			for _, e := range batch {
 				p.fail(e.line)
 			}
 			return err
 		}
-		pause = min(2*pause, maxRetryPause)
 	}
 }
 
@@ -246,7 +246,7 @@ type notStoredError struct {
 }
 
 func (e *notStoredError) Error() string {
-	text := fmt.Sprintf("a broker could not store %d lines from line %d on", e.lines, e.first)
+	text := fmt.Sprintf("the broker could not store %d lines starting at line %d", e.lines, e.first)
 	if e.reason != "" {
 		text += ": " + e.reason
 	}
@@ -324,17 +324,6 @@ func (p *pipeline) worthRetrying(err error, started time.Time) bool {
 	var notStored *notStoredError
 	isWrong := errors.As(err, &unreachable) || errors.As(err, &notStored) && notStored.reason != ""
 	return !isWrong || p.stored+p.duplicates > 0
-}
-
-func pauseFor(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 func (p *pipeline) refuseLine(line int64, size int, reason string) {

@@ -18,7 +18,7 @@ type QueueCmd struct {
 	List      QueueListCmd      `cmd:"" help:"List queues, newest first."`
 	Describe  QueueDescribeCmd  `cmd:"" help:"Show a queue's options and partitions."`
 	Configure QueueConfigureCmd `cmd:"" help:"Create a queue or change its options."`
-	Delete    QueueDeleteCmd    `cmd:"" help:"Delete a queue with all it holds."`
+	Delete    QueueDeleteCmd    `cmd:"" help:"Delete a queue and all its data."`
 }
 
 // QueueListCmd lists queues.
@@ -127,17 +127,17 @@ type QueueConfigureCmd struct {
 	Connection
 	Output
 	Queue     string   `arg:"" help:"Queue name."`
-	Options   []string `arg:"" optional:"" name:"option=value" help:"Options to set, such as leaseTime=30; leaseTime= sets it back to its default."`
+	Options   []string `arg:"" optional:"" name:"option=value" help:"Options to set, such as leaseTime=30. An empty value (leaseTime=) restores the default."`
 	Namespace *string  `env:"-" help:"Namespace for discovery."`
 	Task      *string  `env:"-" help:"Task for discovery."`
-	Replace   bool     `env:"-" help:"Set all other options back to their defaults."`
-	IfVersion int64    `env:"-" help:"Only if the stored options have this version."`
+	Replace   bool     `env:"-" help:"Reset all other options to their defaults."`
+	IfVersion int64    `env:"-" help:"Apply the change only if the stored options have this version."`
 }
 
 // Help says where the options are.
 func (c *QueueConfigureCmd) Help() string {
-	return `docs/http-api.md lists all options under "Queue options", with their units and defaults. Options that are not given
-keep their values. If the broker does not know one, it stores the others, and the exit code is 1.`
+	return `See "Queue options" in docs/http-api.md for all options, units and defaults. Omitted options keep their values.
+If the broker does not recognize an option, it stores the others and the exit code is 1.`
 }
 
 // Run implements the command; an option that the broker does not know is a failure, though the others are stored.
@@ -178,7 +178,7 @@ func ignoredOptions(got *client.Configured) error {
 		if near := alike(name, slices.Collect(maps.Keys(got.Options))); near != nil {
 			meant = "; did you mean " + near[0] + "?"
 		}
-		errs = append(errs, fmt.Errorf("this broker knows no option %s and has stored only the others%s", name, meant))
+		errs = append(errs, fmt.Errorf("unknown option %s: the broker stored only the other options%s", name, meant))
 	}
 	return errors.Join(errs...)
 }
@@ -233,7 +233,7 @@ func (c *QueueDeleteCmd) Run(ctx context.Context, s *Session) error {
 		if existed {
 			fmt.Fprintf(w, "deleted %s\n", c.Queue)
 		} else {
-			fmt.Fprintf(w, "there was no queue %s\n", c.Queue)
+			fmt.Fprintf(w, "queue %s does not exist\n", c.Queue)
 		}
 	})
 }

@@ -14,9 +14,9 @@ type SeekCmd struct {
 	Connection
 	Output
 	Queue     string `arg:"" help:"Queue name."`
-	Group     string `default:"__QUEUE_MODE__" help:"Consumer group; without it that of pops without a group."`
-	Partition string `env:"-" help:"Only this partition."`
-	To        string `env:"-" required:"" help:"beginning, end, a time such as 2031-04-05T06:07:08Z, or an age such as 2h."`
+	Group     string `default:"__QUEUE_MODE__" help:"Consumer group. Omit for queue mode."`
+	Partition string `env:"-" help:"Seek in this partition only."`
+	To        string `env:"-" required:"" help:"Target position: beginning, end, a time such as 2031-04-05T06:07:08Z, or an age such as 2h."`
 }
 
 // Run implements the command.
@@ -53,7 +53,7 @@ func (c *SeekCmd) Run(ctx context.Context, s *Session) error {
 	return c.print(s.Stdout, answer, func(w io.Writer) {
 		fmt.Fprintf(w, "moved %s on %s in %d partitions\n", c.Group, c.Queue, moved)
 		if isNew {
-			fmt.Fprintf(w, "group %s was new here: `waggle group list %s` shows the others\n", c.Group, shellWord(c.Queue))
+			fmt.Fprintf(w, "group %s is new on this queue; run `waggle group list %s` to list its groups\n", c.Group, shellWord(c.Queue))
 		}
 	})
 }
@@ -73,10 +73,10 @@ func seekTarget(text string, now func() (time.Time, error)) (*time.Time, error) 
 	if age, err := time.ParseDuration(text); err == nil && age > 0 {
 		at, err := now()
 		if err != nil {
-			return nil, fmt.Errorf("ask a broker what time it is: %w", err)
+			return nil, fmt.Errorf("get the broker's time: %w", err)
 		}
 		at = at.Add(-age)
 		return &at, nil
 	}
-	return nil, usageError("--to %q is neither beginning, end, a time such as 2031-04-05T06:07:08Z nor an age such as 2h", text)
+	return nil, usageError("--to %q: must be beginning, end, a time such as 2031-04-05T06:07:08Z, or an age such as 2h", text)
 }

@@ -21,62 +21,62 @@ import (
 // ServeCmd runs one broker. The env tags hold the names that the compatible broker and common platforms use for the same
 // settings.
 type ServeCmd struct {
-	Name string `help:"Name of this broker, up to 64 of A-Z a-z 0-9 . _ -; default the host name."`
+	Name string `help:"Broker name: up to 64 characters from A-Z a-z 0-9 . _ -. Defaults to the host name."`
 
 	Database
-	Pool        int    `default:"16" help:"Connections to PostgreSQL, besides the leader's one."`
-	Lanes       int    `default:"0" help:"Flushes of pushes and acks in flight at one time; 0 chooses: 1 on up to 7 processors, else 2."`
-	DedupBytes  int64  `default:"0" help:"Memory for transaction ids, 4 bytes for each of the de-duplication window; 0 chooses: an eighth of all memory, but at least 268435456."`
-	ApplySchema bool   `env:"QUEEN_APPLY_SCHEMA" default:"true" negatable:"" help:"Make or upgrade the tables at start."`
-	Patience    string `name:"start-patience" default:"1m" help:"How long to wait for the database at start."`
+	Pool        int    `default:"16" help:"Number of PostgreSQL connections, excluding the leader session."`
+	Lanes       int    `default:"0" help:"Number of concurrent group commits for pushes and acks. 0 selects 1 on up to 7 CPUs, otherwise 2."`
+	DedupBytes  int64  `default:"0" help:"Deduplication cache size in bytes; each transaction ID in the window uses 4. 0 selects one eighth of total memory, at least 268435456."`
+	ApplySchema bool   `env:"QUEEN_APPLY_SCHEMA" default:"true" negatable:"" help:"Create or migrate the schema at startup."`
+	Patience    string `name:"start-patience" default:"1m" help:"How long to wait for the database at startup."`
 
-	Listen   string `help:"Address for HTTP. Default :6632."`
+	Listen   string `help:"HTTP listen address. Default :6632."`
 	Port     string `env:"PORT" hidden:""`
-	TLSCert  string `name:"tls-cert" help:"File with the certificate for HTTPS and those above it, as PEM; read anew when it changes. Without it HTTP is clear text."`
-	TLSKey   string `name:"tls-key" help:"File with its private key, as PEM."`
-	Admin    string `name:"admin-listen" help:"Address for /debug/pprof, for instance 127.0.0.1:6634; off by default. Keep clients away from it."`
+	TLSCert  string `name:"tls-cert" help:"PEM file with the HTTPS certificate chain, reloaded when it changes. Without it, HTTP is unencrypted."`
+	TLSKey   string `name:"tls-key" help:"PEM file with the certificate's private key."`
+	Admin    string `name:"admin-listen" help:"Listen address for /debug/pprof, such as 127.0.0.1:6634. Disabled by default. Do not expose it to clients."`
 	BindAddr string `env:"QUEEN_BIND_ADDR" hidden:""`
 
-	Mesh          string   `default:"on" enum:"on,off" help:"Gossip with the other brokers: on or off."`
-	MeshListen    string   `default:":6633" help:"Address for gossip, tcp and udp."`
-	MeshAdvertise string   `help:"Host or host:port that others reach the mesh address under."`
-	MeshJoin      []string `sep:"," help:"Further host:port to join; brokers on one database find each other without."`
-	MeshFrameMax  int      `default:"2" help:"Highest frame version to speak, for upgrades."`
-	MeshInterest  string   `default:"on" enum:"on,off" help:"Leave out wakes that peers have no use for: on or off."`
-	MeshKeyFile   string   `help:"File with the mesh keys in place of the database's: one a line, hexadecimal digits or base64, the one to encrypt with first."`
+	Mesh          string   `default:"on" enum:"on,off" help:"Gossip with peer brokers: on or off."`
+	MeshListen    string   `default:":6633" help:"Gossip listen address (TCP and UDP)."`
+	MeshAdvertise string   `help:"Gossip host or host:port to advertise to peers."`
+	MeshJoin      []string `sep:"," help:"Additional peers to join, as host:port. Brokers that share a database discover each other automatically."`
+	MeshFrameMax  int      `default:"2" help:"Highest mesh frame version to use, for upgrades."`
+	MeshInterest  string   `default:"on" enum:"on,off" help:"Send wake-up notifications only to interested peers: on or off."`
+	MeshKeyFile   string   `help:"File with mesh keys to use instead of those in the database: one per line, hex or base64. The first key encrypts."`
 	// Off has to be said: nothing else makes a mesh speak in clear text.
-	MeshEncryption string `default:"on" enum:"on,off" help:"Encrypt gossip: on or off. All brokers need the same."`
+	MeshEncryption string `default:"on" enum:"on,off" help:"Encrypt gossip: on or off. Must match on all brokers."`
 
-	NeverLead         bool          `help:"Never do the background work."`
-	DrainDelay        time.Duration `default:"5s" help:"How long clients are let go before the listener closes."`
-	RetentionInterval string        `env:"RETENTION_INTERVAL" default:"5s" help:"How often retention runs; a bare number counts milliseconds."`
+	NeverLead         bool          `help:"Never become the leader, which runs the maintenance jobs."`
+	DrainDelay        time.Duration `default:"5s" help:"How long to drain clients at shutdown before closing the listener."`
+	RetentionInterval string        `env:"RETENTION_INTERVAL" default:"5s" help:"Interval between retention runs, as a duration or in milliseconds."`
 
 	TraceRetention       time.Duration `default:"720h" help:"How long traces are kept."`
-	DLQRetention         time.Duration `name:"dlq-retention" default:"0s" help:"How long dead letters are kept; 0 keeps them until somebody deletes them."`
-	PartitionCleanupDays int           `env:"PARTITION_CLEANUP_DAYS" default:"30" help:"After how many days without a write a partition is taken away that retention has emptied; 0 keeps all."`
+	DLQRetention         time.Duration `name:"dlq-retention" default:"0s" help:"How long dead letters are kept; 0 keeps them indefinitely."`
+	PartitionCleanupDays int           `env:"PARTITION_CLEANUP_DAYS" default:"30" help:"Days without a write before a partition emptied by retention is deleted; 0 disables cleanup."`
 
-	MetricsFlush         string `env:"METRICS_FLUSH_MS" default:"1m" help:"How often a broker writes what it did; a bare number counts milliseconds."`
-	MetricsRetentionDays int    `env:"METRICS_RETENTION_DAYS" default:"90" help:"How many days the sums by the hour are kept; minutes are kept for eight days."`
-	StatsInterval        string `env:"STATS_INTERVAL_MS" default:"10s" help:"How often the counters of queues are brought up to date; a bare number counts milliseconds."`
+	MetricsFlush         string `env:"METRICS_FLUSH_MS" default:"1m" help:"Interval between writes of broker metrics to the database, as a duration or in milliseconds."`
+	MetricsRetentionDays int    `env:"METRICS_RETENTION_DAYS" default:"90" help:"Days to keep hourly metrics. Per-minute metrics are kept for eight days."`
+	StatsInterval        string `env:"STATS_INTERVAL_MS" default:"10s" help:"Interval between queue statistics updates, as a duration or in milliseconds."`
 	RetainedBytes        string `name:"retained-bytes-interval" env:"RETAINED_BYTES_INTERVAL_MS" hidden:""`
 
-	TenancyHeader    bool   `env:"QUEEN_TENANCY_HEADER" help:"Let the header x-queen-tenant choose the tenant."`
-	TrustedProxy     bool   `env:"QUEEN_KV_TRUSTED_PROXY" help:"State that a proxy in front sets x-queen-tenant."`
-	MaxBodyBytes     int64  `env:"QUEEN_MAX_BODY_BYTES" default:"67108864" help:"Largest request body."`
-	MaxQueues        int64  `default:"100000" help:"How many queues a tenant may have."`
-	MaxPartitions    int64  `default:"10000000" help:"How many partitions a tenant may have."`
-	MaxGroups        int64  `default:"100000" help:"How many consumer groups a tenant may have, counted in each queue."`
-	DefaultTimeout   string `env:"DEFAULT_TIMEOUT,POP_DEFAULT_TIMEOUT_MS" default:"30s" help:"How long a waiting pop parks by default; a bare number counts milliseconds."`
-	FetchSafeFloor   string `env:"QUEEN_FETCH_SAFE_FLOOR_MS" default:"30s" help:"How old the safe time of changed partitions may be before it is reported as degraded; a bare number counts milliseconds."`
-	SubscriptionMode string `name:"default-subscription-mode" env:"DEFAULT_SUBSCRIPTION_MODE" default:"new" help:"Where a group starts whose first pop does not say: new or all."`
-	PopAutopilot     string `env:"QUEEN_POP_AUTOPILOT" default:"on" help:"Whether pops may leave batch and partitions to the broker: on, off, or shadow (choose and count only)."`
+	TenancyHeader    bool   `env:"QUEEN_TENANCY_HEADER" help:"Select the tenant from the x-queen-tenant header."`
+	TrustedProxy     bool   `env:"QUEEN_KV_TRUSTED_PROXY" help:"Confirm that a trusted proxy sets x-queen-tenant."`
+	MaxBodyBytes     int64  `env:"QUEEN_MAX_BODY_BYTES" default:"67108864" help:"Maximum request body size in bytes."`
+	MaxQueues        int64  `default:"100000" help:"Maximum number of queues per tenant."`
+	MaxPartitions    int64  `default:"10000000" help:"Maximum number of partitions per tenant."`
+	MaxGroups        int64  `default:"100000" help:"Maximum number of consumer groups per tenant; a group counts once for each of its queues."`
+	DefaultTimeout   string `env:"DEFAULT_TIMEOUT,POP_DEFAULT_TIMEOUT_MS" default:"30s" help:"Default long-poll timeout, as a duration or in milliseconds."`
+	FetchSafeFloor   string `env:"QUEEN_FETCH_SAFE_FLOOR_MS" default:"30s" help:"Age at which the safe time for changed partitions is reported as degraded, as a duration or in milliseconds."`
+	SubscriptionMode string `name:"default-subscription-mode" env:"DEFAULT_SUBSCRIPTION_MODE" default:"new" help:"Default start position of a new consumer group: new or all."`
+	PopAutopilot     string `env:"QUEEN_POP_AUTOPILOT" default:"on" help:"Let pops leave batch size and partition count to the broker: on, off, or shadow (record the choice without applying it)."`
 
 	JWT                JWTFlags `embed:"" prefix:"jwt-"`
-	EncryptionKey      string   `env:"QUEEN_ENCRYPTION_KEY" secret:"" help:"Key for queues with encryptionEnabled: 32 bytes as hexadecimal digits or base64."`
-	EncryptionKeysFile string   `help:"File with lines of 'id key', the key to write with first; see docs/encryption.md."`
+	EncryptionKey      string   `env:"QUEEN_ENCRYPTION_KEY" secret:"" help:"Key for queues with encryptionEnabled: 32 bytes, hex or base64."`
+	EncryptionKeysFile string   `help:"File with one 'id key' pair per line. The first key encrypts new data; see docs/encryption.md."`
 
-	LogLevel     string `default:"info" enum:"debug,info,warn,error" help:"debug, info, warn or error."`
-	Check        bool   `help:"Check the configuration, unknown variables included, and exit."`
+	LogLevel     string `default:"info" enum:"debug,info,warn,error" help:"Log level: debug, info, warn or error."`
+	Check        bool   `help:"Validate the configuration, report unknown variables, and exit."`
 	EndWithStdin bool   `env:"-" hidden:""`
 }
 
@@ -87,7 +87,7 @@ func (c *ServeCmd) Run(ctx context.Context, s *Session) error {
 		return Fail(ExitUsage, err)
 	}
 	if c.Check {
-		fmt.Fprintln(s.Stdout, "configuration is good")
+		fmt.Fprintln(s.Stdout, "configuration is valid")
 		return nil
 	}
 	logger := newLogger(s.Stderr, c.LogLevel)
@@ -144,7 +144,7 @@ func (c *ServeCmd) settings(s *Session) (node.Config, []UnknownVariable, error) 
 	if c.Check {
 		errs = append(errs, config.CheckTokens())
 		for _, u := range unknown {
-			errs = append(errs, fmt.Errorf("%s is no variable of waggle; the nearest is %s", u.Name, u.Nearest))
+			errs = append(errs, fmt.Errorf("unknown variable %s; did you mean %s?", u.Name, u.Nearest))
 		}
 	}
 	return config, unknown, errors.Join(errs...)

@@ -10,27 +10,27 @@ import (
 // JWTFlags say who may use a broker. The published names count the first two durations in seconds and the timeout in
 // milliseconds; so do bare numbers here.
 type JWTFlags struct {
-	Enabled   bool   `env:"JWT_ENABLED" help:"Let only requests in that carry a good JWT as bearer token."`
-	Algorithm string `env:"JWT_ALGORITHM" default:"HS256" help:"auto (HS, RS and EdDSA), RS256 for RS256, RS384 and RS512, or the one algorithm to accept."`
-	Secret    string `env:"JWT_SECRET" secret:"" help:"Secret for the HS algorithms."`
-	PublicKey string `env:"JWT_PUBLIC_KEY" secret:"" help:"Public key or certificate for all others, as PEM."`
+	Enabled   bool   `env:"JWT_ENABLED" help:"Require a valid JWT bearer token."`
+	Algorithm string `env:"JWT_ALGORITHM" default:"HS256" help:"Accepted signing algorithms: auto (HS, RS and EdDSA), RS256 (RS256, RS384 and RS512), or any other single algorithm."`
+	Secret    string `env:"JWT_SECRET" secret:"" help:"Shared secret for the HS algorithms."`
+	PublicKey string `env:"JWT_PUBLIC_KEY" secret:"" help:"PEM public key or certificate for the asymmetric algorithms."`
 
-	JWKSURL             string `name:"jwks-url" env:"JWT_JWKS_URL" help:"Where public keys are published as a JWK set; not used with a public key."`
-	JWKSRefreshInterval string `name:"jwks-refresh-interval" env:"JWT_JWKS_REFRESH_INTERVAL" default:"1h" help:"How often they are fetched; a bare number counts seconds."`
-	JWKSTimeout         string `name:"jwks-timeout" env:"JWT_JWKS_TIMEOUT_MS" default:"5s" help:"How long a fetch may take; a bare number counts milliseconds."`
+	JWKSURL             string `name:"jwks-url" env:"JWT_JWKS_URL" help:"URL of the JWK set. Ignored if a public key is set."`
+	JWKSRefreshInterval string `name:"jwks-refresh-interval" env:"JWT_JWKS_REFRESH_INTERVAL" default:"1h" help:"JWK set refresh interval, as a duration or in seconds."`
+	JWKSTimeout         string `name:"jwks-timeout" env:"JWT_JWKS_TIMEOUT_MS" default:"5s" help:"JWK set request timeout, as a duration or in milliseconds."`
 
-	ClockSkew string `env:"JWT_CLOCK_SKEW" default:"30s" help:"How far clocks may be apart; a bare number counts seconds."`
-	Issuer    string `env:"JWT_ISSUER" help:"What iss must be."`
-	Audience  string `env:"JWT_AUDIENCE" help:"What aud must be or hold."`
+	ClockSkew string `env:"JWT_CLOCK_SKEW" default:"30s" help:"Allowed clock skew, as a duration or in seconds."`
+	Issuer    string `env:"JWT_ISSUER" help:"Required value of the iss claim."`
+	Audience  string `env:"JWT_AUDIENCE" help:"Value that the aud claim must equal or contain."`
 
-	RolesClaim      string `env:"JWT_ROLES_CLAIM" default:"role" help:"Claim that is one role."`
-	RolesArrayClaim string `env:"JWT_ROLES_ARRAY_CLAIM" default:"roles" help:"Claim that is an array of roles."`
-	RoleAdmin       string `env:"JWT_ROLE_ADMIN" default:"admin" help:"Role that may do everything."`
-	RoleReadWrite   string `env:"JWT_ROLE_READ_WRITE" default:"read-write" help:"Role that may push, consume and look."`
-	RoleReadOnly    string `env:"JWT_ROLE_READ_ONLY" default:"read-only" help:"Role that may look."`
-	RoleWriteOnly   string `env:"JWT_ROLE_WRITE_ONLY" default:"write-only" help:"Role that may push."`
+	RolesClaim      string `env:"JWT_ROLES_CLAIM" default:"role" help:"Claim that contains a single role."`
+	RolesArrayClaim string `env:"JWT_ROLES_ARRAY_CLAIM" default:"roles" help:"Claim that contains an array of roles."`
+	RoleAdmin       string `env:"JWT_ROLE_ADMIN" default:"admin" help:"Role with full access."`
+	RoleReadWrite   string `env:"JWT_ROLE_READ_WRITE" default:"read-write" help:"Role with push, consume and read access."`
+	RoleReadOnly    string `env:"JWT_ROLE_READ_ONLY" default:"read-only" help:"Role with read-only access."`
+	RoleWriteOnly   string `env:"JWT_ROLE_WRITE_ONLY" default:"write-only" help:"Role with push-only access."`
 
-	SkipPaths []string `env:"JWT_SKIP_PATHS" sep:"," default:"/health,/metrics/prometheus,/metrics,/" help:"Paths that need no token; one that ends in a slash stands for all below it."`
+	SkipPaths []string `env:"JWT_SKIP_PATHS" sep:"," default:"/health,/metrics/prometheus,/metrics,/" help:"Paths that require no token. A trailing slash matches all paths with that prefix."`
 }
 
 // apply fills in the configuration and collects durations that are none.
