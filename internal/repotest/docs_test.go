@@ -177,7 +177,7 @@ func parseWaggle(args []string) string {
 }
 
 func findTarget(t *testing.T, target string) string {
-	if !strings.Contains(readFile(t, "Makefile"), "\n"+target+":") {
+	if !strings.Contains(readFile(t, "Makefile")+readFile(t, "deploy/release.mk"), "\n"+target+":") {
 		return "no such target"
 	}
 	return ""
@@ -243,7 +243,7 @@ func TestTestsNamedInTheDocumentsExist(t *testing.T) {
 			}
 		}
 		for _, m := range unplacedTest.FindAllStringSubmatch(page.prose(), -1) {
-			if !slices.Contains(testNames(t, "."), m[1]) {
+			if !slices.Contains(testNames(t, "internal/repotest"), m[1]) {
 				t.Errorf("%s names %s without its folder", page.path, m[1])
 			}
 		}
