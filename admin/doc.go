@@ -1,7 +1,6 @@
-// Package admin is the read side: what people, dashboards and monitoring ask about queues, without being part of the
-// data plane. Answers are computed at the call, by set-based statements that take no locks; they may be a moment old
-// and are never a basis for a decision of the broker.
+// Package admin serves queries about queues for operators, dashboards and monitoring. Results are computed on request by
+// set-based statements that take no locks. They may be slightly stale, and the data plane never depends on them.
 //
-// Reader answers single questions. LagCollector keeps the lag of all groups for Prometheus: however often it is
-// scraped, the database is asked at most once in 30 s, and the number of series is bounded.
+// Reader runs individual queries. LagCollector exports consumer group lag to Prometheus. It queries the database at most
+// once every 30 s, regardless of the scrape rate, and limits the number of series.
 package admin

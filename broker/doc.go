@@ -1,44 +1,49 @@
-// Package broker is the data plane of one broker: push, pop, ack and configure over one database.
+// Package broker is the data plane: push, pop, ack and queue configuration on one PostgreSQL database.
 //
-// # How it works
+// # Design
 //
-// A partition is an append-only log of segments, and consuming it moves a cursor. Concurrent calls share flushes: each
-// lane takes everything that waits for it, sends it as one transaction, answers, and repeats; nothing waits for a
-// timer. What a broker remembers (queues, partitions, hashes, segments, leases, which partitions may have something)
-// only narrows what it asks: the decision is always made by the database, under the row's lock.
+// A partition is an append-only log of segments, and consuming it advances a cursor. Concurrent requests share a flush
+// (group commit). Each lane (group-commit worker) sends its pending work as one transaction, responds and repeats, without
+// a batching timer. A bundle (atomic push-and-ack transaction) commits separately. Caches of queues, partitions,
+// transaction IDs, segments, leases and ready sets (partitions that may have messages for a group) only reduce queries:
+// the database makes every decision under a row lock.
 //
-//	push   -> group by partition -> lane of the partition -> flush: lock, compare ids, insert -> ready sets, wakes
-//	pop    -> ready set of (queue, group) -> lane -> flush: claim -> segments from memory or database -> answer
-//	ack    -> offsets from the lease memory -> lane -> flush: move cursor          (completed, under a live lease)
-//	       -> cursor's row lock -> offsets from the log -> pure rules -> write     (everything else)
+//	push -> group by partition -> partition's lane -> flush: lock, deduplicate, insert -> ready sets, notifications
+//	pop  -> ready set of (queue, group) -> lane -> flush: claim -> segments from cache or database -> response
+//	ack  -> offsets from lease cache or log -> lane -> flush: advance cursor   (completed, under a live lease)
+//	     -> offsets from log -> lock cursors -> apply ack rules -> write       (all other acks)
 //
-// # What it promises
+// # Guarantees
 //
-// An acknowledged push is on disk and will be delivered. Offset order, commit order and time order agree within a
-// partition. A pop sees every push that was acknowledged before the pop was sent, on any broker, with or without
-// hints from others: no pop is answered "nothing" without a look at the database that began after the pop arrived.
-// A commit whose answer was lost is asked for, never repeated; leases that it took for nobody are given back.
+// An acknowledged push is durable and will be delivered. Offset, commit and timestamp order agree within a partition.
+// A pop sees every push acknowledged on any broker before the pop was sent, even without peer notifications: an empty
+// response requires a database read that started after the pop arrived. If a commit's response is lost, the broker
+// queries its outcome instead of repeating it, and releases any leases that did not reach a client.
 //
-// # Locks
+// # Locking
 //
-// Rows: queue, partition (by id), cursor (by partition, group), leaves. Shared flushes never wait for a row: a
-// partition that a neighbour holds too long gets a flush of its own, of which only a few may wait at a time. An ack
-// that no flush can apply looks its offsets up first, then locks one cursor, and uses no second connection meanwhile.
-// Memory: a lane's mutex guards what waits in it; watch.mu guards ready sets and parked pops; neither is held across
-// a database call, and watch.mu is never taken while a lane's mutex is held.
+// Rows are locked in this order: queue, partition (by ID), cursor (by partition and group), dependent rows. Shared flushes
+// never wait for a row lock. A partition that a peer keeps locked gets a separate flush, and only a few of those may wait
+// at once. Acks that cannot use a flush resolve their offsets first and take no second connection while they hold locks.
+// Those within live leases lock up to 64 cursors per transaction; the rest lock one cursor at a time.
 //
-// # Where to look
+// A lane's mutex guards its pending work, and watch.mu guards ready sets and waiting long polls. Neither is held across a
+// database call, and watch.mu is never acquired while a lane's mutex is held.
 //
-//	push.go lane.go flight.go part.go   what a push becomes, what a flush carries, what its answer means
-//	window.go recent.go lookup.go       transaction ids: what is remembered, what must be asked
-//	catalog.go partitions.go            queues and partitions by name and by row
-//	bundle.go transaction.go stream.go  pushes and acks that happen together or not at all
-//	watch.go ready.go dispatch.go       ready sets, and how their entries reach pops
-//	claims.go park.go                   what a claim's answer means; how a pop waits and ends
-//	recheck.go build.go hints.go        looks at the database, sets from nothing, hints of other brokers
-//	interest.go                         which hints other brokers need not send
-//	pop.go answer.go subscription.go    a pop from the outside, and the messages it is given
-//	discovery.go                        pops that take any queue of a namespace or task
-//	ack.go ackfast.go resolve.go        acks; ackrules.go holds their rules without any IO
-//	tracing.go                          what of all this appears in traces
+// # Files
+//
+//	push.go lane.go flight.go part.go   push batching, flushes and their results
+//	lookup.go internal/dedup            deduplication queries and cache
+//	internal/tail                       segment cache
+//	catalog.go partitions.go            queue and partition cache
+//	bundle.go transaction.go stream.go  atomic pushes and acks
+//	watch.go ready.go dispatch.go       ready sets and assignment of partitions to pops
+//	claims.go park.go                   claim results and long polling
+//	recheck.go build.go hints.go        database polling, ready set loading, peer notifications
+//	interest.go                         notification filtering
+//	pop.go answer.go subscription.go    pop requests, responses and start positions
+//	discovery.go                        pops by namespace or task
+//	ack.go ackfast.go acktogether.go    single-cursor, in-flush and multi-cursor acks
+//	resolve.go ackrules.go              offset resolution and ack rules
+//	tracing.go                          trace spans
 package broker

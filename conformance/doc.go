@@ -1,9 +1,8 @@
-// Package conformance holds a black-box suite for the HTTP contract that the published clients rely on. It consists of
-// tests only and shares no code with the broker: what is right was written down from the contract, so that the suite can
-// judge any server that claims it.
+// Package conformance is a black-box test suite for the HTTP behavior that published clients rely on. Its checks share
+// no code with the broker, so it can test any compatible server.
 //
-//	go test ./conformance                                     three brokers of this repository, started for the occasion
-//	go test ./conformance -urls http://a:6632,http://b:6632   any others; every request goes to a random one of them
+//	go test ./conformance                                     starts and tests three brokers from this repository
+//	go test ./conformance -urls http://a:6632,http://b:6632   tests running servers, choosing one at random per request
 //
-// docs/conformance.md says what it covers and how it is run elsewhere.
+// See docs/conformance.md for coverage and setup.
 package conformance

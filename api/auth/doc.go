@@ -1,16 +1,16 @@
-// Package auth decides who may do what over HTTP: it reads the bearer token of a request, verifies it, and holds its
-// roles against the level of the path. It knows neither routes nor queues.
+// Package auth authenticates and authorizes HTTP requests. It verifies the bearer token and checks its roles against the
+// access level of the path. It does not depend on the router or on queues.
 //
-// What it promises:
+// Guarantees:
 //
-//   - Only the algorithms of the configured mode are accepted, and each algorithm has one kind of key: a public key is
-//     never used as a secret. `none` is no algorithm.
-//   - A claim that cannot be read fails its own check. Roles that cannot be read are no roles.
-//   - Levels are sets of roles, not a ladder: who may write need not be allowed to read.
-//   - Verified tokens are remembered, at most 4,096 of them, under the SHA-256 of the whole token and no longer than
-//     they are valid. They are forgotten when the published keys are read again, so that a withdrawn key ends with them.
-//   - Fetching published keys has one owner, Run. Requests ask it for a fetch and wait, at most once per 5 s.
+//   - Only the configured algorithms are accepted, never `none`. Each has one key type, so a public key is never used as
+//     an HMAC secret.
+//   - A malformed claim fails its own check. Malformed roles grant nothing.
+//   - Access levels are sets of roles, not a hierarchy: write access does not imply read access.
+//   - Up to 4,096 verified tokens are cached by their SHA-256, never past their expiry. Refreshing the JWKS clears the
+//     cache, so tokens signed with a withdrawn key stop working.
+//   - Only Run fetches the JWKS. Requests can trigger a fetch and wait for it, at most once every 5 s.
 //
-// A request passes, in this order: skipped paths, public paths, the token (401), its roles (403). A broker that was given
-// no usable key answers 500 to what reaches the token check.
+// Checks run in this order: skipped paths, public paths, token (401), roles (403). A broker without a usable key returns
+// 500 for requests that reach the token check.
 package auth

@@ -1,13 +1,11 @@
-// Package jsonwire reads and writes JSON by hand, for the routes that carry messages.
+// Package jsonwire is the JSON scanner and writer for the routes that carry messages. It does no I/O.
 //
-// Reading is strict: the grammar of RFC 8259, valid UTF-8, and no value nested deeper than MaxDepth. What it accepts is
-// what encoding/json accepts under those two conditions; tests and fuzzing hold the two against each other. A value
-// that is only passed on is checked and handed out as the very bytes that came in, never decoded and encoded again.
+// The scanner requires RFC 8259 syntax, valid UTF-8 and nesting no deeper than MaxDepth. Apart from the last two rules it
+// accepts the same input as encoding/json, which differential tests and fuzzing verify. Pass-through values are validated
+// and returned as their original bytes.
 //
-// Writing appends to a buffer of the caller. Every string written parses back to the same value, but for bytes that
-// are not UTF-8: each of them becomes U+FFFD.
+// The writer appends to the caller's buffer. Strings round-trip, except that each invalid UTF-8 byte becomes U+FFFD.
 //
-// It is pure and knows nothing of the messages themselves. It stands here instead of go-json-experiment's jsontext
-// because it reads a push in about half the time (a quarter less where payloads are made of many small members) and
-// allocates nothing: `go test -bench PushBody ./api/jsonwire` prints the figures.
+// Compared with go-json-experiment's jsontext, it parses a push in about half the time (three quarters for payloads with
+// many small members) and does not allocate. Measure with `go test -bench PushBody ./api/jsonwire`.
 package jsonwire

@@ -1,33 +1,32 @@
-// Package seal is the cryptography of encryption at rest: the keys of an installation, and the cipher that protects
-// the payloads of one stored body. It knows neither segments nor tables; it is pure but for the randomness it draws.
+// Package seal implements encryption at rest: an installation's keys and the cipher for stored payloads. It does not
+// depend on the segment format or the database.
 //
-// # What a sealed body is
+// # Format
 //
-// A body is a segment's or a dead letter's: a head in clear, then payloads, each sealed by itself.
+// The body of a segment or dead letter is a plaintext header followed by individually encrypted payloads. Sizes are in bytes.
 //
 //	head    = length byte · key id · body nonce, 24
-//	payload = AES-256-GCM(subkey, nonce, plain, additional data), its 16 bytes of tag behind it
+//	payload = AES-256-GCM(subkey, nonce, plain, additional data), followed by the 16-byte tag
 //
 //	subkey  = HKDF-SHA256(secret = the key, salt = body nonce, info = label)
 //	nonce   = the payload's ordinal within the body, 12 bytes, big endian
-//	additional data = length byte · label · body nonce · place · cluster id, 16 · ordinal, 8 · what the caller binds
-//	place   = queue, 8 · partition, 8             of label "waggle segment"
-//	          … · offset, 8 · length, 4 · group   of label "waggle dead letter"
+//	additional data = length byte · label · body nonce · place · cluster id, 16 · ordinal, 8 · caller data
+//	place   = queue, 8 · partition, 8             for label "waggle segment"
+//	          … · offset, 8 · length, 4 · group   for label "waggle dead letter"
 //
-// # Why no nonce repeats under a key
+// # Nonce uniqueness
 //
-// GCM breaks when a nonce is used twice under one key, and 96 random bits are too few for a log that is written for years
-// by brokers that know nothing of each other. So every body has a key of its own, derived from a nonce of 192 random bits:
-// the chance that two bodies of 2^48 ever share one is below 2^-96. Within a body, the cipher itself counts the payloads:
-// no caller chooses an ordinal. A body that is built again, because its flush was refused, draws a new nonce.
+// GCM is insecure if a nonce repeats under one key, and 96 random bits are too few for a log that uncoordinated brokers
+// write for years. Each body therefore has its own subkey, derived from a random 192-bit nonce: the probability of a
+// collision among 2^48 bodies is below 2^-96. The cipher, not the caller, numbers the payloads within a body. A body that
+// is rebuilt after a rejected flush gets a new nonce.
 //
-// # What the additional data is for
+// # Additional authenticated data
 //
-// A payload opens only where it was sealed: not at another ordinal, not in another segment, partition, queue or
-// installation, not as a dead letter. What stays readable beside it, the caller binds to it: a record's transaction id
-// cannot be exchanged either. The offset is not bound, it is not known yet when a segment is sealed; the segment's row is
-// the place.
+// Decryption fails if a payload is moved to another ordinal, segment, partition, queue or installation, or to a dead
+// letter. The caller also authenticates plaintext fields, so a record's transaction ID cannot be swapped. A segment's
+// offset is not authenticated, because it is assigned after encryption; only the segment's row records it.
 //
-// An installation that was restored from a dump has a new cluster id and remembers its former ones; bodies open under
-// any of them, and new ones are sealed under the current.
+// An installation restored from a dump gets a new cluster ID and keeps its previous ones. Decryption accepts any of them,
+// and encryption uses the current one.
 package seal

@@ -1,28 +1,29 @@
-// Package segment is the record codec: many messages become one blob and come back. It is pure.
+// Package segment encodes a batch of messages as one blob and decodes it. It does no I/O.
 //
-// A segment is stored as a format number, a count, 16 bytes of hash a record (IDs), and a body. Format 1:
+// A segment is stored as a format number, a record count, a 16-byte hash per record (IDs) and a body. Format 1:
 //
 //	body   = encoding byte (0 plain, 1 zstd) · uvarint length of the plain records (zstd only) · records
-//	       | encoding byte 2 (sealed) · uvarint n, head of the cipher · sealed records
+//	       | encoding byte 2 (sealed) · uvarint n, cipher header · sealed records
 //	record = flags byte · [message id, 16] · [trace id, 16] · [uvarint n, producer sub] ·
 //	         [uvarint n, transaction id] · uvarint n, payload
 //
-// Format 2 is the same, but that a body of more than 32 KiB of records which is worth compressing is cut into blocks of whole
-// records, each compressed by itself, so that one record is read without unpacking the others:
+// Format 2 also splits a compressible body of more than 32 KiB into independently compressed blocks of whole records,
+// so that reading one record decompresses only its block:
 //
 //	body   = encoding byte 3 (blocks) · uvarint number of blocks ·
 //	         for each block: uvarint records, uvarint length of the plain records, uvarint stored length ·
 //	         the blocks, zstd, or plain where both lengths are the same
 //
-// Each bracket is there when its flag is. A reader that meets a format, encoding or flag it does not know returns
-// an error that says so; it never guesses. What is compressed is one zstd frame or several, one after another.
+// A bracketed field is present when its flag is set. An unknown format, encoding or flag is a decoding error. Compressed
+// data is one or more concatenated zstd frames.
 //
-// A sealed record is a record whose payload is encrypted: what stands before the payload is readable, because
-// de-duplication, acks and traces need it without a key, and is authenticated with the payload. What is encrypted is
+// A sealed record has an encrypted payload. Its other fields are authenticated but stay in plaintext, because
+// deduplication, acks and traces need them without a key. The input to the cipher is:
 //
 //	packed payload = encoding byte (0 plain, 1 zstd) · uvarint length of the payload (zstd only) · payload
 //
-// How it is encrypted, and what is in the head, is the cipher's matter (package seal). Payloads are compressed one by
-// one, each from 1 KiB on, so that a sealed body is often larger than a plain one. A payload that is sealed
-// by itself is encoding byte 2 · uvarint n, head of the cipher · encrypted packed payload.
+// Package seal defines the cipher and its header. Payloads of 1 KiB or more are compressed individually, so a sealed body
+// is often larger than an unencrypted one. A standalone sealed payload is:
+//
+//	encoding byte 2 · uvarint n, cipher header · encrypted packed payload
 package segment
