@@ -65,7 +65,7 @@ type judgement struct {
 	leaseExpiresAt time.Time
 }
 
-// judge follows section 6.3 of the contract: the named groups decide where there are any, else queue mode does; without
+// judge derives a message's status: the named groups decide where there are any, else queue mode does; without
 // anybody a message is pending.
 func (s *standing) judge(offset int64) judgement {
 	var j judgement

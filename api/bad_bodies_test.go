@@ -14,9 +14,9 @@ func bodies(target string, says map[string]string) (rows []BadInput) {
 	return rows
 }
 
-func odd(target, section string, bodies ...string) (rows []BadInput) {
+func odd(target string, bodies ...string) (rows []BadInput) {
 	for _, body := range bodies {
-		rows = append(rows, BadInput{Target: target, Body: body, Tolerated: section})
+		rows = append(rows, BadInput{Target: target, Body: body, Tolerated: true})
 	}
 	return rows
 }
@@ -53,11 +53,11 @@ func badParameters(path, more string) (rows []BadInput) {
 	} {
 		rows = append(rows, BadInput{Target: path + "?" + parameters + more, Says: says})
 	}
-	for parameters, section := range map[string]string{
-		"batch=-1": "4.2", "partitions=-1": "4.2", "leaseSeconds=-1": "4.2", "timeout=-1": "4.2", "colour=blue": "1.3",
-		"consumerGroup=g&subscriptionMode=typo": "4.3", "consumerGroup=g&subscriptionFrom=typo": "4.3",
+	for _, parameters := range []string{
+		"batch=-1", "partitions=-1", "leaseSeconds=-1", "timeout=-1", "colour=blue",
+		"consumerGroup=g&subscriptionMode=typo", "consumerGroup=g&subscriptionFrom=typo",
 	} {
-		rows = append(rows, BadInput{Target: path + "?" + parameters + more, Tolerated: section})
+		rows = append(rows, BadInput{Target: path + "?" + parameters + more, Tolerated: true})
 	}
 	return rows
 }
@@ -114,7 +114,7 @@ func badAcks(_, pattern string) []BadInput {
 		`{"leaseId":[]}`: `expected a string for "leaseId"`, `{"error":{}}`: `expected a string for "error"`,
 		`{"consumerGroup":7}`: `expected a string for "consumerGroup"`,
 	})
-	return append(rows, odd(pattern, "4.5", `{}`, `{"transactionId":"t","partitionId":"nonsense"}`, `{"transactionId":"t","partitionId":"\u0000"}`,
+	return append(rows, odd(pattern, `{}`, `{"transactionId":"t","partitionId":"nonsense"}`, `{"transactionId":"t","partitionId":"\u0000"}`,
 		`{"transactionId":"\u0000","partitionId":"`+somePartition+`"}`, `{"transactionId":"`+longID+`","partitionId":"`+somePartition+`"}`,
 		`{"transactionId":"t","partitionId":"`+somePartition+`","status":"typo","leaseId":"\u0000","consumerGroup":"`+longName+`"}`)...)
 }
@@ -125,7 +125,7 @@ func badBatches(_, pattern string) []BadInput {
 		`{"acknowledgments":{}}`: `expected an array for "acknowledgments"`, `{"acknowledgments":[{},1]}`: `expected an object for "acknowledgments"`,
 		`{"acknowledgments":[{"status":5}]}`: `expected a string for "status"`, `{"acknowledgments":[],"consumerGroup":5}`: `expected a string for "consumerGroup"`,
 	})
-	return append(rows, odd(pattern, "4.5", `{"acknowledgments":[{}]}`, `{"acknowledgments":[{"transactionId":"\u0000","partitionId":"x","status":"typo"}],"consumerGroup":"\u0000"}`)...)
+	return append(rows, odd(pattern, `{"acknowledgments":[{}]}`, `{"acknowledgments":[{"transactionId":"\u0000","partitionId":"x","status":"typo"}],"consumerGroup":"\u0000"}`)...)
 }
 
 func badTransactions(_, pattern string) []BadInput {
@@ -157,14 +157,14 @@ func badTransactions(_, pattern string) []BadInput {
 		`{"operations":[],"timers":7}`:                          "timers is not supported",
 	})
 	// These are rolled back.
-	return append(rows, odd(pattern, "4.6", `{"operations":[{"type":"ack","transactionId":"t","partitionId":"nonsense"}]}`,
+	return append(rows, odd(pattern, `{"operations":[{"type":"ack","transactionId":"t","partitionId":"nonsense"}]}`,
 		`{"operations":[{"type":"ack","transactionId":"\u0000","partitionId":"`+somePartition+`","leaseId":"\u0000","consumerGroup":"`+longName+`"}]}`)...)
 }
 
 func badExtends(_, pattern string) []BadInput {
-	rows := odd(named(pattern), "4.7", ``, `{`, `[]`, `{"seconds":"x"}`, `{"seconds":-1}`, `{"seconds":1.5}`, `{"seconds":`+overflow+`}`)
-	rows = append(rows, odd(named(pattern, "leaseId", "a\x00b"), "4.7", ``)...)
-	return append(rows, odd(named(pattern, "leaseId", longName), "4.7", ``)...)
+	rows := odd(named(pattern), ``, `{`, `[]`, `{"seconds":"x"}`, `{"seconds":-1}`, `{"seconds":1.5}`, `{"seconds":`+overflow+`}`)
+	rows = append(rows, odd(named(pattern, "leaseId", "a\x00b"), ``)...)
+	return append(rows, odd(named(pattern, "leaseId", longName), ``)...)
 }
 
 func badConfigures(_, pattern string) []BadInput {
@@ -201,7 +201,7 @@ func badFetches(_, pattern string) []BadInput {
 		entry(`"queue":"q","offset":-1`):    "entries[1].offset must be a whole number", entry(`"queue":"q","offset":` + overflow): "entries[1].offset must be",
 		entry(`"queue":"q","maxBytes":-1`): "entries[1].maxBytes must be a whole number",
 		`{"entries":[],"maxWaitMs":"1"}`:   "maxWaitMs must be a whole number", `{"entries":[],"minBytes":-1}`: "minBytes must be a whole number",
-		`{"entries":[` + strings.Repeat(`{"queue":"q"},`, maxFetchEntries) + `{"queue":"q"}]}`: "entries holds more than 1024 elements",
+		`{"entries":[` + strings.Repeat(`{"queue":"q"},`, maxFetchEntries) + `{"queue":"q"}]}`: "entries has more than 1024 elements",
 	})
 }
 
@@ -211,9 +211,9 @@ func badChanges(_, pattern string) []BadInput {
 		`{"entries":[{}]}`: "entries[0].queue is required", `{"entries":[{"queue":"q\u0000"}]}`: "entries[0].queue" + control,
 		`{"entries":[{"queue":"` + longName + `"}]}`: "entries[0].queue" + tooLong, `{"entries":[{"queue":"q","since":7}]}`: "entries[0].since must be a string",
 		`{"entries":[{"queue":"q","after":[]}]}`: "entries[0].after must be a string", `{"entries":[{"queue":"q","limit":"all"}]}`: "entries[0].limit must be a whole number",
-		`{"entries":[` + strings.Repeat(`{"queue":"q"},`, maxChangedEntries) + `{"queue":"q"}]}`: "entries holds more than 64 elements",
+		`{"entries":[` + strings.Repeat(`{"queue":"q"},`, maxChangedEntries) + `{"queue":"q"}]}`: "entries has more than 64 elements",
 	})
-	return append(rows, odd(pattern, "9.6", `{"entries":[{"queue":"q","since":"yesterday"}]}`, `{"entries":[{"queue":"q","after":"?"}]}`)...)
+	return append(rows, odd(pattern, `{"entries":[{"queue":"q","since":"yesterday"}]}`, `{"entries":[{"queue":"q","after":"?"}]}`)...)
 }
 
 func badStreamQueries(_, pattern string) []BadInput {
@@ -240,7 +240,7 @@ func badStates(_, pattern string) []BadInput {
 		state(`"ripe_at_or_before":"5"`): "ripe_at_or_before must be a number", state(`"ripe_at_or_before":1e999`): "ripe_at_or_before must be a number",
 	})
 	for _, body := range []string{`{"query_id":"nonsense","partition_id":"\u0000"}`, state(`"keys":["\u0000"]`), state(`"key_prefix":"` + longID + `"`)} {
-		rows = append(rows, BadInput{Target: pattern, Body: body, Says: "not found", Status: http.StatusNotFound}) // section 5.2
+		rows = append(rows, BadInput{Target: pattern, Body: body, Says: "not found", Status: http.StatusNotFound})
 	}
 	return rows
 }
@@ -263,7 +263,7 @@ func badCycles(_, pattern string) []BadInput {
 		cycle(`"ack":[]`): "ack must be an object", cycle(`"ack":{"count":-1}`): "ack.count must be a whole number", cycle(`"ack":{"leaseId":7}`): "ack.leaseId must be a string",
 		cycle(`"ack":{"count":` + overflow + `}`): "ack.count must be a whole number", cycle(`"ack":{"status":7}`): "ack.status must be a string",
 	})
-	return append(rows, BadInput{Target: pattern, Body: `{"query_id":"nonsense","partition_id":"\u0000"}`, Says: "not found", Status: http.StatusNotFound}) // section 5.3
+	return append(rows, BadInput{Target: pattern, Body: `{"query_id":"nonsense","partition_id":"\u0000"}`, Says: "not found", Status: http.StatusNotFound})
 }
 
 func badTraces(_, pattern string) []BadInput {
@@ -279,7 +279,7 @@ func badTraces(_, pattern string) []BadInput {
 		trace(`"transactionId":"` + longID + `"`): "transactionId is longer than 65535 bytes",
 	})
 	for _, body := range []string{trace(`"partitionId":"nonsense"`), trace(`"partitionId":"\u0000"`), trace(`"transactionId":"\u0000"`)} {
-		rows = append(rows, BadInput{Target: pattern, Body: body, Says: "Message not found", Status: http.StatusNotFound}) // section 3
+		rows = append(rows, BadInput{Target: pattern, Body: body, Says: "Message not found", Status: http.StatusNotFound})
 	}
 	return rows
 }
@@ -305,7 +305,7 @@ func badReplays(_, pattern string) []BadInput {
 		`{"queue":"` + longName + `"}`: "queue" + tooLong, `{"partition":"\u0000"}`: "partition" + control,
 	})
 	for _, id := range []string{"nonsense", "-1", overflow, "1.5", "a\x00b", longName} {
-		rows = append(rows, BadInput{Target: named(pattern, "id", id), Says: "There is no such dead letter", Status: http.StatusNotFound}) // section 6.3
+		rows = append(rows, BadInput{Target: named(pattern, "id", id), Says: "There is no such dead letter", Status: http.StatusNotFound})
 	}
 	return rows
 }

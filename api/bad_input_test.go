@@ -17,8 +17,8 @@ type BadInput struct {
 	Target, Body string
 	// Says is the part of the error that names the field and what is wrong with it.
 	Says string
-	// Tolerated is the section of the contract that makes the odd value no error; Says is empty then.
-	Tolerated string
+	// Tolerated marks an unusual value that is accepted for client compatibility; Says is empty then.
+	Tolerated bool
 	// Status is 400 unless the contract has another one.
 	Status int
 	// Deep is what the broker finds out and not the HTTP side.
@@ -48,7 +48,7 @@ const (
 	notJSON       = "bad body: "
 	noObject      = "bad body: expected an object"
 	tooLong       = " is longer than 1024 bytes"
-	control       = " holds a control character"
+	control       = " contains a control character"
 	overflow      = "9223372036854775808"
 )
 
@@ -131,8 +131,8 @@ func TestBadInputIsRefusedWithTheFieldOnEveryRoute(t *testing.T) {
 // Check holds an answer against what it should be.
 func (row *BadInput) Check(t *testing.T, method string, status int, answer string) {
 	t.Helper()
-	if row.Tolerated != "" {
-		assert.Less(t, status, 300, "%s %.200s %.200s is tolerated by section %s: %s", method, row.Target, row.Body, row.Tolerated, answer)
+	if row.Tolerated {
+		assert.Less(t, status, 300, "%s %.200s %.200s must be accepted: %s", method, row.Target, row.Body, answer)
 		return
 	}
 	want := row.Status

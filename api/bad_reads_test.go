@@ -8,9 +8,9 @@ import (
 func badReads() map[string][]BadInput {
 	inputs := map[string][]BadInput{}
 	wrong := func(name string, rows ...BadInput) { inputs[name] = append(inputs[name], rows...) }
-	tolerate := func(name, section string, targets ...string) {
+	tolerate := func(name string, targets ...string) {
 		for _, target := range targets {
-			wrong(name, BadInput{Target: target, Tolerated: section})
+			wrong(name, BadInput{Target: target, Tolerated: true})
 		}
 	}
 	window := func(path, more string) (rows []BadInput) {
@@ -40,23 +40,23 @@ func badReads() map[string][]BadInput {
 		wrong("GET /api/v1/analytics/workload", BadInput{Target: "/api/v1/analytics/workload?groupBy=" + value, Says: "bad groupBy"})
 	}
 	wrong("GET /api/v1/cluster/mesh/ping", append(filter("/api/v1/cluster/mesh/ping", "name"),
-		BadInput{Target: "/api/v1/cluster/mesh/ping?name=nobody", Says: "no other broker is called nobody", Status: http.StatusNotFound})...)
+		BadInput{Target: "/api/v1/cluster/mesh/ping?name=nobody", Says: "no peer broker named nobody", Status: http.StatusNotFound})...)
 	paged := func(path, more string) []string {
 		return []string{path + "?limit=x" + more, path + "?limit=-1" + more, path + "?limit=" + overflow + more, path + "?offset=-1" + more, path + "?offset=x" + more}
 	}
-	tolerate("GET /api/v1/status/queues", "1.3", paged("/api/v1/status/queues", "")...)
-	tolerate("GET /api/v1/analytics/partition-liveness", "1.3", paged("/api/v1/analytics/partition-liveness", "")...)
+	tolerate("GET /api/v1/status/queues", paged("/api/v1/status/queues", "")...)
+	tolerate("GET /api/v1/analytics/partition-liveness", paged("/api/v1/analytics/partition-liveness", "")...)
 	signatures := "/api/v1/analytics/dlq-signatures"
 	wrong("GET "+signatures, append(filter(signatures, "queue"), BadInput{Target: signatures, Says: "queue required"})...)
-	tolerate("GET "+signatures, "1.3", paged(signatures, "&queue=q")...)
+	tolerate("GET "+signatures, paged(signatures, "&queue=q")...)
 
 	for _, pattern := range []string{"/api/v1/resources/queues/:queue", "/api/v1/resources/queues/:queue/depth", "/api/v1/status/queues/:queue"} {
-		for _, row := range badNames(pattern, "queue", "") { // sections 6.1 and 6.2
+		for _, row := range badNames(pattern, "queue", "") {
 			wrong("GET "+pattern, BadInput{Target: row.Target, Says: "Queue not found", Status: http.StatusNotFound})
 		}
 	}
 	for _, row := range badNames("/api/v1/resources/queues/:queue", "queue", "") {
-		tolerate("DELETE /api/v1/resources/queues/:queue", "4.9", row.Target)
+		tolerate("DELETE /api/v1/resources/queues/:queue", row.Target)
 	}
 
 	delivery := "/api/v1/status/delivery"
@@ -64,45 +64,45 @@ func badReads() map[string][]BadInput {
 		BadInput{Target: delivery + "?queue=q&queue=q", Says: "duplicate field `queue`"},
 		BadInput{Target: delivery + "?queue=q&partition=a%00b", Says: "partition" + control},
 		BadInput{Target: delivery + "?queue=q&group=" + longName, Says: "consumerGroup" + tooLong},
-		BadInput{Target: delivery + "?queue=q&transactionId=t", Says: "transactionId needs a partition"},
+		BadInput{Target: delivery + "?queue=q&transactionId=t", Says: "transactionId requires a partition"},
 		BadInput{Target: delivery + "?queue=q&partition=p&transactionId=" + longID, Says: "transactionId is longer than 65535 bytes"})
 
 	wrong("GET /api/v1/messages", append(window("/api/v1/messages", ""), filter("/api/v1/messages", "queue", "partition", "namespace", "task")...)...)
 	wrong("GET /api/v1/messages", BadInput{Target: "/api/v1/messages?status=lost", Says: "status must be pending, processing, completed or dead_letter"})
-	tolerate("GET /api/v1/messages", "1.3", paged("/api/v1/messages", "")...)
+	tolerate("GET /api/v1/messages", paged("/api/v1/messages", "")...)
 	wrong("GET /api/v1/dlq", filter("/api/v1/dlq", "queue")...)
 	wrong("GET /api/v1/dlq", BadInput{Target: "/api/v1/dlq?consumerGroup=" + longName, Says: "consumerGroup" + tooLong})
-	tolerate("GET /api/v1/dlq", "1.3", paged("/api/v1/dlq", "")...)
-	tolerate("GET /api/v1/dlq", "6.4", "/api/v1/dlq?from=yesterday&to=%00&partition="+longName)
+	tolerate("GET /api/v1/dlq", paged("/api/v1/dlq", "")...)
+	tolerate("GET /api/v1/dlq", "/api/v1/dlq?from=yesterday&to=%00&partition="+longName)
 	wrong("DELETE /api/v1/dlq", append(filter("/api/v1/dlq", "queue"), BadInput{Target: "/api/v1/dlq", Says: "queue is required"},
 		BadInput{Target: "/api/v1/dlq?queue=q&consumerGroup=" + longName, Says: "consumerGroup" + tooLong})...)
 
 	message := "/api/v1/messages/:partitionId/:transactionId"
 	for _, names := range [][2]string{{"nonsense", "t"}, {"-1", "t"}, {"a\x00b", "t"}, {somePartition, "\x00"}, {somePartition, longID}} {
 		target := named(message, "partitionId", names[0], "transactionId", names[1])
-		missing := BadInput{Target: target, Says: "Message not found", Status: http.StatusNotFound} // section 6.3
+		missing := BadInput{Target: target, Says: "Message not found", Status: http.StatusNotFound}
 		wrong("GET "+message, missing)
 		wrong("DELETE "+message, missing)
 		missing.Target += "/retry"
 		wrong("POST "+message+"/retry", missing)
 		traces := "/api/v1/traces/:partitionId/:transactionId"
-		tolerate("GET "+traces, "3", named(traces, "partitionId", names[0], "transactionId", names[1]))
+		tolerate("GET "+traces, named(traces, "partitionId", names[0], "transactionId", names[1]))
 	}
 	byName := "/api/v1/traces/by-name/:traceName"
-	tolerate("GET "+byName, "1.3", paged(named(byName), "")...)
-	tolerate("GET "+byName, "6.7", named(byName, "traceName", "a\x00b"), named(byName, "traceName", longName))
-	tolerate("GET /api/v1/traces/names", "1.3", paged("/api/v1/traces/names", "")...)
+	tolerate("GET "+byName, paged(named(byName), "")...)
+	tolerate("GET "+byName, named(byName, "traceName", "a\x00b"), named(byName, "traceName", longName))
+	tolerate("GET /api/v1/traces/names", paged("/api/v1/traces/names", "")...)
 
 	lagging := "/api/v1/consumer-groups/lagging"
-	tolerate("GET "+lagging, "1.3", lagging+"?minLagSeconds=x", lagging+"?minLagSeconds=-1", lagging+"?minLagSeconds="+overflow)
-	tolerate("DELETE "+lagging, "1.3", lagging+"?deleteMetadata=maybe")
+	tolerate("GET "+lagging, lagging+"?minLagSeconds=x", lagging+"?minLagSeconds=-1", lagging+"?minLagSeconds="+overflow)
+	tolerate("DELETE "+lagging, lagging+"?deleteMetadata=maybe")
 	group := "/api/v1/consumer-groups/:group"
 	for _, name := range []string{longName, "a\x00b", "a\xffb"} {
-		tolerate("GET "+group, "6.5", named(group, "group", name))
-		tolerate("DELETE "+group, "6.6", named(group, "group", name))
-		tolerate("DELETE "+group+"/queues/:queue", "6.6", named(group+"/queues/:queue", "group", name), named(group+"/queues/:queue", "queue", name))
+		tolerate("GET "+group, named(group, "group", name))
+		tolerate("DELETE "+group, named(group, "group", name))
+		tolerate("DELETE "+group+"/queues/:queue", named(group+"/queues/:queue", "group", name), named(group+"/queues/:queue", "queue", name))
 	}
-	tolerate("DELETE "+group, "1.3", named(group)+"?deleteMetadata=maybe")
-	tolerate("DELETE "+group+"/queues/:queue", "1.3", named(group+"/queues/:queue")+"?deleteMetadata=maybe")
+	tolerate("DELETE "+group, named(group)+"?deleteMetadata=maybe")
+	tolerate("DELETE "+group+"/queues/:queue", named(group+"/queues/:queue")+"?deleteMetadata=maybe")
 	return inputs
 }

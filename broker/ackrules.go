@@ -2,7 +2,7 @@ package broker
 
 import "slices"
 
-// The rules of section 4.5 of the contract, without any IO: the path through memory and the path through the
+// The ack rules, without any IO: the path through memory and the path through the
 // database both end here.
 
 const (

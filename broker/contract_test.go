@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The list of the contract's appendix B, as far as it is the data plane's. Its numbers stand in the names.
+// Data-plane behavior that clients rely on. Package conformance checks it over HTTP.
 
 func TestContract1ConfigureEchoesAndDeleteDeletes(t *testing.T) {
 	t.Parallel()

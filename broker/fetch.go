@@ -31,7 +31,7 @@ type FetchEntry struct {
 // FetchProblem says why an entry brought nothing.
 type FetchProblem string
 
-// The problems of section 9.5 of the contract.
+// Per-entry fetch errors, as reported to HTTP clients.
 const (
 	UnknownTopic     FetchProblem = "UNKNOWN_TOPIC_OR_PARTITION"
 	OffsetOutOfRange FetchProblem = "OFFSET_OUT_OF_RANGE"

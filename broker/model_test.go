@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// model is what section 4.5 of the contract says of one group of one partition that holds messages 0 to n-1, in the
+// model states the ack rules for one group of one partition that holds messages 0 to n-1, in the
 // simplest words: nothing is cached, there is one broker, and nobody else.
 type model struct {
 	committed, end, retry int // end is the last message under the lease

@@ -33,7 +33,7 @@ type PushItem struct {
 // PushStatus is what became of one item.
 type PushStatus string
 
-// The statuses of section 4.1 of the contract.
+// Outcomes of a pushed item.
 const (
 	Queued    PushStatus = "queued"
 	Duplicate PushStatus = "duplicate"
@@ -158,7 +158,7 @@ func (m *Message) detach() {
 // AckStatus is what a consumer says of a message.
 type AckStatus uint8
 
-// The statuses of section 4.5 of the contract.
+// Statuses that a consumer can send in an ack.
 const (
 	AckCompleted AckStatus = iota
 	AckFailed

@@ -75,7 +75,7 @@ func TestB15Authentication(t *testing.T) {
 	}
 }
 
-// levels are sets: who may call what (section 2 and the index).
+// levels are sets: who may call what.
 func TestLevels(t *testing.T) {
 	t.Parallel()
 	s := jwtServer.get(t)

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// flavour is how one of the published clients writes its requests, by Appendix A.
+// flavour is how one of the published clients writes its requests.
 type flavour struct {
 	name string
 	// popName and deleteName write a name into the path of a pop and of the deletion of a queue, adminName into all
@@ -53,7 +53,7 @@ func asFetchDoes(name string) string {
 
 func keepSlashes(name string) string { return strings.ReplaceAll(url.PathEscape(name), "%2F", "/") }
 
-// sdk is a client written from Appendix A alone.
+// sdk imitates the requests of a published client.
 type sdk struct {
 	flavour
 	server *server

@@ -139,7 +139,7 @@ var program = sync.OnceValues(func() (string, error) {
 	return path, nil
 })
 
-// startBrokers runs three brokers on one database. They have default settings but for what Appendix B asks of retention.
+// startBrokers runs three brokers on one database. They have default settings except for those that the retention tests need.
 func startBrokers(settings []string) (*server, error) {
 	path, err := program()
 	if err != nil {

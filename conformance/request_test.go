@@ -126,7 +126,7 @@ func (a *answer) is(t testing.TB, status int, form string) *answer {
 	return a
 }
 
-// isEmpty checks a 204 as section 1.2 wants it.
+// isEmpty checks for an empty 204 response.
 func (a *answer) isEmpty(t testing.TB) {
 	t.Helper()
 	require.Equal(t, http.StatusNoContent, a.status, "%s: %s", a.asked, a.body)

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// inScope is the route index of section 0.1 without key-value pairs, timers, ephemeral queues, locks and dashboard.
+// inScope lists the routes under test. It excludes key-value pairs, timers, ephemeral queues, locks and dashboard.
 var inScope = []string{
 	"POST /api/v1/push", "GET /api/v1/pop", "GET /api/v1/pop/queue/:queue", "GET /api/v1/pop/queue/:queue/partition/:partition",
 	"POST /api/v1/ack", "POST /api/v1/ack/batch", "POST /api/v1/transaction", "POST /api/v1/lease/:leaseId/extend",
