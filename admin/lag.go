@@ -31,17 +31,17 @@ const (
 var (
 	lagLabels  = []string{"tenant", "queue", "group"}
 	lagRecords = prometheus.NewDesc("waggle_admin_lag_records",
-		"Records that a group has still to consume in a queue, leased ones among them.", lagLabels, nil)
+		"Unconsumed records of a consumer group in a queue, including leased records.", lagLabels, nil)
 	lagSeconds = prometheus.NewDesc("waggle_admin_lag_seconds",
-		"For how long the oldest record that a group has still to consume in a queue could have been given out, 0 when there is none.", lagLabels, nil)
+		"Time since the group's oldest unconsumed record in a queue became deliverable, or 0 if there is none.", lagLabels, nil)
 	lagAge = prometheus.NewDesc("waggle_admin_lag_age_seconds",
-		"How old the lag figures are.", nil, nil)
+		"Age of the cached lag measurements.", nil, nil)
 	lagTook = prometheus.NewDesc("waggle_admin_lag_pass_seconds",
-		"How long the last pass over the database took that measured lag.", nil, nil)
+		"Duration of the last lag measurement.", nil, nil)
 	lagOmitted = prometheus.NewDesc("waggle_admin_lag_omitted_groups",
-		"Groups without lag figures because there are more than are exported; they are the ones least behind.", nil, nil)
+		"Consumer groups omitted from lag metrics by the series limit. Groups with the least lag are omitted first.", nil, nil)
 	lagFailures = prometheus.NewDesc("waggle_admin_lag_failures_total",
-		"Passes that failed.", nil, nil)
+		"Failed lag measurements.", nil, nil)
 )
 
 // LagCollector exports the lag of every queue and group. A scrape that finds the figures older than 30 s sets off one

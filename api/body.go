@@ -12,7 +12,7 @@ import (
 
 var (
 	errBodyTooLarge = errors.New("body too large")
-	errBodyMemory   = errors.New("no memory for bodies")
+	errBodyMemory   = errors.New("request body memory limit reached")
 )
 
 const (
@@ -52,9 +52,9 @@ func (x *exchange) readBody() *body {
 	case errors.Is(err, errBodyTooLarge):
 		x.text(http.StatusRequestEntityTooLarge, "length limit exceeded")
 	case errors.Is(err, errBodyMemory):
-		x.fail(http.StatusInternalServerError, "too many request bodies at once", "")
+		x.fail(http.StatusInternalServerError, "too many concurrent request bodies; retry later", "")
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		x.fail(http.StatusBadRequest, fmt.Sprintf("bad body: it did not arrive within %v", x.server.settings.BodyTimeout), "")
+		x.fail(http.StatusBadRequest, fmt.Sprintf("bad body: read timed out after %v", x.server.settings.BodyTimeout), "")
 	default:
 		x.fail(http.StatusBadRequest, "bad body: "+err.Error(), "")
 	}

@@ -68,7 +68,7 @@ func TestBadConfiguresAreRefused(t *testing.T) {
 		`{"queue":"q","options":{"task":1}}`: "task must be a string",
 		`{"queue":"q","ifVersion":0}`:        "ifVersion must be a positive integer",
 		`{"queue":"q","ifVersion":"1"}`:      "ifVersion must be a positive integer",
-		`{"queue":"a\u0001"}`:                "queue holds a control character",
+		`{"queue":"a\u0001"}`:                "queue contains a control character",
 		`{"queue":"` + strings.Repeat("n", 1025) + `"}`: "queue is longer than 1024 bytes",
 	} {
 		w := f.do("POST", "/api/v1/configure", body)
@@ -91,7 +91,7 @@ func TestConfigureFailures(t *testing.T) {
 	require.Equal(t, http.StatusConflict, w.Code)
 	require.Contains(t, w.Body.String(), `"code":"version_conflict"`)
 	f.err = fmt.Errorf("configure: %w", &broker.OptionNotKnownError{Options: []string{"ttl"}, Brokers: []string{"a (0.1.0)", "b (0.1.0)"}})
-	f.requireJSON(f.do("POST", "/api/v1/configure", body), http.StatusConflict, `{"error":"ttl is not known to every live broker: upgrade or stop a (0.1.0), b (0.1.0), then configure again",`+
+	f.requireJSON(f.do("POST", "/api/v1/configure", body), http.StatusConflict, `{"error":"ttl is not supported by every live broker: upgrade or stop a (0.1.0), b (0.1.0), then configure again",`+
 		`"code":"option_not_known","options":["ttl"],"brokers":["a (0.1.0)","b (0.1.0)"]}`)
 	f.err = errors.New("timeout")
 	f.requireJSON(f.do("POST", "/api/v1/configure", body), http.StatusInternalServerError, `{"error":"configure failed: timeout"}`)

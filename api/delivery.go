@@ -56,7 +56,7 @@ func readDelivery(q query) (asked admin.DeliveryQuestion, err error) {
 	case queue == nil:
 		return asked, errors.New("queue is required")
 	case asked.TransactionID != nil && asked.Partition == nil:
-		return asked, errors.New("transactionId needs a partition")
+		return asked, errors.New("transactionId requires a partition")
 	case asked.TransactionID != nil && len(*asked.TransactionID) > maxTransactionID:
 		return asked, fmt.Errorf("transactionId is longer than %d bytes", maxTransactionID)
 	}

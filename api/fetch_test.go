@@ -70,7 +70,7 @@ func TestFetchAndChangedRefuseBadInput(t *testing.T) {
 		{"/api/v1/fetch", `{"entries":[{"queue":"q","offset":-1}]}`, "entries[0].offset"},
 		{"/api/v1/fetch", `{"entries":[{"queue":"q","offset":"1"}]}`, "entries[0].offset"},
 		{"/api/v1/fetch", `{"entries":[{"queue":"q","partition":{}}]}`, "entries[0].partition"},
-		{"/api/v1/fetch", `{"entries":[{"queue":"q\u0001"}]}`, "entries[0].queue holds a control character"},
+		{"/api/v1/fetch", `{"entries":[{"queue":"q\u0001"}]}`, "entries[0].queue contains a control character"},
 		{"/api/v1/fetch", `{"entries":[],"maxWaitMs":-1}`, "maxWaitMs"},
 		{"/api/v1/fetch", `{"entries":[],"minBytes":1.5}`, "minBytes"},
 		{"/api/v1/fetch", many(maxFetchEntries), "more than 1024"},

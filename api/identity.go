@@ -31,7 +31,7 @@ func (s *Server) showIdentity(x *exchange) {
 
 const loginPage = `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><title>waggle</title></head>
-<body><p>This broker has no login: where it asks for tokens, they go into the header <code>Authorization</code>.</p></body></html>
+<body><p>This broker has no login page. If authentication is enabled, send a token in the <code>Authorization</code> header.</p></body></html>
 `
 
 var contentHTML = []string{"text/html; charset=utf-8"}

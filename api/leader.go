@@ -48,9 +48,9 @@ type Job struct {
 // What steering may meet.
 var (
 	ErrNoJob       = errors.New("no such job")
-	ErrJobOff      = errors.New("the job is switched off")
-	ErrNoLeader    = errors.New("no broker leads at the moment")
-	ErrLeaderMoved = errors.New("the broker that was asked does not lead any more; try again")
+	ErrJobOff      = errors.New("the job is disabled")
+	ErrNoLeader    = errors.New("the cluster has no leader; retry shortly")
+	ErrLeaderMoved = errors.New("the broker is no longer the leader; retry the request")
 )
 
 // showLeader is GET /api/v1/cluster/leader. It is always 200: that there is none is an answer too.
@@ -147,7 +147,7 @@ func (x *exchange) failSteering(err error) bool {
 	case err == nil:
 		return false
 	case errors.Is(err, ErrNoJob):
-		x.fail(http.StatusNotFound, "no leader has ever had a job of this name; GET /api/v1/cluster/leader lists them", "")
+		x.fail(http.StatusNotFound, "unknown job; list jobs with GET /api/v1/cluster/leader", "")
 	case errors.Is(err, ErrJobOff), errors.Is(err, ErrNoLeader), errors.Is(err, ErrLeaderMoved):
 		x.fail(http.StatusConflict, err.Error(), "")
 	default:

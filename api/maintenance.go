@@ -18,8 +18,7 @@ type Maintenance interface {
 const (
 	popMaintenanceOn  = "Pop maintenance mode ENABLED. All POP operations will return empty arrays."
 	popMaintenanceOff = "Pop maintenance mode is OFF. Normal operation."
-	noPushMaintenance = "push maintenance is not supported by this build: pushes are stored in the database at once or fail; " +
-		"use /api/v1/system/maintenance/pop to hold consumers back"
+	noPushMaintenance = "push maintenance is not supported by this build: pushes are stored immediately or fail; use /api/v1/system/maintenance/pop to pause consumers"
 )
 
 // showMaintenance is GET /api/v1/system/maintenance. It never fails: a database that does not answer leaves what this

@@ -140,7 +140,7 @@ func (s *Server) pingMesh(x *exchange) {
 	}
 	peers := s.parts.Mesh.PingMesh(x.r.Context(), name)
 	if name != "" && len(peers) == 0 {
-		x.fail(http.StatusNotFound, "no other broker is called "+name+", as far as this one sees", "")
+		x.fail(http.StatusNotFound, "no peer broker named "+name+" is known to this broker", "")
 		return
 	}
 	x.show(http.StatusOK, map[string]any{"from": s.settings.ServerID, "peers": orEmpty(peers)}, nil)

@@ -238,7 +238,7 @@ func TestDeadLettersOfAQueueAreDeleted(t *testing.T) {
 	drop("queue=bills&consumerGroup=", `{"success":true,"deleted":1,"queue":"bills","consumerGroup":null}`)
 	require.Equal(t, 2, left())
 	for parameters, want := range map[string]string{
-		"": "queue is required", "queue=": "queue is required", "consumerGroup=x": "queue is required", "queue=%01": "queue holds a control character",
+		"": "queue is required", "queue=": "queue is required", "consumerGroup=x": "queue is required", "queue=%01": "queue contains a control character",
 		"queue=q&consumerGroup=" + strings.Repeat("x", 1025): "consumerGroup is longer than 1024 bytes",
 		"queue=" + strings.Repeat("x", 1025):                 "queue is longer than 1024 bytes",
 	} {
@@ -253,8 +253,8 @@ func TestBadMessageFiltersAreRefusedWithTheField(t *testing.T) {
 	for parameters, want := range map[string]string{
 		"status=failed": "status must be pending, processing, completed or dead_letter",
 		"from=soon":     "from must be an ISO 8601 time", "to=7": "to must be an ISO 8601 time",
-		"queue=%00": "queue holds a control character", "partition=%1f": "partition holds a control character",
-		"ns=" + strings.Repeat("x", 1025): "namespace is longer than 1024 bytes", "task=%0a": "task holds a control character",
+		"queue=%00": "queue contains a control character", "partition=%1f": "partition contains a control character",
+		"ns=" + strings.Repeat("x", 1025): "namespace is longer than 1024 bytes", "task=%0a": "task contains a control character",
 	} {
 		require.Equal(t, want, l.object(http.StatusBadRequest, "GET", "/api/v1/messages?"+parameters, "")["error"], parameters)
 	}

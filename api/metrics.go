@@ -42,20 +42,20 @@ func newMetrics(registerer prometheus.Registerer) (*metrics, error) {
 		series: map[answered]series{},
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "waggle_http_requests_total",
-			Help: "Requests answered, by route pattern, method and status. 499 is a client that left before its answer.",
+			Help: "HTTP requests by route pattern, method and status. Status 499 means the client disconnected before the response.",
 		}, []string{"route", "method", "code"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "waggle_http_request_duration_seconds",
-			Help:    "Time from the request's headers to the end of its answer, by route pattern. Pops include their wait.",
+			Help:    "Time from receiving the request headers to the end of the response, by route pattern. Includes long-poll waits.",
 			Buckets: []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60},
 		}, []string{"route"}),
 		inFlight: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "waggle_http_requests_in_flight",
-			Help: "Requests being answered now, parked pops among them.",
+			Help: "HTTP requests in progress, including waiting long polls.",
 		}),
 		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "waggle_http_refused_total",
-			Help: "Requests refused because of who sent them, by reason.",
+			Help: "Requests rejected by authentication or authorization, by reason.",
 		}, []string{"reason"}),
 	}
 	for _, reason := range auth.Reasons() {

@@ -18,7 +18,7 @@ func checkName(what, name string) error {
 	case len(name) > maxName:
 		return fmt.Errorf("%s is longer than %d bytes", what, maxName)
 	case hasControl(name):
-		return fmt.Errorf("%s holds a control character", what)
+		return fmt.Errorf("%s contains a control character", what)
 	case !utf8.ValidString(name):
 		return fmt.Errorf("%s is not valid UTF-8", what)
 	}

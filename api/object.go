@@ -84,7 +84,7 @@ func (o object) number(name string, otherwise, low, high int64) (int64, error) {
 	}
 	n, err := strconv.ParseInt(string(raw), 10, 64)
 	if err != nil || n < low || n > high {
-		return 0, fmt.Errorf("%s must be a whole number from %d to %d", name, low, high)
+		return 0, fmt.Errorf("%s must be an integer from %d to %d", name, low, high)
 	}
 	return n, nil
 }
@@ -93,7 +93,7 @@ func (o object) number(name string, otherwise, low, high int64) (int64, error) {
 const maxTexts = 10_000
 
 func tooMany(name string, limit int) error {
-	return fmt.Errorf("%s holds more than %d elements", name, limit)
+	return fmt.Errorf("%s has more than %d elements", name, limit)
 }
 
 // texts is an array of strings; null and absent are the empty one.

@@ -137,7 +137,7 @@ func checkPushName(field string, text []byte, limit, at int) error {
 	}
 	for _, c := range text {
 		if c < 0x20 {
-			return fmt.Errorf("items[%d]: %s holds a control character", at, field)
+			return fmt.Errorf("items[%d]: %s contains a control character", at, field)
 		}
 	}
 	return nil

@@ -95,9 +95,9 @@ func TestBadPushesAreRefusedWhole(t *testing.T) {
 		"broken payload":           {item(`"queue":"q","payload":{"a":01}`), "bad body: expected ',' or a closing bracket at byte 68"},
 		"invalid UTF-8":            {item("\"queue\":\"q\",\"payload\":\"\xff\""), "bad body: invalid UTF-8 at byte 63"},
 		"deep payload":             {item(`"queue":"q","payload":` + strings.Repeat("[", 513) + strings.Repeat("]", 513)), "bad body: nested too deep at byte 574"},
-		"control in queue":         {item(`"queue":"a\u001fb","payload":1`), "items[1]: queue holds a control character"},
-		"control in partition":     {item(`"queue":"a","partition":"\n","payload":1`), "items[1]: partition holds a control character"},
-		"control in transactionId": {item(`"queue":"a","transactionId":"\u0000","payload":1`), "items[1]: transactionId holds a control character"},
+		"control in queue":         {item(`"queue":"a\u001fb","payload":1`), "items[1]: queue contains a control character"},
+		"control in partition":     {item(`"queue":"a","partition":"\n","payload":1`), "items[1]: partition contains a control character"},
+		"control in transactionId": {item(`"queue":"a","transactionId":"\u0000","payload":1`), "items[1]: transactionId contains a control character"},
 		"raw control":              {item("\"queue\":\"a\tb\",\"payload\":1"), "bad body: control character in a string at byte 50"},
 		"long queue":               {item(`"queue":"` + long + `","payload":1`), "items[1]: queue is longer than 1024 bytes"},
 		"long partition":           {item(`"queue":"q","partition":"` + long + `","payload":1`), "items[1]: partition is longer than 1024 bytes"},
@@ -254,7 +254,7 @@ func TestMemoryOfBodiesIsBoundedOverAllRequests(t *testing.T) {
 	require.Equal(t, http.StatusCreated, (<-done).Code)
 
 	require.True(t, f.server.bodyMemory.TryAcquire(200<<10))
-	f.requireJSON(f.do("POST", "/api/v1/push", body), http.StatusInternalServerError, `{"error":"too many request bodies at once"}`)
+	f.requireJSON(f.do("POST", "/api/v1/push", body), http.StatusInternalServerError, `{"error":"too many concurrent request bodies; retry later"}`)
 	f.server.bodyMemory.Release(200 << 10)
 	require.True(t, f.server.bodyMemory.TryAcquire(200<<10), "a refused body kept memory")
 }

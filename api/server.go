@@ -86,7 +86,7 @@ func New(settings Settings, parts Parts) (*Server, error) {
 	setDefault(&settings.Looks, 2)
 	if parts.Broker == nil || parts.Reads == nil || parts.Cluster == nil || parts.Mesh == nil || parts.Health == nil || parts.Maintenance == nil || parts.Process == nil ||
 		parts.Draining == nil || parts.Gatherer == nil || parts.Registerer == nil || parts.Logger == nil {
-		return nil, errors.New("api: a part is missing")
+		return nil, errors.New("api: a required field of Parts is not set")
 	}
 	counted, err := newMetrics(parts.Registerer)
 	if err != nil {

@@ -87,7 +87,7 @@ func (s *Server) registerStream(x *exchange) {
 		dst = appendFlag(dst, `{"success":`, !r.Conflict)
 		if r.Conflict {
 			dst = append(dst, `,"error":`...)
-			dst = jsonwire.AppendString(dst, fmt.Sprintf("config_hash mismatch: query %q is registered with another configuration", q.Name))
+			dst = jsonwire.AppendString(dst, fmt.Sprintf("config_hash mismatch: query %q is registered with a different configuration", q.Name))
 		}
 		dst = append(dst, `,"query_id":`...)
 		dst = jsonwire.AppendUUID(dst, r.ID)

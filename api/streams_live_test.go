@@ -25,7 +25,7 @@ func TestStreamsOverHTTP(t *testing.T) {
 	}
 	exactly(http.StatusOK, queries, body+`}`, `{"success":true,"query_id":"`+id+`","name":"totals","config_hash":"h1","fresh":false,"reset":false}`)
 	exactly(http.StatusConflict, queries, strings.Replace(body, "h1", "h2", 1)+`}`,
-		`{"success":false,"error":"config_hash mismatch: query \"totals\" is registered with another configuration","query_id":"`+id+`","name":"totals","config_hash":"h1"}`)
+		`{"success":false,"error":"config_hash mismatch: query \"totals\" is registered with a different configuration","query_id":"`+id+`","name":"totals","config_hash":"h1"}`)
 
 	l.push("in", "p", 0, 3)
 	partition := l.partitionID("in", "p")
@@ -112,7 +112,7 @@ func TestReplayOverHTTP(t *testing.T) {
 	id = bury(1)
 	for body, says := range map[string]string{
 		`{"queue":" "}`: "queue must not be blank", `{"partition":""}`: "partition must not be blank", `{"queue":5}`: "queue must be a string",
-		`[]`: "expected an object", `{`: "bad body", `{"queue":"q\u0001"}`: "queue holds a control character",
+		`[]`: "expected an object", `{`: "bad body", `{"queue":"q\u0001"}`: "queue contains a control character",
 	} {
 		code, text := l.send("POST", "/api/v1/dlq/"+id+"/replay", body)
 		require.Equal(t, http.StatusBadRequest, code, body)

@@ -109,7 +109,7 @@ func checkTrace(request *broker.TraceRequest) error {
 	case len(request.EventType) > maxName:
 		return fmt.Errorf("eventType is longer than %d bytes", maxName)
 	case len(request.Names) > maxTraceNames:
-		return fmt.Errorf("traceNames holds more than %d names", maxTraceNames)
+		return fmt.Errorf("traceNames has more than %d names", maxTraceNames)
 	}
 	for i, name := range request.Names {
 		if len(name) > maxName {

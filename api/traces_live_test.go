@@ -101,7 +101,7 @@ func TestBadTracesAreRefusedWithTheField(t *testing.T) {
 		`{"transactionId":"a","partitionId":"b","data":1,"traceNames":["` + long + `"]}`:                         `traceNames[0] is longer than 1024 bytes`,
 		`{"transactionId":"a","partitionId":"b","data":1,"eventType":"` + long + `"}`:                            `eventType is longer than 1024 bytes`,
 		`{"transactionId":"a","partitionId":"b","data":1,"consumerGroup":"` + long + `"}`:                        `consumerGroup is longer than 1024 bytes`,
-		`{"transactionId":"a","partitionId":"b","data":1,"traceNames":["a"` + strings.Repeat(`,"b"`, 100) + `]}`: `traceNames holds more than 100 names`,
+		`{"transactionId":"a","partitionId":"b","data":1,"traceNames":["a"` + strings.Repeat(`,"b"`, 100) + `]}`: `traceNames has more than 100 names`,
 		`{"transactionId":"` + strings.Repeat("x", 65536) + `","partitionId":"b","data":1}`:                      `transactionId is longer than 65535 bytes`,
 		`{"transactionId":"a","partitionId":"b","data":"` + strings.Repeat("x", 1<<20) + `"}`:                    `data is longer than 1048576 bytes`,
 	} {

@@ -119,7 +119,7 @@ func readTransaction(data []byte) (t broker.Transaction, err error) {
 	}
 	for _, rider := range []string{"kv", "timers"} {
 		if raw := string(body[rider]); raw != "" && raw != "null" && !emptyArray(raw) {
-			return t, fmt.Errorf("%s is not supported by this build: nothing of the transaction was done", rider)
+			return t, fmt.Errorf("%s is not supported by this build: the transaction was not applied", rider)
 		}
 	}
 	if t.RequiredLeases, err = body.texts("requiredLeases"); err != nil {
@@ -130,7 +130,7 @@ func readTransaction(data []byte) (t broker.Transaction, err error) {
 			return t, fmt.Errorf("operations[%d]%w", i, err)
 		}
 		if len(t.Operations) > maxOperations {
-			return t, fmt.Errorf("operations hold more than %d pushed items and acks", maxOperations)
+			return t, fmt.Errorf("operations contain more than %d pushed items and acks", maxOperations)
 		}
 	}
 	return t, nil
@@ -223,7 +223,7 @@ func readBundleItem(fields object) (*broker.PushItem, error) {
 		return nil, err
 	case id != nil && *id != "":
 		if item.TransactionID, item.HasTransactionID = *id, true; hasControl(*id) {
-			return nil, errors.New("transactionId holds a control character")
+			return nil, errors.New("transactionId contains a control character")
 		}
 		if len(*id) > maxTransactionID {
 			return nil, fmt.Errorf("transactionId is longer than %d bytes", maxTransactionID)

@@ -92,7 +92,7 @@ func TestBadTransactions(t *testing.T) {
 		`{"operations":[{"type":"push"}]}`:                                                                                  "operations[0].queue is required",
 		`{"operations":[{"type":"push","items":{}}]}`:                                                                       "operations[0].items",
 		`{"operations":[{"type":"push","items":[{"queue":"q"},{"queue":"q\u0001"}]}]}`:                                      "operations[0].items[1].queue",
-		`{"operations":[{"type":"push","queue":"q","transactionId":"\u001f"}]}`:                                             "operations[0].transactionId holds a control character",
+		`{"operations":[{"type":"push","queue":"q","transactionId":"\u001f"}]}`:                                             "operations[0].transactionId contains a control character",
 		`{"operations":[{"type":"push","queue":"q","transactionId":"` + strings.Repeat("x", 65536) + `"}]}`:                 "operations[0].transactionId is longer",
 		`{"operations":[{"type":"push","queue":"q","traceId":"x"}]}`:                                                        "operations[0].traceId must be a UUID",
 		`{"operations":[],"requiredLeases":["a",1]}`:                                                                        "requiredLeases[1]",

@@ -22,7 +22,7 @@ type batching struct {
 
 func newBatching(registerer prometheus.Registerer) *batching {
 	s := prometheus.NewSummaryVec(prometheus.SummaryOpts{
-		Name: "queen_batch_rtt_milliseconds", Help: "Time from sending a flush to its answer, by what it carried.",
+		Name: "queen_batch_rtt_milliseconds", Help: "Flush (group commit) latency by the kind of work in the flush.",
 		Objectives: map[float64]float64{0.5: 0.05, 0.95: 0.01, 0.99: 0.001},
 	}, []string{"op"})
 	registerer.MustRegister(s)

@@ -55,7 +55,7 @@ type Rollback struct {
 
 func (r *Rollback) Error() string { return r.Text }
 
-// The reasons of section 4.6 of the contract that come from here.
+// Rollback reasons, as reported to HTTP clients.
 const (
 	ReasonDuplicate   = "duplicate"
 	ReasonAckRejected = "ack_rejected"
@@ -207,7 +207,7 @@ func (u *bundle) build(ctx context.Context) error {
 	}
 	ready := u.b.resolveGroups(ctx, u.tenant, slices.Clone(u.pushes))
 	if len(ready) != len(u.pushes) {
-		return &Rollback{ReasonDatabase, "a queue or partition of a push cannot be used: a limit of the tenant is reached, the database did not answer, or this broker cannot encrypt"}
+		return &Rollback{ReasonDatabase, "cannot push to a queue or partition: a tenant limit was reached, the database did not respond, or this broker cannot encrypt"}
 	}
 	span := u.b.spans.of(ctx)
 	for _, g := range ready {
@@ -413,14 +413,14 @@ func (u *bundle) failure(err error) error {
 		return Unavailable(err)
 	}
 	u.b.log.Error("bundle failed", zap.String("code", "WG0425"), zap.Error(err))
-	text := "the database refused the transaction; it was rolled back"
+	text := "the database rejected the transaction; it was rolled back"
 	switch {
 	case errors.Is(err, pg.ErrUnknownOutcome):
-		text = "the connection broke in the commit and nobody can tell its outcome; look before repeating it"
+		text = "connection lost during commit: outcome unknown; check whether the transaction was applied before retrying"
 	case errors.Is(err, errAgain):
-		text = "queues and cursors kept changing under the transaction; it was rolled back"
+		text = "queues or cursors changed concurrently on every attempt; the transaction was rolled back and can be retried"
 	case pg.Classify(err) == pg.Contended:
-		text = "others held locks of the transaction for too long; it was rolled back"
+		text = "timed out waiting for locks; the transaction was rolled back and can be retried"
 	}
 	return &Rollback{ReasonDatabase, text}
 }

@@ -18,7 +18,7 @@ type windowCheck struct {
 }
 
 // errUnchecked says that a lane could not compare.
-var errUnchecked = errors.New("transaction ids not compared")
+var errUnchecked = errors.New("deduplication check failed")
 
 // answerChecks answers the groups that only came for a look at the window, and takes them out of the part. Everything
 // that had to be looked up for them has been.

@@ -7,7 +7,7 @@ import (
 )
 
 // ErrVersionConflict says that a configure named a version of the options which is not the stored one.
-var ErrVersionConflict = errors.New("the options have another version than ifVersion says")
+var ErrVersionConflict = errors.New("ifVersion does not match the current version of the queue options")
 
 // OptionNotKnownError refuses options that a live broker does not know: it would do something else with the data.
 type OptionNotKnownError struct {
@@ -17,7 +17,7 @@ type OptionNotKnownError struct {
 }
 
 func (e *OptionNotKnownError) Error() string {
-	return fmt.Sprintf("%s is not known to every live broker: upgrade or stop %s, then configure again",
+	return fmt.Sprintf("%s is not supported by every live broker: upgrade or stop %s, then configure again",
 		strings.Join(e.Options, ", "), strings.Join(e.Brokers, ", "))
 }
 

@@ -201,7 +201,7 @@ func (f *flight) forgotten(p *part) bool {
 }
 
 // errAnswerLost says that what a flush carried is committed, and that nobody heard what became of acks and claims.
-var errAnswerLost = errors.New("connection lost in the commit")
+var errAnswerLost = errors.New("connection lost during commit")
 
 // answer hands out what the database said.
 func (f *flight) answer(result *pg.Flushed) {

@@ -29,10 +29,10 @@ type Limits struct {
 var DefaultLimits = Limits{Queues: 100_000, Partitions: 10_000_000, Groups: 100_000}
 
 // ErrLimit refuses to make one more queue, partition or group for a tenant that has as many as it may.
-var ErrLimit = errors.New("limit of the tenant reached")
+var ErrLimit = errors.New("tenant limit reached")
 
 // errName refuses a name that storage cannot hold.
-var errName = errors.New("name too long or not text")
+var errName = errors.New("name is too long or contains invalid characters")
 
 func storableName(name string) bool {
 	return len(name) <= maxName && utf8.ValidString(name) && strings.IndexByte(name, 0) < 0

@@ -66,29 +66,29 @@ func newMetrics(registerer prometheus.Registerer, b *Broker) *metrics {
 		return h
 	}
 	m := &metrics{
-		flushes:      family("flushes_total", "Flushes by how they ended.", "result", "committed", "repeated", "failed"),
-		flushSeconds: seconds("flush_seconds", "Time from sending a flush to its answer."),
+		flushes:      family("flushes_total", "Flushes (group commits) by outcome.", "result", "committed", "repeated", "failed"),
+		flushSeconds: seconds("flush_seconds", "Flush (group commit) latency."),
 		appends: family("appends_total", "Partition appends within flushes by outcome.", "outcome",
 			"appended", "skipped", "gone", "stale", "clash"),
-		soloFlushes:  counter("solo_flushes_total", "Appends that waited alone for a partition held by another broker."),
-		idProbes:     counter("id_probes_total", "Transaction ids that had to be looked up in the database."),
-		evicted:      counter("dedup_windows_evicted_total", "Partitions in use whose transaction ids had to make room for others."),
+		soloFlushes:  counter("solo_flushes_total", "Appends that waited in a separate flush for a partition locked by another broker."),
+		idProbes:     counter("id_probes_total", "Transaction IDs looked up in the database."),
+		evicted:      counter("dedup_windows_evicted_total", "Active partitions evicted from the deduplication cache to free memory."),
 		pushes:       family("push_messages_total", "Pushed messages by status.", "status", "queued", "duplicate", "failed"),
-		pops:         family("pops_total", "Pops by how they ended.", "result", "messages", "empty", "failed"),
-		popMessages:  counter("pop_messages_total", "Messages handed out."),
-		skipped:      counter("conflated_messages_total", "Messages that conflating groups were moved past by newer ones."),
-		pilots:       family("autopilot_choices_total", "Choices of the autopilot, applied (on) or not (shadow).", "mode", "on", "shadow"),
-		transactions: family("transactions_total", "Transactions by how they ended.", "result", "committed", "rolled_back", "failed"),
+		pops:         family("pops_total", "Pops by outcome.", "result", "messages", "empty", "failed"),
+		popMessages:  counter("pop_messages_total", "Messages delivered to consumers."),
+		skipped:      counter("conflated_messages_total", "Messages that conflating groups skipped in favor of newer ones."),
+		pilots:       family("autopilot_choices_total", "Autopilot decisions, applied (on) or only recorded (shadow).", "mode", "on", "shadow"),
+		transactions: family("transactions_total", "Transactions by outcome.", "result", "committed", "rolled_back", "failed"),
 		acks:         family("acks_total", "Acknowledged messages by result.", "result", "success", "failed"),
 		deadLetters:  counter("dead_letters_total", "Messages dead-lettered."),
-		givenBack:    counter("leases_given_back_total", "Leases ended because the client had gone before the first byte."),
-		rechecks:     counter("rechecks_total", "Looks at the database for parked and empty pops."),
-		wakes:        family("wakes_total", "Hints of other brokers that concerned a ready set here.", "scope", "queue", "partition"),
+		givenBack:    counter("leases_given_back_total", "Leases released because the client disconnected before the response started."),
+		rechecks:     counter("rechecks_total", "Database polls for waiting and empty pops."),
+		wakes:        family("wakes_total", "Notifications from peer brokers that matched a local ready set.", "scope", "queue", "partition"),
 		buildSeconds: seconds("ready_set_build_seconds",
-			"Time to build a ready set from nothing."),
+			"Time to load a ready set from the database."),
 	}
 	items := prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "waggle_broker_flush_items", Help: "What one flush carried, by kind.",
+		Name: "waggle_broker_flush_items", Help: "Flush size by kind of item.",
 		Buckets: prometheus.ExponentialBuckets(1, 4, 9),
 	}, []string{"kind"})
 	registerer.MustRegister(items)
@@ -109,15 +109,15 @@ func (m *metrics) gauges(registerer prometheus.Registerer, b *Broker) {
 	gauge := func(name, help string, value func() float64) {
 		registerer.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "waggle_broker_" + name, Help: help}, value))
 	}
-	gauge("parked_pops", "Pops that wait.", func() float64 { _, _, n := b.watch.counts(); return float64(n) })
-	gauge("ready_sets", "Ready sets held.", func() float64 { n, _, _ := b.watch.counts(); return float64(n) })
-	gauge("ready_entries", "Partitions known to ready sets.", func() float64 { _, n, _ := b.watch.counts(); return float64(n) })
-	gauge("cached_queues", "Queues remembered.", func() float64 { n, _ := b.catalog.counts(); return float64(n) })
-	gauge("cached_partitions", "Partitions remembered.", func() float64 { _, n := b.catalog.counts(); return float64(n) })
-	gauge("tail_cache_bytes", "Memory of decoded segments.", func() float64 { n, _, _, _ := b.tail.Stats(); return float64(n) })
-	gauge("tail_cache_segments", "Decoded segments held.", func() float64 { _, n, _, _ := b.tail.Stats(); return float64(n) })
-	gauge("lease_memory_bytes", "Memory of what was handed out.", func() float64 { n, _ := b.leases.stats(); return float64(n) })
-	gauge("dedup_window_bytes", "Memory of transaction ids.", func() float64 {
+	gauge("parked_pops", "Waiting long polls.", func() float64 { _, _, n := b.watch.counts(); return float64(n) })
+	gauge("ready_sets", "Ready sets in memory.", func() float64 { n, _, _ := b.watch.counts(); return float64(n) })
+	gauge("ready_entries", "Partitions tracked by ready sets.", func() float64 { _, n, _ := b.watch.counts(); return float64(n) })
+	gauge("cached_queues", "Queues in the catalog cache.", func() float64 { n, _ := b.catalog.counts(); return float64(n) })
+	gauge("cached_partitions", "Partitions in the catalog cache.", func() float64 { _, n := b.catalog.counts(); return float64(n) })
+	gauge("tail_cache_bytes", "Size of the segment cache in bytes.", func() float64 { n, _, _, _ := b.tail.Stats(); return float64(n) })
+	gauge("tail_cache_segments", "Decoded segments in the segment cache.", func() float64 { _, n, _, _ := b.tail.Stats(); return float64(n) })
+	gauge("lease_memory_bytes", "Size of the lease cache in bytes.", func() float64 { n, _ := b.leases.stats(); return float64(n) })
+	gauge("dedup_window_bytes", "Size of the deduplication cache in bytes.", func() float64 {
 		n := int64(0)
 		for _, l := range b.lanes {
 			n += l.bytes.Load()
@@ -127,8 +127,8 @@ func (m *metrics) gauges(registerer prometheus.Registerer, b *Broker) {
 	count := func(name, help string, value func() float64) {
 		registerer.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "waggle_broker_" + name, Help: help}, value))
 	}
-	count("tail_cache_hits_total", "Claimed segments found in memory.", func() float64 { _, _, n, _ := b.tail.Stats(); return float64(n) })
-	count("tail_cache_misses_total", "Claimed segments that had to be read.", func() float64 { _, _, _, n := b.tail.Stats(); return float64(n) })
+	count("tail_cache_hits_total", "Claimed segments found in the segment cache.", func() float64 { _, _, n, _ := b.tail.Stats(); return float64(n) })
+	count("tail_cache_misses_total", "Claimed segments not found in the segment cache.", func() float64 { _, _, _, n := b.tail.Stats(); return float64(n) })
 }
 
 func (m *metrics) flushing(f *flight) {

@@ -54,9 +54,9 @@ type popOutcome struct {
 
 var (
 	// errGone ends calls whose queue or group was deleted, or that must look around anew: they begin again.
-	errGone = errors.New("queue or group gone")
+	errGone = errors.New("queue or consumer group no longer exists")
 	// errLate ends calls that the database kept waiting beyond what their clients would.
-	errLate = errors.New("no answer from the database in time")
+	errLate = errors.New("timed out waiting for the database")
 )
 
 const (

@@ -16,9 +16,9 @@ const (
 
 var (
 	// errAgain begins a call anew: what it claimed had been emptied meanwhile.
-	errAgain = errors.New("claimed records are gone")
+	errAgain = errors.New("claimed records no longer exist")
 	// errAppeared begins a call anew because there is a queue that it waited for.
-	errAppeared = errors.New("queue has appeared")
+	errAppeared = errors.New("queue was created during the pop")
 )
 
 // Pop claims messages, or waits for some with Wait. A nil answer means that there was nothing: no such answer is
@@ -75,7 +75,7 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, er
 		}
 		return answer, err
 	}
-	err = errors.New("queue and group keep changing")
+	err = errors.New("queue or consumer group changed on every attempt")
 	b.metrics.popped(nil, err)
 	return nil, err
 }

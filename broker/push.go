@@ -311,8 +311,8 @@ func failGroups(groups []*namedGroup, reason string) {
 
 // What the producer is told where trying again does not help.
 const (
-	refusedLimit = "WG0404 the tenant has as many queues or partitions as it may have"
-	refusedName  = "WG0406 the name of the queue or partition is too long, or no text"
+	refusedLimit = "WG0404 the tenant has reached its queue or partition limit"
+	refusedName  = "WG0406 the queue or partition name is too long or contains invalid characters"
 )
 
 // resolveGroups finds or makes queues and partitions. Groups that cannot be stored are failed and left out.

@@ -27,7 +27,7 @@ const (
 )
 
 // refusedClearText is what the producer is told of a queue that refusesClearText.
-const refusedClearText = CodeNoKey + " the queue wants encryption and this broker has no key"
+const refusedClearText = CodeNoKey + " the queue requires encryption and this broker has no key"
 
 // SealedError says that stored data cannot be opened here. Its text is meant for clients and operators: it names the key,
 // never what is in it.

@@ -341,7 +341,7 @@ func TestATamperedSegmentIsNotHandedOut(t *testing.T) {
 	require.NoError(t, err)
 	b := tb.add(withKeys(t, firstKey), quiet)
 	_, err = b.Pop(t.Context(), request("q"))
-	require.ErrorContains(t, err, `WG0033 queue "q": stored data does not open with the encryption key "first"`)
+	require.ErrorContains(t, err, `WG0033 queue "q": stored data cannot be decrypted with key "first"`)
 }
 
 func TestOptionsRememberThatTheyWereEncrypted(t *testing.T) {

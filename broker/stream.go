@@ -25,7 +25,7 @@ var (
 	// ErrNotFound says that a query or a partition is not the tenant's.
 	ErrNotFound = errors.New("not found")
 	// ErrStateTooLarge says that more rows match than one answer holds.
-	ErrStateTooLarge = fmt.Errorf("more than %d rows or %d MiB match: narrow the question with keys, key_prefix or ripe_at_or_before", maxStateRows, maxStateBytes>>20)
+	ErrStateTooLarge = fmt.Errorf("more than %d rows or %d MiB match: narrow the query with keys, key_prefix or ripe_at_or_before", maxStateRows, maxStateBytes>>20)
 )
 
 // What a stream query is, what became of its registration, and a row of its state.
@@ -171,7 +171,7 @@ type CyclePush struct {
 func (b *Broker) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 	leave, ok := b.room.enter(ctx, bytesOf(c.Pushes))
 	if !ok {
-		return CycleAnswer{}, &Rollback{ReasonDatabase, "too many bytes wait for the database; nothing was done"}
+		return CycleAnswer{}, &Rollback{ReasonDatabase, "too many bytes are waiting to be written to the database; nothing was applied, retry later"}
 	}
 	defer leave()
 	query, owner, err := b.streamPlace(ctx, c.Tenant, c.QueryID, c.PartitionID)

@@ -7,7 +7,7 @@ import (
 	"waggle/pg"
 )
 
-// start applies the subscription rules of section 4.3 of the contract to a first pop.
+// start applies the subscription rules to a first pop.
 func (b *Broker) start(req PopRequest, pinned bool) pg.Start {
 	if req.Group == QueueMode {
 		return pg.Start{Mode: pg.StartAll}
@@ -123,5 +123,5 @@ func ParseTimestamp(text string) (time.Time, error) {
 			return at, nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("no ISO time: %q", text)
+	return time.Time{}, fmt.Errorf("invalid ISO 8601 time: %q", text)
 }

@@ -28,7 +28,7 @@ func parsePublicKey(text string) (crypto.PublicKey, error) {
 		return nil, fmt.Errorf("parse %s: %w", block.Type, err)
 	}
 	if shortKey, ok := key.(*rsa.PublicKey); ok && shortKey.N.BitLen() < minRSABits {
-		return nil, fmt.Errorf("RSA key of %d bits; at least %d are needed", shortKey.N.BitLen(), minRSABits)
+		return nil, fmt.Errorf("RSA key has %d bits; at least %d are required", shortKey.N.BitLen(), minRSABits)
 	}
 	return key, nil
 }

@@ -45,7 +45,7 @@ func newKeySet(document []byte) (set *keySet, unusable int, err error) {
 		return nil, 0, fmt.Errorf("decode key set: %w", err)
 	}
 	if content.Keys == nil {
-		return nil, 0, errors.New("decode key set: there is no list of keys")
+		return nil, 0, errors.New("decode key set: missing keys array")
 	}
 	var keys []jwkset.JWK
 	for _, raw := range *content.Keys {
@@ -57,7 +57,7 @@ func newKeySet(document []byte) (set *keySet, unusable int, err error) {
 		keys = append(keys, key)
 	}
 	if len(keys) == 0 && unusable > 0 {
-		return nil, 0, fmt.Errorf("none of %d keys can be used", unusable)
+		return nil, 0, fmt.Errorf("none of the %d keys is usable", unusable)
 	}
 	storage := jwkset.NewMemoryStorage()
 	if err := storage.KeyReplaceAll(context.Background(), keys); err != nil {
@@ -208,7 +208,7 @@ func (p *published) fetch(ctx context.Context) error {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("answer %s", response.Status)
+		return fmt.Errorf("unexpected HTTP status %s", response.Status)
 	}
 	document, err := io.ReadAll(io.LimitReader(response.Body, maxKeySet+1))
 	switch {

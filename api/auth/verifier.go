@@ -98,20 +98,20 @@ func (v *Verifier) drop() {
 
 func (v *Verifier) warn(broken error) {
 	if broken != nil {
-		v.warnings = append(v.warnings, "the public key for tokens cannot be used: "+broken.Error())
+		v.warnings = append(v.warnings, "invalid JWT public key: "+broken.Error())
 	}
 	missing := map[*Refusal]bool{}
 	for _, s := range v.keys {
 		missing[s.missing] = true
 	}
 	if missing[badPublicKey] && broken == nil {
-		v.warnings = append(v.warnings, "the public key for tokens is of another kind than "+v.settings.Algorithm+" needs")
+		v.warnings = append(v.warnings, "the JWT public key type does not match algorithm "+v.settings.Algorithm)
 	}
 	if missing[noSecret] {
-		v.warnings = append(v.warnings, "no secret for tokens is set")
+		v.warnings = append(v.warnings, "no JWT secret is configured")
 	}
 	if missing[noPublicKey] {
-		v.warnings = append(v.warnings, "neither a public key for tokens nor a JWKS URL is set")
+		v.warnings = append(v.warnings, "no JWT public key or JWKS URL is configured")
 	}
 	for _, entry := range v.settings.SkipPaths {
 		if !strings.HasPrefix(entry, "/") {

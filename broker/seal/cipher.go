@@ -34,11 +34,11 @@ func (e *KeyError) Error() string {
 type TamperedError struct{ Key string }
 
 func (e *TamperedError) Error() string {
-	return fmt.Sprintf("does not open with the encryption key %q: changed, moved, or sealed with another key of that name", e.Key)
+	return fmt.Sprintf("cannot be decrypted with key %q: it was modified, moved, or encrypted with a different key of the same name", e.Key)
 }
 
 // errHead refuses a head that no cipher wrote.
-var errHead = errors.New("seal: head corrupt")
+var errHead = errors.New("seal: corrupt header")
 
 // Cipher seals or opens the payloads of one body, in order, after Lock or Unlock. It is not safe for concurrent use.
 type Cipher struct {
@@ -113,14 +113,14 @@ func (c *Cipher) Unlock(head []byte) error {
 func (c *Cipher) use(key *Key, nonce []byte) error {
 	subkey, err := hkdf.Key(sha256.New, key.secret[:], nonce, c.label, KeySize)
 	if err != nil {
-		return fmt.Errorf("derive the key of a body: %w", err)
+		return fmt.Errorf("derive body key: %w", err)
 	}
 	block, err := aes.NewCipher(subkey)
 	if err != nil {
-		return fmt.Errorf("derive the key of a body: %w", err)
+		return fmt.Errorf("derive body key: %w", err)
 	}
 	if c.aead, err = cipher.NewGCM(block); err != nil {
-		return fmt.Errorf("derive the key of a body: %w", err)
+		return fmt.Errorf("derive body key: %w", err)
 	}
 	c.key, c.ordinal, c.cluster, c.found = key.id, 0, 0, false
 	c.data = append(c.data[:0], byte(len(c.label)))

@@ -84,7 +84,7 @@ func ParseKeys(text string) ([]Key, error) {
 		keys = append(keys, key)
 	}
 	if len(keys) == 0 && len(errs) == 0 {
-		errs = append(errs, errors.New("holds no key"))
+		errs = append(errs, errors.New("contains no key"))
 	}
 	return keys, errors.Join(errs...)
 }
@@ -95,14 +95,14 @@ func parseLine(fields []string) (Key, error) {
 		return ParseKey(fields[0])
 	case 2:
 	default:
-		return Key{}, errors.New("must be `id key` or a key alone")
+		return Key{}, errors.New("must have the form `id key` or `key`")
 	}
 	key, err := ParseKey(fields[1])
 	if err != nil {
 		return Key{}, err
 	}
 	if !keyID.MatchString(fields[0]) {
-		return Key{}, errors.New("the key's id must be 1 to 64 of A-Z, a-z, 0-9, dot, underscore and dash")
+		return Key{}, errors.New("key id must be 1 to 64 characters from A-Z, a-z, 0-9, dot, underscore and dash")
 	}
 	key.id = fields[0]
 	return key, nil

@@ -59,7 +59,7 @@ func TestWhatIsNoKeyIsRefusedWithoutBeingShown(t *testing.T) {
 		"line 4: must be `id key` or a key alone\n"+
 		"line 5: the key's id must be 1 to 64 of A-Z, a-z, 0-9, dot, underscore and dash")
 	_, err = ParseKeys("# nothing\n\n")
-	require.EqualError(t, err, "holds no key")
+	require.EqualError(t, err, "contains no key")
 }
 
 func TestAListNamesKeysOrLeavesItToThem(t *testing.T) {

@@ -80,7 +80,7 @@ func (e block) unpack(dst, stored []byte) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	if len(dst)-begin != e.plain {
-		return nil, fmt.Errorf("%w: %d bytes unpacked of %d", ErrCorrupt, len(dst)-begin, e.plain)
+		return nil, fmt.Errorf("%w: decompressed %d bytes, expected %d", ErrCorrupt, len(dst)-begin, e.plain)
 	}
 	return dst, nil
 }

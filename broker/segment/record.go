@@ -168,7 +168,7 @@ func splitRecord(raw []byte) (head, payload, rest []byte, err error) {
 
 func takeUUID(raw []byte, id *uuid.UUID) ([]byte, error) {
 	if len(raw) < len(id) {
-		return nil, fmt.Errorf("%w: id cut short", ErrCorrupt)
+		return nil, fmt.Errorf("%w: truncated id", ErrCorrupt)
 	}
 	copy(id[:], raw)
 	return raw[len(id):], nil
@@ -177,7 +177,7 @@ func takeUUID(raw []byte, id *uuid.UUID) ([]byte, error) {
 func takeField(raw []byte) (field, rest []byte, err error) {
 	n, width := binary.Uvarint(raw)
 	if width <= 0 || n > uint64(len(raw)-width) {
-		return nil, nil, fmt.Errorf("%w: field cut short", ErrCorrupt)
+		return nil, nil, fmt.Errorf("%w: truncated field", ErrCorrupt)
 	}
 	end := width + int(n)
 	return raw[width:end:end], raw[end:], nil

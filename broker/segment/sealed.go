@@ -85,7 +85,7 @@ func Open(format int16, count int, body []byte, opener Opener) (Segment, error) 
 			return Segment{}, err
 		}
 		if len(plain)+len(record)+len(payload) > math.MaxUint32-binary.MaxVarintLen64 {
-			return Segment{}, fmt.Errorf("%w: more than a segment can hold", ErrCorrupt)
+			return Segment{}, fmt.Errorf("%w: segment size limit exceeded", ErrCorrupt)
 		}
 		starts = append(starts, uint32(len(plain)))
 		plain = append(plain, record...)

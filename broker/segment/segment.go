@@ -93,7 +93,7 @@ func checkCount(count int, records []byte) error {
 func inflate(packed []byte) ([]byte, error) {
 	n, width := binary.Uvarint(packed)
 	if width <= 0 || n > MaxPlain {
-		return nil, fmt.Errorf("%w: claimed length", ErrCorrupt)
+		return nil, fmt.Errorf("%w: invalid declared length", ErrCorrupt)
 	}
 	decoder := decoders.Get().(*zstd.Decoder)
 	defer decoders.Put(decoder)
@@ -103,7 +103,7 @@ func inflate(packed []byte) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	if uint64(len(plain)) != n {
-		return nil, fmt.Errorf("%w: %d bytes unpacked of %d", ErrCorrupt, len(plain), n)
+		return nil, fmt.Errorf("%w: decompressed %d bytes, expected %d", ErrCorrupt, len(plain), n)
 	}
 	return plain, nil
 }
