@@ -198,9 +198,9 @@ func badFetches(_, pattern string) []BadInput {
 		entry(``): "entries[1].queue is required", entry(`"queue":7`): "entries[1].queue must be a string",
 		entry(`"queue":"` + longName + `"`): "entries[1].queue" + tooLong, entry(`"queue":"\u0000"`): "entries[1].queue" + control,
 		entry(`"queue":"q","partition":{}`): "entries[1].partition must be a string or a number",
-		entry(`"queue":"q","offset":-1`):    "entries[1].offset must be a whole number", entry(`"queue":"q","offset":` + overflow): "entries[1].offset must be",
-		entry(`"queue":"q","maxBytes":-1`): "entries[1].maxBytes must be a whole number",
-		`{"entries":[],"maxWaitMs":"1"}`:   "maxWaitMs must be a whole number", `{"entries":[],"minBytes":-1}`: "minBytes must be a whole number",
+		entry(`"queue":"q","offset":-1`):    "entries[1].offset must be an integer", entry(`"queue":"q","offset":` + overflow): "entries[1].offset must be",
+		entry(`"queue":"q","maxBytes":-1`): "entries[1].maxBytes must be an integer",
+		`{"entries":[],"maxWaitMs":"1"}`:   "maxWaitMs must be an integer", `{"entries":[],"minBytes":-1}`: "minBytes must be a whole number",
 		`{"entries":[` + strings.Repeat(`{"queue":"q"},`, maxFetchEntries) + `{"queue":"q"}]}`: "entries has more than 1024 elements",
 	})
 }
@@ -210,7 +210,7 @@ func badChanges(_, pattern string) []BadInput {
 		``: notJSON, `[]`: noObject, `{"entries":7}`: "entries must be an array", `{"entries":["q"]}`: "entries[0] must be an object",
 		`{"entries":[{}]}`: "entries[0].queue is required", `{"entries":[{"queue":"q\u0000"}]}`: "entries[0].queue" + control,
 		`{"entries":[{"queue":"` + longName + `"}]}`: "entries[0].queue" + tooLong, `{"entries":[{"queue":"q","since":7}]}`: "entries[0].since must be a string",
-		`{"entries":[{"queue":"q","after":[]}]}`: "entries[0].after must be a string", `{"entries":[{"queue":"q","limit":"all"}]}`: "entries[0].limit must be a whole number",
+		`{"entries":[{"queue":"q","after":[]}]}`: "entries[0].after must be a string", `{"entries":[{"queue":"q","limit":"all"}]}`: "entries[0].limit must be an integer",
 		`{"entries":[` + strings.Repeat(`{"queue":"q"},`, maxChangedEntries) + `{"queue":"q"}]}`: "entries has more than 64 elements",
 	})
 	return append(rows, odd(pattern, `{"entries":[{"queue":"q","since":"yesterday"}]}`, `{"entries":[{"queue":"q","after":"?"}]}`)...)
@@ -260,8 +260,8 @@ func badCycles(_, pattern string) []BadInput {
 		cycle(`"state_ops":[{"type":"delete","key":"` + longName + `"}]`): "state_ops[0].key" + tooLong,
 		cycle(`"push_items":7`):                                           "push_items must be an array", cycle(`"push_items":[{"queue":7}]`): "push_items[0].queue",
 		cycle(`"push_items":[{"queue":"q\u0000"}]`): "push_items[0].queue" + control, cycle(`"push_items":[{"queue":"q","partition":7}]`): "push_items[0].partition must be a string",
-		cycle(`"ack":[]`): "ack must be an object", cycle(`"ack":{"count":-1}`): "ack.count must be a whole number", cycle(`"ack":{"leaseId":7}`): "ack.leaseId must be a string",
-		cycle(`"ack":{"count":` + overflow + `}`): "ack.count must be a whole number", cycle(`"ack":{"status":7}`): "ack.status must be a string",
+		cycle(`"ack":[]`): "ack must be an object", cycle(`"ack":{"count":-1}`): "ack.count must be an integer", cycle(`"ack":{"leaseId":7}`): "ack.leaseId must be a string",
+		cycle(`"ack":{"count":` + overflow + `}`): "ack.count must be an integer", cycle(`"ack":{"status":7}`): "ack.status must be a string",
 	})
 	return append(rows, BadInput{Target: pattern, Body: `{"query_id":"nonsense","partition_id":"\u0000"}`, Says: "not found", Status: http.StatusNotFound})
 }

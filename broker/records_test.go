@@ -160,7 +160,7 @@ func TestOlderBuildsBlockARecordFormatAndAreShutOutByIt(t *testing.T) {
 	var blocked *schema.BlockedError
 	_, err = m.RecordsUp(t.Context(), schema.Queues{Names: []string{"q"}}, 2)
 	require.ErrorAs(t, err, &blocked)
-	require.Regexp(t, `^broker-7 \(version 0.1.0, reads record format 1 and not 2, seen \d+ s ago\)$`, blocked.Line(blocked.Blockers[0]))
+	require.Regexp(t, `^broker-7 \(version 0.1.0, reads record format 1 but not 2, seen \d+ s ago\)$`, blocked.Line(blocked.Blockers[0]))
 	for _, dry := range []bool{true, false} {
 		require.ErrorAs(t, m.SetRecordFormat(t.Context(), 2, dry), &blocked)
 	}

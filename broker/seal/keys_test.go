@@ -56,8 +56,8 @@ func TestWhatIsNoKeyIsRefusedWithoutBeingShown(t *testing.T) {
 	}
 	_, err := ParseKeys("# mine\nnew hunter2\n\n a b c \nol/d " + hex.EncodeToString(testSecret(1)))
 	require.EqualError(t, err, "line 2: must be 32 bytes as 64 hexadecimal digits or as base64\n"+
-		"line 4: must be `id key` or a key alone\n"+
-		"line 5: the key's id must be 1 to 64 of A-Z, a-z, 0-9, dot, underscore and dash")
+		"line 4: must have the form `id key` or `key`\n"+
+		"line 5: key id must be 1 to 64 characters from A-Z, a-z, 0-9, dot, underscore and dash")
 	_, err = ParseKeys("# nothing\n\n")
 	require.EqualError(t, err, "contains no key")
 }
