@@ -55,9 +55,9 @@ func TestLeaderIsSteeredThroughEveryBroker(t *testing.T) {
 
 				require.NoError(t, asked.SwitchJob(t.Context(), "retention", false))
 				err = asked.RunJob(t.Context(), "retention")
-				require.ErrorContains(t, err, "switched off")
+				require.ErrorContains(t, err, "disabled")
 				require.NoError(t, asked.SwitchJob(t.Context(), "retention", true))
-				require.ErrorContains(t, asked.RunJob(t.Context(), "nonsense"), "no leader has ever had a job")
+				require.ErrorContains(t, asked.RunJob(t.Context(), "nonsense"), "unknown job")
 			}
 		})
 	}
@@ -124,6 +124,6 @@ func TestStepDownByCommand(t *testing.T) {
 	out.Reset()
 	p = startProcess(t, nil, &out, "leader", "status", "--url", c[1].url)
 	require.Equal(t, 0, p.exitCode(t, patience), p.log)
-	require.Contains(t, out.String(), answer.Leads+" leads since")
+	require.Contains(t, out.String(), answer.Leads+" has been the leader since")
 	require.Contains(t, out.String(), "NEXT DUE", "its jobs, as far as they have run")
 }

@@ -155,7 +155,7 @@ func TestDevLeavesNoPostgreSQLBehind(t *testing.T) {
 			require.NotContains(t, dev.log.String(), "forced")
 		} else {
 			dev.exitCode(t, 9500*time.Millisecond)
-			require.Contains(t, dev.log.String(), "forced to end")
+			require.Contains(t, dev.log.String(), "forced shutdown")
 		}
 		require.False(t, answers(database.Host), "%v", signals)
 	}

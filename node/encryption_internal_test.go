@@ -29,7 +29,7 @@ func TestEncryptionKeysAreReadOrRefused(t *testing.T) {
 		"a bad key":                  {key: "hunter2", refused: `--encryption-key (WAGGLE_ENCRYPTION_KEY) "...": must be 32 bytes`},
 		"a bad line":                 {file: file("new hunter2"), refused: "(WAGGLE_ENCRYPTION_KEYS_FILE)"},
 		"no file":                    {file: "/nonexistent/keys", refused: "no such file"},
-		"an empty file":              {file: file("# soon\n"), refused: "holds no key"},
+		"an empty file":              {file: file("# soon\n"), refused: "contains no key"},
 		"two keys of one name":       {file: file("k " + a + "\nk " + b), refused: "two different keys have the id k"},
 	} {
 		t.Run(name, func(t *testing.T) {
