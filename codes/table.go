@@ -136,19 +136,19 @@ var table = []Code{
 		Look:    `select pid, usename, application_name, clock_timestamp() - xact_start as open_for, left(query, 200) as query from pg_stat_activity where xact_start is not null order by xact_start`,
 	},
 	{
-		ID: "WG0054", Text: `the tables of waggle are not as this build needs them`,
+		ID: "WG0054", Text: `the waggle tables differ from the schema this build requires`,
 		Meaning: `Columns, types, defaults, nullability or keys differ from what the migrations created. The broker refuses to run (exit code 3).`,
 		Remedy:  "`waggle migrate check` prints a script that repairs all differences. Review it, then run it as the table owner.",
 		Look:    `waggle migrate check`,
 	},
 	{
-		ID: "WG0055", Text: `the schema waggle of this database is not waggle's`,
+		ID: "WG0055", Text: `schema waggle belongs to another application`,
 		Meaning: "A schema named `waggle` exists but was created by another application. It is left unchanged (exit code 3).",
 		Remedy:  `Use another database, or rename that schema.`,
 		Look:    `select relname, relkind, relowner::regrole from pg_class where relnamespace = to_regnamespace('waggle')`,
 	},
 	{
-		ID: "WG0056", Text: `the schema is applied in part`,
+		ID: "WG0056", Text: `the schema is partially applied`,
 		Meaning: `The migration history has gaps, or lists migrations whose tables are missing. The schema is left unchanged (exit code 3).`,
 		Remedy:  `The migration history was edited or only some tables were restored. Restore the whole database.`,
 		Look:    `select scope, version, name, applied_at, build from waggle.schema_step order by 1, 2`,

@@ -155,7 +155,7 @@ func TestBrokersThatDoNotFitTogether(t *testing.T) {
 		func(c *node.Config) { c.NeverLead, c.MeshOff = true, true })
 	for _, config := range []Config{{URLs: urls}, {URLs: urls, DirectURL: db.SuperURL}} {
 		report := settled(t, config, "split-mesh", true)
-		require.Contains(t, requireFinding(t, report, "split-mesh").Text, "its mesh is not encrypted")
+		require.Contains(t, requireFinding(t, report, "split-mesh").Text, "mesh encryption is off for that broker")
 		require.Contains(t, requireFinding(t, report, "mesh-off").Text, "broker-3 runs")
 		require.Contains(t, requireFinding(t, report, "mixed-versions").Text, "1.2.4 on broker-2")
 		require.True(t, report.Has("no-leader"))
