@@ -88,7 +88,7 @@ type reign struct {
 // New checks the configuration and registers the metrics.
 func New(config Config) (*Elector, error) {
 	if !config.NeverLead && (config.Dial == nil || config.Lead == nil) {
-		return nil, errors.New("elector needs Dial and Lead")
+		return nil, errors.New("elector requires Config.Dial and Config.Lead")
 	}
 	config.Lease = orDefault(config.Lease, defaultLease)
 	config.Margin = orDefault(config.Margin, config.Lease/10)
@@ -96,7 +96,7 @@ func New(config Config) (*Elector, error) {
 	config.SitOut = orDefault(config.SitOut, defaultSitOut)
 	config.JobWait = orDefault(config.JobWait, defaultJobWait)
 	if config.Margin >= config.Lease/2 {
-		return nil, fmt.Errorf("margin %v leaves no trust in a lease of %v", config.Margin, config.Lease)
+		return nil, fmt.Errorf("margin %v is too large for a lease of %v; reduce the margin or extend the lease", config.Margin, config.Lease)
 	}
 	if config.Logger == nil {
 		config.Logger = zap.NewNop()
@@ -171,7 +171,7 @@ func (e *Elector) Status() Status {
 // lock is free and everything it started has ended. It may be called once.
 func (e *Elector) Run(ctx context.Context) error {
 	if !e.running.CompareAndSwap(false, true) {
-		return errors.New("elector ran before")
+		return errors.New("elector has already run; create a new one")
 	}
 	defer close(e.done)
 	if e.config.NeverLead {

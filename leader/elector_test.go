@@ -418,9 +418,9 @@ func TestElectorsNeverLeadTogether(t *testing.T) {
 func TestNewRefuses(t *testing.T) {
 	t.Parallel()
 	_, err := New(Config{})
-	require.ErrorContains(t, err, "needs Dial and Lead")
+	require.ErrorContains(t, err, "requires Config.Dial and Config.Lead")
 	_, err = New(Config{NeverLead: true, Lease: time.Second, Margin: time.Second})
-	require.ErrorContains(t, err, "leaves no trust")
+	require.ErrorContains(t, err, "too large for a lease")
 	registry := prometheus.NewRegistry()
 	_, err = New(Config{NeverLead: true, Registerer: registry})
 	require.NoError(t, err)

@@ -116,7 +116,7 @@ func (r *Runner) keep(ctx context.Context, store JobStore, job Job) error {
 				failing = answered
 			}
 			if answered.Sub(failing) > storePatience {
-				return fmt.Errorf("job %s cannot be claimed for %v, perhaps another broker can: %w", job.Name, storePatience, err)
+				return fmt.Errorf("could not claim job %s for %v; giving up leadership: %w", job.Name, storePatience, err)
 			}
 			wait = retryNap
 			nap(ctx, wait, bell)
@@ -218,21 +218,21 @@ func newJobMetrics(registerer prometheus.Registerer) (*jobMetrics, error) {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, label)
 	}
 	m := &jobMetrics{
-		runs:   counter("waggle_leader_job_runs_total", "Runs of leader jobs on this broker, failed ones included."),
-		errors: counter("waggle_leader_job_errors_total", "Runs of leader jobs on this broker that failed."),
-		rows:   counter("waggle_leader_job_rows_total", "Rows that leader jobs of this broker changed."),
+		runs:   counter("waggle_leader_job_runs_total", "Leader job runs on this broker, including failed runs."),
+		errors: counter("waggle_leader_job_errors_total", "Failed leader job runs on this broker."),
+		rows:   counter("waggle_leader_job_rows_total", "Rows changed by leader jobs on this broker."),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "waggle_leader_job_seconds",
-			Help:    "Time of one run of a leader job.",
+			Help:    "Duration of a leader job run.",
 			Buckets: prometheus.ExponentialBuckets(.001, 4, 9),
 		}, label),
 		lastSuccess: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "waggle_leader_job_last_success_timestamp_seconds",
-			Help: "When a run of the leader job on this broker last succeeded, 0 if none has.",
+			Help: "Unix time of the job's last successful run on this broker, or 0 if there was none.",
 		}, label),
 		fenced: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "waggle_leader_fenced_total",
-			Help: "Job transactions refused because another reign had begun.",
+			Help: "Job transactions rejected because a new leadership term had started.",
 		}),
 	}
 	return m, registerAll(registerer, m.runs, m.errors, m.rows, m.seconds, m.lastSuccess, m.fenced)

@@ -177,7 +177,7 @@ func (l *loop) try(ctx context.Context, session Session, insist bool) result {
 func (l *loop) bump(ctx context.Context, session Session) result {
 	epoch, timeline, since, err := session.Bump(ctx)
 	if err != nil {
-		return result{event: event{kind: failed}, session: session, err: fmt.Errorf("raise epoch: %w", err)}
+		return result{event: event{kind: failed}, session: session, err: fmt.Errorf("increment epoch: %w", err)}
 	}
 	term := Term{Epoch: epoch, Timeline: timeline, Since: since}
 	return result{event: event{kind: bumped, term: term}, session: session}
@@ -201,7 +201,7 @@ func (l *loop) release(ctx context.Context, session Session) result {
 	err := session.Unlock(ctx)
 	session.Close()
 	if err != nil {
-		err = fmt.Errorf("free leader lock: %w", err)
+		err = fmt.Errorf("release leader lock: %w", err)
 	} else if l.config.Resigned != nil {
 		l.config.Resigned()
 	}
@@ -282,7 +282,7 @@ func (l *loop) beginReign() {
 func (l *loop) takeEnd(err error) {
 	if l.state.phase == leading {
 		if err == nil {
-			err = errors.New("leader work ended by itself")
+			err = errors.New("leader jobs stopped unexpectedly")
 		}
 		l.lastErr = err
 	}

@@ -24,15 +24,15 @@ func newMetrics(registerer prometheus.Registerer, e *Elector) (*metrics, error) 
 	m := &metrics{
 		transitions: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "waggle_leader_transitions_total",
-			Help: "Reigns of this broker that began (reason won) or ended (any other reason).",
+			Help: "Leadership terms of this broker that started (reason won) or ended (any other reason).",
 		}, []string{"reason"}),
 		campaigns: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "waggle_leader_campaigns_total",
-			Help: "Tries for the leader lock, by outcome; spared means left to a broker that knows more, stranger held by a session that does not lead.",
+			Help: "Attempts to acquire the leader lock, by outcome (spared: left to a newer broker; stranger: held by a session that is not a leader).",
 		}, []string{"outcome"}),
 		heartbeat: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "waggle_leader_heartbeat_seconds",
-			Help:    "Time the leader's heartbeat took, answered or not.",
+			Help:    "Duration of leader heartbeats, including failed ones.",
 			Buckets: []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5},
 		}),
 	}
@@ -47,17 +47,17 @@ func newMetrics(registerer prometheus.Registerer, e *Elector) (*metrics, error) 
 	}
 	return m, registerAll(
 		registerer, m.transitions, m.campaigns, m.heartbeat,
-		gauge("waggle_leader_is_leader", "1 while this broker leads, else 0.", func() float64 {
+		gauge("waggle_leader_is_leader", "1 if this broker is the leader, otherwise 0.", func() float64 {
 			if e.Status().IsLeader {
 				return 1
 			}
 			return 0
 		}),
-		gauge("waggle_leader_epoch", "Epoch of this broker's reign, 0 while it does not lead.", func() float64 {
+		gauge("waggle_leader_epoch", "Epoch of this broker's leadership term, or 0 if it is not the leader.", func() float64 {
 			return float64(e.Status().Epoch)
 		}),
 		gauge("waggle_leader_without_leader_seconds",
-			"Seconds since this broker last knew of a leader; 0 on one that leads or never leads.",
+			"Seconds since this broker last observed a leader; 0 if it is the leader or is not a candidate.",
 			func() float64 { return e.withoutLeader().Seconds() }),
 	)
 }

@@ -85,7 +85,7 @@ func splitAdvertise(advertise string) (host string, port uint16, err error) {
 	if err != nil {
 		host = advertise
 	} else if port, err = parsePort(text); err != nil || port == 0 {
-		return "", 0, fmt.Errorf("port %q is not a number from 1 to 65535", text)
+		return "", 0, fmt.Errorf("port %q must be a number between 1 and 65535", text)
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return host, port, reachable(ip)
@@ -98,7 +98,7 @@ func splitAdvertise(advertise string) (host string, port uint16, err error) {
 
 func reachable(ip netip.Addr) error {
 	if ip.IsUnspecified() {
-		return fmt.Errorf("%s is not an address that others can reach", ip)
+		return fmt.Errorf("%s is not reachable by other brokers", ip)
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func lookup(ctx context.Context, host string) ([]netip.Addr, error) {
 		return nil, err
 	}
 	if len(found) == 0 {
-		return nil, fmt.Errorf("no address of %q", host)
+		return nil, fmt.Errorf("no address found for %q", host)
 	}
 	var v4, v6 []netip.Addr
 	for _, ip := range found {

@@ -137,15 +137,15 @@ func (c *Config) validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	refuse(!namePattern.MatchString(c.Name), "broker name %q is not 1 to 64 of A-Z a-z 0-9 . _ -", c.Name)
+	refuse(!namePattern.MatchString(c.Name), "broker name %q must be 1 to 64 characters from A-Z a-z 0-9 . _ -", c.Name)
 	refuse(c.StartID == uuid.UUID{}, "start id is missing")
-	refuse(c.Label == "" || len(c.Label) > 64, "cluster id is not 1 to 64 bytes long")
+	refuse(c.Label == "" || len(c.Label) > 64, "cluster id must be 1 to 64 bytes long")
 	refuse(len(c.Build) > buildLimit, "build %q is longer than %d bytes", c.Build, buildLimit)
 	refuse(len(c.HTTP) > httpLimit, "http address %q is longer than %d bytes", c.HTTP, httpLimit)
-	refuse(c.FrameMax > FrameMax, "frame version %d is not known to this build, the highest is %d", c.FrameMax, FrameMax)
-	refuse(c.Plaintext != (len(c.Keys) == 0), "either keys or plaintext has to be chosen")
+	refuse(c.FrameMax > FrameMax, "frame version %d is not supported by this build; the maximum is %d", c.FrameMax, FrameMax)
+	refuse(c.Plaintext != (len(c.Keys) == 0), "exactly one of keys and plaintext must be set")
 	for i, key := range c.Keys {
-		refuse(memberlist.ValidateKey(key) != nil, "key %d has %d bytes instead of 16, 24 or 32", i, len(key))
+		refuse(memberlist.ValidateKey(key) != nil, "key %d has %d bytes; it must have 16, 24 or 32", i, len(key))
 	}
 	if c.Transport == nil {
 		err := CheckListen(c.Listen)
@@ -182,7 +182,7 @@ func CheckSeed(seed string) error {
 	}
 	port, err := parsePort(text)
 	if err == nil && port == 0 {
-		return errors.New("port 0 is nobody's")
+		return errors.New("port must be between 1 and 65535")
 	}
 	return err
 }
@@ -191,7 +191,7 @@ func CheckSeed(seed string) error {
 func parsePort(text string) (uint16, error) {
 	number, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {
-		return 0, fmt.Errorf("port %q is not a number up to 65535", text)
+		return 0, fmt.Errorf("port %q must be a number no greater than 65535", text)
 	}
 	return uint16(number), nil
 }

@@ -14,9 +14,9 @@ var (
 )
 
 var (
-	errTruncated = errors.New("frame ends early")
-	errTrailing  = errors.New("bytes follow the frame")
-	errType      = errors.New("field of an unexpected type")
+	errTruncated = errors.New("frame is truncated")
+	errTrailing  = errors.New("frame has trailing bytes")
+	errType      = errors.New("unexpected field type")
 	errMissing   = errors.New("required field is missing")
 	errName      = errors.New("name is empty or too long")
 	errOversize  = errors.New("frame is too long")

@@ -10,7 +10,7 @@ import (
 // datagram on every network that carries IPv6.
 const FrameLimit = 1100
 
-// nameLimit is the longest queue, partition or group name in bytes (architecture section 5.12).
+// nameLimit is the longest queue, partition or group name in bytes.
 const nameLimit = 1024
 
 // Kind says what a frame is about. The numbers are part of the wire format: they are only ever appended to.

@@ -39,10 +39,10 @@ func ParseKeys(text string) (keys [][]byte, err error) {
 		keys = append(keys, key)
 	}
 	if len(keys) == 0 {
-		return nil, errors.New("there is no key in it")
+		return nil, errors.New("file contains no keys")
 	}
 	if have := distinct(keys); len(have) < len(keys) {
-		return nil, errors.New("a key stands in it twice")
+		return nil, errors.New("file contains a duplicate key")
 	}
 	return keys, nil
 }
@@ -55,10 +55,10 @@ func parseKey(line string) ([]byte, error) {
 	plain := strings.NewReplacer("-", "+", "_", "/").Replace(strings.TrimRight(line, "="))
 	key, err := base64.RawStdEncoding.DecodeString(plain)
 	if err != nil {
-		return nil, errors.New("neither hexadecimal digits nor base64")
+		return nil, errors.New("key must be hexadecimal or base64")
 	}
 	if memberlist.ValidateKey(key) != nil {
-		return nil, errors.New("not 16, 24 or 32 bytes")
+		return nil, errors.New("key must be 16, 24 or 32 bytes")
 	}
 	return key, nil
 }

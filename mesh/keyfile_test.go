@@ -32,11 +32,11 @@ func TestAKeyFileThatCannotBeReadNamesTheLineAndNeverShowsIt(t *testing.T) {
 	t.Parallel()
 	good := hex.EncodeToString(bytes.Repeat([]byte{1}, 32))
 	for says, text := range map[string]string{
-		"there is no key in it":                         "\n# nothing\n",
-		"line 3: neither hexadecimal digits nor base64": good + "\n\nsecret?!\n",
-		"line 1: not 16, 24 or 32 bytes":                "0102030405",
-		"line 2: not 16, 24 or 32 bytes":                "# why\n" + base64.StdEncoding.EncodeToString(make([]byte, 33)),
-		"a key stands in it twice":                      good + "\n" + strings.ToUpper(good),
+		"file contains no keys":                     "\n# nothing\n",
+		"line 3: key must be hexadecimal or base64": good + "\n\nsecret?!\n",
+		"line 1: key must be 16, 24 or 32 bytes":    "0102030405",
+		"line 2: key must be 16, 24 or 32 bytes":    "# why\n" + base64.StdEncoding.EncodeToString(make([]byte, 33)),
+		"file contains a duplicate key":             good + "\n" + strings.ToUpper(good),
 	} {
 		_, err := mesh.ParseKeys(text)
 		require.EqualError(t, err, says)

@@ -19,7 +19,7 @@ const (
 	keyReloadTimeout  = 5 * time.Second
 )
 
-var errPlaintext = errors.New("the mesh is not encrypted, it has no keyring")
+var errPlaintext = errors.New("mesh encryption is disabled, so there is no keyring")
 
 // keyring changes the library's ring while packets are being decrypted with it.
 type keyring struct {
@@ -33,7 +33,7 @@ func newKeyring(keys [][]byte) (*keyring, error) {
 	}
 	ring, err := memberlist.NewKeyring(keys, keys[0])
 	if err != nil {
-		return nil, fmt.Errorf("make mesh keyring: %w", err)
+		return nil, fmt.Errorf("create mesh keyring: %w", err)
 	}
 	return &keyring{ring: ring}, nil
 }

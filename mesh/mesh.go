@@ -103,7 +103,7 @@ func (m *Mesh) Start(ctx context.Context) error {
 	m.life.Lock()
 	defer m.life.Unlock()
 	if m.started || m.stopped {
-		return errors.New("start mesh: it was started before")
+		return errors.New("start mesh: already started")
 	}
 	library := &libraryLog{log: m.log, meters: m.meters, undecryptable: m.undecryptable}
 	conf, err := m.libraryConfig(ctx, library)

@@ -75,7 +75,7 @@ func encodeMeta(m Meta) []byte {
 func decodeMeta(data []byte) (Meta, error) {
 	unreadable := Meta{Frames: v1Only}
 	if len(data) < metaFixed || data[0] < metaVersion {
-		return unreadable, fmt.Errorf("read node meta: %d bytes of unknown layout", len(data))
+		return unreadable, fmt.Errorf("read node meta: unknown layout (%d bytes)", len(data))
 	}
 	m := Meta{
 		Frames:   FrameRange{Min: data[17], Max: data[18]},
@@ -85,7 +85,7 @@ func decodeMeta(data []byte) (Meta, error) {
 	}
 	copy(m.StartID[:], data[1:])
 	if m.Frames.Min == 0 || m.Frames.Min > m.Frames.Max {
-		return unreadable, fmt.Errorf("read node meta: frame range %d..%d", m.Frames.Min, m.Frames.Max)
+		return unreadable, fmt.Errorf("read node meta: invalid frame version range %d..%d", m.Frames.Min, m.Frames.Max)
 	}
 	rest := data[metaFixed:]
 	for _, text := range []struct {
@@ -93,7 +93,7 @@ func decodeMeta(data []byte) (Meta, error) {
 		limit int
 	}{{&m.Build, buildLimit}, {&m.HTTP, httpLimit}} {
 		if len(rest) == 0 || int(rest[0]) > len(rest)-1 || int(rest[0]) > text.limit {
-			return unreadable, fmt.Errorf("read node meta: text of %d bytes does not fit", len(rest))
+			return unreadable, fmt.Errorf("read node meta: invalid string length %d", len(rest))
 		}
 		*text.into = string(rest[1 : 1+rest[0]])
 		rest = rest[1+rest[0]:]

@@ -53,27 +53,27 @@ func newMeters(registerer prometheus.Registerer) (*meters, error) {
 	}
 	in := counters("frames_in_total", "Frames received, by kind and frame version.", "kind", "version")
 	out := counters("frames_out_total", "Frames sent, by kind and frame version.", "kind", "version")
-	dropped := counters("dropped_total", "Frames or items that were dropped, by reason.", "reason")
+	dropped := counters("dropped_total", "Dropped frames or items, by reason.", "reason")
 	peers := prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: "waggle", Subsystem: "mesh", Name: "peers", Help: "Other brokers in the view, by state.",
+		Namespace: "waggle", Subsystem: "mesh", Name: "peers", Help: "Peers in the membership view, by state.",
 	}, []string{"state"})
 	m := &meters{
 		dropped:  make(map[string]prometheus.Counter),
-		gaps:     counter("gaps_total", "Losses noticed in the numbers of received frames."),
-		withheld: counter("wakes_withheld_total", "Wakes that were not sent to a peer, because it is not interested in the queue."),
-		fanouts:  counter("fanouts_total", "Items received without a tenant, meant for every tenant."),
+		gaps:     counter("gaps_total", "Gaps detected in the sequence numbers of received frames."),
+		withheld: counter("wakes_withheld_total", "Wake notifications not sent because the peer has no interest in the queue."),
+		fanouts:  counter("fanouts_total", "Items received without a tenant, which apply to all tenants."),
 		peers:    make(map[State]prometheus.Gauge),
 		unheard: prometheus.NewGauge(prometheus.GaugeOpts{
 			Namespace: "waggle", Subsystem: "mesh", Name: "unheard",
-			Help: "Live brokers in the registry that speak v2 and were not heard for 5 seconds.",
+			Help: "Live registered brokers that support v2 frames and from which no frame arrived for 5 seconds.",
 		}),
 		beacon: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: "waggle", Subsystem: "mesh", Name: "beacon_seconds",
-			Help:    "Time from sending a beacon to the echo of the last live peer.",
+			Help:    "Time from sending a beacon until the last live peer echoes it.",
 			Buckets: []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5},
 		}),
-		undecryptable: counter("undecryptable_total", "Packets and streams that no key of the ring decrypts."),
-		wrongLabel:    counter("wrong_label_total", "Packets and streams of another cluster, or of none."),
+		undecryptable: counter("undecryptable_total", "Packets and streams that no key in the keyring could decrypt."),
+		wrongLabel:    counter("wrong_label_total", "Packets and streams with a missing or foreign cluster label."),
 	}
 	for version := uint8(FrameMin); version <= FrameMax; version++ {
 		for _, kind := range kinds {

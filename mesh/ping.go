@@ -10,7 +10,7 @@ import (
 )
 
 // ErrNoEcho says that a peer did not answer a ping in time.
-var ErrNoEcho = errors.New("no answer")
+var ErrNoEcho = errors.New("no response")
 
 // Ping measures the time to a peer and back, by a packet of the library that is encrypted like every other. It waits
 // for half a second at most; the error is ErrNoEcho then. It works for peers of every frame version.

@@ -48,7 +48,7 @@ func listen(host string, port int, logger *log.Logger) (*sockets, error) {
 		if strings.Contains(err.Error(), "address already in use") {
 			return nil, fmt.Errorf("%w: %s", ErrAddressInUse, net.JoinHostPort(host, fmt.Sprint(port)))
 		}
-		return nil, fmt.Errorf("listen for the mesh: %w", err)
+		return nil, fmt.Errorf("open mesh listener: %w", err)
 	}
 	s := &sockets{NetTransport: inner, streams: make(chan net.Conn), open: make(map[*trackedConn]struct{})}
 	s.dialing, s.cancel = context.WithCancel(context.Background())

@@ -94,7 +94,7 @@ func (d *DB) EnsureQueues(ctx context.Context, queues []NewQueue, options []byte
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("make queues: %w", err)
+		return nil, fmt.Errorf("create queues: %w", err)
 	}
 	return d.FindQueues(ctx, names)
 }
@@ -151,13 +151,13 @@ func (d *DB) DiscoverFingerprints(ctx context.Context, discoveries []Discovery) 
 	}
 	rows, err := d.pool.Query(ctx, statement("discover_fingerprints"), tenants, namespaces, tasks)
 	if err != nil {
-		return nil, fmt.Errorf("look for other queues: %w", err)
+		return nil, fmt.Errorf("discover queues: %w", err)
 	}
 	out := make([]int64, len(discoveries))
 	var i int
 	var sum int64
 	if _, err = pgx.ForEachRow(rows, []any{&i, &sum}, func() error { out[i] = sum; return nil }); err != nil {
-		return nil, fmt.Errorf("look for other queues: %w", err)
+		return nil, fmt.Errorf("discover queues: %w", err)
 	}
 	return out, nil
 }
@@ -171,7 +171,7 @@ type TenantCounts struct {
 func (d *DB) CountTenant(ctx context.Context, tenant uuid.UUID) (c TenantCounts, err error) {
 	err = d.pool.QueryRow(ctx, statement("count_tenant"), [16]byte(tenant)).Scan(&c.Queues, &c.Partitions, &c.Groups)
 	if err != nil {
-		return c, fmt.Errorf("count what a tenant has: %w", err)
+		return c, fmt.Errorf("count tenant usage: %w", err)
 	}
 	return c, nil
 }
@@ -195,7 +195,7 @@ func (d *DB) EnsurePartitions(ctx context.Context, partitions []PartitionName) (
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("make partitions: %w", err)
+		return nil, fmt.Errorf("create partitions: %w", err)
 	}
 	return d.FindPartitions(ctx, partitions)
 }
@@ -248,7 +248,7 @@ func (d *DB) Configure(ctx context.Context, queue NewQueue, merge func(stored Qu
 }
 
 // errQueueVanished is a queue deleted between two statements of one transaction.
-var errQueueVanished = errors.New("queue vanished")
+var errQueueVanished = errors.New("queue was deleted concurrently")
 
 // DeleteQueue removes the queue with its partitions, cursors, groups and dead letters; the leader purges its
 // segments. It reports the row id, or 0 when there was none.

@@ -7,7 +7,7 @@ import (
 )
 
 // errClash says that ids of a shared flush stand in what others have appended: it was rolled back.
-var errClash = errors.New("ids stand in what others appended")
+var errClash = errors.New("transaction ids conflict with a concurrent append")
 
 // recordID is the part of an append that stands for one record.
 type recordID [16]byte

@@ -42,7 +42,7 @@ func (p *Partitions) Clean(ctx context.Context, idle time.Duration) (rows int64,
 		return 0, true, nil
 	}
 	if err != nil {
-		err = fmt.Errorf("look for idle partitions: %w", err)
+		err = fmt.Errorf("find idle partitions: %w", err)
 		if p.at, err = p.fenced.db.goPast(ctx, &p.failures, "walk_past", p.at, err); err != nil {
 			return 0, false, err
 		}
@@ -60,7 +60,7 @@ func (p *Partitions) Clean(ctx context.Context, idle time.Duration) (rows int64,
 			continue
 		}
 		if err != nil && (!statementTimedOut(err) || !p.failures.pass(ctx, err)) {
-			return rows, false, fmt.Errorf("take idle partitions away: %w", err)
+			return rows, false, fmt.Errorf("delete idle partitions: %w", err)
 		}
 		found, p.at = found[len(batch):], batch[len(batch)-1]
 	}

@@ -213,7 +213,7 @@ func TestSeeksAndDeletedGroupsAreCountedAtOnce(t *testing.T) {
 // The first look at a cold cache, or at a partition with a damaged or bloated log, takes longer than a job's statement may.
 func TestIdlePartitionsBehindASlowOneAreTakenAway(t *testing.T) {
 	t.Parallel()
-	for table, says := range map[string]string{"log_start": "look for idle partitions", "cursor": "statement timeout"} {
+	for table, says := range map[string]string{"log_start": "find idle partitions", "cursor": "statement timeout"} {
 		t.Run(table, func(t *testing.T) {
 			t.Parallel()
 			b := newLog(t, "{}")
@@ -249,5 +249,5 @@ func TestStatisticsWalkPastAPartitionThatIsSlowAlone(t *testing.T) {
 		_, err = statistics.Pass(b.ctx)
 		failed = errors.Join(failed, err)
 	}
-	require.ErrorContains(t, failed, "walk partitions")
+	require.ErrorContains(t, failed, "scan partitions")
 }

@@ -1,3 +1,6 @@
-// Package pg is the only package that knows SQL. Each statement stands in a .sql file beside the function that runs
-// it. Nothing here decides what a broker does: callers hand in what they know, the database answers what is so.
+// Package pg is the broker's PostgreSQL access layer: connection pools, transactions and queries. It runs statements
+// and returns their results; the callers decide how a broker behaves.
+//
+// Each statement is a file sql/<area>/<name>.sql whose header names its caller and the locks it takes. Go code refers
+// to a statement by its base name, which must be unique across areas. A test rejects unknown names and unused files.
 package pg

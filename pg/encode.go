@@ -131,7 +131,7 @@ func (r *row) next(width int) []byte {
 	v := r.values[0]
 	r.values = r.values[1:]
 	if v != nil && width >= 0 && len(v) != width {
-		r.err = fmt.Errorf("%w: %d bytes where %d belong", errShort, len(v), width)
+		r.err = fmt.Errorf("%w: got %d bytes, expected %d", errShort, len(v), width)
 		return nil
 	}
 	return v

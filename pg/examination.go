@@ -254,7 +254,7 @@ func (e *Examination) median(ctx context.Context, name string) (time.Duration, e
 func one[T any](ctx context.Context, db querier, name string, scan func(pgx.CollectableRow) (T, error)) (T, error) {
 	rows, err := collect(ctx, db, name, scan)
 	if err == nil && len(rows) != 1 {
-		err = fmt.Errorf("%s: %d rows instead of one", name, len(rows))
+		err = fmt.Errorf("%s: got %d rows, expected one", name, len(rows))
 	}
 	if err != nil {
 		var none T

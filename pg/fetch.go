@@ -48,13 +48,13 @@ type Marks struct {
 func (d *DB) FetchMarks(ctx context.Context, partitions []int64) ([]Marks, error) {
 	rows, err := d.pool.Query(ctx, statement("fetch_marks"), partitions)
 	if err != nil {
-		return nil, fmt.Errorf("read marks: %w", err)
+		return nil, fmt.Errorf("read watermarks: %w", err)
 	}
 	out := make([]Marks, len(partitions))
 	var i int
 	var m Marks
 	if _, err = pgx.ForEachRow(rows, []any{&i, &m.Start, &m.High}, func() error { out[i] = m; return nil }); err != nil {
-		return nil, fmt.Errorf("read marks: %w", err)
+		return nil, fmt.Errorf("read watermarks: %w", err)
 	}
 	return out, nil
 }
@@ -100,7 +100,7 @@ func (d *DB) ChangedPartitions(ctx context.Context, queue int64, since time.Time
 		from = &since
 		var written int
 		if err := d.pool.QueryRow(ctx, statement("changed_count"), since, scanBelow).Scan(&written); err != nil {
-			return nil, fmt.Errorf("count what was written: %w", err)
+			return nil, fmt.Errorf("count changes: %w", err)
 		}
 		if written < scanBelow {
 			name = "changed_by_time"

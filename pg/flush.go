@@ -221,7 +221,7 @@ func (d *DB) Flush(ctx context.Context, f *Flush) (*Flushed, error) {
 	}
 	if time.Since(asked) > claimPatience && slices.ContainsFunc(f.Claims, func(c Claim) bool { return c.AutoAck }) {
 		conn.Release()
-		return nil, fmt.Errorf("%w: nobody may be there any more for what is claimed", errRolledBack)
+		return nil, fmt.Errorf("%w: auto-ack claim waited too long for a connection; the client may have disconnected", errRolledBack)
 	}
 	result, xid, err := f.run(ctx, conn.Conn().PgConn(), d.knows)
 	if errors.Is(err, errClash) {
@@ -577,7 +577,7 @@ func (f *Flush) readAnswers(pipeline *pgconn.Pipeline, claims splitClaims, resul
 		return err
 	}
 	if _, ok := answer.(*pgconn.PipelineSync); !ok {
-		return fmt.Errorf("%w: %T instead of the end of the flush", errShort, answer)
+		return fmt.Errorf("%w: got %T, expected the end of the flush", errShort, answer)
 	}
 	return nil
 }
@@ -590,7 +590,7 @@ func read(pipeline *pgconn.Pipeline, each func(*row)) error {
 	}
 	reader, ok := answer.(*pgconn.ResultReader)
 	if !ok {
-		return fmt.Errorf("%w: %T instead of rows", errShort, answer)
+		return fmt.Errorf("%w: got %T, expected rows", errShort, answer)
 	}
 	var misfit error
 	for reader.NextRow() {

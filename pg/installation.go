@@ -45,7 +45,7 @@ type Original struct {
 func (d *DB) EnsureInstallation(ctx context.Context) (Installation, error) {
 	_, err := d.pool.Exec(ctx, statement("installation_insert"), uuid.New(), [][]byte{schema.NewKey()}, schema.NewKey())
 	if err != nil {
-		return Installation{}, fmt.Errorf("make installation: %w", err)
+		return Installation{}, fmt.Errorf("create installation: %w", err)
 	}
 	found, here, err := d.readInstallation(ctx)
 	if err != nil || found.Home == here {

@@ -44,7 +44,7 @@ func (d *DB) SwitchJob(ctx context.Context, name string, on bool) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("switch job: %w", err)
+		return fmt.Errorf("enable or disable job: %w", err)
 	}
 	return nil
 }
@@ -59,7 +59,7 @@ func (d *DB) HurryJob(ctx context.Context, name string) (on bool, err error) {
 		return err
 	})
 	if err != nil {
-		return false, fmt.Errorf("hurry job: %w", err)
+		return false, fmt.Errorf("trigger job: %w", err)
 	}
 	return on, nil
 }

@@ -71,7 +71,7 @@ func DialLeader(ctx context.Context, config LeaderConfig) (*LeaderSession, error
 // broker knows more than this one.
 func (s *LeaderSession) TryLock(ctx context.Context, insist bool) (won, led, spared bool, err error) {
 	if s.won {
-		return false, false, false, errors.New("leader lock is held already, and would stack")
+		return false, false, false, errors.New("this session already holds the leader lock")
 	}
 	err = s.conn.QueryRow(ctx, statement("leader_try_lock"), leaderLockClass, s.instance, milliseconds(s.config.Lease), insist,
 		s.config.Knows.System, s.config.Knows.Record, schema.LiveWithin.Seconds()).Scan(&won, &led, &spared)
@@ -118,7 +118,7 @@ func (s *LeaderSession) bump(ctx context.Context, tx pgx.Tx) (epoch int64, timel
 		return 0, "", since, err
 	}
 	if _, err = tx.Exec(ctx, statement("leader_stamp"), epoch); err != nil {
-		return 0, "", since, fmt.Errorf("stamp epoch: %w", err)
+		return 0, "", since, fmt.Errorf("record leader heartbeat: %w", err)
 	}
 	return epoch, timeline, since, nil
 }
@@ -132,19 +132,19 @@ func (s *LeaderSession) Heartbeat(ctx context.Context) error {
 		s.epoch, s.config.StartID).Scan(&pid, &standby, &locked, &epoch, &ours, &stamped)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
-		return &LeadershipError{"the leader row is gone"}
+		return &LeadershipError{"the leader row is missing"}
 	case err != nil:
 		return err
 	case pid != s.pid:
-		return &LeadershipError{fmt.Sprintf("backend %d answers, not %d", pid, s.pid)}
+		return &LeadershipError{fmt.Sprintf("connected to backend %d, expected %d", pid, s.pid)}
 	case standby:
 		return &LeadershipError{"the server is in recovery"}
 	case !locked:
-		return &LeadershipError{"the advisory lock is gone"}
+		return &LeadershipError{"the advisory lock was lost"}
 	case epoch != s.epoch || !ours:
-		return &LeadershipError{fmt.Sprintf("epoch %d began after our %d, or is not ours", epoch, s.epoch)}
+		return &LeadershipError{fmt.Sprintf("the leader row (epoch %d) no longer matches this leadership term (epoch %d)", epoch, s.epoch)}
 	case !stamped:
-		return &LeadershipError{"the stamp belongs to another epoch"}
+		return &LeadershipError{"the heartbeat row belongs to another epoch"}
 	}
 	return nil
 }
@@ -174,7 +174,7 @@ func (s *LeaderSession) Unlock(ctx context.Context) error {
 	if s.epoch != 0 {
 		_, err := s.conn.Exec(ctx, statement("leader_vacate"), s.epoch, s.config.StartID)
 		if err != nil && !LockTimedOut(err) {
-			return fmt.Errorf("vacate leader row: %w", err)
+			return fmt.Errorf("clear leader row: %w", err)
 		}
 	}
 	var held bool
@@ -183,7 +183,7 @@ func (s *LeaderSession) Unlock(ctx context.Context) error {
 	}
 	s.won = false
 	if !held {
-		return &LeadershipError{"the advisory lock was gone"}
+		return &LeadershipError{"the advisory lock was already lost"}
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ type FencedError struct{ Wanted, Found Reign }
 
 // Error shows both reigns.
 func (e *FencedError) Error() string {
-	return fmt.Sprintf("fenced: the database is at timeline %s, epoch %d, start id %s; this leader is of timeline %s, epoch %d, start id %s",
+	return fmt.Sprintf("fenced: the database is at timeline %s, epoch %d, start id %s; this leader has timeline %s, epoch %d, start id %s",
 		e.Found.Timeline, e.Found.Epoch, e.Found.StartID, e.Wanted.Timeline, e.Wanted.Epoch, e.Wanted.StartID)
 }
 
@@ -82,7 +82,7 @@ func (f *Fenced) enter(ctx context.Context, tx pgx.Tx, watch string) error {
 		if errors.Is(err, pgx.ErrNoRows) {
 			return &FencedError{Wanted: f.reign}
 		}
-		return fmt.Errorf("enter fenced transaction: %w", err)
+		return fmt.Errorf("begin fenced transaction: %w", err)
 	}
 	if startID != nil {
 		found.StartID = *startID

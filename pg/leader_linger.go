@@ -44,7 +44,7 @@ func (d *DB) EndLeaderSession(ctx context.Context, b *LeaderBackend, unseen time
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("end leader session: %w", err)
+		return false, fmt.Errorf("terminate leader session: %w", err)
 	}
 	return ended, nil
 }

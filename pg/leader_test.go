@@ -258,7 +258,7 @@ func TestHeartbeatFindsOut(t *testing.T) {
 		won, _, _, err := b.dial("second", lease).TryLock(b.ctx, false)
 		require.NoError(t, err)
 		require.True(t, won)
-		require.ErrorContains(t, first.Heartbeat(b.ctx), "advisory lock is gone")
+		require.ErrorContains(t, first.Heartbeat(b.ctx), "advisory lock was lost")
 	})
 
 	t.Run("a backend that was ended", func(t *testing.T) {

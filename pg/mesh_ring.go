@@ -22,7 +22,7 @@ var ErrRingMoved = errors.New("the mesh keyring has changed")
 type UnrotatableError struct{ Reasons []string }
 
 func (e *UnrotatableError) Error() string {
-	return "the mesh key cannot be rotated by the cluster while brokers do not take it from the database: " +
+	return "the mesh key cannot be rotated until all brokers load their keys from the database: " +
 		strings.Join(e.Reasons, "; ")
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // ErrUnknownOutcome says that nobody can tell any more whether the flush was committed.
-var ErrUnknownOutcome = errors.New("outcome of the commit is unknown")
+var ErrUnknownOutcome = errors.New("commit outcome is unknown")
 
 // outcomePatience is how long a lost commit is asked for while the server is away or still busy with it.
 const outcomePatience = 15 * time.Second
@@ -138,7 +138,7 @@ func (f *Flush) written(ctx context.Context, db querier, in doubt, result *Flush
 	}
 	for partition := range emptied {
 		if missing[partition] > 0 {
-			return wrote, fmt.Errorf("%w: retention was at the partition since", ErrUnknownOutcome)
+			return wrote, fmt.Errorf("%w: retention has since modified the partition", ErrUnknownOutcome)
 		}
 	}
 	return wrote, nil

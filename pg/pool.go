@@ -199,7 +199,7 @@ func (d *DB) acquire(ctx context.Context, pool *pgxpool.Pool, history History) (
 		_ = conn.Conn().Close(ctx)
 	}
 	conn.Release()
-	return nil, fmt.Errorf("%w: the history of the database is another one", errRolledBack)
+	return nil, fmt.Errorf("%w: the database server or its timeline changed", errRolledBack)
 }
 
 // await has patience with a server that is away.
@@ -266,7 +266,7 @@ func prepareFlush(ctx context.Context, conn *pgx.Conn) error {
 		return err
 	}
 	if _, err := conn.Exec(ctx, statement("flush_limit"), pgx.QueryExecModeExec); err != nil {
-		return fmt.Errorf("limit flushes: %w", err)
+		return fmt.Errorf("set flush timeout: %w", err)
 	}
 	prepared := make(map[string]*pgconn.StatementDescription, len(flushStatements))
 	for _, name := range flushStatements {

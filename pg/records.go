@@ -56,7 +56,7 @@ func (r *Records) Run(ctx context.Context) (rows int64, more bool, err error) {
 	if r.queue == 0 {
 		found, err := r.pick(ctx)
 		if err != nil {
-			return 0, false, fmt.Errorf("look for queues to rewrite: %w", err)
+			return 0, false, fmt.Errorf("find queues to rewrite: %w", err)
 		}
 		if !found {
 			err, r.failed, r.failure = r.failure, nil, nil
@@ -135,7 +135,7 @@ type unreadableError struct {
 }
 
 func (e *unreadableError) Error() string {
-	return fmt.Sprintf("the segment at offset %d of partition %d does not decode, so its queue keeps its read floor: %v", e.offset, e.partition, e.err)
+	return fmt.Sprintf("cannot decode the segment at offset %d of partition %d, so the queue's read floor is unchanged: %v", e.offset, e.partition, e.err)
 }
 
 func (e *unreadableError) Unwrap() error { return e.err }

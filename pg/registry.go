@@ -75,7 +75,7 @@ func (d *DB) Admit(ctx context.Context, r Registration) error {
 		if r.Keys.Source == KeysFromDatabase {
 			var ring int64
 			if err := tx.QueryRow(ctx, statement("registry_ring")).Scan(&ring); err != nil {
-				return fmt.Errorf("read number of mesh keyring: %w", err)
+				return fmt.Errorf("read mesh keyring version: %w", err)
 			}
 			if ring != r.Keys.Ring {
 				return ErrRingMoved
@@ -87,7 +87,7 @@ func (d *DB) Admit(ctx context.Context, r Registration) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("admit broker: %w", err)
+		return fmt.Errorf("register broker: %w", err)
 	}
 	return nil
 }

@@ -162,7 +162,7 @@ func (r *Retention) Run(ctx context.Context) (RetentionReport, error) {
 			return report, nil
 		}
 		if err != nil {
-			err = fmt.Errorf("look for retention candidates: %w", err)
+			err = fmt.Errorf("find retention candidates: %w", err)
 			if r.swept, err = r.fenced.db.goPast(ctx, &r.sweeping, "walk_past", r.swept, err); err != nil {
 				return report, err
 			}
@@ -422,7 +422,7 @@ func (r *Retention) forgetPage(ctx context.Context) (rows int64, last bool, err 
 		return 0, false, nil
 	}
 	if err != nil {
-		err = fmt.Errorf("look for forgettable ids: %w", err)
+		err = fmt.Errorf("find expired deduplication ids: %w", err)
 		r.forgotten, err = r.fenced.db.goPast(ctx, &r.forgetting, "forget_past", r.forgotten, err)
 		return 0, err == nil && r.forgotten == 0, err
 	}
@@ -436,7 +436,7 @@ func (r *Retention) forgetPage(ctx context.Context) (rows int64, last bool, err 
 			return err
 		})
 		if err != nil {
-			err = fmt.Errorf("forget ids of partition %d: %w", partition, err)
+			err = fmt.Errorf("delete expired deduplication ids of partition %d: %w", partition, err)
 			if !r.forgetting.pass(ctx, err) {
 				return rows, false, err
 			}

@@ -459,7 +459,7 @@ func TestRetentionGoesPastAPartitionThatIsSlowAlone(t *testing.T) {
 		report, err = retention.Run(b.ctx)
 		emptied, more = emptied+report.Emptied, report.More
 	}
-	require.ErrorContains(t, err, "look for retention candidates")
+	require.ErrorContains(t, err, "find retention candidates")
 	require.EqualValues(t, 1, emptied)
 }
 
@@ -482,7 +482,7 @@ func TestForgetGoesPastAPartitionThatIsSlowAlone(t *testing.T) {
 		rows, more, err = retention.Forget(b.ctx)
 		forgotten += rows
 	}
-	require.ErrorContains(t, err, "look for forgettable ids")
+	require.ErrorContains(t, err, "find expired deduplication ids")
 	require.EqualValues(t, 1, forgotten)
 }
 

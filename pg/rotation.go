@@ -56,15 +56,15 @@ func (b *Broker) LacksRing(number int64) string {
 	case b.Mesh == "":
 		return ""
 	case b.Keys.Source == "":
-		return "its build does not understand rotation: upgrade it, or stop it"
+		return "its build does not support key rotation: upgrade or stop it"
 	case b.Keys.Source == KeysFromFile:
 		return "its keys come from a file (--mesh-key-file)"
 	case b.Keys.Source == KeysOff:
 		return "its mesh is not encrypted (--mesh-encryption=off)"
 	case b.Keys.Ring < number:
-		text := fmt.Sprintf("it works with ring %d and has not confirmed ring %d yet", b.Keys.Ring, number)
+		text := fmt.Sprintf("it uses keyring %d and has not confirmed keyring %d yet", b.Keys.Ring, number)
 		if b.SeenAgo > LiveWithin/2 {
-			text += fmt.Sprintf("; it was last heard %v ago, and after %v it does not count any more", b.SeenAgo.Round(time.Second), LiveWithin)
+			text += fmt.Sprintf("; its last heartbeat was %v ago, and it is ignored after %v", b.SeenAgo.Round(time.Second), LiveWithin)
 		}
 		return text
 	}

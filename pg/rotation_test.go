@@ -85,8 +85,8 @@ func TestWhoBlocksARotationIsSaidWithTheReason(t *testing.T) {
 	silent.SeenAgo = 20 * time.Second
 	for says, holder := range map[string]pg.Broker{
 		"":                                 broker("a", "m", pg.KeysFromDatabase, 4),
-		"has not confirmed ring 4 yet":     broker("a", "m", pg.KeysFromDatabase, 3),
-		"does not understand rotation":     broker("a", "m", "", 0),
+		"has not confirmed keyring 4 yet":  broker("a", "m", pg.KeysFromDatabase, 3),
+		"does not support key rotation":    broker("a", "m", "", 0),
 		"last heard 20s ago":               silent,
 		"--mesh-key-file":                  broker("a", "m", pg.KeysFromFile, 0),
 		"not encrypted (--mesh-encryption": broker("a", "m", pg.KeysOff, 0),

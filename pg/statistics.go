@@ -240,7 +240,7 @@ func (s *Statistics) appended(ctx context.Context, since *time.Time, safe time.T
 		var more bool
 		row := s.db.pool.QueryRow(ctx, statement("statistics_appended"), *since, limit)
 		if err := row.Scan(&partitions, &last, &more); err != nil {
-			return safe, fmt.Errorf("look for new segments: %w", err)
+			return safe, fmt.Errorf("find new segments: %w", err)
 		}
 		if more && !last.After(*since) {
 			continue // that many at one instant: a longer look gets past it
@@ -264,7 +264,7 @@ func (s *Statistics) touched(ctx context.Context, report *StatisticsReport) erro
 	for seen := 0; seen < statisticsTouched; {
 		var rows, partitions []int64
 		if err := s.db.pool.QueryRow(ctx, statement("statistics_pick"), s.upto, s.batch).Scan(&rows, &partitions); err != nil {
-			return fmt.Errorf("pick touched partitions: %w", err)
+			return fmt.Errorf("select changed partitions: %w", err)
 		}
 		if len(rows) == 0 {
 			s.upto = 0
@@ -278,7 +278,7 @@ func (s *Statistics) touched(ctx context.Context, report *StatisticsReport) erro
 			return err
 		})
 		if err != nil {
-			return fmt.Errorf("forget touched partitions: %w", err)
+			return fmt.Errorf("clear changed partitions: %w", err)
 		}
 		if seen += len(rows); endsSoon(ctx) {
 			break
@@ -307,7 +307,7 @@ func (s *Statistics) walk(ctx context.Context, after int64, page int, report *St
 			continue
 		}
 		if err != nil {
-			next, err = s.db.goPast(ctx, &s.failures, "walk_past", after, fmt.Errorf("walk partitions: %w", err))
+			next, err = s.db.goPast(ctx, &s.failures, "walk_past", after, fmt.Errorf("scan partitions: %w", err))
 			return next, err == nil && next == 0, err
 		}
 		if time.Since(began) < quickCount {
@@ -339,7 +339,7 @@ func (s *Statistics) count(ctx context.Context, partitions []int64, rests bool, 
 		}
 		partitions = partitions[len(batch):]
 		if err != nil {
-			err = fmt.Errorf("count partitions from %d on: %w", batch[0], err)
+			err = fmt.Errorf("count partitions starting at %d: %w", batch[0], err)
 			if !slow || !s.failures.pass(ctx, err) {
 				return err
 			}

@@ -216,7 +216,7 @@ func TestStatisticsGoPastAPartitionThatCannotBeCounted(t *testing.T) {
 		create trigger slow before update on waggle.partition_stat for each row when (new.partition_id = %d) execute function waggle.slow()`, b.partition))
 	b.exec("update waggle.statistics_pass set pass_at = null")
 	_, err := b.fenced.Statistics().Pass(b.ctx)
-	require.ErrorContains(t, err, fmt.Sprintf("partitions from %d on", b.partition))
+	require.ErrorContains(t, err, fmt.Sprintf("partitions starting at %d", b.partition))
 	require.Equal(t, 9, b.count("from waggle.partition_stat where messages = 10"))
 	require.Zero(t, b.count("from waggle.touched"))
 	require.Equal(t, 1, b.count("from waggle.statistics_pass where pass_at is not null"), "the next pass goes on from here")

@@ -110,13 +110,13 @@ func (d *DB) StreamState(ctx context.Context, f StateFilter) ([]StateRow, error)
 func (t *BundleTx) HoldStream(query, tenant uuid.UUID, partition int64) (found bool, err error) {
 	rows, err := t.conn.Query(t.ctx, statement("stream_query_hold"), [16]byte(query), [16]byte(tenant), partition)
 	if err != nil {
-		return false, fmt.Errorf("hold stream: %w", err)
+		return false, fmt.Errorf("lock stream: %w", err)
 	}
 	for rows.Next() {
 		found = true
 	}
 	if err := rows.Err(); err != nil {
-		return false, fmt.Errorf("hold stream: %w", err)
+		return false, fmt.Errorf("lock stream: %w", err)
 	}
 	return found, nil
 }

@@ -124,7 +124,7 @@ func Unreachable(err error) bool {
 }
 
 // errUnprepared says that a new connection ended before it could be used, as happens with each one to a pooler whose server is away.
-var errUnprepared = errors.New("connection ended while it was prepared")
+var errUnprepared = errors.New("connection closed during setup")
 
 // collect reads every row of a query in one place.
 func collect[T any](ctx context.Context, db querier, name string, scan func(pgx.CollectableRow) (T, error), args ...any) ([]T, error) {

@@ -26,7 +26,7 @@ func (d *DB) goPast(ctx context.Context, failures *walkFailures, name string, at
 		return at, err
 	}
 	if err := d.pool.QueryRow(ctx, statement(name), at).Scan(&next); err != nil {
-		return at, fmt.Errorf("go past a slow partition: %w", err)
+		return at, fmt.Errorf("skip slow partition: %w", err)
 	}
 	return next, nil
 }

@@ -1,6 +1,6 @@
-// Package meshtest is a network of brokers in one process, for tests of the mesh and of what uses it.
+// Package meshtest simulates a network of brokers in one process, for tests of the mesh and its callers.
 //
-// [Network] carries packets and streams between transports without sockets. It loses, delays and cuts them on
-// demand, and works under testing/synctest, so that minutes of a mesh's life pass in no time. [Registry] stands in
-// for the broker registry, [Recorder] for the broker that takes hints.
+// [Network] carries packets and streams between transports without sockets, and injects loss, delay and partitions. It
+// works under testing/synctest, so tests run in virtual time. [Registry] is a fake broker registry, and [Recorder]
+// records the hints that a broker would receive.
 package meshtest

@@ -31,7 +31,7 @@ func chooseAccount(dir string) (account, error) {
 			continue
 		}
 		if err != nil {
-			return account{}, fmt.Errorf("look at server folder: %w", err)
+			return account{}, fmt.Errorf("stat server directory: %w", err)
 		}
 		if owner := info.Sys().(*syscall.Stat_t); owner.Uid != 0 {
 			return account{name: fmt.Sprintf("uid %d", owner.Uid), uid: int(owner.Uid), gid: int(owner.Gid), foreign: true}, nil
@@ -48,8 +48,7 @@ func chooseAccount(dir string) (account, error) {
 			return account{name: name, uid: uid, gid: gid, foreign: true}, nil
 		}
 	}
-	return account{}, errors.New("PostgreSQL does not run as root and there is no account postgres or nobody to run it under; " +
-		"create one or start as an ordinary user")
+	return account{}, errors.New("PostgreSQL cannot run as root, and neither the postgres nor the nobody account exists; create one or run as a non-root user")
 }
 
 // own gives a path to the account.
@@ -58,7 +57,7 @@ func (a account) own(path string) error {
 		return nil
 	}
 	if err := os.Chown(path, a.uid, a.gid); err != nil {
-		return fmt.Errorf("give %s to %s: %w", path, a.name, err)
+		return fmt.Errorf("change owner of %s to %s: %w", path, a.name, err)
 	}
 	return nil
 }
@@ -71,10 +70,10 @@ func (a account) admit(dir string) error {
 	}
 	info, err := os.Stat(dir)
 	if err != nil {
-		return fmt.Errorf("look at server folder: %w", err)
+		return fmt.Errorf("stat server directory: %w", err)
 	}
 	if err := os.Chmod(dir, info.Mode().Perm()|0o011); err != nil {
-		return fmt.Errorf("open server folder to %s: %w", a.name, err)
+		return fmt.Errorf("grant %s access to server directory: %w", a.name, err)
 	}
 	return nil
 }
@@ -87,7 +86,7 @@ func (a account) reaches(dir string) (bool, error) {
 	for parent := filepath.Dir(dir); ; parent = filepath.Dir(parent) {
 		info, err := os.Stat(parent)
 		if err != nil {
-			return false, fmt.Errorf("look at parent folder: %w", err)
+			return false, fmt.Errorf("stat parent directory: %w", err)
 		}
 		owner, mode := info.Sys().(*syscall.Stat_t), info.Mode().Perm()
 		passable := mode&0o001 != 0
@@ -131,12 +130,12 @@ func (a account) open(dir string) (entrance, error) {
 		return entrance{path: dir}, nil
 	}
 	if _, err := os.Stat("/proc/self/fd"); err != nil {
-		return entrance{}, fmt.Errorf("the account %s, under which PostgreSQL has to run because we are root, cannot enter %s; "+
-			"choose a folder all of whose parents are open to others (chmod o+x), or start as an ordinary user", a.name, dir)
+		return entrance{}, fmt.Errorf("PostgreSQL cannot run as root, and its account %s cannot access %s; "+
+			"make all parent directories searchable (chmod o+x), choose another directory, or run as a non-root user", a.name, dir)
 	}
 	handle, err := os.Open(dir)
 	if err != nil {
-		return entrance{}, fmt.Errorf("open server folder: %w", err)
+		return entrance{}, fmt.Errorf("open server directory: %w", err)
 	}
 	return entrance{path: fmt.Sprintf("/proc/self/fd/%d", inherited), handle: handle}, nil
 }

@@ -38,11 +38,11 @@ func dataMajor(dir string) (int, error) {
 		return 0, nil
 	}
 	if err != nil {
-		return 0, fmt.Errorf("read version of the data: %w", err)
+		return 0, fmt.Errorf("read data directory version: %w", err)
 	}
 	major, err := strconv.Atoi(strings.TrimSpace(string(text)))
 	if err != nil {
-		return 0, fmt.Errorf("read version of the data in %s: %w", dir, err)
+		return 0, fmt.Errorf("read data directory version in %s: %w", dir, err)
 	}
 	return major, nil
 }
@@ -55,7 +55,7 @@ func (s *Server) initialise(ctx context.Context, in entrance, server programs) e
 		return fmt.Errorf("remove unfinished data directory: %w", err)
 	}
 	if err := os.Mkdir(fresh, 0o700); err != nil {
-		return fmt.Errorf("make data directory: %w", err)
+		return fmt.Errorf("create data directory: %w", err)
 	}
 	if err := s.account.own(fresh); err != nil {
 		return err
@@ -82,7 +82,7 @@ func (s *Server) initialise(ctx context.Context, in entrance, server programs) e
 		return fmt.Errorf("write password: %w", err)
 	}
 	if err := os.Rename(fresh, filepath.Join(s.dir, "data")); err != nil {
-		return fmt.Errorf("put data directory in place: %w", err)
+		return fmt.Errorf("rename data directory: %w", err)
 	}
 	return nil
 }
@@ -112,7 +112,7 @@ func (s *Server) runInitdb(ctx context.Context, in entrance, server programs, ar
 func readPassword(dir string) (string, error) {
 	text, err := os.ReadFile(filepath.Join(dir, "password"))
 	if err != nil {
-		return "", fmt.Errorf("read password of the server: %w", err)
+		return "", fmt.Errorf("read server password: %w", err)
 	}
 	return strings.TrimSpace(string(text)), nil
 }

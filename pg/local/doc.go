@@ -1,21 +1,21 @@
-// Package local runs a private PostgreSQL server for one user of one machine: for `waggle dev` and for tests. It is not
-// a way to run PostgreSQL in production.
+// Package local runs a private, single-user PostgreSQL server for `waggle dev` and for tests. It is not for production
+// use.
 //
-// What it promises. The server listens on 127.0.0.1 only, asks for a random password, and keeps everything it has in one
-// folder: the data survives a restart with the same folder, and removing the folder removes the server. A folder belongs
-// to one process at a time. Whatever an earlier process left behind after a kill -9, a stale lock file or a server that
-// still runs, does not prevent the next start: such a server is shut down cleanly first.
+// The server listens only on 127.0.0.1, requires a random password, and stores all its state in one directory. Data
+// survives a restart with the same directory; deleting the directory deletes the server. Only one process can use a
+// directory at a time. A stale lock file or an orphaned server left by kill -9 does not prevent the next start: the
+// orphan is shut down cleanly first.
 //
-// The folder:
+// Directory layout:
 //
-//	lock        held (flock) by the process that owns the server; says its pid
-//	data/       the data directory; made under the name data.new and renamed when complete
-//	password    of the superuser, readable by us alone
-//	server.log  what the server says
+//	lock        held (flock) by the process that owns the server; contains its pid
+//	data/       the data directory; created as data.new and renamed when complete
+//	password    the superuser password, readable only by its owner
+//	server.log  the server log
 //
-// The server is a child in a process group of its own, so that Ctrl-C in a terminal reaches us and not it: whoever started
-// it decides that it stops last.
+// The server is a child process in its own process group. Ctrl-C in a terminal therefore reaches only the parent, which
+// can stop the server last.
 //
-// PostgreSQL refuses to run as root. For root the server runs under the account that owns the folder, or "postgres", or
-// "nobody"; account.go tells how that account gets at a folder below a closed one such as /root.
+// PostgreSQL refuses to run as root. When started by root, the server runs as the directory's owner, "postgres" or
+// "nobody". See account.go for how that account accesses a directory below a restricted one such as /root.
 package local

@@ -40,7 +40,7 @@ func (s *Server) launch(ctx context.Context, in entrance, server programs) error
 		s.abandon()
 		tail := s.logTail(mark)
 		if ctx.Err() != nil || attempt == 50 || !passes(tail) {
-			return fmt.Errorf("start PostgreSQL in %s: %w; its log says: %s", s.dir, err, lastLines(tail))
+			return fmt.Errorf("start PostgreSQL in %s: %w; server log: %s", s.dir, err, lastLines(tail))
 		}
 		select {
 		case <-ctx.Done():
@@ -80,7 +80,7 @@ func (s *Server) spawn(in entrance, server programs, port int) (mark int64, err 
 	defer log.Close()
 	info, err := log.Stat()
 	if err != nil {
-		return 0, fmt.Errorf("look at server log: %w", err)
+		return 0, fmt.Errorf("inspect server log: %w", err)
 	}
 	process := s.account.command(in, server.postgres(), s.arguments(in, port)...)
 	process.Stdout, process.Stderr = log, log
@@ -96,7 +96,7 @@ func (s *Server) spawn(in entrance, server programs, port int) (mark int64, err 
 func (s *Server) reap(process *exec.Cmd, done chan struct{}) {
 	err := process.Wait()
 	if err != nil {
-		s.err = fmt.Errorf("the PostgreSQL server ended: %w", err)
+		s.err = fmt.Errorf("the PostgreSQL server exited: %w", err)
 	}
 	close(done)
 }
@@ -123,7 +123,7 @@ func (s *Server) awaitReady(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("it did not become ready: %w", err)
+			return fmt.Errorf("server did not become ready: %w", err)
 		case <-s.done:
 			return s.endedEarly()
 		case <-time.After(pause):
@@ -136,7 +136,7 @@ func (s *Server) endedEarly() error {
 	if s.err != nil {
 		return s.err
 	}
-	return errors.New("the PostgreSQL server ended")
+	return errors.New("the PostgreSQL server exited")
 }
 
 func (s *Server) ensureDatabase(ctx context.Context) error {

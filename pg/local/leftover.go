@@ -26,7 +26,7 @@ type InUseError struct {
 }
 
 func (e *InUseError) Error() string {
-	return fmt.Sprintf("the PostgreSQL server in %s is in use by process %d; stop that one or choose another folder", e.Dir, e.PID)
+	return fmt.Sprintf("the PostgreSQL server in %s is in use by process %d; stop that process or choose another directory", e.Dir, e.PID)
 }
 
 // takeLock makes us the owner of the folder until the file is closed. The kernel lets go of it when we die.
@@ -48,7 +48,7 @@ func takeLock(dir string) (*os.File, error) {
 	}
 	if err != nil {
 		file.Close()
-		return nil, fmt.Errorf("lock server folder: %w", err)
+		return nil, fmt.Errorf("lock server directory: %w", err)
 	}
 	return file, nil
 }
@@ -89,13 +89,13 @@ func stopLeftover(ctx context.Context, dir string, logger *zap.Logger) error {
 	logger.Info("stopping a postgres server that outlived its owner", zap.Int("pid", pid), zap.String("dir", dir))
 	for _, step := range shutdownSteps {
 		if err := syscall.Kill(pid, step.signal); err != nil && !errors.Is(err, syscall.ESRCH) {
-			return fmt.Errorf("stop leftover server %d: %w", pid, err)
+			return fmt.Errorf("stop orphaned server %d: %w", pid, err)
 		}
 		if waitGone(ctx, pid, step.wait) {
 			return nil
 		}
 	}
-	return fmt.Errorf("the leftover PostgreSQL server %d in %s does not end", pid, dir)
+	return fmt.Errorf("orphaned PostgreSQL server %d in %s did not exit; stop it manually", pid, dir)
 }
 
 // shutdownSteps: fast (roll back, write a checkpoint), immediate (recover at the next start), then no more asking.

@@ -42,9 +42,9 @@ type NotInstalledError struct {
 func (e *NotInstalledError) Error() string {
 	var text strings.Builder
 	if e.Want > 0 {
-		fmt.Fprintf(&text, "the data was written by PostgreSQL %d and its server programs were not found", e.Want)
+		fmt.Fprintf(&text, "the data was written by PostgreSQL %d, whose server binaries were not found", e.Want)
 	} else {
-		fmt.Fprintf(&text, "no PostgreSQL server %d or newer was found on PATH or in the usual folders", MinMajor)
+		fmt.Fprintf(&text, "no PostgreSQL server %d or newer was found on PATH or in the standard directories", MinMajor)
 	}
 	if len(e.Found) > 0 {
 		fmt.Fprintf(&text, " (found only %s)", strings.Join(e.Found, ", "))
@@ -166,5 +166,5 @@ func installHint(want int) string {
 			return manager.command
 		}
 	}
-	return fmt.Sprintf("your system's package of the PostgreSQL server, %d or newer", version)
+	return fmt.Sprintf("your system's package manager (PostgreSQL server %d or newer)", version)
 }

@@ -70,13 +70,13 @@ func Start(ctx context.Context, options Options) (*Server, error) {
 	defer cancel()
 	dir, err := filepath.Abs(options.Dir)
 	if err != nil {
-		return nil, fmt.Errorf("resolve server folder: %w", err)
+		return nil, fmt.Errorf("resolve server directory: %w", err)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make server folder: %w", err)
+		return nil, fmt.Errorf("create server directory: %w", err)
 	}
 	if dir, err = filepath.EvalSymlinks(dir); err != nil {
-		return nil, fmt.Errorf("resolve server folder: %w", err)
+		return nil, fmt.Errorf("resolve server directory: %w", err)
 	}
 	s := &Server{options: options, dir: dir, logger: options.Logger}
 	if s.lock, err = takeLock(dir); err != nil {
@@ -189,7 +189,7 @@ func (s *Server) end(ctx context.Context) error {
 		limit.Stop()
 		s.logger.Warn("postgres does not stop, asking harder", zap.String("code", "WG0702"), zap.Int("pid", s.PID()))
 	}
-	return fmt.Errorf("the PostgreSQL server %d does not end", s.PID())
+	return fmt.Errorf("PostgreSQL server %d did not exit; stop it manually", s.PID())
 }
 
 // Kill ends the server's main process with SIGKILL, as a crash would, and waits for that process. Its children notice and

@@ -70,7 +70,7 @@ func New(t testing.TB, chosen ...Option) *Database {
 	}
 	admin := connect(t, adminURL)
 	defer admin.Close(context.Background())
-	require.NoError(t, ensureRole(t.Context(), admin), "make role")
+	require.NoError(t, ensureRole(t.Context(), admin), "create role")
 	template := "template0"
 	if !o.empty {
 		var err error
@@ -115,13 +115,13 @@ func (d *Database) drop(t testing.TB, adminURL string, o options) {
 	defer admin.Close(ctx)
 	// A session reports its deadlocks when it ends, at the latest.
 	_, err = admin.Exec(ctx, "select pg_terminate_backend(pid, 5000) from pg_stat_activity where datname = $1", d.Name)
-	require.NoError(t, err, "end sessions of the test")
+	require.NoError(t, err, "terminate test sessions")
 	if !o.deadlocks {
 		var deadlocks int
 		err := admin.QueryRow(ctx, "select deadlocks from pg_stat_database where datname = $1", d.Name).Scan(&deadlocks)
 		require.NoError(t, err, "read deadlock count")
 		if deadlocks > 0 {
-			t.Errorf("%d deadlocks (40P01) happened in the test's database; the server's log says which statements met", deadlocks)
+			t.Errorf("%d deadlocks (40P01) occurred in the test database; see the server log for the statements", deadlocks)
 		}
 	}
 	_, err = admin.Exec(ctx, "drop database if exists "+quote(d.Name)+" with (force)")
@@ -199,7 +199,7 @@ func makeTemplate(ctx context.Context, admin *pgx.Conn, adminURL, name string) e
 		"create database " + quote(draft) + " template template0 owner " + Role,
 	} {
 		if _, err := admin.Exec(ctx, statement); err != nil {
-			return fmt.Errorf("make template: %w", err)
+			return fmt.Errorf("create template: %w", err)
 		}
 	}
 	if _, err := schema.Apply(ctx, asRole(withDatabase(adminURL, draft)), schema.Options{Build: "test"}); err != nil {
@@ -210,10 +210,10 @@ func makeTemplate(ctx context.Context, admin *pgx.Conn, adminURL, name string) e
 		return fmt.Errorf("close template: %w", err)
 	}
 	if _, err := admin.Exec(ctx, "select pg_terminate_backend(pid, 5000) from pg_stat_activity where datname = $1", draft); err != nil {
-		return fmt.Errorf("end sessions in template: %w", err)
+		return fmt.Errorf("terminate template sessions: %w", err)
 	}
 	if _, err := admin.Exec(ctx, "alter database "+quote(draft)+" rename to "+quote(name)); err != nil {
-		return fmt.Errorf("name template: %w", err)
+		return fmt.Errorf("rename template: %w", err)
 	}
 	return nil
 }

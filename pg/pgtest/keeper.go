@@ -107,15 +107,15 @@ func join() (string, error) {
 func sharedFolder() (folder, error) {
 	dir := filepath.Join(os.TempDir(), fmt.Sprintf("waggle-pgtest-%d", os.Getuid()))
 	if err := os.Mkdir(dir, 0o711); err != nil && !errors.Is(err, os.ErrExist) {
-		return "", fmt.Errorf("make folder: %w", err)
+		return "", fmt.Errorf("create directory: %w", err)
 	}
 	info, err := os.Lstat(dir)
 	if err != nil {
-		return "", fmt.Errorf("look at folder: %w", err)
+		return "", fmt.Errorf("stat directory: %w", err)
 	}
 	owner, ok := info.Sys().(*syscall.Stat_t)
 	if !ok || !info.IsDir() || int(owner.Uid) != os.Getuid() || info.Mode().Perm()&0o022 != 0 {
-		return "", fmt.Errorf("%s is not a folder that only we may write to; remove it", dir)
+		return "", fmt.Errorf("%s must be a directory writable only by this user; remove it", dir)
 	}
 	return folder(dir), nil
 }
@@ -146,7 +146,7 @@ func startKeeper(dir folder) (string, error) {
 	}
 	self, err := os.Executable()
 	if err != nil {
-		return "", fmt.Errorf("find own program: %w", err)
+		return "", fmt.Errorf("find test executable: %w", err)
 	}
 	log, err := os.OpenFile(filepath.Join(string(dir), "keeper.log"), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -177,11 +177,11 @@ func awaitServer(dir folder, started int) (string, error) {
 		var status syscall.WaitStatus
 		if ended, _ := syscall.Wait4(max(started, 1), &status, syscall.WNOHANG, nil); started != 0 && ended == started {
 			said, _ := os.ReadFile(filepath.Join(string(dir), "keeper.log"))
-			return "", fmt.Errorf("its keeper ended with code %d: %s", status.ExitStatus(), said)
+			return "", fmt.Errorf("keeper process exited with code %d: %s", status.ExitStatus(), said)
 		}
 		select {
 		case <-ctx.Done():
-			return "", fmt.Errorf("it did not become ready: %w", err)
+			return "", fmt.Errorf("server did not become ready: %w", err)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

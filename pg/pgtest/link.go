@@ -55,7 +55,7 @@ func (l *link) cut() {
 	})
 }
 
-// readClient follows the protocol message by message (manual, section 55.7), to see the statements.
+// readClient follows the protocol message by message (PostgreSQL manual, "Message Formats"), to see the statements.
 func (l *link) readClient(out chan<- piece) {
 	follow := follower{reader: l.client, statements: map[string]string{}, portals: map[string]string{}}
 	for {
@@ -195,7 +195,7 @@ func (f *follower) next() (message []byte, sql string, err error) {
 	}
 	length := int(binary.BigEndian.Uint32(message[header-4:])) - 4
 	if length < 0 || length > maxMessage {
-		return nil, "", errors.New("not a message of the protocol")
+		return nil, "", errors.New("invalid PostgreSQL protocol message")
 	}
 	message = append(message, make([]byte, length)...)
 	if _, err := io.ReadFull(f.reader, message[header:]); err != nil {

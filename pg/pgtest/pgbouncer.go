@@ -69,7 +69,7 @@ pool_mode = transaction
 		_ = pooler.Process.Signal(syscall.SIGKILL)
 		_ = pooler.Wait() // the state says it all
 		if t.Failed() {
-			t.Logf("the log of PgBouncer:\n%s", &log)
+			t.Logf("PgBouncer log:\n%s", &log)
 		}
 	})
 	require.Eventually(t, func() bool {
@@ -78,7 +78,7 @@ pool_mode = transaction
 			_ = conn.Close()
 		}
 		return err == nil
-	}, 10*time.Second, 20*time.Millisecond, "PgBouncer listens")
+	}, 10*time.Second, 20*time.Millisecond, "PgBouncer did not start listening")
 	target.Host = address
 	return target.String()
 }

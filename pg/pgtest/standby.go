@@ -60,7 +60,7 @@ func (s *Standby) CatchUp() {
 	require.Eventually(s.t, func() (there bool) {
 		err := standby.QueryRow(s.t.Context(), "select coalesce(pg_last_wal_replay_lsn() >= $1::pg_lsn, false)", written).Scan(&there)
 		return err == nil && there
-	}, time.Minute, 10*time.Millisecond, "the standby does not follow")
+	}, time.Minute, 10*time.Millisecond, "the standby did not catch up")
 }
 
 // Promote makes the standby a server that takes writes, on a timeline of its own.

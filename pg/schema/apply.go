@@ -179,7 +179,7 @@ func (a *applier) settle(ctx context.Context) error {
 		return err
 	}
 	if _, err := a.conn.Exec(ctx, noTimeoutSQL); err != nil {
-		return fmt.Errorf("lift statement timeout: %w", err)
+		return fmt.Errorf("disable statement timeout: %w", err)
 	}
 	return nil
 }
@@ -251,7 +251,7 @@ func (a *applier) ensureTrail(ctx context.Context) error {
 	}
 	if !hasTrail {
 		if _, err := a.conn.Exec(ctx, createTrailSQL); err != nil {
-			return fmt.Errorf("create schema trail: %w", err)
+			return fmt.Errorf("create migration history: %w", err)
 		}
 	}
 	return nil
@@ -315,7 +315,7 @@ func (a *applier) lockHolder(ctx context.Context) string {
 	var user, application, address string
 	err := a.conn.QueryRow(ctx, lockHolderSQL, Product, LockKey()).Scan(&pid, &user, &application, &address)
 	if err != nil {
-		return "a session that is not visible"
+		return "a session not visible to this role"
 	}
 	return fmt.Sprintf("pid %d, role %s, application %q, from %s", pid, user, application, address)
 }

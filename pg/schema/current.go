@@ -24,7 +24,7 @@ func Current(ctx context.Context, q Querier) (int, error) {
 	}
 	var versions []int
 	if err := q.QueryRow(ctx, readTrailSQL).Scan(&versions); err != nil {
-		return 0, fmt.Errorf("read schema trail: %w", err)
+		return 0, fmt.Errorf("read migration history: %w", err)
 	}
 	return Unbroken(versions), nil
 }
@@ -43,7 +43,7 @@ func ReadState(ctx context.Context, q Querier, build Build) (state State, err er
 
 func look(ctx context.Context, q Querier) (hasSchema, hasTrail bool, err error) {
 	if err := q.QueryRow(ctx, lookSQL).Scan(&hasSchema, &hasTrail); err != nil {
-		return false, false, fmt.Errorf("look for schema: %w", err)
+		return false, false, fmt.Errorf("check for schema: %w", err)
 	}
 	return hasSchema, hasTrail, nil
 }

@@ -1,26 +1,32 @@
-// Package schema holds the numbered steps of the database schema, applies them at boot, and decides whether a build and a
-// database fit each other.
+// Package schema contains the database migrations, applies them at startup, and checks that a build is compatible with
+// a database.
 //
-// Steps are files, steps/NNNN_name.sql, numbered from 1 without a gap in each of two scopes: system (control tables) and
-// queue (the record format of one queue). A step never changes once it was released, and each of its statements may be
-// repeated without harm: an apply that was killed begins its step again. A step is additive (older builds go on working), or
-// it raises the floor. The header says which:
+// # Migrations
+//
+// A migration (a step) is a file steps/NNNN_name.sql. Steps are numbered consecutively from 1 in each of two scopes:
+// system (control tables) and queue (a queue's record format). A released step never changes. Its statements must be
+// idempotent, because an interrupted step is rerun from the start. A step is either additive, so that older builds keep
+// working, or raises the floor, the minimum compatible version. The file header declares scope and kind:
 //
 //	-- scope: system
 //	-- kind: additive
 //
-// The trail, waggle.schema_step, records what was applied. The current version of a database is the end of the unbroken run
-// of recorded steps.
+// The table waggle.schema_step holds the migration history. A database's current version is the last of its
+// consecutively recorded steps.
 //
-// The gate (gate.go) is pure. A build needs a lowest version, and knows a highest; a database is at a current version, and
-// has a floor below which no build may run. A build that adds a floor-raising step n ships with needs < n; only a later
-// release may raise needs to n.
+// # Compatibility
 //
-// The shape (shape.go) is what tables look like after each step that this build may run on; a broker compares before it runs.
-// Indexes that no build needs for correctness are no steps: the leader builds them beside traffic (index.go). The format of a
-// queue's records moves by itself (records.go), under the same lock on the gate as the floor.
+// The version check (gate.go) is a pure function. It compares the lowest version a build requires and the highest it
+// supports with the database's current version and floor. A build that adds a floor-raising step n must require less
+// than n; only a later release may require n.
 //
-// The apply (apply.go) is serialised by an advisory lock, taken by polling: a session that waits for a lock holds a snapshot
-// back and cannot say whom it waits for. Each statement is a transaction of its own with a short lock_timeout, because a
-// DDL statement that waits for its lock stalls all traffic behind it.
+// At startup a broker also compares the tables with their expected definitions for the current step (shape.go). Indexes
+// that are not needed for correctness are not migrations: the leader builds them concurrently (index.go). A queue's
+// record format is migrated separately (records.go), under the same gate lock as floor changes.
+//
+// # Locking
+//
+// An advisory lock serializes migrations (apply.go). It is acquired by polling, because a session blocked on a lock
+// holds a snapshot open and cannot report its blocker. Statements run in short transactions with a short lock_timeout,
+// because DDL that waits for a lock blocks all traffic queued behind it.
 package schema

@@ -107,12 +107,12 @@ func (e *GateError) Error() string {
 			"start one broker of this build with WAGGLE_APPLY_SCHEMA=1 (the default), or run an earlier build",
 			e.Code, e.State.Current, e.Build.Version, e.Build.Needs)
 	case e.Scope == Queue:
-		return fmt.Sprintf("%s the database is newer than this build understands: records of format %d are in use%s and waggle %s reads "+
-			"up to format %d; run a build that knows format %d",
+		return fmt.Sprintf("%s the database is newer than this build understands: "+
+			"records of format %d are in use%s and waggle %s reads up to format %d; run a build that supports format %d",
 			e.Code, e.State.RecordFloor, e.queues(), e.Build.Version, e.Build.RecordKnows, e.State.RecordFloor)
 	default:
-		return fmt.Sprintf("%s the database is newer than this build understands: its floor is step %d and waggle %s knows steps up to %d; "+
-			"run a build that knows step %d",
+		return fmt.Sprintf("%s the database is newer than this build understands: "+
+			"its minimum compatible version (floor) is step %d and waggle %s supports steps up to %d; run a build that supports step %d",
 			e.Code, e.State.SystemFloor, e.Build.Version, e.Build.Knows, e.State.SystemFloor)
 	}
 }

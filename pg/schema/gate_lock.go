@@ -43,12 +43,12 @@ func (m *Migration) underGateLock(ctx context.Context, a *applier, do func(pgx.T
 			return err
 		}
 		if waited := time.Since(began); waited > m.options.gatePatience {
-			return &LockedError{What: "the gate", Waited: waited, Holders: inTheWay}
+			return &LockedError{What: "waggle.gate", Waited: waited, Holders: inTheWay}
 		}
 		m.options.Logger.Warn("the gate is locked, trying again", zap.String("code", "WG0027"), zap.Strings("holders", inTheWay))
 		select {
 		case <-ctx.Done():
-			return errors.Join(context.Cause(ctx), &LockedError{What: "the gate", Waited: time.Since(began), Holders: inTheWay})
+			return errors.Join(context.Cause(ctx), &LockedError{What: "waggle.gate", Waited: time.Since(began), Holders: inTheWay})
 		case <-time.After(gateLockTimeout + rand.N(gateLockTimeout)):
 		}
 	}

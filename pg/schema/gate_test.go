@@ -79,12 +79,12 @@ func TestCheckSaysWhatToDo(t *testing.T) {
 		"new": {
 			schema.State{Current: 7, SystemFloor: 6},
 			schema.CodeDatabaseNewer,
-			[]string{"newer than this build understands", "floor is step 6", "knows steps up to 5", "run a build that knows step 6"},
+			[]string{"newer than this build understands", "(floor) is step 6", "supports steps up to 5", "run a build that supports step 6"},
 		},
 		"new records": {
 			schema.State{Current: 7, SystemFloor: 1, RecordFloor: 3, QueuesAbove: []string{"orders", "mail"}},
 			schema.CodeDatabaseNewer,
-			[]string{"newer than this build understands", "format 3", "in orders, mail", "up to format 2", "knows format 3"},
+			[]string{"newer than this build understands", "format 3", "in orders, mail", "up to format 2", "supports format 3"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

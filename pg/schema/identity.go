@@ -46,7 +46,7 @@ func (m *Migration) NewIdentity(ctx context.Context) (before, after uuid.UUID, e
 		return before, after, err
 	}
 	if at.current < BuildNeeds {
-		return before, after, &RefusedError{fmt.Sprintf("the database is at step %d; `migrate up` brings it to the steps of this build first", at.current)}
+		return before, after, &RefusedError{fmt.Sprintf("the database is at step %d; run `migrate up` first", at.current)}
 	}
 	err = pgx.BeginFunc(ctx, m.conn, func(tx pgx.Tx) error {
 		members, err := m.members(ctx, tx)

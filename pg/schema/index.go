@@ -45,7 +45,7 @@ func Indexes() []Index {
 		}
 		statements, err := Split(string(text))
 		if err != nil || len(statements) != 1 {
-			panic(fmt.Sprintf("%s: one statement, please: %v", path, err)) // a test reads them
+			panic(fmt.Sprintf("%s: expected exactly one statement: %v", path, err)) // a test reads them
 		}
 		list = append(list, Index{Name: strings.TrimSuffix(strings.TrimPrefix(path, "indexes/"), ".sql"), SQL: statements[0].Text})
 	}
@@ -71,7 +71,7 @@ func AbsentIndexes(ctx context.Context, q interface {
 	}
 	rows, err := q.Query(ctx, indexLookSQL, names)
 	if err != nil {
-		return nil, fmt.Errorf("look for indexes: %w", err)
+		return nil, fmt.Errorf("list indexes: %w", err)
 	}
 	var name string
 	var invalid bool
@@ -81,7 +81,7 @@ func AbsentIndexes(ctx context.Context, q interface {
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("look for indexes: %w", err)
+		return nil, fmt.Errorf("list indexes: %w", err)
 	}
 	return absent, nil
 }
@@ -93,7 +93,7 @@ type RightsError struct {
 }
 
 func (e *RightsError) Error() string {
-	return fmt.Sprintf("this role may not build index %s; let the owner of the tables run: %s: %v", e.Index.Name, e.Index.SQL, e.Err)
+	return fmt.Sprintf("this role lacks the privilege to build index %s; run as the table owner: %s: %v", e.Index.Name, e.Index.SQL, e.Err)
 }
 
 func (e *RightsError) Unwrap() error { return e.Err }
@@ -122,7 +122,7 @@ func BuildIndexes(ctx context.Context, url string, logger *zap.Logger) (built in
 		return 0, err
 	}
 	if _, err := conn.Exec(ctx, noTimeoutSQL); err != nil {
-		return 0, fmt.Errorf("lift statement timeout: %w", err)
+		return 0, fmt.Errorf("disable statement timeout: %w", err)
 	}
 	absent, err := AbsentIndexes(ctx, conn)
 	if err != nil {

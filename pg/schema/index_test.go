@@ -70,5 +70,5 @@ func TestARoleThatMayNotBuildIndexesIsToldWhoMay(t *testing.T) {
 	_, err := schema.BuildIndexes(t.Context(), db.URL, zap.NewNop())
 	var rights *schema.RightsError
 	require.ErrorAs(t, err, &rights)
-	require.ErrorContains(t, err, "let the owner of the tables run: create index concurrently")
+	require.ErrorContains(t, err, "run as the table owner: create index concurrently")
 }

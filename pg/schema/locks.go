@@ -44,7 +44,7 @@ func (e *LockedError) Error() string {
 func holders(ctx context.Context, conn *pgx.Conn, relations []string, age time.Duration) (list []string, err error) {
 	rows, err := conn.Query(ctx, holdersSQL, relations, age.Seconds())
 	if err != nil {
-		return nil, fmt.Errorf("read who holds locks: %w", err)
+		return nil, fmt.Errorf("list lock holders: %w", err)
 	}
 	var pid int
 	var user, application, query string
@@ -58,7 +58,7 @@ func holders(ctx context.Context, conn *pgx.Conn, relations []string, age time.D
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read who holds locks: %w", err)
+		return nil, fmt.Errorf("list lock holders: %w", err)
 	}
 	return list, nil
 }
@@ -165,7 +165,7 @@ func (a *applier) executeGroup(ctx context.Context, file string, group []Stateme
 
 func (a *applier) gaveUp(relations, inTheWay []string, err error) error {
 	what := "waggle." + strings.Join(relations, ", waggle.")
-	return fmt.Errorf("%s %w (%w); end those sessions, or start again when they are gone: what was applied stays",
+	return fmt.Errorf("%s %w (%w); terminate those sessions or retry after they finish; changes already applied are kept",
 		CodeStatementBlocked, &LockedError{What: what, Waited: a.options.StatementPatience, Holders: inTheWay}, err)
 }
 
@@ -192,7 +192,7 @@ func (a *applier) waitForOldHolders(ctx context.Context, relations []string) err
 			return err
 		}
 		if time.Now().After(a.deadline) {
-			return a.gaveUp(relations, inTheWay, errors.New("their transactions are older than a second, so no lock was asked for"))
+			return a.gaveUp(relations, inTheWay, errors.New("no lock was requested because those transactions have been open for over a second"))
 		}
 		if !said {
 			said = true
@@ -217,7 +217,7 @@ func (a *applier) longestWait(ctx context.Context) (time.Duration, error) {
 	}
 	var live bool
 	if err := a.conn.QueryRow(ctx, liveBrokersSQL, LiveWithin.Seconds()).Scan(&live); err != nil {
-		return 0, fmt.Errorf("look for live brokers: %w", err)
+		return 0, fmt.Errorf("check for live brokers: %w", err)
 	}
 	if live {
 		return lastLockTimeout, nil

@@ -35,7 +35,7 @@ func TestAStatementThatStaysBlockedNamesItselfAndWhoIsInTheWay(t *testing.T) {
 	require.ErrorAs(t, err, &statement)
 	require.Regexp(t, `^schema step 0001_more.sql, statement at line 3 \(alter table waggle.dead_letter add column if not exists extra int\): `+
 		`WG0053 waggle.dead_letter could not be locked within 2s: held by pid \d+, role \S+, application "nightly report", `+
-		`transaction open for \d+\.\d s, last statement "select id from waggle.dead_letter" .*end those sessions`, err.Error())
+		`transaction open for \d+\.\d s, last statement "select id from waggle.dead_letter" .*terminate those sessions`, err.Error())
 	require.Zero(t, one[int](t, reader, locksHeld), "the lock of the apply is free")
 }
 

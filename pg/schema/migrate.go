@@ -127,12 +127,12 @@ func (e *BlockedError) Line(b Member) string {
 		return fmt.Sprintf("%s (version %s, seen %.0f s ago)", b.Name, b.Version, b.SeenAgo)
 	}
 	if e.Records {
-		return fmt.Sprintf("%s (version %s, reads record format %d and not %d, seen %.0f s ago)", b.Name, b.Version, b.RecordKnows, e.Needed, b.SeenAgo)
+		return fmt.Sprintf("%s (version %s, reads record format %d but not %d, seen %.0f s ago)", b.Name, b.Version, b.RecordKnows, e.Needed, b.SeenAgo)
 	}
 	if e.Down {
 		return fmt.Sprintf("%s (version %s, needs step %d, seen %.0f s ago)", b.Name, b.Version, b.Needs, b.SeenAgo)
 	}
-	return fmt.Sprintf("%s (version %s, knows step %d and not %d, seen %.0f s ago)", b.Name, b.Version, b.Knows, e.Needed, b.SeenAgo)
+	return fmt.Sprintf("%s (version %s, supports step %d but not %d, seen %.0f s ago)", b.Name, b.Version, b.Knows, e.Needed, b.SeenAgo)
 }
 
 // TargetError is a step, a record format or a queue that does not exist. Its text says what does.
@@ -263,7 +263,7 @@ func (m *Migration) Versions(ctx context.Context) ([]StepStatus, error) {
 	}
 	rows, err := m.conn.Query(ctx, migrateStepsSQL)
 	if err != nil {
-		return nil, fmt.Errorf("read schema trail: %w", err)
+		return nil, fmt.Errorf("read migration history: %w", err)
 	}
 	var applied StepStatus
 	_, err = pgx.ForEachRow(rows, []any{&applied.Scope, &applied.Version, &applied.Name, &applied.AppliedAt, &applied.AppliedBy}, func() error {
@@ -277,7 +277,7 @@ func (m *Migration) Versions(ctx context.Context) ([]StepStatus, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read schema trail: %w", err)
+		return nil, fmt.Errorf("read migration history: %w", err)
 	}
 	return list, nil
 }
@@ -300,11 +300,11 @@ func (m *Migration) Up(ctx context.Context, target int) (Result, error) {
 		return Result{}, err
 	}
 	if target != 0 && target < at.current {
-		return Result{}, &RefusedError{fmt.Sprintf("the database is at step %d already; `migrate down` goes back", at.current)}
+		return Result{}, &RefusedError{fmt.Sprintf("the database is already at step %d; use `migrate down` to downgrade", at.current)}
 	}
 	if at.hold != nil && (target == 0 || target > *at.hold) {
 		if _, err := m.conn.Exec(ctx, holdLiftSQL); err != nil {
-			return Result{}, fmt.Errorf("lift hold: %w", err)
+			return Result{}, fmt.Errorf("release schema hold: %w", err)
 		}
 		m.options.Logger.Info("hold lifted", zap.Int("step", *at.hold))
 	}
@@ -335,7 +335,7 @@ func (m *Migration) Finalize(ctx context.Context, target int, dryRun bool) (Fina
 		return Finalized{}, err
 	}
 	if at.current == 0 {
-		return Finalized{}, &RefusedError{"there is no waggle schema in this database; `migrate up` makes it"}
+		return Finalized{}, &RefusedError{"there is no waggle schema in this database; run `migrate up` to create it"}
 	}
 	done := Finalized{Result: Result{Before: at.current, After: at.current}, Floor: at.floor}
 	if err := at.heldBelow(target); err != nil {
@@ -428,9 +428,9 @@ func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 	result := Result{Before: at.current, After: at.current}
 	switch {
 	case at.current < target:
-		return result, &RefusedError{fmt.Sprintf("the database is at step %d, below %d; `migrate up` goes forward", at.current, target)}
+		return result, &RefusedError{fmt.Sprintf("the database is at step %d, below %d; use `migrate up` to upgrade", at.current, target)}
 	case at.current > m.last():
-		return result, &RefusedError{fmt.Sprintf("the database is at step %d and this build knows steps up to %d: only a build that knows them all can undo them", at.current, m.last())}
+		return result, &RefusedError{fmt.Sprintf("the database is at step %d and this build supports steps up to %d; downgrade with a build that supports every applied step", at.current, m.last())}
 	}
 	above := slices.DeleteFunc(slices.Clone(m.options.Steps), func(s Step) bool { return s.Scope != System || s.Version <= target })
 	final := noWayBack(above)
@@ -449,12 +449,12 @@ func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 			return fmt.Errorf("record hold: %w", err)
 		}
 		if _, err := tx.Exec(ctx, forgetStepsSQL, target); err != nil {
-			return fmt.Errorf("forget steps: %w", err)
+			return fmt.Errorf("delete migration history entries: %w", err)
 		}
 		return nil
 	})
 	if err != nil {
-		return result, fmt.Errorf("go down to step %d: %w", target, err)
+		return result, fmt.Errorf("downgrade to step %d: %w", target, err)
 	}
 	result.After = target
 	for _, step := range slices.Backward(above) {
@@ -506,7 +506,7 @@ func (m *Migration) floorAt(target int) (floor int) {
 
 func (m *Migration) checkTarget(target int) error {
 	if last := m.last(); target < 0 || target > last {
-		return &TargetError{fmt.Sprintf("this build has no step %d; it knows steps 1 to %d", target, last)}
+		return &TargetError{fmt.Sprintf("this build has no step %d; choose a step from 1 to %d", target, last)}
 	}
 	return nil
 }
@@ -550,7 +550,7 @@ func (m *Migration) needMore(ctx context.Context, q rowsQuerier, target int, any
 	}
 	members = slices.DeleteFunc(members, func(b Member) bool { return b.Needs <= target })
 	if len(members) > 0 {
-		return &BlockedError{What: fmt.Sprintf("going down to step %d", target), Blockers: members, Down: true, Anyway: anyway}
+		return &BlockedError{What: fmt.Sprintf("downgrading to step %d", target), Blockers: members, Down: true, Anyway: anyway}
 	}
 	return nil
 }
@@ -559,7 +559,7 @@ func (m *Migration) needMore(ctx context.Context, q rowsQuerier, target int, any
 func noWayBack(steps []Step) error {
 	for _, step := range slices.Backward(steps) {
 		if step.Down == nil {
-			return &RefusedError{fmt.Sprintf("step %d (%s) cannot be undone, so the schema goes no lower than that", step.Version, step.Name)}
+			return &RefusedError{fmt.Sprintf("step %d (%s) cannot be undone, so the schema cannot be downgraded below it", step.Version, step.Name)}
 		}
 	}
 	return nil
@@ -570,7 +570,7 @@ func (p place) heldBelow(step int) error {
 	if p.hold == nil || *p.hold >= step {
 		return nil
 	}
-	return &RefusedError{fmt.Sprintf("the schema is held at step %d since it was taken down; `migrate up` lifts the hold", *p.hold)}
+	return &RefusedError{fmt.Sprintf("the schema is held at step %d after a downgrade; run `migrate up` to release the hold", *p.hold)}
 }
 
 // place is where a database stands; all zero without a schema.
@@ -592,7 +592,7 @@ func readPlace(ctx context.Context, q Querier, steps []Step) (at place, err erro
 	}
 	var hasGate, hasSettings bool
 	if err := q.QueryRow(ctx, migrateLookSQL).Scan(&hasGate, &hasSettings, &at.registry); err != nil {
-		return at, fmt.Errorf("look for gate: %w", err)
+		return at, fmt.Errorf("check for gate table: %w", err)
 	}
 	if hasGate {
 		if err := q.QueryRow(ctx, migrateDatabaseSQL).Scan(&at.floor, &at.recordFloor); err != nil {

@@ -181,7 +181,7 @@ func TestFinalizeNamesTheBrokersThatItWouldShutOut(t *testing.T) {
 		var blocked *schema.BlockedError
 		require.ErrorAs(t, err, &blocked)
 		require.Len(t, blocked.Blockers, 1)
-		require.Regexp(t, `^old \(version 0\.9\.9, knows step \d+ and not \d+, seen \d s ago\)$`, blocked.Line(blocked.Blockers[0]))
+		require.Regexp(t, `^old \(version 0\.9\.9, supports step \d+ but not \d+, seen \d s ago\)$`, blocked.Line(blocked.Blockers[0]))
 		require.Equal(t, schema.DatabaseStatus{Current: last, Floor: last, RecordFloor: 1, RecordFormat: 1}, m.status().Database, "nothing was changed")
 	}
 	execute(t, open(t, m.db.URL), "update waggle.broker set left_at = now() where name = 'old'")
@@ -216,7 +216,7 @@ func TestDownNamesTheBrokersThatNeedMore(t *testing.T) {
 		require.ErrorAs(t, err, &unknown)
 		require.ErrorContains(t, err, text)
 	}
-	for target, text := range map[int]string{last + 4: "goes forward", 1: "cannot be undone, so the schema goes no lower"} {
+	for target, text := range map[int]string{last + 4: "to upgrade", 1: "cannot be undone, so the schema cannot be downgraded"} {
 		var refused *schema.RefusedError
 		_, err := m.m.Down(t.Context(), target)
 		require.ErrorAs(t, err, &refused)

@@ -29,7 +29,7 @@ func (m *Migration) Script(ctx context.Context, target int) (string, error) {
 		return "", nil
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "-- The schema steps of waggle %s that this database lacks. It is at step %d.\n", m.options.Build, at.current)
+	fmt.Fprintf(&b, "-- Pending migrations of waggle %s. The database is at step %d.\n", m.options.Build, at.current)
 	b.WriteString(`-- Run it with psql as a role that may make the schema; each statement is a transaction of its own, and may be repeated.
 -- Brokers need nothing but this afterwards:
 --   grant usage on schema waggle to BROKERS;

@@ -16,7 +16,7 @@ type PoolerError struct{}
 
 // Error says what to do about it.
 func (*PoolerError) Error() string {
-	return "the direct url passes a transaction pooler, which cannot keep a session lock; point --direct-url at the server itself"
+	return "the direct url goes through a transaction pooler, which cannot hold a session lock; point --direct-url at the server itself"
 }
 
 // UnfitToLead marks the error as one that trying again does not mend.

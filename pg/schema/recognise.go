@@ -33,22 +33,20 @@ func Recognise(ctx context.Context, q Querier, steps []Step) error {
 	var relations []string
 	var ours bool
 	if err := q.QueryRow(ctx, recogniseSQL).Scan(&relations, &ours); err != nil {
-		return fmt.Errorf("look at the schema: %w", err)
+		return fmt.Errorf("inspect schema: %w", err)
 	}
 	trail := slices.Contains(relations, "schema_step")
 	switch {
 	case len(relations) == 0:
 		return nil
 	case !trail:
-		return &StrangerError{CodeStranger, fmt.Sprintf("the schema waggle of this database is not waggle's: it holds %s and no schema_step; "+
-			"use another database, or rename that schema", some(relations))}
+		return &StrangerError{CodeStranger, fmt.Sprintf("schema waggle belongs to another application: it contains %s and no schema_step table; use another database, or rename that schema", some(relations))}
 	case !ours:
-		return &StrangerError{CodeStranger, "the schema waggle of this database is not waggle's: its table schema_step has other columns; " +
-			"use another database, or rename that schema"}
+		return &StrangerError{CodeStranger, "schema waggle belongs to another application: its schema_step table has unexpected columns; use another database, or rename that schema"}
 	}
 	var versions []int
 	if err := q.QueryRow(ctx, readTrailSQL).Scan(&versions); err != nil {
-		return fmt.Errorf("read schema trail: %w", err)
+		return fmt.Errorf("read migration history: %w", err)
 	}
 	current, known := Unbroken(versions), 0
 	for _, step := range steps {
@@ -57,12 +55,12 @@ func Recognise(ctx context.Context, q Querier, steps []Step) error {
 		}
 	}
 	if i := slices.IndexFunc(versions, func(v int) bool { return v > current && v <= known }); i >= 0 {
-		return &StrangerError{CodeHalfApplied, fmt.Sprintf("the schema is applied in part: step %d is recorded and step %d before it is not; "+
-			"somebody has changed waggle.schema_step, or restored some tables only: restore the database as a whole", versions[i], current+1)}
+		return &StrangerError{CodeHalfApplied, fmt.Sprintf("the schema is partially applied: step %d is recorded but the earlier step %d is not; "+
+			"waggle.schema_step was modified or only some tables were restored; restore the whole database", versions[i], current+1)}
 	}
 	if current > 1 && len(relations) == 1 {
-		return &StrangerError{CodeHalfApplied, fmt.Sprintf("the schema is applied in part: steps up to %d are recorded and no table is there; "+
-			"restore the database as a whole, or drop the schema to begin anew", current)}
+		return &StrangerError{CodeHalfApplied, fmt.Sprintf("the schema is partially applied: steps up to %d are recorded but their tables are missing; "+
+			"restore the whole database, or drop the schema to start over", current)}
 	}
 	return nil
 }

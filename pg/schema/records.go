@@ -59,7 +59,7 @@ func (m *Migration) moveRecords(ctx context.Context, queues Queues, format int, 
 	err = m.underGateLock(ctx, a, func(tx pgx.Tx) error {
 		missing, err := collectText(tx.Query(ctx, recordsMissingSQL, queues.Tenant, queues.Names))
 		if err != nil {
-			return fmt.Errorf("look for queues: %w", err)
+			return fmt.Errorf("find queues: %w", err)
 		}
 		if len(missing) > 0 {
 			return &TargetError{"there is no queue " + strings.Join(missing, ", ")}
@@ -73,20 +73,20 @@ func (m *Migration) moveRecords(ctx context.Context, queues Queues, format int, 
 		}
 		rows, err := tx.Query(ctx, statement, queues.Tenant, queues.Names, format)
 		if err != nil {
-			return fmt.Errorf("move queues: %w", err)
+			return fmt.Errorf("migrate queues: %w", err)
 		}
 		if moved, err = pgx.CollectRows(rows, pgx.RowToStructByPos[QueueFormat]); err != nil {
-			return fmt.Errorf("move queues: %w", err)
+			return fmt.Errorf("migrate queues: %w", err)
 		}
 		if !up {
 			if _, err := tx.Exec(ctx, recordsHurrySQL); err != nil {
-				return fmt.Errorf("make the job due: %w", err)
+				return fmt.Errorf("schedule rewrite job: %w", err)
 			}
 		}
 		return setRecordFloor(ctx, tx)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("move queues to record format %d: %w", format, err)
+		return nil, fmt.Errorf("migrate queues to record format %d: %w", format, err)
 	}
 	m.options.Logger.Info("record format of queues changed", zap.Int("format", format), zap.Int("queues", len(moved)))
 	return moved, nil
@@ -115,7 +115,7 @@ func (m *Migration) SetRecordFormat(ctx context.Context, format int, dryRun bool
 		return setRecordFloor(ctx, tx)
 	})
 	if err != nil {
-		return fmt.Errorf("choose record format %d for new queues: %w", format, err)
+		return fmt.Errorf("set record format %d for new queues: %w", format, err)
 	}
 	m.options.Logger.Info("record format of new queues chosen", zap.Int("format", format))
 	return nil
@@ -127,10 +127,10 @@ func (m *Migration) checkFormat(ctx context.Context, format int) error {
 		return err
 	}
 	if at.current < BuildNeeds {
-		return &RefusedError{fmt.Sprintf("the database is at step %d; `migrate up` brings it to step %d first", at.current, BuildNeeds)}
+		return &RefusedError{fmt.Sprintf("the database is at step %d; run `migrate up` to reach step %d first", at.current, BuildNeeds)}
 	}
 	if format < RecordNeeds || format > RecordKnows {
-		return &TargetError{fmt.Sprintf("this build has no record format %d; it knows formats %d to %d", format, RecordNeeds, RecordKnows)}
+		return &TargetError{fmt.Sprintf("this build has no record format %d; choose a format from %d to %d", format, RecordNeeds, RecordKnows)}
 	}
 	return nil
 }

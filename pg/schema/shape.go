@@ -93,7 +93,7 @@ func each(ctx context.Context, q rowsQuerier, sql string, into []any, do func())
 		_, err = pgx.ForEachRow(rows, into, func() error { do(); return nil })
 	}
 	if err != nil {
-		return fmt.Errorf("look at the tables: %w", err)
+		return fmt.Errorf("inspect tables: %w", err)
 	}
 	return nil
 }
@@ -129,14 +129,15 @@ func (e *ShapeError) Error() string {
 	if n := len(e.Differences) - most; n > 0 {
 		more = fmt.Sprintf(" and %d more", n)
 	}
-	return fmt.Sprintf("%s the tables of waggle are not as this build needs them: %s%s; `waggle migrate check` prints the SQL that mends them",
+	return fmt.Sprintf("%s the waggle tables differ from the schema this build requires: %s%s; `waggle migrate check` prints the SQL to repair them",
 		CodeShape, strings.Join(list, ", "), more)
 }
 
 // Script is the SQL that mends everything, for psql.
 func (e *ShapeError) Script() string {
 	var b strings.Builder
-	b.WriteString("-- Makes the tables of waggle what this build needs. Look at it, then run it as their owner, with psql and no broker in the way.\nset lock_timeout = '2s';\n")
+	b.WriteString("-- Repairs the waggle tables for this build. Review this script, stop the brokers, " +
+		"then run it with psql as the table owner.\nset lock_timeout = '2s';\n")
 	for _, d := range e.Differences {
 		b.WriteString("\n-- " + d.What + "\n")
 		for _, statement := range d.Mend {
@@ -220,7 +221,7 @@ func compareTable(name string, found, want *Table, lenient bool) (differences []
 			continue
 		}
 		if is.Type != need.Type || is.Collation != need.Collation {
-			add(fmt.Sprintf("column %s is %s and not %s", at, is.typed(), need.typed()),
+			add(fmt.Sprintf("column %s is %s, expected %s", at, is.typed(), need.typed()),
 				alter+"type "+need.typed()+" using "+ident(column)+"::"+need.Type)
 		}
 		if lenient {
@@ -228,23 +229,23 @@ func compareTable(name string, found, want *Table, lenient bool) (differences []
 		}
 		if is.Identity != need.Identity {
 			if need.Identity {
-				add("column "+at+" does not number its rows", alter+"add generated always as identity")
+				add("column "+at+" must be an identity column", alter+"add generated always as identity")
 			} else {
-				add("column "+at+" numbers its rows", alter+"drop identity")
+				add("column "+at+" must not be an identity column", alter+"drop identity")
 			}
 		}
 		if is.Default != need.Default {
 			if need.Default == "" {
-				add(fmt.Sprintf("column %s has the default %s", at, is.Default), alter+"drop default")
+				add(fmt.Sprintf("column %s has the unexpected default %s", at, is.Default), alter+"drop default")
 			} else {
-				add(fmt.Sprintf("column %s has not the default %s", at, need.Default), alter+"set default "+need.Default)
+				add(fmt.Sprintf("column %s must have the default %s", at, need.Default), alter+"set default "+need.Default)
 			}
 		}
 		if is.NotNull != need.NotNull {
 			if need.NotNull {
-				add("column "+at+" may be null", alter+"set not null")
+				add("column "+at+" must be NOT NULL", alter+"set not null")
 			} else {
-				add("column "+at+" may not be null", alter+"drop not null")
+				add("column "+at+" must be nullable", alter+"drop not null")
 			}
 		}
 	}
@@ -260,7 +261,7 @@ func compareTable(name string, found, want *Table, lenient bool) (differences []
 	for _, index := range slices.Sorted(maps.Keys(want.Indexes)) {
 		if definition := want.Indexes[index]; found.Indexes[index] != definition {
 			differences = append(differences, Difference{
-				What: fmt.Sprintf("index %s of %s is missing or another", index, name), Harmless: !strings.Contains(definition, " UNIQUE "),
+				What: fmt.Sprintf("index %s of %s is missing or has a different definition", index, name), Harmless: !strings.Contains(definition, " UNIQUE "),
 				Mend: []string{"drop index if exists waggle." + ident(index), definition},
 			})
 		}

@@ -56,12 +56,12 @@ func TestTheShapeIsCheckedAndMended(t *testing.T) {
 		"drop table waggle.cursor, waggle.consumer_group":                                "table consumer_group is missing, table cursor is missing",
 		"alter table waggle.queue drop column version":                                   "column queue.version is missing",
 		"alter table waggle.partition drop column name":                                  "column partition.name is missing",
-		"alter table waggle.cursor alter column attempt type bigint":                     "column cursor.attempt is bigint and not integer",
-		"alter table waggle.queue alter column name type text collate \"default\"":       "column queue.name is text and not text collate \"C\"",
-		"alter table waggle.queue alter column options drop default":                     "column queue.options has not the default '{}'::jsonb",
-		"alter table waggle.queue alter column options drop not null":                    "column queue.options may be null",
-		"alter table waggle.segment alter column body set not null":                      "column segment.body may not be null",
-		"alter table waggle.queue alter column id drop identity":                         "column queue.id does not number its rows",
+		"alter table waggle.cursor alter column attempt type bigint":                     "column cursor.attempt is bigint, expected integer",
+		"alter table waggle.queue alter column name type text collate \"default\"":       "column queue.name is text, expected text collate \"C\"",
+		"alter table waggle.queue alter column options drop default":                     "column queue.options must have the default '{}'::jsonb",
+		"alter table waggle.queue alter column options drop not null":                    "column queue.options must be NOT NULL",
+		"alter table waggle.segment alter column body set not null":                      "column segment.body must be nullable",
+		"alter table waggle.queue alter column id drop identity":                         "column queue.id must be an identity column",
 		"alter table waggle.segment drop constraint segment_pkey":                        "constraint segment_pkey of segment, PRIMARY KEY (partition_id, base_offset), is missing",
 		"alter table waggle.cursor drop constraint cursor_partition_id_group_id_key":     "constraint cursor_partition_id_group_id_key of cursor, UNIQUE (partition_id, group_id), is missing",
 		"alter table waggle.gate drop constraint gate_id_check":                          "constraint gate_id_check of gate, CHECK (id), is missing",
@@ -88,7 +88,7 @@ func TestTheShapeIsCheckedAndMended(t *testing.T) {
 				wrong = &schema.ShapeError{Differences: harmless}
 			} else {
 				require.ErrorAs(t, err, &wrong)
-				require.Contains(t, err.Error(), "WG0054 the tables of waggle are not as this build needs them: "+says)
+				require.Contains(t, err.Error(), "WG0054 the waggle tables differ from the schema this build requires: "+says)
 			}
 			execute(t, conn, wrong.Script())
 			harmless, err = schema.CheckShape(t.Context(), conn)
@@ -121,11 +121,11 @@ func TestForeignAndHalfAppliedSchemasAreLeftAlone(t *testing.T) {
 		damage     string
 		code, says string
 	}{
-		"another program's tables": {true, "create schema waggle; create table waggle.bees (n int); create view waggle.hive as select 1", schema.CodeStranger, `it holds "bees", "hive" and no schema_step`},
-		"another trail":            {true, "create schema waggle; create table waggle.schema_step (id int)", schema.CodeStranger, "its table schema_step has other columns"},
-		"a gap in the trail":       {false, "delete from waggle.schema_step where version = 4", schema.CodeHalfApplied, "step 5 is recorded and step 4 before it is not"},
+		"another program's tables": {true, "create schema waggle; create table waggle.bees (n int); create view waggle.hive as select 1", schema.CodeStranger, `it contains "bees", "hive" and no schema_step`},
+		"another trail":            {true, "create schema waggle; create table waggle.schema_step (id int)", schema.CodeStranger, "its schema_step table has unexpected columns"},
+		"a gap in the trail":       {false, "delete from waggle.schema_step where version = 4", schema.CodeHalfApplied, "step 5 is recorded but the earlier step 4 is not"},
 		"a trail and no tables": {true, `create schema waggle; create table waggle.schema_step (scope text, version int, name text, applied_at timestamptz, build text);
-			insert into waggle.schema_step select 'system', n, 'x', now(), 'x' from generate_series(1, 10) n`, schema.CodeHalfApplied, "steps up to 10 are recorded and no table is there"},
+			insert into waggle.schema_step select 'system', n, 'x', now(), 'x' from generate_series(1, 10) n`, schema.CodeHalfApplied, "steps up to 10 are recorded but their tables are missing"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -12,7 +12,7 @@ type Statement struct {
 	Line int
 }
 
-// Split cuts a script at the semicolons that end statements. It knows the lexical rules of PostgreSQL (manual, section 4.1)
+// Split cuts a script at the semicolons that end statements. It knows the lexical rules of PostgreSQL (manual, "Lexical Structure")
 // with standard_conforming_strings on: quoted identifiers and strings, E” strings with backslashes, dollar quotes, line
 // comments and nested block comments. It does not know SQL-standard function bodies (BEGIN ATOMIC … END): a schema of tables
 // has none. psql's backslash commands are not SQL and are not known either.
@@ -87,7 +87,7 @@ func (s *splitter) take(length int, closed bool, what string) error {
 
 func (s *splitter) skipClosed(length int, closed bool, what string) error {
 	if !closed {
-		return fmt.Errorf("line %d: %s is not closed", s.line, what)
+		return fmt.Errorf("line %d: unterminated %s", s.line, what)
 	}
 	s.skip(length)
 	return nil

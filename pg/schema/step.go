@@ -99,13 +99,13 @@ func readDowns(files fs.FS, steps []Step) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("list what undoes schema steps: %w", err)
+		return fmt.Errorf("list down migrations: %w", err)
 	}
 	for _, entry := range entries {
 		name := downFolder + "/" + entry.Name()
 		i := slices.IndexFunc(steps, func(s Step) bool { return s.File == entry.Name() })
 		if i < 0 {
-			return fmt.Errorf("%s undoes no step", name)
+			return fmt.Errorf("down migration %s has no matching step", name)
 		}
 		text, err := fs.ReadFile(files, name)
 		if err != nil {
@@ -115,7 +115,7 @@ func readDowns(files fs.FS, steps []Step) error {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		if len(steps[i].Down) == 0 {
-			return fmt.Errorf("%s: there is no statement in it", name)
+			return fmt.Errorf("%s: file contains no statements", name)
 		}
 	}
 	return nil
@@ -124,7 +124,7 @@ func readDowns(files fs.FS, steps []Step) error {
 func parseStep(file, text string) (Step, error) {
 	parts := stepFile.FindStringSubmatch(file)
 	if parts == nil {
-		return Step{}, errors.New("the file is not named NNNN_name.sql")
+		return Step{}, errors.New("file name must match NNNN_name.sql")
 	}
 	version, err := strconv.Atoi(parts[1])
 	if err != nil {
@@ -138,7 +138,7 @@ func parseStep(file, text string) (Step, error) {
 		return Step{}, err
 	}
 	if len(step.Statements) == 0 && step.Scope == System {
-		return Step{}, errors.New("there is no statement in it")
+		return Step{}, errors.New("file contains no statements")
 	}
 	return step, nil
 }
@@ -160,10 +160,10 @@ func (s *Step) readHeader(text string) error {
 		}
 	}
 	if s.Scope != System && s.Scope != Queue {
-		return fmt.Errorf("the header says scope %q; it has to say `-- scope: system` or `-- scope: queue`", s.Scope)
+		return fmt.Errorf("invalid scope %q; the header must contain `-- scope: system` or `-- scope: queue`", s.Scope)
 	}
 	if kind != "additive" && kind != "floor" {
-		return fmt.Errorf("the header says kind %q; it has to say `-- kind: additive` or `-- kind: floor`", kind)
+		return fmt.Errorf("invalid kind %q; the header must contain `-- kind: additive` or `-- kind: floor`", kind)
 	}
 	s.RaisesFloor = kind == "floor"
 	return nil

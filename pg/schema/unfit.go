@@ -14,7 +14,9 @@ const MinServer = 150000
 // UnfitError says that a reachable database cannot carry waggle, and what to do about it.
 type UnfitError struct{ Reason, Remedy string }
 
-func (e *UnfitError) Error() string { return "the database is unfit: " + e.Reason + "; " + e.Remedy }
+func (e *UnfitError) Error() string {
+	return "the database cannot be used: " + e.Reason + "; " + e.Remedy
+}
 
 // ErrStandby is the error of CheckServer for a server that follows another one. It may be promoted at any time.
 var ErrStandby = &UnfitError{"it is a standby in recovery", "point the database url at the primary, or list all hosts with target_session_attrs=read-write"}
