@@ -7,19 +7,12 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"waggle/internal/retry"
 )
 
 // The rhythm of announcements.
 const (
-	// The first summary after a rest goes out at once, the next one not before announceFirst has passed, and each one
-	// after that not before twice as long as the one before, up to announceMost.
-	announceFirst = 5 * time.Millisecond
-	announceMost  = 100 * time.Millisecond
-	// A summary that a peer does not confirm is sent again after announceAgain, then after twice, three times that, so that
-	// it gets through a lossy network before Announced gives it up; after announceOften times each pause is twice the one
-	// before, up to the interval of beacons.
-	announceAgain = 5 * time.Millisecond
-	announceOften = 8
 	// announcePatience is how long Announced waits for peers that do not confirm.
 	announcePatience = 100 * time.Millisecond
 	// interestReview is how often interest is looked through for what has gone. What became interesting since the last
@@ -27,6 +20,14 @@ const (
 	interestReview = 15 * time.Second
 	// interestBeacons is how many beacons a peer may leave unsaid that its summary still holds.
 	interestBeacons = 3
+)
+
+var (
+	// publishPacing spaces consecutive summaries. The first one after an idle period is sent immediately.
+	publishPacing = retry.Policy{Initial: 5 * time.Millisecond, Max: 100 * time.Millisecond}
+	// announceRetry spaces retransmissions of an unacknowledged summary. Each delay is used twice, so that enough attempts
+	// for a lossy network fit within announcePatience.
+	announceRetry = retry.Policy{Initial: 5 * time.Millisecond, Max: beaconInterval}
 )
 
 // Interests says which wakes do something here, so that peers need not send the others.
@@ -131,7 +132,7 @@ func (a *announcer) run(ctx context.Context) {
 	defer review.Stop()
 	due := time.NewTimer(time.Hour)
 	defer due.Stop()
-	var round announcing
+	round := announcing{delays: publishPacing.Start()}
 	for {
 		select {
 		case <-ctx.Done():
@@ -149,6 +150,7 @@ func (a *announcer) run(ctx context.Context) {
 type announcing struct {
 	published time.Time
 	pause     time.Duration // until the next one
+	delays    retry.Backoff
 	// owed: there is more in the summary than before, and Announced has not been called since all have it; late: it has
 	// been called because that takes long.
 	owed, late bool
@@ -160,9 +162,10 @@ func (a *announcer) step(at *announcing, now time.Time) time.Duration {
 	if rest := at.published.Add(at.pause).Sub(now); rest > 0 {
 		wait = rest // for what may have changed since
 	} else if published, more := a.publish(); published {
-		at.pause = min(2*at.pause, announceMost)
-		if -rest > at.pause || at.pause == 0 {
-			at.pause = announceFirst
+		at.pause = at.delays.Next()
+		if -rest > at.pause {
+			at.delays.Reset()
+			at.pause = at.delays.Next()
 		}
 		at.published, at.owed, at.late = now, at.owed || more, false
 	}
@@ -205,9 +208,11 @@ type exchangedInterest struct {
 	theirs atomic.Pointer[peerInterest]
 
 	// The rest belongs to the announcer: what was sent last, how often, and when to try again.
-	sent  uint64
-	tries int
-	next  time.Time
+	sent   uint64
+	tries  int
+	delay  time.Duration
+	delays retry.Backoff
+	next   time.Time
 }
 
 // peerInterest is a peer's summary. It never changes.
@@ -230,9 +235,14 @@ func (e *exchangedInterest) deliver(s *sender, current *announcement, now time.T
 	}
 	if !now.Before(e.next) {
 		s.announce(current)
+		if e.tries == 0 {
+			e.delays = announceRetry.Start()
+		}
+		if e.tries%2 == 0 {
+			e.delay = e.delays.Next()
+		}
 		e.tries++
-		pause := announceAgain * time.Duration(min(e.tries, announceOften))
-		e.next = now.Add(min(pause<<min(max(e.tries-announceOften, 0), 10), beaconInterval))
+		e.next = now.Add(e.delay)
 	}
 	return e.next.Sub(now)
 }

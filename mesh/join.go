@@ -10,18 +10,22 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"waggle/internal/retry"
 )
 
 // Rhythm of looking for peers that are not in the view.
 const (
 	joinEager         = 15 * time.Second // after the start
 	joinEagerInterval = 500 * time.Millisecond
-	joinInterval      = 15 * time.Second // and up to twice that
 	registryInterval  = 5 * time.Second
 	registryTimeout   = 2 * time.Second
 	joinTimeout       = 2 * time.Second // for each address
 	joinParallel      = 16
 )
+
+// joinRetry spaces join attempts 15 to 30 s apart once joinEager has passed.
+var joinRetry = retry.Policy{Initial: 22500 * time.Millisecond, Max: 22500 * time.Millisecond, Jitter: 1.0 / 3}
 
 // joiner looks for peers in the registry and among the seeds. Its loop never waits for an address that does not
 // answer: each one is tried on a goroutine of its own, one at a time per address.
@@ -43,6 +47,7 @@ func (j *joiner) run(ctx context.Context) {
 	eagerUntil := time.Now().Add(joinEager)
 	next := time.Now()
 	join := true
+	delays := joinRetry.Start()
 	for {
 		j.look(ctx, join)
 		pause := registryInterval
@@ -51,7 +56,7 @@ func (j *joiner) run(ctx context.Context) {
 		case now.Before(eagerUntil):
 			pause, next = joinEagerInterval, now
 		case join:
-			next = now.Add(joinInterval + rand.N(joinInterval))
+			next = now.Add(delays.Next())
 		}
 		select {
 		case <-ctx.Done():

@@ -8,6 +8,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/memberlist"
 	"go.uber.org/zap"
+
+	"waggle/internal/retry"
 )
 
 // sendInterval is the pause to one peer after a frame of wakes or invalidations; the first after it leaves at once.
@@ -21,11 +23,11 @@ const (
 	sendBurst = 8
 )
 
-// repeatAfter are the pauses after which the last frame to a peer on the way to which packets get lost is sent again,
-// unless another one, which would show the loss, has followed it.
-var repeatAfter = [...]time.Duration{
-	5 * time.Millisecond, 10 * time.Millisecond, 20 * time.Millisecond, 40 * time.Millisecond, 80 * time.Millisecond,
-}
+// resendRetry spaces retransmissions of the last frame sent to a lossy peer. They stop after resendLimit attempts, or when
+// a later frame would reveal the loss.
+var resendRetry = retry.Policy{Initial: 5 * time.Millisecond, Max: 80 * time.Millisecond}
+
+const resendLimit = 5
 
 // lossyFor is how long packets are taken to get lost after an echo was missing.
 const lossyFor = 30 * time.Second
@@ -300,9 +302,10 @@ func (s *sender) put(encoder *encoder, f *Frame) {
 
 // repeater holds the last frame of wakes or invalidations that went to a peer on the way to which packets get lost.
 type repeater struct {
-	frame Frame
-	due   *time.Timer
-	step  int
+	frame  Frame
+	due    *time.Timer
+	step   int
+	delays retry.Backoff
 }
 
 // keep copies a frame, in place of the one before it: if that was lost, this one shows it.
@@ -310,14 +313,14 @@ func (r *repeater) keep(f *Frame) {
 	wakes, invalidations := append(r.frame.Wakes[:0], f.Wakes...), append(r.frame.Invalidations[:0], f.Invalidations...)
 	r.frame = *f
 	r.frame.Wakes, r.frame.Invalidations = wakes, invalidations
-	r.step = 0
+	r.step, r.delays = 0, resendRetry.Start()
 	r.next()
 }
 
 // next sets the timer for the next repetition, if there is one.
 func (r *repeater) next() {
-	if r.step < len(repeatAfter) {
-		r.due.Reset(repeatAfter[r.step])
+	if r.step < resendLimit {
+		r.due.Reset(r.delays.Next())
 		r.step++
 	}
 }

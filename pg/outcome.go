@@ -9,6 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"waggle/internal/retry"
 )
 
 // ErrUnknownOutcome says that nobody can tell any more whether the flush was committed.
@@ -29,7 +31,8 @@ type doubt struct {
 func (d *DB) recover(f *Flush, in doubt) (*Flushed, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), outcomePatience)
 	defer cancel()
-	for wait := 20 * time.Millisecond; ; wait = min(2*wait, time.Second) {
+	delays := retry.Policy{Initial: 20 * time.Millisecond, Max: time.Second}.Start()
+	for {
 		result, err := d.askOutcome(ctx, f, in)
 		switch {
 		case err == nil && result != nil:
@@ -39,10 +42,8 @@ func (d *DB) recover(f *Flush, in doubt) (*Flushed, error) {
 		case errors.Is(err, ErrUnknownOutcome):
 			return nil, fmt.Errorf("%w: %w", err, in.cause)
 		}
-		select {
-		case <-ctx.Done():
+		if delays.Wait(ctx) != nil {
 			return nil, fmt.Errorf("%w: %w", ErrUnknownOutcome, in.cause)
-		case <-time.After(wait):
 		}
 	}
 }

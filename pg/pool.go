@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"waggle/internal/retry"
 	"waggle/pg/schema"
 )
 
@@ -73,11 +74,13 @@ const (
 	// awayPatience is for how long transactions wait for a server that is restarted, or replaced by another. Once it has been away for longer,
 	// they fail at once.
 	awayPatience = 10 * time.Second
-	awayPause    = 200 * time.Millisecond
 	// probeConns serve the looks at the log and the search for partitions; three of them at most are busy with the reading of windows and of
 	// ready sets.
 	probeConns = 4
 )
+
+// reconnectRetry spaces connection attempts while the server is unavailable.
+var reconnectRetry = retry.Policy{Initial: 10 * time.Millisecond, Max: 200 * time.Millisecond}
 
 // Open builds the pools. It does not wait for the database: the first query does.
 func Open(ctx context.Context, config Config) (*DB, error) {
@@ -204,13 +207,14 @@ func (d *DB) acquire(ctx context.Context, pool *pgxpool.Pool, history History) (
 
 // await has patience with a server that is away.
 func (d *DB) await(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
-	for try := 0; ; try++ {
+	delays := reconnectRetry.Start()
+	for {
 		conn, err := pool.Acquire(ctx)
 		if err == nil {
 			d.away.Store(0)
 			return conn, nil
 		}
-		if !d.outlast(ctx, err, try) {
+		if !d.outlast(ctx, err, &delays) {
 			return nil, err
 		}
 	}
@@ -218,7 +222,7 @@ func (d *DB) await(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, erro
 
 // outlast waits for a moment after no connection could be had, and tells whether to try again: not when the server has been away for
 // longer than awayPatience, or when waiting would not help.
-func (d *DB) outlast(ctx context.Context, err error, try int) bool {
+func (d *DB) outlast(ctx context.Context, err error, delays *retry.Backoff) bool {
 	if ctx.Err() != nil || !MayPass(err) {
 		return false
 	}
@@ -226,12 +230,7 @@ func (d *DB) outlast(ctx context.Context, err error, try int) bool {
 	if !d.HasPatience() {
 		return false
 	}
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(min(awayPause/20<<min(try, 5), awayPause)):
-		return true
-	}
+	return delays.Wait(ctx) == nil
 }
 
 // HasPatience tells whether calls wait for the server if it is away: not once it has been for longer than awayPatience.
@@ -247,13 +246,14 @@ type patient struct {
 }
 
 func (p patient) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error) {
-	for try := 0; ; try++ {
+	delays := reconnectRetry.Start()
+	for {
 		rows, err := p.pool.Query(ctx, sql, args...)
 		if err == nil {
 			p.db.away.Store(0)
 			return rows, nil
 		}
-		if !Unreachable(err) || !p.db.outlast(ctx, err, try) {
+		if !Unreachable(err) || !p.db.outlast(ctx, err, &delays) {
 			return rows, err
 		}
 	}

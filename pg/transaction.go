@@ -4,20 +4,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"waggle/internal/retry"
 )
 
 // contendedTries bounds how often a transaction is run again after a deadlock or a lock timeout.
 const contendedTries = 5
 
+// contendedRetry spaces those attempts. The jitter keeps two conflicting transactions from colliding again.
+var contendedRetry = retry.Policy{Initial: 15 * time.Millisecond, Max: 50 * time.Millisecond, Jitter: 0.65}
+
 // write runs one writing transaction behind the fence, again when it lost a fight for a lock. The function must have
 // no effects outside the transaction.
 func (d *DB) write(ctx context.Context, run func(pgx.Tx) error) error {
+	reconnect, contended := reconnectRetry.Start(), contendedRetry.Start()
 	for try, away := 1, 0; ; try++ {
 		broken, err := d.writeOnce(ctx, run)
 		switch {
@@ -25,17 +30,15 @@ func (d *DB) write(ctx context.Context, run func(pgx.Tx) error) error {
 			return nil
 		case floorRaised(err):
 			return ErrFloor
-		case broken && away <= int(d.pool.Config().MaxConns) && d.outlast(ctx, err, away): // a write may be what ends its connection
+		case broken && away <= int(d.pool.Config().MaxConns) && d.outlast(ctx, err, &reconnect): // a write may be what ends its connection
 			away++
 			try--
 			continue
 		case try == contendedTries || Classify(err) != Contended:
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if contended.Wait(ctx) != nil {
 			return errors.Join(err, context.Cause(ctx))
-		case <-time.After(time.Duration(try) * time.Duration(5+rand.IntN(20)) * time.Millisecond):
 		}
 	}
 }

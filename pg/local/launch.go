@@ -17,6 +17,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"go.uber.org/zap"
+
+	"waggle/internal/retry"
 )
 
 // launch starts the program and waits until it answers. Two failures pass by themselves and are tried again: the port was
@@ -42,9 +44,8 @@ func (s *Server) launch(ctx context.Context, in entrance, server programs) error
 		if ctx.Err() != nil || attempt == 50 || !passes(tail) {
 			return fmt.Errorf("start PostgreSQL in %s: %w; server log: %s", s.dir, err, lastLines(tail))
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(100 * time.Millisecond):
+		if cause := retry.Sleep(ctx, 100*time.Millisecond); cause != nil {
+			return fmt.Errorf("start PostgreSQL in %s: %w; server log: %s", s.dir, cause, lastLines(tail))
 		}
 	}
 }
@@ -106,7 +107,7 @@ const pgCannotConnectNow = "57P03"
 
 // awaitReady also makes the database of the options.
 func (s *Server) awaitReady(ctx context.Context) error {
-	pause := 5 * time.Millisecond
+	delays := retry.Policy{Initial: 5 * time.Millisecond, Max: 100 * time.Millisecond}.Start()
 	for {
 		err := s.ensureDatabase(ctx)
 		if err == nil {
@@ -126,9 +127,8 @@ func (s *Server) awaitReady(ctx context.Context) error {
 			return fmt.Errorf("server did not become ready: %w", err)
 		case <-s.done:
 			return s.endedEarly()
-		case <-time.After(pause):
+		case <-time.After(delays.Next()):
 		}
-		pause = min(2*pause, 100*time.Millisecond)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +13,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"go.uber.org/zap"
+
+	"waggle/internal/retry"
 )
 
 // Product is the first half of every two-integer advisory lock key that waggle takes ("wagg").
@@ -279,6 +280,7 @@ const (
 func (a *applier) takeLock(ctx context.Context) error {
 	began := time.Now()
 	said := false
+	delays := retry.Policy{Initial: lockPoll, Max: lockPoll, Jitter: 0.5}.Start()
 	for {
 		var got bool
 		// A query cut short would take the connection with it, and with that the name of the holder.
@@ -299,10 +301,8 @@ func (a *applier) takeLock(ctx context.Context) error {
 			a.logger.Info("waiting for another session that applies the schema", zap.String("holder", a.lockHolder(ctx)))
 			said = true
 		}
-		select {
-		case <-ctx.Done():
+		if delays.Wait(ctx) != nil {
 			return fmt.Errorf("wait for schema lock, held by %s: %w", a.lockHolder(context.WithoutCancel(ctx)), context.Cause(ctx))
-		case <-time.After(lockPoll/2 + rand.N(lockPoll)):
 		}
 	}
 }

@@ -4,11 +4,12 @@ import (
 	"context"
 	_ "embed"
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
+
+	"waggle/internal/retry"
 )
 
 //go:embed sql/gate_lock.sql
@@ -20,6 +21,9 @@ const (
 	gatePatience = 30 * time.Second
 )
 
+// gateRetry waits between one and two lock timeouts.
+var gateRetry = retry.Policy{Initial: gateLockTimeout * 3 / 2, Max: gateLockTimeout * 3 / 2, Jitter: 1.0 / 3}
+
 // underGateLock runs do in a transaction that holds the gate exclusively, so that no writing transaction is in flight
 // meanwhile. It stands in the lock's queue for a fifth of a second at most, because all writers stand behind it there; between
 // two tries they run for at least as long.
@@ -28,6 +32,7 @@ func (m *Migration) underGateLock(ctx context.Context, a *applier, do func(pgx.T
 	if err := a.setLockTimeout(ctx, gateLockTimeout); err != nil {
 		return err
 	}
+	delays := gateRetry.Start()
 	for {
 		var inTheWay []string
 		err := pgx.BeginFunc(ctx, m.conn, func(tx pgx.Tx) error {
@@ -46,10 +51,8 @@ func (m *Migration) underGateLock(ctx context.Context, a *applier, do func(pgx.T
 			return &LockedError{What: "waggle.gate", Waited: waited, Holders: inTheWay}
 		}
 		m.options.Logger.Warn("the gate is locked, trying again", zap.String("code", "WG0027"), zap.Strings("holders", inTheWay))
-		select {
-		case <-ctx.Done():
+		if delays.Wait(ctx) != nil {
 			return errors.Join(context.Cause(ctx), &LockedError{What: "waggle.gate", Waited: time.Since(began), Holders: inTheWay})
-		case <-time.After(gateLockTimeout + rand.N(gateLockTimeout)):
 		}
 	}
 }

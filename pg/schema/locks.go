@@ -13,6 +13,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
+
+	"waggle/internal/retry"
 )
 
 // CodeStatementBlocked is that of a statement which met locks until the patience was over.
@@ -122,7 +124,7 @@ const (
 func (a *applier) executeGroup(ctx context.Context, file string, group []Statement) error {
 	failed := func(err error) error { return &StatementError{File: file, Statement: group[0], Err: err} }
 	relations := relationsOf(group)
-	timeout := firstLockTimeout
+	timeouts := retry.Policy{Initial: firstLockTimeout, Max: aloneLockTimeout}.Start()
 	for {
 		if changesTables(group) {
 			if err := a.waitForOldHolders(ctx, relations); err != nil {
@@ -133,7 +135,7 @@ func (a *applier) executeGroup(ctx context.Context, file string, group []Stateme
 		if err != nil {
 			return failed(err)
 		}
-		timeout = min(timeout, longest)
+		timeout := min(timeouts.Next(), longest)
 		if err := a.setLockTimeout(ctx, timeout); err != nil {
 			return failed(err)
 		}
@@ -154,12 +156,9 @@ func (a *applier) executeGroup(ctx context.Context, file string, group []Stateme
 		}
 		a.logger.Warn("a schema statement met a lock, trying again", zap.String("code", "WG0024"), zap.String("file", file),
 			zap.Strings("holders", inTheWay), zap.Duration("pause", pause), zap.Error(err))
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, pause) != nil {
 			return failed(errors.Join(context.Cause(ctx), err))
-		case <-time.After(pause):
 		}
-		timeout = 2 * timeout
 	}
 }
 
@@ -198,10 +197,8 @@ func (a *applier) waitForOldHolders(ctx context.Context, relations []string) err
 			said = true
 			a.logger.Warn("a schema statement met a lock, trying again", zap.String("code", "WG0024"), zap.Strings("holders", inTheWay))
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, oldHolderPoll) != nil {
 			return errors.Join(context.Cause(ctx), &LockedError{What: "a table", Holders: inTheWay})
-		case <-time.After(oldHolderPoll):
 		}
 	}
 }
