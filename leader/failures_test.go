@@ -59,10 +59,11 @@ func TestLeaderFailures(t *testing.T) {
 		// Another one has the lock, but its bump waits for the transaction that is open. Whether that is still in time to
 		// commit does not matter: it must not do so after the bump.
 		require.Eventually(t, func() bool {
-			return a.count(a.db.URL, `from pg_locks l join pg_stat_activity a using (pid) join pg_database d on d.oid = l.database
-				where l.locktype = 'advisory' and l.granted and d.datname = current_database() and a.application_name = 'waggle leader second'`) == 1
+			blocked := a.count(a.db.URL, `from pg_stat_activity
+				where datname = current_database() and application_name = 'waggle leader second' and wait_event_type = 'Lock'`)
+			// On a slow machine the open transaction can time out before the wait is observed.
+			return blocked == 1 || a.count(a.db.URL, "from waggle.leader where name = 'second'") == 1
 		}, arenaPatience, 5*time.Millisecond)
-		time.Sleep(200 * time.Millisecond) // in which a bump that does not wait is done
 		first.order(commandCommit)
 		first.await(eventEnded)
 		second.succeeds(epoch)

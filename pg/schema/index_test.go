@@ -32,9 +32,14 @@ func TestIndexesAreBuiltBesideTrafficAndAnewWhereABuildWasCutOff(t *testing.T) {
 	execute(t, old, "begin isolation level repeatable read")
 	execute(t, old, "select * from waggle.dead_letter")
 	cut := open(t, db.URL)
-	execute(t, cut, "set statement_timeout = 300")
-	_, err := cut.Exec(t.Context(), all[0].SQL)
-	require.ErrorContains(t, err, "statement timeout")
+	cancelled := make(chan error, 1)
+	go func() {
+		_, err := cut.Exec(t.Context(), all[0].SQL)
+		cancelled <- err
+	}()
+	_, err := conn.Exec(t.Context(), "select pg_cancel_backend($1)", pgtest.AwaitBlocked(t, db.URL, old.PgConn().PID()))
+	require.NoError(t, err)
+	require.ErrorContains(t, <-cancelled, "SQLSTATE 57014")
 	require.True(t, absent(t, conn)[0].Invalid)
 
 	// Leaders that build at once: one does it, and nobody takes what it builds for a leftover.
@@ -52,7 +57,7 @@ func TestIndexesAreBuiltBesideTrafficAndAnewWhereABuildWasCutOff(t *testing.T) {
 			total += built
 		})
 	}
-	time.Sleep(300 * time.Millisecond) // they are at it, behind the old transaction
+	pgtest.AwaitBlocked(t, db.URL, old.PgConn().PID())
 	execute(t, conn, "insert into waggle.dead_letter (queue_id, partition_id, group_name, record_offset, message_id, transaction_id, payload, error, retry_count) values (1, 1, 'g', 1, gen_random_uuid(), '', '', '', 0)")
 	execute(t, old, "commit")
 	building.Wait()

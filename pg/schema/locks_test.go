@@ -46,7 +46,11 @@ func TestAnOldTransactionIsWaitedForOutsideTheQueue(t *testing.T) {
 	reader := open(t, db.URL)
 	execute(t, reader, "begin")
 	execute(t, reader, "select id from waggle.dead_letter")
-	time.Sleep(1100 * time.Millisecond) // it becomes old
+	other := open(t, db.SuperURL)
+	require.Eventually(t, func() bool {
+		return one[bool](t, other, `select exists (select from pg_stat_activity where datname = current_database()
+			and state = 'idle in transaction' and xact_start < clock_timestamp() - interval '1 second')`)
+	}, 20*time.Second, 20*time.Millisecond)
 	logs, seen := observer.New(zap.WarnLevel)
 	done := make(chan error, 1)
 	go func() {
@@ -56,7 +60,6 @@ func TestAnOldTransactionIsWaitedForOutsideTheQueue(t *testing.T) {
 		done <- err
 	}()
 	require.Eventually(t, func() bool { return seen.Len() > 0 }, 20*time.Second, time.Millisecond)
-	other := open(t, db.SuperURL)
 	for range 20 {
 		require.Zero(t, one[int](t, other, `select count(*) from pg_locks where not granted and relation = 'waggle.dead_letter'::regclass
 			and database = (select oid from pg_database where datname = current_database())`))
