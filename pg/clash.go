@@ -54,7 +54,7 @@ func eachID(ids []byte, visit func(recordID) bool) bool {
 }
 
 // rollBack ends a flush whose commit was not sent. The connection stays of use when it is the server that refuses.
-func rollBack(pipeline *pgconn.Pipeline, send func(string, ...[]byte), cause error) error {
+func rollBack(pipeline *pgconn.Pipeline, send func(preparedName, ...[]byte), cause error) error {
 	send("flush_refuse", []byte(errClash.Error()))
 	if err := pipeline.Sync(); err != nil {
 		return errors.Join(cause, err, pipeline.Close())

@@ -237,12 +237,12 @@ func (e *Examination) Speed(ctx context.Context) (s Speed, err error) {
 	return s, err
 }
 
-func (e *Examination) median(ctx context.Context, name string) (time.Duration, error) {
+func (e *Examination) median(ctx context.Context, name statementName) (time.Duration, error) {
 	var times []time.Duration
 	for began := time.Now(); len(times) < speedRounds && (len(times) < 3 || time.Since(began) < speedLimit); {
 		start := time.Now()
 		if _, err := e.conn.Exec(ctx, statement(name)); err != nil {
-			return 0, fmt.Errorf("%s: %w", strings.ReplaceAll(name, "_", " "), err)
+			return 0, fmt.Errorf("%s: %w", strings.ReplaceAll(string(name), "_", " "), err)
 		}
 		times = append(times, time.Since(start))
 	}
@@ -251,7 +251,7 @@ func (e *Examination) median(ctx context.Context, name string) (time.Duration, e
 }
 
 // one runs a statement that returns one row.
-func one[T any](ctx context.Context, db querier, name string, scan func(pgx.CollectableRow) (T, error)) (T, error) {
+func one[T any](ctx context.Context, db querier, name statementName, scan func(pgx.CollectableRow) (T, error)) (T, error) {
 	rows, err := collect(ctx, db, name, scan)
 	if err == nil && len(rows) != 1 {
 		err = fmt.Errorf("%s: got %d rows, expected one", name, len(rows))

@@ -94,7 +94,7 @@ const scanBelow = 20_000
 // ChangedPartitions returns the partitions of the queue that were written to at or after since, or all with a zero since,
 // by name, at most limit of them. After, unless it is nil, is the name before the first.
 func (d *DB) ChangedPartitions(ctx context.Context, queue int64, since time.Time, after *string, limit int) ([]ChangedPartition, error) {
-	name := "changed_by_name"
+	name := statementName("changed_by_name")
 	var from *time.Time
 	if !since.IsZero() {
 		from = &since

@@ -188,7 +188,7 @@ type Flushed struct {
 	Clock Reading
 }
 
-var flushStatements = []string{
+var flushStatements = []statementName{
 	"flush_gate", "flush_patience", "flush_lock", "flush_lock_wait", "flush_append", "flush_append_alone", "flush_ack",
 	"flush_claim_recalled", "flush_claim_one", "flush_claim_each", "flush_claim", "flush_relax", "flush_refuse",
 }
@@ -254,10 +254,10 @@ func (d *DB) Flush(ctx context.Context, f *Flush) (*Flushed, error) {
 func (f *Flush) run(ctx context.Context, conn *pgconn.PgConn, knows Knows) (*Flushed, int64, error) {
 	pipeline := conn.StartPipeline(ctx)
 	// Everything up to the Sync is one implicit transaction: an error rolls it back without a further trip.
-	prepared, _ := conn.CustomData()[preparedKey].(map[string]*pgconn.StatementDescription)
-	send := func(name string, params ...[]byte) {
+	prepared, _ := conn.CustomData()[preparedKey].(map[statementName]*pgconn.StatementDescription)
+	send := func(name preparedName, params ...[]byte) {
 		// With its description at hand the server need not describe the statement again each time.
-		pipeline.SendQueryStatement(prepared[name], params, binaryFormat, binaryFormat)
+		pipeline.SendQueryStatement(prepared[statementName(name)], params, binaryFormat, binaryFormat)
 		if name != "flush_relax" && name != "flush_patience" { // settings
 			sent.Add(1)
 		}
@@ -350,7 +350,7 @@ func (f *Flush) layout(parts []appendPart) (number, before []int) {
 	return number, before
 }
 
-func (f *Flush) sendAppends(send func(string, ...[]byte)) {
+func (f *Flush) sendAppends(send func(preparedName, ...[]byte)) {
 	parts := f.parts()
 	ids := int8s(parts, func(p *appendPart) int64 { return p.Partition })
 	if f.Wait {
@@ -383,7 +383,7 @@ func (f *Flush) alone(parts []appendPart) bool {
 	return f.Company == Alone && len(parts) == len(f.Appends)
 }
 
-func (f *Flush) sendAppendsAlone(send func(string, ...[]byte), ids []byte) {
+func (f *Flush) sendAppendsAlone(send func(preparedName, ...[]byte), ids []byte) {
 	send("flush_append_alone", ids,
 		int8s(f.Appends, func(a *Append) int64 { return a.Queue }),
 		int8s(f.Appends, func(a *Append) int64 { return a.Version }),
@@ -439,7 +439,7 @@ func (f *Flush) columns(which []int) (longs func(func(*Claim) int64) []byte, int
 	return longs, ints
 }
 
-func (f *Flush) sendClaimsRecalled(send func(string, ...[]byte), which []int) {
+func (f *Flush) sendClaimsRecalled(send func(preparedName, ...[]byte), which []int) {
 	of, ints := f.columns(which)
 	send("flush_claim_recalled",
 		of(func(c *Claim) int64 { return c.Partition }),
@@ -455,9 +455,9 @@ func (f *Flush) sendClaimsRecalled(send func(string, ...[]byte), which []int) {
 		times(which, func(i *int) time.Time { return f.Claims[*i].Recalled.CreatedAt }))
 }
 
-func (f *Flush) sendClaimsEach(send func(string, ...[]byte), which []int) {
+func (f *Flush) sendClaimsEach(send func(preparedName, ...[]byte), which []int) {
 	of, ints := f.columns(which)
-	name, params := "flush_claim_one", [][]byte{
+	name, params := preparedName("flush_claim_one"), [][]byte{
 		of(func(c *Claim) int64 { return c.Partition }),
 		of(func(c *Claim) int64 { return c.Group }),
 		of(func(c *Claim) int64 { return c.Queue }),
@@ -475,7 +475,7 @@ func (f *Flush) sendClaimsEach(send func(string, ...[]byte), which []int) {
 	send(name, params...)
 }
 
-func (f *Flush) sendClaims(send func(string, ...[]byte), which []int) {
+func (f *Flush) sendClaims(send func(preparedName, ...[]byte), which []int) {
 	of, ints := f.columns(which)
 	send("flush_claim",
 		of(func(c *Claim) int64 { return c.Partition }),

@@ -103,7 +103,7 @@ func (d *DB) DeleteGroup(ctx context.Context, queue QueueName, group string, row
 		if moved.Queue, err = holdNamed(ctx, tx, queue); err != nil {
 			return err
 		}
-		hold := "bump_generation"
+		hold := statementName("bump_generation")
 		if row {
 			hold = "hold_group"
 		}

@@ -68,7 +68,7 @@ func (f *Fenced) CleanLeases(ctx context.Context) (rows int64, more bool, err er
 	return f.clean(ctx, "job_clean_leases", leaseForgottenAfter)
 }
 
-func (f *Fenced) clean(ctx context.Context, name string, after time.Duration) (rows int64, more bool, err error) {
+func (f *Fenced) clean(ctx context.Context, name statementName, after time.Duration) (rows int64, more bool, err error) {
 	err = f.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
 		tag, err := tx.Exec(ctx, statement(name), after.Seconds(), cleanBatch)
 		rows = tag.RowsAffected()

@@ -34,7 +34,7 @@ func (d *DB) MeshRing(ctx context.Context) (MeshRing, error) {
 	return readRing(ctx, d.pool, "mesh_ring_read")
 }
 
-func readRing(ctx context.Context, q querier, name string) (r MeshRing, err error) {
+func readRing(ctx context.Context, q querier, name statementName) (r MeshRing, err error) {
 	var step, by *string
 	var requested, stepped, rotated *time.Time
 	rows, err := q.Query(ctx, statement(name))

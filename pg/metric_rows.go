@@ -198,7 +198,7 @@ func (f *Fenced) rollUpQueues(ctx context.Context, hour time.Time, lowest, highe
 }
 
 // rollUp sums a part of an hour up, and notes that its queues are done up to the given one.
-func (f *Fenced) rollUp(ctx context.Context, hour time.Time, done int64, name string, queues ...any) (rows int64, err error) {
+func (f *Fenced) rollUp(ctx context.Context, hour time.Time, done int64, name statementName, queues ...any) (rows int64, err error) {
 	err = f.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
 		tag, err := tx.Exec(ctx, statement(name), append([]any{hour}, queues...)...)
 		if err != nil {

@@ -48,19 +48,19 @@ func TestIndexesAreProbedWhateverIsKnownOfTheTables(t *testing.T) {
 	exec(statement("flush_planner"))
 	exec("set waggle.locked = '1'")
 	scan := regexp.MustCompile(`Index (?:Only )?Scan (?:Backward )?using (\w+) on .*\n(.*)`)
-	for _, name := range append([]string{
+	for _, name := range append([]statementName{
 		"bundle_cursors", "bundle_write", "find_partitions", "partitions_by_id", "hydrate", "recheck", "ready_page", "flush_written",
 	}, flushStatements...) {
-		description, err := conn.Prepare(t.Context(), name, statement(name))
-		require.NoError(t, err, name)
+		description, err := conn.Prepare(t.Context(), string(name), statement(name))
+		require.NoError(t, err, string(name))
 		nulls := strings.TrimSuffix(strings.Repeat("null, ", len(description.ParamOIDs)), ", ")
 		if nulls != "" {
 			nulls = "(" + nulls + ")"
 		}
 		rows, err := conn.Query(t.Context(), fmt.Sprintf("explain (costs off) execute %s%s", name, nulls), pgx.QueryExecModeSimpleProtocol)
-		require.NoError(t, err, name)
+		require.NoError(t, err, string(name))
 		lines, err := pgx.CollectRows(rows, pgx.RowTo[string])
-		require.NoError(t, err, name)
+		require.NoError(t, err, string(name))
 		plan := strings.Join(lines, "\n")
 		for _, found := range scan.FindAllStringSubmatch(plan, -1) {
 			require.Regexp(t, `Index Cond: .*\b`+firstColumn[found[1]]+`\b`, found[2], "%s reads all of %s:\n%s", name, found[1], plan)

@@ -268,9 +268,9 @@ func prepareFlush(ctx context.Context, conn *pgx.Conn) error {
 	if _, err := conn.Exec(ctx, statement("flush_limit"), pgx.QueryExecModeExec); err != nil {
 		return fmt.Errorf("set flush timeout: %w", err)
 	}
-	prepared := make(map[string]*pgconn.StatementDescription, len(flushStatements))
+	prepared := make(map[statementName]*pgconn.StatementDescription, len(flushStatements))
 	for _, name := range flushStatements {
-		description, err := conn.PgConn().Prepare(ctx, name, statement(name), nil)
+		description, err := conn.PgConn().Prepare(ctx, string(name), statement(name), nil)
 		if err != nil {
 			return fmt.Errorf("prepare %s: %w", name, err)
 		}

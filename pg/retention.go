@@ -347,7 +347,7 @@ func (r *Retention) step(ctx context.Context, due []overdue, report *RetentionRe
 		retention, completed = append(retention, d.rules.retention), append(completed, d.rules.completed)
 		maxWait, ids = append(maxWait, d.rules.maxWait), append(ids, d.rules.ids)
 	}
-	lock := "flush_lock"
+	lock := statementName("flush_lock")
 	if len(due) == 1 {
 		lock = "flush_lock_wait"
 	}

@@ -11,5 +11,12 @@ var statementFiles embed.FS
 
 var statements = sqlfs.MustLoad(statementFiles)
 
+// statementName is the base name of a file in sql/. Values must originate from constants, so that TestStatementNames can
+// check them all.
+type statementName string
+
+// preparedName is the name of a statement in flushStatements, which every flush connection prepares.
+type preparedName statementName
+
 // statement returns the text of sql/<area>/<name>.sql.
-func statement(name string) string { return statements.Text(name) }
+func statement(name statementName) string { return statements.Text(string(name)) }

@@ -130,14 +130,14 @@ func Unreachable(err error) bool {
 var errUnprepared = errors.New("connection closed during setup")
 
 // collect reads every row of a query in one place.
-func collect[T any](ctx context.Context, db querier, name string, scan func(pgx.CollectableRow) (T, error), args ...any) ([]T, error) {
+func collect[T any](ctx context.Context, db querier, name statementName, scan func(pgx.CollectableRow) (T, error), args ...any) ([]T, error) {
 	if p, ok := db.(patient); ok {
 		return readAgain(ctx, p.pool, func() ([]T, error) { return collectOnce(ctx, p, name, scan, args...) })
 	}
 	return collectOnce(ctx, db, name, scan, args...)
 }
 
-func collectOnce[T any](ctx context.Context, db querier, name string, scan func(pgx.CollectableRow) (T, error), args ...any) ([]T, error) {
+func collectOnce[T any](ctx context.Context, db querier, name statementName, scan func(pgx.CollectableRow) (T, error), args ...any) ([]T, error) {
 	rows, err := db.Query(ctx, statement(name), args...)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)

@@ -21,7 +21,7 @@ func (w *walkSize) grow() { w.now = min(2*w.now, w.most) }
 
 // goPast notes that a look at the one partition after at took too long, and returns that partition: the walk goes on behind it, and it has
 // its turn again in the next round. It is 0 when it was the last. The statement finds it. Other errors are given back.
-func (d *DB) goPast(ctx context.Context, failures *walkFailures, name string, at int64, err error) (next int64, _ error) {
+func (d *DB) goPast(ctx context.Context, failures *walkFailures, name statementName, at int64, err error) (next int64, _ error) {
 	if !statementTimedOut(err) || !failures.pass(ctx, err) {
 		return at, err
 	}
