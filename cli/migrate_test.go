@@ -32,7 +32,7 @@ func TestMigrateLooksAndMoves(t *testing.T) {
 	got = migrate(ExitGate, "check")
 	require.Contains(t, got.stderr, "WG0022")
 	got = migrate(ExitRefused, "finalize")
-	require.Contains(t, got.stderr, "`migrate up` makes it")
+	require.Contains(t, got.stderr, "run `migrate up` to create it")
 
 	got = migrate(ExitDone, "up")
 	require.Contains(t, got.stdout, "(previously 0)")

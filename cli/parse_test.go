@@ -62,9 +62,9 @@ func TestACheckFindsMissingTokenKeys(t *testing.T) {
 		want string
 		args []string
 	}{
-		{`--jwt-enabled (WAGGLE_JWT_ENABLED) "true": no secret for tokens is set`, nil},
-		{"neither a public key for tokens nor a JWKS URL is set", []string{"--jwt-algorithm", "RS256"}},
-		{"the public key for tokens cannot be used", []string{"--jwt-algorithm", "RS256", "--jwt-public-key", "nonsense"}},
+		{`--jwt-enabled (WAGGLE_JWT_ENABLED) "true": no JWT secret is configured`, nil},
+		{"no JWT public key or JWKS URL is configured", []string{"--jwt-algorithm", "RS256"}},
+		{"invalid JWT public key", []string{"--jwt-algorithm", "RS256", "--jwt-public-key", "nonsense"}},
 		{`"HS257": must be`, []string{"--jwt-algorithm", "HS257"}},
 		{"", []string{"--jwt-secret", "long and random"}},
 	} {
