@@ -6,10 +6,15 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/pg/pgtest"
+	"waggle/pg/schema"
 )
 
 // release is a line of deploy/test/releases.
@@ -84,6 +89,68 @@ func (r repository) build(commit, folder string) (string, error) {
 		}
 	}
 	return filepath.Join(source, "waggle-release"), nil
+}
+
+// upgrade is a starting point of TestUpgrade: an earlier release and the state of its database.
+type upgrade struct {
+	version         string
+	old             string // path of the release's binary
+	release         schema.Release
+	finalized       bool // the old release runs `migrate finalize` before the upgrade
+	step            int  // schema version before the upgrade
+	migratesAtStart bool // this build applies migrations when it first starts
+}
+
+// upgradesFrom returns the starting points of a release: the database it creates and, if that differs, the finalized database.
+// It also checks the release's entry in schema.Releases against the binary.
+func upgradesFrom(t *testing.T, version, binary string) []upgrade {
+	t.Helper()
+	i := slices.IndexFunc(schema.Releases, func(r schema.Release) bool { return r.Version == version })
+	require.NotEqual(t, -1, i, "schema.Releases does not list %s", version)
+	u := upgrade{version: version, old: binary, release: schema.Releases[i]}
+
+	var upgrades []upgrade
+	for _, u.finalized = range []bool{false, true} {
+		database := pgtest.New(t, pgtest.Empty())
+		u.start(t, database.URL, 1)[0].kill()
+		status := statusOf(t, binary, database.URL)
+		require.Equal(t, u.release.Needs, status.Build.Needs)
+		require.Equal(t, u.release.Knows, status.Build.Knows)
+		u.step = status.Database.Current
+		u.migratesAtStart = len(statusOf(t, program, database.URL).Build.Pending) > 0
+		upgrades = append(upgrades, u)
+		if u.step == u.release.Knows {
+			break
+		}
+	}
+	return upgrades
+}
+
+// finalizeRejectsOld reports whether this build's finalize raises the floor above what the old release supports.
+func (u upgrade) finalizeRejectsOld() bool {
+	return slices.ContainsFunc(schema.Steps(), func(s schema.Step) bool {
+		return s.Scope == schema.System && s.RaisesFloor && s.Version > u.release.Knows
+	})
+}
+
+func (u upgrade) hasNewRecordFormat() bool { return schema.RecordKnows > u.release.RecordKnows }
+
+// start runs brokers of the old release on an empty database.
+func (u upgrade) start(t *testing.T, database string, count int) cluster {
+	t.Helper()
+	c := make(cluster, count)
+	for i := range c {
+		c[i] = newMember(t, fmt.Sprintf("broker-%d", i+1), database)
+		c[i].build = u.old
+		c[i].launch(t)
+		c[i].awaitListening(t)
+	}
+	require.Contains(t, c[0].log.await(t, `"msg":"listening"`), strconv.Quote(u.version))
+	if u.finalized {
+		done := migrate(t, u.old, database, "finalize")
+		require.Zero(t, done.code, done.stderr)
+	}
+	return c
 }
 
 func TestReleasesAreFoundInTheHistory(t *testing.T) {

@@ -21,13 +21,8 @@ import (
 
 	"waggle/client"
 	"waggle/pg/pgtest"
+	"waggle/pg/schema"
 )
-
-// upgrade is the program of an earlier release beside the one under test.
-type upgrade struct {
-	version string
-	old     string
-}
 
 // TestUpgrade rolls clusters of earlier releases, built from this repository's own history, to this build and back, under
 // load. It takes minutes of its own, so it runs by `make test-upgrade` only.
@@ -45,34 +40,37 @@ func TestUpgrade(t *testing.T) {
 	home, folder := repository{".."}, t.TempDir()
 	for _, r := range releases {
 		require.NotEqual(t, strings.TrimSpace(string(own)), r.version, "deploy/test/releases lists what was released before this build")
-		commit, err := home.find(r)
-		require.NoError(t, err)
-		u := upgrade{version: r.version}
-		u.old, err = home.build(commit, folder)
-		require.NoError(t, err)
 		t.Run(r.version, func(t *testing.T) {
-			t.Run("rolled forward, back, and forward for good", u.roll)
-			t.Run("down and up again", u.downAndUp)
-			t.Run("traffic beside the apply", u.applyBesideTraffic)
-			t.Run("old brokers that come back after finalize", u.lateOnes)
-			t.Run("a restored dump beside its original", u.restored)
-			t.Run("records that the old release cannot read", u.records)
+			commit, err := home.find(r)
+			require.NoError(t, err)
+			binary, err := home.build(commit, folder)
+			require.NoError(t, err)
+			for _, u := range upgradesFrom(t, r.version, binary) {
+				t.Run(fmt.Sprintf("schema %d", u.step), u.run)
+			}
 		})
 	}
 }
 
-// start runs brokers of the old release on a database that they make.
-func (u upgrade) start(t *testing.T, database string, count int) cluster {
-	t.Helper()
-	c := make(cluster, count)
-	for i := range c {
-		c[i] = newMember(t, fmt.Sprintf("broker-%d", i+1), database)
-		c[i].build = u.old
-		c[i].launch(t)
-		c[i].awaitListening(t)
+// run runs the scenarios that apply to the differences between the old release and this build.
+func (u upgrade) run(t *testing.T) {
+	t.Run("roll forward, back and forward", u.roll)
+	if u.step < schema.BuildKnows {
+		t.Run("migrate down and up", u.downAndUp)
 	}
-	require.Contains(t, c[0].log.await(t, `"msg":"listening"`), strconv.Quote(u.version))
-	return c
+	if u.migratesAtStart {
+		t.Run("migrate under load", u.applyBesideTraffic)
+	}
+	if u.finalized {
+		return // the remaining scenarios do not depend on the starting schema version
+	}
+	t.Run("restore a dump beside its original", u.restored)
+	if u.finalizeRejectsOld() {
+		t.Run("old brokers return after finalize", u.lateOnes)
+	}
+	if u.hasNewRecordFormat() {
+		t.Run("new record format", u.records)
+	}
 }
 
 // replace stops a broker in order and starts it with another build.
@@ -134,8 +132,10 @@ func (u upgrade) roll(t *testing.T) {
 	parked := startCourier(t, "pops parked across the roll", "rare", everywhere, everywhere, 300*time.Millisecond)
 	before := statusOf(t, u.old, database.URL)
 
-	u.crashInTheApply(t, database)
-	require.Equal(t, before.Database, statusOf(t, u.old, database.URL).Database, "a start that was cut off has recorded nothing")
+	if u.migratesAtStart {
+		u.crashInTheApply(t, database)
+		require.Equal(t, before.Database, statusOf(t, u.old, database.URL).Database, "an interrupted migration is not recorded")
+	}
 	replace(t, c[0], program)
 	replace(t, c[1], program)
 	c.awaitMesh(t)
@@ -143,21 +143,20 @@ func (u upgrade) roll(t *testing.T) {
 	u.large(t, c[0], c[2])
 
 	fresh := `{"queue":"orders","options":{"deadLetterRetentionSeconds":86400}}`
-	refused := call(t, http.MethodPost, c[0].url+"/api/v1/configure", fresh)
-	require.Equal(t, http.StatusConflict, refused.status)
-	require.Contains(t, refused.body, fmt.Sprintf(`"brokers":["%s (%s)"]`, c[2].name, u.version))
-	require.Equal(t, 4, migrate(t, program, database.URL, "queue", "up", "orders").code)
-	blocked := migrate(t, program, database.URL, "finalize")
-	require.Equal(t, 4, blocked.code, "%+v", blocked)
-	require.Contains(t, blocked.stdout, c[2].name+" (version "+u.version)
-	require.NotContains(t, blocked.stdout, c[0].name)
-	require.Equal(t, 4, migrate(t, program, database.URL, "finalize", "--dry-run").code)
-	middle := statusOf(t, program, database.URL)
-	require.Equal(t, before.Database.Floor, middle.Database.Floor)
-	require.NotEmpty(t, middle.Build.PendingFinalize)
-	for _, b := range middle.Brokers {
-		require.Equal(t, b.Name == c[2].name, b.Blocks, b.Name)
+	if u.version == "0.1.0" { // the only release without this option
+		refused := call(t, http.MethodPost, c[0].url+"/api/v1/configure", fresh)
+		require.Equal(t, http.StatusConflict, refused.status)
+		require.Contains(t, refused.body, fmt.Sprintf(`"brokers":["%s (%s)"]`, c[2].name, u.version))
 	}
+	if u.hasNewRecordFormat() {
+		require.Equal(t, 4, migrate(t, program, database.URL, "queue", "up", "orders").code)
+	}
+	if u.finalizeRejectsOld() {
+		u.requireFinalizeBlocked(t, database.URL, c[2], c[0])
+	} else {
+		require.Zero(t, migrate(t, program, database.URL, "finalize", "--dry-run").code)
+	}
+	require.Equal(t, before.Database.Floor, statusOf(t, program, database.URL).Database.Floor)
 
 	replace(t, c[2], program)
 	for _, m := range c {
@@ -172,8 +171,14 @@ func (u upgrade) roll(t *testing.T) {
 	require.Zero(t, done.code, done.stderr)
 	after := statusOf(t, program, database.URL)
 	require.Equal(t, after.Build.Knows, after.Database.Current)
-	require.Greater(t, after.Database.Floor, before.Build.Knows)
-	u.refused(t, database.URL)
+	if u.finalizeRejectsOld() {
+		require.Greater(t, after.Database.Floor, before.Build.Knows)
+		u.refused(t, database.URL)
+	} else {
+		replace(t, c[2], u.old)
+		c.awaitMesh(t)
+		replace(t, c[2], program)
+	}
 	require.Equal(t, http.StatusOK, call(t, http.MethodPost, c[0].url+"/api/v1/configure", fresh).status)
 	require.Zero(t, migrate(t, program, database.URL, "queue", "up", "orders").code)
 
@@ -182,17 +187,42 @@ func (u upgrade) roll(t *testing.T) {
 	orders.finish(t, true)
 }
 
-// crashInTheApply kills a new broker whose apply waits for a lock.
+// requireFinalizeBlocked checks that finalize fails and names only the broker that runs the old release.
+func (u upgrade) requireFinalizeBlocked(t *testing.T, database string, old, upgraded *member) {
+	t.Helper()
+	blocked := migrate(t, program, database, "finalize")
+	require.Equal(t, 4, blocked.code, "%+v", blocked)
+	require.Contains(t, blocked.stdout, old.name+" (version "+u.version)
+	require.NotContains(t, blocked.stdout, upgraded.name)
+	require.Equal(t, 4, migrate(t, program, database, "finalize", "--dry-run").code)
+	status := statusOf(t, program, database)
+	require.NotEmpty(t, status.Build.PendingFinalize)
+	for _, b := range status.Brokers {
+		require.Equal(t, b.Name == old.name, b.Blocks, b.Name)
+	}
+}
+
+// crashInTheApply kills a new broker that has run its first migration but not yet recorded it. A trigger on the migration
+// history stalls the broker there, whichever tables the migration changes.
 func (u upgrade) crashInTheApply(t *testing.T, database *pgtest.Database) {
 	t.Helper()
-	holder := connectTo(t, database.URL)
-	_, err := holder.Exec(t.Context(), "begin; lock table waggle.dead_letter in access share mode")
+	super := connectTo(t, database.SuperURL)
+	_, err := super.Exec(t.Context(), `
+		create function public.stall() returns trigger language plpgsql as 'begin perform pg_sleep(600); return new; end';
+		create trigger stall before insert on waggle.schema_step for each row execute function public.stall()`)
 	require.NoError(t, err)
 	first := newMember(t, "first", database.URL)
 	first.launch(t)
-	first.log.await(t, "WG0024")
+	var backend int
+	eventually(t, "the migration stalls", func() bool {
+		const stalled = "select coalesce(max(pid), 0) from pg_stat_activity where datname = current_database() and wait_event = 'PgSleep'"
+		require.NoError(t, super.QueryRow(t.Context(), stalled).Scan(&backend))
+		return backend != 0
+	})
 	first.kill()
-	_, err = holder.Exec(t.Context(), "commit")
+	_, err = super.Exec(t.Context(), "select pg_terminate_backend($1)", backend)
+	require.NoError(t, err)
+	_, err = super.Exec(t.Context(), "drop function public.stall() cascade")
 	require.NoError(t, err)
 }
 
@@ -257,21 +287,25 @@ func (u upgrade) refused(t *testing.T, database string) {
 func (u upgrade) downAndUp(t *testing.T) {
 	database := pgtest.New(t, pgtest.Empty())
 	old := u.start(t, database.URL, 1)[0]
-	knows := statusOf(t, u.old, database.URL).Build.Knows
-	refused := startProgram(t, program, []string{
-		"WAGGLE_NAME=hasty", "WAGGLE_DATABASE_URL=" + database.URL, "WAGGLE_LISTEN=" + freeAddress(t), "WAGGLE_MESH_LISTEN=127.0.0.1:0",
-		"WAGGLE_APPLY_SCHEMA=0",
-	}, nil, "serve", "--end-with-stdin")
-	require.Equal(t, exitGate, refused.exitCode(t, patience), refused.log)
-	require.Contains(t, refused.log.tail(1), "WG0022")
+	needsMigration := u.step < schema.BuildNeeds
+	if needsMigration {
+		refused := startProgram(t, program, []string{
+			"WAGGLE_NAME=hasty", "WAGGLE_DATABASE_URL=" + database.URL, "WAGGLE_LISTEN=" + freeAddress(t), "WAGGLE_MESH_LISTEN=127.0.0.1:0",
+			"WAGGLE_APPLY_SCHEMA=0",
+		}, nil, "serve", "--end-with-stdin")
+		require.Equal(t, exitGate, refused.exitCode(t, patience), refused.log)
+		require.Contains(t, refused.log.tail(1), "WG0022")
+	}
 
 	orders := startWorkload(t, "orders", []string{old.url}, 2, 2)
 	replace(t, old, program)
 	require.Zero(t, migrate(t, program, database.URL, "finalize").code)
-	target := "--target-version=" + strconv.Itoa(knows)
-	blocked := migrate(t, program, database.URL, "down", target)
-	require.Equal(t, 4, blocked.code, "%+v", blocked)
-	require.Contains(t, blocked.stdout, old.name)
+	target := "--target-version=" + strconv.Itoa(u.step)
+	if needsMigration {
+		blocked := migrate(t, program, database.URL, "down", target)
+		require.Equal(t, 4, blocked.code, "%+v", blocked)
+		require.Contains(t, blocked.stdout, old.name)
+	}
 
 	old.signal(syscall.SIGTERM)
 	require.Zero(t, old.exitCode(t, patience))
@@ -279,8 +313,13 @@ func (u upgrade) downAndUp(t *testing.T) {
 	require.Zero(t, down.code, down.stderr)
 	held := newMember(t, "held", database.URL)
 	held.launch(t)
-	require.Equal(t, exitGate, held.exitCode(t, patience), "a new build does not apply again what was taken down")
-	require.Contains(t, held.log.tail(1), "WG0022")
+	if needsMigration {
+		require.Equal(t, exitGate, held.exitCode(t, patience), "a new build does not apply again what was taken down")
+		require.Contains(t, held.log.tail(1), "WG0022")
+	} else {
+		held.awaitListening(t)
+	}
+	require.Equal(t, u.step, statusOf(t, program, database.URL).Database.Current)
 	old.build = u.old
 	old.restart(t)
 	pause(300*time.Millisecond, 500*time.Millisecond)
@@ -388,7 +427,7 @@ func (u upgrade) records(t *testing.T) {
 	require.Contains(t, late.log.tail(1), "WG0023")
 	require.Contains(t, late.log.tail(1), "orders")
 
-	down := migrate(t, program, database.URL, "queue", "down", "orders")
+	down := migrate(t, program, database.URL, "queue", "down", "orders", "--target-version="+strconv.Itoa(u.release.RecordKnows))
 	require.Zero(t, down.code, down.stderr)
 	run := startProcess(t, nil, nil, "leader", "run", "records", "--url", c[0].url)
 	require.Zero(t, run.exitCode(t, patience), run.log)
@@ -396,7 +435,7 @@ func (u upgrade) records(t *testing.T) {
 	eventually(t, "the record floor falls", func() bool {
 		var floor int
 		require.NoError(t, super.QueryRow(t.Context(), "select record_floor from waggle.gate").Scan(&floor))
-		return floor == 1
+		return floor <= u.release.RecordKnows
 	})
 	late.restart(t)
 	pause(300*time.Millisecond, 400*time.Millisecond)

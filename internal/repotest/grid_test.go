@@ -31,7 +31,7 @@ func TestTheGridsOfTheUpgradeGuide(t *testing.T) {
 				require.NoError(t, os.WriteFile(upgradeGuide, []byte(before+begin+grid+end+after), 0o644))
 				return
 			}
-			require.Equal(t, grid, written, "go test . -run TestTheGridsOfTheUpgradeGuide -update writes them anew")
+			require.Equal(t, grid, written, "regenerate with: go test ./internal/repotest -run TestTheGridsOfTheUpgradeGuide -update")
 		})
 	}
 }
@@ -91,12 +91,14 @@ func databases() (list []database) {
 		if before.Knows == 0 {
 			booted = r.Knows
 		}
-		list = append(list, database{r.Version + " started", schema.State{Current: booted, SystemFloor: lastFloor(before.Knows), RecordFloor: max(before.RecordKnows, 1)}})
+		if booted > before.Knows {
+			list = append(list, database{r.Version + " started", schema.State{Current: booted, SystemFloor: lastFloor(before.Knows), RecordFloor: schema.RecordNeeds}})
+		}
 		if floor := lastFloor(r.Knows); floor > lastFloor(before.Knows) {
-			list = append(list, database{r.Version + " finalized", schema.State{Current: r.Knows, SystemFloor: floor, RecordFloor: max(before.RecordKnows, 1)}})
+			list = append(list, database{r.Version + " finalized", schema.State{Current: r.Knows, SystemFloor: floor, RecordFloor: schema.RecordNeeds}})
 		}
 		if before.RecordKnows > 0 && r.RecordKnows > before.RecordKnows {
-			list = append(list, database{fmt.Sprintf("a queue of record format %d", r.RecordKnows), schema.State{Current: booted, SystemFloor: lastFloor(before.Knows), RecordFloor: r.RecordKnows}})
+			list = append(list, database{fmt.Sprintf("a queue in record format %d", r.RecordKnows), schema.State{Current: booted, SystemFloor: lastFloor(before.Knows), RecordFloor: r.RecordKnows}})
 		}
 		before = r
 	}
@@ -104,15 +106,15 @@ func databases() (list []database) {
 }
 
 func buildGrid() string {
-	head, line := "| Build |", "|---|"
-	for _, d := range databases() {
-		head += fmt.Sprintf(" %s: step %d, floor %d, record floor %d |", d.name, d.state.Current, d.state.SystemFloor, d.state.RecordFloor)
+	head, line := "| Database state | Schema version | Floor | Record floor |", "|---|---|---|---|"
+	for _, r := range schema.Releases {
+		head += " " + r.Version + " |"
 		line += "---|"
 	}
 	grid := head + "\n" + line + "\n"
-	for _, r := range schema.Releases {
-		grid += "| " + r.Version + " |"
-		for _, d := range databases() {
+	for _, d := range databases() {
+		grid += fmt.Sprintf("| %s | %d | %d | %d |", d.name, d.state.Current, d.state.SystemFloor, d.state.RecordFloor)
+		for _, r := range schema.Releases {
 			grid += " " + verdict(r, d.state) + " |"
 		}
 		grid += "\n"
@@ -128,7 +130,7 @@ func verdict(r schema.Release, state schema.State) string {
 	code := strings.Fields(err.Error())[0]
 	state.Current += additiveAfter(state.Current)
 	if schema.Check(r.Build, state) == nil {
-		return "runs: its start applies what is missing; without the apply " + code
+		return "migrates, then runs (" + code + " with `--no-apply-schema`)"
 	}
 	return code
 }
@@ -187,7 +189,7 @@ func recordGrid() string {
 }
 
 func releaseGrid() string {
-	grid := "| Release | Needs step | Knows step | Record formats | Frames | PostgreSQL |\n|---|---|---|---|---|---|\n"
+	grid := "| Release | Minimum schema version | Latest schema version | Record formats | Frames | PostgreSQL |\n|---|---|---|---|---|---|\n"
 	for _, r := range schema.Releases {
 		grid += fmt.Sprintf("| %s | %d | %d | %s | %s | %d and later |\n", r.Version, r.Needs, r.Knows,
 			span(schema.RecordNeeds, r.RecordKnows), span(int(r.FrameMin), int(r.FrameMax)), schema.MinServer/10000)

@@ -10,5 +10,6 @@ type Release struct {
 // Releases lists every release, the oldest first; the last one is this build. The upgrade guide prints its grids from it.
 var Releases = []Release{
 	{Build: Build{Version: "0.1.0", Needs: 9, Knows: 9, RecordKnows: 1}, FrameMin: 1, FrameMax: 2},
-	{Build: ThisBuild("0.2.0"), FrameMin: 1, FrameMax: 2},
+	{Build: Build{Version: "0.2.0", Needs: 10, Knows: 11, RecordKnows: 2}, FrameMin: 1, FrameMax: 2},
+	{Build: ThisBuild("0.3.0"), FrameMin: 1, FrameMax: 2},
 }

@@ -1,0 +1,30 @@
+#!/bin/sh
+# Fails if the exported Go API of the working tree is incompatible with the last release in deploy/test/releases.
+# Run it from the repository root.
+set -eu
+apidiff() { "${GO:-go}" run golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f -m "$@"; }
+
+# These constants state which schema, record and frame versions a build uses, so a release may change their values.
+version_constants='pg/schema\.(BuildNeeds|BuildStarts|BuildKnows|RecordKnows)|broker/segment\.MaxFormat|mesh\.FrameMax'
+
+release=$(sed 's/ *#.*//' deploy/test/releases | grep . | tail -n 1)
+version=${release% *}
+commit=$("$(dirname "$0")/test/find-release.sh" "$version" "${release#* }")
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+mkdir "$work/source"
+git archive --output "$work/source.tar" "$commit"
+tar -xf "$work/source.tar" -C "$work/source"
+(cd "$work/source" && apidiff -w "$work/released" waggle)
+
+# apidiff exits with 0 when it finds changes, and lists every internal package on standard error.
+if ! apidiff -incompatible "$work/released" waggle >"$work/changes" 2>"$work/log"; then
+	cat "$work/log" >&2
+	exit 1
+fi
+if grep -Ev "^- \./($version_constants): value changed from [0-9]+ to [0-9]+\$" "$work/changes" >&2; then
+	echo "these changes break the Go API of $version; restore the released declarations and add new ones beside them" >&2
+	exit 1
+fi
+echo "the Go API is compatible with $version"
