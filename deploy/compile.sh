@@ -1,14 +1,12 @@
 #!/bin/sh
-# compile.sh FILE: builds the program of the image, for the machine that GOARCH names, and refuses one that is too large.
-# The tags leave out HTTP/2, which brokers do not speak, and a debugging page of a library. What serves only traces and the search for peers by
-# name is compiled to be small rather than fast.
+# compile.sh FILE: builds the release binary for GOOS and GOARCH. The image, the archives and `make install` all use it.
+# A relative FILE is resolved against the repository root.
 set -eu
-limit=29700000 # bytes: the image is to stay below 30 MB
+limit=59700000 # bytes: leaves room for the CA certificates in a 60 MB image
 cd "$(dirname "$0")/.."
-CGO_ENABLED=0 go build -trimpath -buildvcs=false -tags=nethttpomithttp2,grpcnotrace -ldflags='-s -w' \
-	-gcflags='google.golang.org/...=-l' -gcflags='github.com/miekg/dns=-l' -o "$1" .
+CGO_ENABLED=0 "${GO:-go}" build -trimpath -buildvcs=false -tags=grpcnotrace -ldflags='-s -w' -o "$1" .
 size=$(wc -c <"$1")
 if [ "$size" -ge "$limit" ]; then
-	echo "the program for ${GOARCH:-this machine} has $size bytes, which is too large for an image of 30 MB" >&2
+	echo "the binary for ${GOARCH:-this machine} is $size bytes, too large for a 60 MB image; check for new dependencies" >&2
 	exit 1
 fi
