@@ -200,7 +200,7 @@ func badFetches(_, pattern string) []BadInput {
 		entry(`"queue":"q","partition":{}`): "entries[1].partition must be a string or a number",
 		entry(`"queue":"q","offset":-1`):    "entries[1].offset must be an integer", entry(`"queue":"q","offset":` + overflow): "entries[1].offset must be",
 		entry(`"queue":"q","maxBytes":-1`): "entries[1].maxBytes must be an integer",
-		`{"entries":[],"maxWaitMs":"1"}`:   "maxWaitMs must be an integer", `{"entries":[],"minBytes":-1}`: "minBytes must be a whole number",
+		`{"entries":[],"maxWaitMs":"1"}`:   "maxWaitMs must be an integer", `{"entries":[],"minBytes":-1}`: "minBytes must be an integer",
 		`{"entries":[` + strings.Repeat(`{"queue":"q"},`, maxFetchEntries) + `{"queue":"q"}]}`: "entries has more than 1024 elements",
 	})
 }
