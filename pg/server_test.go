@@ -94,8 +94,17 @@ func TestFlushesWaitForAServerThatIsRestarted(t *testing.T) {
 		_, err := db.Flush(t.Context(), &Flush{})
 		return err
 	}
+	// The pool pings and discards a dead connection that was idle for over a second. Holding it during a slow shutdown
+	// ensures that the next flush receives it.
+	stop := func() {
+		held := db.flushes.AcquireAllIdle(t.Context())
+		server.Stop()
+		for _, conn := range held {
+			conn.Release()
+		}
+	}
 	require.NoError(t, flush())
-	server.Stop()
+	stop()
 	require.ErrorIs(t, flush(), errRolledBack, "the connection had ended")
 	done := make(chan error, 1)
 	go func() { done <- flush() }()
@@ -103,7 +112,7 @@ func TestFlushesWaitForAServerThatIsRestarted(t *testing.T) {
 	server.Start()
 	require.NoError(t, <-done)
 
-	server.Stop()
+	stop()
 	require.ErrorIs(t, flush(), errRolledBack)
 	db.away.Store(time.Now().Add(-awayPatience).UnixNano())
 	began := time.Now()
