@@ -80,7 +80,7 @@ func TestDevCluster(t *testing.T) {
 
 	t.Log("a broker that is killed stays dead")
 	require.NoError(t, syscall.Kill(cluster.Brokers[2].PID, syscall.SIGKILL))
-	dev.log.await(t, "broker-3 ended")
+	dev.log.await(t, "broker-3 exited")
 	require.False(t, answers(cluster.Brokers[2].HTTP))
 
 	t.Log("brokers outlive a restart of PostgreSQL")

@@ -79,7 +79,7 @@ func TestABrokerLeavesAloneWhatItDoesNotKnow(t *testing.T) {
 	}
 	requireRefusal(t, exitGate, 1, []string{"WG0054", "column cursor.attempt is missing", "waggle migrate check"}, nil, at(damaged.URL)...)
 	for _, apply := range []string{"1", "0"} {
-		requireRefusal(t, exitGate, 1, []string{"WG0055", `it holds "bees"`}, []string{"QUEEN_APPLY_SCHEMA=" + apply}, at(foreign.URL)...)
+		requireRefusal(t, exitGate, 1, []string{"WG0055", `it contains "bees"`}, []string{"QUEEN_APPLY_SCHEMA=" + apply}, at(foreign.URL)...)
 	}
 	var script bytes.Buffer
 	p := startProcess(t, []string{"WAGGLE_DATABASE_URL=" + damaged.URL}, &script, "migrate", "check")
