@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/internal/longtest"
 )
 
 func TestPointsAreComparedWithTheFirstOfTheirAxis(t *testing.T) {
@@ -29,6 +31,7 @@ func TestPointsAreComparedWithTheFirstOfTheirAxis(t *testing.T) {
 
 // It runs by itself: beside other clusters nothing may get through in such a short time.
 func TestGrowthAndHostileOnRealBrokers(t *testing.T) {
+	longtest.Require(t)
 	config := shortConfig(t)
 	config.Rounds, config.Side, config.Profile = 1, 3*time.Second, true
 	cluster := realCluster(t, 1)
@@ -54,8 +57,8 @@ func TestGrowthAndHostileOnRealBrokers(t *testing.T) {
 	require.Equal(t, []string{"live100", "snapshot", "vacuum", "backends"}, profiled(hostile.Profiles))
 	require.NotEmpty(t, growth.Profiles[0].CPU)
 	require.NotEmpty(t, growth.Profiles[0].Allocations)
-	require.Contains(t, strings.Join(hostile.Notes, "\n"), "restart is left out: it takes the server of a cluster that bench has started")
-	require.Contains(t, strings.Join(hostile.Notes, "\n"), "broker is left out: it takes two brokers")
+	require.Contains(t, strings.Join(hostile.Notes, "\n"), "restart skipped: requires a PostgreSQL server started by bench")
+	require.Contains(t, strings.Join(hostile.Notes, "\n"), "broker skipped: requires two brokers")
 	for _, c := range hostile.Cases {
 		require.Zero(t, c.Audit.Lost, "%s: %s", c.Name, &c.Audit)
 		require.Zero(t, c.Audit.Disordered, "%s: %s", c.Name, &c.Audit)
@@ -75,6 +78,7 @@ func profiled(profiles []Profile) (sides []string) {
 }
 
 func TestBacklogIsConsumedToo(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 	config := shortConfig(t)
 	config.Rounds = 1

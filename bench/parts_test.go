@@ -145,7 +145,7 @@ func TestWireFailsOnNonsenseAndEndsWithItsContext(t *testing.T) {
 	defer server.Close()
 	w := newWire(targetOf(t, server.URL), time.Now().Add(time.Minute))
 	_, _, err := w.do(t.Context(), []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"))
-	require.ErrorContains(t, err, "no HTTP answer")
+	require.ErrorContains(t, err, "invalid HTTP response")
 	require.Nil(t, w.conn, "a broken connection is given up")
 
 	ctx, cancel := context.WithCancel(t.Context())
@@ -307,7 +307,7 @@ func TestDelivery(t *testing.T) {
 	require.Error(t, d.read(500, nil))
 	require.Error(t, d.read(200, []byte(`{"messages":[]}`)))
 	wrong := bytes.Replace(answerOf(false, first), []byte(`"bench":"`+first), []byte(`"bench":"`+second), 1)
-	require.ErrorContains(t, d.read(200, wrong), "under transaction id")
+	require.ErrorContains(t, d.read(200, wrong), "does not match transaction id")
 	require.NoError(t, d.read(200, answerOf(false, first)))
 	require.NoError(t, d.checkAcked(200, []byte(`[{"success":true}]`), false))
 	require.Error(t, d.checkAcked(200, []byte(`[{"success":false}]`), false))

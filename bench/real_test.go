@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
+	"waggle/internal/longtest"
 	"waggle/node"
 	"waggle/pg/pgtest"
 )
@@ -41,6 +42,7 @@ func realCluster(t *testing.T, brokers int) Cluster {
 
 // It runs by itself, as TestGrowthAndHostileOnRealBrokers does.
 func TestRowsThatTakeARealBroker(t *testing.T) {
+	longtest.Require(t)
 	config := shortConfig(t, "push100", "fan-out", "pipeline", "held", "idle", "memory")
 	config.Rounds, config.Side, config.Held, config.IdleFor = 1, 5*time.Second, 3*time.Second, 2*time.Second
 	report, err := Run(t.Context(), realCluster(t, 1), config)
@@ -75,6 +77,7 @@ func TestRowsThatTakeARealBroker(t *testing.T) {
 }
 
 func TestMixedHasATenantForEachPart(t *testing.T) {
+	longtest.Require(t)
 	config := shortConfig(t)
 	config.Rounds = 1
 	r := &runner{config: config, cluster: realCluster(t, 2), samples: map[string][]*sample{}}

@@ -24,6 +24,7 @@ import (
 
 	"waggle/api"
 	"waggle/broker"
+	"waggle/internal/longtest"
 	"waggle/pg/pgtest"
 )
 
@@ -240,6 +241,7 @@ func (l testLog) Write(p []byte) (int, error) {
 }
 
 func TestEveryRowIsMeasured(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 	database := pgtest.New(t)
 	plane := newMemory()
@@ -479,7 +481,7 @@ func TestRunRefusesAClusterThatIsIll(t *testing.T) {
 	_, err = Run(t.Context(), Cluster{}, shortConfig(t, "push1"))
 	require.ErrorContains(t, err, "no brokers")
 	_, err = Run(t.Context(), Cluster{Brokers: []Broker{{HTTP: "http://x/below"}}}, shortConfig(t, "push1"))
-	require.ErrorContains(t, err, "no path")
+	require.ErrorContains(t, err, "without a user or path")
 }
 
 func TestRunEndsWithItsContext(t *testing.T) {

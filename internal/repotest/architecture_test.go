@@ -29,7 +29,7 @@ var mayImport = map[string][]string{
 	// api speaks HTTP and knows no SQL; of leader and mesh it gets what it needs through interfaces that it declares.
 	"api":    {"api/auth", "admin", "broker", "broker/segment", "broker/wireid"},
 	"admin":  {"pg", "broker/seal", "broker/segment", "broker/wireid"},
-	"broker": {"mesh", "pg", "broker/seal", "broker/segment", "broker/wireid"},
+	"broker": {"pg", "broker/seal", "broker/segment", "broker/wireid"},
 	// The bottom: these import nothing of ours.
 	"api/auth":       nil,
 	"broker/seal":    nil,
@@ -42,6 +42,7 @@ var mayImport = map[string][]string{
 	"leader":            nil,
 	"mesh":              nil,
 	"pg":                nil,
+	"internal/longtest": nil,
 	"internal/repotest": nil,
 	"internal/retry":    nil,
 	"internal/sqlfs":    nil,
@@ -54,7 +55,7 @@ var mayImport = map[string][]string{
 var libraries = []string{"internal/retry", "internal/sqlfs"}
 
 // onlyForTests are packages that no program may contain.
-var onlyForTests = []string{"pg/pgtest", "mesh/meshtest"}
+var onlyForTests = []string{"pg/pgtest", "mesh/meshtest", "internal/longtest"}
 
 // meaningless are names that say nothing of what a package holds.
 var meaningless = []string{"util", "utils", "common", "helper", "helpers", "types", "models", "misc", "base"}
