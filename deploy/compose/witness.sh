@@ -62,7 +62,7 @@ for _ in $(seq 60); do
 	sort -nu "$folder/live" | cmp -s - "$folder/expected" && break
 	sleep 1
 done
-kill $consumer 2>/dev/null || complain "the consumer has ended by itself: $(grep '^waggle: ' "$folder/failures" | tail -n 1)"
+kill $consumer 2>/dev/null || complain "the consumer has exited early: $(grep '^waggle: ' "$folder/failures" | tail -n 1)"
 wait $consumer || true
 "$waggle" pop "$queue" --url "$url" --group audit --from all --limit $((pushed + 1)) --ack --data-only >"$folder/stored"
 
