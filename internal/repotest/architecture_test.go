@@ -38,21 +38,22 @@ var mayImport = map[string][]string{
 	"client":         nil,
 	"codes":          nil,
 	// The suite judges brokers from outside, ours among others.
-	"conformance":       nil,
-	"leader":            nil,
-	"mesh":              nil,
-	"pg":                nil,
-	"internal/longtest": nil,
-	"internal/repotest": nil,
-	"internal/retry":    nil,
-	"internal/sqlfs":    nil,
+	"conformance":        nil,
+	"leader":             nil,
+	"mesh":               nil,
+	"pg":                 nil,
+	"internal/longtest":  nil,
+	"internal/repotest":  nil,
+	"internal/pgconnect": nil,
+	"internal/retry":     nil,
+	"internal/sqlfs":     nil,
 	// These judge what is deployed, and are modules of their own.
 	"deploy/kubernetes":      nil,
 	"deploy/test/kubernetes": nil,
 }
 
 // libraries import nothing of ours, and any package may import them.
-var libraries = []string{"internal/retry", "internal/sqlfs"}
+var libraries = []string{"internal/pgconnect", "internal/retry", "internal/sqlfs"}
 
 // onlyForTests are packages that no program may contain.
 var onlyForTests = []string{"pg/pgtest", "mesh/meshtest", "internal/longtest"}
