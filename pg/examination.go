@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/pgconnect"
 	"waggle/pg/schema"
 )
 
@@ -20,7 +21,7 @@ type Examination struct{ conn *pgx.Conn }
 
 // OpenExamination connects to url.
 func OpenExamination(ctx context.Context, url string) (*Examination, error) {
-	settings, err := pgx.ParseConfig(url)
+	settings, err := pgconnect.Parse(url)
 	if err != nil {
 		return nil, fmt.Errorf("parse database url: %w", err)
 	}
@@ -41,7 +42,7 @@ func (e *Examination) Close() { closeConn(e.conn) }
 func (e *Examination) Address() string { return e.conn.PgConn().Conn().RemoteAddr().String() }
 
 // CheckServer is a *schema.UnfitError for a server that cannot carry waggle.
-func (e *Examination) CheckServer(ctx context.Context) error { return schema.CheckServer(ctx, e.conn) }
+func (e *Examination) CheckServer(ctx context.Context) error { return checkServer(ctx, e.conn) }
 
 // Settle keeps the session from waiting long for a lock. The error is a *schema.PoolerError behind a transaction pooler,
 // which would give the setting to others: nothing is set there.
