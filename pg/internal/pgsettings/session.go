@@ -1,0 +1,132 @@
+package pgsettings
+
+import (
+	"context"
+	"embed"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"weak"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"waggle/internal/sqlfs"
+)
+
+//go:embed sql
+var statementFiles embed.FS
+
+var statements = sqlfs.MustLoad(statementFiles)
+
+// sessionKey locates the *session in a connection's custom data.
+const sessionKey = "pgsettings"
+
+// session is the state of a connection behind a pooler. Direct connections have none.
+type session struct {
+	stream   *stream
+	settings []Setting
+}
+
+// streams maps a weak.Pointer[pgproto3.Frontend] to its *stream during login. The frontend is all that BuildFrontend and
+// AfterConnect have in common. Wrapping the net.Conn instead would hide TLS from pgx and disable SCRAM channel binding.
+var streams sync.Map
+
+// Configure gives every connection made from config the baseline settings. It replaces BuildFrontend and AfterConnect.
+// Call it before choosing a query mode. Batches in pgx.QueryExecModeExec bypass the frontend and get no preamble.
+func Configure(config *pgx.ConnConfig) {
+	// A URL may select these modes. The second needs the unnamed statement to outlive a transaction, and the preamble replaces it.
+	if mode := config.DefaultQueryExecMode; mode == pgx.QueryExecModeExec || mode == pgx.QueryExecModeDescribeExec {
+		config.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
+		config.DescriptionCacheCapacity = max(config.DescriptionCacheCapacity, descriptionCacheCapacity)
+	}
+	config.BuildFrontend = buildFrontend
+	config.AfterConnect = start
+}
+
+// descriptionCacheCapacity is the pgx default.
+const descriptionCacheCapacity = 512
+
+func buildFrontend(r io.Reader, w io.Writer) *pgproto3.Frontend {
+	s := &stream{r: r, w: w}
+	frontend := pgproto3.NewFrontend(s, s)
+	key := weak.Make(frontend)
+	streams.Store(key, s)
+	runtime.AddCleanup(frontend, func(key weak.Pointer[pgproto3.Frontend]) { streams.Delete(key) }, key) // for failed logins
+	return frontend
+}
+
+func start(ctx context.Context, conn *pgconn.PgConn) error {
+	found, ok := streams.LoadAndDelete(weak.Make(conn.Frontend()))
+	if !ok {
+		return errors.New("BuildFrontend was replaced after pgsettings.Configure")
+	}
+	results, err := conn.Exec(ctx, statements.Text("isolation")+";"+statements.Text("backend")).ReadAll()
+	if err != nil {
+		return fmt.Errorf("read backend process ID: %w", err)
+	}
+	if lastValue(results) != strconv.FormatUint(uint64(conn.PID()), 10) {
+		conn.CustomData()[sessionKey] = &session{stream: found.(*stream)}
+	}
+	return Add(ctx, conn, baseline)
+}
+
+func lastValue(results []*pgconn.Result) string {
+	var value string
+	for _, result := range results {
+		for _, row := range result.Rows {
+			value = string(slices.Concat(row...))
+		}
+	}
+	return value
+}
+
+// Add applies settings to all later transactions of conn, overriding earlier values. The connection must be idle.
+func Add(ctx context.Context, conn *pgconn.PgConn, settings []Setting) error {
+	s, pooled := conn.CustomData()[sessionKey].(*session)
+	if !pooled {
+		if err := conn.Exec(ctx, statements.Text("isolation")+";"+applySQL(settings, false)).Close(); err != nil {
+			return fmt.Errorf("apply session settings: %w", err)
+		}
+		return nil
+	}
+	// Overridden values stay in the list: a running transaction_timeout timer restarts only after being set to zero.
+	s.settings = append(s.settings, settings...)
+	p, err := newPreamble(statements.Text("isolation"), applySQL(s.settings, true))
+	if err != nil {
+		return err
+	}
+	s.stream.use(p)
+	return nil
+}
+
+// UseSession switches conn to session settings once it has proved to keep its backend, as behind a session pooler.
+// A preamble would override the caller's own session settings and prevent CREATE INDEX CONCURRENTLY.
+func UseSession(ctx context.Context, conn *pgconn.PgConn) error {
+	s, pooled := conn.CustomData()[sessionKey].(*session)
+	if !pooled {
+		return nil
+	}
+	delete(conn.CustomData(), sessionKey)
+	s.stream.use(nil)
+	return Add(ctx, conn, s.settings)
+}
+
+// applySQL inlines the settings, because a simple query takes no parameters.
+func applySQL(settings []Setting, local bool) string {
+	var names, values []string
+	for _, s := range settings {
+		if !local || !s.SessionOnly {
+			names, values = append(names, s.Name), append(values, `"`+s.Value+`"`)
+		}
+	}
+	array := func(items []string) string { return "'{" + strings.Join(items, ",") + "}'" }
+	return strings.NewReplacer(":names", array(names), ":values", array(values), ":local", strconv.FormatBool(local)).
+		Replace(statements.Text("apply"))
+}
