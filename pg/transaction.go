@@ -98,7 +98,7 @@ type runner interface {
 }
 
 // readAgain repeats a read whose connection broke, for pushes and pops that would fail with it. The pool may have more such connections.
-func readAgain[T any](ctx context.Context, pool *pgxpool.Pool, read func() (T, error)) (got T, err error) {
+func readAgain[T any](ctx context.Context, pool interface{ Config() *pgxpool.Config }, read func() (T, error)) (got T, err error) {
 	for range pool.Config().MaxConns + 1 {
 		if got, err = read(); err == nil || ctx.Err() != nil || !connectionLost(err) {
 			break
