@@ -3,12 +3,16 @@
 GO   ?= go
 ARGS ?=
 
+# The PostgreSQL installations and the packages that test-postgres covers.
+PG          ?= $(patsubst %/bin/postgres,%,$(wildcard /usr/lib/postgresql/*/bin/postgres /usr/pgsql-*/bin/postgres))
+PG_PACKAGES ?= ./pg/... ./broker/... ./conformance
+
 # The race detector needs a C compiler; on 2 cores more than two test binaries at once only wait for each other.
 # -race also turns on pointer checks, which make the compression library many times slower.
 RACE := $(shell command -v "$$($(GO) env CC)" >/dev/null 2>&1 && echo -race -gcflags=github.com/klauspost/compress/...=-d=checkptr=0)
 
 .DEFAULT_GOAL := help
-.PHONY: help build up image compose-roll test test-long test-deploy test-kubernetes test-leader test-net test-upgrade check fuzz bench bench-peers clean postgres
+.PHONY: help build up image compose-roll test test-long test-deploy test-kubernetes test-leader test-net test-postgres test-upgrade check fuzz bench bench-peers clean postgres
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name text; do \
@@ -51,6 +55,9 @@ test-net: postgres ## Test network partitions and packet loss in namespaces. Req
 	@deploy/can-test-net.sh
 	WAGGLE_TEST_NET=1 $(GO) test -count=1 -timeout 15m -v -run '^TestNetwork$$' ./node
 
+test-postgres: ## Run the pg, broker and conformance tests on each installation in PG="/usr/lib/postgresql/17 ...". ARGS passes test flags.
+	@deploy/each-postgres.sh "$(PG)" $(GO) test -vet=off -count=1 -p 2 -timeout 20m $(PG_PACKAGES) $(ARGS)
+
 test-upgrade: postgres ## Upgrade and roll back under load from each release in deploy/test/releases.
 	WAGGLE_TEST_UPGRADE=1 $(GO) tool gotestsum --format standard-verbose --packages=./node -- -count=1 -timeout 15m -run '^TestUpgrade$$'
 
@@ -80,8 +87,8 @@ bench: build postgres ## Benchmark push and drain. ARGS selects other scenarios.
 bench-peers: build ## Compare with River, NATS, RabbitMQ, Redis and a plain table. ARGS passes flags.
 	cd bench/peers && $(GO) run . -waggle ../../bin/waggle $(ARGS)
 
-clean: ## Remove bin/, dist/ and the shared test server. Data in .waggle is kept.
-	rm -rf bin dist "$${TMPDIR:-/tmp}/waggle-pgtest-$$(id -u)"
+clean: ## Remove bin/, dist/ and the shared test servers. Data in .waggle is kept.
+	rm -rf bin dist "$${TMPDIR:-/tmp}/waggle-pgtest-$$(id -u)"-*
 
 postgres:
 	@deploy/ensure-postgres.sh

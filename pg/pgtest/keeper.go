@@ -103,9 +103,14 @@ func join() (string, error) {
 	return startKeeper(dir)
 }
 
-// sharedFolder must be ours alone: its name can be guessed, and others may write beside it.
+// sharedFolder returns the directory of the shared server, one per user and PostgreSQL major version. Its name is predictable,
+// so it must be writable only by this user.
 func sharedFolder() (folder, error) {
-	dir := filepath.Join(os.TempDir(), fmt.Sprintf("waggle-pgtest-%d", os.Getuid()))
+	_, major, err := local.FindPrograms(context.Background())
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(os.TempDir(), fmt.Sprintf("waggle-pgtest-%d-%d", os.Getuid(), major))
 	if err := os.Mkdir(dir, 0o711); err != nil && !errors.Is(err, os.ErrExist) {
 		return "", fmt.Errorf("create directory: %w", err)
 	}
