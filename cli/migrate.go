@@ -16,7 +16,7 @@ import (
 type MigrateCmd struct {
 	Status   MigrateStatusCmd   `cmd:"" help:"Show the schema versions of the database, this build and each live broker."`
 	Versions MigrateVersionsCmd `cmd:"" help:"List migrations and whether they have been applied."`
-	Up       MigrateUpCmd       `cmd:"" help:"Apply backward-compatible migrations, as broker startup does, and release any hold."`
+	Up       MigrateUpCmd       `cmd:"" help:"Create the schema or apply backward-compatible migrations, as broker startup does, and release any hold."`
 	Finalize MigrateFinalizeCmd `cmd:"" help:"Finish an upgrade: lock out builds that lack the latest migration, then apply the deferred migrations."`
 	Down     MigrateDownCmd     `cmd:"" help:"Roll the schema back to an earlier version and hold it there until migrate up."`
 

@@ -36,6 +36,7 @@ func TestMigrateLooksAndMoves(t *testing.T) {
 
 	got = migrate(ExitDone, "up")
 	require.Contains(t, got.stdout, "(previously 0)")
+	require.NotContains(t, got.stdout, "finalize")
 	got = migrate(ExitDone, "up")
 	require.Contains(t, got.stdout, "nothing to apply")
 	got = migrate(ExitDone, "status", "--output", "json")
@@ -54,8 +55,8 @@ func TestMigrateLooksAndMoves(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(got.stdout), &status))
 	require.Equal(t, "9.8.7", status.Build.Version)
 	require.Empty(t, status.Build.Verdict)
-	require.GreaterOrEqual(t, status.Database.Current, schema.BuildNeeds)
-	require.Equal(t, 1, status.Database.Floor)
+	require.Equal(t, schema.BuildKnows, status.Database.Current)
+	require.Greater(t, status.Database.Floor, 1)
 	require.Nil(t, status.Database.Hold)
 	require.NotNil(t, status.Brokers)
 	require.NotNil(t, status.Queues)

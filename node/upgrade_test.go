@@ -65,11 +65,37 @@ func (u upgrade) run(t *testing.T) {
 		return // the remaining scenarios do not depend on the starting schema version
 	}
 	t.Run("restore a dump beside its original", u.restored)
+	t.Run("new database", u.newDatabase)
 	if u.finalizeRejectsOld() {
 		t.Run("old brokers return after finalize", u.lateOnes)
 	}
 	if u.hasNewRecordFormat() {
 		t.Run("new record format", u.records)
+	}
+}
+
+// newDatabase checks that this build finalizes only a database that it creates.
+func (u upgrade) newDatabase(t *testing.T) {
+	created := pgtest.New(t, pgtest.Empty())
+	startCluster(t, created.URL, 1)
+	require.Equal(t, schema.BuildKnows, statusOf(t, program, created.URL).Database.Current)
+	if u.finalizeRejectsOld() {
+		u.refused(t, created.URL)
+	} else {
+		u.start(t, created.URL, 1)
+	}
+
+	for build, arguments := range map[string][]string{
+		u.old:   {"up"},
+		program: {"up", "--target-version", strconv.Itoa(u.release.Knows)},
+	} {
+		shared := pgtest.New(t, pgtest.Empty())
+		up := migrate(t, build, shared.URL, arguments...)
+		require.Zero(t, up.code, up.stderr)
+		floor := statusOf(t, program, shared.URL).Database.Floor
+		startCluster(t, shared.URL, 1)[0].kill()
+		require.Equal(t, floor, statusOf(t, program, shared.URL).Database.Floor)
+		u.start(t, shared.URL, 1)
 	}
 }
 

@@ -1,6 +1,8 @@
 # Brokers of a second build beside those of docker-compose.yml, on one database and in one mesh; the proxy sends calls to both.
 #
-#   WAGGLE_SECOND_IMAGE=waggle:0.3.0 docker compose -f docker-compose.yml -f deploy/compose/mixed.yml up
+#   WAGGLE_IMAGE=waggle:0.2.0 WAGGLE_SECOND_IMAGE=waggle:0.3.0 docker compose -f docker-compose.yml -f deploy/compose/mixed.yml up
+#
+# On an empty database, WAGGLE_IMAGE must be the older release.
 
 services:
   second:
@@ -8,7 +10,8 @@ services:
     deploy:
       replicas: 2
     depends_on:
-      postgres:
+      # The older release must create the schema: a newer one would finalize it and could lock the older one out.
+      broker:
         condition: service_healthy
     environment:
       PGHOST: postgres

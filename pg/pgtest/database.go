@@ -55,7 +55,7 @@ func AllowDeadlocks() Option { return func(o *options) { o.deadlocks = true } }
 // On makes the database on a dedicated server instead of the shared one.
 func On(server *Server) Option { return func(o *options) { o.server = server } }
 
-// New makes a database with the schema in it. It is dropped when the test has ended, sessions that are left in it included.
+// New creates a database whose schema is upgraded but not finalized. It is dropped, with its sessions, when the test ends.
 func New(t testing.TB, chosen ...Option) *Database {
 	t.Helper()
 	var o options
@@ -202,7 +202,7 @@ func makeTemplate(ctx context.Context, admin *pgx.Conn, adminURL, name string) e
 			return fmt.Errorf("create template: %w", err)
 		}
 	}
-	if _, err := schema.Apply(ctx, asRole(withDatabase(adminURL, draft)), schema.Options{Build: "test"}); err != nil {
+	if err := applyUnfinalized(ctx, asRole(withDatabase(adminURL, draft))); err != nil {
 		return fmt.Errorf("apply schema to template: %w", err)
 	}
 	// The session that applied the schema may be a moment from gone, and a database in use is not renamed.
@@ -216,6 +216,15 @@ func makeTemplate(ctx context.Context, admin *pgx.Conn, adminURL, name string) e
 		return fmt.Errorf("rename template: %w", err)
 	}
 	return nil
+}
+
+// applyUnfinalized creates the first schema version and upgrades it, because a schema created in one call is finalized.
+func applyUnfinalized(ctx context.Context, url string) error {
+	if _, err := schema.Apply(ctx, url, schema.Options{Build: "test", Steps: schema.Steps()[:1]}); err != nil {
+		return err
+	}
+	_, err := schema.Apply(ctx, url, schema.Options{Build: "test"})
+	return err
 }
 
 func stepsHash() string {

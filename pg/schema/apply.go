@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"go.uber.org/zap"
 
+	"waggle/internal/pgconnect"
 	"waggle/internal/retry"
 )
 
@@ -117,9 +118,9 @@ var (
 	lockHolderSQL string
 )
 
-// Apply brings the database at url up to this build: it applies the unbroken run of additive system steps, up to the first
-// one that raises the floor or that is held back. Any number of brokers may call it at once. When something is to be done, the url must not lead
-// through a transaction pooler. Errors to tell apart: *UnfitError, *PoolerError, *BusyError, *StatementError.
+// Apply migrates the database at url. An empty database gets every system step and is finalized. Any other gets the pending
+// additive steps, up to the first that raises the floor or is held back. Concurrent calls are safe. If a step is pending, url must
+// bypass any transaction pooler. Typed errors: *UnfitError, *PoolerError, *BusyError, *StatementError.
 func Apply(ctx context.Context, url string, options Options) (Result, error) {
 	options.fill()
 	conn, err := connect(ctx, url)
@@ -135,7 +136,7 @@ func Apply(ctx context.Context, url string, options Options) (Result, error) {
 }
 
 func connect(ctx context.Context, url string) (*pgx.Conn, error) {
-	config, err := pgx.ParseConfig(url)
+	config, err := pgconnect.Parse(url)
 	if err != nil {
 		return nil, fmt.Errorf("parse database url: %w", err)
 	}
@@ -188,13 +189,13 @@ func (a *applier) settle(ctx context.Context) error {
 // applyDue is called under the lock of the apply.
 func (a *applier) applyDue(ctx context.Context) (Result, error) {
 	a.deadline = time.Now().Add(a.options.StatementPatience)
-	if err := a.ensureTrail(ctx); err != nil {
-		return Result{}, err
-	}
 	// Somebody may have applied it all while we waited.
 	at, err := readPlace(ctx, a.conn, a.options.Steps)
 	if err != nil {
 		return Result{}, err
+	}
+	if at.empty {
+		return a.create(ctx, due(a.options.Steps, at))
 	}
 	result := Result{Before: at.current, After: at.current}
 	for _, step := range due(a.options.Steps, at) {
@@ -207,16 +208,15 @@ func (a *applier) applyDue(ctx context.Context) (Result, error) {
 	return result, nil
 }
 
-// due returns the system steps that follow where the database stands, up to the first that raises the floor: that one is
-// for an operator to decide, when no build that lacks it runs any more. One whose floor was raised already, by an operator
-// who was cut off then, is due. A hold ends the run too.
+// due returns the system steps to apply without finalize. It stops at a hold, and before a step that raises the floor unless the
+// database is empty or an interrupted finalize has already raised it.
 func due(steps []Step, at place) []Step {
 	var result []Step
 	for _, step := range steps {
 		if step.Scope != System || step.Version <= at.current {
 			continue
 		}
-		if step.RaisesFloor && step.Version > at.floor || at.hold != nil && step.Version > *at.hold {
+		if step.RaisesFloor && step.Version > at.floor && !at.empty || at.hold != nil && step.Version > *at.hold {
 			break
 		}
 		result = append(result, step)
@@ -236,25 +236,6 @@ func (a *applier) apply(ctx context.Context, step Step) error {
 	}
 	a.logger.Info("applied schema step", zap.String("file", step.File), zap.Int("version", step.Version),
 		zap.Duration("took", time.Since(began)))
-	return nil
-}
-
-func (a *applier) ensureTrail(ctx context.Context) error {
-	hasSchema, hasTrail, err := look(ctx, a.conn)
-	if err != nil {
-		return err
-	}
-	if !hasSchema {
-		if _, err := a.conn.Exec(ctx, createSchemaSQL); err != nil {
-			return fmt.Errorf("create schema waggle (grant CREATE on the database to this role, or create it beforehand: "+
-				"CREATE SCHEMA waggle AUTHORIZATION role): %w", err)
-		}
-	}
-	if !hasTrail {
-		if _, err := a.conn.Exec(ctx, createTrailSQL); err != nil {
-			return fmt.Errorf("create migration history: %w", err)
-		}
-	}
 	return nil
 }
 

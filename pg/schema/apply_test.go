@@ -67,12 +67,12 @@ func TestApplyBringsAnEmptyDatabaseUpAndThenDoesNothing(t *testing.T) {
 	first, err := schema.Apply(t.Context(), db.URL, schema.Options{Build: "1.2.3"})
 	require.NoError(t, err)
 	require.Equal(t, 0, first.Before)
-	require.Equal(t, schema.BuildStarts, first.After)
+	require.Equal(t, schema.BuildKnows, first.After)
 	require.Equal(t, "1.2.3", one[string](t, conn, "select build from waggle.schema_step where scope = 'system' and version = 1"))
 
 	second, err := schema.Apply(t.Context(), db.URL, schema.Options{Build: "1.2.4"})
 	require.NoError(t, err)
-	require.Equal(t, schema.Result{Before: schema.BuildStarts, After: schema.BuildStarts}, second)
+	require.Equal(t, schema.Result{Before: schema.BuildKnows, After: schema.BuildKnows}, second)
 	require.Zero(t, one[int](t, conn, locksHeld))
 }
 
@@ -119,9 +119,11 @@ func TestApplyStopsBeforeTheFirstStepThatRaisesTheFloor(t *testing.T) {
 		"0004_d.sql": additive + "select 1;",
 		"0001_q.sql": "-- scope: queue\n-- kind: additive\n",
 	})
+	_, err := schema.Apply(t.Context(), db.URL, schema.Options{Steps: all[:1]})
+	require.NoError(t, err)
 	result, err := schema.Apply(t.Context(), db.URL, schema.Options{Steps: all})
 	require.NoError(t, err)
-	require.Equal(t, []int{1, 2}, versions(result))
+	require.Equal(t, []int{2}, versions(result))
 	conn := open(t, db.URL)
 	execute(t, conn, "insert into waggle.schema_step (scope, version, name, build) values ('system', 3, 'c', 'finalize')")
 	result, err = schema.Apply(t.Context(), db.URL, schema.Options{Steps: all})
@@ -142,6 +144,7 @@ func TestNewerDatabaseIsLeftAlone(t *testing.T) {
 func TestEachStatementIsATransactionOfItsOwnAndAFailedStepIsNotRecorded(t *testing.T) {
 	t.Parallel()
 	db := pgtest.New(t, pgtest.Empty())
+	createHistoryOnly(t, db)
 	_, err := schema.Apply(t.Context(), db.URL, schema.Options{Steps: steps(t, map[string]string{
 		"0001_a.sql": additive + "create table waggle.kept (n int);\n\nselect 1/0;\ncreate table waggle.never (n int);",
 	})})

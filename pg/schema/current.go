@@ -22,6 +22,11 @@ func Current(ctx context.Context, q Querier) (int, error) {
 	if err != nil || !hasTrail {
 		return 0, err
 	}
+	return readVersion(ctx, q)
+}
+
+// readVersion is Current for a database that has a migration history.
+func readVersion(ctx context.Context, q Querier) (int, error) {
 	var versions []int
 	if err := q.QueryRow(ctx, readTrailSQL).Scan(&versions); err != nil {
 		return 0, fmt.Errorf("read migration history: %w", err)

@@ -14,6 +14,9 @@
 // The table waggle.schema_step holds the migration history. A database's current version is the last of its
 // consecutively recorded steps.
 //
+// An empty database gets all steps in one transaction and starts out finalized (create.go), so every statement must be
+// allowed in a transaction block.
+//
 // # Compatibility
 //
 // The version check (gate.go) is a pure function. It compares the lowest version a build requires and the highest it

@@ -9,8 +9,8 @@ import (
 const (
 	// BuildNeeds is the lowest step that this build's SQL runs on.
 	BuildNeeds = 10
-	// BuildStarts is the step that a start of this build brings an empty database to: the last one before the first that is
-	// left to finalize.
+	// BuildStarts is the step that a start of this build brings an existing, never finalized database to: the last one before
+	// the first that raises the floor. An empty database goes to BuildKnows.
 	BuildStarts = 10
 	// BuildKnows is the highest step that this build contains.
 	BuildKnows = 11

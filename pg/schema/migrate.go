@@ -219,7 +219,7 @@ func (m *Migration) status(ctx context.Context, q rowsQuerier, build Build) (*St
 	if errors.As(Check(build, state), &refused) {
 		status.Build.Verdict = Verdict(refused.Code)
 	}
-	for _, step := range due(m.options.Steps, place{current: at.current, floor: at.floor}) {
+	for _, step := range due(m.options.Steps, at.withoutHold()) {
 		status.Build.Pending = append(status.Build.Pending, step.Version)
 	}
 	for _, step := range m.options.Steps {
@@ -282,7 +282,8 @@ func (m *Migration) Versions(ctx context.Context) ([]StepStatus, error) {
 	return list, nil
 }
 
-// Up lifts a hold and applies additive steps up to target, zero for all that a boot would apply.
+// Up lifts a hold and applies additive steps up to target, zero for all that a boot would apply. On an empty database it also
+// applies the steps that raise the floor.
 func (m *Migration) Up(ctx context.Context, target int) (Result, error) {
 	if err := m.checkTarget(target); err != nil {
 		return Result{}, err
@@ -573,7 +574,7 @@ func (p place) heldBelow(step int) error {
 	return &RefusedError{fmt.Sprintf("the schema is held at step %d after a downgrade; run `migrate up` to release the hold", *p.hold)}
 }
 
-// place is where a database stands; all zero without a schema.
+// place is where a database stands.
 type place struct {
 	current, floor, recordFloor int
 	hold                        *int
@@ -581,13 +582,27 @@ type place struct {
 	recordFormat int
 	// registry says that brokers can have registered.
 	registry bool
+	// empty means that there is no migration history table, so no build has begun to create the schema.
+	empty bool
+}
+
+func (p place) withoutHold() place {
+	p.hold = nil
+	return p
 }
 
 func readPlace(ctx context.Context, q Querier, steps []Step) (at place, err error) {
 	if err := Recognise(ctx, q, steps); err != nil {
 		return at, err
 	}
-	if at.current, err = Current(ctx, q); err != nil || at.current == 0 {
+	_, hasHistory, err := look(ctx, q)
+	if err != nil {
+		return at, err
+	}
+	if !hasHistory {
+		return place{empty: true}, nil
+	}
+	if at.current, err = readVersion(ctx, q); err != nil || at.current == 0 {
 		return at, err
 	}
 	var hasGate, hasSettings bool

@@ -2,9 +2,15 @@ package schema
 
 import (
 	"context"
+	_ "embed"
 	"fmt"
 	"strings"
 )
+
+// createScript is a format string. Its arguments are the two lock keys, the statements and the resulting version.
+//
+//go:embed sql/script_create.psql
+var createScript string
 
 // Script is the SQL that Up would run, for a role that may do more than brokers': `waggle migrate up --print`. It may be run
 // again. The result is empty when nothing is due.
@@ -16,7 +22,7 @@ func (m *Migration) Script(ctx context.Context, target int) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	hasSchema, hasTrail, err := look(ctx, m.conn)
+	hasSchema, _, err := look(ctx, m.conn)
 	if err != nil {
 		return "", err
 	}
@@ -24,13 +30,13 @@ func (m *Migration) Script(ctx context.Context, target int) (string, error) {
 	if target != 0 {
 		steps = upTo(steps, target)
 	}
-	steps = due(steps, place{current: at.current, floor: at.floor})
+	steps = due(steps, at.withoutHold())
 	if len(steps) == 0 && at.hold == nil {
 		return "", nil
 	}
-	var b strings.Builder
+	var b script
 	fmt.Fprintf(&b, "-- Pending migrations of waggle %s. The database is at step %d.\n", m.options.Build, at.current)
-	b.WriteString(`-- Run it with psql as a role that may make the schema; each statement is a transaction of its own, and may be repeated.
+	b.WriteString(`-- Run it with psql as a role that may create the schema. It is safe to run again.
 -- Brokers need nothing but this afterwards:
 --   grant usage on schema waggle to BROKERS;
 --   grant select, insert, update, delete on all tables in schema waggle to BROKERS;
@@ -39,33 +45,64 @@ func (m *Migration) Script(ctx context.Context, target int) (string, error) {
 set lock_timeout = '150ms';
 set statement_timeout = 0;
 `)
-	statement := func(text string) { b.WriteString("\n" + text + ";\n") }
-	if !hasSchema {
-		statement("create schema if not exists waggle")
-	}
-	if !hasTrail {
-		statement(strings.TrimRight(createTrailSQL, "\n"))
+	if at.empty {
+		b.create(steps, m.options.Build, hasSchema)
+		return b.String(), nil
 	}
 	if at.hold != nil {
-		statement("delete from waggle.setting where name = 'schema_hold'")
+		b.statement("delete from waggle.setting where name = 'schema_hold'")
 	}
+	b.upgrade(steps, m.options.Build)
+	return b.String(), nil
+}
+
+// script builds input for psql.
+type script struct{ strings.Builder }
+
+func (b *script) statement(text string) { b.WriteString("\n" + text + ";\n") }
+
+// create writes the equivalent of applier.create.
+func (b *script) create(steps []Step, build string, hasSchema bool) {
+	var body script
+	if !hasSchema {
+		body.statement("create schema if not exists waggle")
+	}
+	body.statement(strings.TrimRight(createTrailSQL, "\n"))
 	for _, step := range steps {
-		fmt.Fprintf(&b, "\n-- %s\n", step.File)
+		fmt.Fprintf(&body, "\n-- %s\n", step.File)
+		if step.RaisesFloor {
+			body.statement(fmt.Sprintf("update waggle.gate set system_floor = %d", step.Version))
+		}
+		for _, s := range step.Statements {
+			body.statement(s.Text)
+		}
+		body.record(step, build)
+	}
+	fmt.Fprintf(b, createScript, Product, LockKey(), body.String(), steps[len(steps)-1].Version)
+}
+
+// upgrade writes the steps as short transactions that can run beside traffic.
+func (b *script) upgrade(steps []Step, build string) {
+	for _, step := range steps {
+		fmt.Fprintf(b, "\n-- %s\n", step.File)
 		for _, group := range grouped(step.Statements) {
 			if len(group) == 1 {
-				statement(group[0].Text)
+				b.statement(group[0].Text)
 				continue
 			}
-			statement("begin")
+			b.statement("begin")
 			for _, s := range group {
-				statement(s.Text)
+				b.statement(s.Text)
 			}
-			statement("commit")
+			b.statement("commit")
 		}
-		statement(fmt.Sprintf("insert into waggle.schema_step (scope, version, name, build) values (%s, %d, %s, %s) on conflict do nothing",
-			literal(string(step.Scope)), step.Version, literal(step.Name), literal(m.options.Build)))
+		b.record(step, build)
 	}
-	return b.String(), nil
+}
+
+func (b *script) record(step Step, build string) {
+	b.statement(fmt.Sprintf("insert into waggle.schema_step (scope, version, name, build) values (%s, %d, %s, %s) on conflict do nothing",
+		literal(string(step.Scope)), step.Version, literal(step.Name), literal(build)))
 }
 
 func literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
