@@ -16,6 +16,7 @@ import (
 
 	"waggle/internal/pgconnect"
 	"waggle/internal/retry"
+	"waggle/pg/internal/pgsettings"
 )
 
 // Product is the first half of every two-integer advisory lock key that waggle takes ("wagg").
@@ -142,6 +143,7 @@ func connect(ctx context.Context, url string) (*pgx.Conn, error) {
 	}
 	config.RuntimeParams["application_name"] = "waggle schema"
 	LimitConnect(&config.Config)
+	pgsettings.Configure(config)
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec // plans kept from before a DDL would be stale
 	conn, err := pgx.ConnectConfig(ctx, config)
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
+
+	"waggle/pg/internal/pgsettings"
 )
 
 // MinServer is the oldest server that waggle runs on, as server_version_num counts: PostgreSQL 15.
@@ -24,7 +26,7 @@ var ErrStandby = &UnfitError{"it is a standby in recovery", "point the database 
 //go:embed sql/check_server.sql
 var checkServerSQL string
 
-// CheckServer refuses servers that are too old, and sessions that cannot write. The error is a *UnfitError then.
+// CheckServer refuses servers that are too old, cannot write or have an unsupported setting, with an *UnfitError.
 func CheckServer(ctx context.Context, q Querier) error {
 	var version int
 	var text string
@@ -40,7 +42,11 @@ func CheckServer(ctx context.Context, q Querier) error {
 	case readOnly:
 		return &UnfitError{"it is read-only for this role", "turn default_transaction_read_only off for the server, the database and the role"}
 	}
-	return nil
+	problem, err := pgsettings.Check(ctx, q)
+	if problem.Fatal {
+		return &UnfitError{problem.Reason, problem.Remedy}
+	}
+	return err
 }
 
 // Querier is what this package needs of a connection, a transaction or a pool.
