@@ -83,6 +83,7 @@ func (e *environment) Resolve(c *kong.Context, _ *kong.Path, flag *kong.Flag) (a
 				e.refuse(flag, fmt.Errorf("--%s: read the file named by %s: %w", flag.Name, name, err))
 				return nil, nil
 			}
+			rememberFile(c, flag, value)
 			value = strings.TrimSpace(string(content))
 		}
 		scratch := reflect.New(flag.Target.Type()).Elem()
@@ -93,6 +94,19 @@ func (e *environment) Resolve(c *kong.Context, _ *kong.Path, flag *kong.Flag) (a
 		return value, nil
 	}
 	return nil, nil
+}
+
+// rememberFile tells serve where a secret came from, so that it can read the file again.
+func rememberFile(c *kong.Context, flag *kong.Flag, path string) {
+	if c.Selected() == nil {
+		return
+	}
+	if serve, ok := c.Selected().Target.Addr().Interface().(*ServeCmd); ok {
+		if serve.secretFiles == nil {
+			serve.secretFiles = map[string]string{}
+		}
+		serve.secretFiles[flag.Name] = path
+	}
 }
 
 func (e *environment) refuse(flag *kong.Flag, err error) {

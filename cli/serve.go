@@ -24,11 +24,12 @@ type ServeCmd struct {
 	Name string `help:"Broker name: up to 64 characters from A-Z a-z 0-9 . _ -. Defaults to the host name."`
 
 	Database
-	Pool        int    `default:"16" help:"Number of PostgreSQL connections, excluding the leader session."`
-	Lanes       int    `default:"0" help:"Number of concurrent group commits for pushes and acks. 0 selects 1 on up to 7 CPUs, otherwise 2."`
-	DedupBytes  int64  `default:"0" help:"Deduplication cache size in bytes; each transaction ID in the window uses 4. 0 selects one eighth of total memory, at least 268435456."`
-	ApplySchema bool   `env:"QUEEN_APPLY_SCHEMA" default:"true" negatable:"" help:"Create or migrate the schema at startup."`
-	Patience    string `name:"start-patience" default:"1m" help:"How long to wait for the database at startup."`
+	Pool           int    `default:"16" help:"Number of PostgreSQL connections, excluding the leader session."`
+	MaxConnections int    `default:"0" help:"Hard limit on all PostgreSQL connections of this broker, at least 7. 0 leaves the number to --pool."`
+	Lanes          int    `default:"0" help:"Number of concurrent group commits for pushes and acks. 0 selects 1 on up to 7 CPUs, otherwise 2."`
+	DedupBytes     int64  `default:"0" help:"Deduplication cache size in bytes; each transaction ID in the window uses 4. 0 selects one eighth of total memory, at least 268435456."`
+	ApplySchema    bool   `env:"QUEEN_APPLY_SCHEMA" default:"true" negatable:"" help:"Create or migrate the schema at startup."`
+	Patience       string `name:"start-patience" default:"1m" help:"How long to wait for the database at startup."`
 
 	Listen   string `help:"HTTP listen address. Default :6632."`
 	Port     string `env:"PORT" hidden:""`
@@ -78,6 +79,9 @@ type ServeCmd struct {
 	LogLevel     string `default:"info" enum:"debug,info,warn,error" help:"Log level: debug, info, warn or error."`
 	Check        bool   `help:"Validate the configuration, report unknown variables, and exit."`
 	EndWithStdin bool   `env:"-" hidden:""`
+
+	// secretFiles holds the path of each flag that was read from a file.
+	secretFiles map[string]string
 }
 
 // Run implements the command.
@@ -196,6 +200,10 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 		return d
 	}
 	config.Name, config.DatabaseURL, config.DirectURL = c.Name, c.Database.url(), c.DirectURL
+	if len(c.secretFiles) > 0 {
+		config.URLSource = &databaseFiles{paths: c.secretFiles, current: c.Database}
+	}
+	config.MaxConnections = c.MaxConnections
 	config.AdminListen = c.Admin
 	config.Pool, config.Lanes, config.DedupBytes, config.ApplySchema = c.Pool, c.Lanes, c.DedupBytes, c.ApplySchema
 	config.StartPatience = duration("start-patience", c.Patience)

@@ -23,7 +23,7 @@ func (n *Node) startCampaign() error {
 	n.elector, err = leader.New(leader.Config{
 		Dial: func(ctx context.Context) (leader.Session, error) {
 			// A nil *LeaderSession must not become a Session that is not nil.
-			session, err := pg.DialLeader(ctx, pg.LeaderConfig{
+			session, err := n.db.DialLeader(ctx, pg.LeaderConfig{
 				URL: n.db.DirectURL(), Name: n.config.Name, StartID: n.startID, ClusterID: n.installation.ClusterID,
 				Lease: lease, Knows: pg.Knows{System: n.build.Knows, Record: n.build.RecordKnows},
 			})
@@ -122,7 +122,7 @@ func (n *Node) indexes(fenced *pg.Fenced) func(context.Context) (int64, bool, er
 		if err != nil || len(absent) == 0 {
 			return 0, false, err
 		}
-		built, err := schema.BuildIndexes(ctx, n.db.DirectURL(), n.logger)
+		built, err := n.db.BuildIndexes(ctx, n.logger)
 		var rights *schema.RightsError
 		if errors.As(err, &rights) {
 			if !told {

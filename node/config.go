@@ -13,12 +13,13 @@ import (
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/broker/seal"
+	"waggle/internal/pgconnect"
 	"waggle/mesh"
+	"waggle/pg"
 )
 
 // Config is everything that a broker is told. DefaultConfig has the values of the flags' defaults.
@@ -28,6 +29,10 @@ type Config struct {
 
 	DatabaseURL string
 	DirectURL   string
+	// URLSource, if set, provides the current value of both URLs for each new connection.
+	URLSource pg.URLSource
+	// MaxConnections is a hard limit on all connections of the broker; zero for none.
+	MaxConnections int
 	// Pool bounds the connections for everything but the leader session.
 	Pool          int
 	ApplySchema   bool
@@ -181,6 +186,9 @@ func (c *Config) Validate() error {
 		c.DedupBytes = dedupBytesFor(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))
 	}
 	bounds("pool", c.Pool, min(max(c.Lanes, 1), maxLanes)+4, 1000)
+	if c.MaxConnections != 0 && c.MaxConnections < pg.MinConnectionCap {
+		refuse("max-connections", c.MaxConnections, fmt.Sprintf("must be 0 or at least %d", pg.MinConnectionCap))
+	}
 	bounds("mesh-frame-max", c.MeshFrameMax, mesh.FrameMin, mesh.FrameMax)
 	notNegative := func(flag string, value time.Duration) {
 		if value < 0 {
@@ -282,8 +290,8 @@ func (c *Config) checkDatabase(refuse func(string, any, string)) {
 		if url == "" {
 			continue
 		}
-		if _, err := pgxpool.ParseConfig(url); err != nil {
-			refuse(flag, "...", strings.ReplaceAll(err.Error(), url, "the url"))
+		if _, err := pgconnect.Parse(url); err != nil {
+			refuse(flag, "...", strings.NewReplacer(url, "the url", "\n", "; ").Replace(err.Error()))
 		}
 	}
 	if c.DatabaseURL == "" && c.DirectURL == "" && os.Getenv("PGHOST") == "" && os.Getenv("PGDATABASE") == "" && os.Getenv("PGSERVICE") == "" {

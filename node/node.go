@@ -208,7 +208,7 @@ func (n *Node) setReadiness(ready bool, code, reason string) {
 func (n *Node) openDatabase(ctx context.Context) error {
 	db, err := pg.Open(ctx, pg.Config{
 		URL: n.config.DatabaseURL, DirectURL: n.config.DirectURL, ApplicationName: "waggle " + n.config.Name,
-		MaxConns: n.config.Pool, FlushConns: pg.FlushConnsFor(n.config.Lanes),
+		MaxConns: n.config.Pool, FlushConns: pg.FlushConnsFor(n.config.Lanes), ConnectionCap: n.config.MaxConnections, URLSource: n.config.URLSource,
 		Knows: pg.Knows{System: n.build.Knows, Record: n.build.RecordKnows},
 	})
 	if err != nil {
@@ -252,12 +252,12 @@ func (n *Node) openDatabase(ctx context.Context) error {
 // checkGate refuses a database that does not fit before anything of it is used; admission decides again, atomically.
 func (n *Node) checkGate(ctx context.Context) error {
 	var stranger *schema.StrangerError
-	if err := schema.Recognise(ctx, n.db.Pool(), schema.Steps()); errors.As(err, &stranger) {
+	if err := schema.Recognise(ctx, n.db.General(), schema.Steps()); errors.As(err, &stranger) {
 		return err
 	} else if err != nil {
 		return &DatabaseError{err}
 	}
-	state, err := schema.ReadState(ctx, n.db.Pool(), n.build)
+	state, err := schema.ReadState(ctx, n.db.General(), n.build)
 	if err != nil {
 		return &DatabaseError{err}
 	}
@@ -268,7 +268,7 @@ func (n *Node) checkGate(ctx context.Context) error {
 
 // checkShape refuses tables that are not as this build's SQL needs them, whoever made them so.
 func (n *Node) checkShape(ctx context.Context) error {
-	harmless, err := schema.CheckShape(ctx, n.db.Pool())
+	harmless, err := schema.CheckShape(ctx, n.db.General())
 	var wrong *schema.ShapeError
 	if err != nil && !errors.As(err, &wrong) {
 		return &DatabaseError{err}
@@ -286,7 +286,7 @@ func (n *Node) awaitDatabase(ctx context.Context) error {
 	backoff := retry.Policy{Initial: 200 * time.Millisecond, Max: 3 * time.Second}.Start()
 	for {
 		wait := backoff.Next()
-		err := schema.CheckServer(ctx, n.db.Pool())
+		err := schema.CheckServer(ctx, n.db.General())
 		switch {
 		case err == nil:
 			return nil
@@ -338,7 +338,7 @@ func (n *Node) settings() []zap.Field {
 		zap.Stringer("http", n.listener.Addr()), zap.String("url", n.httpURL), zap.Bool("tls", n.certificate != nil),
 		zap.Stringer("cluster_id", n.installation.ClusterID), zap.Int("lanes", n.config.Lanes), zap.Int64("dedup_bytes", n.config.DedupBytes), zap.Int("pool", n.config.Pool),
 		zap.Bool("tenancy", n.config.Tenancy), zap.Bool("jwt", n.config.JWTEnabled),
-		zap.Bool("never_lead", n.config.NeverLead),
+		zap.Int("max_connections", n.config.MaxConnections), zap.Bool("never_lead", n.config.NeverLead),
 		zap.Duration("drain_delay", n.config.DrainDelay), zap.String("subscription_mode", n.config.SubscriptionMode),
 		zap.String("encryption_key", n.keys.Current()),
 	}

@@ -1,7 +1,9 @@
 package pg
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -10,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"waggle/internal/pgconnect"
 	"waggle/internal/retry"
 	"waggle/pg/schema"
 )
@@ -23,6 +26,22 @@ type Config struct {
 	MaxConns   int
 	FlushConns int
 	Knows      Knows
+	// ConnectionCap is a hard limit on the pools and sessions together: zero for none, or at least MinConnectionCap.
+	ConnectionCap int
+	// URLSource, if set, replaces URL and DirectURL.
+	URLSource URLSource
+}
+
+// URLSource provides connection URLs that can change. It is called for every new connection, possibly concurrently.
+type URLSource interface {
+	URLs() (url, directURL string)
+}
+
+func (c Config) urls() (url, directURL string) {
+	if c.URLSource != nil {
+		return c.URLSource.URLs()
+	}
+	return c.URL, c.DirectURL
 }
 
 // FlushConnsFor is how many connections a broker of so many lanes needs for its flushes.
@@ -31,7 +50,8 @@ func FlushConnsFor(lanes int) int { return lanes + 4 }
 // PoolConns is how many connections the pools may open together: more than MaxConns where those are too few for all of them.
 func (c Config) PoolConns() int {
 	general, bundles := c.shares()
-	return general + c.FlushConns + bundles + probeConns
+	total := general + c.FlushConns + bundles + probeConns
+	return min(total, cmp.Or(c.poolCap(), total))
 }
 
 // shares are the connections that flushes and probes leave to the other pools.
@@ -50,10 +70,11 @@ type Knows struct {
 // everything else. It is safe for concurrent use.
 type DB struct {
 	config  Config
-	pool    *pgxpool.Pool
-	flushes *pgxpool.Pool
-	bundles *pgxpool.Pool
-	probes  *pgxpool.Pool
+	group   *pgconnect.Group
+	pool    *pgconnect.Pool
+	flushes *pgconnect.Pool
+	bundles *pgconnect.Pool
+	probes  *pgconnect.Pool
 	knows   Knows
 	onMoved atomic.Pointer[func()]
 
@@ -66,8 +87,8 @@ type DB struct {
 }
 
 const (
-	// An idle connection is looked at this often, so that a restarted server is noticed without traffic.
-	healthCheck = 15 * time.Second
+	// generalIdleConns stay open without traffic, because heartbeats and jobs overlap.
+	generalIdleConns = 2
 	// bundleShare is the part of all connections, one in so many, that serves bundles.
 	bundleShare = 5
 	// awayPatience is for how long transactions wait for a server that is restarted, or replaced by another. Once it has been away for longer,
@@ -83,58 +104,41 @@ var reconnectRetry = retry.Policy{Initial: 10 * time.Millisecond, Max: 200 * tim
 
 // Open builds the pools. It does not wait for the database: the first query does.
 func Open(ctx context.Context, config Config) (*DB, error) {
-	if config.DirectURL == "" {
-		config.DirectURL = config.URL
+	if config.ConnectionCap != 0 && config.ConnectionCap < MinConnectionCap {
+		return nil, fmt.Errorf("connection cap %d must be 0 or at least %d", config.ConnectionCap, MinConnectionCap)
 	}
 	if config.FlushConns == 0 {
 		config.FlushConns = 4
 	}
 	d := &DB{config: config, knows: config.Knows}
-	var err error
-	general, bundles := config.shares()
-	if d.pool, err = d.open(ctx, general, nil); err != nil {
+	generalConns, bundleConns := config.shares()
+	general := d.poolConfig(generalConns, nil)
+	general.Keep = generalIdleConns
+	group, err := pgconnect.NewGroup(ctx, config.poolCap(), general, d.poolConfig(config.FlushConns, prepareFlush),
+		d.poolConfig(bundleConns, planLikeFlush), d.poolConfig(probeConns, planLikeFlush))
+	if err != nil {
 		return nil, err
 	}
-	if d.flushes, err = d.open(ctx, config.FlushConns, prepareFlush); err != nil {
-		d.pool.Close()
-		return nil, err
-	}
-	if d.bundles, err = d.open(ctx, bundles, planLikeFlush); err != nil {
-		d.flushes.Close()
-		d.pool.Close()
-		return nil, err
-	}
-	if d.probes, err = d.open(ctx, probeConns, planLikeFlush); err != nil {
-		d.bundles.Close()
-		d.flushes.Close()
-		d.pool.Close()
-		return nil, err
-	}
+	pools := group.Pools()
+	d.group, d.pool, d.flushes, d.bundles, d.probes = group, pools[0], pools[1], pools[2], pools[3]
 	return d, nil
 }
 
-func (d *DB) open(ctx context.Context, conns int, prepare func(context.Context, *pgx.Conn) error) (*pgxpool.Pool, error) {
-	settings, err := pgxpool.ParseConfig(d.config.URL)
-	if err != nil {
-		return nil, fmt.Errorf("parse database url: %w", err)
+func (d *DB) poolConfig(conns int, prepare func(context.Context, *pgx.Conn) error) pgconnect.PoolConfig {
+	return pgconnect.PoolConfig{
+		Size: int32(conns), URL: d.URL, Tracer: counter{},
+		Configure: func(settings *pgx.ConnConfig) {
+			schema.LimitConnect(&settings.Config)
+			settings.RuntimeParams["application_name"] = d.config.ApplicationName
+		},
+		AfterConnect: func(ctx context.Context, conn *pgx.Conn) error {
+			err := d.ready(ctx, conn, prepare)
+			if err != nil && conn.IsClosed() {
+				return fmt.Errorf("%w: %w", errUnprepared, err)
+			}
+			return err
+		},
 	}
-	settings.MaxConns = int32(conns)
-	settings.HealthCheckPeriod = healthCheck
-	schema.LimitConnect(&settings.ConnConfig.Config)
-	settings.ConnConfig.Tracer = counter{}
-	settings.ConnConfig.RuntimeParams["application_name"] = d.config.ApplicationName
-	settings.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
-		err := d.ready(ctx, conn, prepare)
-		if err != nil && conn.IsClosed() {
-			return fmt.Errorf("%w: %w", errUnprepared, err)
-		}
-		return err
-	}
-	pool, err := pgxpool.NewWithConfig(ctx, settings)
-	if err != nil {
-		return nil, fmt.Errorf("open pool: %w", err)
-	}
-	return pool, nil
 }
 
 // History numbers the histories of the database that the pools have met: a failover, a restore and a crash each begin another one, which
@@ -155,7 +159,7 @@ func (d *DB) recognise(ctx context.Context, conn *pgx.Conn) error {
 	reached.history = max(d.History(), 1)
 	if before := d.newest; before.history != 0 && (before.Identity != reached.Identity || before.crashed(reached.life)) {
 		reached.history++
-		for _, pool := range []*pgxpool.Pool{d.pool, d.flushes, d.bundles, d.probes} {
+		for _, pool := range d.group.Pools() {
 			pool.Reset()
 		}
 		if moved := d.onMoved.Load(); moved != nil {
@@ -174,7 +178,7 @@ func (d *DB) History() History { return History(d.history.Load()) }
 
 // acquire takes a connection for a transaction that rests on what was learned from the given history, zero for any. One to another
 // history is an error of class Contended: by the next try, the caches are those of the server that is there now.
-func (d *DB) acquire(ctx context.Context, pool *pgxpool.Pool, history History) (*pgxpool.Conn, error) {
+func (d *DB) acquire(ctx context.Context, pool *pgconnect.Pool, history History) (*pgxpool.Conn, error) {
 	conn, err := d.await(ctx, pool)
 	if err != nil {
 		return nil, fmt.Errorf("acquire connection: %w", err)
@@ -191,7 +195,7 @@ func (d *DB) acquire(ctx context.Context, pool *pgxpool.Pool, history History) (
 }
 
 // await has patience with a server that is away.
-func (d *DB) await(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
+func (d *DB) await(ctx context.Context, pool *pgconnect.Pool) (*pgxpool.Conn, error) {
 	delays := reconnectRetry.Start()
 	for {
 		conn, err := pool.Acquire(ctx)
@@ -208,7 +212,7 @@ func (d *DB) await(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, erro
 // outlast waits for a moment after no connection could be had, and tells whether to try again: not when the server has been away for
 // longer than awayPatience, or when waiting would not help.
 func (d *DB) outlast(ctx context.Context, err error, delays *retry.Backoff) bool {
-	if ctx.Err() != nil || !MayPass(err) {
+	if ctx.Err() != nil || !MayPass(err) || errors.Is(err, pgconnect.ErrExhausted) {
 		return false
 	}
 	d.away.CompareAndSwap(0, time.Now().UnixNano())
@@ -227,7 +231,7 @@ func (d *DB) HasPatience() bool {
 // patient is a pool for what calls of clients read: it waits for a server that is away, and collect repeats what a broken connection ended.
 type patient struct {
 	db   *DB
-	pool *pgxpool.Pool
+	pool *pgconnect.Pool
 }
 
 func (p patient) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error) {
@@ -248,7 +252,17 @@ func (p patient) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, 
 func (d *DB) OnMoved(moved func()) { d.onMoved.Store(&moved) }
 
 // Pool is the pool of everything that is not a flush.
-func (d *DB) Pool() *pgxpool.Pool { return d.pool }
+// At a connection limit its requests fail; those of General wait.
+func (d *DB) Pool() *pgxpool.Pool { return d.pool.Pool }
+
+// Queries runs statements on a pool.
+type Queries interface {
+	runner
+	Ping(context.Context) error
+}
+
+// General is Pool for requests that should wait at a connection limit.
+func (d *DB) General() Queries { return d.pool }
 
 // Stats describe the pools, by the names that metrics give them.
 func (d *DB) Stats() map[string]*pgxpool.Stat {
@@ -270,23 +284,26 @@ func (d *DB) FlushConns() int { return d.config.FlushConns }
 func (d *DB) BundleConns() int { return int(d.bundles.Config().MaxConns) }
 
 // URL is where the pools connect to.
-func (d *DB) URL() string { return d.config.URL }
+func (d *DB) URL() string {
+	url, _ := d.config.urls()
+	return url
+}
 
 // DirectURL reaches the server itself, past any pooler.
-func (d *DB) DirectURL() string { return d.config.DirectURL }
+func (d *DB) DirectURL() string {
+	url, direct := d.config.urls()
+	return cmp.Or(direct, url)
+}
 
 // Close waits until every connection has been given back.
 func (d *DB) Close() {
 	d.away.Store(1) // long ago: nobody waits any more
-	d.probes.Close()
-	d.bundles.Close()
-	d.flushes.Close()
-	d.pool.Close()
+	d.group.Close()
 }
 
 // Connect opens one connection that belongs to no pool.
 func Connect(ctx context.Context, url, applicationName string) (*pgx.Conn, error) {
-	settings, err := pgx.ParseConfig(url)
+	settings, err := pgconnect.Parse(url)
 	if err != nil {
 		return nil, fmt.Errorf("parse database url: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"waggle/internal/pgconnect"
 	"waggle/pg/schema"
 )
 
@@ -64,7 +65,7 @@ func OpenSession(ctx context.Context, config SessionConfig) (*Session, error) {
 
 // sessionSettings prepares nothing on the server: until the pooler test is done it may be anybody's.
 func sessionSettings(config SessionConfig) (*pgx.ConnConfig, error) {
-	settings, err := pgx.ParseConfig(config.URL)
+	settings, err := pgconnect.Parse(config.URL)
 	if err != nil {
 		return nil, fmt.Errorf("parse database url: %w", err)
 	}
@@ -82,7 +83,7 @@ func sessionSettings(config SessionConfig) (*pgx.ConnConfig, error) {
 			if network == "unix" {
 				return nil
 			}
-			return limitUnacknowledged(raw, config.Lease)
+			return pgconnect.SetUserTimeout(raw, config.Lease)
 		},
 	}
 	settings.DialFunc = dialer.DialContext

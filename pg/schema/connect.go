@@ -1,6 +1,8 @@
 package schema
 
 import (
+	"cmp"
+	"context"
 	"net"
 	"time"
 
@@ -14,8 +16,16 @@ const (
 	DialTimeout = 2 * time.Second
 )
 
-// LimitConnect bounds how long each host of the configuration is tried.
+// LimitConnect bounds how long each host of the configuration is tried. It keeps the connect_timeout and TCP options of the URL.
 func LimitConnect(config *pgconn.Config) {
-	config.ConnectTimeout = connectTimeout
-	config.DialFunc = (&net.Dialer{Timeout: DialTimeout}).DialContext
+	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, connectTimeout)
+	dial := config.DialFunc
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, DialTimeout)
+		defer cancel()
+		return dial(ctx, network, address)
+	}
 }
