@@ -16,8 +16,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"waggle/pg/pgtest"
 )
 
 // What the suite is to judge. Without addresses it starts brokers of this repository.
@@ -119,6 +117,16 @@ func (r *runTB) Cleanup(f func()) {
 	r.cleanups = append(r.cleanups, f)
 }
 
+// Skip fails the run: what the flags ask for is required.
+func (r *runTB) Skip(a ...any) { r.Fatalf("%s", fmt.Sprint(a...)) }
+
+func (r *runTB) TempDir() string {
+	dir, err := os.MkdirTemp("", "waggle-conformance-")
+	require.NoError(r, err)
+	r.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
+}
+
 func (r *runTB) end() {
 	for i := len(r.cleanups) - 1; i >= 0; i-- {
 		r.cleanups[i]()
@@ -145,7 +153,7 @@ func startBrokers(settings []string) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
-	database := pgtest.New(lifetime, pgtest.AllowDeadlocks())
+	databaseURL, directURL := newDatabase()
 	var addresses []string
 	for i := range 3 {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -162,7 +170,8 @@ func startBrokers(settings []string) (*server, error) {
 		command.Stdout, command.Stderr = log, log
 		command.Env = append([]string{
 			"PATH=" + os.Getenv("PATH"), "HOME=" + os.Getenv("HOME"), "WAGGLE_NAME=" + fmt.Sprintf("conformance-%d", i+1),
-			"WAGGLE_DATABASE_URL=" + database.URL, "WAGGLE_LISTEN=" + address, "WAGGLE_MESH_LISTEN=127.0.0.1:0",
+			"WAGGLE_DATABASE_URL=" + databaseURL, "WAGGLE_DIRECT_URL=" + directURL,
+			"WAGGLE_LISTEN=" + address, "WAGGLE_MESH_LISTEN=127.0.0.1:0",
 			"WAGGLE_DRAIN_DELAY=0s", "RETENTION_INTERVAL=2000", "JWT_SECRET=" + *jwtSecret,
 		}, settings...)
 		stdin, err := command.StdinPipe()

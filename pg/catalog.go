@@ -253,7 +253,7 @@ var errQueueVanished = errors.New("queue was deleted concurrently")
 // DeleteQueue removes the queue with its partitions, cursors, groups and dead letters; the leader purges its
 // segments. It reports the row id, or 0 when there was none.
 func (d *DB) DeleteQueue(ctx context.Context, name QueueName) (id int64, err error) {
-	err = d.writeLong(ctx, func(tx pgx.Tx) error {
+	err = d.write(ctx, func(tx pgx.Tx) error {
 		id = 0
 		err := tx.QueryRow(ctx, statement("delete_queue_lock"), [16]byte(name.Tenant), name.Name).Scan(&id)
 		if errors.Is(err, pgx.ErrNoRows) {

@@ -6,14 +6,47 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"waggle/pg/internal/pgsettings"
 )
+
+// poolTimeouts limit how long a stalled or unreachable broker keeps its locks. Behind a pooler, the TCP settings would apply to the
+// pooler's socket.
+var poolTimeouts = []pgsettings.Setting{
+	{Name: "idle_in_transaction_session_timeout", Value: "15s"},
+	{Name: "tcp_keepalives_idle", Value: "5", SessionOnly: true},
+	{Name: "tcp_keepalives_interval", Value: "2", SessionOnly: true},
+	{Name: "tcp_keepalives_count", Value: "3", SessionOnly: true},
+	{Name: "tcp_user_timeout", Value: "15000", SessionOnly: true},
+}
+
+// flushTimeouts bound a whole flush at twice flushTimeout, because a backend waiting in a pipeline does not count as idle.
+// Before PostgreSQL 17, only EndStuckSessions ends such a transaction.
+var flushTimeouts = []pgsettings.Setting{{Name: "transaction_timeout", Value: "30s"}}
+
+// indexPlanner makes row counts the only cost, so a plan probes the index for each key even if the table was small at planning time.
+// For an empty table both plans cost the same, and a plain join may read the whole index for each row. Statements therefore use
+// lateral subqueries with a limit instead of joins, and scalar subqueries instead of EXISTS.
+var indexPlanner = []pgsettings.Setting{
+	{Name: "plan_cache_mode", Value: "force_generic_plan"},
+	{Name: "enable_seqscan", Value: "off"},
+	{Name: "enable_bitmapscan", Value: "off"},
+	{Name: "enable_material", Value: "off"},
+	{Name: "enable_hashjoin", Value: "off"},
+	{Name: "enable_mergejoin", Value: "off"},
+	{Name: "random_page_cost", Value: "0"},
+	{Name: "cpu_operator_cost", Value: "0"},
+	{Name: "cpu_index_tuple_cost", Value: "0"},
+	{Name: "seq_page_cost", Value: "1"},
+	{Name: "cpu_tuple_cost", Value: "0.01"},
+	{Name: "max_parallel_workers_per_gather", Value: "0"},
+}
 
 func (d *DB) ready(ctx context.Context, conn *pgx.Conn, prepare func(context.Context, *pgx.Conn) error) error {
 	if err := d.recognise(ctx, conn); err != nil {
 		return err
 	}
-	// Set, not asked for when connecting: a pooler refuses what it does not know.
-	if _, err := conn.Exec(ctx, statement("pool_settings"), pgx.QueryExecModeExec); err != nil {
+	if err := pgsettings.Add(ctx, conn.PgConn(), poolTimeouts); err != nil {
 		return fmt.Errorf("set pool settings: %w", err)
 	}
 	if prepare == nil {
@@ -28,7 +61,7 @@ func prepareFlush(ctx context.Context, conn *pgx.Conn) error {
 	if err := planLikeFlush(ctx, conn); err != nil {
 		return err
 	}
-	if _, err := conn.Exec(ctx, statement("flush_limit"), pgx.QueryExecModeExec); err != nil {
+	if err := pgsettings.Add(ctx, conn.PgConn(), flushTimeouts); err != nil {
 		return fmt.Errorf("set flush timeout: %w", err)
 	}
 	prepared := make(map[statementName]*pgconn.StatementDescription, len(flushStatements))
@@ -45,7 +78,7 @@ func prepareFlush(ctx context.Context, conn *pgx.Conn) error {
 
 // planLikeFlush gives a connection the planner of flushes.
 func planLikeFlush(ctx context.Context, conn *pgx.Conn) error {
-	if _, err := conn.Exec(ctx, statement("flush_planner")); err != nil {
+	if err := pgsettings.Add(ctx, conn.PgConn(), indexPlanner); err != nil {
 		return fmt.Errorf("set planner: %w", err)
 	}
 	return nil

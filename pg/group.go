@@ -69,7 +69,7 @@ func findGroup(ctx context.Context, db interface {
 // RegisterGroup fixes where the group starts, unless it is registered already, and gives it a cursor in every
 // partition there is. A partition without a cursor is newer than the registration afterwards.
 func (d *DB) RegisterGroup(ctx context.Context, queue int64, name string, start Start) (g Group, err error) {
-	err = d.writeLong(ctx, func(tx pgx.Tx) error {
+	err = d.write(ctx, func(tx pgx.Tx) error {
 		if err := holdQueue(ctx, tx, queue); err != nil {
 			return err
 		}
@@ -93,7 +93,7 @@ func (d *DB) RegisterGroup(ctx context.Context, queue int64, name string, start 
 // group that only popped single partitions so far gets a new row: what brokers know of the old one, the policy, must
 // not outlive it, and a claim that names it finds no cursor.
 func (d *DB) RegisterConflating(ctx context.Context, queue int64, name string, start Start) (g Group, err error) {
-	err = d.writeLong(ctx, func(tx pgx.Tx) error {
+	err = d.write(ctx, func(tx pgx.Tx) error {
 		if err := holdQueue(ctx, tx, queue); err != nil {
 			return err
 		}

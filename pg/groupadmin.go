@@ -99,7 +99,7 @@ func (d *DB) GroupsNamed(ctx context.Context, tenant uuid.UUID, group string) ([
 // DeleteGroup removes the group's cursors in the queue, and with row set the group itself; otherwise its generation is
 // raised. ErrNoQueue or ErrNoGroup when there is nothing to delete.
 func (d *DB) DeleteGroup(ctx context.Context, queue QueueName, group string, row bool) (moved Moved, err error) {
-	err = d.writeLong(ctx, func(tx pgx.Tx) (err error) {
+	err = d.write(ctx, func(tx pgx.Tx) (err error) {
 		if moved.Queue, err = holdNamed(ctx, tx, queue); err != nil {
 			return err
 		}

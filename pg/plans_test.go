@@ -45,7 +45,7 @@ func TestIndexesAreProbedWhateverIsKnownOfTheTables(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEmpty(t, firstColumn)
 
-	exec(statement("flush_planner"))
+	require.NoError(t, planLikeFlush(t.Context(), conn))
 	exec("set waggle.locked = '1'")
 	scan := regexp.MustCompile(`Index (?:Only )?Scan (?:Backward )?using (\w+) on .*\n(.*)`)
 	for _, name := range append([]statementName{
@@ -89,7 +89,7 @@ func TestWhatALostCommitWroteIsSoughtAmongTheNewestOnly(t *testing.T) {
 	exec("commit")
 	exec(fmt.Sprintf(insert, "clock_timestamp()") + "generate_series(1002, 1004) n")
 
-	exec(statement("flush_planner"))
+	require.NoError(t, planLikeFlush(t.Context(), conn))
 	args := []any{xid, []int64{1, 2, 3}, began}
 	rows, err := conn.Query(t.Context(), "select array[partition_id, base_offset] from ("+statement("flush_written")+") w", args...)
 	require.NoError(t, err)

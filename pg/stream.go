@@ -35,7 +35,7 @@ var ErrTooManyStreams = errors.New("too many stream queries")
 // RegisterStream makes the query, or finds it by its name. Another configuration is a conflict unless reset is set, which
 // deletes the query's state in the same transaction.
 func (d *DB) RegisterStream(ctx context.Context, q StreamQuery, reset bool, limit int) (r StreamRegistration, err error) {
-	err = d.writeLong(ctx, func(tx pgx.Tx) error {
+	err = d.write(ctx, func(tx pgx.Tx) error {
 		for range 2 { // somebody else may make it between the look and the insert
 			r = StreamRegistration{}
 			err := tx.QueryRow(ctx, statement("stream_query_lock"), [16]byte(q.Tenant), q.Name).Scan(&r.ID, &r.ConfigHash)

@@ -43,16 +43,6 @@ func (d *DB) write(ctx context.Context, run func(pgx.Tx) error) error {
 	}
 }
 
-// writeLong is write for what touches every partition of a queue.
-func (d *DB) writeLong(ctx context.Context, run func(pgx.Tx) error) error {
-	return d.write(ctx, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, statement("no_limit")); err != nil {
-			return err
-		}
-		return run(tx)
-	})
-}
-
 // writeOnce also tells whether the connection broke before the commit was sent: then nothing was written. When it breaks after that, it
 // finds out what became of the commit.
 func (d *DB) writeOnce(ctx context.Context, run func(pgx.Tx) error) (broken bool, err error) {

@@ -21,12 +21,40 @@ import (
 // test is skipped where it is not installed.
 func NewPgBouncer(t testing.TB, database string) string {
 	t.Helper()
+	return NewPgBouncerWith(t, database)
+}
+
+// PreparedStatements is the PgBouncer setting that a broker's pools need. See RequirePreparedStatements.
+const PreparedStatements = "max_prepared_statements = 200"
+
+// RequirePreparedStatements skips the test unless PgBouncer 1.21 or newer is installed.
+func RequirePreparedStatements(t testing.TB) {
+	t.Helper()
+	output, err := exec.Command(findPgBouncer(t), "--version").Output()
+	require.NoError(t, err)
+	var major, minor int
+	_, err = fmt.Sscanf(string(output), "PgBouncer %d.%d", &major, &minor)
+	require.NoError(t, err)
+	if major == 1 && minor < 21 {
+		t.Skip("*** LEFT OUT: prepared statements through PgBouncer, which need version 1.21 or newer on PATH")
+	}
+}
+
+func findPgBouncer(t testing.TB) string {
+	t.Helper()
 	program, err := exec.LookPath("pgbouncer")
 	if err != nil {
 		if program, err = exec.LookPath("/usr/sbin/pgbouncer"); err != nil {
 			t.Skip("*** LEFT OUT: a real PgBouncer, because it is not installed (Debian's package pgbouncer)")
 		}
 	}
+	return program
+}
+
+// NewPgBouncerWith is NewPgBouncer with additional lines for the [pgbouncer] section, which override the defaults.
+func NewPgBouncerWith(t testing.TB, database string, lines ...string) string {
+	t.Helper()
+	program := findPgBouncer(t)
 	target, err := url.Parse(database)
 	require.NoError(t, err)
 	password, _ := target.User.Password()
@@ -50,7 +78,8 @@ unix_socket_dir =
 auth_type = trust
 auth_file = %s
 pool_mode = transaction
-`, target.Hostname(), target.Port(), host, port, users))
+%s
+`, target.Hostname(), target.Port(), host, port, users, strings.Join(lines, "\n")))
 	arguments := []string{settings}
 	if os.Geteuid() == 0 {
 		// It refuses to run as root, and whom it becomes has to read its settings.

@@ -20,23 +20,17 @@ type Problem struct {
 	Fatal bool
 }
 
-// Check examines the settings that cannot be pinned.
+// Check examines the client and server encodings, which cannot be pinned.
 //
 // waggle sends UTF-8 whatever client_encoding says, and works if the server returns the same bytes. Other encodings reject some
 // names. That is fatal only before installation, because existing data can be read only with the encoding that stored it.
 func Check(ctx context.Context, q Querier) (Problem, error) {
 	var client, server encoding
-	var replica, installed bool
-	err := q.QueryRow(ctx, statements.Text("check")).Scan(&client.name, &client.singleByte, &server.name, &server.singleByte, &replica, &installed)
+	var installed bool
+	err := q.QueryRow(ctx, statements.Text("check")).Scan(&client.name, &client.singleByte, &server.name, &server.singleByte, &installed)
 	switch {
 	case err != nil:
 		return Problem{}, fmt.Errorf("check inherited settings: %w", err)
-	case replica:
-		return Problem{
-			Reason: "session_replication_role is replica, which disables foreign keys and cascading deletes",
-			Remedy: "as a superuser, run ALTER ROLE ... SET session_replication_role = origin for the broker role",
-			Fatal:  true,
-		}, nil
 	case preservesUTF8(client, server):
 		return Problem{}, nil
 	}
