@@ -156,5 +156,5 @@ func appendAckResult(dst []byte, index int, transactionID string, result *broker
 	if result.Conflated {
 		dst = append(dst, `,"conflated":true`...)
 	}
-	return append(dst, '}')
+	return append(appendCause(dst, result.Cause), '}')
 }

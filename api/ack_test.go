@@ -119,9 +119,9 @@ func TestALeaseIsExtendedWhateverTheBodyLooksLike(t *testing.T) {
 	f.requireJSON(f.do("POST", "/api/v1/lease/x/extend", ""), http.StatusOK,
 		`{"leaseId":"x","success":false,"renewed":0,"newExpiresAt":null,"expiresAt":null,"lease_expires_at":null}`)
 	f.err = errors.New("deadlock")
-	f.requireJSON(f.do("POST", "/api/v1/lease/x/extend", ""), http.StatusInternalServerError, `{"error":"renew failed: deadlock"}`)
+	f.requireJSON(f.do("POST", "/api/v1/lease/x/extend", ""), http.StatusInternalServerError, `{"error":"renew failed: deadlock","reason":"internal"}`)
 	f.err = broker.Unavailable(errors.New("refused"))
-	f.requireJSON(f.do("POST", "/api/v1/lease/x/extend", ""), http.StatusInternalServerError, `{"error":"pool"}`)
+	f.requireJSON(f.do("POST", "/api/v1/lease/x/extend", ""), http.StatusInternalServerError, `{"error":"pool","reason":"database_unreachable"}`)
 }
 
 func TestManyAcksAreReadInOneGo(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"os"
 	"time"
+
+	"waggle/fault"
 )
 
 var (
@@ -52,7 +54,7 @@ func (x *exchange) readBody() *body {
 	case errors.Is(err, errBodyTooLarge):
 		x.text(http.StatusRequestEntityTooLarge, "length limit exceeded")
 	case errors.Is(err, errBodyMemory):
-		x.fail(http.StatusInternalServerError, "too many concurrent request bodies; retry later", "")
+		x.failServer("too many concurrent request bodies; retry later", fault.Cause{Reason: fault.Overloaded})
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		x.fail(http.StatusBadRequest, fmt.Sprintf("bad body: read timed out after %v", x.server.settings.BodyTimeout), "")
 	default:

@@ -85,7 +85,7 @@ func (s *Server) failConfigure(x *exchange, err error) {
 		if unavailable(err) {
 			text = "pool"
 		}
-		x.fail(http.StatusInternalServerError, text, "")
+		x.failServer(text, err)
 	}
 }
 

@@ -94,7 +94,7 @@ func TestConfigureFailures(t *testing.T) {
 	f.requireJSON(f.do("POST", "/api/v1/configure", body), http.StatusConflict, `{"error":"ttl is not supported by every live broker: upgrade or stop a (0.1.0), b (0.1.0), then configure again",`+
 		`"code":"option_not_known","options":["ttl"],"brokers":["a (0.1.0)","b (0.1.0)"]}`)
 	f.err = errors.New("timeout")
-	f.requireJSON(f.do("POST", "/api/v1/configure", body), http.StatusInternalServerError, `{"error":"configure failed: timeout"}`)
+	f.requireJSON(f.do("POST", "/api/v1/configure", body), http.StatusInternalServerError, `{"error":"configure failed: timeout","reason":"internal"}`)
 	f.err = broker.Unavailable(errors.New("refused"))
-	f.requireJSON(f.do("POST", "/api/v1/configure", body), http.StatusInternalServerError, `{"error":"pool"}`)
+	f.requireJSON(f.do("POST", "/api/v1/configure", body), http.StatusInternalServerError, `{"error":"pool","reason":"database_unreachable"}`)
 }

@@ -9,31 +9,35 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/api/jsonwire"
+	"waggle/broker"
+	"waggle/fault"
 )
 
 // engine is what this server calls itself where the contract lets a clone say so.
 const engine = "waggle"
 
-// health is GET /health: it asks the database.
+// health is GET /health: it checks that the broker can write to the database.
 func (s *Server) health(x *exchange) {
 	ctx, cancel := context.WithTimeout(x.r.Context(), s.settings.HealthTimeout)
 	defer cancel()
 	err := s.parts.Health.Database(ctx)
 	status := http.StatusOK
+	var cause fault.Cause
 	if err != nil {
-		s.logger.Warn("database does not answer", zap.String("code", "WG0502"), zap.Error(err))
+		cause = broker.CauseOf(err)
+		s.logger.Warn("database health check failed", zap.String("code", "WG0502"), zap.Error(err))
 		status = http.StatusServiceUnavailable
 	}
-	x.answer(status, func(dst []byte) []byte { return appendHealth(dst, err == nil, s.settings.Version) })
+	x.answer(status, func(dst []byte) []byte { return appendHealth(dst, err == nil, s.settings.Version, cause) })
 }
 
-func appendHealth(dst []byte, healthy bool, version string) []byte {
+func appendHealth(dst []byte, healthy bool, version string, cause fault.Cause) []byte {
 	state, database := "healthy", "connected"
 	if !healthy {
 		state, database = "unhealthy", "disconnected"
 	}
 	dst = append(dst, `{"status":"`+state+`","database":"`+database+`","engine":"`+engine+`","version":`...)
-	return append(jsonwire.AppendString(dst, version), '}')
+	return append(appendCause(jsonwire.AppendString(dst, version), cause), '}')
 }
 
 var alive = []byte(`{"live":true}`)

@@ -28,7 +28,7 @@ func (s *Server) extend(x *exchange) {
 		if unavailable(err) {
 			text = "pool"
 		}
-		x.fail(http.StatusInternalServerError, text, "")
+		x.failServer(text, err)
 		return
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {

@@ -11,6 +11,7 @@ import (
 
 	"waggle/admin"
 	"waggle/api/jsonwire"
+	"waggle/fault"
 )
 
 const (
@@ -172,7 +173,7 @@ func (s *Server) showMessage(x *exchange) {
 		switch {
 		case errors.Is(err, admin.ErrUndecodable):
 			s.logger.Error("message does not decode", zap.String("code", "WG0509"), zap.String("partition", id), zap.String("transaction", transaction), zap.Error(err))
-			x.fail(http.StatusInternalServerError, admin.ErrUndecodable.Error(), "")
+			x.failServer(admin.ErrUndecodable.Error(), fault.Cause{Reason: fault.Internal})
 			return
 		case err != nil:
 			x.failBroker("find message failed", err)

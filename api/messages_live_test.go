@@ -149,7 +149,7 @@ func TestMessageDetailHasEveryKey(t *testing.T) {
 	require.NoError(t, err)
 	code, text = l.send("GET", "/api/v1/messages/"+id+"/b%2F1%20%C3%A9", "")
 	require.Equal(t, http.StatusInternalServerError, code)
-	require.Equal(t, `{"error":"frame decode failed"}`, text)
+	require.Equal(t, `{"error":"frame decode failed","reason":"internal"}`, text)
 	listed := l.messages("queue=bills.due")
 	require.Len(t, listed, 2)
 	require.Equal(t, false, listed[0]["payloadAvailable"])

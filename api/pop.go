@@ -146,14 +146,14 @@ func refuseConflation(request *broker.PopRequest) string {
 func (x *exchange) failBroker(text string, err error) {
 	var explained interface{ ClientText() string }
 	if errors.As(err, &explained) {
-		x.fail(http.StatusInternalServerError, explained.ClientText(), "")
+		x.failServer(explained.ClientText(), err)
 		return
 	}
 	x.server.logger.Warn(text, zap.String("code", "WG0508"), zap.String("route", x.pattern), zap.String("request_id", x.requestID()), zap.Error(err))
 	if unavailable(err) {
 		text = "pool"
 	}
-	x.fail(http.StatusInternalServerError, text, "")
+	x.failServer(text, err)
 }
 
 // unavailable says whether err means that no connection to the database could be had.

@@ -127,7 +127,7 @@ type Leader struct {
 
 // Health is how this broker is.
 type Health interface {
-	// Database does a round trip to the database.
+	// Database returns an error if the broker cannot write to the database.
 	Database(ctx context.Context) error
 	Readiness() Readiness
 }

@@ -33,13 +33,13 @@ func (s *Server) push(x *exchange) {
 			if i > 0 {
 				dst = append(dst, ',')
 			}
-			dst = appendPushResult(dst, i, items[i].Queue, &results[i])
+			dst = x.appendPushResult(dst, i, items[i].Queue, &results[i])
 		}
 		return append(dst, ']')
 	})
 }
 
-func appendPushResult(dst []byte, index int, queue string, result *broker.PushResult) []byte {
+func (x *exchange) appendPushResult(dst []byte, index int, queue string, result *broker.PushResult) []byte {
 	dst = append(dst, `{"index":`...)
 	dst = strconv.AppendInt(dst, int64(index), 10)
 	dst = append(dst, `,"message_id":`...)
@@ -52,10 +52,7 @@ func appendPushResult(dst []byte, index int, queue string, result *broker.PushRe
 	dst = jsonwire.AppendString(dst, string(result.Status))
 	if result.Status == broker.Failed {
 		dst = append(dst, `,"error":"internal"`...)
-		if result.Reason != "" {
-			dst = append(dst, `,"reason":`...)
-			dst = jsonwire.AppendString(dst, result.Reason)
-		}
+		dst = appendCause(dst, pushCause(x.r, result))
 	}
 	return append(dst, '}')
 }

@@ -254,7 +254,7 @@ func TestMemoryOfBodiesIsBoundedOverAllRequests(t *testing.T) {
 	require.Equal(t, http.StatusCreated, (<-done).Code)
 
 	require.True(t, f.server.bodyMemory.TryAcquire(200<<10))
-	f.requireJSON(f.do("POST", "/api/v1/push", body), http.StatusInternalServerError, `{"error":"too many concurrent request bodies; retry later"}`)
+	f.requireJSON(f.do("POST", "/api/v1/push", body), http.StatusInternalServerError, `{"error":"too many concurrent request bodies; retry later","reason":"overloaded"}`)
 	f.server.bodyMemory.Release(200 << 10)
 	require.True(t, f.server.bodyMemory.TryAcquire(200<<10), "a refused body kept memory")
 }

@@ -85,7 +85,7 @@ func (s *Server) replay(x *exchange, request broker.ReplayRequest, gone func([]b
 		s.logger.Warn("replay failed", zap.String("code", "WG0511"), zap.String("request_id", x.requestID()), zap.Error(err))
 		x.answer(http.StatusInternalServerError, func(dst []byte) []byte {
 			dst = append(dst, `{"success":false,"error":`...)
-			dst = jsonwire.AppendString(dst, rollback.Text)
+			dst = appendCause(jsonwire.AppendString(dst, rollback.Text), rollback.Cause)
 			return append(dst, `,"dlqRowRemoved":false}`...)
 		})
 	case err != nil:

@@ -33,7 +33,7 @@ func TestQueueListHasTheShapeOfTheContract(t *testing.T) {
 		`"\"","namespace":"","task":"","createdAt":"2031-04-05T06:07:08.123Z","partitions":0,"retainedBytes":0,`+
 		`"segments":{"segments":0,"messages":0},"messages":{"total":0,"pending":0,"processing":0}}]}`)
 	f.err = errors.New("timeout")
-	f.requireJSON(f.do("GET", "/api/v1/resources/queues", ""), http.StatusInternalServerError, `{"error":"list queues failed"}`)
+	f.requireJSON(f.do("GET", "/api/v1/resources/queues", ""), http.StatusInternalServerError, `{"error":"list queues failed","reason":"internal"}`)
 }
 
 func TestQueueDetailHasTheShapeOfTheContract(t *testing.T) {
@@ -62,7 +62,7 @@ func TestQueueDetailHasTheShapeOfTheContract(t *testing.T) {
 	f.requireJSON(f.do("GET", "/api/v1/resources/queues/a%00b", ""), http.StatusNotFound, `{"error":"Queue not found"}`)
 	require.Empty(t, f.looked, "a name that cannot exist is not asked for")
 	f.err = broker.Unavailable(errors.New("refused"))
-	f.requireJSON(f.do("GET", "/api/v1/resources/queues/q", ""), http.StatusInternalServerError, `{"error":"pool"}`)
+	f.requireJSON(f.do("GET", "/api/v1/resources/queues/q", ""), http.StatusInternalServerError, `{"error":"pool","reason":"database_unreachable"}`)
 }
 
 func TestQueueDelete(t *testing.T) {
@@ -79,7 +79,7 @@ func TestQueueDelete(t *testing.T) {
 		`{"deleted":false,"queue":"a\u0001","existed":false,"message":"Queue not found"}`)
 	require.Equal(t, "bills", f.deleted)
 	f.err = errors.New("timeout")
-	f.requireJSON(f.do("DELETE", "/api/v1/resources/queues/bills", ""), http.StatusInternalServerError, `{"error":"delete failed"}`)
+	f.requireJSON(f.do("DELETE", "/api/v1/resources/queues/bills", ""), http.StatusInternalServerError, `{"error":"delete failed","reason":"internal"}`)
 }
 
 func TestDeadLettersHaveTheShapeOfTheContract(t *testing.T) {
@@ -108,5 +108,5 @@ func TestDeadLettersHaveTheShapeOfTheContract(t *testing.T) {
 		require.Equal(t, want, f.filter, parameters)
 	}
 	f.err = errors.New("timeout")
-	f.requireJSON(f.do("GET", "/api/v1/dlq", ""), http.StatusInternalServerError, `{"error":"list dead letters failed"}`)
+	f.requireJSON(f.do("GET", "/api/v1/dlq", ""), http.StatusInternalServerError, `{"error":"list dead letters failed","reason":"internal"}`)
 }

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"waggle/api/auth"
+	"waggle/fault"
 )
 
 // Settings are the numbers and switches of the HTTP side. The zero value of a field means its default.
@@ -149,7 +150,7 @@ func (s *Server) finish(x *exchange) {
 		s.logger.Error("request panicked", zap.String("code", "WG0506"), zap.String("route", x.pattern), zap.String("request_id", x.requestID()),
 			zap.Any("panic", failure), zap.ByteString("stack", debug.Stack()))
 		if x.status == 0 {
-			x.fail(http.StatusInternalServerError, "internal", "")
+			x.failServer("internal", fault.Cause{Reason: fault.OutcomeUnknown, Detail: "WG0506 internal error; the request may have taken effect"})
 			failure = nil
 		}
 	}

@@ -101,7 +101,7 @@ func TestHealth(t *testing.T) {
 	f := setup(t)
 	f.requireJSON(f.do("GET", "/health", ""), http.StatusOK, `{"status":"healthy","database":"connected","engine":"waggle","version":"0.1.0"}`)
 	f.database = errors.New("refused")
-	f.requireJSON(f.do("GET", "/health", ""), http.StatusServiceUnavailable, `{"status":"unhealthy","database":"disconnected","engine":"waggle","version":"0.1.0"}`)
+	f.requireJSON(f.do("GET", "/health", ""), http.StatusServiceUnavailable, `{"status":"unhealthy","database":"disconnected","engine":"waggle","version":"0.1.0","reason":"internal"}`)
 	f.requireJSON(f.do("GET", "/health/live", ""), http.StatusOK, `{"live":true}`)
 	f.requireJSON(f.do("GET", "/status", ""), http.StatusOK, `{"status":"ok","engine":"waggle"}`)
 
@@ -226,7 +226,7 @@ func TestAPanicIsOne500AndALogLine(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, response.Body.Close())
 	require.Equal(t, http.StatusInternalServerError, response.StatusCode)
-	require.JSONEq(t, `{"error":"internal"}`, string(body))
+	require.JSONEq(t, `{"error":"internal","reason":"outcome_unknown","detail":"WG0506 internal error; the request may have taken effect"}`, string(body))
 	lines := logs.FilterMessage("request panicked").All()
 	require.Len(t, lines, 1)
 	require.Equal(t, "boom", lines[0].ContextMap()["panic"])

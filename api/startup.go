@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"waggle/api/jsonwire"
+	"waggle/fault"
 )
 
 // startupPatience is how long after a start calls wait for it to end. Most starts are over by then, and a proxy that has just found
@@ -58,7 +59,7 @@ func (s *Startup) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "/health/ready":
 		answerEarly(w, http.StatusServiceUnavailable, appendReadiness(nil, s.readiness()))
 	case "/health":
-		answerEarly(w, http.StatusServiceUnavailable, s.explain(appendHealth(nil, false, s.version)))
+		answerEarly(w, http.StatusServiceUnavailable, s.explain(appendHealth(nil, false, s.version, fault.Cause{})))
 	default:
 		patience := time.NewTimer(time.Until(s.patient))
 		defer patience.Stop()

@@ -219,7 +219,7 @@ func (s *Server) cycle(x *exchange) {
 		x.answer(http.StatusOK, func(dst []byte) []byte {
 			dst = appendCycleHead(dst, false, &c)
 			dst = append(dst, `,"error":`...)
-			return append(jsonwire.AppendString(dst, rollback.Text), '}')
+			return append(appendCause(jsonwire.AppendString(dst, rollback.Text), rollback.Cause), '}')
 		})
 	case err != nil:
 		x.failBroker("cycle failed", err)

@@ -48,7 +48,7 @@ func (s *Server) writeTrace(x *exchange) {
 		if unavailable(err) {
 			text = "pool"
 		}
-		x.fail(http.StatusInternalServerError, text, "")
+		x.failServer(text, err)
 	default:
 		x.answer(http.StatusCreated, func(dst []byte) []byte {
 			dst = append(dst, `{"success":true,"traceId":`...)

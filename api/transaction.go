@@ -32,7 +32,7 @@ func (s *Server) transaction(x *exchange) {
 	}
 	t, err := readTransaction(b.data)
 	if err != nil {
-		x.answerRollback(http.StatusBadRequest, call, reasonBadRequest, err.Error())
+		x.answerRollback(http.StatusBadRequest, call, &broker.Rollback{Reason: reasonBadRequest, Text: err.Error()})
 		return
 	}
 	t.Tenant, t.ProducerSub = x.tenant, x.producerSub
@@ -40,7 +40,7 @@ func (s *Server) transaction(x *exchange) {
 	var rollback *broker.Rollback
 	switch {
 	case errors.As(err, &rollback):
-		x.answerRollback(http.StatusOK, call, rollback.Reason, rollback.Text)
+		x.answerRollback(http.StatusOK, call, rollback)
 	case err != nil:
 		x.failBroker("transaction failed", err)
 	default:
@@ -68,14 +68,15 @@ func newCallID() uuid.UUID {
 	return id
 }
 
-func (x *exchange) answerRollback(status int, call uuid.UUID, reason, text string) {
+func (x *exchange) answerRollback(status int, call uuid.UUID, rollback *broker.Rollback) {
 	x.answer(status, func(dst []byte) []byte {
 		dst = append(dst, `{"transactionId":`...)
 		dst = jsonwire.AppendUUID(dst, call)
 		dst = append(dst, `,"success":false,"reason":`...)
-		dst = jsonwire.AppendString(dst, reason)
+		dst = jsonwire.AppendString(dst, rollback.Reason)
+		dst = appendNonEmpty(dst, `,"cause":`, rollback.Cause.Reason)
 		dst = append(dst, `,"error":`...)
-		dst = jsonwire.AppendString(dst, text)
+		dst = jsonwire.AppendString(dst, rollback.Text)
 		return append(dst, `,"results":[]}`...)
 	})
 }

@@ -65,7 +65,7 @@ func TestTransactionRollbackAndFailure(t *testing.T) {
 	f.transact = func(broker.Transaction) ([]broker.OperationResult, error) {
 		return nil, broker.Unavailable(errors.New("gone"))
 	}
-	f.requireJSON(f.do("POST", transactionPath, `{"operations":[]}`), http.StatusInternalServerError, `{"error":"pool"}`)
+	f.requireJSON(f.do("POST", transactionPath, `{"operations":[]}`), http.StatusInternalServerError, `{"error":"pool","reason":"database_unreachable"}`)
 }
 
 // A bad transaction is refused whole, by the name of what is wrong with it.

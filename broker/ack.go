@@ -53,6 +53,14 @@ func (b *Broker) Ack(ctx context.Context, tenant uuid.UUID, group string, items 
 	return results
 }
 
+// fail reports that the set could not be processed because of err.
+func (s *ackSet) fail(results []AckResult, text string, err error) {
+	cause := CauseOf(err)
+	for _, i := range s.indexes {
+		results[i] = AckResult{Error: text, Cause: cause}
+	}
+}
+
 func (s *ackSet) refuse(results []AckResult, text string) {
 	for _, i := range s.indexes {
 		results[i] = AckResult{Error: text}
@@ -130,7 +138,7 @@ func (b *Broker) ownedSets(ctx context.Context, tenant uuid.UUID, items []AckIte
 	if err := b.findOwners(ctx, named); err != nil {
 		b.log.Warn("ack failed: partitions not resolved", zap.String("code", "WG0420"), zap.Error(err))
 		for _, s := range named {
-			s.refuse(results, errPool)
+			s.fail(results, errPool, err)
 		}
 		return nil
 	}
@@ -250,11 +258,11 @@ func (b *Broker) ackSlowly(ctx context.Context, s *ackSet, group string, items [
 		s.refuse(results, errNoConsumer)
 		return
 	case errors.As(err, &closed):
-		s.refuse(results, closed.ClientText())
+		s.fail(results, closed.ClientText(), err)
 		return
 	case err != nil:
 		b.log.Error("ack failed", zap.String("code", "WG0421"), zap.Error(err), zap.String("queue", s.queue.name))
-		s.refuse(results, errAckFlush)
+		s.fail(results, errAckFlush, err)
 		return
 	}
 	b.finishSlow(s, cursor, d, results)

@@ -195,7 +195,7 @@ func (b *Broker) runFast(ctx context.Context, group string, jobs []*fastAck, ite
 
 func (b *Broker) refuseFast(j *fastAck, results []AckResult) {
 	b.log.Warn("ack flush failed", zap.String("code", "WG0417"), zap.Error(j.err))
-	j.set.refuse(results, errAckFlush)
+	j.set.fail(results, errAckFlush, j.err)
 }
 
 // findOut looks at the cursors for what became of acks whose answer was lost in the commit. A consumer that were told of a failure would undo

@@ -97,7 +97,7 @@ func (b *Broker) settle(ctx context.Context, group string, joint []*jointAck, er
 	for _, j := range joint {
 		switch {
 		case lost:
-			j.set.refuse(results, errAckFlush)
+			j.set.fail(results, errAckFlush, err)
 		case err != nil:
 			rest = append(rest, j.set)
 		case j.stood:

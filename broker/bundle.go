@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
+	"waggle/fault"
 	"waggle/internal/retry"
 	"waggle/pg"
 )
@@ -51,6 +53,8 @@ type learned struct {
 type Rollback struct {
 	Reason string
 	Text   string
+	// Cause classifies a ReasonDatabase. With fault.OutcomeUnknown, the bundle may have been applied.
+	Cause fault.Cause
 }
 
 func (r *Rollback) Error() string { return r.Text }
@@ -207,7 +211,11 @@ func (u *bundle) build(ctx context.Context) error {
 	}
 	ready := u.b.resolveGroups(ctx, u.tenant, slices.Clone(u.pushes))
 	if len(ready) != len(u.pushes) {
-		return &Rollback{ReasonDatabase, "cannot push to a queue or partition: a tenant limit was reached, the database did not respond, or this broker cannot encrypt"}
+		var cause fault.Cause
+		for _, g := range u.pushes {
+			cause = cmp.Or(cause, g.cause)
+		}
+		return &Rollback{Reason: ReasonDatabase, Text: "cannot push to a queue or partition: " + cause.Error(), Cause: cause}
 	}
 	span := u.b.spans.of(ctx)
 	for _, g := range ready {
@@ -276,7 +284,7 @@ func (u *bundle) confirm(ctx context.Context) error {
 }
 
 func duplicateRollback(p *part, r *pushRecord) error {
-	return &Rollback{ReasonDuplicate, fmt.Sprintf("QDUP transactionId %q is already stored in partition %q of queue %q; transaction rolled back",
+	return &Rollback{Reason: ReasonDuplicate, Text: fmt.Sprintf("QDUP transactionId %q is already stored in partition %q of queue %q; transaction rolled back",
 		r.result.TransactionID, p.partition.name, p.queue.name)}
 }
 
@@ -408,7 +416,7 @@ func (u *bundle) failure(err error) error {
 	case errors.As(err, &rollback):
 		return rollback
 	case errors.As(err, &closed):
-		return &Rollback{ReasonDatabase, closed.ClientText()}
+		return &Rollback{Reason: ReasonDatabase, Text: closed.ClientText(), Cause: CauseOf(err)}
 	case pg.Unreachable(err), errors.Is(err, errUnchecked), errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, pg.ErrUnknownOutcome):
 		return Unavailable(err)
 	}
@@ -422,5 +430,5 @@ func (u *bundle) failure(err error) error {
 	case pg.Classify(err) == pg.Contended:
 		text = "timed out waiting for locks; the transaction was rolled back and can be retried"
 	}
-	return &Rollback{ReasonDatabase, text}
+	return &Rollback{Reason: ReasonDatabase, Text: text, Cause: CauseOf(err)}
 }

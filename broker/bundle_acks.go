@@ -51,7 +51,7 @@ func ackSets(acks []AckItem, groups []string, required requiredLeases) []*bundle
 }
 
 func rejected(cause string) error {
-	return &Rollback{ReasonAckRejected, "QTXN " + cause + "; transaction rolled back"}
+	return &Rollback{Reason: ReasonAckRejected, Text: "QTXN " + cause + "; transaction rolled back"}
 }
 
 // own finds the sets' partitions, and gives the bundle up if one is not the tenant's.

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 )
@@ -65,7 +66,7 @@ func (b *Broker) checkWindows(ctx context.Context, groups []*pushGroup) error {
 	for _, g := range groups {
 		// A group that failed in the lane has not been compared.
 		if g.check.duplicates == nil {
-			return errUnchecked
+			return fmt.Errorf("%w: %w", errUnchecked, g.cause)
 		}
 		if g.check.forgotten {
 			return errAgain

@@ -378,7 +378,7 @@ func (f *flight) failed(err error) {
 	}
 	for _, p := range f.parts {
 		for _, g := range p.groups {
-			g.fail()
+			g.fail(err)
 		}
 	}
 	if f.solo {

@@ -77,7 +77,7 @@ func (l *lane) push(g *pushGroup) {
 	l.mu.Lock()
 	if l.stopped {
 		l.mu.Unlock()
-		g.fail()
+		g.fail(errClosed)
 		return
 	}
 	l.tenants.add(g)
@@ -94,7 +94,7 @@ func (l *lane) again(groups []*pushGroup) {
 	if l.stopped {
 		l.mu.Unlock()
 		for _, g := range groups {
-			g.fail()
+			g.fail(errClosed)
 		}
 		return
 	}
@@ -315,7 +315,7 @@ func (l *lane) retry(f *flight, cause error) {
 		for _, g := range part.groups {
 			if g.tries++; g.tries > contendedTries {
 				l.b.log.Error("push failed after conflicts", zap.String("code", "WG0416"), zap.Error(cause))
-				g.fail()
+				g.fail(cause)
 				continue
 			}
 			groups = append(groups, g)

@@ -141,7 +141,7 @@ func (l *lane) landed(need *lookup, made *dedup.Window, err error) {
 	}
 	l.b.log.Error("push failed: transaction ids not looked up", zap.String("code", "WG0422"), zap.Error(err))
 	for _, g := range p.groups {
-		g.fail()
+		g.fail(err)
 	}
 	l.land(p.partition, nil, nil)
 }

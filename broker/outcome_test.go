@@ -69,7 +69,11 @@ func TestACommitThatACrashHasLostIsNotTakenForAnothers(t *testing.T) {
 	tb := newBundleOn(t, 0, server)
 	proxy := pgtest.NewProxy(t, tb.database.URL)
 	push := func(b *Broker, i PushItem) bool {
-		return b.Push(context.Background(), DefaultTenant, "", []PushItem{i})[0].Status == Queued
+		r := b.Push(context.Background(), DefaultTenant, "", []PushItem{i})[0]
+		if r.NotStored() {
+			t.Errorf("a commit in doubt was reported as not stored: %v", r.Cause)
+		}
+		return r.Status == Queued
 	}
 	transact := func(b *Broker, i PushItem) bool {
 		_, err := b.Transact(context.Background(), Transaction{Tenant: DefaultTenant, Operations: []Operation{{Push: &i}}})

@@ -223,7 +223,7 @@ func (l *lane) confirm(parts []*part) {
 		switch {
 		case err != nil:
 			for _, g := range p.groups {
-				g.fail()
+				g.fail(err)
 			}
 		case version != p.queue.version:
 			p.gone = !there
@@ -336,7 +336,7 @@ func (b *Broker) placeAgain(ctx context.Context, g *pushGroup, name string) {
 	g.forgetLooks()
 	if g.placed++; g.placed > maxPlacings {
 		b.log.Error("push failed: its queue keeps changing", zap.String("code", "WG0413"), zap.String("queue", g.queue.name))
-		g.fail()
+		g.fail(errContention)
 		return
 	}
 	g.epoch = b.catalog.epoch.Load()
@@ -350,12 +350,12 @@ func (b *Broker) placeAgain(ctx context.Context, g *pushGroup, name string) {
 	switch {
 	case err != nil:
 		b.log.Error("push failed: its queue was not resolved", zap.String("code", "WG0414"), zap.Error(err))
-		g.fail()
+		g.fail(err)
 	case g.partition == nil:
 		b.catalog.outdated(g.queue)
 		b.placeAgain(ctx, g, name)
 	case b.refusesClearText(g.queue):
-		g.failFor(refusedClearText)
+		g.fail(errPushNoKey)
 	default:
 		g.partition.lane.push(g)
 	}

@@ -13,6 +13,7 @@ import (
 	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
+	"waggle/fault"
 )
 
 // pushGroup is what one request appends to one partition: the unit of commit. It belongs to the request until it is
@@ -40,6 +41,8 @@ type pushGroup struct {
 	kept int
 	// span is that of the request, nil if it is not traced.
 	span trace.Span
+	// cause is set when the group has failed.
+	cause fault.Cause
 }
 
 // pushRecord is one message on its way into the log. Followers are further items with the same transaction id.
@@ -69,7 +72,7 @@ func (r *pushRecord) duplicate(id uuid.UUID) {
 	r.follow(id, Duplicate)
 }
 
-func (r *pushRecord) failed() {
+func (r *pushRecord) failed(cause fault.Cause) {
 	id, err := uuid.NewV7()
 	if err != nil {
 		id = uuid.New()
@@ -79,6 +82,10 @@ func (r *pushRecord) failed() {
 		r.result.TransactionID = id.String()
 	}
 	r.follow(id, Failed)
+	r.result.setCause(cause)
+	for _, f := range r.followers {
+		f.setCause(cause)
+	}
 }
 
 func (r *pushRecord) follow(id uuid.UUID, status PushStatus) {
@@ -87,16 +94,11 @@ func (r *pushRecord) follow(id uuid.UUID, status PushStatus) {
 	}
 }
 
-func (g *pushGroup) fail() { g.failFor("") }
-
-// failFor also tells the caller why.
-func (g *pushGroup) failFor(reason string) {
+// fail marks every record as failed because of err, and completes the group.
+func (g *pushGroup) fail(err error) {
+	g.cause = CauseOf(err)
 	for _, r := range g.records {
-		r.failed()
-		r.result.Reason = reason
-		for _, f := range r.followers {
-			f.Reason = reason
-		}
+		r.failed(g.cause)
 	}
 	g.done()
 }
@@ -146,7 +148,7 @@ func refuseAll(items []PushItem, results []PushResult) {
 		if items[i].HasTransactionID {
 			r.hash = segment.HashOf(items[i].TransactionID)
 		}
-		r.failed()
+		r.failed(errOverloaded)
 	}
 }
 
@@ -302,18 +304,12 @@ func derivedFrom(transactionID string) *wireid.Place {
 	return &at
 }
 
-func failGroups(groups []*namedGroup, reason string) {
+func failGroups(groups []*namedGroup, err error) {
 	for _, g := range groups {
 		g.done = func() {}
-		g.failFor(reason)
+		g.fail(err)
 	}
 }
-
-// What the producer is told where trying again does not help.
-const (
-	refusedLimit = "WG0404 the tenant has reached its queue or partition limit"
-	refusedName  = "WG0406 the queue or partition name is too long or contains invalid characters"
-)
 
 // resolveGroups finds or makes queues and partitions. Groups that cannot be stored are failed and left out.
 func (b *Broker) resolveGroups(ctx context.Context, tenant uuid.UUID, groups []*namedGroup) []*pushGroup {
@@ -330,13 +326,13 @@ func (b *Broker) resolveGroups(ctx context.Context, tenant uuid.UUID, groups []*
 			b.catalog.outdated(q) // another broker may have switched it off; no flush would tell, as none is sent
 		}
 	}
-	reason := ""
+	cause := errContention
 	// A queue that vanishes between the two steps is made once more.
 	for range maxPlacings {
 		queues, err := b.catalog.ensure(ctx, keys)
 		if err != nil && !errors.Is(err, ErrLimit) {
 			b.log.Error("queues of a push not resolved", zap.String("code", "WG0402"), zap.Error(err))
-			failGroups(groups, "")
+			failGroups(groups, err)
 			return nil
 		}
 		names := make([]partitionKey, 0, len(groups))
@@ -349,7 +345,7 @@ func (b *Broker) resolveGroups(ctx context.Context, tenant uuid.UUID, groups []*
 		partitions, err2 := b.catalog.ensurePartitions(ctx, tenant, names)
 		if err2 != nil && !errors.Is(err2, ErrLimit) {
 			b.log.Error("partitions of a push not resolved", zap.String("code", "WG0403"), zap.Error(err2))
-			failGroups(groups, "")
+			failGroups(groups, err2)
 			return nil
 		}
 		complete := true
@@ -366,7 +362,7 @@ func (b *Broker) resolveGroups(ctx context.Context, tenant uuid.UUID, groups []*
 		}
 		if limited := errors.Join(err, err2); limited != nil {
 			b.log.Warn("push failed in part: a limit of the tenant is reached", zap.String("code", "WG0404"), zap.Stringer("tenant", tenant), zap.Error(limited))
-			reason = refusedLimit
+			cause = errPushLimit
 			break
 		}
 		if complete {
@@ -380,7 +376,7 @@ func (b *Broker) resolveGroups(ctx context.Context, tenant uuid.UUID, groups []*
 			return false
 		case b.refusesClearText(g.pushGroup.queue):
 			g.done = func() {}
-			g.failFor(refusedClearText)
+			g.fail(errPushNoKey)
 		default:
 			ready = append(ready, &g.pushGroup)
 		}
@@ -389,7 +385,7 @@ func (b *Broker) resolveGroups(ctx context.Context, tenant uuid.UUID, groups []*
 	if len(groups) > 0 {
 		b.log.Warn("push failed in part: queues or partitions not made", zap.String("code", "WG0405"), zap.Int("groups", len(groups)))
 	}
-	failGroups(groups, reason)
+	failGroups(groups, cause)
 	return ready
 }
 
@@ -402,7 +398,7 @@ func (b *Broker) failUnstorable(groups []*namedGroup) []*namedGroup {
 			continue
 		}
 		b.log.Warn("push failed: a name cannot be stored", zap.String("code", "WG0406"), zap.Error(errName))
-		failGroups([]*namedGroup{g}, refusedName)
+		failGroups([]*namedGroup{g}, errPushName)
 	}
 	return kept
 }

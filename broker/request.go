@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"waggle/fault"
 )
 
 // DefaultTenant owns every request that names no tenant.
@@ -46,8 +48,10 @@ type PushResult struct {
 	MessageID     uuid.UUID
 	TransactionID string
 	Status        PushStatus
-	// Reason says why an item failed, where the caller can do something about it; it begins with the code of the log.
+	// Reason is the text of Cause if retrying cannot help, and empty otherwise.
 	Reason string
+	// Cause is set for every failed item. See also NotStored and OutcomeUnknown.
+	Cause fault.Cause
 }
 
 // PopRequest asks for messages of one partition (Pinned), of one queue, or of all queues with the given
@@ -185,6 +189,8 @@ type AckResult struct {
 	Noop          bool
 	// Conflated marks accepted acks of a conflating group.
 	Conflated bool
+	// Cause is set if the ack could not be processed. It is zero for one that was rejected, for example for an expired lease.
+	Cause fault.Cause
 }
 
 // ExtendResult tells how many cursors a lease extension renewed and the earliest of their new expiries.

@@ -140,13 +140,13 @@ func (p *part) seal(l *lane) bool {
 	for _, b := range p.builders {
 		body, err := p.partition.packer.Sealed(b, l.b.config.Keys.Segment(p.queue.id, p.partition.id))
 		if err != nil {
-			reason := refusedClearText
+			cause := errPushNoKey
 			if !l.b.refusesClearText(p.queue) {
-				reason = ""
+				cause = CauseOf(err)
 				l.b.log.Error("push failed: not encrypted", zap.String("code", "WG0035"), zap.String("queue", p.queue.name), zap.Error(err))
 			}
 			for _, g := range p.groups {
-				g.failFor(reason)
+				g.fail(cause)
 			}
 			return false
 		}

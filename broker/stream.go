@@ -171,7 +171,7 @@ type CyclePush struct {
 func (b *Broker) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 	leave, ok := b.room.enter(ctx, bytesOf(c.Pushes))
 	if !ok {
-		return CycleAnswer{}, &Rollback{ReasonDatabase, "too many bytes are waiting to be written to the database; nothing was applied, retry later"}
+		return CycleAnswer{}, &Rollback{Reason: ReasonDatabase, Text: "too many bytes are waiting to be written to the database; nothing was applied, retry later", Cause: errOverloaded}
 	}
 	defer leave()
 	query, owner, err := b.streamPlace(ctx, c.Tenant, c.QueryID, c.PartitionID)
@@ -226,7 +226,7 @@ func (s *bundleSet) advance(ctx context.Context, tx *pg.BundleTx, c *Cycle, answ
 	cursor := s.cursor
 	handed := stateOf(cursor).handedAfter()
 	if c.Ack.Lease == "" || !holds(cursor, c.Ack.Lease) {
-		return &Rollback{ReasonAckRejected, errLease}
+		return &Rollback{Reason: ReasonAckRejected, Text: errLease}
 	}
 	d := decision{committed: cursor.Committed, release: true, retry: cursor.Retry, bury: -1}
 	switch {
@@ -261,7 +261,7 @@ func (s *bundleSet) refuseDone(ctx context.Context, tx *pg.AckTx, transactionID 
 	one.indexes = []int{0}
 	found, err := resolveInLog(ctx, tx, &one, []AckItem{{TransactionID: transactionID}}, stateOf(s.cursor))
 	if err == nil && found[0].offset >= 0 && found[0].offset <= s.cursor.Committed {
-		err = &Rollback{ReasonAckRejected, errBelow}
+		err = &Rollback{Reason: ReasonAckRejected, Text: errBelow}
 	}
 	return err
 }
@@ -283,7 +283,7 @@ func lastOps(ops []StateOp) (writes []pg.StateWrite, deletes [][]byte, err error
 	last := make(map[string]int, len(ops))
 	for i, op := range ops {
 		if len(op.Key) > maxStateKey {
-			return nil, nil, &Rollback{ReasonDatabase, fmt.Sprintf("state key %d is longer than %d bytes", i, maxStateKey)}
+			return nil, nil, &Rollback{Reason: ReasonDatabase, Text: fmt.Sprintf("state key %d is longer than %d bytes", i, maxStateKey), Cause: CauseOf(errName)}
 		}
 		last[op.Key] = i
 	}

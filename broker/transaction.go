@@ -48,7 +48,7 @@ func (b *Broker) Transact(ctx context.Context, t Transaction) ([]OperationResult
 	}
 	leave, ok := b.room.enter(ctx, bytesOf(items))
 	if !ok {
-		return nil, &Rollback{ReasonDatabase, "too many bytes are waiting to be written to the database; nothing was applied, retry later"}
+		return nil, &Rollback{Reason: ReasonDatabase, Text: "too many bytes are waiting to be written to the database; nothing was applied, retry later", Cause: errOverloaded}
 	}
 	defer leave()
 	required := requireLeases(t.RequiredLeases)

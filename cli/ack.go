@@ -209,7 +209,7 @@ func (c *AckCmd) send(ctx context.Context, s *Session, cl *client.Client, group 
 		switch {
 		case !r.Success:
 			sum.Refused++
-			fmt.Fprintf(s.Stderr, "waggle: %s was not acknowledged: %s\n", acks[i].TransactionID, r.Error)
+			fmt.Fprintf(s.Stderr, "waggle: %s was not acknowledged: %s\n", acks[i].TransactionID, ackFailure(r))
 		case r.DLQ && buried[acks[i].PartitionID]:
 			sum.Again++
 		case r.DLQ && acks[i].Status != client.Completed:

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/fault"
 	"waggle/internal/retry"
 )
 
@@ -239,7 +240,11 @@ func (p *popper) sitOut(ctx context.Context, err error) bool {
 		return false
 	}
 	if !p.complained || lost != nil {
-		fmt.Fprintf(p.stderr, "waggle: pop: %v; retrying\n", err)
+		if cause := client.CauseOf(err); cause.Reason != "" && lost == nil {
+			fmt.Fprintf(p.stderr, "waggle: pop: %v, retrying\n", cause)
+		} else {
+			fmt.Fprintf(p.stderr, "waggle: pop: %v; retrying\n", err)
+		}
 		p.complained = true
 	}
 	_ = retry.Sleep(ctx, followPause) // the caller handles cancellation
@@ -273,7 +278,7 @@ func (p *popper) deliver(ctx context.Context, got *client.PopAnswer) error {
 	for _, r := range results {
 		if !r.Success {
 			refused++
-			if reason = r.Error; r.Doubtful {
+			if reason = ackFailure(r); r.Doubtful {
 				reason += ", possibly because an earlier attempt acknowledged them"
 			}
 		}
@@ -283,6 +288,14 @@ func (p *popper) deliver(ctx context.Context, got *client.PopAnswer) error {
 		fmt.Fprintf(p.stderr, "waggle: %d messages were not acknowledged: %s\n", refused, reason)
 	}
 	return nil
+}
+
+// ackFailure describes why an ack did not succeed.
+func ackFailure(r client.AckResult) string {
+	if r.Reason == "" {
+		return r.Error
+	}
+	return fmt.Sprintf("%v (%s)", fault.Cause{Reason: r.Reason, Detail: r.Detail}, r.Error)
 }
 
 // holdLease extends the lease until the returned function is called. Without it a batch that takes its reader longer than the

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"waggle/client"
+	"waggle/fault"
 )
 
 // shownRefusals keeps a file of the wrong kind from filling the terminal.
@@ -93,6 +94,10 @@ func (c *PushCmd) Run(ctx context.Context, s *Session) error {
 	p := &pipeline{
 		client: cl, queue: c.Queue, partition: c.Partition, partitionBy: c.PartitionBy, source: source,
 		batch: c.Batch, workers: c.Concurrency, retryFor: c.RetryFor, progress: bar.add,
+		retrying: func(cause fault.Cause) {
+			bar.clear()
+			fmt.Fprintf(s.Stderr, "waggle: push: %v, retrying\n", cause)
+		},
 		refuse: func(line int64, reason string) {
 			if refusals++; refusals > shownRefusals {
 				return

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/fault"
 	"waggle/internal/retry"
 )
 
@@ -43,8 +45,11 @@ type pipeline struct {
 	// refuse is told of each line that is not stored for its own fault; progress of bytes that are done with.
 	refuse   func(line int64, reason string)
 	progress func(bytes int)
+	// retrying, if set, is called once for each cause of an outage.
+	retrying func(cause fault.Cause)
 
-	mu         sync.Mutex // guards what follows, and calls of refuse and progress
+	mu         sync.Mutex // guards what follows, and calls of refuse, progress and retrying
+	announced  fault.Cause
 	stored     int64
 	duplicates int64
 	refused    int64
@@ -228,7 +233,11 @@ func (p *pipeline) send(ctx context.Context, batch []entry) error {
 			return p.divide(ctx, batch, err)
 		}
 		batch = left
-		if !p.worthRetrying(err, started) || backoff.Wait(ctx) != nil {
+		again := p.worthRetrying(err, started)
+		if again {
+			p.announce(client.CauseOf(err))
+		}
+		if !again || backoff.Wait(ctx) != nil {
 			for _, e := range batch {
 				p.fail(e.line)
 			}
@@ -237,18 +246,31 @@ func (p *pipeline) send(ctx context.Context, batch []entry) error {
 	}
 }
 
+// announce reports why batches are being retried, unless that cause was the last one reported.
+func (p *pipeline) announce(cause fault.Cause) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.retrying != nil && cause.Reason != "" && cause != p.announced {
+		p.announced = cause
+		p.retrying(cause)
+	}
+}
+
 // notStoredError says that a broker took a call and could not store some of its lines.
 type notStoredError struct {
 	lines int
 	first int64
-	// reason is empty where only the broker's log has it.
+	// reason is set if retrying cannot help.
 	reason string
+	err    error
 }
+
+func (e *notStoredError) Unwrap() error { return e.err }
 
 func (e *notStoredError) Error() string {
 	text := fmt.Sprintf("the broker could not store %d lines starting at line %d", e.lines, e.first)
-	if e.reason != "" {
-		text += ": " + e.reason
+	if cause := cmp.Or(e.reason, client.CauseOf(e.err).Error()); cause != "" {
+		text += ": " + cause
 	}
 	return text
 }
@@ -284,9 +306,10 @@ func (p *pipeline) try(ctx context.Context, batch []entry) ([]entry, error) {
 		p.progress(batch[i].size)
 	}
 	if left == nil {
+		p.announced = fault.Cause{}
 		return nil, nil
 	}
-	return left, &notStoredError{len(left), left[0].line, reason}
+	return left, &notStoredError{len(left), left[0].line, reason, err}
 }
 
 // divide finds the lines for which a broker refuses a whole call: its idea of JSON or of a name may be stricter.
@@ -322,7 +345,7 @@ func (p *pipeline) worthRetrying(err error, started time.Time) bool {
 	defer p.mu.Unlock()
 	var unreachable *client.UnreachableError
 	var notStored *notStoredError
-	isWrong := errors.As(err, &unreachable) || errors.As(err, &notStored) && notStored.reason != ""
+	isWrong := errors.As(err, &unreachable) && client.CauseOf(err).Reason == "" || errors.As(err, &notStored) && notStored.reason != ""
 	return !isWrong || p.stored+p.duplicates > 0
 }
 

@@ -354,3 +354,19 @@ func TestLineReader(t *testing.T) {
 		require.ErrorIs(t, err, io.EOF)
 	})
 }
+
+func TestPushReportsAnOutageOnceAndRetries(t *testing.T) {
+	t.Parallel()
+	f := newFake(t)
+	failures := 0
+	f.answer = func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
+		if failures++; failures > 2 {
+			return false
+		}
+		_, _ = w.Write([]byte(`[{"status":"failed","error":"internal","reason":"database_unreachable"}]`))
+		return true
+	}
+	got := run(t, "1\n", "push", "q", "--url", f.URL)
+	requireCode(t, 0, got)
+	require.Equal(t, "waggle: push: database unreachable, retrying\n", got.stderr)
+}

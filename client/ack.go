@@ -43,6 +43,9 @@ type AckResult struct {
 	LeaseReleased bool   `json:"leaseReleased"`
 	DLQ           bool   `json:"dlq"`
 	Noop          bool   `json:"noop"`
+	// Reason is set if the broker could not process the ack; package fault lists the values. Detail is an optional description.
+	Reason string `json:"reason,omitempty"`
+	Detail string `json:"detail,omitempty"`
 	// Doubtful says of a refusal that an earlier try, whose answer was lost, may have acknowledged the message.
 	Doubtful bool `json:"-"`
 }

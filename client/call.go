@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"waggle/fault"
 	"waggle/internal/retry"
 )
 
@@ -178,6 +179,7 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 	if k.body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
+	req.Header.Set("User-Agent", "waggle-go") // with the default, brokers report failed push items in the 0.2.0 format
 	req.Header.Set("Accept", "application/json")
 	if !k.once {
 		// Known to the transport, never sent: lets it replay the request when a kept-alive connection was closed.
@@ -246,11 +248,13 @@ func (c *Client) doJSON(ctx context.Context, k call, out any) (*answer, error) {
 func refusal(req *http.Request, status int, content []byte) *Error {
 	e := &Error{Method: req.Method, URL: req.URL.Redacted(), Status: status}
 	var body struct {
-		Error any    `json:"error"`
-		Code  string `json:"code"`
+		Error  any    `json:"error"`
+		Code   string `json:"code"`
+		Reason string `json:"reason"`
+		Detail string `json:"detail"`
 	}
 	if json.Unmarshal(content, &body) == nil {
-		e.Code = body.Code
+		e.Code, e.Reason, e.Detail = body.Code, body.Reason, body.Detail
 		if text, ok := body.Error.(string); ok {
 			e.Message = text
 			return e
@@ -268,7 +272,7 @@ const noDatabase = "pool"
 func neverHappened(err error) bool {
 	var refused *Error
 	if errors.As(err, &refused) {
-		return refused.Status == http.StatusInternalServerError && refused.Message == noDatabase
+		return refused.Status == http.StatusInternalServerError && refused.Message == noDatabase && refused.Reason != fault.OutcomeUnknown
 	}
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "dial"

@@ -21,7 +21,7 @@ type Health struct {
 	Database string `json:"database"`
 	Engine   string `json:"engine"`
 	Version  string `json:"version"`
-	// Code and Reason are those of a broker that is starting: it may not know yet how its database is.
+	// Code is set while the broker is starting. Reason says why it is unhealthy; package fault lists the values.
 	Code   string `json:"code,omitempty"`
 	Reason string `json:"reason,omitempty"`
 	// Clock is what the broker's clock said, cut to the second; zero when it did not say.

@@ -1,10 +1,13 @@
 package client
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
 	"strings"
+
+	"waggle/fault"
 )
 
 // Error is a broker's refusal: an answer outside 2xx.
@@ -18,6 +21,8 @@ type Error struct {
 	Code string
 	// Again says that an earlier try of the same call may have taken effect: its answer was lost.
 	Again bool
+	// Reason classifies a server error; package fault lists the values. Detail is an optional description.
+	Reason, Detail string
 }
 
 func (e *Error) Error() string {
@@ -27,7 +32,13 @@ func (e *Error) Error() string {
 // reason leaves the call out.
 func (e *Error) reason() string {
 	text := fmt.Sprintf("%d %s", e.Status, http.StatusText(e.Status))
-	if e.Message != "" {
+	cause := fault.Cause{Reason: e.Reason, Detail: e.Detail}.Error()
+	switch {
+	case cause != "" && (e.Message == noDatabase || e.Status == http.StatusServiceUnavailable):
+		text += ": " + cause
+	case cause != "" && e.Status == http.StatusInternalServerError:
+		text += ": " + e.Message + ": " + cause
+	case e.Message != "":
 		text += ": " + e.Message
 	}
 	if e.Code != "" {
@@ -100,19 +111,37 @@ func (e *LostAnswerError) Error() string {
 // Unwrap is the transport's error, or the *Error.
 func (e *LostAnswerError) Unwrap() error { return e.Err }
 
-// NotStoredError says that some items of a push were not stored.
+// NotStoredError says that some items of a push were not confirmed as stored.
 type NotStoredError struct {
 	Failed, Of int
-	// Reason is that of the first one, where the producer or the operator can do something about it.
+	// Reason describes the first failure if retrying cannot help, and is empty otherwise.
 	Reason string
+	// Cause is that of the first failed item, or fault.OutcomeUnknown if any failed item may have been stored.
+	Cause fault.Cause
 }
 
 func (e *NotStoredError) Error() string {
 	text := fmt.Sprintf("%d of %d messages were not stored", e.Failed, e.Of)
-	if e.Reason != "" {
-		text += ": " + e.Reason
+	if e.Cause.Reason == fault.OutcomeUnknown {
+		text = fmt.Sprintf("%d of %d messages may not have been stored", e.Failed, e.Of)
+	}
+	if cause := cmp.Or(e.Cause.Error(), e.Reason); cause != "" {
+		text += ": " + cause
 	}
 	return text
+}
+
+// CauseOf returns the cause that a broker reported for a failed request, or the zero Cause if none did.
+func CauseOf(err error) fault.Cause {
+	var notStored *NotStoredError
+	var response *Error
+	switch {
+	case errors.As(err, &notStored):
+		return notStored.Cause
+	case errors.As(err, &response):
+		return fault.Cause{Reason: response.Reason, Detail: response.Detail}
+	}
+	return fault.Cause{}
 }
 
 // InvalidPayloadError says that an item's payload is not JSON; nothing was sent.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/google/uuid"
+
+	"waggle/fault"
 )
 
 // Item is one message to push.
@@ -41,8 +43,11 @@ type PushResult struct {
 	Queue         string     `json:"queueName"`
 	Status        PushStatus `json:"status"`
 	Error         string     `json:"error,omitempty"`
-	// Reason says why an item failed, where the producer or the operator can do something about it.
+	// Reason describes the failure if retrying cannot help, and is empty otherwise.
 	Reason string `json:"reason,omitempty"`
+	// Cause classifies the failure. It is fault.OutcomeUnknown if any attempt may have stored the item. A 0.2.0 broker reports
+	// no classification.
+	Cause fault.Cause `json:"-"`
 }
 
 // Push stores items, those of one partition in the order given. The unit of commit is a partition, so that some may be stored and others
@@ -65,8 +70,12 @@ func (c *Client) Push(ctx context.Context, items []Item) ([]PushResult, error) {
 			again[k] = items[i]
 			again[k].TransactionID = results[i].TransactionID
 		}
-		if repeated, _, err := c.push(ctx, again); err == nil {
-			for k, i := range left {
+		repeated, _, err := c.push(ctx, again)
+		for k, i := range left {
+			switch {
+			case err != nil: // the retry may have been applied
+				results[i].Cause = fault.Cause{Reason: fault.OutcomeUnknown}
+			case repeated[k].Status != Failed || results[i].Cause.Reason != fault.OutcomeUnknown:
 				results[i], results[i].Index = repeated[k], i
 			}
 		}
@@ -81,7 +90,10 @@ func notStored(results []PushResult) error {
 			continue
 		}
 		if e == nil {
-			e = &NotStoredError{Of: len(results), Reason: r.Reason}
+			e = &NotStoredError{Of: len(results), Reason: r.Reason, Cause: r.Cause}
+		}
+		if r.Cause.Reason == fault.OutcomeUnknown {
+			e.Cause = r.Cause
 		}
 		e.Failed++
 	}
@@ -101,16 +113,41 @@ func (c *Client) push(ctx context.Context, items []Item) ([]PushResult, *server,
 	if len(items) > 0 {
 		key = items[0].Queue + "\x00" + items[0].Partition
 	}
-	results := make([]PushResult, 0, len(items))
+	decoded := make([]wirePushResult, 0, len(items))
 	k := call{method: http.MethodPost, path: "/api/v1/push", body: body, key: key, alive: hurry}
-	got, err := c.doJSON(ctx, k, &results)
+	got, err := c.doJSON(ctx, k, &decoded)
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(results) != len(items) {
-		return nil, nil, fmt.Errorf("push of %d items returned %d results", len(items), len(results))
+	if len(decoded) != len(items) {
+		return nil, nil, fmt.Errorf("push of %d items returned %d results", len(items), len(decoded))
+	}
+	results := make([]PushResult, len(decoded))
+	for i := range decoded {
+		results[i] = decoded[i].result(got.again)
 	}
 	return results, got.from, nil
+}
+
+// wirePushResult is a push result as brokers send it, with the machine-readable value in Reason.
+type wirePushResult struct {
+	PushResult
+	Detail string `json:"detail"`
+}
+
+func (w *wirePushResult) result(earlierResponseLost bool) PushResult {
+	r := w.PushResult
+	if r.Status != Failed {
+		return r
+	}
+	r.Cause, r.Reason = fault.Cause{Reason: w.Reason, Detail: w.Detail}, ""
+	if !fault.Retryable(w.Reason) {
+		r.Reason = r.Cause.Error()
+	}
+	if earlierResponseLost {
+		r.Cause = fault.Cause{Reason: fault.OutcomeUnknown}
+	}
+	return r
 }
 
 // appendPush writes the request by hand: encoding/json would parse and copy every payload once more.

@@ -221,6 +221,11 @@ var table = []Code{
 		Look:    `select cluster_id, former_ids, system_identifier, database_oid from waggle.installation`,
 	},
 	{
+		ID: "WG0110", Text: `broker cannot write to the database`,
+		Meaning: "Writes keep failing, so `/health` and `/health/ready` return 503. `reason` gives the cause.",
+		Remedy:  "Fix the database error in the log entry, or run `waggle doctor`. The broker becomes ready again without a restart.",
+	},
+	{
 		ID: "WG0201", Text: `this broker does not campaign for leadership`,
 		Meaning: `The leader connection goes through a pooler, or its session settings do not persist.`,
 		Remedy:  "Point `--direct-url` directly at PostgreSQL.",
@@ -448,8 +453,8 @@ var table = []Code{
 		Remedy:  `Check the database.`,
 	},
 	{
-		ID: "WG0502", Text: `database does not answer`,
-		Meaning: "The `/health` check could not reach the database.",
+		ID: "WG0502", Text: `database health check failed`,
+		Meaning: "The `/health` check found that the broker cannot write to the database.",
 		Remedy:  `Check the database.`,
 	},
 	{

@@ -126,20 +126,26 @@ func (n *Node) refusedByGate(err error) {
 func (n *Node) heartbeat(ctx context.Context) error {
 	ticker := time.NewTicker(heartbeatEvery)
 	defer ticker.Stop()
+	var failures writeFailures
 	for {
+		var recheck <-chan time.Time
+		if !failures.since.IsZero() {
+			recheck = time.After(failedHeartbeatEvery)
+		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-ticker.C:
+		case <-recheck:
 		case <-n.heartbeatNow:
 		}
-		if err := n.beat(ctx); err != nil {
+		if err := n.beat(ctx, &failures); err != nil {
 			return err
 		}
 	}
 }
 
-func (n *Node) beat(stop context.Context) error {
+func (n *Node) beat(stop context.Context, failures *writeFailures) error {
 	ctx, cancel := context.WithTimeout(stop, heartbeatTimeout)
 	defer cancel()
 	heard, err := n.beatOnce(ctx)
@@ -155,8 +161,13 @@ func (n *Node) beat(stop context.Context) error {
 		n.refusedByGate(err)
 		return err
 	}
-	if err != nil && stop.Err() == nil {
+	if err == nil {
+		err = n.broker.CheckLanes(ctx)
+	} else if stop.Err() == nil && failures.since.IsZero() {
 		n.logger.Warn("registry heartbeat failed", zap.String("code", "WG0102"), zap.Error(err))
+	}
+	if stop.Err() == nil {
+		n.reportWrite(failures, err)
 	}
 	return nil
 }

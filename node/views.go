@@ -7,6 +7,7 @@ import (
 	"waggle/admin"
 	"waggle/api"
 	"waggle/broker"
+	"waggle/fault"
 	"waggle/mesh"
 	"waggle/pg"
 	"waggle/pg/schema"
@@ -102,7 +103,12 @@ func (c *cluster) Exchange() *api.Exchange {
 type health Node
 
 // Database implements api.Health.
-func (h *health) Database(ctx context.Context) error { return h.db.Pool().Ping(ctx) }
+func (h *health) Database(ctx context.Context) error {
+	if readiness := h.readiness.Load(); readiness.Code == codeCannotWrite {
+		return fault.Cause{Reason: readiness.Reason}
+	}
+	return h.db.CheckWritable(ctx)
+}
 
 // Readiness implements api.Health.
 func (h *health) Readiness() api.Readiness {

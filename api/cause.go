@@ -1,0 +1,40 @@
+package api
+
+import (
+	"net/http"
+	"strings"
+
+	"waggle/api/jsonwire"
+	"waggle/broker"
+	"waggle/fault"
+)
+
+// failServer responds with status 500, the contract's error text and the classified cause of err.
+func (x *exchange) failServer(text string, err error) {
+	x.answer(http.StatusInternalServerError, func(dst []byte) []byte {
+		dst = jsonwire.AppendString(append(dst, `{"error":`...), text)
+		return append(appendCause(dst, broker.CauseOf(err)), '}')
+	})
+}
+
+// appendCause adds "reason" and "detail" to an open, non-empty JSON object.
+func appendCause(dst []byte, cause fault.Cause) []byte {
+	return appendNonEmpty(appendNonEmpty(dst, `,"reason":`, cause.Reason), `,"detail":`, cause.Detail)
+}
+
+func appendNonEmpty(dst []byte, before, value string) []byte {
+	if value == "" {
+		return dst
+	}
+	return jsonwire.AppendString(append(dst, before...), value)
+}
+
+// pushCause returns what to report for a failed push item. The 0.2.0 Go client and CLI retry only items without a reason, so they
+// get that release's format. They are recognized by their headers; later releases send their own User-Agent.
+func pushCause(r *http.Request, result *broker.PushResult) fault.Cause {
+	legacy := strings.HasPrefix(r.UserAgent(), "Go-http-client/") && r.Header.Get("Accept") == "application/json"
+	if legacy || result.Cause.Reason == "" {
+		return fault.Cause{Reason: result.Reason, Detail: result.Cause.Error()}
+	}
+	return result.Cause
+}

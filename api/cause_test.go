@@ -1,0 +1,32 @@
+package api
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"waggle/broker"
+	"waggle/fault"
+)
+
+func TestPushCauseFormats(t *testing.T) {
+	t.Parallel()
+	f := setup(t)
+	f.push = func(context.Context, []broker.PushItem) []broker.PushResult {
+		return []broker.PushResult{
+			{Status: broker.Failed, Cause: fault.Cause{Reason: fault.Overloaded}},
+			{Status: broker.Failed, Reason: "WG0404 limit", Cause: fault.Cause{Reason: fault.TenantLimit, Detail: "WG0404 limit"}},
+		}
+	}
+	for agent, items := range map[string][]string{
+		"waggle-go":          {`"reason":"overloaded"}`, `"reason":"tenant_limit","detail":"WG0404 limit"}`},
+		"Go-http-client/1.1": {`"detail":"overloaded"}`, `"reason":"WG0404 limit","detail":"WG0404 limit"}`},
+	} {
+		w := f.do("POST", "/api/v1/push", `{"items":[{"queue":"a","payload":1},{"queue":"b","payload":1}]}`,
+			"User-Agent", agent, "Accept", "application/json")
+		for _, item := range items {
+			require.Contains(t, w.Body.String(), `"error":"internal",`+item, agent)
+		}
+	}
+}
