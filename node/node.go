@@ -286,7 +286,7 @@ func (n *Node) awaitDatabase(ctx context.Context) error {
 	backoff := retry.Policy{Initial: 200 * time.Millisecond, Max: 3 * time.Second}.Start()
 	for {
 		wait := backoff.Next()
-		err := schema.CheckServer(ctx, n.db.General())
+		err := n.db.CheckServer(ctx)
 		switch {
 		case err == nil:
 			return nil

@@ -14,6 +14,7 @@ import (
 
 	"waggle/internal/pgconnect"
 	"waggle/internal/retry"
+	"waggle/pg/internal/pgsettings"
 	"waggle/pg/schema"
 )
 
@@ -82,6 +83,8 @@ type DB struct {
 	newest  server     // what the newest connection reached
 	history atomic.Int64
 
+	writers writerTracker
+
 	touched atomic.Int64 // the last row that Touch has written
 	away    atomic.Int64 // since when no connection can be had, in Unix nanoseconds; zero while one can
 }
@@ -129,6 +132,7 @@ func (d *DB) poolConfig(conns int, prepare func(context.Context, *pgx.Conn) erro
 		Size: int32(conns), URL: d.URL, Tracer: counter{},
 		Configure: func(settings *pgx.ConnConfig) {
 			schema.LimitConnect(&settings.Config)
+			pgsettings.Configure(settings)
 			settings.RuntimeParams["application_name"] = d.config.ApplicationName
 		},
 		AfterConnect: func(ctx context.Context, conn *pgx.Conn) error {
@@ -308,6 +312,7 @@ func Connect(ctx context.Context, url, applicationName string) (*pgx.Conn, error
 		return nil, fmt.Errorf("parse database url: %w", err)
 	}
 	schema.LimitConnect(&settings.Config)
+	pgsettings.Configure(settings)
 	settings.Tracer = counter{}
 	settings.RuntimeParams["application_name"] = applicationName
 	conn, err := pgx.ConnectConfig(ctx, settings)

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"waggle/internal/pgconnect"
+	"waggle/pg/internal/pgsettings"
 	"waggle/pg/schema"
 )
 
@@ -70,6 +71,7 @@ func sessionSettings(config SessionConfig) (*pgx.ConnConfig, error) {
 		return nil, fmt.Errorf("parse database url: %w", err)
 	}
 	schema.LimitConnect(&settings.Config)
+	pgsettings.Configure(settings)
 	settings.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 	settings.DefaultQueryExecMode = pgx.QueryExecModeExec
 	settings.Tracer = counter{}

@@ -44,6 +44,7 @@ var mayImport = map[string][]string{
 	"pg":                 nil,
 	"internal/longtest":  nil,
 	"internal/repotest":  nil,
+	"fault":              nil,
 	"internal/pgconnect": nil,
 	"internal/retry":     nil,
 	"internal/sqlfs":     nil,
@@ -53,7 +54,7 @@ var mayImport = map[string][]string{
 }
 
 // libraries import nothing of ours, and any package may import them.
-var libraries = []string{"internal/pgconnect", "internal/retry", "internal/sqlfs"}
+var libraries = []string{"fault", "internal/pgconnect", "internal/retry", "internal/sqlfs"}
 
 // onlyForTests are packages that no program may contain.
 var onlyForTests = []string{"pg/pgtest", "mesh/meshtest", "internal/longtest"}

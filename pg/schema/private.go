@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"waggle/pg/internal/pgsettings"
 )
 
 // PoolerError says that statements of one connection are served by changing backends. A lock taken there would stay on
@@ -69,7 +71,7 @@ func ProvePrivate(ctx context.Context, conn *pgx.Conn) error {
 	if poolerBetween(ours, theirs) {
 		return &PoolerError{}
 	}
-	return nil
+	return pgsettings.UseSession(ctx, conn.PgConn())
 }
 
 // poolerBetween decides the pooler test: ours moved, or the pids meet.
