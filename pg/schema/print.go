@@ -9,7 +9,7 @@ import (
 
 // createScript is a format string. Its arguments are the two lock keys, the statements and the resulting version.
 //
-//go:embed sql/script_create.psql
+//go:embed sql/script_create.sql
 var createScript string
 
 // Script is the SQL that Up would run, for a role that may do more than brokers': `waggle migrate up --print`. It may be run

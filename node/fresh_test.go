@@ -1,0 +1,40 @@
+package node_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"waggle/pg/pgtest"
+	"waggle/pg/schema"
+)
+
+func TestNewDatabaseIsFinalizedAfterItsFirstBrokerIsKilled(t *testing.T) {
+	t.Parallel()
+	database := pgtest.New(t, pgtest.Empty())
+	super := connectTo(t, database.SuperURL)
+	// The trigger blocks schema creation after the first few migrations, until this session releases its lock.
+	_, err := super.Exec(t.Context(), `
+		create function public.stall() returns event_trigger language plpgsql as $$ begin
+			perform pg_advisory_xact_lock(1) where to_regclass('waggle.setting') is not null;
+		end $$;
+		create event trigger stall on ddl_command_end execute function public.stall();
+		select pg_advisory_lock(1)`)
+	require.NoError(t, err)
+	first := newMember(t, "first", database.URL)
+	first.launch(t)
+	eventually(t, "schema creation stalls", func() (stalled bool) {
+		const waiting = "select exists (select from pg_stat_activity where datname = current_database() and wait_event = 'advisory')"
+		require.NoError(t, super.QueryRow(t.Context(), waiting).Scan(&stalled))
+		return stalled
+	})
+	first.kill()
+	require.NoError(t, super.Close(t.Context()))
+	require.Zero(t, statusOf(t, program, database.URL).Database.Current)
+
+	startCluster(t, database.URL, 3)
+	status := statusOf(t, program, database.URL)
+	require.Equal(t, schema.BuildKnows, status.Database.Current)
+	require.Greater(t, status.Database.Floor, 1)
+	require.Empty(t, status.Build.PendingFinalize)
+}
