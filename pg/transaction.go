@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"waggle/internal/pgconnect"
 	"waggle/internal/retry"
 )
 
@@ -113,7 +114,7 @@ func connectionLost(err error) bool {
 // Unreachable tells that an error means: no connection could be made, so nothing was sent.
 func Unreachable(err error) bool {
 	var unreachable *pgconn.ConnectError
-	return errors.As(err, &unreachable) || errors.Is(err, errUnprepared)
+	return errors.As(err, &unreachable) || errors.Is(err, errUnprepared) || errors.Is(err, pgconnect.ErrConfig)
 }
 
 // errUnprepared says that a new connection ended before it could be used, as happens with each one to a pooler whose server is away.
