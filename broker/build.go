@@ -131,14 +131,14 @@ func (w *watch) begin(ctx context.Context) error {
 	if begun {
 		return nil
 	}
-	at, err := w.b.db.SafePoint(ctx)
+	at, err := w.b.db.PollPoint(ctx, lateAfter)
 	if err != nil {
 		return err
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.since.IsZero() && len(w.sets) > 0 {
-		w.since = at
+		w.since, w.late = at.Since, at.Late
 	}
 	return nil
 }

@@ -77,8 +77,9 @@ func TestSafePoint(t *testing.T) {
 	tx, err := conn.Begin(t.Context())
 	require.NoError(t, err)
 	var stamp time.Time
-	var xid string
-	require.NoError(t, tx.QueryRow(t.Context(), "select pg_current_xact_id()::text, clock_timestamp()").Scan(&xid, &stamp))
+	_, err = tx.Exec(t.Context(), "lock waggle.segment in row exclusive mode") // as an insert does
+	require.NoError(t, err)
+	require.NoError(t, tx.QueryRow(t.Context(), "select clock_timestamp()").Scan(&stamp))
 	require.Eventually(t, func() bool {
 		at, err := db.SafePoint(t.Context())
 		require.NoError(t, err)
@@ -88,10 +89,10 @@ func TestSafePoint(t *testing.T) {
 		return now.Sub(stamp) > 1500*time.Millisecond
 	}, 30*time.Second, 100*time.Millisecond)
 	require.NoError(t, tx.Commit(t.Context()))
-	at, err := db.SafePoint(t.Context())
-	require.NoError(t, err)
-	require.True(t, at.After(stamp))
-	require.True(t, at.After(free))
+	require.Eventually(t, func() bool {
+		at, err := db.SafePoint(t.Context())
+		return err == nil && at.After(stamp) && at.After(free)
+	}, 30*time.Second, 10*time.Millisecond)
 }
 
 // A thousand parked pops cost no connection and next to no statements, and a push finds its pop among them.

@@ -49,17 +49,17 @@ type safeRead struct {
 	due bool
 }
 
-// read returns the safe point when it is due, else the zero time.
-func (r *safeRead) read(ctx context.Context, db *pg.DB) (safe time.Time, err error) {
+// read returns the safe point when it is due, else the zero value.
+func (r *safeRead) read(ctx context.Context, db *pg.DB) (safe pg.PollPoint, err error) {
 	began := time.Now()
 	if began.Sub(r.at) < safePointEvery && !r.due {
 		return safe, nil
 	}
-	safe, age, err := db.SafePointAge(ctx)
+	safe, err = db.PollPoint(ctx, lateAfter)
 	if err != nil {
 		return safe, err
 	}
-	server := safe.Add(age)
+	server := safe.Now
 	r.setBack = r.setBack || !r.at.IsZero() && server.Sub(r.server) < began.Sub(r.at)-clockTolerance
 	r.at, r.server, r.due = time.Now(), server, false
 	return safe, nil
@@ -177,6 +177,10 @@ func (w *watch) lookAt(ctx context.Context, safe *safeRead) error {
 	if err := w.begin(ctx); err != nil {
 		return err
 	}
+	w.mu.Lock()
+	late := slices.Clone(w.late)
+	w.mu.Unlock()
+	safe.due = safe.due || len(late) > 0
 	// The safe point is read before, and outside the snapshot of, the scan; and before the sets are listed: a set that
 	// is made after it is read by build after it, and one that was made before is in the list.
 	next, err := safe.read(ctx, w.b.db)
@@ -211,10 +215,11 @@ func (w *watch) lookAt(ctx context.Context, safe *safeRead) error {
 		asked[id] = true
 	}
 	w.mu.Lock()
-	if !next.IsZero() && w.since.Equal(since) {
-		w.since = next
+	if !next.Since.IsZero() && w.since.Equal(since) {
+		w.since = next.Since
 	}
-	jobs, rebuild := w.seen(found.Generations, asked, safe.setBack)
+	ended := w.late.update(late, next.Late)
+	jobs, rebuild := w.seen(found.Generations, asked, safe.setBack || ended)
 	safe.setBack = false
 	w.mu.Unlock()
 	w.send(jobs)

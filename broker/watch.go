@@ -49,6 +49,7 @@ type watch struct {
 	signal  chan struct{}
 	// since bounds the next look at the log; zero until the first set.
 	since time.Time
+	late  lateWriters
 }
 
 type namedSet struct {

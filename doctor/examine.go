@@ -272,6 +272,10 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 		d.Registry, err = e.Brokers(ctx)
 		return err
 	})
+	look("session termination", func(ctx context.Context) (err error) {
+		d.Unstoppable, err = e.UnstoppableRemedies(ctx)
+		return err
+	})
 	look("the leader", func(ctx context.Context) error {
 		leader, err := e.Leader(ctx)
 		if err == nil {

@@ -94,11 +94,14 @@ type DatabaseFacts struct {
 	Registry []pg.Broker
 	Lag      []pg.GroupLag
 	Unread   []pg.UnreadQueue
+	// Unstoppable lists what must change before the role can terminate the sessions of a frozen broker.
+	Unstoppable []string
 }
 
 // rules are all of them, what explains others first.
 var rules = []func(*Facts) []Finding{
-	reach, server, access, gate, poolers, locks, leadership, jobs, mesh, versions, clocks, connections, speed, holders, slots, tables, queues, missed,
+	reach, server, access, termination, gate, poolers, locks, leadership, jobs, mesh,
+	versions, clocks, connections, speed, holders, slots, tables, queues, missed,
 }
 
 // judge runs the rules.

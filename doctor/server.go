@@ -84,6 +84,15 @@ func access(f *Facts) []Finding {
 	return []Finding{found("missing-rights", "the database role lacks privileges: %s%s", strings.Join(lacking, "; "), more)}
 }
 
+// termination reports a role that cannot release the locks of a frozen broker.
+func termination(f *Facts) []Finding {
+	if f.Database == nil || len(f.Database.Unstoppable) == 0 {
+		return nil
+	}
+	return []Finding{found("cannot-terminate-sessions", "the database role cannot find or terminate the sessions of a frozen broker").
+		with("As an administrator: %s", strings.Join(f.Database.Unstoppable, " "))}
+}
+
 // poolers finds transaction poolers. The leader's session needs a way past them.
 func poolers(f *Facts) []Finding {
 	var out []Finding

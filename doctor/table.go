@@ -20,8 +20,12 @@ var table = []Kind{
 	},
 	{"database-unreachable", Problem, "The database does not respond or rejects the login.", "Start it, or check the URL, user and password."},
 	{
-		"database-unfit", Problem, "The server is too old, a standby, or read-only.",
-		"Point the URL at a primary running PostgreSQL 15 or newer.",
+		"database-unfit", Problem, "The server is too old, a standby or read-only, or the role lacks a [catalog privilege](managed-postgres.md#catalog-privileges).",
+		"Point the URL at a primary running PostgreSQL 15 or newer, or run the GRANT in the finding.",
+	},
+	{
+		"cannot-terminate-sessions", Warning, "The role cannot release the locks of a [frozen broker](managed-postgres.md#frozen-brokers).",
+		"Apply the grants or settings in the finding.",
 	},
 	{
 		"not-durable", Problem, "`fsync`, `full_page_writes` or `synchronous_commit` is off for the server, database or role.",

@@ -155,6 +155,11 @@ func (e *Examination) MissingRights(ctx context.Context) ([]string, error) {
 	return collect(ctx, e.conn, "examine_rights", pgx.RowTo[string])
 }
 
+// UnstoppableRemedies returns what must change before this role can terminate the sessions of a frozen broker.
+func (e *Examination) UnstoppableRemedies(ctx context.Context) ([]string, error) {
+	return collect(ctx, e.conn, "examine_unstoppable", pgx.RowTo[string])
+}
+
 // LockHolder is a session that holds the leader lock. Names of other roles' sessions may be hidden.
 type LockHolder struct {
 	PID         int32

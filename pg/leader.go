@@ -85,15 +85,20 @@ func (s *LeaderSession) TryLock(ctx context.Context, insist bool) (won, led, spa
 // Bump raises the epoch in one transaction under the lock. While a job of the last leader is in the way it tries again,
 // until the context ends; the lock stays held between the tries.
 func (s *LeaderSession) Bump(ctx context.Context) (epoch int64, timeline string, since time.Time, err error) {
+	// Outside the transaction, which an unavailable WAL function would abort. A primary's timeline cannot change during a session.
+	reached, _, err := askServer(ctx, s.conn, doubt{})
+	if err != nil {
+		return 0, "", time.Time{}, fmt.Errorf("read server identity: %w", err)
+	}
 	for {
 		err = pgx.BeginFunc(ctx, s.conn, func(tx pgx.Tx) error {
-			epoch, timeline, since, err = s.bump(ctx, tx)
+			epoch, since, err = s.bump(ctx, tx)
 			return err
 		})
 		switch {
 		case err == nil:
 			s.epoch = epoch
-			return epoch, timeline, since, nil
+			return epoch, reached.Timeline, since, nil
 		case floorRaised(err):
 			return 0, "", time.Time{}, ErrFloor
 		case !LockTimedOut(err) || ctx.Err() != nil:
@@ -102,25 +107,25 @@ func (s *LeaderSession) Bump(ctx context.Context) (epoch int64, timeline string,
 	}
 }
 
-func (s *LeaderSession) bump(ctx context.Context, tx pgx.Tx) (epoch int64, timeline string, since time.Time, err error) {
+func (s *LeaderSession) bump(ctx context.Context, tx pgx.Tx) (epoch int64, since time.Time, err error) {
 	if _, err = tx.Exec(ctx, statement("leader_durable")); err != nil {
-		return 0, "", since, fmt.Errorf("make epoch durable: %w", err)
+		return 0, since, fmt.Errorf("make epoch durable: %w", err)
 	}
 	if _, err = tx.Exec(ctx, statement("fence"), s.config.Knows.System, s.config.Knows.Record); err != nil {
-		return 0, "", since, fmt.Errorf("read gate: %w", err)
+		return 0, since, fmt.Errorf("read gate: %w", err)
 	}
 	err = tx.QueryRow(ctx, statement("leader_bump"), unsigned(leaderLockClass), unsigned(s.instance),
-		s.config.StartID, s.config.Name).Scan(&epoch, &since, &timeline, &s.pid)
+		s.config.StartID, s.config.Name).Scan(&epoch, &since, &s.pid)
 	if errors.Is(err, pgx.ErrNoRows) {
-		return 0, "", since, &LeadershipError{"the advisory lock is not held by this session"}
+		return 0, since, &LeadershipError{"the advisory lock is not held by this session"}
 	}
 	if err != nil {
-		return 0, "", since, err
+		return 0, since, err
 	}
 	if _, err = tx.Exec(ctx, statement("leader_stamp"), epoch); err != nil {
-		return 0, "", since, fmt.Errorf("record leader heartbeat: %w", err)
+		return 0, since, fmt.Errorf("record leader heartbeat: %w", err)
 	}
-	return epoch, timeline, since, nil
+	return epoch, since, nil
 }
 
 // Heartbeat proves and stamps the leadership of the last Bump.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -75,7 +76,11 @@ func (f *Fenced) enter(ctx context.Context, tx pgx.Tx, watch string) error {
 	batch.Queue(statement("leader_job_settings"), watch, false)
 	var found Reign
 	var startID *uuid.UUID
-	batch.Queue(statement("leader_fence"), f.db.knows.System, f.db.knows.Record).QueryRow(func(row pgx.Row) error {
+	fence := statementName("leader_fence")
+	if strings.HasPrefix(f.reign.Timeline, startTimeline) {
+		fence = "leader_fence_without_wal"
+	}
+	batch.Queue(statement(fence), f.db.knows.System, f.db.knows.Record).QueryRow(func(row pgx.Row) error {
 		return row.Scan(nil, nil, &found.Epoch, &startID, &found.Timeline)
 	})
 	if err := tx.SendBatch(ctx, batch).Close(); err != nil {

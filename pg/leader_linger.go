@@ -21,7 +21,7 @@ type LeaderBackend struct {
 	Unseen time.Duration
 }
 
-// LeaderBackend returns whose session the leader row names, or nil when nobody leads.
+// LeaderBackend returns whose session the leader row names, or nil when there is no leader or its session cannot be identified.
 func (d *DB) LeaderBackend(ctx context.Context) (*LeaderBackend, error) {
 	b := &LeaderBackend{}
 	var unseen float64
@@ -37,7 +37,7 @@ func (d *DB) LeaderBackend(ctx context.Context) (*LeaderBackend, error) {
 }
 
 // EndLeaderSession ends the session of a leader that has not stamped itself for longer than unseen; the server checks
-// that once more. It answers false when there was nothing to end, or the session is another role's.
+// that once more. It answers false when there was nothing to end, or this role may not terminate the session.
 func (d *DB) EndLeaderSession(ctx context.Context, b *LeaderBackend, unseen time.Duration) (ended bool, err error) {
 	err = d.pool.QueryRow(ctx, statement("leader_end_session"), b.PID, b.Start, b.Epoch, b.StartID, milliseconds(unseen)).Scan(&ended)
 	if errors.Is(err, pgx.ErrNoRows) {

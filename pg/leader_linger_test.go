@@ -95,7 +95,7 @@ func TestEndLeaderSession(t *testing.T) {
 		})
 	}
 
-	t.Run("spares a session of another role", func(t *testing.T) {
+	t.Run("terminates another role's session when privileged", func(t *testing.T) {
 		t.Parallel()
 		b := newLinger(t)
 		b.silence()
@@ -104,8 +104,7 @@ func TestEndLeaderSession(t *testing.T) {
 		t.Cleanup(other.Close)
 		ended, err := other.EndLeaderSession(b.ctx, b.backend(), 2*lease/3)
 		require.NoError(t, err)
-		require.False(t, ended, "not even by one that could")
-		require.NoError(t, b.leader.Heartbeat(b.ctx))
+		require.True(t, ended)
 	})
 
 	t.Run("finds nobody after a resignation", func(t *testing.T) {

@@ -102,3 +102,16 @@ func (s *writerSample) has(id string) bool {
 	_, found := s.earliest[id]
 	return found
 }
+
+func (s *writerSample) pollPoint(maxAge time.Duration) PollPoint {
+	p := PollPoint{Since: s.at, Now: s.at}
+	for id, earliest := range s.earliest {
+		if s.at.Sub(earliest) > maxAge {
+			p.Late = append(p.Late, id)
+		} else if earliest.Before(p.Since) {
+			p.Since = earliest
+		}
+	}
+	p.Since = p.Since.Add(-safeMargin)
+	return p
+}

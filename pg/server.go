@@ -3,10 +3,13 @@ package pg
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"waggle/pg/schema"
 )
 
 // Identity tells servers and their timelines apart.
@@ -45,14 +48,31 @@ func askServer(ctx context.Context, conn *pgx.Conn, in doubt) (s server, status 
 	}
 	err = conn.QueryRow(ctx, statement("identity"), pgx.QueryExecModeExec, asked, in.on.System).
 		Scan(&s.System, &s.Timeline, &s.statistics, &s.start, &status)
+	if !functionUnavailable(err) {
+		return s, status, err
+	}
+	var standby bool
+	err = conn.QueryRow(ctx, statement("identity_without_wal"), pgx.QueryExecModeExec, asked, in.on.System).
+		Scan(&standby, &s.System, &s.Timeline, &s.statistics, &status)
+	if err == nil && standby {
+		return server{}, nil, schema.ErrStandby
+	}
+	// Without the replay position, every statistics reset has to count as a crash.
+	s.start = s.statistics
 	return s, status, err
 }
 
-// isStandby recognises what a server says that has no end of its own log.
-func isStandby(err error) bool {
-	var refused *pgconn.PgError
-	return errors.As(err, &refused) && refused.Code == "55000"
+// startTimeline prefixes the server's start time where that replaces the WAL timeline (identity_without_wal.sql).
+const startTimeline = "started-"
+
+// functionUnavailable reports whether the server refused to run a function. Standbys and some managed services refuse the WAL functions.
+func functionUnavailable(err error) bool {
+	refused, ok := errors.AsType[*pgconn.PgError](err)
+	// Not in prerequisite state, not supported, insufficient privilege, undefined function.
+	return ok && slices.Contains([]string{"55000", "0A000", "42501", "42883"}, refused.Code)
 }
+
+func isStandby(err error) bool { return errors.Is(err, schema.ErrStandby) }
 
 // neverGiven recognises the answer to the id of a transaction that the server has not begun yet: a crash or a failover has lost it.
 func neverGiven(err error) bool {

@@ -3,6 +3,7 @@ package pg
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -16,11 +17,31 @@ func (d *DB) SafePoint(ctx context.Context) (at time.Time, err error) {
 
 // SafePointAge also tells how long ago the safe point was: more than about a second when a transaction holds it back.
 func (d *DB) SafePointAge(ctx context.Context) (at time.Time, age time.Duration, err error) {
-	var now time.Time
-	if err := d.probes.QueryRow(ctx, statement("safe_point")).Scan(&at, &now); err != nil {
-		return at, 0, fmt.Errorf("read safe point: %w", err)
+	s := d.writers.latest.Load()
+	if s == nil || time.Since(s.taken) > sampleReuse {
+		if s, err = d.writers.sample(ctx, d.probes); err != nil {
+			return at, 0, err
+		}
 	}
-	return at, now.Sub(at), nil
+	at = s.pollPoint(math.MaxInt64).Since
+	return at, s.at.Sub(at), nil
+}
+
+// PollPoint is a safe point that leaves out long-running writers.
+type PollPoint struct {
+	// Since is the time before which only the Late writers can still add segments. Now is the server's clock.
+	Since, Now time.Time
+	// Late holds opaque transaction identifiers. When one is no longer listed, segments of any age may have appeared.
+	Late []string
+}
+
+// PollPoint reads the safe point, leaving out writers that may be older than maxAge.
+func (d *DB) PollPoint(ctx context.Context, maxAge time.Duration) (PollPoint, error) {
+	s, err := d.writers.sample(ctx, d.probes)
+	if err != nil {
+		return PollPoint{}, err
+	}
+	return s.pollPoint(maxAge), nil
 }
 
 // Written is a partition that got segments, up to the offset Newest.

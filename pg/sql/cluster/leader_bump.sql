@@ -10,4 +10,4 @@ where a.pid = pg_backend_pid()
     select from pg_locks k join pg_database d on d.oid = k.database and d.datname = current_database()
     where k.locktype = 'advisory' and k.classid::bigint = $1::bigint and k.objid::bigint = $2::bigint and k.objsubid = 2
       and k.pid = a.pid and k.granted)
-returning l.epoch, l.since, left(pg_walfile_name(pg_current_wal_lsn()), 8) as timeline, l.pid
+returning l.epoch, l.since, l.pid
