@@ -59,6 +59,9 @@ func unasked(f *Facts, live []liveBroker) []Finding {
 
 // complaint is what /health says of the database, or whatever else a broker, or a proxy before it, answers.
 func complaint(b *BrokerFacts, refused *client.Error) string {
+	if b.Reason != "" {
+		return "it cannot write to the database (" + b.Reason + ")"
+	}
 	if b.Database != "" {
 		return "its database is " + b.Database
 	}

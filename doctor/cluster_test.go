@@ -177,7 +177,7 @@ func TestBrokersThatAreNotWell(t *testing.T) {
 	proxy.Redirect(t, "postgres://127.0.0.1:1/")
 	proxy.Cut()
 	report := settled(t, Config{URLs: []string{urls[0], "http://127.0.0.1:1"}}, "broker-unhealthy", true)
-	require.Contains(t, requireFinding(t, report, "broker-unhealthy").Text, urls[0]+" is unhealthy: its database is disconnected")
+	require.Contains(t, requireFinding(t, report, "broker-unhealthy").Text, urls[0]+" is unhealthy: it cannot write to the database (database_")
 	require.Contains(t, requireFinding(t, report, "broker-unreachable").Text, "refused")
 }
 

@@ -69,9 +69,10 @@ func TestWhatIsWrongInADatabase(t *testing.T) {
 		statements []string
 		text       string
 	}{
-		"not-durable":    {[]string{fmt.Sprintf(here, "synchronous_commit = off")}, "synchronous_commit is off"},
-		"short-timeouts": {[]string{fmt.Sprintf(here, "statement_timeout = ''5s''")}, "statement_timeout = 5000 ms"},
-		"database-unfit": {[]string{fmt.Sprintf(here, "default_transaction_read_only = on")}, "read-only for this role"},
+		"not-durable":         {[]string{fmt.Sprintf(here, "synchronous_commit = off")}, "synchronous_commit is off"},
+		"short-timeouts":      {[]string{fmt.Sprintf(here, "statement_timeout = ''5s''")}, "statement_timeout = 5000 ms"},
+		"encoding-incomplete": {[]string{fmt.Sprintf(here, "client_encoding = WIN1252")}, "WIN1252"},
+		"database-unfit":      {[]string{fmt.Sprintf(here, "default_transaction_read_only = on")}, "read-only for this role"},
 		"connections-used-up": {
 			[]string{"do $$ begin execute format('alter database %I connection limit 0', current_database()); end $$"}, "too many connections for database",
 		},
@@ -118,6 +119,9 @@ func TestADatabaseWaitsForTheEndOfAnUpgrade(t *testing.T) {
 	t.Parallel()
 	require.True(t, examine(t, Config{DirectURL: pgtest.New(t).URL}).Has("upgrade-not-finalized"))
 	require.False(t, examine(t, Config{DirectURL: pgtest.New(t, pgtest.Finalized()).URL}).Has("upgrade-not-finalized"))
+	created := pgtest.New(t, pgtest.Empty())
+	created.Migrate(t)
+	require.False(t, examine(t, Config{DirectURL: created.URL}).Has("upgrade-not-finalized"))
 }
 
 func TestADatabaseThatCannotBeReached(t *testing.T) {

@@ -235,6 +235,10 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 		}
 		return err
 	})
+	look("the encoding", func(ctx context.Context) (err error) {
+		d.EncodingProblem, d.EncodingRemedy, err = e.Encoding(ctx)
+		return err
+	})
 	look("locks", func(ctx context.Context) (err error) {
 		d.Locks, err = lastingLocks(ctx, e)
 		return err

@@ -96,6 +96,8 @@ type DatabaseFacts struct {
 	Unread   []pg.UnreadQueue
 	// Unstoppable lists what must change before the role can terminate the sessions of a frozen broker.
 	Unstoppable []string
+	// EncodingProblem is empty if the database can store all Unicode text.
+	EncodingProblem, EncodingRemedy string
 }
 
 // rules are all of them, what explains others first.

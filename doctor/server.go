@@ -53,8 +53,11 @@ func server(f *Facts) []Finding {
 		}
 	}
 	if len(d.Server.ShortTimeouts) > 0 {
-		out = append(out, found("short-timeouts", "the role's sessions have %s: broker statements may be cancelled",
+		out = append(out, found("short-timeouts", "the role's sessions have %s: statements of brokers up to 0.2.0 may be cancelled",
 			strings.Join(d.Server.ShortTimeouts, ", ")))
+	}
+	if d.EncodingProblem != "" {
+		out = append(out, found("encoding-incomplete", "%s", d.EncodingProblem).with("To accept all names, %s.", d.EncodingRemedy))
 	}
 	var indexes int64
 	for _, t := range d.Tables {

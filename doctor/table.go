@@ -36,8 +36,12 @@ var table = []Kind{
 		"Enable autovacuum and track_counts in postgresql.conf, then reload.",
 	},
 	{
-		"short-timeouts", Warning, "The role's `statement_timeout`, `transaction_timeout` or `idle_in_transaction_session_timeout` is between 0 and 30 s.",
+		"short-timeouts", Warning, "The role's `statement_timeout`, `transaction_timeout` or `idle_in_transaction_session_timeout` is between 0 and 30 s. Brokers newer than 0.2.0 override it.",
 		"Set it to 0 for the role (alter role ... set ...): waggle applies its own timeouts.",
+	},
+	{
+		"encoding-incomplete", Warning, "The client or server encoding rejects some Unicode names.",
+		"Drain the queues that use non-ASCII names, then switch to UTF8.",
 	},
 	{
 		"small-shared-buffers", Remark, "The indexes on waggle's tables are larger than `shared_buffers`.",
@@ -66,7 +70,7 @@ var table = []Kind{
 		"Point --direct-url directly at PostgreSQL on every broker.",
 	},
 	{
-		"database-url-pooled", Remark, "`--database-url` points to a transaction pooler. This works, with [two drawbacks](containers.md#pgbouncer).",
+		"database-url-pooled", Remark, "`--database-url` points to a transaction pooler. This works, with [one limitation](containers.md#pgbouncer).",
 		"No action needed. Brokers pool their own connections, so --database-url can also point directly at PostgreSQL.",
 	},
 	{"foreign-lock-holder", Problem, "There is no leader because a non-broker session holds the leader lock.", "Terminate that session."},

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/pgconnect"
+	"waggle/pg/internal/pgsettings"
 	"waggle/pg/schema"
 )
 
@@ -26,6 +27,7 @@ func OpenExamination(ctx context.Context, url string) (*Examination, error) {
 		return nil, fmt.Errorf("parse database url: %w", err)
 	}
 	schema.LimitConnect(&settings.Config)
+	pgsettings.Configure(settings)
 	settings.DefaultQueryExecMode = pgx.QueryExecModeExec
 	settings.RuntimeParams["application_name"] = "waggle doctor"
 	conn, err := pgx.ConnectConfig(ctx, settings)
@@ -158,6 +160,12 @@ func (e *Examination) MissingRights(ctx context.Context) ([]string, error) {
 // UnstoppableRemedies returns what must change before this role can terminate the sessions of a frozen broker.
 func (e *Examination) UnstoppableRemedies(ctx context.Context) ([]string, error) {
 	return collect(ctx, e.conn, "examine_unstoppable", pgx.RowTo[string])
+}
+
+// Encoding explains why the session cannot store all Unicode text. The reason is empty if it can.
+func (e *Examination) Encoding(ctx context.Context) (reason, remedy string, err error) {
+	problem, err := pgsettings.Check(ctx, e.conn)
+	return problem.Reason, problem.Remedy, err
 }
 
 // LockHolder is a session that holds the leader lock. Names of other roles' sessions may be hidden.
