@@ -125,7 +125,7 @@ func connections(f *Facts) []Finding {
 	case brokers*perBroker > usable:
 		out = append(out, found("too-few-connections", "%s with --pool %d may open %d connections, but max_connections leaves %d available",
 			count(brokers, "broker"), f.Pool, brokers*perBroker, usable).
-			with("Set max_connections to %d or more, or run fewer brokers.", (brokers+1)*perBroker+s.Reserved))
+			with("Set max_connections to %d or more, cap the brokers with --max-connections, or run fewer brokers.", (brokers+1)*perBroker+s.Reserved))
 	case (brokers+1)*perBroker > usable:
 		out = append(out, found("no-room-for-restart", "with one more broker, as in a rolling restart, the cluster may need %d connections, but max_connections leaves %d available",
 			(brokers+1)*perBroker, usable).with("Set max_connections to %d or more.", (brokers+1)*perBroker+s.Reserved))

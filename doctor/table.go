@@ -104,7 +104,7 @@ var table = []Kind{
 	},
 	{
 		"too-few-connections", Warning, "Under load, the brokers need more connections than the server allows.",
-		"Raise max_connections, or run fewer brokers.",
+		"Raise max_connections, cap the brokers with --max-connections, or run fewer brokers.",
 	},
 	{
 		"no-room-for-restart", Remark, "There are enough connections for the current brokers, but not for one more.",

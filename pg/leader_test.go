@@ -97,7 +97,7 @@ func TestLeaderSession(t *testing.T) {
 		b := newLock(t)
 		first, _ := b.lead("first", lease)
 		_, _, _, err := first.TryLock(b.ctx, false)
-		require.ErrorContains(t, err, "stack")
+		require.ErrorContains(t, err, "already holds")
 	})
 
 	t.Run("a free lock is left to a live broker that knows more", func(t *testing.T) {
