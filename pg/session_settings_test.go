@@ -52,7 +52,7 @@ func TestPooledConnectionsDoNotKeepLocksForABrokerThatIsGone(t *testing.T) {
 	db, err := Open(t.Context(), Config{URL: database.URL})
 	require.NoError(t, err)
 	defer db.Close()
-	for name, pool := range map[string]*pgxpool.Pool{"general": db.pool, "flushes": db.flushes, "bundles": db.bundles, "probes": db.probes} {
+	for name, pool := range map[string]*pgxpool.Pool{"general": db.pool.Pool, "flushes": db.flushes.Pool, "bundles": db.bundles.Pool, "probes": db.probes.Pool} {
 		wanted := map[string]string{
 			"idle_in_transaction_session_timeout": "15s", "tcp_user_timeout": "15000",
 			"tcp_keepalives_idle": "5", "tcp_keepalives_interval": "2", "tcp_keepalives_count": "3",
