@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
@@ -51,14 +50,9 @@ func selfSigned(t *testing.T, name string) []byte {
 func tlsServer(t *testing.T, trusted []byte) *pgtest.Server {
 	t.Helper()
 	server := pgtest.NewServer(t, map[string]string{"ssl_key_file": "server.crt", "ssl_ca_file": "ca.crt"})
-	_, admin, _ := twoPools(t, server.SuperURL(), 0)
-	var dir string
-	require.NoError(t, admin.QueryRow(t.Context(), "show data_directory").Scan(&dir))
-	var owner syscall.Stat_t // the server runs as another user when the tests run as root
-	require.NoError(t, syscall.Stat(dir, &owner))
+	// The server writes the files itself: it must own its key, and may run as another user.
 	for name, content := range map[string][]byte{"server.crt": selfSigned(t, "server"), "ca.crt": trusted} {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), content, 0o600))
-		require.NoError(t, os.Chown(filepath.Join(dir, name), int(owner.Uid), -1))
+		execute(t, server.SuperURL(), fmt.Sprintf(`copy (select string_to_table('%s', E'\n')) to program 'umask 077; cat > %s'`, content, name))
 	}
 	execute(t, server.SuperURL(), "alter system set ssl = on")
 	server.Stop()
