@@ -40,7 +40,7 @@ var reasons = map[string]struct {
 	Overloaded:              {"overloaded", true},
 	OutcomeUnknown:          {"commit outcome unknown", true},
 	Starting:                {"broker is starting", true},
-	Draining:                {"broker is shutting down", true},
+	Draining:                {"broker is draining", true},
 	BrokerOutdated:          {"broker is too old for the database schema", true},
 	TenantLimit:             {"tenant limit reached", false},
 	InvalidName:             {"invalid name", false},

@@ -58,7 +58,7 @@ func (c *cluster) Leader() *api.Leader {
 
 // Schema implements api.Cluster.
 func (c *cluster) Schema(ctx context.Context) (*admin.SchemaStatus, error) {
-	status, err := schema.ReadStatus(ctx, c.db.Pool(), c.build)
+	status, err := schema.ReadStatus(ctx, c.db.General(), c.build)
 	return status, unavailable(err)
 }
 
