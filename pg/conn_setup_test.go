@@ -35,12 +35,12 @@ func TestEveryConnectionOverridesInheritedSettings(t *testing.T) {
 	} {
 		var got string
 		require.NoError(t, conn.QueryRow(t.Context(), `select concat_ws('|', current_setting('transaction_isolation'), to_timestamp(0),
-			current_setting('enable_indexscan'), current_setting('synchronous_commit'))`).Scan(&got), name)
-		commit := "local"
+			current_setting('enable_indexscan'), current_setting('synchronous_commit'), current_setting('idle_session_timeout'))`).Scan(&got), name)
+		own := "local|0"
 		if name == "leader" {
-			commit = "off"
+			own = "off|1min"
 		}
-		require.Equal(t, "read committed|1970-01-01 00:00:00+00|on|"+commit, got, name)
+		require.Equal(t, "read committed|1970-01-01 00:00:00+00|on|"+own, got, name)
 	}
 }
 

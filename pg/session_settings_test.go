@@ -73,7 +73,7 @@ func TestPooledConnectionsDoNotKeepLocksForABrokerThatIsGone(t *testing.T) {
 // The pool that the jobs use renews its connections; the session that holds the lock is none of them.
 func TestPoolRecyclingLeavesTheLeaderAlone(t *testing.T) {
 	t.Parallel()
-	database := databaseWith(t, map[string]string{"idle_session_timeout": "1100ms"})
+	database := pgtest.New(t)
 	knows := Knows{System: 1, Record: 1}
 	db, err := Open(t.Context(), Config{URL: database.URL, Knows: knows})
 	require.NoError(t, err)
@@ -99,12 +99,9 @@ func TestPoolRecyclingLeavesTheLeaderAlone(t *testing.T) {
 		}))
 	}
 	job()
-	time.Sleep(1500 * time.Millisecond) // the server ends the pool's idle connections
-	job()
-	require.Len(t, pids, 2, "the pool had to open another connection")
 	db.Pool().Reset()
 	job()
-	require.Len(t, pids, 3)
+	require.Len(t, pids, 2, "the pool had to open another connection")
 	require.NoError(t, session.Heartbeat(t.Context()))
 }
 
