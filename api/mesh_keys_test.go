@@ -45,7 +45,7 @@ func TestMeshMembers(t *testing.T) {
 		`","self":false,"address":"10.0.0.2:6633","state":"unheard","registered":true,"version":"0.1.0","frames":{"min":1,"max":2},`+
 		`"keys":{"source":"file","fingerprint":"ab","ring":0,"confirmed":false},"hint":"look"}],"self":"b1"}`)
 	f.err = errors.New("gone")
-	f.requireJSON(f.do("GET", "/api/v1/cluster/mesh/members", ""), http.StatusInternalServerError, `{"error":"mesh not read"}`)
+	f.requireJSON(f.do("GET", "/api/v1/cluster/mesh/members", ""), http.StatusInternalServerError, `{"error":"mesh not read","reason":"internal"}`)
 }
 
 func TestMeshKeysAndTheirRotation(t *testing.T) {
@@ -67,7 +67,7 @@ func TestMeshKeysAndTheirRotation(t *testing.T) {
 	f.requireJSON(f.do("POST", "/api/v1/system/cluster/mesh/keys/rotate", ""), http.StatusConflict,
 		`{"error":"b2: its keys come from a file","code":"rotation_refused"}`)
 	f.err = errors.New("gone")
-	f.requireJSON(f.do("POST", "/api/v1/system/cluster/mesh/keys/rotate", ""), http.StatusInternalServerError, `{"error":"mesh not read"}`)
+	f.requireJSON(f.do("POST", "/api/v1/system/cluster/mesh/keys/rotate", ""), http.StatusInternalServerError, `{"error":"mesh not read","reason":"internal"}`)
 }
 
 func TestMeshPing(t *testing.T) {

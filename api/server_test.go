@@ -132,7 +132,7 @@ func TestClusterAndLeader(t *testing.T) {
 		`{"name":"b2","startId":"`+second+`","state":"suspect","version":"","http":"","frames":{"min":0,"max":0},"schema":{"knows":0,"needs":0},"leader":true,"draining":false}],`+
 		`"leader":{"name":"b2","epoch":9},"registered":2}`)
 	f.err = errors.New("timeout")
-	f.requireJSON(f.do("GET", "/api/v1/cluster/schema", ""), http.StatusInternalServerError, `{"error":"schema not read"}`)
+	f.requireJSON(f.do("GET", "/api/v1/cluster/schema", ""), http.StatusInternalServerError, `{"error":"schema not read","reason":"internal"}`)
 }
 
 func TestWhatBrokersToldEachOther(t *testing.T) {
