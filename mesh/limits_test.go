@@ -10,6 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"waggle/internal/longtest"
 )
 
 // bytesPerRun is what fn allocates, on average.
@@ -27,6 +29,7 @@ func bytesPerRun(fn func()) int {
 
 // It is not parallel: what others allocate would be counted.
 func TestNoLengthInAFrameIsBelievedBeforeItsBytesAreThere(t *testing.T) {
+	longtest.Require(t)
 	longest := 0
 	lengths := [][]byte{
 		{0xdd, 0xff, 0xff, 0xff, 0xff},

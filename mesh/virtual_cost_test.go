@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/longtest"
 	"waggle/mesh"
 )
 
@@ -42,6 +43,7 @@ func heapBytes() int {
 
 // What docs/mesh.md says that a mesh costs is printed here. It is not parallel: it measures the heap.
 func TestWhatAMeshCosts(t *testing.T) {
+	longtest.Require(t)
 	if testing.Short() {
 		t.Skip("a few seconds of computing")
 	}

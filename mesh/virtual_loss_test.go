@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/longtest"
 	"waggle/mesh"
 	"waggle/mesh/meshtest"
 )
@@ -45,6 +46,7 @@ func (h *countingHandler) Repair(reason mesh.RepairReason) {
 }
 
 func TestAMillionFramesInTheOrderOfTheLibraryAreNoFalseAlarm(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("half a minute of computing")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/longtest"
 	"waggle/pg/pgtest"
 )
 
@@ -82,6 +83,7 @@ func (c *collector) Write(p []byte) (int, error) {
 // A log of 100,000 lines goes in through two brokers by the command line, and comes out of two others for two groups:
 // each line once for each group, unchanged, and in order within its partition.
 func TestALogPassesThroughTheCluster(t *testing.T) {
+	longtest.Require(t)
 	const half = 50_000
 	c := startCluster(t, pgtest.New(t).URL, 3)
 	files := [][]string{logLines(1, half), logLines(2, half)}

@@ -282,7 +282,7 @@ func TestABadKeyFileIsRefusedAtTheStart(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "mesh.keys")
 	require.NoError(t, os.WriteFile(file, []byte("# ours\nc2hvcnQ=\n"), 0o600))
 	for says, settings := range map[string][]string{
-		"line 2: key must be 16, 24 or 32 bytes":                {"WAGGLE_MESH_KEY_FILE=" + file},
+		"line 2: key must be 16, 24 or 32 bytes":        {"WAGGLE_MESH_KEY_FILE=" + file},
 		"no such file":                                  {"WAGGLE_MESH_KEY_FILE=" + file + ".gone"},
 		"the keys in --mesh-key-file would not be used": {"WAGGLE_MESH_KEY_FILE=" + file, "WAGGLE_MESH_ENCRYPTION=off"},
 	} {

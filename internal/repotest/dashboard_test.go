@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/longtest"
 )
 
 // prometheusServer is a real Prometheus that scrapes a cluster each second and evaluates our alerts.
@@ -171,6 +172,7 @@ func (q *dashboardQuery) complaint(answer []series) string {
 
 // Grafana draws an empty panel for a query that finds nothing, and nobody learns that it never will.
 func TestEachPanelHasSomethingToShow(t *testing.T) {
+	longtest.Require(t)
 	t.Parallel()
 	program, err := exec.LookPath("prometheus")
 	if err != nil {

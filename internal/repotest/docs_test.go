@@ -222,8 +222,13 @@ func testSources(t *testing.T, folder string) string {
 func testNames(t *testing.T, folder string) []string {
 	t.Helper()
 	var names []string
-	for _, m := range declaredTest.FindAllStringSubmatch(testSources(t, folder), -1) {
-		names = append(names, m[1])
+	for line := range strings.Lines(testSources(t, folder)) {
+		if !strings.HasPrefix(line, "func ") { // far cheaper than the regular expression
+			continue
+		}
+		if m := declaredTest.FindStringSubmatch(line); m != nil {
+			names = append(names, m[1])
+		}
 	}
 	return names
 }
