@@ -53,6 +53,12 @@ func takeLock(dir string) (*os.File, error) {
 	return file, nil
 }
 
+// releaseLock unlocks before closing: a child process between fork and exec shares the descriptor and would keep the lock.
+func releaseLock(file *os.File) {
+	_ = syscall.Flock(int(file.Fd()), syscall.LOCK_UN)
+	file.Close()
+}
+
 func writeAt(file *os.File, text string) error {
 	_, err := file.WriteAt([]byte(text), 0)
 	return err

@@ -83,7 +83,7 @@ func Start(ctx context.Context, options Options) (*Server, error) {
 		return nil, err
 	}
 	if err := s.start(ctx); err != nil {
-		s.lock.Close()
+		releaseLock(s.lock)
 		return nil, err
 	}
 	return s, nil
@@ -159,7 +159,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	if err := s.end(ctx); err != nil {
 		return err
 	}
-	s.lock.Close()
+	releaseLock(s.lock)
 	return nil
 }
 
@@ -199,7 +199,7 @@ func (s *Server) Kill() error {
 		return fmt.Errorf("kill server: %w", err)
 	}
 	<-s.done
-	s.lock.Close()
+	releaseLock(s.lock)
 	return nil
 }
 
