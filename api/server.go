@@ -39,6 +39,8 @@ type Settings struct {
 	Looks int64
 	// HealthTimeout bounds the database round trip of /health; default 3 s.
 	HealthTimeout time.Duration
+	// StrictQueen selects Queen 1.x behavior where it differs from waggle's default; see docs/http-api.md.
+	StrictQueen bool
 }
 
 // Parts are what a Server stands on. All but Auth are needed.

@@ -71,6 +71,7 @@ type ServeCmd struct {
 	FetchSafeFloor   string `env:"QUEEN_FETCH_SAFE_FLOOR_MS" default:"30s" help:"Age at which the safe time for changed partitions is reported as degraded, as a duration or in milliseconds."`
 	SubscriptionMode string `name:"default-subscription-mode" env:"DEFAULT_SUBSCRIPTION_MODE" default:"new" help:"Default start position of a new consumer group: new or all."`
 	PopAutopilot     string `env:"QUEEN_POP_AUTOPILOT" default:"on" help:"Let pops leave batch size and partition count to the broker: on, off, or shadow (record the choice without applying it)."`
+	StrictQueen      bool   `help:"Match Queen 1.x where its responses and defaults differ from waggle's; see docs/http-api.md."`
 
 	JWT                JWTFlags `embed:"" prefix:"jwt-"`
 	EncryptionKey      string   `env:"QUEEN_ENCRYPTION_KEY" secret:"" help:"Key for queues with encryptionEnabled: 32 bytes, hex or base64."`
@@ -224,6 +225,7 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 	config.PopTimeout = duration("default-timeout", c.DefaultTimeout)
 	config.SafeFloor = duration("fetch-safe-floor", c.FetchSafeFloor)
 	config.SubscriptionMode, config.PopAutopilot = c.SubscriptionMode, c.PopAutopilot
+	config.StrictQueen = c.StrictQueen
 	c.JWT.apply(&config, &errs)
 	config.EncryptionKey, config.EncryptionKeysFile = c.EncryptionKey, c.EncryptionKeysFile
 	if err := config.Validate(); err != nil {

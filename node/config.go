@@ -83,6 +83,8 @@ type Config struct {
 	SubscriptionMode string
 	// PopAutopilot is on, shadow or off.
 	PopAutopilot string
+	// StrictQueen selects Queen 1.x behavior where it differs from waggle's default; see docs/http-api.md.
+	StrictQueen bool
 
 	// JWTEnabled makes requests need a token; JWT says of what kind.
 	JWTEnabled bool

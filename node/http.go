@@ -78,6 +78,7 @@ func (n *Node) serve() error {
 	handler, err := api.New(api.Settings{
 		Version: n.config.Version, Tenancy: n.config.Tenancy, MaxBodyBytes: n.config.MaxBodyBytes,
 		PopTimeout: n.config.PopTimeout, ClusterID: n.installation.ClusterID.String(), ServerID: n.config.Name,
+		StrictQueen: n.config.StrictQueen,
 	}, api.Parts{
 		Auth:   n.startAuth(),
 		Broker: n.broker, Reads: admin.NewReader(n.db, ids, broker.ResolveOptions).WithKeys(n.keys, n.logger), Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
