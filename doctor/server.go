@@ -46,7 +46,9 @@ func server(f *Facts) []Finding {
 	}
 	for _, name := range d.Server.Off {
 		switch name {
-		case "fsync", "full_page_writes", "synchronous_commit":
+		case "synchronous_commit":
+			out = append(out, found("not-durable", "%s is off: brokers before 0.3.0 inherit it and may lose acknowledged messages if the server crashes", name))
+		case "fsync", "full_page_writes":
 			out = append(out, found("not-durable", "%s is off: acknowledged messages may be lost if the server crashes", name))
 		default:
 			out = append(out, found("autovacuum-off", "%s is off: dead rows accumulate and performance degrades", name))

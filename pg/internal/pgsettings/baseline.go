@@ -14,6 +14,9 @@ var baseline = []Setting{
 	{Name: "default_transaction_isolation", Value: "read committed", SessionOnly: true},
 	{Name: "default_transaction_deferrable", Value: "off", SessionOnly: true},
 
+	// An acknowledged write must be on disk. apply.sql replaces only "off": the other values choose a replication mode.
+	{Name: "synchronous_commit", Value: "on"},
+
 	// Callers set the timeouts they need.
 	{Name: "transaction_timeout", Value: "0"},
 	{Name: "statement_timeout", Value: "0"},

@@ -9,7 +9,7 @@
 //
 // Three settings stay inherited on purpose:
 //
-//   - synchronous_commit is the operator's choice of durability.
+//   - synchronous_commit, unless it is off, is the operator's choice of replication mode.
 //   - default_transaction_read_only is how operators and managed services stop writes.
 //   - client_encoding determines how existing names were stored. Changing it would hide their queues. See [Check].
 package pgsettings

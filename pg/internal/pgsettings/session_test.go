@@ -131,3 +131,12 @@ func BenchmarkTransactionBehindAPooler(b *testing.B) {
 		})
 	}
 }
+
+func TestCommitsAreAlwaysDurable(t *testing.T) {
+	t.Parallel()
+	db := pgtest.New(t, pgtest.Empty())
+	for inherited, want := range map[string]string{"off": "on", "local": "local", "remote_apply": "remote_apply"} {
+		conn := connect(t, db.URL, pgsettings.Configure, func(c *pgx.ConnConfig) { c.RuntimeParams["synchronous_commit"] = inherited })
+		require.Equal(t, want, text(t, conn, "show synchronous_commit"))
+	}
+}

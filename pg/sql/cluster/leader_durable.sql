@@ -1,2 +1,2 @@
 -- LeaderSession.Bump, first in its transaction: unlike heartbeats, an epoch is durable before anybody hears of it.
-set local synchronous_commit to default
+select set_config(name, case reset_val when 'off' then 'on' else reset_val end, true) from pg_settings where name = 'synchronous_commit'

@@ -3,7 +3,7 @@
 select clock_timestamp(),
   current_setting('server_version'),
   array(select name from pg_settings
-        where name in ('fsync', 'full_page_writes', 'synchronous_commit', 'autovacuum', 'track_counts') and setting = 'off'
+        where name in ('fsync', 'full_page_writes', 'synchronous_commit', 'autovacuum', 'track_counts') and reset_val = 'off'
         order by name),
   current_setting('max_connections')::int,
   current_setting('superuser_reserved_connections')::int + coalesce(current_setting('reserved_connections', true), '0')::int,
