@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg/pgtest"
@@ -240,6 +241,15 @@ func (h *history) run(partitions int, chaos func()) {
 		consumers.Go(func() { h.consume(h.groups[i%2], done) })
 	}
 	chaos()
+	assert.Eventually(h.t, func() bool { // the faults may have let few pushes through
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		total := 0
+		for _, n := range h.pushed {
+			total += n
+		}
+		return total > 10
+	}, time.Minute, 10*time.Millisecond)
 	close(stop)
 	producers.Wait()
 	h.mu.Lock()
@@ -255,7 +265,6 @@ func (h *history) run(partitions int, chaos func()) {
 		}
 	}
 	h.t.Logf("%d messages, %d redeliveries, longest push %v, %d failed pops, last %v", total, h.again, h.recover, h.errors, h.last)
-	require.Greater(h.t, total, 10)
 }
 
 func (h *history) replace(i int) {
