@@ -23,12 +23,14 @@ type JWTFlags struct {
 	Issuer    string `env:"JWT_ISSUER" help:"Required value of the iss claim."`
 	Audience  string `env:"JWT_AUDIENCE" help:"Value that the aud claim must equal or contain."`
 
-	RolesClaim      string `env:"JWT_ROLES_CLAIM" default:"role" help:"Claim that contains a single role."`
-	RolesArrayClaim string `env:"JWT_ROLES_ARRAY_CLAIM" default:"roles" help:"Claim that contains an array of roles."`
+	RolesClaim      string `env:"JWT_ROLES_CLAIM" default:"role" help:"Claim that contains a single role, or scope for OAuth scopes. Use dots for a nested claim."`
+	RolesArrayClaim string `env:"JWT_ROLES_ARRAY_CLAIM" default:"roles" help:"Claim that contains an array of roles. Use dots for a nested claim, such as realm_access.roles."`
 	RoleAdmin       string `env:"JWT_ROLE_ADMIN" default:"admin" help:"Role with full access."`
 	RoleReadWrite   string `env:"JWT_ROLE_READ_WRITE" default:"read-write" help:"Role with push, consume and read access."`
 	RoleReadOnly    string `env:"JWT_ROLE_READ_ONLY" default:"read-only" help:"Role with read-only access."`
 	RoleWriteOnly   string `env:"JWT_ROLE_WRITE_ONLY" default:"write-only" help:"Role with push-only access."`
+
+	TenantClaim string `help:"Claim that holds the tenant UUID, or * for an operator. Use dots for a nested claim. Cluster-wide routes and metrics then require an operator token."`
 
 	SkipPaths []string `env:"JWT_SKIP_PATHS" sep:"," default:"/health,/metrics/prometheus,/metrics,/" help:"Paths that require no token. A trailing slash matches all paths with that prefix."`
 }
@@ -55,6 +57,7 @@ func (f *JWTFlags) apply(config *node.Config, errs *[]error) {
 	s.Issuer, s.Audience = f.Issuer, f.Audience
 	s.RolesClaim, s.RolesArrayClaim = f.RolesClaim, f.RolesArrayClaim
 	s.RoleAdmin, s.RoleReadWrite, s.RoleReadOnly, s.RoleWriteOnly = f.RoleAdmin, f.RoleReadWrite, f.RoleReadOnly, f.RoleWriteOnly
+	s.TenantClaim = f.TenantClaim
 	s.SkipPaths = nil
 	for _, path := range f.SkipPaths {
 		if path = strings.TrimSpace(path); path != "" {

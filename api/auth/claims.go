@@ -89,8 +89,8 @@ func (c claims) addresses(audience string) bool {
 
 // roles are the roles of both claims taken together. Names that are not configured mean nothing.
 func (s *Settings) roles(c claims) Roles {
-	roles := s.role(c.text(s.RolesClaim))
-	for _, name := range c.texts(s.RolesArrayClaim) {
+	var roles Roles
+	for _, name := range append(c.roleNames(s.RolesClaim, false), c.roleNames(s.RolesArrayClaim, true)...) {
 		roles |= s.role(name)
 	}
 	return roles
@@ -119,6 +119,10 @@ func (s *Settings) role(name string) (role Roles) {
 // it.
 func (s *Settings) identity(c claims) *Identity {
 	id := &Identity{Subject: c.text("sub"), Roles: s.roles(c), until: math.Inf(1)}
+	if s.TenantClaim != "" {
+		parent, name := c.locate(s.TenantClaim)
+		id.Tenant = parent.text(name)
+	}
 	if c.has("exp") {
 		id.until = c.seconds("exp") + s.ClockSkew.Seconds()
 	}

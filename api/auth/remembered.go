@@ -9,8 +9,10 @@ import (
 // Identity is who a request comes from: the token's sub and its roles.
 type Identity struct {
 	Subject string
-	Roles   Roles
-	until   float64
+	// Tenant is the value of Settings.TenantClaim; empty if the claim is missing or not a string.
+	Tenant string
+	Roles  Roles
+	until  float64
 }
 
 // maxRemembered bounds the verified tokens that are kept.

@@ -26,7 +26,8 @@ type Settings struct {
 	Issuer   string
 	Audience string
 
-	// RolesClaim names a claim that is a string, RolesArrayClaim one that is an array of strings.
+	// RolesClaim names a claim that is a string, RolesArrayClaim one that is an array of strings. Both accept a dotted
+	// path, and scope or scp for OAuth scopes.
 	RolesClaim      string
 	RolesArrayClaim string
 	RoleAdmin       string
@@ -36,6 +37,8 @@ type Settings struct {
 
 	// SkipPaths need no token. One that is longer than a character and ends in a slash stands for all below it.
 	SkipPaths []string
+	// TenantClaim is the name or dotted path of the claim that selects the tenant; empty for none.
+	TenantClaim string
 }
 
 // DefaultSettings lack only a key.

@@ -136,15 +136,32 @@ func (v *Verifier) Run(ctx context.Context) error {
 // Ready says whether keys are there. Published ones are not before the first fetch that succeeds, and until then every token that
 // needs them is refused as if it were bad.
 func (v *Verifier) Ready() bool {
-	if v.published == nil || v.published.arrived.Load() {
-		return true
-	}
+	return !v.usesJWKS() || v.published.arrived.Load()
+}
+
+func (v *Verifier) usesJWKS() bool {
 	for _, s := range v.keys {
 		if s.kind == fromPublished {
-			return false
+			return true
 		}
 	}
-	return true
+	return false
+}
+
+// UncheckedClaims lists which of iss and aud are not checked although keys come from a JWKS URL. An identity provider signs
+// other applications' tokens with the same keys, and only these claims tell them apart. A nil Verifier returns nil.
+func (v *Verifier) UncheckedClaims() []string {
+	if v == nil || !v.usesJWKS() {
+		return nil
+	}
+	var names []string
+	if v.settings.Issuer == "" {
+		names = append(names, "iss")
+	}
+	if v.settings.Audience == "" {
+		names = append(names, "aud")
+	}
+	return names
 }
 
 // anyone is who a request without a token comes from.
@@ -159,6 +176,11 @@ func (v *Verifier) Check(ctx context.Context, method, path string, headers []str
 	if level == Public {
 		return anyone, nil
 	}
+	return v.Authorize(ctx, level, headers)
+}
+
+// Authorize requires a valid token whose roles satisfy the level. Unlike Check, it exempts no path.
+func (v *Verifier) Authorize(ctx context.Context, level Level, headers []string) (*Identity, *Refusal) {
 	token, refusal := bearer(headers)
 	if refusal != nil {
 		return nil, refusal
