@@ -111,7 +111,7 @@ func (c *BenchWorkload) config(s *Session, program string, rows []string) bench.
 	return bench.Config{
 		Rows: rows, Rounds: c.Rounds, Side: c.Side, WarmUp: c.WarmUp, Records: c.Records, Idle: c.Idle, AckLast: c.Ack == "last",
 		Held: c.HeldFor, Standing: c.Partitions, Pops: c.Pops, IdleFor: c.IdleFor, Groups: c.Groups, Profile: c.Profile,
-		Program: program, Version: s.Version, Progress: s.Stderr,
+		Program: program, Version: s.Version, Progress: escapingWriter{s.Stderr},
 	}
 }
 
@@ -179,7 +179,7 @@ func (c *BenchWorkload) cluster(ctx context.Context, s *Session, program string)
 	}
 	return own.Cluster, func() {
 		if err := own.Stop(); err != nil {
-			fmt.Fprintf(s.Stderr, "waggle: stop cluster: %v\n", err)
+			printf(s.Stderr, "waggle: stop cluster: %v\n", err)
 		}
 	}, nil
 }

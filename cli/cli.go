@@ -117,6 +117,7 @@ func parse(s *Session) (command *kong.Context, code int) {
 		kong.Exit(func(code int) { panic(exited(code)) }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, FlagsLast: true}),
 		kong.PostBuild(environment.register),
+		durationFlags(),
 		kong.Resolvers(environment),
 	)
 	if err != nil {

@@ -72,14 +72,14 @@ func (c *DLQReplayCmd) Run(ctx context.Context, s *Session) error {
 		got, err := cl.ReplayDeadLetter(ctx, client.Replay{ID: id, Queue: c.Queue, Partition: c.Partition})
 		if err != nil {
 			failed++
-			fmt.Fprintf(s.Stderr, "waggle: %s was not replayed: %s\n", id, err)
+			printf(s.Stderr, "waggle: %s was not replayed: %s\n", id, err)
 			continue
 		}
 		moved = append(moved, got)
 	}
 	err = c.print(s.Stdout, moved, func(w io.Writer) {
 		for _, m := range moved {
-			fmt.Fprintf(w, "%s %s to %s/%s as %s\n", m.DeadLetter, m.Result, m.Queue, m.Partition, m.ReplayedAs.MessageID)
+			printf(w, "%s %s to %s/%s as %s\n", m.DeadLetter, m.Result, m.Queue, m.Partition, m.ReplayedAs.MessageID)
 		}
 	})
 	if err == nil && failed > 0 {
@@ -112,6 +112,6 @@ func (c *DLQDeleteCmd) Run(ctx context.Context, s *Session) error {
 		Deleted int64  `json:"deleted"`
 	}{c.Queue, deleted}
 	return c.print(s.Stdout, answer, func(w io.Writer) {
-		fmt.Fprintf(w, "deleted %d dead letters from %s\n", deleted, c.Queue)
+		printf(w, "deleted %d dead letters from %s\n", deleted, c.Queue)
 	})
 }

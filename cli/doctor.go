@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -91,7 +90,7 @@ func diagnosis(report *doctor.Report, failOn doctor.Severity) error {
 
 func writeReport(w io.Writer, report *doctor.Report) {
 	for _, f := range report.Findings {
-		fmt.Fprintf(w, "%-8s %s: %s. %s\n", strings.ToUpper(string(f.Severity)), f.Name, strings.TrimSuffix(f.Text, "."), f.Remedy)
+		printf(w, "%-8s %s: %s. %s\n", strings.ToUpper(string(f.Severity)), f.Name, strings.TrimSuffix(f.Text, "."), f.Remedy)
 	}
 	database := "not examined"
 	if report.Database {
@@ -100,6 +99,6 @@ func writeReport(w io.Writer, report *doctor.Report) {
 	if report.PostgreSQL != "" {
 		database += ", PostgreSQL " + report.PostgreSQL
 	}
-	fmt.Fprintf(w, "problems: %d, warnings: %d, remarks: %d; brokers that answered: %d, database: %s\n", report.Count(doctor.Problem),
+	printf(w, "problems: %d, warnings: %d, remarks: %d; brokers that answered: %d, database: %s\n", report.Count(doctor.Problem),
 		report.Count(doctor.Warning), report.Count(doctor.Remark), report.Brokers, database)
 }

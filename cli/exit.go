@@ -63,7 +63,7 @@ func report(w io.Writer, err error) int {
 		if code, found := codes.Find(operatorCode.FindString(text)); found {
 			text += "; run `waggle explain " + code.ID + "` for details"
 		}
-		fmt.Fprintln(w, "waggle: "+text)
+		printf(w, "waggle: %s\n", strings.ReplaceAll(text, "\t", " "))
 	}
 	return code
 }

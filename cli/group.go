@@ -146,6 +146,6 @@ func (c *GroupDeleteCmd) Run(ctx context.Context, s *Session) error {
 		return fmt.Errorf("delete group: %w", err)
 	}
 	return c.print(s.Stdout, got, func(w io.Writer) {
-		fmt.Fprintf(w, "deleted %s in %d partitions\n", c.Group, got.Partitions)
+		printf(w, "deleted %s in %d partitions\n", c.Group, got.Partitions)
 	})
 }

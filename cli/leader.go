@@ -40,7 +40,7 @@ func (c *LeaderStatusCmd) Run(ctx context.Context, s *Session) error {
 		if status.Name == "" {
 			fmt.Fprintln(w, "no leader is currently elected")
 		} else {
-			fmt.Fprintf(w, "%s has been the leader since %s, epoch %d\n", status.Name, momentOrDash(status.Since), status.Epoch)
+			printf(w, "%s has been the leader since %s, epoch %d\n", status.Name, momentOrDash(status.Since), status.Epoch)
 		}
 		if len(status.Jobs) == 0 {
 			return
@@ -106,7 +106,7 @@ func (c *LeaderStepDownCmd) Run(ctx context.Context, s *Session) error {
 		Epoch       int64  `json:"epoch"`
 	}{name, after.Name, after.Epoch}
 	return c.print(s.Stdout, answer, func(w io.Writer) {
-		fmt.Fprintf(w, "%s stepped down, %s is the leader, epoch %d\n", name, after.Name, after.Epoch)
+		printf(w, "%s stepped down, %s is the leader, epoch %d\n", name, after.Name, after.Epoch)
 	})
 }
 
@@ -147,7 +147,7 @@ func (c *jobCommand) do(ctx context.Context, s *Session, what string, call func(
 		Job  string `json:"job"`
 		Done string `json:"done"`
 	}{c.Job, what}
-	return c.print(s.Stdout, answer, func(w io.Writer) { fmt.Fprintf(w, "job %s is %s\n", c.Job, what) })
+	return c.print(s.Stdout, answer, func(w io.Writer) { printf(w, "job %s is %s\n", c.Job, what) })
 }
 
 // LeaderRunCmd makes a job due.

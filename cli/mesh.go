@@ -39,7 +39,7 @@ func (c *MeshMembersCmd) Run(ctx context.Context, s *Session) error {
 		Members []client.MeshMember `json:"members"`
 	}{self, members}
 	return c.print(s.Stdout, shown, func(w io.Writer) {
-		fmt.Fprintf(w, "members as seen by %s\n", orDash(self))
+		printf(w, "members as seen by %s\n", orDash(self))
 		rows := [][]string{{"NAME", "ADDRESS", "STATE", "VERSION", "FRAMES", "KEYS", "CONFIRMED", "HINT"}}
 		for _, m := range members {
 			rows = append(rows, []string{
@@ -105,12 +105,12 @@ func (c *MeshKeysCmd) Run(ctx context.Context, s *Session) error {
 		fmt.Fprintln(w)
 		switch r := keys.Rotation; {
 		case r != nil:
-			fmt.Fprintf(w, "rotation: %s, requested by %s at %s\n", stepText(r.Step), r.RequestedBy, moment(r.RequestedAt))
+			printf(w, "rotation: %s, requested by %s at %s\n", stepText(r.Step), r.RequestedBy, moment(r.RequestedAt))
 			for _, b := range r.WaitingFor {
-				fmt.Fprintf(w, "waiting for %s: %s\n", b.Name, b.Reason)
+				printf(w, "waiting for %s: %s\n", b.Name, b.Reason)
 			}
 		case keys.LastRotated != nil:
-			fmt.Fprintf(w, "no rotation in progress; the last one finished at %s\n", moment(*keys.LastRotated))
+			printf(w, "no rotation in progress; the last one finished at %s\n", moment(*keys.LastRotated))
 		default:
 			fmt.Fprintln(w, "no rotation in progress; the key has never been rotated")
 		}

@@ -61,7 +61,7 @@ func (c *MeshRotateKeyCmd) Run(ctx context.Context, s *Session) error {
 	return c.print(s.Stdout, keys, func(w io.Writer) {
 		fmt.Fprintf(w, "done: every broker uses ring %d", keys.Ring)
 		if len(keys.Keys) > 0 {
-			fmt.Fprintf(w, ", key %s", keys.Keys[0].Fingerprint)
+			printf(w, ", key %s", keys.Keys[0].Fingerprint)
 		}
 		fmt.Fprintln(w)
 	})
@@ -85,7 +85,7 @@ func (r *rotationReport) tell(now *client.MeshRotation) {
 		over = slices.Index(r.steps, now.Step) + 1
 	}
 	for _, step := range r.steps[:over] {
-		fmt.Fprintln(r.out, stepText(step))
+		printf(r.out, "%s\n", stepText(step))
 	}
 	r.steps = r.steps[over:]
 	if waiting := waitingText(now); waiting != r.waiting {
@@ -98,7 +98,7 @@ func waitingText(r *client.MeshRotation) string {
 	var text strings.Builder
 	if r != nil {
 		for _, b := range r.WaitingFor {
-			fmt.Fprintf(&text, "  waiting for %s: %s\n", b.Name, b.Reason)
+			printf(&text, "  waiting for %s: %s\n", b.Name, b.Reason)
 		}
 	}
 	return text.String()

@@ -144,7 +144,7 @@ func (c *MigrateUpCmd) Run(ctx context.Context, s *Session) error {
 			fmt.Fprintf(w, "the database is at version %d (previously %d)\n", result.After, result.Before)
 		}
 		if waiting := status.Build.PendingFinalize; len(waiting) > 0 {
-			fmt.Fprintf(w, "migrations %s require `waggle migrate finalize`\n", numbers(waiting))
+			printf(w, "migrations %s require `waggle migrate finalize`\n", numbers(waiting))
 		}
 	})
 }
@@ -197,7 +197,7 @@ func (m *Migrator) blocked(s *Session, err error) error {
 		Blockers []schema.Member `json:"blockers"`
 	}{blocked.Blockers}, func(w io.Writer) {
 		for _, b := range blocked.Blockers {
-			fmt.Fprintln(w, blocked.Line(b))
+			printf(w, "%s\n", blocked.Line(b))
 		}
 	})
 	if printed != nil {
@@ -261,7 +261,7 @@ func (c *MigrateNewIdentityCmd) Run(ctx context.Context, s *Session) error {
 		Before string `json:"before"`
 		After  string `json:"after"`
 	}{before.String(), after.String()}, func(w io.Writer) {
-		fmt.Fprintf(w, "the cluster ID is now %s (previously %s); brokers on this database will not join the original cluster\n", after, before)
+		printf(w, "the cluster ID is now %s (previously %s); brokers on this database will not join the original cluster\n", after, before)
 	})
 }
 

@@ -25,6 +25,7 @@ func (o *Output) AfterApply() error {
 
 // print writes v as indented JSON, or calls text.
 func (o *Output) print(w io.Writer, v any, text func(io.Writer)) error {
+	w = escapingWriter{w}
 	if o.Output == "json" {
 		return writeJSON(w, v, "  ")
 	}
@@ -66,7 +67,11 @@ func writeJSON(w io.Writer, v any, indent string) error {
 func table(w io.Writer, rows [][]string) {
 	columns := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
 	for _, row := range rows {
-		fmt.Fprintln(columns, strings.Join(row, "\t"))
+		cells := make([]string, len(row))
+		for i, cell := range row {
+			cells[i] = escapeValue(cell)
+		}
+		fmt.Fprintln(columns, strings.Join(cells, "\t"))
 	}
 	columns.Flush()
 }
@@ -95,6 +100,9 @@ func shellWord(text string) string {
 	})
 	if plain {
 		return text
+	}
+	if escapeValue(text) != text {
+		return dollarQuote(text)
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

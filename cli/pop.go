@@ -61,7 +61,7 @@ type PopCmd struct {
 	Ack        bool          `negatable:"" help:"Acknowledge messages after they are written and flushed. Otherwise they are redelivered when the lease expires."`
 	AutoAck    bool          `help:"Acknowledge on delivery (at most once): if a response is lost, so are its messages."`
 	Lease      time.Duration `help:"Lease duration in whole seconds. Defaults to the queue's lease time."`
-	From       string        `env:"-" help:"Start position of a new group: all, new, or an RFC 3339 time."`
+	From       string        `env:"-" help:"Start position of a new group: beginning, end, a date such as 2031-04-05 or 2031-04-05T06:07:08Z (UTC by default), or an age such as 2h or 7d."`
 	Limit      int           `help:"Keep consuming up to this total number of messages."`
 	DataOnly   bool          `help:"Print only the payloads."`
 	Verbose    bool          `short:"v" env:"-" help:"Report failed requests on standard error, including those that succeed on retry."`
@@ -99,14 +99,18 @@ func (c *PopCmd) Run(ctx context.Context, s *Session) error {
 	}
 	var failed func(url string, err error)
 	if c.Verbose {
-		failed = func(url string, err error) { fmt.Fprintf(s.Stderr, "waggle: %s failed: %v\n", url, err) }
+		failed = func(url string, err error) { printf(s.Stderr, "waggle: %s failed: %v\n", url, err) }
 	}
 	cl, err := c.connectAndTell(failed)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	p := &popper{command: c, client: cl, out: bufio.NewWriterSize(s.Stdout, 1<<16), stderr: s.Stderr}
+	p := &popper{command: c, client: cl, out: bufio.NewWriterSize(s.Stdout, 1<<16), stderr: s.Stderr, escape: writesToTerminal(s.Stdout)}
+	if err := p.applyFrom(ctx, &request); err != nil {
+		return err
+	}
+	p.reportMissingQueue(ctx)
 	if err := p.run(ctx, request); err != nil {
 		return err
 	}
@@ -136,16 +140,6 @@ func (c *PopCmd) request() (client.PopRequest, error) {
 	case c.From != "" && c.Group == "":
 		return r, usageError("--from requires --group: queue mode always starts at the first message")
 	}
-	switch c.From {
-	case "":
-	case "all", "new":
-		r.Mode = c.From
-	default:
-		if _, err := time.Parse(time.RFC3339, c.From); err != nil {
-			return r, usageError("--from %q: must be all, new, or a time such as 2031-04-05T06:07:08Z", c.From)
-		}
-		r.From = c.From
-	}
 	return r, nil
 }
 
@@ -157,6 +151,8 @@ type popper struct {
 	stderr         io.Writer
 	written        int
 	unacknowledged int
+	// escape is set for a terminal. Pipes and files get payload strings unchanged.
+	escape bool
 	// complained keeps an outage to one line.
 	complained bool
 	// explained says that explainStart has had its look.
@@ -183,7 +179,7 @@ func (p *popper) run(ctx context.Context, request client.PopRequest) error {
 			continue
 		default:
 			p.complained = false
-			p.explainStart(ctx)
+			p.explainStart(ctx, request)
 			if !p.command.Follow {
 				if p.written > 0 && !p.command.Ack && !p.command.AutoAck {
 					fmt.Fprintf(p.stderr, "waggle: stopped after %d messages: use --ack to consume more from the same partitions\n", p.written)
@@ -211,9 +207,9 @@ func (p *popper) pop(ctx context.Context, request client.PopRequest) (*client.Po
 
 // explainStart says why --from brought nothing: only the first pop of a group decides where it begins. It is a hint, and
 // left out where the broker cannot say where the group stands.
-func (p *popper) explainStart(ctx context.Context) {
+func (p *popper) explainStart(ctx context.Context, request client.PopRequest) {
 	c := p.command
-	if p.explained || p.written > 0 || c.From == "" || c.From == "new" {
+	if p.explained || p.written > 0 || c.From == "" || request.Mode == "new" {
 		return
 	}
 	p.explained = true
@@ -222,14 +218,14 @@ func (p *popper) explainStart(ctx context.Context) {
 	if err != nil || !slices.ContainsFunc(d.Partitions, func(at client.DeliveryPartition) bool { return at.Next > at.Start }) {
 		return
 	}
-	to := c.From
-	if to == "all" {
+	to := request.From
+	if request.Mode == "all" {
 		to = "beginning"
 	} else if at, err := time.Parse(time.RFC3339, to); err == nil && d.Subscription != nil && d.Subscription.From != nil && d.Subscription.From.Equal(at) {
 		return // it began there, perhaps just now
 	}
 	facts := deliveryFacts{asked: asked, delivery: d}
-	fmt.Fprintf(p.stderr, "waggle: group %s already exists and --from applies only to new groups; run `%s` to move it\n", c.Group, facts.seek(to))
+	printf(p.stderr, "waggle: group %s already exists and --from applies only to new groups; run `%s` to move it\n", c.Group, facts.seek(to))
 }
 
 // sitOut waits while a follower cannot reach any broker; false means that err is not that kind of failure.
@@ -241,9 +237,9 @@ func (p *popper) sitOut(ctx context.Context, err error) bool {
 	}
 	if !p.complained || lost != nil {
 		if cause := client.CauseOf(err); cause.Reason != "" && lost == nil {
-			fmt.Fprintf(p.stderr, "waggle: pop: %v, retrying\n", cause)
+			printf(p.stderr, "waggle: pop: %v, retrying\n", cause)
 		} else {
-			fmt.Fprintf(p.stderr, "waggle: pop: %v; retrying\n", err)
+			printf(p.stderr, "waggle: pop: %v; retrying\n", err)
 		}
 		p.complained = true
 	}
@@ -269,7 +265,7 @@ func (p *popper) deliver(ctx context.Context, got *client.PopAnswer) error {
 	if err != nil {
 		p.unacknowledged += len(got.Messages)
 		if p.command.Follow {
-			fmt.Fprintf(p.stderr, "waggle: acknowledge: %v; retrying\n", err)
+			printf(p.stderr, "waggle: acknowledge: %v; retrying\n", err)
 			return nil
 		}
 		return fmt.Errorf("acknowledge: %w", err)
@@ -285,7 +281,7 @@ func (p *popper) deliver(ctx context.Context, got *client.PopAnswer) error {
 	}
 	if refused > 0 {
 		p.unacknowledged += refused
-		fmt.Fprintf(p.stderr, "waggle: %d messages were not acknowledged: %s\n", refused, reason)
+		printf(p.stderr, "waggle: %d messages were not acknowledged: %s\n", refused, reason)
 	}
 	return nil
 }
@@ -347,6 +343,10 @@ func (p *popper) write(got *client.PopAnswer, m client.Message) error {
 		Group: m.Group, LeaseID: m.LeaseID, DeliveryAttempt: m.DeliveryAttempt,
 		CreatedAt: m.CreatedAt.UTC().Format(createdAtLayout), TraceID: m.TraceID, ProducerSub: m.ProducerSub, Data: data,
 	}, ""); err != nil {
+		return err
+	}
+	if p.escape {
+		_, err := p.out.WriteString(escapeControls(p.buffer.String()))
 		return err
 	}
 	_, err := p.out.Write(p.buffer.Bytes())

@@ -41,6 +41,9 @@ func (c *QueueListCmd) Run(ctx context.Context, s *Session) error {
 	if queues == nil {
 		queues = []client.QueueSummary{}
 	}
+	if cached := recount(ctx, cl, queues); cached > 0 {
+		printf(s.Stderr, "waggle: counts for %d of %d queues are from the last statistics pass; run `waggle queue describe QUEUE` for current counts\n", cached, len(queues))
+	}
 	return c.print(s.Stdout, queues, func(w io.Writer) {
 		rows := [][]string{{"QUEUE", "NAMESPACE", "TASK", "PARTITIONS", "MESSAGES", "PENDING", "PROCESSING", "CREATED"}}
 		for _, q := range queues {
@@ -127,7 +130,7 @@ type QueueConfigureCmd struct {
 	Connection
 	Output
 	Queue     string   `arg:"" help:"Queue name."`
-	Options   []string `arg:"" optional:"" name:"option=value" help:"Options to set, such as leaseTime=30. An empty value (leaseTime=) restores the default."`
+	Options   []string `arg:"" optional:"" name:"option=value" help:"Options to set, such as leaseTime=30s or retentionSeconds=7d. An empty value (leaseTime=) restores the default."`
 	Namespace *string  `env:"-" help:"Namespace for discovery."`
 	Task      *string  `env:"-" help:"Task for discovery."`
 	Replace   bool     `env:"-" help:"Reset all other options to their defaults."`
@@ -183,7 +186,7 @@ func ignoredOptions(got *client.Configured) error {
 	return errors.Join(errs...)
 }
 
-// parseOptions reads name=value pairs. A value is JSON where it parses as such, else text.
+// parseOptions reads name=value pairs.
 func parseOptions(pairs []string) (map[string]any, error) {
 	options := make(map[string]any, len(pairs))
 	for _, pair := range pairs {
@@ -194,15 +197,11 @@ func parseOptions(pairs []string) (map[string]any, error) {
 		if _, twice := options[name]; twice {
 			return nil, usageError("option %q is given twice", name)
 		}
-		if text == "" {
-			options[name] = nil
-			continue
+		value, err := optionValue(name, text)
+		if err != nil {
+			return nil, usageError("option %s: %v", name, err)
 		}
-		if !json.Valid([]byte(text)) {
-			options[name] = text
-			continue
-		}
-		options[name] = json.RawMessage(text)
+		options[name] = value
 	}
 	return options, nil
 }
@@ -231,9 +230,9 @@ func (c *QueueDeleteCmd) Run(ctx context.Context, s *Session) error {
 	}{c.Queue, existed}
 	return c.print(s.Stdout, answer, func(w io.Writer) {
 		if existed {
-			fmt.Fprintf(w, "deleted %s\n", c.Queue)
+			printf(w, "deleted %s\n", c.Queue)
 		} else {
-			fmt.Fprintf(w, "queue %s does not exist\n", c.Queue)
+			printf(w, "queue %s does not exist\n", c.Queue)
 		}
 	})
 }

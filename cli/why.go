@@ -48,16 +48,17 @@ func (c *WhyCmd) Run(ctx context.Context, s *Session) error {
 		gap := ""
 		if d := facts.delivery; d != nil && d.Subscription != nil { // of one that never popped the reason says it all
 			gap = "\n"
-			fmt.Fprintf(w, "%s: %s pending for %s, %d leased.\n", d.Queue, messages(d.Pending), whose(d.Group), d.Processing)
+			printf(w, "%s: %s pending for %s, %d leased.\n", d.Queue, messages(d.Pending), whose(d.Group), d.Processing)
 			if shown := len(d.Partitions); int64(shown) < d.PartitionCount {
 				fmt.Fprintf(w, "Showing the %d partitions with the largest backlog, out of %d.\n", shown, d.PartitionCount)
 			}
 		}
 		for i, reason := range answer.Reasons {
-			fmt.Fprintf(w, "%s%d. %s: %s\n", gap, i+1, reason.Name, reason.Text)
+			fmt.Fprint(w, gap)
+			printf(w, "%d. %s: %s\n", i+1, reason.Name, reason.Text)
 			gap = "\n"
 			if reason.Remedy != "" {
-				fmt.Fprintf(w, "   %s\n", reason.Remedy)
+				printf(w, "   %s\n", reason.Remedy)
 			}
 		}
 	})
@@ -122,6 +123,9 @@ func (c *WhyCmd) gather(ctx context.Context, cl *client.Client) (*deliveryFacts,
 		}
 	}
 	if _, facts.mesh, err = cl.MeshMembers(ctx); err != nil {
+		if denied, ok := errors.AsType[*client.Error](err); ok && denied.Code == "operator_required" {
+			return facts, nil // a tenant token cannot list the other brokers
+		}
 		return nil, named("list mesh members", err)
 	}
 	if facts.delivery.Pending > 0 && (!facts.hasConsumers() || facts.leasedToUnknown() != nil) {

@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"waggle/client"
+)
+
+// Limits on the database load of one queue list.
+const (
+	recountQueues     = 50
+	recountPartitions = 1000
+	recountSegments   = 10_000
+	recountTimeout    = 3 * time.Second
+)
+
+// recount replaces the counts of the last statistics pass with current ones, smallest queue first.
+// It returns the number of queues that keep their cached counts.
+func recount(ctx context.Context, cl *client.Client, queues []client.QueueSummary) (cached int) {
+	ctx, cancel := context.WithTimeout(ctx, recountTimeout)
+	defer cancel()
+	var small []*client.QueueSummary
+	for i, q := range queues {
+		if q.Partitions <= recountPartitions && q.Segments.Segments <= recountSegments {
+			small = append(small, &queues[i])
+		}
+	}
+	slices.SortStableFunc(small, func(a, b *client.QueueSummary) int { return cmp.Compare(a.Messages.Total, b.Messages.Total) })
+	cached = len(queues)
+	for _, q := range small[:min(len(small), recountQueues)] {
+		current, err := cl.Queue(ctx, q.Name)
+		if err != nil || current.ID != q.ID {
+			continue
+		}
+		q.Partitions, q.RetainedBytes, q.Segments = int64(len(current.Partitions)), current.RetainedBytes, current.Segments
+		q.Messages = client.MessageSummary{Total: current.Totals.Total, Pending: current.Totals.Pending, Processing: current.Totals.Processing}
+		cached--
+	}
+	return cached
+}
