@@ -1,18 +1,40 @@
 package api
 
-import "net/http"
+import (
+	"net/http"
+
+	"waggle/api/auth"
+)
 
 const (
 	authorizationHeader = "Authorization"
 	challengeHeader     = "Www-Authenticate"
 )
 
+// Reasons for a 403 besides those of package auth. Each is an error code and a label of waggle_http_refused_total.
+const (
+	reasonHost           = "host_not_allowed"
+	reasonOrigin         = "origin_not_allowed"
+	reasonTenantClaim    = "invalid_tenant_claim"
+	reasonTenantMismatch = "tenant_mismatch"
+	reasonOperator       = "operator_required"
+)
+
+var forbiddenReasons = []string{reasonHost, reasonOrigin, reasonTenantClaim, reasonTenantMismatch, reasonOperator}
+
 var bearerChallenge = []string{"Bearer"}
 
 // authenticate lets the verifier decide, on the same text of the path that the route is found in, and notes whose
 // request it is; or it answers the refusal.
-func (x *exchange) authenticate() bool {
-	id, refusal := x.server.parts.Auth.Check(x.r.Context(), x.r.Method, x.path, x.r.Header[authorizationHeader])
+func (x *exchange) authenticate(found *route) bool {
+	if x.server.settings.TenantClaim != "" && found.needsTenantClaim() {
+		return x.authenticateTenant(found)
+	}
+	return x.acceptIdentity(x.server.parts.Auth.Check(x.r.Context(), x.r.Method, x.path, x.r.Header[authorizationHeader]))
+}
+
+// acceptIdentity records the caller, or responds with the refusal and returns false.
+func (x *exchange) acceptIdentity(id *auth.Identity, refusal *auth.Refusal) bool {
 	if refusal == nil {
 		x.producerSub = id.Subject
 		return true
@@ -22,5 +44,12 @@ func (x *exchange) authenticate() bool {
 		x.w.Header()[challengeHeader] = bearerChallenge
 	}
 	x.fail(refusal.Status, refusal.Text, "")
+	return false
+}
+
+// forbid counts the rejection, responds with 403 and returns false.
+func (x *exchange) forbid(reason, message string) bool {
+	x.server.metrics.refused.WithLabelValues(reason).Inc()
+	x.fail(http.StatusForbidden, message, reason)
 	return false
 }

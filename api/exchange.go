@@ -23,6 +23,8 @@ type exchange struct {
 	pattern string
 	names   []string
 	tenant  uuid.UUID
+	// tenantFromToken is set when the token's claim has selected the tenant.
+	tenantFromToken bool
 	// producerSub is the sub of the caller's token; empty without one. It is stamped on whatever the request writes.
 	producerSub string
 
@@ -157,16 +159,19 @@ const tenantHeader = "X-Queen-Tenant"
 // resolveTenant sets the tenant of the request, or answers 400. Two different headers are as bad as a wrong one: a
 // proxy that adds its header to the client's must not let the client choose.
 func (x *exchange) resolveTenant() bool {
+	if x.tenantFromToken {
+		return true
+	}
 	x.tenant = broker.DefaultTenant
-	if !x.server.settings.Tenancy {
+	if !x.server.settings.Tenancy && x.server.settings.TenantClaim == "" {
 		return true
 	}
 	values := x.r.Header[tenantHeader]
 	if len(values) == 0 || len(values) == 1 && blank(values[0]) {
 		return true
 	}
-	if len(values) == 1 && len(values[0]) == 36 { // Parse takes other forms too, of other lengths
-		if tenant, err := uuid.Parse(values[0]); err == nil {
+	if len(values) == 1 {
+		if tenant, valid := parseTenant(values[0]); valid {
 			x.tenant = tenant
 			return true
 		}

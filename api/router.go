@@ -14,8 +14,12 @@ type route struct {
 	pattern string
 	// formerly is a second path of the route: brokers and clients of earlier releases know it by that. Empty for most.
 	formerly string
-	// scoped routes belong to a tenant.
+	// scoped routes belong to a tenant. A route that is not scoped, neutral or a probe is cluster-wide and denied to tenant tokens.
 	scoped bool
+	// neutral routes expose no tenant or cluster state.
+	neutral bool
+	// probe routes are health checks. They are neutral and accept any Host header.
+	probe bool
 	// stub routes are not there: they keep names with slashes from being seen where clients look for what has never been.
 	stub    bool
 	methods map[string]handler

@@ -15,6 +15,7 @@ import (
 
 	"waggle/api/auth"
 	"waggle/fault"
+	"waggle/internal/browser"
 )
 
 // Settings are the numbers and switches of the HTTP side. The zero value of a field means its default.
@@ -27,6 +28,9 @@ type Settings struct {
 	// Tenancy makes requests belong to the tenant that the header x-queen-tenant names. Only to be switched on behind
 	// a proxy that sets the header.
 	Tenancy bool
+	// TenantClaim, if set, makes the token select the tenant and reserves cluster-wide routes for operator tokens.
+	// It requires Parts.Auth with the same auth.Settings.TenantClaim.
+	TenantClaim string
 	// MaxBodyBytes is the largest request body; default 64 MiB.
 	MaxBodyBytes int64
 	// BodyMemory bounds the bytes of all bodies held at one time; default 8 of the largest, at least 256 MiB.
@@ -43,7 +47,7 @@ type Settings struct {
 	StrictQueen bool
 }
 
-// Parts are what a Server stands on. All but Auth are needed.
+// Parts are what a Server stands on. Auth, Tracer and the allow lists are optional.
 type Parts struct {
 	Broker  Broker
 	Reads   Reads
@@ -56,6 +60,10 @@ type Parts struct {
 	Maintenance Maintenance
 	// Auth decides about every request. It may be nil: then everybody may do everything.
 	Auth *auth.Verifier
+	// AllowedOrigins lists the web origins that may send cross-origin requests; default none.
+	AllowedOrigins []string
+	// AllowedHosts lists the names accepted in the Host header; default all.
+	AllowedHosts []string
 	// Draining says whether this broker is on its way out: every answer then closes its connection.
 	Draining func() bool
 	// Gatherer is what /metrics/prometheus shows; Registerer takes the metrics of this package.
@@ -77,6 +85,8 @@ type Server struct {
 	looks      *semaphore.Weighted
 	logger     *zap.Logger
 	openAPI    []byte
+	origins    browser.Origins
+	hosts      browser.Hosts
 }
 
 // New builds a server and registers its metrics.
@@ -90,6 +100,9 @@ func New(settings Settings, parts Parts) (*Server, error) {
 	if parts.Broker == nil || parts.Reads == nil || parts.Cluster == nil || parts.Mesh == nil || parts.Health == nil || parts.Maintenance == nil || parts.Process == nil ||
 		parts.Draining == nil || parts.Gatherer == nil || parts.Registerer == nil || parts.Logger == nil {
 		return nil, errors.New("api: a required field of Parts is not set")
+	}
+	if settings.TenantClaim != "" && parts.Auth == nil {
+		return nil, errors.New("api: Settings.TenantClaim requires Parts.Auth")
 	}
 	counted, err := newMetrics(parts.Registerer)
 	if err != nil {
@@ -105,6 +118,15 @@ func New(settings Settings, parts Parts) (*Server, error) {
 	}
 	if s.openAPI, err = openAPI(settings.Version); err != nil {
 		return nil, err
+	}
+	if s.origins, err = browser.ParseOrigins(parts.AllowedOrigins); err != nil {
+		return nil, err
+	}
+	if s.hosts, err = browser.ParseHosts(parts.AllowedHosts); err != nil {
+		return nil, err
+	}
+	for _, reason := range forbiddenReasons {
+		counted.refused.WithLabelValues(reason)
 	}
 	s.router = newRouter(s.routes())
 	return s, nil
@@ -125,7 +147,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x.path = requestPath(r)
 	found, handle, names := s.router.find(r.Method, x.path)
 	x.pattern, x.names = found.pattern, names
-	if s.parts.Auth != nil && !x.authenticate() {
+	if !x.checkBrowser(found) || s.parts.Auth != nil && !x.authenticate(found) {
 		return
 	}
 	if s.parts.Tracer != nil && found.scoped {

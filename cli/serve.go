@@ -38,6 +38,9 @@ type ServeCmd struct {
 	Admin    string `name:"admin-listen" help:"Listen address for /debug/pprof, such as 127.0.0.1:6634. Disabled by default. Do not expose it to clients."`
 	BindAddr string `env:"QUEEN_BIND_ADDR" hidden:""`
 
+	AllowedOrigins []string `sep:"," help:"Web origins that may call the API from a browser (CORS), such as https://app.example.com. Default: none."`
+	AllowedHosts   []string `sep:"," help:"Host names accepted in requests, to prevent DNS rebinding. IP addresses and health probes are exempt. Default: all."`
+
 	Mesh          string   `default:"on" enum:"on,off" help:"Gossip with peer brokers: on or off."`
 	MeshListen    string   `default:":6633" help:"Gossip listen address (TCP and UDP)."`
 	MeshAdvertise string   `help:"Gossip host or host:port to advertise to peers."`
@@ -210,6 +213,7 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 	config.StartPatience = duration("start-patience", c.Patience)
 	config.Listen = listenAddress(c.Listen, c.BindAddr, c.Port)
 	config.TLSCert, config.TLSKey = c.TLSCert, c.TLSKey
+	config.AllowedOrigins, config.AllowedHosts = c.AllowedOrigins, c.AllowedHosts
 	config.MeshOff, config.MeshListen, config.MeshAdvertise = c.Mesh == "off", c.MeshListen, c.MeshAdvertise
 	config.MeshJoin, config.MeshFrameMax, config.MeshInterestOff = c.MeshJoin, c.MeshFrameMax, c.MeshInterest == "off"
 	config.MeshKeyFile, config.MeshPlaintext = c.MeshKeyFile, c.MeshEncryption == "off"

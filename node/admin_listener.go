@@ -24,7 +24,7 @@ func (n *Node) listenAdmin() error {
 	routes.HandleFunc("/debug/pprof/profile", pprof.Profile)
 	routes.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 	routes.HandleFunc("/debug/pprof/trace", pprof.Trace)
-	server := &http.Server{Handler: routes, ReadHeaderTimeout: 10 * time.Second}
+	server := &http.Server{Handler: n.guardAdmin(routes), ReadHeaderTimeout: 10 * time.Second}
 	n.adminAddress = listener.Addr().String()
 	n.parts.start("admin", func(context.Context) error {
 		if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {

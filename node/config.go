@@ -17,6 +17,7 @@ import (
 	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/broker/seal"
+	"waggle/internal/browser"
 	"waggle/internal/pgconnect"
 	"waggle/mesh"
 	"waggle/pg"
@@ -41,6 +42,11 @@ type Config struct {
 	Listen string
 	// TLSCert and TLSKey are the paths of the listener's certificate and its key, both as PEM; without them it speaks clear text.
 	TLSCert, TLSKey string
+	// AllowedOrigins lists the web origins that may call the API; empty for none.
+	AllowedOrigins []string
+	// AllowedHosts lists the names accepted in the Host header; empty for all.
+	AllowedHosts []string
+	hosts        browser.Hosts
 
 	MeshOff       bool
 	MeshListen    string
@@ -236,10 +242,7 @@ func (c *Config) Validate() error {
 			refuse(limit.flag, limit.value, "must be at least 1")
 		}
 	}
-	if c.Tenancy && !c.TrustedProxy {
-		refuse("tenancy-header", true, "any client could set the tenant header; set --trusted-proxy "+
-			"(or QUEEN_KV_TRUSTED_PROXY=1) to confirm that a reverse proxy sets it")
-	}
+	c.checkAccess(refuse)
 	if c.JWTEnabled {
 		c.JWT.Validate(func(setting, value, cause string) { refuse("jwt-"+setting, value, cause) })
 	}

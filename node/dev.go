@@ -214,6 +214,7 @@ func (d *Dev) launch(b *brokerProcess) error {
 		"WAGGLE_DATABASE_URL="+d.postgres.URL(),
 		"WAGGLE_DIRECT_URL="+d.postgres.URL(),
 		"WAGGLE_MESH_LISTEN=127.0.0.1:0",
+		devAllowedHosts(d.config.Environ),
 	)
 	if b.admin != "" {
 		environ = append(environ, "WAGGLE_ADMIN_LISTEN="+b.admin)
@@ -222,6 +223,18 @@ func (d *Dev) launch(b *brokerProcess) error {
 		environ = append(environ, "WAGGLE_DRAIN_DELAY=0s")
 	}
 	return b.start(d.config.Program, environ, func(cause string) { d.exits <- exit{b, cause} })
+}
+
+// devAllowedHosts returns the variable that limits a broker to loopback names and those that the user has listed.
+func devAllowedHosts(environ []string) string {
+	const prefix = "WAGGLE_ALLOWED_HOSTS="
+	hosts := []string{"localhost", "*.localhost"}
+	for _, variable := range environ {
+		if listed, found := strings.CutPrefix(variable, prefix); found {
+			hosts = append(hosts, listed)
+		}
+	}
+	return prefix + strings.Join(hosts, ",")
 }
 
 // awaitHealthy waits for /health, or for the end of the process, whose log then says why. Ends are left to watch, which hears

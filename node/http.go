@@ -78,12 +78,12 @@ func (n *Node) serve() error {
 	handler, err := api.New(api.Settings{
 		Version: n.config.Version, Tenancy: n.config.Tenancy, MaxBodyBytes: n.config.MaxBodyBytes,
 		PopTimeout: n.config.PopTimeout, ClusterID: n.installation.ClusterID.String(), ServerID: n.config.Name,
-		StrictQueen: n.config.StrictQueen,
+		StrictQueen: n.config.StrictQueen, TenantClaim: n.config.JWT.TenantClaim,
 	}, api.Parts{
 		Auth:   n.startAuth(),
 		Broker: n.broker, Reads: admin.NewReader(n.db, ids, broker.ResolveOptions).WithKeys(n.keys, n.logger), Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
 		Maintenance: (*maintenance)(n), Process: queen, Draining: n.draining.Load, Gatherer: n.registry, Registerer: n.registry, Logger: n.logger,
-		Tracer: n.tracer,
+		Tracer: n.tracer, AllowedOrigins: n.config.AllowedOrigins, AllowedHosts: n.allowedHosts(),
 	})
 	if err != nil {
 		return err

@@ -337,7 +337,7 @@ func (n *Node) settings() []zap.Field {
 		zap.String("version", n.config.Version), zap.String("name", n.config.Name), zap.Stringer("start_id", n.startID),
 		zap.Stringer("http", n.listener.Addr()), zap.String("url", n.httpURL), zap.Bool("tls", n.certificate != nil),
 		zap.Stringer("cluster_id", n.installation.ClusterID), zap.Int("lanes", n.config.Lanes), zap.Int64("dedup_bytes", n.config.DedupBytes), zap.Int("pool", n.config.Pool),
-		zap.Bool("tenancy", n.config.Tenancy), zap.Bool("jwt", n.config.JWTEnabled),
+		zap.Bool("tenancy", n.config.Tenancy || n.config.JWT.TenantClaim != ""), zap.Bool("jwt", n.config.JWTEnabled),
 		zap.Int("max_connections", n.config.MaxConnections), zap.Bool("never_lead", n.config.NeverLead),
 		zap.Duration("drain_delay", n.config.DrainDelay), zap.String("subscription_mode", n.config.SubscriptionMode),
 		zap.String("encryption_key", n.keys.Current()),
