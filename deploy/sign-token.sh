@@ -1,12 +1,17 @@
 #!/bin/sh
-# sign-token.sh SUBJECT ROLE [DAYS]: prints a token for a client, good for 30 days unless DAYS says otherwise. Standard input has the
-# secret that brokers got as --jwt-secret, with --jwt-algorithm HS256. Takes openssl.
+# sign-token.sh SUBJECT ROLE [DAYS [TENANT]]: prints a token for a client, good for 30 days unless DAYS says otherwise. Standard input has the
+# secret that brokers got as --jwt-secret, with --jwt-algorithm HS256. Takes openssl. TENANT, a UUID or *, becomes the claim "tenant".
 set -eu
-subject=$1 role=$2 days=${3:-30}
+subject=$1 role=$2 days=${3:-30} tenant=${4:-}
 secret=$(cat)
 
 case $subject$role in *[!A-Za-z0-9._@-]*)
 	echo "a subject or role of letters, digits and . _ @ - is needed" >&2
+	exit 2
+	;;
+esac
+case $tenant in '*') ;; *[!0-9A-Fa-f-]*)
+	echo "the tenant must be a UUID, or '*' (quoted) for an operator" >&2
 	exit 2
 	;;
 esac
@@ -41,6 +46,6 @@ key() {
 }
 
 header=$(printf '{"alg":"HS256","typ":"JWT"}' | encode)
-claims=$(printf '{"sub":"%s","role":"%s","exp":%d}' "$subject" "$role" $(($(date +%s) + days * 86400)) | encode)
+claims=$(printf '{"sub":"%s","role":"%s","exp":%d%s}' "$subject" "$role" $(($(date +%s) + days * 86400)) "${tenant:+,\"tenant\":\"$tenant\"}" | encode)
 signature=$({ key 92 && { key 54 && printf %s "$header.$claims"; } | sha256; } | sha256 | encode)
 echo "$header.$claims.$signature"

@@ -1,0 +1,12 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestDevAllowsLoopbackAndListedHosts(t *testing.T) {
+	require.Equal(t, "WAGGLE_ALLOWED_HOSTS=localhost,*.localhost", devAllowedHosts([]string{"PORT=1"}))
+	require.Equal(t, "WAGGLE_ALLOWED_HOSTS=localhost,*.localhost,a,b", devAllowedHosts([]string{"WAGGLE_ALLOWED_HOSTS=a,b"}))
+}
