@@ -56,6 +56,6 @@ func (c *DevCmd) Run(ctx context.Context, s *Session) error {
 	defer signal.Stop(restart)
 	return serveError(node.RunDev(ctx, node.DevConfig{
 		Brokers: c.Brokers, Dir: c.Data, Port: c.Port, Respawn: c.Respawn, Admin: c.Admin, Program: program, Environ: s.Environ,
-		Say: s.Stdout, Logger: newLogger(s.Stderr, "warn"), Hurry: hurry, Restart: restart,
+		Say: escapingWriter{s.Stdout}, Logger: newLogger(s.Stderr, "warn"), Hurry: hurry, Restart: restart,
 	}))
 }

@@ -246,12 +246,12 @@ func listenAddress(listen, bindAddr, port string) string {
 	return net.JoinHostPort(bindAddr, cmp.Or(port, "6632"))
 }
 
-// parseDuration takes Go's notation, and a bare number as milliseconds.
+// parseDuration takes what readDuration does, and a bare number as milliseconds.
 func parseDuration(text string) (time.Duration, error) {
 	if text != "" && strings.Trim(text, "0123456789") == "" {
 		text += "ms"
 	}
-	return time.ParseDuration(text)
+	return readDuration(text)
 }
 
 // newLogger writes one JSON object a line.
@@ -264,5 +264,5 @@ func newLogger(out io.Writer, level string) *zap.Logger {
 	encoder.EncodeTime = zapcore.RFC3339NanoTimeEncoder
 	encoder.EncodeDuration = zapcore.StringDurationEncoder
 	encoder.TimeKey = "time"
-	return zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(encoder), zapcore.Lock(zapcore.AddSync(out)), parsed))
+	return zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(encoder), zapcore.Lock(zapcore.AddSync(escapingWriter{out})), parsed))
 }
