@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,37 +38,29 @@ type keySet struct {
 }
 
 // newKeySet leaves out keys that cannot be used: one that we do not understand must not take the others with it.
-func newKeySet(document []byte) (set *keySet, unusable int, err error) {
+func newKeySet(document []byte) (set *keySet, skipped skippedKeys, err error) {
 	var content struct {
 		Keys *[]json.RawMessage `json:"keys"`
 	}
 	if err := json.Unmarshal(document, &content); err != nil {
-		return nil, 0, fmt.Errorf("decode key set: %w", err)
+		return nil, skipped, fmt.Errorf("decode key set: %w", err)
 	}
 	if content.Keys == nil {
-		return nil, 0, errors.New("decode key set: missing keys array")
+		return nil, skipped, errors.New("decode key set: missing keys array")
 	}
-	var keys []jwkset.JWK
-	for _, raw := range *content.Keys {
-		key, err := jwkset.NewJWKFromRawJSON(raw, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{})
-		if err != nil {
-			unusable++
-			continue
-		}
-		keys = append(keys, key)
-	}
-	if len(keys) == 0 && unusable > 0 {
-		return nil, 0, fmt.Errorf("none of the %d keys is usable", unusable)
+	keys, skipped := parseJWKs(*content.Keys)
+	if len(keys) == 0 && skipped.count > 0 {
+		return nil, skipped, fmt.Errorf("none of the %d keys is usable: %s", skipped.count, strings.Join(skipped.causes, "; "))
 	}
 	storage := jwkset.NewMemoryStorage()
 	if err := storage.KeyReplaceAll(context.Background(), keys); err != nil {
-		return nil, 0, fmt.Errorf("store key set: %w", err)
+		return nil, skipped, fmt.Errorf("store key set: %w", err)
 	}
 	lookup, err := keyfunc.New(keyfunc.Options{Storage: storage, UseWhitelist: []jwkset.USE{"", jwkset.UseSig}})
 	if err != nil {
-		return nil, 0, fmt.Errorf("prepare key set: %w", err)
+		return nil, skipped, fmt.Errorf("prepare key set: %w", err)
 	}
-	return &keySet{keys: lookup, memory: newRemembered()}, unusable, nil
+	return &keySet{keys: lookup, memory: newRemembered()}, skipped, nil
 }
 
 // find returns the key with the token's id; for a token without one, the first key of the kind that its algorithm takes.
@@ -217,12 +210,13 @@ func (p *published) fetch(ctx context.Context) error {
 	case len(document) > maxKeySet:
 		return fmt.Errorf("key set is larger than %d bytes", maxKeySet)
 	}
-	set, unusable, err := newKeySet(document)
+	set, skipped, err := newKeySet(document)
 	if err != nil {
 		return err
 	}
-	if unusable > 0 {
-		p.logger.Warn("some keys for tokens cannot be used", zap.String("code", "WG0044"), zap.String("url", p.shown), zap.Int("keys", unusable))
+	if skipped.count > 0 {
+		p.logger.Warn("some keys for tokens cannot be used", zap.String("code", "WG0044"), zap.String("url", p.shown),
+			zap.Int("keys", skipped.count), zap.Strings("causes", skipped.causes))
 	}
 	p.set.Store(set)
 	p.arrived.Store(true)
