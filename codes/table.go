@@ -116,7 +116,7 @@ var table = []Code{
 	},
 	{
 		ID: "WG0044", Text: `some keys for tokens cannot be used`,
-		Meaning: `The JWK set contains keys of an unsupported type or size.`,
+		Meaning: `The JWK set contains malformed or unsupported keys. The log entry gives the key id and cause for the first ten.`,
 		Remedy:  `No action needed unless tokens are signed with those keys.`,
 	},
 	{
@@ -128,6 +128,11 @@ var table = []Code{
 		ID: "WG0046", Text: `certificate not read anew, the last one stays`,
 		Meaning: "The `--tls-cert` or `--tls-key` file changed, and the files are unreadable or do not match. The previous certificate remains in use.",
 		Remedy:  `No action needed if the second file is about to be updated. Otherwise, replace both before the current certificate expires.`,
+	},
+	{
+		ID: "WG0047", Text: `tokens issued for other applications may be accepted; set --jwt-issuer and --jwt-audience`,
+		Meaning: `Keys come from a JWKS URL, but the issuer or audience is not checked. Providers sign many applications' tokens with the same keys.`,
+		Remedy:  "Set both `--jwt-issuer` and `--jwt-audience`; see [authentication](authentication.md#jwks).",
 	},
 	{
 		ID: "WG0053", Text: `waggle.… could not be locked within …`,
@@ -185,6 +190,11 @@ var table = []Code{
 		ID: "WG0083", Text: `traces cannot be exported; they are lost until that works again`,
 		Meaning: "The collector is not accepting traces. Logged once per outage; `traces are exported again` marks the recovery.",
 		Remedy:  "Check the collector and `OTEL_EXPORTER_OTLP_ENDPOINT`. Messages are not affected.",
+	},
+	{
+		ID: "WG0084", Text: `unsupported trace exporters are ignored`,
+		Meaning: "`OTEL_TRACES_EXPORTER` lists other exporters besides `otlp`. Traces are exported with OTLP only.",
+		Remedy:  `No action needed. Remove the other exporters to silence the warning.`,
 	},
 	{
 		ID: "WG0101", Text: `registry row was gone, registering again`,

@@ -23,6 +23,10 @@ func (n *Node) startAuth() *auth.Verifier {
 	for _, warning := range verifier.Warnings() {
 		n.logger.Warn("authentication is not set up well", zap.String("code", "WG0042"), zap.String("cause", warning))
 	}
+	if claims := verifier.UncheckedClaims(); len(claims) > 0 {
+		n.logger.Warn("tokens issued for other applications may be accepted; set --jwt-issuer and --jwt-audience", zap.String("code", "WG0047"),
+			zap.Strings("unchecked_claims", claims))
+	}
 	keys := n.parts.start("token keys", verifier.Run)
 	n.parts.undo("token keys", keys.stop)
 	n.verifier = verifier

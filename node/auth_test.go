@@ -77,6 +77,15 @@ func TestABrokerIsReadyOnceItHasKeysForTokens(t *testing.T) {
 	require.True(t, ready(), "the last keys stay")
 }
 
+func TestJWKSWithoutIssuerAndAudienceWarnsAtStartup(t *testing.T) {
+	t.Parallel()
+	issuer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"keys":[]}`) }))
+	defer issuer.Close()
+	m := startCluster(t, pgtest.New(t).URL, 1, "JWT_ENABLED=true", "JWT_ALGORITHM=RS256", "JWT_JWKS_URL="+issuer.URL)[0]
+	m.log.await(t, "WG0047")
+	require.Contains(t, m.log.String(), `"unchecked_claims":["iss","aud"]`)
+}
+
 func TestABrokerSaysOnceThatAuthenticationIsOff(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t).URL

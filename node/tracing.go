@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -35,6 +36,9 @@ func (n *Node) startTracing(ctx context.Context) {
 	}
 	if protocol == "" {
 		return
+	}
+	if ignored := slices.DeleteFunc(traceExporters(os.Getenv), func(name string) bool { return name == "otlp" }); len(ignored) > 0 {
+		n.logger.Warn("unsupported trace exporters are ignored", zap.String("code", "WG0084"), zap.Strings("exporters", ignored))
 	}
 	// By itself the SDK prints as text what is wrong with its settings, and whatever a collector refuses.
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(n.reportTracing()))
@@ -95,16 +99,16 @@ func traceProtocol(getenv func(string) string) (protocol, refusal string) {
 	if value("OTEL_SDK_DISABLED") == "true" {
 		return "", ""
 	}
-	switch exporter := value("OTEL_TRACES_EXPORTER"); exporter {
-	case "otlp":
-	case "none":
+	switch exporters := traceExporters(getenv); {
+	case slices.Contains(exporters, "none"):
 		return "", ""
-	case "":
+	case slices.Contains(exporters, "otlp"):
+	case len(exporters) == 0:
 		if value("OTEL_EXPORTER_OTLP_ENDPOINT") == "" && value("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") == "" {
 			return "", ""
 		}
 	default:
-		return "", "OTEL_TRACES_EXPORTER=" + exporter
+		return "", "OTEL_TRACES_EXPORTER=" + strings.Join(exporters, ",")
 	}
 	for _, name := range []string{"OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"} {
 		switch protocol := value(name); protocol {
@@ -116,6 +120,11 @@ func traceProtocol(getenv func(string) string) (protocol, refusal string) {
 		}
 	}
 	return protocolHTTP, ""
+}
+
+// traceExporters returns the lower-case entries of the comma-separated OTEL_TRACES_EXPORTER.
+func traceExporters(getenv func(string) string) []string {
+	return strings.Fields(strings.ReplaceAll(strings.ToLower(getenv("OTEL_TRACES_EXPORTER")), ",", " "))
 }
 
 // spanExporter logs the first failure of a row, and its end. The SDK would log each one.

@@ -31,6 +31,9 @@ func TestTracesAreOffUnlessTheVariablesAskForThem(t *testing.T) {
 			map[string]string{endpoint: "http://c:4317", "OTEL_EXPORTER_OTLP_PROTOCOL": "grpc", "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL": "http/protobuf"},
 			"http/protobuf", "",
 		},
+		{"a list with otlp", map[string]string{"OTEL_TRACES_EXPORTER": "console, OTLP,"}, "http/protobuf", ""},
+		{"a list with none", map[string]string{"OTEL_TRACES_EXPORTER": "otlp,none"}, "", ""},
+		{"a list without otlp", map[string]string{"OTEL_TRACES_EXPORTER": "console, zipkin"}, "", "OTEL_TRACES_EXPORTER=console,zipkin"},
 		{"another exporter", map[string]string{"OTEL_TRACES_EXPORTER": "zipkin"}, "", "OTEL_TRACES_EXPORTER=zipkin"},
 		{
 			"another protocol",
