@@ -41,7 +41,7 @@ func (f *JWTFlags) apply(config *node.Config, errs *[]error) {
 		if text != "" && strings.Trim(text, "0123456789") == "" {
 			text += unit
 		}
-		d, err := time.ParseDuration(text)
+		d, err := readDuration(text)
 		if err != nil {
 			*errs = append(*errs, &node.ConfigError{Flag: flag, Value: text, Cause: "must be a duration such as 30s, or a number"})
 			return
