@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/segment"
 	"waggle/pg"
 )
 
@@ -30,6 +31,7 @@ type DeadLetter struct {
 	RetryCount    int
 	// Payload is JSON as it was pushed; null where it is encrypted and cannot be opened here.
 	Payload     []byte
+	Metadata    segment.Metadata
 	IsEncrypted bool
 	ProducerSub string
 	FailedAt    time.Time
@@ -52,7 +54,7 @@ func (r *Reader) DeadLetters(ctx context.Context, tenant uuid.UUID, filter DeadL
 	if err != nil {
 		return nil, failed("list dead letters", err)
 	}
-	r.openLetters(rows)
+	metadata := r.openLetters(rows)
 	letters := make([]DeadLetter, len(rows))
 	for i := range rows {
 		row := &rows[i]
@@ -64,7 +66,8 @@ func (r *Reader) DeadLetters(ctx context.Context, tenant uuid.UUID, filter DeadL
 			ID: row.ID, TransactionID: row.TransactionID, PartitionID: r.ids.Partition(row.PartitionID),
 			Queue: row.Queue, Partition: row.Partition, Group: row.Group,
 			Error: strings.ToValidUTF8(string(row.Error), "\ufffd"), RetryCount: int(row.RetryCount),
-			Payload: row.Payload, IsEncrypted: row.Sealed, ProducerSub: row.ProducerSub, FailedAt: row.FailedAt, PushedAt: pushed,
+			Metadata: metadata[i],
+			Payload:  row.Payload, IsEncrypted: row.Sealed, ProducerSub: row.ProducerSub, FailedAt: row.FailedAt, PushedAt: pushed,
 		}
 	}
 	return letters, nil

@@ -78,6 +78,8 @@ type DeliveryPartition struct {
 	NewestAt Moment `json:"newestAt"`
 	// Lease is nil unless a live one is there: until it ends the group is given nothing else of the partition.
 	Lease *DeliveryLease `json:"lease"`
+	// RetryAt is set while a retry delay withholds the partition from the group.
+	RetryAt *Moment `json:"retryAt,omitempty"`
 	// Deliveries counts how often what comes next was handed out, Retries the failures that were charged for it.
 	Deliveries int `json:"deliveries"`
 	Retries    int `json:"retries"`
@@ -199,7 +201,9 @@ func (d *Delivery) add(ids *wireid.Codec, p *pg.DeliveryPartition) {
 		Partition: p.Name, PartitionID: ids.Partition(p.ID), Next: p.Next, End: p.End, Start: p.Start,
 		OldestAt: moment(p.Oldest), NewestAt: moment(p.Newest), Deliveries: p.Attempt, Retries: p.Retry, Given: p.Given,
 	}
-	if p.Lease != nil {
+	if p.Lease != nil && *p.Lease == uuid.Nil {
+		at.RetryAt = new(moment(p.LeaseExpires))
+	} else if p.Lease != nil {
 		at.Lease = &DeliveryLease{ID: *p.Lease, ExpiresAt: moment(p.LeaseExpires), To: p.LeasedTo}
 	}
 	d.Partitions = append(d.Partitions, at)

@@ -137,7 +137,7 @@ func (r *Reader) readAt(ctx context.Context, m *Message, at *place, offset int64
 		return offset, fmt.Errorf("%w: %w", ErrUndecodable, err)
 	}
 	head := headOf(opened.Record(0), &stored, offset, at.PartitionID)
-	if id != nil && head.ID != *id {
+	if opened.Removed(0) || id != nil && head.ID != *id {
 		return -1, nil
 	}
 	m.MessageHead = head
@@ -152,13 +152,13 @@ func (m *Message) bury(letter *pg.BuriedMessage) {
 
 // exhume fills in the message from its dead letter: the log has it no longer.
 func (r *Reader) exhume(m *Message, at *place, letter *pg.BuriedMessage) {
-	payload, err := r.openBuried(at.PartitionID, letter)
+	metadata, payload, err := r.openBuried(at.PartitionID, letter)
 	if err != nil {
 		payload = nil // what is known of the message is shown all the same
 	}
 	m.MessageHead = MessageHead{
 		ID: letter.MessageID, TransactionID: letter.TransactionID, ProducerSub: letter.ProducerSub, CreatedAt: letter.PushedAt,
-		Payload: payload, Encrypted: letter.Sealed,
+		Payload: payload, Metadata: metadata, Encrypted: letter.Sealed,
 	}
 	if place, ok := wireid.ParseMessage(letter.MessageID); ok && place.Partition == at.PartitionID && place.Offset == letter.Offset {
 		m.CreatedAt = time.UnixMilli(place.Millis)

@@ -59,6 +59,7 @@ type MessageHead struct {
 	// Payload is JSON as it was pushed, nil where it cannot be read.
 	Payload   []byte
 	Encrypted bool
+	Metadata  segment.Metadata
 }
 
 // MessageOrigin names where a message lies.
@@ -217,7 +218,7 @@ func (r *Reader) show(ctx context.Context, tenant uuid.UUID, found picks, known 
 			place := places[found.segments[i].Partition]
 			if s := &stored[i-first]; place != nil && s.Body != nil { // else deleted meanwhile
 				for _, m := range r.showSegment(place, s, known[place.PartitionID], found.messages[:n]) {
-					if shown += len(m.Payload); shown > maxMessageBytes && len(out) > 0 {
+					if shown += len(m.Payload) + len(m.Metadata); shown > maxMessageBytes && len(out) > 0 {
 						break
 					}
 					out = append(out, m)
@@ -308,6 +309,7 @@ func hashAt(s *pg.Segment, i int) string {
 func headOf(record segment.Record, s *pg.Segment, offset, partition int64) MessageHead {
 	head := MessageHead{
 		ID: record.ID, TraceID: record.TraceID, ProducerSub: record.ProducerSub, CreatedAt: s.CreatedAt, Payload: record.Payload,
+		Metadata: slices.Clone(record.Metadata),
 	}
 	if head.ID == uuid.Nil {
 		head.ID, _ = wireid.Message(s.CreatedAt, offset, partition) // the zero id for a place that none can name

@@ -28,16 +28,16 @@ func (r *Reader) openRecord(queue, partition int64, s *pg.Segment, i int) (segme
 	return segment.OpenOne(s.Format, s.Count, s.Body, i, r.keys.Segment(queue, partition))
 }
 
-// openLetter returns the payload of a dead letter as it was pushed.
-func (r *Reader) openLetter(l *pg.ListedDeadLetter) ([]byte, error) {
+// openLetter returns the metadata and payload of a dead letter.
+func (r *Reader) openLetter(l *pg.ListedDeadLetter) (segment.Metadata, []byte, error) {
 	if !l.Sealed {
-		return l.Payload, nil
+		return segment.DecodeLetter(l.Payload, nil)
 	}
-	return segment.OpenPayload(l.Payload, r.keys.DeadLetter(l.QueueID, l.PartitionID, l.Offset, l.Group))
+	return segment.DecodeLetter(l.Payload, r.keys.DeadLetter(l.QueueID, l.PartitionID, l.Offset, l.Group))
 }
 
 // openBuried is openLetter for a dead letter that was looked up by its message.
-func (r *Reader) openBuried(partition int64, l *pg.BuriedMessage) ([]byte, error) {
+func (r *Reader) openBuried(partition int64, l *pg.BuriedMessage) (segment.Metadata, []byte, error) {
 	return r.openLetter(&pg.ListedDeadLetter{
 		Payload: l.Payload, Sealed: l.Sealed, QueueID: l.QueueID, PartitionID: partition, Offset: l.Offset, Group: l.Group,
 	})
@@ -45,20 +45,23 @@ func (r *Reader) openBuried(partition int64, l *pg.BuriedMessage) ([]byte, error
 
 var closedPayload = []byte("null")
 
-// openLetters opens a page of dead letters in place. One that does not open is listed all the same, without its payload:
+// openLetters opens a page of dead letters in place and returns their metadata.
+// One that does not open is listed all the same, without its payload:
 // a lost key must not hide what else there is, nor the letter itself from whoever wants to delete it.
-func (r *Reader) openLetters(letters []pg.ListedDeadLetter) {
+func (r *Reader) openLetters(letters []pg.ListedDeadLetter) []segment.Metadata {
+	all := make([]segment.Metadata, len(letters))
 	var failed error
 	closed := 0
 	for i := range letters {
 		l := &letters[i]
-		payload, err := r.openLetter(l)
+		metadata, payload, err := r.openLetter(l)
 		if err != nil {
 			closed, failed, payload = closed+1, err, closedPayload
 		}
-		l.Payload = payload
+		all[i], l.Payload = metadata, payload
 	}
 	if closed > 0 && r.logger != nil {
 		r.logger.Warn("dead letters listed without their payloads: they do not open", zap.String("code", "WG0034"), zap.Int("letters", closed), zap.Error(failed))
 	}
+	return all
 }

@@ -94,7 +94,7 @@ func (s *ackSet) mayAck(c pg.Cursor) bool {
 func (s *ackSet) resolved(items []AckItem, offsets []int64) []resolved {
 	list := make([]resolved, len(offsets))
 	for k, i := range s.indexes {
-		list[k] = resolved{offset: offsets[k], status: items[i].Status, err: items[i].Error}
+		list[k] = resolved{offset: offsets[k], status: items[i].Status, err: items[i].Error, delay: items[i].Delay}
 	}
 	return list
 }
@@ -273,10 +273,7 @@ func (b *Broker) finishSlow(s *ackSet, cursor pg.Cursor, d decision, results []A
 	for k, i := range s.indexes {
 		results[i] = d.results[k]
 	}
-	if d.bury >= 0 {
-		b.metrics.deadLetters.Inc()
-		s.queue.activity.letters.Add(1)
-	}
+	b.countDecision(s.queue, &d)
 	b.conflated(s.queue, stateOf(cursor), d)
 	if d.release {
 		b.leases.end(cursor.Lease, cursor.ID)
@@ -359,7 +356,7 @@ func (b *Broker) ackUnderLock(ctx context.Context, s *ackSet, group string,
 		if err != nil {
 			return err
 		}
-		d = decideAck(state, list, s.queue.options.RetryLimit, s.queue.options.keepsLetters())
+		d = s.queue.options.decide(state, list)
 		if d.bury >= 0 {
 			if err := b.bury(ctx, tx, s, group, &d); err != nil {
 				return err
@@ -368,7 +365,10 @@ func (b *Broker) ackUnderLock(ctx context.Context, s *ackSet, group string,
 		if d.committed == state.committed && !d.release && d.retry == state.retry {
 			return nil
 		}
-		return tx.Write(d.committed, d.release, d.retry)
+		if err := tx.Write(d.committed, d.release, d.retry); err != nil || d.delay == 0 {
+			return err
+		}
+		return tx.Withhold(d.delay)
 	})
 	return d, cursor, err
 }
@@ -413,7 +413,7 @@ func (b *Broker) letterOf(s *ackSet, group string, d *decision, retry int, store
 		TransactionID: storableText(m.TransactionID), ProducerSub: storableText(m.ProducerSub), Payload: m.Payload,
 		Error: d.cause, RetryCount: retry, PushedAt: stored.CreatedAt,
 	}
-	if err := b.letterPayload(s.queue, letter, segment.IsSealed(stored.Body)); err != nil {
+	if err := b.letterPayload(s.queue, letter, m.Metadata, segment.IsSealed(stored.Body)); err != nil {
 		return nil, err
 	}
 	return letter, nil

@@ -156,7 +156,7 @@ func newFastAck(s *ackSet, cursor pg.Cursor, offsets []int64) *fastAck {
 	}
 	return &fastAck{
 		set: s, cursor: cursor, offsets: offsets,
-		job: ackJob{ack: pg.Ack{Cursor: cursor.ID, Lease: s.lease, Upto: upto}},
+		job: ackJob{ack: pg.Ack{Cursor: cursor.ID, Lease: s.lease, Upto: upto, ResetRetry: s.queue.options.RetryBackoffMs > 0}},
 	}
 }
 

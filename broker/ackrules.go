@@ -1,6 +1,9 @@
 package broker
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // The ack rules, without any IO: the path through memory and the path through the
 // database both end here.
@@ -24,6 +27,8 @@ type cursorState struct {
 	retry     int
 	// conflates says that the group is given only the newest record, which is at batchEnd while live.
 	conflates bool
+	// countsPerMessage restarts the retry count whenever the cursor advances.
+	countsPerMessage bool
 }
 
 // resolved is an acked message whose place is known, or not: offset -1 is not found, at or below committed is late.
@@ -31,6 +36,7 @@ type resolved struct {
 	offset int64
 	status AckStatus
 	err    string
+	delay  *time.Duration
 }
 
 // decision is what an ack set does to its cursor.
@@ -43,7 +49,10 @@ type decision struct {
 	cause string
 	// signalled tells that records after committed come again.
 	signalled bool
-	results   []AckResult
+	// delay withholds the partition from the group. backOff asks for the queue's computed delay.
+	delay   time.Duration
+	backOff bool
+	results []AckResult
 }
 
 // decideAck applies a set of acks to a cursor. deadLetters says that the queue keeps what runs out of retries.
@@ -73,6 +82,9 @@ func decideAck(c cursorState, items []resolved, retryLimit int, deadLetters bool
 			d.committed = item.offset
 		}
 	}
+	if c.countsPerMessage && d.committed > c.committed {
+		d.retry = 0
+	}
 	switch {
 	case signal >= 0 && c.live:
 		d.signalled, d.release = true, true
@@ -91,9 +103,11 @@ func decideAck(c cursorState, items []resolved, retryLimit int, deadLetters bool
 func (d *decision) applySignal(signal int64, worst AckStatus, items []resolved, retryLimit int, deadLetters bool) {
 	switch {
 	case worst == AckRetry:
+		d.scheduleRetry(signal, worst, items)
 		return
 	case worst == AckFailed && d.retry < retryLimit:
 		d.retry++
+		d.scheduleRetry(signal, worst, items)
 		return
 	case worst == AckDLQ || deadLetters:
 		d.bury = signal

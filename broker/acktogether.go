@@ -64,7 +64,7 @@ func (b *Broker) ackChunk(ctx context.Context, group string, sets []*ackSet, ite
 		case seen.offsets == nil:
 			rest = append(rest, s)
 		default:
-			d := decideAck(stateOf(seen.cursor), s.resolved(items, seen.offsets), s.queue.options.RetryLimit, s.queue.options.keepsLetters())
+			d := s.queue.options.decide(stateOf(seen.cursor), s.resolved(items, seen.offsets))
 			joint = append(joint, &jointAck{set: s, seen: seen, decision: d})
 			work.Cursors = append(work.Cursors, pg.CursorName{Queue: s.queue.id, Partition: s.partition.id, Group: group})
 		}
@@ -127,9 +127,7 @@ func decideTogether(tx *pg.BundleTx, joint []*jointAck) {
 		if j.letter != nil {
 			tx.Bury(*j.letter)
 		}
-		if d.committed != now.Committed || d.release || d.retry != now.Retry {
-			tx.Move(i, d.committed, d.release, d.retry)
-		}
+		d.move(tx, i)
 	}
 }
 

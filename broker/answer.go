@@ -36,6 +36,9 @@ func (a *PopAnswer) Release() {
 // nil when retention had emptied everything that was claimed.
 func (b *Broker) answer(ctx context.Context, outcome popOutcome) (*PopAnswer, error) {
 	job := outcome.job
+	if err := b.limitDeliveries(ctx, job, outcome.claims); err != nil {
+		return nil, err
+	}
 	req := job.call.req
 	out := &PopAnswer{
 		Group: req.Group, Conflation: job.newestOnly, ConflationConflict: req.conflicts(job.newestOnly), Autopilot: job.piloted,
@@ -121,7 +124,7 @@ func (j *claimJob) holds(i int, c *pg.Claiming) heldPart {
 func (part *PopPart) size() int64 {
 	n := int64(0)
 	for i := range part.Messages {
-		n += int64(len(part.Messages[i].Payload))
+		n += int64(part.Messages[i].size())
 	}
 	return n
 }
@@ -130,6 +133,9 @@ func (part *PopPart) size() int64 {
 func (part *PopPart) take(s *tail.Entry, c *pg.Claiming, hold *heldPart, partition int64) error {
 	for at := max(s.Base, c.First); at < s.End() && at <= c.Last; at++ {
 		i := int(at - s.Base)
+		if s.Segment.Removed(i) {
+			continue
+		}
 		m, err := messageAt(s.Segment, i, s.CreatedAt, at, partition)
 		if err != nil {
 			return err
@@ -240,7 +246,9 @@ func (b *Broker) giveBackClaims(j *claimJob, claims []pg.Claiming) {
 			parts = append(parts, j.holds(i, c))
 		}
 	}
-	b.giveBack(j.claims[0].Lease, parts)
+	if len(parts) > 0 {
+		b.giveBack(j.claims[0].Lease, parts)
+	}
 }
 
 const (
@@ -279,9 +287,14 @@ func (b *Broker) giveBack(lease uuid.UUID, parts []heldPart) {
 			return
 		}
 		for _, p := range parts {
-			b.leases.end(lease, p.cursor)
-			b.watch.released(p.queue, p.partition, p.group, p.generation, p.low, true)
-			b.hints.Wake(p.queue.tenant, p.queue.name, p.partition.name)
+			b.returned(lease, p)
 		}
 	})
+}
+
+// returned offers a partition to other pops after its claim was undone.
+func (b *Broker) returned(lease uuid.UUID, p heldPart) {
+	b.leases.end(lease, p.cursor)
+	b.watch.released(p.queue, p.partition, p.group, p.generation, p.low, true)
+	b.hints.Wake(p.queue.tenant, p.queue.name, p.partition.name)
 }

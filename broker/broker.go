@@ -64,6 +64,8 @@ type Config struct {
 	Tracer trace.Tracer
 	// WakeTraced takes the place of Hints.Wake where a traced push led to the wake. Nil leaves Hints.Wake in place.
 	WakeTraced func(tenant uuid.UUID, queue, partition string, push TracedPush)
+	// QueueDefaults are the options of new queues. It may be nil.
+	QueueDefaults *QueueDefaults
 }
 
 const (

@@ -33,6 +33,8 @@ type bundle struct {
 	holding  map[leasedPlace][]uuid.UUID
 	// dropDuplicates leaves out what is stored already, instead of giving the bundle up.
 	dropDuplicates bool
+	// route, if set, fills pushes before each attempt.
+	route func(context.Context) error
 	// also runs under all locks, before the commit.
 	also func(ctx context.Context, tx *pg.BundleTx) error
 
@@ -206,6 +208,11 @@ func (u *bundle) bodyOf(p *part, s *segment.Builder) ([]byte, error) {
 // build finds or makes queues and partitions, has the lanes compare, and fills segments with what is new.
 func (u *bundle) build(ctx context.Context) error {
 	u.parts = nil
+	if u.route != nil {
+		if err := u.route(ctx); err != nil {
+			return err
+		}
+	}
 	if len(u.pushes) == 0 {
 		return nil
 	}
@@ -226,6 +233,9 @@ func (u *bundle) build(ctx context.Context) error {
 		return err
 	}
 	for _, g := range ready {
+		if !g.requires.metBy(g.queue) {
+			return errAgain
+		}
 		p := &part{queue: g.queue, partition: g.partition, groups: []*pushGroup{g}, known: g.check.known, epoch: g.check.epoch}
 		known := u.learned[p.partition.id]
 		if known != nil && p.known >= 0 {

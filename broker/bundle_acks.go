@@ -190,7 +190,7 @@ func (s *bundleSet) decide(ctx context.Context, u *bundle, tx *pg.BundleTx, at i
 			return err
 		}
 	}
-	s.decision = decideAck(stateOf(s.cursor), list, s.queue.options.RetryLimit, s.queue.options.keepsLetters())
+	s.decision = s.queue.options.decide(stateOf(s.cursor), list)
 	for _, r := range s.decision.results {
 		switch {
 		case r.Success:
@@ -211,9 +211,7 @@ func (s *bundleSet) write(ctx context.Context, b *Broker, tx *pg.BundleTx, at in
 			return err
 		}
 	}
-	if d.committed != s.cursor.Committed || d.release || d.retry != s.cursor.Retry {
-		tx.Move(at, d.committed, d.release, d.retry)
-	}
+	d.move(tx, at)
 	return nil
 }
 
@@ -221,10 +219,7 @@ func (s *bundleSet) write(ctx context.Context, b *Broker, tx *pg.BundleTx, at in
 func (s *bundleSet) publish(b *Broker) {
 	d := &s.decision
 	b.touched.add(s.partition.id)
-	if d.bury >= 0 {
-		b.metrics.deadLetters.Inc()
-		s.queue.activity.letters.Add(1)
-	}
+	b.countDecision(s.queue, d)
 	b.conflated(s.queue, stateOf(s.cursor), *d)
 	if !d.release {
 		b.leases.advance(s.cursor.Lease, s.cursor.ID, d.committed)

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -27,7 +28,7 @@ func (b *Broker) Configure(ctx context.Context, req ConfigureRequest) (Configure
 	fresh := newQueue(key)
 	fresh.Namespace, fresh.Task = "", ""
 	var ignored []string
-	row, err := b.db.Configure(ctx, fresh, func(stored pg.Queue, created bool) (pg.Queue, error) {
+	row, err := b.db.ConfigureWith(ctx, fresh, func(tx pg.ConfigureTx, stored pg.Queue, created bool) (pg.Queue, error) {
 		if req.IfVersion != 0 && (created || stored.Version != req.IfVersion) {
 			return stored, ErrVersionConflict
 		}
@@ -40,9 +41,13 @@ func (b *Broker) Configure(ctx context.Context, req ConfigureRequest) (Configure
 		if req.Task != nil {
 			stored.Task = storableText(*req.Task)
 		}
+		before := stored.Options
 		var err error
-		stored.Options, ignored, err = mergeOptions(stored.Options, created, req.Replace, req.Options)
-		return stored, err
+		stored.Options, ignored, err = mergeOptions(stored.Options, created, req.Replace, b.config.QueueDefaults.optionsFor(&req, created))
+		if err != nil {
+			return stored, err
+		}
+		return stored, checkKeyPartitions(ctx, tx, before, stored.Options)
 	})
 	if err != nil {
 		return ConfigureAnswer{}, unreachable(err)
@@ -77,7 +82,14 @@ func (b *Broker) admitOptions(ctx context.Context, sent map[string]any) error {
 	if len(refused.Brokers) > 0 {
 		return refused
 	}
-	return nil
+	if !slices.Contains(options, "deliveryLimit") {
+		return nil
+	}
+	version, err := b.db.SchemaVersion(ctx)
+	if err == nil && version < optionSince["deliveryLimit"] {
+		return ErrNotFinalized
+	}
+	return err
 }
 
 // admitConfigured counts a queue that a configure is about to make.

@@ -43,7 +43,7 @@ const (
 // dispatch gives the set's ready entries to its parked pops, oldest first. It returns the jobs, to be sent once mu is
 // released.
 func (w *watch) dispatch(s *readySet) []*claimJob {
-	if s.gone || w.full() || s.ready.Len()+s.suspects.Len() == 0 {
+	if s.gone || s.queue.options.Paused || w.full() || s.ready.Len()+s.suspects.Len() == 0 {
 		return nil
 	}
 	jobs := w.dispatchPinned(s)
@@ -334,6 +334,9 @@ func (w *watch) passOn(acks []*ackJob) (jobs []*claimJob) {
 }
 
 func (w *watch) oldest(s *readySet, p *partition, added int) *popCall {
+	if s.queue.options.Paused {
+		return nil
+	}
 	for _, l := range []*list.List{s.pinned[p.name], s.parked} {
 		if l == nil || l == s.parked && s.isFresh() {
 			continue

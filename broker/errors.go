@@ -9,6 +9,9 @@ import (
 // ErrVersionConflict says that a configure named a version of the options which is not the stored one.
 var ErrVersionConflict = errors.New("ifVersion does not match the current version of the queue options")
 
+// ErrNotFinalized refuses an option whose state the database cannot hold yet.
+var ErrNotFinalized = errors.New("deliveryLimit needs a finalized database: run `waggle migrate finalize`")
+
 // OptionNotKnownError refuses options that a live broker does not know: it would do something else with the data.
 type OptionNotKnownError struct {
 	Options []string

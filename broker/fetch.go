@@ -139,7 +139,7 @@ func enough(answers []Fetched, bytes int) bool {
 			return true
 		}
 		for k := range answers[i].Records {
-			bytes -= len(answers[i].Records[k].Payload)
+			bytes -= answers[i].Records[k].size()
 		}
 	}
 	return bytes <= 0
@@ -234,18 +234,21 @@ func (b *Broker) fetchPartition(ctx context.Context, p *partition, segments []pg
 		segments = segments[n:]
 		for _, s := range read {
 			for at := max(s.Base, entry.Offset); at < s.End(); at++ {
+				if s.Segment.Removed(int(at - s.Base)) {
+					continue
+				}
 				m, err := messageAt(s.Segment, int(at-s.Base), s.CreatedAt, at, p.id)
 				if err != nil {
 					return err
 				}
-				if n := len(answer.Records); n == fetchRecords || n > 0 && taken+len(m.Payload) > room {
+				if n := len(answer.Records); n == fetchRecords || n > 0 && taken+m.size() > room {
 					return nil
 				}
 				if answer.High = max(answer.High, at+1); entry.MaxBytes < segment.MaxBytes {
 					m.detach() // a few records would keep all of the segment in memory
 				}
-				taken += len(m.Payload)
-				*left -= len(m.Payload)
+				taken += m.size()
+				*left -= m.size()
 				answer.Records = append(answer.Records, FetchedRecord{Offset: at, Message: m})
 			}
 		}

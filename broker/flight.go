@@ -81,7 +81,8 @@ func (f *flight) prepare() {
 			continue
 		}
 		p.partition.fresh = false
-		if p.answerChecks(f.l); len(p.groups) == 0 {
+		p.answerChecks(f.l)
+		if p.dropMisrouted(); len(p.groups) == 0 {
 			continue
 		}
 		if !p.build(f.l) {

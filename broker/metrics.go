@@ -27,6 +27,9 @@ type metrics struct {
 	acks         counters
 	transactions counters
 	deadLetters  prometheus.Counter
+	retryDelays  prometheus.Counter
+	isolated     prometheus.Counter
+	poisoned     prometheus.Counter
 	givenBack    prometheus.Counter
 	rechecks     prometheus.Counter
 	wakes        counters
@@ -81,6 +84,9 @@ func newMetrics(registerer prometheus.Registerer, b *Broker) *metrics {
 		transactions: family("transactions_total", "Transactions by outcome.", "result", "committed", "rolled_back", "failed"),
 		acks:         family("acks_total", "Acknowledged messages by result.", "result", "success", "failed"),
 		deadLetters:  counter("dead_letters_total", "Messages dead-lettered."),
+		retryDelays:  counter("retry_delays_total", "Acks that withheld a partition for a retry delay."),
+		isolated:     counter("isolated_deliveries_total", "Messages redelivered alone after a lease expired."),
+		poisoned:     counter("poison_messages_total", "Messages dead-lettered at the delivery limit."),
 		givenBack:    counter("leases_given_back_total", "Leases released because the client disconnected before the response started."),
 		rechecks:     counter("rechecks_total", "Database polls for waiting and empty pops."),
 		wakes:        family("wakes_total", "Notifications from peer brokers that matched a local ready set.", "scope", "queue", "partition"),

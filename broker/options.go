@@ -35,18 +35,34 @@ type Options struct {
 	RetentionSinkHoldMaxSeconds int    `json:"retentionSinkHoldMaxSeconds"`
 	// DeadLetterRetentionSeconds is how long dead letters of the queue are kept, 0 for as long as the brokers' setting says.
 	DeadLetterRetentionSeconds int `json:"deadLetterRetentionSeconds,omitempty"`
+	// KeyPartitions is the number of partitions that message keys are hashed to.
+	KeyPartitions int `json:"keyPartitions"`
+	// RetryBackoffMs is the delay after a message's first failure, 0 for none. It doubles up to RetryBackoffMaxMs.
+	RetryBackoffMs    int `json:"retryBackoffMs"`
+	RetryBackoffMaxMs int `json:"retryBackoffMaxMs"`
+	// DeliveryLimit dead-letters a message whose lease keeps expiring, 0 for never.
+	DeliveryLimit int `json:"deliveryLimit"`
+	// Paused keeps all pops empty.
+	Paused bool `json:"paused"`
 	// EverEncrypted says that the log may hold sealed segments whatever EncryptionEnabled says now. It is no option: it is
 	// written when encryption is first switched on, and never taken away.
 	EverEncrypted bool `json:"-"`
+	// keyed is set before the first message is routed by key.
+	keyed bool
 }
 
 // everEncrypted is where the stored document keeps EverEncrypted.
 const everEncrypted = "everEncrypted"
 
+// keyedMarker is where the stored document keeps keyed.
+const keyedMarker = "keyed"
+
+const maxKeyPartitions = 4096
+
 // defaultOptions are those of a queue that nobody configured.
 var defaultOptions = Options{
 	LeaseTime: 60, RetryLimit: 3, RetryDelay: 1000, TTL: 3600, DeadLetterQueue: true, DLQAfterMaxRetries: true,
-	DedupWindowSeconds: 3600, RetentionSinkHoldMaxSeconds: 604800,
+	DedupWindowSeconds: 3600, RetentionSinkHoldMaxSeconds: 604800, KeyPartitions: 16, RetryBackoffMaxMs: 300_000,
 }
 
 // configuredLeaseTime is what configure writes when the caller names none; a queue made by a push has 60.
@@ -58,10 +74,12 @@ const maxMinPopWait = 60000
 func parseOptions(document []byte) (Options, error) {
 	stored := struct {
 		Options
-		Ever bool `json:"everEncrypted"`
+		Ever  bool `json:"everEncrypted"`
+		Keyed bool `json:"keyed"`
 	}{Options: defaultOptions}
 	err := json.Unmarshal(document, &stored)
-	stored.EverEncrypted = stored.Ever
+	stored.EverEncrypted, stored.keyed = stored.Ever, stored.Keyed
+	stored.KeyPartitions = min(max(stored.KeyPartitions, 1), maxKeyPartitions)
 	if err != nil {
 		return stored.Options, fmt.Errorf("read queue options: %w", err)
 	}
@@ -104,19 +122,27 @@ var optionRules = map[string]func(any) (any, bool){
 	"retentionSinkHold":           matching(sinkHold),
 	"retentionSinkHoldMaxSeconds": wholeNumber(60, 31536000),
 	"deadLetterRetentionSeconds":  wholeNumber(0, math.MaxInt32),
+	"keyPartitions":               wholeNumber(1, maxKeyPartitions),
+	"retryBackoffMs":              wholeNumber(0, MaxRetryDelay.Milliseconds()),
+	"retryBackoffMaxMs":           wholeNumber(1, MaxRetryDelay.Milliseconds()),
+	"deliveryLimit":               wholeNumber(0, math.MaxInt32),
+	"paused":                      boolean,
 }
 
 // optionSince says of options that came after the first release, and change what happens to data, which step of the schema
 // the builds know that know the option. One that does not would do something else with the data.
 var optionSince = map[string]int{
 	"deadLetterRetentionSeconds": 10,
+	"retryBackoffMs":             12,
+	"deliveryLimit":              12,
+	"paused":                     12,
 }
 
 // youngest returns those of the sent options that not every release knows, and the step that their builds know.
 func youngest(sent map[string]any) (options []string, step int) {
 	for key, value := range sent {
 		since := optionSince[key]
-		if n, isNumber := integer(value); since == 0 || value == nil || isNumber && n == 0 {
+		if n, isNumber := integer(value); since == 0 || value == nil || value == false || isNumber && n == 0 {
 			continue // back to what builds do that do not know it
 		}
 		options, step = append(options, key), max(step, since)
@@ -179,7 +205,7 @@ func mergeOptions(stored []byte, created, replace bool, sent map[string]any) (do
 	}
 	wasEncrypted := merged["encryptionEnabled"] == true
 	if replace {
-		maps.DeleteFunc(merged, func(key string, _ any) bool { return optionRules[key] != nil })
+		maps.DeleteFunc(merged, func(key string, _ any) bool { return optionRules[key] != nil && key != "keyPartitions" })
 	}
 	if created || replace {
 		merged["leaseTime"] = configuredLeaseTime

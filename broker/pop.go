@@ -44,7 +44,7 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, er
 		}
 		answer, err = b.popOnce(ctx, &req, arrived, deadline)
 		switch {
-		case errors.Is(err, errAppeared):
+		case errors.Is(err, errAppeared), errors.Is(err, errOnlyPoison):
 			beginnings--
 			continue
 		case errors.Is(err, errGone) && req.Discovery && req.Wait: // somebody deletes queues of the namespace

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -42,7 +43,8 @@ type pushGroup struct {
 	// span is that of the request, nil if it is not traced.
 	span trace.Span
 	// cause is set when the group has failed.
-	cause fault.Cause
+	cause    fault.Cause
+	requires requirements
 }
 
 // pushRecord is one message on its way into the log. Followers are further items with the same transaction id.
@@ -116,7 +118,17 @@ func (b *Broker) Push(ctx context.Context, tenant uuid.UUID, producerSub string,
 		return results
 	}
 	defer leave()
-	groups := groupItems(items, results, producerSub)
+	if hasMetadata(items) {
+		b.pushRouted(ctx, tenant, producerSub, items, results, maxPlacings)
+	} else {
+		b.store(ctx, tenant, groupItems(items, results, producerSub))
+	}
+	b.metrics.pushed(results)
+	return results
+}
+
+// store sends the groups to their lanes and waits for the results.
+func (b *Broker) store(ctx context.Context, tenant uuid.UUID, groups []*namedGroup) {
 	ready := b.resolveCached(tenant, groups)
 	if ready == nil {
 		setup, cancel := context.WithTimeout(b.ctx, dbTimeout)
@@ -137,8 +149,6 @@ func (b *Broker) Push(ctx context.Context, tenant uuid.UUID, producerSub string,
 	for _, g := range ready {
 		g.queue.activity.pushed(len(g.records))
 	}
-	b.metrics.pushed(results)
-	return results
 }
 
 func refuseAll(items []PushItem, results []PushResult) {
@@ -189,7 +199,7 @@ const recordOverhead = 16
 func bytesOf(items []PushItem) int {
 	n := 0
 	for i := range items {
-		n += len(items[i].Payload) + len(items[i].TransactionID) + recordOverhead
+		n += len(items[i].Payload) + len(items[i].Metadata) + len(items[i].TransactionID) + recordOverhead
 	}
 	return n
 }
@@ -198,7 +208,7 @@ func bytesOf(items []PushItem) int {
 func groupItems(items []PushItem, results []PushResult, producerSub string) []*namedGroup {
 	size := 0
 	for i := range items {
-		size += len(items[i].Payload) + len(items[i].TransactionID) + len(producerSub) + recordOverhead
+		size += len(items[i].Payload) + len(items[i].Metadata) + len(items[i].TransactionID) + len(producerSub) + recordOverhead
 	}
 	e := encoding{producerSub: producerSub, arena: make([]byte, 0, size), records: make([]pushRecord, len(items))}
 	var groups []*namedGroup
@@ -240,7 +250,7 @@ type encoding struct {
 }
 
 func (e *encoding) next(item *PushItem, hash segment.Hash, result *PushResult) *pushRecord {
-	record := segment.Record{ProducerSub: e.producerSub, TraceID: item.TraceID, Payload: item.Payload}
+	record := segment.Record{ProducerSub: e.producerSub, TraceID: item.TraceID, Payload: item.Payload, Metadata: item.Metadata}
 	if item.HasTransactionID {
 		record.TransactionID = &item.TransactionID
 	}
@@ -281,6 +291,9 @@ func (g *namedGroup) add(e *encoding, items []PushItem, result *PushResult) {
 		}
 	}
 	r := e.next(item, hash, result)
+	if len(item.Metadata) > 0 {
+		g.requires = requirements{metadata: true, keyPartitions: cmp.Or(g.requires.keyPartitions, item.keyPartitions)}
+	}
 	if item.HasTransactionID && (len(items) > 1 || g.leaders != nil) {
 		if g.leaders == nil {
 			g.leaders = make(map[segment.Hash]*pushRecord, cap(g.records))

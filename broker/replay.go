@@ -46,15 +46,16 @@ func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (Replayed, error) 
 	if err != nil {
 		return Replayed{}, err
 	}
-	payload := letter.Payload
+	var opener segment.Opener
 	if letter.Sealed {
-		key := b.config.Keys.DeadLetter(letter.QueueID, letter.PartitionID, letter.Offset, letter.Group)
-		if payload, err = segment.OpenPayload(letter.Payload, key); err != nil {
-			return Replayed{}, sealedError(letter.Queue, err)
-		}
+		opener = b.config.Keys.DeadLetter(letter.QueueID, letter.PartitionID, letter.Offset, letter.Group)
+	}
+	metadata, payload, err := segment.DecodeLetter(letter.Payload, opener)
+	if err != nil {
+		return Replayed{}, sealedError(letter.Queue, err)
 	}
 	item := PushItem{
-		Queue: letter.Queue, Partition: letter.Partition, Payload: payload,
+		Queue: letter.Queue, Partition: letter.Partition, Payload: payload, Metadata: metadata,
 		TransactionID: "dlq:" + strconv.FormatInt(letter.ID, 10), HasTransactionID: true,
 	}
 	if r.Queue != nil {
@@ -64,7 +65,8 @@ func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (Replayed, error) 
 		item.Partition = *r.Partition
 	}
 	pushed := make([]PushResult, 1)
-	u := &bundle{b: b, tenant: r.Tenant, pushes: groupItems([]PushItem{item}, pushed, letter.ProducerSub), dropDuplicates: true}
+	u := &bundle{b: b, tenant: r.Tenant, dropDuplicates: true}
+	u.push([]PushItem{item}, pushed, letter.ProducerSub)
 	u.also = func(_ context.Context, tx *pg.BundleTx) error {
 		there, err := tx.TakeDeadLetter(letter.ID)
 		if err == nil && !there {

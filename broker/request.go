@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/segment"
 	"waggle/fault"
 )
 
@@ -30,6 +31,12 @@ type PushItem struct {
 	HasTransactionID bool
 	// TraceID is kept with the message; only transactions set it.
 	TraceID uuid.UUID
+	// Metadata is copied before Push returns. With ByKey, the hash of its key replaces Partition.
+	Metadata segment.Metadata
+	ByKey    bool
+
+	// keyPartitions is set by route.
+	keyPartitions int
 }
 
 // PushStatus is what became of one item.
@@ -152,11 +159,16 @@ type Message struct {
 	ProducerSub string
 	CreatedAt   time.Time
 	Payload     []byte
+	Metadata    segment.Metadata
 }
+
+// size is what the message counts against byte limits.
+func (m *Message) size() int { return len(m.Payload) + len(m.Metadata) }
 
 // detach gives the message bytes of its own.
 func (m *Message) detach() {
 	m.TransactionID, m.ProducerSub, m.Payload = strings.Clone(m.TransactionID), strings.Clone(m.ProducerSub), bytes.Clone(m.Payload)
+	m.Metadata = bytes.Clone(m.Metadata)
 }
 
 // AckStatus is what a consumer says of a message.
@@ -178,6 +190,8 @@ type AckItem struct {
 	// Lease is empty for an ack that is not checked against a lease.
 	Lease string
 	Error string
+	// Delay, if not nil, replaces the queue's back-off after AckFailed or AckRetry. It is capped at MaxRetryDelay.
+	Delay *time.Duration
 }
 
 // AckResult stands at the same index as its item. Error is empty on success.

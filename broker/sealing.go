@@ -157,15 +157,16 @@ func (p *part) seal(l *lane) bool {
 
 // letterPayload turns a record's payload into what its dead letter holds: sealed anew under the letter's own place, if the
 // queue is encrypted or the record was.
-func (b *Broker) letterPayload(q *queue, l *pg.DeadLetter, wasSealed bool) error {
-	if !wasSealed && !q.options.EncryptionEnabled {
-		return nil
+func (b *Broker) letterPayload(q *queue, l *pg.DeadLetter, metadata segment.Metadata, wasSealed bool) error {
+	var sealer segment.Sealer
+	if wasSealed || q.options.EncryptionEnabled {
+		sealer = b.config.Keys.DeadLetter(l.Queue, l.Partition, l.Offset, l.Group)
 	}
-	payload, err := segment.SealPayload(l.Payload, b.config.Keys.DeadLetter(l.Queue, l.Partition, l.Offset, l.Group))
+	payload, err := segment.EncodeLetter(metadata, l.Payload, sealer)
 	if err != nil {
 		return b.unreadable(q, err)
 	}
-	l.Payload, l.Sealed = payload, true
+	l.Payload, l.Sealed = payload, sealer != nil
 	return nil
 }
 

@@ -183,7 +183,8 @@ func (b *Broker) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 		return CycleAnswer{}, err
 	}
 	pushed := make([]PushResult, len(c.Pushes))
-	u := &bundle{b: b, tenant: c.Tenant, pushes: groupItems(c.Pushes, pushed, c.ProducerSub), dropDuplicates: true}
+	u := &bundle{b: b, tenant: c.Tenant, dropDuplicates: true}
+	u.push(c.Pushes, pushed, c.ProducerSub)
 	answer := CycleAnswer{Queue: owner.queue.name}
 	var source *bundleSet
 	if c.Ack != nil {

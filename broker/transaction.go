@@ -54,8 +54,9 @@ func (b *Broker) Transact(ctx context.Context, t Transaction) ([]OperationResult
 	required := requireLeases(t.RequiredLeases)
 	pushed := make([]PushResult, len(items))
 	u := &bundle{
-		b: b, tenant: t.Tenant, pushes: groupItems(items, pushed, t.ProducerSub), acks: acks, sets: ackSets(acks, groups, required), required: required,
+		b: b, tenant: t.Tenant, acks: acks, sets: ackSets(acks, groups, required), required: required,
 	}
+	u.push(items, pushed, t.ProducerSub)
 	err := u.own(ctx)
 	if err == nil {
 		err = u.run(ctx)

@@ -21,6 +21,7 @@ const (
 	TenantLimit             = "tenant_limit"
 	InvalidName             = "invalid_name"
 	Encryption              = "encryption"
+	MigrationRequired       = "migration_required"
 	Internal                = "internal"
 )
 
@@ -45,6 +46,7 @@ var reasons = map[string]struct {
 	TenantLimit:             {"tenant limit reached", false},
 	InvalidName:             {"invalid name", false},
 	Encryption:              {"encryption key missing or wrong", false},
+	MigrationRequired:       {"database migration required", false},
 	Internal:                {"internal error", true},
 }
 

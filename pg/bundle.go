@@ -40,10 +40,11 @@ type BundleTx struct {
 	// Clock was read as the transaction began.
 	Clock Reading
 
-	ctx   context.Context
-	conn  runner
-	moves cursorMoves
-	batch pgx.Batch
+	ctx      context.Context
+	conn     runner
+	moves    cursorMoves
+	withheld []withholding
+	batch    pgx.Batch
 }
 
 // cursorMoves hold one entry a cursor that is written.
@@ -122,6 +123,9 @@ func (b *Bundle) run(ctx context.Context, conn *pgx.Conn, knows Knows) (doubtful
 	}
 	if m := &tx.moves; len(m.ids) > 0 {
 		tx.batch.Queue(statement("bundle_write"), m.ids, m.committed, m.release, m.retry)
+	}
+	for _, w := range tx.withheld {
+		tx.batch.Queue(statement("withhold"), w.cursor, w.delay.Milliseconds())
 	}
 	tx.batch.Queue("commit")
 	if err := conn.SendBatch(ctx, &tx.batch).Close(); err != nil {

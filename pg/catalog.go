@@ -222,6 +222,11 @@ func splitPartitionNames(partitions []PartitionName) (queues []int64, names []st
 // Configure makes the queue if it is missing and lets merge turn its row into the one to store, under the row's lock.
 // created tells merge that nobody has set options before. The answer carries the new version.
 func (d *DB) Configure(ctx context.Context, queue NewQueue, merge func(stored Queue, created bool) (Queue, error)) (Queue, error) {
+	return d.ConfigureWith(ctx, queue, func(_ ConfigureTx, stored Queue, created bool) (Queue, error) { return merge(stored, created) })
+}
+
+// ConfigureWith is Configure for a merge function that needs to inspect the queue.
+func (d *DB) ConfigureWith(ctx context.Context, queue NewQueue, merge func(tx ConfigureTx, stored Queue, created bool) (Queue, error)) (Queue, error) {
 	var out Queue
 	err := d.write(ctx, func(tx pgx.Tx) error {
 		tag, err := tx.Exec(ctx, statement("ensure_queues"), [][16]byte{queue.Tenant}, []string{queue.Name},
@@ -236,13 +241,13 @@ func (d *DB) Configure(ctx context.Context, queue NewQueue, merge func(stored Qu
 		if len(rows) == 0 {
 			return errQueueVanished
 		}
-		if out, err = merge(rows[0], tag.RowsAffected() == 1); err != nil {
+		if out, err = merge(ConfigureTx{tx, rows[0].ID}, rows[0], tag.RowsAffected() == 1); err != nil {
 			return err
 		}
 		return tx.QueryRow(ctx, statement("configure_write"), out.ID, out.Options, out.Namespace, out.Task).Scan(&out.Version)
 	})
 	if errors.Is(err, errQueueVanished) {
-		return d.Configure(ctx, queue, merge)
+		return d.ConfigureWith(ctx, queue, merge)
 	}
 	return out, err
 }

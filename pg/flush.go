@@ -66,6 +66,8 @@ type Ack struct {
 	Cursor int64
 	Lease  uuid.UUID
 	Upto   int64
+	// ResetRetry clears the retry count even if the lease goes on.
+	ResetRetry bool
 }
 
 // Acking is the state of the cursor before the ack, and whether it was moved.
@@ -147,7 +149,9 @@ type Claiming struct {
 	Repeated int64
 	// Remaining is how long the lease, the delay or the quiet time still lasts.
 	Remaining time.Duration
-	Segments  []Segment
+	// AfterExpiry means that the claim replaced an expired lease.
+	AfterExpiry bool
+	Segments    []Segment
 }
 
 // Company is whether others append to the same partitions, as far as the caller can tell. It changes what a flush costs, not what is
@@ -274,7 +278,8 @@ func (f *Flush) run(ctx context.Context, conn *pgconn.PgConn, knows Knows) (*Flu
 		send("flush_ack",
 			int8s(f.Acks, func(a *Ack) int64 { return a.Cursor }),
 			uuids(f.Acks, func(a *Ack) [16]byte { return a.Lease }),
-			int8s(f.Acks, func(a *Ack) int64 { return a.Upto }))
+			int8s(f.Acks, func(a *Ack) int64 { return a.Upto }),
+			bools(f.Acks, func(a *Ack) bool { return a.ResetRetry }))
 	}
 	claims := f.splitClaims()
 	if len(claims.recalled) > 0 {
@@ -675,7 +680,9 @@ func readClaiming(r *row, which []int, all []Claiming) {
 	c.Outcome, c.Cursor, c.First = ClaimOutcome(r.int()), r.int64(), r.int64()
 	c.Last, c.Newest = max(c.Last, r.int64()), r.int64()
 	c.Attempt, c.Repeated = r.int(), r.int64()
-	c.Remaining = time.Duration(max(r.int64(), 0)) * time.Millisecond
+	const leaseExpired = -2
+	remaining := r.int64()
+	c.Remaining, c.AfterExpiry = time.Duration(max(remaining, 0))*time.Millisecond, c.Outcome == Claimed && remaining == leaseExpired
 	segment := Segment{Base: r.int64(), Count: r.int(), CreatedAt: r.time(), Format: r.int16(), IDs: r.bytes(), Body: r.bytes()}
 	if segment.Base < 0 {
 		return

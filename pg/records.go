@@ -86,6 +86,8 @@ func (r *Records) Run(ctx context.Context) (rows int64, more bool, err error) {
 	}
 	if err := r.lower(ctx, r.queue); LockTimedOut(err) {
 		return rows, true, nil // another leader is at it; the next call does this only
+	} else if errors.Is(err, errLettersHaveMetadata) {
+		r.failed, r.failure = append(r.failed, r.queue), err
 	} else if err != nil {
 		return rows, false, err
 	}
@@ -100,6 +102,9 @@ func (r *Records) lower(ctx context.Context, queue int64) error {
 			return err
 		}
 		if queue != 0 {
+			if err := r.checkLetters(ctx, tx); err != nil {
+				return err
+			}
 			if _, err := tx.Exec(ctx, statement("records_done"), queue, r.format); err != nil {
 				return err
 			}
@@ -111,6 +116,19 @@ func (r *Records) lower(ctx context.Context, queue int64) error {
 		return fmt.Errorf("lower read floor: %w", err)
 	}
 	return nil
+}
+
+var errLettersHaveMetadata = errors.New("the queue has dead letters with metadata, which needs record format 3: " +
+	"delete them, or cancel the downgrade with `waggle migrate queue up`")
+
+// checkLetters keeps builds that cannot decode the queue's dead letters locked out.
+func (r *Records) checkLetters(ctx context.Context, tx pgx.Tx) error {
+	var found bool
+	err := tx.QueryRow(ctx, statement("records_letters"), r.queue).Scan(&found)
+	if found && r.format < metadataFormat {
+		return errLettersHaveMetadata
+	}
+	return err
 }
 
 func (r *Records) pick(ctx context.Context) (found bool, err error) {
@@ -135,7 +153,7 @@ type unreadableError struct {
 }
 
 func (e *unreadableError) Error() string {
-	return fmt.Sprintf("cannot decode the segment at offset %d of partition %d, so the queue's read floor is unchanged: %v", e.offset, e.partition, e.err)
+	return fmt.Sprintf("cannot rewrite the segment at offset %d of partition %d, so the queue's read floor is unchanged: %v", e.offset, e.partition, e.err)
 }
 
 func (e *unreadableError) Unwrap() error { return e.err }

@@ -339,35 +339,14 @@ func (r *Retention) visit(ctx context.Context, due []overdue, report *RetentionR
 // step is one transaction on the partitions. It returns those that need another, and those that it has not locked: a single one is
 // waited for, several are not.
 func (r *Retention) step(ctx context.Context, due []overdue, report *RetentionReport) (more, missed []overdue, err error) {
-	var partitions, queues, versions []int64
-	var retention, completed, maxWait []*float64
-	var ids []float64
-	for _, d := range due {
-		partitions, queues, versions = append(partitions, d.partition), append(queues, d.queue), append(versions, d.rules.version)
-		retention, completed = append(retention, d.rules.retention), append(completed, d.rules.completed)
-		maxWait, ids = append(maxWait, d.rules.maxWait), append(ids, d.rules.ids)
-	}
 	lock := statementName("flush_lock")
 	if len(due) == 1 {
 		lock = "flush_lock_wait"
 	}
-	type taking struct {
-		Partition                   int64
-		Deleted, Emptied, Moved     int64
-		Expired, Completed, Evicted int64
-		More                        bool
-	}
 	var takings []taking
 	err = r.fenced.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		batch := &pgx.Batch{}
-		batch.Queue(statement(lock), partitions)
-		batch.Queue(statement("retention_counters"))
-		batch.Queue(statement("retention_empty"), partitions, queues, retention, completed, maxWait, ids, versions, retentionSegments,
-			int64(retentionBytes)).Query(func(rows pgx.Rows) (err error) {
-			takings, err = pgx.CollectRows(rows, pgx.RowToStructByPos[taking])
-			return err
-		})
-		return tx.SendBatch(ctx, batch).Close()
+		takings, err = removeSegments(ctx, tx, lock, due, retentionSegments)
+		return err
 	})
 	if err != nil {
 		return nil, nil, err

@@ -87,7 +87,7 @@ func TestWhoBlocksARotationIsSaidWithTheReason(t *testing.T) {
 		"":                                 broker("a", "m", pg.KeysFromDatabase, 4),
 		"has not confirmed keyring 4 yet":  broker("a", "m", pg.KeysFromDatabase, 3),
 		"does not support key rotation":    broker("a", "m", "", 0),
-		"last heartbeat was 20s ago":               silent,
+		"last heartbeat was 20s ago":       silent,
 		"--mesh-key-file":                  broker("a", "m", pg.KeysFromFile, 0),
 		"not encrypted (--mesh-encryption": broker("a", "m", pg.KeysOff, 0),
 	} {

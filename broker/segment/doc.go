@@ -26,4 +26,13 @@
 // is often larger than an unencrypted one. A standalone sealed payload is:
 //
 //	encoding byte 2 · uvarint n, cipher header · encrypted packed payload
+//
+// Format 3 adds two record flags. One marks a removed record. With the other, the payload field begins with metadata, which is
+// therefore compressed and encrypted with the payload. Records with neither flag are stored as in format 2.
+//
+//	payload field = uvarint n, metadata · payload
+//	metadata      = any number of: tag byte · uvarint n, value
+//	value         = tag 1: key | tag 2: uvarint n, header name · header value | tag 3: uvarint schema version
+//
+// A dead letter with metadata is a zero byte followed by that payload field, sealed or not.
 package segment

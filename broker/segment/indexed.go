@@ -12,7 +12,7 @@ const (
 	// Indexed is the format whose compressed bodies are cut into blocks, so that one record is read without unpacking all.
 	Indexed int16 = 2
 	// MaxFormat is the highest format that this build reads and writes.
-	MaxFormat = Indexed
+	MaxFormat = WithMetadata
 
 	encodingBlocks byte = 3
 
@@ -119,7 +119,7 @@ func appendStarts(starts []uint32, count int, plain []byte, begin int) ([]uint32
 		}
 		starts = append(starts, uint32(begin+len(plain)-len(rest)))
 		var err error
-		if _, _, rest, err = splitRecord(rest); err != nil {
+		if rest, err = skipRecord(rest); err != nil {
 			return nil, err
 		}
 	}
@@ -183,7 +183,7 @@ func oneOf(plain []byte, i int) (Segment, error) {
 	for {
 		begin := len(plain) - len(rest)
 		var err error
-		if _, _, rest, err = splitRecord(rest); err != nil {
+		if rest, err = skipRecord(rest); err != nil {
 			return Segment{}, err
 		}
 		if i == 0 {
@@ -214,6 +214,9 @@ func openOneSealed(count int, body []byte, i int, opener Opener) (Segment, error
 			return Segment{}, err
 		}
 		payload, err := unpacked(packed)
+		if err == nil {
+			err = checkContent(record, payload)
+		}
 		if err != nil {
 			return Segment{}, err
 		}
@@ -229,9 +232,19 @@ func Reformat(from, to int16, count int, body []byte) ([]byte, error) {
 		return nil, err
 	}
 	if IsSealed(body) {
-		return body, checkFormat(from)
+		if err := checkFormat(from); err != nil {
+			return nil, err
+		}
+		_, records, err := takeField(body[1:])
+		if err != nil {
+			return nil, err
+		}
+		return body, checkFits(to, records)
 	}
 	s, err := Decode(from, count, body)
+	if err == nil {
+		err = checkFits(to, s.plain)
+	}
 	if err != nil {
 		return nil, err
 	}

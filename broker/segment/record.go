@@ -43,6 +43,9 @@ type Record struct {
 	ProducerSub   string
 	TransactionID *string
 	Payload       []byte
+	// Metadata and Removed need the format WithMetadata. A removed record keeps its offset and is never delivered.
+	Metadata Metadata
+	Removed  bool
 }
 
 const (
@@ -50,7 +53,9 @@ const (
 	flagTrace
 	flagSub
 	flagTransaction
-	knownFlags = flagID | flagTrace | flagSub | flagTransaction
+	flagMetadata
+	flagRemoved
+	knownFlags = flagID | flagTrace | flagSub | flagTransaction | flagMetadata | flagRemoved
 )
 
 // AppendRecord appends the stored form of r to dst.
@@ -68,6 +73,12 @@ func AppendRecord(dst []byte, r *Record) []byte {
 	if r.TransactionID != nil {
 		flags |= flagTransaction
 	}
+	if len(r.Metadata) > 0 {
+		flags |= flagMetadata
+	}
+	if r.Removed {
+		flags |= flagRemoved
+	}
 	dst = append(dst, flags)
 	if flags&flagID != 0 {
 		dst = append(dst, r.ID[:]...)
@@ -83,8 +94,11 @@ func AppendRecord(dst []byte, r *Record) []byte {
 		dst = binary.AppendUvarint(dst, uint64(len(*r.TransactionID)))
 		dst = append(dst, *r.TransactionID...)
 	}
-	dst = binary.AppendUvarint(dst, uint64(len(r.Payload)))
-	return append(dst, r.Payload...)
+	if flags&flagMetadata == 0 {
+		return appendField(dst, r.Payload)
+	}
+	dst = binary.AppendUvarint(dst, uint64(fieldSize(r.Metadata)+len(r.Payload)))
+	return append(appendField(dst, r.Metadata), r.Payload...)
 }
 
 // CodeUnknownFormat is the operator's code of ErrUnknownFormat.
@@ -133,6 +147,10 @@ func readRecord(raw []byte) (r Record, rest []byte, err error) {
 		r.TransactionID = &id
 	}
 	r.Payload, rest, err = takeField(raw)
+	if err == nil && flags&flagMetadata != 0 {
+		r.Metadata, r.Payload, err = takeField(r.Payload)
+	}
+	r.Removed = flags&flagRemoved != 0
 	return r, rest, err
 }
 
@@ -164,6 +182,15 @@ func splitRecord(raw []byte) (head, payload, rest []byte, err error) {
 	head = raw[:len(raw)-len(rest)]
 	payload, rest, err = takeField(rest)
 	return head, payload, rest, err
+}
+
+// skipRecord validates the first unencrypted record and returns what follows it.
+func skipRecord(raw []byte) ([]byte, error) {
+	head, content, rest, err := splitRecord(raw)
+	if err != nil {
+		return nil, err
+	}
+	return rest, checkContent(head, content)
 }
 
 func takeUUID(raw []byte, id *uuid.UUID) ([]byte, error) {

@@ -81,6 +81,9 @@ func Open(format int16, count int, body []byte, opener Opener) (Segment, error) 
 			return Segment{}, err
 		}
 		payload, err := unpacked(scratch)
+		if err == nil {
+			err = checkContent(record, payload)
+		}
 		if err != nil {
 			return Segment{}, err
 		}

@@ -35,6 +35,9 @@ func (s Segment) Len() int { return len(s.starts) }
 // Size is the memory that the segment holds, in bytes.
 func (s Segment) Size() int { return cap(s.plain) + 4*cap(s.starts) }
 
+// Removed reports whether the i-th record is a placeholder for a removed message.
+func (s Segment) Removed(i int) bool { return s.plain[s.starts[i]]&flagRemoved != 0 }
+
 // Record reads the i-th record.
 func (s Segment) Record(i int) Record {
 	r, _, err := readRecord(s.plain[s.starts[i]:])

@@ -3,7 +3,7 @@
 select q.name, g.conflation, p.name, coalesce(c.committed, -1) + 1,
        greatest(coalesce(n.next, 0) - a.first, 0),
        case when coalesce(n.next, 0) > a.first then greatest(extract(epoch from clock_timestamp() - o.created_at), 0) else 0 end::float8,
-       coalesce(c.lease is not null and c.lease_expires_at > clock_timestamp(), false)
+       coalesce(c.lease is not null and c.lease <> '00000000-0000-0000-0000-000000000000' and c.lease_expires_at > clock_timestamp(), false)
 from waggle.queue q
 join waggle.consumer_group g on g.queue_id = q.id and g.name = $2
 left join (waggle.partition p left join waggle.log_start f on f.partition_id = p.id) on p.queue_id = q.id

@@ -23,6 +23,6 @@ with input as materialized (
   ) c
 )
 select l.ord::int - 1, l.id, l.committed, coalesce(l.batch_end, -1), l.lease,
-       coalesce(l.lease is not null and l.lease_expires_at > clock_timestamp(), false), l.retry, l.group_id, l.generation, l.conflation,
+       coalesce(l.lease <> '00000000-0000-0000-0000-000000000000' and l.lease_expires_at > clock_timestamp(), false), l.retry, l.group_id, l.generation, l.conflation,
        l.version
 from locked l

@@ -3,8 +3,8 @@
 -- Answers the state before the move, and whether it was made; a cursor skipped or gone is missing. Cursors are read from the end of
 -- the index and updated where they were found, as in flush_claim_each.sql.
 with locked as materialized (
-  select c.*, i.upto, coalesce(c.live and c.lease = i.lease and i.upto > c.committed and i.upto <= c.batch_end, false) as accept
-  from unnest($1::bigint[], $2::uuid[], $3::bigint[]) as i (cursor_id, lease, upto)
+  select c.*, i.upto, i.reset_retry, coalesce(c.live and c.lease = i.lease and i.upto > c.committed and i.upto <= c.batch_end, false) as accept
+  from unnest($1::bigint[], $2::uuid[], $3::bigint[], $4::boolean[]) as i (cursor_id, lease, upto, reset_retry)
   cross join lateral (
     select c.id, c.ctid as place, c.committed, c.batch_end, c.lease, c.lease_expires_at > clock_timestamp() as live
     from waggle.cursor c
@@ -18,7 +18,7 @@ with locked as materialized (
       batch_end = case when l.upto < l.batch_end then c.batch_end end,
       lease = case when l.upto < l.batch_end then c.lease end,
       lease_expires_at = case when l.upto < l.batch_end then c.lease_expires_at end,
-      retry = case when l.upto < l.batch_end then c.retry else 0 end
+      retry = case when l.upto < l.batch_end and not l.reset_retry then c.retry else 0 end
   from locked l
   where l.accept and c.ctid = l.place
   returning l.id, l.committed, l.batch_end, true as leased, true as moved

@@ -4,6 +4,7 @@
 -- Answers one row a candidate without segments, or one row a segment of what was claimed: outcome 0 claimed, 1 empty,
 -- 2 leased (remaining = ms until the lease ends), 3 locked, 4 no cursor row, 5 the queue's options differ or the
 -- queue is gone, 6 not yet visible (remaining = ms until it may be), 7 beyond what the pop or the flush may take.
+-- A retry delay (withhold.sql) is outcome 6. With outcome 0, remaining = -2 means that the previous lease expired.
 -- A pop takes at most $15 bytes of records (or one segment), a flush $16.
 -- Bodies and ids of segments with a base in [cached_from, cached_to) are left out.
 -- flags: 1 autoAck, 2 the lease needs a row, 4 conflation: only the newest visible record is given, and the lease holds
@@ -23,7 +24,8 @@ with input as materialized (
   select i.*, c.*
   from (select * from input order by partition_id, group_id) i
   cross join lateral (
-    select c.id, c.ctid as place, c.committed, c.lease as held_lease, c.lease_expires_at, c.attempt_offset, c.attempt
+    select c.id, c.ctid as place, c.committed, c.lease as held_lease, c.lease_expires_at, c.attempt_offset, c.attempt,
+           c.lease = '00000000-0000-0000-0000-000000000000' as withheld
     from waggle.cursor c
     where c.partition_id = i.partition_id and c.group_id >= i.group_id and c.group_id <= i.group_id
     order by c.group_id desc limit 1
@@ -68,7 +70,7 @@ with input as materialized (
   from offered o
   window before as (partition by o.pop order by o.ord rows between unbounded preceding and 1 preceding)
 ), sized as materialized (
-  select f.ord, f.pop, f.id, f.place, f.first, f.take, f.newest, f.lease, f.lease_seconds, f.flags,
+  select f.ord, f.pop, f.id, f.place, f.first, f.take, f.newest, f.lease, f.lease_seconds, f.flags, f.withheld,
          f.attempt_offset as repeated, case when f.attempt_offset >= f.first then f.attempt + 1 else 1 end as new_attempt,
          s.base_offset, s.count, s.created_at, s.format, s.size,
          s.base_offset >= f.cached_from and s.base_offset < f.cached_to as cached, s.ids, s.body,
@@ -115,12 +117,13 @@ with input as materialized (
   group by g.lease
 )
 select g.ord::int - 1 as candidate, case when g.id in (select m.id from claimed m) then 0 else 3 end as outcome, g.id as cursor_id, g.first, g.last, g.newest, g.new_attempt as attempt,
-       g.repeated, 0::bigint as remaining, g.base_offset, g.count, g.created_at, g.format,
+       g.repeated, case when not g.withheld then -2 else 0 end::bigint as remaining, g.base_offset, g.count, g.created_at, g.format,
        case when not g.cached then g.ids end as ids, case when not g.cached then g.body end as body
 from given g
 union all
 select f.ord::int - 1,
        case when f.stale then 5
+            when f.leased and f.withheld then 6
             when f.leased then 2
             when f.twice then 3
             when f.available > 0 then 7

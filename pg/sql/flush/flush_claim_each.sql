@@ -18,7 +18,8 @@ with input as materialized (
   select i.*, c.*
   from (select * from input order by partition_id, group_id) i
   cross join lateral (
-    select c.id, c.ctid as place, c.committed, case when c.lease is not null then c.lease_expires_at end as held_until, c.attempt_offset, c.attempt
+    select c.id, c.ctid as place, c.committed, case when c.lease is not null then c.lease_expires_at end as held_until, c.attempt_offset, c.attempt,
+           c.lease = '00000000-0000-0000-0000-000000000000' as withheld
     from waggle.cursor c
     where c.partition_id = i.partition_id and c.group_id >= i.group_id and c.group_id <= i.group_id
     order by c.group_id desc limit 1
@@ -72,11 +73,13 @@ with input as materialized (
 )
 select g.ord::int - 1 as candidate,
        case when g.fits then case when g.id in (select m.id from claimed m) then 0 else 3 end
-            when g.stale then 5 when g.leased then 2 when g.newest >= g.first then 7 else 1 end as outcome,
+            when g.stale then 5 when g.leased and g.withheld then 6 when g.leased then 2
+            when g.newest >= g.first then 7 else 1 end as outcome,
        g.id as cursor_id, case when g.fits then g.first else -1 end, case when g.fits then g.last else -1 end, g.newest,
        case when not g.fits then 0 when g.attempt_offset >= g.first then g.attempt + 1 else 1 end as attempt,
        case when g.fits then g.attempt_offset else -1 end as repeated,
-       case when g.leased then ceil(extract(epoch from g.held_until - clock_timestamp()) * 1000)::bigint else 0 end as remaining,
+       case when g.leased then ceil(extract(epoch from g.held_until - clock_timestamp()) * 1000)::bigint
+            when not g.withheld then -2 else 0 end as remaining,
        case when g.fits then g.base_offset end, g.count, g.created_at, g.format,
        case when g.fits and not (g.base_offset >= g.cached_from and g.base_offset < g.cached_to) then g.ids end as ids,
        case when g.fits and not (g.base_offset >= g.cached_from and g.base_offset < g.cached_to) then g.body end as body

@@ -12,7 +12,8 @@ with found as materialized (
     order by partition_id, group_id
   ) i
   left join lateral (
-    select c.id, c.ctid as place, c.committed, case when c.lease is not null then c.lease_expires_at end as held_until, c.attempt_offset, c.attempt
+    select c.id, c.ctid as place, c.committed, case when c.lease is not null then c.lease_expires_at end as held_until, c.attempt_offset, c.attempt,
+           c.lease = '00000000-0000-0000-0000-000000000000' as withheld
     from waggle.cursor c
     where c.partition_id = i.partition_id and c.group_id >= i.group_id and c.group_id <= i.group_id
     order by c.group_id desc limit 1
@@ -49,11 +50,13 @@ select g.ord::int - 1 as candidate,
        case when g.fits then case when g.id in (select m.id from claimed m) then 0 else 3 end
             when g.id is null then
               case when (select true from waggle.cursor c where c.partition_id = g.partition_id and c.group_id = g.group_id) then 3 else 4 end
-            when g.stale then 5 when g.held_until > clock_timestamp() then 2 when g.newest >= g.first then 7 else 1 end as outcome,
+            when g.stale then 5 when g.held_until > clock_timestamp() then case when g.withheld then 6 else 2 end
+            when g.newest >= g.first then 7 else 1 end as outcome,
        coalesce(g.id, 0) as cursor_id, case when g.fits then g.first else -1 end, case when g.fits then g.last else -1 end, g.newest,
        case when not g.fits then 0 when g.attempt_offset >= g.first then g.attempt + 1 else 1 end as attempt,
        case when g.fits then g.attempt_offset else -1 end as repeated,
-       case when g.fits then 0 else ceil(extract(epoch from g.held_until - clock_timestamp()) * 1000)::bigint end as remaining,
+       case when g.fits then case when not g.withheld then -2 else 0 end
+            else ceil(extract(epoch from g.held_until - clock_timestamp()) * 1000)::bigint end as remaining,
        case when g.fits then g.base_offset end, g.count, g.created_at, g.format,
        case when g.fits and (g.base_offset < g.cached_from or g.base_offset >= g.cached_to) then g.ids end as ids,
        case when g.fits and (g.base_offset < g.cached_from or g.base_offset >= g.cached_to) then g.body end as body

@@ -2,6 +2,7 @@
 -- it stands and the log is as the broker knows them. A log that has the segment (base_offset, created_at), the last of those that are
 -- given, has all before it, too: histories part once. Answers what was claimed, with the attempt as flush_claim.sql counts it, and with
 -- cursor 0 where only the end is another one. The others are left alone; a later claim says what is the matter with them.
+-- An expired lease is left to the other claim statements, which report it.
 -- flags: 1 autoAck, 2 the lease needs a row, 8 nothing may stand in the log after that segment. Cursors are read from the
 -- end of their index and updated where they were found, as in flush_claim_each.sql.
 with found as materialized (
@@ -15,7 +16,7 @@ with found as materialized (
     order by partition_id, group_id
   ) i
   cross join lateral (
-    select c.id, c.ctid as place, c.committed, c.lease is not null and c.lease_expires_at > clock_timestamp() as leased, c.attempt_offset
+    select c.id, c.ctid as place, c.committed, c.lease is not null as leased, c.attempt_offset
     from waggle.cursor c
     where c.partition_id = i.partition_id and c.group_id >= i.group_id and c.group_id <= i.group_id
     order by c.group_id desc limit 1

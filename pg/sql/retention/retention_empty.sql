@@ -88,7 +88,8 @@ with clock as materialized (
   from done d
   cross join lateral (
     select c.id from waggle.cursor c
-    where c.partition_id = d.partition_id and c.committed < d.upto and (c.lease is null or c.lease_expires_at <= clock_timestamp())
+    where c.partition_id = d.partition_id and c.committed < d.upto
+      and (c.lease is null or c.lease = '00000000-0000-0000-0000-000000000000' or c.lease_expires_at <= clock_timestamp())
     order by c.group_id
     for no key update skip locked
   ) k

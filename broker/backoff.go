@@ -1,0 +1,63 @@
+package broker
+
+import (
+	"math"
+	"math/rand/v2"
+	"time"
+
+	"waggle/pg"
+)
+
+// MaxRetryDelay is the longest time a failed message can be withheld.
+const MaxRetryDelay = 24 * time.Hour
+
+// retryJitter is the largest fraction added to a computed delay.
+const retryJitter = 0.25
+
+// retryDelay is the delay after a message's nth failure. random is in [0, 1).
+func (o *Options) retryDelay(failures int, random float64) time.Duration {
+	millis := math.Ldexp(float64(o.RetryBackoffMs), failures-1) * (1 + retryJitter*random)
+	return time.Duration(min(millis, float64(o.RetryBackoffMaxMs))) * time.Millisecond
+}
+
+// decide applies the ack rules with the queue's retry options.
+func (o *Options) decide(c cursorState, items []resolved) decision {
+	c.countsPerMessage = o.RetryBackoffMs > 0
+	d := decideAck(c, items, o.RetryLimit, o.keepsLetters())
+	if d.backOff {
+		d.delay = o.retryDelay(d.retry, rand.Float64())
+	}
+	return d
+}
+
+// scheduleRetry sets the delay before the record at offset is redelivered: the longest that its acks ask for, or else the queue's
+// back-off after a failure.
+func (d *decision) scheduleRetry(offset int64, status AckStatus, items []resolved) {
+	d.backOff = status == AckFailed
+	for _, item := range items {
+		if item.offset == offset && item.status != AckCompleted && item.delay != nil {
+			d.backOff, d.delay = false, min(max(d.delay, *item.delay), MaxRetryDelay)
+		}
+	}
+}
+
+// move queues the decision's changes to the bundle's cursor at the index.
+func (d *decision) move(tx *pg.BundleTx, at int) {
+	if c := tx.Cursors[at]; d.committed != c.Committed || d.release || d.retry != c.Retry {
+		tx.Move(at, d.committed, d.release, d.retry)
+	}
+	if d.delay > 0 {
+		tx.Withhold(at, d.delay)
+	}
+}
+
+// countDecision updates the metrics for a committed decision.
+func (b *Broker) countDecision(q *queue, d *decision) {
+	if d.bury >= 0 {
+		b.metrics.deadLetters.Inc()
+		q.activity.letters.Add(1)
+	}
+	if d.delay > 0 {
+		b.metrics.retryDelays.Inc()
+	}
+}

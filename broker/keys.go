@@ -1,0 +1,196 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/segment"
+	"waggle/fault"
+	"waggle/internal/keyhash"
+	"waggle/pg"
+)
+
+// Items with metadata depend on their queue's record format, and keyed items on its keyPartitions. They are routed with the cached
+// queue. Every append checks the queue's version, and a group that no longer fits the queue is routed again.
+
+// ErrKeyedMessages refuses a change of keyPartitions that would break the order of a key.
+var ErrKeyedMessages = errors.New("keyPartitions cannot change while the queue holds keyed messages: " +
+	"wait for retention, run `waggle queue purge`, or use a new queue")
+
+var (
+	errReroute      = fault.Cause{Reason: fault.Contention, Detail: "the queue's configuration changed during the push; retry it"}
+	errNotFinalized = fault.Cause{
+		Reason: fault.MigrationRequired,
+		Detail: "key, headers and schemaVersion need a finalized database: upgrade all brokers, then run `waggle migrate finalize`",
+	}
+	errDowngrading = fault.Cause{
+		Reason: fault.MigrationRequired,
+		Detail: "the queue is being downgraded to a record format without metadata: run `waggle migrate queue up` for it",
+	}
+)
+
+// requirements is what a group of records needs of its queue.
+type requirements struct {
+	metadata bool
+	// keyPartitions is the number that the keys were hashed with, or 0 if no record was routed by key.
+	keyPartitions int
+}
+
+func (r requirements) metBy(q *queue) bool {
+	return (!r.metadata || q.format >= segment.WithMetadata) &&
+		(r.keyPartitions == 0 || q.options.keyed && q.options.KeyPartitions == r.keyPartitions)
+}
+
+func hasMetadata(items []PushItem) bool {
+	for i := range items {
+		if len(items[i].Metadata) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// route returns a copy of the items with the partitions of keyed items filled in, and the error of each queue that cannot take them.
+func (b *Broker) route(ctx context.Context, tenant uuid.UUID, items []PushItem) (routed []PushItem, refused map[string]error) {
+	routed, refused = slices.Clone(items), map[string]error{}
+	var q *queue
+	for i := range routed {
+		item := &routed[i]
+		if len(item.Metadata) == 0 || refused[item.Queue] != nil {
+			continue
+		}
+		if q == nil || q.name != item.Queue || !q.takesMetadata(item.ByKey) {
+			var err error
+			if q, err = b.metadataQueue(ctx, queueKey{tenant, item.Queue}, item.ByKey); err != nil {
+				refused[item.Queue] = err
+				continue
+			}
+		}
+		if key, _ := item.Metadata.Key(); item.ByKey {
+			item.keyPartitions = q.options.KeyPartitions
+			item.Partition = strconv.Itoa(keyhash.Partition(key, item.keyPartitions))
+		}
+	}
+	return routed, refused
+}
+
+func (q *queue) takesMetadata(byKey bool) bool {
+	return q.format >= segment.WithMetadata && (q.options.keyed || !byKey)
+}
+
+// metadataQueue finds or creates the queue and prepares it for its first message with metadata, or its first keyed one.
+func (b *Broker) metadataQueue(ctx context.Context, key queueKey, byKey bool) (*queue, error) {
+	if q := b.catalog.cached(key); q != nil && q.takesMetadata(byKey) {
+		return q, nil
+	}
+	if !storableName(key.name) {
+		return nil, errPushName
+	}
+	marker := "{}"
+	if byKey {
+		marker = `{"` + keyedMarker + `":true}`
+	}
+	var enabled int64
+	for range maxPlacings {
+		queues, err := b.catalog.ensure(ctx, []queueKey{key})
+		q := queues[key]
+		switch {
+		case err != nil:
+			return nil, err
+		case q == nil:
+			continue
+		case q.takesMetadata(byKey):
+			return q, nil
+		}
+		err = b.inTurn(ctx, q.activity, func() error { return b.db.EnableMetadata(ctx, q.id, []byte(marker)) })
+		if errors.Is(err, pg.ErrNotFinalized) {
+			return nil, errNotFinalized
+		}
+		if err != nil {
+			return nil, err
+		}
+		if enabled == q.id && q.format < segment.WithMetadata {
+			return nil, errDowngrading
+		}
+		enabled = q.id
+		b.catalog.invalidate(key)
+	}
+	return nil, errContention
+}
+
+// pushRouted stores items of which some have metadata. A queue that cannot take metadata fails all its items, which keeps their order.
+func (b *Broker) pushRouted(ctx context.Context, tenant uuid.UUID, producerSub string, items []PushItem, results []PushResult, tries int) {
+	setup, cancel := context.WithTimeout(b.ctx, dbTimeout)
+	routed, refused := b.route(setup, tenant, items)
+	cancel()
+	b.store(ctx, tenant, slices.DeleteFunc(groupItems(routed, results, producerSub), func(g *namedGroup) bool {
+		if refused[g.queue] != nil {
+			failGroups([]*namedGroup{g}, refused[g.queue])
+		}
+		return refused[g.queue] != nil
+	}))
+	var again []PushItem
+	var indexes []int
+	for i := range results {
+		if results[i].Cause == errReroute {
+			again, indexes = append(again, items[i]), append(indexes, i)
+		}
+	}
+	if len(again) == 0 || tries == 1 {
+		return
+	}
+	retried := make([]PushResult, len(again))
+	b.pushRouted(ctx, tenant, producerSub, again, retried, tries-1)
+	for k, i := range indexes {
+		results[i] = retried[k]
+	}
+}
+
+// dropMisrouted returns the groups that were routed with outdated options to their requests.
+func (p *part) dropMisrouted() {
+	p.groups = slices.DeleteFunc(p.groups, func(g *pushGroup) bool {
+		if g.requires.metBy(p.queue) {
+			return false
+		}
+		g.fail(errReroute)
+		return true
+	})
+}
+
+// push adds the items to the bundle. Items with metadata are routed again for each attempt.
+func (u *bundle) push(items []PushItem, results []PushResult, producerSub string) {
+	if !hasMetadata(items) {
+		u.pushes = groupItems(items, results, producerSub)
+		return
+	}
+	u.route = func(ctx context.Context) error {
+		routed, refused := u.b.route(ctx, u.tenant, items)
+		for _, err := range refused {
+			return err
+		}
+		u.pushes = groupItems(routed, results, producerSub)
+		return nil
+	}
+}
+
+// checkKeyPartitions refuses a new options document that would move retained keys to other partitions.
+func checkKeyPartitions(ctx context.Context, tx pg.ConfigureTx, before, after []byte) error {
+	old, _ := parseOptions(before) // unreadable options count as defaults, as in the catalog
+	changed, _ := parseOptions(after)
+	if !old.keyed || old.KeyPartitions == changed.KeyPartitions {
+		return nil
+	}
+	names := make([]string, old.KeyPartitions)
+	for i := range names {
+		names[i] = strconv.Itoa(i)
+	}
+	holds, err := tx.HoldsMessages(ctx, names)
+	if holds {
+		return ErrKeyedMessages
+	}
+	return err
+}

@@ -1,0 +1,34 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+)
+
+// purgeTimeout limits one PurgeQueue call. Another call continues where it stopped.
+const purgeTimeout = 5 * time.Minute
+
+// PurgeQueue removes the messages that a queue holds and returns their number. Options, consumer groups, dead letters and the
+// deduplication window stay. It returns ErrNotFound if there is no such queue.
+func (b *Broker) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, purgeTimeout)
+	defer cancel()
+	if !storableName(name) {
+		return 0, ErrNotFound
+	}
+	key := queueKey{tenant, name}
+	b.catalog.invalidate(key) // another broker may have recreated the queue
+	q, err := b.catalog.find(ctx, key)
+	if err != nil {
+		return 0, unreachable(err)
+	}
+	if q == nil {
+		return 0, ErrNotFound
+	}
+	removed, err := b.db.EmptyQueue(ctx, q.id, q.options.lookupWindow())
+	b.watch.reconfigured(&tenant, name) // retry delays have ended with their messages
+	b.hints.Invalidate(tenant, name, q.version)
+	return removed, unreachable(err)
+}

@@ -1,0 +1,46 @@
+package pg
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// emptySegments limits the segments of one partition that a transaction of EmptyQueue removes.
+const emptySegments = 256
+
+// EmptyQueue removes every message stored before the call, in short transactions and as retention would. Transaction IDs younger than
+// keepIDs stay for deduplication. It returns the number of messages removed, also with an error.
+func (d *DB) EmptyQueue(ctx context.Context, queue int64, keepIDs time.Duration) (removed int64, err error) {
+	type partition struct {
+		ID      int64
+		Name    string
+		Version int64
+	}
+	for began, from := time.Now(), ""; ; {
+		page, err := collect(ctx, d.pool, "empty_queue_page", pgx.RowToStructByPos[partition],
+			queue, from, retentionTogether, time.Since(began).Seconds())
+		if err != nil || len(page) == 0 {
+			return removed, err
+		}
+		from = page[0].Name // partitions stay on the page until they are empty
+		age := time.Since(began).Seconds()
+		due := make([]overdue, len(page))
+		for i, p := range page {
+			due[i] = overdue{partition: p.ID, queue: queue, rules: retentionRules{retention: &age, ids: keepIDs.Seconds(), version: p.Version}}
+		}
+		var takings []taking
+		err = d.write(ctx, func(tx pgx.Tx) (err error) {
+			takings, err = removeSegments(ctx, tx, "flush_lock_wait", due, emptySegments)
+			return err
+		})
+		if err != nil {
+			return removed, fmt.Errorf("remove messages: %w", err)
+		}
+		for _, t := range takings {
+			removed += t.Expired
+		}
+	}
+}

@@ -1,0 +1,57 @@
+package pg
+
+import (
+	"context"
+	"errors"
+
+	"github.com/jackc/pgx/v5"
+
+	"waggle/pg/schema"
+)
+
+// ErrNotFinalized means that a feature needs a migration that only finalize applies.
+var ErrNotFinalized = errors.New("the database upgrade is not finalized: run `waggle migrate finalize`")
+
+const (
+	// Every build that knows schema version metadataStep reads record format metadataFormat.
+	metadataStep   = 12
+	metadataFormat = 3
+)
+
+// SchemaVersion returns the last applied migration.
+func (d *DB) SchemaVersion(ctx context.Context) (int, error) { return schema.Current(ctx, d.pool) }
+
+// EnableMetadata moves a queue to the record format with metadata and merges a JSON object into its options. It leaves a queue alone
+// while that is being downgraded. It returns ErrNotFinalized while builds that cannot read the format are admitted.
+func (d *DB) EnableMetadata(ctx context.Context, queue int64, options []byte) error {
+	return d.write(ctx, func(tx pgx.Tx) error {
+		raised, err := tx.Exec(ctx, statement("metadata_gate"), metadataStep, metadataFormat)
+		if err != nil {
+			return err
+		}
+		if raised.RowsAffected() == 0 {
+			return ErrNotFinalized
+		}
+		_, err = tx.Exec(ctx, statement("metadata_queue"), queue, metadataFormat, options)
+		return err
+	})
+}
+
+// ConfigureTx is the transaction of ConfigureWith.
+type ConfigureTx struct {
+	tx    pgx.Tx
+	queue int64
+}
+
+// HoldsMessages reports whether any of the named partitions retains a message. It blocks appends to them until the transaction ends.
+func (c ConfigureTx) HoldsMessages(ctx context.Context, partitions []string) (holds bool, err error) {
+	if _, err := c.tx.Exec(ctx, statement("key_partitions_queue"), c.queue); err != nil {
+		return false, err
+	}
+	ids, err := collect(ctx, c.tx, "key_partitions_lock", pgx.RowTo[int64], c.queue, partitions)
+	if err != nil {
+		return false, err
+	}
+	err = c.tx.QueryRow(ctx, statement("key_partitions_used"), ids).Scan(&holds)
+	return holds, err
+}

@@ -1,0 +1,67 @@
+package pg
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// Withhold keeps the partition from the group for the delay. Call it after Write has released the lease.
+func (a *AckTx) Withhold(delay time.Duration) error {
+	_, err := a.tx.Exec(a.ctx, statement("withhold"), a.Cursor.ID, delay.Milliseconds())
+	return err
+}
+
+// withholding is a retry delay that a bundle starts after it has moved its cursors.
+type withholding struct {
+	cursor int64
+	delay  time.Duration
+}
+
+// Withhold is AckTx.Withhold for the cursor at the index. It takes effect when the bundle commits.
+func (t *BundleTx) Withhold(cursor int, delay time.Duration) {
+	t.withheld = append(t.withheld, withholding{t.Cursors[cursor].ID, delay})
+}
+
+// Isolation is the state of a cursor whose records are redelivered one at a time after a lease expired.
+type Isolation struct {
+	// To is the last offset to deliver alone, and Offset the one most recently delivered alone. Both are -1 without isolation.
+	To, Offset int64
+	// Attempts is how often the records had been delivered when isolation began.
+	Attempts int
+}
+
+// Isolation reads the cursor's state. It returns ErrNotFinalized if the schema cannot hold it yet.
+func (a *AckTx) Isolation() (state Isolation, err error) {
+	const undefinedColumn = "42703"
+	err = a.tx.QueryRow(a.ctx, statement("isolation_read"), a.Cursor.ID, a.Cursor.Generation).Scan(&state.To, &state.Offset, &state.Attempts)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return Isolation{To: -1, Offset: -1}, nil
+	}
+	if refused, ok := errors.AsType[*pgconn.PgError](err); ok && refused.Code == undefinedColumn {
+		return state, ErrNotFinalized
+	}
+	return state, err
+}
+
+// Isolate stores the state and shrinks the lease to the record at state.Offset. attempt and repeated are as in Claiming.
+func (a *AckTx) Isolate(state Isolation, attempt int, repeated int64) error {
+	_, err := a.tx.Exec(a.ctx, statement("isolation_write"), a.Cursor.ID, a.Cursor.Generation, state.To, state.Offset, state.Attempts, attempt, repeated)
+	return err
+}
+
+// UndoClaims ends the lease on the claimed cursors and counts none of their records as delivered.
+func (d *DB) UndoClaims(ctx context.Context, lease uuid.UUID, claims []Claiming) error {
+	cursors, repeated := make([]int64, len(claims)), make([]int64, len(claims))
+	for i, c := range claims {
+		cursors[i], repeated[i] = c.Cursor, c.Repeated
+	}
+	return d.write(ctx, func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, statement("undo_claims"), [16]byte(lease), cursors, repeated)
+		return err
+	})
+}

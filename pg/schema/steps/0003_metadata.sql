@@ -1,0 +1,3 @@
+-- scope: queue
+-- kind: floor
+-- Record format 3: a record can carry metadata (key, headers, schema version) or be marked as removed.

@@ -1,0 +1,5 @@
+-- AckTx.Isolate, under the cursor's lock: shrinks the lease to the record at $4, in its delivery number $6. $7 is the highest offset
+-- delivered before this lease.
+update waggle.cursor
+set isolated_generation = $2, isolated_to = $3, isolated_offset = $4, isolated_attempts = $5, batch_end = $4, attempt = $6, attempt_offset = $7
+where id = $1

@@ -1,0 +1,6 @@
+-- AckTx.Withhold and BundleTx.Withhold, under the cursor's lock and after its lease was released: starts a retry delay of $2 ms.
+-- The delay is stored as an empty lease with the nil UUID, so that brokers of every release respect it.
+update waggle.cursor
+set lease = '00000000-0000-0000-0000-000000000000', batch_end = committed,
+    lease_expires_at = clock_timestamp() + $2::bigint * interval '1 millisecond'
+where id = $1

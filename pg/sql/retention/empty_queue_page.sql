@@ -1,0 +1,11 @@
+-- EmptyQueue: the next $3 partitions of queue $1 from name $2 on that retain a message older than $4 s. Locks nothing.
+select p.id, p.name, q.version
+from waggle.queue q
+join waggle.partition p on p.queue_id = q.id
+cross join lateral (
+  select s.created_at from waggle.segment s
+  where s.partition_id = p.id and s.base_offset >= coalesce((select l.live_offset from waggle.log_start l where l.partition_id = p.id), 0)
+  order by s.base_offset limit 1
+) oldest
+where q.id = $1 and p.name >= $2 and oldest.created_at < statement_timestamp() - make_interval(secs => $4)
+order by p.name limit $3
