@@ -77,6 +77,11 @@ func scanAck(scanner *jsonwire.Scanner) (item broker.AckItem, group string) {
 			item.Error = scanText(scanner)
 		case "consumerGroup":
 			group = scanText(scanner)
+		case "delayMs":
+			var err error
+			if item.Delay, err = readDelay(scanner.Raw()); err != nil {
+				scanner.Fail(err)
+			}
 		case "status":
 			item.Status = broker.AckCompleted
 			if !scanner.Null() {

@@ -77,6 +77,10 @@ func (s *Server) failConfigure(x *exchange, err error) {
 			dst = appendStrings(dst, notKnown.Brokers)
 			return append(dst, '}')
 		})
+	case errors.Is(err, broker.ErrKeyedMessages):
+		x.fail(http.StatusConflict, err.Error(), "keyed_messages")
+	case errors.Is(err, broker.ErrNotFinalized):
+		x.fail(http.StatusConflict, err.Error(), "migration_required")
 	case errors.Is(err, broker.ErrVersionConflict):
 		x.fail(http.StatusConflict, err.Error(), "version_conflict")
 	default:

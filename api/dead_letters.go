@@ -67,6 +67,7 @@ func appendDeadLetter(dst []byte, letter *admin.DeadLetter) []byte {
 	dst = appendCount(dst, `,"retryCount":`, int64(letter.RetryCount))
 	dst = append(dst, `,"data":`...)
 	dst = append(dst, letter.Payload...)
+	dst = appendMetadata(dst, letter.Metadata)
 	dst = append(dst, `,"producerSub":`...)
 	dst = appendOptional(dst, letter.ProducerSub)
 	dst = append(dst, `,"createdAt":`...)

@@ -68,6 +68,7 @@ func appendFetched(dst []byte, entry *broker.FetchEntry, answer *broker.Fetched)
 		dst = jsonwire.AppendString(dst, record.TransactionID)
 		dst = append(dst, `,"payload":`...)
 		dst = append(dst, record.Payload...)
+		dst = appendMetadata(dst, record.Metadata)
 		dst = appendCount(dst, `,"ts":`, record.CreatedAt.UnixMilli())
 		dst = append(dst, '}')
 	}

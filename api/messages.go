@@ -120,6 +120,7 @@ func appendListedMessage(dst []byte, m *admin.ListedMessage) []byte {
 	dst = append(dst, `,"leaseExpiresAt":`...)
 	dst = appendInstant(dst, m.LeaseExpiresAt)
 	dst = appendPayload(dst, m.Payload)
+	dst = appendMetadata(dst, m.Metadata)
 	dst = append(dst, `,"isEncrypted":`...)
 	return append(strconv.AppendBool(dst, m.Encrypted), '}')
 }
@@ -193,6 +194,7 @@ func appendMessageDetail(dst []byte, m *admin.Message) []byte {
 	dst = append(dst, `,"transactionId":`...)
 	dst = jsonwire.AppendString(dst, m.TransactionID)
 	dst = appendPayload(dst, m.Payload)
+	dst = appendMetadata(dst, m.Metadata)
 	dst = append(dst, `,"traceId":`...)
 	dst = appendOptionalUUID(dst, m.TraceID)
 	dst = append(dst, `,"producerSub":`...)

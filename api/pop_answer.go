@@ -118,6 +118,7 @@ func appendMessage(dst []byte, message *broker.Message) []byte {
 	}
 	dst = append(dst, `,"data":`...)
 	dst = append(dst, message.Payload...)
+	dst = appendMetadata(dst, message.Metadata)
 	dst = append(dst, `,"producerSub":`...)
 	dst = appendOptional(dst, message.ProducerSub)
 	dst = append(dst, `,"createdAt":`...)

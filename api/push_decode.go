@@ -13,9 +13,10 @@ import (
 // pushDecoder reads the body of a push. Payloads stay where they are in the body, names and transaction ids are
 // copied: the broker keeps those. Decoders are pooled because all of this runs once a message.
 type pushDecoder struct {
-	scanner jsonwire.Scanner
-	items   []broker.PushItem
-	names   internTable
+	scanner  jsonwire.Scanner
+	items    []broker.PushItem
+	names    internTable
+	metadata metadataDecoder
 }
 
 var pushDecoders = sync.Pool{New: func() any { return &pushDecoder{names: internTable{seed: maphash.MakeSeed()}} }}
@@ -29,6 +30,7 @@ func (d *pushDecoder) release() {
 	clear(d.items)
 	d.items = d.items[:0]
 	d.scanner.Reset(nil)
+	d.metadata = metadataDecoder{}
 	if cap(d.items) <= maxPooledItems {
 		pushDecoders.Put(d)
 	}
@@ -75,7 +77,8 @@ func (d *pushDecoder) decode(data []byte) ([]broker.PushItem, error) {
 func (d *pushDecoder) item(ids *strings.Builder) error {
 	s := &d.scanner
 	item := broker.PushItem{Partition: broker.DefaultPartition}
-	var hasQueue bool
+	var hasQueue, hasPartition bool
+	var metadata rawMetadata
 	at := len(d.items)
 	s.BeginObject()
 	for key, ok := s.NextKey(); ok; key, ok = s.NextKey() {
@@ -89,7 +92,7 @@ func (d *pushDecoder) item(ids *strings.Builder) error {
 				item.Queue, hasQueue = d.names.intern(name), true
 			}
 		case "partition":
-			item.Partition = broker.DefaultPartition
+			item.Partition, hasPartition = broker.DefaultPartition, false
 			if s.Null() {
 				continue
 			}
@@ -97,7 +100,7 @@ func (d *pushDecoder) item(ids *strings.Builder) error {
 				if err := checkPushName("partition", name, maxName, at); err != nil {
 					return err
 				}
-				item.Partition = d.names.intern(name)
+				item.Partition, hasPartition = d.names.intern(name), true
 			}
 		case "transactionId":
 			item.TransactionID, item.HasTransactionID = "", false
@@ -112,6 +115,12 @@ func (d *pushDecoder) item(ids *strings.Builder) error {
 			}
 		case "payload":
 			item.Payload = s.Raw()
+		case "key":
+			metadata.key = s.Raw()
+		case "headers":
+			metadata.headers = s.Raw()
+		case "schemaVersion":
+			metadata.schemaVersion = s.Raw()
 		default:
 			s.Raw()
 		}
@@ -123,6 +132,9 @@ func (d *pushDecoder) item(ids *strings.Builder) error {
 		return badBody(fmt.Errorf("items[%d]: missing field %q", at, "queue"))
 	case item.Payload == nil:
 		return badBody(fmt.Errorf("items[%d]: missing field %q", at, "payload"))
+	}
+	if err := d.metadata.decode(&metadata, hasPartition, &item); err != nil {
+		return fmt.Errorf("items[%d]: %w", at, err)
 	}
 	d.items = append(d.items, item)
 	return nil

@@ -59,6 +59,7 @@ func (s *Server) routes() []*route {
 		{pattern: "/api/v1/transaction", scoped: true, methods: post(s.transaction)},
 		{pattern: "/api/v1/lease/:leaseId/extend", scoped: true, methods: post(s.extend)},
 		{pattern: "/api/v1/configure", scoped: true, methods: post(s.configure)},
+		{pattern: "/api/v1/purge", scoped: true, methods: post(s.purgeQueue)},
 
 		{pattern: "/api/v1/resources/queues", scoped: true, methods: look(s.listQueues)},
 		{pattern: "/api/v1/resources/queues/:queue/depth", scoped: true, methods: look(s.showDepth)},
@@ -76,6 +77,7 @@ func (s *Server) routes() []*route {
 		{pattern: "/api/v1/status/queues", scoped: true, methods: look(s.listQueueStatus)},
 		{pattern: "/api/v1/status/queues/:queue", scoped: true, methods: look(s.describeQueueStatus)},
 		{pattern: "/api/v1/status/delivery", scoped: true, methods: look(s.showDelivery)},
+		{pattern: "/api/v1/status/versions", scoped: true, methods: look(s.showVersions)},
 		{pattern: "/api/v1/status/analytics", scoped: true, methods: look(s.showAnalytics)},
 		{pattern: "/api/v1/status/buffers", methods: get(s.showBuffers)},
 		{pattern: "/api/v1/analytics/queue-lag", scoped: true, methods: look(s.showQueueLag)},

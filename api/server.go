@@ -54,6 +54,9 @@ type Parts struct {
 	Cluster Cluster
 	Mesh    Mesh
 	Health  Health
+	// Purger and Versions may be nil: their routes then return 404.
+	Purger   Purger
+	Versions VersionCounter
 	// Process is what /metrics shows.
 	Process Process
 	// Maintenance holds the switches of the whole cluster.

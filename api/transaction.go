@@ -239,7 +239,8 @@ func readBundleItem(fields object) (*broker.PushItem, error) {
 			return nil, errors.New("traceId must be a UUID")
 		}
 	}
-	return item, nil
+	metadata := rawMetadata{fields["key"], fields["headers"], fields["schemaVersion"]}
+	return item, new(metadataDecoder).decode(&metadata, partition != nil, item)
 }
 
 func readAckOperation(fields object) (o broker.Operation, err error) {
@@ -268,5 +269,6 @@ func readAckOperation(fields object) (o broker.Operation, err error) {
 			field.to(*text)
 		}
 	}
-	return o, nil
+	o.Ack.Delay, err = readDelay(fields["delayMs"])
+	return o, err
 }

@@ -427,6 +427,8 @@ func (u *bundle) failure(err error) error {
 		return rollback
 	case errors.As(err, &closed):
 		return &Rollback{Reason: ReasonDatabase, Text: closed.ClientText(), Cause: CauseOf(err)}
+	case CauseOf(err).Reason == fault.MigrationRequired:
+		return &Rollback{Reason: ReasonDatabase, Text: err.Error(), Cause: CauseOf(err)}
 	case pg.Unreachable(err), errors.Is(err, errUnchecked), errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, pg.ErrUnknownOutcome):
 		return Unavailable(err)
 	}

@@ -19,8 +19,9 @@ type CLI struct {
 	Dev     DevCmd     `cmd:"" help:"Run a local development cluster with its own PostgreSQL."`
 	Push    PushCmd    `cmd:"" help:"Push JSON lines from a file or standard input to a queue."`
 	Pop     PopCmd     `cmd:"" help:"Consume messages from a queue and print them as JSON lines."`
+	Tail    tailCmd    `cmd:"" help:"Print the newest messages of a queue without consuming them."`
 	Ack     AckCmd     `cmd:"" help:"Acknowledge messages by ID or from pop output."`
-	Queue   QueueCmd   `cmd:"" help:"List, describe, configure and delete queues."`
+	Queue   QueueCmd   `cmd:"" help:"Inspect, configure, pause, purge and delete queues."`
 	Group   GroupCmd   `cmd:"" help:"List, describe and delete consumer groups."`
 	Seek    SeekCmd    `cmd:"" help:"Move a consumer group backwards or forwards in a queue."`
 	DLQ     DLQCmd     `cmd:"" name:"dlq" help:"List, replay and delete dead letters."`

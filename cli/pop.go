@@ -69,18 +69,21 @@ type PopCmd struct {
 
 // popLine is one line of output; ack reads it back.
 type popLine struct {
-	Queue           string          `json:"queue"`
-	Partition       string          `json:"partition"`
-	PartitionID     string          `json:"partitionId"`
-	ID              string          `json:"id"`
-	TransactionID   string          `json:"transactionId"`
-	Group           string          `json:"group"`
-	LeaseID         string          `json:"leaseId,omitempty"`
-	DeliveryAttempt int             `json:"deliveryAttempt"`
-	CreatedAt       string          `json:"createdAt"`
-	TraceID         string          `json:"traceId,omitempty"`
-	ProducerSub     string          `json:"producerSub,omitempty"`
-	Data            json.RawMessage `json:"data"`
+	Queue           string            `json:"queue"`
+	Partition       string            `json:"partition"`
+	PartitionID     string            `json:"partitionId"`
+	ID              string            `json:"id"`
+	TransactionID   string            `json:"transactionId"`
+	Group           string            `json:"group"`
+	LeaseID         string            `json:"leaseId,omitempty"`
+	DeliveryAttempt int               `json:"deliveryAttempt"`
+	CreatedAt       string            `json:"createdAt"`
+	TraceID         string            `json:"traceId,omitempty"`
+	ProducerSub     string            `json:"producerSub,omitempty"`
+	Key             string            `json:"key,omitempty"`
+	Headers         map[string]string `json:"headers,omitempty"`
+	SchemaVersion   uint32            `json:"schemaVersion,omitempty"`
+	Data            json.RawMessage   `json:"data"`
 }
 
 // Help explains the output.

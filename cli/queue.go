@@ -18,6 +18,10 @@ type QueueCmd struct {
 	List      QueueListCmd      `cmd:"" help:"List queues, newest first."`
 	Describe  QueueDescribeCmd  `cmd:"" help:"Show a queue's options and partitions."`
 	Configure QueueConfigureCmd `cmd:"" help:"Create a queue or change its options."`
+	Pause     queuePauseCmd     `cmd:"" help:"Stop deliveries from a queue. Pushes and acks continue."`
+	Resume    queueResumeCmd    `cmd:"" help:"Resume deliveries from a paused queue."`
+	Versions  queueVersionsCmd  `cmd:"" help:"Count unconsumed messages and dead letters by schema version."`
+	Purge     queuePurgeCmd     `cmd:"" help:"Remove all messages of a queue. Options, groups and dead letters stay."`
 	Delete    QueueDeleteCmd    `cmd:"" help:"Delete a queue and all its data."`
 }
 

@@ -78,6 +78,12 @@ func reasonsOf(f *deliveryFacts) []Reason {
 			Remedy: `An administrator can disable it with POST /api/v1/system/maintenance/pop {"enabled":false}.`,
 		})
 	}
+	if f.paused() {
+		reasons = append(reasons, Reason{
+			Name: "queue_paused", Messages: d.Pending, Text: "the queue is paused: pops return no messages.",
+			Remedy: "Run `waggle queue resume " + shellWord(d.Queue) + "`.",
+		})
+	}
 	waits := d.Pending > 0
 	switch {
 	case f.asked.TransactionID != "":
@@ -310,6 +316,9 @@ func (f *deliveryFacts) held() []Reason {
 			continue
 		}
 		name, until := f.holdOf(p)
+		if name == "ready" && f.paused() {
+			continue
+		}
 		h := holds[name]
 		if h == nil {
 			h = &hold{worst: p, until: until}
@@ -331,12 +340,22 @@ func (f *deliveryFacts) held() []Reason {
 				Name: "retried", Partition: p.Partition,
 				Text: fmt.Sprintf("the next message in partition %s was delivered %d times and not acknowledged; %d of %d retries used.",
 					p.Partition, p.Deliveries, p.Retries, f.option("retryLimit")),
-				Remedy: "Check the consumer's errors. A lease that expires without an ack does not count as a retry, so such a message is redelivered indefinitely.",
+				Remedy: "Check the consumer's errors. " + f.afterExpiry(),
 			})
 			break // one shows how it is
 		}
 	}
 	return reasons
+}
+
+func (f *deliveryFacts) paused() bool { return f.delivery.Options["paused"] == true }
+
+// afterExpiry explains what the queue does with a message whose lease expires.
+func (f *deliveryFacts) afterExpiry() string {
+	if limit := f.option("deliveryLimit"); limit > 0 {
+		return fmt.Sprintf("After a lease expires, its messages are redelivered one at a time; one that expires alone is dead-lettered at deliveryLimit (%d).", limit)
+	}
+	return "A lease that expires without an ack does not count as a retry, so such a message is redelivered indefinitely unless deliveryLimit is set."
 }
 
 // holdOf says what keeps a partition, and until when.
@@ -350,6 +369,8 @@ func (f *deliveryFacts) holdOf(p *client.DeliveryPartition) (name string, until 
 	switch {
 	case p.Lease != nil:
 		return "leased", p.Lease.ExpiresAt
+	case p.RetryAt != nil:
+		return "retry_backoff", *p.RetryAt
 	case after(p.NewestAt, "windowBuffer"):
 		return "buffered", until
 	case after(p.OldestAt, "delayedProcessing"):
@@ -416,6 +437,9 @@ func (f *deliveryFacts) describe(name string, h *hold) Reason {
 		r.Text = fmt.Sprintf("%s: %s holds the first %d in %s until %s, with lease %s; later messages in that partition are blocked.",
 			waiting, f.consumerOf(p.Lease), p.Lease.To-p.Next, p.Partition, ends, p.Lease.ID)
 		r.Remedy = fmt.Sprintf("Acknowledging all leased messages unblocks the partition immediately; otherwise they are redelivered when the lease expires. leaseTime is %d s.", f.option("leaseTime"))
+	case "retry_backoff":
+		r.Text = fmt.Sprintf("%s: a consumer failed or postponed the next message; back-off withholds %s until %s.", waiting, p.Partition, ends)
+		r.Remedy = "Check the consumer's errors. The delay comes from retryBackoffMs or the ack's delayMs, and later messages wait to keep their order."
 	case "buffered":
 		r.Text = fmt.Sprintf("%s: a partition is delivered only after windowBuffer (%d s) passes without a push; %s becomes available at %s.", waiting, f.option("windowBuffer"), p.Partition, ends)
 		r.Remedy = "Each push restarts the window. `waggle queue configure " + shellWord(d.Queue) + " windowBuffer=0` disables buffering."

@@ -74,6 +74,7 @@ type ServeCmd struct {
 	FetchSafeFloor   string `env:"QUEEN_FETCH_SAFE_FLOOR_MS" default:"30s" help:"Age at which the safe time for changed partitions is reported as degraded, as a duration or in milliseconds."`
 	SubscriptionMode string `name:"default-subscription-mode" env:"DEFAULT_SUBSCRIPTION_MODE" default:"new" help:"Default start position of a new consumer group: new or all."`
 	PopAutopilot     string `env:"QUEEN_POP_AUTOPILOT" default:"on" help:"Let pops leave batch size and partition count to the broker: on, off, or shadow (record the choice without applying it)."`
+	QueueDefaults    string `name:"default-queue-options" help:"Options for new queues, as a JSON object or as in retryBackoffMs=1s,deliveryLimit=5."`
 	StrictQueen      bool   `help:"Match Queen 1.x where its responses and defaults differ from waggle's; see docs/http-api.md."`
 
 	JWT                JWTFlags `embed:"" prefix:"jwt-"`
@@ -230,6 +231,10 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 	config.SafeFloor = duration("fetch-safe-floor", c.FetchSafeFloor)
 	config.SubscriptionMode, config.PopAutopilot = c.SubscriptionMode, c.PopAutopilot
 	config.StrictQueen = c.StrictQueen
+	var err error
+	if config.DefaultQueueOptions, err = queueDefaults(c.QueueDefaults); err != nil {
+		errs = append(errs, &node.ConfigError{Flag: "default-queue-options", Value: c.QueueDefaults, Cause: err.Error()})
+	}
 	c.JWT.apply(&config, &errs)
 	config.EncryptionKey, config.EncryptionKeysFile = c.EncryptionKey, c.EncryptionKeysFile
 	if err := config.Validate(); err != nil {

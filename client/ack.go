@@ -29,6 +29,8 @@ type Ack struct {
 	LeaseID string `json:"leaseId,omitempty"`
 	// Error is the reason of a failure; it ends up in the dead letter.
 	Error string `json:"error,omitempty"`
+	// DelayMs, if not nil, replaces the queue's back-off after AckFailed or Retry. The maximum is 24 hours.
+	DelayMs *int64 `json:"delayMs,omitempty"`
 
 	// base is the URL of the broker that gave the lease, if known.
 	base string

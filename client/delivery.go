@@ -69,6 +69,8 @@ type DeliveryPartition struct {
 	Lease      *DeliveryLease `json:"lease"`
 	Deliveries int            `json:"deliveries"`
 	Retries    int            `json:"retries"`
+	// RetryAt is set while a retry delay withholds the partition from the group.
+	RetryAt *time.Time `json:"retryAt,omitempty"`
 	// Given says that the group was handed something of the partition since it began there or was moved.
 	Given bool `json:"given"`
 	// Closed says why the broker cannot read what comes next.

@@ -73,6 +73,10 @@ type Message struct {
 	LeaseID         string          `json:"leaseId"`
 	Group           string          `json:"consumerGroup"`
 	DeliveryAttempt int             `json:"deliveryAttempt"`
+
+	Key           string            `json:"key,omitempty"`
+	Headers       map[string]string `json:"headers,omitempty"`
+	SchemaVersion uint32            `json:"schemaVersion,omitempty"`
 }
 
 // Pop claims messages; nil and no error means that there were none. Cancelling ctx ends a parked pop, and the broker

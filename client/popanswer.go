@@ -119,6 +119,12 @@ func (r popReader) message(m *Message) error {
 			return r.text(&m.LeaseID)
 		case `"consumerGroup"`:
 			return r.text(&m.Group)
+		case `"key"`:
+			return r.text(&m.Key)
+		case `"headers"`:
+			return r.other(&m.Headers)
+		case `"schemaVersion"`:
+			return r.other(&m.SchemaVersion)
 		case `"deliveryAttempt"`:
 			return r.other(&m.DeliveryAttempt)
 		}

@@ -22,6 +22,11 @@ type Item struct {
 	TransactionID string
 	// Payload is any JSON value; nil stands for null.
 	Payload json.RawMessage
+	// Key chooses the partition if Partition is empty: messages with the same key stay in order. Key, Headers and SchemaVersion are
+	// omitted when zero. Brokers before 0.3.0 ignore them.
+	Key           string
+	Headers       map[string]string
+	SchemaVersion uint32
 }
 
 // PushStatus is what became of an item.
@@ -183,6 +188,9 @@ func appendPush(dst []byte, items []Item) ([]byte, error) {
 		}
 		if dst, err = appendField(dst, `,"transactionId":`, id); err != nil {
 			return nil, fmt.Errorf("encode transaction id of item %d: %w", i, err)
+		}
+		if dst, err = appendMetadata(dst, &items[i]); err != nil {
+			return nil, fmt.Errorf("encode item %d: %w", i, err)
 		}
 		dst = append(dst, `,"payload":`...)
 		switch {

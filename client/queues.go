@@ -177,6 +177,10 @@ type DeadLetterMessage struct {
 	FailedAt      time.Time       `json:"failedAt"`
 	// PushedAt is nil where it is not known.
 	PushedAt *time.Time `json:"pushedAt"`
+
+	Key           string            `json:"key,omitempty"`
+	Headers       map[string]string `json:"headers,omitempty"`
+	SchemaVersion uint32            `json:"schemaVersion,omitempty"`
 }
 
 // DeadLetters lists dead letters, newest failure first.

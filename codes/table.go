@@ -458,6 +458,11 @@ var table = []Code{
 		Remedy:  `No action needed: the messages are redelivered.`,
 	},
 	{
+		ID: "WG0430", Text: `deliveryLimit is not enforced`,
+		Meaning: "The queue has a `deliveryLimit`, but the schema cannot store its state yet. Expired leases are redelivered as whole batches.",
+		Remedy:  "Upgrade all brokers, then run `waggle migrate finalize`.",
+	},
+	{
 		ID: "WG0501", Text: `renew failed`,
 		Meaning: `A lease could not be extended.`,
 		Remedy:  `Check the database.`,

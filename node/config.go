@@ -91,6 +91,8 @@ type Config struct {
 	PopAutopilot string
 	// StrictQueen selects Queen 1.x behavior where it differs from waggle's default; see docs/http-api.md.
 	StrictQueen bool
+	// DefaultQueueOptions is a JSON object of the options that new queues start with. It may be empty.
+	DefaultQueueOptions string
 
 	// JWTEnabled makes requests need a token; JWT says of what kind.
 	JWTEnabled bool
@@ -178,6 +180,9 @@ func (c *Config) Validate() error {
 	c.readMeshKeys(refuse)
 	c.checkAddresses(refuse)
 	c.checkCertificate(refuse)
+	if _, err := broker.ParseQueueDefaults(c.DefaultQueueOptions); err != nil {
+		refuse("default-queue-options", c.DefaultQueueOptions, err.Error())
+	}
 	bounds := func(flag string, value, low, high int) {
 		if value < low || value > high {
 			refuse(flag, value, fmt.Sprintf("must be between %d and %d", low, high))

@@ -14,7 +14,12 @@ import (
 // what is proved here is about processes and the time between them, and each package has its own tests under -race.
 var program string
 
-func TestMain(m *testing.M) { os.Exit(buildAndRun(m)) }
+func TestMain(m *testing.M) {
+	if url := os.Getenv(consumerURL); url != "" {
+		os.Exit(consumeUntilPoison(url))
+	}
+	os.Exit(buildAndRun(m))
+}
 
 func buildAndRun(m *testing.M) int {
 	folder, err := os.MkdirTemp("", "waggle-node-test-")

@@ -322,6 +322,9 @@ func (n *Node) startBroker(ctx context.Context) error {
 		config.Hints, config.Interested = &hints{n.mesh}, n.mesh.Interested
 		config.WakeTraced = n.wakeTraced
 	}
+	if config.QueueDefaults, err = broker.ParseQueueDefaults(n.config.DefaultQueueOptions); err != nil {
+		return err
+	}
 	n.broker = broker.New(config)
 	n.hinted.broker.Store(n.broker)
 	n.parts.undo("data plane", func(context.Context) error { n.broker.Close(); return nil })

@@ -61,6 +61,9 @@ func (u upgrade) run(t *testing.T) {
 	if u.migratesAtStart {
 		t.Run("migrate under load", u.applyBesideTraffic)
 	}
+	if u.version == "0.2.0" {
+		t.Run("message metadata", u.metadata)
+	}
 	if u.finalized {
 		return // the remaining scenarios do not depend on the starting schema version
 	}

@@ -92,6 +92,8 @@ func levelBelow(method, below string) Level {
 	switch {
 	case within(below, "system"), below == "stats/refresh", below == "cluster/mesh/keys/rotate", within(below, "cluster") && method != http.MethodGet:
 		return Admin
+	case below == "purge":
+		return Admin
 	case below == "push":
 		return WriteOnly
 	}

@@ -54,6 +54,7 @@ func run(ctx context.Context, o options) error {
 	defer server.stop()
 	all := []system{
 		&waggle{program: o.waggle, postgres: server}, &waggle{program: o.waggle, postgres: server, ownClient: true},
+		&waggle{program: o.waggle, postgres: server, hashed: true},
 		&river{postgres: server}, &skipLocked{postgres: server}, &skipLocked{postgres: server, lease: true},
 		&nats{syncAlways: true}, &nats{}, &rabbit{}, &redisStreams{},
 	}

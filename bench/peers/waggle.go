@@ -26,12 +26,17 @@ type waggle struct {
 	postgres *postgres
 	// ownClient has the package client of waggle do what is otherwise written by hand.
 	ownClient bool
-	command   *exec.Cmd
-	client    *fasthttp.HostClient
-	topics    atomic.Int64
+	// hashed sends message keys and lets the broker hash them onto its default of 16 partitions.
+	hashed  bool
+	command *exec.Cmd
+	client  *fasthttp.HostClient
+	topics  atomic.Int64
 }
 
 func (w *waggle) name() string {
+	if w.hashed {
+		return "waggle-hashed"
+	}
 	if w.ownClient {
 		return "waggle-client"
 	}
@@ -39,6 +44,9 @@ func (w *waggle) name() string {
 }
 
 func (w *waggle) settings() string {
+	if w.hashed {
+		return "as waggle, with message keys hashed onto 16 partitions"
+	}
 	if w.ownClient {
 		return "the same with waggle's Go client"
 	}
@@ -59,7 +67,12 @@ func (w *waggle) partitions(task work) int {
 	return 16
 }
 
-func (w *waggle) consumers(task work) int { return min(w.partitions(task), 16) }
+func (w *waggle) consumers(task work) int {
+	if w.hashed && task.keys <= 1 {
+		return 0
+	}
+	return min(w.partitions(task), 16)
+}
 
 func (w *waggle) start(ctx context.Context, folder string) error {
 	program, err := filepath.Abs(w.program)
@@ -155,6 +168,10 @@ func (t *waggleTopic) partition(key int) int { return key % t.partitions(t.work)
 func (t *waggleTopic) producer(context.Context) (func(context.Context, []message) error, error) {
 	var body []byte
 	c := t.caller()
+	route := `","partition":"`
+	if t.hashed {
+		route = `","key":"`
+	}
 	return func(_ context.Context, batch []message) error {
 		body = append(body[:0], `{"items":[`...)
 		for i, m := range batch {
@@ -162,7 +179,7 @@ func (t *waggleTopic) producer(context.Context) (func(context.Context, []message
 				body = append(body, ',')
 			}
 			body = append(append(body, `{"queue":"`...), t.queue...)
-			body = strconv.AppendInt(append(body, `","partition":"`...), int64(t.partition(m.key)), 10)
+			body = strconv.AppendInt(append(body, route...), int64(t.partition(m.key)), 10)
 			body = append(append(body, `","transactionId":"`...), m.payload[:numberText]...)
 			body = append(append(body, `","payload":"`...), m.payload...)
 			body = append(body, `"}`...)

@@ -46,6 +46,8 @@ var mayImport = map[string][]string{
 	"internal/repotest":  nil,
 	"fault":              nil,
 	"internal/pgconnect": nil,
+	"internal/keyhash":   nil,
+	"internal/browser":   nil,
 	"internal/retry":     nil,
 	"internal/sqlfs":     nil,
 	// These judge what is deployed, and are modules of their own.
@@ -54,7 +56,7 @@ var mayImport = map[string][]string{
 }
 
 // libraries import nothing of ours, and any package may import them.
-var libraries = []string{"fault", "internal/pgconnect", "internal/retry", "internal/sqlfs"}
+var libraries = []string{"internal/browser", "internal/keyhash", "fault", "internal/pgconnect", "internal/retry", "internal/sqlfs"}
 
 // onlyForTests are packages that no program may contain.
 var onlyForTests = []string{"pg/pgtest", "mesh/meshtest", "internal/longtest"}

@@ -1,0 +1,124 @@
+package api
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"waggle/api/jsonwire"
+	"waggle/broker"
+	"waggle/broker/segment"
+)
+
+const (
+	maxKeyBytes    = 1024
+	maxHeaders     = 64
+	maxHeaderBytes = 16 << 10 // names and values together
+)
+
+// rawMetadata holds the metadata fields of a push item as valid JSON values. Absent fields are nil.
+type rawMetadata struct{ key, headers, schemaVersion []byte }
+
+func isAbsent(raw []byte) bool { return raw == nil || string(raw) == "null" }
+
+// metadataDecoder validates and encodes metadata. The items of one request share its memory.
+type metadataDecoder struct {
+	scanner jsonwire.Scanner
+	arena   segment.Metadata
+}
+
+// decode sets the item's metadata. Each error begins with the name of a field.
+func (d *metadataDecoder) decode(raw *rawMetadata, hasPartition bool, item *broker.PushItem) error {
+	if raw.key == nil && raw.headers == nil && raw.schemaVersion == nil {
+		return nil
+	}
+	if len(d.arena) > maxArena {
+		d.arena = nil // growing it further would copy what earlier items already point to
+	}
+	start := len(d.arena)
+	if !isAbsent(raw.key) {
+		d.scanner.Reset(raw.key)
+		key, ok := d.scanner.String()
+		if !ok || len(key) > maxKeyBytes {
+			return fmt.Errorf("key must be a string of at most %d bytes", maxKeyBytes)
+		}
+		d.arena, item.ByKey = d.arena.WithKey(key), !hasPartition
+	}
+	if !isAbsent(raw.headers) {
+		if err := d.headers(raw.headers); err != nil {
+			return err
+		}
+	}
+	if !isAbsent(raw.schemaVersion) {
+		version, err := strconv.ParseUint(string(raw.schemaVersion), 10, 32)
+		if err != nil || version == 0 {
+			return fmt.Errorf("schemaVersion must be an integer from 1 to %d", uint32(math.MaxUint32))
+		}
+		d.arena = d.arena.WithSchemaVersion(uint32(version))
+	}
+	item.Metadata = slices.Clip(d.arena[start:])
+	return nil
+}
+
+func (d *metadataDecoder) headers(raw []byte) error {
+	s := &d.scanner
+	s.Reset(raw)
+	s.BeginObject()
+	start, count, size := len(d.arena), 0, 0
+	var name []byte
+	for key, ok := s.NextKey(); ok; key, ok = s.NextKey() {
+		name = append(name[:0], key...) // the scanner reuses its buffer for the value
+		value, _ := s.String()
+		if count, size = count+1, size+len(name)+len(value); count > maxHeaders || size > maxHeaderBytes {
+			return fmt.Errorf("headers must have at most %d entries and %d bytes of names and values", maxHeaders, maxHeaderBytes)
+		}
+		for earlier := range d.arena[start:].Headers() {
+			if bytes.Equal(earlier, name) {
+				return fmt.Errorf("headers has the name %.100q twice", name)
+			}
+		}
+		d.arena = d.arena.WithHeader(name, value)
+	}
+	if s.End() != nil {
+		return errors.New("headers must be an object of strings")
+	}
+	return nil
+}
+
+// appendMetadata appends the fields that are present, each with a leading comma.
+func appendMetadata(dst []byte, m segment.Metadata) []byte {
+	if len(m) == 0 {
+		return dst
+	}
+	if key, present := m.Key(); present {
+		dst = jsonwire.AppendString(append(dst, `,"key":`...), key)
+	}
+	separator, end := `,"headers":{`, ""
+	for name, value := range m.Headers() {
+		dst = jsonwire.AppendString(append(dst, separator...), name)
+		dst = jsonwire.AppendString(append(dst, ':'), value)
+		separator, end = ",", "}"
+	}
+	dst = append(dst, end...)
+	if version := m.SchemaVersion(); version > 0 {
+		dst = appendCount(dst, `,"schemaVersion":`, int64(version))
+	}
+	return dst
+}
+
+// readDelay reads the delayMs of an ack. It returns nil if there is none.
+func readDelay(raw []byte) (*time.Duration, error) {
+	if isAbsent(raw) {
+		return nil, nil
+	}
+	// Fractions are common, because consumers compute delays with random jitter.
+	millis, err := strconv.ParseFloat(string(raw), 64)
+	if limit := broker.MaxRetryDelay.Milliseconds(); err != nil || millis < 0 || millis > float64(limit) {
+		return nil, fmt.Errorf("delayMs must be a number from 0 to %d", limit)
+	}
+	return new(time.Duration(math.Ceil(millis)) * time.Millisecond), nil
+}

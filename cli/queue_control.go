@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"waggle/client"
+)
+
+// queueTarget holds the arguments of commands that act on one existing queue.
+type queueTarget struct {
+	Connection
+	Output
+	Queue string `arg:"" help:"Queue name."`
+}
+
+type (
+	queuePauseCmd    queueTarget
+	queueResumeCmd   queueTarget
+	queuePurgeCmd    queueTarget
+	queueVersionsCmd queueTarget
+)
+
+// Run implements the command.
+func (c *queuePauseCmd) Run(ctx context.Context, s *Session) error {
+	return (*queueTarget)(c).setPaused(ctx, s, true, "paused %s: pops return nothing; pushes and acks continue\n")
+}
+
+// Run implements the command.
+func (c *queueResumeCmd) Run(ctx context.Context, s *Session) error {
+	return (*queueTarget)(c).setPaused(ctx, s, false, "resumed %s\n")
+}
+
+func (c *queueTarget) setPaused(ctx context.Context, s *Session, paused bool, done string) error {
+	cl, err := c.connect()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	// Configuring a misspelled name would create a queue. This check is cheap for a queue of any size.
+	if _, _, err := cl.ChangedPartitions(ctx, c.Queue, time.Now()); err != nil {
+		return fmt.Errorf("find queue: %w", err)
+	}
+	got, err := cl.Configure(ctx, client.Configuration{Queue: c.Queue, Options: map[string]any{"paused": paused}})
+	if err != nil {
+		return fmt.Errorf("configure queue: %w", err)
+	}
+	if len(got.Ignored) > 0 {
+		return errors.New("the broker cannot pause queues: upgrade it to 0.3.0 or newer")
+	}
+	return c.print(s.Stdout, got, func(w io.Writer) { printf(w, done, c.Queue) })
+}
+
+// Run implements the command.
+func (c *queuePurgeCmd) Run(ctx context.Context, s *Session) error {
+	cl, err := c.connect()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	purged, err := cl.PurgeQueue(ctx, c.Queue)
+	if err != nil {
+		return fmt.Errorf("purge queue: %w", err)
+	}
+	return c.print(s.Stdout, map[string]int64{"purged": purged}, func(w io.Writer) {
+		printf(w, "purged %s from %s\n", messages(purged), c.Queue)
+	})
+}
+
+// Run implements the command.
+func (c *queueVersionsCmd) Run(ctx context.Context, s *Session) error {
+	cl, err := c.connect()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	counts, err := cl.Versions(ctx, c.Queue)
+	if err != nil {
+		return fmt.Errorf("count schema versions: %w", err)
+	}
+	return c.print(s.Stdout, counts, func(w io.Writer) {
+		rows := [][]string{{"VERSION", "GROUP", "PENDING", "DEAD LETTERS", "HANDLER"}}
+		for _, count := range counts {
+			version, handler := number(int64(count.SchemaVersion)), "needed"
+			if count.SchemaVersion == 0 {
+				version = "none"
+			}
+			if count.Pending == 0 {
+				handler = "needed to replay dead letters"
+			}
+			rows = append(rows, []string{version, count.Group, number(count.Pending), number(count.DeadLetters), handler})
+		}
+		table(w, rows)
+		fmt.Fprintln(w, "\nThe handler of a version that is not listed can be retired once no producer sends that version.")
+	})
+}

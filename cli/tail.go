@@ -1,0 +1,152 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"waggle/client"
+	"waggle/internal/retry"
+)
+
+const (
+	maxTailLines = 10_000
+	tailInterval = 250 * time.Millisecond
+)
+
+type tailCmd struct {
+	Connection
+	Queue     string `arg:"" help:"Queue name."`
+	Partition string `env:"-" help:"Read only this partition."`
+	Lines     int    `short:"n" aliases:"limit" env:"-" default:"10" help:"Number of most recent messages to print, at most 10,000."`
+	All       bool   `env:"-" help:"Print all retained messages, partition by partition."`
+	Follow    bool   `short:"f" env:"-" help:"Keep printing new messages until interrupted."`
+	DataOnly  bool   `env:"-" help:"Print only the payloads."`
+}
+
+// Run implements the command.
+func (c *tailCmd) Run(ctx context.Context, s *Session) error {
+	if c.Lines < 0 || c.Lines > maxTailLines {
+		return usageError("--lines must be between 0 and %d; use --all for more", maxTailLines)
+	}
+	cl, err := c.connect()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	t := &tailer{tailCmd: c, client: cl, out: s.Stdout, log: s.Stderr, next: map[string]int64{}}
+	if writesToTerminal(s.Stdout) {
+		t.out = escapingWriter{s.Stdout}
+	}
+	if c.All {
+		err = t.printNew(ctx)
+	} else {
+		err = t.printRecent(ctx)
+	}
+	for c.Follow && err == nil && retry.Sleep(ctx, tailInterval) == nil {
+		err = t.printNew(ctx)
+	}
+	if err == nil || c.Follow && ctx.Err() != nil {
+		return nil
+	}
+	return fmt.Errorf("tail queue: %w", err)
+}
+
+type tailLine struct {
+	Queue     string `json:"queue"`
+	Partition string `json:"partition"`
+	client.Record
+}
+
+type tailer struct {
+	*tailCmd
+	client   *client.Client
+	out, log io.Writer
+	// next is the first unread offset of each partition, and since the time from which changes are unread.
+	next  map[string]int64
+	since time.Time
+}
+
+func (t *tailer) changed(ctx context.Context) (partitions []client.PartitionRange, err error) {
+	partitions, t.since, err = t.client.ChangedPartitions(ctx, t.Queue, t.since)
+	return slices.DeleteFunc(partitions, func(p client.PartitionRange) bool { return t.Partition != "" && p.Name != t.Partition }), err
+}
+
+// printRecent prints the newest messages across partitions, oldest first.
+func (t *tailer) printRecent(ctx context.Context) error {
+	partitions, err := t.changed(ctx)
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(partitions, func(a, b client.PartitionRange) int { return b.WrittenAt.Compare(a.WrittenAt) })
+	var recent []tailLine
+	for _, p := range partitions {
+		t.next[p.Name] = p.Last + 1
+		if t.Lines == 0 || len(recent) == t.Lines && !p.WrittenAt.Truncate(time.Millisecond).After(recent[0].CreatedAt) {
+			continue
+		}
+		err := t.read(ctx, p, p.Last+1-int64(t.Lines), func(line tailLine) error {
+			recent = append(recent, line)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		slices.SortStableFunc(recent, func(a, b tailLine) int { return a.CreatedAt.Compare(b.CreatedAt) })
+		recent = slices.Delete(recent, 0, max(len(recent)-t.Lines, 0))
+	}
+	for _, line := range recent {
+		if err := t.print(line); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *tailer) printNew(ctx context.Context) error {
+	partitions, err := t.changed(ctx)
+	for _, p := range partitions {
+		from, seen := t.next[p.Name]
+		if from > p.Last+1 { // the partition was deleted and created again
+			from = 0
+		}
+		if seen && from < p.Start {
+			printf(t.log, "waggle: %d messages of partition %s were removed before they could be read\n", p.Start-from, p.Name)
+		}
+		if err := t.read(ctx, p, from, t.print); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// read passes on the partition's retained messages from an offset on.
+func (t *tailer) read(ctx context.Context, p client.PartitionRange, from int64, each func(tailLine) error) error {
+	for from = max(from, p.Start); from <= p.Last; {
+		page, err := t.client.Fetch(ctx, t.Queue, p.Name, from)
+		if err != nil {
+			return err
+		}
+		if len(page.Records) == 0 && page.Start <= from {
+			break
+		}
+		from = page.Start
+		for _, record := range page.Records {
+			if err := each(tailLine{t.Queue, p.Name, record}); err != nil {
+				return err
+			}
+			from = record.Offset + 1
+		}
+	}
+	t.next[p.Name] = from
+	return nil
+}
+
+func (t *tailer) print(line tailLine) error {
+	if t.DataOnly {
+		return writeJSON(t.out, line.Data, "")
+	}
+	return writeJSON(t.out, line, "")
+}

@@ -1,0 +1,124 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"time"
+)
+
+// Record is a message read by offset.
+type Record struct {
+	Offset        int64             `json:"offset"`
+	TransactionID string            `json:"transactionId"`
+	CreatedAt     time.Time         `json:"createdAt"`
+	Key           string            `json:"key,omitempty"`
+	Headers       map[string]string `json:"headers,omitempty"`
+	SchemaVersion uint32            `json:"schemaVersion,omitempty"`
+	Data          json.RawMessage   `json:"data"`
+}
+
+// Fetched is a page of a partition, which retains the offsets from Start up to but excluding End.
+type Fetched struct {
+	Records    []Record
+	Start, End int64
+}
+
+// Fetch reads about a megabyte of a partition from an offset on, without consuming it. An offset outside the retained range, or an
+// unknown partition, yields no records.
+func (c *Client) Fetch(ctx context.Context, queue, partition string, offset int64) (Fetched, error) {
+	type request struct {
+		Queue     string `json:"queue"`
+		Partition string `json:"partition"`
+		Offset    int64  `json:"offset"`
+	}
+	type response struct {
+		Records []struct {
+			Record
+			Payload json.RawMessage `json:"payload"`
+			Time    fetchTime       `json:"ts"`
+		} `json:"records"`
+		Start int64 `json:"logStartOffset"`
+		End   int64 `json:"highWatermark"`
+	}
+	got, _, err := postEntry[response](ctx, c, "/api/v1/fetch", queue, request{queue, partition, offset})
+	page := Fetched{Start: got.Start, End: got.End}
+	for _, r := range got.Records {
+		r.Data, r.CreatedAt = r.Payload, time.Time(r.Time)
+		page.Records = append(page.Records, r.Record)
+	}
+	return page, err
+}
+
+// fetchTime is Unix milliseconds, or an RFC 3339 string from a broker with --strict-queen.
+type fetchTime time.Time
+
+func (t *fetchTime) UnmarshalJSON(data []byte) error {
+	var millis int64
+	if json.Unmarshal(data, &millis) != nil {
+		return json.Unmarshal(data, (*time.Time)(t))
+	}
+	*t = fetchTime(time.UnixMilli(millis).UTC())
+	return nil
+}
+
+// PartitionRange is the offsets that a partition retains, from Start through Last.
+type PartitionRange struct {
+	Name      string    `json:"name"`
+	Start     int64     `json:"logStart"`
+	Last      int64     `json:"lastOffset"`
+	WrittenAt time.Time `json:"lastWriteAt"`
+}
+
+// ChangedPartitions lists the partitions of a queue written at or after since, or all for the zero time. Passing next to the following
+// call misses no write. An unknown queue is an *Error with status 404.
+func (c *Client) ChangedPartitions(ctx context.Context, queue string, since time.Time) (partitions []PartitionRange, next time.Time, err error) {
+	request := struct {
+		Queue string    `json:"queue"`
+		Since time.Time `json:"since,omitzero"`
+		After *string   `json:"after,omitempty"`
+	}{Queue: queue, Since: since}
+	type response struct {
+		Partitions []PartitionRange `json:"partitions"`
+		Next       *string          `json:"next"`
+		Error      string           `json:"error"`
+	}
+	for {
+		got, safe, err := postEntry[response](ctx, c, "/api/v1/partitions/changed", queue, request)
+		if err == nil && got.Error != "" {
+			if _, err = c.Queue(ctx, queue); err == nil { // that route has the proper error for an unknown queue
+				err = fmt.Errorf("list partitions: %s", got.Error)
+			}
+		}
+		if err != nil {
+			return nil, since, err
+		}
+		if request.After == nil {
+			next = safe
+		}
+		partitions = append(partitions, got.Partitions...)
+		if request.After = got.Next; got.Next == nil {
+			return partitions, next, nil
+		}
+	}
+}
+
+// postEntry sends one entry to a route that takes a list. It returns the response's entry, and its safeTime if it has one.
+func postEntry[Response, Request any](ctx context.Context, c *Client, path, key string, request Request) (entry Response, safe time.Time, err error) {
+	body, err := json.Marshal(map[string][]Request{"entries": {request}})
+	if err != nil {
+		return entry, safe, fmt.Errorf("encode request: %w", err)
+	}
+	var got struct {
+		Entries  []Response `json:"entries"`
+		SafeTime time.Time  `json:"safeTime"`
+	}
+	if _, err := c.doJSON(ctx, call{method: http.MethodPost, path: path, body: body, key: key}, &got); err != nil {
+		return entry, safe, err
+	}
+	if len(got.Entries) != 1 {
+		return entry, safe, fmt.Errorf("%s returned %d entries for one", path, len(got.Entries))
+	}
+	return got.Entries[0], got.SafeTime, nil
+}
