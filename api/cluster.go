@@ -31,6 +31,9 @@ func (s *Server) showCluster(x *exchange) {
 			dst = append(dst, '}')
 		}
 		dst = appendCount(dst, `,"registered":`, int64(view.Registered))
+		if claims := s.parts.Auth.UncheckedClaims(); len(claims) > 0 {
+			dst = appendStrings(append(dst, `,"uncheckedClaims":`...), claims)
+		}
 		return append(dst, '}')
 	})
 }

@@ -86,6 +86,8 @@ type Cluster struct {
 	Members    []Member `json:"members"`
 	Leader     *Leader  `json:"leader"`
 	Registered int      `json:"registered"`
+	// UncheckedClaims lists which of iss and aud the responding broker does not check although it uses a JWKS URL.
+	UncheckedClaims []string `json:"uncheckedClaims,omitempty"`
 }
 
 // Member is one broker of a Cluster.
