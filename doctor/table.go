@@ -18,6 +18,10 @@ var table = []Kind{
 		"broker-lost", Warning, "A broker disappeared without a clean shutdown in the last ten minutes and has not returned.",
 		"Restart it unless it was removed on purpose. Check its log for why it exited.",
 	},
+	{
+		"jwt-claims-unchecked", Warning, "A broker uses a [JWKS URL](authentication.md#jwks) without checking the token's issuer or audience.",
+		"Set --jwt-issuer and --jwt-audience on every broker.",
+	},
 	{"database-unreachable", Problem, "The database does not respond or rejects the login.", "Start it, or check the URL, user and password."},
 	{
 		"database-unfit", Problem, "The server is too old, a standby or read-only, or the role lacks a [catalog privilege](managed-postgres.md#catalog-privileges).",

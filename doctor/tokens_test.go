@@ -1,0 +1,32 @@
+package doctor
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/golang-jwt/jwt/v5"
+	"github.com/stretchr/testify/require"
+
+	"waggle/node"
+	"waggle/pg/pgtest"
+)
+
+func TestJWKSWithoutAudienceIsReported(t *testing.T) {
+	t.Parallel()
+	const secret = "long and random"
+	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"keys":[]}`) }))
+	t.Cleanup(provider.Close)
+	withAudience := func(audience string) func(*node.Config) {
+		return func(c *node.Config) {
+			c.JWTEnabled, c.JWT.Algorithm, c.JWT.Secret = true, "auto", secret
+			c.JWT.JWKSURL, c.JWT.Issuer, c.JWT.Audience = provider.URL, "idp", audience
+		}
+	}
+	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"role": "read-only", "iss": "idp", "aud": "waggle"}).SignedString([]byte(secret))
+	require.NoError(t, err)
+	config := Config{URLs: startBrokers(t, pgtest.New(t).URL, withAudience("waggle"), withAudience("")), Token: token}
+	finding := saying(t, config, "jwt-claims-unchecked", "without checking aud,")
+	require.Contains(t, finding.Text, config.URLs[1])
+}
