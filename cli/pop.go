@@ -345,6 +345,7 @@ func (p *popper) write(got *client.PopAnswer, m client.Message) error {
 		Queue: got.Queue, Partition: m.Partition, PartitionID: m.PartitionID, ID: m.ID, TransactionID: m.TransactionID,
 		Group: m.Group, LeaseID: m.LeaseID, DeliveryAttempt: m.DeliveryAttempt,
 		CreatedAt: m.CreatedAt.UTC().Format(createdAtLayout), TraceID: m.TraceID, ProducerSub: m.ProducerSub, Data: data,
+		Key: m.Key, Headers: m.Headers, SchemaVersion: m.SchemaVersion,
 	}, ""); err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func newDatabase() (databaseURL, directURL string) {
 		database = pgtest.New(lifetime, pgtest.AllowDeadlocks(), pgtest.Empty())
 		database.SetOddSettings(lifetime)
 	} else {
-		database = pgtest.New(lifetime, pgtest.AllowDeadlocks())
+		database = pgtest.New(lifetime, pgtest.AllowDeadlocks(), pgtest.Empty())
 	}
 	if !*pgBouncer {
 		return database.URL, database.URL
