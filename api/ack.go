@@ -18,7 +18,7 @@ func (s *Server) ack(x *exchange) {
 	defer b.release()
 	var scanner jsonwire.Scanner
 	scanner.Reset(b.data)
-	item, group := scanAck(&scanner)
+	item, group := x.scanAck(&scanner)
 	s.acknowledge(x, scanner.End(), group, []broker.AckItem{item})
 }
 
@@ -48,10 +48,11 @@ func (s *Server) ackBatch(x *exchange) {
 					x.fail(http.StatusBadRequest, tooMany("acknowledgments", maxItems).Error(), "")
 					return
 				}
-				item, _ := scanAck(&scanner)
+				item, _ := x.scanAck(&scanner)
 				items = append(items, item)
 			}
 		default:
+			x.checkField(key, ackFields)
 			scanner.Raw()
 		}
 	}
@@ -63,7 +64,7 @@ func (s *Server) ackBatch(x *exchange) {
 }
 
 // scanAck reads one acknowledgement. A syntax error is left in the scanner.
-func scanAck(scanner *jsonwire.Scanner) (item broker.AckItem, group string) {
+func (x *exchange) scanAck(scanner *jsonwire.Scanner) (item broker.AckItem, group string) {
 	scanner.BeginObject()
 	for key, ok := scanner.NextKey(); ok; key, ok = scanner.NextKey() {
 		switch string(key) {
@@ -86,10 +87,11 @@ func scanAck(scanner *jsonwire.Scanner) (item broker.AckItem, group string) {
 			item.Status = broker.AckCompleted
 			if !scanner.Null() {
 				if text, ok := scanner.String(); ok {
-					item.Status = ackStatus(string(text))
+					item.Status = x.ackStatus(string(text))
 				}
 			}
 		default:
+			x.checkField(key, ackFields)
 			scanner.Raw()
 		}
 	}
@@ -106,14 +108,17 @@ func scanText(scanner *jsonwire.Scanner) string {
 }
 
 // ackStatus follows the contract: what it does not know is a failure.
-func ackStatus(text string) broker.AckStatus {
-	switch text {
+func (x *exchange) ackStatus(text string) broker.AckStatus {
+	switch keyword(text) {
 	case "completed", "success", "acked", "ok":
 		return broker.AckCompleted
 	case "retry":
 		return broker.AckRetry
 	case "dlq":
 		return broker.AckDLQ
+	case "failed":
+	default:
+		x.warn("status", text, "is unknown and means failed; use completed, failed, retry or dlq")
 	}
 	return broker.AckFailed
 }
@@ -137,13 +142,13 @@ func (s *Server) acknowledge(x *exchange, err error, group string, items []broke
 			if i > 0 {
 				dst = append(dst, ',')
 			}
-			dst = appendAckResult(dst, i, items[i].TransactionID, &results[i])
+			dst = s.appendAckResult(dst, i, items[i].TransactionID, &results[i])
 		}
 		return append(dst, ']')
 	})
 }
 
-func appendAckResult(dst []byte, index int, transactionID string, result *broker.AckResult) []byte {
+func (s *Server) appendAckResult(dst []byte, index int, transactionID string, result *broker.AckResult) []byte {
 	dst = append(dst, `{"index":`...)
 	dst = strconv.AppendInt(dst, int64(index), 10)
 	dst = append(dst, `,"transactionId":`...)
@@ -158,7 +163,9 @@ func appendAckResult(dst []byte, index int, transactionID string, result *broker
 	dst = strconv.AppendBool(dst, result.DLQ)
 	dst = append(dst, `,"noop":`...)
 	dst = strconv.AppendBool(dst, result.Noop)
-	if result.Conflated {
+	if result.Conflated && s.settings.StrictQueen {
+		dst = appendCount(dst, `,"conflated":`, result.Skipped)
+	} else if result.Conflated {
 		dst = append(dst, `,"conflated":true`...)
 	}
 	return append(appendCause(dst, result.Cause), '}')

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"waggle/fault"
+	"waggle/internal/textfile"
 )
 
 var (
@@ -19,6 +20,8 @@ var (
 
 const (
 	firstBodyPiece = 64 << 10
+	// largeBody is the size from which a body has to be admitted.
+	largeBody = 4 << 20
 	// bodyMemoryWait is how long a request may wait for others to give up body memory.
 	bodyMemoryWait = 2 * time.Second
 )
@@ -28,10 +31,15 @@ type body struct {
 	*buffer
 	server   *Server
 	reserved int64
+	// admitted is the body's share of Server.largeBodies.
+	admitted int64
 }
 
 func (b *body) release() {
 	b.server.bodyMemory.Release(b.reserved)
+	if b.admitted > 0 {
+		b.server.largeBodies.Release(b.admitted)
+	}
 	b.buffer.release()
 }
 
@@ -85,7 +93,14 @@ func (x *exchange) fetchBody() (_ *body, err error) {
 	}
 	for {
 		if len(b.data) == cap(b.data) {
-			if err := b.grow(x.r.Context(), min(whole, 2*int64(cap(b.data)))); err != nil {
+			size := min(whole, 2*int64(cap(b.data)))
+			if size > largeBody && b.admitted == 0 {
+				if err := x.admitLarge(b, whole); err != nil {
+					return nil, err
+				}
+				size = whole
+			}
+			if err := b.grow(x.r.Context(), size); err != nil {
 				return nil, err
 			}
 		}
@@ -96,12 +111,28 @@ func (x *exchange) fetchBody() (_ *body, err error) {
 			return nil, errBodyTooLarge
 		}
 		if err == io.EOF { //nolint:errorlint // readers return it bare
+			if b.data, err = textfile.Decode(b.data); err != nil {
+				return nil, err
+			}
 			return b, nil
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
+}
+
+// admitLarge waits until the large bodies in progress leave room for this one. Storing a body takes several times its size, so
+// they are limited to MaxBodyBytes together. The rest of a waiting body stays with the client.
+func (x *exchange) admitLarge(b *body, size int64) error {
+	ctx, cancel := context.WithTimeoutCause(x.r.Context(), x.server.settings.BodyTimeout, errBodyMemory)
+	defer cancel()
+	if x.server.largeBodies.Acquire(ctx, size) != nil {
+		return context.Cause(ctx)
+	}
+	b.admitted = size
+	x.limitBody() // the wait was not the client's fault
+	return nil
 }
 
 // grow makes room for size bytes in all, once the memory of all bodies together allows it. Memory is taken as bytes

@@ -83,3 +83,19 @@ func TestListsOfTinyElementsAreRefused(t *testing.T) {
 		require.Contains(t, answer.Body.String(), "more than", path)
 	}
 }
+
+func TestBodiesMayHaveAByteOrderMark(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, http.StatusCreated, setup(t).do("POST", "/api/v1/push", "\ufeff"+`{"items":[{"queue":"q","payload":1}]}`).Code)
+}
+
+func TestOnlyLargeBodiesWaitForAdmission(t *testing.T) {
+	t.Parallel()
+	f := setup(t, func(f *fixture) { f.settings.BodyTimeout = time.Second })
+	small, all := `{"items":[]}`, f.server.settings.MaxBodyBytes+1
+	large := small + strings.Repeat(" ", largeBody)
+	require.Equal(t, http.StatusCreated, f.do("POST", "/api/v1/push", large).Code)
+	require.True(t, f.server.largeBodies.TryAcquire(all), "the admission was released")
+	require.Equal(t, http.StatusCreated, f.do("POST", "/api/v1/push", small).Code)
+	require.Contains(t, f.do("POST", "/api/v1/push", large).Body.String(), `"reason":"overloaded"`)
+}

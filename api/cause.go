@@ -29,11 +29,11 @@ func appendNonEmpty(dst []byte, before, value string) []byte {
 	return jsonwire.AppendString(append(dst, before...), value)
 }
 
-// pushCause returns what to report for a failed push item. The 0.2.0 Go client and CLI retry only items without a reason, so they
-// get that release's format. They are recognized by their headers; later releases send their own User-Agent.
+// pushCause returns the reason and detail of a failed push item. A permanent failure has descriptive text as its reason. The 0.2.0 Go
+// client and CLI retry only items without a reason, so they get none for a temporary failure. They are recognized by their headers.
 func pushCause(r *http.Request, result *broker.PushResult) fault.Cause {
 	legacy := strings.HasPrefix(r.UserAgent(), "Go-http-client/") && r.Header.Get("Accept") == "application/json"
-	if legacy || result.Cause.Reason == "" {
+	if legacy || result.Reason != "" {
 		return fault.Cause{Reason: result.Reason, Detail: result.Cause.Error()}
 	}
 	return result.Cause

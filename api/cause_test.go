@@ -20,8 +20,8 @@ func TestPushCauseFormats(t *testing.T) {
 		}
 	}
 	for agent, items := range map[string][]string{
-		"waggle-go":          {`"reason":"overloaded"}`, `"reason":"tenant_limit","detail":"WG0404 limit"}`},
-		"Go-http-client/1.1": {`"detail":"overloaded"}`, `"reason":"WG0404 limit","detail":"WG0404 limit"}`},
+		"waggle-go":          {`"cause":"overloaded","reason":"overloaded"}`, `"cause":"tenant_limit","reason":"WG0404 limit","detail":"WG0404 limit"}`},
+		"Go-http-client/1.1": {`"cause":"overloaded","detail":"overloaded"}`, `"cause":"tenant_limit","reason":"WG0404 limit","detail":"WG0404 limit"}`},
 	} {
 		w := f.do("POST", "/api/v1/push", `{"items":[{"queue":"a","payload":1},{"queue":"b","payload":1}]}`,
 			"User-Agent", agent, "Accept", "application/json")

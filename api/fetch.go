@@ -46,13 +46,13 @@ func (s *Server) fetch(x *exchange) {
 			if i > 0 {
 				dst = append(dst, ',')
 			}
-			dst = appendFetched(dst, &request.Entries[i], &answers[i])
+			dst = s.appendFetched(dst, &request.Entries[i], &answers[i])
 		}
 		return append(dst, `]}`...)
 	})
 }
 
-func appendFetched(dst []byte, entry *broker.FetchEntry, answer *broker.Fetched) []byte {
+func (s *Server) appendFetched(dst []byte, entry *broker.FetchEntry, answer *broker.Fetched) []byte {
 	dst = append(dst, `{"queue":`...)
 	dst = jsonwire.AppendString(dst, entry.Queue)
 	dst = append(dst, `,"partition":`...)
@@ -69,7 +69,11 @@ func appendFetched(dst []byte, entry *broker.FetchEntry, answer *broker.Fetched)
 		dst = append(dst, `,"payload":`...)
 		dst = append(dst, record.Payload...)
 		dst = appendMetadata(dst, record.Metadata)
-		dst = appendCount(dst, `,"ts":`, record.CreatedAt.UnixMilli())
+		if s.settings.StrictQueen {
+			dst = jsonwire.AppendMicros(append(dst, `,"ts":`...), record.CreatedAt)
+		} else {
+			dst = appendCount(dst, `,"ts":`, record.CreatedAt.UnixMilli())
+		}
 		dst = append(dst, '}')
 	}
 	dst = appendCount(dst, `],"highWatermark":`, answer.High)

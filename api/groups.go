@@ -14,7 +14,7 @@ import (
 
 // looseFlag reads a switch of a management route; what it does not know counts as not given.
 func (q query) looseFlag(name string) bool {
-	switch q.loose(name) {
+	switch keyword(q.loose(name)) {
 	case "true", "1", "yes":
 		return true
 	}
@@ -33,7 +33,8 @@ func (s *Server) deleteGroupCalled(name string) handler {
 func (s *Server) deleteQueueGroup(x *exchange) { s.dropGroup(x, x.names[0], &x.names[1]) }
 
 func (s *Server) dropGroup(x *exchange, group string, queue *string) {
-	registration := parseQuery(x.r.URL.RawQuery).looseFlag("deleteMetadata")
+	q := parseQuery(x.r.URL.RawQuery)
+	registration := q.looseFlag("deleteMetadata") || s.settings.StrictQueen && q.loose("deleteMetadata") == ""
 	deleted, err := s.parts.Broker.DeleteGroup(x.r.Context(), x.tenant, groupName(group), queue, registration)
 	if err != nil {
 		x.failBroker("delete consumer group failed", err)

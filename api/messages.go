@@ -62,7 +62,7 @@ func readMessageFilter(q query, now time.Time) (filter admin.MessageFilter, err 
 			return filter, err
 		}
 	}
-	switch status := admin.MessageStatus(q.loose("status")); status {
+	switch status := admin.MessageStatus(keyword(q.loose("status"))); status {
 	case "", admin.MessagePending, admin.MessageProcessing, admin.MessageCompleted, admin.MessageDeadLetter:
 		filter.Status = status
 	default:

@@ -60,7 +60,7 @@ func (s *Server) pop(x *exchange, request broker.PopRequest) {
 		x.status = statusClientGone
 	case err != nil:
 		x.failBroker("pop failed", err)
-	case answer == nil || len(answer.Parts) == 0 && !answer.Conflation:
+	case answer == nil || len(answer.Parts) == 0 && !answer.Conflation && !answer.ConflationConflict:
 		x.noContent()
 	case answer.Paused:
 		x.answer(http.StatusOK, func(dst []byte) []byte {
@@ -103,6 +103,7 @@ func (s *Server) readPop(x *exchange, request *broker.PopRequest) (refusal strin
 	if parameters.err != nil {
 		return "", parameters.err
 	}
+	x.checkSubscription(request)
 	if request.Group == broker.QueueMode {
 		request.Group = ""
 	}

@@ -44,7 +44,7 @@ func (x *exchange) writePop(request *broker.PopRequest, answer *broker.PopAnswer
 			dst = appendMessage(dst, message)
 			dst = append(dst, place...)
 			attempt := 1
-			if j < part.Repeated {
+			if j < part.Repeated && !(request.AutoAck && x.server.settings.StrictQueen) {
 				attempt = part.Attempt
 			}
 			dst = append(strconv.AppendInt(dst, int64(attempt), 10), '}')

@@ -6,6 +6,7 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
+	"waggle/broker/wireid"
 )
 
 // push is POST /api/v1/push.
@@ -22,6 +23,7 @@ func (s *Server) push(x *exchange) {
 		x.fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
+	x.checkField(d.misspelled, pushFields)
 	if len(items) == 0 {
 		x.json(http.StatusCreated, []byte("[]"))
 		return
@@ -52,7 +54,10 @@ func (x *exchange) appendPushResult(dst []byte, index int, queue string, result 
 	dst = jsonwire.AppendString(dst, string(result.Status))
 	if result.Status == broker.Failed {
 		dst = append(dst, `,"error":"internal"`...)
+		dst = appendNonEmpty(dst, `,"cause":`, result.Cause.Reason)
 		dst = appendCause(dst, pushCause(x.r, result))
+	} else if at, ok := wireid.ParseMessage(result.MessageID); ok && result.Status != broker.Buffered {
+		dst = appendCount(dst, `,"offset":`, at.Offset)
 	}
 	return append(dst, '}')
 }

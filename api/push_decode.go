@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"fmt"
 	"hash/maphash"
 	"strings"
@@ -17,6 +18,8 @@ type pushDecoder struct {
 	items    []broker.PushItem
 	names    internTable
 	metadata metadataDecoder
+	// misspelled is an ignored field of the last body that resembles a known one.
+	misspelled []byte
 }
 
 var pushDecoders = sync.Pool{New: func() any { return &pushDecoder{names: internTable{seed: maphash.MakeSeed()}} }}
@@ -42,6 +45,7 @@ const maxItems = 200_000
 // decode reads a whole body. Its errors are texts for the client. Where a key is repeated, the last one counts.
 func (d *pushDecoder) decode(data []byte) ([]broker.PushItem, error) {
 	d.items = d.items[:0]
+	d.misspelled = nil
 	var ids strings.Builder
 	s := &d.scanner
 	s.Reset(data)
@@ -122,6 +126,9 @@ func (d *pushDecoder) item(ids *strings.Builder) error {
 		case "schemaVersion":
 			metadata.schemaVersion = s.Raw()
 		default:
+			if d.misspelled == nil && misspelledField(key, pushFields) != "" {
+				d.misspelled = bytes.Clone(key)
+			}
 			s.Raw()
 		}
 	}

@@ -80,16 +80,19 @@ type Parts struct {
 // Server answers HTTP requests. It is an http.Handler; whoever owns the listener sets the limits on headers and must
 // leave http.Server.ReadTimeout and WriteTimeout at 0, because both would cut parked pops.
 type Server struct {
-	settings   Settings
-	parts      Parts
-	router     *router
-	metrics    *metrics
-	bodyMemory *semaphore.Weighted
-	looks      *semaphore.Weighted
-	logger     *zap.Logger
-	openAPI    []byte
-	origins    browser.Origins
-	hosts      browser.Hosts
+	settings    Settings
+	parts       Parts
+	router      *router
+	metrics     *metrics
+	bodyMemory  *semaphore.Weighted
+	largeBodies *semaphore.Weighted
+	parameters  map[operation][]parameter
+	warned      warningLog
+	looks       *semaphore.Weighted
+	logger      *zap.Logger
+	openAPI     []byte
+	origins     browser.Origins
+	hosts       browser.Hosts
 }
 
 // New builds a server and registers its metrics.
@@ -112,12 +115,13 @@ func New(settings Settings, parts Parts) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		settings:   settings,
-		parts:      parts,
-		metrics:    counted,
-		bodyMemory: semaphore.NewWeighted(settings.BodyMemory),
-		looks:      semaphore.NewWeighted(settings.Looks),
-		logger:     parts.Logger.Named("http"),
+		settings:    settings,
+		parts:       parts,
+		metrics:     counted,
+		bodyMemory:  semaphore.NewWeighted(settings.BodyMemory),
+		largeBodies: semaphore.NewWeighted(settings.MaxBodyBytes + 1),
+		looks:       semaphore.NewWeighted(settings.Looks),
+		logger:      parts.Logger.Named("http"),
 	}
 	if s.openAPI, err = openAPI(settings.Version); err != nil {
 		return nil, err
@@ -130,6 +134,9 @@ func New(settings Settings, parts Parts) (*Server, error) {
 	}
 	for _, reason := range forbiddenReasons {
 		counted.refused.WithLabelValues(reason)
+	}
+	if s.parameters, err = queryParameters(s.openAPI); err != nil {
+		return nil, err
 	}
 	s.router = newRouter(s.routes())
 	return s, nil
@@ -164,6 +171,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		x.fail(http.StatusMethodNotAllowed, "Method Not Allowed", "")
 	case found.scoped && !x.resolveTenant():
 	default:
+		x.checkQuery()
 		handle(x)
 	}
 }

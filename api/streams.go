@@ -203,7 +203,7 @@ func (s *Server) cycle(x *exchange) {
 	}
 	// Payloads and values are cut from the body, so it is kept until they are stored.
 	defer b.release()
-	c, err := readCycle(fields)
+	c, err := x.readCycle(fields)
 	if err != nil {
 		x.fail(http.StatusBadRequest, err.Error(), "")
 		return
@@ -264,7 +264,7 @@ func appendCycleAnswer(dst []byte, c *broker.Cycle, answer *broker.CycleAnswer) 
 	return append(appendFlag(dst, `,"lease_released":`, answer.LeaseReleased), `,"dlq":false}}`...)
 }
 
-func readCycle(fields object) (c broker.Cycle, err error) {
+func (x *exchange) readCycle(fields object) (c broker.Cycle, err error) {
 	if c.QueryID, err = fields.needText("query_id"); err != nil {
 		return c, err
 	}
@@ -305,7 +305,7 @@ func readCycle(fields object) (c broker.Cycle, err error) {
 	if err != nil {
 		return c, err
 	}
-	c.Ack, err = readCycleAck(fields["ack"])
+	c.Ack, err = x.readCycleAck(fields["ack"])
 	return c, err
 }
 
@@ -358,7 +358,7 @@ func readStateOp(fields object) (op broker.StateOp, err error) {
 	return op, fmt.Errorf("type is %q, it must be upsert or delete", *kind)
 }
 
-func readCycleAck(raw json.RawMessage) (*broker.CycleAck, error) {
+func (x *exchange) readCycleAck(raw json.RawMessage) (*broker.CycleAck, error) {
 	if raw == nil || string(raw) == "null" {
 		return nil, nil
 	}
@@ -379,7 +379,7 @@ func readCycleAck(raw json.RawMessage) (*broker.CycleAck, error) {
 		return nil, fmt.Errorf("ack.%w", err)
 	}
 	if status != nil {
-		ack.OK = ackStatus(*status) == broker.AckCompleted
+		ack.OK = x.ackStatus(*status) == broker.AckCompleted
 	}
 	if id, err := fields.text("transactionId", false); err != nil {
 		return nil, fmt.Errorf("ack.%w", err)

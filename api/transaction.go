@@ -30,7 +30,7 @@ func (s *Server) transaction(x *exchange) {
 		x.fail(http.StatusBadRequest, badBody(err).Error(), "")
 		return
 	}
-	t, err := readTransaction(b.data)
+	t, err := x.readTransaction(b.data)
 	if err != nil {
 		x.answerRollback(http.StatusBadRequest, call, &broker.Rollback{Reason: reasonBadRequest, Text: err.Error()})
 		return
@@ -109,7 +109,7 @@ func checkJSON(data []byte) error {
 }
 
 // readTransaction reads a body that is JSON. Its errors are texts for the client.
-func readTransaction(data []byte) (t broker.Transaction, err error) {
+func (x *exchange) readTransaction(data []byte) (t broker.Transaction, err error) {
 	body, _ := objectOf(data)
 	operations, ok := arrayOf(body["operations"], maxOperations)
 	if !ok {
@@ -127,7 +127,7 @@ func readTransaction(data []byte) (t broker.Transaction, err error) {
 		return t, err
 	}
 	for i, raw := range operations {
-		if err := readOperation(raw, &t); err != nil {
+		if err := x.readOperation(raw, &t); err != nil {
 			return t, fmt.Errorf("operations[%d]%w", i, err)
 		}
 		if len(t.Operations) > maxOperations {
@@ -142,7 +142,7 @@ func emptyArray(raw string) bool {
 	return ok && len(items) == 0
 }
 
-func readOperation(raw json.RawMessage, t *broker.Transaction) error {
+func (x *exchange) readOperation(raw json.RawMessage, t *broker.Transaction) error {
 	fields, ok := objectOf(raw)
 	if !ok {
 		return errors.New(" must be an object")
@@ -155,7 +155,7 @@ func readOperation(raw json.RawMessage, t *broker.Transaction) error {
 	case "push":
 		return readPushOperation(fields, t)
 	case "ack":
-		ack, err := readAckOperation(fields)
+		ack, err := x.readAckOperation(fields)
 		if err != nil {
 			return fmt.Errorf(".%w", err)
 		}
@@ -243,7 +243,7 @@ func readBundleItem(fields object) (*broker.PushItem, error) {
 	return item, new(metadataDecoder).decode(&metadata, partition != nil, item)
 }
 
-func readAckOperation(fields object) (o broker.Operation, err error) {
+func (x *exchange) readAckOperation(fields object) (o broker.Operation, err error) {
 	o.Ack, o.Group = &broker.AckItem{Status: broker.AckCompleted}, broker.QueueMode
 	for _, field := range []struct {
 		name     string
@@ -252,7 +252,7 @@ func readAckOperation(fields object) (o broker.Operation, err error) {
 	}{
 		{"transactionId", true, func(text string) { o.Ack.TransactionID = text }},
 		{"partitionId", true, func(text string) { o.Ack.PartitionID = text }},
-		{"status", false, func(text string) { o.Ack.Status = ackStatus(text) }},
+		{"status", false, func(text string) { o.Ack.Status = x.ackStatus(text) }},
 		{"leaseId", false, func(text string) { o.Ack.Lease = text }},
 		{"error", false, func(text string) { o.Ack.Error = text }},
 		{"consumerGroup", false, func(text string) {

@@ -95,6 +95,9 @@ func decideAck(c cursorState, items []resolved, retryLimit int, deadLetters bool
 	for i := range d.results {
 		if d.results[i].Success {
 			d.results[i].LeaseReleased, d.results[i].DLQ, d.results[i].Conflated = d.release, d.bury >= 0, c.conflates
+			if c.conflates {
+				d.results[i].Skipped = max(d.committed-c.committed-1, 0)
+			}
 		}
 	}
 	return d

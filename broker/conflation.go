@@ -68,16 +68,16 @@ func (b *Broker) register(ctx context.Context, q *queue, req PopRequest) (pg.Gro
 	}
 }
 
-// nothing is the answer of a pop that found nothing: conflating groups are told so, others get none.
+// nothing is the answer of a pop that found nothing: it is nil unless the group conflates or the request asks it to.
 func (b *Broker) nothing(req PopRequest, sets []*readySet) *PopAnswer {
 	conflating := req.conflates()
 	if len(sets) > 0 {
 		conflating = b.watch.allConflate(sets)
 	}
-	if !conflating {
+	if !conflating && !req.conflates() {
 		return nil
 	}
-	return &PopAnswer{Group: req.Group, Conflation: true, ConflationConflict: req.conflicts(true)}
+	return &PopAnswer{Group: req.Group, Conflation: conflating, ConflationConflict: req.conflicts(conflating)}
 }
 
 // paused is the answer of a pop that came while pops are paused, which is told by what it asks for: the stored policy

@@ -203,6 +203,8 @@ type AckResult struct {
 	Noop          bool
 	// Conflated marks accepted acks of a conflating group.
 	Conflated bool
+	// Skipped is the number of older messages that such an ack moved the group past.
+	Skipped int64
 	// Cause is set if the ack could not be processed. It is zero for one that was rejected, for example for an expired lease.
 	Cause fault.Cause
 }

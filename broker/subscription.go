@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"waggle/pg"
@@ -13,7 +14,7 @@ func (b *Broker) start(req PopRequest, pinned bool) pg.Start {
 		return pg.Start{Mode: pg.StartAll}
 	}
 	if from := req.SubscriptionFrom; from != "" {
-		if from == "now" {
+		if strings.EqualFold(strings.TrimSpace(from), "now") {
 			return pg.Start{Mode: pg.StartNew}
 		}
 		at, err := ParseTimestamp(from)
@@ -30,7 +31,7 @@ func (b *Broker) start(req PopRequest, pinned bool) pg.Start {
 	if mode == "" {
 		mode = b.config.SubscriptionMode
 	}
-	switch mode {
+	switch strings.ToLower(strings.TrimSpace(mode)) {
 	case "", "new", "new-only":
 		return pg.Start{Mode: pg.StartNew}
 	default:
@@ -112,15 +113,20 @@ func (r *PopRequest) covers(q *queue) bool {
 	return r.Tenant == q.tenant && (r.Namespace == nil || *r.Namespace == q.namespace) && (r.Task == nil || *r.Task == q.task)
 }
 
+// zoneSpellings normalizes a time zone. An unescaped plus sign in a query string arrives as a space.
+var zoneSpellings = strings.NewReplacer(" UTC", "Z", " +", "+", " -", "-", "  ", "+", " ", "+")
+
 // ParseTimestamp takes the ISO forms that clients send; a time without a zone is UTC.
 func ParseTimestamp(text string) (time.Time, error) {
-	for _, layout := range []string{
-		time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999Z07:00",
-		"2006-01-02 15:04:05.999999999", "2006-01-02T15:04Z07:00", "2006-01-02T15:04", "2006-01-02 15:04Z07:00",
-		"2006-01-02 15:04", "2006-01-02",
-	} {
-		if at, err := time.Parse(layout, text); err == nil {
-			return at, nil
+	clean := strings.ToUpper(strings.TrimSpace(text))
+	if date := len(time.DateOnly); len(clean) > date && (clean[date] == ' ' || clean[date] == 'T') {
+		clean = clean[:date] + "T" + zoneSpellings.Replace(clean[date+1:])
+	}
+	for _, clock := range []string{"T15:04:05", "T15:04", ""} { // time.Parse accepts a fraction after the seconds
+		for _, zone := range []string{"Z07:00", "", "Z0700", "Z07"} {
+			if at, err := time.Parse(time.DateOnly+clock+zone, clean); err == nil && (clock != "" || zone == "") {
+				return at, nil
+			}
 		}
 	}
 	return time.Time{}, fmt.Errorf("invalid ISO 8601 time: %q", text)

@@ -1,15 +1,17 @@
 package cli
 
 import (
-	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"waggle/client"
+	"waggle/internal/recordfile"
 )
 
 // ackBatch is how many messages one call acknowledges.
@@ -25,6 +27,9 @@ type AckCmd struct {
 	Group          string   `help:"Consumer group of the messages given as arguments. Omit for queue mode."`
 	Status         string   `env:"-" enum:"completed,failed,retry,dlq" default:"completed" help:"Ack status: completed, failed (counts toward the retry limit), retry (does not count) or dlq."`
 	Error          string   `env:"-" help:"Failure reason, stored with the dead letter."`
+
+	Delay   *time.Duration `env:"-" help:"With status failed or retry: how long to wait before redelivery, at most 24h."`
+	MaxLine int            `default:"1048576" help:"Maximum payload length in bytes of a line on standard input."`
 }
 
 // ackReport is the answer of the command.
@@ -98,9 +103,13 @@ func (c *AckCmd) Run(ctx context.Context, s *Session) error {
 }
 
 func (c *AckCmd) ack(transactionID, partitionID, lease string) client.Ack {
-	return client.Ack{
+	ack := client.Ack{
 		TransactionID: transactionID, PartitionID: partitionID, LeaseID: lease, Status: client.AckStatus(c.Status), Error: c.Error,
 	}
+	if c.Delay != nil {
+		ack.DelayMs = new(c.Delay.Milliseconds())
+	}
+	return ack
 }
 
 // sendLines acknowledges whatever has been read as soon as the call before is answered. Behind a worker that takes its time,
@@ -137,10 +146,12 @@ type ackLine struct {
 func (c *AckCmd) scan(ctx context.Context, r io.Reader) <-chan *ackLine {
 	out := make(chan *ackLine, ackBatch)
 	go func() {
-		decoder := json.NewDecoder(bufio.NewReaderSize(r, 1<<16))
+		records, err := recordfile.Open(r, recordfile.Options{Format: recordfile.Values, MaxRecord: max(c.MaxLine, defaultMaxLine) + popLineOverhead})
 		for n := 1; ; n++ {
 			var l popLine
-			err := decoder.Decode(&l)
+			if err == nil {
+				err = readPopLine(records, &l)
+			}
 			switch {
 			case errors.Is(err, io.EOF):
 				close(out)
@@ -161,6 +172,17 @@ func (c *AckCmd) scan(ctx context.Context, r io.Reader) <-chan *ackLine {
 		}
 	}()
 	return out
+}
+
+// popLineOverhead is room for the names and metadata that pop prints around a payload.
+const popLineOverhead = 256 << 10
+
+func readPopLine(records *recordfile.Reader, l *popLine) error {
+	record, err := records.Next()
+	if err = cmp.Or(err, record.Refused); err != nil {
+		return err
+	}
+	return json.Unmarshal(record.Text, l)
 }
 
 // nextLine waits for a line; nil is the end of the input. Lines that are there go before an interrupt.
@@ -209,7 +231,7 @@ func (c *AckCmd) send(ctx context.Context, s *Session, cl *client.Client, group 
 		switch {
 		case !r.Success:
 			sum.Refused++
-			fmt.Fprintf(s.Stderr, "waggle: %s was not acknowledged: %s\n", acks[i].TransactionID, ackFailure(r))
+			printf(s.Stderr, "waggle: %s was not acknowledged: %s\n", acks[i].TransactionID, ackFailure(r))
 		case r.DLQ && buried[acks[i].PartitionID]:
 			sum.Again++
 		case r.DLQ && acks[i].Status != client.Completed:

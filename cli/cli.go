@@ -17,7 +17,7 @@ import (
 type CLI struct {
 	Serve   ServeCmd   `cmd:"" help:"Run a broker."`
 	Dev     DevCmd     `cmd:"" help:"Run a local development cluster with its own PostgreSQL."`
-	Push    PushCmd    `cmd:"" help:"Push JSON lines from a file or standard input to a queue."`
+	Push    PushCmd    `cmd:"" help:"Push JSON or CSV from a file or standard input to a queue."`
 	Pop     PopCmd     `cmd:"" help:"Consume messages from a queue and print them as JSON lines."`
 	Tail    tailCmd    `cmd:"" help:"Print the newest messages of a queue without consuming them."`
 	Ack     AckCmd     `cmd:"" help:"Acknowledge messages by ID or from pop output."`

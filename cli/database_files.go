@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"sync"
+
+	"waggle/internal/textfile"
 )
 
 // maxSecretBytes bounds a URL or password file that is read again.
@@ -32,7 +34,7 @@ func reread(path string, value *string) {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxSecretBytes {
 		return
 	}
-	content, err := os.ReadFile(path)
+	content, err := textfile.ReadFile(path)
 	if text := strings.TrimSpace(string(content)); err == nil && text != "" {
 		*value = text
 	}

@@ -2,12 +2,13 @@ package cli
 
 import (
 	"fmt"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"waggle/internal/textfile"
 )
 
 const (
@@ -73,12 +74,12 @@ func (e *environment) Resolve(c *kong.Context, _ *kong.Path, flag *kong.Flag) (a
 		return nil, nil // the variable may lead to another database than the one that was named
 	}
 	for _, name := range e.names[flag] {
-		value := e.values[name]
+		value := strings.TrimPrefix(e.values[name], textfile.BOM) // as in SECRET=$(cat file)
 		if value == "" || isServiceLink(name, value) {
 			continue
 		}
 		if flag.Tag.Has(secretTag) && strings.HasSuffix(name, fileSuffix) {
-			content, err := os.ReadFile(value)
+			content, err := textfile.ReadFile(value)
 			if err != nil {
 				e.refuse(flag, fmt.Errorf("--%s: read the file named by %s: %w", flag.Name, name, err))
 				return nil, nil

@@ -12,27 +12,24 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"golang.org/x/term"
 
 	"waggle/client"
 	"waggle/fault"
+	"waggle/internal/recordfile"
 )
 
 // shownRefusals keeps a file of the wrong kind from filling the terminal.
 const shownRefusals = 10
 
-// progressEvery is how often the line of progress is written.
-const progressEvery = 100 * time.Millisecond
-
 // defaultMaxLine is what the tag of MaxLine says.
 const defaultMaxLine = 1048576
 
-// PushCmd stores JSON lines.
+// PushCmd stores the records of a file.
 type PushCmd struct {
 	Connection
 	Output
 	Queue       string        `arg:"" help:"Queue name. The queue is created if it does not exist."`
-	File        string        `arg:"" optional:"" default:"-" help:"JSON Lines file, or - for standard input."`
+	File        string        `arg:"" optional:"" default:"-" help:"JSON Lines, JSON, CSV or TSV file, or - for standard input."`
 	Partition   string        `xor:"partition" help:"Partition for all lines."`
 	PartitionBy string        `xor:"partition" help:"Top-level JSON field to use as each line's partition."`
 	Batch       int           `default:"500" help:"Maximum number of lines per request."`
@@ -41,18 +38,28 @@ type PushCmd struct {
 	Concurrency int           `default:"4" help:"Number of concurrent requests. Order within a partition is preserved."`
 	MaxLine     int           `default:"1048576" help:"Maximum line length in bytes; longer lines are refused."`
 	RetryFor    time.Duration `default:"30s" help:"How long to retry a failed batch after at least one line has been stored."`
+
+	Format        string   `env:"-" enum:"auto,jsonl,json,array,values,csv,tsv" default:"auto" help:"Input format: auto, jsonl, array, values (concatenated JSON), json (array or values), csv or tsv."`
+	Encoding      string   `env:"-" help:"Input encoding, such as windows-1251. Detected by default."`
+	DryRun        bool     `env:"-" help:"Check the input and show its first messages without contacting a broker."`
+	Key           string   `env:"-" xor:"key" help:"Key for all messages."`
+	KeyBy         string   `env:"-" xor:"key" help:"Top-level field to use as each message's key. Messages with the same key stay in order."`
+	Header        []string `env:"-" sep:"none" placeholder:"NAME=VALUE" help:"Header for all messages. Can be repeated."`
+	SchemaVersion uint32   `env:"-" help:"Schema version of the payloads."`
 }
 
 // Help explains what the flags cannot.
 func (c *PushCmd) Help() string {
-	return `Each line is one JSON value and becomes one message; blank lines are skipped. A line that is invalid JSON, is too
+	return `Each line of JSON Lines, element of a JSON array or row of a table becomes one message. Format, encoding and
+compression are detected; check the result with --dry-run. A line that is invalid JSON, is too
 long or lacks the --partition-by field is refused and reported by number. The other lines are stored, and the exit code is 1.
 
 A line's transactionId is a hash of the source name, line number and text. Pushing the same source again within the
 queue's deduplication window creates no duplicates, so you can rerun an interrupted push or resume it with --from.
+Do not add or remove lines in between: lines with new numbers are stored again.
 The source name defaults to the file's absolute path. To store identical lines from files with the same path, for example
 on several hosts, give each file its own --source. Standard input and pipes get a new source name on every run unless
---source is set; the last line of output shows the name to resume with.`
+--source is set; an interrupted push prints the name to resume with.`
 }
 
 // pushReport is the answer of the command.
@@ -65,13 +72,38 @@ type pushReport struct {
 	// Failed lines were read but not stored because the push was cut off.
 	Failed int64 `json:"failed"`
 	// ResumeFrom is the first line that is not stored: the first refused or failed one, else the one after the last.
-	ResumeFrom int64  `json:"resumeFrom"`
-	Resume     string `json:"resume"`
+	ResumeFrom int64             `json:"resumeFrom"`
+	Resume     string            `json:"resume"`
+	Format     recordfile.Format `json:"format"`
+	// WouldStore is set instead of Stored by a dry run.
+	WouldStore *int64 `json:"wouldStore,omitempty"`
+}
+
+// write prints the result. Resuming is suggested only after an interruption: refused lines invite edits that change line numbers.
+func (r *pushReport) write(w io.Writer, preview []string, interrupted bool) {
+	if r.WouldStore != nil {
+		for _, payload := range preview {
+			printf(w, "%s\n", payload)
+		}
+		fmt.Fprintf(w, "dry run: format %s, would store %d, refused %d\n", r.Format, *r.WouldStore, r.Refused)
+		return
+	}
+	fmt.Fprintf(w, "stored %d, duplicates %d, refused %d, failed %d\n", r.Stored, r.Duplicates, r.Refused, r.Failed)
+	if r.Refused > 0 && r.Stored+r.Duplicates > 0 {
+		fmt.Fprintln(w, "correct the refused lines in a new file and push only that; pushing an edited copy of this input can store messages twice")
+	}
+	if interrupted {
+		fmt.Fprintf(w, "leave the input unchanged and resume with: %s\n", r.Resume)
+	}
 }
 
 // Run implements the command; it fails when any line was refused or not stored.
 func (c *PushCmd) Run(ctx context.Context, s *Session) error {
 	if err := c.check(); err != nil {
+		return err
+	}
+	template, err := c.template()
+	if err != nil {
 		return err
 	}
 	input, size, err := c.open(s.Stdin)
@@ -90,34 +122,38 @@ func (c *PushCmd) Run(ctx context.Context, s *Session) error {
 	defer cl.Close()
 
 	bar := newProgress(s.Stderr, size)
+	defer bar.finish()
+	records, err := interruptibly(ctx, func() (*recordfile.Reader, error) { return c.records(input, size >= 0, bar, bar.notice) })
+	if err != nil {
+		return fmt.Errorf("push: nothing was stored: %w", err)
+	}
 	refusals := 0
 	p := &pipeline{
-		client: cl, queue: c.Queue, partition: c.Partition, partitionBy: c.PartitionBy, source: source,
-		batch: c.Batch, workers: c.Concurrency, retryFor: c.RetryFor, progress: bar.add,
-		retrying: func(cause fault.Cause) {
-			bar.clear()
-			fmt.Fprintf(s.Stderr, "waggle: push: %v, retrying\n", cause)
-		},
+		client: cl, template: template, partitionBy: c.PartitionBy, keyBy: c.KeyBy, source: source,
+		batch: c.Batch, workers: c.Concurrency, retryFor: c.RetryFor,
+		retrying: func(cause fault.Cause) { bar.notice(fmt.Sprintf("push: %v, retrying", cause)) },
 		refuse: func(line int64, reason string) {
-			if refusals++; refusals > shownRefusals {
-				return
+			if refusals++; refusals <= shownRefusals || c.DryRun {
+				bar.notice(fmt.Sprintf("%s %d refused: %s", records.Unit(), line, reason))
 			}
-			bar.clear()
-			fmt.Fprintf(s.Stderr, "waggle: line %d refused: %s\n", line, reason)
 		},
 	}
-	failure := p.run(ctx, newLineReader(input, c.MaxLine), c.From)
-	bar.clear()
-	if refusals > shownRefusals {
-		fmt.Fprintf(s.Stderr, "waggle: and %d more\n", refusals-shownRefusals)
+	var dry dryRun
+	if c.DryRun {
+		p.client, p.workers = &dry, 1
+	}
+	failure := p.run(ctx, records, c.From)
+	bar.finish()
+	if refusals > shownRefusals && !c.DryRun {
+		bar.notice(fmt.Sprintf("and %d more; --dry-run lists all", refusals-shownRefusals))
 	}
 
 	got := p.report()
+	if got.Format = records.Format; c.DryRun {
+		got.WouldStore, got.Stored, got.ResumeFrom = new(got.Stored), 0, c.From
+	}
 	got.Resume = c.resume(cl, source, size < 0, got.ResumeFrom)
-	if err := c.print(s.Stdout, got, func(w io.Writer) {
-		fmt.Fprintf(w, "stored %d, duplicates %d, refused %d, failed %d\nresume with: %s\n",
-			got.Stored, got.Duplicates, got.Refused, got.Failed, got.Resume)
-	}); err != nil {
+	if err := c.print(s.Stdout, got, func(w io.Writer) { got.write(w, dry.preview, failure != nil) }); err != nil {
 		return err
 	}
 	if failure != nil {
@@ -201,50 +237,23 @@ func (c *PushCmd) resume(cl *client.Client, source string, stream bool, line int
 	if c.MaxLine != defaultMaxLine {
 		words = append(words, "--max-line", number(int64(c.MaxLine)))
 	}
-	if c.Partition != "" {
-		words = append(words, "--partition", shellWord(c.Partition))
+	flag := func(name, value, unset string) {
+		if value != "" && value != unset {
+			words = append(words, name, shellWord(value))
+		}
 	}
-	if c.PartitionBy != "" {
-		words = append(words, "--partition-by", shellWord(c.PartitionBy))
+	flag("--partition", c.Partition, "")
+	flag("--partition-by", c.PartitionBy, "")
+	flag("--format", c.Format, "auto")
+	flag("--encoding", c.Encoding, "")
+	flag("--key", c.Key, "")
+	flag("--key-by", c.KeyBy, "")
+	flag("--schema-version", number(int64(c.SchemaVersion)), "0")
+	for _, header := range c.Header {
+		flag("--header", header, "")
 	}
 	if c.Source != "" || stream {
 		words = append(words, "--source", shellWord(source))
 	}
 	return strings.Join(append(words, "--from", number(line)), " ")
-}
-
-// progress is a line that is written anew on a terminal, and nothing elsewhere.
-type progress struct {
-	w           io.Writer // nil where there is no terminal
-	done, size  int64
-	lastWritten time.Time
-}
-
-func newProgress(w io.Writer, size int64) *progress {
-	file, ok := w.(*os.File)
-	if !ok || !term.IsTerminal(int(file.Fd())) {
-		return &progress{}
-	}
-	return &progress{w: w, size: size}
-}
-
-// add counts bytes of input that are done with. size is below zero where it is not known.
-func (p *progress) add(bytes int) {
-	p.done += int64(bytes)
-	if p.w == nil || time.Since(p.lastWritten) < progressEvery {
-		return
-	}
-	p.lastWritten = time.Now()
-	share := ""
-	if p.size > 0 {
-		share = fmt.Sprintf(", %d %%", 100*p.done/p.size)
-	}
-	_, _ = fmt.Fprintf(p.w, "\rpushing: %.1f MB%s", float64(p.done)/1e6, share)
-}
-
-// clear makes room for a line of text.
-func (p *progress) clear() {
-	if p.w != nil {
-		_, _ = io.WriteString(p.w, "\r\x1b[K")
-	}
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -14,6 +13,7 @@ import (
 
 	"waggle/client"
 	"waggle/fault"
+	"waggle/internal/recordfile"
 	"waggle/internal/retry"
 )
 
@@ -35,20 +35,19 @@ type pusher interface {
 // all that is waiting up to a batch, so that a slow input is not held back.
 type pipeline struct {
 	client      pusher
-	queue       string
-	partition   string
+	template    client.Item
+	keyBy       string
 	partitionBy string
 	source      string
 	batch       int
 	workers     int
 	retryFor    time.Duration
-	// refuse is told of each line that is not stored for its own fault; progress of bytes that are done with.
-	refuse   func(line int64, reason string)
-	progress func(bytes int)
+	// refuse is told of each line that is not stored for its own fault.
+	refuse func(line int64, reason string)
 	// retrying, if set, is called once for each cause of an outage.
 	retrying func(cause fault.Cause)
 
-	mu         sync.Mutex // guards what follows, and calls of refuse, progress and retrying
+	mu         sync.Mutex // guards what follows, and calls of refuse and retrying
 	announced  fault.Cause
 	stored     int64
 	duplicates int64
@@ -61,12 +60,11 @@ type pipeline struct {
 // entry is one line on its way.
 type entry struct {
 	line int64
-	size int
 	item client.Item
 }
 
 // run pushes all lines from the given one on. It returns the first failure that is not the fault of a line.
-func (p *pipeline) run(ctx context.Context, lines *lineReader, from int64) error {
+func (p *pipeline) run(ctx context.Context, lines *recordfile.Reader, from int64) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	queues := make([]chan entry, p.workers)
@@ -90,28 +88,29 @@ func (p *pipeline) run(ctx context.Context, lines *lineReader, from int64) error
 	return err
 }
 
-// scanned is what lineReader.next returned.
+// scanned is what the reader returned.
 type scanned struct {
-	text []byte
-	line int64
-	size int
-	err  error
+	recordfile.Record
+	err error
 }
 
 // scan reads ahead. It may outlive the run when that is cut off while the input blocks: such a read cannot be
 // interrupted, and the process is about to end.
-func scan(ctx context.Context, lines *lineReader) <-chan scanned {
+func scan(ctx context.Context, lines *recordfile.Reader) <-chan scanned {
 	out := make(chan scanned, scanAhead)
 	go func() {
 		defer close(out)
 		for {
 			var next scanned
-			next.text, next.line, next.size, next.err = lines.next()
+			next.Record, next.err = lines.Next()
 			if errors.Is(next.err, io.EOF) {
 				return
 			}
 			select {
 			case out <- next:
+				if next.err != nil {
+					return
+				}
 			case <-ctx.Done():
 				return
 			}
@@ -121,7 +120,7 @@ func scan(ctx context.Context, lines *lineReader) <-chan scanned {
 }
 
 // read hands each line to the worker of its partition.
-func (p *pipeline) read(ctx context.Context, lines *lineReader, from int64, queues []chan entry) error {
+func (p *pipeline) read(ctx context.Context, lines *recordfile.Reader, from int64, queues []chan entry) error {
 	ahead := scan(ctx, lines)
 	for {
 		select {
@@ -131,12 +130,11 @@ func (p *pipeline) read(ctx context.Context, lines *lineReader, from int64, queu
 			if !open {
 				return nil
 			}
-			var tooLong *lineTooLongError
-			if next.err != nil && !errors.As(next.err, &tooLong) {
+			if next.err != nil {
 				return next.err
 			}
-			if next.line < from {
-				p.done(next.line, next.size)
+			if next.Number < from {
+				p.done(next.Number)
 				continue
 			}
 			p.dispatch(ctx, next, queues)
@@ -145,24 +143,23 @@ func (p *pipeline) read(ctx context.Context, lines *lineReader, from int64, queu
 }
 
 func (p *pipeline) dispatch(ctx context.Context, next scanned, queues []chan entry) {
-	text := bytes.TrimSpace(next.text)
-	if next.err == nil && len(text) == 0 {
-		p.done(next.line, next.size)
+	if next.Refused == nil && len(next.Text) == 0 {
+		p.done(next.Number)
 		return
 	}
 	var item client.Item
-	err := next.err
+	err := next.Refused
 	if err == nil {
-		item, err = p.item(text, next.line)
+		item, err = p.item(next.Text, next.Number)
 	}
 	if err != nil {
-		p.refuseLine(next.line, next.size, err.Error())
+		p.refuseLine(next.Number, err.Error())
 		return
 	}
 	select {
-	case queues[workerOf(item.Partition, len(queues))] <- entry{next.line, next.size, item}:
+	case queues[workerOf(cmp.Or(item.Partition, item.Key), len(queues))] <- entry{next.Number, item}:
 	case <-ctx.Done():
-		p.fail(next.line)
+		p.fail(next.Number)
 	}
 }
 
@@ -172,19 +169,16 @@ func workerOf(partition string, workers int) int {
 	return int(h.Sum32() % uint32(workers))
 }
 
-func (p *pipeline) item(text []byte, line int64) (client.Item, error) {
-	if err := checkJSON(text); err != nil {
-		return client.Item{}, err
-	}
-	item := client.Item{Queue: p.queue, Partition: p.partition, Payload: text, TransactionID: lineID(p.source, line, text)}
+func (p *pipeline) item(text []byte, line int64) (item client.Item, err error) {
+	item = p.template
+	item.Payload, item.TransactionID = text, lineID(p.source, line, text)
 	if p.partitionBy != "" {
-		name, err := fieldOf(text, p.partitionBy)
-		if err != nil {
-			return client.Item{}, err
-		}
-		item.Partition = name
+		item.Partition, err = fieldOf(text, "partition", p.partitionBy)
 	}
-	return item, nil
+	if p.keyBy != "" && err == nil {
+		item.Key, err = fieldOf(text, "key", p.keyBy)
+	}
+	return item, err
 }
 
 // work sends what its queue holds until that is closed. After a failure it only notes what was left.
@@ -303,7 +297,6 @@ func (p *pipeline) try(ctx context.Context, batch []entry) ([]entry, error) {
 			continue
 		}
 		p.lastLine = max(p.lastLine, batch[i].line)
-		p.progress(batch[i].size)
 	}
 	if left == nil {
 		p.announced = fault.Cause{}
@@ -317,7 +310,7 @@ func (p *pipeline) divide(ctx context.Context, batch []entry, refusal error) err
 	if len(batch) == 1 {
 		var e *client.Error
 		errors.As(refusal, &e)
-		p.refuseLine(batch[0].line, batch[0].size, e.Message)
+		p.refuseLine(batch[0].line, e.Message)
 		return nil
 	}
 	half := len(batch) / 2
@@ -349,13 +342,12 @@ func (p *pipeline) worthRetrying(err error, started time.Time) bool {
 	return !isWrong || p.stored+p.duplicates > 0
 }
 
-func (p *pipeline) refuseLine(line int64, size int, reason string) {
+func (p *pipeline) refuseLine(line int64, reason string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.refused++
 	p.notStored(line)
 	p.refuse(line, reason)
-	p.progress(size)
 }
 
 func (p *pipeline) fail(line int64) {
@@ -365,11 +357,10 @@ func (p *pipeline) fail(line int64) {
 	p.notStored(line)
 }
 
-func (p *pipeline) done(line int64, size int) {
+func (p *pipeline) done(line int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lastLine = max(p.lastLine, line)
-	p.progress(size)
 }
 
 func (p *pipeline) notStored(line int64) {
@@ -383,7 +374,7 @@ func (p *pipeline) report() pushReport {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := pushReport{
-		Queue: p.queue, Source: p.source, Stored: p.stored, Duplicates: p.duplicates, Refused: p.refused, Failed: p.failed,
+		Queue: p.template.Queue, Source: p.source, Stored: p.stored, Duplicates: p.duplicates, Refused: p.refused, Failed: p.failed,
 		ResumeFrom: p.resumeFrom,
 	}
 	if r.ResumeFrom == 0 {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -48,6 +49,8 @@ type PushResult struct {
 	Queue         string     `json:"queueName"`
 	Status        PushStatus `json:"status"`
 	Error         string     `json:"error,omitempty"`
+	// Offset is the position in the partition of a queued item, or of a duplicate's original. Brokers before 0.3.0 leave it 0.
+	Offset int64 `json:"offset,omitempty"`
 	// Reason describes the failure if retrying cannot help, and is empty otherwise.
 	Reason string `json:"reason,omitempty"`
 	// Cause classifies the failure. It is fault.OutcomeUnknown if any attempt may have stored the item. A 0.2.0 broker reports
@@ -134,9 +137,10 @@ func (c *Client) push(ctx context.Context, items []Item) ([]PushResult, *server,
 	return results, got.from, nil
 }
 
-// wirePushResult is a push result as brokers send it, with the machine-readable value in Reason.
+// wirePushResult is a push result as brokers send it.
 type wirePushResult struct {
 	PushResult
+	Code   string `json:"cause"`
 	Detail string `json:"detail"`
 }
 
@@ -145,8 +149,8 @@ func (w *wirePushResult) result(earlierResponseLost bool) PushResult {
 	if r.Status != Failed {
 		return r
 	}
-	r.Cause, r.Reason = fault.Cause{Reason: w.Reason, Detail: w.Detail}, ""
-	if !fault.Retryable(w.Reason) {
+	r.Cause, r.Reason = fault.Cause{Reason: cmp.Or(w.Code, w.Reason), Detail: w.Detail}, ""
+	if !fault.Retryable(r.Cause.Reason) {
 		r.Reason = r.Cause.Error()
 	}
 	if earlierResponseLost {

@@ -518,6 +518,11 @@ var table = []Code{
 		Remedy:  `The log entry contains the cause. The dead letter is kept.`,
 	},
 	{
+		ID: "WG0520", Text: `request has an unrecognized name or value`,
+		Meaning: "A client sent a name that is ignored or a value that falls back to a default. Logged once a minute per route.",
+		Remedy:  "Correct the client as `warning` says. Its responses carry the same text in the `Waggle-Warning` header.",
+	},
+	{
 		ID: "WG0601", Text: `lag pass failed`,
 		Meaning: `Consumer lag could not be measured. Metrics show the previous measurement.`,
 		Remedy:  `Check the database.`,

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"waggle/internal/textfile"
 )
 
 // certificate is what the listener shows. A renewal needs no restart: its files are looked at in every handshake, which costs
@@ -30,7 +32,7 @@ const certificateRetry = 5 * time.Second
 
 // openCertificate fails with a *ConfigError.
 func openCertificate(certFile, keyFile string, logger *zap.Logger) (*certificate, error) {
-	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+	pair, err := loadKeyPair(certFile, keyFile)
 	if err != nil {
 		refused := &ConfigError{Flag: "tls-cert", Value: certFile, Cause: err.Error()}
 		if path, ok := errors.AsType[*os.PathError](err); ok && path.Path == keyFile {
@@ -72,7 +74,7 @@ func (c *certificate) current() *tls.Certificate {
 		return c.pair
 	}
 	c.files = files
-	pair, err := tls.LoadX509KeyPair(c.certFile, c.keyFile)
+	pair, err := loadKeyPair(c.certFile, c.keyFile)
 	if err != nil {
 		c.again = time.Now().Add(certificateRetry)
 		if !same { // once is enough
@@ -132,4 +134,17 @@ func (c *certificate) forPeer(host string) *tls.Config {
 			return refusal
 		},
 	}
+}
+
+// loadKeyPair is tls.LoadX509KeyPair for files that may have a byte order mark.
+func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := textfile.ReadFile(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := textfile.ReadFile(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }

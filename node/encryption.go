@@ -2,9 +2,9 @@ package node
 
 import (
 	"fmt"
-	"os"
 
 	"waggle/broker/seal"
+	"waggle/internal/textfile"
 )
 
 // readEncryptionKeys fills in the keys that the settings name, the one to write with first: the first of the file, else
@@ -12,7 +12,7 @@ import (
 func (c *Config) readEncryptionKeys(refuse func(flag string, value any, cause string)) {
 	c.encryptionKeys = nil
 	if path := c.EncryptionKeysFile; path != "" {
-		text, err := os.ReadFile(path)
+		text, err := textfile.ReadFile(path)
 		if err != nil {
 			refuse("encryption-keys-file", path, err.Error())
 			return

@@ -129,7 +129,7 @@ func (n *Node) heartbeat(ctx context.Context) error {
 	var failures writeFailures
 	for {
 		var recheck <-chan time.Time
-		if !failures.since.IsZero() {
+		if failures.count > 0 {
 			recheck = time.After(failedHeartbeatEvery)
 		}
 		select {
@@ -163,7 +163,7 @@ func (n *Node) beat(stop context.Context, failures *writeFailures) error {
 	}
 	if err == nil {
 		err = n.broker.CheckLanes(ctx)
-	} else if stop.Err() == nil && failures.since.IsZero() {
+	} else if stop.Err() == nil && failures.count == 0 {
 		n.logger.Warn("registry heartbeat failed", zap.String("code", "WG0102"), zap.Error(err))
 	}
 	if stop.Err() == nil {

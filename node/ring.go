@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"sync"
 
 	"go.uber.org/zap"
 
+	"waggle/internal/textfile"
 	"waggle/mesh"
 	"waggle/pg"
 )
@@ -34,7 +34,7 @@ func (c *Config) readMeshKeys(refuse func(flag string, value any, cause string))
 	if c.MeshPlaintext {
 		refuse("mesh-encryption", "off", "the keys in --mesh-key-file would not be used; enable mesh encryption or remove that flag")
 	}
-	text, err := os.ReadFile(c.MeshKeyFile)
+	text, err := textfile.ReadFile(c.MeshKeyFile)
 	if err == nil {
 		c.meshKeys, err = mesh.ParseKeys(string(text))
 	}

@@ -2,7 +2,6 @@ package node
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
@@ -10,15 +9,14 @@ import (
 	"waggle/fault"
 )
 
-func TestWriteFailuresTolerateAShortOutage(t *testing.T) {
+func TestWriteFailuresKeepReadinessDuringAnOutage(t *testing.T) {
 	t.Parallel()
 	var failures writeFailures
-	outage, start := fault.Cause{Reason: fault.DatabaseUnreachable}, time.Now()
-	require.True(t, failures.record(outage, start).Ready)
-	require.True(t, failures.record(outage, start.Add(outageGrace-time.Second)).Ready)
-	require.Equal(t, fault.DatabaseUnreachable, failures.record(outage, start.Add(outageGrace)).Reason)
-	require.True(t, failures.record(nil, start.Add(2*outageGrace)).Ready)
-	require.True(t, failures.record(outage, start.Add(3*outageGrace)).Ready)
+	for range 100 {
+		require.True(t, failures.record(fault.Cause{Reason: fault.DatabaseUnreachable}).Ready)
+	}
+	require.False(t, failures.record(fault.Cause{Reason: fault.DatabaseReadOnly}).Ready)
+	require.True(t, failures.record(nil).Ready)
 }
 
 func TestWriteFailuresDoNotOverrideDraining(t *testing.T) {

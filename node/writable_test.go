@@ -71,6 +71,9 @@ func TestWriteFailuresAreReportedUntilRecovery(t *testing.T) {
 				{http.MethodPost, "/api/v1/configure", `{"queue":"other","options":{}}`},
 				{http.MethodPost, "/api/v1/transaction", `{"operations":[{"type":"push","items":[{"queue":"q","payload":1}]}]}`},
 			} {
+				if request.path == "/health/ready" && reason == fault.DatabaseConnectionLimit {
+					continue // the broker stays ready
+				}
 				eventually(t, request.path+" reports the reason", func() bool {
 					return strings.Contains(call(t, request.method, base+request.path, request.body).body, `:"`+reason+`"`)
 				})

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/internal/retry"
+	"waggle/internal/textfile"
 )
 
 const (
@@ -203,7 +204,7 @@ func (p *published) fetch(ctx context.Context) error {
 	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("unexpected HTTP status %s", response.Status)
 	}
-	document, err := io.ReadAll(io.LimitReader(response.Body, maxKeySet+1))
+	document, err := io.ReadAll(io.LimitReader(textfile.NewReader(response.Body), maxKeySet+1))
 	switch {
 	case err != nil:
 		return fmt.Errorf("read key set: %w", err)

@@ -32,6 +32,7 @@ func parsePool(url string) (*pgxpool.Config, error) {
 		}
 		return nil, err
 	}
+	findPassword(&pool.ConnConfig.Config, url)
 	o := options{config: &pool.ConnConfig.Config}
 	o.applyTCP()
 	o.applyTLSVersions()

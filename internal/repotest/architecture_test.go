@@ -20,7 +20,7 @@ import (
 // may import more; they are not part of the program.
 var mayImport = map[string][]string{
 	".":   {"cli"},
-	"cli": {"node", "bench", "client", "codes", "doctor", "pg"},
+	"cli": {"internal/recordfile", "node", "bench", "client", "codes", "doctor", "pg"},
 	// doctor examines a deployment from outside.
 	"doctor": {"client", "pg"},
 	// bench also runs the HTTP layer with nothing behind it: the yardstick of a push that is not stored.
@@ -38,25 +38,27 @@ var mayImport = map[string][]string{
 	"client":         nil,
 	"codes":          nil,
 	// The suite judges brokers from outside, ours among others.
-	"conformance":        nil,
-	"leader":             nil,
-	"mesh":               nil,
-	"pg":                 nil,
-	"internal/longtest":  nil,
-	"internal/repotest":  nil,
-	"fault":              nil,
-	"internal/pgconnect": nil,
-	"internal/keyhash":   nil,
-	"internal/browser":   nil,
-	"internal/retry":     nil,
-	"internal/sqlfs":     nil,
+	"conformance":         nil,
+	"leader":              nil,
+	"mesh":                nil,
+	"pg":                  nil,
+	"internal/longtest":   nil,
+	"internal/repotest":   nil,
+	"fault":               nil,
+	"internal/pgconnect":  nil,
+	"internal/keyhash":    nil,
+	"internal/browser":    nil,
+	"internal/textfile":   nil,
+	"internal/recordfile": nil,
+	"internal/retry":      nil,
+	"internal/sqlfs":      nil,
 	// These judge what is deployed, and are modules of their own.
 	"deploy/kubernetes":      nil,
 	"deploy/test/kubernetes": nil,
 }
 
 // libraries import nothing of ours, and any package may import them.
-var libraries = []string{"internal/browser", "internal/keyhash", "fault", "internal/pgconnect", "internal/retry", "internal/sqlfs"}
+var libraries = []string{"internal/textfile", "internal/browser", "internal/keyhash", "fault", "internal/pgconnect", "internal/retry", "internal/sqlfs"}
 
 // onlyForTests are packages that no program may contain.
 var onlyForTests = []string{"pg/pgtest", "mesh/meshtest", "internal/longtest"}

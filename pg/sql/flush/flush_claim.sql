@@ -71,7 +71,9 @@ with input as materialized (
   window before as (partition by o.pop order by o.ord rows between unbounded preceding and 1 preceding)
 ), sized as materialized (
   select f.ord, f.pop, f.id, f.place, f.first, f.take, f.newest, f.lease, f.lease_seconds, f.flags, f.withheld,
-         f.attempt_offset as repeated, case when f.attempt_offset >= f.first then f.attempt + 1 else 1 end as new_attempt,
+         -- A conflated record inherits the attempts of the unacknowledged one that it replaces.
+         greatest(f.attempt_offset, case when f.attempt_offset >= f.start then f.first end) as repeated,
+         case when f.attempt_offset >= f.start then f.attempt + 1 else 1 end as new_attempt,
          s.base_offset, s.count, s.created_at, s.format, s.size,
          s.base_offset >= f.cached_from and s.base_offset < f.cached_to as cached, s.ids, s.body,
          sum(s.size::bigint) over by_pop as pop_bytes, row_number() over by_pop as pop_row
