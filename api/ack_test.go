@@ -59,7 +59,7 @@ func TestAckStatuses(t *testing.T) {
 	f := setup(t)
 	for status, want := range map[string]broker.AckStatus{
 		`null`: broker.AckCompleted, `"completed"`: broker.AckCompleted, `"success"`: broker.AckCompleted, `"acked"`: broker.AckCompleted, `"ok"`: broker.AckCompleted,
-		`"retry"`: broker.AckRetry, `"dlq"`: broker.AckDLQ, `"failed"`: broker.AckFailed, `""`: broker.AckFailed, `"Completed"`: broker.AckFailed, `"DLQ"`: broker.AckFailed,
+		`"retry"`: broker.AckRetry, `"dlq"`: broker.AckDLQ, `"failed"`: broker.AckFailed, `""`: broker.AckFailed, `"Completed"`: broker.AckCompleted, `"DLQ"`: broker.AckDLQ,
 	} {
 		f.do("POST", "/api/v1/ack", `{"transactionId":"t","status":`+status+`}`)
 		require.Equal(t, want, f.acked[0].Status, status)

@@ -59,6 +59,10 @@ func badReads() map[string][]BadInput {
 		tolerate("DELETE /api/v1/resources/queues/:queue", row.Target)
 	}
 
+	wrong("GET /api/v1/status/versions", BadInput{Target: "/api/v1/status/versions", Says: "queue is required"})
+	wrong("POST /api/v1/purge", BadInput{Target: "/api/v1/purge", Body: `{}`, Says: "queue is required"},
+		BadInput{Target: "/api/v1/purge", Body: `{"queue":"q","partition":"p"}`, Says: "queue is the only accepted field"})
+
 	delivery := "/api/v1/status/delivery"
 	wrong("GET "+delivery, BadInput{Target: delivery, Says: "queue is required"}, BadInput{Target: delivery + "?queue=" + longName, Says: "queue" + tooLong},
 		BadInput{Target: delivery + "?queue=q&queue=q", Says: "duplicate field `queue`"},

@@ -40,8 +40,8 @@ func TestPushAnswersInOrder(t *testing.T) {
 		{"payload":null,"queue":"b.c/d e","partition":null,"transactionId":null},
 		{"queue":"é\"\\","payload": [1, 2.50 ,"a\u0000\/"] ,"transactionId":"","unknown":{"queue":[1]}}],"extra":true}`)
 	f.requireJSON(w, http.StatusCreated, `[`+
-		`{"index":0,"message_id":"019a7c10-0000-7000-8000-00000000000a","transaction_id":"b-1","queueName":"bills","status":"queued"},`+
-		`{"index":1,"message_id":"019a7c10-0000-7000-8000-00000000000a","transaction_id":"b-1","queueName":"bills","status":"duplicate"},`+
+		`{"index":0,"message_id":"019a7c10-0000-7000-8000-00000000000a","transaction_id":"b-1","queueName":"bills","status":"queued","offset":0},`+
+		`{"index":1,"message_id":"019a7c10-0000-7000-8000-00000000000a","transaction_id":"b-1","queueName":"bills","status":"duplicate","offset":0},`+
 		`{"index":2,"message_id":"019a7c10-0000-7000-8000-00000000000a","transaction_id":"019a7c10-0000-7000-8000-00000000000a",`+
 		`"queueName":"b.c/d e","status":"failed","error":"internal","reason":"WG0031 no key"},`+
 		`{"index":3,"message_id":"00000000-0000-0000-0000-000000000000","transaction_id":"q\"","queueName":"é\"\\","status":"buffered"}]`)

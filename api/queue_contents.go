@@ -24,10 +24,6 @@ type VersionCounter interface {
 
 // purgeQueue is POST /api/v1/purge.
 func (s *Server) purgeQueue(x *exchange) {
-	if s.parts.Purger == nil {
-		noSuchRoute(x)
-		return
-	}
 	b := x.readBody()
 	if b == nil {
 		return
@@ -36,6 +32,10 @@ func (s *Server) purgeQueue(x *exchange) {
 	b.release()
 	if err != nil {
 		x.fail(http.StatusBadRequest, err.Error(), "")
+		return
+	}
+	if s.parts.Purger == nil {
+		noSuchRoute(x)
 		return
 	}
 	removed, err := s.parts.Purger.PurgeQueue(x.r.Context(), x.tenant, queue)
@@ -70,10 +70,6 @@ func readPurge(data []byte) (string, error) {
 
 // showVersions is GET /api/v1/status/versions.
 func (s *Server) showVersions(x *exchange) {
-	if s.parts.Versions == nil {
-		noSuchRoute(x)
-		return
-	}
 	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
 	queue, cursor := parameters.optional("queue"), parameters.text("cursor")
 	err := errors.Join(parameters.err, checkOptional("queue", queue))
@@ -82,6 +78,10 @@ func (s *Server) showVersions(x *exchange) {
 	}
 	if err != nil {
 		x.fail(http.StatusBadRequest, err.Error(), "")
+		return
+	}
+	if s.parts.Versions == nil {
+		noSuchRoute(x)
 		return
 	}
 	page, err := s.parts.Versions.Versions(x.r.Context(), x.tenant, *queue, cursor)

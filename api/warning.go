@@ -58,6 +58,7 @@ func (l *warningLog) due(route string, now time.Time) bool {
 
 // parameter is a parameter as the OpenAPI document describes it.
 type parameter struct {
+	Ref      string `json:"$ref"`
 	Name, In string
 	Schema   struct{ Type string }
 }
@@ -67,7 +68,8 @@ type operation struct{ method, pattern string }
 // queryParameters lists the query parameters of each operation in an OpenAPI document.
 func queryParameters(document []byte) (map[operation][]parameter, error) {
 	var described struct {
-		Paths map[string]map[string]struct{ Parameters []parameter }
+		Paths      map[string]map[string]struct{ Parameters []parameter }
+		Components struct{ Parameters map[string]parameter }
 	}
 	if err := json.Unmarshal(document, &described); err != nil {
 		return nil, fmt.Errorf("read OpenAPI parameters: %w", err)
@@ -75,6 +77,11 @@ func queryParameters(document []byte) (map[operation][]parameter, error) {
 	all, toPattern := map[operation][]parameter{}, strings.NewReplacer("{", ":", "}", "")
 	for path, methods := range described.Paths {
 		for method, o := range methods {
+			for i, p := range o.Parameters {
+				if name, ok := strings.CutPrefix(p.Ref, "#/components/parameters/"); ok {
+					o.Parameters[i] = described.Components.Parameters[name]
+				}
+			}
 			all[operation{strings.ToUpper(method), toPattern.Replace(path)}] = slices.DeleteFunc(o.Parameters, func(p parameter) bool { return p.In != "query" })
 		}
 	}

@@ -151,7 +151,8 @@ func TestAckRules(t *testing.T) {
 			t.Parallel()
 			d := decideAck(c.state, c.items, c.limit, !c.drop)
 			require.Equal(t, c.results, d.results)
-			d.results = nil
+			require.Equal(t, d.retry > c.state.retry, d.backOff)
+			d.results, d.backOff = nil, false
 			require.Equal(t, c.want, d)
 		})
 	}

@@ -69,7 +69,7 @@ func TestConflationGivesTheNewestAndItsAckCommitsPastTheRest(t *testing.T) {
 
 	acks := acksOf(answer, AckCompleted)
 	for i, r := range append(a.Ack(t.Context(), DefaultTenant, "g", acks[:1]), b.Ack(t.Context(), DefaultTenant, "g", acks[1:])...) {
-		require.Equal(t, AckResult{Success: true, LeaseReleased: true, Conflated: true}, r, i)
+		require.Equal(t, AckResult{Success: true, LeaseReleased: true, Conflated: true, Skipped: 6}, r, i)
 	}
 	require.Equal(t, int64(6), tb.committed(a, "q", "p", "g"))
 	require.Equal(t, int64(2), tb.committed(a, "q", "r", "g"))
@@ -102,7 +102,7 @@ func TestConflationIsAPropertyOfTheRegistration(t *testing.T) {
 		require.Equal(t, numbers(0, 3), payloads(answer))
 		require.True(t, answer.ConflationConflict)
 		require.False(t, answer.Conflation)
-		require.Nil(t, tb.pop(a, newest("q", "plain")))
+		require.Equal(t, &PopAnswer{Group: "plain", ConflationConflict: true}, tb.pop(a, newest("q", "plain")))
 	})
 	t.Run("a conflating group stays conflating, and an absent flag disagrees with nothing", func(t *testing.T) {
 		for i, sent := range []*bool{said(true), nil, said(false)} {
@@ -216,8 +216,8 @@ func TestConflationComesAgainWithTheNewest(t *testing.T) {
 	say(b, expect(a, 2, 1), AckFailed)
 	say(a, expect(b, 2, 2), AckRetry)
 	tb.push(b, "q", "p", 3, 5)
-	require.False(t, say(a, expect(b, 4, 1), AckRetry).DLQ)
-	require.True(t, say(b, expect(a, 4, 2), AckFailed).DLQ, "the budget is the cursor's: it was charged at 2 already")
+	require.False(t, say(a, expect(b, 4, 3), AckRetry).DLQ)
+	require.True(t, say(b, expect(a, 4, 4), AckFailed).DLQ, "the budget is the cursor's: it was charged at 2 already")
 	require.Equal(t, int64(4), tb.committed(a, "q", "p", "g"))
 	tb.push(a, "q", "p", 5, 8)
 	require.True(t, say(b, expect(a, 7, 1), AckDLQ).DLQ)

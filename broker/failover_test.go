@@ -76,7 +76,9 @@ func TestWhatACrashHasLostIsNotRemembered(t *testing.T) {
 	b := tb.brokers[0]
 	tb.push(b, "q", "p", 0, 1)
 	conn := tb.connect()
-	_, err := conn.Exec(t.Context(), "set synchronous_commit = on; create table on_disk ()")
+	_, err := conn.Exec(t.Context(), `set synchronous_commit = on;
+		create function relax() returns trigger language plpgsql as 'begin set local synchronous_commit = off; return null; end';
+		create trigger relax after insert on waggle.segment execute function relax()`) // brokers override the server's setting
 	require.NoError(t, err)
 	writer := int(tb.count(conn, "select pid from pg_stat_activity where backend_type = 'walwriter'"))
 	require.NoError(t, syscall.Kill(writer, syscall.SIGSTOP))

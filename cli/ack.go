@@ -56,6 +56,9 @@ func (c *AckCmd) Run(ctx context.Context, s *Session) error {
 	if len(c.TransactionIDs) > 0 && c.PartitionID == "" {
 		return usageError("--partition-id is required when transaction IDs are given as arguments")
 	}
+	if c.Delay != nil && c.Status != "failed" && c.Status != "retry" {
+		return usageError("--delay needs --status failed or retry")
+	}
 	cl, err := c.connect()
 	if err != nil {
 		return err

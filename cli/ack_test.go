@@ -45,7 +45,7 @@ func TestAckSendsWhatStoodBeforeABadLine(t *testing.T) {
 	taken := run(t, "", "pop", "q", "--url", f.URL).stdout
 	got := run(t, taken[:len(taken)-9], "ack", "--url", f.URL)
 	requireCode(t, ExitFailed, got)
-	require.Contains(t, got.stderr, "read message 3: unexpected EOF")
+	require.Contains(t, got.stderr, "read message 3: value 3 is not JSON: unexpected EOF")
 	require.Equal(t, "acknowledged 2, refused 0, dead-lettered 0\n", got.stdout)
 	require.Equal(t, 2, f.acked())
 }

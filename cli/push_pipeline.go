@@ -20,6 +20,7 @@ import (
 const (
 	// maxBatchBytes keeps a call well below the brokers' limit for a body.
 	maxBatchBytes = 8 << 20
+	maxNameBytes  = 1024
 	scanAhead     = 256
 	retryPause    = 250 * time.Millisecond
 	maxRetryPause = 2 * time.Second
@@ -177,6 +178,9 @@ func (p *pipeline) item(text []byte, line int64) (item client.Item, err error) {
 	}
 	if p.keyBy != "" && err == nil {
 		item.Key, err = fieldOf(text, "key", p.keyBy)
+	}
+	if max(len(item.Key), len(item.Partition)) > maxNameBytes {
+		err = fmt.Errorf("key or partition is longer than %d bytes", maxNameBytes)
 	}
 	return item, err
 }

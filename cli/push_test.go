@@ -18,6 +18,7 @@ import (
 	"pgregory.net/rapid"
 
 	"waggle/client"
+	"waggle/internal/recordfile"
 )
 
 func write(t *testing.T, content string) string {
@@ -49,7 +50,7 @@ func TestPushStoresGoodLinesAndRefusesBadOnes(t *testing.T) {
 	} {
 		require.True(t, strings.HasPrefix(lines[i], prefix), lines[i])
 	}
-	require.Equal(t, "stored 3, duplicates 0, refused 4, failed 0\nresume with: waggle push q '"+path+"' --url "+f.URL+" --max-line 50 --partition p --from 3\n", got.stdout)
+	require.Contains(t, got.stdout, "stored 3, duplicates 0, refused 4, failed 0\ncorrect the refused lines in a new file")
 }
 
 func TestPushIsResumedOnTheSameCluster(t *testing.T) {
@@ -98,7 +99,7 @@ func TestPushAgainStoresNothingTwice(t *testing.T) {
 	require.Equal(t, path, first.Source)
 
 	second := pushJSON(t, run(t, "", "push", "q", path, "--url", f.URL, "--output", "json", "--from", "2001"))
-	require.Equal(t, pushReport{Queue: "q", Source: path, Duplicates: 500, ResumeFrom: 2501, Resume: second.Resume}, second)
+	require.Equal(t, pushReport{Queue: "q", Source: path, Duplicates: 500, ResumeFrom: 2501, Resume: second.Resume, Format: recordfile.Lines}, second)
 
 	other := pushJSON(t, run(t, "", "push", "q", path, "--url", f.URL, "--output", "json", "--source", "other", "--from", "2500"))
 	require.Equal(t, int64(1), other.Stored)
@@ -140,12 +141,12 @@ func TestFieldOf(t *testing.T) {
 	for line, want := range map[string]string{
 		`{"f":"a/b"}`: "a/b", `{"f":12.50}`: "12.50", `{"f":true}`: "true", `{"f":"\u00e9"}`: "é",
 	} {
-		got, err := fieldOf([]byte(line), "f")
+		got, err := fieldOf([]byte(line), "partition", "f")
 		require.NoError(t, err, line)
 		require.Equal(t, want, got)
 	}
 	for _, line := range []string{`{"f":""}`, `{"f":null}`, `{"f":{}}`, `{"f":[]}`, `{}`, `[]`, `1`, `null`, `{"g":{"f":1}}`} {
-		_, err := fieldOf([]byte(line), "f")
+		_, err := fieldOf([]byte(line), "partition", "f")
 		require.Error(t, err, line)
 	}
 }
@@ -195,12 +196,14 @@ func TestPipelineKeepsOrderThroughFailures(t *testing.T) {
 		}
 		f := &flaky{t: t, stored: map[string][]int64{}, seen: map[string]bool{}}
 		p := &pipeline{
-			client: f, queue: "q", partitionBy: "p", batch: rapid.IntRange(1, 9).Draw(t, "batch"),
-			workers: 1, retryFor: -1, refuse: func(int64, string) {}, progress: func(int) {},
+			client: f, template: client.Item{Queue: "q"}, partitionBy: "p", batch: rapid.IntRange(1, 9).Draw(t, "batch"),
+			workers: 1, retryFor: -1, refuse: func(int64, string) {},
 		}
 		// Runs that give up at the first failure and are resumed where they say.
 		for from := int64(1); ; {
-			err := p.run(t.Context(), newLineReader(strings.NewReader(input.String()), 1000), from)
+			records, err := recordfile.Open(strings.NewReader(input.String()), recordfile.Options{MaxRecord: 1000})
+			require.NoError(t, err)
+			err = p.run(t.Context(), records, from)
 			r := p.report()
 			p.resumeFrom = 0
 			if err == nil {
@@ -235,7 +238,7 @@ func TestPushSplitsABatchThatABrokerRefuses(t *testing.T) {
 	require.Equal(t, "waggle: line 3 refused: bad body: too deep\n", got.stderr)
 	require.Equal(t, map[string][]string{"": {"1", "2", "4", "5"}}, f.contents())
 	require.Contains(t, got.stdout, "stored 4, duplicates 0, refused 1, failed 0")
-	require.Contains(t, got.stdout, "--from 3\n")
+	require.NotContains(t, got.stdout, "--from")
 }
 
 func TestPushShowsTheFirstRefusals(t *testing.T) {
@@ -243,7 +246,7 @@ func TestPushShowsTheFirstRefusals(t *testing.T) {
 	got := run(t, strings.Repeat("nonsense\n", 1000), "push", "q", "--url", newFake(t).URL)
 	requireCode(t, ExitFailed, got)
 	require.Equal(t, shownRefusals+1, strings.Count(got.stderr, "\n"), got.stderr)
-	require.True(t, strings.HasSuffix(got.stderr, "\nwaggle: and 990 more\n"), got.stderr)
+	require.True(t, strings.HasSuffix(got.stderr, "\nwaggle: and 990 more; --dry-run lists all\n"), got.stderr)
 	require.Contains(t, got.stdout, "refused 1000")
 }
 
@@ -321,38 +324,6 @@ func TestPushUsage(t *testing.T) {
 	got = run(t, "", "push", "q", `{"id":1}`)
 	requireCode(t, ExitUsage, got)
 	require.Contains(t, got.stderr, `printf %s '{"id":1}' | waggle push q`)
-}
-
-func TestLineReader(t *testing.T) {
-	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		limit := rapid.IntRange(1, 200_000).Draw(t, "limit")
-		lengths := rapid.SliceOfN(rapid.IntRange(0, 300_000), 0, 5).Draw(t, "lengths")
-		var input strings.Builder
-		for i, n := range lengths {
-			input.WriteString(strings.Repeat("x", n))
-			if i < len(lengths)-1 || rapid.Bool().Draw(t, "ends") || n == 0 {
-				input.WriteByte('\n')
-			}
-		}
-		r := newLineReader(strings.NewReader(input.String()), limit)
-		total := 0
-		for i, n := range lengths {
-			text, number, size, err := r.next()
-			require.Equal(t, int64(i+1), number)
-			total += size
-			var tooLong *lineTooLongError
-			if n > limit {
-				require.ErrorAs(t, err, &tooLong)
-				continue
-			}
-			require.NoError(t, err)
-			require.Len(t, text, n)
-		}
-		require.Equal(t, input.Len(), total)
-		_, _, _, err := r.next()
-		require.ErrorIs(t, err, io.EOF)
-	})
 }
 
 func TestPushReportsAnOutageOnceAndRetries(t *testing.T) {

@@ -94,6 +94,6 @@ func (c *queueVersionsCmd) Run(ctx context.Context, s *Session) error {
 			rows = append(rows, []string{version, count.Group, number(count.Pending), number(count.DeadLetters), handler})
 		}
 		table(w, rows)
-		fmt.Fprintln(w, "\nThe handler of a version that is not listed can be retired once no producer sends that version.")
+		fmt.Fprintln(w, "\nThe handler of a version that is not listed can be retired once no producer sends that version.\nA seek backwards or a new group can still read retained messages of any version.")
 	})
 }

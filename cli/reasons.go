@@ -167,7 +167,7 @@ func (f *deliveryFacts) message() (reasons []Reason, waits bool) {
 	at, subscription := &d.Partitions[0], d.Subscription
 	switch {
 	case m.Removed:
-		return append(reasons, f.removed(fmt.Sprintf("retention deleted %s, which was pushed at %s.", name, moment(m.PushedAt)))), false
+		return append(reasons, f.removed(fmt.Sprintf("retention or a purge deleted %s, which was pushed at %s.", name, moment(m.PushedAt)))), false
 	case subscription == nil:
 		return append(reasons, f.unknownGroup()), false
 	case m.Offset >= at.Next:
@@ -221,7 +221,7 @@ func (f *deliveryFacts) nothingWaits() (reasons []Reason) {
 			Name: "empty", Text: "no messages have been pushed." + nearIt(d.Queue, f.queues), Remedy: "Check the producers' push responses, and which queue, partition and tenant they use.",
 		})
 	case f.isEmpty():
-		return append(reasons, f.removed("retention deleted everything ("+messages(taken)+"); the newest message was pushed at "+moment(newest)+"."))
+		return append(reasons, f.removed("retention or a purge deleted everything ("+messages(taken)+"); the newest message was pushed at "+moment(newest)+"."))
 	case skipped:
 		return append(reasons, f.beforeStart("the newest message was pushed at "+moment(newest)))
 	case d.Subscription.Mode == "":

@@ -2,12 +2,14 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"time"
 
 	"waggle/client"
+	"waggle/fault"
 	"waggle/internal/retry"
 )
 
@@ -45,8 +47,8 @@ func (c *tailCmd) Run(ctx context.Context, s *Session) error {
 	} else {
 		err = t.printRecent(ctx)
 	}
-	for c.Follow && err == nil && retry.Sleep(ctx, tailInterval) == nil {
-		err = t.printNew(ctx)
+	if c.Follow && err == nil {
+		err = t.follow(ctx)
 	}
 	if err == nil || c.Follow && ctx.Err() != nil {
 		return nil
@@ -105,6 +107,25 @@ func (t *tailer) printRecent(ctx context.Context) error {
 	return nil
 }
 
+// follow prints new messages and retries through outages.
+func (t *tailer) follow(ctx context.Context) error {
+	for failing := false; retry.Sleep(ctx, tailInterval) == nil; {
+		since := t.since
+		err := t.printNew(ctx)
+		if err != nil {
+			_, unreachable := errors.AsType[*client.UnreachableError](err)
+			if reason := client.CauseOf(err).Reason; !fault.Retryable(reason) || reason == "" && !unreachable {
+				return err
+			}
+			if t.since = since; !failing && ctx.Err() == nil {
+				printf(t.log, "waggle: tail: %v, retrying\n", err)
+			}
+		}
+		failing = err != nil
+	}
+	return nil
+}
+
 func (t *tailer) printNew(ctx context.Context) error {
 	partitions, err := t.changed(ctx)
 	for _, p := range partitions {
@@ -138,6 +159,7 @@ func (t *tailer) read(ctx context.Context, p client.PartitionRange, from int64, 
 				return err
 			}
 			from = record.Offset + 1
+			t.next[p.Name] = from
 		}
 	}
 	t.next[p.Name] = from

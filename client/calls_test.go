@@ -87,7 +87,7 @@ func TestPushBodyIsWhatJSONWouldWrite(t *testing.T) {
 		require.NoError(t, json.Unmarshal(body, &got))
 		require.Len(t, got.Items, len(items))
 		for i, item := range got.Items {
-			require.Equal(t, items[i], Item(item))
+			require.Equal(t, items[i], Item{Queue: item.Queue, Partition: item.Partition, TransactionID: item.TransactionID, Payload: item.Payload})
 		}
 	})
 }

@@ -270,7 +270,7 @@ func TestAckBodiesAndStatuses(t *testing.T) {
 		require.Equal(t, true, s.post(t, "/api/v1/ack", body).is(t, 200, ackedForm).at(t, 0, "leaseReleased"), "%v", status)
 	}
 	push(t, s, q, "p", "n")
-	for attempt, status := range []string{"retry", "failed", "", "COMPLETED"} {
+	for attempt, status := range []string{"retry", "failed", "", "done"} {
 		popped := pop(t, s, q, "")
 		require.Equal(t, []string{"n"}, transactions(t, popped))
 		require.Equal(t, attempt+1, popped.number(t, "messages", 0, "deliveryAttempt"), "after %q", status)

@@ -65,6 +65,7 @@ func TestOperatingAKeyedQueue(t *testing.T) {
 	require.Equal(t, "3\n4\n", s.run(0, "", "tail q -n 2 --data-only"))
 	first := s.run(0, "", "pop q --group g --from all --batch 1")
 	require.Contains(t, first, `"key":"ann","headers":{"origin":"a,b"},"schemaVersion":1,"data":{"id":"1","user":"ann"}`)
+	require.Contains(t, s.run(2, first, "ack --delay 1s"), "--status")
 	s.run(0, first, "ack --status dlq")
 	s.run(0, "", "pop q --group h --from all --batch 3 --ack")
 	require.Regexp(t, `HANDLER\nnone +g +1 +0 .*\nnone +h +1 +0 .*\n1 +g +1 +1 .*\n2 +g +1 +0 .*\n\n`, s.run(0, "", "queue versions q"))

@@ -662,7 +662,7 @@ func (f *Flush) readClaimingsRecalled(pipeline *pgconn.Pipeline, which []int, al
 		}
 		i := which[candidate]
 		run := &f.Claims[i].Recalled
-		all[i] = Claiming{Outcome: Claimed, Cursor: r.int64(), First: run.First, Last: run.Last, Newest: -1, Attempt: r.int(), Repeated: r.int64()}
+		all[i] = Claiming{Outcome: Claimed, Cursor: r.int64(), First: run.First, Last: run.Last, Newest: -1, Attempt: r.int(), Repeated: r.int64(), AfterExpiry: r.bool()}
 		if all[i].Cursor == 0 {
 			all[i] = Claiming{Outcome: Longer, First: -1, Last: -1, Newest: -1, Repeated: -1}
 		}

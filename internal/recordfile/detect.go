@@ -80,7 +80,7 @@ func detect(in *bufio.Reader, o Options) (Format, error) {
 	}
 	lines, sample := peekLines(in, 3)
 	switch {
-	case slices.ContainsFunc(lines, isRecordLine):
+	case slices.ContainsFunc(lines, func(line []byte) bool { return isRecordLine(line) && (named != JSON || line[0] == '{') }):
 		return Lines, nil
 	case named == JSON:
 		return Values, nil // which reports the syntax error

@@ -87,6 +87,7 @@ func TestUnreadableInputNamesTheCause(t *testing.T) {
 	for _, c := range []struct{ name, input, want string }{
 		{"a.xlsx", "PK\x03\x04", "save the sheet as CSV"},
 		{"a.json", "[\n1\n]\n[\n2\n]", "--format values"},
+		{"a.json", "// comment\n[1,2]", "is not JSON"},
 		{"a.json", "[1,2", "is not JSON"},
 		{"a.json", `["` + strings.Repeat("x", 1<<20), "--max-line"},
 		{"a.csv", "a,b\n1,\"" + strings.Repeat("x", 1<<20), "--max-line"},

@@ -79,6 +79,9 @@ func (t *tableReader) setColumns(cells []string, line int) error {
 		}
 		t.columns, seen[name] = append(t.columns, name), true
 	}
+	if i := slices.Index(t.columns, ""); i >= 0 && filled(t.columns[i:]) > 0 {
+		t.Note(fmt.Sprintf("line %d: column %d has no name and is stored as column%[2]d; check that this is the header row", line, i+1))
+	}
 	if numeric.MatchString(t.columns[0]) {
 		return fmt.Errorf("line %d begins with %.100q, which looks like data; add a header row with the column names", line, t.columns[0])
 	}

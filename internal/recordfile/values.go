@@ -37,7 +37,7 @@ func (v *valueReader) next() (Record, error) {
 		err = value.Compact()
 	}
 	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
-		return Record{}, fmt.Errorf("value %d is not JSON: %w at byte %d of the input; correct it, or set --format or --encoding",
+		return Record{}, fmt.Errorf("value %d is not JSON: %w at byte %d of the input",
 			v.number, syntax.Err, syntax.ByteOffset+1)
 	}
 	switch {

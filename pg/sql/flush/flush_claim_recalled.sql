@@ -2,7 +2,6 @@
 -- it stands and the log is as the broker knows them. A log that has the segment (base_offset, created_at), the last of those that are
 -- given, has all before it, too: histories part once. Answers what was claimed, with the attempt as flush_claim.sql counts it, and with
 -- cursor 0 where only the end is another one. The others are left alone; a later claim says what is the matter with them.
--- An expired lease is left to the other claim statements, which report it.
 -- flags: 1 autoAck, 2 the lease needs a row, 8 nothing may stand in the log after that segment. Cursors are read from the
 -- end of their index and updated where they were found, as in flush_claim_each.sql.
 with found as materialized (
@@ -16,7 +15,8 @@ with found as materialized (
     order by partition_id, group_id
   ) i
   cross join lateral (
-    select c.id, c.ctid as place, c.committed, c.lease is not null as leased, c.attempt_offset
+    select c.id, c.ctid as place, c.committed, c.lease is not null and c.lease_expires_at > clock_timestamp() as leased, c.attempt_offset,
+           c.lease <> '00000000-0000-0000-0000-000000000000' is true as had_lease
     from waggle.cursor c
     where c.partition_id = i.partition_id and c.group_id >= i.group_id and c.group_id <= i.group_id
     order by c.group_id desc limit 1
@@ -40,14 +40,14 @@ with found as materialized (
   where c.ctid = g.place and g.known and g.stands
     and (select q.version = g.version from waggle.queue q where q.id = g.queue_id)
     and (select f.live_offset > g.first from waggle.log_start f where f.partition_id = g.partition_id) is not true
-  returning g.ord, g.lease, g.lease_seconds, g.flags, c.id, c.attempt, g.attempt_offset as repeated
+  returning g.ord, g.lease, g.lease_seconds, g.flags, c.id, c.attempt, g.attempt_offset as repeated, g.had_lease
 ), leases as (
   insert into waggle.lease (id, cursor_ids, expires_at)
   select c.lease, array_agg(c.id), max(clock_timestamp() + make_interval(secs => c.lease_seconds))
   from claimed c where c.flags & 3 = 2
   group by c.lease
 )
-select c.ord::int - 1 as candidate, c.id as cursor_id, c.attempt, c.repeated
+select c.ord::int - 1 as candidate, c.id as cursor_id, c.attempt, c.repeated, c.had_lease as after_expiry
 from claimed c
 union all
-select f.ord::int - 1, 0, 0, -1 from found f where f.known and f.longer
+select f.ord::int - 1, 0, 0, -1, false from found f where f.known and f.longer
