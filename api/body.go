@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"runtime"
 	"time"
 
 	"waggle/fault"
@@ -22,6 +23,8 @@ const (
 	firstBodyPiece = 64 << 10
 	// largeBody is the size from which a body has to be admitted.
 	largeBody = 4 << 20
+	// hugeBody is the size from which the copies of a body are collected before the next one is admitted.
+	hugeBody = 32 << 20
 	// bodyMemoryWait is how long a request may wait for others to give up body memory.
 	bodyMemoryWait = 2 * time.Second
 )
@@ -37,10 +40,15 @@ type body struct {
 
 func (b *body) release() {
 	b.server.bodyMemory.Release(b.reserved)
+	huge := len(b.data) > hugeBody
+	b.buffer.release()
+	if huge {
+		b.data = nil
+		runtime.GC()
+	}
 	if b.admitted > 0 {
 		b.server.largeBodies.Release(b.admitted)
 	}
-	b.buffer.release()
 }
 
 // limitBody sets the time until which the body must have arrived. Without a ReadTimeout on the server, which would cut parked pops, it

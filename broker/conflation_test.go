@@ -69,7 +69,7 @@ func TestConflationGivesTheNewestAndItsAckCommitsPastTheRest(t *testing.T) {
 
 	acks := acksOf(answer, AckCompleted)
 	for i, r := range append(a.Ack(t.Context(), DefaultTenant, "g", acks[:1]), b.Ack(t.Context(), DefaultTenant, "g", acks[1:])...) {
-		require.Equal(t, AckResult{Success: true, LeaseReleased: true, Conflated: true, Skipped: 6}, r, i)
+		require.Equal(t, AckResult{Success: true, LeaseReleased: true, Conflated: true, Skipped: map[string]int64{"txn-6": 6, "txn-12": 2}[acks[i].TransactionID]}, r, i)
 	}
 	require.Equal(t, int64(6), tb.committed(a, "q", "p", "g"))
 	require.Equal(t, int64(2), tb.committed(a, "q", "r", "g"))
@@ -233,7 +233,7 @@ func TestConflationComesAgainWithTheNewest(t *testing.T) {
 	req.LeaseSeconds = 1
 	require.Equal(t, []string{`{"n":9}`}, payloads(tb.pop(a, req)))
 	tb.push(a, "q", "p", 10, 11)
-	answer := expect(b, 10, 1) // the lease has expired
+	answer := expect(b, 10, 2) // the lease has expired
 	below := acksOf(answer, AckCompleted)
 	below[0].TransactionID = "txn-8"
 	require.Equal(t, []AckResult{{Success: true, Conflated: true}}, a.Ack(t.Context(), DefaultTenant, "g", below),

@@ -33,7 +33,8 @@ func judgeRedelivery(state pg.Isolation, c *pg.Claiming, limit int) (verdict, pg
 	case c.First > state.To && !c.AfterExpiry:
 		return deliverBatch, state, c.Attempt
 	case c.First > state.To:
-		return deliverAlone, pg.Isolation{To: c.Repeated, Offset: c.First, Attempts: delivered}, c.Attempt
+		// The cursor's count may include deliveries of earlier records, so counting restarts with the expired one.
+		return deliverAlone, pg.Isolation{To: c.Repeated, Offset: c.First, Attempts: 1}, 2
 	case c.First != state.Offset: // the previous record's single deliveries do not count for this one
 		state.Offset = c.First
 		return deliverAlone, state, state.Attempts + 1

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/pg"
 )
 
 func (tb *testBundle) finalize() {
@@ -185,4 +187,31 @@ func TestPauseHoldsWithoutTheMesh(t *testing.T) {
 	require.Empty(t, got)
 	require.NoError(t, tb.setOptions(map[string]any{"paused": false}))
 	require.Equal(t, numbers(1, 3), payloads(<-got))
+}
+
+func TestADelayDoesNotOutliveItsMessage(t *testing.T) {
+	t.Parallel()
+	tb := newBundle(t, 1)
+	b := tb.brokers[0]
+	require.NoError(t, tb.setOptions(map[string]any{"retryBackoffMs": 300_000}))
+	tb.push(b, "q", "p", 0, 2)
+	ack := acksOf(tb.pop(b, request("q")), AckFailed)[0]
+	tb.send(b, ack)
+	ack.Lease, ack.Status = "", AckCompleted
+	tb.send(b, ack)
+	second := tb.pop(b, request("q"))
+	require.Equal(t, numbers(1, 2), payloads(second))
+
+	_, err := b.PurgeQueue(t.Context(), DefaultTenant, "q")
+	require.NoError(t, err)
+	tb.send(b, acksOf(second, AckFailed)...)
+	tb.push(b, "q", "p", 2, 3)
+	require.Equal(t, numbers(2, 3), payloads(tb.pop(b, request("q"))))
+}
+
+func TestEarlierDeliveriesOfAPartitionDoNotCountAsPoison(t *testing.T) {
+	t.Parallel()
+	v, _, attempt := judgeRedelivery(pg.Isolation{To: -1, Offset: -1}, &pg.Claiming{First: 6, Repeated: 9, Attempt: 9, AfterExpiry: true}, 5)
+	require.Equal(t, deliverAlone, v)
+	require.Equal(t, 2, attempt)
 }

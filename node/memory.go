@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
@@ -32,16 +33,21 @@ func TuneCollector(ctx context.Context) {
 	var trimmed trimmer
 	ticker := time.NewTicker(gcTuneEvery)
 	defer ticker.Stop()
+	// The percentage of a small heap would let a heap that has just grown multiply, so it is also set after every collection.
+	collected := make(chan struct{}, 1)
+	signal(collected)
 	for {
-		metrics.Read(sample)
-		debug.SetGCPercent(headroomPercent(sample[0].Value.Uint64()))
-		if trimmed.due(sample[1].Value.Uint64()) {
-			debug.FreeOSMemory()
-		}
 		select {
 		case <-ctx.Done():
 			return
+		case <-collected:
+			runtime.AddCleanup(new([64]byte), signal, (chan<- struct{})(collected))
+			metrics.Read(sample)
+			debug.SetGCPercent(headroomPercent(sample[0].Value.Uint64()))
 		case <-ticker.C:
+			if metrics.Read(sample); trimmed.due(sample[1].Value.Uint64()) {
+				debug.FreeOSMemory()
+			}
 		}
 	}
 }

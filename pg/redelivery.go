@@ -31,7 +31,7 @@ func (t *BundleTx) Withhold(cursor int, delay time.Duration) {
 type Isolation struct {
 	// To is the last offset to deliver alone, and Offset the one most recently delivered alone. Both are -1 without isolation.
 	To, Offset int64
-	// Attempts is how often the records had been delivered when isolation began.
+	// Attempts is the number of deliveries counted for each record when isolation began.
 	Attempts int
 }
 

@@ -35,7 +35,7 @@ func decode(input io.Reader, label string) (io.Reader, error) {
 			label = "utf-16be"
 		}
 	}
-	if label == "" {
+	if label == "" || textfile.HasPrefix(in, textfile.BOM) || textfile.HasPrefix(in, "\xff\xfe") {
 		return textfile.NewReader(in), nil
 	}
 	encoding, err := htmlindex.Get(label)

@@ -71,6 +71,8 @@ func detect(in *bufio.Reader, o Options) (Format, error) {
 		return whole, nil
 	case bytes.IndexByte(first, 0) >= 0 && named != Lines:
 		return "", errors.New("the input is binary or in an undetected encoding; extract or convert it, or set --encoding")
+	case named == Lines && startsWithValue(first) && !bytes.ContainsRune(first, '\r'):
+		return Lines, nil
 	case structured && (isJSON(first) || named != CSV && named != TSV):
 		return detectJSON(in, whole, o.Name == "" || named == Lines), nil
 	case named == CSV || named == TSV:
@@ -119,6 +121,11 @@ func detectJSON(in *bufio.Reader, whole Format, expectLines bool) Format {
 		return Lines
 	}
 	return whole
+}
+
+func startsWithValue(line []byte) bool {
+	values, _ := countValues(line)
+	return values > 0
 }
 
 // isRecordLine reports whether a line is a whole object or array without indentation.

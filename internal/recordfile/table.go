@@ -15,6 +15,8 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 	"golang.org/x/text/encoding/charmap"
+
+	"waggle/internal/textfile"
 )
 
 // tableReader turns each row of a CSV or TSV file into an object of strings.
@@ -82,9 +84,13 @@ func (t *tableReader) setColumns(cells []string, line int) error {
 	if i := slices.Index(t.columns, ""); i >= 0 && filled(t.columns[i:]) > 0 {
 		t.Note(fmt.Sprintf("line %d: column %d has no name and is stored as column%[2]d; check that this is the header row", line, i+1))
 	}
-	if numeric.MatchString(t.columns[0]) {
-		return fmt.Errorf("line %d begins with %.100q, which looks like data; add a header row with the column names", line, t.columns[0])
+	if t.Format == CSV || t.Format == TSV {
+		return nil
 	}
+	if i := slices.IndexFunc(t.columns, numeric.MatchString); i >= 0 {
+		return fmt.Errorf("line %d has %.100q, which looks like data; add a header row, or confirm this one with --format csv", line, t.columns[i])
+	}
+	t.Note(fmt.Sprintf("reading a table with the columns %.200s", strings.Join(t.columns, ", ")))
 	return nil
 }
 
@@ -99,7 +105,11 @@ func (t *tableReader) row() (cells []string, line int, err error) {
 		}
 	}
 	line, _ = t.rows.FieldPos(0)
+	cells[0] = strings.TrimPrefix(cells[0], textfile.BOM) // concatenated files
 	for i, cell := range cells {
+		if t.rows.LazyQuotes && strings.Contains(cell, "\n") {
+			return nil, 0, fmt.Errorf("line %d: a field begins with a quote but does not end with one; quote the field and double its quotes", line)
+		}
 		valid := utf8.ValidString(cell)
 		t.sawUTF8 = t.sawUTF8 || valid && utf8.RuneCountInString(cell) < len(cell)
 		if !valid {

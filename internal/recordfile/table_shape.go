@@ -3,6 +3,7 @@ package recordfile
 import (
 	"bytes"
 	"encoding/csv"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -20,12 +21,14 @@ type tableShape struct {
 	headerLine int
 	// padded means that a space follows each delimiter.
 	padded bool
+	// unquoted means TSV with quotes as ordinary characters.
+	unquoted bool
 }
 
 func (s tableShape) reader(in io.Reader) *csv.Reader {
 	r := csv.NewReader(in)
 	r.Comma, r.FieldsPerRecord, r.TrimLeadingSpace = s.delimiter, -1, s.padded
-	r.LazyQuotes = s.delimiter == '\t' // TSV is often written without quoting
+	r.LazyQuotes = s.unquoted
 	return r
 }
 
@@ -57,6 +60,10 @@ func measure(sample []byte, delimiter rune) tableShape {
 		cells []string
 	}
 	s := tableShape{delimiter: delimiter, padded: delimiter != '\t'}
+	if delimiter == '\t' {
+		_, err := s.reader(bytes.NewReader(sample)).ReadAll()
+		s.unquoted = errors.Is(err, csv.ErrBareQuote)
+	}
 	var rows []row
 	counts, mostFilled := map[int]int{}, 0
 	for r, n := s.reader(bytes.NewReader(sample)), 0; n < sampleRows; n++ {

@@ -36,7 +36,7 @@ func (v *valueReader) next() (Record, error) {
 		value = value.Clone()
 		err = value.Compact()
 	}
-	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok && !errors.Is(err, errOverBudget) {
 		return Record{}, fmt.Errorf("value %d is not JSON: %w at byte %d of the input",
 			v.number, syntax.Err, syntax.ByteOffset+1)
 	}

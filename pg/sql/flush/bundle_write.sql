@@ -11,7 +11,9 @@ update waggle.cursor c
 set committed = i.committed,
     batch_end = case when i.release then null else c.batch_end end,
     lease = case when i.release then null else c.lease end,
-    lease_expires_at = case when i.release then null else c.lease_expires_at end,
+    lease_expires_at = case when i.release then null
+                            when c.lease = '00000000-0000-0000-0000-000000000000' and c.committed < i.committed then now() -- as in ack_write.sql
+                            else c.lease_expires_at end,
     retry = i.retry
 from input i
 where c.ctid = i.place
