@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -31,7 +32,7 @@ func (s *Server) ackBatch(x *exchange) {
 	defer b.release()
 	var scanner jsonwire.Scanner
 	scanner.Reset(b.data)
-	var group string
+	var group, itemGroup string
 	var items []broker.AckItem
 	found := false
 	scanner.BeginObject()
@@ -48,9 +49,12 @@ func (s *Server) ackBatch(x *exchange) {
 					x.fail(http.StatusBadRequest, tooMany("acknowledgments", maxItems).Error(), "")
 					return
 				}
-				item, _ := x.scanAck(&scanner)
-				items = append(items, item)
+				item, named := x.scanAck(&scanner)
+				items, itemGroup = append(items, item), cmp.Or(itemGroup, named)
 			}
+		case "status", "leaseId", "delayMs":
+			x.warn("field", string(key), "is ignored here; set it in each acknowledgment")
+			scanner.Raw()
 		default:
 			x.checkField(key, ackFields)
 			scanner.Raw()
@@ -59,6 +63,9 @@ func (s *Server) ackBatch(x *exchange) {
 	err := scanner.End()
 	if err == nil && !found {
 		err = fmt.Errorf("missing field %q", "acknowledgments")
+	}
+	if itemGroup != "" && itemGroup != cmp.Or(group, broker.QueueMode) {
+		x.warn("consumerGroup", itemGroup, "is ignored in an acknowledgment; set it at the top level")
 	}
 	s.acknowledge(x, err, group, items)
 }

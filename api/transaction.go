@@ -153,8 +153,10 @@ func (x *exchange) readOperation(raw json.RawMessage, t *broker.Transaction) err
 	}
 	switch *kind {
 	case "push":
-		return readPushOperation(fields, t)
+		x.checkFields(fields, pushFields)
+		return x.readPushOperation(fields, t)
 	case "ack":
+		x.checkFields(fields, ackFields)
 		ack, err := x.readAckOperation(fields)
 		if err != nil {
 			return fmt.Errorf(".%w", err)
@@ -166,7 +168,7 @@ func (x *exchange) readOperation(raw json.RawMessage, t *broker.Transaction) err
 }
 
 // readPushOperation takes the items of a push, or the flat form of one.
-func readPushOperation(fields object, t *broker.Transaction) error {
+func (x *exchange) readPushOperation(fields object, t *broker.Transaction) error {
 	list := fields["items"]
 	if list == nil || string(list) == "null" {
 		item, err := readBundleItem(fields)
@@ -185,6 +187,7 @@ func readPushOperation(fields object, t *broker.Transaction) error {
 		if !ok {
 			return fmt.Errorf(".items[%d] must be an object", k)
 		}
+		x.checkFields(fields, pushFields)
 		item, err := readBundleItem(fields)
 		if err != nil {
 			return fmt.Errorf(".items[%d].%w", k, err)

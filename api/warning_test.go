@@ -24,6 +24,13 @@ func TestWarnings(t *testing.T) {
 		`POST /api/v1/ack {"group":"g"}`:      `field "group" is ignored; did you mean consumerGroup?`,
 		`POST /api/v1/ack {"partition":"p"}`:  "",
 		`POST /api/v1/push {"items":[{"queue":"q","payload":1,"transaction_id":"t"}]}`: `field "transaction_id" is ignored; did you mean transactionId?`,
+
+		`POST /api/v1/ack/batch {"acknowledgments":[{}],"status":"failed"}`:  `field "status" is ignored here; set it in each acknowledgment`,
+		`POST /api/v1/ack/batch {"acknowledgments":[{"consumerGroup":"g"}]}`: `consumerGroup "g" is ignored in an acknowledgment; set it at the top level`,
+
+		`POST /api/v1/ack/batch {"acknowledgments":[{"consumerGroup":"g"}],"consumerGroup":"g"}`: "",
+
+		`POST /api/v1/transaction {"operations":[{"type":"push","queue":"q","Partition":"p"}]}`: `field "Partition" is ignored; did you mean partition?`,
 	} {
 		words := strings.SplitN(request+" ", " ", 3)
 		got := f.do(words[0], words[1], words[2])

@@ -333,6 +333,10 @@ func answerAsOld(conn net.Conn) {
 			backend.Send(oldRow(question, formats))
 			backend.Send(&pgproto3.CommandComplete{CommandTag: []byte("SELECT 1")})
 		case *pgproto3.Query: // settings
+			if strings.Contains(m.String, "pg_backend_pid") { // a direct connection returns the PID of BackendKeyData
+				backend.Send(&pgproto3.RowDescription{Fields: []pgproto3.FieldDescription{{Name: []byte("pid"), DataTypeOID: 23}}})
+				backend.Send(&pgproto3.DataRow{Values: [][]byte{[]byte("1")}})
+			}
 			backend.Send(&pgproto3.CommandComplete{CommandTag: []byte("SELECT 0")})
 			backend.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
 		case *pgproto3.Sync:
