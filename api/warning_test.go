@@ -6,11 +6,16 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/broker"
 )
 
 func TestWarnings(t *testing.T) {
 	t.Parallel()
 	f := setup(t)
+	f.transact = func(t broker.Transaction) ([]broker.OperationResult, error) {
+		return make([]broker.OperationResult, len(t.Operations)), nil
+	}
 	const pop = "GET /api/v1/pop/queue/q?"
 	for request, want := range map[string]string{
 		pop + "group=g":                       `parameter "group" is ignored; did you mean consumerGroup?`,
