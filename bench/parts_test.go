@@ -81,7 +81,7 @@ func TestWhatATargetIsTold(t *testing.T) {
 	host := strings.TrimPrefix(server.URL, "http://")
 	request := []byte("POST /api/v1/push HTTP/1.1\r\n" + hostLine + "Content-Length: 4\r\n\r\nbody")
 	for _, row := range []struct{ token, tenant, want string }{
-		{"", "", "bench   body"}, {"t", "", host + " Bearer t  body"}, {"", "a", host + "  a body"}, {"t", "a", host + " Bearer t a body"},
+		{"", "", "127.0.0.1   body"}, {"t", "", host + " Bearer t  body"}, {"", "a", host + "  a body"}, {"t", "a", host + " Bearer t a body"},
 	} {
 		to, err := newTarget(Broker{HTTP: server.URL}, row.token, row.tenant)
 		require.NoError(t, err)
