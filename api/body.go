@@ -7,7 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"runtime"
+	"runtime/debug"
 	"time"
 
 	"waggle/fault"
@@ -44,7 +44,7 @@ func (b *body) release() {
 	b.buffer.release()
 	if huge {
 		b.data = nil
-		runtime.GC()
+		debug.FreeOSMemory()
 	}
 	if b.admitted > 0 {
 		b.server.largeBodies.Release(b.admitted)
