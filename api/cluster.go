@@ -34,7 +34,7 @@ func (s *Server) showCluster(x *exchange) {
 		if claims := s.parts.Auth.UncheckedClaims(); len(claims) > 0 {
 			dst = appendStrings(append(dst, `,"uncheckedClaims":`...), claims)
 		}
-		return append(dst, '}')
+		return append(s.appendSpool(dst), '}')
 	})
 }
 
@@ -98,5 +98,6 @@ func (s *Server) showExchange(x *exchange) {
 
 // appendSwitches ends an answer with the switches of the cluster.
 func (s *Server) appendSwitches(dst []byte) []byte {
-	return append(appendFlag(dst, `,"maintenance_mode":false,"pop_maintenance_mode":`, s.parts.Broker.PopsPaused()), '}')
+	dst = appendFlag(dst, `,"maintenance_mode":`, s.spoolStatus().Maintenance)
+	return append(appendFlag(dst, `,"pop_maintenance_mode":`, s.parts.Broker.PopsPaused()), '}')
 }

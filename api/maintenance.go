@@ -18,7 +18,6 @@ type Maintenance interface {
 const (
 	popMaintenanceOn  = "Pop maintenance mode ENABLED. All POP operations will return empty arrays."
 	popMaintenanceOff = "Pop maintenance mode is OFF. Normal operation."
-	noPushMaintenance = "push maintenance is not supported by this build: pushes are stored immediately or fail; use /api/v1/system/maintenance/pop to pause consumers"
 )
 
 // showMaintenance is GET /api/v1/system/maintenance. It never fails: a database that does not answer leaves what this
@@ -30,17 +29,14 @@ func (s *Server) showMaintenance(x *exchange) {
 		on = s.parts.Broker.PopsPaused()
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = appendFlag(append(dst, `{"maintenanceMode":false`...), `,"popMaintenanceMode":`, on)
-		dst = append(dst, `,"bufferedMessages":0,"bufferHealthy":true,"bufferStats":{"pendingCount":0,"failedCount":0`...)
-		return append(appendFlag(dst, `,"dbHealthy":`, err == nil), `,"failedFiles":{"count":0,"totalBytes":0,"totalMB":0,"failoverCount":0,"qos0Count":0}}}`...)
+		status := s.spoolStatus()
+		dst = appendFlag(appendFlag(dst, `{"maintenanceMode":`, status.Maintenance), `,"popMaintenanceMode":`, on)
+		dst = appendCount(appendBuffered(dst, status), `,"bufferStats":{"pendingCount":`, status.PendingMessages)
+		dst = appendFlag(appendCount(dst, `,"failedCount":`, status.FailedMessages), `,"dbHealthy":`, err == nil)
+		dst = appendCount(appendCount(dst, `,"failedFiles":{"count":`, status.KeptFiles), `,"totalBytes":`, status.KeptBytes)
+		dst = appendCount(appendCount(dst, `,"totalMB":`, status.KeptBytes>>20), `,"failoverCount":`, status.KeptFiles)
+		return append(dst, `,"qos0Count":0}}}`...)
 	})
-}
-
-// setMaintenance is POST /api/v1/system/maintenance, which this build has nowhere to spool pushes for.
-func (s *Server) setMaintenance(x *exchange) {
-	if _, ok := x.readEnabled(); ok {
-		x.fail(http.StatusNotImplemented, noPushMaintenance, "not_implemented")
-	}
 }
 
 // showPopMaintenance is GET /api/v1/system/maintenance/pop.

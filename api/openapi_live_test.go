@@ -104,6 +104,8 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 
 	plain(200, "GET", "/api/v1/system/maintenance", "")
 	plain(501, "POST", "/api/v1/system/maintenance", `{"enabled":true}`)
+	plain(501, "GET", "/api/v1/system/spool", "")
+	plain(501, "POST", "/api/v1/system/spool/replay", "")
 	plain(200, "GET", "/api/v1/system/maintenance/pop", "")
 	plain(200, "POST", "/api/v1/system/maintenance/pop", `{"enabled":false}`)
 	plain(200, "GET", "/api/v1/system/shared-state", "")

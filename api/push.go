@@ -7,6 +7,7 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/broker/wireid"
+	"waggle/fault"
 )
 
 // push is POST /api/v1/push.
@@ -29,7 +30,7 @@ func (s *Server) push(x *exchange) {
 		return
 	}
 	results := s.parts.Broker.Push(x.r.Context(), x.tenant, x.producerSub, items)
-	x.answer(http.StatusCreated, func(dst []byte) []byte {
+	x.answer(s.pushStatus(results), func(dst []byte) []byte {
 		dst = append(dst, '[')
 		for i := range results {
 			if i > 0 {
@@ -39,6 +40,19 @@ func (s *Server) push(x *exchange) {
 		}
 		return append(dst, ']')
 	})
+}
+
+// pushStatus is 201, except that the contract requires 500 if a spool write fails during push maintenance.
+func (s *Server) pushStatus(results []broker.PushResult) int {
+	for i := range results {
+		if reason := results[i].Cause.Reason; reason == fault.SpoolFull || reason == fault.SpoolError {
+			if s.spoolStatus().Maintenance {
+				return http.StatusInternalServerError
+			}
+			break
+		}
+	}
+	return http.StatusCreated
 }
 
 func (x *exchange) appendPushResult(dst []byte, index int, queue string, result *broker.PushResult) []byte {

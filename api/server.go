@@ -57,6 +57,8 @@ type Parts struct {
 	// Purger and Versions may be nil: their routes then return 404.
 	Purger   Purger
 	Versions VersionCounter
+	// Spool is nil for a broker without a spool.
+	Spool Spool
 	// Process is what /metrics shows.
 	Process Process
 	// Maintenance holds the switches of the whole cluster.

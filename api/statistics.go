@@ -160,13 +160,15 @@ func (s *Server) listQueueStatus(x *exchange) {
 	})
 }
 
-// showBuffers is GET /api/v1/status/buffers: pushes go to the database at once, so there is nothing to spool.
+// showBuffers is GET /api/v1/status/buffers.
 func (s *Server) showBuffers(x *exchange) {
 	ctx, cancel := context.WithTimeout(x.r.Context(), s.settings.HealthTimeout)
 	defer cancel()
 	healthy := s.parts.Health.Database(ctx) == nil
 	x.answer(http.StatusOK, func(dst []byte) []byte {
-		return append(appendFlag(dst, `{"pending":0,"failed":0,"dbHealthy":`, healthy), `,"worker":0}`...)
+		status := s.spoolStatus()
+		dst = appendCount(appendCount(dst, `{"pending":`, status.PendingMessages), `,"failed":`, status.FailedMessages)
+		return append(appendFlag(dst, `,"dbHealthy":`, healthy), `,"worker":0}`...)
 	})
 }
 

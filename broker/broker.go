@@ -66,6 +66,8 @@ type Config struct {
 	WakeTraced func(tenant uuid.UUID, queue, partition string, push TracedPush)
 	// QueueDefaults are the options of new queues. It may be nil.
 	QueueDefaults *QueueDefaults
+	// PushesFailFast makes pushes fail as soon as the database is known to be down, so that the caller can spool them.
+	PushesFailFast bool
 }
 
 const (

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,8 +32,8 @@ type bundle struct {
 	holding  map[leasedPlace][]uuid.UUID
 	// dropDuplicates leaves out what is stored already, instead of giving the bundle up.
 	dropDuplicates bool
-	// route, if set, fills pushes before each attempt.
-	route func(context.Context) error
+	// resolve returns the groups to append, before each attempt. The default is resolvePushes.
+	resolve func(context.Context) ([]*pushGroup, error)
 	// also runs under all locks, before the commit.
 	also func(ctx context.Context, tx *pg.BundleTx) error
 
@@ -94,6 +93,9 @@ func (u *bundle) run(ctx context.Context) error {
 		case errors.Is(err, pg.ErrFloor) && u.b.config.FloorRaised != nil:
 			u.b.config.FloorRaised()
 			return err
+		case errors.Is(err, errUnchecked) && u.b.failingFast() && retry.Sleep(ctx, outageRetry) == nil:
+			try--
+			continue
 		case try == bundleTries || !errors.Is(err, errAgain) && pg.Classify(err) != pg.Contended:
 			return err
 		}
@@ -205,24 +207,25 @@ func (u *bundle) bodyOf(p *part, s *segment.Builder) ([]byte, error) {
 	return packer.Body(s, p.queue.format), nil
 }
 
-// build finds or makes queues and partitions, has the lanes compare, and fills segments with what is new.
-func (u *bundle) build(ctx context.Context) error {
-	u.parts = nil
-	if u.route != nil {
-		if err := u.route(ctx); err != nil {
-			return err
-		}
-	}
-	if len(u.pushes) == 0 {
-		return nil
-	}
+// resolvePushes finds or creates the queues and partitions of pushes.
+func (u *bundle) resolvePushes(ctx context.Context) ([]*pushGroup, error) {
 	ready := u.b.resolveGroups(ctx, u.tenant, slices.Clone(u.pushes))
 	if len(ready) != len(u.pushes) {
-		var cause fault.Cause
-		for _, g := range u.pushes {
-			cause = cmp.Or(cause, g.cause)
-		}
-		return &Rollback{Reason: ReasonDatabase, Text: "cannot push to a queue or partition: " + cause.Error(), Cause: cause}
+		cause := firstCause(u.pushes)
+		return nil, &Rollback{Reason: ReasonDatabase, Text: "cannot push to a queue or partition: " + cause.Error(), Cause: cause}
+	}
+	return ready, nil
+}
+
+// build has the lanes check for duplicates, and fills segments with the new records.
+func (u *bundle) build(ctx context.Context) error {
+	u.parts = nil
+	if u.resolve == nil {
+		u.resolve = u.resolvePushes
+	}
+	ready, err := u.resolve(ctx)
+	if len(ready) == 0 {
+		return err
 	}
 	span := u.b.spans.of(ctx)
 	for _, g := range ready {
@@ -251,6 +254,9 @@ func (u *bundle) build(ctx context.Context) error {
 			} else {
 				p.records = append(p.records, r)
 			}
+		}
+		if g.independent && p.dedups() {
+			p.dropRepeats()
 		}
 		if g.kept = len(p.records); g.kept > 0 {
 			p.pack(g.bytes)

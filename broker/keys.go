@@ -70,12 +70,16 @@ func (b *Broker) route(ctx context.Context, tenant uuid.UUID, items []PushItem) 
 				continue
 			}
 		}
-		if key, _ := item.Metadata.Key(); item.ByKey {
-			item.keyPartitions = q.options.KeyPartitions
-			item.Partition = strconv.Itoa(keyhash.Partition(key, item.keyPartitions))
-		}
+		item.routeByKey(q)
 	}
 	return routed, refused
+}
+
+func (item *PushItem) routeByKey(q *queue) {
+	if key, _ := item.Metadata.Key(); item.ByKey {
+		item.keyPartitions = q.options.KeyPartitions
+		item.Partition = strconv.Itoa(keyhash.Partition(key, item.keyPartitions))
+	}
 }
 
 func (q *queue) takesMetadata(byKey bool) bool {
@@ -124,7 +128,7 @@ func (b *Broker) metadataQueue(ctx context.Context, key queueKey, byKey bool) (*
 
 // pushRouted stores items of which some have metadata. A queue that cannot take metadata fails all its items, which keeps their order.
 func (b *Broker) pushRouted(ctx context.Context, tenant uuid.UUID, producerSub string, items []PushItem, results []PushResult, tries int) {
-	setup, cancel := context.WithTimeout(b.ctx, dbTimeout)
+	setup, cancel := context.WithTimeout(b.pushContext(), dbTimeout)
 	routed, refused := b.route(setup, tenant, items)
 	cancel()
 	b.store(ctx, tenant, slices.DeleteFunc(groupItems(routed, results, producerSub), func(g *namedGroup) bool {
@@ -167,13 +171,13 @@ func (u *bundle) push(items []PushItem, results []PushResult, producerSub string
 		u.pushes = groupItems(items, results, producerSub)
 		return
 	}
-	u.route = func(ctx context.Context) error {
+	u.resolve = func(ctx context.Context) ([]*pushGroup, error) {
 		routed, refused := u.b.route(ctx, u.tenant, items)
 		for _, err := range refused {
-			return err
+			return nil, err
 		}
 		u.pushes = groupItems(routed, results, producerSub)
-		return nil
+		return u.resolvePushes(ctx)
 	}
 }
 

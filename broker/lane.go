@@ -292,7 +292,11 @@ func (l *lane) deliver(f *flight) {
 	started := time.Now()
 	l.b.metrics.flushing(f)
 	span := l.b.spans.flush(l.b.ctx, f)
-	result, err := l.b.db.Flush(context.WithoutCancel(l.b.ctx), &f.flush)
+	ctx := l.b.ctx
+	if l != l.b.claims {
+		ctx = l.b.pushContext()
+	}
+	result, err := l.b.db.Flush(context.WithoutCancel(ctx), &f.flush)
 	l.b.spans.flushed(span, err)
 	l.b.metrics.flushed(f, time.Since(started), err)
 	if err == nil {
@@ -304,7 +308,9 @@ func (l *lane) deliver(f *flight) {
 	if errors.Is(err, pg.ErrFloor) && l.b.config.FloorRaised != nil {
 		l.b.config.FloorRaised()
 	}
-	f.failed(err)
+	if f.requeueAcks(err); !f.nothing() {
+		f.failed(err)
+	}
 }
 
 // retry sends the contents of a flight again after a conflict, a little later.

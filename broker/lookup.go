@@ -168,7 +168,7 @@ func (at *loading) take(page []pg.Hydrated, limit int) *dedup.Window {
 
 // hydrate reads the windows of cold partitions, a first page of some in one round trip, then the long ones. Each lands when it is whole.
 func (l *lane) hydrate(lookups []*lookup) {
-	ctx, cancel := context.WithTimeout(l.b.ctx, hydrateTimeout)
+	ctx, cancel := context.WithTimeout(l.b.pushContext(), hydrateTimeout)
 	defer cancel()
 	open := make([]*loading, len(lookups))
 	for i, need := range lookups {
@@ -228,7 +228,7 @@ func (l *lane) readPages(ctx context.Context, chunk []*loading, limit int) ([][]
 // catchUp reads what was appended since windows were last used, and returns those that lack more than a page.
 func (l *lane) catchUp(behind []*lookup) (far []*lookup) {
 	for chunk := range slices.Chunk(behind, firstPageParts) {
-		ctx, cancel := context.WithTimeout(l.b.ctx, hydrateTimeout) // which others may use for cold windows first
+		ctx, cancel := context.WithTimeout(l.b.pushContext(), hydrateTimeout) // which others may use for cold windows first
 		open := make([]*loading, len(chunk))
 		for i, need := range chunk {
 			open[i] = &loading{need: need, below: math.MaxInt64}
@@ -248,7 +248,7 @@ func (l *lane) catchUp(behind []*lookup) (far []*lookup) {
 
 // catchUpFar is false when part of what the window lacks is deleted already: then it has to be read anew.
 func (l *lane) catchUpFar(need *lookup) bool {
-	ctx, cancel := context.WithTimeout(l.b.ctx, hydrateTimeout)
+	ctx, cancel := context.WithTimeout(l.b.pushContext(), hydrateTimeout)
 	defer cancel()
 	near, err := l.followFar(ctx, need.part)
 	if err == nil && !near {
@@ -297,7 +297,7 @@ func (l *lane) followFar(ctx context.Context, p *part) (near bool, err error) {
 
 // probe asks the database for single ids and leaves the answers with their groups and records.
 func (l *lane) probe(need *lookup) error {
-	ctx, cancel := context.WithTimeout(l.b.ctx, dbTimeout)
+	ctx, cancel := context.WithTimeout(l.b.pushContext(), dbTimeout)
 	defer cancel()
 	l.b.metrics.idProbes.Add(float64(len(need.queries)))
 	type between struct{ low, high int64 }

@@ -207,7 +207,7 @@ func (p *part) done() {
 // confirm answers parts that hold nothing but duplicates, and were taken aside: there is no append that would notice a
 // queue that was deleted or configured elsewhere meanwhile, nor a failover that lost them.
 func (l *lane) confirm(parts []*part) {
-	ctx, cancel := context.WithTimeout(l.b.ctx, dbTimeout)
+	ctx, cancel := context.WithTimeout(l.b.pushContext(), dbTimeout)
 	defer cancel()
 	ids := make([]int64, len(parts))
 	for i, p := range parts {
@@ -269,7 +269,7 @@ func (b *Broker) derivedPlace(ctx context.Context, at wireid.Place) (*dedup.Plac
 
 // resolveAgain serves parts whose queue or partition changed under them: it reads them again and lets the groups try.
 func (l *lane) resolveAgain(parts []*part) {
-	ctx, cancel := context.WithTimeout(l.b.ctx, dbTimeout)
+	ctx, cancel := context.WithTimeout(l.b.pushContext(), dbTimeout)
 	defer cancel()
 	for _, p := range parts {
 		if p.gone {

@@ -45,6 +45,8 @@ type pushGroup struct {
 	// cause is set when the group has failed.
 	cause    fault.Cause
 	requires requirements
+	// independent is set if the records come from several requests and may repeat a transaction ID.
+	independent bool
 }
 
 // pushRecord is one message on its way into the log. Followers are further items with the same transaction id.
@@ -131,7 +133,7 @@ func (b *Broker) Push(ctx context.Context, tenant uuid.UUID, producerSub string,
 func (b *Broker) store(ctx context.Context, tenant uuid.UUID, groups []*namedGroup) {
 	ready := b.resolveCached(tenant, groups)
 	if ready == nil {
-		setup, cancel := context.WithTimeout(b.ctx, dbTimeout)
+		setup, cancel := context.WithTimeout(b.pushContext(), dbTimeout)
 		ready = b.resolveGroups(setup, tenant, groups)
 		cancel()
 	}
@@ -244,13 +246,15 @@ func groupItems(items []PushItem, results []PushResult, producerSub string) []*n
 
 // encoding is the memory that the records of one request share.
 type encoding struct {
+	// id is that of the next record, or zero to derive it from the position.
+	id          uuid.UUID
 	producerSub string
 	arena       []byte
 	records     []pushRecord
 }
 
 func (e *encoding) next(item *PushItem, hash segment.Hash, result *PushResult) *pushRecord {
-	record := segment.Record{ProducerSub: e.producerSub, TraceID: item.TraceID, Payload: item.Payload, Metadata: item.Metadata}
+	record := segment.Record{ID: e.id, ProducerSub: e.producerSub, TraceID: item.TraceID, Payload: item.Payload, Metadata: item.Metadata}
 	if item.HasTransactionID {
 		record.TransactionID = &item.TransactionID
 	}
@@ -322,6 +326,13 @@ func failGroups(groups []*namedGroup, err error) {
 		g.done = func() {}
 		g.fail(err)
 	}
+}
+
+func firstCause(groups []*namedGroup) (cause fault.Cause) {
+	for _, g := range groups {
+		cause = cmp.Or(cause, g.cause)
+	}
+	return cause
 }
 
 // resolveGroups finds or makes queues and partitions. Groups that cannot be stored are failed and left out.

@@ -69,6 +69,8 @@ type pushReport struct {
 	Stored     int64  `json:"stored"`
 	Duplicates int64  `json:"duplicates"`
 	Refused    int64  `json:"refused"`
+	// Buffered is the part of Stored that is in a broker's spool.
+	Buffered int64 `json:"buffered,omitempty"`
 	// Failed lines were read but not stored because the push was cut off.
 	Failed int64 `json:"failed"`
 	// ResumeFrom is the first line that is not stored: the first refused or failed one, else the one after the last.
@@ -89,6 +91,9 @@ func (r *pushReport) write(w io.Writer, preview []string, interrupted bool) {
 		return
 	}
 	fmt.Fprintf(w, "stored %d, duplicates %d, refused %d, failed %d\n", r.Stored, r.Duplicates, r.Refused, r.Failed)
+	if r.Buffered > 0 {
+		fmt.Fprintf(w, "buffered %d of the stored messages on broker disks; consumers receive them after replay (see `waggle spool status`)\n", r.Buffered)
+	}
 	if r.Refused > 0 && r.Stored+r.Duplicates > 0 {
 		fmt.Fprintln(w, "correct the refused lines in a new file and push only that; pushing an edited copy of this input can store messages twice")
 	}

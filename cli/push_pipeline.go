@@ -51,6 +51,7 @@ type pipeline struct {
 	mu         sync.Mutex // guards what follows, and calls of refuse and retrying
 	announced  fault.Cause
 	stored     int64
+	buffered   int64
 	duplicates int64
 	refused    int64
 	failed     int64
@@ -291,7 +292,10 @@ func (p *pipeline) try(ctx context.Context, batch []entry) ([]entry, error) {
 	reason := ""
 	for i, r := range results {
 		switch r.Status {
-		case client.Queued, client.Buffered:
+		case client.Buffered:
+			p.buffered++
+			p.stored++
+		case client.Queued:
 			p.stored++
 		case client.Duplicate:
 			p.duplicates++
@@ -379,7 +383,7 @@ func (p *pipeline) report() pushReport {
 	defer p.mu.Unlock()
 	r := pushReport{
 		Queue: p.template.Queue, Source: p.source, Stored: p.stored, Duplicates: p.duplicates, Refused: p.refused, Failed: p.failed,
-		ResumeFrom: p.resumeFrom,
+		ResumeFrom: p.resumeFrom, Buffered: p.buffered,
 	}
 	if r.ResumeFrom == 0 {
 		r.ResumeFrom = p.lastLine + 1

@@ -51,6 +51,9 @@ type ServeCmd struct {
 	// Off has to be said: nothing else makes a mesh speak in clear text.
 	MeshEncryption string `default:"on" enum:"on,off" help:"Encrypt gossip: on or off. Must match on all brokers."`
 
+	SpoolDir   string `env:"FILE_BUFFER_DIR" help:"Directory for pushes that PostgreSQL cannot take; brokers may share it. Without it, such pushes fail."`
+	SpoolBytes int64  `default:"4294967296" help:"Maximum size of this broker's spool in bytes."`
+
 	NeverLead         bool          `help:"Never become the leader, which runs the maintenance jobs."`
 	DrainDelay        time.Duration `default:"5s" help:"How long to drain clients at shutdown before closing the listener."`
 	RetentionInterval string        `env:"RETENTION_INTERVAL" default:"5s" help:"Interval between retention runs, as a duration or in milliseconds."`
@@ -230,6 +233,7 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 	config.PopTimeout = duration("default-timeout", c.DefaultTimeout)
 	config.SafeFloor = duration("fetch-safe-floor", c.FetchSafeFloor)
 	config.SubscriptionMode, config.PopAutopilot = c.SubscriptionMode, c.PopAutopilot
+	config.SpoolDir, config.SpoolBytes = c.SpoolDir, c.SpoolBytes
 	config.StrictQueen = c.StrictQueen
 	var err error
 	if config.DefaultQueueOptions, err = queueDefaults(c.QueueDefaults); err != nil {

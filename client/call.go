@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -260,6 +261,11 @@ func refusal(req *http.Request, status int, content []byte) *Error {
 			return e
 		}
 	}
+	var items []wirePushResult // a failed spool write during push maintenance
+	if json.Unmarshal(content, &items) == nil && len(items) > 0 && !slices.ContainsFunc(items, func(r wirePushResult) bool { return r.Code != items[0].Code }) {
+		e.Message, e.Reason, e.Detail = "push failed", items[0].Code, items[0].Detail
+		return e
+	}
 	e.Message = strings.TrimSpace(string(content[:min(len(content), maxErrorText)]))
 	return e
 }
@@ -272,6 +278,9 @@ const noDatabase = "pool"
 func neverHappened(err error) bool {
 	var refused *Error
 	if errors.As(err, &refused) {
+		if refused.Reason == fault.SpoolFull || refused.Reason == fault.SpoolError {
+			return true
+		}
 		return refused.Status == http.StatusInternalServerError && refused.Message == noDatabase && refused.Reason != fault.OutcomeUnknown
 	}
 	var op *net.OpError

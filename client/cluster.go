@@ -88,6 +88,8 @@ type Cluster struct {
 	Registered int      `json:"registered"`
 	// UncheckedClaims lists which of iss and aud the responding broker does not check although it uses a JWKS URL.
 	UncheckedClaims []string `json:"uncheckedClaims,omitempty"`
+	// Spool is that of the responding broker, or nil if it has none.
+	Spool *SpoolStatus `json:"spool,omitempty"`
 }
 
 // Member is one broker of a Cluster.

@@ -463,6 +463,26 @@ var table = []Code{
 		Remedy:  "Upgrade all brokers, then run `waggle migrate finalize`.",
 	},
 	{
+		ID: "WG0440", Text: `database unavailable, spooling pushes`,
+		Meaning: "Pushes are written to the spool and return `buffered`. Consumers receive them after replay.",
+		Remedy:  "Restore the database; replay starts by itself. Keep the spool directory until it has finished.",
+	},
+	{
+		ID: "WG0441", Text: `cannot write to the spool`,
+		Meaning: "The spool has reached its size limit, or its directory cannot be written or scanned. Pushes that need it fail.",
+		Remedy:  "Raise `--spool-bytes`, free disk space, or fix the error in the log entry.",
+	},
+	{
+		ID: "WG0442", Text: `spool replay failed and will be retried`,
+		Meaning: "Spooled messages could not be stored. They stay on disk, and later pushes to their queues are spooled behind them.",
+		Remedy:  "If it repeats, fix the database error in the log entry.",
+	},
+	{
+		ID: "WG0443", Text: `spool file kept`,
+		Meaning: "A spool file is damaged, belongs to another installation, or holds messages that were refused.",
+		Remedy:  "Run `waggle spool status`, fix the cause, then run `waggle spool replay`.",
+	},
+	{
 		ID: "WG0501", Text: `renew failed`,
 		Meaning: `A lease could not be extended.`,
 		Remedy:  `Check the database.`,

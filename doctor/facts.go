@@ -103,7 +103,7 @@ type DatabaseFacts struct {
 // rules are all of them, what explains others first.
 var rules = []func(*Facts) []Finding{
 	reach, server, access, termination, gate, poolers, locks, leadership, jobs, mesh,
-	tokens, versions, clocks, connections, speed, holders, slots, tables, queues, missed,
+	spools, tokens, versions, clocks, connections, speed, holders, slots, tables, queues, missed,
 }
 
 // judge runs the rules.

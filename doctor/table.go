@@ -22,6 +22,12 @@ var table = []Kind{
 		"jwt-claims-unchecked", Warning, "A broker uses a [JWKS URL](authentication.md#jwks) without checking the token's issuer or audience.",
 		"Set --jwt-issuer and --jwt-audience on every broker.",
 	},
+	{
+		"spool-pending", Warning, "A broker has [spooled](spool.md) messages that consumers cannot see yet, or is in push maintenance.",
+		"Restore the database or run `waggle spool maintenance off`. Keep the spool directory until replay has finished.",
+	},
+	{"spool-kept", Problem, "Spool files are damaged, were refused, or belong to another installation.", "Run `waggle spool status`, fix the cause, then run `waggle spool replay`."},
+	{"spool-full", Problem, "A recent write to the spool failed.", "Raise --spool-bytes or free disk space. WG0441 in the broker log has the error."},
 	{"database-unreachable", Problem, "The database does not respond or rejects the login.", "Start it, or check the URL, user and password."},
 	{
 		"database-unfit", Problem, "The server is too old, a standby or read-only, or the role lacks a [catalog privilege](managed-postgres.md#catalog-privileges).",

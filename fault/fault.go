@@ -22,6 +22,9 @@ const (
 	InvalidName             = "invalid_name"
 	Encryption              = "encryption"
 	MigrationRequired       = "migration_required"
+	SpoolFull               = "spool_full"
+	SpoolError              = "spool_error"
+	SpoolPending            = "spool_pending"
 	Internal                = "internal"
 )
 
@@ -47,6 +50,9 @@ var reasons = map[string]struct {
 	InvalidName:             {"invalid name", false},
 	Encryption:              {"encryption key missing or wrong", false},
 	MigrationRequired:       {"database migration required", false},
+	SpoolFull:               {"spool is full", true},
+	SpoolError:              {"spool write failed", true},
+	SpoolPending:            {"spooled messages must be replayed first", true},
 	Internal:                {"internal error", true},
 }
 

@@ -64,6 +64,10 @@ type Config struct {
 	// AdminListen is where /debug/pprof is served; empty for nowhere.
 	AdminListen string
 
+	// SpoolDir enables the spool. SpoolBytes limits its size; 0 selects 4 GiB.
+	SpoolDir   string
+	SpoolBytes int64
+
 	NeverLead  bool
 	DrainDelay time.Duration
 	// Lanes is how many flushes may be in flight, DedupBytes the memory for transaction ids; 0 lets Validate choose.
@@ -143,6 +147,7 @@ func DefaultConfig(version string) Config {
 		MeshFrameMax: mesh.FrameMax, DrainDelay: 5 * time.Second, RetentionInterval: 5 * time.Second,
 		StatsInterval: 10 * time.Second, MetricsFlush: time.Minute, MetricsRetention: 90 * 24 * time.Hour,
 		TraceRetention: 30 * 24 * time.Hour, PartitionIdle: 30 * 24 * time.Hour,
+		SpoolBytes:   defaultSpoolBytes,
 		MaxBodyBytes: 64 << 20, Limits: broker.DefaultLimits, PopTimeout: 30 * time.Second, SafeFloor: 30 * time.Second, SubscriptionMode: "new", PopAutopilot: "on",
 		JWT: auth.DefaultSettings(),
 	}
@@ -194,6 +199,9 @@ func (c *Config) Validate() error {
 	}
 	if c.DedupBytes < 0 || c.DedupBytes > 0 && c.DedupBytes < minDedupBytes {
 		refuse("dedup-bytes", c.DedupBytes, fmt.Sprintf("must be 0 or at least %d", minDedupBytes))
+	}
+	if c.SpoolBytes != 0 && c.SpoolBytes < minSpoolBytes {
+		refuse("spool-bytes", c.SpoolBytes, fmt.Sprintf("must be at least %d", minSpoolBytes))
 	}
 	if c.DedupBytes == 0 {
 		c.DedupBytes = dedupBytesFor(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))

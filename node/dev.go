@@ -157,6 +157,10 @@ func (d *Dev) start(ctx context.Context) (err error) {
 	return nil
 }
 
+func setsSpoolDir(variable string) bool {
+	return strings.HasPrefix(variable, "WAGGLE_SPOOL_DIR=") || strings.HasPrefix(variable, "FILE_BUFFER_DIR=")
+}
+
 func servesTLS(variable string) bool {
 	file, found := strings.CutPrefix(variable, "WAGGLE_TLS_CERT=")
 	return found && file != ""
@@ -216,6 +220,9 @@ func (d *Dev) launch(b *brokerProcess) error {
 		"WAGGLE_MESH_LISTEN=127.0.0.1:0",
 		devAllowedHosts(d.config.Environ),
 	)
+	if !slices.ContainsFunc(environ, setsSpoolDir) {
+		environ = append(environ, "WAGGLE_SPOOL_DIR="+filepath.Join(d.config.Dir, "spool"))
+	}
 	if b.admin != "" {
 		environ = append(environ, "WAGGLE_ADMIN_LISTEN="+b.admin)
 	}
@@ -228,7 +235,7 @@ func (d *Dev) launch(b *brokerProcess) error {
 // devAllowedHosts returns the variable that limits a broker to loopback names and those that the user has listed.
 func devAllowedHosts(environ []string) string {
 	const prefix = "WAGGLE_ALLOWED_HOSTS="
-	hosts := []string{"localhost", "*.localhost"}
+	hosts := []string{"localhost", "*.localhost", "bench"} // the 0.2.0 `waggle bench` sends the last
 	for _, variable := range environ {
 		if listed, found := strings.CutPrefix(variable, prefix); found {
 			hosts = append(hosts, listed)

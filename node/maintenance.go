@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/mesh"
+	"waggle/pg"
 )
 
 // settingsQueue stands, under no tenant, for the switches of the cluster in invalidations: frames can only name queues.
@@ -23,18 +24,29 @@ type maintenance Node
 
 // PopMaintenance implements api.Maintenance.
 func (m *maintenance) PopMaintenance(ctx context.Context) (bool, error) {
-	return (*Node)(m).readSettings(ctx)
+	on, err := (*Node)(m).readSettings(ctx)
+	return on.Has(pg.PopsPaused), err
 }
 
 // SetPopMaintenance implements api.Maintenance.
 func (m *maintenance) SetPopMaintenance(ctx context.Context, on bool) error {
-	if err := (*Node)(m).writeSettings(ctx, on); err != nil {
+	return (*Node)(m).setSwitch(ctx, pg.PopsPaused, on)
+}
+
+func (n *Node) setSwitch(ctx context.Context, which pg.Switches, on bool) error {
+	if on {
+		return n.setSwitches(ctx, which, 0)
+	}
+	return n.setSwitches(ctx, 0, which)
+}
+
+// setSwitches stores the change and tells the other brokers.
+func (n *Node) setSwitches(ctx context.Context, on, off pg.Switches) error {
+	_, err := n.syncSettings(ctx, func(ctx context.Context) (pg.Switches, error) { return n.db.SetSwitches(ctx, on, off) })
+	if err != nil || n.mesh == nil {
 		return err
 	}
-	if m.mesh == nil {
-		return nil
-	}
-	m.mesh.SendInvalidation(mesh.Invalidation{Tenant: uuid.Nil, TenantKnown: true, Queue: settingsQueue, OptionsChanged: true})
+	n.mesh.SendInvalidation(mesh.Invalidation{Tenant: uuid.Nil, TenantKnown: true, Queue: settingsQueue, OptionsChanged: true})
 	select {
 	case <-time.After(settingsHeard):
 	case <-ctx.Done():
@@ -42,36 +54,32 @@ func (m *maintenance) SetPopMaintenance(ctx context.Context, on bool) error {
 	return nil
 }
 
-func (n *Node) writeSettings(ctx context.Context, popsPaused bool) error {
+// readSettings makes this broker follow what is stored.
+func (n *Node) readSettings(ctx context.Context) (pg.Switches, error) {
+	return n.syncSettings(ctx, n.db.Switches)
+}
+
+func (n *Node) syncSettings(ctx context.Context, query func(context.Context) (pg.Switches, error)) (pg.Switches, error) {
 	n.settingsMu.Lock()
 	defer n.settingsMu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout) // the heartbeat waits for the lock
 	defer cancel()
-	if err := n.db.SetPopMaintenance(ctx, popsPaused); err != nil {
-		return unavailable(err)
+	on, err := query(ctx)
+	if err != nil {
+		return 0, unavailable(err)
 	}
-	n.logger.Info("pop maintenance switched", zap.Bool("on", popsPaused))
-	n.broker.PausePops(popsPaused)
-	return nil
-}
-
-// readSettings makes this broker follow what is stored.
-func (n *Node) readSettings(ctx context.Context) (popsPaused bool, err error) {
-	n.settingsMu.Lock()
-	defer n.settingsMu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
-	defer cancel()
-	if popsPaused, err = n.db.PopMaintenance(ctx); err != nil {
-		return false, unavailable(err)
-	}
-	n.follow(popsPaused)
-	return popsPaused, nil
+	n.follow(on)
+	return on, nil
 }
 
 // follow is called with settingsMu held, so that what was read before a change does not undo it.
-func (n *Node) follow(popsPaused bool) {
-	if popsPaused != n.broker.PopsPaused() {
-		n.logger.Info("pop maintenance found switched", zap.Bool("on", popsPaused))
+func (n *Node) follow(on pg.Switches) {
+	paused := on.Has(pg.PopsPaused)
+	if paused != n.broker.PopsPaused() {
+		n.logger.Info("pop maintenance switched", zap.Bool("on", paused))
 	}
-	n.broker.PausePops(popsPaused)
+	n.broker.PausePops(paused)
+	if n.spool != nil {
+		n.spool.SetMaintenance(on.Has(pg.PushesSpooled))
+	}
 }

@@ -190,7 +190,7 @@ func (n *Node) beatOnce(ctx context.Context) (pg.Beat, error) {
 	if err != nil {
 		return heard, err
 	}
-	n.follow(heard.PopsPaused)
+	n.follow(heard.Switches)
 	return heard, n.followRing(ctx, heard)
 }
 

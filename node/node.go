@@ -22,6 +22,7 @@ import (
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
 	"waggle/internal/retry"
+	"waggle/internal/spool"
 	"waggle/leader"
 	"waggle/mesh"
 	"waggle/pg"
@@ -55,6 +56,7 @@ type Node struct {
 	ring         ring
 	keys         *seal.Keyring // nil without encryption
 	broker       *broker.Broker
+	spool        *spool.Spool // nil without a spool
 	elector      *leader.Elector
 	runner       *leader.Runner
 	campaign     *part
@@ -142,6 +144,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	if err := n.startCampaign(); err != nil {
 		return err
 	}
+	n.startReplay(ctx)
 	if err := n.serve(); err != nil {
 		return err
 	}
@@ -317,6 +320,7 @@ func (n *Node) startBroker(ctx context.Context) error {
 		DB: n.db, IDs: ids, Keys: n.keys, Logger: n.logger.Named("broker"), Registerer: n.registry, Lanes: n.config.Lanes,
 		DedupBytes: int(n.config.DedupBytes), Limits: n.config.Limits, SubscriptionMode: n.config.SubscriptionMode, SafeFloor: n.config.SafeFloor,
 		Autopilot: broker.AutopilotMode(n.config.PopAutopilot), FloorRaised: n.hurryHeartbeat, Tracer: n.tracer,
+		PushesFailFast: n.config.SpoolDir != "",
 	}
 	if n.mesh != nil {
 		config.Hints, config.Interested = &hints{n.mesh}, n.mesh.Interested
@@ -328,6 +332,9 @@ func (n *Node) startBroker(ctx context.Context) error {
 	n.broker = broker.New(config)
 	n.hinted.broker.Store(n.broker)
 	n.parts.undo("data plane", func(context.Context) error { n.broker.Close(); return nil })
+	if err := n.openSpool(ctx); err != nil {
+		return err
+	}
 	if _, err := n.readSettings(ctx); err != nil {
 		return &DatabaseError{err}
 	}
@@ -343,7 +350,7 @@ func (n *Node) settings() []zap.Field {
 		zap.Bool("tenancy", n.config.Tenancy || n.config.JWT.TenantClaim != ""), zap.Bool("jwt", n.config.JWTEnabled),
 		zap.Int("max_connections", n.config.MaxConnections), zap.Bool("never_lead", n.config.NeverLead),
 		zap.Duration("drain_delay", n.config.DrainDelay), zap.String("subscription_mode", n.config.SubscriptionMode),
-		zap.String("encryption_key", n.keys.Current()),
+		zap.String("encryption_key", n.keys.Current()), zap.String("spool_dir", n.config.SpoolDir),
 	}
 	if n.mesh == nil {
 		return append(fields, zap.String("mesh", "off"))

@@ -62,9 +62,13 @@ func (c *queenCollector) Collect(out chan<- prometheus.Metric) {
 	send(gauge, "uptime_seconds", "Seconds since this process started.", time.Since(c.start).Seconds())
 	send(gauge, "event_loop_lag_avg_milliseconds", "Always 0: there is no event loop.", 0)
 	send(gauge, "process_resident_memory_bytes", "Resident memory of this process.", float64(residentBytes()))
-	send(gauge, "maintenance_mode_enabled", "Always 0: there is no push maintenance.", 0)
-	send(gauge, "file_buffer_pending", "Always 0: there is no spool.", 0)
-	send(gauge, "file_buffer_failed", "Always 0: there is no spool.", 0)
+	spooled, inMaintenance := n.spool.Status(), 0.0
+	if spooled.Maintenance {
+		inMaintenance = 1
+	}
+	send(gauge, "maintenance_mode_enabled", "Whether push maintenance is on.", inMaintenance)
+	send(gauge, "file_buffer_pending", "Spooled messages that wait for replay.", float64(spooled.PendingMessages))
+	send(gauge, "file_buffer_failed", "Spooled messages that could not be replayed.", float64(spooled.FailedMessages))
 	healthy := 0.0
 	if cluster.answered {
 		healthy = 1

@@ -19,7 +19,19 @@ const (
 )
 
 // SchemaVersion returns the last applied migration.
-func (d *DB) SchemaVersion(ctx context.Context) (int, error) { return schema.Current(ctx, d.pool) }
+func (d *DB) SchemaVersion(ctx context.Context) (int, error) {
+	version, err := schema.Current(ctx, d.pool)
+	if err == nil {
+		d.version.Store(int64(version))
+	}
+	return version, err
+}
+
+// LacksMetadata reports whether the last heartbeat or SchemaVersion found a schema that cannot hold message metadata.
+func (d *DB) LacksMetadata() bool {
+	version := d.version.Load()
+	return version != 0 && version < metadataStep
+}
 
 // EnableMetadata moves a queue to the record format with metadata and merges a JSON object into its options. It leaves a queue alone
 // while that is being downgraded. It returns ErrNotFinalized while builds that cannot read the format are admitted.

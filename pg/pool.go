@@ -85,6 +85,9 @@ type DB struct {
 
 	writers writerTracker
 
+	// version is the schema version as last read, or 0.
+	version atomic.Int64
+
 	touched atomic.Int64 // the last row that Touch has written
 	away    atomic.Int64 // since when no connection can be had, in Unix nanoseconds; zero while one can
 }
@@ -220,7 +223,7 @@ func (d *DB) outlast(ctx context.Context, err error, delays *retry.Backoff) bool
 		return false
 	}
 	d.away.CompareAndSwap(0, time.Now().UnixNano())
-	if !d.HasPatience() {
+	if !d.HasPatience() || ctx.Value(failFastKey{}) != nil && d.Down() {
 		return false
 	}
 	return delays.Wait(ctx) == nil

@@ -98,6 +98,8 @@ type Beat struct {
 	Registered bool
 	// PopsPaused is the switch that DB.PopMaintenance reads.
 	PopsPaused bool
+	// Switches holds all switches that are on.
+	Switches Switches
 	// MeshRing is the number of the mesh keyring, Rotating whether it is being rotated.
 	MeshRing int64
 	Rotating bool
@@ -111,14 +113,16 @@ func (d *DB) Heartbeat(ctx context.Context, startID uuid.UUID, build schema.Buil
 	var state schema.State
 	_, fingerprint, ring := keys.row()
 	var versions []int
-	err = d.pool.QueryRow(ctx, statement("registry_heartbeat"), startID, draining, build.RecordKnows, popMaintenance,
+	err = d.pool.QueryRow(ctx, statement("registry_heartbeat"), startID, draining, build.RecordKnows, switchNames,
 		fingerprint, ring).
-		Scan(&beat.Registered, &versions, &state.SystemFloor, &state.RecordFloor, &state.QueuesAbove, &beat.PopsPaused,
+		Scan(&beat.Registered, &versions, &state.SystemFloor, &state.RecordFloor, &state.QueuesAbove, &beat.Switches,
 			&beat.MeshRing, &beat.Rotating, &beat.Cluster)
 	if err != nil {
 		return Beat{}, fmt.Errorf("registry heartbeat: %w", err)
 	}
 	state.Current = schema.Unbroken(versions)
+	d.version.Store(int64(state.Current))
+	beat.PopsPaused = beat.Switches.Has(PopsPaused)
 	return beat, schema.Check(build, state)
 }
 

@@ -9,6 +9,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/google/uuid"
 )
 
 const (
@@ -16,6 +18,7 @@ const (
 
 	labelSegment    = "waggle segment"
 	labelDeadLetter = "waggle dead letter"
+	labelSpool      = "waggle spool"
 )
 
 // KeyError says that a body cannot be read or written because a key is missing. ID names it; it is empty where there is
@@ -69,6 +72,14 @@ func (r *Keyring) DeadLetter(queue, partition, offset int64, group string) *Ciph
 	place = binary.BigEndian.AppendUint64(place, uint64(offset))
 	place = binary.BigEndian.AppendUint32(place, uint32(len(group)))
 	return &Cipher{keys: r, label: labelDeadLetter, place: append(place, group...)}
+}
+
+// Spool is for one frame of a spool file that was written for the given installation.
+func (r *Keyring) Spool(cluster uuid.UUID) *Cipher {
+	if r != nil {
+		r = &Keyring{current: r.current, byID: r.byID, clusters: []uuid.UUID{cluster}}
+	}
+	return &Cipher{keys: r, label: labelSpool}
 }
 
 func appendPlace(dst []byte, queue, partition int64) []byte {

@@ -1,0 +1,132 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/segment"
+	"waggle/pg"
+)
+
+// Accepted is a message that got its ID before it was stored, such as a spooled push.
+type Accepted struct {
+	PushItem
+	Tenant      uuid.UUID
+	ID          uuid.UUID
+	ProducerSub string
+}
+
+// AppendRequest holds accepted messages of any tenants and queues.
+type AppendRequest struct {
+	Messages []Accepted
+	// Claim runs in the transaction, after the partitions are locked. It must fail if the messages have been appended before: that
+	// makes a retry safe. It may run several times. Its error rolls the transaction back and is returned by Append.
+	Claim func(context.Context, *pg.BundleTx) error
+}
+
+// Append stores the messages in one transaction, in order and under their own IDs. Queues that deduplicate drop the duplicates.
+// CauseOf classifies the error. The caller bounds the size of the request.
+func (b *Broker) Append(ctx context.Context, request AppendRequest) error {
+	results := make([]PushResult, len(request.Messages))
+	u := &bundle{b: b, dropDuplicates: true, also: request.Claim}
+	u.resolve = func(ctx context.Context) ([]*pushGroup, error) {
+		return b.resolveAccepted(ctx, request.Messages, results)
+	}
+	if err := u.run(ctx); err != nil {
+		return err
+	}
+	u.countPushes()
+	b.metrics.pushed(results)
+	return nil
+}
+
+// resolveAccepted groups the messages by partition, and finds or creates the partitions.
+func (b *Broker) resolveAccepted(ctx context.Context, messages []Accepted, results []PushResult) ([]*pushGroup, error) {
+	byTenant, err := b.groupAccepted(ctx, messages, results)
+	if err != nil {
+		return nil, err
+	}
+	var all []*pushGroup
+	for tenant, groups := range byTenant {
+		ready := b.resolveGroups(ctx, tenant, slices.Clone(groups))
+		if len(ready) != len(groups) {
+			return nil, firstCause(groups)
+		}
+		all = append(all, ready...)
+	}
+	for _, g := range all {
+		g.independent = true
+	}
+	return all, nil
+}
+
+func (b *Broker) groupAccepted(ctx context.Context, messages []Accepted, results []PushResult) (map[uuid.UUID][]*namedGroup, error) {
+	type target struct {
+		queueKey
+		partition string
+	}
+	const idBytes = 16 + 36
+	size := 0
+	for i := range messages {
+		m := &messages[i]
+		size += len(m.Payload) + len(m.Metadata) + len(m.TransactionID) + len(m.ProducerSub) + recordOverhead + idBytes
+	}
+	e := encoding{arena: make([]byte, 0, size), records: make([]pushRecord, len(messages))}
+	byTenant, byTarget := map[uuid.UUID][]*namedGroup{}, map[target]*namedGroup{}
+	for i := range messages {
+		m := messages[i]
+		key := queueKey{m.Tenant, m.Queue}
+		if len(m.Metadata) > 0 {
+			q, err := b.metadataQueue(ctx, key, m.ByKey)
+			if err != nil {
+				return nil, err
+			}
+			m.routeByKey(q)
+		}
+		g := byTarget[target{key, m.Partition}]
+		if g == nil {
+			g = &namedGroup{queue: m.Queue, partition: m.Partition}
+			byTarget[target{key, m.Partition}], byTenant[m.Tenant] = g, append(byTenant[m.Tenant], g)
+		}
+		if len(m.Metadata) > 0 {
+			g.requires = requirements{metadata: true, keyPartitions: cmp.Or(g.requires.keyPartitions, m.keyPartitions)}
+		}
+		if !m.HasTransactionID { // the ID does not encode a position, so acks find the record by its hash
+			m.TransactionID, m.HasTransactionID = m.ID.String(), true
+		}
+		e.id, e.producerSub = m.ID, m.ProducerSub
+		r := e.next(&m.PushItem, segment.HashOf(m.TransactionID), &results[i])
+		g.records, g.bytes = append(g.records, r), g.bytes+len(r.encoded)
+	}
+	return byTenant, nil
+}
+
+// dropRepeats keeps the first record with each transaction ID.
+func (p *part) dropRepeats() {
+	first := make(map[segment.Hash]*pushRecord, len(p.records))
+	p.records = slices.DeleteFunc(p.records, func(r *pushRecord) bool {
+		if r.leader = first[r.hash]; r.leader == nil {
+			first[r.hash] = r
+			return false
+		}
+		p.tied = append(p.tied, r)
+		return true
+	})
+}
+
+// Precheck returns the permanent error that storing the item would give, as far as the broker knows without the database.
+func (b *Broker) Precheck(tenant uuid.UUID, item *PushItem) error {
+	if !storableName(item.Queue) || !storableName(item.Partition) {
+		return errPushName
+	}
+	if len(item.Metadata) > 0 && b.db.LacksMetadata() {
+		return errNotFinalized
+	}
+	if q := b.catalog.cached(queueKey{tenant, item.Queue}); q != nil && b.refusesClearText(q) {
+		return errPushNoKey
+	}
+	return nil
+}

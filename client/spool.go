@@ -1,0 +1,51 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+)
+
+// SpoolStatus describes the disk spool of one broker.
+type SpoolStatus struct {
+	// Maintenance is true while all pushes are spooled and replay is paused.
+	Maintenance bool `json:"maintenance"`
+	// Healthy is false after a write to the spool has failed.
+	Healthy         bool  `json:"healthy"`
+	PendingMessages int64 `json:"pendingMessages"`
+	// FailedMessages counts the messages in kept files that are not in the database.
+	FailedMessages int64 `json:"failedMessages"`
+	Bytes          int64 `json:"bytes"`
+	LimitBytes     int64 `json:"limitBytes"`
+	KeptFiles      int64 `json:"keptFiles"`
+	KeptBytes      int64 `json:"keptBytes"`
+	// Kept lists up to 100 kept files. It is empty in a Cluster.
+	Kept []KeptSpoolFile `json:"kept,omitempty"`
+}
+
+// KeptSpoolFile is a spool file that could not be replayed completely.
+type KeptSpoolFile struct {
+	Path           string `json:"path"`
+	FailedMessages int64  `json:"failedMessages"`
+	Reason         string `json:"reason"`
+}
+
+// Spool returns the spool of the broker that responds; use Member to select one. A broker without a spool returns status 501.
+func (c *Client) Spool(ctx context.Context) (status SpoolStatus, err error) {
+	_, err = c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/system/spool"}, &status)
+	return status, err
+}
+
+// ReplaySpool makes the responding broker retry its kept files in the background. A non-empty clusterID also accepts the files of
+// that installation.
+func (c *Client) ReplaySpool(ctx context.Context, clusterID string) (status SpoolStatus, err error) {
+	_, err = c.doJSON(ctx, call{method: http.MethodPost, path: "/api/v1/system/spool/replay?clusterId=" + url.QueryEscape(clusterID)}, &status)
+	return status, err
+}
+
+// SetPushMaintenance makes all brokers that have a spool buffer every push, or ends that.
+func (c *Client) SetPushMaintenance(ctx context.Context, on bool) error {
+	_, err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/system/maintenance", body: fmt.Appendf(nil, `{"enabled":%t}`, on)})
+	return err
+}

@@ -1,0 +1,146 @@
+package spool
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gofrs/flock"
+	"github.com/google/uuid"
+)
+
+const (
+	lockName    = "lock"
+	fileSuffix  = ".spool"
+	lockTimeout = 10 * time.Second
+)
+
+// directory is a spool directory, which brokers may share. A subdirectory is locked exclusively by the process that writes it, and
+// after that process has ended, shared by those that replay it. The root lock serializes changes to these locks.
+type directory struct {
+	root, own string
+	locks     map[string]*flock.Flock // by subdirectory
+}
+
+func openDirectory(ctx context.Context, root string) (*directory, error) {
+	d := &directory{root: root, own: filepath.Join(root, uuid.NewString()), locks: map[string]*flock.Flock{}}
+	if err := os.MkdirAll(root, 0o700); err != nil {
+		return nil, err
+	}
+	return d, d.withRootLock(ctx, func() error {
+		if err := os.Mkdir(d.own, 0o700); err != nil {
+			return err
+		}
+		_ = syncDirectory(filepath.Dir(root)) // may be unreadable if the operator created root
+		if err := syncDirectory(root); err != nil {
+			return err
+		}
+		d.locks[d.own] = newLock(d.own)
+		return d.locks[d.own].Lock()
+	})
+}
+
+func newLock(dir string) *flock.Flock {
+	return flock.New(filepath.Join(dir, lockName), flock.SetFlag(os.O_CREATE|os.O_RDWR))
+}
+
+func (d *directory) withRootLock(ctx context.Context, do func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
+	defer cancel()
+	lock := newLock(d.root)
+	if _, err := lock.TryLockContext(ctx, 5*time.Millisecond); err != nil {
+		return fmt.Errorf("lock %s: %w", lock.Path(), err)
+	}
+	return errors.Join(do(), lock.Close())
+}
+
+// adopt returns the files of ended processes that this one should replay, and removes their empty subdirectories. It takes on all
+// such files or no new ones, because those of a restarted broker must follow those of its predecessor. Unless forced, it leaves
+// them alone if peers already replay them all.
+func (d *directory) adopt(ctx context.Context, force bool) (paths []string, err error) {
+	err = d.withRootLock(ctx, func() error {
+		entries, err := os.ReadDir(d.root)
+		errs := []error{err}
+		var others []string
+		for _, entry := range entries {
+			if dir := filepath.Join(d.root, entry.Name()); entry.IsDir() && uuid.Validate(entry.Name()) == nil && d.locks[dir] == nil {
+				others = append(others, dir)
+			}
+		}
+		if force || slices.ContainsFunc(others, isUnlocked) {
+			for _, dir := range others {
+				lock := newLock(dir)
+				locked, err := lock.TryRLock()
+				if errs = append(errs, err); locked {
+					d.locks[dir] = lock
+				}
+			}
+		}
+		for dir := range d.locks {
+			if dir != d.own {
+				files, err := d.listOrRemove(dir)
+				paths, errs = append(paths, files...), append(errs, err)
+			}
+		}
+		return errors.Join(errs...)
+	})
+	return paths, err
+}
+
+func isUnlocked(dir string) bool {
+	lock := newLock(dir)
+	defer lock.Close()
+	locked, _ := lock.TryLock()
+	return locked
+}
+
+// listOrRemove returns the spool files in a locked subdirectory, and removes it if there are none.
+func (d *directory) listOrRemove(dir string) (paths []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, entry := range entries {
+		if entry.Type().IsRegular() && strings.HasSuffix(entry.Name(), fileSuffix) {
+			paths = append(paths, filepath.Join(dir, entry.Name()))
+		}
+	}
+	if len(paths) == 0 && len(entries) <= 1 {
+		_ = os.Remove(d.locks[dir].Path()) // a peer may have been first
+		_ = os.Remove(dir)
+		_ = d.locks[dir].Close()
+		delete(d.locks, dir)
+	}
+	return paths, nil
+}
+
+// close releases the locks. Whatever it cannot remove is removed by the next adoption.
+func (d *directory) close() {
+	if d.locks[d.own] == nil {
+		return
+	}
+	defer clear(d.locks)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_ = d.withRootLock(ctx, func() error {
+		_, err := d.listOrRemove(d.own)
+		return err
+	})
+	for _, lock := range d.locks {
+		_ = lock.Close()
+	}
+}
+
+func syncDirectory(path string) error {
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}

@@ -1,0 +1,13 @@
+// Package spool accepts pushes on local disk while PostgreSQL cannot take them, and replays them exactly once.
+//
+// Each process appends to files in a subdirectory of its own (directory.go). A file is a sequence of checksummed frames (frame.go),
+// one per request (messages.go), and its messages are numbered from 0. A push is reported as buffered after its frame is synced
+// (writer.go).
+//
+// The database holds a checkpoint for each file: the set of message numbers that have been stored (checkpoint.go). Replay advances
+// it by compare and swap in the transaction that stores the messages (replay.go). Exactly-once delivery depends on nothing else, so
+// a file can be replayed again, or by several brokers at once. A file is deleted when all its messages are stored, and kept for
+// the operator if a pass over it ends without that.
+//
+// While a queue has messages waiting for replay, new pushes to it wait or are spooled behind them (push.go).
+package spool

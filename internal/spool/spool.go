@@ -1,0 +1,192 @@
+package spool
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"waggle/broker"
+	"waggle/broker/seal"
+	"waggle/pg"
+)
+
+const (
+	probeEvery = 250 * time.Millisecond
+	adoptEvery = 5 * time.Second
+	dbTimeout  = 3 * time.Second
+)
+
+// Config configures a Spool.
+type Config struct {
+	Dir string
+	// MaxBytes limits the files that this broker has written or adopted.
+	MaxBytes int64
+	Cluster  uuid.UUID
+	// Keys encrypts all frames. It is nil without encryption.
+	Keys   *seal.Keyring
+	Broker *broker.Broker
+	DB     *pg.DB
+	Logger *zap.Logger
+}
+
+// Spool is a broker whose pushes fall back to disk. It is safe for concurrent use.
+type Spool struct {
+	*broker.Broker
+	config  Config
+	logger  *zap.Logger
+	writer  writer
+	wake    chan struct{}
+	running sync.WaitGroup
+	stop    context.CancelFunc
+	// pass belongs to the replay goroutine.
+	pass *pass
+
+	maintenance, outage atomic.Bool
+	// backlog is set while any file waits for replay. It keeps the mutex off the normal push path.
+	backlog atomic.Bool
+
+	adopting sync.Mutex // guards dir; taken before mu
+	dir      *directory
+
+	mu sync.Mutex // guards what follows, and the state of the files
+	// files is in replay order.
+	files []*file
+	// trusted is another installation whose files may be replayed, or zero.
+	trusted uuid.UUID
+	// credit is the number of messages that may be spooled behind a running replay.
+	credit int
+	// changed is closed and replaced at every change.
+	changed chan struct{}
+}
+
+// Open locks a new subdirectory of config.Dir and adopts leftover files. The caller must call Close.
+func Open(ctx context.Context, config Config) (*Spool, error) {
+	dir, err := openDirectory(ctx, config.Dir)
+	if err != nil {
+		return nil, err
+	}
+	s := &Spool{
+		Broker: config.Broker, config: config, logger: config.Logger, dir: dir, stop: func() {},
+		wake: make(chan struct{}, 1), changed: make(chan struct{}),
+	}
+	s.writer.spool, s.writer.turn = s, make(chan struct{}, 1)
+	if err := s.adopt(ctx, true); err != nil {
+		dir.close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// Start begins to replay in the background.
+func (s *Spool) Start() {
+	ctx, stop := context.WithCancel(context.Background())
+	s.stop = stop
+	s.running.Go(func() { s.run(ctx) })
+}
+
+// Close stops the spool and leaves the remaining files to the next broker. It does not close the wrapped broker.
+func (s *Spool) Close() {
+	s.stop()
+	s.writer.close()
+	status := s.Status()
+	s.logger.Info("closing spool", zap.Int64("pending", status.PendingMessages), zap.Int64("failed", status.FailedMessages), zap.String("dir", s.config.Dir))
+	s.running.Wait()
+	s.adopting.Lock()
+	defer s.adopting.Unlock()
+	s.dir.close()
+}
+
+// SetMaintenance sends all pushes to disk and pauses replay, or ends that.
+func (s *Spool) SetMaintenance(on bool) {
+	if s.maintenance.Swap(on) != on {
+		s.logger.Info("push maintenance switched", zap.Bool("on", on))
+		s.update(func() { s.credit = 0 })
+	}
+}
+
+// AwaitReplay returns when nothing is left to replay, replay is paused, or the context ends.
+func (s *Spool) AwaitReplay(ctx context.Context) {
+	s.await(ctx, func() bool { return !s.backlog.Load() || s.paused() })
+}
+
+// paused reports whether pushes go straight to disk and replay waits.
+func (s *Spool) paused() bool { return s.maintenance.Load() || s.outage.Load() || s.config.DB.Down() }
+
+func (s *Spool) noteOutage(reason string) {
+	if !s.outage.Swap(true) {
+		s.logger.Warn("database unavailable, spooling pushes", zap.String("code", "WG0440"), zap.String("reason", reason))
+		s.update(func() { s.credit = 0 })
+	}
+}
+
+// update runs change under the mutex and wakes all waiters.
+func (s *Spool) update(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change()
+	s.backlog.Store(s.nextFile() != nil)
+	close(s.changed)
+	s.changed = make(chan struct{})
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// await waits until done, which runs under the mutex, returns true, or the context ends.
+func (s *Spool) await(ctx context.Context, done func() bool) {
+	for {
+		s.mu.Lock()
+		finished, changed := done(), s.changed
+		s.mu.Unlock()
+		if finished {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (s *Spool) run(ctx context.Context) {
+	probe, adopt := time.NewTicker(probeEvery), time.NewTicker(adoptEvery)
+	defer probe.Stop()
+	defer adopt.Stop()
+	for {
+		wake := s.wake
+		if s.paused() || !s.replayAll(ctx) {
+			wake = nil
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-wake:
+		case <-probe.C:
+			s.probe(ctx)
+		case <-adopt.C:
+			if err := s.adopt(ctx, false); err != nil && ctx.Err() == nil {
+				s.logger.Warn("spool directory scan failed", zap.String("code", "WG0441"), zap.Error(err))
+			}
+		}
+	}
+}
+
+// probe ends an outage once the database accepts writes. It sends nothing at other times.
+func (s *Spool) probe(ctx context.Context) {
+	if !s.outage.Load() && !s.config.DB.Down() {
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, dbTimeout)
+	defer cancel()
+	if err := s.config.DB.Probe(limited); err != nil {
+		s.noteOutage(broker.CauseOf(err).Reason)
+	} else if s.outage.Swap(false) {
+		s.logger.Info("database available, replaying spool", zap.Int64("pending", s.Status().PendingMessages))
+	}
+}
