@@ -49,7 +49,7 @@ func (s *Server) routes() []*route {
 	lagging := look(s.listLagging)
 	lagging[http.MethodDelete] = s.deleteGroupCalled("lagging")
 
-	return []*route{
+	all := []*route{
 		{pattern: "/api/v1/push", scoped: true, methods: post(s.push)},
 		{pattern: "/api/v1/pop", scoped: true, methods: pop(s.popDiscovery)},
 		{pattern: "/api/v1/pop/queue/:queue/partition/:partition", scoped: true, methods: pop(s.popPinned)},
@@ -146,4 +146,8 @@ func (s *Server) routes() []*route {
 		{pattern: "/metrics", methods: get(s.showMetrics)},
 		{pattern: "/metrics/prometheus", methods: get(s.prometheus)},
 	}
+	for _, routes := range s.features() {
+		all = append(all, routes...)
+	}
+	return all
 }

@@ -2,8 +2,10 @@ package api
 
 import (
 	"errors"
+	"maps"
 	"net/http"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -16,6 +18,8 @@ import (
 	"waggle/api/auth"
 	"waggle/fault"
 	"waggle/internal/browser"
+	"waggle/internal/ephemeral"
+	"waggle/internal/switches"
 )
 
 // Settings are the numbers and switches of the HTTP side. The zero value of a field means its default.
@@ -59,6 +63,9 @@ type Parts struct {
 	Versions VersionCounter
 	// Spool is nil for a broker without a spool.
 	Spool Spool
+	// The routes of a feature that is nil return 404. The features need Switches.
+	Switches  switches.Board
+	Ephemeral *ephemeral.Service
 	// Process is what /metrics shows.
 	Process Process
 	// Maintenance holds the switches of the whole cluster.
@@ -125,7 +132,7 @@ func New(settings Settings, parts Parts) (*Server, error) {
 		looks:       semaphore.NewWeighted(settings.Looks),
 		logger:      parts.Logger.Named("http"),
 	}
-	if s.openAPI, err = openAPI(settings.Version); err != nil {
+	if s.openAPI, err = openAPI(settings.Version, slices.Collect(maps.Keys(s.features()))...); err != nil {
 		return nil, err
 	}
 	if s.origins, err = browser.ParseOrigins(parts.AllowedOrigins); err != nil {

@@ -80,6 +80,8 @@ type ServeCmd struct {
 	QueueDefaults    string `name:"default-queue-options" help:"Options for new queues, as a JSON object or as in retryBackoffMs=1s,deliveryLimit=5."`
 	StrictQueen      bool   `help:"Match Queen 1.x where its responses and defaults differ from waggle's; see docs/http-api.md."`
 
+	Ephemeral ephemeralFlags `embed:"" prefix:"ephemeral-"`
+
 	JWT                JWTFlags `embed:"" prefix:"jwt-"`
 	EncryptionKey      string   `env:"QUEEN_ENCRYPTION_KEY" secret:"" help:"Key for queues with encryptionEnabled: 32 bytes, hex or base64."`
 	EncryptionKeysFile string   `help:"File with one 'id key' pair per line. The first key encrypts new data; see docs/encryption.md."`
@@ -234,6 +236,7 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 	config.SafeFloor = duration("fetch-safe-floor", c.FetchSafeFloor)
 	config.SubscriptionMode, config.PopAutopilot = c.SubscriptionMode, c.PopAutopilot
 	config.SpoolDir, config.SpoolBytes = c.SpoolDir, c.SpoolBytes
+	config.Ephemeral = c.Ephemeral.config()
 	config.StrictQueen = c.StrictQueen
 	var err error
 	if config.DefaultQueueOptions, err = queueDefaults(c.QueueDefaults); err != nil {

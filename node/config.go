@@ -64,6 +64,8 @@ type Config struct {
 	// AdminListen is where /debug/pprof is served; empty for nowhere.
 	AdminListen string
 
+	Ephemeral EphemeralConfig
+
 	// SpoolDir enables the spool. SpoolBytes limits its size; 0 selects 4 GiB.
 	SpoolDir   string
 	SpoolBytes int64
@@ -185,6 +187,7 @@ func (c *Config) Validate() error {
 	c.readMeshKeys(refuse)
 	c.checkAddresses(refuse)
 	c.checkCertificate(refuse)
+	c.Ephemeral.check(refuse)
 	if _, err := broker.ParseQueueDefaults(c.DefaultQueueOptions); err != nil {
 		refuse("default-queue-options", c.DefaultQueueOptions, err.Error())
 	}

@@ -82,7 +82,7 @@ func (n *Node) serve() error {
 		PopTimeout: n.config.PopTimeout, ClusterID: n.installation.ClusterID.String(), ServerID: n.config.Name,
 		StrictQueen: n.config.StrictQueen, TenantClaim: n.config.JWT.TenantClaim,
 	}, api.Parts{
-		Auth: n.startAuth(), Spool: spool,
+		Auth: n.startAuth(), Spool: spool, Switches: (*maintenance)(n), Ephemeral: n.ephemeral,
 		Broker: plane, Reads: reader, Purger: n.broker, Versions: reader, Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
 		Maintenance: (*maintenance)(n), Process: queen, Draining: n.draining.Load, Gatherer: n.registry, Registerer: n.registry, Logger: n.logger,
 		Tracer: n.tracer, AllowedOrigins: n.config.AllowedOrigins, AllowedHosts: n.allowedHosts(),

@@ -7,8 +7,8 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/internal/switches"
 	"waggle/mesh"
-	"waggle/pg"
 )
 
 // settingsQueue stands, under no tenant, for the switches of the cluster in invalidations: frames can only name queues.
@@ -25,15 +25,23 @@ type maintenance Node
 // PopMaintenance implements api.Maintenance.
 func (m *maintenance) PopMaintenance(ctx context.Context) (bool, error) {
 	on, err := (*Node)(m).readSettings(ctx)
-	return on.Has(pg.PopsPaused), err
+	return on.Has(switches.PopsPaused), err
 }
 
 // SetPopMaintenance implements api.Maintenance.
 func (m *maintenance) SetPopMaintenance(ctx context.Context, on bool) error {
-	return (*Node)(m).setSwitch(ctx, pg.PopsPaused, on)
+	return (*Node)(m).setSwitch(ctx, switches.PopsPaused, on)
 }
 
-func (n *Node) setSwitch(ctx context.Context, which pg.Switches, on bool) error {
+// Current implements switches.Board.
+func (m *maintenance) Current() switches.Set { return switches.Set(m.switches.Load()) }
+
+// Change implements switches.Board.
+func (m *maintenance) Change(ctx context.Context, on, off switches.Set) error {
+	return (*Node)(m).setSwitches(ctx, on, off)
+}
+
+func (n *Node) setSwitch(ctx context.Context, which switches.Set, on bool) error {
 	if on {
 		return n.setSwitches(ctx, which, 0)
 	}
@@ -41,8 +49,8 @@ func (n *Node) setSwitch(ctx context.Context, which pg.Switches, on bool) error 
 }
 
 // setSwitches stores the change and tells the other brokers.
-func (n *Node) setSwitches(ctx context.Context, on, off pg.Switches) error {
-	_, err := n.syncSettings(ctx, func(ctx context.Context) (pg.Switches, error) { return n.db.SetSwitches(ctx, on, off) })
+func (n *Node) setSwitches(ctx context.Context, on, off switches.Set) error {
+	_, err := n.syncSettings(ctx, func(ctx context.Context) (switches.Set, error) { return n.db.SetSwitches(ctx, on, off) })
 	if err != nil || n.mesh == nil {
 		return err
 	}
@@ -55,11 +63,11 @@ func (n *Node) setSwitches(ctx context.Context, on, off pg.Switches) error {
 }
 
 // readSettings makes this broker follow what is stored.
-func (n *Node) readSettings(ctx context.Context) (pg.Switches, error) {
+func (n *Node) readSettings(ctx context.Context) (switches.Set, error) {
 	return n.syncSettings(ctx, n.db.Switches)
 }
 
-func (n *Node) syncSettings(ctx context.Context, query func(context.Context) (pg.Switches, error)) (pg.Switches, error) {
+func (n *Node) syncSettings(ctx context.Context, query func(context.Context) (switches.Set, error)) (switches.Set, error) {
 	n.settingsMu.Lock()
 	defer n.settingsMu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout) // the heartbeat waits for the lock
@@ -73,13 +81,14 @@ func (n *Node) syncSettings(ctx context.Context, query func(context.Context) (pg
 }
 
 // follow is called with settingsMu held, so that what was read before a change does not undo it.
-func (n *Node) follow(on pg.Switches) {
-	paused := on.Has(pg.PopsPaused)
+func (n *Node) follow(on switches.Set) {
+	n.switches.Store(uint32(on))
+	paused := on.Has(switches.PopsPaused)
 	if paused != n.broker.PopsPaused() {
 		n.logger.Info("pop maintenance switched", zap.Bool("on", paused))
 	}
 	n.broker.PausePops(paused)
 	if n.spool != nil {
-		n.spool.SetMaintenance(on.Has(pg.PushesSpooled))
+		n.spool.SetMaintenance(on.Has(switches.PushesSpooled))
 	}
 }

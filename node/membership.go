@@ -273,6 +273,7 @@ func (h *meshHandler) Invalidate(items []mesh.Invalidation) {
 		if items[i].TenantKnown && items[i].Tenant == uuid.Nil && items[i].Queue == settingsQueue {
 			(*Node)(h).hurryHeartbeat()
 		}
+		(*Node)(h).ephemeralInvalidated(&items[i])
 		tenant := tenantOf(items[i].Tenant, items[i].TenantKnown)
 		if items[i].OptionsChanged || items[i].Deleted {
 			b.HandleInvalidation(tenant, items[i].Queue)

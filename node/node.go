@@ -21,6 +21,7 @@ import (
 	"waggle/broker"
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
+	"waggle/internal/ephemeral"
 	"waggle/internal/retry"
 	"waggle/internal/spool"
 	"waggle/leader"
@@ -57,6 +58,7 @@ type Node struct {
 	keys         *seal.Keyring // nil without encryption
 	broker       *broker.Broker
 	spool        *spool.Spool // nil without a spool
+	ephemeral    *ephemeral.Service
 	elector      *leader.Elector
 	runner       *leader.Runner
 	campaign     *part
@@ -67,6 +69,7 @@ type Node struct {
 	heartbeatNow chan struct{}
 	// settingsMu holds the reading of the cluster's switches and what follows from it together.
 	settingsMu sync.Mutex
+	switches   atomic.Uint32
 	known      lastKnown
 
 	// hinted is who gets hints of other brokers, which may come before there is anybody.
@@ -141,6 +144,9 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	n.parts.undo("activity", activity.stop)
 	heartbeat := n.parts.start("registry", n.heartbeat)
 	n.parts.undo("registry heartbeat", heartbeat.stop)
+	if err := n.startEphemeral(ctx); err != nil {
+		return err
+	}
 	if err := n.startCampaign(); err != nil {
 		return err
 	}

@@ -7,7 +7,7 @@ import (
 
 	"waggle/api"
 	"waggle/internal/spool"
-	"waggle/pg"
+	"waggle/internal/switches"
 )
 
 const (
@@ -66,5 +66,5 @@ type spoolControl struct {
 
 // SetPushMaintenance implements api.Spool.
 func (c spoolControl) SetPushMaintenance(ctx context.Context, on bool) error {
-	return c.node.setSwitch(ctx, pg.PushesSpooled, on)
+	return c.node.setSwitch(ctx, switches.PushesSpooled, on)
 }

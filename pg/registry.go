@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/switches"
 	"waggle/pg/schema"
 )
 
@@ -99,7 +100,7 @@ type Beat struct {
 	// PopsPaused is the switch that DB.PopMaintenance reads.
 	PopsPaused bool
 	// Switches holds all switches that are on.
-	Switches Switches
+	Switches switches.Set
 	// MeshRing is the number of the mesh keyring, Rotating whether it is being rotated.
 	MeshRing int64
 	Rotating bool
@@ -113,7 +114,7 @@ func (d *DB) Heartbeat(ctx context.Context, startID uuid.UUID, build schema.Buil
 	var state schema.State
 	_, fingerprint, ring := keys.row()
 	var versions []int
-	err = d.pool.QueryRow(ctx, statement("registry_heartbeat"), startID, draining, build.RecordKnows, switchNames,
+	err = d.pool.QueryRow(ctx, statement("registry_heartbeat"), startID, draining, build.RecordKnows, switches.Names,
 		fingerprint, ring).
 		Scan(&beat.Registered, &versions, &state.SystemFloor, &state.RecordFloor, &state.QueuesAbove, &beat.Switches,
 			&beat.MeshRing, &beat.Rotating, &beat.Cluster)
@@ -122,7 +123,7 @@ func (d *DB) Heartbeat(ctx context.Context, startID uuid.UUID, build schema.Buil
 	}
 	state.Current = schema.Unbroken(versions)
 	d.version.Store(int64(state.Current))
-	beat.PopsPaused = beat.Switches.Has(PopsPaused)
+	beat.PopsPaused = beat.Switches.Has(switches.PopsPaused)
 	return beat, schema.Check(build, state)
 }
 

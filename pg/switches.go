@@ -4,35 +4,23 @@ import (
 	"context"
 	"fmt"
 
+	"waggle/internal/switches"
+
 	"github.com/jackc/pgx/v5"
 )
 
-// Switches is a set of cluster-wide switches. All are off in a new installation.
-type Switches uint32
-
-// The switches, in the order of switchNames.
-const (
-	PopsPaused Switches = 1 << iota
-	PushesSpooled
-)
-
-var switchNames = []string{popMaintenance, "push_maintenance"}
-
-// Has reports whether the switch is on.
-func (s Switches) Has(which Switches) bool { return s&which != 0 }
-
 // Switches returns the switches that are on.
-func (d *DB) Switches(ctx context.Context) (on Switches, err error) {
-	if err := d.pool.QueryRow(ctx, statement("switches_read"), switchNames).Scan(&on); err != nil {
+func (d *DB) Switches(ctx context.Context) (on switches.Set, err error) {
+	if err := d.pool.QueryRow(ctx, statement("switches_read"), switches.Names).Scan(&on); err != nil {
 		return 0, fmt.Errorf("read switches: %w", err)
 	}
 	return on, nil
 }
 
 // SetSwitches turns switches on and off in one transaction, and returns all that are on.
-func (d *DB) SetSwitches(ctx context.Context, on, off Switches) (now Switches, err error) {
+func (d *DB) SetSwitches(ctx context.Context, on, off switches.Set) (now switches.Set, err error) {
 	err = d.write(ctx, func(tx pgx.Tx) error {
-		for i, name := range switchNames {
+		for i, name := range switches.Names {
 			if !(on | off).Has(1 << i) {
 				continue
 			}
@@ -40,7 +28,7 @@ func (d *DB) SetSwitches(ctx context.Context, on, off Switches) (now Switches, e
 				return err
 			}
 		}
-		return tx.QueryRow(ctx, statement("switches_read"), switchNames).Scan(&now)
+		return tx.QueryRow(ctx, statement("switches_read"), switches.Names).Scan(&now)
 	})
 	if err != nil {
 		return 0, fmt.Errorf("set switches: %w", err)
