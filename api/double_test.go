@@ -282,7 +282,9 @@ func (f *fixture) do(method, target, body string, headers ...string) *httptest.R
 	}
 	w := httptest.NewRecorder()
 	f.server.ServeHTTP(w, r)
-	RequireDescribed(f, method, target, w)
+	if !isOptional(method, target) {
+		RequireDescribed(f, method, target, w)
+	}
 	return w
 }
 

@@ -27,8 +27,12 @@ type description struct {
 const describedAt = "openapi.json"
 
 var describe = sync.OnceValues(func() (*description, error) {
-	d := &description{router: newRouter((&Server{}).routes()), compiler: jsonschema.NewCompiler()}
-	if err := json.Unmarshal(openAPIText, &d.document); err != nil {
+	server, text, err := withAllFeatures()
+	if err != nil {
+		return nil, err
+	}
+	d := &description{router: newRouter(server.routes()), compiler: jsonschema.NewCompiler()}
+	if err := json.Unmarshal(text, &d.document); err != nil {
 		return nil, err
 	}
 	closeObjects(d.document["paths"])

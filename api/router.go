@@ -21,9 +21,11 @@ type route struct {
 	// probe routes are health checks. They are neutral and accept any Host header.
 	probe bool
 	// stub routes are not there: they keep names with slashes from being seen where clients look for what has never been.
-	stub    bool
-	methods map[string]handler
-	allow   string
+	stub bool
+	// catchAll gives unencoded slashes to the second of two names instead of the first.
+	catchAll bool
+	methods  map[string]handler
+	allow    string
 
 	// A pattern with names falls apart at its names: fixed[0] name fixed[1] name … The last piece is empty when the
 	// pattern ends with a name.
@@ -119,6 +121,9 @@ func (r *route) match(path string) ([]string, bool) {
 	names := make([]string, last)
 	for i := last - 1; i > 0; i-- {
 		at := strings.LastIndex(rest, r.fixed[i])
+		if r.catchAll {
+			at = strings.Index(rest, r.fixed[i])
+		}
 		if at < 0 {
 			return nil, false
 		}

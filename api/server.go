@@ -18,8 +18,11 @@ import (
 	"waggle/api/auth"
 	"waggle/fault"
 	"waggle/internal/browser"
+	"waggle/internal/cron"
 	"waggle/internal/ephemeral"
+	"waggle/internal/kv"
 	"waggle/internal/switches"
+	"waggle/internal/timer"
 )
 
 // Settings are the numbers and switches of the HTTP side. The zero value of a field means its default.
@@ -63,9 +66,12 @@ type Parts struct {
 	Versions VersionCounter
 	// Spool is nil for a broker without a spool.
 	Spool Spool
-	// The routes of a feature that is nil return 404. The features need Switches.
+	// The routes of a feature that is nil return 404. The features need Switches, and KV and Timers need each other.
 	Switches  switches.Board
 	Ephemeral *ephemeral.Service
+	KV        *kv.Service
+	Timers    *timer.Service
+	Schedules *cron.Service
 	// Process is what /metrics shows.
 	Process Process
 	// Maintenance holds the switches of the whole cluster.

@@ -30,15 +30,23 @@ func (s *Server) transaction(x *exchange) {
 		x.fail(http.StatusBadRequest, badBody(err).Error(), "")
 		return
 	}
-	t, err := x.readTransaction(b.data)
+	body, _ := objectOf(b.data)
+	t, err := x.readTransaction(body)
 	if err != nil {
 		x.answerRollback(http.StatusBadRequest, call, &broker.Rollback{Reason: reasonBadRequest, Text: err.Error()})
 		return
 	}
 	t.Tenant, t.ProducerSub = x.tenant, x.producerSub
+	riders, err := x.readRiders(body, &t)
+	if err != nil {
+		x.failRiders(call, riders, err)
+		return
+	}
 	results, err := s.parts.Broker.Transact(x.r.Context(), t)
 	var rollback *broker.Rollback
 	switch {
+	case err != nil && riders.refusal() != nil:
+		x.failRiders(call, riders, riders.refusal())
 	case errors.As(err, &rollback):
 		x.answerRollback(http.StatusOK, call, rollback)
 	case err != nil:
@@ -54,7 +62,7 @@ func (s *Server) transaction(x *exchange) {
 				}
 				dst = appendOperationResult(dst, i, &t.Operations[i], &results[i])
 			}
-			return append(dst, `]}`...)
+			return append(riders.appendResults(dst), `]}`...)
 		})
 	}
 }
@@ -69,16 +77,18 @@ func newCallID() uuid.UUID {
 }
 
 func (x *exchange) answerRollback(status int, call uuid.UUID, rollback *broker.Rollback) {
-	x.answer(status, func(dst []byte) []byte {
-		dst = append(dst, `{"transactionId":`...)
-		dst = jsonwire.AppendUUID(dst, call)
-		dst = append(dst, `,"success":false,"reason":`...)
-		dst = jsonwire.AppendString(dst, rollback.Reason)
-		dst = appendNonEmpty(dst, `,"cause":`, rollback.Cause.Reason)
-		dst = append(dst, `,"error":`...)
-		dst = jsonwire.AppendString(dst, rollback.Text)
-		return append(dst, `,"results":[]}`...)
-	})
+	x.answer(status, func(dst []byte) []byte { return append(appendRollback(dst, call, rollback), '}') })
+}
+
+func appendRollback(dst []byte, call uuid.UUID, rollback *broker.Rollback) []byte {
+	dst = append(dst, `{"transactionId":`...)
+	dst = jsonwire.AppendUUID(dst, call)
+	dst = append(dst, `,"success":false,"reason":`...)
+	dst = jsonwire.AppendString(dst, rollback.Reason)
+	dst = appendNonEmpty(dst, `,"cause":`, rollback.Cause.Reason)
+	dst = append(dst, `,"error":`...)
+	dst = jsonwire.AppendString(dst, rollback.Text)
+	return append(dst, `,"results":[]`...)
 }
 
 func appendOperationResult(dst []byte, index int, operation *broker.Operation, result *broker.OperationResult) []byte {
@@ -108,9 +118,8 @@ func checkJSON(data []byte) error {
 	return scanner.End()
 }
 
-// readTransaction reads a body that is JSON. Its errors are texts for the client.
-func (x *exchange) readTransaction(data []byte) (t broker.Transaction, err error) {
-	body, _ := objectOf(data)
+// readTransaction reads the pushes and acks. Its errors are texts for the client.
+func (x *exchange) readTransaction(body object) (t broker.Transaction, err error) {
 	operations, ok := arrayOf(body["operations"], maxOperations)
 	if !ok {
 		return t, errors.New("transaction requires an operations array")
@@ -119,8 +128,8 @@ func (x *exchange) readTransaction(data []byte) (t broker.Transaction, err error
 		return t, tooMany("operations", maxOperations)
 	}
 	for _, rider := range []string{"kv", "timers"} {
-		if raw := string(body[rider]); raw != "" && raw != "null" && !emptyArray(raw) {
-			return t, fmt.Errorf("%s is not supported by this build: the transaction was not applied", rider)
+		if !x.server.hasRiders() && hasRider(body[rider]) {
+			return t, fmt.Errorf("%s is not supported by this server: the transaction was not applied", rider)
 		}
 	}
 	if t.RequiredLeases, err = body.texts("requiredLeases"); err != nil {

@@ -22,6 +22,10 @@ type Accepted struct {
 // AppendRequest holds accepted messages of any tenants and queues.
 type AppendRequest struct {
 	Messages []Accepted
+	// KeepDuplicates skips deduplication. Later pushes are still checked against these messages.
+	KeepDuplicates bool
+	// NoWait fails with fault.Contention instead of waiting for a lock that is held for long.
+	NoWait bool
 	// Claim runs in the transaction, after the partitions are locked. It must fail if the messages have been appended before: that
 	// makes a retry safe. It may run several times. Its error rolls the transaction back and is returned by Append.
 	Claim func(context.Context, *pg.BundleTx) error
@@ -31,7 +35,7 @@ type AppendRequest struct {
 // CauseOf classifies the error. The caller bounds the size of the request.
 func (b *Broker) Append(ctx context.Context, request AppendRequest) error {
 	results := make([]PushResult, len(request.Messages))
-	u := &bundle{b: b, dropDuplicates: true, also: request.Claim}
+	u := &bundle{b: b, dropDuplicates: true, keepDuplicates: request.KeepDuplicates, noWait: request.NoWait, also: request.Claim}
 	u.resolve = func(ctx context.Context) ([]*pushGroup, error) {
 		return b.resolveAccepted(ctx, request.Messages, results)
 	}
@@ -115,6 +119,16 @@ func (p *part) dropRepeats() {
 		p.tied = append(p.tied, r)
 		return true
 	})
+}
+
+// Check is Precheck with the queue's options loaded from the database.
+func (b *Broker) Check(ctx context.Context, tenant uuid.UUID, item *PushItem) error {
+	if storableName(item.Queue) && !b.config.Keys.CanSeal() {
+		if _, err := b.catalog.find(ctx, queueKey{tenant, item.Queue}); err != nil {
+			return err
+		}
+	}
+	return b.Precheck(tenant, item)
 }
 
 // Precheck returns the permanent error that storing the item would give, as far as the broker knows without the database.

@@ -32,6 +32,8 @@ type bundle struct {
 	holding  map[leasedPlace][]uuid.UUID
 	// dropDuplicates leaves out what is stored already, instead of giving the bundle up.
 	dropDuplicates bool
+	// keepDuplicates and noWait are those of AppendRequest.
+	keepDuplicates, noWait bool
 	// resolve returns the groups to append, before each attempt. The default is resolvePushes.
 	resolve func(context.Context) ([]*pushGroup, error)
 	// also runs under all locks, before the commit.
@@ -81,6 +83,9 @@ func (u *bundle) run(ctx context.Context) error {
 	for try := 1; ; try++ {
 		err := u.once(ctx, held != nil)
 		if pg.LockTimedOut(err) {
+			if u.noWait {
+				return err
+			}
 			held = err
 			u.noteLocks()
 		} else if err != nil && !errors.Is(err, pg.ErrUnknownOutcome) && ctx.Err() != nil && held != nil {
@@ -232,7 +237,11 @@ func (u *bundle) build(ctx context.Context) error {
 		g.span = span
 		g.forgetLooks()
 	}
-	if err := u.b.checkWindows(ctx, ready); err != nil {
+	if u.keepDuplicates {
+		for _, g := range ready {
+			g.check = &windowCheck{known: -1}
+		}
+	} else if err := u.b.checkWindows(ctx, ready); err != nil {
 		return err
 	}
 	for _, g := range ready {
@@ -255,7 +264,7 @@ func (u *bundle) build(ctx context.Context) error {
 				p.records = append(p.records, r)
 			}
 		}
-		if g.independent && p.dedups() {
+		if g.independent && p.dedups() && !u.keepDuplicates {
 			p.dropRepeats()
 		}
 		if g.kept = len(p.records); g.kept > 0 {

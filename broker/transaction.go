@@ -21,6 +21,8 @@ type Transaction struct {
 	Operations  []Operation
 	// RequiredLeases stand for acks that name no lease.
 	RequiredLeases []string
+	// Riders are applied in order. All transactions must list them in the same order of tables.
+	Riders []Rider
 }
 
 // OperationResult stands at the same index as its operation. Duplicate is a push that repeats the transaction id of an
@@ -54,7 +56,7 @@ func (b *Broker) Transact(ctx context.Context, t Transaction) ([]OperationResult
 	required := requireLeases(t.RequiredLeases)
 	pushed := make([]PushResult, len(items))
 	u := &bundle{
-		b: b, tenant: t.Tenant, acks: acks, sets: ackSets(acks, groups, required), required: required,
+		b: b, tenant: t.Tenant, acks: acks, sets: ackSets(acks, groups, required), required: required, also: t.applyRiders,
 	}
 	u.push(items, pushed, t.ProducerSub)
 	err := u.own(ctx)
@@ -67,6 +69,9 @@ func (b *Broker) Transact(ctx context.Context, t Transaction) ([]OperationResult
 		return nil, err
 	}
 	b.metrics.transacted(nil)
+	for _, rider := range t.Riders {
+		rider.Committed()
+	}
 	u.count()
 	b.metrics.pushed(pushed)
 	return u.results(t.Operations, pushed), nil

@@ -15,25 +15,31 @@ import (
 
 // CLI is the command tree.
 type CLI struct {
-	Serve   ServeCmd   `cmd:"" help:"Run a broker."`
-	Dev     DevCmd     `cmd:"" help:"Run a local development cluster with its own PostgreSQL."`
-	Push    PushCmd    `cmd:"" help:"Push JSON or CSV from a file or standard input to a queue."`
-	Pop     PopCmd     `cmd:"" help:"Consume messages from a queue and print them as JSON lines."`
-	Tail    tailCmd    `cmd:"" help:"Print the newest messages of a queue without consuming them."`
-	Ack     AckCmd     `cmd:"" help:"Acknowledge messages by ID or from pop output."`
-	Queue   QueueCmd   `cmd:"" help:"Inspect, configure, pause, purge and delete queues."`
-	Group   GroupCmd   `cmd:"" help:"List, describe and delete consumer groups."`
-	Seek    SeekCmd    `cmd:"" help:"Move a consumer group backwards or forwards in a queue."`
-	DLQ     DLQCmd     `cmd:"" name:"dlq" help:"List, replay and delete dead letters."`
-	Migrate MigrateCmd `cmd:"" help:"Inspect and migrate the database schema."`
-	Leader  LeaderCmd  `cmd:"" help:"Inspect and control the leader and its maintenance jobs."`
-	Why     WhyCmd     `cmd:"" help:"Diagnose why a queue's messages are not being delivered."`
-	Health  HealthCmd  `cmd:"" help:"Check broker health."`
-	Doctor  DoctorCmd  `cmd:"" help:"Check the brokers and database for problems and suggest fixes."`
-	Mesh    MeshCmd    `cmd:"" help:"Inspect the gossip mesh and rotate its encryption key."`
-	Bench   BenchCmd   `cmd:"" help:"Benchmark a cluster against baselines on the same machine."`
-	Explain ExplainCmd `cmd:"" help:"Show the cause and remedy for a code such as WG0022."`
-	Version VersionCmd `cmd:"" help:"Print the version (also: waggle --version)."`
+	Serve     ServeCmd     `cmd:"" help:"Run a broker."`
+	Dev       DevCmd       `cmd:"" help:"Run a local development cluster with its own PostgreSQL."`
+	Push      PushCmd      `cmd:"" help:"Push JSON or CSV from a file or standard input to a queue."`
+	Pop       PopCmd       `cmd:"" help:"Consume messages from a queue and print them as JSON lines."`
+	Tail      tailCmd      `cmd:"" help:"Print the newest messages of a queue without consuming them."`
+	Ack       AckCmd       `cmd:"" help:"Acknowledge messages by ID or from pop output."`
+	Queue     QueueCmd     `cmd:"" help:"Inspect, configure, pause, purge and delete queues."`
+	Group     GroupCmd     `cmd:"" help:"List, describe and delete consumer groups."`
+	Seek      SeekCmd      `cmd:"" help:"Move a consumer group backwards or forwards in a queue."`
+	DLQ       DLQCmd       `cmd:"" name:"dlq" help:"List, replay and delete dead letters."`
+	Timer     timerCmd     `cmd:"" help:"Inspect and cancel delayed messages."`
+	Schedule  scheduleCmd  `cmd:"" help:"Push messages on a cron schedule."`
+	KV        kvCmd        `cmd:"" name:"kv" help:"Read and write the key-value store."`
+	Ephemeral ephemeralCmd `cmd:"" help:"Use in-memory queues."`
+	Spool     spoolCmd     `cmd:"" help:"Inspect and replay pushes that are buffered on broker disks."`
+	Copy      copyCmd      `cmd:"" help:"Copy queues to another deployment."`
+	Migrate   MigrateCmd   `cmd:"" help:"Inspect and migrate the database schema."`
+	Leader    LeaderCmd    `cmd:"" help:"Inspect and control the leader and its maintenance jobs."`
+	Why       WhyCmd       `cmd:"" help:"Diagnose why a queue's messages are not being delivered."`
+	Health    HealthCmd    `cmd:"" help:"Check broker health."`
+	Doctor    DoctorCmd    `cmd:"" help:"Check the brokers and database for problems and suggest fixes."`
+	Mesh      MeshCmd      `cmd:"" help:"Inspect the gossip mesh and rotate its encryption key."`
+	Bench     BenchCmd     `cmd:"" help:"Benchmark a cluster against baselines on the same machine."`
+	Explain   ExplainCmd   `cmd:"" help:"Show the cause and remedy for a code such as WG0022."`
+	Version   VersionCmd   `cmd:"" help:"Print the version (also: waggle --version)."`
 
 	Help       helpCmd       `cmd:"" help:"Show help for a command."`
 	Completion completionCmd `cmd:"" help:"Print a completion script for bash, zsh or fish."`

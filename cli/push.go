@@ -46,6 +46,9 @@ type PushCmd struct {
 	KeyBy         string   `env:"-" xor:"key" help:"Top-level field to use as each message's key. Messages with the same key stay in order."`
 	Header        []string `env:"-" sep:"none" placeholder:"NAME=VALUE" help:"Header for all messages. Can be repeated."`
 	SchemaVersion uint32   `env:"-" help:"Schema version of the payloads."`
+
+	Delay time.Duration `env:"-" xor:"when" help:"Deliver the messages after this delay, such as 10m, using timers."`
+	At    string        `env:"-" xor:"when" help:"Deliver the messages at this time, using timers. UTC unless it has an offset."`
 }
 
 // Help explains what the flags cannot.
@@ -71,6 +74,8 @@ type pushReport struct {
 	Refused    int64  `json:"refused"`
 	// Buffered is the part of Stored that is in a broker's spool.
 	Buffered int64 `json:"buffered,omitempty"`
+	// Scheduled means that the messages were stored as timers.
+	Scheduled bool `json:"scheduled,omitempty"`
 	// Failed lines were read but not stored because the push was cut off.
 	Failed int64 `json:"failed"`
 	// ResumeFrom is the first line that is not stored: the first refused or failed one, else the one after the last.
@@ -91,6 +96,9 @@ func (r *pushReport) write(w io.Writer, preview []string, interrupted bool) {
 		return
 	}
 	fmt.Fprintf(w, "stored %d, duplicates %d, refused %d, failed %d\n", r.Stored, r.Duplicates, r.Refused, r.Failed)
+	if r.Scheduled && r.Stored+r.Duplicates > 0 {
+		fmt.Fprintf(w, "the messages are scheduled; see `waggle timer list %s`\n", shellWord(r.Queue))
+	}
 	if r.Buffered > 0 {
 		fmt.Fprintf(w, "buffered %d of the stored messages on broker disks; consumers receive them after replay (see `waggle spool status`)\n", r.Buffered)
 	}
@@ -125,6 +133,10 @@ func (c *PushCmd) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	defer cl.Close()
+	timers, err := c.timers(cl)
+	if err != nil {
+		return err
+	}
 
 	bar := newProgress(s.Stderr, size)
 	defer bar.finish()
@@ -143,6 +155,9 @@ func (c *PushCmd) Run(ctx context.Context, s *Session) error {
 			}
 		},
 	}
+	if timers != nil {
+		p.client, p.batch = timers, min(p.batch, maxTimerBatch)
+	}
 	var dry dryRun
 	if c.DryRun {
 		p.client, p.workers = &dry, 1
@@ -157,6 +172,7 @@ func (c *PushCmd) Run(ctx context.Context, s *Session) error {
 	if got.Format = records.Format; c.DryRun {
 		got.WouldStore, got.Stored, got.ResumeFrom = new(got.Stored), 0, c.From
 	}
+	got.Scheduled = timers != nil
 	got.Resume = c.resume(cl, source, size < 0, got.ResumeFrom)
 	if err := c.print(s.Stdout, got, func(w io.Writer) { got.write(w, dry.preview, failure != nil) }); err != nil {
 		return err
@@ -251,6 +267,8 @@ func (c *PushCmd) resume(cl *client.Client, source string, stream bool, line int
 	flag("--partition-by", c.PartitionBy, "")
 	flag("--format", c.Format, "auto")
 	flag("--encoding", c.Encoding, "")
+	flag("--delay", c.Delay.String(), "0s")
+	flag("--at", c.At, "")
 	flag("--key", c.Key, "")
 	flag("--key-by", c.KeyBy, "")
 	flag("--schema-version", number(int64(c.SchemaVersion)), "0")

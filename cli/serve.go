@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
@@ -79,6 +80,12 @@ type ServeCmd struct {
 	PopAutopilot     string `env:"QUEEN_POP_AUTOPILOT" default:"on" help:"Let pops leave batch size and partition count to the broker: on, off, or shadow (record the choice without applying it)."`
 	QueueDefaults    string `name:"default-queue-options" help:"Options for new queues, as a JSON object or as in retryBackoffMs=1s,deliveryLimit=5."`
 	StrictQueen      bool   `help:"Match Queen 1.x where its responses and defaults differ from waggle's; see docs/http-api.md."`
+
+	MaxKVKeys      int64    `name:"max-kv-keys" default:"10000000" help:"Maximum number of key-value pairs per tenant."`
+	MaxTimers      int64    `default:"10000000" help:"Maximum number of timers per tenant."`
+	MaxSchedules   int64    `default:"10000" help:"Maximum number of schedules per tenant."`
+	FeatureRate    int      `default:"200000" help:"Maximum key-value, timer or schedule operations per second, for each tenant on this broker."`
+	FeatureTenants []string `sep:"," help:"Tenants that may use the key-value store, timers and schedules. Default: all."`
 
 	Ephemeral ephemeralFlags `embed:"" prefix:"ephemeral-"`
 
@@ -237,6 +244,13 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 	config.SubscriptionMode, config.PopAutopilot = c.SubscriptionMode, c.PopAutopilot
 	config.SpoolDir, config.SpoolBytes = c.SpoolDir, c.SpoolBytes
 	config.Ephemeral = c.Ephemeral.config()
+	config.Features = node.FeatureLimits{KVKeys: c.MaxKVKeys, Timers: c.MaxTimers, Schedules: c.MaxSchedules, Rate: c.FeatureRate}
+	for _, text := range c.FeatureTenants {
+		tenant, err := uuid.Parse(strings.TrimSpace(text))
+		if config.Features.Tenants = append(config.Features.Tenants, tenant); err != nil {
+			errs = append(errs, &node.ConfigError{Flag: "feature-tenants", Value: text, Cause: "must be a tenant UUID"})
+		}
+	}
 	config.StrictQueen = c.StrictQueen
 	var err error
 	if config.DefaultQueueOptions, err = queueDefaults(c.QueueDefaults); err != nil {

@@ -103,6 +103,7 @@ func (c *Client) do(ctx context.Context, k call) (*answer, error) {
 			if k.once && again {
 				return nil, &LostAnswerError{URL: s.shown, Err: err}
 			}
+			failures.sent = again
 			failures.note(s.shown, shorten(err))
 			if c.config.Failed != nil {
 				c.config.Failed(s.shown, shorten(err))
@@ -278,6 +279,9 @@ const noDatabase = "pool"
 func neverHappened(err error) bool {
 	var refused *Error
 	if errors.As(err, &refused) {
+		if refused.Status == http.StatusServiceUnavailable && (strings.HasSuffix(refused.Message, "_unavailable") || strings.HasSuffix(refused.Message, "_disabled")) {
+			return refused.Detail != "" // a proxy's error has none
+		}
 		if refused.Reason == fault.SpoolFull || refused.Reason == fault.SpoolError {
 			return true
 		}

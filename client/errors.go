@@ -38,6 +38,8 @@ func (e *Error) reason() string {
 		text += ": " + cause
 	case cause != "" && e.Status == http.StatusInternalServerError:
 		text += ": " + e.Message + ": " + cause
+	case e.Detail != "" && e.Message != "":
+		text += ": " + e.Message + ": " + e.Detail
 	case e.Message != "":
 		text += ": " + e.Message
 	}
@@ -57,6 +59,9 @@ type Attempt struct {
 type UnreachableError struct {
 	// Tried holds the last failure of each broker, in the order of the attempts.
 	Tried []Attempt
+
+	// sent is set if any attempt may have been applied.
+	sent bool
 }
 
 func (e *UnreachableError) Error() string {
@@ -135,7 +140,10 @@ func (e *NotStoredError) Error() string {
 func CauseOf(err error) fault.Cause {
 	var notStored *NotStoredError
 	var response *Error
+	var rollback *RollbackError
 	switch {
+	case errors.As(err, &rollback):
+		return fault.Cause{Reason: rollback.Cause}
 	case errors.As(err, &notStored):
 		return notStored.Cause
 	case errors.As(err, &response):

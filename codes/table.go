@@ -557,4 +557,19 @@ var table = []Code{
 		Meaning: "The PostgreSQL server managed by `waggle dev` did not shut down in time.",
 		Remedy:  `No action needed: the server is signalled to abort its sessions.`,
 	},
+	{
+		ID: "WG0801", Text: `background work failed and will be retried`,
+		Meaning: "The loop named in `work` cannot use the database. Its messages are delayed, not lost. Logged once per outage.",
+		Remedy:  "Fix the error in the log entry.",
+	},
+	{
+		ID: "WG0802", Text: `timers could not be fired`,
+		Meaning: "The timers are retried later. After five permanent failures they are dead, and stay stored with their error.",
+		Remedy:  "Fix the error, then run `waggle timer list QUEUE` and `waggle timer retry` for dead timers.",
+	},
+	{
+		ID: "WG0803", Text: `schedule paused`,
+		Meaning: "The leader cannot parse a stored schedule, usually because it does not know the time zone.",
+		Remedy:  "Run the same release on all brokers, then run `waggle schedule resume`.",
+	},
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// inScope lists the routes under test. It excludes key-value pairs, timers, ephemeral queues, locks and dashboard.
+// inScope lists the routes under test. Optional features have tests that skip when they are not served.
 var inScope = []string{
 	"POST /api/v1/push", "GET /api/v1/pop", "GET /api/v1/pop/queue/:queue", "GET /api/v1/pop/queue/:queue/partition/:partition",
 	"POST /api/v1/ack", "POST /api/v1/ack/batch", "POST /api/v1/transaction", "POST /api/v1/lease/:leaseId/extend",

@@ -61,6 +61,9 @@ func (n *Node) lead(ctx context.Context, term leader.Term) error {
 		n.mesh.SetLeader(true)
 		defer n.mesh.SetLeader(false)
 	}
+	loops, stop := context.WithCancel(ctx)
+	defer stop()
+	n.features.Load().lead(loops)
 	fenced := n.db.Fenced(pg.Reign{Timeline: term.Timeline, Epoch: term.Epoch, StartID: n.startID})
 	return n.runner.Run(ctx, fenced, n.jobs(fenced))
 }
@@ -97,6 +100,9 @@ func (n *Node) jobs(fenced *pg.Fenced) []leader.Job {
 		}},
 		{Name: "dead_letters", Every: rarely, Batch: func(ctx context.Context) (int64, bool, error) {
 			return fenced.CleanDeadLetters(ctx, n.config.DeadLetterRetention)
+		}},
+		{Name: "kv_expiry", Every: rarely, Timeout: rarely, Batch: func(ctx context.Context) (int64, bool, error) {
+			return n.features.Load().kv.Expire(ctx, fenced)
 		}},
 		{Name: "leases", Every: rarely, Batch: fenced.CleanLeases},
 		{Name: "indexes", Every: rarely, Timeout: time.Hour, Batch: n.indexes(fenced)},

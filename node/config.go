@@ -65,6 +65,7 @@ type Config struct {
 	AdminListen string
 
 	Ephemeral EphemeralConfig
+	Features  FeatureLimits
 
 	// SpoolDir enables the spool. SpoolBytes limits its size; 0 selects 4 GiB.
 	SpoolDir   string
@@ -188,6 +189,7 @@ func (c *Config) Validate() error {
 	c.checkAddresses(refuse)
 	c.checkCertificate(refuse)
 	c.Ephemeral.check(refuse)
+	c.Features.check(refuse)
 	if _, err := broker.ParseQueueDefaults(c.DefaultQueueOptions); err != nil {
 		refuse("default-queue-options", c.DefaultQueueOptions, err.Error())
 	}

@@ -76,13 +76,14 @@ func (n *Node) serve() error {
 		return err
 	}
 	reader := admin.NewReader(n.db, ids, broker.ResolveOptions).WithKeys(n.keys, n.logger)
+	features := n.features.Load()
 	plane, spool := n.dataPlane()
 	handler, err := api.New(api.Settings{
 		Version: n.config.Version, Tenancy: n.config.Tenancy, MaxBodyBytes: n.config.MaxBodyBytes,
 		PopTimeout: n.config.PopTimeout, ClusterID: n.installation.ClusterID.String(), ServerID: n.config.Name,
 		StrictQueen: n.config.StrictQueen, TenantClaim: n.config.JWT.TenantClaim,
 	}, api.Parts{
-		Auth: n.startAuth(), Spool: spool, Switches: (*maintenance)(n), Ephemeral: n.ephemeral,
+		Auth: n.startAuth(), Spool: spool, Switches: (*maintenance)(n), Ephemeral: n.ephemeral, KV: features.kv, Timers: features.timers, Schedules: features.schedules,
 		Broker: plane, Reads: reader, Purger: n.broker, Versions: reader, Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
 		Maintenance: (*maintenance)(n), Process: queen, Draining: n.draining.Load, Gatherer: n.registry, Registerer: n.registry, Logger: n.logger,
 		Tracer: n.tracer, AllowedOrigins: n.config.AllowedOrigins, AllowedHosts: n.allowedHosts(),

@@ -273,6 +273,7 @@ func (h *meshHandler) Invalidate(items []mesh.Invalidation) {
 		if items[i].TenantKnown && items[i].Tenant == uuid.Nil && items[i].Queue == settingsQueue {
 			(*Node)(h).hurryHeartbeat()
 		}
+		h.features.Load().wake(&items[i])
 		(*Node)(h).ephemeralInvalidated(&items[i])
 		tenant := tenantOf(items[i].Tenant, items[i].TenantKnown)
 		if items[i].OptionsChanged || items[i].Deleted {

@@ -59,6 +59,7 @@ type Node struct {
 	broker       *broker.Broker
 	spool        *spool.Spool // nil without a spool
 	ephemeral    *ephemeral.Service
+	features     atomic.Pointer[features]
 	elector      *leader.Elector
 	runner       *leader.Runner
 	campaign     *part
@@ -144,6 +145,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	n.parts.undo("activity", activity.stop)
 	heartbeat := n.parts.start("registry", n.heartbeat)
 	n.parts.undo("registry heartbeat", heartbeat.stop)
+	n.startFeatures()
 	if err := n.startEphemeral(ctx); err != nil {
 		return err
 	}
@@ -338,6 +340,9 @@ func (n *Node) startBroker(ctx context.Context) error {
 	n.broker = broker.New(config)
 	n.hinted.broker.Store(n.broker)
 	n.parts.undo("data plane", func(context.Context) error { n.broker.Close(); return nil })
+	if _, err := n.db.SchemaVersion(ctx); err != nil { // features and the spool need it before the first heartbeat
+		return &DatabaseError{err}
+	}
 	if err := n.openSpool(ctx); err != nil {
 		return err
 	}

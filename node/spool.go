@@ -22,9 +22,6 @@ func (n *Node) openSpool(ctx context.Context) (err error) {
 	if n.config.SpoolDir == "" {
 		return nil
 	}
-	if _, err := n.db.SchemaVersion(ctx); err != nil { // Precheck needs it during an outage
-		return &DatabaseError{err}
-	}
 	n.spool, err = spool.Open(ctx, spool.Config{
 		Dir: n.config.SpoolDir, MaxBytes: cmp.Or(n.config.SpoolBytes, defaultSpoolBytes), Cluster: n.installation.ClusterID,
 		Keys: n.keys, Broker: n.broker, DB: n.db, Logger: n.logger.Named("spool"),

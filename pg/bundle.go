@@ -41,7 +41,7 @@ type BundleTx struct {
 	Clock Reading
 
 	ctx      context.Context
-	conn     runner
+	conn     Tx
 	moves    cursorMoves
 	withheld []withholding
 	batch    pgx.Batch

@@ -21,6 +21,8 @@ func CauseOf(err error) fault.Cause {
 	switch {
 	case errors.Is(err, ErrUnknownOutcome): // wraps the error that broke the connection
 		reason = fault.OutcomeUnknown
+	case errors.Is(err, ErrNotFinalized):
+		return fault.Cause{Reason: fault.MigrationRequired, Detail: ErrNotFinalized.Error()}
 	case errors.Is(err, ErrFloor):
 		reason = fault.BrokerOutdated
 	case errors.Is(err, schema.ErrStandby), errors.Is(err, pgconn.ErrReadOnlyConnection), errors.Is(err, pgconn.ErrStandbyConnection):

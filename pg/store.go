@@ -1,7 +1,11 @@
 package pg
 
 import (
+	"cmp"
 	"context"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -12,10 +16,14 @@ type Tx interface {
 	Query(context.Context, string, ...any) (pgx.Rows, error)
 	QueryRow(context.Context, string, ...any) pgx.Row
 	Exec(context.Context, string, ...any) (pgconn.CommandTag, error)
+	SendBatch(context.Context, *pgx.Batch) pgx.BatchResults
 }
 
 // Tx returns the bundle's transaction.
 func (t *BundleTx) Tx() Tx { return t.conn }
+
+// Queue sends a statement together with the commit, which saves a round trip.
+func (t *BundleTx) Queue(sql string, args ...any) { t.batch.Queue(sql, args...) }
 
 // Write runs a transaction behind the version gate. It retries after a deadlock, a lock timeout or a lost connection, so run must have
 // no other effects. If the connection breaks during the commit, it finds out the outcome or returns ErrUnknownOutcome.
@@ -25,13 +33,41 @@ func (d *DB) Write(ctx context.Context, run func(Tx) error) error {
 
 // Read runs a query and scans all its rows. It waits for a restarting server and retries after a lost connection.
 func Read[T any](ctx context.Context, d *DB, scan pgx.RowToFunc[T], sql string, args ...any) ([]T, error) {
-	return readAgain(ctx, d.pool, func() ([]T, error) {
-		rows, err := patient{d, d.pool}.Query(ctx, sql, args...)
+	return readFrom(ctx, patient{d, d.pool}, scan, sql, args)
+}
+
+// ReadIndexed is Read with a plan that uses indexes whatever the table statistics say. It shares its few connections with the polls
+// of pops, so it is for short queries of background loops.
+func ReadIndexed[T any](ctx context.Context, d *DB, scan pgx.RowToFunc[T], sql string, args ...any) ([]T, error) {
+	return readFrom(ctx, patient{d, d.probes}, scan, sql, args)
+}
+
+func readFrom[T any](ctx context.Context, from patient, scan pgx.RowToFunc[T], sql string, args []any) ([]T, error) {
+	return readAgain(ctx, from.pool, func() ([]T, error) {
+		rows, err := from.Query(ctx, sql, args...)
 		if err != nil {
 			return nil, err
 		}
 		return pgx.CollectRows(rows, scan)
 	})
+}
+
+// ReadValue is Read for a query that returns one value.
+func ReadValue[T any](ctx context.Context, d *DB, sql string, args ...any) (value T, err error) {
+	values, err := Read(ctx, d, pgx.RowTo[T], sql, args...)
+	if len(values) == 0 {
+		return value, cmp.Or(err, pgx.ErrNoRows)
+	}
+	return values[0], nil
+}
+
+// Collect runs a query in a transaction and scans all its rows.
+func Collect[T any](ctx context.Context, tx Tx, scan pgx.RowToFunc[T], sql string, args ...any) ([]T, error) {
+	rows, err := tx.Query(ctx, sql, args...)
+	if err != nil {
+		return nil, err
+	}
+	return pgx.CollectRows(rows, scan)
 }
 
 // HasStep reports whether the last heartbeat or SchemaVersion found the migration applied.
@@ -48,3 +84,8 @@ func (d *DB) RequireStep(ctx context.Context, step int) error {
 	}
 	return err
 }
+
+var highestText = strings.Repeat(string(unicode.MaxRune), 1024/utf8.UTFMax+1)
+
+// PrefixEnd returns an upper bound in the "C" collation for texts of up to 1,024 bytes that have the prefix.
+func PrefixEnd(prefix string) string { return prefix + highestText }

@@ -81,10 +81,10 @@ func isPublic(path string) bool {
 	return strings.HasPrefix(path, "/assets/") || strings.HasPrefix(path, "/favicon")
 }
 
-// readable are the families whose GETs only look. The last two are waggle's own.
+// readable are the families whose GETs only look. The last three are waggle's own.
 var readable = []string{
 	"status", "analytics", "resources", "messages", "consumer-groups", "dlq", "traces", "kv", "timers", "ephemeral/queues",
-	"cluster", "openapi.json",
+	"cluster", "openapi.json", "schedules",
 }
 
 // levelBelow is for paths below /api/v1/.

@@ -18,6 +18,7 @@ const (
 
 	labelSegment    = "waggle segment"
 	labelDeadLetter = "waggle dead letter"
+	labelTimer      = "waggle timer"
 	labelSpool      = "waggle spool"
 )
 
@@ -80,6 +81,12 @@ func (r *Keyring) Spool(cluster uuid.UUID) *Cipher {
 		r = &Keyring{current: r.current, byID: r.byID, clusters: []uuid.UUID{cluster}}
 	}
 	return &Cipher{keys: r, label: labelSpool}
+}
+
+// Timer is for the content of a timer or schedule of the queue.
+func (r *Keyring) Timer(tenant uuid.UUID, queue string) *Cipher {
+	place := binary.BigEndian.AppendUint32(tenant[:], uint32(len(queue)))
+	return &Cipher{keys: r, label: labelTimer, place: append(place, queue...)}
 }
 
 func appendPlace(dst []byte, queue, partition int64) []byte {

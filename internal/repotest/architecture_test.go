@@ -20,16 +20,25 @@ import (
 // may import more; they are not part of the program.
 var mayImport = map[string][]string{
 	".":   {"cli"},
-	"cli": {"internal/recordfile", "node", "bench", "client", "codes", "doctor", "pg"},
+	"cli": {"internal/recordfile", "internal/queuecopy", "node", "bench", "client", "codes", "doctor", "pg"},
 	// doctor examines a deployment from outside.
 	"doctor": {"client", "pg"},
 	// bench also runs the HTTP layer with nothing behind it: the yardstick of a push that is not stored.
 	"bench": {"node", "client", "pg", "api", "broker"},
-	"node":  {"api", "api/auth", "admin", "broker", "broker/seal", "broker/segment", "broker/wireid", "mesh", "leader", "pg"},
+	"node":  append([]string{"api", "api/auth", "admin", "broker", "broker/seal", "broker/segment", "broker/wireid", "mesh", "leader", "pg"}, features...),
 	// api speaks HTTP and knows no SQL; of leader and mesh it gets what it needs through interfaces that it declares.
-	"api":    {"api/auth", "admin", "broker", "broker/segment", "broker/wireid"},
+	"api":    append([]string{"api/auth", "admin", "broker", "broker/segment", "broker/wireid"}, features...),
 	"admin":  {"pg", "broker/seal", "broker/segment", "broker/wireid"},
 	"broker": {"pg", "broker/seal", "broker/segment", "broker/wireid"},
+	// Features are built on the broker, which never imports them.
+	"internal/spool":     {"broker", "broker/seal", "pg"},
+	"internal/feature":   {"broker", "broker/seal", "pg"},
+	"internal/relay":     {"broker", "pg"},
+	"internal/kv":        {"internal/feature", "broker", "pg"},
+	"internal/timer":     {"internal/feature", "internal/relay", "broker", "broker/segment", "pg"},
+	"internal/cron":      {"internal/feature", "internal/timer", "broker", "pg"},
+	"internal/ephemeral": {"internal/feature", "pg"},
+	"internal/queuecopy": {"client"},
 	// The bottom: these import nothing of ours.
 	"api/auth":       nil,
 	"broker/seal":    nil,
@@ -52,13 +61,16 @@ var mayImport = map[string][]string{
 	"internal/recordfile": nil,
 	"internal/retry":      nil,
 	"internal/sqlfs":      nil,
+	"internal/switches":   nil,
 	// These judge what is deployed, and are modules of their own.
 	"deploy/kubernetes":      nil,
 	"deploy/test/kubernetes": nil,
 }
 
+var features = []string{"internal/spool", "internal/feature", "internal/kv", "internal/timer", "internal/cron", "internal/ephemeral"}
+
 // libraries import nothing of ours, and any package may import them.
-var libraries = []string{"internal/textfile", "internal/browser", "internal/keyhash", "fault", "internal/pgconnect", "internal/retry", "internal/sqlfs"}
+var libraries = []string{"internal/textfile", "internal/browser", "internal/keyhash", "fault", "internal/pgconnect", "internal/retry", "internal/sqlfs", "internal/switches"}
 
 // onlyForTests are packages that no program may contain.
 var onlyForTests = []string{"pg/pgtest", "mesh/meshtest", "internal/longtest"}
@@ -190,7 +202,7 @@ func TestPackageNamesSayWhatIsInside(t *testing.T) {
 	}
 }
 
-// Only pg speaks to waggle's tables. The yardsticks of bench measure a bare PostgreSQL, with statements of their own.
+// Only pg and the features' stores speak to waggle's tables. The yardsticks of bench measure a bare PostgreSQL, with statements of their own.
 func TestOnlyPgHoldsSQL(t *testing.T) {
 	t.Parallel()
 	err := fs.WalkDir(os.DirFS("."), ".", func(name string, entry fs.DirEntry, err error) error {
@@ -198,8 +210,8 @@ func TestOnlyPgHoldsSQL(t *testing.T) {
 			return fs.SkipDir
 		}
 		folder, _ := room(path.Dir(name))
-		if err == nil && strings.HasSuffix(name, ".sql") && folder != "pg" && folder != "bench" {
-			t.Errorf("%s: SQL outside pg", name)
+		if err == nil && strings.HasSuffix(name, ".sql") && folder != "pg" && folder != "bench" && path.Base(path.Dir(name)) != "store" {
+			t.Errorf("%s: SQL outside pg and the store packages", name)
 		}
 		return err
 	})

@@ -1,0 +1,45 @@
+package api
+
+import (
+	"time"
+
+	"waggle/api/jsonwire"
+)
+
+// appendObjects appends an array of n objects. fields appends what is between the braces.
+func appendObjects(dst []byte, before string, n int, fields func(dst []byte, i int) []byte) []byte {
+	dst = append(append(dst, before...), '[')
+	for i := range n {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = append(fields(append(dst, '{'), i), '}')
+	}
+	return append(dst, ']')
+}
+
+func appendField(dst []byte, before, text string) []byte {
+	return jsonwire.AppendString(append(dst, before...), text)
+}
+
+func appendNullable(dst []byte, before string, text *string) []byte {
+	if text == nil {
+		return append(append(dst, before...), "null"...)
+	}
+	return appendField(dst, before, *text)
+}
+
+func appendTime(dst []byte, before string, t *time.Time) []byte {
+	if dst = append(dst, before...); t == nil {
+		return append(dst, "null"...)
+	}
+	return jsonwire.AppendMillis(dst, *t)
+}
+
+// appendPageEnd appends the paging fields. last is the key of the last row.
+func appendPageEnd(dst []byte, truncated bool, last string) []byte {
+	if truncated {
+		return appendField(dst, `,"truncated":true,"nextAfter":`, last)
+	}
+	return append(dst, `,"truncated":false,"nextAfter":null`...)
+}

@@ -1,0 +1,160 @@
+package api
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"strconv"
+
+	"waggle/internal/kv"
+)
+
+func (s *Server) kvRoutes() []*route {
+	namespaces := kvFamily.route("/api/v1/resources/kv/namespaces", featureMethods{http.MethodGet: s.listKVNamespaces})
+	for method, handle := range namespaces.methods {
+		namespaces.methods[method] = s.inTurn(handle)
+	}
+	return []*route{
+		kvFamily.route("/api/v1/kv", featureMethods{http.MethodPost: s.runKV}),
+		kvFamily.route("/api/v1/kv/:ns/:key", featureMethods{
+			http.MethodGet: s.runKVKey(kv.Get), http.MethodPut: s.runKVKey(kv.Put), http.MethodDelete: s.runKVKey(kv.Delete),
+		}),
+		kvFamily.route("/api/v1/resources/kv/list", featureMethods{http.MethodPost: s.listKV}),
+		namespaces, s.kvSwitchRoute(),
+	}
+}
+
+func (s *Server) runKV(x *exchange, body []byte) error {
+	operations, err := readKVOperations(body, maxKVOperations)
+	if err != nil {
+		return err
+	}
+	results, err := s.parts.KV.Do(x.r.Context(), x.tenant, operations)
+	if err != nil {
+		return x.answerPrecondition(err)
+	}
+	return x.ok(func(dst []byte) []byte {
+		return append(appendObjects(dst, `{"results":`, len(results), func(dst []byte, i int) []byte {
+			return appendKVResult(appendCount(dst, `"index":`, int64(i)), &operations[i], &results[i])
+		}), '}')
+	})
+}
+
+func (s *Server) runKVKey(kind kv.Kind) featureHandler {
+	return func(x *exchange, body []byte) (err error) {
+		if x.r.URL.RawQuery != "" {
+			return kvFamily.invalidf("no_query_string", "this route takes no query string; write a ? in a key as %%3F")
+		}
+		var fields object
+		if len(body) > 0 {
+			if fields, err = kvFamily.object(body); err != nil {
+				return err
+			}
+		}
+		if fields["op"] != nil || fields["ns"] != nil || fields["key"] != nil {
+			return kvFamily.invalidf("field_in_path", "remove op, ns and key from the body: the method and path give them")
+		}
+		o, err := readKVOperation(string(kind), x.names[0], x.names[1], fields)
+		if err != nil {
+			return err
+		}
+		results, err := s.parts.KV.Do(x.r.Context(), x.tenant, []kv.Operation{o})
+		if err != nil {
+			return x.answerPrecondition(err)
+		}
+		if version := results[0].Row.Version; kind == kv.Get && version != 0 {
+			x.w.Header().Set("ETag", `"`+strconv.FormatInt(version, 10)+`"`)
+		}
+		return x.ok(func(dst []byte) []byte {
+			return append(appendKVResult(append(dst, `{"index":0`...), &o, &results[0]), '}')
+		})
+	}
+}
+
+// answerPrecondition responds to a failed required write, and returns any other error.
+func (x *exchange) answerPrecondition(err error) error {
+	var failed *kv.PreconditionError
+	if !errors.As(err, &failed) {
+		return err
+	}
+	return x.ok(func(dst []byte) []byte {
+		return append(appendPrecondition(append(dst, `{"ok":false,"reason":"kv_precondition"`...), failed, 0), '}')
+	})
+}
+
+func appendPrecondition(dst []byte, failed *kv.PreconditionError, firstIndex int) []byte {
+	dst = appendField(appendCount(dst, `,"failedIndex":`, int64(firstIndex+failed.Index)), `,"kvReason":`, failed.Reason)
+	return appendKVValue(appendCount(dst, `,"version":`, failed.Row.Version), &failed.Row)
+}
+
+func appendKVValue(dst []byte, row *kv.Row) []byte {
+	if row.Version == 0 {
+		return append(dst, `,"value":null`...)
+	}
+	return append(append(dst, `,"value":`...), row.Value...)
+}
+
+func appendKVResult(dst []byte, o *kv.Operation, r *kv.Result) []byte {
+	dst = appendField(dst, `,"op":`, string(o.Kind))
+	switch {
+	case o.Kind == kv.Get && r.Row.Version == 0:
+		return appendField(dst, `,"found":false,"key":`, r.Row.Key)
+	case o.Kind == kv.Get:
+		return appendKVRow(append(dst, `,"found":true,`...), &r.Row)
+	case o.Kind.Writes():
+		dst = appendField(appendFlag(dst, `,"applied":`, r.Reason == ""), `,"key":`, r.Row.Key)
+		return appendNonEmpty(appendCount(appendKVValue(dst, &r.Row), `,"version":`, r.Row.Version), `,"reason":`, r.Reason)
+	}
+	last := o.Range.After
+	dst = appendObjects(dst, `,"rows":`, len(r.Rows), func(dst []byte, i int) []byte {
+		last = r.Rows[i].Key
+		return appendKVRow(dst, &r.Rows[i])
+	})
+	if o.Kind == kv.GetMany {
+		return appendFlag(appendStrings(append(dst, `,"missing":`...), r.Missing), `,"truncated":`, r.Truncated)
+	}
+	return appendPageEnd(dst, r.Truncated, last)
+}
+
+func appendKVRow(dst []byte, row *kv.Row) []byte {
+	if dst = appendField(dst, `"key":`, row.Key); row.Value != nil {
+		dst = append(append(dst, `,"value":`...), row.Value...)
+	}
+	dst = appendTime(appendCount(dst, `,"version":`, row.Version), `,"expiresAt":`, row.ExpiresAt)
+	return appendTime(dst, `,"updatedAt":`, &row.UpdatedAt)
+}
+
+func (s *Server) listKVNamespaces(x *exchange, _ []byte) error {
+	namespaces, err := s.parts.KV.Namespaces(x.r.Context(), x.tenant)
+	if err != nil {
+		return err
+	}
+	return x.ok(func(dst []byte) []byte {
+		return append(appendObjects(dst, `{"namespaces":`, len(namespaces), func(dst []byte, i int) []byte {
+			return appendCount(appendField(dst, `"namespace":`, namespaces[i].Name), `,"keys":`, namespaces[i].Keys)
+		}), '}')
+	})
+}
+
+func (s *Server) listKV(x *exchange, body []byte) error {
+	fields, err := kvFamily.object(body)
+	r := fieldReader{fields, err}
+	o := kv.Operation{Kind: kv.GetPrefix, Namespace: r.text("namespace", "")}
+	o.Range, err = readKVRange(fields)
+	o.Range.IncludeExpired = r.flag("includeExpired")
+	if err := cmp.Or(r.err, checkKVNamespace(o.Namespace), err); err != nil {
+		return kvFamily.invalid("bad_body", err)
+	}
+	results, err := s.parts.KV.Do(x.r.Context(), x.tenant, []kv.Operation{o})
+	if err != nil {
+		return err
+	}
+	return x.ok(func(dst []byte) []byte {
+		rows, size, last := results[0].Rows, 0, ""
+		dst = appendObjects(dst, `{"rows":`, len(rows), func(dst []byte, i int) []byte {
+			size, last = size+len(rows[i].Value), rows[i].Key
+			return appendFlag(appendKVRow(dst, &rows[i]), `,"expired":`, rows[i].Expired)
+		})
+		return append(appendCount(appendPageEnd(dst, results[0].Truncated, last), `,"bytes":`, int64(size)), '}')
+	})
+}

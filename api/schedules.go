@@ -1,0 +1,122 @@
+package api
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"waggle/broker"
+	"waggle/internal/cron"
+)
+
+const (
+	scheduleFamily  family = "schedules"
+	maxScheduleName        = 256
+)
+
+// scheduleFields includes the read-only fields, so that a response can be sent back.
+var scheduleFields = []string{"cron", "timezone", "queue", "partition", "payload", "catchUp", "paused", "key", "headers", "schemaVersion", "name", "nextAt", "lastAt"}
+
+func (s *Server) scheduleRoutes() []*route {
+	named := func(handle featureHandler) featureHandler {
+		return func(x *exchange, body []byte) error {
+			if name := x.names[0]; len(name) > maxScheduleName || checkName("name", name) != nil {
+				return scheduleFamily.invalidf("bad_name", "name must be at most %d bytes of UTF-8 without control characters", maxScheduleName)
+			}
+			return handle(x, body)
+		}
+	}
+	return []*route{
+		scheduleFamily.route("/api/v1/schedules", featureMethods{http.MethodGet: s.listSchedules}),
+		scheduleFamily.route("/api/v1/schedules/:name/run", featureMethods{http.MethodPost: named(s.runSchedule)}),
+		scheduleFamily.route("/api/v1/schedules/:name", featureMethods{
+			http.MethodGet: named(s.showSchedule), http.MethodPut: named(s.putSchedule), http.MethodDelete: named(s.deleteSchedule),
+		}),
+	}
+}
+
+func (s *Server) putSchedule(x *exchange, body []byte) error {
+	fields, err := scheduleFamily.object(body)
+	r := fieldReader{fields, err}
+	for name := range fields {
+		if !slices.Contains(scheduleFields, name) { // a misspelled timezone would fire at the wrong time
+			r.note(fmt.Errorf("unknown field %.64q; the fields are %s", name, strings.Join(scheduleFields, ", ")))
+		}
+	}
+	d := cron.Definition{
+		Name: x.names[0], Cron: r.text("cron", ""), Timezone: cmp.Or(r.text("timezone", ""), "UTC"), CatchUp: keyword(r.text("catchUp", "last")),
+		Paused: r.flag("paused"), Message: r.destination(),
+	}
+	if r.err != nil {
+		return scheduleFamily.invalid("bad_body", r.err)
+	}
+	if d.Message.Payload = fields["payload"]; d.Message.Payload == nil {
+		d.Message.Payload = emptyPayload
+	}
+	schedule, err := s.parts.Schedules.Put(x.r.Context(), x.tenant, x.producerSub, d)
+	if err != nil {
+		return err
+	}
+	return x.answerSchedule(schedule, d.Message)
+}
+
+func (s *Server) showSchedule(x *exchange, _ []byte) error {
+	schedule, message, err := s.parts.Schedules.Get(x.r.Context(), x.tenant, x.names[0])
+	if err != nil {
+		return err
+	}
+	return x.answerSchedule(schedule, message)
+}
+
+func (x *exchange) answerSchedule(schedule *cron.Schedule, message broker.PushItem) error {
+	return x.ok(func(dst []byte) []byte {
+		dst = appendMetadata(appendSchedule(append(dst, '{'), schedule), message.Metadata)
+		return append(append(append(dst, `,"payload":`...), message.Payload...), '}')
+	})
+}
+
+func appendSchedule(dst []byte, s *cron.Schedule) []byte {
+	dst = appendField(appendField(appendField(dst, `"name":`, s.Name), `,"cron":`, s.Cron), `,"timezone":`, s.Timezone)
+	dst = appendNullable(appendField(dst, `,"queue":`, s.Queue), `,"partition":`, s.Partition)
+	dst = appendFlag(appendField(dst, `,"catchUp":`, s.CatchUp), `,"paused":`, s.NextAt == nil)
+	return appendTime(appendTime(dst, `,"nextAt":`, s.NextAt), `,"lastAt":`, s.LastAt)
+}
+
+func (s *Server) listSchedules(x *exchange, _ []byte) error {
+	q := parseQuery(x.r.URL.RawQuery)
+	after := q.loose("after")
+	if err := checkName("after", after); err != nil {
+		return scheduleFamily.invalid("bad_name", err)
+	}
+	schedules, truncated, err := s.parts.Schedules.List(x.r.Context(), x.tenant, after, clampPage(q.looseNumber("limit", maxFeaturePage)))
+	if err != nil {
+		return err
+	}
+	return x.ok(func(dst []byte) []byte {
+		dst = appendObjects(dst, `{"schedules":`, len(schedules), func(dst []byte, i int) []byte {
+			after = schedules[i].Name
+			return appendSchedule(dst, schedules[i])
+		})
+		return append(appendPageEnd(dst, truncated, after), '}')
+	})
+}
+
+func (s *Server) deleteSchedule(x *exchange, _ []byte) error {
+	existed, err := s.parts.Schedules.Delete(x.r.Context(), x.tenant, x.names[0])
+	if err != nil {
+		return err
+	}
+	return x.ok(func(dst []byte) []byte {
+		return append(appendFlag(appendField(dst, `{"name":`, x.names[0]), `,"deleted":`, existed), '}')
+	})
+}
+
+func (s *Server) runSchedule(x *exchange, _ []byte) error {
+	result, err := s.parts.Schedules.RunNow(x.r.Context(), x.tenant, x.producerSub, x.names[0])
+	if err != nil {
+		return err
+	}
+	return x.answerTimerResult(result)
+}

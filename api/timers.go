@@ -1,0 +1,153 @@
+package api
+
+import (
+	"cmp"
+	"encoding/base64"
+	"errors"
+	"net/http"
+	"slices"
+
+	"waggle/api/jsonwire"
+	"waggle/broker"
+	"waggle/internal/feature"
+	"waggle/internal/timer"
+)
+
+const maxTimerPrefix = 128
+
+func (s *Server) timerRoutes() []*route {
+	return []*route{
+		timerFamily.route("/api/v1/timers", featureMethods{http.MethodPost: s.runTimers}),
+		timerFamily.route("/api/v1/timers/:queue/:timerKey", featureMethods{http.MethodGet: s.showTimer, http.MethodDelete: s.cancelTimer}),
+		timerFamily.route("/api/v1/timers/:queue", featureMethods{http.MethodGet: s.listTimers}),
+	}
+}
+
+func (s *Server) runTimers(x *exchange, body []byte) error {
+	operations, err := readTimerOperations(body, maxTimerOperations)
+	if err != nil {
+		return err
+	}
+	results, err := s.parts.Timers.Do(x.r.Context(), x.tenant, x.producerSub, operations)
+	if errors.Is(err, timer.ErrDisabled) && slices.ContainsFunc(operations, func(o timer.Operation) bool { return o.Cancel }) {
+		x.w.Header().Set("X-Queen-Timers-Hint", "send cancels in a request of their own")
+	}
+	if err != nil {
+		return err
+	}
+	return x.ok(func(dst []byte) []byte {
+		return append(appendObjects(dst, `{"results":`, len(results), func(dst []byte, i int) []byte { return appendTimerResult(dst, &results[i]) }), '}')
+	})
+}
+
+func appendTimerResult(dst []byte, r *timer.Result) []byte {
+	dst = appendField(appendFlag(dst, `"ok":`, r.Status != timer.Absent), `,"status":`, r.Status)
+	return appendTimerIdentity(append(dst, ','), &r.Timer)
+}
+
+func appendTimerIdentity(dst []byte, t *timer.Timer) []byte {
+	dst = appendField(appendField(dst, `"queue":`, t.Queue), `,"timerKey":`, t.Key)
+	if dst = appendOptional(append(dst, `,"txn":`...), t.TransactionID); t.DeliverAt.IsZero() {
+		return dst
+	}
+	return appendTime(jsonwire.AppendUUID(append(dst, `,"messageId":`...), t.MessageID), `,"deliverAt":`, &t.DeliverAt)
+}
+
+// appendTimer reports claimed as false because firing is one transaction: there is no claimed state.
+func appendTimer(dst []byte, t *timer.Timer) []byte {
+	dst = appendNullable(appendTimerIdentity(dst, t), `,"partition":`, t.Partition)
+	dst = appendFlag(appendFlag(dst, `,"payloadZstd":`, t.Zstd), `,"encrypted":`, t.Encrypted)
+	dst = appendOptional(append(dst, `,"producerSub":`...), string(t.ProducerSub))
+	dst = appendNullable(appendCount(dst, `,"attempts":`, int64(t.Attempts)), `,"lastError":`, t.LastError)
+	dst = appendFlag(dst, `,"claimed":false,"dead":`, t.Dead)
+	return appendTime(appendTime(dst, `,"createdAt":`, &t.CreatedAt), `,"updatedAt":`, &t.UpdatedAt)
+}
+
+func (x *exchange) timerID(field, key string) (timer.ID, error) {
+	err := cmp.Or(checkName("queue", x.names[0]), checkName(field, key))
+	return timer.ID{Tenant: x.tenant, Queue: x.names[0], Key: key}, timerFamily.invalid("bad_name", err)
+}
+
+func (s *Server) cancelTimer(x *exchange, _ []byte) error {
+	id, err := x.timerID("timerKey", x.names[1])
+	if err != nil {
+		return err
+	}
+	message := broker.PushItem{Queue: id.Queue, TransactionID: parseQuery(x.r.URL.RawQuery).loose("txn")}
+	results, err := s.parts.Timers.Do(x.r.Context(), x.tenant, x.producerSub, []timer.Operation{{Cancel: true, Key: id.Key, Message: message}})
+	if err != nil {
+		return err
+	}
+	return x.answerTimerResult(&results[0])
+}
+
+func (x *exchange) answerTimerResult(r *timer.Result) error {
+	return x.ok(func(dst []byte) []byte { return append(appendTimerResult(append(dst, '{'), r), '}') })
+}
+
+func (s *Server) showTimer(x *exchange, _ []byte) error {
+	id, err := x.timerID("timerKey", x.names[1])
+	if err != nil {
+		return err
+	}
+	t, err := s.parts.Timers.Get(x.r.Context(), id)
+	if err != nil {
+		return err
+	}
+	if t == nil {
+		x.json(http.StatusOK, []byte(`{"found":false}`))
+		return nil
+	}
+	message, err := s.parts.Timers.Unpack(t)
+	if err != nil {
+		return err
+	}
+	return x.ok(func(dst []byte) []byte {
+		dst = appendMetadata(appendTimer(append(dst, `{"found":true,`...), t), message.Metadata)
+		return append(base64.StdEncoding.AppendEncode(append(dst, `,"payload":"`...), message.Payload), `"}`...)
+	})
+}
+
+func (s *Server) listTimers(x *exchange, _ []byte) error {
+	q := parseQuery(x.r.URL.RawQuery)
+	switch mode := keyword(q.loose("mode")); {
+	case mode == "count":
+		return s.countTimers(x, q)
+	case mode != "" && mode != "list":
+		return feature.Refuse(http.StatusBadRequest, "timers_read_mode_unknown", "mode must be count, or be omitted")
+	case q["prefix"] != nil:
+		return feature.Refuse(http.StatusBadRequest, "timers_count_mode_required", "prefix needs mode=count; use after to start a list")
+	}
+	after, err := x.timerID("after", q.loose("after"))
+	if err != nil {
+		return err
+	}
+	timers, truncated, err := s.parts.Timers.List(x.r.Context(), after, clampPage(q.looseNumber("limit", defaultPage)))
+	if err != nil {
+		return err
+	}
+	return x.ok(func(dst []byte) []byte {
+		dst = appendObjects(dst, `{"rows":`, len(timers), func(dst []byte, i int) []byte {
+			after = timers[i].ID
+			return appendTimer(dst, timers[i])
+		})
+		return append(appendPageEnd(dst, truncated, after.Key), '}')
+	})
+}
+
+func (s *Server) countTimers(x *exchange, q query) error {
+	prefix, err := x.timerID("prefix", q.loose("prefix"))
+	switch {
+	case err != nil:
+		return err
+	case prefix.Key == "" || len(prefix.Key) > maxTimerPrefix:
+		return feature.Refuse(http.StatusBadRequest, "timers_count_prefix_required", "mode=count needs a prefix of 1 to %d bytes", maxTimerPrefix)
+	case q["after"] != nil || q["limit"] != nil:
+		return feature.Refuse(http.StatusBadRequest, "timers_count_no_paging", "remove after and limit: mode=count has no pages")
+	}
+	count, err := s.parts.Timers.Count(x.r.Context(), prefix)
+	if err != nil {
+		return err
+	}
+	return x.ok(func(dst []byte) []byte { return append(appendCount(dst, `{"count":`, count), '}') })
+}

@@ -1,0 +1,93 @@
+package api
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"waggle/internal/feature"
+	"waggle/internal/timer"
+)
+
+const (
+	timerFamily family = "timers"
+
+	maxTimerOperations = 256
+	timerHorizon       = 90 * 24 * time.Hour
+)
+
+func readTimerOperations(body []byte, limit int) (operations []timer.Operation, err error) {
+	seen := map[[2]string]bool{}
+	err = timerFamily.eachOperation(body, limit, func(fields object) error {
+		o, err := readTimerOperation(fields)
+		id := [2]string{o.Message.Queue, o.Key}
+		if err == nil && seen[id] {
+			return timerFamily.invalidf("duplicate_key_in_call", "timerKey %q appears twice; send one operation per timer", o.Key)
+		}
+		operations, seen[id] = append(operations, o), true
+		return err
+	})
+	return operations, err
+}
+
+func readTimerOperation(fields object) (o timer.Operation, err error) {
+	for name := range fields {
+		if strings.Contains(name, "_") || name == "producerSub" || name == "messageId" {
+			return o, fmt.Errorf("remove the field %.64q: names are camelCase, and the broker sets producerSub and messageId", name)
+		}
+	}
+	r := fieldReader{object: fields}
+	kind := r.text("op", "")
+	if kind != "schedule" && kind != "reschedule" && kind != "cancel" {
+		return o, timerFamily.invalidf("unknown_op", "op must be schedule, reschedule or cancel")
+	}
+	o = timer.Operation{Cancel: kind == "cancel", Message: r.destination(), Key: r.name("timerKey"), Zstd: r.flag("payloadZstd"), Encrypted: r.flag("encrypted")}
+	if o.Cancel {
+		o.Message.TransactionID = r.text("txn", "")
+		return o, r.err
+	}
+	o.Message.TransactionID = r.name("txn")
+	r.note(readTimerTime(&o, fields))
+	r.note(readTimerPayload(&o, fields["payload"]))
+	return o, r.err
+}
+
+func readTimerTime(o *timer.Operation, fields object) error {
+	millis, err := strconv.ParseFloat(string(fields["delayMs"]), 64)
+	if at, given := textOf(fields["deliverAt"]); given {
+		o.At, err = time.Parse(time.RFC3339, at)
+		millis = float64(time.Until(o.At).Milliseconds())
+	}
+	if err != nil || isAbsent(fields["delayMs"]) == isAbsent(fields["deliverAt"]) {
+		return errors.New("set either delayMs to a number or deliverAt to an RFC 3339 time")
+	}
+	horizon := float64(timerHorizon.Milliseconds())
+	if millis > horizon {
+		return feature.Refuse(http.StatusForbidden, "timer_horizon_exceeded", "a timer can be at most 90 days ahead; use a schedule or a chain of timers")
+	}
+	if millis < -horizon {
+		millis, o.At = -horizon, time.Time{}
+	}
+	o.Delay = time.Duration(math.Ceil(millis)) * time.Millisecond
+	return nil
+}
+
+func readTimerPayload(o *timer.Operation, raw []byte) (err error) {
+	text, ok := textOf(raw)
+	if o.Message.Payload, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(text, "=\r\n")); err != nil || !ok {
+		return timerFamily.invalidf("bad_payload", "payload must be the base64 encoding of a JSON value")
+	}
+	plain, err := timer.Payload(o.Message.Payload, o.Zstd)
+	if o.Size = len(plain); err == nil {
+		err = checkJSON(plain)
+	}
+	if err != nil {
+		return timerFamily.invalid("bad_payload", fmt.Errorf("payload does not decode to a JSON value: %w", err))
+	}
+	return nil
+}

@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+
+	"waggle/client"
+)
+
+// Remote holds the flags of a command that sends a request and prints the response.
+type Remote struct {
+	Connection
+	Output
+}
+
+// request connects, calls send and prints its result as JSON or through text.
+func request[T any](r *Remote, s *Session, send func(*client.Client) (T, error), text func(io.Writer, T)) error {
+	cl, err := r.connect()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	result, err := send(cl)
+	if err != nil {
+		return err
+	}
+	return r.print(s.Stdout, result, func(w io.Writer) { text(w, result) })
+}
+
+func (r *Remote) switchFeature(ctx context.Context, s *Session, feature client.Feature, name, state string) error {
+	return request(r, s, func(cl *client.Client) (map[client.Feature]bool, error) {
+		return map[client.Feature]bool{feature: state == "on"}, cl.SwitchFeature(ctx, feature, state == "on")
+	}, func(w io.Writer, _ map[client.Feature]bool) { printf(w, "%s is %s\n", name, state) })
+}
+
+// pageTable prints a page and how to get the next one.
+func pageTable[T any](w io.Writer, page client.Page[T], heading []string, row func(T) []string) {
+	rows := [][]string{heading}
+	for _, r := range page.Rows {
+		rows = append(rows, row(r))
+	}
+	if table(w, rows); page.Truncated {
+		fmt.Fprintf(w, "more rows follow; continue with --after %s\n", shellWord(page.NextAfter))
+	}
+}
+
+func checkJSONArgument(name, text string) error {
+	if !json.Valid([]byte(text)) {
+		return usageError(`%s is not valid JSON; write a string as '"text"'`, name)
+	}
+	return nil
+}

@@ -1,0 +1,186 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	"waggle/client"
+	"waggle/internal/retry"
+)
+
+type spoolCmd struct {
+	Status      spoolStatusCmd      `cmd:"" help:"Show the spool of every broker."`
+	Replay      spoolReplayCmd      `cmd:"" help:"Retry kept spool files and wait until replay has finished."`
+	Maintenance spoolMaintenanceCmd `cmd:"" help:"Spool all pushes and pause replay, or resume."`
+}
+
+// brokerSpool has neither Spool nor Error for a broker without a spool.
+type brokerSpool struct {
+	Broker string              `json:"broker"`
+	Spool  *client.SpoolStatus `json:"spool"`
+	Error  string              `json:"error,omitempty"`
+}
+
+type spoolRequest func(*client.Client, context.Context) (client.SpoolStatus, error)
+
+type spoolStatusCmd struct {
+	Connection
+	Output
+}
+
+// Run implements the command.
+func (c *spoolStatusCmd) Run(ctx context.Context, s *Session) error {
+	return c.report(ctx, s, (*client.Client).Spool)
+}
+
+// report sends the request to every broker and prints the results. It fails if any of them needs attention.
+func (c *spoolStatusCmd) report(ctx context.Context, s *Session, request spoolRequest) error {
+	cl, err := c.connect()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	cluster, err := cl.Cluster(ctx)
+	if err != nil {
+		return fmt.Errorf("list brokers: %w", err)
+	}
+	members := slices.DeleteFunc(cluster.Members, func(m client.Member) bool { return m.State == "left" || m.State == "dead" })
+	slices.SortFunc(members, func(a, b client.Member) int { return strings.Compare(a.Name, b.Name) })
+	spools := make([]brokerSpool, len(members))
+	var asking sync.WaitGroup
+	for i, m := range members {
+		asking.Go(func() { spools[i] = askSpool(ctx, cl, m, len(members) == 1, request) })
+	}
+	asking.Wait()
+	if err := c.print(s.Stdout, spools, func(w io.Writer) { writeSpools(w, spools) }); err != nil {
+		return err
+	}
+	var errs []error
+	for _, b := range spools {
+		if b.Error != "" {
+			errs = append(errs, fmt.Errorf("%s: %s", b.Broker, b.Error))
+		} else if b.Spool != nil && b.Spool.KeptFiles > 0 {
+			errs = append(errs, fmt.Errorf("%s has kept files: fix the cause, then run `waggle spool replay`", b.Broker))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// askSpool uses the broker's own address, unless it is the only broker and so the one behind the given URL.
+func askSpool(ctx context.Context, cl *client.Client, m client.Member, alone bool, request spoolRequest) brokerSpool {
+	if !alone {
+		var err error
+		if cl, err = cl.Member(m, 30*time.Second); err != nil {
+			return brokerSpool{Broker: m.Name, Error: err.Error()}
+		}
+		defer cl.Close()
+	}
+	status, err := request(cl, ctx)
+	switch {
+	case isStatus(err, http.StatusNotFound, http.StatusNotImplemented):
+		return brokerSpool{Broker: m.Name}
+	case errors.As(err, new(*client.UnreachableError)):
+		return brokerSpool{Broker: m.Name, Error: err.Error() + "; run the command on the brokers' network"}
+	case err != nil:
+		return brokerSpool{Broker: m.Name, Error: err.Error()}
+	}
+	return brokerSpool{Broker: m.Name, Spool: &status}
+}
+
+func writeSpools(w io.Writer, spools []brokerSpool) {
+	rows := [][]string{{"BROKER", "STATE", "PENDING", "FAILED", "BYTES", "LIMIT"}}
+	kept := [][]string{{"BROKER", "KEPT FILE", "FAILED", "REASON"}}
+	for _, b := range spools {
+		s := b.Spool
+		if s == nil {
+			rows = append(rows, []string{b.Broker, b.state(), "-", "-", "-", "-"})
+			continue
+		}
+		rows = append(rows, []string{b.Broker, b.state(), number(s.PendingMessages), number(s.FailedMessages), number(s.Bytes), number(s.LimitBytes)})
+		for _, f := range s.Kept {
+			kept = append(kept, []string{b.Broker, f.Path, number(f.FailedMessages), f.Reason})
+		}
+	}
+	if table(w, rows); len(kept) > 1 {
+		fmt.Fprintln(w)
+		table(w, kept)
+	}
+}
+
+func (b brokerSpool) state() string {
+	switch {
+	case b.Error != "":
+		return "unknown"
+	case b.Spool == nil:
+		return "no spool"
+	case !b.Spool.Healthy:
+		return "cannot write"
+	case b.Spool.Maintenance:
+		return "maintenance"
+	case b.Spool.PendingMessages > 0:
+		return "pending"
+	case b.Spool.KeptFiles > 0:
+		return "kept files"
+	}
+	return "ok"
+}
+
+type spoolReplayCmd struct {
+	Connection
+	Output
+	ClusterID string        `env:"-" help:"Also replay files that were written for this other installation."`
+	Wait      time.Duration `env:"-" default:"5m" help:"How long to wait for replay."`
+}
+
+// Run implements the command.
+func (c *spoolReplayCmd) Run(ctx context.Context, s *Session) error {
+	if c.ClusterID != "" && uuid.Validate(c.ClusterID) != nil {
+		return usageError("--cluster-id must be a UUID, as shown by `waggle spool status`")
+	}
+	return (&spoolStatusCmd{c.Connection, c.Output}).report(ctx, s, c.replay)
+}
+
+func (c *spoolReplayCmd) replay(cl *client.Client, ctx context.Context) (client.SpoolStatus, error) {
+	deadline := time.Now().Add(c.Wait)
+	status, err := cl.ReplaySpool(ctx, c.ClusterID)
+	for err == nil && status.Bytes > status.KeptBytes {
+		if status.Maintenance {
+			return status, errors.New("replay is paused: run `waggle spool maintenance off`")
+		}
+		if time.Now().After(deadline) {
+			return status, fmt.Errorf("%d messages are still pending after %v; replay continues in the background", status.PendingMessages, c.Wait)
+		}
+		if err = retry.Sleep(ctx, 200*time.Millisecond); err == nil {
+			status, err = cl.Spool(ctx)
+		}
+	}
+	return status, err
+}
+
+type spoolMaintenanceCmd struct {
+	Connection
+	State string `arg:"" enum:"on,off" help:"on or off."`
+}
+
+// Run implements the command.
+func (c *spoolMaintenanceCmd) Run(ctx context.Context, s *Session) error {
+	cl, err := c.connect()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	if err := cl.SetPushMaintenance(ctx, c.State == "on"); err != nil {
+		return fmt.Errorf("switch push maintenance: %w", err)
+	}
+	printf(s.Stdout, "push maintenance is %s\n", c.State)
+	return nil
+}

@@ -1,0 +1,87 @@
+package client
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"waggle/fault"
+)
+
+// Errors for errors.Is. The typed errors of this package match them, and carry the details.
+var (
+	// ErrUnavailable is a temporary failure. It can come with ErrOutcomeUnknown.
+	ErrUnavailable = errors.New("temporarily unavailable")
+	// ErrOutcomeUnknown means that the request may have been applied.
+	ErrOutcomeUnknown = errors.New("outcome unknown")
+	ErrInvalid        = errors.New("invalid request")
+	ErrTooLarge       = errors.New("request too large")
+	ErrUnauthorized   = errors.New("token missing or invalid")
+	// ErrForbidden covers missing roles and exceeded quotas.
+	ErrForbidden = errors.New("forbidden")
+	ErrNotFound  = errors.New("not found")
+	ErrConflict  = errors.New("conflict")
+	// ErrUnsupported means that the broker is too old for a feature, or that the database upgrade is not finalized.
+	ErrUnsupported = errors.New("not supported by the broker")
+	// ErrDuplicate, ErrLeaseLost and ErrPrecondition roll a transaction back.
+	ErrDuplicate    = errors.New("transaction ID already stored")
+	ErrLeaseLost    = errors.New("lease expired or message not leased")
+	ErrPrecondition = errors.New("required key-value write not applied")
+)
+
+var statusErrors = map[int]error{
+	http.StatusBadRequest: ErrInvalid, http.StatusUnauthorized: ErrUnauthorized, http.StatusForbidden: ErrForbidden, http.StatusNotFound: ErrNotFound,
+	http.StatusConflict: ErrConflict, http.StatusRequestEntityTooLarge: ErrTooLarge, http.StatusTooManyRequests: ErrUnavailable,
+	http.StatusNotImplemented: ErrUnsupported,
+}
+
+var reasonErrors = map[string]error{
+	fault.OutcomeUnknown: ErrOutcomeUnknown, fault.MigrationRequired: ErrUnsupported, fault.InvalidName: ErrInvalid, fault.TenantLimit: ErrForbidden,
+	"duplicate": ErrDuplicate, "ack_rejected": ErrLeaseLost, "kv_precondition": ErrPrecondition,
+}
+
+func reasonIs(reason string, target error) bool {
+	return reasonErrors[reason] == target || target == ErrUnavailable && fault.Retryable(reason)
+}
+
+// Is implements errors.Is.
+func (e *Error) Is(target error) bool {
+	switch {
+	case target == ErrOutcomeUnknown && e.Again:
+		return true
+	case e.Code == "no_such_route", strings.Contains(e.Message, " is not supported by this "): // how 0.2.0 refuses riders
+		return target == ErrUnsupported
+	case statusErrors[e.Status] != nil:
+		return target == statusErrors[e.Status]
+	}
+	return e.Status >= http.StatusInternalServerError && reasonIs(e.Reason, target)
+}
+
+// Is implements errors.Is.
+func (e *UnreachableError) Is(target error) bool {
+	if target == ErrUnavailable {
+		return slices.ContainsFunc(e.Tried, func(a Attempt) bool { return !errors.As(a.Err, new(*Error)) })
+	}
+	return target == ErrOutcomeUnknown && e.sent
+}
+
+// Is implements errors.Is.
+func (e *LostAnswerError) Is(target error) bool {
+	return target == ErrOutcomeUnknown || target == ErrUnavailable
+}
+
+// Is implements errors.Is.
+func (e *NotStoredError) Is(target error) bool { return reasonIs(e.Cause.Reason, target) }
+
+// Is implements errors.Is.
+func (e *InvalidPayloadError) Is(target error) bool { return target == ErrInvalid }
+
+// Is implements errors.Is.
+func (e *RollbackError) Is(target error) bool {
+	if e.Reason != "db_error" {
+		return reasonErrors[e.Reason] == target
+	}
+	return reasonIs(cmp.Or(e.Cause, fault.OutcomeUnknown), target) // 0.2.0 does not classify
+}

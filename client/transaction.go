@@ -1,0 +1,131 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+)
+
+// Transaction holds operations that commit together or not at all. Its pushes are never spooled.
+type Transaction struct {
+	Push []Item
+	// Ack acknowledges messages for Group, which is empty for queue mode.
+	Ack   []Ack
+	Group string
+	// KV and Timers take up to 64 operations each, and need brokers of release 0.3.0 or later.
+	KV     []KVOp
+	Timers []TimerOp
+}
+
+// TransactionResult holds the results at the indexes of their operations.
+type TransactionResult struct {
+	// Push has no offsets. An item that repeats the transaction ID of an earlier one is a Duplicate.
+	Push   []PushResult
+	Ack    []AckResult
+	KV     []KVResult
+	Timers []TimerResult
+}
+
+// Transact commits a transaction. A rollback is a *RollbackError, which matches ErrDuplicate, ErrLeaseLost or ErrPrecondition. The request is
+// not retried once it may have been applied: the error is then ErrOutcomeUnknown.
+func (c *Client) Transact(ctx context.Context, t Transaction) (TransactionResult, error) {
+	body, err := t.encode()
+	if err != nil {
+		return TransactionResult{}, err
+	}
+	k := call{method: http.MethodPost, path: "/api/v1/transaction", body: body, once: true, alive: hurry}
+	if len(t.Push) > 0 {
+		k.key = t.Push[0].Queue + "\x00" + t.Push[0].Partition
+	} else if len(t.Ack) > 0 {
+		k.first = t.Ack[0].base
+	}
+	var response struct {
+		RollbackError
+		Success bool
+		Results []operationResult
+	}
+	switch _, err := c.doJSON(ctx, k, &response); {
+	case err != nil:
+		return TransactionResult{}, err
+	case !response.Success:
+		return TransactionResult{}, &response.RollbackError
+	case len(response.Results) != len(t.Push)+len(t.Ack)+len(t.KV)+len(t.Timers):
+		return TransactionResult{}, fmt.Errorf("transaction returned an unexpected number of results: %d", len(response.Results))
+	}
+	return splitResults(response.Results), nil
+}
+
+// encode leaves the payload bytes unchanged, which encoding/json would not.
+func (t *Transaction) encode() ([]byte, error) {
+	type ackOperation struct {
+		Type string `json:"type"`
+		Ack
+		Group string `json:"consumerGroup,omitempty"`
+	}
+	pushes, err := appendPush(nil, t.Push)
+	if err != nil {
+		return nil, err
+	}
+	body := append([]byte(`{"operations":[{"type":"push",`), pushes[1:]...)
+	for _, ack := range t.Ack {
+		ack.Status = cmp.Or(ack.Status, Completed)
+		encoded, _ := json.Marshal(ackOperation{"ack", ack, t.Group}) // only strings and numbers
+		body = append(append(body, ','), encoded...)
+	}
+	riders, err := json.Marshal(struct {
+		KV     []KVOp    `json:"kv"`
+		Timers []TimerOp `json:"timers"`
+	}{t.KV, t.Timers})
+	if err != nil {
+		return nil, fmt.Errorf("encode transaction: %w", err)
+	}
+	return append(append(body, "],"...), riders[1:]...), nil
+}
+
+// operationResult is the union of all result types.
+type operationResult struct {
+	KVResult
+	TimerResult
+	Type, QueueName string
+	ID              string `json:"transactionId"`
+	Duplicate, DLQ  bool
+}
+
+func splitResults(results []operationResult) (split TransactionResult) {
+	for _, r := range results {
+		switch r.Type {
+		case "push":
+			pushed := PushResult{Index: len(split.Push), MessageID: r.MessageID, TransactionID: r.ID, Queue: r.QueueName, Status: Queued}
+			if r.Duplicate {
+				pushed.Status = Duplicate
+			}
+			split.Push = append(split.Push, pushed)
+		case "ack":
+			split.Ack = append(split.Ack, AckResult{Index: len(split.Ack), TransactionID: r.ID, Success: true, DLQ: r.DLQ})
+		case "kv":
+			split.KV = append(split.KV, r.KVResult)
+		case "timer":
+			split.Timers = append(split.Timers, r.TimerResult)
+		}
+	}
+	return split
+}
+
+// RollbackError reports a transaction or key-value request that did not commit, or whose outcome the broker does not know.
+type RollbackError struct {
+	// Reason is duplicate, ack_rejected, kv_precondition or db_error. Cause classifies db_error; package fault lists the values.
+	Reason  string `json:"reason"`
+	Cause   string `json:"cause"`
+	Message string `json:"error"`
+	// The remaining fields describe a kv_precondition. In a transaction, FailedIndex counts pushes and acks first.
+	FailedIndex int             `json:"failedIndex"`
+	KVReason    string          `json:"kvReason"`
+	Version     int64           `json:"version"`
+	Value       json.RawMessage `json:"value"`
+}
+
+func (e *RollbackError) Error() string {
+	return cmp.Or(e.Message, fmt.Sprintf("required operation %d was not applied (%s); nothing was changed", e.FailedIndex, e.KVReason))
+}

@@ -1,0 +1,2 @@
+-- Count. Locks nothing.
+select count(*) from waggle.schedule where tenant = $1

@@ -1,0 +1,2 @@
+-- Delete. Locks the schedule.
+delete from waggle.schedule where tenant = $1 and name = $2

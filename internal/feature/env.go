@@ -1,0 +1,37 @@
+package feature
+
+import (
+	"context"
+
+	"github.com/google/uuid"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"waggle/broker"
+	"waggle/broker/seal"
+	"waggle/internal/switches"
+	"waggle/pg"
+)
+
+// Step is the migration that creates the tables of these features.
+const Step = 13
+
+// Env holds the parts of a broker that features use.
+type Env struct {
+	DB     *pg.DB
+	Broker *broker.Broker
+	// Keys is nil without encryption.
+	Keys       *seal.Keyring
+	Switches   switches.Board
+	Logger     *zap.Logger
+	Registerer prometheus.Registerer
+	// Tenants lists the tenants that may use the features. Empty means all.
+	Tenants []uuid.UUID
+	// Rate limits each feature's operations per second and tenant on this broker.
+	Rate int
+}
+
+// Transact runs a transaction with the broker's lock timeouts and retries. run may be called several times.
+func (e Env) Transact(ctx context.Context, run func(context.Context, *pg.BundleTx) error) error {
+	return e.Broker.Append(ctx, broker.AppendRequest{Claim: run})
+}

@@ -1,0 +1,105 @@
+// Package relay moves rows of a table into queues exactly once: the transaction that appends the messages also removes the rows. A row
+// that cannot be stored is singled out, so that it holds up no other.
+package relay
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"waggle/broker"
+	"waggle/fault"
+	"waggle/pg"
+)
+
+// Row is a table row of type T and its message.
+type Row[T any] struct {
+	Source  T
+	Message broker.Accepted
+}
+
+// Mover moves rows of type T.
+type Mover[T any] struct {
+	Broker         *broker.Broker
+	KeepDuplicates bool
+	// Take removes the rows without waiting for locks, and returns the indexes of those that it removed. The others are left out.
+	Take func(context.Context, pg.Tx, []Row[T]) ([]int, error)
+	// Moved is called after each commit.
+	Moved func([]Row[T])
+	// Failed is called for rows that were not stored because of their content or their partition.
+	Failed func([]Row[T], fault.Cause)
+}
+
+var errNotTaken = errors.New("rows changed concurrently")
+
+// Move keeps the order of each partition's rows. It returns an error if the database fails as a whole.
+func (m *Mover[T]) Move(ctx context.Context, rows []Row[T]) error {
+	if len(rows) == 0 || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	taken, err := m.commit(ctx, rows)
+	if err == nil {
+		m.Moved(rows)
+		return nil
+	}
+	if errors.Is(err, errNotTaken) {
+		slices.Sort(taken)
+		for i, at := range taken {
+			rows[i] = rows[at]
+		}
+		return m.Move(ctx, rows[:len(taken)])
+	}
+	cause := broker.CauseOf(err)
+	ofContent := cause.Reason == fault.DatabaseError || cause.Reason == fault.Internal
+	if !ofContent && cause.Reason != fault.Contention && fault.Retryable(cause.Reason) {
+		return err
+	}
+	half := splitByPartition(rows)
+	if half == 0 && ofContent {
+		half = len(rows) / 2
+	}
+	if half == 0 {
+		m.Failed(rows, cause)
+		return nil
+	}
+	if err := m.Move(ctx, rows[:half]); err != nil {
+		return err
+	}
+	return m.Move(ctx, rows[half:])
+}
+
+func (m *Mover[T]) commit(ctx context.Context, rows []Row[T]) (taken []int, err error) {
+	messages := make([]broker.Accepted, len(rows))
+	for i := range rows {
+		messages[i] = rows[i].Message
+	}
+	err = m.Broker.Append(ctx, broker.AppendRequest{
+		Messages: messages, KeepDuplicates: m.KeepDuplicates, NoWait: true,
+		Claim: func(ctx context.Context, tx *pg.BundleTx) (err error) {
+			if taken, err = m.Take(ctx, tx.Tx(), rows); err == nil && len(taken) < len(rows) {
+				return errNotTaken
+			}
+			return err
+		},
+	})
+	return taken, err
+}
+
+// splitByPartition sorts the rows by partition and returns the middle boundary, or 0 if there is only one partition. The keyed
+// rows of a queue count as one.
+func splitByPartition[T any](rows []Row[T]) int {
+	compare := func(x, y Row[T]) int {
+		a, b := &x.Message, &y.Message
+		return cmp.Or(bytes.Compare(a.Tenant[:], b.Tenant[:]), cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Partition, b.Partition))
+	}
+	slices.SortStableFunc(rows, compare)
+	starts := []int{0}
+	for i := 1; i < len(rows); i++ {
+		if compare(rows[i-1], rows[i]) != 0 {
+			starts = append(starts, i)
+		}
+	}
+	return starts[len(starts)/2]
+}

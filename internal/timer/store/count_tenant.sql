@@ -1,0 +1,2 @@
+-- CountTenant. Locks nothing.
+select count(*) from waggle.timer where tenant = $1

@@ -1,0 +1,76 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	"github.com/google/uuid"
+
+	"waggle/internal/cron"
+	"waggle/internal/feature"
+	"waggle/internal/kv"
+	"waggle/internal/timer"
+	"waggle/mesh"
+)
+
+// FeatureLimits bound each tenant's use of the key-value store, timers and schedules. A zero field selects its default.
+type FeatureLimits struct {
+	// KVKeys and Timers default to 10 million, and Schedules to 10,000.
+	KVKeys, Timers, Schedules int64
+	// Rate is in operations per second, for each feature and broker. The default is 200,000.
+	Rate int
+	// Tenants lists the tenants that may use the features. Empty means all.
+	Tenants []uuid.UUID
+}
+
+func (l *FeatureLimits) check(refuse func(flag string, value any, cause string)) {
+	for flag, value := range map[string]int64{"max-kv-keys": l.KVKeys, "max-timers": l.Timers, "max-schedules": l.Schedules, "feature-rate": int64(l.Rate)} {
+		if value < 0 {
+			refuse(flag, value, "must not be negative")
+		}
+	}
+}
+
+// features are the services that are built on the broker and have tables of their own.
+type features struct {
+	kv        *kv.Service
+	timers    *timer.Service
+	schedules *cron.Service
+	// loops are woken by an invalidation of their name under the nil tenant, which earlier releases take for an unknown queue.
+	loops   map[string]*feature.Loop
+	running sync.WaitGroup
+}
+
+func (n *Node) startFeatures() {
+	limits := n.config.Features
+	env := feature.Env{
+		DB: n.db, Broker: n.broker, Keys: n.keys, Switches: (*maintenance)(n), Logger: n.logger, Registerer: n.registry,
+		Tenants: limits.Tenants, Rate: cmp.Or(limits.Rate, 200_000),
+	}
+	f := &features{kv: kv.New(env, cmp.Or(limits.KVKeys, 10_000_000)), timers: timer.New(env, cmp.Or(limits.Timers, 10_000_000))}
+	f.schedules = cron.New(env, f.timers, cmp.Or(limits.Schedules, 10_000))
+	f.loops = map[string]*feature.Loop{"waggle:timers": f.timers.Loop, "waggle:schedules": f.schedules.Loop}
+	for name, loop := range f.loops {
+		if n.mesh != nil {
+			loop.Announce = func() {
+				n.mesh.SendInvalidation(mesh.Invalidation{TenantKnown: true, Queue: name, OptionsChanged: true})
+			}
+		}
+	}
+	n.features.Store(f)
+	n.parts.undo("features", func(context.Context) error { f.running.Wait(); return nil })
+}
+
+// wake handles an invalidation frame. f is nil during startup.
+func (f *features) wake(item *mesh.Invalidation) {
+	if f != nil && item.Tenant == uuid.Nil && f.loops[item.Queue] != nil {
+		f.loops[item.Queue].Wake()
+	}
+}
+
+// lead starts the leader's loops. They need no fencing, so only shutdown waits for them to end.
+func (f *features) lead(ctx context.Context) {
+	f.running.Go(func() { f.timers.Run(ctx) })
+	f.running.Go(func() { f.schedules.Run(ctx) })
+}

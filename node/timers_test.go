@@ -1,0 +1,204 @@
+package node_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"waggle/client"
+	"waggle/internal/longtest"
+	"waggle/pg"
+	"waggle/pg/pgtest"
+)
+
+func scheduleTimers(t testing.TB, c *client.Client, queue string, n int, delay func(i int) time.Duration) (results []client.TimerResult) {
+	operations := make([]client.TimerOp, n)
+	for i := range operations {
+		operations[i] = client.TimerAfter(fmt.Sprint("t", i), delay(i), client.Item{Queue: queue, Partition: fmt.Sprint(i % 8), Payload: []byte(`"secret"`)})
+	}
+	for batch := range slices.Chunk(operations, 256) {
+		got, err := c.Timers(t.Context(), batch...)
+		require.NoError(t, err)
+		results = append(results, got...)
+	}
+	return results
+}
+
+func noDelay(int) time.Duration { return 0 }
+
+// firedMessages waits until the queue has no timers, and then consumes it.
+func firedMessages(t testing.TB, c *client.Client, queue string) (messages []client.Message) {
+	require.Eventually(t, func() bool {
+		page, err := c.ListTimers(t.Context(), queue, "", 1)
+		return err == nil && len(page.Rows) == 0
+	}, 2*time.Minute, 20*time.Millisecond)
+	for {
+		got, err := c.Pop(t.Context(), client.PopRequest{Queue: queue, Batch: 10000, Partitions: -1, AutoAck: true})
+		if require.NoError(t, err); got == nil {
+			return messages
+		}
+		messages = append(messages, got.Messages...)
+	}
+}
+
+func TestTimersAndTicksSurviveAKilledLeader(t *testing.T) { fireThroughFaults(t, false) }
+
+func TestTimersAndTicksSurviveAKilledAndAFrozenLeader(t *testing.T) {
+	longtest.Require(t)
+	fireThroughFaults(t, true)
+}
+
+func fireThroughFaults(t *testing.T, freeze bool) {
+	brokers := startCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 3)
+	c, spacing := newClient(t, brokers.urls()...), 400*time.Microsecond
+	if freeze {
+		spacing *= 6
+	}
+	// nextFirer waits for a broker to fire, and removes it from the candidates.
+	nextFirer := func() *member {
+		at := -1
+		require.Eventually(t, func() bool {
+			at = slices.IndexFunc(brokers, func(m *member) bool { return m.metric(t, `waggle_timer_events_total{event="fired"}`) > 2 })
+			return at >= 0
+		}, 2*time.Minute, 20*time.Millisecond)
+		defer func() { brokers = slices.Delete(brokers, at, at+1) }()
+		return brokers[at]
+	}
+	schedule, err := c.PutSchedule(t.Context(), client.Schedule{Name: "s", Cron: "@every 1s", Queue: "ticks", CatchUp: "all"})
+	require.NoError(t, err)
+	due := map[string]time.Time{}
+	for _, r := range scheduleTimers(t, c, "q", 10_000, func(i int) time.Duration { return time.Duration(i) * spacing }) {
+		due[r.MessageID] = r.DeliverAt
+	}
+	nextFirer().kill()
+	if frozen := nextFirer(); freeze {
+		frozen.signal(syscall.SIGSTOP)
+		defer frozen.signal(syscall.SIGCONT)
+		nextFirer()
+		frozen.signal(syscall.SIGCONT)
+	}
+	for _, m := range firedMessages(t, c, "q") {
+		require.NotZero(t, due[m.ID], "message %s fired twice or has another ID", m.ID)
+		require.False(t, m.CreatedAt.Before(due[m.ID]), "fired early")
+		delete(due, m.ID)
+	}
+	require.Zero(t, len(due), "timers lost")
+
+	_, err = c.DeleteSchedule(t.Context(), "s")
+	require.NoError(t, err)
+	var got, want []string
+	for i, m := range firedMessages(t, c, "ticks") {
+		got, want = append(got, m.TransactionID), append(want, "schedule:s:"+schedule.NextAt.Add(time.Duration(i)*time.Second).Format(time.RFC3339))
+	}
+	require.Greater(t, len(got), 2)
+	require.ElementsMatch(t, want, got)
+}
+
+func TestACancelThatRacesTheFiringHasOneOutcome(t *testing.T) {
+	t.Parallel()
+	c := newClient(t, startCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 1)[0].url)
+	cancels := make([][]client.TimerResult, 400)
+	var racing errgroup.Group
+	racing.SetLimit(8)
+	for i := range cancels {
+		racing.Go(func() (err error) {
+			if _, err = c.Timers(t.Context(), client.TimerAfter("", 5*time.Millisecond, client.Item{Queue: "q", TransactionID: fmt.Sprint(i)})); err == nil {
+				time.Sleep(time.Duration(i%15) * time.Millisecond)
+				cancels[i], err = c.Timers(t.Context(), client.TimerCancel("q", fmt.Sprint(i)))
+			}
+			return err
+		})
+	}
+	require.NoError(t, racing.Wait())
+	var fired, absent []string
+	for _, m := range firedMessages(t, c, "q") {
+		fired = append(fired, m.TransactionID)
+	}
+	for _, r := range cancels {
+		if !r[0].OK {
+			absent = append(absent, r[0].TimerKey)
+		}
+	}
+	t.Logf("%d of %d fired", len(fired), len(cancels))
+	require.ElementsMatch(t, absent, fired)
+}
+
+func TestFailingTimersAndBusyTenantsHoldUpNoOthers(t *testing.T) {
+	t.Parallel()
+	database := pgtest.New(t, pgtest.Finalized())
+	url := startCluster(t, database.URL, 1, "WAGGLE_MESH=off", "WAGGLE_MAX_QUEUES=2", "WAGGLE_TENANCY_HEADER=true", "WAGGLE_TRUSTED_PROXY=true",
+		"WAGGLE_ENCRYPTION_KEY="+strings.Repeat("0123456789abcdef", 4))[0].url
+	s, busy, quiet := shell{T: t, url: url}, newClient(t, url), newClientOf(t, client.Config{URLs: []string{url}, Tenant: uuid.NewString()})
+	_, err := busy.Push(t.Context(), []client.Item{{Queue: "q"}, {Queue: "locked", Partition: "0"}})
+	require.NoError(t, err)
+	s.run(0, "", "timer switch firing off")
+	scheduleTimers(t, busy, "over-limit", 1, noDelay)
+	scheduleTimers(t, busy, "locked", 1, noDelay)
+	scheduleTimers(t, busy, "q", 3000, noDelay)
+	scheduleTimers(t, quiet, "q", 1, noDelay)
+
+	conn, err := pg.Connect(t.Context(), database.URL, "test")
+	require.NoError(t, err)
+	defer conn.Close(t.Context())
+	var readable int
+	require.NoError(t, conn.QueryRow(t.Context(), `select count(*) from waggle.timer where position('secret' in content) > 0`).Scan(&readable))
+	require.Zero(t, readable)
+	database.Administer(t, `update waggle.timer set attempts = 4 where queue = 'over-limit'`)
+	_, err = conn.Exec(t.Context(), `begin; select from waggle.partition where name = '0' for update`)
+	require.NoError(t, err)
+
+	s.run(0, "", "timer switch firing on")
+	first := firedMessages(t, quiet, "q")[0]
+	require.Equal(t, `"secret"`, string(first.Data))
+	later := slices.DeleteFunc(firedMessages(t, busy, "q"), func(m client.Message) bool { return !m.CreatedAt.After(first.CreatedAt) })
+	require.Greater(t, len(later), 2000, "the quiet tenant is in the first batch")
+	require.NoError(t, conn.Close(t.Context()))
+	require.Len(t, firedMessages(t, busy, "locked"), 2)
+
+	require.Regexp(t, `t0 .* dead +WG0404`, s.run(0, "", "timer list over-limit"))
+	_, err = busy.DeleteQueue(t.Context(), "locked")
+	require.NoError(t, err)
+	s.run(0, "", "timer retry over-limit t0")
+	require.Len(t, firedMessages(t, busy, "over-limit"), 1)
+}
+
+func TestTimersFireWithoutTheMesh(t *testing.T) {
+	t.Parallel()
+	database := pgtest.New(t, pgtest.Finalized()).URL
+	startCluster(t, database, 1, "WAGGLE_MESH=off")
+	c := newClient(t, startCluster(t, database, 1, "WAGGLE_MESH=off", "WAGGLE_NEVER_LEAD=true", "WAGGLE_NAME=follower")[0].url)
+	scheduleTimers(t, c, "q", 1, noDelay)
+	require.Len(t, firedMessages(t, c, "q"), 1)
+}
+
+func TestTimerAndScheduleCommands(t *testing.T) {
+	s := newShell(t)
+	require.Contains(t, s.run(0, "[1]\n[2]\n", "push later --delay 7d --source a"), "stored 2")
+	require.Contains(t, s.run(0, "[1]\n[2]\n", "push later --delay 7d --source a"), "duplicates 2")
+	require.Contains(t, s.run(1, "1\n", "push later --delay 91d"), "90 days")
+	require.Contains(t, s.run(2, "1\n", "push later --at soon"), "not a time")
+	key := strings.Fields(strings.Split(s.run(0, "", "timer list later"), "\n")[1])[0]
+	require.Regexp(t, `pending.*\n\[\d\]`, s.run(0, "", "timer get later "+key))
+	s.run(0, "", "timer cancel later "+key)
+	require.Contains(t, s.run(1, "", "timer cancel later "+key), "has no timer")
+
+	s.run(0, "1\n2\n3\n", "push now --at "+time.Now().Format(time.RFC3339))
+	s.run(0, "", "schedule put s --cron @yearly --queue now --payload 4")
+	require.Contains(t, s.run(0, "", "schedule pause s"), "paused")
+	s.run(0, "", "schedule run s")
+	s.run(0, "", "schedule resume s")
+	require.Contains(t, s.run(0, "", "schedule list"), "-01-01T00:00:00Z")
+	s.run(0, "", "schedule delete s")
+	var payloads string
+	for _, m := range firedMessages(t, newClient(t, s.url), "now") {
+		payloads += string(m.Data)
+	}
+	require.Equal(t, "1234", payloads)
+}
