@@ -45,6 +45,10 @@ services:
       PGUSER: waggle
       PGDATABASE: waggle
       PGPASSWORD: ${POSTGRES_PASSWORD:-waggle}
+      FILE_BUFFER_DIR: /var/spool/waggle
+    # Shared, so that any broker replays the files of a replaced container.
+    volumes:
+      - spool:/var/spool/waggle
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
@@ -66,3 +70,4 @@ services:
 
 volumes:
   postgres:
+  spool:

@@ -68,9 +68,8 @@ func (s *Server) showSchema(x *exchange) {
 	x.show(http.StatusOK, status, nil)
 }
 
-// showExchange is GET /internal/api/shared-state/stats and /internal/api/inter-instance/stats. sequence_rejections and
-// eph_members are 0: frames carry numbers so that losses are noticed, none is refused for its number; and there are no
-// ephemeral queues.
+// showExchange is GET /internal/api/shared-state/stats and /internal/api/inter-instance/stats. sequence_rejections is 0:
+// sequence numbers detect lost frames, and never cause a rejection.
 func (s *Server) showExchange(x *exchange) {
 	stats := s.parts.Cluster.Exchange()
 	x.answer(http.StatusOK, func(dst []byte) []byte {
@@ -86,7 +85,8 @@ func (s *Server) showExchange(x *exchange) {
 		dst = appendStrings(dst, stats.Peers)
 		dst = appendCount(dst, `,"servers_alive":`, int64(stats.Alive))
 		dst = appendCount(dst, `,"servers_dead":`, int64(stats.Dead))
-		dst = appendCount(dst, `,"eph_members":0,"messages_sent":`, stats.Sent)
+		dst = appendCount(dst, `,"eph_members":`, s.ephemeralMembers())
+		dst = appendCount(dst, `,"messages_sent":`, stats.Sent)
 		dst = appendCount(dst, `,"messages_received":`, stats.Received)
 		dst = appendCount(dst, `,"messages_dropped":`, stats.Dropped)
 		dst = appendCount(dst, `,"signature_failures":`, stats.BadSignatures)

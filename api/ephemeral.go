@@ -1,3 +1,199 @@
 package api
 
-func (s *Server) ephemeralRoutes() []*route { return nil }
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"waggle/broker"
+	"waggle/internal/ephemeral"
+	"waggle/internal/feature"
+	"waggle/internal/switches"
+)
+
+const (
+	ephemeralFamily family = "ephemeral"
+
+	maxEphemeralName  = 512
+	maxEphemeralBatch = 10_000
+)
+
+// ephemeralRequest is a request whose queue has been validated.
+type ephemeralRequest struct {
+	*exchange
+	service *ephemeral.Service
+	ctx     context.Context
+	name    ephemeral.Name
+	body    []byte
+	fields  fieldReader
+	query   typed
+	// forwarded requests come from a peer and are served locally.
+	forwarded bool
+}
+
+func (s *Server) ephemeralRoutes() []*route {
+	at := func(method, path string, handle func(*ephemeralRequest) error) *route {
+		r := ephemeralFamily.route("/api/v1/ephemeral/"+path, featureMethods{method: func(x *exchange, body []byte) error {
+			e := &ephemeralRequest{exchange: x, service: s.parts.Ephemeral, ctx: x.r.Context(), body: body, forwarded: x.r.Header.Get(ForwardedHeader) != ""}
+			if e.read(path != "queues"); e.invalid() != nil {
+				return e.invalid()
+			}
+			if err := e.service.Admit(x.tenant); err != nil {
+				return err
+			}
+			return handle(e)
+		}})
+		delete(r.methods, http.MethodHead) // it would lose popped messages, and cannot be forwarded
+		return r
+	}
+	system := ephemeralFamily.route("/api/v1/system/ephemeral", featureMethods{http.MethodGet: s.showEphemeral, http.MethodPost: s.switchEphemeral})
+	system.scoped = false
+	return []*route{
+		at(http.MethodPost, "push", (*ephemeralRequest).push), at(http.MethodGet, "pop", (*ephemeralRequest).pop), at(http.MethodPost, "ack", (*ephemeralRequest).ack),
+		at(http.MethodPost, "configure", (*ephemeralRequest).configure), at(http.MethodPost, "reset", (*ephemeralRequest).reset),
+		at(http.MethodDelete, "queue/:queue", (*ephemeralRequest).delete), at(http.MethodGet, "queues", (*ephemeralRequest).list),
+		at(http.MethodGet, "queues/:queue/depth", (*ephemeralRequest).depth), system,
+	}
+}
+
+func (e *ephemeralRequest) read(needsQueue bool) {
+	e.fields.object, _ = objectOf(e.body)
+	e.query.query = parseQuery(e.r.URL.RawQuery)
+	if e.name = (ephemeral.Name{Tenant: e.tenant, Queue: e.parameter("queue")}); len(e.names) > 0 {
+		e.name.Queue = e.checked("queue", e.names[0])
+	}
+	if needsQueue && e.name.Queue == "" {
+		e.fields.note(errors.New("queue is required"))
+	}
+}
+
+// parameter reads a name from the body of a POST, and otherwise from the query string.
+func (e *ephemeralRequest) parameter(field string) string {
+	if e.r.Method == http.MethodPost {
+		return e.checked(field, e.fields.text(field, ""))
+	}
+	return e.checked(field, e.query.text(field))
+}
+
+func (e *ephemeralRequest) checked(field, name string) string {
+	if len(name) > maxEphemeralName || checkName(field, name) != nil {
+		e.fields.note(fmt.Errorf("%s must be at most %d bytes of UTF-8 without control characters", field, maxEphemeralName))
+	}
+	return name
+}
+
+func (e *ephemeralRequest) invalid() error {
+	return ephemeralFamily.invalid("bad_request", cmp.Or(e.fields.err, e.query.err))
+}
+
+func (e *ephemeralRequest) respond(status int, value any) error {
+	e.show(status, value, nil)
+	return nil
+}
+
+// storageError reports a failure to read or write a declaration.
+func storageError(code string, err error) error {
+	if errors.As(err, new(*feature.Error)) {
+		return err
+	}
+	return feature.Refuse(http.StatusInternalServerError, code, "%v; retry the request", broker.CauseOf(err))
+}
+
+func (e *ephemeralRequest) configure() error {
+	type response struct {
+		Queue   string            `json:"queue"`
+		Options ephemeral.Options `json:"options"`
+	}
+	options, err := ephemeral.ParseOptions(e.fields.object["options"])
+	if e.fields.note(err); err != nil {
+		return e.invalid()
+	}
+	if !e.forwarded {
+		err = e.service.Declare(e.ctx, e.name, options)
+	}
+	if err = cmp.Or(err, e.service.Reload(e.ctx)); err != nil {
+		return storageError("ephemeral_configure_failed", err)
+	}
+	_ = askPeers(e, func(response) {}) // a peer that misses this reloads by itself
+	return e.respond(http.StatusCreated, response{e.name.Queue, options})
+}
+
+func (e *ephemeralRequest) reset() error {
+	type response struct {
+		Queue   string `json:"queue"`
+		Dropped int64  `json:"dropped"`
+	}
+	dropped, _ := e.service.Reset(e.name, false)
+	if err := askPeers(e, func(peer response) { dropped += peer.Dropped }); err != nil {
+		return err
+	}
+	return e.respond(http.StatusOK, response{e.name.Queue, dropped})
+}
+
+func (e *ephemeralRequest) delete() (err error) {
+	type response struct {
+		Queue    string `json:"queue"`
+		Deleted  bool   `json:"deleted"`
+		Declared bool   `json:"declared"`
+	}
+	var declared bool
+	if !e.forwarded {
+		declared, err = e.service.Undeclare(e.ctx, e.name)
+	}
+	if err = cmp.Or(err, e.service.Reload(e.ctx)); err != nil {
+		return storageError("ephemeral_delete_failed", err)
+	}
+	_, existed := e.service.Reset(e.name, true)
+	if err := askPeers(e, func(peer response) { existed = existed || peer.Deleted }); err != nil {
+		return err
+	}
+	return e.respond(http.StatusOK, response{e.name.Queue, existed || declared, declared})
+}
+
+func (e *ephemeralRequest) list() error {
+	listing := e.service.List(e.tenant)
+	if err := askPeers(e, func(peer ephemeral.Listing) { listing.Add(peer.Queues...) }); err != nil {
+		return err
+	}
+	return e.respond(http.StatusOK, listing)
+}
+
+func (e *ephemeralRequest) depth() error {
+	depth := e.service.Depth(e.name, e.parameter("group"))
+	if err := cmp.Or(e.invalid(), askPeers(e, depth.Add)); err != nil {
+		return err
+	}
+	if depth.Tier == "" && !e.forwarded {
+		return feature.Refuse(http.StatusNotFound, "ephemeral_queue_not_found", "there is no such ephemeral queue; see `waggle ephemeral list`")
+	}
+	return e.respond(http.StatusOK, depth)
+}
+
+func (s *Server) showEphemeral(x *exchange, _ []byte) error {
+	x.marshal(s.parts.Ephemeral.Status(), nil)
+	return nil
+}
+
+func (s *Server) switchEphemeral(x *exchange, body []byte) (err error) {
+	switch fields, _ := objectOf(body); string(fields["enabled"]) {
+	case "true":
+		err = s.parts.Switches.Change(x.r.Context(), 0, switches.EphemeralDisabled)
+	case "false":
+		err = s.parts.Switches.Change(x.r.Context(), switches.EphemeralDisabled, 0)
+	default:
+		err = ephemeralFamily.invalidf("bad_request", "enabled (boolean) is required")
+	}
+	if err != nil {
+		return err
+	}
+	return s.showEphemeral(x, nil)
+}
+
+func (s *Server) ephemeralMembers() int64 {
+	if s.parts.Ephemeral == nil {
+		return 0
+	}
+	return int64(len(s.parts.Ephemeral.Cluster.Members()))
+}

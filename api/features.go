@@ -87,6 +87,10 @@ func (f family) fail(x *exchange, err error) {
 		}
 	}
 	x.suggestRetry(refusal.Status)
+	if f == ephemeralFamily {
+		x.fail(refusal.Status, refusal.Detail, refusal.Code)
+		return
+	}
 	x.show(refusal.Status, refusal, nil)
 }
 

@@ -204,3 +204,26 @@ func TestFeaturesStartWithFinalize(t *testing.T) {
 	s.expect(`POST timers [`+timerOperation("k", `,"delayMs":0`)+`]`, `200 `)
 	s.expect(`GET pop/queue/q?wait=true`, `200 …"data":1`)
 }
+
+func TestEphemeralRoutes(t *testing.T) {
+	s := newFeatureServer(t, node.FeatureLimits{})
+	s.expect(`GET ephemeral/queues/q/depth`, `404 …"code":"ephemeral_queue_not_found"`)
+	s.expect(`POST ephemeral/configure {"queue":"q","options":{"maxLength":1}}`, `201 …"maxLength":1,"policy":"reject"`)
+	s.expect(`POST ephemeral/push {"queue":"q","messages":[{"payload":null}]}`, `201 {"pushed":1}`)
+	s.expect(`POST ephemeral/push {"queue":"q","messages":[{"payload":2}]}`, `429 …"code":"queue_full"`)
+	s.expect(`GET ephemeral/pop?queue=q`, `200 …"partition":"Default","attempts":1,"payload":null`)
+	s.expect(`GET ephemeral/pop?queue=q&wait=true&timeout=10`, `200 {"queue":"q","messages":[]}`)
+	s.expect(`POST ephemeral/ack {"queue":"q","acks":[{"id":"x"},{"id":"x:0:Default"}]}`, `200 …"unknown"…"stale"`)
+	s.expect(`GET ephemeral/queues/q/depth`, `200 …"pending":1`)
+	s.expect(`GET ephemeral/queues`, `200 …"tier":"declared","depth":1`)
+	s.expect(`POST ephemeral/reset {"queue":"q"}`, `200 …"dropped":1`)
+	s.expect(`DELETE ephemeral/queue/q`, `200 …"deleted":true,"declared":true`)
+	for _, request := range []string{
+		`POST ephemeral/push {`, `POST ephemeral/push {"queue":"q","messages":[1]}`, `GET ephemeral/pop`, `GET ephemeral/pop?queue=%00`, `GET ephemeral/pop?queue=q&batch=x`,
+		`POST ephemeral/ack {"queue":"q","acks":[{"id":"x","status":"dlq"}]}`, `POST ephemeral/configure {"queue":"q","options":{"x":1}}`, `POST system/ephemeral {}`,
+	} {
+		s.expect(request, `400 …"code":"ephemeral_bad_request"`)
+	}
+	s.expect(`POST system/ephemeral {"enabled":false}`, `200 {"ephemeralEnabled":false`)
+	s.expect(`GET ephemeral/pop?queue=q`, `503 …ephemeral_disabled`)
+}

@@ -115,7 +115,7 @@ func appendSeek(dst []byte, x *exchange, request *broker.SeekRequest, cursors in
 	dst = append(dst, `,"seekToEnd":`...)
 	dst = strconv.AppendBool(dst, request.ToEnd)
 	dst = append(dst, `,"targetTimestamp":`...)
-	if request.ToEnd {
+	if request.ToEnd || request.Offset != nil {
 		dst = append(dst, "null"...)
 	} else {
 		dst = jsonwire.AppendMillis(dst, request.At)
@@ -135,7 +135,7 @@ func readSeek(data []byte, emptyMeansEnd bool) (request broker.SeekRequest, err 
 	}
 	var scanner jsonwire.Scanner
 	scanner.Reset(data)
-	timestamp, said := "", false
+	timestamp, said, badOffset := "", false, false
 	scanner.BeginObject()
 	for key, ok := scanner.NextKey(); ok; key, ok = scanner.NextKey() {
 		switch string(key) {
@@ -146,6 +146,11 @@ func readSeek(data []byte, emptyMeansEnd bool) (request broker.SeekRequest, err 
 				request.ToEnd = raw == "true"
 			default:
 				scanner.Fail(errors.New("toEnd must be true or false"))
+			}
+		case "offset":
+			offset, err := strconv.ParseInt(string(scanner.Raw()), 10, 64)
+			if request.Offset = &offset; err != nil || offset < 0 || !emptyMeansEnd {
+				request.Offset, badOffset = nil, true
 			}
 		case "timestamp":
 			said = true
@@ -159,8 +164,13 @@ func readSeek(data []byte, emptyMeansEnd bool) (request broker.SeekRequest, err 
 	case err != nil:
 		return request, badBody(err)
 	case request.ToEnd:
+		request.Offset = nil
 	case timestamp != "":
+		request.Offset = nil
 		request.At, err = readTimestamp("timestamp", timestamp)
+	case request.Offset != nil:
+	case badOffset:
+		err = errors.New("offset must be an integer of 0 or more, in a seek of one partition")
 	case emptyMeansEnd && !said:
 		request.ToEnd = true
 	default:

@@ -74,6 +74,8 @@ var budget = []rowSpec{
 		name: "push100", work: "batch 100, 16 connections, 16 partitions",
 		side: sidePush100, yardstick: sideBlobs, against: "16 connections inserting prebuilt blobs of 100 messages, one commit each", budget: 0.6,
 	},
+	{name: "spool100", work: "push100 into the spool", side: sideSpool, yardstick: sidePush100, against: "push100", budget: 0.7},
+	{name: "replay100", work: "replay of what spool100 wrote", side: sideReplay, yardstick: sidePush100, against: "push100", budget: 0.7},
 	{
 		name: "drain100", work: "pop and ack of stored, uncached records, 16 consumers, batch 100",
 		side: sideDrain100, yardstick: sidePush100, against: "push100", budget: 0.8,
@@ -172,6 +174,7 @@ var Workloads = map[string][]string{
 	"held":     {"held"},
 	"standing": {"idle", "memory"},
 	// Not of the budget that brokers are compared by.
+	"spool":       {"spool100", "replay100"},
 	"pipeline":    {"pipeline"},
 	"fan-out":     {"fan-out"},
 	"mixed":       {"mixed"},

@@ -145,6 +145,9 @@ func checkPushed(status int, body []byte, batch int, repeated bool) error {
 		return fmt.Errorf("push: status %d: %.200s", status, body)
 	}
 	n := bytes.Count(body, queuedMark)
+	if n < batch {
+		n += bytes.Count(body, []byte(`"buffered"`))
+	}
 	if repeated {
 		n += bytes.Count(body, duplicateMark)
 	}

@@ -20,6 +20,8 @@ func (r *runner) side(ctx context.Context, side string) (*sample, error) {
 		return r.pushSide(ctx, side, connections1, 1, partitionsWide, r.targets[:1])
 	case sidePush100:
 		return r.pushSide(ctx, side, connections100, batch100, partitions, r.targets[:1])
+	case sideSpool, sideReplay:
+		return r.spoolSide(ctx, side)
 	case sideCluster:
 		return r.pushSide(ctx, side, connections100, batch100, partitions, r.targets)
 	case sideBlobs:

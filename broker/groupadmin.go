@@ -21,6 +21,8 @@ type SeekRequest struct {
 	// ToEnd means behind everything there is, else before the first segment that is not older than At.
 	ToEnd bool
 	At    time.Time
+	// Offset, if set, is the next message to deliver, and replaces ToEnd and At. It is limited to the end of the partition.
+	Offset *int64
 }
 
 // ErrNoPartitions says that there is nothing whose cursors could be moved: no such queue, or no such partition.
@@ -45,7 +47,7 @@ func (b *Broker) Seek(ctx context.Context, req SeekRequest) (cursors int, err er
 		return 0, err
 	}
 	moved, err := b.db.SeekGroup(ctx, pg.Seek{
-		Queue: pg.QueueName{Tenant: req.Tenant, Name: req.Queue}, Group: req.Group, Partition: req.Partition, ToEnd: req.ToEnd, At: req.At,
+		Queue: pg.QueueName{Tenant: req.Tenant, Name: req.Queue}, Group: req.Group, Partition: req.Partition, ToEnd: req.ToEnd, At: req.At, Offset: req.Offset,
 	}, pg.SeekPageSize)
 	if moved.Cursors > 0 { // some may have been moved before a failure
 		b.cursorsMoved(req.Tenant, req.Queue, req.Group, moved, false)

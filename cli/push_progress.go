@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"strings"
 	"sync"
 	"time"
 )
@@ -56,5 +57,17 @@ func (p *progress) finish() {
 func (p *progress) clear() {
 	if p.drawn {
 		_, _ = io.WriteString(p.w, "\r\x1b[K")
+	}
+}
+
+// show draws a bar for work that is counted by the caller.
+func (p *progress) show(label string, done, total int64) {
+	const width = 30
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.drawn && total > 0 && time.Since(p.lastWritten) >= progressEvery {
+		p.lastWritten = time.Now()
+		p.clear()
+		_, _ = fmt.Fprintf(p.w, "%.24s [%-*s] %d/%d", escapeValue(label), width, strings.Repeat("=", int(width*done/total)), done, total)
 	}
 }

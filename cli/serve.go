@@ -84,10 +84,9 @@ type ServeCmd struct {
 	MaxKVKeys      int64    `name:"max-kv-keys" default:"10000000" help:"Maximum number of key-value pairs per tenant."`
 	MaxTimers      int64    `default:"10000000" help:"Maximum number of timers per tenant."`
 	MaxSchedules   int64    `default:"10000" help:"Maximum number of schedules per tenant."`
-	FeatureRate    int      `default:"200000" help:"Maximum key-value, timer or schedule operations per second, for each tenant on this broker."`
-	FeatureTenants []string `sep:"," help:"Tenants that may use the key-value store, timers and schedules. Default: all."`
-
-	Ephemeral ephemeralFlags `embed:"" prefix:"ephemeral-"`
+	FeatureRate    int      `default:"200000" help:"Maximum key-value, timer, schedule or ephemeral operations per second, for each tenant on this broker."`
+	FeatureTenants []string `sep:"," help:"Tenants that may use the key-value store, timers, schedules and ephemeral queues. Default: all."`
+	EphemeralBytes int64    `default:"268435456" help:"Memory limit for the ephemeral queues on this broker, in bytes."`
 
 	JWT                JWTFlags `embed:"" prefix:"jwt-"`
 	EncryptionKey      string   `env:"QUEEN_ENCRYPTION_KEY" secret:"" help:"Key for queues with encryptionEnabled: 32 bytes, hex or base64."`
@@ -243,8 +242,7 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 	config.SafeFloor = duration("fetch-safe-floor", c.FetchSafeFloor)
 	config.SubscriptionMode, config.PopAutopilot = c.SubscriptionMode, c.PopAutopilot
 	config.SpoolDir, config.SpoolBytes = c.SpoolDir, c.SpoolBytes
-	config.Ephemeral = c.Ephemeral.config()
-	config.Features = node.FeatureLimits{KVKeys: c.MaxKVKeys, Timers: c.MaxTimers, Schedules: c.MaxSchedules, Rate: c.FeatureRate}
+	config.Features = node.FeatureLimits{KVKeys: c.MaxKVKeys, Timers: c.MaxTimers, Schedules: c.MaxSchedules, Rate: c.FeatureRate, EphemeralBytes: c.EphemeralBytes}
 	for _, text := range c.FeatureTenants {
 		tenant, err := uuid.Parse(strings.TrimSpace(text))
 		if config.Features.Tenants = append(config.Features.Tenants, tenant); err != nil {

@@ -49,18 +49,10 @@ func (c *spoolStatusCmd) report(ctx context.Context, s *Session, request spoolRe
 		return err
 	}
 	defer cl.Close()
-	cluster, err := cl.Cluster(ctx)
+	spools, err := askSpools(ctx, cl, request)
 	if err != nil {
-		return fmt.Errorf("list brokers: %w", err)
+		return err
 	}
-	members := slices.DeleteFunc(cluster.Members, func(m client.Member) bool { return m.State == "left" || m.State == "dead" })
-	slices.SortFunc(members, func(a, b client.Member) int { return strings.Compare(a.Name, b.Name) })
-	spools := make([]brokerSpool, len(members))
-	var asking sync.WaitGroup
-	for i, m := range members {
-		asking.Go(func() { spools[i] = askSpool(ctx, cl, m, len(members) == 1, request) })
-	}
-	asking.Wait()
 	if err := c.print(s.Stdout, spools, func(w io.Writer) { writeSpools(w, spools) }); err != nil {
 		return err
 	}
@@ -73,6 +65,22 @@ func (c *spoolStatusCmd) report(ctx context.Context, s *Session, request spoolRe
 		}
 	}
 	return errors.Join(errs...)
+}
+
+func askSpools(ctx context.Context, cl *client.Client, request spoolRequest) ([]brokerSpool, error) {
+	cluster, err := cl.Cluster(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list brokers: %w", err)
+	}
+	members := slices.DeleteFunc(cluster.Members, func(m client.Member) bool { return m.State == "left" || m.State == "dead" || m.HTTP == "" })
+	slices.SortFunc(members, func(a, b client.Member) int { return strings.Compare(a.Name, b.Name) })
+	spools := make([]brokerSpool, len(members))
+	var asking sync.WaitGroup
+	for i, m := range members {
+		asking.Go(func() { spools[i] = askSpool(ctx, cl, m, len(members) == 1, request) })
+	}
+	asking.Wait()
+	return spools, nil
 }
 
 // askSpool uses the broker's own address, unless it is the only broker and so the one behind the given URL.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -279,8 +280,9 @@ const noDatabase = "pool"
 func neverHappened(err error) bool {
 	var refused *Error
 	if errors.As(err, &refused) {
-		if refused.Status == http.StatusServiceUnavailable && (strings.HasSuffix(refused.Message, "_unavailable") || strings.HasSuffix(refused.Message, "_disabled")) {
-			return refused.Detail != "" // a proxy's error has none
+		switch cmp.Or(refused.Code, refused.Message) {
+		case "kv_unavailable", "kv_disabled", "timers_unavailable", "timers_disabled", "schedules_unavailable", "ephemeral_unavailable", "ephemeral_disabled", "owner_moved":
+			return true
 		}
 		if refused.Reason == fault.SpoolFull || refused.Reason == fault.SpoolError {
 			return true

@@ -102,6 +102,8 @@ type SeekRequest struct {
 	Queue     string
 	Partition string
 	To        *time.Time
+	// Offset, if set, is the next message of Partition to deliver, and replaces To. Brokers before 0.3.0 refuse it.
+	Offset *int64
 }
 
 // Seek moves cursors backwards or forwards, ends leases, and returns how many partitions it moved.
@@ -113,6 +115,9 @@ func (c *Client) Seek(ctx context.Context, r SeekRequest) (partitions int64, err
 			return 0, fmt.Errorf("encode seek: %w", err)
 		}
 		body = content
+	}
+	if r.Offset != nil {
+		body = fmt.Appendf(nil, `{"toEnd":false,"offset":%d}`, *r.Offset)
 	}
 	path := groupPath(r.Group) + "/queues/" + url.PathEscape(r.Queue)
 	if r.Partition != "" {

@@ -156,9 +156,14 @@ const (
 	FeatureKV              Feature = "kv"
 	FeatureTimerScheduling Feature = "timersSchedule"
 	FeatureTimerFiring     Feature = "timersFire"
+	FeatureEphemeral       Feature = "ephemeral"
 )
 
 // SwitchFeature turns a feature on or off for the whole cluster. It needs the admin role.
 func (c *Client) SwitchFeature(ctx context.Context, feature Feature, on bool) error {
-	return c.sendJSON(ctx, call{method: http.MethodPost, path: "/api/v1/system/kv-timers"}, map[Feature]bool{feature: on}, &struct{}{})
+	path := "/api/v1/system/kv-timers"
+	if feature == FeatureEphemeral {
+		path, feature = "/api/v1/system/ephemeral", "enabled"
+	}
+	return c.sendJSON(ctx, call{method: http.MethodPost, path: path}, map[Feature]bool{feature: on}, &struct{}{})
 }

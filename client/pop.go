@@ -44,6 +44,8 @@ type PopRequest struct {
 	// Mode and From fix where a new group starts: "all" or "new", an RFC 3339 time or "now".
 	Mode string
 	From string
+	// Conflation makes a new group receive only the newest message of each partition.
+	Conflation bool
 }
 
 // PopAnswer is a claim of one or more partitions under one lease.
@@ -137,6 +139,9 @@ func popPath(r PopRequest) (string, error) {
 	}
 	if r.Partitions != 0 {
 		query.Set("partitions", strconv.Itoa(r.Partitions))
+	}
+	if r.Conflation {
+		query.Set("conflation", "true")
 	}
 	if r.Autopilot {
 		query.Set("autopilot", "true")

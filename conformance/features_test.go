@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -63,4 +64,25 @@ func TestSchedules(t *testing.T) {
 	next := s.call(t, "PUT", "/api/v1/schedules/"+name, object{"cron": "@every 1s", "queue": name, "catchUp": "all"}).text(t, "nextAt")
 	defer s.delete(t, "/api/v1/schedules/"+name)
 	require.Equal(t, "schedule:"+name+":"+next[:19]+"Z", s.get(t, "/api/v1/pop/queue/"+name+"?wait=true").text(t, "messages", 0, "transactionId"))
+}
+
+func TestEphemeralQueues(t *testing.T) {
+	const path = "/api/v1/ephemeral/"
+	s, queue := serving(t, path+"queues"), unique("ephemeral")
+	defer s.delete(t, path+"queue/"+queue)
+	eventually(t, 30*time.Second, "all brokers agree on the owner", func() bool {
+		s.post(t, path+"reset", object{"queue": queue})
+		pushed := s.post(t, path+"push", object{"queue": queue, "messages": list{object{"payload": 7}}}).status == http.StatusCreated
+		for i := 0; pushed && i < 6; i++ {
+			pushed = len(s.get(t, fmt.Sprint(path, "pop?partition=Default&queue=", queue, "&group=", i)).items(t, "messages")) == 1
+		}
+		return pushed
+	})
+	for attempt, step := range [][2]string{{"retry", "redelivered"}, {"completed", "acked"}} {
+		popped := s.get(t, path+"pop?queue="+queue).is(t, 200, "{queue:string,messages:[{id:string,partition:=Default,attempts:int,payload:int}]}")
+		require.Equal(t, attempt+1, popped.number(t, "messages", 0, "attempts"))
+		acked := s.post(t, path+"ack", object{"queue": queue, "acks": list{object{"id": popped.text(t, "messages", 0, "id"), "status": step[0]}}})
+		require.Equal(t, step[1], acked.text(t, "results", 0, "outcome"))
+	}
+	require.Empty(t, s.get(t, path+"pop?queue="+queue).items(t, "messages"))
 }

@@ -139,11 +139,11 @@ func TestB10Transactions(t *testing.T) {
 
 	t.Run("riders work or the whole is refused", func(t *testing.T) {
 		t.Parallel()
-		q := unique("b10rider")
 		for name, riders := range map[string]list{
 			"kv":     {object{"op": "get", "ns": "n", "key": "k"}},
-			"timers": {object{"op": "schedule", "queue": q, "timerKey": "k", "fireInMs": 3600000, "payload": 1}},
+			"timers": {object{"op": "schedule", "queue": unique("b10timer"), "timerKey": "k", "fireInMs": 3600000, "payload": 1}},
 		} {
+			q := unique("b10rider")
 			got := s.post(t, "/api/v1/transaction", object{"operations": list{pushOperation(item(q, "p", name, 1))}, name: riders})
 			if got.status == 400 {
 				got.is(t, 400, "{transactionId:v7,success:false,reason:=bad_request,error:string,results:[any]}")

@@ -14,7 +14,7 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG TARGETARCH
-RUN GOARCH=$TARGETARCH deploy/compile.sh /waggle
+RUN GOARCH=$TARGETARCH deploy/compile.sh /waggle && mkdir -p /spool/waggle
 
 FROM scratch
 ARG VERSION=unreleased
@@ -25,6 +25,8 @@ LABEL org.opencontainers.image.title=waggle \
 # For databases and key servers that are reached with TLS.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /waggle /waggle
+# A new volume takes its owner from this directory.
+COPY --from=build --chown=65532:65532 /spool /var/spool
 USER 65532:65532
 EXPOSE 6632 6633/tcp 6633/udp
 HEALTHCHECK --interval=5s --timeout=4s --start-period=60s CMD ["/waggle", "health", "--ready"]

@@ -7,6 +7,6 @@ import (
 )
 
 func TestDevAllowsLoopbackAndListedHosts(t *testing.T) {
-	require.Equal(t, "WAGGLE_ALLOWED_HOSTS=localhost,*.localhost", devAllowedHosts([]string{"PORT=1"}))
-	require.Equal(t, "WAGGLE_ALLOWED_HOSTS=localhost,*.localhost,a,b", devAllowedHosts([]string{"WAGGLE_ALLOWED_HOSTS=a,b"}))
+	require.Equal(t, "WAGGLE_ALLOWED_HOSTS=localhost,*.localhost,bench", devAllowedHosts([]string{"PORT=1"}))
+	require.Equal(t, "WAGGLE_ALLOWED_HOSTS=localhost,*.localhost,bench,a,b", devAllowedHosts([]string{"WAGGLE_ALLOWED_HOSTS=a,b"}))
 }

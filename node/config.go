@@ -64,8 +64,7 @@ type Config struct {
 	// AdminListen is where /debug/pprof is served; empty for nowhere.
 	AdminListen string
 
-	Ephemeral EphemeralConfig
-	Features  FeatureLimits
+	Features FeatureLimits
 
 	// SpoolDir enables the spool. SpoolBytes limits its size; 0 selects 4 GiB.
 	SpoolDir   string
@@ -188,7 +187,6 @@ func (c *Config) Validate() error {
 	c.readMeshKeys(refuse)
 	c.checkAddresses(refuse)
 	c.checkCertificate(refuse)
-	c.Ephemeral.check(refuse)
 	c.Features.check(refuse)
 	if _, err := broker.ParseQueueDefaults(c.DefaultQueueOptions); err != nil {
 		refuse("default-queue-options", c.DefaultQueueOptions, err.Error())

@@ -1,17 +1,95 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
 
+	"waggle/internal/ephemeral"
+	"waggle/internal/feature"
 	"waggle/mesh"
+	"waggle/pg"
 )
 
-// EphemeralConfig limits the ephemeral queues. A zero field selects its default.
-type EphemeralConfig struct{}
+// registryCache is how long the member list is reused when the mesh is off.
+const registryCache = 2 * time.Second
 
-func (c *EphemeralConfig) check(refuse func(flag string, value any, cause string)) {}
+func (n *Node) startEphemeral(ctx context.Context) error {
+	peers := &ephemeralPeers{node: n, transport: &http.Transport{MaxIdleConnsPerHost: 256, IdleConnTimeout: time.Minute}}
+	if n.certificate != nil {
+		peers.transport.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			host, _, _ := net.SplitHostPort(address)
+			return (&tls.Dialer{Config: n.certificate.forPeer(host)}).DialContext(ctx, network, address)
+		}
+	}
+	n.ephemeral = ephemeral.New(n.featureEnv(), peers, cmp.Or(n.config.Features.EphemeralBytes, 256<<20))
+	if err := n.ephemeral.Reload(ctx); err != nil {
+		return &DatabaseError{err}
+	}
+	sweeper := n.parts.start("ephemeral queues", n.ephemeral.Run)
+	n.parts.undo("ephemeral queues", func(ctx context.Context) error {
+		peers.transport.CloseIdleConnections()
+		return sweeper.stop(ctx)
+	})
+	return nil
+}
 
-func (n *Node) startEphemeral(ctx context.Context) error { return nil }
+// ephemeralPeers implements ephemeral.Cluster.
+type ephemeralPeers struct {
+	node      *Node
+	transport *http.Transport
 
-// ephemeralInvalidated sees every invalidation frame, possibly before startEphemeral.
-func (n *Node) ephemeralInvalidated(item *mesh.Invalidation) {}
+	refreshing sync.Mutex // guards refreshed
+	refreshed  time.Time
+}
+
+// Members leaves out brokers without a listener, and releases without the feature, which came with feature.Step.
+func (p *ephemeralPeers) Members() (members ephemeral.Members) {
+	n := p.node
+	add := func(url string, knows int) {
+		if member := (ephemeral.Member{URL: url}); url != "" && url != n.httpURL && knows >= feature.Step && !slices.Contains(members, member) {
+			members = append(members, member)
+		}
+	}
+	if n.mesh == nil {
+		for _, b := range p.registered() {
+			add(b.HTTP, b.Build.Knows)
+		}
+	} else {
+		for _, m := range n.mesh.View().Members {
+			if m.State == mesh.StateAlive || m.State == mesh.StateSuspect {
+				add(m.HTTP, int(m.Schema.Knows))
+			}
+		}
+	}
+	if n.httpURL != "" || len(members) == 0 {
+		members = append(members, ephemeral.Member{URL: n.httpURL, Self: true})
+	}
+	return members
+}
+
+func (p *ephemeralPeers) registered() []pg.Broker {
+	if p.refreshing.TryLock() {
+		defer p.refreshing.Unlock()
+		if time.Since(p.refreshed) > registryCache {
+			p.node.liveBrokers()
+			p.refreshed = time.Now()
+		}
+	}
+	p.node.known.mu.Lock()
+	defer p.node.known.mu.Unlock()
+	return p.node.known.brokers
+}
+
+func (p *ephemeralPeers) Send(request *http.Request) (*http.Response, error) {
+	if p.node.certificate != nil && request.URL.Scheme != "https" && request.Header.Get("Authorization") != "" {
+		return nil, errors.New("the peer does not use TLS, so forwarding would expose the token")
+	}
+	return p.transport.RoundTrip(request)
+}

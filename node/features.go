@@ -14,10 +14,12 @@ import (
 	"waggle/mesh"
 )
 
-// FeatureLimits bound each tenant's use of the key-value store, timers and schedules. A zero field selects its default.
+// FeatureLimits bound each tenant's use of the key-value store, timers, schedules and ephemeral queues. A zero field selects its default.
 type FeatureLimits struct {
 	// KVKeys and Timers default to 10 million, and Schedules to 10,000.
 	KVKeys, Timers, Schedules int64
+	// EphemeralBytes is for all tenants on one broker. The default is 256 MiB.
+	EphemeralBytes int64
 	// Rate is in operations per second, for each feature and broker. The default is 200,000.
 	Rate int
 	// Tenants lists the tenants that may use the features. Empty means all.
@@ -25,7 +27,9 @@ type FeatureLimits struct {
 }
 
 func (l *FeatureLimits) check(refuse func(flag string, value any, cause string)) {
-	for flag, value := range map[string]int64{"max-kv-keys": l.KVKeys, "max-timers": l.Timers, "max-schedules": l.Schedules, "feature-rate": int64(l.Rate)} {
+	for flag, value := range map[string]int64{
+		"ephemeral-bytes": l.EphemeralBytes, "max-kv-keys": l.KVKeys, "max-timers": l.Timers, "max-schedules": l.Schedules, "feature-rate": int64(l.Rate),
+	} {
 		if value < 0 {
 			refuse(flag, value, "must not be negative")
 		}
@@ -42,12 +46,15 @@ type features struct {
 	running sync.WaitGroup
 }
 
-func (n *Node) startFeatures() {
-	limits := n.config.Features
-	env := feature.Env{
+func (n *Node) featureEnv() feature.Env {
+	return feature.Env{
 		DB: n.db, Broker: n.broker, Keys: n.keys, Switches: (*maintenance)(n), Logger: n.logger, Registerer: n.registry,
-		Tenants: limits.Tenants, Rate: cmp.Or(limits.Rate, 200_000),
+		Tenants: n.config.Features.Tenants, Rate: cmp.Or(n.config.Features.Rate, 200_000),
 	}
+}
+
+func (n *Node) startFeatures() {
+	limits, env := n.config.Features, n.featureEnv()
 	f := &features{kv: kv.New(env, cmp.Or(limits.KVKeys, 10_000_000)), timers: timer.New(env, cmp.Or(limits.Timers, 10_000_000))}
 	f.schedules = cron.New(env, f.timers, cmp.Or(limits.Schedules, 10_000))
 	f.loops = map[string]*feature.Loop{"waggle:timers": f.timers.Loop, "waggle:schedules": f.schedules.Loop}

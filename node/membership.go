@@ -274,7 +274,6 @@ func (h *meshHandler) Invalidate(items []mesh.Invalidation) {
 			(*Node)(h).hurryHeartbeat()
 		}
 		h.features.Load().wake(&items[i])
-		(*Node)(h).ephemeralInvalidated(&items[i])
 		tenant := tenantOf(items[i].Tenant, items[i].TenantKnown)
 		if items[i].OptionsChanged || items[i].Deleted {
 			b.HandleInvalidation(tenant, items[i].Queue)

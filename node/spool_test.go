@@ -28,6 +28,19 @@ type spoolProducer struct {
 	buffered       atomic.Int64
 }
 
+func startSpoolProducers(t *testing.T, c cluster) (producers []*spoolProducer, stop func()) {
+	require.Equal(t, http.StatusOK, call(t, http.MethodPost, c[0].url+"/api/v1/configure", `{"queue":"q","options":{"dedupWindowSeconds":0}}`).status)
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	for _, m := range c {
+		p := &spoolProducer{url: m.url, partition: m.name, acknowledged: map[int]string{}}
+		producers = append(producers, p)
+		running.Go(func() { p.run(ctx) })
+	}
+	return producers, func() { cancel(); running.Wait() }
+}
+
 func (p *spoolProducer) run(ctx context.Context) {
 	const batch = 50
 	for first := 0; ctx.Err() == nil; first += batch {
@@ -81,21 +94,11 @@ func spoolThroughOutage(t *testing.T, outage time.Duration) {
 	server := pgtest.NewServer(t, nil)
 	database := pgtest.New(t, pgtest.On(server), pgtest.Empty())
 	c := startCluster(t, database.URL, 3, "FILE_BUFFER_DIR="+t.TempDir(), "WAGGLE_SPOOL_BYTES="+fmt.Sprint(1<<20+int(outage.Seconds())<<20))
-	require.Equal(t, http.StatusOK, call(t, http.MethodPost, c[0].url+"/api/v1/configure", `{"queue":"q","options":{"dedupWindowSeconds":0}}`).status)
 	// The trigger slows replay down, so that the kill falls inside it.
 	database.Administer(t, `create function waggle.slow() returns trigger language plpgsql as 'begin perform pg_sleep(0.2); return null; end';
 		create trigger slow after insert on waggle.setting execute function waggle.slow()`)
 
-	ctx, stop := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	defer running.Wait()
-	defer stop()
-	var producers []*spoolProducer
-	for _, m := range c {
-		p := &spoolProducer{url: m.url, partition: m.name, acknowledged: map[int]string{}}
-		producers = append(producers, p)
-		running.Go(func() { p.run(ctx) })
-	}
+	producers, stop := startSpoolProducers(t, c)
 	time.Sleep(300 * time.Millisecond)
 	server.Stop()
 	await := func(what string, holds func() bool) {
@@ -121,7 +124,6 @@ func spoolThroughOutage(t *testing.T, outage time.Duration) {
 	await("the broker restarts", func() bool { return strings.Contains(c[1].log.String(), `"msg":"listening"`) })
 	await("replay catches up under load", func() bool { return c[1].metric(t, pending)+c[2].metric(t, pending) == 0 })
 	stop()
-	running.Wait()
 	await("the spools are empty", func() bool { return c[1].metric(t, "waggle_spool_bytes")+c[2].metric(t, "waggle_spool_bytes") == 0 })
 	for _, p := range producers {
 		p.audit(t, newClient(t, c[2].url))

@@ -16,6 +16,8 @@ type Seek struct {
 	Group string
 	// Partition limits the seek to one partition.
 	Partition *string
+	// Offset, if set, is the next message to deliver, and replaces ToEnd and At.
+	Offset *int64
 	// ToEnd means the tail, else the first segment created at or after At.
 	ToEnd bool
 	At    time.Time
@@ -75,7 +77,7 @@ func seekPage(ctx context.Context, tx pgx.Tx, seek Seek, after string, first boo
 		return moved, 0, last, err
 	}
 	var name string
-	err = tx.QueryRow(ctx, statement("seek_page"), moved.Queue, group, seek.ToEnd, seek.At, after, first, size, seek.Partition != nil).
+	err = tx.QueryRow(ctx, statement("seek_page"), moved.Queue, group, seek.ToEnd, seek.At, after, first, size, seek.Partition != nil, seek.Offset).
 		Scan(&moved.Cursors, &partitions, &name)
 	if err == nil && partitions > 0 {
 		last = name

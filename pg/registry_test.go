@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/switches"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
@@ -82,7 +83,7 @@ func TestBrokerIsLiveFromItsAdmissionUntilItLeavesOrFallsSilent(t *testing.T) {
 	require.NoError(t, db.SetPopMaintenance(t.Context(), true))
 	beat, err = db.Heartbeat(t.Context(), c.StartID, c.Build, false, pg.HeldKeys{})
 	require.NoError(t, err)
-	require.Equal(t, pg.Beat{Registered: true, PopsPaused: true}, beat, "silence is forgiven")
+	require.Equal(t, pg.Beat{Registered: true, PopsPaused: true, Switches: switches.PopsPaused}, beat, "silence is forgiven")
 	require.Equal(t, []string{"b", "c"}, liveNames(t, db))
 }
 

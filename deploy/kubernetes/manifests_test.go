@@ -47,7 +47,7 @@ const unroutePatience = 5 * time.Second
 const startPatience = 6 * time.Minute
 
 // kustomizations are the folders that people apply, and the one they build upon.
-var kustomizations = []string{"base", "overlays/local", "overlays/production"}
+var kustomizations = []string{"base", "overlays/local", "overlays/production", "overlays/spool"}
 
 func TestEveryFileBelongsToAKustomization(t *testing.T) {
 	t.Parallel()
@@ -339,7 +339,9 @@ func TestBrokersAreRunAsTheirSettingsSay(t *testing.T) {
 			require.NoError(t, err)
 			require.GreaterOrEqual(t, time.Duration(*p.Spec.TerminationGracePeriodSeconds)*time.Second,
 				preStop+drainDelay+patience(t, "resignPatience")+patience(t, "stopPatience")+stopMargin, "brokers are killed before they have stopped")
-			require.Greater(t, time.Duration(*p.deadline)*time.Second, startPatience, "a slow start is reported as a failed rollout")
+			if folder != "overlays/spool" { // a StatefulSet has no deadline
+				require.Greater(t, time.Duration(*p.deadline)*time.Second, startPatience, "a slow start is reported as a failed rollout")
+			}
 			require.Equal(t, "/health/live", c.LivenessProbe.HTTPGet.Path, "a broker is not restarted because of the database")
 			require.Equal(t, "/health/ready", c.ReadinessProbe.HTTPGet.Path)
 			for _, probe := range []*corev1.Probe{c.LivenessProbe, c.ReadinessProbe} {

@@ -227,3 +227,30 @@ groups:
           summary: The median mesh round trip on {{ $labels.instance }} is {{ $value | humanizeDuration }}.
           description: Long polls are notified of new messages late. If one peer is slow, `waggle mesh ping` identifies it. If all peers are slow, this broker is short of CPU.
           runbook: docs/mesh.md#what-to-watch
+
+  - name: waggle-spool
+    rules:
+      - alert: WaggleSpoolPending
+        expr: waggle_spool_pending_messages > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Broker {{ $labels.instance }} has {{ $value }} spooled messages.
+          description: Consumers cannot see them yet. Restore the database or end push maintenance, and keep the spool directory.
+          runbook: docs/spool.md#when-pushes-are-spooled
+      - alert: WaggleSpoolNearlyFull
+        expr: waggle_spool_bytes > 0.8 * waggle_spool_limit_bytes
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The spool of {{ $labels.instance }} is more than 80% full.
+          description: Pushes fail when it is full. Restore the database or end push maintenance.
+          runbook: docs/spool.md#when-pushes-are-spooled
+      - alert: WaggleSpoolFilesKept
+        expr: waggle_spool_kept_files > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Broker {{ $labels.instance }} could not replay {{ $value }} spool files.
+          description: Acknowledged messages are not in the database. `waggle spool status` shows why.
+          runbook: docs/spool.md#kept-files

@@ -13,6 +13,14 @@ tests:
         values: '1x119 0x1 1x597'
       - series: 'process_start_time_seconds{job="waggle", instance="a"}'
         values: '-100x119 _x2 1220x597'
+      - series: 'waggle_spool_pending_messages{job="waggle", instance="a"}'
+        values: '0x720'
+      - series: 'waggle_spool_bytes{job="waggle", instance="a"}'
+        values: '0x720'
+      - series: 'waggle_spool_limit_bytes{job="waggle", instance="a"}'
+        values: '100x720'
+      - series: 'waggle_spool_kept_files{job="waggle", instance="a"}'
+        values: '0x720'
       - series: 'process_open_fds{job="waggle", instance="a"}'
         values: '40x119 _x2 40x597'
       - series: 'process_max_fds{job="waggle", instance="a"}'
@@ -533,3 +541,35 @@ tests:
       - expr: count by (alertname) (ALERTS{alertname="WaggleMeshSlow", alertstate="firing"})
         eval_time: 15m
         exp_samples: [{labels: '{alertname="WaggleMeshSlow"}', value: 1}]
+
+  - name: WaggleSpoolPending
+    interval: 10s
+    input_series:
+      - series: 'waggle_spool_pending_messages{job="waggle", instance="a"}'
+        values: '5x200'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleSpoolPending", alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="WaggleSpoolPending"}', value: 1}]
+
+  - name: WaggleSpoolNearlyFull
+    interval: 10s
+    input_series:
+      - series: 'waggle_spool_bytes{job="waggle", instance="a"}'
+        values: '90x200'
+      - series: 'waggle_spool_limit_bytes{job="waggle", instance="a"}'
+        values: '100x200'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleSpoolNearlyFull", alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="WaggleSpoolNearlyFull"}', value: 1}]
+
+  - name: WaggleSpoolFilesKept
+    interval: 10s
+    input_series:
+      - series: 'waggle_spool_kept_files{job="waggle", instance="a"}'
+        values: '1x200'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleSpoolFilesKept", alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="WaggleSpoolFilesKept"}', value: 1}]

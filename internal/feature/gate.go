@@ -59,13 +59,21 @@ func (g *Gate) usage(tenant uuid.UUID) *usage {
 
 // Admit checks the grant, the rate limit and the schema version.
 func (g *Gate) Admit(ctx context.Context, tenant uuid.UUID, operations int) error {
+	if err := g.Allow(tenant, operations); err != nil {
+		return err
+	}
+	return g.env.DB.RequireStep(ctx, Step)
+}
+
+// Allow checks the grant and the rate limit.
+func (g *Gate) Allow(tenant uuid.UUID, operations int) error {
 	if len(g.env.Tenants) > 0 && !slices.Contains(g.env.Tenants, tenant) {
 		return Refuse(http.StatusForbidden, "feature_gated", "this tenant is not listed in --feature-tenants")
 	}
 	if !g.usage(tenant).limiter.AllowN(time.Now(), operations) {
 		return Refuse(http.StatusTooManyRequests, "rate_limited", "more than %d operations per second; retry later or raise --feature-rate", g.env.Rate)
 	}
-	return g.env.DB.RequireStep(ctx, Step)
+	return nil
 }
 
 // Room returns how many rows the tenant may add, when it wants to add up to wanted.

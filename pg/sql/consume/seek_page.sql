@@ -1,5 +1,6 @@
 -- SeekGroup: moves the cursors of group $2 in a page of the partitions of queue $1, and makes those that are missing:
 -- to the tail if $3, else just before the first segment created at or after $4, or to the tail where there is none.
+-- An offset $9 takes precedence.
 -- Leases end, retries count from nothing. The page begins after the name $5, or with it if $6; at most $7 partitions,
 -- only the one called $5 if $8. Leaves word for the statistics. Locks cursors in partition order, no partition: appends go on. Answers how many were
 -- moved, how many partitions the page had, and the last name.
@@ -34,7 +35,8 @@ with recursive page as materialized (
   where h.high - h.low > 1
 ), targets as materialized (
   select e.id,
-         case when $3::boolean or e.last_at is null or e.last_at < $4::timestamptz then e.next
+         case when $9::bigint is not null then least(greatest($9::bigint, e.first), e.next)
+              when $3::boolean or e.last_at is null or e.last_at < $4::timestamptz then e.next
               when e.first_at >= $4::timestamptz then e.first
               else h.high end - 1 as committed
   from ends e

@@ -1,0 +1,76 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"waggle/internal/ephemeral"
+	"waggle/internal/feature"
+)
+
+const (
+	ephemeralForwardTimeout = 5 * time.Second
+	// The values of ForwardedHeader. A peer that gets awaitOnly responds when a pop is worthwhile, without messages.
+	serveLocally, awaitOnly = "1", "await"
+)
+
+var (
+	errForwardFailed = feature.Refuse(http.StatusServiceUnavailable, "ephemeral_forward_failed", "a peer broker did not respond, and may have applied the request; see `waggle mesh members`")
+	errOwnerMoved    = feature.Refuse(http.StatusServiceUnavailable, "owner_moved", "the brokers disagree about the partition's owner; retry the request")
+)
+
+// forward repeats the request at a peer with the client's credentials, which the peer checks again.
+func (e *ephemeralRequest) forward(ctx context.Context, peer ephemeral.Member, mode, query string, body []byte, response any) error {
+	ctx, cancel := context.WithTimeout(ctx, ephemeralForwardTimeout)
+	defer cancel()
+	path := strings.Replace(e.pattern, ":queue", url.PathEscape(e.name.Queue), 1)
+	request, err := http.NewRequestWithContext(ctx, e.r.Method, peer.URL+path+"?"+query, bytes.NewReader(body))
+	if err != nil {
+		return errForwardFailed
+	}
+	request.Header = http.Header{ForwardedHeader: {mode}, "Authorization": e.r.Header["Authorization"], "X-Queen-Tenant": e.r.Header["X-Queen-Tenant"]}
+	got, err := e.service.Cluster.Send(request)
+	if err != nil {
+		return errForwardFailed
+	}
+	defer got.Body.Close()
+	content, err := io.ReadAll(io.LimitReader(got.Body, e.server.settings.MaxBodyBytes+64<<20))
+	var refusal struct{ Error, Code string }
+	switch {
+	case err != nil:
+	case got.StatusCode/100 == 2 && json.Unmarshal(content, response) == nil:
+		return nil
+	case got.StatusCode != http.StatusNotFound && json.Unmarshal(content, &refusal) == nil && refusal.Code != "":
+		return feature.Refuse(got.StatusCode, refusal.Code, "%s", refusal.Error)
+	}
+	return errForwardFailed
+}
+
+// askPeers forwards a client's request to all other brokers and passes on their responses, one at a time.
+func askPeers[T any](e *ephemeralRequest, each func(T)) error {
+	var asking errgroup.Group
+	var mu sync.Mutex
+	for _, m := range e.service.Cluster.Members() {
+		if m.Self || e.forwarded {
+			continue
+		}
+		asking.Go(func() error {
+			var response T
+			err := e.forward(e.ctx, m, serveLocally, url.Values(e.query.query).Encode(), e.body, &response)
+			mu.Lock()
+			defer mu.Unlock()
+			each(response)
+			return err
+		})
+	}
+	return asking.Wait()
+}

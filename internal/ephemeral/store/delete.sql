@@ -1,0 +1,2 @@
+-- Delete. Locks the declaration.
+delete from waggle.setting where name = 'ephemeral:' || $1::text || ':' || $2::text

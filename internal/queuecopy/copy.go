@@ -1,0 +1,114 @@
+// Package queuecopy copies queues between deployments over the HTTP API.
+//
+// Each batch is pushed in a transaction that also advances the partition's checkpoint in the target's key-value store, by compare and
+// swap. A copy can therefore be interrupted, repeated or run twice at once without storing a message twice.
+package queuecopy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"waggle/client"
+)
+
+const concurrency = 4
+
+// Queue is the copy of one queue. Its methods must not be called concurrently.
+type Queue struct {
+	From, To *client.Client
+	Name     string
+	// Progress is told how many source offsets a pass has covered. It may be called concurrently.
+	Progress func(done, total int64)
+
+	source   client.QueueDetail
+	targetID string
+	since    time.Time
+	copied   atomic.Int64
+	// deduplication is held while the target's deduplication is switched off.
+	deduplication sync.Mutex
+}
+
+// prepare creates the target queue. Retention stays off until Finish, because the groups have no positions yet.
+func (q *Queue) prepare(ctx context.Context) (err error) {
+	if q.source, err = q.From.Queue(ctx, q.Name); err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	if _, err := q.To.KV(ctx, client.KVGet(namespace, "probe")); err != nil {
+		return fmt.Errorf("the target needs release 0.3.0 or later with a usable key-value store: %w", err)
+	}
+	target, err := q.To.Queue(ctx, q.Name)
+	switch {
+	case err != nil && !errors.Is(err, client.ErrNotFound):
+		return fmt.Errorf("target: %w", err)
+	case target.ID == q.source.ID:
+		return errors.New("source and target are the same queue; check --from, --to and the tenants")
+	case len(target.Partitions) == 0:
+		options := maps.Clone(q.source.Options)
+		options["retentionEnabled"], options["maxWaitTimeSeconds"] = false, 0
+		if err := q.configure(ctx, options); err != nil {
+			return err
+		}
+		target, err = q.To.Queue(ctx, q.Name)
+	case q.source.Options["encryptionEnabled"] == true && target.Options["encryptionEnabled"] != true:
+		return errors.New("the source queue is encrypted and the target is not; set encryptionEnabled on the target")
+	}
+	q.targetID = target.ID
+	return err
+}
+
+func (q *Queue) configure(ctx context.Context, options map[string]any) error {
+	_, err := q.To.Configure(ctx, client.Configuration{Queue: q.Name, Namespace: &q.source.Namespace, Task: &q.source.Task, Options: options})
+	return err
+}
+
+// Pass copies the messages that the source has now.
+func (q *Queue) Pass(ctx context.Context) error {
+	if q.targetID == "" {
+		if err := q.prepare(ctx); err != nil {
+			return err
+		}
+	}
+	ranges, next, err := q.From.ChangedPartitions(ctx, q.Name, q.since)
+	if err != nil {
+		return err
+	}
+	var total int64
+	var done atomic.Int64
+	for _, r := range ranges {
+		total += r.Last + 1 - r.Start
+	}
+	err = eachPartition(ctx, ranges, func(ctx context.Context, _ int, r client.PartitionRange) error {
+		reported := r.Start
+		return q.copyPartition(ctx, r, func(offset int64) {
+			offset = min(max(offset, reported), r.Last+1)
+			q.Progress(done.Add(offset-reported), total)
+			reported = offset
+		})
+	})
+	if err == nil {
+		q.since = next
+	}
+	return err
+}
+
+func eachPartition(ctx context.Context, ranges []client.PartitionRange, do func(context.Context, int, client.PartitionRange) error) error {
+	group, running := errgroup.WithContext(ctx)
+	group.SetLimit(concurrency)
+	for i := 0; i < len(ranges) && running.Err() == nil; i++ {
+		group.Go(func() error {
+			if err := do(running, i, ranges[i]); err != nil {
+				return fmt.Errorf("partition %q: %w", ranges[i].Name, err)
+			}
+			return nil
+		})
+	}
+	return cmp.Or(group.Wait(), ctx.Err())
+}

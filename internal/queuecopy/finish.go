@@ -1,0 +1,124 @@
+package queuecopy
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"time"
+
+	"waggle/client"
+)
+
+// Report is the result for one queue.
+type Report struct {
+	Queue  string `json:"queue"`
+	Copied int64  `json:"copied"`
+	// Verified counts the messages that both sides retain and that are equal. Checksum is their SHA-256.
+	Verified int64  `json:"verified"`
+	Checksum string `json:"checksum"`
+	// Expired counts messages that the source deleted after the copy began and before they were copied.
+	Expired int64 `json:"expired"`
+	// Behind counts source messages that are newer than the last pass.
+	Behind int64 `json:"behind"`
+	Groups int   `json:"groups"`
+}
+
+// Finish compares both sides, and then copies the group positions and the options. Call it after a Pass.
+func (q *Queue) Finish(ctx context.Context) (Report, error) {
+	report := Report{Queue: q.Name, Copied: q.copied.Load()}
+	ranges, _, err := q.From.ChangedPartitions(ctx, q.Name, time.Time{})
+	if err != nil {
+		return report, err
+	}
+	results := make([]comparison, len(ranges))
+	if err := eachPartition(ctx, ranges, func(ctx context.Context, i int, r client.PartitionRange) error { return results[i].run(ctx, q, r) }); err != nil {
+		return report, err
+	}
+	sum, checkpoints := sha256.New(), map[string]*checkpoint{}
+	for i, result := range results {
+		sum.Write(result.sum)
+		checkpoints[ranges[i].Name] = result.checkpoint
+		report.Verified += result.verified
+	}
+	report.Checksum = fmt.Sprintf("%x", sum.Sum(nil))
+	if report.Groups, err = q.copyGroups(ctx, ranges, checkpoints); err != nil {
+		return report, err
+	}
+	if q.source, err = q.From.Queue(ctx, q.Name); err != nil {
+		return report, err
+	}
+	if err := q.configure(ctx, q.source.Options); err != nil {
+		return report, err
+	}
+	ranges, _, err = q.From.ChangedPartitions(ctx, q.Name, time.Time{}) // the comparison may have taken long
+	for _, r := range ranges {
+		c := cmp.Or(checkpoints[r.Name], &checkpoint{})
+		next, copied := c.ends()
+		if report.Behind += r.Last + 1 - max(next, r.Start); copied > 0 {
+			report.Expired += max(next, r.Start) - c.Runs[0].Source - copied
+		}
+	}
+	return report, err
+}
+
+// comparison reads one partition from both sides.
+type comparison struct {
+	checkpoint *checkpoint
+	verified   int64
+	sum        []byte
+}
+
+func (c *comparison) run(ctx context.Context, q *Queue, r client.PartitionRange) (err error) {
+	if c.checkpoint, err = q.load(ctx, r.Name); err != nil {
+		return err
+	}
+	source, target := reader{client: q.From, queue: q.Name, partition: r.Name}, reader{client: q.To, queue: q.Name, partition: r.Name}
+	sum := sha256.New()
+	for _, run := range c.checkpoint.Runs {
+		for i := max(r.Start-run.Source, 0); i < run.Count; i++ {
+			original, sourceErr := source.checksum(ctx, run.Source+i)
+			copied, targetErr := target.checksum(ctx, run.Target+i)
+			switch err := errors.Join(sourceErr, targetErr); {
+			case err != nil:
+				return err
+			case original == nil || copied == nil:
+			case !bytes.Equal(original, copied):
+				return fmt.Errorf("source offset %d differs from target offset %d; delete the target queue and copy again", run.Source+i, run.Target+i)
+			default:
+				sum.Write(original)
+				c.verified++
+			}
+		}
+	}
+	c.sum = sum.Sum(nil)
+	return nil
+}
+
+// reader reads a partition at increasing offsets.
+type reader struct {
+	client           *client.Client
+	queue, partition string
+	page             client.Fetched
+}
+
+// checksum returns nil for a message that retention has deleted.
+func (r *reader) checksum(ctx context.Context, offset int64) (_ []byte, err error) {
+	for len(r.page.Records) > 0 && r.page.Records[0].Offset < offset {
+		r.page.Records = r.page.Records[1:]
+	}
+	if len(r.page.Records) == 0 && offset >= r.page.Start {
+		r.page, err = r.client.Fetch(ctx, r.queue, r.partition, offset)
+	}
+	if err != nil || offset < r.page.Start {
+		return nil, err
+	}
+	if len(r.page.Records) == 0 {
+		return nil, fmt.Errorf("offset %d is missing at %s; delete the target queue and copy again", offset, r.client.URLs()[0])
+	}
+	m, sum := &r.page.Records[0], sha256.New()
+	fmt.Fprintf(sum, "%q %q %q %d %s", transactionID(m), m.Key, m.Headers, m.SchemaVersion, m.Data)
+	return sum.Sum(nil), nil
+}

@@ -1,0 +1,113 @@
+package node_test
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"waggle/client"
+	"waggle/pg/local"
+)
+
+type patroniServer struct {
+	*process
+	rest, address, data string
+}
+
+func startPatroni(t *testing.T, name, etcd string) *patroniServer {
+	dir, err := os.MkdirTemp("", "waggle-patroni-") // another user cannot reach t.TempDir
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	require.NoError(t, os.CopyFS(dir, os.DirFS("../deploy/patroni")))
+	programs, _, err := local.FindPrograms(t.Context())
+	require.NoError(t, err)
+	command := []string{"env", "-C", dir, "patroni", "patroni.yml"}
+	if os.Geteuid() == 0 {
+		require.NoError(t, exec.Command("chown", "-R", "postgres:", dir).Run())
+		command = append([]string{"setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups"}, command...)
+	}
+	s := &patroniServer{rest: freeAddress(t), address: freeAddress(t), data: filepath.Join(dir, "data")}
+	s.process = startProgram(t, command[0], []string{
+		"HOME=" + dir, "PATRONI_NAME=" + name, "PATRONI_ETCD3_HOSTS=" + etcd, "PATRONI_SUPERUSER_PASSWORD=secret", "PATRONI_REPLICATION_PASSWORD=secret",
+		"PATRONI_RESTAPI_LISTEN=" + s.rest, "PATRONI_RESTAPI_CONNECT_ADDRESS=" + s.rest, "PATRONI_POSTGRESQL_LISTEN=" + s.address,
+		"PATRONI_POSTGRESQL_CONNECT_ADDRESS=" + s.address, "PATRONI_POSTGRESQL_DATA_DIR=" + s.data, "PATRONI_POSTGRESQL_BIN_DIR=" + programs,
+	}, nil, command[1:]...)
+	t.Cleanup(s.crash)
+	return s
+}
+
+// crash ends Patroni and all PostgreSQL processes, as the loss of their machine would.
+func (s *patroniServer) crash() {
+	s.signal(syscall.SIGKILL)
+	file := filepath.Join(s.data, "postmaster.pid")
+	content, _ := os.ReadFile(file)
+	first, _, _ := strings.Cut(string(content), "\n")
+	children, _ := os.ReadFile(fmt.Sprintf("/proc/%s/task/%[1]s/children", first))
+	for _, text := range strings.Fields(first + " " + string(children)) {
+		if pid, _ := strconv.Atoi(text); pid > 1 {
+			_ = syscall.Kill(pid, syscall.SIGKILL)
+		}
+	}
+	_ = os.Remove(file)
+}
+
+func (s *patroniServer) awaitRole(t *testing.T, role string) {
+	require.Eventually(t, func() bool {
+		got, _ := tryCall(t.Context(), "GET", "http://"+s.rest+"/"+role, "")
+		return got.status == http.StatusOK
+	}, 90*time.Second, 100*time.Millisecond, "no %s: %v", role, s.log)
+}
+
+func TestPatroniFailover(t *testing.T) {
+	if os.Getenv("WAGGLE_TEST_FAILOVER") == "" {
+		t.Skip("run `make test-failover`")
+	}
+	etcd, peer := freeAddress(t), "http://"+freeAddress(t)
+	startProgram(t, "etcd", nil, nil, "--data-dir", t.TempDir(), "--listen-client-urls", "http://"+etcd, "--advertise-client-urls", "http://"+etcd,
+		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer).log.await(t, "ready to serve")
+	a := startPatroni(t, "a", etcd)
+	a.awaitRole(t, "primary")
+	b := startPatroni(t, "b", etcd)
+	b.awaitRole(t, "synchronous")
+
+	c := startCluster(t, "postgres://postgres:secret@"+a.address+","+b.address+"/postgres?target_session_attrs=read-write", 3, "WAGGLE_SPOOL_DIR="+t.TempDir())
+	producers, stop := startSpoolProducers(t, c)
+	recovered := func(event string, began time.Time) {
+		for _, m := range c {
+			one := newClient(t, m.url)
+			require.Eventually(t, func() bool {
+				results, err := one.Push(t.Context(), []client.Item{{Queue: "q"}})
+				return err == nil && results[0].Status == client.Queued
+			}, 2*time.Minute, 50*time.Millisecond)
+		}
+		t.Logf("%s: spools replayed and all brokers storing again after %.1f s", event, time.Since(began).Seconds())
+	}
+	time.Sleep(2 * time.Second)
+
+	began := time.Now()
+	require.Equal(t, http.StatusOK, call(t, "POST", "http://"+a.rest+"/switchover", `{"leader":"a","candidate":"b"}`).status)
+	recovered("switchover", began)
+	a.awaitRole(t, "synchronous")
+
+	began = time.Now()
+	b.crash()
+	a.awaitRole(t, "primary")
+	t.Logf("primary killed: standby promoted after %.1f s", time.Since(began).Seconds())
+	recovered("primary killed", began)
+
+	stop()
+	shell{T: t, url: c[0].url}.run(0, "", "spool replay")
+	for _, p := range producers {
+		require.NotZero(t, p.buffered.Load())
+		p.audit(t, newClient(t, c[0].url))
+	}
+}
