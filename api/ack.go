@@ -85,6 +85,8 @@ func (x *exchange) scanAck(scanner *jsonwire.Scanner) (item broker.AckItem, grou
 			item.Error = scanText(scanner)
 		case "consumerGroup":
 			group = scanText(scanner)
+		case "sequential":
+			item.Sequential = string(scanner.Raw()) == "true"
 		case "delayMs":
 			var err error
 			if item.Delay, err = readDelay(scanner.Raw()); err != nil {

@@ -42,7 +42,7 @@ func (b *body) release() {
 	b.server.bodyMemory.Release(b.reserved)
 	huge := len(b.data) > hugeBody
 	b.buffer.release()
-	if huge {
+	if huge && !b.server.settings.Embedded {
 		b.data = nil
 		debug.FreeOSMemory()
 	}

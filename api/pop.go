@@ -66,6 +66,8 @@ func (s *Server) pop(x *exchange, request broker.PopRequest) {
 		x.answer(http.StatusOK, func(dst []byte) []byte {
 			return append(dst, `{"messages":[],"paused":true,"conflation":true}`...)
 		})
+	case x.acceptsCompact() && !request.AutoAck:
+		x.writeCompactPop(answer)
 	default:
 		x.writePop(&request, answer)
 	}

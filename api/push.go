@@ -17,6 +17,9 @@ func (s *Server) push(x *exchange) {
 		return
 	}
 	defer b.release()
+	if !x.checkBroker() {
+		return
+	}
 	d := takePushDecoder()
 	defer d.release()
 	items, err := d.decode(b.data)
@@ -30,6 +33,9 @@ func (s *Server) push(x *exchange) {
 		return
 	}
 	results := s.parts.Broker.Push(x.r.Context(), x.tenant, x.producerSub, items)
+	if x.writeCompactPush(results) {
+		return
+	}
 	x.answer(s.pushStatus(results), func(dst []byte) []byte {
 		dst = append(dst, '[')
 		for i := range results {

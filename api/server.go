@@ -52,6 +52,8 @@ type Settings struct {
 	HealthTimeout time.Duration
 	// StrictQueen selects Queen 1.x behavior where it differs from waggle's default; see docs/http-api.md.
 	StrictQueen bool
+	// Embedded leaves the garbage collector to the application.
+	Embedded bool
 }
 
 // Parts are what a Server stands on. Auth, Tracer and the allow lists are optional.
@@ -106,8 +108,10 @@ type Server struct {
 	looks       *semaphore.Weighted
 	logger      *zap.Logger
 	openAPI     []byte
-	origins     browser.Origins
-	hosts       browser.Hosts
+	// instance is the value of compact.BrokerHeader.
+	instance []string
+	origins  browser.Origins
+	hosts    browser.Hosts
 }
 
 // New builds a server and registers its metrics.
@@ -131,6 +135,7 @@ func New(settings Settings, parts Parts) (*Server, error) {
 	}
 	s := &Server{
 		settings:    settings,
+		instance:    []string{uuid.NewString()},
 		parts:       parts,
 		metrics:     counted,
 		bodyMemory:  semaphore.NewWeighted(settings.BodyMemory),
@@ -164,7 +169,14 @@ func setDefault[T int64 | time.Duration](value *T, otherwise T) {
 }
 
 // ServeHTTP answers one request.
-func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.serve(w, r, nil) }
+
+// Trusted returns a handler for callers in the same process. It acts for the tenant without authentication: never serve it on a port.
+func (s *Server) Trusted(tenant uuid.UUID) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, &tenant) })
+}
+
+func (s *Server) serve(w http.ResponseWriter, r *http.Request, trusted *uuid.UUID) {
 	x := &exchange{server: s, w: w, r: r, started: time.Now()}
 	s.metrics.inFlight.Inc()
 	defer s.finish(x)
@@ -172,7 +184,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x.path = requestPath(r)
 	found, handle, names := s.router.find(r.Method, x.path)
 	x.pattern, x.names = found.pattern, names
-	if !x.checkBrowser(found) || s.parts.Auth != nil && !x.authenticate(found) {
+	if trusted != nil {
+		x.tenant = *trusted
+	} else if !x.checkBrowser(found) || s.parts.Auth != nil && !x.authenticate(found) {
 		return
 	}
 	if s.parts.Tracer != nil && found.scoped {
@@ -184,7 +198,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case handle == nil:
 		w.Header().Set("Allow", found.allow)
 		x.fail(http.StatusMethodNotAllowed, "Method Not Allowed", "")
-	case found.scoped && !x.resolveTenant():
+	case found.scoped && trusted == nil && !x.resolveTenant():
 	default:
 		x.checkQuery()
 		handle(x)

@@ -281,6 +281,7 @@ func (x *exchange) readAckOperation(fields object) (o broker.Operation, err erro
 			field.to(*text)
 		}
 	}
+	o.Ack.Sequential = string(fields["sequential"]) == "true"
 	o.Ack.Delay, err = readDelay(fields["delayMs"])
 	return o, err
 }

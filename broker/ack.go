@@ -94,7 +94,7 @@ func (s *ackSet) mayAck(c pg.Cursor) bool {
 func (s *ackSet) resolved(items []AckItem, offsets []int64) []resolved {
 	list := make([]resolved, len(offsets))
 	for k, i := range s.indexes {
-		list[k] = resolved{offset: offsets[k], status: items[i].Status, err: items[i].Error, delay: items[i].Delay}
+		list[k] = resolved{offset: offsets[k], status: items[i].Status, err: items[i].Error, delay: items[i].Delay, sequential: items[i].Sequential}
 	}
 	return list
 }
@@ -365,8 +365,12 @@ func (b *Broker) ackUnderLock(ctx context.Context, s *ackSet, group string,
 		if d.committed == state.committed && !d.release && d.retry == state.retry {
 			return nil
 		}
-		if err := tx.Write(d.committed, d.release, d.retry); err != nil || d.delay == 0 {
-			return err
+		failure := tx.Write(d.committed, d.release, d.retry)
+		if failure == nil && d.recount {
+			failure = tx.Recount()
+		}
+		if failure != nil || d.delay == 0 {
+			return failure
 		}
 		return tx.Withhold(d.delay)
 	})

@@ -33,10 +33,11 @@ type cursorState struct {
 
 // resolved is an acked message whose place is known, or not: offset -1 is not found, at or below committed is late.
 type resolved struct {
-	offset int64
-	status AckStatus
-	err    string
-	delay  *time.Duration
+	offset     int64
+	status     AckStatus
+	err        string
+	delay      *time.Duration
+	sequential bool
 }
 
 // decision is what an ack set does to its cursor.
@@ -52,6 +53,8 @@ type decision struct {
 	// delay withholds the partition from the group. backOff asks for the queue's computed delay.
 	delay   time.Duration
 	backOff bool
+	// recount resets the delivery attempts of the messages that were not started.
+	recount bool
 	results []AckResult
 }
 

@@ -3,6 +3,7 @@ package broker
 import (
 	"math"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"waggle/pg"
@@ -22,8 +23,10 @@ func (o *Options) retryDelay(failures int, random float64) time.Duration {
 
 // decide applies the ack rules with the queue's retry options.
 func (o *Options) decide(c cursorState, items []resolved) decision {
-	c.countsPerMessage = o.RetryBackoffMs > 0
+	sequential := slices.ContainsFunc(items, func(item resolved) bool { return item.sequential })
+	c.countsPerMessage = o.RetryBackoffMs > 0 || sequential
 	d := decideAck(c, items, o.RetryLimit, o.keepsLetters())
+	d.recount = sequential && d.signalled
 	if d.backOff {
 		d.delay = o.retryDelay(d.retry, rand.Float64())
 	}
@@ -45,6 +48,9 @@ func (d *decision) scheduleRetry(offset int64, status AckStatus, items []resolve
 func (d *decision) move(tx *pg.BundleTx, at int) {
 	if c := tx.Cursors[at]; d.committed != c.Committed || d.release || d.retry != c.Retry {
 		tx.Move(at, d.committed, d.release, d.retry)
+	}
+	if d.recount {
+		tx.Recount(at)
 	}
 	if d.delay > 0 {
 		tx.Withhold(at, d.delay)

@@ -149,6 +149,14 @@ type PopPart struct {
 	Messages []Message
 }
 
+// AttemptOf returns which delivery it is of the message at the index.
+func (p *PopPart) AttemptOf(i int) int {
+	if i < p.Repeated {
+		return p.Attempt
+	}
+	return 1
+}
+
 // Message is one delivered record. Payload, TransactionID and ProducerSub must not be changed: they are shared
 // with other readers.
 type Message struct {
@@ -192,6 +200,9 @@ type AckItem struct {
 	Error string
 	// Delay, if not nil, replaces the queue's back-off after AckFailed or AckRetry. It is capped at MaxRetryDelay.
 	Delay *time.Duration
+	// Sequential, on a negative ack, says that the later messages of the lease were not started. Failures and delivery attempts are
+	// then counted for this message alone.
+	Sequential bool
 }
 
 // AckResult stands at the same index as its item. Error is empty on success.

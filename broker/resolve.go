@@ -148,7 +148,7 @@ func resolveInLog(ctx context.Context, log idReader, s *ackSet, items []AckItem,
 	}
 	list := make([]resolved, len(s.indexes))
 	for k, i := range s.indexes {
-		list[k] = resolved{offset: -1, status: items[i].Status, err: items[i].Error, delay: items[i].Delay}
+		list[k] = resolved{offset: -1, status: items[i].Status, err: items[i].Error, delay: items[i].Delay, sequential: items[i].Sequential}
 	}
 	wanted := newWantedIDs(s, items)
 	if err := resolveHanded(ctx, log, s, items, c, list); err != nil {

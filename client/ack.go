@@ -31,6 +31,9 @@ type Ack struct {
 	Error string `json:"error,omitempty"`
 	// DelayMs, if not nil, replaces the queue's back-off after AckFailed or Retry. The maximum is 24 hours.
 	DelayMs *int64 `json:"delayMs,omitempty"`
+	// Sequential, on a negative ack, says that the later messages of the lease were not started. Their delivery does not count as an
+	// attempt, and retryLimit counts per message.
+	Sequential bool `json:"sequential,omitempty"`
 
 	// base is the URL of the broker that gave the lease, if known.
 	base string
@@ -57,7 +60,7 @@ type AckResult struct {
 func (a *PopAnswer) Completed() []Ack {
 	acks := make([]Ack, len(a.Messages))
 	for i, m := range a.Messages {
-		acks[i] = a.completed(m)
+		acks[i] = a.Ack(m)
 	}
 	return acks
 }
@@ -74,7 +77,7 @@ func (a *PopAnswer) CompletedPartitions() []Ack {
 		}
 		for _, m := range rest[:n] {
 			if m.TransactionID == rest[n-1].TransactionID {
-				acks = append(acks, a.completed(m))
+				acks = append(acks, a.Ack(m))
 			}
 		}
 		rest = rest[n:]
@@ -82,8 +85,16 @@ func (a *PopAnswer) CompletedPartitions() []Ack {
 	return acks
 }
 
-func (a *PopAnswer) completed(m Message) Ack {
-	return Ack{TransactionID: m.TransactionID, PartitionID: m.PartitionID, Status: Completed, LeaseID: m.LeaseID, base: a.base}
+// Ack is Message.Ack, addressed to the broker that responded.
+func (a *PopAnswer) Ack(m Message) Ack {
+	ack := m.Ack()
+	ack.base = a.base
+	return ack
+}
+
+// Ack returns the ack that completes the message and those before it.
+func (m Message) Ack() Ack {
+	return Ack{TransactionID: m.TransactionID, PartitionID: m.PartitionID, Status: Completed, LeaseID: m.LeaseID}
 }
 
 // Ack acknowledges one message; group is empty for queue mode. A refusal of the message is in the result, not an
@@ -93,7 +104,7 @@ func (c *Client) Ack(ctx context.Context, group string, ack Ack) (AckResult, err
 		Ack
 		Group string `json:"consumerGroup,omitempty"`
 	}{ack, group}
-	results, err := c.ack(ctx, "/api/v1/ack", ack, body, 1)
+	results, err := c.ack(ctx, "/api/v1/ack", group, []Ack{ack}, body)
 	if err != nil {
 		return AckResult{}, err
 	}
@@ -109,10 +120,14 @@ func (c *Client) AckBatch(ctx context.Context, group string, acks []Ack) ([]AckR
 		Acks  []Ack  `json:"acknowledgments"`
 		Group string `json:"consumerGroup,omitempty"`
 	}{acks, group}
-	return c.ack(ctx, "/api/v1/ack/batch", acks[0], body, len(acks))
+	return c.ack(ctx, "/api/v1/ack/batch", group, acks, body)
 }
 
-func (c *Client) ack(ctx context.Context, path string, to Ack, body any, want int) ([]AckResult, error) {
+func (c *Client) ack(ctx context.Context, path, group string, acks []Ack, body any) ([]AckResult, error) {
+	if c.config.Direct != nil {
+		return c.config.Direct.Ack(ctx, group, acks)
+	}
+	to, want := acks[0], len(acks)
 	content, err := json.Marshal(body)
 	if err != nil {
 		return nil, fmt.Errorf("encode ack: %w", err)
@@ -143,6 +158,9 @@ type Extension struct {
 // Extend renews a lease on all its partitions to at least d from now, in whole seconds. An unknown or expired lease
 // is an Extension with Success false.
 func (c *Client) Extend(ctx context.Context, lease string, d time.Duration) (Extension, error) {
+	if c.config.Direct != nil {
+		return c.config.Direct.Extend(ctx, lease, d)
+	}
 	body := fmt.Appendf(nil, `{"seconds":%d}`, max(1, int64(d/time.Second)))
 	k := call{method: http.MethodPost, path: "/api/v1/lease/" + url.PathEscape(lease) + "/extend", body: body, key: lease, alive: hurry}
 	var got Extension

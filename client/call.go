@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"waggle/fault"
+	"waggle/internal/compact"
 	"waggle/internal/retry"
 )
 
@@ -46,6 +47,9 @@ type call struct {
 	// key chooses the preferred broker, unless first names its base URL.
 	key   string
 	first string
+	// compact accepts the binary encoding. ifBroker restricts the request to one broker process.
+	compact  bool
+	ifBroker string
 	// once forbids a repeat after the request may have taken effect.
 	once bool
 	// timeout bounds one attempt; zero means the configured one.
@@ -60,6 +64,9 @@ type call struct {
 type answer struct {
 	status int
 	body   []byte
+	// compact is set for a binary body. instance identifies the broker process.
+	compact  bool
+	instance string
 	// from is the broker that gave it.
 	from *server
 	// date is the header of that name.
@@ -184,6 +191,12 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 	}
 	req.Header.Set("User-Agent", "waggle-go") // with the default, brokers report failed push items in the 0.2.0 format
 	req.Header.Set("Accept", "application/json")
+	if k.compact {
+		req.Header.Set("Accept", compact.MediaType+", application/json")
+	}
+	if k.ifBroker != "" {
+		req.Header.Set(compact.IfBrokerHeader, k.ifBroker)
+	}
 	if !k.once {
 		// Known to the transport, never sent: lets it replay the request when a kept-alive connection was closed.
 		req.Header["X-Idempotency-Key"] = nil
@@ -207,7 +220,10 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 		return nil, fmt.Errorf("read response: %w", err)
 	}
 	if resp.StatusCode/100 == 2 {
-		return &answer{status: resp.StatusCode, body: content, from: s, date: resp.Header.Get("Date")}, nil
+		return &answer{
+			status: resp.StatusCode, body: content, from: s, date: resp.Header.Get("Date"),
+			compact: resp.Header.Get("Content-Type") == compact.MediaType, instance: resp.Header.Get(compact.BrokerHeader),
+		}, nil
 	}
 	return nil, refusal(req, resp.StatusCode, content)
 }

@@ -47,6 +47,8 @@ type Config struct {
 	Failed func(url string, err error)
 	// HTTP replaces the client's own connection pool. Its Timeout should be zero, or parked pops are cut off.
 	HTTP *http.Client
+	// Direct, if set, serves pushes, pops, acks and lease extensions instead of HTTP.
+	Direct Direct
 }
 
 // Client calls a cluster. It is safe for concurrent use.

@@ -1,4 +1,8 @@
-// Package client is the HTTP client for a waggle cluster.
+// Package client is the Go client for a waggle cluster. Send with a Stream, and consume with package worker:
+//
+//	c, err := client.New(client.Config{URLs: urls})
+//	orders := client.NewStream[Order](c, "orders")
+//	err = orders.Send(ctx, order, client.WithKey(order.Customer))
 //
 // A Client is configured with the URLs of some or all brokers. Any broker can serve any request, so the client fails
 // over to the next one when a broker is unreachable or returns a server error. A failed broker is skipped for five
@@ -14,5 +18,5 @@
 //   - Ack, AckBatch, Extend, Configure (without IfVersion), DeleteQueue and all reads are retried.
 //
 // A request rejected by a broker returns an *Error. If no broker is reachable, it returns an *UnreachableError.
-// Payloads are raw JSON in both directions.
+// Both work with errors.Is; see ErrUnavailable. Outside a Stream, payloads are raw JSON.
 package client

@@ -46,6 +46,8 @@ type PopRequest struct {
 	From string
 	// Conflation makes a new group receive only the newest message of each partition.
 	Conflation bool
+	// Compact asks for the binary encoding, which is faster to decode. The payloads then share one allocation. It is ignored with AutoAck.
+	Compact bool
 }
 
 // PopAnswer is a claim of one or more partitions under one lease.
@@ -57,6 +59,9 @@ type PopAnswer struct {
 	Group             string    `json:"consumerGroup"`
 	PartitionsClaimed int       `json:"partitionsClaimed"`
 	Messages          []Message `json:"messages"`
+
+	// Compact is set if the response was not JSON, which implies a broker of release 0.3.0 or later.
+	Compact bool `json:"-"`
 
 	// base is the URL of the broker that gave the answer: it remembers what it handed out.
 	base string
@@ -84,11 +89,17 @@ type Message struct {
 // Pop claims messages; nil and no error means that there were none. Cancelling ctx ends a parked pop, and the broker
 // takes back what it was about to give.
 func (c *Client) Pop(ctx context.Context, r PopRequest) (*PopAnswer, error) {
+	if r.Timeout = r.timeout(); c.config.Direct != nil && r.Queue != "" {
+		return c.config.Direct.Pop(ctx, r)
+	}
 	path, err := popPath(r)
 	if err != nil {
 		return nil, err
 	}
 	k := call{method: http.MethodGet, path: path, key: r.Queue + "\x00" + r.Group, once: r.AutoAck, alive: hurry}
+	if r.Compact && !r.AutoAck {
+		k.compact, k.key = true, r.Queue // the broker that a Stream sends to has the messages cached
+	}
 	if r.Wait {
 		k.timeout, k.alive = r.timeout()+waitAllowance, waitingHurry
 	}
@@ -96,14 +107,18 @@ func (c *Client) Pop(ctx context.Context, r PopRequest) (*PopAnswer, error) {
 	if err != nil || from.status == http.StatusNoContent {
 		return nil, err
 	}
-	got, err := readPop(from.body)
+	read := readPop
+	if from.compact {
+		read = readCompactPop
+	}
+	got, err := read(from.body)
 	if err != nil {
 		return nil, fmt.Errorf("decode response to %s %s: %w", k.method, k.path, err)
 	}
 	if len(got.Messages) == 0 {
 		return nil, nil
 	}
-	got.base = from.from.base
+	got.base, got.Compact = from.from.base, from.compact
 	return got, nil
 }
 

@@ -61,6 +61,10 @@ type PushResult struct {
 // Push stores items, those of one partition in the order given. The unit of commit is a partition, so that some may be stored and others
 // not: then the error is a *NotStoredError, and the results say which.
 func (c *Client) Push(ctx context.Context, items []Item) ([]PushResult, error) {
+	if c.config.Direct != nil {
+		results, err := c.config.Direct.Push(ctx, items, true)
+		return results, cmp.Or(err, notStored(results))
+	}
 	results, from, err := c.push(ctx, items)
 	if err != nil {
 		return nil, err
@@ -121,20 +125,30 @@ func (c *Client) push(ctx context.Context, items []Item) ([]PushResult, *server,
 	if len(items) > 0 {
 		key = items[0].Queue + "\x00" + items[0].Partition
 	}
-	decoded := make([]wirePushResult, 0, len(items))
-	k := call{method: http.MethodPost, path: "/api/v1/push", body: body, key: key, alive: hurry}
-	got, err := c.doJSON(ctx, k, &decoded)
+	got, err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/push", body: body, key: key, alive: hurry})
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(decoded) != len(items) {
-		return nil, nil, fmt.Errorf("push of %d items returned %d results", len(items), len(decoded))
+	results, err := readPush(got, len(items))
+	return results, got.from, err
+}
+
+func readPush(got *answer, items int) ([]PushResult, error) {
+	if got.compact {
+		return readCompactPush(got.body, items)
 	}
-	results := make([]PushResult, len(decoded))
+	decoded := make([]wirePushResult, 0, items)
+	if err := json.Unmarshal(got.body, &decoded); err != nil {
+		return nil, fmt.Errorf("decode response to POST /api/v1/push: %w", err)
+	}
+	if len(decoded) != items {
+		return nil, fmt.Errorf("push of %d items returned %d results", items, len(decoded))
+	}
+	results := make([]PushResult, items)
 	for i := range decoded {
 		results[i] = decoded[i].result(got.again)
 	}
-	return results, got.from, nil
+	return results, nil
 }
 
 // wirePushResult is a push result as brokers send it.

@@ -23,6 +23,8 @@ var (
 	ErrForbidden = errors.New("forbidden")
 	ErrNotFound  = errors.New("not found")
 	ErrConflict  = errors.New("conflict")
+	// ErrClosed means that the embedded broker has stopped.
+	ErrClosed = errors.New("the embedded broker has stopped")
 	// ErrUnsupported means that the broker is too old for a feature, or that the database upgrade is not finalized.
 	ErrUnsupported = errors.New("not supported by the broker")
 	// ErrDuplicate, ErrLeaseLost and ErrPrecondition roll a transaction back.
@@ -34,7 +36,7 @@ var (
 var statusErrors = map[int]error{
 	http.StatusBadRequest: ErrInvalid, http.StatusUnauthorized: ErrUnauthorized, http.StatusForbidden: ErrForbidden, http.StatusNotFound: ErrNotFound,
 	http.StatusConflict: ErrConflict, http.StatusRequestEntityTooLarge: ErrTooLarge, http.StatusTooManyRequests: ErrUnavailable,
-	http.StatusNotImplemented: ErrUnsupported,
+	http.StatusNotImplemented: ErrUnsupported, http.StatusMisdirectedRequest: ErrUnavailable,
 }
 
 var reasonErrors = map[string]error{

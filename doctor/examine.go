@@ -97,7 +97,7 @@ func (f *Facts) others(named []*client.Client) []*client.Client {
 			continue
 		}
 		for _, m := range b.Cluster.Members {
-			if m.State != "alive" || asked[m.Name] || asked[m.HTTP] {
+			if m.State != "alive" || m.HTTP == "" || asked[m.Name] || asked[m.HTTP] {
 				continue
 			}
 			if other, err := named[i].Member(m, brokerPatience); err == nil {

@@ -13,7 +13,7 @@ import (
 // others than this machine can reach the listener.
 func (n *Node) startAuth() *auth.Verifier {
 	if !n.config.JWTEnabled {
-		if !isLoopback(n.listener.Addr()) {
+		if n.listener != nil && !isLoopback(n.listener.Addr()) {
 			n.logger.Warn("authentication is off: whoever reaches this address may do everything; --jwt-enabled turns it on", zap.String("code", "WG0041"),
 				zap.Stringer("http", n.listener.Addr()))
 		}

@@ -27,6 +27,8 @@ import (
 type Config struct {
 	Version string
 	Name    string
+	// Embedded is for a broker inside an application: Listen may be empty, and the garbage collector and OpenTelemetry are left alone.
+	Embedded bool
 
 	DatabaseURL string
 	DirectURL   string
@@ -272,7 +274,9 @@ func (c *Config) checkAddresses(refuse func(string, any, string)) {
 			refuse(flag, value, err.Error())
 		}
 	}
-	check("listen", c.Listen, checkListen(c.Listen))
+	if c.Listen != "" || !c.Embedded {
+		check("listen", c.Listen, checkListen(c.Listen))
+	}
 	if c.AdminListen != "" {
 		check("admin-listen", c.AdminListen, checkListen(c.AdminListen))
 	}

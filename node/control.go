@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/api"
+	"waggle/fault"
 	"waggle/pg"
 )
 
@@ -112,6 +113,9 @@ func (c *cluster) forward(ctx context.Context, path string, caller api.Caller) (
 	}
 	for _, b := range brokers {
 		if b.StartID == leader.StartID {
+			if b.HTTP == "" {
+				return nil, fault.Cause{Reason: fault.Internal, Detail: "the leader is an embedded broker without a port; send the request through its application"}
+			}
 			return c.post(ctx, b.HTTP+path, caller)
 		}
 	}

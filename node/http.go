@@ -23,6 +23,10 @@ const refusalPatience = time.Second
 // listen takes the HTTP address before anything else, so that one in use is known at once, and whoever watches over the process
 // sees that it starts.
 func (n *Node) listen() error {
+	n.startup = api.NewStartup(n.config.Version, func() api.Readiness { return *n.readiness.Load() })
+	if n.config.Listen == "" {
+		return nil
+	}
 	listener, err := net.Listen("tcp", n.config.Listen)
 	if err != nil {
 		if errors.Is(err, syscall.EADDRINUSE) {
@@ -37,7 +41,6 @@ func (n *Node) listen() error {
 		}
 		n.listener = tls.NewListener(listener, n.certificate.forListener())
 	}
-	n.startup = api.NewStartup(n.config.Version, func() api.Readiness { return *n.readiness.Load() })
 	n.server = &http.Server{
 		Handler: n.startup, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
 		DisableGeneralOptionsHandler: true,
@@ -81,7 +84,7 @@ func (n *Node) serve() error {
 	handler, err := api.New(api.Settings{
 		Version: n.config.Version, Tenancy: n.config.Tenancy, MaxBodyBytes: n.config.MaxBodyBytes,
 		PopTimeout: n.config.PopTimeout, ClusterID: n.installation.ClusterID.String(), ServerID: n.config.Name,
-		StrictQueen: n.config.StrictQueen, TenantClaim: n.config.JWT.TenantClaim,
+		StrictQueen: n.config.StrictQueen, Embedded: n.config.Embedded, TenantClaim: n.config.JWT.TenantClaim,
 	}, api.Parts{
 		Auth: n.startAuth(), Spool: spool, Switches: (*maintenance)(n), Ephemeral: n.ephemeral, KV: features.kv, Timers: features.timers, Schedules: features.schedules,
 		Broker: plane, Reads: reader, Purger: n.broker, Versions: reader, Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
@@ -91,7 +94,10 @@ func (n *Node) serve() error {
 	if err != nil {
 		return err
 	}
+	n.api = handler
 	n.startup.Finish(handler)
-	n.parts.undo("http", n.server.Shutdown)
+	if n.server != nil {
+		n.parts.undo("http", n.server.Shutdown)
+	}
 	return nil
 }

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"fmt"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +18,9 @@ var program string
 func TestMain(m *testing.M) {
 	if url := os.Getenv(consumerURL); url != "" {
 		os.Exit(consumeUntilPoison(url))
+	}
+	if urls := os.Getenv(workerURLs); urls != "" {
+		log.Fatal(printingWorker(urls))
 	}
 	os.Exit(buildAndRun(m))
 }

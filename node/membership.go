@@ -28,16 +28,7 @@ func (n *Node) startMesh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, port, _ := net.SplitHostPort(n.listener.Addr().String())
-	host, _, _ := net.SplitHostPort(n.config.Listen)
-	if ip, err := netip.ParseAddr(host); host == "" || err == nil && ip.IsUnspecified() {
-		host = advertise
-	}
-	scheme := "http://"
-	if n.certificate != nil {
-		scheme = "https://"
-	}
-	n.httpURL = scheme + net.JoinHostPort(host, port)
+	n.httpURL = n.advertisedURL(advertise)
 	if n.config.MeshOff {
 		return nil
 	}
@@ -68,6 +59,23 @@ func (n *Node) startMesh(ctx context.Context) error {
 		return fmt.Errorf("mesh: %w", err)
 	}
 	return nil
+}
+
+// advertisedURL is empty without a listener.
+func (n *Node) advertisedURL(advertise string) string {
+	if n.listener == nil {
+		return ""
+	}
+	_, port, _ := net.SplitHostPort(n.listener.Addr().String())
+	host, _, _ := net.SplitHostPort(n.config.Listen)
+	if ip, err := netip.ParseAddr(host); host == "" || err == nil && ip.IsUnspecified() {
+		host = advertise
+	}
+	scheme := "http://"
+	if n.certificate != nil {
+		scheme = "https://"
+	}
+	return scheme + net.JoinHostPort(host, port)
 }
 
 // leaveMesh says goodbye. That nobody may have heard it is no failure: the registry row says it too.

@@ -65,6 +65,7 @@ type Node struct {
 	campaign     *part
 	server       *http.Server
 	startup      *api.Startup
+	api          *api.Server
 	// verifier is set before the first request is served; nil without tokens.
 	verifier     *auth.Verifier
 	heartbeatNow chan struct{}
@@ -80,6 +81,7 @@ type Node struct {
 	}
 
 	draining  atomic.Bool
+	stopped   atomic.Bool
 	readiness atomic.Pointer[api.Readiness]
 }
 
@@ -117,7 +119,9 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	if n.runner, err = leader.NewRunner(n.logger.Named("job"), n.registry); err != nil {
 		return fmt.Errorf("jobs: %w", err)
 	}
-	n.startTracing(ctx)
+	if !n.config.Embedded {
+		n.startTracing(ctx)
+	}
 	if err := n.openDatabase(ctx); err != nil {
 		return err
 	}
@@ -137,7 +141,9 @@ func (n *Node) Start(ctx context.Context) (err error) {
 		n.mesh.Join()
 	}
 	collector := n.parts.start("collector", func(ctx context.Context) error {
-		TuneCollector(ctx)
+		if !n.config.Embedded {
+			TuneCollector(ctx)
+		}
 		return nil
 	})
 	n.parts.undo("collector", collector.stop)
@@ -339,7 +345,11 @@ func (n *Node) startBroker(ctx context.Context) error {
 	}
 	n.broker = broker.New(config)
 	n.hinted.broker.Store(n.broker)
-	n.parts.undo("data plane", func(context.Context) error { n.broker.Close(); return nil })
+	n.parts.undo("data plane", func(context.Context) error {
+		n.stopped.Store(true)
+		n.broker.Close()
+		return nil
+	})
 	if _, err := n.db.SchemaVersion(ctx); err != nil { // features and the spool need it before the first heartbeat
 		return &DatabaseError{err}
 	}
@@ -354,9 +364,13 @@ func (n *Node) startBroker(ctx context.Context) error {
 
 // settings are the fields of the boot line.
 func (n *Node) settings() []zap.Field {
+	address := "off"
+	if n.listener != nil {
+		address = n.listener.Addr().String()
+	}
 	fields := []zap.Field{
 		zap.String("version", n.config.Version), zap.String("name", n.config.Name), zap.Stringer("start_id", n.startID),
-		zap.Stringer("http", n.listener.Addr()), zap.String("url", n.httpURL), zap.Bool("tls", n.certificate != nil),
+		zap.String("http", address), zap.String("url", n.httpURL), zap.Bool("tls", n.certificate != nil),
 		zap.Stringer("cluster_id", n.installation.ClusterID), zap.Int("lanes", n.config.Lanes), zap.Int64("dedup_bytes", n.config.DedupBytes), zap.Int("pool", n.config.Pool),
 		zap.Bool("tenancy", n.config.Tenancy || n.config.JWT.TenantClaim != ""), zap.Bool("jwt", n.config.JWTEnabled),
 		zap.Int("max_connections", n.config.MaxConnections), zap.Bool("never_lead", n.config.NeverLead),

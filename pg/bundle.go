@@ -40,11 +40,12 @@ type BundleTx struct {
 	// Clock was read as the transaction began.
 	Clock Reading
 
-	ctx      context.Context
-	conn     Tx
-	moves    cursorMoves
-	withheld []withholding
-	batch    pgx.Batch
+	ctx       context.Context
+	conn      Tx
+	moves     cursorMoves
+	withheld  []withholding
+	recounted []int64
+	batch     pgx.Batch
 }
 
 // cursorMoves hold one entry a cursor that is written.
@@ -126,6 +127,9 @@ func (b *Bundle) run(ctx context.Context, conn *pgx.Conn, knows Knows) (doubtful
 	}
 	for _, w := range tx.withheld {
 		tx.batch.Queue(statement("withhold"), w.cursor, w.delay.Milliseconds())
+	}
+	for _, cursor := range tx.recounted {
+		tx.batch.Queue(statement("recount"), cursor)
 	}
 	tx.batch.Queue("commit")
 	if err := conn.SendBatch(ctx, &tx.batch).Close(); err != nil {

@@ -65,3 +65,12 @@ func (d *DB) UndoClaims(ctx context.Context, lease uuid.UUID, claims []Claiming)
 		return err
 	})
 }
+
+// Recount makes the next message's delivery attempts equal its failures, and those of later messages 0. Call it after Write.
+func (a *AckTx) Recount() error {
+	_, err := a.tx.Exec(a.ctx, statement("recount"), a.Cursor.ID)
+	return err
+}
+
+// Recount is AckTx.Recount for the cursor at the index. It takes effect when the bundle commits.
+func (t *BundleTx) Recount(cursor int) { t.recounted = append(t.recounted, t.Cursors[cursor].ID) }

@@ -53,6 +53,7 @@ func run(ctx context.Context, o options) error {
 	}
 	defer server.stop()
 	all := []system{
+		&waggleSDK{waggle: waggle{program: o.waggle, postgres: server}}, &waggleSDK{waggle: waggle{postgres: server}, embedded: true},
 		&waggle{program: o.waggle, postgres: server}, &waggle{program: o.waggle, postgres: server, ownClient: true},
 		&waggle{program: o.waggle, postgres: server, hashed: true},
 		&river{postgres: server}, &skipLocked{postgres: server}, &skipLocked{postgres: server, lease: true},

@@ -79,11 +79,14 @@ func median(values []float64) float64 {
 }
 
 // reference is the system that others are compared with.
-const reference = "waggle"
+const reference = "waggle-sdk"
 
-// targets are how many times as many messages a processor second waggle is to do, by system and batch.
-var targets = map[string]map[int]float64{
-	"river": {1: 3, 100: 10}, "skip-locked": {1: 2, 100: 5}, "skip-locked-lease": {1: 2, 100: 5}, "rabbitmq-quorum": {1: 1, 100: 1}, "nats-sync": {1: 1, 100: 1},
+// targets are how many times as many messages a processor second waggle is to do, by system and work.
+var targets = map[string]map[work]float64{
+	"skip-locked":     {{1, 0}: 3, {1, 1000}: 2, {100, 0}: 1.5, {100, 1000}: 1.2, {100, 1}: 1},
+	"river":           {{1, 0}: 3, {100, 0}: 10},
+	"rabbitmq-quorum": {{1, 0}: 1, {100, 0}: 1},
+	"nats-sync":       {{1, 0}: 1, {100, 0}: 1},
 }
 
 // writeTable prints each result beside waggle's of the same work, as Markdown, and how each system was set up.
@@ -94,8 +97,8 @@ func writeTable(w io.Writer, results []result) {
 		times, target := "", ""
 		if a := r.Waggle; a != nil {
 			times = fmt.Sprintf("%.1fx (%.1f to %.1f)", a.Median, a.Lowest, a.Highest)
-			if least := targets[r.System][r.Batch]; least > 0 && r.Keys == 0 {
-				target = fmt.Sprintf("%.0fx, %s", least, map[bool]string{true: "met", false: "missed"}[a.Median >= least])
+			if least := targets[r.System][work{r.Batch, r.Keys}]; least > 0 {
+				target = fmt.Sprintf("%gx, %s", least, map[bool]string{true: "met", false: "missed"}[a.Median >= least])
 			}
 		}
 		order, disordered := fmt.Sprintf("of %d keys", r.Keys), fmt.Sprint(r.Disordered)

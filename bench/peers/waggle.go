@@ -40,7 +40,7 @@ func (w *waggle) name() string {
 	if w.ownClient {
 		return "waggle-client"
 	}
-	return reference
+	return "waggle"
 }
 
 func (w *waggle) settings() string {

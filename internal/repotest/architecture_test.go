@@ -24,12 +24,16 @@ var mayImport = map[string][]string{
 	// doctor examines a deployment from outside.
 	"doctor": {"client", "pg"},
 	// bench also runs the HTTP layer with nothing behind it: the yardstick of a push that is not stored.
-	"bench": {"node", "client", "pg", "api", "broker"},
-	"node":  append([]string{"api", "api/auth", "admin", "broker", "broker/seal", "broker/segment", "broker/wireid", "mesh", "leader", "pg"}, features...),
+	"bench": {"node", "engine", "client", "pg", "api", "broker"},
+	"node":  append([]string{"api", "api/auth", "admin", "broker", "broker/seal", "broker/segment", "broker/wireid", "mesh", "leader", "pg", "client", "internal/inprocess"}, features...),
 	// api speaks HTTP and knows no SQL; of leader and mesh it gets what it needs through interfaces that it declares.
-	"api":    append([]string{"api/auth", "admin", "broker", "broker/segment", "broker/wireid"}, features...),
-	"admin":  {"pg", "broker/seal", "broker/segment", "broker/wireid"},
-	"broker": {"pg", "broker/seal", "broker/segment", "broker/wireid"},
+	"api":                append([]string{"api/auth", "admin", "broker", "broker/segment", "broker/wireid"}, features...),
+	"admin":              {"pg", "broker/seal", "broker/segment", "broker/wireid"},
+	"broker":             {"pg", "broker/seal", "broker/segment", "broker/wireid"},
+	"engine":             {"node", "client", "pg"},
+	"examples":           {"engine", "client"},
+	"internal/inprocess": {"api", "broker", "broker/segment", "broker/wireid", "client"},
+	"internal/compact":   nil,
 	// Features are built on the broker, which never imports them.
 	"internal/spool":     {"broker", "broker/seal", "pg"},
 	"internal/feature":   {"broker", "broker/seal", "pg"},
@@ -70,7 +74,7 @@ var mayImport = map[string][]string{
 var features = []string{"internal/spool", "internal/feature", "internal/kv", "internal/timer", "internal/cron", "internal/ephemeral"}
 
 // libraries import nothing of ours, and any package may import them.
-var libraries = []string{"internal/textfile", "internal/browser", "internal/keyhash", "fault", "internal/pgconnect", "internal/retry", "internal/sqlfs", "internal/switches"}
+var libraries = []string{"internal/textfile", "internal/browser", "internal/keyhash", "fault", "internal/pgconnect", "internal/retry", "internal/sqlfs", "internal/switches", "internal/compact"}
 
 // onlyForTests are packages that no program may contain.
 var onlyForTests = []string{"pg/pgtest", "mesh/meshtest", "internal/longtest"}

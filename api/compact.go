@@ -1,0 +1,90 @@
+package api
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"waggle/broker"
+	"waggle/internal/compact"
+)
+
+var contentCompact = []string{compact.MediaType}
+
+func (x *exchange) acceptsCompact() bool {
+	return strings.HasPrefix(x.r.Header.Get("Accept"), compact.MediaType)
+}
+
+// checkBroker lets a producer stay with the process that has spooled its messages, even behind a load balancer.
+func (x *exchange) checkBroker() bool {
+	if wanted := x.r.Header.Get(compact.IfBrokerHeader); wanted != "" && wanted != x.server.instance[0] {
+		x.fail(http.StatusMisdirectedRequest, "this is not the broker named in "+compact.IfBrokerHeader+"; nothing was stored", "other_broker")
+		return false
+	}
+	if x.acceptsCompact() {
+		x.w.Header()[compact.BrokerHeader] = x.server.instance
+	}
+	return true
+}
+
+// writeCompactPush returns false if the response has to be JSON.
+func (x *exchange) writeCompactPush(results []broker.PushResult) bool {
+	if !x.acceptsCompact() || slices.ContainsFunc(results, func(r broker.PushResult) bool { return r.Status == broker.Failed }) {
+		return false
+	}
+	b := takeBuffer()
+	defer b.release()
+	for i := range results {
+		b.data = append(compact.AppendField(b.data, string(results[i].Status)), results[i].MessageID[:]...)
+	}
+	x.begin(http.StatusCreated, contentCompact, len(b.data))
+	_ = x.write(b.data)
+	return true
+}
+
+// writeCompactPop sends large responses in pieces, like writePop.
+func (x *exchange) writeCompactPop(answer *broker.PopAnswer) {
+	b, count := takeBuffer(), 0
+	defer b.release()
+	for i := range answer.Parts {
+		count += len(answer.Parts[i].Messages)
+	}
+	dst := compact.AppendNumber(compact.AppendField(append(b.data, answer.Lease[:]...), cmp.Or(answer.Group, broker.QueueMode)), count)
+	flush := func(length int) error {
+		if x.status == 0 {
+			x.begin(http.StatusOK, contentCompact, length)
+		}
+		b.data, dst = dst, dst[:0]
+		return x.write(b.data)
+	}
+	for i := range answer.Parts {
+		part := &answer.Parts[i]
+		dst = append(compact.AppendField(compact.AppendField(dst, part.Queue), part.Partition), part.PartitionID[:]...)
+		dst = compact.AppendNumber(dst, len(part.Messages))
+		for k := range part.Messages {
+			if len(dst) > popPiece && flush(-1) != nil {
+				return
+			}
+			dst = appendCompactMessage(dst, &part.Messages[k], part.AttemptOf(k))
+		}
+	}
+	_ = flush(len(dst))
+}
+
+func appendCompactMessage(dst []byte, m *broker.Message, attempt int) []byte {
+	trace := ""
+	if m.TraceID != uuid.Nil {
+		trace = m.TraceID.String()
+	}
+	dst = compact.AppendField(compact.AppendField(compact.AppendField(append(dst, m.ID[:]...), m.TransactionID), trace), m.ProducerSub)
+	dst = compact.AppendNumber(compact.AppendNumber(compact.AppendNumber(dst, m.CreatedAt.UnixMicro()), attempt), m.Metadata.SchemaVersion())
+	key, _ := m.Metadata.Key()
+	dst = compact.AppendField(dst, key)
+	for name, value := range m.Metadata.Headers() {
+		dst = compact.AppendField(compact.AppendField(append(dst, 1), name), value)
+	}
+	return compact.AppendField(append(dst, 0), m.Payload)
+}

@@ -1,0 +1,40 @@
+package client
+
+import (
+	"time"
+
+	"github.com/google/uuid"
+
+	"waggle/internal/compact"
+)
+
+// minCompactMessage bounds what a response can make the client allocate.
+const minCompactMessage = 25
+
+// readCompactPop decodes a pop response. The payloads share the body's memory.
+func readCompactPop(body []byte) (*PopAnswer, error) {
+	r := compact.Reader{Rest: body}
+	got := &PopAnswer{LeaseID: uuid.UUID(r.ID()).String(), Group: string(r.Field())}
+	got.Messages = make([]Message, 0, min(r.Number(), uint64(len(body)/minCompactMessage)))
+	for ; len(r.Rest) > 0; got.PartitionsClaimed++ {
+		got.Queue = string(r.Field())
+		m := Message{Partition: string(r.Field()), PartitionID: uuid.UUID(r.ID()).String(), LeaseID: got.LeaseID, Group: got.Group}
+		if got.PartitionsClaimed == 0 {
+			got.Partition, got.PartitionID = m.Partition, m.PartitionID
+		}
+		for n := r.Number(); n > 0 && r.Err == nil; n-- {
+			m.ID, m.TransactionID, m.TraceID, m.ProducerSub = uuid.UUID(r.ID()).String(), string(r.Field()), string(r.Field()), string(r.Field())
+			m.CreatedAt, m.DeliveryAttempt, m.SchemaVersion = time.UnixMicro(int64(r.Number())).UTC(), int(r.Number()), uint32(r.Number())
+			for m.Key, m.Headers = string(r.Field()), nil; r.Number() == 1; {
+				if m.Headers == nil {
+					m.Headers = map[string]string{}
+				}
+				name := string(r.Field())
+				m.Headers[name] = string(r.Field())
+			}
+			m.Data = r.Field()
+			got.Messages = append(got.Messages, m)
+		}
+	}
+	return got, r.Err
+}

@@ -1,0 +1,162 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"waggle/internal/retry"
+)
+
+const (
+	spreadPartitions = 16
+	// batchBytes ends a shared request. A single larger send is not split.
+	batchBytes  = 1 << 20
+	sendTimeout = time.Minute
+)
+
+// producer keeps one request in flight, which orders the messages. Sends that arrive meanwhile form the next request.
+type producer struct {
+	client *Client
+	queue  string
+	// items and spooled belong to the flushing goroutine.
+	items   []Item
+	spooled spooled
+
+	mu       sync.Mutex // guards what follows
+	waiting  []*send
+	flushing bool
+}
+
+type send struct {
+	ctx      context.Context
+	deadline time.Time
+	// items are those not yet stored. unknown is set once an attempt may have stored them.
+	items   []Item
+	unknown bool
+	done    chan error
+}
+
+func sizeOf(items []Item) (n int) {
+	for i := range items {
+		n += 128 + len(items[i].Payload) + len(items[i].Key)
+		for name, value := range items[i].Headers {
+			n += len(name) + len(value)
+		}
+	}
+	return n
+}
+
+func (p *producer) send(ctx context.Context, items []Item) error {
+	if len(items) == 0 || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	s := &send{ctx: ctx, deadline: time.Now().Add(sendTimeout), items: items, done: make(chan error, 1)}
+	p.mu.Lock()
+	if p.waiting = append(p.waiting, s); !p.flushing {
+		p.flushing = true
+		go p.flush()
+	}
+	p.mu.Unlock()
+	select {
+	case err := <-s.done:
+		return err
+	case <-ctx.Done():
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if at := slices.Index(p.waiting, s); at >= 0 {
+		p.waiting = slices.Delete(p.waiting, at, at+1)
+		return ctx.Err()
+	}
+	return fmt.Errorf("%w: %w", ErrOutcomeUnknown, ctx.Err())
+}
+
+func (p *producer) flush() {
+	for batch := p.take(); len(batch) > 0; batch = p.take() {
+		partition := strconv.Itoa(rand.IntN(spreadPartitions))
+		for _, s := range batch {
+			for i := range s.items {
+				if item := &s.items[i]; item.Key == "" && item.Partition == "" {
+					item.Partition = partition
+				}
+			}
+		}
+		p.deliver(batch)
+	}
+}
+
+func (p *producer) take() (batch []*send) {
+	runtime.Gosched() // lets the senders of the last request join the next
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n := 0
+	for size := 0; n < len(p.waiting) && size < batchBytes; n++ {
+		size += sizeOf(p.waiting[n].items)
+	}
+	batch, p.flushing = slices.Clone(p.waiting[:n]), n > 0
+	p.waiting = slices.Delete(p.waiting, 0, n)
+	return batch
+}
+
+// deliver retries until every send has a result. After a permanent error it sends them one by one, so that only the cause fails.
+func (p *producer) deliver(batch []*send) {
+	backoff := retry.Policy{Initial: 20 * time.Millisecond, Max: time.Second, Jitter: 0.3}.Start()
+	for len(batch) > 0 {
+		shared := len(batch) > 1
+		err := p.attempt(batch)
+		permanent := !errors.Is(err, ErrUnavailable)
+		final := permanent && (!shared || errors.Is(err, ErrOrderLost))
+		batch = slices.DeleteFunc(batch, func(s *send) bool { return s.settle(err, final) })
+		if permanent {
+			for i := range batch {
+				p.deliver(batch[i : i+1])
+			}
+			return
+		}
+		time.Sleep(backoff.Next())
+	}
+}
+
+// attempt sends one request and removes the stored items from the sends.
+func (p *producer) attempt(batch []*send) error {
+	p.items = p.items[:0]
+	for _, s := range batch {
+		p.items = append(p.items, s.items...)
+	}
+	defer clear(p.items)
+	results, err := p.pushInOrder(p.items)
+	if err != nil {
+		return err
+	}
+	next := 0
+	for _, s := range batch {
+		s.items = slices.DeleteFunc(s.items, func(Item) bool {
+			next++
+			return results[next-1].Status != Failed
+		})
+	}
+	return notStored(results)
+}
+
+// settle reports whether the send has ended.
+func (s *send) settle(err error, final bool) bool {
+	s.unknown = s.unknown || errors.Is(err, ErrOutcomeUnknown)
+	switch {
+	case len(s.items) == 0:
+		s.done <- nil
+	case !final && s.ctx.Err() == nil && time.Now().Before(s.deadline):
+		return false
+	case s.unknown:
+		s.done <- fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
+	default:
+		s.done <- err
+	}
+	return true
+}

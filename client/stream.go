@@ -1,0 +1,114 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"sync/atomic"
+
+	"waggle/internal/keyhash"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+	jsonv1 "github.com/go-json-experiment/json/v1"
+	"go.opentelemetry.io/otel/propagation"
+	"go.opentelemetry.io/otel/trace"
+)
+
+// encoding is that of encoding/json, without the escapes for HTML.
+var encoding = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsontext.EscapeForHTML(false), jsontext.EscapeForJS(false))
+
+// Stream sends values of type T to one queue as JSON. It is safe for concurrent use and needs no closing. Share one Stream per queue:
+// concurrent sends share requests.
+//
+// Messages with the same key or partition are stored in the order in which their sends returned. Others are spread over 16 partitions.
+// Retries rely on the queue's deduplication window, which is on by default.
+type Stream[T any] struct {
+	defaults Item
+	producer producer
+	idPrefix string
+	ids      atomic.Uint64
+}
+
+// NewStream returns a stream. The options apply to all its messages.
+func NewStream[T any](c *Client, queue string, options ...SendOption) *Stream[T] {
+	s := &Stream[T]{defaults: withOptions(Item{Queue: queue}, options), producer: producer{client: c, queue: queue}, idPrefix: rand.Text()[:16]}
+	s.defaults.TransactionID = ""
+	return s
+}
+
+// SendOption sets a message's metadata.
+type SendOption func(*Item)
+
+func withOptions(item Item, options []SendOption) Item {
+	for _, option := range options {
+		option(&item)
+	}
+	return item
+}
+
+// WithKey keeps the message in order with others that have the same key.
+func WithKey(key string) SendOption { return func(i *Item) { i.Key = key } }
+
+// WithPartition selects the partition, instead of the key.
+func WithPartition(name string) SendOption { return func(i *Item) { i.Partition = name } }
+
+// WithSchemaVersion selects the worker's handler.
+func WithSchemaVersion(version uint32) SendOption { return func(i *Item) { i.SchemaVersion = version } }
+
+// WithTransactionID replaces the generated ID, so that a repeated send is dropped as a duplicate. NewStream ignores it.
+func WithTransactionID(id string) SendOption { return func(i *Item) { i.TransactionID = id } }
+
+// WithHeader adds a header.
+func WithHeader(name, value string) SendOption {
+	return func(i *Item) {
+		headers := make(map[string]string, len(i.Headers)+1)
+		maps.Copy(headers, i.Headers)
+		headers[name], i.Headers = value, headers
+	}
+}
+
+// Item encodes a value for SendItems, a Transaction or a timer. The context's trace goes into the traceparent header.
+func (s *Stream[T]) Item(ctx context.Context, value T, options ...SendOption) (item Item, err error) {
+	item = s.defaults
+	if trace.SpanContextFromContext(ctx).IsValid() {
+		item.Headers = map[string]string{}
+		maps.Copy(item.Headers, s.defaults.Headers)
+		propagation.TraceContext{}.Inject(ctx, propagation.MapCarrier(item.Headers))
+	}
+	if len(options) > 0 {
+		item = withOptions(item, options)
+	}
+	if item.Payload, err = json.Marshal(&value, encoding); err != nil {
+		return item, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	return item, nil
+}
+
+// Send returns when the message is durable: committed, or in a broker's spool. It retries temporary failures for up to a minute, or until
+// the context ends. If the error is ErrOutcomeUnknown, the message may have been stored.
+func (s *Stream[T]) Send(ctx context.Context, value T, options ...SendOption) error {
+	item, err := s.Item(ctx, value, options...)
+	if err != nil {
+		return err
+	}
+	return s.SendItems(ctx, item)
+}
+
+// SendItems sends several results of Item in order. After an error, the items of some partitions may have been stored.
+func (s *Stream[T]) SendItems(ctx context.Context, items ...Item) error {
+	items = slices.Clone(items)
+	id := append(make([]byte, 0, 32), s.idPrefix...)
+	for i := range items {
+		item := &items[i]
+		if item.Queue = s.defaults.Queue; item.TransactionID == "" {
+			item.TransactionID = string(strconv.AppendUint(id, s.ids.Add(1), 36))
+		} else if item.Key == "" && item.Partition == "" { // deduplication is per partition
+			item.Partition = strconv.Itoa(keyhash.Partition([]byte(item.TransactionID), spreadPartitions))
+		}
+	}
+	return s.producer.send(ctx, items)
+}

@@ -1,0 +1,141 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	jsonv1 "github.com/go-json-experiment/json/v1"
+	"go.opentelemetry.io/otel/propagation"
+
+	"waggle/client"
+)
+
+// Message is a delivery with its decoded payload.
+type Message[T any] struct {
+	client.Message
+	Value T
+}
+
+// Func processes consecutive messages of one partition: exactly one, except for HandleBatch.
+type Func func(ctx context.Context, messages []client.Message) error
+
+// Middleware wraps handler calls, for example to log or trace them.
+type Middleware func(next Func) Func
+
+// Handler processes the messages of some schema versions: by default, version 1 and messages without a version. A message that no
+// handler takes is logged and offered again every few seconds, and its partition waits.
+type Handler struct {
+	call     Func
+	batch    bool
+	versions []uint32
+}
+
+// Versions returns the handler for other schema versions. 0 stands for messages without one.
+func (h Handler) Versions(versions ...uint32) Handler {
+	h.versions = versions
+	return h
+}
+
+// Handle calls handle for each message. Returning nil completes it. An error or a panic retries it with back-off; see also RetryAfter,
+// Snooze and DeadLetter. A payload that does not decode as T is dead-lettered.
+//
+// The context carries the producer's trace. It is cancelled with the cause client.ErrLeaseLost if the lease is lost.
+func Handle[T any](handle func(context.Context, Message[T]) error) Handler {
+	return Handler{versions: []uint32{0, 1}, call: func(ctx context.Context, messages []client.Message) error {
+		var value T
+		if err := decode(&messages[0], &value); err != nil {
+			return err
+		}
+		return handle(ctx, Message[T]{messages[0], value})
+	}}
+}
+
+// HandleBatch calls handle with consecutive messages of one partition and version. If that fails, it calls it with each message alone,
+// so that only the cause is retried or dead-lettered.
+func HandleBatch[T any](handle func(context.Context, []Message[T]) error) Handler {
+	return Handler{versions: []uint32{0, 1}, batch: true, call: func(ctx context.Context, messages []client.Message) error {
+		batch := make([]Message[T], len(messages))
+		for i := range messages {
+			batch[i].Message = messages[i]
+			if err := decode(&messages[i], &batch[i].Value); err != nil {
+				return err
+			}
+		}
+		return handle(ctx, batch)
+	}}
+}
+
+// decoding is that of encoding/json, without its separate validation pass.
+var decoding = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsonv1.ReportErrorsWithLegacySemantics(false))
+
+func decode[T any](m *client.Message, value *T) error {
+	if err := json.Unmarshal(m.Data, value, decoding); err != nil {
+		return DeadLetter(fmt.Errorf("decode payload: %w", err))
+	}
+	return nil
+}
+
+func byVersion(handlers []Handler, middleware []Middleware) (map[uint32]Handler, error) {
+	all := map[uint32]Handler{}
+	for _, h := range handlers {
+		for _, wrap := range slices.Backward(middleware) {
+			h.call = wrap(h.call)
+		}
+		for _, version := range h.versions {
+			if _, taken := all[version]; taken {
+				return nil, fmt.Errorf("%w: schema version %d has two handlers; use Handler.Versions", client.ErrInvalid, version)
+			}
+			all[version] = h
+		}
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("%w: the worker has no handler; pass one from worker.Handle", client.ErrInvalid)
+	}
+	return all, nil
+}
+
+func (h Handler) run(ctx context.Context, messages []client.Message) (err error) {
+	defer func() {
+		if failure := recover(); failure != nil {
+			err = fmt.Errorf("panic: %v\n%s", failure, debug.Stack())
+		}
+	}()
+	if headers := messages[0].Headers; len(messages) == 1 && len(headers) > 0 {
+		ctx = propagation.TraceContext{}.Extract(ctx, propagation.MapCarrier(headers))
+	}
+	return h.call(ctx, messages)
+}
+
+// verdict is an error that selects what happens to the message.
+type verdict struct {
+	error
+	status client.AckStatus
+	delay  time.Duration
+}
+
+func (v verdict) Unwrap() error { return v.error }
+
+var errNoCause = errors.New("requested by the handler")
+
+func orNoCause(err error) error {
+	if err == nil {
+		return errNoCause
+	}
+	return err
+}
+
+// RetryAfter is a failure with its own delay, of at most 24 hours.
+func RetryAfter(delay time.Duration, err error) error {
+	return verdict{orNoCause(err), client.AckFailed, delay}
+}
+
+// Snooze delivers the message again after the delay, without counting a failure. Its partition waits.
+func Snooze(delay time.Duration) error { return verdict{errNoCause, client.Retry, delay} }
+
+// DeadLetter gives the message up without retries.
+func DeadLetter(err error) error { return verdict{orNoCause(err), client.DeadLetter, 0} }

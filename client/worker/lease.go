@@ -1,0 +1,53 @@
+package worker
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"waggle/client"
+	"waggle/internal/retry"
+)
+
+// split returns the partitions of a response.
+func (w *worker) split(answer *client.PopAnswer) (partitions []*partition) {
+	for rest := answer.Messages; len(rest) > 0; {
+		n := 1
+		for n < len(rest) && rest[n].PartitionID == rest[0].PartitionID {
+			n++
+		}
+		partitions, rest = append(partitions, &partition{worker: w, answer: answer, messages: rest[:n]}), rest[n:]
+	}
+	return partitions
+}
+
+// serve processes the partitions of one lease and renews it meanwhile. Each partition frees a slot in held when it ends.
+func (w *worker) serve(work context.Context, lease string, partitions []*partition, held <-chan struct{}) {
+	ctx, end := context.WithCancelCause(work)
+	var renewing, processing sync.WaitGroup
+	renewing.Go(func() { w.renew(ctx, lease, end) })
+	for _, p := range partitions {
+		processing.Go(func() {
+			defer func() { <-held }()
+			p.process(ctx)
+		})
+	}
+	processing.Wait()
+	end(nil)
+	renewing.Wait()
+}
+
+// renew gives the lease up shortly before it can expire, if no broker confirms an extension.
+func (w *worker) renew(ctx context.Context, lease string, end context.CancelCauseFunc) {
+	trusted := w.Lease - w.Lease/10
+	expiry := time.AfterFunc(trusted, func() { end(client.ErrLeaseLost) })
+	defer expiry.Stop()
+	for retry.Sleep(ctx, w.Lease/4) == nil {
+		sent := time.Now()
+		if extension, err := w.client.Extend(ctx, lease, w.Lease); extension.Success {
+			expiry.Reset(trusted - time.Since(sent))
+		} else if err == nil {
+			end(client.ErrLeaseLost)
+		}
+	}
+}

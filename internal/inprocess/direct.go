@@ -1,0 +1,220 @@
+package inprocess
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"waggle/api"
+	"waggle/broker"
+	"waggle/broker/segment"
+	"waggle/broker/wireid"
+	"waggle/client"
+)
+
+// Direct implements client.Direct for one tenant.
+type Direct struct {
+	Broker api.Broker
+	Tenant uuid.UUID
+	// MaxBytes limits the payloads of one push.
+	MaxBytes int64
+	// Stopped returns an error once the broker has stopped.
+	Stopped func() error
+}
+
+// failure returns the error that the HTTP client would.
+func failure(operation string, status int, err error) error {
+	e := &client.Error{Method: operation, URL: "embedded", Status: status, Message: err.Error()}
+	if status == http.StatusInternalServerError {
+		e.Reason = broker.CauseOf(err).Reason
+	}
+	return e
+}
+
+// Convert validates items and returns them in the broker's form.
+func Convert(items []client.Item) ([]broker.PushItem, error) {
+	converted := make([]broker.PushItem, len(items))
+	var arena segment.Metadata
+	for i := range items {
+		item, start := &items[i], len(arena)
+		if item.Key != "" {
+			arena = arena.WithKey([]byte(item.Key))
+		}
+		for name, value := range item.Headers {
+			arena = arena.WithHeader([]byte(name), []byte(value))
+		}
+		if item.SchemaVersion > 0 {
+			arena = arena.WithSchemaVersion(item.SchemaVersion)
+		}
+		converted[i] = broker.PushItem{
+			Queue: item.Queue, Partition: cmp.Or(item.Partition, broker.DefaultPartition), ByKey: item.Key != "" && item.Partition == "",
+			TransactionID: item.TransactionID, HasTransactionID: item.TransactionID != "", Payload: item.Payload, Metadata: slices.Clip(arena[start:]),
+		}
+		if item.Payload == nil {
+			converted[i].Payload = []byte("null")
+		}
+		if err := api.CheckItem(&converted[i]); err != nil {
+			return nil, err
+		}
+	}
+	return converted, nil
+}
+
+// Push implements client.Direct.
+func (d Direct) Push(ctx context.Context, items []client.Item, withIDs bool) ([]client.PushResult, error) {
+	size := int64(0)
+	for i := range items {
+		size += int64(len(items[i].Payload))
+	}
+	if size > d.MaxBytes {
+		return nil, failure("push", http.StatusRequestEntityTooLarge, fmt.Errorf("the payloads exceed %d bytes; split the push or raise MaxBodyBytes", d.MaxBytes))
+	}
+	converted, err := Convert(items)
+	if err != nil {
+		return nil, failure("push", http.StatusBadRequest, err)
+	}
+	if err := cmp.Or(d.Stopped(), ctx.Err()); err != nil {
+		return nil, err
+	}
+	results := make([]client.PushResult, len(items))
+	for i, r := range d.Broker.Push(ctx, d.Tenant, "", converted) {
+		results[i] = client.PushResult{Index: i, TransactionID: r.TransactionID, Queue: items[i].Queue, Status: client.PushStatus(r.Status), Reason: r.Reason, Cause: r.Cause}
+		if withIDs {
+			results[i].MessageID = r.MessageID.String()
+		}
+		if at, _ := wireid.ParseMessage(r.MessageID); r.Status == broker.Queued || r.Status == broker.Duplicate {
+			results[i].Offset = at.Offset
+		}
+	}
+	return results, nil
+}
+
+func seconds(d time.Duration) int {
+	if d <= 0 {
+		return 0
+	}
+	return int(min(max(d/time.Second, 1), math.MaxInt32))
+}
+
+// Pop implements client.Direct.
+func (d Direct) Pop(ctx context.Context, r client.PopRequest) (*client.PopAnswer, error) {
+	request := broker.PopRequest{
+		Tenant: d.Tenant, Queue: r.Queue, Partition: r.Partition, Pinned: r.Partition != "", Batch: cmp.Or(r.Batch, 200), BatchDefault: r.Batch == 0,
+		Partitions: cmp.Or(r.Partitions, 1), PartitionsDefault: r.Partitions == 0, Autopilot: r.Autopilot, Wait: r.Wait, Timeout: r.Timeout, AutoAck: r.AutoAck,
+		LeaseSeconds: seconds(r.Lease), SubscriptionMode: r.Mode, SubscriptionFrom: r.From, Consumer: broker.Consumer{Address: "in process"},
+	}
+	if r.Group != broker.QueueMode {
+		request.Group = r.Group
+	}
+	if r.Conflation {
+		request.Conflation = &r.Conflation
+	}
+	if err := api.CheckPop(&request); err != nil {
+		return nil, failure("pop", http.StatusBadRequest, err)
+	}
+	if err := d.Stopped(); err != nil {
+		return nil, err
+	}
+	answer, err := d.Broker.Pop(ctx, request)
+	if answer != nil {
+		defer answer.Release()
+	}
+	switch {
+	case answer != nil && len(answer.Parts) > 0:
+		return convertAnswer(answer), nil
+	case err == nil || ctx.Err() != nil:
+		return nil, ctx.Err()
+	}
+	return nil, failure("pop", http.StatusInternalServerError, err)
+}
+
+func textOf(id uuid.UUID) string {
+	if id == uuid.Nil {
+		return ""
+	}
+	return id.String()
+}
+
+// convertAnswer copies the payloads, which the broker shares with other groups.
+func convertAnswer(answer *broker.PopAnswer) *client.PopAnswer {
+	count, size := 0, 0
+	for _, part := range answer.Parts {
+		for i := range part.Messages {
+			count, size = count+1, size+len(part.Messages[i].Payload)
+		}
+	}
+	first, payloads := &answer.Parts[0], make([]byte, 0, size)
+	got := &client.PopAnswer{
+		Queue: first.Queue, Partition: first.Partition, PartitionID: first.PartitionID.String(), LeaseID: textOf(answer.Lease),
+		Group: cmp.Or(answer.Group, broker.QueueMode), PartitionsClaimed: len(answer.Parts), Messages: make([]client.Message, 0, count), Compact: true,
+	}
+	for _, part := range answer.Parts {
+		partitionID := part.PartitionID.String()
+		for i := range part.Messages {
+			m, start := &part.Messages[i], len(payloads)
+			payloads = append(payloads, m.Payload...)
+			key, _ := m.Metadata.Key()
+			got.Messages = append(got.Messages, client.Message{
+				ID: m.ID.String(), TransactionID: m.TransactionID, TraceID: textOf(m.TraceID), Data: slices.Clip(payloads[start:]), ProducerSub: m.ProducerSub,
+				CreatedAt: m.CreatedAt, PartitionID: partitionID, Partition: part.Partition, LeaseID: got.LeaseID, Group: got.Group,
+				DeliveryAttempt: part.AttemptOf(i), Key: string(key), Headers: headersOf(m.Metadata), SchemaVersion: m.Metadata.SchemaVersion(),
+			})
+		}
+	}
+	return got
+}
+
+func headersOf(metadata segment.Metadata) (headers map[string]string) {
+	for name, value := range metadata.Headers() {
+		if headers == nil {
+			headers = map[string]string{}
+		}
+		headers[string(name)] = string(value)
+	}
+	return headers
+}
+
+var ackStatuses = map[client.AckStatus]broker.AckStatus{
+	"": broker.AckCompleted, client.Completed: broker.AckCompleted, client.AckFailed: broker.AckFailed, client.Retry: broker.AckRetry, client.DeadLetter: broker.AckDLQ,
+}
+
+// Ack implements client.Direct.
+func (d Direct) Ack(ctx context.Context, group string, acks []client.Ack) ([]client.AckResult, error) {
+	items := make([]broker.AckItem, len(acks))
+	for i, a := range acks {
+		status, known := ackStatuses[a.Status]
+		if !known {
+			return nil, failure("ack", http.StatusBadRequest, fmt.Errorf("status %q must be completed, failed, retry or dlq", a.Status))
+		}
+		items[i] = broker.AckItem{TransactionID: a.TransactionID, PartitionID: a.PartitionID, Status: status, Lease: a.LeaseID, Error: a.Error, Sequential: a.Sequential}
+		if a.DelayMs != nil {
+			items[i].Delay = new(time.Duration(*a.DelayMs) * time.Millisecond)
+		}
+	}
+	if err := d.Stopped(); err != nil {
+		return nil, err
+	}
+	results := make([]client.AckResult, len(acks))
+	for i, r := range d.Broker.Ack(ctx, d.Tenant, cmp.Or(group, broker.QueueMode), items) {
+		results[i] = client.AckResult{
+			Index: i, TransactionID: acks[i].TransactionID, Success: r.Success, Error: r.Error, LeaseReleased: r.LeaseReleased, DLQ: r.DLQ, Noop: r.Noop,
+			Reason: r.Cause.Reason, Detail: r.Cause.Detail,
+		}
+	}
+	return results, nil
+}
+
+// Extend implements client.Direct.
+func (d Direct) Extend(ctx context.Context, lease string, by time.Duration) (client.Extension, error) {
+	r, err := d.Broker.Extend(ctx, d.Tenant, lease, max(seconds(by), 1))
+	if err != nil {
+		return client.Extension{}, failure("extend", http.StatusInternalServerError, err)
+	}
+	return client.Extension{LeaseID: lease, Success: r.Renewed > 0, Renewed: r.Renewed, ExpiresAt: r.ExpiresAt}, nil
+}

@@ -1,0 +1,32 @@
+package node
+
+import (
+	"net/http"
+
+	"github.com/google/uuid"
+
+	"waggle/broker"
+	"waggle/client"
+	"waggle/internal/inprocess"
+)
+
+// Handler serves the HTTP API of a started node.
+func (n *Node) Handler() http.Handler { return n.startup }
+
+// Client returns a client of a started node for the default tenant. It calls the node in process and needs no token.
+func (n *Node) Client() *client.Client { return n.clientOf(broker.DefaultTenant) }
+
+func (n *Node) clientOf(tenant uuid.UUID) *client.Client {
+	plane, _ := n.dataPlane()
+	stopped := func() error {
+		if n.stopped.Load() {
+			return client.ErrClosed
+		}
+		return nil
+	}
+	c, _ := client.New(client.Config{ // only an invalid URL fails
+		URLs: []string{"http://embedded"}, HTTP: &http.Client{Transport: inprocess.Transport{Handler: n.api.Trusted(tenant)}},
+		Direct: inprocess.Direct{Broker: plane, Tenant: tenant, MaxBytes: n.config.MaxBodyBytes, Stopped: stopped},
+	})
+	return c
+}
