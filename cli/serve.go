@@ -112,6 +112,7 @@ func (c *ServeCmd) Run(ctx context.Context, s *Session) error {
 	}
 	logger := newLogger(s.Stderr, c.LogLevel)
 	defer func() { _ = logger.Sync() }()
+	config.Profiles = profileRoutes()
 	n, err := node.New(config, logger)
 	if err != nil {
 		return Fail(ExitUsage, err)

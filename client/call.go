@@ -98,7 +98,13 @@ func (c *Client) do(ctx context.Context, k call) (*answer, error) {
 				if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 					c.doubt(s)
 				}
+				if k.once && k.method != http.MethodGet && (k.wrote.Load() > 0 || c.config.Direct != nil) {
+					return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, context.Cause(ctx))
+				}
 				return nil, context.Cause(ctx)
+			}
+			if errors.Is(err, ErrClosed) {
+				return nil, ErrClosed
 			}
 			var refused *Error
 			if errors.As(err, &refused) && refused.Status < http.StatusInternalServerError {

@@ -14,13 +14,13 @@ import (
 
 const (
 	maxSpooledBytes = 64 << 20
-	// spooledTTL ends the protection of an idle stream. A much later resend could fall outside the deduplication window.
+	// spooledTTL drops the copies of an idle stream. A much later resend could fall outside the deduplication window.
 	spooledTTL = 10 * time.Minute
 	// brokerTries is how often a load balancer may pick another broker before the stream moves.
 	brokerTries = 12
 )
 
-// ErrOrderLost means that a Stream lost the broker that spooled its messages, and had sent too many to repeat. They are safe, but later
+// ErrOrderLost means that a Stream lost the broker that spooled its messages, and no longer has copies to resend. They are safe, but later
 // sends can overtake them.
 var ErrOrderLost = errors.New("the broker that spooled earlier messages is gone; later sends may overtake them until its spool is replayed")
 
@@ -31,6 +31,8 @@ type spooled struct {
 	requests [][]Item
 	bytes    int
 	updated  time.Time
+	// incomplete is set once the copies have been given up.
+	incomplete bool
 }
 
 // origin is a broker process and the URL through which it responded. The zero value means any broker.
@@ -41,8 +43,8 @@ func (p *producer) pushInOrder(items []Item) ([]PushResult, error) {
 		return direct.Push(context.Background(), items, false)
 	}
 	s := &p.spooled
-	if time.Since(s.updated) > spooledTTL {
-		*s = spooled{}
+	if s.bytes > 0 && time.Since(s.updated) > spooledTTL {
+		s.requests, s.incomplete = nil, true
 	}
 	results, from, err := p.pushTo(s.at, items)
 	if isOtherBroker(err) {
@@ -77,14 +79,14 @@ func (s *spooled) note(from origin, items []Item, results []PushResult) {
 	if len(buffered) == 0 {
 		return
 	}
-	*s = spooled{from, append(s.requests, buffered), s.bytes + sizeOf(buffered), time.Now()}
-	if s.bytes > maxSpooledBytes {
-		s.requests = nil
+	*s = spooled{from, append(s.requests, buffered), s.bytes + sizeOf(buffered), time.Now(), s.incomplete}
+	if s.incomplete || s.bytes > maxSpooledBytes {
+		s.requests, s.incomplete = nil, true
 	}
 }
 
 func (p *producer) move() error {
-	if p.spooled.bytes > maxSpooledBytes {
+	if p.spooled.incomplete {
 		p.spooled = spooled{}
 		return ErrOrderLost
 	}

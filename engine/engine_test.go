@@ -48,6 +48,10 @@ func TestLifecycle(t *testing.T) {
 	<-e.Done()
 	require.ErrorAs(t, e.Close(ctx), new(*schema.GateError))
 	require.ErrorIs(t, client.NewStream[int](e.Client(), "q").Send(ctx, 1), client.ErrClosed)
+	_, err = e.Client().Transact(ctx, client.Transaction{})
+	require.Equal(t, client.ErrClosed, err)
+	_, pattern := http.DefaultServeMux.Handler(httptest.NewRequest(http.MethodGet, "/debug/pprof/", nil))
+	require.Empty(t, pattern)
 }
 
 func TestTheSDKLinksNoBroker(t *testing.T) {

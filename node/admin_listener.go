@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"net/http/pprof"
 	"time"
 )
 
@@ -19,11 +18,10 @@ func (n *Node) listenAdmin() error {
 	if err != nil {
 		return &AddressError{Flag: "admin-listen", Address: n.config.AdminListen, Cause: err}
 	}
-	routes := http.NewServeMux()
-	routes.HandleFunc("/debug/pprof/", pprof.Index)
-	routes.HandleFunc("/debug/pprof/profile", pprof.Profile)
-	routes.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
-	routes.HandleFunc("/debug/pprof/trace", pprof.Trace)
+	routes := n.config.Profiles
+	if routes == nil {
+		routes = basicProfiles()
+	}
 	server := &http.Server{Handler: n.guardAdmin(routes), ReadHeaderTimeout: 10 * time.Second}
 	n.adminAddress = listener.Addr().String()
 	n.parts.start("admin", func(context.Context) error {

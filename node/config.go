@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"net/http"
 	"os"
 	"regexp"
 	"runtime"
@@ -65,6 +66,8 @@ type Config struct {
 
 	// AdminListen is where /debug/pprof is served; empty for nowhere.
 	AdminListen string
+	// Profiles, if set, serves AdminListen. The default serves the runtime's profiles, without deltas.
+	Profiles http.Handler
 
 	Features FeatureLimits
 

@@ -25,7 +25,7 @@ func (n *Node) clientOf(tenant uuid.UUID) *client.Client {
 		return nil
 	}
 	c, _ := client.New(client.Config{ // only an invalid URL fails
-		URLs: []string{"http://embedded"}, HTTP: &http.Client{Transport: inprocess.Transport{Handler: n.api.Trusted(tenant)}},
+		URLs: []string{"http://embedded"}, HTTP: &http.Client{Transport: inprocess.Transport{Handler: n.api.Trusted(tenant), Stopped: stopped}},
 		Direct: inprocess.Direct{Broker: plane, Tenant: tenant, MaxBytes: n.config.MaxBodyBytes, Stopped: stopped},
 	})
 	return c

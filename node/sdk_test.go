@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"waggle/client"
-	"waggle/client/worker"
+	sdk "waggle/client/worker"
 	"waggle/engine"
 	"waggle/pg/pgtest"
 )
@@ -30,8 +30,8 @@ func printingWorker(urls string) error {
 	if err != nil {
 		return err
 	}
-	return worker.Run(context.Background(), c, worker.Config{Queue: "q", Group: "g", Lease: 2 * time.Second},
-		worker.Handle(func(_ context.Context, m worker.Message[int]) error {
+	return sdk.Run(context.Background(), c, sdk.Config{Queue: "q", Group: "g", Lease: 2 * time.Second},
+		sdk.Handle(func(_ context.Context, m sdk.Message[int]) error {
 			_, err := fmt.Println(m.Key, m.Value)
 			return err
 		}))
@@ -118,10 +118,10 @@ func sendAndWork(t *testing.T, producer, consumer *client.Client, queue string) 
 	defer stop()
 	require.NoError(t, client.NewStream[int](producer, queue).Send(ctx, 7))
 	var calls []time.Time
-	config := worker.Config{Queue: queue, Group: "g", Concurrency: 1, Logger: slog.New(slog.DiscardHandler)}
-	require.NoError(t, worker.Run(ctx, consumer, config, worker.Handle(func(_ context.Context, m worker.Message[int]) error {
+	config := sdk.Config{Queue: queue, Group: "g", Concurrency: 1, Logger: slog.New(slog.DiscardHandler)}
+	require.NoError(t, sdk.Run(ctx, consumer, config, sdk.Handle(func(_ context.Context, m sdk.Message[int]) error {
 		if calls = append(calls, time.Now()); len(calls) == 1 || m.Value != 7 {
-			return worker.RetryAfter(300*time.Millisecond, nil)
+			return sdk.RetryAfter(300*time.Millisecond, nil)
 		}
 		stop()
 		return nil
@@ -154,7 +154,7 @@ func BenchmarkSDKOnThreeBrokers(b *testing.B) {
 		var handled atomic.Int64
 		var working errgroup.Group
 		working.Go(func() error {
-			return worker.Run(ctx, c, worker.Config{Queue: "q", Batch: 2000}, worker.HandleBatch(func(_ context.Context, batch []worker.Message[string]) error {
+			return sdk.Run(ctx, c, sdk.Config{Queue: "q", Batch: 2000}, sdk.HandleBatch(func(_ context.Context, batch []sdk.Message[string]) error {
 				handled.Add(int64(len(batch)))
 				return nil
 			}))

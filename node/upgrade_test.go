@@ -69,6 +69,10 @@ func (u upgrade) run(t *testing.T) {
 	}
 	t.Run("restore a dump beside its original", u.restored)
 	t.Run("new database", u.newDatabase)
+	t.Run("the SDK against the old release", func(t *testing.T) {
+		c := newClient(t, u.start(t, pgtest.New(t, pgtest.Empty()).URL, 1).urls()...)
+		sendAndWork(t, c, c, "q")
+	})
 	if u.finalizeRejectsOld() {
 		t.Run("old brokers return after finalize", u.lateOnes)
 	}

@@ -56,7 +56,7 @@ func Handle[T any](handle func(context.Context, Message[T]) error) Handler {
 }
 
 // HandleBatch calls handle with consecutive messages of one partition and version. If that fails, it calls it with each message alone,
-// so that only the cause is retried or dead-lettered.
+// so that only the cause is retried or dead-lettered. Snooze and RetryAfter apply to the first message at once.
 func HandleBatch[T any](handle func(context.Context, []Message[T]) error) Handler {
 	return Handler{versions: []uint32{0, 1}, batch: true, call: func(ctx context.Context, messages []client.Message) error {
 		batch := make([]Message[T], len(messages))

@@ -82,7 +82,7 @@ func (p *partition) step(ctx context.Context) error {
 		p.done += n
 	case ctx.Err() != nil: // the message is not at fault
 		return Snooze(0)
-	case n > 1 && v.status != client.Retry:
+	case n > 1 && v.status != client.Retry && v.status != client.AckFailed:
 		p.singly = true
 		return nil
 	}

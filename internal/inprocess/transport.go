@@ -9,7 +9,11 @@ import (
 )
 
 // Transport is an http.RoundTripper that calls a handler.
-type Transport struct{ Handler http.Handler }
+type Transport struct {
+	Handler http.Handler
+	// Stopped returns an error once the broker has stopped.
+	Stopped func() error
+}
 
 // RoundTrip implements http.RoundTripper.
 func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -18,6 +22,9 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		served.Body = http.NoBody
 	}
 	defer served.Body.Close()
+	if err := t.Stopped(); err != nil {
+		return nil, err
+	}
 	if t.Handler.ServeHTTP(w, &served); r.Context().Err() != nil {
 		return nil, r.Context().Err()
 	}
