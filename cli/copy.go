@@ -16,20 +16,23 @@ import (
 
 type copyCmd struct {
 	Output
-	From       []string `env:"-" required:"" sep:"," help:"Broker URLs of the source."`
-	To         []string `env:"-" required:"" sep:"," help:"Broker URLs of the target."`
-	Queue      []string `env:"-" required:"" xor:"queues" sep:"none" help:"Queue to copy. Can be repeated."`
-	All        bool     `env:"-" required:"" xor:"queues" help:"Copy all queues of the tenant."`
-	Follow     bool     `env:"-" help:"Keep copying new messages. Ctrl-C starts the final pass and the comparison."`
-	FromToken  string   `secret:"" help:"Bearer token for the source."`
-	ToToken    string   `secret:"" help:"Bearer token for the target."`
-	FromTenant string   `env:"-" help:"Tenant at the source."`
-	ToTenant   string   `env:"-" help:"Tenant at the target. Defaults to --from-tenant."`
+	From           []string `env:"-" required:"" sep:"," help:"Broker URLs of the source."`
+	To             []string `env:"-" required:"" sep:"," help:"Broker URLs of the target."`
+	Queue          []string `env:"-" required:"" xor:"queues" sep:"none" help:"Queue to copy. Can be repeated."`
+	All            bool     `env:"-" required:"" xor:"queues" help:"Copy all queues of the tenant."`
+	Follow         bool     `env:"-" help:"Keep copying new messages. Ctrl-C starts the final pass and the comparison."`
+	FromToken      string   `secret:"" help:"Bearer token for the source."`
+	ToToken        string   `secret:"" help:"Bearer token for the target."`
+	FromTenant     string   `env:"-" help:"Tenant at the source."`
+	ToTenant       string   `env:"-" help:"Tenant at the target. Defaults to --from-tenant."`
+	SkipSpoolCheck bool     `env:"-" help:"Succeed even if the spools of some source brokers cannot be checked."`
 
 	source, target *client.Client
 	queues         map[string]*queuecopy.Queue
 	bar            *progress
 }
+
+const defaultTenant = "00000000-0000-0000-0000-000000000001"
 
 const leftBehind = "not copied: dead letters, timers, schedules, key-value pairs, stream state, traces, leases and retry counts; " +
 	"message IDs, creation times and producers are new"
@@ -44,6 +47,9 @@ func (c *copyCmd) Run(ctx context.Context, s *Session) (err error) {
 		return usageError("--to: %w", err)
 	}
 	defer c.target.Close()
+	if err := errors.Join(checkTenancy(ctx, c.From, c.FromToken, c.FromTenant), checkTenancy(ctx, c.To, c.ToToken, cmp.Or(c.ToTenant, c.FromTenant))); err != nil {
+		return err
+	}
 	c.bar, c.queues = newProgress(s.Stderr, -1), map[string]*queuecopy.Queue{}
 	defer c.bar.finish()
 	if c.Follow {
@@ -57,6 +63,19 @@ func (c *copyCmd) Run(ctx context.Context, s *Session) (err error) {
 		return err
 	}
 	return c.finish(ctx, s)
+}
+
+// checkTenancy refuses a tenant that the brokers would ignore. Brokers with tenancy reject an invalid one.
+func checkTenancy(ctx context.Context, urls []string, token, tenant string) error {
+	probe, err := client.New(client.Config{URLs: urls, Token: token, Tenant: "invalid"})
+	if err != nil || tenant == "" || tenant == defaultTenant {
+		return err
+	}
+	defer probe.Close()
+	if _, err := probe.Queues(ctx); err == nil {
+		return usageError("%s ignores the tenant header; enable --tenancy-header there, or name the default tenant %s", probe.URLs()[0], defaultTenant)
+	}
+	return nil
 }
 
 func (c *copyCmd) follow(ctx context.Context) error {
@@ -107,6 +126,9 @@ func (c *copyCmd) finish(ctx context.Context, s *Session) error {
 		if r.Behind > 0 {
 			problems = append(problems, fmt.Errorf("queue %q has %d newer messages at the source; stop its producers and copy again", name, r.Behind))
 		}
+		if r.GroupsAhead > 0 {
+			c.bar.notice(fmt.Sprintf("queue %q: %d group positions are further ahead at the target and were kept; use `waggle seek` to move them back", name, r.GroupsAhead))
+		}
 		reports = append(reports, r)
 		rows = append(rows, []string{name, number(r.Copied), number(r.Verified), r.Checksum[:16], number(int64(r.Groups)), number(r.Expired), number(r.Behind)})
 	}
@@ -127,8 +149,8 @@ func (c *copyCmd) checkSpools(ctx context.Context) error {
 		return *cmp.Or(cluster.Spool, &client.SpoolStatus{}), err
 	}
 	spools, err := askSpools(ctx, c.source, summary)
-	if err != nil || slices.ContainsFunc(spools, func(b brokerSpool) bool { return b.Error != "" }) {
-		c.bar.notice("not all spools of the source could be checked; run `waggle spool status` there")
+	if !c.SkipSpoolCheck && (err != nil || slices.ContainsFunc(spools, func(b brokerSpool) bool { return b.Error != "" })) {
+		return errors.New("not all spools of the source could be checked; if `waggle spool status` shows them empty, copy again with --skip-spool-check")
 	}
 	for _, b := range spools {
 		if b.Spool != nil && b.Spool.Bytes > 0 {

@@ -59,6 +59,7 @@ long or lacks the --partition-by field is refused and reported by number. The ot
 
 A line's transactionId is a hash of the source name, line number and text. Pushing the same source again within the
 queue's deduplication window creates no duplicates, so you can rerun an interrupted push or resume it with --from.
+With --delay or --at, that holds only until the timers fire.
 Do not add or remove lines in between: lines with new numbers are stored again.
 The source name defaults to the file's absolute path. To store identical lines from files with the same path, for example
 on several hosts, give each file its own --source. Standard input and pipes get a new source name on every run unless

@@ -334,6 +334,9 @@ func (p *pipeline) divide(ctx context.Context, batch []entry, refusal error) err
 // worthRetrying: an outage may end, a refusal does not. Before the first line is stored, a wrong URL is the likelier
 // reason, or a setting that the broker names, and nobody wants to wait for that.
 func (p *pipeline) worthRetrying(err error, started time.Time) bool {
+	if errors.Is(err, errTimersUnknown) {
+		return false
+	}
 	var refused *client.Error
 	if errors.As(err, &refused) && refused.Status < http.StatusInternalServerError {
 		return false

@@ -2,12 +2,15 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"waggle/client"
 )
 
 const maxTimerBatch = 256
+
+var errTimersUnknown = errors.New("some timers may have been scheduled; resume before they are due, or they are delivered twice")
 
 // timerPusher schedules items instead of pushing them. The timer key is the transaction ID, so a rerun replaces pending timers.
 type timerPusher struct {
@@ -42,6 +45,9 @@ func (p *timerPusher) Push(ctx context.Context, items []client.Item) ([]client.P
 		}
 	}
 	scheduled, err := p.client.Timers(ctx, operations...)
+	if errors.Is(err, client.ErrOutcomeUnknown) {
+		return nil, errors.Join(errTimersUnknown, err)
+	}
 	results := make([]client.PushResult, len(scheduled))
 	for i, r := range scheduled {
 		if results[i].Status = client.Queued; r.Status == "rescheduled" {

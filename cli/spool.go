@@ -72,7 +72,7 @@ func askSpools(ctx context.Context, cl *client.Client, request spoolRequest) ([]
 	if err != nil {
 		return nil, fmt.Errorf("list brokers: %w", err)
 	}
-	members := slices.DeleteFunc(cluster.Members, func(m client.Member) bool { return m.State == "left" || m.State == "dead" || m.HTTP == "" })
+	members := slices.DeleteFunc(cluster.Members, func(m client.Member) bool { return m.State == "left" || m.HTTP == "" })
 	slices.SortFunc(members, func(a, b client.Member) int { return strings.Compare(a.Name, b.Name) })
 	spools := make([]brokerSpool, len(members))
 	var asking sync.WaitGroup

@@ -64,7 +64,7 @@ func TestCopyMovesOptionsMessagesAndPositions(t *testing.T) {
 
 	require.Regexp(t, `q +5 +5 +\w{16} +2 +0 +0`, c.run(0, "", c.command))
 	require.Equal(t, []string{"7"}, c.pop(c.to, "early", 1))
-	require.Regexp(t, `q +0 +5 `, c.run(0, "", c.command))
+	require.Regexp(t, `(?s)further ahead.*q +0 +5 `, c.run(0, "", c.command))
 	require.Equal(t, []string{"8", "5"}, c.pop(c.to, "early", 9))
 	source, _ := c.from.Queue(t.Context(), "q")
 	target, err := c.to.Queue(t.Context(), "q")
@@ -83,7 +83,7 @@ func TestCopyMovesOptionsMessagesAndPositions(t *testing.T) {
 	c.from = c.to
 	c.push("new", 40, 41)
 	require.Equal(t, []string{"40"}, c.pop(c.to, "late", 9), "the group is registered at the target")
-	c.push("p", 41, 42)
+	require.Contains(t, c.run(2, "", c.command+" --to-tenant 00000000-0000-4000-8000-00000000000b"), "ignores the tenant header")
 	require.Contains(t, c.run(1, "", c.command), "that this copy did not write")
 	require.Contains(t, c.run(1, "", "copy --queue q --from "+c.url+" --to "+c.url), "the same queue")
 }
@@ -108,4 +108,7 @@ func TestCopyResumesAfterAKillAndFollows(t *testing.T) {
 	second.signal(syscall.SIGINT)
 	require.Zero(t, second.exitCode(t, patience), second.log.String())
 	require.Regexp(t, `q +0 +30003 `, c.run(0, "", c.command))
+	_, err := c.to.PurgeQueue(t.Context(), "q")
+	require.NoError(t, err)
+	require.Contains(t, c.run(1, "", c.command), "deleted at the target")
 }

@@ -71,7 +71,7 @@ func fireThroughFaults(t *testing.T, freeze bool) {
 		defer func() { brokers = slices.Delete(brokers, at, at+1) }()
 		return brokers[at]
 	}
-	schedule, err := c.PutSchedule(t.Context(), client.Schedule{Name: "s", Cron: "@every 1s", Queue: "ticks", CatchUp: "all"})
+	schedule, err := c.PutSchedule(t.Context(), client.Schedule{Name: "s", Cron: "@every 1s", Queue: "ticks"})
 	require.NoError(t, err)
 	due := map[string]time.Time{}
 	for _, r := range scheduleTimers(t, c, "q", 10_000, func(i int) time.Duration { return time.Duration(i) * spacing }) {

@@ -45,18 +45,19 @@ type Definition struct {
 
 // Service is one broker's access to schedules. It is safe for concurrent use.
 type Service struct {
-	Loop   *feature.Loop
-	env    feature.Env
-	gate   *feature.Gate
-	timers *timer.Service
-	ticks  prometheus.Counter
+	Loop    *feature.Loop
+	env     feature.Env
+	gate    *feature.Gate
+	timers  *timer.Service
+	ticks   prometheus.Counter
+	started time.Time
 }
 
 // New returns a service that allows each tenant maxSchedules schedules.
 func New(env feature.Env, timers *timer.Service, maxSchedules int64) *Service {
 	count := func(ctx context.Context, tenant uuid.UUID) (int64, error) { return store.Count(ctx, env.DB, tenant) }
 	return &Service{
-		Loop: feature.NewLoop("schedules", pollEvery, env.Logger), env: env, timers: timers, gate: feature.NewGate(env, maxSchedules, count),
+		Loop: feature.NewLoop("schedules", pollEvery, env.Logger), env: env, timers: timers, started: time.Now(), gate: feature.NewGate(env, maxSchedules, count),
 		ticks: promauto.With(env.Registerer).NewCounter(prometheus.CounterOpts{Name: "waggle_schedule_ticks_total", Help: "Schedule ticks handed to timers."}),
 	}
 }

@@ -59,7 +59,7 @@ func TestCatchUp(t *testing.T) {
 		policy string
 		late   time.Duration
 		ticks  int
-	}{{"none", 2 * time.Second, 3}, {"none", time.Minute, 0}, {"last", time.Minute, 1}, {"all", time.Minute, 61}, {"all", 90000 * time.Hour, 1000}} {
+	}{{"none", 20 * time.Second, 21}, {"none", time.Minute, 0}, {"last", time.Minute, 1}, {"all", time.Minute, 61}, {"all", 90000 * time.Hour, 1000}} {
 		schedule := &Schedule{Name: "s", Cron: "@every 1s", CatchUp: test.policy, NextAt: new(now.Add(-test.late))}
 		timers := new(Service).advance(schedule, now)
 		require.Len(t, timers, test.ticks)

@@ -14,9 +14,10 @@ import (
 
 const (
 	maxCatchUp = 1000
-	// missedAfter is the lateness from which catchUp applies. It exceeds pollEvery and a normal change of leader.
-	missedAfter = 3 * time.Second
-	lockedRetry = 50 * time.Millisecond
+	// catchUp applies from a lateness of missedAfter, which outlasts the replacement of a frozen leader. For a tick that was due
+	// before this broker started, it applies from missedAtStart.
+	missedAfter, missedAtStart = 30 * time.Second, 3 * time.Second
+	lockedRetry                = 50 * time.Millisecond
 )
 
 // catchUpTicks holds how many of the newest missed ticks each policy fires.
@@ -63,7 +64,7 @@ func (s *Service) advance(schedule *Schedule, now time.Time) (timers []*timer.Ti
 		return nil
 	}
 	n := maxCatchUp
-	if now.Sub(*schedule.NextAt) > missedAfter {
+	if late := now.Sub(*schedule.NextAt); late > min(missedAfter, max(missedAtStart, time.Since(s.started))) {
 		n = catchUpTicks[schedule.CatchUp]
 	}
 	for _, tick := range e.latest(*schedule.NextAt, now, n) {

@@ -37,6 +37,15 @@ func (q *Queue) load(ctx context.Context, partition string) (*checkpoint, error)
 	return c, json.Unmarshal(results[0].Value, c)
 }
 
+// loadChecked also requires that the checkpoint accounts for all of the target partition.
+func (q *Queue) loadChecked(ctx context.Context, partition string, targetEnd int64) (*checkpoint, error) {
+	c, err := q.load(ctx, partition)
+	if _, copied := c.ends(); err == nil && targetEnd > copied {
+		err = fmt.Errorf("the target has %d messages that this copy did not write; copy into a queue without producers", targetEnd-copied)
+	}
+	return c, err
+}
+
 // ends returns the offsets after the last copied message.
 func (c *checkpoint) ends() (source, target int64) {
 	if len(c.Runs) == 0 {

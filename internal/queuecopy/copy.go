@@ -28,10 +28,10 @@ type Queue struct {
 	// Progress is told how many source offsets a pass has covered. It may be called concurrently.
 	Progress func(done, total int64)
 
-	source   client.QueueDetail
-	targetID string
-	since    time.Time
-	copied   atomic.Int64
+	source        client.QueueDetail
+	targetID      string
+	since         time.Time
+	copied, ahead atomic.Int64
 	// deduplication is held while the target's deduplication is switched off.
 	deduplication sync.Mutex
 }
@@ -60,8 +60,14 @@ func (q *Queue) prepare(ctx context.Context) (err error) {
 	case q.source.Options["encryptionEnabled"] == true && target.Options["encryptionEnabled"] != true:
 		return errors.New("the source queue is encrypted and the target is not; set encryptionEnabled on the target")
 	}
-	q.targetID = target.ID
-	return err
+	if q.targetID = target.ID; err != nil {
+		return err
+	}
+	ranges, _, err := q.To.ChangedPartitions(ctx, q.Name, time.Time{})
+	return cmp.Or(err, eachPartition(ctx, ranges, func(ctx context.Context, _ int, r client.PartitionRange) error {
+		_, err := q.loadChecked(ctx, r.Name, r.Last+1)
+		return err
+	}))
 }
 
 func (q *Queue) configure(ctx context.Context, options map[string]any) error {

@@ -24,6 +24,8 @@ type Report struct {
 	// Behind counts source messages that are newer than the last pass.
 	Behind int64 `json:"behind"`
 	Groups int   `json:"groups"`
+	// GroupsAhead counts the positions that are further ahead at the target.
+	GroupsAhead int64 `json:"groupsAhead"`
 }
 
 // Finish compares both sides, and then copies the group positions and the options. Call it after a Pass.
@@ -47,6 +49,7 @@ func (q *Queue) Finish(ctx context.Context) (Report, error) {
 	if report.Groups, err = q.copyGroups(ctx, ranges, checkpoints); err != nil {
 		return report, err
 	}
+	report.GroupsAhead = q.ahead.Load()
 	if q.source, err = q.From.Queue(ctx, q.Name); err != nil {
 		return report, err
 	}
@@ -84,7 +87,9 @@ func (c *comparison) run(ctx context.Context, q *Queue, r client.PartitionRange)
 			switch err := errors.Join(sourceErr, targetErr); {
 			case err != nil:
 				return err
-			case original == nil || copied == nil:
+			case original == nil:
+			case copied == nil:
+				return fmt.Errorf("source offset %d has been deleted at the target; delete the target queue and copy again", run.Source+i)
 			case !bytes.Equal(original, copied):
 				return fmt.Errorf("source offset %d differs from target offset %d; delete the target queue and copy again", run.Source+i, run.Target+i)
 			default:

@@ -39,7 +39,10 @@ func (q *Queue) copyGroup(ctx context.Context, group client.GroupSummary, ranges
 		return err
 	}
 	err := eachPartition(ctx, ranges, func(ctx context.Context, _ int, r client.PartitionRange) error {
-		if c := checkpoints[r.Name]; len(c.Runs) == 0 || c.translate(source[r.Name]) < target[r.Name] {
+		if c := checkpoints[r.Name]; len(c.Runs) == 0 {
+			return nil
+		} else if c.translate(source[r.Name]) < target[r.Name] {
+			q.ahead.Add(1)
 			return nil
 		}
 		return seek(ctx, r.Name)

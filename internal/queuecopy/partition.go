@@ -42,14 +42,11 @@ func (q *Queue) resume(ctx context.Context, r client.PartitionRange, reached fun
 	if err != nil {
 		return err
 	}
-	c, err := q.load(ctx, r.Name)
+	c, err := q.loadChecked(ctx, r.Name, target.End)
 	if err != nil {
 		return err
 	}
-	next, copied := c.ends()
-	if target.End > copied {
-		return fmt.Errorf("the target has %d messages that this copy did not write; copy into a queue without producers", target.End-copied)
-	}
+	next, _ := c.ends()
 	for next = max(next, r.Start); ; {
 		if reached(next); next > r.Last {
 			return nil
