@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	scheduleFamily  family = "schedules"
-	maxScheduleName        = 256
+	scheduleFamily family = "schedules"
+
+	maxScheduleName = 256
 )
 
 // scheduleFields includes the read-only fields, so that a response can be sent back.

@@ -42,6 +42,7 @@ var sideOrder = []string{
 	sideFixed64, sidePilot64, sideFixed1, sidePilot1, sideFixed16, sidePilot16, sideMoveApart, sideMove, sidePipeApart, sidePipeline,
 	sideOneGroup, sideFanOut, sideMixedOne, sideMixed, sideUnheld, sideHeld,
 	// These leave many partitions behind, which statistics and vacuum then look at.
+	sideSpool, sideReplay,
 	sideDense, sideSparse, sideStanding,
 }
 

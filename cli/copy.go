@@ -32,8 +32,6 @@ type copyCmd struct {
 	bar            *progress
 }
 
-const defaultTenant = "00000000-0000-0000-0000-000000000001"
-
 const leftBehind = "not copied: dead letters, timers, schedules, key-value pairs, stream state, traces, leases and retry counts; " +
 	"message IDs, creation times and producers are new"
 
@@ -68,7 +66,7 @@ func (c *copyCmd) Run(ctx context.Context, s *Session) (err error) {
 // checkTenancy refuses a tenant that the brokers would ignore. Brokers with tenancy reject an invalid one.
 func checkTenancy(ctx context.Context, urls []string, token, tenant string) error {
 	probe, err := client.New(client.Config{URLs: urls, Token: token, Tenant: "invalid"})
-	if err != nil || tenant == "" || tenant == defaultTenant {
+	if err != nil || tenant == "" || tenant == defaultTenant.String() {
 		return err
 	}
 	defer probe.Close()
