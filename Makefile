@@ -12,7 +12,7 @@ PG_PACKAGES ?= ./pg/... ./broker/... ./conformance
 RACE := $(shell command -v "$$($(GO) env CC)" >/dev/null 2>&1 && echo -race -gcflags=github.com/klauspost/compress/...=-d=checkptr=0)
 
 .DEFAULT_GOAL := help
-.PHONY: help build up image compose-roll test test-long test-deploy test-failover test-kubernetes test-leader test-net test-postgres test-upgrade check fuzz bench bench-peers clean postgres
+.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-kubernetes test-leader test-net test-postgres test-upgrade check fuzz bench bench-peers clean postgres
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name text; do \
@@ -54,6 +54,10 @@ test-kubernetes: build ## Test the manifests on a local three-node cluster. Requ
 test-net: postgres ## Test network partitions and packet loss in namespaces. Requires root on Linux, iproute2 and iptables.
 	@deploy/can-test-net.sh
 	WAGGLE_TEST_NET=1 $(GO) test -count=1 -timeout 15m -v -run '^TestNetwork$$' ./node
+
+test-connectors: postgres ## Test the RabbitMQ, NATS and Kafka connectors across a restart of their peer.
+	@deploy/ensure-rabbitmq.sh
+	WAGGLE_TEST_CONNECTORS=1 $(GO) test -count=1 -timeout 10m -v -run '^TestConnectorsSurviveAPeerRestart$$' ./node
 
 test-failover: postgres ## Test a Patroni switchover and a killed primary under audited load.
 	@deploy/patroni/ensure.sh

@@ -77,7 +77,10 @@ func (e *ephemeralRequest) pop() error {
 	err := e.invalid()
 	if err == nil && e.r.Header.Get(ForwardedHeader) == awaitOnly {
 		e.await(r, time.Now().Add(2*ephemeralRecheck))
+	} else if err == nil && e.r.Header.Get(ForwardedHeader) == joinOnly {
+		e.service.Join(r, false)
 	} else if err == nil {
+		e.announce(r)
 		messages, err = e.poll(r, deadline)
 	}
 	if len(messages) == 0 && err != nil {
@@ -90,6 +93,25 @@ func (e *ephemeralRequest) pop() error {
 			return append(append(dst, `,"payload":`...), m.Payload...)
 		}), '}')
 	})
+}
+
+// joinOnly marks a forwarded pop that only registers its group.
+const joinOnly = "join"
+
+// announce registers a group on all brokers, because a pop stops asking them once its batch is full.
+func (e *ephemeralRequest) announce(r ephemeral.Pop) {
+	if e.forwarded || r.Partition != "" || !e.service.Join(r, true) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(e.ctx, time.Second)
+	defer cancel()
+	var joining sync.WaitGroup
+	for _, m := range e.holders(r) {
+		if !m.Self {
+			joining.Go(func() { _ = e.forward(ctx, m, joinOnly, popQuery(r), nil, &struct{}{}) }) // the next announcement retries
+		}
+	}
+	joining.Wait()
 }
 
 func (e *ephemeralRequest) poll(r ephemeral.Pop, deadline time.Time) (messages []ephemeral.Message, err error) {

@@ -69,11 +69,12 @@ type Parts struct {
 	// Spool is nil for a broker without a spool.
 	Spool Spool
 	// The routes of a feature that is nil return 404. The features need Switches, and KV and Timers need each other.
-	Switches  switches.Board
-	Ephemeral *ephemeral.Service
-	KV        *kv.Service
-	Timers    *timer.Service
-	Schedules *cron.Service
+	Switches   switches.Board
+	Ephemeral  *ephemeral.Service
+	KV         *kv.Service
+	Timers     *timer.Service
+	Schedules  *cron.Service
+	Connectors Connectors
 	// Process is what /metrics shows.
 	Process Process
 	// Maintenance holds the switches of the whole cluster.
@@ -106,6 +107,7 @@ type Server struct {
 	parameters  map[operation][]parameter
 	warned      warningLog
 	looks       *semaphore.Weighted
+	inbound     *semaphore.Weighted
 	logger      *zap.Logger
 	openAPI     []byte
 	// instance is the value of compact.BrokerHeader.
@@ -140,6 +142,7 @@ func New(settings Settings, parts Parts) (*Server, error) {
 		metrics:     counted,
 		bodyMemory:  semaphore.NewWeighted(settings.BodyMemory),
 		largeBodies: semaphore.NewWeighted(settings.MaxBodyBytes + 1),
+		inbound:     semaphore.NewWeighted(maxInbound),
 		looks:       semaphore.NewWeighted(settings.Looks),
 		logger:      parts.Logger.Named("http"),
 	}

@@ -40,9 +40,8 @@ const (
 var sideOrder = []string{
 	sideNoStore, sidePush1, sidePush1Wide, sideLive1, sideThrough1, sideBlobs, sidePush100, sideDrain100, sideLive100, sideCluster, sideUpdate, sideWake, sideWake50,
 	sideFixed64, sidePilot64, sideFixed1, sidePilot1, sideFixed16, sidePilot16, sideMoveApart, sideMove, sidePipeApart, sidePipeline,
-	sideOneGroup, sideFanOut, sideMixedOne, sideMixed, sideUnheld, sideHeld,
+	sideOneGroup, sideFanOut, sideMixedOne, sideMixed, sideSpool, sideReplay, sideUnheld, sideHeld,
 	// These leave many partitions behind, which statistics and vacuum then look at.
-	sideSpool, sideReplay,
 	sideDense, sideSparse, sideStanding,
 }
 

@@ -60,6 +60,8 @@ func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (Replayed, error) 
 	}
 	if r.Queue != nil {
 		item.Queue = *r.Queue
+	} else if item.Queue, err = b.replayQueue(ctx, r.Tenant, letter); err != nil {
+		return Replayed{}, unavailable(err)
 	}
 	if r.Partition != nil {
 		item.Partition = *r.Partition

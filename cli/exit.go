@@ -58,6 +58,10 @@ func report(w io.Writer, err error) int {
 	case err == nil:
 	case errors.Is(err, context.Canceled):
 		fmt.Fprintln(w, "waggle: interrupted")
+	case errors.As(err, new(interface{ KeepLines() })):
+		for line := range strings.SplitSeq(strings.TrimSpace("waggle: "+err.Error()), "\n") {
+			printf(w, "%s\n", line)
+		}
 	default:
 		text := strings.ReplaceAll(err.Error(), "\n", "; ")
 		if code, found := codes.Find(operatorCode.FindString(text)); found {

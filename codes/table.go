@@ -572,4 +572,9 @@ var table = []Code{
 		Meaning: "The leader cannot parse a stored schedule, usually because it does not know the time zone.",
 		Remedy:  "Run the same release on all brokers, then run `waggle schedule resume`.",
 	},
+	{
+		ID: "WG0810", Text: `connector failed`,
+		Meaning: "An outbox, source or destination failed and will retry. Logged once a minute.",
+		Remedy:  "Fix the error in the log entry. `waggle connector list` shows the current state.",
+	},
 }

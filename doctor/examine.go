@@ -144,6 +144,9 @@ func askBroker(ctx context.Context, broker *client.Client) (BrokerFacts, *client
 		return b, nil, err
 	}
 	b.Cluster = &cluster
+	if list, err := broker.Connectors(ctx); err == nil {
+		b.Connectors = &list
+	}
 	if _, b.Members, err = broker.MeshMembers(ctx); err != nil {
 		return b, nil, err
 	}

@@ -46,7 +46,9 @@ type BrokerFacts struct {
 	Ahead time.Duration
 	// Cluster is nil when the broker did not say whom it sees.
 	Cluster *client.Cluster
-	Members []client.MeshMember
+	// Connectors is nil for a release without them.
+	Connectors *client.Connectors
+	Members    []client.MeshMember
 }
 
 // asked has the names and URLs of the brokers that were asked.
@@ -103,7 +105,7 @@ type DatabaseFacts struct {
 // rules are all of them, what explains others first.
 var rules = []func(*Facts) []Finding{
 	reach, server, access, termination, gate, poolers, locks, leadership, jobs, mesh,
-	spools, tokens, versions, clocks, connections, speed, holders, slots, tables, queues, missed,
+	connectors, spools, tokens, versions, clocks, connections, speed, holders, slots, tables, queues, missed,
 }
 
 // judge runs the rules.

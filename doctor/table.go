@@ -28,6 +28,8 @@ var table = []Kind{
 	},
 	{"spool-kept", Problem, "Spool files are damaged, were refused, or belong to another installation.", "Run `waggle spool status`, fix the cause, then run `waggle spool replay`."},
 	{"spool-full", Problem, "A recent write to the spool failed.", "Raise --spool-bytes or free disk space. WG0441 in the broker log has the error."},
+	{"connector-stuck", Warning, "A [connector](connectors.md) is failing, or an outbox has failed rows or a row older than a minute.", "Run `waggle connector list` and `waggle outbox failed`, and check that there is a leader."},
+	{"connectors-differ", Warning, "Brokers have different connectors files. Only the leader's outboxes are relayed.", "Start all brokers with the same --connectors file."},
 	{"database-unreachable", Problem, "The database does not respond or rejects the login.", "Start it, or check the URL, user and password."},
 	{
 		"database-unfit", Problem, "The server is too old, a standby or read-only, or the role lacks a [catalog privilege](managed-postgres.md#catalog-privileges).",

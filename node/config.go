@@ -19,6 +19,7 @@ import (
 	"waggle/broker"
 	"waggle/broker/seal"
 	"waggle/internal/browser"
+	"waggle/internal/connector"
 	"waggle/internal/pgconnect"
 	"waggle/mesh"
 	"waggle/pg"
@@ -70,6 +71,8 @@ type Config struct {
 	Profiles http.Handler
 
 	Features FeatureLimits
+	// Connectors is set by `waggle serve --connectors`. It may be nil.
+	Connectors *connector.File
 
 	// SpoolDir enables the spool. SpoolBytes limits its size; 0 selects 4 GiB.
 	SpoolDir   string

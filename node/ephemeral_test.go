@@ -89,3 +89,25 @@ func TestEphemeralCommands(t *testing.T) {
 	s.run(0, "", "ephemeral switch off")
 	require.Contains(t, s.run(1, "", "ephemeral push q 1"), "switched off")
 }
+
+func TestOnePopRegistersAnEphemeralGroupOnAllBrokers(t *testing.T) {
+	t.Parallel()
+	ctx, c := t.Context(), startCluster(t, pgtest.New(t).URL, 2)
+	c.awaitMesh(t)
+	q := newClient(t, c[0].url).Ephemeral("q")
+	require.NoError(t, q.Configure(ctx, client.EphemeralOptions{MaxLength: 5}))
+	fill := func() (pushed int) {
+		for i := range 60 {
+			if status := postInbound(t, c[0].url+"/api/v1/ephemeral/push", fmt.Sprintf(`{"queue":"q","partition":"%d","messages":[{"payload":1}]}`, i)); status == 201 {
+				pushed++
+			}
+		}
+		return pushed
+	}
+	require.Equal(t, 10, fill())
+	_, err := q.Pop(ctx, client.EphemeralPop{Group: "slow", Batch: 1})
+	require.NoError(t, err)
+	_, err = q.Pop(ctx, client.EphemeralPop{Group: "fast", Batch: 10, AutoAck: true})
+	require.NoError(t, err)
+	require.Zero(t, fill(), "both brokers keep their messages for the slow group")
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/internal/connector/host"
 	"waggle/internal/cron"
 	"waggle/internal/feature"
 	"waggle/internal/kv"
@@ -38,9 +39,10 @@ func (l *FeatureLimits) check(refuse func(flag string, value any, cause string))
 
 // features are the services that are built on the broker and have tables of their own.
 type features struct {
-	kv        *kv.Service
-	timers    *timer.Service
-	schedules *cron.Service
+	kv         *kv.Service
+	timers     *timer.Service
+	schedules  *cron.Service
+	connectors *host.Host
 	// loops are woken by an invalidation of their name under the nil tenant, which earlier releases take for an unknown queue.
 	loops   map[string]*feature.Loop
 	running sync.WaitGroup
@@ -53,7 +55,7 @@ func (n *Node) featureEnv() feature.Env {
 	}
 }
 
-func (n *Node) startFeatures() {
+func (n *Node) startFeatures(ctx context.Context) (err error) {
 	limits, env := n.config.Features, n.featureEnv()
 	f := &features{kv: kv.New(env, cmp.Or(limits.KVKeys, 10_000_000)), timers: timer.New(env, cmp.Or(limits.Timers, 10_000_000))}
 	f.schedules = cron.New(env, f.timers, cmp.Or(limits.Schedules, 10_000))
@@ -65,8 +67,14 @@ func (n *Node) startFeatures() {
 			}
 		}
 	}
+	f.connectors, err = host.New(ctx, env, n.config.Connectors, n.config.MaxConnections == 0)
 	n.features.Store(f)
-	n.parts.undo("features", func(context.Context) error { f.running.Wait(); return nil })
+	n.parts.undo("features", func(context.Context) error {
+		f.running.Wait()
+		f.connectors.Close()
+		return nil
+	})
+	return err
 }
 
 // wake handles an invalidation frame. f is nil during startup.
@@ -78,6 +86,7 @@ func (f *features) wake(item *mesh.Invalidation) {
 
 // lead starts the leader's loops. They need no fencing, so only shutdown waits for them to end.
 func (f *features) lead(ctx context.Context) {
+	f.running.Go(func() { f.connectors.Lead(ctx) })
 	f.running.Go(func() { f.timers.Run(ctx) })
 	f.running.Go(func() { f.schedules.Run(ctx) })
 }

@@ -86,7 +86,8 @@ func (n *Node) serve() error {
 		PopTimeout: n.config.PopTimeout, ClusterID: n.installation.ClusterID.String(), ServerID: n.config.Name,
 		StrictQueen: n.config.StrictQueen, Embedded: n.config.Embedded, TenantClaim: n.config.JWT.TenantClaim,
 	}, api.Parts{
-		Auth: n.startAuth(), Spool: spool, Switches: (*maintenance)(n), Ephemeral: n.ephemeral, KV: features.kv, Timers: features.timers, Schedules: features.schedules,
+		Auth: n.startAuth(), Spool: spool, Switches: (*maintenance)(n), Ephemeral: n.ephemeral,
+		Connectors: features.connectors, KV: features.kv, Timers: features.timers, Schedules: features.schedules,
 		Broker: plane, Reads: reader, Purger: n.broker, Versions: reader, Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
 		Maintenance: (*maintenance)(n), Process: queen, Draining: n.draining.Load, Gatherer: n.registry, Registerer: n.registry, Logger: n.logger,
 		Tracer: n.tracer, AllowedOrigins: n.config.AllowedOrigins, AllowedHosts: n.allowedHosts(),
@@ -95,6 +96,7 @@ func (n *Node) serve() error {
 		return err
 	}
 	n.api = handler
+	n.parts.undo("connectors", n.parts.start("connectors", features.connectors.Start(n.clientOf)).stop)
 	n.startup.Finish(handler)
 	if n.server != nil {
 		n.parts.undo("http", n.server.Shutdown)

@@ -151,7 +151,9 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	n.parts.undo("activity", activity.stop)
 	heartbeat := n.parts.start("registry", n.heartbeat)
 	n.parts.undo("registry heartbeat", heartbeat.stop)
-	n.startFeatures()
+	if err := n.startFeatures(ctx); err != nil {
+		return err
+	}
 	if err := n.startEphemeral(ctx); err != nil {
 		return err
 	}

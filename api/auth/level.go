@@ -48,7 +48,7 @@ func (r Roles) May(level Level) bool { return level == Public || r&satisfying[le
 // in the same text, so that what is encoded here is encoded there. HEAD counts as GET, because it runs the same code. What
 // nobody knows is read-write.
 func LevelOf(method, path string) Level {
-	if isPublic(path) {
+	if isPublic(path) || method == http.MethodPost && strings.HasPrefix(path, "/inbox/") { // a source has credentials of its own
 		return Public
 	}
 	if method == http.MethodHead {

@@ -32,12 +32,24 @@ type Middleware func(next Func) Func
 type Handler struct {
 	call     Func
 	batch    bool
-	versions []uint32
+	versions []int64
+}
+
+// otherVersions is the key of the fallback handler.
+const otherVersions = -1
+
+// OtherVersions returns the handler for all schema versions that have no handler of their own.
+func (h Handler) OtherVersions() Handler {
+	h.versions = []int64{otherVersions}
+	return h
 }
 
 // Versions returns the handler for other schema versions. 0 stands for messages without one.
 func (h Handler) Versions(versions ...uint32) Handler {
-	h.versions = versions
+	h.versions = nil
+	for _, version := range versions {
+		h.versions = append(h.versions, int64(version))
+	}
 	return h
 }
 
@@ -46,7 +58,7 @@ func (h Handler) Versions(versions ...uint32) Handler {
 //
 // The context carries the producer's trace. It is cancelled with the cause client.ErrLeaseLost if the lease is lost.
 func Handle[T any](handle func(context.Context, Message[T]) error) Handler {
-	return Handler{versions: []uint32{0, 1}, call: func(ctx context.Context, messages []client.Message) error {
+	return Handler{versions: []int64{0, 1}, call: func(ctx context.Context, messages []client.Message) error {
 		var value T
 		if err := decode(&messages[0], &value); err != nil {
 			return err
@@ -58,7 +70,7 @@ func Handle[T any](handle func(context.Context, Message[T]) error) Handler {
 // HandleBatch calls handle with consecutive messages of one partition and version. If that fails, it calls it with each message alone,
 // so that only the cause is retried or dead-lettered. Snooze and RetryAfter apply to the first message at once.
 func HandleBatch[T any](handle func(context.Context, []Message[T]) error) Handler {
-	return Handler{versions: []uint32{0, 1}, batch: true, call: func(ctx context.Context, messages []client.Message) error {
+	return Handler{versions: []int64{0, 1}, batch: true, call: func(ctx context.Context, messages []client.Message) error {
 		batch := make([]Message[T], len(messages))
 		for i := range messages {
 			batch[i].Message = messages[i]
@@ -80,8 +92,8 @@ func decode[T any](m *client.Message, value *T) error {
 	return nil
 }
 
-func byVersion(handlers []Handler, middleware []Middleware) (map[uint32]Handler, error) {
-	all := map[uint32]Handler{}
+func byVersion(handlers []Handler, middleware []Middleware) (map[int64]Handler, error) {
+	all := map[int64]Handler{}
 	for _, h := range handlers {
 		for _, wrap := range slices.Backward(middleware) {
 			h.call = wrap(h.call)

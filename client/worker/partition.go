@@ -64,7 +64,10 @@ func (p *partition) step(ctx context.Context) error {
 	default:
 	}
 	rest := p.messages[p.done:]
-	h, known := p.handlers[rest[0].SchemaVersion]
+	h, known := p.handlers[int64(rest[0].SchemaVersion)]
+	if !known {
+		h, known = p.handlers[otherVersions]
+	}
 	if !known {
 		p.Logger.ErrorContext(ctx, "no handler for this schema version; the partition waits", "schemaVersion", rest[0].SchemaVersion, "partition", rest[0].Partition)
 		return Snooze(unknownVersionDelay)

@@ -63,7 +63,7 @@ func defaultBackoff(attempt int) time.Duration {
 type worker struct {
 	Config
 	client   *client.Client
-	handlers map[uint32]Handler
+	handlers map[int64]Handler
 	running  chan struct{} // a semaphore for handlers
 	acks     acker
 	stopping <-chan struct{}

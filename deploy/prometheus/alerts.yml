@@ -254,3 +254,30 @@ groups:
           summary: Broker {{ $labels.instance }} could not replay {{ $value }} spool files.
           description: Acknowledged messages are not in the database. `waggle spool status` shows why.
           runbook: docs/spool.md#kept-files
+
+  - name: waggle-connectors
+    rules:
+      - alert: WaggleOutboxDelayed
+        expr: max by (job, kind, name) (waggle_outbox_oldest_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A row of outbox {{ $labels.name }} has waited for {{ $value }} s.
+          description: Check that there is a leader, and run `waggle connector list`.
+          runbook: docs/outbox.md#operation
+      - alert: WaggleOutboxRowsFailed
+        expr: max by (job, kind, name) (waggle_outbox_failed_rows) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Outbox {{ $labels.name }} has {{ $value }} failed rows.
+          description: Run `waggle outbox failed`, correct the rows and retry them.
+          runbook: docs/outbox.md#operation
+      - alert: WaggleConnectorFailing
+        expr: max by (job, kind, name) (waggle_connector_failing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Connector {{ $labels.name }} is failing.
+          description: Run `waggle connector list` for the error.
+          runbook: docs/connectors.md#operation

@@ -13,6 +13,12 @@ tests:
         values: '1x119 0x1 1x597'
       - series: 'process_start_time_seconds{job="waggle", instance="a"}'
         values: '-100x119 _x2 1220x597'
+      - series: 'waggle_outbox_oldest_seconds{job="waggle", instance="a", kind="outbox", name="waggle"}'
+        values: '0x720'
+      - series: 'waggle_outbox_failed_rows{job="waggle", instance="a", kind="outbox", name="waggle"}'
+        values: '0x720'
+      - series: 'waggle_connector_failing{job="waggle", instance="a", kind="outbox", name="waggle"}'
+        values: '0x720'
       - series: 'waggle_spool_pending_messages{job="waggle", instance="a"}'
         values: '0x720'
       - series: 'waggle_spool_bytes{job="waggle", instance="a"}'
@@ -573,3 +579,33 @@ tests:
       - expr: count by (alertname) (ALERTS{alertname="WaggleSpoolFilesKept", alertstate="firing"})
         eval_time: 10m
         exp_samples: [{labels: '{alertname="WaggleSpoolFilesKept"}', value: 1}]
+
+  - name: WaggleOutboxDelayed
+    interval: 10s
+    input_series:
+      - series: 'waggle_outbox_oldest_seconds{job="waggle", instance="a", kind="outbox", name="waggle"}'
+        values: '61x200'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleOutboxDelayed", alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="WaggleOutboxDelayed"}', value: 1}]
+
+  - name: WaggleOutboxRowsFailed
+    interval: 10s
+    input_series:
+      - series: 'waggle_outbox_failed_rows{job="waggle", instance="a", kind="outbox", name="waggle"}'
+        values: '1x200'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleOutboxRowsFailed", alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="WaggleOutboxRowsFailed"}', value: 1}]
+
+  - name: WaggleConnectorFailing
+    interval: 10s
+    input_series:
+      - series: 'waggle_connector_failing{job="waggle", instance="a", kind="outbox", name="waggle"}'
+        values: '1x200'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleConnectorFailing", alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="WaggleConnectorFailing"}', value: 1}]

@@ -11,6 +11,9 @@ import (
 // maxResponseBytes ends a batch after the message that exceeds it.
 const maxResponseBytes = 16 << 20
 
+// A group that names more than maxNamedPartitions counts as reading all. announceEvery is well below keepConsumed.
+const maxNamedPartitions, announceEvery = 16, 10 * time.Second
+
 // Pop asks for messages of one partition, or of all if Partition is empty.
 type Pop struct {
 	Name
@@ -37,10 +40,15 @@ func (s *Service) join(r Pop) (*queue, []*partition, error) {
 		if len(q.groups) >= maxGroups {
 			return nil, nil, quotaError("groups", maxGroups)
 		}
-		q.groups[r.Group] = &group{}
+		q.groups[r.Group] = &group{only: map[string]bool{}}
 	}
 	g, limit := q.groups[r.Group], q.options().RetryLimit
 	g.used = q.used
+	if r.Partition == "" || len(g.only) > maxNamedPartitions {
+		g.only = nil
+	} else if g.only != nil {
+		g.only[r.Partition] = true
+	}
 	q.expire()
 	turn := g.turn % max(len(q.partitions), 1)
 	partitions := slices.DeleteFunc(slices.Concat(q.partitions[turn:], q.partitions[:turn]), func(p *partition) bool { return r.Partition != "" && p.name != r.Partition })
@@ -52,6 +60,18 @@ func (s *Service) join(r Pop) (*queue, []*partition, error) {
 		}
 	}
 	return q, partitions, nil
+}
+
+// Join registers a group, so that messages are kept for it. With announce, it reports whether it is time to register it on the other brokers.
+func (s *Service) Join(r Pop, announce bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	q, _, err := s.join(r)
+	if err != nil || !announce || time.Since(q.groups[r.Group].announced) < announceEvery {
+		return false
+	}
+	q.groups[r.Group].announced = q.used
+	return true
 }
 
 func (q *queue) exhausted(n int) {

@@ -27,7 +27,13 @@ type group struct {
 	skipped int64
 	// turn rotates the partition that a pop starts with.
 	turn int
+	// only lists the partitions that the group has asked for. It is nil once the group reads all.
+	only map[string]bool
+	// announced is when the other brokers were last told of the group.
+	announced time.Time
 }
+
+func (g *group) reads(p *partition) bool { return g.only == nil || g.only[p.name] }
 
 func (q *queue) options() Options { return cmp.Or(q.service.declared[q.name], defaultOptions) }
 
@@ -43,14 +49,16 @@ func (q *queue) partition(name string) *partition {
 	return nil
 }
 
-// consumed returns how many of the partition's first messages all groups have finished.
+// consumed returns how many of the partition's first messages all its groups have finished.
 func (q *queue) consumed(p *partition) int64 {
-	if len(q.groups) == 0 {
-		return 0
+	floor, read := p.end(), false
+	for name, g := range q.groups {
+		if g.reads(p) {
+			floor, read = min(floor, p.cursor(name).floor()), true
+		}
 	}
-	floor := p.end()
-	for name := range q.groups {
-		floor = min(floor, p.cursor(name).floor())
+	if !read {
+		return 0
 	}
 	return floor - p.first
 }
@@ -62,6 +70,9 @@ func (q *queue) drop(p *partition, n int64) (lost int64) {
 	}
 	lost = max(n-q.consumed(p), 0)
 	for name, g := range q.groups {
+		if !g.reads(p) {
+			continue
+		}
 		c := p.cursor(name)
 		leased, _ := c.find(p.first + n)
 		g.skipped += int64(leased) + max(p.first+n-c.next, 0)

@@ -93,7 +93,7 @@ func (s *Service) Admit(tenant uuid.UUID) error {
 func (s *Service) open(name Name) (*queue, error) {
 	q := s.queues[name]
 	if q == nil {
-		if s.counts[name.Tenant] >= maxQueues {
+		if s.counts[name.Tenant] >= maxQueues && !s.evict(name.Tenant) {
 			return nil, quotaError("ephemeral queues", maxQueues)
 		}
 		q = &queue{service: s, name: name, groups: map[string]*group{}, changed: make(chan struct{})}
@@ -102,6 +102,20 @@ func (s *Service) open(name Name) (*queue, error) {
 	}
 	q.used = time.Now()
 	return q, nil
+}
+
+// evict removes the tenant's queues that have nothing to deliver and no long poll, which uses its queue every second.
+func (s *Service) evict(tenant uuid.UUID) (evicted bool) {
+	for name, q := range s.queues {
+		if name.Tenant != tenant || time.Since(q.used) < 2*time.Second {
+			continue
+		}
+		if q.reclaim(0); q.length == 0 {
+			s.remove(q)
+			evicted = true
+		}
+	}
+	return evicted
 }
 
 func (s *Service) remove(q *queue) {

@@ -146,3 +146,25 @@ func FuzzID(f *testing.F) {
 		}
 	})
 }
+
+func TestAGroupHoldsOnlyThePartitionsItReads(t *testing.T) {
+	withQueue(t, `{"maxLength":2}`, func(s tester) {
+		s.Join(Pop{Name: testQueue, Partition: "other", Group: "other"}, false)
+		require.NoError(s, s.push("a b"))
+		require.Error(s, s.push("c"))
+		s.Ack(testQueue, "g", s.pop("g", "a/1 b/1")[0], true)
+		require.NoError(s, s.push("c"))
+	})
+}
+
+func TestAbandonedQueuesMakeRoom(t *testing.T) {
+	withQueue(t, `{}`, func(s tester) {
+		require.NoError(s, s.push("a"))
+		for i := range maxQueues + 10 {
+			time.Sleep(10 * time.Millisecond)
+			_, err := s.Pop(Pop{Name: Name{Queue: fmt.Sprint(i)}})
+			require.NoError(s, err)
+		}
+		s.pop("g", "a/1")
+	})
+}

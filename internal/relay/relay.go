@@ -24,7 +24,9 @@ type Row[T any] struct {
 type Mover[T any] struct {
 	Broker         *broker.Broker
 	KeepDuplicates bool
-	// Take removes the rows without waiting for locks, and returns the indexes of those that it removed. The others are left out.
+	// Ordered fails the rows of a partition together, so that none overtakes another.
+	Ordered bool
+	// Take removes the rows, if it is set, and returns the indexes of those that it removed. The others are left out.
 	Take func(context.Context, pg.Tx, []Row[T]) ([]int, error)
 	// Moved is called after each commit.
 	Moved func([]Row[T])
@@ -57,7 +59,7 @@ func (m *Mover[T]) Move(ctx context.Context, rows []Row[T]) error {
 		return err
 	}
 	half := splitByPartition(rows)
-	if half == 0 && ofContent {
+	if half == 0 && ofContent && !m.Ordered {
 		half = len(rows) / 2
 	}
 	if half == 0 {
@@ -78,6 +80,9 @@ func (m *Mover[T]) commit(ctx context.Context, rows []Row[T]) (taken []int, err 
 	err = m.Broker.Append(ctx, broker.AppendRequest{
 		Messages: messages, KeepDuplicates: m.KeepDuplicates, NoWait: true,
 		Claim: func(ctx context.Context, tx *pg.BundleTx) (err error) {
+			if m.Take == nil {
+				return nil
+			}
 			if taken, err = m.Take(ctx, tx.Tx(), rows); err == nil && len(taken) < len(rows) {
 				return errNotTaken
 			}

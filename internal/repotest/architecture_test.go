@@ -20,20 +20,24 @@ import (
 // may import more; they are not part of the program.
 var mayImport = map[string][]string{
 	".":   {"cli"},
-	"cli": {"internal/recordfile", "internal/queuecopy", "node", "bench", "client", "codes", "doctor", "pg"},
+	"cli": {"internal/recordfile", "internal/queuecopy", "internal/connector", "node", "bench", "client", "codes", "doctor", "pg"},
 	// doctor examines a deployment from outside.
 	"doctor": {"client", "pg"},
 	// bench also runs the HTTP layer with nothing behind it: the yardstick of a push that is not stored.
 	"bench": {"node", "engine", "client", "pg", "api", "broker"},
-	"node":  append([]string{"api", "api/auth", "admin", "broker", "broker/seal", "broker/segment", "broker/wireid", "mesh", "leader", "pg", "client", "internal/inprocess"}, features...),
+	"node":  append([]string{"api", "api/auth", "admin", "broker", "broker/seal", "broker/segment", "broker/wireid", "mesh", "leader", "pg", "client", "internal/inprocess", "internal/connector", "internal/connector/host"}, features...),
 	// api speaks HTTP and knows no SQL; of leader and mesh it gets what it needs through interfaces that it declares.
-	"api":                append([]string{"api/auth", "admin", "broker", "broker/segment", "broker/wireid"}, features...),
-	"admin":              {"pg", "broker/seal", "broker/segment", "broker/wireid"},
-	"broker":             {"pg", "broker/seal", "broker/segment", "broker/wireid"},
-	"engine":             {"node", "client", "pg"},
-	"examples":           {"engine", "client"},
-	"internal/inprocess": {"api", "broker", "broker/segment", "broker/wireid", "client"},
-	"internal/compact":   nil,
+	"api":                     append([]string{"api/auth", "client", "admin", "broker", "broker/segment", "broker/wireid"}, features...),
+	"admin":                   {"pg", "broker/seal", "broker/segment", "broker/wireid"},
+	"broker":                  {"pg", "broker/seal", "broker/segment", "broker/wireid"},
+	"engine":                  {"node", "client", "pg"},
+	"examples":                {"engine", "client"},
+	"internal/inprocess":      {"api", "broker", "broker/segment", "broker/wireid", "client"},
+	"internal/compact":        nil,
+	"internal/usertable":      nil,
+	"internal/connector":      nil,
+	"internal/connector/host": {"internal/connector", "internal/outbox", "internal/feature", "internal/inprocess", "broker", "client"},
+	"internal/outbox":         {"internal/connector", "internal/feature", "internal/inprocess", "internal/relay", "broker", "client", "pg"},
 	// Features are built on the broker, which never imports them.
 	"internal/spool":     {"broker", "broker/seal", "pg"},
 	"internal/feature":   {"broker", "broker/seal", "pg"},
@@ -74,7 +78,7 @@ var mayImport = map[string][]string{
 var features = []string{"internal/spool", "internal/feature", "internal/kv", "internal/timer", "internal/cron", "internal/ephemeral"}
 
 // libraries import nothing of ours, and any package may import them.
-var libraries = []string{"internal/textfile", "internal/browser", "internal/keyhash", "fault", "internal/pgconnect", "internal/retry", "internal/sqlfs", "internal/switches", "internal/compact"}
+var libraries = []string{"internal/textfile", "internal/browser", "internal/keyhash", "fault", "internal/pgconnect", "internal/retry", "internal/sqlfs", "internal/switches", "internal/compact", "internal/usertable"}
 
 // onlyForTests are packages that no program may contain.
 var onlyForTests = []string{"pg/pgtest", "mesh/meshtest", "internal/longtest"}
@@ -214,7 +218,7 @@ func TestOnlyPgHoldsSQL(t *testing.T) {
 			return fs.SkipDir
 		}
 		folder, _ := room(path.Dir(name))
-		if err == nil && strings.HasSuffix(name, ".sql") && folder != "pg" && folder != "bench" && path.Base(path.Dir(name)) != "store" {
+		if err == nil && strings.HasSuffix(name, ".sql") && folder != "pg" && folder != "bench" && path.Base(path.Dir(name)) != "store" && path.Dir(name) != "client/inbox/sql" {
 			t.Errorf("%s: SQL outside pg and the store packages", name)
 		}
 		return err

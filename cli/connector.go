@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/alecthomas/kong"
+
+	"waggle/client"
+	"waggle/internal/connector"
+	"waggle/internal/connector/amqp"
+	"waggle/internal/connector/kafka"
+	"waggle/internal/connector/nats"
+	"waggle/internal/usertable"
+	"waggle/node"
+)
+
+func loadConnectors(path string) (*connector.File, []error) {
+	file, errs := connector.Load(path, os.Getenv)
+	for i, err := range errs {
+		errs[i] = &node.ConfigError{Flag: "connectors", Value: path, Cause: err.Error()}
+	}
+	if file != nil {
+		file.Drivers = map[string]connector.Driver{"rabbitmq": amqp.Driver, "kafka": kafka.Driver, "nats": nats.Driver}
+	}
+	return file, errs
+}
+
+type connectorCmd struct {
+	List connectorListCmd `cmd:"" help:"List a broker's outboxes, sources and destinations."`
+}
+
+type connectorListCmd struct{ Remote }
+
+// Run implements the command.
+func (c *connectorListCmd) Run(ctx context.Context, s *Session) error {
+	return request(&c.Remote, s, func(cl *client.Client) (client.Connectors, error) { return cl.Connectors(ctx) }, func(w io.Writer, list client.Connectors) {
+		rows := [][]string{{"KIND", "NAME", "TYPE", "QUEUE OR TABLE", "MESSAGES HERE", "BACKLOG", "ERROR"}}
+		for _, c := range list.Connectors {
+			backlog := "-"
+			if c.Kind == "outbox" {
+				backlog = fmt.Sprintf("%.0f s, %d failed", c.OldestSeconds, c.FailedRows)
+			}
+			rows = append(rows, []string{c.Kind, c.Name, c.Type, c.Target, number(c.Messages), backlog, orDash(c.LastError)})
+		}
+		table(w, rows)
+	})
+}
+
+type outboxCmd struct {
+	DDL    ddlCmd          `cmd:"" name:"ddl" help:"Print the SQL that creates an outbox table."`
+	Failed outboxFailedCmd `cmd:"" help:"List the rows that could not be stored."`
+	Retry  outboxRetryCmd  `cmd:"" help:"Relay failed rows again."`
+}
+
+type inboxCmd struct {
+	DDL ddlCmd `cmd:"" name:"ddl" help:"Print the SQL that creates an inbox table."`
+}
+
+type ddlCmd struct {
+	Table  string            `env:"-" help:"Table name, optionally with a schema."`
+	Column map[string]string `env:"-" placeholder:"DEFAULT=NAME" help:"Rename a column. Can be repeated."`
+}
+
+// Run implements the command.
+func (c *ddlCmd) Run(s *Session, command *kong.Context) error {
+	table, err := usertable.New(usertable.Kind(command.Selected().Parent.Name), c.Table, c.Column)
+	if err != nil {
+		return Fail(ExitUsage, err)
+	}
+	_, err = io.WriteString(s.Stdout, table.DDL())
+	return err
+}
+
+type outboxFailedCmd struct {
+	Remote
+	Name string `arg:"" default:"waggle" help:"Outbox name. The default is the table waggle.outbox."`
+}
+
+// Run implements the command.
+func (c *outboxFailedCmd) Run(ctx context.Context, s *Session) error {
+	return request(&c.Remote, s, func(cl *client.Client) ([]client.FailedOutboxRow, error) {
+		return cl.FailedOutboxRows(ctx, c.Name)
+	}, func(w io.Writer, rows []client.FailedOutboxRow) {
+		pageTable(w, client.Page[client.FailedOutboxRow]{Rows: rows}, []string{"ID", "TOPIC", "ERROR"}, func(r client.FailedOutboxRow) []string {
+			return []string{r.ID, orDash(r.Topic), r.Error}
+		})
+	})
+}
+
+type outboxRetryCmd struct {
+	Outbox outboxFailedCmd `embed:""`
+	ID     string          `env:"-" help:"Retry only this row."`
+}
+
+// Run implements the command.
+func (c *outboxRetryCmd) Run(ctx context.Context, s *Session) error {
+	return request(&c.Outbox.Remote, s, func(cl *client.Client) (map[string]int64, error) {
+		retried, err := cl.RetryOutbox(ctx, c.Outbox.Name, c.ID)
+		return map[string]int64{"retried": retried}, err
+	}, writeOutcome)
+}

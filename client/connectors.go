@@ -1,0 +1,52 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+)
+
+// Connector describes an outbox, source or destination. Messages and LastError are those of the responding broker.
+type Connector struct {
+	Name      string `json:"name"`
+	Kind      string `json:"kind"`
+	Type      string `json:"type"`
+	Target    string `json:"target"`
+	Messages  int64  `json:"messages"`
+	LastError string `json:"lastError,omitempty"`
+	// OldestSeconds and FailedRows are set for an outbox. FailedRows stops at 1,000.
+	OldestSeconds float64 `json:"oldestSeconds"`
+	FailedRows    int     `json:"failedRows"`
+}
+
+// Connectors is a broker's list. Fingerprint identifies its connectors file, and is empty without one.
+type Connectors struct {
+	Fingerprint string      `json:"fingerprint"`
+	Connectors  []Connector `json:"connectors"`
+}
+
+// FailedOutboxRow is an outbox row that could not be stored.
+type FailedOutboxRow struct {
+	ID    string `json:"id"`
+	Topic string `json:"topic"`
+	Error string `json:"error"`
+}
+
+// Connectors lists the connectors of one broker.
+func (c *Client) Connectors(ctx context.Context) (list Connectors, err error) {
+	_, err = c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/cluster/connectors"}, &list)
+	return list, err
+}
+
+// FailedOutboxRows returns up to 1,000 failed rows. The name of waggle.outbox is "waggle".
+func (c *Client) FailedOutboxRows(ctx context.Context, outbox string) (rows []FailedOutboxRow, err error) {
+	_, err = c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/system/outboxes/" + url.PathEscape(outbox) + "/failed"}, &rows)
+	return rows, err
+}
+
+// RetryOutbox makes a failed row pending again, or all of them if id is empty, and returns their number.
+func (c *Client) RetryOutbox(ctx context.Context, outbox, id string) (int64, error) {
+	var response struct{ Retried int64 }
+	_, err := c.doJSON(ctx, call{method: http.MethodPost, path: "/api/v1/system/outboxes/" + url.PathEscape(outbox) + "/retry?id=" + url.QueryEscape(id)}, &response)
+	return response.Retried, err
+}

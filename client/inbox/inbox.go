@@ -1,0 +1,166 @@
+// Package inbox processes the rows of an inbox table. A handler's writes commit together with the completion of its row, so they take
+// effect exactly once. The statements in the sql directory are the whole protocol, and other languages can use them as they are.
+package inbox
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"waggle/client"
+	"waggle/internal/retry"
+	"waggle/internal/sqlfs"
+	"waggle/internal/usertable"
+)
+
+//go:embed sql
+var files embed.FS
+
+var statements = sqlfs.MustLoad(files)
+
+// ErrPermanent, wrapped in a handler's error, makes the row dead without retries.
+var ErrPermanent = errors.New("permanent failure")
+
+// Config configures a worker. Only Source is required.
+type Config struct {
+	// Source is the name of the connector that fills the table. Table and ColumnMapping are as in the connectors file.
+	Source, Table string
+	ColumnMapping map[string]string
+	// Concurrency defaults to 1. Each handler needs two connections. MaxAttempts defaults to 10.
+	Concurrency, MaxAttempts int
+	// Lease defaults to 30 s and is renewed. PollInterval defaults to 250 ms. RetryDelay defaults to 1 s, and doubles up to 5 min.
+	Lease, PollInterval, RetryDelay time.Duration
+	Logger                          *slog.Logger
+}
+
+// Message is a claimed row.
+type Message[T any] struct {
+	ID, IdempotencyKey, AggregateID, EventType string
+	Headers                                    map[string]string
+	Value                                      T
+	// Attempt is the number of earlier failures.
+	Attempt int
+
+	token, payload, headers string
+}
+
+type worker[T any] struct {
+	Config
+	db     *sql.DB
+	table  *usertable.Table
+	handle func(context.Context, *sql.Tx, Message[T]) error
+}
+
+// Run processes rows, in order per aggregate, until the context ends. Running handlers then get one Lease to finish. If a claim is lost,
+// the handler's context is cancelled and its transaction rolled back. Run fails only if the table cannot be used at the start.
+func Run[T any](ctx context.Context, db *sql.DB, config Config, handle func(context.Context, *sql.Tx, Message[T]) error) (err error) {
+	w := worker[T]{Config: config, db: db, handle: handle}
+	if w.table, err = usertable.New(usertable.Inbox, config.Table, config.ColumnMapping); err != nil || config.Source == "" {
+		return cmp.Or(err, fmt.Errorf("%w: inbox.Config needs a Source", client.ErrInvalid))
+	}
+	w.Lease, w.Logger = cmp.Or(w.Lease, 30*time.Second), cmp.Or(w.Logger, slog.Default())
+	if _, err := db.ExecContext(ctx, w.sql("claim"), nil, 0); err != nil {
+		return fmt.Errorf("use table %s (`waggle inbox ddl` prints its definition): %w", w.table.Name, err)
+	}
+	var running sync.WaitGroup
+	for range max(w.Concurrency, 1) {
+		running.Go(func() { w.poll(ctx) })
+	}
+	running.Wait()
+	return nil
+}
+
+func (w *worker[T]) sql(name string) string { return w.table.SQL(statements.Text(name)) }
+
+func (w *worker[T]) poll(stop context.Context) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(stop))
+	defer cancel()
+	context.AfterFunc(stop, func() { time.AfterFunc(w.Lease, cancel) })
+	for stop.Err() == nil {
+		var m Message[T]
+		err := w.db.QueryRowContext(ctx, w.sql("claim"), w.Source, w.Lease.Milliseconds()).
+			Scan(&m.ID, &m.token, &m.IdempotencyKey, &m.AggregateID, &m.EventType, &m.payload, &m.headers, &m.Attempt)
+		if err == nil {
+			err = w.settle(ctx, &m, w.process(ctx, &m))
+		}
+		if err != nil && err != sql.ErrNoRows {
+			w.Logger.WarnContext(ctx, "inbox row not processed", "source", w.Source, "id", m.ID, "error", err)
+		}
+		if err != nil {
+			_ = retry.Sleep(stop, cmp.Or(w.PollInterval, 250*time.Millisecond))
+		}
+	}
+}
+
+func fenced(result sql.Result, err error) error {
+	if err != nil {
+		return err
+	}
+	if rows, err := result.RowsAffected(); rows == 0 {
+		return cmp.Or(err, client.ErrLeaseLost)
+	}
+	return nil
+}
+
+func (w *worker[T]) process(ctx context.Context, m *Message[T]) (err error) {
+	if m.Attempt >= cmp.Or(w.MaxAttempts, 10) {
+		return errors.New("the claim expired on the last attempt")
+	}
+	if err := errors.Join(json.Unmarshal([]byte(m.payload), &m.Value), json.Unmarshal([]byte(m.headers), &m.Headers)); err != nil {
+		return errors.Join(ErrPermanent, err)
+	}
+	tx, err := w.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted}) // renewals change the row meanwhile
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	if err := w.call(ctx, tx, m); err != nil {
+		return err
+	}
+	if err := fenced(tx.ExecContext(ctx, w.sql("complete"), m.ID, m.token)); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
+
+// call runs the handler and renews the claim meanwhile.
+func (w *worker[T]) call(ctx context.Context, tx *sql.Tx, m *Message[T]) (err error) {
+	ctx, end := context.WithCancelCause(ctx)
+	var renewing sync.WaitGroup
+	renewing.Go(func() {
+		for retry.Sleep(ctx, w.Lease/3) == nil {
+			if fenced(w.db.ExecContext(ctx, w.sql("renew"), m.ID, m.token, w.Lease.Milliseconds())) == client.ErrLeaseLost {
+				end(client.ErrLeaseLost)
+			}
+		}
+	})
+	defer func() {
+		if failure := recover(); failure != nil {
+			err = fmt.Errorf("panic: %v", failure)
+		}
+		end(nil)
+		renewing.Wait()
+	}()
+	return w.handle(ctx, tx, *m)
+}
+
+func (w *worker[T]) settle(ctx context.Context, m *Message[T], failure error) error {
+	if failure == nil {
+		return nil
+	}
+	w.Logger.WarnContext(ctx, "inbox handler failed", "source", w.Source, "id", m.ID, "error", failure)
+	text := strings.ToValidUTF8(strings.ReplaceAll(fmt.Sprintf("%.2000v", failure), "\x00", ""), "")
+	if errors.Is(failure, ErrPermanent) || m.Attempt+1 >= cmp.Or(w.MaxAttempts, 10) {
+		return fenced(w.db.ExecContext(ctx, w.sql("dead"), m.ID, m.token, text))
+	}
+	delay := min(cmp.Or(w.RetryDelay, time.Second)<<min(max(m.Attempt, 0), 16), 5*time.Minute)
+	return fenced(w.db.ExecContext(ctx, w.sql("retry"), m.ID, m.token, text, delay.Milliseconds()))
+}

@@ -1,0 +1,71 @@
+package connector
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestDocumentedFilesLoad(t *testing.T) {
+	env := map[string]string{"SHOP_DATABASE_URL": "postgres://db/shop", "STRIPE_SECRET": "s", "BILLING_SECRET": "whsec_AAAA"}
+	for _, page := range []string{"outbox", "connectors"} {
+		text, err := os.ReadFile("../../docs/" + page + ".md")
+		require.NoError(t, err)
+		f, errs := parse(regexp.MustCompile("(?s)```yaml(.*?)```").FindSubmatch(text)[1], func(name string) string { return env[name] })
+		require.Empty(t, errs)
+		require.Equal(t, 1, len(f.Outboxes)+len(f.Sources))
+	}
+}
+
+const faultyFile = `
+outboxes: {a: {after: keep, databaseUrl: "hunter2", columnMapping: {colour: c}}}
+sources: {b: {type: http, topics: [t], aggregateIdPath: "$[", storeHeaders: [Cookie], auth: {type: bearer, token: "${UNSET}"}}}
+destinations: {c: {type: http, queue: q, baseUrl: "ftp://u:hunter2@h", timeoutMs: hunter2}}`
+
+func noVariables(string) string { return "" }
+
+func TestAllErrorsAreReportedWithoutSecrets(t *testing.T) {
+	_, errs := parse([]byte(faultyFile), noVariables)
+	err := errors.Join(errs...)
+	for _, want := range []string{"a.after", "a.databaseUrl", "colour", "b.queue: is required", "b.topics: unknown", "b.aggregateIdPath", "Cookie", "UNSET", "c.baseUrl", "c.timeoutMs"} {
+		require.ErrorContains(t, err, want)
+	}
+	require.NotContains(t, err.Error(), "hunter2")
+}
+
+func TestSecretsArriveUnchangedAndAreMasked(t *testing.T) {
+	random, path := rand.New(rand.NewPCG(1, 2)), filepath.Join(t.TempDir(), "secret")
+	for range 200 {
+		secret := make([]byte, 12)
+		for i := range secret {
+			secret[i] = byte('!' + random.IntN(94))
+		}
+		require.NoError(t, os.WriteFile(path, fmt.Appendf(nil, "%s\r\n", secret), 0o600))
+		for _, reference := range []string{"${S}", "file:" + path} {
+			f, errs := parse(fmt.Appendf(nil, "sources: {s: {type: http, queue: q, auth: {type: bearer, token: %q}}}", reference), func(string) string { return string(secret) })
+			require.Empty(t, errs)
+			require.Equal(t, string(secret), string(f.Sources["s"].Auth.Token))
+			require.Equal(t, "bad ***", f.Mask(fmt.Errorf("bad %s", secret)))
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	for _, seed := range []string{faultyFile, "", "sources: &a {s: *a}", "destinations: {d: {type: inbox, queue: q}, e: }"} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		if file, errs := parse(text, noVariables); len(errs) == 0 {
+			for _, d := range file.Destinations {
+				require.NotEmpty(t, d.Queue)
+				require.Positive(t, d.Timeout())
+			}
+		}
+	})
+}

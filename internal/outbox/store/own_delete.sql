@@ -1,0 +1,1 @@
+delete from "outbox" where "id" = any("ids") and "state" = 'processing' and "claim_token" = $2
