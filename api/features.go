@@ -27,6 +27,9 @@ func (s *Server) features() map[string][]*route {
 	if s.parts.Connectors != nil {
 		present["connectors"] = s.connectorRoutes()
 	}
+	if s.parts.Activity != nil {
+		present["activity"] = []*route{{pattern: "/api/v1/analytics/activity", scoped: true, methods: map[string]handler{http.MethodGet: s.inTurn(s.showActivity), http.MethodHead: s.inTurn(s.showActivity)}}}
+	}
 	return present
 }
 

@@ -75,6 +75,7 @@ type Parts struct {
 	Timers     *timer.Service
 	Schedules  *cron.Service
 	Connectors Connectors
+	Activity   ActivityReader
 	// Process is what /metrics shows.
 	Process Process
 	// Maintenance holds the switches of the whole cluster.

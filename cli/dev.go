@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"waggle/internal/demo"
 	"waggle/node"
 )
 
@@ -19,6 +20,7 @@ type DevCmd struct {
 	Brokers int    `env:"-" default:"3" help:"Number of brokers."`
 	Data    string `env:"-" default:".waggle" type:"path" help:"Directory for data, logs and cluster.json."`
 	Port    int    `env:"-" default:"6632" help:"Port of the first broker; the others use consecutive ports. 0 picks free ports."`
+	Demo    bool   `env:"-" help:"Run sample traffic in the queues demo.*, with a slow group and some failures."`
 	Respawn bool   `env:"-" help:"Restart brokers that exit."`
 	Admin   bool   `env:"-" help:"Serve /debug/pprof on each broker (addresses are in cluster.json) and enable PostgreSQL statement statistics."`
 }
@@ -54,8 +56,12 @@ func (c *DevCmd) Run(ctx context.Context, s *Session) error {
 	restart := make(chan os.Signal, 1)
 	signal.Notify(restart, syscall.SIGUSR1)
 	defer signal.Stop(restart)
-	return serveError(node.RunDev(ctx, node.DevConfig{
+	config := node.DevConfig{
 		Brokers: c.Brokers, Dir: c.Data, Port: c.Port, Respawn: c.Respawn, Admin: c.Admin, Program: program, Environ: s.Environ,
 		Say: escapingWriter{s.Stdout}, Logger: newLogger(s.Stderr, "warn"), Hurry: hurry, Restart: restart,
-	}))
+	}
+	if c.Demo {
+		config.Traffic, config.Environ = demo.Run, append([]string{"METRICS_FLUSH_MS=5s"}, s.Environ...)
+	}
+	return serveError(node.RunDev(ctx, config))
 }

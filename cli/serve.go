@@ -52,6 +52,7 @@ type ServeCmd struct {
 	// Off has to be said: nothing else makes a mesh speak in clear text.
 	MeshEncryption string `default:"on" enum:"on,off" help:"Encrypt gossip: on or off. Must match on all brokers."`
 
+	Dashboard  string `default:"on" enum:"on,off" help:"Serve the web dashboard at /ui/: on or off."`
 	Connectors string `help:"YAML file with outboxes, sources and destinations; see docs/connectors.md."`
 	SpoolDir   string `env:"FILE_BUFFER_DIR" help:"Directory for pushes that PostgreSQL cannot take; brokers may share it. Without it, such pushes fail."`
 	SpoolBytes int64  `default:"4294967296" help:"Maximum size of this broker's spool in bytes."`
@@ -250,6 +251,9 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 		if config.Features.Tenants = append(config.Features.Tenants, tenant); err != nil {
 			errs = append(errs, &node.ConfigError{Flag: "feature-tenants", Value: text, Cause: "must be a tenant UUID"})
 		}
+	}
+	if c.Dashboard == "on" {
+		config.Dashboard = withDashboard
 	}
 	if c.Connectors != "" {
 		file, invalid := loadConnectors(c.Connectors)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+	"go.uber.org/zap"
 
 	"waggle/api/auth"
 	"waggle/broker"
@@ -73,6 +74,8 @@ type Config struct {
 	Features FeatureLimits
 	// Connectors is set by `waggle serve --connectors`. It may be nil.
 	Connectors *connector.File
+	// Dashboard, if set, puts the web dashboard in front of the API.
+	Dashboard func(api http.Handler, logger *zap.Logger) http.Handler
 
 	// SpoolDir enables the spool. SpoolBytes limits its size; 0 selects 4 GiB.
 	SpoolDir   string

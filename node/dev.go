@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -43,6 +44,8 @@ type DevConfig struct {
 	Hurry <-chan struct{}
 	// Restart shuts PostgreSQL down and starts it again at each signal, while the brokers go on. May be nil.
 	Restart <-chan os.Signal
+	// Traffic, if set, runs against the brokers until its context ends.
+	Traffic func(ctx context.Context, urls []string) error
 }
 
 const (
@@ -105,7 +108,25 @@ func RunDev(ctx context.Context, config DevConfig) (err error) {
 		}
 		return err
 	}
+	if config.Traffic != nil {
+		defer d.startTraffic(ctx)()
+	}
 	return d.watch(ctx)
+}
+
+func (d *Dev) startTraffic(ctx context.Context) (stop func()) {
+	var urls []string
+	for _, b := range d.brokers {
+		urls = append(urls, b.url())
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := d.config.Traffic(ctx, urls); ctx.Err() == nil {
+			d.say("the sample traffic has stopped: %v", err)
+		}
+	})
+	return func() { cancel(); running.Wait() }
 }
 
 func (d *Dev) start(ctx context.Context) (err error) {
@@ -154,6 +175,9 @@ func (d *Dev) start(ctx context.Context) (err error) {
 	}
 	d.say("ready in %.1f s: brokers %s to %s, PostgreSQL on port %d, logs and cluster.json in %s; press Ctrl-C to stop",
 		time.Since(started).Seconds(), d.brokers[0].url(), d.brokers[len(d.brokers)-1].url(), d.postgres.Port(), d.config.Dir)
+	if !slices.Contains(d.config.Environ, "WAGGLE_DASHBOARD=off") {
+		d.say("dashboard: %s/ui/", d.brokers[0].url())
+	}
 	return nil
 }
 

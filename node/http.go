@@ -88,7 +88,7 @@ func (n *Node) serve() error {
 	}, api.Parts{
 		Auth: n.startAuth(), Spool: spool, Switches: (*maintenance)(n), Ephemeral: n.ephemeral,
 		Connectors: features.connectors, KV: features.kv, Timers: features.timers, Schedules: features.schedules,
-		Broker: plane, Reads: reader, Purger: n.broker, Versions: reader, Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
+		Broker: plane, Reads: reader, Purger: n.broker, Versions: reader, Activity: reader, Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
 		Maintenance: (*maintenance)(n), Process: queen, Draining: n.draining.Load, Gatherer: n.registry, Registerer: n.registry, Logger: n.logger,
 		Tracer: n.tracer, AllowedOrigins: n.config.AllowedOrigins, AllowedHosts: n.allowedHosts(),
 	})
@@ -97,7 +97,11 @@ func (n *Node) serve() error {
 	}
 	n.api = handler
 	n.parts.undo("connectors", n.parts.start("connectors", features.connectors.Start(n.clientOf)).stop)
-	n.startup.Finish(handler)
+	if n.config.Dashboard != nil {
+		n.startup.Finish(n.config.Dashboard(handler, n.logger.Named("dashboard")))
+	} else {
+		n.startup.Finish(handler)
+	}
 	if n.server != nil {
 		n.parts.undo("http", n.server.Shutdown)
 	}

@@ -96,6 +96,8 @@ type SeriesFilter struct {
 	Task      *string
 	ByQueue   bool
 	ByBroker  bool
+	// Queues, if set, selects several queues.
+	Queues *[]string
 }
 
 // QueuePoint is a bucket of a series, of one queue and broker or, without a name, of all.
@@ -115,7 +117,7 @@ func (d *DB) QueueSeries(ctx context.Context, f SeriesFilter) ([]QueuePoint, err
 		}
 		err = row.Scan(into...)
 		return p, err
-	}, f.Minutes, f.From, f.To, f.Step, optionalUUID(f.Tenant), f.Queue, f.Namespace, f.Task, f.ByQueue, f.ByBroker)
+	}, f.Minutes, f.From, f.To, f.Step, optionalUUID(f.Tenant), f.Queue, f.Namespace, f.Task, f.ByQueue, f.ByBroker, f.Queues)
 }
 
 func optionalUUID(id *uuid.UUID) *[16]byte {

@@ -20,7 +20,7 @@ import (
 // may import more; they are not part of the program.
 var mayImport = map[string][]string{
 	".":   {"cli"},
-	"cli": {"internal/recordfile", "internal/queuecopy", "internal/connector", "node", "bench", "client", "codes", "doctor", "pg"},
+	"cli": {"internal/recordfile", "internal/dashboard", "internal/demo", "internal/queuecopy", "internal/connector", "node", "bench", "client", "codes", "doctor", "pg"},
 	// doctor examines a deployment from outside.
 	"doctor": {"client", "pg"},
 	// bench also runs the HTTP layer with nothing behind it: the yardstick of a push that is not stored.
@@ -47,6 +47,8 @@ var mayImport = map[string][]string{
 	"internal/cron":      {"internal/feature", "internal/timer", "broker", "pg"},
 	"internal/ephemeral": {"internal/feature", "pg"},
 	"internal/queuecopy": {"client"},
+	"internal/demo":      {"client"},
+	"internal/dashboard": {"internal/inprocess", "client"},
 	// The bottom: these import nothing of ours.
 	"api/auth":       nil,
 	"broker/seal":    nil,

@@ -1,0 +1,120 @@
+package dashboard
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"go.uber.org/zap"
+)
+
+// An action shows a form on GET, and runs on POST.
+type action struct {
+	label, note, done string
+	destructive       bool
+	fields            func(*visit) []field
+	run               func(*visit) error
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+var actions = map[string]action{
+	"push":    {label: "Push a message", note: "Consumers receive it like any other.", done: "The message was accepted.", fields: (*visit).pushFields, run: (*visit).push},
+	"options": {label: "Edit options", note: "Only changed values are saved. Shorter retention deletes messages.", done: "The options were saved.", fields: (*visit).optionFields, run: (*visit).saveOptions},
+	"pause": {
+		label: "Pause", note: "Pops return nothing. Pushes and acks continue.", done: "The queue was paused.",
+		run: func(v *visit) error { return v.configure(map[string]any{"paused": true}) },
+	},
+	"resume": {
+		label: "Resume", note: "Consumers receive messages again.", done: "The queue was resumed.",
+		run: func(v *visit) error { return v.configure(map[string]any{"paused": false}) },
+	},
+	"purge": {
+		label: "Purge", note: "This permanently deletes the queue's messages, for all groups.", done: "The queue was purged.", destructive: true,
+		run: func(v *visit) error { return errorOf(v.client.PurgeQueue(v.ctx, v.param("queue"))) },
+	},
+	"delete-queue": {
+		label: "Delete queue", note: "This permanently deletes the queue with its messages and group positions.", done: "The queue was deleted.", destructive: true,
+		run: func(v *visit) error { return errorOf(v.client.DeleteQueue(v.ctx, v.param("queue"))) },
+	},
+	"seek": {label: "Seek", note: "Moving forward skips messages. Moving back delivers them again.", done: "The group was moved.", destructive: true, fields: (*visit).seekFields, run: (*visit).seek},
+	"replay": {
+		label: "Replay", note: "All groups of the queue receive the messages again. A destination's go only to that destination.", done: "The dead letters were replayed.",
+		run: (*visit).replayLetters,
+	},
+	"delete-letters": {
+		label: "Delete dead letters", note: "This permanently deletes the selected messages' dead letters, in all groups.", done: "The dead letters were deleted.", destructive: true,
+		run: (*visit).deleteLetters,
+	},
+	"delete-all-letters": {
+		label: "Delete all", note: "This permanently deletes the dead letters, whatever their error.", done: "The dead letters were deleted.", destructive: true,
+		run: func(v *visit) error {
+			return errorOf(v.client.DeleteDeadLetters(v.ctx, v.param("queue"), v.param("group")))
+		},
+	},
+	"cancel-timer": {label: "Cancel timer", note: "Its message will not be sent.", done: "The timer was cancelled.", destructive: true, run: (*visit).cancelTimer},
+	"run-schedule": {
+		label: "Run now", note: "This sends one extra message.", done: "The message was scheduled.",
+		run: func(v *visit) error { return errorOf(v.client.RunSchedule(v.ctx, v.param("name"))) },
+	},
+	"retry-outbox": {
+		label: "Retry rows", note: "All failed rows are relayed again.", done: "The rows are pending again.",
+		run: func(v *visit) error { return errorOf(v.client.RetryOutbox(v.ctx, v.param("name"), "")) },
+	},
+	"push-maintenance": {
+		label: "Switch push maintenance", note: "While it is on, the pushes of all tenants go to the brokers' spools.", done: "The switch was set.", destructive: true,
+		run: func(v *visit) error { return v.client.SetPushMaintenance(v.ctx, v.param("turn") == "on") },
+	},
+	"pop-maintenance": {
+		label: "Switch pop maintenance", note: "While it is on, no consumer of any tenant receives messages.", done: "The switch was set.", destructive: true,
+		run: func(v *visit) error {
+			return errorOf(call[struct{}](v, http.MethodPost, "system/maintenance/pop", fmt.Sprintf(`{"enabled":%t}`, v.param("turn") == "on")))
+		},
+	},
+}
+
+// button links to an action's form.
+func (v *visit) button(name string, pairs ...string) cell {
+	return cell{Text: actions[name].label, Class: choose(actions[name].destructive, "bad", ""), Href: href("do", append([]string{"action", name, "back", v.here()}, pairs...)...)}
+}
+
+// target describes what an action applies to, for the form and the log.
+func (v *visit) target() string {
+	var parts []string
+	for _, name := range []string{"queue", "group", "name", "key", "turn", "to", "time"} {
+		if value := v.param(name); value != "" {
+			parts = append(parts, fmt.Sprintf("%s %.300q", name, value))
+		}
+	}
+	if selected := v.r.Form["selected"]; len(selected) > 0 {
+		parts = append(parts, fmt.Sprint(len(selected), " selected"))
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (v *visit) act() {
+	name := v.param("action")
+	a, found := actions[name]
+	if !found {
+		v.ok(refuse(http.StatusNotFound, "There is no such action."))
+		return
+	}
+	if v.posted() {
+		if v.ok(a.run(v)) {
+			v.next = v.back("done", name)
+		}
+		v.logger.Info("dashboard action", zap.String("action", name), zap.String("target", v.target()), zap.Int("status", cmp.Or(v.status, http.StatusOK)),
+			zap.String("subject", shorten(v.subject(), 200)), zap.String("remote", v.r.RemoteAddr), zap.String("selected", shorten(strings.Join(v.r.Form["selected"], " "), 4000)))
+	}
+	v.Title, v.Subtitle = a.label, v.target()
+	v.Form = &form{Note: a.note, Submit: a.label, Cancel: v.back(), Class: choose(a.destructive, "destructive", "")}
+	if a.fields != nil && v.next == "" {
+		v.Form.Fields = a.fields(v)
+	}
+	for i, f := range v.Form.Fields {
+		if v.r.PostForm.Has(f.Name) {
+			v.Form.Fields[i].Value = v.param(f.Name)
+		}
+	}
+}

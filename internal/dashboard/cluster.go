@@ -1,0 +1,127 @@
+package dashboard
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"waggle/client"
+)
+
+// meshNode is a broker in the picture, linked to the responding broker at FromX and FromY.
+type meshNode struct {
+	X, Y, FromX, FromY int
+	Name, Note, Class  string
+	Leader             bool
+}
+
+func (v *visit) cluster() {
+	c, err := v.client.Cluster(v.ctx)
+	if !v.ok(err) {
+		return
+	}
+	v.Stats = []stat{{"Leader", cmp.Or(c.Leader, &client.Leader{Name: "none"}).Name}, {"Registered brokers", number(c.Registered).Text}, {"Seen from", c.Self}}
+	v.brokers(c)
+	v.upgrade()
+	v.maintenance()
+	v.jobs()
+}
+
+func (v *visit) brokers(c client.Cluster) {
+	s, spools := v.section("Brokers", "Name", "State", "Version", "Frames", "Address", "#Spooled messages"), make([]cell, len(c.Members))
+	var asking sync.WaitGroup
+	for i, m := range c.Members {
+		asking.Go(func() { spools[i] = cell{Text: v.spoolOf(c, m), Class: "number"} })
+	}
+	asking.Wait()
+	place := func(i int) (x, y int) {
+		sin, cos := math.Sincos(2 * math.Pi * float64(i) / float64(len(c.Members)))
+		return 260 + int(190*sin), 110 - int(80*cos)
+	}
+	self := slices.IndexFunc(c.Members, func(m client.Member) bool { return m.Name == c.Self })
+	for i, m := range c.Members {
+		state := choose(m.Draining && m.State == "alive", "draining", m.State)
+		node := meshNode{Name: shorten(m.Name, 20), Note: m.Version + ", " + state, Leader: m.Leader, Class: cmp.Or(map[string]string{"alive": "good", "dead": "bad"}[state], "warn")}
+		node.X, node.Y = place(i)
+		node.FromX, node.FromY = place(self)
+		s.Mesh = append(s.Mesh, node)
+		s.add(text(m.Name+choose(m.Leader, " (leader)", "")), badge(state, node.Class), text(m.Version), text(fmt.Sprint(m.Frames.Min, " to ", m.Frames.Max)), text(m.HTTP), spools[i])
+	}
+}
+
+func (v *visit) spoolOf(c client.Cluster, m client.Member) string {
+	if m.State == "dead" || m.State == "left" || m.HTTP == "" {
+		return "unknown"
+	}
+	if m.Name != c.Self {
+		peer, err := v.client.Member(m, time.Second)
+		if err == nil {
+			c, err = peer.Cluster(v.ctx)
+		}
+		if err != nil {
+			return "unknown"
+		}
+	}
+	if c.Spool == nil {
+		return "no spool"
+	}
+	return number(c.Spool.PendingMessages).Text
+}
+
+type schemaState struct {
+	Database struct {
+		Current int
+		Hold    *json.RawMessage
+	}
+	Build   struct{ Knows int }
+	Brokers []struct {
+		Name, Version string
+		Knows         int
+		Blocks        bool
+	}
+}
+
+func (v *visit) upgrade() {
+	state, err := get[schemaState](v, "cluster/schema")
+	if !v.ok(err) {
+		return
+	}
+	s := v.section("Upgrade", "Blocks finalize", "Reason").orElse(fmt.Sprintf("The schema is up to date, at step %d.", state.Database.Current), "")
+	if state.Database.Current < state.Build.Knows {
+		s.orElse(fmt.Sprintf("The schema is at step %d of %d, and no broker blocks the rest:", state.Database.Current, state.Build.Knows), "waggle migrate finalize")
+	}
+	if state.Database.Hold != nil {
+		s.add(badge("hold", "warn"), text(string(*state.Database.Hold)))
+	}
+	for _, b := range state.Brokers {
+		if b.Blocks || b.Knows < state.Build.Knows {
+			s.add(badge(b.Name, "warn"), text(fmt.Sprintf("Still runs %s, which supports schema step %d of %d", b.Version, b.Knows, state.Build.Knows)))
+		}
+	}
+}
+
+func (v *visit) maintenance() {
+	modes, err := get[struct{ MaintenanceMode, PopMaintenanceMode bool }](v, "system/maintenance")
+	if !v.permitted(err) {
+		return
+	}
+	s := v.section("Maintenance", "Switch", "State", "Action")
+	add := func(label, action string, on bool) {
+		s.add(text(label), choose(on, badge("on", "warn"), badge("off", "")), link(choose(on, "Turn off", "Turn on"), v.button(action, "turn", choose(on, "off", "on")).Href))
+	}
+	add("Spool all pushes", "push-maintenance", modes.MaintenanceMode)
+	add("Pause all pops", "pop-maintenance", modes.PopMaintenanceMode)
+}
+
+func (v *visit) jobs() {
+	leader, err := v.client.Leader(v.ctx)
+	v.ok(err)
+	s := v.section("Leader jobs", "Job", "State", "Last success", "Next run", "#Rows", "Last error")
+	for _, j := range leader.Jobs {
+		s.add(text(j.Name), choose(j.Enabled, badge("on", "good"), badge("off", "warn")), moment(j.LastSuccess), moment(j.NextDue), number(j.RowsDone), text(*cmp.Or(j.LastError, new(""))))
+	}
+}

@@ -1,0 +1,68 @@
+package dashboard
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"waggle/client"
+)
+
+const queueMode = "__QUEUE_MODE__"
+
+func groupName(name string) string { return choose(name == queueMode, "(no group)", name) }
+
+func groupLink(queue, group string) cell {
+	return link(groupName(group), href("group", "queue", queue, "group", group))
+}
+
+func (v *visit) groupsByLag() []client.GroupSummary {
+	groups, err := v.client.Groups(v.ctx)
+	v.ok(err)
+	slices.SortStableFunc(groups, func(a, b client.GroupSummary) int {
+		return cmp.Or(cmp.Compare(b.MaxTimeLag, a.MaxTimeLag), cmp.Compare(b.TotalLag, a.TotalLag))
+	})
+	return groups
+}
+
+func (v *visit) groups() {
+	search := v.filter("search", "Group or queue contains")
+	v.groupTable("By lag", slices.DeleteFunc(v.groupsByLag(), func(g client.GroupSummary) bool { return !matches(g.Name, search) && !matches(g.Queue, search) }))
+}
+
+func (v *visit) groupTable(title string, groups []client.GroupSummary) {
+	s := v.section(title, "Group", "Queue", "State", "#Lag", "#Oldest").orElse("No groups found. A pop creates its group:", "waggle pop orders --group billing")
+	for _, g := range paged(v, s, groups) {
+		state := choose(g.MaxTimeLag >= attentionSeconds, badge("behind", "warn"), badge("keeping up", "good"))
+		s.add(groupLink(g.Queue, g.Name), queueLink(g.Queue), state, number(g.TotalLag), seconds(g.MaxTimeLag))
+	}
+}
+
+func (v *visit) group() {
+	queue, group := v.param("queue"), cmp.Or(v.param("group"), queueMode)
+	d, reasons, err := v.diagnose(v.ctx, v.client, queue, group)
+	if !v.ok(err) {
+		return
+	}
+	v.Title, v.Subtitle = groupName(group), "Consumer group of "+queue
+	s := v.section("Why is this stuck?", "Finding", "What to do")
+	for _, r := range reasons {
+		s.add(text(r.Text), text(r.Remedy))
+	}
+	if d != nil {
+		v.Stats = countStats(client.Counts{Pending: d.Pending, Processing: d.Processing, DeadLetter: d.DeadLetters.Count})
+		v.Buttons = []cell{link("Dead letters", href("dead-letters", "queue", queue, "group", group)), v.button("seek", "queue", queue, "group", group)}
+		v.partitionTable(d)
+	}
+}
+
+func (v *visit) partitionTable(d *client.Delivery) {
+	shown := d.Partitions[:min(len(d.Partitions), 50)]
+	s := v.section(fmt.Sprintf("Partitions: %d of %s, by backlog of %s", len(shown), number(d.PartitionCount).Text, groupName(d.Group)),
+		"Partition", "#Next offset", "#End offset", "#Retries", "Oldest pending", "Leased until", "Consumer").orElse("A push creates its partition:", pushCommand)
+	for _, p := range shown {
+		lease := cmp.Or(p.Lease, &client.DeliveryLease{})
+		s.add(link(p.Partition, href("messages", "queue", d.Queue, "partition", p.Partition)), number(p.Next), number(p.End), number(p.Retries),
+			moment(p.OldestAt), moment(&lease.ExpiresAt), text(cmp.Or(lease.Consumer, &client.LeaseConsumer{}).Address))
+	}
+}

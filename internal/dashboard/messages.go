@@ -1,0 +1,122 @@
+package dashboard
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"waggle/client"
+)
+
+type message struct {
+	ID, TransactionID, PartitionID, Queue, Partition, Status, Key, TraceID, ProducerSub, ErrorMessage string
+	CreatedAt                                                                                         time.Time
+	Data                                                                                              json.RawMessage
+	Headers                                                                                           map[string]string
+	SchemaVersion                                                                                     json.Number
+}
+
+func (m *message) badge() cell {
+	return badge(strings.ReplaceAll(m.Status, "_", " "), map[string]string{"dead_letter": "bad", "completed": "good", "processing": "blue"}[m.Status])
+}
+
+func messagePath(partitionID, id string) string {
+	return url.PathEscape(partitionID) + "/" + url.PathEscape(id)
+}
+
+func messageHref(partitionID, id string) string {
+	return href("message", "partitionId", partitionID, "id", id)
+}
+
+func (v *visit) messages() {
+	queue, partition, id := v.filter("queue", "Queue"), v.filter("partition", "Partition"), v.filter("id", "Message or transaction ID")
+	if id != "" {
+		v.ok(v.find(queue, partition, id))
+		return
+	}
+	list, err := get[struct{ Messages []message }](v, "messages", "queue", queue, "partition", partition, "from", "2000-01-01T00:00:00Z",
+		"limit", strconv.Itoa(pageSize), "offset", strconv.Itoa(v.offset()))
+	if !v.ok(err) {
+		return
+	}
+	v.Subtitle = "Viewing consumes nothing"
+	s := v.section("Newest first", "Pushed", "Queue", "Partition", "Key", "Status", "Payload").orElse("No messages found. Push one:", pushCommand)
+	v.pageLinks(s, len(list.Messages), len(list.Messages) > 0) // large payloads make a page short
+	for _, m := range list.Messages {
+		at := moment(&m.CreatedAt)
+		at.Href = messageHref(m.PartitionID, m.ID)
+		s.add(at, queueLink(m.Queue), text(m.Partition), text(m.Key), m.badge(), preview(m.Data))
+	}
+}
+
+// find tries the partitions in turn, because an ID is indexed only within its partition.
+func (v *visit) find(queue, partition, id string) error {
+	if queue == "" {
+		return refuse(http.StatusBadRequest, "Enter the queue to search by ID.")
+	}
+	d, err := v.client.Delivery(v.ctx, client.DeliveryQuery{Queue: queue, Partition: partition})
+	if err != nil {
+		return err
+	}
+	for _, p := range d.Partitions {
+		if _, err := get[struct{}](v, "messages/"+messagePath(p.PartitionID, id)); !errors.Is(err, client.ErrNotFound) {
+			v.next = messageHref(p.PartitionID, id)
+			return err
+		}
+	}
+	if partition == "" && int64(len(d.Partitions)) < d.PartitionCount {
+		return refuse(http.StatusNotFound, fmt.Sprintf("Not found in %d of %d partitions. Enter the partition.", len(d.Partitions), d.PartitionCount))
+	}
+	return refuse(http.StatusNotFound, "No retained message has this ID.")
+}
+
+type trace struct {
+	At    time.Time `json:"created_at"`
+	Event string    `json:"event_type"`
+	Group string    `json:"consumer_group"`
+	Data  json.RawMessage
+}
+
+func (v *visit) message() {
+	m, err := get[message](v, "messages/"+messagePath(v.param("partitionId"), v.param("id")))
+	if !v.ok(err) {
+		return
+	}
+	v.section("Payload").Code = indented(m.Data)
+	s := v.section("Metadata", "Field", "Value")
+	s.add(text("Queue"), queueLink(m.Queue))
+	s.add(text("Status"), m.badge())
+	fields := []stat{
+		{"Error", m.ErrorMessage},
+		{"Pushed", moment(&m.CreatedAt).Text},
+		{"Message ID", m.ID},
+		{"Transaction ID", m.TransactionID},
+		{"Partition", m.Partition},
+		{"Key", m.Key},
+		{"Schema version", m.SchemaVersion.String()},
+		{"Producer", m.ProducerSub},
+		{"Trace ID", m.TraceID},
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.Headers)) {
+		fields = append(fields, stat{"Header " + name, cmp.Or(m.Headers[name], "(empty)")})
+	}
+	for _, f := range fields {
+		if f.Value != "" {
+			s.add(text(f.Label), text(f.Value))
+		}
+	}
+	list, err := get[struct{ Traces []trace }](v, "traces/"+messagePath(m.PartitionID, m.TransactionID))
+	v.ok(err)
+	s = v.section("Traces", "Time", "Event", "Group", "Data").orElse("No trace events. Consumers record them with:", "POST /api/v1/traces")
+	for _, t := range paged(v, s, list.Traces) {
+		s.add(moment(&t.At), text(t.Event), text(groupName(t.Group)), text(string(t.Data)))
+	}
+}

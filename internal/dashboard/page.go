@@ -1,0 +1,171 @@
+package dashboard
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const pageSize = 25
+
+// page is what page.html renders. It holds only plain strings, which the template escapes.
+type page struct {
+	Title, Subtitle, Error, Done string
+	SignedIn                     bool
+	Menu, Buttons                []cell
+	Filters                      []field
+	Stats                        []stat
+	Sections                     []*section
+	// A page with a Form is not refreshed.
+	Form *form
+}
+
+type stat struct{ Label, Value string }
+
+type section struct {
+	Title, Code string
+	// Empty and Command replace a table without rows.
+	Empty, Command string
+	Head           []cell
+	Rows           [][]cell
+	Links          []cell
+	Charts         []chart
+	Mesh           []meshNode
+	// Bulk lists the actions for checked rows, and Back the page to return to.
+	Bulk []field
+	Back string
+}
+
+// cell is text, a link, a sparkline or a checkbox.
+type cell struct {
+	Text, Href, Class, Spark, Check string
+	Current                         bool
+}
+
+type form struct {
+	Note, Submit, Cancel, Class string
+	Fields                      []field
+}
+
+type field struct {
+	Name, Label, Type, Value string
+	Choices                  []string
+}
+
+// section appends a section. A column whose name begins with # holds numbers.
+func (p *page) section(title string, columns ...string) *section {
+	s := &section{Title: title}
+	for _, column := range columns {
+		name, numeric := strings.CutPrefix(column, "#")
+		s.Head = append(s.Head, cell{Text: name, Class: choose(numeric, "number", "")})
+	}
+	p.Sections = append(p.Sections, s)
+	return s
+}
+
+func (s *section) orElse(empty, command string) *section {
+	s.Empty, s.Command = empty, command
+	return s
+}
+
+func (s *section) add(cells ...cell) { s.Rows = append(s.Rows, cells) }
+
+func (v *visit) filter(name, label string) string {
+	v.Filters = append(v.Filters, field{Name: name, Label: label, Value: v.param(name)})
+	return v.param(name)
+}
+
+func (v *visit) offset() int {
+	offset, _ := strconv.Atoi(v.param("offset"))
+	return min(max(offset, 0), 1e9)
+}
+
+func (v *visit) pageLinks(s *section, shown int, more bool) {
+	if v.offset() > 0 {
+		s.Links = append(s.Links, link("Previous", v.here("offset", strconv.Itoa(max(v.offset()-pageSize, 0)))))
+	}
+	if more {
+		s.Links = append(s.Links, link("Next", v.here("offset", strconv.Itoa(v.offset()+shown))))
+	}
+}
+
+// paged returns the current page of rows.
+func paged[T any](v *visit, s *section, rows []T) []T {
+	rows = rows[min(v.offset(), len(rows)):]
+	v.pageLinks(s, pageSize, len(rows) > pageSize)
+	return rows[:min(pageSize, len(rows))]
+}
+
+func choose[T any](condition bool, yes, no T) T {
+	if condition {
+		return yes
+	}
+	return no
+}
+
+func matches(name, search string) bool {
+	return strings.Contains(strings.ToLower(name), strings.ToLower(search))
+}
+
+func shorten(s string, runes int) string {
+	if short := fmt.Sprintf("%.*s", runes, s); len(short) < len(s) {
+		return short + "…"
+	}
+	return s
+}
+
+func text(s string) cell         { return cell{Text: cmp.Or(shorten(s, 2000), "–")} }
+func link(s, to string) cell     { return cell{Text: cmp.Or(shorten(s, 300), "(empty)"), Href: to} }
+func badge(s, tone string) cell  { return cell{Text: s, Class: "badge " + tone} }
+func preview(data []byte) cell   { return cell{Text: shorten(string(data), 120), Class: "mono"} }
+func queueLink(name string) cell { return link(name, href("queue", "queue", name)) }
+
+func number[T int | int64](n T) cell {
+	digits := strconv.FormatInt(int64(n), 10)
+	for i := len(digits) - 3; i > 0 && digits[i-1] != '-'; i -= 3 {
+		digits = digits[:i] + "," + digits[i:]
+	}
+	return cell{Text: digits, Class: "number"}
+}
+
+func seconds(s float64) cell {
+	return cell{Text: (time.Duration(s) * time.Second).String(), Class: "number"}
+}
+
+func moment(t *time.Time) cell {
+	if t == nil || t.IsZero() {
+		return text("")
+	}
+	return cell{Text: t.UTC().Format(time.DateTime), Class: "time"}
+}
+
+// indented keeps numbers exact. Indentation grows with the square of the depth, so large or deep JSON is left as it is.
+func indented(data []byte) string {
+	const limit = 256 << 10
+	var out bytes.Buffer
+	if len(data) > limit || tooDeep(data) || json.Indent(&out, data, "", "  ") != nil {
+		return shorten(string(data), limit)
+	}
+	return out.String()
+}
+
+func tooDeep(data []byte) bool {
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.UseNumber()
+	for depth := 0; depth <= 24; {
+		switch token, err := decoder.Token(); {
+		case err != nil:
+			return err != io.EOF
+		case token == json.Delim('[') || token == json.Delim('{'):
+			depth++
+		case token == json.Delim(']') || token == json.Delim('}'):
+			depth--
+		}
+	}
+	return true
+}

@@ -1,0 +1,76 @@
+package dashboard
+
+import (
+	"cmp"
+	"slices"
+
+	"waggle/client"
+)
+
+const pushCommand = `echo '{"hello":"world"}' | waggle push orders`
+
+var queueColumns = map[string]func(*client.QueueSummary) int64{
+	"Pending":     func(q *client.QueueSummary) int64 { return q.Messages.Pending },
+	"In progress": func(q *client.QueueSummary) int64 { return q.Messages.Processing },
+	"Partitions":  func(q *client.QueueSummary) int64 { return q.Partitions },
+	"Bytes":       func(q *client.QueueSummary) int64 { return q.RetainedBytes },
+	"Name":        func(*client.QueueSummary) int64 { return 0 },
+}
+
+func (v *visit) queues() {
+	search := v.filter("search", "Name contains")
+	v.Buttons = []cell{v.button("push")}
+	queues, err := v.client.Queues(v.ctx)
+	if !v.ok(err) {
+		return
+	}
+	order := choose(queueColumns[v.param("sort")] != nil, v.param("sort"), "Name")
+	key := queueColumns[order]
+	queues = slices.DeleteFunc(queues, func(q client.QueueSummary) bool { return !matches(q.Name, search) })
+	slices.SortFunc(queues, func(a, b client.QueueSummary) int {
+		return cmp.Or(cmp.Compare(key(&b), key(&a)), cmp.Compare(a.Name, b.Name))
+	})
+	s := v.section(number(len(queues)).Text+" found", "Name", "Pushes, last hour", "#Pending", "#In progress", "#Partitions", "#Bytes").orElse("A push creates its queue:", pushCommand)
+	for i, column := range s.Head {
+		if queueColumns[column.Text] != nil {
+			s.Head[i].Href, s.Head[i].Current = v.here("sort", column.Text, "offset", ""), column.Text == order
+		}
+	}
+	var names []string
+	queues = paged(v, s, queues)
+	for _, q := range queues {
+		names = append(names, q.Name)
+	}
+	for i, spark := range v.sparklines(names) {
+		q := queues[i]
+		s.add(queueLink(q.Name), spark, number(q.Messages.Pending), number(q.Messages.Processing), number(q.Partitions), number(q.RetainedBytes))
+	}
+}
+
+func (v *visit) queue() {
+	name, slowest := v.param("queue"), queueMode
+	groups := slices.DeleteFunc(v.groupsByLag(), func(g client.GroupSummary) bool { return g.Queue != name })
+	if len(groups) > 0 {
+		slowest = groups[0].Name
+	}
+	d, err := v.client.Delivery(v.ctx, client.DeliveryQuery{Queue: name, Group: slowest})
+	if !v.ok(err) {
+		return
+	}
+	paused := d.Options["paused"] == true
+	v.Title, v.Subtitle = name, "Queue"
+	v.Stats = []stat{
+		{"State", choose(paused || d.PopsPaused, "Paused", "Active")},
+		{"Pending, slowest group", number(d.Pending).Text},
+		{"Partitions", number(d.PartitionCount).Text},
+		{"Groups", number(len(groups)).Text},
+	}
+	v.Buttons = []cell{link("Messages", href("messages", "queue", name)), link("Dead letters", href("dead-letters", "queue", name))}
+	for _, action := range []string{"push", "options", choose(paused, "resume", "pause"), "purge"} {
+		v.Buttons = append(v.Buttons, v.button(action, "queue", name))
+	}
+	v.Buttons = append(v.Buttons, v.button("delete-queue", "queue", name, "back", href("queues")))
+	v.charts(name)
+	v.groupTable("Consumer groups", groups)
+	v.partitionTable(d)
+}

@@ -1,0 +1,46 @@
+package dashboard
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/golang-jwt/jwt/v5"
+)
+
+const (
+	cookieName = "waggle_dashboard"
+	// maxTokenBytes is what fits in a cookie.
+	maxTokenBytes = 4000
+)
+
+// setCookie gives no path, so the browser limits the cookie to the dashboard's directory, including any prefix.
+func (v *visit) setCookie(token string, maxAge int) {
+	secure := v.r.TLS != nil || strings.HasPrefix(v.r.Header.Get("Origin"), "https:")
+	http.SetCookie(v.w, &http.Cookie{Name: cookieName, Value: token, MaxAge: maxAge, HttpOnly: true, Secure: secure, SameSite: http.SameSiteLaxMode})
+}
+
+func (v *visit) signIn() {
+	v.Form = &form{Note: "Paste a JWT with at least the read-only role.", Submit: "Sign in", Fields: []field{{Name: "token", Label: "Token", Type: "password"}}}
+	if !v.posted() {
+		return
+	}
+	if v.token = strings.TrimPrefix(strings.TrimSpace(v.r.PostForm.Get("token")), "Bearer "); len(v.token) > maxTokenBytes {
+		v.ok(refuse(http.StatusBadRequest, "The token exceeds 4,000 bytes. Issue one with fewer claims."))
+	} else if _, err := get[struct{}](v, "openapi.json"); v.ok(err) { // needs no database
+		v.setCookie(v.token, 0)
+		v.next = v.back()
+	}
+}
+
+func (v *visit) signOut() {
+	if v.next = href(""); v.posted() {
+		v.setCookie("", -1)
+	}
+}
+
+// subject names the user in the log. The API verifies the token.
+func (v *visit) subject() string {
+	var claims jwt.RegisteredClaims
+	_, _, _ = jwt.NewParser().ParseUnverified(v.token, &claims)
+	return claims.Subject
+}
