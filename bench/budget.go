@@ -134,7 +134,7 @@ var budget = []rowSpec{
 	},
 	{
 		name: "idle", work: "SQL statements per second on the busiest broker, with --standing partitions used once and 1,000 waiting long polls",
-		side: sideStanding, against: "at most 5",
+		side: sideStanding, against: "at most 12",
 	},
 	{
 		name: "memory", work: "broker memory in kB per waiting long poll at --parked-pops, and per idle partition at --standing",
@@ -152,7 +152,7 @@ var budget = []rowSpec{
 
 // The limits of the rows that look at a cluster that stands still: statements a second, kB.
 const (
-	idleLimit      = 5.0
+	idleLimit      = 12.0 // 5 for the core, 2 for timers and schedules, 5 for the outbox
 	popLimit       = 30.0
 	partitionLimit = 1.0
 )

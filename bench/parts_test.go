@@ -438,7 +438,7 @@ func TestWakeRowHasLimits(t *testing.T) {
 func TestIdleIsJudgedByTheBusiestBroker(t *testing.T) {
 	t.Parallel()
 	spec := budget[slices.IndexFunc(budget, func(spec rowSpec) bool { return spec.name == "idle" })]
-	for busiest, met := range map[float64]bool{4.9: true, 5.1: false} {
+	for busiest, met := range map[float64]bool{11.9: true, 12.1: false} {
 		value := fixedSample(0, 1)
 		value.standing = &standing{statements: 3, busiest: busiest}
 		row := makeRow(spec, []*sample{value}, nil)

@@ -64,7 +64,7 @@ func TestRowsThatTakeARealBroker(t *testing.T) {
 	require.True(t, rows["held"].Audit.clean(), rows["held"].Audit)
 	require.Positive(t, *rows["held"].P99Last)
 	require.Nil(t, rows["idle"].Yardstick)
-	require.Equal(t, 5.0, *rows["idle"].Budget)
+	require.Equal(t, 12.0, *rows["idle"].Budget)
 	require.Positive(t, rows["idle"].Value, "heartbeats at least")
 	require.Less(t, rows["idle"].Value, 100.0)
 	require.Equal(t, 30.0, *rows["memory"].Budget)

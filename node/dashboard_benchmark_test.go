@@ -44,11 +44,14 @@ func BenchmarkDashboardPages(b *testing.B) {
 			_, err := c.Pop(b.Context(), client.PopRequest{Queue: "q0"})
 			require.NoError(b, err)
 			runSQL(b, connections(b, database, 1)[0], "vacuum analyze")
+			var slowest time.Duration
 			for b.Loop() {
 				for _, page := range []string{"", "queues", "queue?queue=q0", "messages", "groups", "group?queue=q0", "dead-letters", "cluster"} {
 					address := m.url + "/ui/" + page
 					took := []time.Duration{loadPage(b, address), loadPage(b, address), loadPage(b, address)}
 					slices.Sort(took)
+					slowest = max(slowest, took[2])
+					b.ReportMetric(float64(slowest.Milliseconds()), "slowest-ms")
 					name, _, _ := strings.Cut(cmp.Or(page, "overview"), "?")
 					b.ReportMetric(float64(took[1].Milliseconds()), name+"-ms")
 				}

@@ -85,7 +85,7 @@ func TestDashboardManagesAQueue(t *testing.T) {
 		b.checkAccessibility()
 	}
 	b.fill("new.leaseTime", "77")
-	b.click("Edit options")
+	b.click("Save options")
 
 	selectLetters()
 	b.click("Replay selected")

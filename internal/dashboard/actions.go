@@ -108,7 +108,7 @@ func (v *visit) act() {
 			zap.String("subject", shorten(v.subject(), 200)), zap.String("remote", v.r.RemoteAddr), zap.String("selected", shorten(strings.Join(v.r.Form["selected"], " "), 4000)))
 	}
 	v.Title, v.Subtitle = a.label, v.target()
-	v.Form = &form{Note: a.note, Submit: a.label, Cancel: v.back(), Class: choose(a.destructive, "destructive", "")}
+	v.Form = &form{Note: a.note, Submit: strings.Replace(a.label, "Edit", "Save", 1), Cancel: v.back(), Class: choose(a.destructive, "destructive", "")}
 	if a.fields != nil && v.next == "" {
 		v.Form.Fields = a.fields(v)
 	}

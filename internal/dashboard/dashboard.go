@@ -41,6 +41,7 @@ type dashboard struct {
 	logger   *zap.Logger
 	diagnose Diagnose
 	peers    *http.Transport
+	lag      lagCache
 }
 
 // A route with a parent is not in the menu.
@@ -71,7 +72,7 @@ var routes = []route{
 
 // New serves / and /ui/, and passes all other requests to the API.
 func New(api http.Handler, logger *zap.Logger, diagnose Diagnose) http.Handler {
-	return &dashboard{api, logger, diagnose, &http.Transport{IdleConnTimeout: 30 * time.Second}}
+	return &dashboard{api, logger, diagnose, &http.Transport{IdleConnTimeout: 30 * time.Second}, lagCache{lists: map[string]cachedList{}}}
 }
 
 func (d *dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {

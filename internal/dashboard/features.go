@@ -1,6 +1,10 @@
 package dashboard
 
-import "waggle/client"
+import (
+	"fmt"
+
+	"waggle/client"
+)
 
 func (v *visit) nextAfter(s *section, more bool, after string) {
 	if more {
@@ -53,10 +57,10 @@ func (v *visit) keyValues() {
 	}
 	list, err := v.client.KVList(v.ctx, namespace, client.KVRange{Prefix: prefix, After: v.param("after"), Limit: pageSize})
 	v.ok(err)
-	s := v.section("Keys", "Key", "Value", "#Version", "Updated", "Expires").orElse("No keys found. To store one:", command)
+	s := v.section("Keys", "Key", "Value", "Version", "Updated", "Expires").orElse("No keys found. To store one:", command)
 	v.nextAfter(s, list.Truncated, list.NextAfter)
 	for _, e := range list.Rows {
-		s.add(text(e.Key), preview(e.Value), number(e.Version), moment(&e.UpdatedAt), moment(&e.ExpiresAt))
+		s.add(text(e.Key), preview(e.Value), preview(fmt.Append(nil, e.Version)), moment(&e.UpdatedAt), moment(&e.ExpiresAt))
 	}
 }
 

@@ -17,7 +17,7 @@ func groupLink(queue, group string) cell {
 }
 
 func (v *visit) groupsByLag() []client.GroupSummary {
-	groups, err := v.client.Groups(v.ctx)
+	groups, err := v.listGroups()
 	v.ok(err)
 	slices.SortStableFunc(groups, func(a, b client.GroupSummary) int {
 		return cmp.Or(cmp.Compare(b.MaxTimeLag, a.MaxTimeLag), cmp.Compare(b.TotalLag, a.TotalLag))
@@ -31,9 +31,9 @@ func (v *visit) groups() {
 }
 
 func (v *visit) groupTable(title string, groups []client.GroupSummary) {
-	s := v.section(title, "Group", "Queue", "State", "#Lag", "#Oldest").orElse("No groups found. A pop creates its group:", "waggle pop orders --group billing")
+	s := v.section(title+v.lagNote, "Group", "Queue", "State", "#Lag", "#Oldest").orElse("No groups found. A pop creates its group:", "waggle pop orders --group billing")
 	for _, g := range paged(v, s, groups) {
-		state := choose(g.MaxTimeLag >= attentionSeconds, badge("behind", "warn"), badge("keeping up", "good"))
+		state := choose(g.MaxTimeLag >= attentionSeconds, badge("behind", "warn"), choose(g.MaxTimeLag >= 5, badge("backlog", ""), badge("keeping up", "good")))
 		s.add(groupLink(g.Queue, g.Name), queueLink(g.Queue), state, number(g.TotalLag), seconds(g.MaxTimeLag))
 	}
 }

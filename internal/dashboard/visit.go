@@ -29,6 +29,8 @@ type visit struct {
 	status      int
 	// next, if set, replaces the page by a redirect.
 	next string
+	// lagNote dates a cached group list.
+	lagNote string
 }
 
 func (d *dashboard) begin(w http.ResponseWriter, r *http.Request, name string) (v *visit, end func()) {
