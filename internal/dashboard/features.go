@@ -36,7 +36,7 @@ func (v *visit) timers() {
 func (v *visit) schedules() {
 	list, err := v.client.Schedules(v.ctx)
 	v.ok(err)
-	s := v.section("By name", "Name", "Expression", "Time zone", "Queue", "Last run", "Next run", "Action").orElse("No schedules. To create one:", "waggle schedule --help")
+	s := v.section("By name", "Name", "Expression", "Time zone", "Queue", "Last run", "Next run", "Action").orElse("No schedules. To create one:", "waggle schedule put --help")
 	for _, c := range paged(v, s, list) {
 		s.add(text(c.Name), preview([]byte(c.Cron)), text(c.Timezone), queueLink(c.Queue), moment(&c.LastAt),
 			choose(c.Paused, badge("paused", "warn"), moment(&c.NextAt)), v.button("run-schedule", "name", c.Name))
@@ -44,7 +44,7 @@ func (v *visit) schedules() {
 }
 
 func (v *visit) keyValues() {
-	const command = "waggle kv --help"
+	const command = "waggle kv put settings limit 10"
 	namespace, prefix := v.filter("namespace", "Namespace"), v.filter("prefix", "Key prefix")
 	if namespace == "" {
 		list, err := v.client.KVNamespaces(v.ctx)

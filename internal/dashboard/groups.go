@@ -17,7 +17,7 @@ func groupLink(queue, group string) cell {
 }
 
 func (v *visit) groupsByLag() []client.GroupSummary {
-	groups, err := v.listGroups()
+	groups, err := getLag[[]client.GroupSummary](v, "consumer-groups")
 	v.ok(err)
 	slices.SortStableFunc(groups, func(a, b client.GroupSummary) int {
 		return cmp.Or(cmp.Compare(b.MaxTimeLag, a.MaxTimeLag), cmp.Compare(b.TotalLag, a.TotalLag))

@@ -1,24 +1,24 @@
 package dashboard
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
 	"waggle/client"
 )
 
-// The group list reads every partition. A list that took slowList or longer is reused for lagKept.
+// Measuring lag reads every partition. A response that took slowList or longer is reused for lagKept.
 const slowList, lagKept, maxCachedLists = 200 * time.Millisecond, 30 * time.Second, 32
 
 type cachedList struct {
-	groups []client.GroupSummary
-	at     time.Time
+	body json.RawMessage
+	at   time.Time
 }
 
-// lagCache is keyed by the user's token and tenant header.
+// lagCache is keyed by the route and the user's token and tenant header.
 type lagCache struct {
 	mu    sync.Mutex
 	lists map[string]cachedList
@@ -40,18 +40,21 @@ func (c *lagCache) put(key string, list cachedList) {
 	}
 }
 
-func (v *visit) listGroups() ([]client.GroupSummary, error) {
-	key, began := fmt.Sprintf("%q %q", v.token, v.r.Header.Values(client.TenantHeader)), time.Now()
-	if list, found := v.lag.get(key); found {
-		if _, err := get[struct{}](v, "dlq", "limit", "1"); err != nil { // a cheap request with the same access rules
-			return nil, err
-		}
+// getLag is get for a route that measures lag.
+func getLag[T any](v *visit, path string) (result T, err error) {
+	key := fmt.Sprintf("%s %q %q", path, v.token, v.r.Header.Values(client.TenantHeader))
+	list, found := v.lag.get(key)
+	if found {
+		_, err = get[struct{}](v, "dlq", "limit", "1") // a cheap request with the same access rules
 		v.lagNote = ", as of " + list.at.UTC().Format(time.TimeOnly)
-		return slices.Clone(list.groups), nil
+	} else {
+		list.at = time.Now()
+		if list.body, err = get[json.RawMessage](v, path); err == nil && time.Since(list.at) >= slowList {
+			v.lag.put(key, list)
+		}
 	}
-	groups, err := v.client.Groups(v.ctx)
-	if err == nil && time.Since(began) >= slowList {
-		v.lag.put(key, cachedList{slices.Clone(groups), began})
+	if err == nil {
+		err = json.Unmarshal(list.body, &result)
 	}
-	return groups, err
+	return result, err
 }

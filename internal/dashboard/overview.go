@@ -16,7 +16,7 @@ type totals struct {
 }
 
 func (v *visit) overview() {
-	all, err := get[totals](v, "resources/overview")
+	all, err := getLag[totals](v, "resources/overview")
 	if !v.ok(err) {
 		return
 	}
