@@ -1,14 +1,13 @@
 package node_test
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg/pgtest"
@@ -27,39 +26,54 @@ func TestAFrozenBrokerLosesItsLocks(t *testing.T) {
 	}
 	require.Contains(t, call(t, http.MethodPost, frozen.url+"/api/v1/push", push(1)).body, "queued")
 
-	conn, err := pgx.Connect(t.Context(), database.SuperURL)
-	require.NoError(t, err)
-	defer conn.Close(context.Background())
-	tx, err := conn.Begin(t.Context())
-	require.NoError(t, err)
-	_, err = tx.Exec(t.Context(), "lock table waggle.gate in access exclusive mode")
-	require.NoError(t, err)
-	answered := make(chan string, 1)
-	go func() {
+	conn := connectTo(t, database.SuperURL)
+	answered, want := make(chan string, 1), 2
+	countAnswer := func() {
+		if strings.Contains(<-answered, "queued") { // not if it timed out
+			want++
+		}
+	}
+	send := func() {
 		answer, err := tryCall(t.Context(), http.MethodPost, frozen.url+"/api/v1/push", push(2))
 		answered <- fmt.Sprint(answer.body, err)
-	}()
-	watcher := connectTo(t, database.SuperURL) // a transaction sees the sessions as they were when it first looked
-	eventually(t, "the flush waits at the gate", func() bool {
-		var waiting int
-		require.NoError(t, watcher.QueryRow(t.Context(), `select count(*) from pg_stat_activity where datname = current_database()
-			and wait_event_type = 'Lock' and query like '%pg_current_xact_id%'`).Scan(&waiting))
-		return waiting == 1
-	})
-	frozen.signal(syscall.SIGSTOP)
+	}
 	t.Cleanup(func() { frozen.signal(syscall.SIGCONT) })
-	require.NoError(t, tx.Rollback(t.Context()))
+	for attempt := 1; !freezeInFlush(t, database.SuperURL, frozen, send); attempt++ {
+		require.Less(t, attempt, 10, "the broker was never frozen inside a flush")
+		t.Log("the freeze missed the flush")
+		frozen.signal(syscall.SIGCONT)
+		countAnswer()
+	}
 
 	other.log.await(t, "WG0210")
 	eventually(t, "the other broker pushes to the partition", func() bool {
 		return strings.Contains(call(t, http.MethodPost, other.url+"/api/v1/push", push(3)).body, "queued")
 	})
 	frozen.signal(syscall.SIGCONT)
-	want := 2
-	if strings.Contains(<-answered, "queued") { // not if its time was over
-		want++
-	}
+	countAnswer()
 	var stored int
 	require.NoError(t, conn.QueryRow(t.Context(), "select sum(count) from waggle.segment").Scan(&stored))
 	require.Equal(t, want, stored)
+}
+
+// freezeInFlush stops the broker while a push waits at the gate, and reports whether that left a flush open. It can miss: leader jobs
+// and new connections wait at the gate too, and signals are asynchronous.
+func freezeInFlush(t *testing.T, url string, m *member, push func()) bool {
+	watcher := connectTo(t, url)
+	anySession := func(condition string) (found bool) {
+		require.NoError(t, watcher.QueryRow(t.Context(), `select exists (select from pg_stat_activity a
+			where datname = current_database() and application_name = 'waggle ' || $1 and `+condition+`)`, m.name).Scan(&found))
+		return found
+	}
+	tx, err := connectTo(t, url).Begin(t.Context())
+	require.NoError(t, err)
+	_, err = tx.Exec(t.Context(), "lock table waggle.gate in access exclusive mode")
+	require.NoError(t, err)
+	go push()
+	eventually(t, "the flush waits at the gate", func() bool { return anySession("wait_event_type = 'Lock' and query like '%pg_current_xact_id%'") })
+	m.signal(syscall.SIGSTOP)
+	require.NoError(t, tx.Rollback(t.Context()))
+	time.Sleep(500 * time.Millisecond) // a commit that was sent before the signal arrived ends meanwhile
+	return anySession(`wait_event = 'ClientRead' and backend_xid is not null and
+		exists (select from pg_locks l where l.pid = a.pid and l.relation = 'waggle.segment'::regclass and l.mode = 'RowExclusiveLock')`)
 }
