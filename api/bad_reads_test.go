@@ -41,6 +41,7 @@ func badReads() map[string][]BadInput {
 	}
 	wrong("GET /api/v1/cluster/mesh/ping", append(filter("/api/v1/cluster/mesh/ping", "name"),
 		BadInput{Target: "/api/v1/cluster/mesh/ping?name=nobody", Says: "no peer broker named nobody", Status: http.StatusNotFound})...)
+	wrong("POST /api/v1/system/spool/forget", BadInput{Target: "/api/v1/system/spool/forget?id=x", Says: "id must be a UUID"})
 	wrong("POST /api/v1/system/spool/replay", BadInput{Target: "/api/v1/system/spool/replay?clusterId=x", Says: "clusterId must be a UUID"})
 	paged := func(path, more string) []string {
 		return []string{path + "?limit=x" + more, path + "?limit=-1" + more, path + "?limit=" + overflow + more, path + "?offset=-1" + more, path + "?offset=x" + more}

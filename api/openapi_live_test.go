@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"waggle/api"
@@ -104,6 +105,8 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 
 	plain(200, "GET", "/api/v1/system/maintenance", "")
 	plain(501, "POST", "/api/v1/system/maintenance", `{"enabled":true}`)
+	plain(200, "GET", "/api/v1/cluster/orphaned-spools", "")
+	check(404, "POST", "/api/v1/system/spool/forget", "/api/v1/system/spool/forget?id="+uuid.NewString(), "")
 	plain(501, "GET", "/api/v1/system/spool", "")
 	plain(501, "POST", "/api/v1/system/spool/replay", "")
 	plain(200, "GET", "/api/v1/system/maintenance/pop", "")

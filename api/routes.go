@@ -106,6 +106,8 @@ func (s *Server) routes() []*route {
 		{pattern: "/api/v1/system/maintenance/pop", methods: getOrPost(s.showPopMaintenance, s.setPopMaintenance)},
 		{pattern: "/api/v1/system/spool", methods: get(s.showSpool)},
 		{pattern: "/api/v1/system/spool/replay", methods: post(s.replaySpool)},
+		{pattern: "/api/v1/system/spool/forget", methods: post(s.forgetSpool)},
+		{pattern: "/api/v1/cluster/orphaned-spools", methods: get(s.listOrphanedSpools)},
 		{pattern: "/api/v1/system/shared-state", methods: get(s.showSharedState)},
 		{pattern: "/internal/api/notify", methods: post(s.notify)},
 		{pattern: "/internal/api/shared-state/stats", methods: get(s.showExchange)},

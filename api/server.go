@@ -68,6 +68,8 @@ type Parts struct {
 	Versions VersionCounter
 	// Spool is nil for a broker without a spool.
 	Spool Spool
+	// SpoolRegistry may be nil.
+	SpoolRegistry SpoolRegistry
 	// The routes of a feature that is nil return 404. The features need Switches, and KV and Timers need each other.
 	Switches   switches.Board
 	Ephemeral  *ephemeral.Service

@@ -146,8 +146,12 @@ func (c *copyCmd) checkSpools(ctx context.Context) error {
 		cluster, err := cl.Cluster(ctx)
 		return *cmp.Or(cluster.Spool, &client.SpoolStatus{}), err
 	}
+	orphans, orphansErr := askOrphans(ctx, c.source)
+	if len(orphans) > 0 && !c.SkipSpoolCheck {
+		return fmt.Errorf("source broker %s: %s", orphans[0].Broker, orphans[0].Error)
+	}
 	spools, err := askSpools(ctx, c.source, summary)
-	if !c.SkipSpoolCheck && (err != nil || slices.ContainsFunc(spools, func(b brokerSpool) bool { return b.Error != "" })) {
+	if !c.SkipSpoolCheck && (err != nil || orphansErr != nil || slices.ContainsFunc(spools, func(b brokerSpool) bool { return b.Error != "" })) {
 		return errors.New("not all spools of the source could be checked; if `waggle spool status` shows them empty, copy again with --skip-spool-check")
 	}
 	for _, b := range spools {

@@ -21,13 +21,15 @@ type spoolCmd struct {
 	Status      spoolStatusCmd      `cmd:"" help:"Show the spool of every broker."`
 	Replay      spoolReplayCmd      `cmd:"" help:"Retry kept spool files and wait until replay has finished."`
 	Maintenance spoolMaintenanceCmd `cmd:"" help:"Spool all pushes and pause replay, or resume."`
+	Forget      spoolForgetCmd      `cmd:"" help:"Stop reporting the spool of a stopped broker whose disk is gone."`
 }
 
 // brokerSpool has neither Spool nor Error for a broker without a spool.
 type brokerSpool struct {
-	Broker string              `json:"broker"`
-	Spool  *client.SpoolStatus `json:"spool"`
-	Error  string              `json:"error,omitempty"`
+	Broker string                `json:"broker"`
+	Spool  *client.SpoolStatus   `json:"spool"`
+	Error  string                `json:"error,omitempty"`
+	Orphan *client.OrphanedSpool `json:"orphan,omitempty"`
 }
 
 type spoolRequest func(*client.Client, context.Context) (client.SpoolStatus, error)
@@ -53,10 +55,12 @@ func (c *spoolStatusCmd) report(ctx context.Context, s *Session, request spoolRe
 	if err != nil {
 		return err
 	}
+	orphans, orphansErr := askOrphans(ctx, cl)
+	spools = append(spools, orphans...)
 	if err := c.print(s.Stdout, spools, func(w io.Writer) { writeSpools(w, spools) }); err != nil {
 		return err
 	}
-	var errs []error
+	errs := []error{orphansErr}
 	for _, b := range spools {
 		if b.Error != "" {
 			errs = append(errs, fmt.Errorf("%s: %s", b.Broker, b.Error))
@@ -80,6 +84,22 @@ func askSpools(ctx context.Context, cl *client.Client, request spoolRequest) ([]
 		asking.Go(func() { spools[i] = askSpool(ctx, cl, m, len(members) == 1, request) })
 	}
 	asking.Wait()
+	return spools, nil
+}
+
+// askOrphans returns the spools of stopped brokers. Unlike the other spool requests, it needs the database.
+func askOrphans(ctx context.Context, cl *client.Client) (spools []brokerSpool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	orphans, err := cl.OrphanedSpools(ctx)
+	if err != nil && !isStatus(err, http.StatusNotFound) {
+		return nil, fmt.Errorf("list the spools of stopped brokers: %w", err)
+	}
+	for _, o := range orphans {
+		spools = append(spools, brokerSpool{Broker: o.Broker, Orphan: &o, Error: fmt.Sprintf(
+			"stopped, and may have left messages in %q; start a broker on that volume, or run `waggle spool forget %s` if it is gone", o.Path, o.ID,
+		)})
+	}
 	return spools, nil
 }
 
@@ -126,6 +146,8 @@ func writeSpools(w io.Writer, spools []brokerSpool) {
 
 func (b brokerSpool) state() string {
 	switch {
+	case b.Orphan != nil:
+		return "orphaned"
 	case b.Error != "":
 		return "unknown"
 	case b.Spool == nil:
@@ -190,5 +212,24 @@ func (c *spoolMaintenanceCmd) Run(ctx context.Context, s *Session) error {
 		return fmt.Errorf("switch push maintenance: %w", err)
 	}
 	printf(s.Stdout, "push maintenance is %s\n", c.State)
+	return nil
+}
+
+type spoolForgetCmd struct {
+	Connection
+	ID string `arg:"" help:"The ID shown by 'waggle spool status'."`
+}
+
+// Run implements the command.
+func (c *spoolForgetCmd) Run(ctx context.Context, s *Session) error {
+	cl, err := c.connect()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	if err := cl.ForgetSpool(ctx, c.ID); err != nil {
+		return fmt.Errorf("forget spool: %w", err)
+	}
+	printf(s.Stdout, "forgot spool %s\n", c.ID)
 	return nil
 }

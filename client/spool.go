@@ -49,3 +49,22 @@ func (c *Client) SetPushMaintenance(ctx context.Context, on bool) error {
 	_, err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/system/maintenance", body: fmt.Appendf(nil, `{"enabled":%t}`, on)})
 	return err
 }
+
+// OrphanedSpool is a spool directory of a stopped broker that no broker has adopted. It may hold acknowledged messages.
+type OrphanedSpool struct {
+	ID     string `json:"id"`
+	Broker string `json:"broker"`
+	Path   string `json:"path"`
+}
+
+// OrphanedSpools returns up to 100 orphaned spools of the cluster. Release 0.2.0 returns status 404.
+func (c *Client) OrphanedSpools(ctx context.Context) (orphans []OrphanedSpool, err error) {
+	_, err = c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/cluster/orphaned-spools"}, &orphans)
+	return orphans, err
+}
+
+// ForgetSpool stops the cluster from reporting an orphaned spool. It deletes no file.
+func (c *Client) ForgetSpool(ctx context.Context, id string) error {
+	_, err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/system/spool/forget?id=" + url.QueryEscape(id)})
+	return err
+}

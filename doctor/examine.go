@@ -147,6 +147,7 @@ func askBroker(ctx context.Context, broker *client.Client) (BrokerFacts, *client
 	if list, err := broker.Connectors(ctx); err == nil {
 		b.Connectors = &list
 	}
+	b.OrphanedSpools, _ = broker.OrphanedSpools(ctx) // 0.2.0 lacks the route
 	if _, b.Members, err = broker.MeshMembers(ctx); err != nil {
 		return b, nil, err
 	}

@@ -49,6 +49,8 @@ type BrokerFacts struct {
 	// Connectors is nil for a release without them.
 	Connectors *client.Connectors
 	Members    []client.MeshMember
+	// OrphanedSpools are those of the whole cluster.
+	OrphanedSpools []client.OrphanedSpool
 }
 
 // asked has the names and URLs of the brokers that were asked.

@@ -3,7 +3,14 @@ package doctor
 // spools finds acknowledged messages that are not in the database yet.
 func spools(f *Facts) []Finding {
 	var out []Finding
+	reported := map[string]bool{}
 	for _, b := range f.Brokers {
+		for _, o := range b.OrphanedSpools {
+			if !reported[o.ID] {
+				reported[o.ID] = true
+				out = append(out, found("spool-orphaned", "%s has stopped and may have left messages in %q", o.Broker, o.Path))
+			}
+		}
 		if b.Cluster == nil || b.Cluster.Spool == nil {
 			continue
 		}

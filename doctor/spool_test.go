@@ -12,6 +12,7 @@ import (
 	"waggle/client"
 	"waggle/fault"
 	"waggle/node"
+	"waggle/pg"
 	"waggle/pg/pgtest"
 )
 
@@ -34,4 +35,15 @@ func TestSpoolProblemsAreReported(t *testing.T) {
 	_, err = c.Push(t.Context(), []client.Item{{Queue: "q", Payload: []byte(strings.Repeat("1", 5000))}})
 	require.Equal(t, fault.SpoolFull, client.CauseOf(err).Reason)
 	saying(t, config, "spool-full", "of 4096 bytes")
+}
+
+func TestAnOrphanedSpoolIsReported(t *testing.T) {
+	t.Parallel()
+	url := pgtest.New(t).URL
+	config := Config{URLs: startBrokers(t, url, func(*node.Config) {})}
+	db, err := pg.Open(t.Context(), pg.Config{URL: url, MaxConns: 8})
+	require.NoError(t, err)
+	defer db.Close()
+	require.NoError(t, db.RegisterSpool(t.Context(), pg.SpoolDirectory{ID: uuid.New(), Broker: "gone", Path: "/spool"}, uuid.New()))
+	saying(t, config, "spool-orphaned", "gone has stopped")
 }

@@ -26,6 +26,7 @@ var table = []Kind{
 		"spool-pending", Warning, "A broker has [spooled](spool.md) messages that consumers cannot see yet, or is in push maintenance.",
 		"Restore the database or run `waggle spool maintenance off`. Keep the spool directory until replay has finished.",
 	},
+	{"spool-orphaned", Warning, "A broker stopped before its spool was known to be empty, and no broker has adopted the directory.", "Start a broker on that volume. If the volume is gone, run `waggle spool forget`."},
 	{"spool-kept", Problem, "Spool files are damaged, were refused, or belong to another installation.", "Run `waggle spool status`, fix the cause, then run `waggle spool replay`."},
 	{"spool-full", Problem, "A recent write to the spool failed.", "Raise --spool-bytes or free disk space. WG0441 in the broker log has the error."},
 	{"connector-stuck", Warning, "A [connector](connectors.md) is failing, or an outbox has failed rows or a row older than a minute.", "Run `waggle connector list` and `waggle outbox failed`, and check that there is a leader."},

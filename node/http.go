@@ -86,7 +86,7 @@ func (n *Node) serve() error {
 		PopTimeout: n.config.PopTimeout, ClusterID: n.installation.ClusterID.String(), ServerID: n.config.Name,
 		StrictQueen: n.config.StrictQueen, Embedded: n.config.Embedded, TenantClaim: n.config.JWT.TenantClaim,
 	}, api.Parts{
-		Auth: n.startAuth(), Spool: spool, Switches: (*maintenance)(n), Ephemeral: n.ephemeral,
+		Auth: n.startAuth(), Spool: spool, SpoolRegistry: n.db, Switches: (*maintenance)(n), Ephemeral: n.ephemeral,
 		Connectors: features.connectors, KV: features.kv, Timers: features.timers, Schedules: features.schedules,
 		Broker: plane, Reads: reader, Purger: n.broker, Versions: reader, Activity: reader, Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
 		Maintenance: (*maintenance)(n), Process: queen, Draining: n.draining.Load, Gatherer: n.registry, Registerer: n.registry, Logger: n.logger,

@@ -24,7 +24,7 @@ func (n *Node) openSpool(ctx context.Context) (err error) {
 	}
 	n.spool, err = spool.Open(ctx, spool.Config{
 		Dir: n.config.SpoolDir, MaxBytes: cmp.Or(n.config.SpoolBytes, defaultSpoolBytes), Cluster: n.installation.ClusterID,
-		Keys: n.keys, Broker: n.broker, DB: n.db, Logger: n.logger.Named("spool"),
+		Name: n.config.Name, StartID: n.startID, Keys: n.keys, Broker: n.broker, DB: n.db, Logger: n.logger.Named("spool"),
 	})
 	if err != nil {
 		return &ConfigError{Flag: "spool-dir", Value: n.config.SpoolDir, Cause: "must be a directory that the broker can read, write and lock: " + err.Error()}

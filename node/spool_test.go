@@ -180,3 +180,40 @@ func TestSpoolCommands(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, acked.LeaseReleased)
 }
+
+func TestTheSpoolOfAStoppedBrokerIsReported(t *testing.T) {
+	t.Parallel()
+	url := pgtest.New(t).URL
+	spooling := startCluster(t, url, 1, "WAGGLE_SPOOL_DIR="+t.TempDir())[0]
+	stop := func() {
+		spooling.signal(syscall.SIGTERM)
+		require.Zero(t, spooling.exitCode(t, patience))
+	}
+	s := shell{T: t, dir: t.TempDir(), url: spooling.url}
+	s.run(0, "0\n", "push q")
+	s.run(0, "", "spool maintenance on")
+	s.run(0, "1\n", "push q")
+	stop()
+
+	s.url = startCluster(t, url, 1, "WAGGLE_SPOOL_DIR="+t.TempDir(), "WAGGLE_NAME=other")[0].url
+	orphans := func() []client.OrphanedSpool {
+		list, err := newClient(t, s.url).OrphanedSpools(t.Context())
+		require.NoError(t, err)
+		return list
+	}
+	target := startCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 1)[0].url
+	require.Contains(t, s.run(1, "", "copy --queue q --from "+s.url+" --to "+target), "may have left messages")
+	require.Regexp(t, `broker-1 +orphaned`, s.run(1, "", "spool status"))
+	forget := "spool forget " + orphans()[0].ID
+	s.run(0, "", forget)
+	require.Empty(t, orphans())
+
+	spooling.restart(t)
+	require.Contains(t, s.run(1, "", forget), "no orphaned spool")
+	stop()
+	require.Len(t, orphans(), 1, "adoption registers the directory again")
+	s.run(0, "", "spool maintenance off")
+	spooling.restart(t)
+	stop()
+	require.Empty(t, orphans())
+}

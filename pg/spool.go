@@ -19,7 +19,16 @@ func (d *DB) SpoolCheckpoint(ctx context.Context, file uuid.UUID) (checkpoint st
 
 // AdvanceSpool replaces a file's checkpoint if it still has the value before, and returns ErrCheckpointChanged otherwise.
 func (t *BundleTx) AdvanceSpool(file uuid.UUID, before, after string) error {
-	tag, err := t.conn.Exec(t.ctx, statement("spool_advance"), file.String(), before, after)
+	return advanceSpool(t.ctx, t.conn, file, before, after)
+}
+
+// ConfirmSpool returns once the checkpoint is as durable as an acknowledged push, or ErrCheckpointChanged if it has another value.
+func (d *DB) ConfirmSpool(ctx context.Context, file uuid.UUID, checkpoint string) error {
+	return d.write(ctx, func(tx pgx.Tx) error { return advanceSpool(ctx, tx, file, checkpoint, checkpoint) })
+}
+
+func advanceSpool(ctx context.Context, tx runner, file uuid.UUID, before, after string) error {
+	tag, err := tx.Exec(ctx, statement("spool_advance"), file.String(), before, after)
 	if err == nil && tag.RowsAffected() == 0 {
 		return ErrCheckpointChanged
 	}
@@ -32,4 +41,28 @@ func (d *DB) RetireSpool(ctx context.Context, file uuid.UUID) error {
 		_, err := tx.Exec(ctx, statement("spool_retire"), file.String())
 		return err
 	})
+}
+
+// SpoolDirectory is a subdirectory of a spool, and the broker that last wrote or replayed it.
+type SpoolDirectory struct {
+	ID     uuid.UUID `json:"id"`
+	Broker string    `json:"broker"`
+	Path   string    `json:"path"`
+}
+
+// RegisterSpool records that the broker with the start ID is responsible for the directory.
+func (d *DB) RegisterSpool(ctx context.Context, dir SpoolDirectory, startID uuid.UUID) error {
+	_, err := d.pool.Exec(ctx, statement("spool_register"), dir.ID.String(), dir.Broker, dir.Path, startID.String())
+	return err
+}
+
+// UnregisterSpool removes the record of a directory.
+func (d *DB) UnregisterSpool(ctx context.Context, id uuid.UUID) error {
+	_, err := d.pool.Exec(ctx, statement("spool_unregister"), id.String())
+	return err
+}
+
+// OrphanedSpools returns up to 100 registered directories whose broker has stopped. They may hold acknowledged messages.
+func (d *DB) OrphanedSpools(ctx context.Context) ([]SpoolDirectory, error) {
+	return collect(ctx, d.pool, "spool_orphans", pgx.RowToStructByPos[SpoolDirectory])
 }

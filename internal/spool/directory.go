@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	lockName    = "lock"
-	fileSuffix  = ".spool"
-	lockTimeout = 10 * time.Second
+	lockName       = "lock"
+	unfinishedName = "new"
+	fileSuffix     = ".spool"
+	lockTimeout    = 10 * time.Second
 )
 
 // directory is a spool directory, which brokers may share. A subdirectory is locked exclusively by the process that writes it, and
@@ -30,16 +31,23 @@ type directory struct {
 
 func openDirectory(ctx context.Context, root string) (*directory, error) {
 	d := &directory{root: root, own: filepath.Join(root, uuid.NewString()), locks: map[string]*flock.Flock{}}
-	if err := os.MkdirAll(root, 0o700); err != nil {
-		return nil, err
+	return d, d.createOwn(ctx)
+}
+
+func (d *directory) createOwn(ctx context.Context) error {
+	if err := os.MkdirAll(d.root, 0o700); err != nil {
+		return err
 	}
-	return d, d.withRootLock(ctx, func() error {
-		if err := os.Mkdir(d.own, 0o700); err != nil {
+	return d.withRootLock(ctx, func() error {
+		if err := os.MkdirAll(d.own, 0o700); err != nil {
 			return err
 		}
-		_ = syncDirectory(filepath.Dir(root)) // may be unreadable if the operator created root
-		if err := syncDirectory(root); err != nil {
+		_ = syncDirectory(filepath.Dir(d.root)) // may be unreadable if the operator created root
+		if err := syncDirectory(d.root); err != nil {
 			return err
+		}
+		if deleted := d.locks[d.own]; deleted != nil {
+			_ = deleted.Close()
 		}
 		d.locks[d.own] = newLock(d.own)
 		return d.locks[d.own].Lock()
@@ -60,7 +68,7 @@ func (d *directory) withRootLock(ctx context.Context, do func() error) error {
 	return errors.Join(do(), lock.Close())
 }
 
-// adopt returns the files of ended processes that this one should replay, and removes their empty subdirectories. It takes on all
+// adopt returns the files of ended processes that this one should replay. It takes on all
 // such files or no new ones, because those of a restarted broker must follow those of its predecessor. Unless forced, it leaves
 // them alone if peers already replay them all.
 func (d *directory) adopt(ctx context.Context, force bool) (paths []string, err error) {
@@ -84,7 +92,7 @@ func (d *directory) adopt(ctx context.Context, force bool) (paths []string, err 
 		}
 		for dir := range d.locks {
 			if dir != d.own {
-				files, err := d.listOrRemove(dir)
+				files, err := listFiles(dir)
 				paths, errs = append(paths, files...), append(errs, err)
 			}
 		}
@@ -100,8 +108,7 @@ func isUnlocked(dir string) bool {
 	return locked
 }
 
-// listOrRemove returns the spool files in a locked subdirectory, and removes it if there are none.
-func (d *directory) listOrRemove(dir string) (paths []string, err error) {
+func listFiles(dir string) (paths []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -111,30 +118,38 @@ func (d *directory) listOrRemove(dir string) (paths []string, err error) {
 			paths = append(paths, filepath.Join(dir, entry.Name()))
 		}
 	}
-	if len(paths) == 0 && len(entries) <= 1 {
-		_ = os.Remove(d.locks[dir].Path()) // a peer may have been first
-		_ = os.Remove(dir)
-		_ = d.locks[dir].Close()
-		delete(d.locks, dir)
-	}
 	return paths, nil
 }
 
-// close releases the locks. Whatever it cannot remove is removed by the next adoption.
-func (d *directory) close() {
-	if d.locks[d.own] == nil {
-		return
-	}
-	defer clear(d.locks)
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	_ = d.withRootLock(ctx, func() error {
-		_, err := d.listOrRemove(d.own)
-		return err
+// remove deletes a locked subdirectory that has no spool files. One that holds other files stays, and stays locked.
+func (d *directory) remove(ctx context.Context, dir string) error {
+	return d.withRootLock(ctx, func() error {
+		_ = os.Remove(filepath.Join(dir, unfinishedName)) // a peer may have been first
+		if entries, _ := os.ReadDir(dir); len(entries) <= 1 {
+			_ = os.Remove(d.locks[dir].Path())
+			_ = os.Remove(dir)
+			_ = d.locks[dir].Close()
+			delete(d.locks, dir)
+		}
+		return nil
 	})
+}
+
+func (d *directory) close() {
 	for _, lock := range d.locks {
 		_ = lock.Close()
 	}
+	clear(d.locks)
+}
+
+// restoreDirectory recreates the broker's subdirectory if it has been deleted.
+func (s *Spool) restoreDirectory() error {
+	if !isGone(s.dir.own) {
+		return nil
+	}
+	s.adopting.Lock()
+	defer s.adopting.Unlock()
+	return s.dir.createOwn(context.Background())
 }
 
 func syncDirectory(path string) error {

@@ -84,7 +84,7 @@ func (s *Spool) adopt(ctx context.Context, force bool) error {
 		s.files = append(s.files, found...)
 		slices.SortFunc(s.files, replayOrder)
 	})
-	return err
+	return errors.Join(err, s.syncRegistry(ctx))
 }
 
 // replayOrder puts adopted files first. File names increase with time.
@@ -120,17 +120,20 @@ func (s *Spool) scan(ctx context.Context, path string) *file {
 	if err != nil {
 		return f
 	}
+	f.messages = header.synced
 	frames, cipher := newFrameReader(handle, header.id, fileHeaderSize, f.size), s.config.Keys.Spool(header.cluster)
 	var messages []broker.Accepted
+	intact := 0
 	for end := frames.offset; ; end = frames.offset {
 		next, err := frames.next()
-		if errors.Is(err, io.EOF) && end < f.size && !frames.damaged {
+		if errors.Is(err, io.EOF) && end < f.size && !frames.damaged && intact >= header.synced {
 			s.logger.Info("cutting the torn tail of a spool file", zap.String("file", path), zap.Int64("bytes", f.size-end))
 		}
 		if err != nil {
 			break
 		}
-		f.messages = max(f.messages, next.first+next.count)
+		intact = next.first + next.count
+		f.messages = max(f.messages, intact)
 		messages, _ = decodeFrame(messages[:0], next, cipher)
 		f.index(messages, frames.offset)
 	}

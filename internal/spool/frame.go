@@ -15,15 +15,17 @@ import (
 
 // Numbers are big-endian uint32 values, and checksums are CRC-32C.
 //
-//	file header:  "WGSPOOL\n", version, cluster ID, file ID, checksum
+//	file header:  "WGSPOOL\n", version, cluster ID, file ID, checksum, synced messages, checksum of that count
 //	frame header: "WGFR", body length, number of the first message, message count, body checksum, checksum
 //
 // A frame header's checksum also covers the file ID, so that a payload cannot pass for a frame in a damaged file.
+// The count of synced messages is rewritten after each fsync. It is a lower bound that tells lost data from a torn tail.
 const (
 	fileMagic       = "WGSPOOL\n"
 	frameMagic      = "WGFR"
 	formatVersion   = 1
-	fileHeaderSize  = 48
+	syncedOffset    = 48
+	fileHeaderSize  = 56
 	frameHeaderSize = 24
 	maxFrameBytes   = 1 << 30
 	maxFileMessages = 1 << 26
@@ -33,11 +35,19 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func checksum(data []byte) uint32 { return crc32.Checksum(data, castagnoli) }
 
-type fileHeader struct{ cluster, id uuid.UUID }
+type fileHeader struct {
+	cluster, id uuid.UUID
+	synced      int
+}
 
 func (h fileHeader) encode() []byte {
 	data := binary.BigEndian.AppendUint32([]byte(fileMagic), formatVersion)
 	data = append(append(data, h.cluster[:]...), h.id[:]...)
+	return append(binary.BigEndian.AppendUint32(data, checksum(data)), encodeSynced(h.synced)...)
+}
+
+func encodeSynced(messages int) []byte {
+	data := binary.BigEndian.AppendUint32(nil, uint32(messages))
 	return binary.BigEndian.AppendUint32(data, checksum(data))
 }
 
@@ -52,7 +62,11 @@ func readFileHeader(from io.ReaderAt) (fileHeader, error) {
 	case checksum(data[:44]) != binary.BigEndian.Uint32(data[44:]):
 		return fileHeader{}, errors.New("file header is damaged")
 	}
-	return fileHeader{cluster: uuid.UUID(data[12:28]), id: uuid.UUID(data[28:44])}, nil
+	header := fileHeader{cluster: uuid.UUID(data[12:28]), id: uuid.UUID(data[28:44])}
+	if synced := int(binary.BigEndian.Uint32(data[syncedOffset:])); bytes.Equal(data[syncedOffset:], encodeSynced(synced)) {
+		header.synced = synced
+	}
+	return header, nil
 }
 
 type frame struct {

@@ -81,7 +81,7 @@ func (p *pass) run(ctx context.Context) error {
 	}
 	defer handle.Close()
 	info, err := handle.Stat()
-	if err != nil || info.Size() <= fileHeaderSize {
+	if err != nil || info.Size() == fileHeaderSize && p.file.messages == 0 {
 		return err
 	}
 	if err := p.readHeader(handle); err != nil {
@@ -103,7 +103,16 @@ func (p *pass) run(ctx context.Context) error {
 		p.offset, p.failingSince = frames.offset, time.Time{}
 		p.publish(p.stored.count() - before)
 	}
-	return nil
+	if p.stored.count() < p.file.messages {
+		p.problem = cmp.Or(p.problem, errDamaged)
+	}
+	if p.problem != nil || p.stored.count() == 0 {
+		return nil
+	}
+	// A checkpoint that was only read may not have reached the synchronous standbys. This write waits for them.
+	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	defer cancel()
+	return p.spool.config.DB.ConfirmSpool(ctx, p.header.id, p.stored.String())
 }
 
 func (p *pass) readHeader(from io.ReaderAt) (err error) {
@@ -172,9 +181,6 @@ func (p *pass) report(err error) {
 // finish deletes the file or marks it as kept.
 func (p *pass) finish(ctx context.Context) {
 	s, f := p.spool, p.file
-	if p.problem == nil && p.stored.count() < f.messages {
-		p.problem = errDamaged
-	}
 	if p.problem == nil {
 		p.problem = os.Remove(f.path)
 	}

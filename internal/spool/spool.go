@@ -26,6 +26,9 @@ type Config struct {
 	// MaxBytes limits the files that this broker has written or adopted.
 	MaxBytes int64
 	Cluster  uuid.UUID
+	// Name and StartID identify the broker.
+	Name    string
+	StartID uuid.UUID
 	// Keys encrypts all frames. It is nil without encryption.
 	Keys   *seal.Keyring
 	Broker *broker.Broker
@@ -49,8 +52,9 @@ type Spool struct {
 	// backlog is set while any file waits for replay. It keeps the mutex off the normal push path.
 	backlog atomic.Bool
 
-	adopting sync.Mutex // guards dir; taken before mu
-	dir      *directory
+	adopting   sync.Mutex // guards dir and registered; taken before mu
+	dir        *directory
+	registered map[string]bool
 
 	mu sync.Mutex // guards what follows, and the state of the files
 	// files is in replay order.
@@ -71,10 +75,11 @@ func Open(ctx context.Context, config Config) (*Spool, error) {
 	}
 	s := &Spool{
 		Broker: config.Broker, config: config, logger: config.Logger, dir: dir, stop: func() {},
-		wake: make(chan struct{}, 1), changed: make(chan struct{}),
+		wake: make(chan struct{}, 1), changed: make(chan struct{}), registered: map[string]bool{},
 	}
 	s.writer.spool, s.writer.turn = s, make(chan struct{}, 1)
 	if err := s.adopt(ctx, true); err != nil {
+		s.releaseEmpty()
 		dir.close()
 		return nil, err
 	}
@@ -97,6 +102,7 @@ func (s *Spool) Close() {
 	s.running.Wait()
 	s.adopting.Lock()
 	defer s.adopting.Unlock()
+	s.releaseEmpty()
 	s.dir.close()
 }
 

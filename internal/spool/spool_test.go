@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
@@ -211,8 +212,12 @@ func TestDamageIsKeptAndATornTailIsNot(t *testing.T) {
 		want   []string
 		failed int64
 	}{
-		"torn":    {func(b []byte) []byte { return b[:len(b)-1] }, []string{"1", "22222"}, 0},
-		"damaged": {func(b []byte) []byte { return bytes.Replace(b, []byte("22222"), []byte("22322"), 1) }, []string{"1", "3"}, 1},
+		"torn":        {func(b []byte) []byte { copy(b[syncedOffset:], encodeSynced(2)); return b[:len(b)-1] }, []string{"1", "22222"}, 0},
+		"truncated":   {func(b []byte) []byte { return b[:len(b)-1] }, []string{"1", "22222"}, 1},
+		"header only": {func(b []byte) []byte { return b[:fileHeaderSize] }, nil, 3},
+		"empty":       {func([]byte) []byte { return nil }, nil, 0},
+		"zeroed":      {func(b []byte) []byte { clear(b[fileHeaderSize:]); return b }, nil, 3},
+		"damaged":     {func(b []byte) []byte { return bytes.Replace(b, []byte("22222"), []byte("22322"), 1) }, []string{"1", "3"}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
@@ -223,7 +228,7 @@ func TestDamageIsKeptAndATornTailIsNot(t *testing.T) {
 			require.NoError(t, os.WriteFile(path, test.change(content), 0o600))
 			s = f.open()
 			require.Equal(t, test.failed, f.replay(s).FailedMessages)
-			require.Equal(t, test.failed == 0, isGone(path))
+			require.Equal(t, name == "torn", isGone(path))
 			require.Equal(t, test.want, f.payloads(s, "q"))
 		})
 	}
@@ -294,4 +299,40 @@ func TestFailedWritesAreNeverReplayed(t *testing.T) {
 	require.True(t, s.Status().Healthy)
 	require.Zero(t, f.replay(s).Bytes)
 	require.Equal(t, []string{"1", "4"}, f.payloads(s, "q"))
+}
+
+func TestADeletedDirectoryIsRecreated(t *testing.T) {
+	f := newFixture(t)
+	s := f.open()
+	require.NoError(t, os.RemoveAll(f.config.Dir))
+	f.spool(s, "1")
+	require.Zero(t, f.open().Status().Bytes, "the new directory is locked")
+	f.replay(s)
+	require.Equal(t, []string{"1"}, f.payloads(s, "q"))
+}
+
+func TestAFileStaysUntilItsReplayIsReplicated(t *testing.T) {
+	f := newFixture(t)
+	database := pgtest.New(t, pgtest.On(pgtest.NewServer(t, nil)), pgtest.Finalized())
+	f.url = database.URL
+	s := f.open()
+	f.spool(s, "1")
+	path, _ := f.onlyFile()
+	conn, err := pgx.Connect(t.Context(), database.SuperURL)
+	require.NoError(t, err)
+	defer conn.Close(context.Background())
+	setStandbys := func(names string) {
+		database.Administer(t, "alter system set synchronous_standby_names = '"+names+"'")
+		database.Administer(t, "select pg_reload_conf(), pg_sleep(1)")
+	}
+	// This is what a restart leaves of a replay that was waiting for a standby.
+	database.Administer(t, fmt.Sprintf(`insert into waggle.setting (name, value) values ('spool:%s', '{"stored":"%s"}')`, s.writer.id, checkpoint{}.with([]int{0})))
+	setStandbys("gone")
+	s.SetMaintenance(false)
+	require.Eventually(t, func() (waiting bool) {
+		return conn.QueryRow(t.Context(), "select exists (select from pg_stat_activity where wait_event = 'SyncRep')").Scan(&waiting) == nil && waiting
+	}, time.Minute, 10*time.Millisecond)
+	require.Never(t, func() bool { return isGone(path) }, dbTimeout+time.Second, 50*time.Millisecond)
+	setStandbys("")
+	require.Zero(t, f.replay(s).Bytes)
 }

@@ -143,19 +143,28 @@ func (w *writer) writeFrames(batch []*write) error {
 		_ = w.out.Close() // fails the rollback, which makes the next write start a new file
 		return fmt.Errorf("%s was deleted while in use", w.file.path)
 	}
+	_, _ = w.out.WriteAt(encodeSynced(number), syncedOffset) // the previous count remains a lower bound
 	return nil
 }
 
 func (w *writer) create() error {
 	s, id := w.spool, uuid.Must(uuid.NewV7())
 	path := filepath.Join(s.dir.own, id.String()+fileSuffix)
-	out, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err := s.restoreDirectory(); err != nil {
+		return err
+	}
+	// The rename makes sure that a crash leaves no spool file without a header.
+	out, err := os.OpenFile(filepath.Join(s.dir.own, unfinishedName), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
 	_, err = out.Write(fileHeader{cluster: s.config.Cluster, id: id}.encode())
-	if err = errors.Join(err, out.Sync(), syncDirectory(s.dir.own)); err != nil {
-		return errors.Join(err, out.Close(), os.Remove(path))
+	if err = errors.Join(err, out.Sync()); err == nil {
+		err = errors.Join(os.Rename(out.Name(), path), syncDirectory(s.dir.own))
+	}
+	if err != nil {
+		_ = os.Remove(path) // missing unless the rename succeeded
+		return errors.Join(err, out.Close())
 	}
 	w.file, w.id, w.out = &file{path: path, size: fileHeaderSize, queues: map[queueHash]int64{}}, id, out
 	s.update(func() { s.files = append(s.files, w.file) })

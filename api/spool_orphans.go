@@ -1,0 +1,56 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"waggle/pg"
+)
+
+// SpoolRegistry tracks the spool directories of all brokers.
+type SpoolRegistry interface {
+	OrphanedSpools(ctx context.Context) ([]pg.SpoolDirectory, error)
+	UnregisterSpool(ctx context.Context, id uuid.UUID) error
+}
+
+func (s *Server) orphanedSpools(x *exchange) (orphans []pg.SpoolDirectory, ok bool) {
+	if s.parts.SpoolRegistry == nil {
+		return []pg.SpoolDirectory{}, true
+	}
+	orphans, err := s.parts.SpoolRegistry.OrphanedSpools(x.r.Context())
+	if err != nil {
+		x.failBroker("cannot list orphaned spools", err)
+	}
+	return orphans, err == nil
+}
+
+// listOrphanedSpools is GET /api/v1/cluster/orphaned-spools.
+func (s *Server) listOrphanedSpools(x *exchange) {
+	if orphans, ok := s.orphanedSpools(x); ok {
+		x.marshal(orphans, nil)
+	}
+}
+
+// forgetSpool is POST /api/v1/system/spool/forget.
+func (s *Server) forgetSpool(x *exchange) {
+	id, err := uuid.Parse(parseQuery(x.r.URL.RawQuery).loose("id"))
+	if err != nil {
+		x.fail(http.StatusBadRequest, "id must be a UUID, as shown by `waggle spool status`", "")
+		return
+	}
+	orphans, ok := s.orphanedSpools(x)
+	if !ok {
+		return
+	}
+	at := slices.IndexFunc(orphans, func(d pg.SpoolDirectory) bool { return d.ID == id })
+	if at < 0 {
+		x.fail(http.StatusNotFound, "no orphaned spool has this id: see `waggle spool status`", "")
+	} else if err := s.parts.SpoolRegistry.UnregisterSpool(x.r.Context(), id); err != nil {
+		x.failBroker("cannot forget the spool", err)
+	} else {
+		x.marshal(orphans[at], nil)
+	}
+}
