@@ -40,8 +40,8 @@ func (r *run) move(ctx context.Context, rows []*store.Row, take func(context.Con
 			row := rows[i].Source
 			if !fault.Retryable(cause.Reason) {
 				left[row] = cmp.Or(left[row], outcome{"dead", cause.Error()})
-			} else if left[row] = postponed; len(r.patterns) == 0 && !slices.Contains(r.lockedTopics, row.Topic) {
-				r.lockedTopics = append(r.lockedTopics, row.Topic) // with routes, another topic could overtake it in the same queue
+			} else if left[row] = postponed; len(r.patterns) == 0 && !slices.Contains(r.locked.Topics, row.Topic) {
+				r.locked.Topics = append(r.locked.Topics, row.Topic) // with routes, another topic could overtake it in the same queue
 			}
 		}
 	}}
@@ -54,26 +54,47 @@ func (r *run) moveBuiltIn(ctx context.Context, rows []*store.Row) (int, error) {
 		return 0, err
 	}
 	failed := map[string][]int64{}
+	var waiting []*store.Row
 	for row, o := range left {
-		if o != postponed {
+		if o == postponed {
+			waiting = append(waiting, row)
+		} else {
 			failed[o.message] = append(failed[o.message], row.Sequence)
 		}
 	}
+	err = r.holdBackLocked(ctx, waiting)
 	for message, sequences := range failed {
 		err = cmp.Or(err, r.Table.Fail(ctx, sequences, message))
 	}
 	return len(rows) - len(left), err
 }
 
+func (r *run) holdBackLocked(ctx context.Context, rows []*store.Row) error {
+	if len(rows) == 0 {
+		return nil
+	}
+	sequences := make([]int64, len(rows))
+	for i, row := range rows {
+		sequences[i] = row.Sequence
+	}
+	free, err := r.Table.Unlocked(ctx, sequences)
+	if err == nil {
+		r.holdBack(rows, free)
+	}
+	return err
+}
+
+// takeBuiltIn stops at a row that has been updated since it was read. The next poll reads it and the later ones again.
 func takeBuiltIn(ctx context.Context, tx pg.Tx, rows []routed) (indexes []int, err error) {
 	sequences := make([]int64, len(rows))
 	for i := range rows {
 		sequences[i] = rows[i].Source.Sequence
 	}
 	taken, err := store.Take(ctx, tx, sequences)
-	slices.Sort(taken)
 	for i, sequence := range sequences {
-		if _, found := slices.BinarySearch(taken, sequence); found {
+		if version, found := taken[sequence]; found && version != rows[i].Source.Version {
+			break
+		} else if found {
 			indexes = append(indexes, i)
 		}
 	}
@@ -83,14 +104,18 @@ func takeBuiltIn(ctx context.Context, tx pg.Tx, rows []routed) (indexes []int, e
 // moveOwn stops at a row that another relay has claimed, which keeps the order.
 func (r *run) moveOwn(ctx context.Context, rows []*store.Row) (int, error) {
 	var ids []string
+	var versions []uint32
 	for len(ids) < len(rows) && !rows[len(ids)].Claimed {
+		versions = append(versions, rows[len(ids)].Version)
 		ids = append(ids, rows[len(ids)].ID)
 	}
 	claim := store.Claim{Table: r.Table.Own, IDType: r.idType, Token: uuid.New()}
-	claimed, err := claim.Acquire(ctx, ids)
+	claimed, err := claim.Acquire(ctx, ids, slices.Compact(versions))
 	var left map[*store.Row]outcome
-	if rows = rows[:len(ids)]; err == nil && claimed == int64(len(ids)) {
+	if rows = rows[:len(ids)]; err == nil && len(claimed) == len(ids) {
 		left, err = r.move(ctx, rows, nil)
+	} else if err == nil {
+		r.holdBack(rows, claimed)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second) // a stopping leader still finishes its claim
 	defer cancel()

@@ -30,6 +30,7 @@ const (
 
 // Relay drains one table.
 type Relay struct {
+	Name   string
 	Table  store.Table
 	Env    feature.Env
 	Config connector.Outbox

@@ -10,10 +10,12 @@ import (
 )
 
 const (
-	// rescanEvery finds rows that were made pending again, and retries topics that were locked.
+	// rescanEvery finds rows that were made pending again, and retries rows and topics that were locked.
 	rescanEvery = 5 * time.Second
 	// proveEvery is the number of rows between two attempts to raise the bound.
 	proveEvery = 1000
+	// maxHeld bounds the keys and rows that are held back. Beyond it, locked rows delay their whole batch.
+	maxHeld = 2000
 )
 
 // scan keeps a lower bound for polls, so that they do not cross the dead rows that an old snapshot keeps. A transaction that can still
@@ -24,14 +26,15 @@ type scan struct {
 	unproven                int
 	since, rescanned        time.Time
 	history                 pg.History
-	lockedTopics            []string
+	// locked is reset together with from, so that no row passes a skipped one of its key.
+	locked store.Skip
 }
 
 func (s *scan) next(ctx context.Context, table store.Table) ([]*store.Row, error) {
 	if time.Since(s.rescanned) > rescanEvery {
-		s.from, s.lockedTopics, s.rescanned = 0, nil, time.Now()
+		s.from, s.locked, s.rescanned = 0, store.Skip{}, time.Now()
 	}
-	rows, err := table.Pending(ctx, s.from, s.since, s.lockedTopics)
+	rows, err := table.Pending(ctx, s.from, s.since, s.locked)
 	if history := table.DB.History(); history != s.history { // a failover can reuse sequence numbers
 		*s = scan{history: history}
 		return nil, err
@@ -54,4 +57,20 @@ func (s *scan) prove(ctx context.Context, table store.Table, seen int64) error {
 		s.proven, s.candidate, s.writers = s.candidate, seen, writers
 	}
 	return err
+}
+
+// holdBack skips the rows that are not free, and all rows of their keys, until the next rescan. Their topics continue.
+func (s *scan) holdBack(rows []*store.Row, free []int64) {
+	slices.Sort(free)
+	for _, row := range rows {
+		if _, isFree := slices.BinarySearch(free, row.Sequence); isFree || len(s.locked.Keys)+len(s.locked.Sequences) >= maxHeld {
+			continue
+		}
+		if row.Key == "" {
+			s.locked.Sequences = append(s.locked.Sequences, row.Sequence)
+		} else if !slices.Contains(s.locked.Keys, row.Key) {
+			s.locked.Keys = append(s.locked.Keys, row.Key)
+		}
+		s.locked.Topics = slices.DeleteFunc(s.locked.Topics, func(topic string) bool { return topic == row.Topic })
+	}
 }

@@ -69,6 +69,7 @@ type Table struct {
 	Columns []Column
 	Indexes []Index
 	names   map[string]string // quoted, by quoted default name
+	actual  map[string]string // by default name
 }
 
 // Quote quotes an identifier.
@@ -90,6 +91,7 @@ func New(kind Kind, name string, mapping map[string]string) (*Table, error) {
 	for key, column := range mapping {
 		mapped[fold(key)] = column
 	}
+	t.actual = actual
 	t.names = map[string]string{Quote(string(kind)): t.Name}
 	for line := range strings.SplitSeq(columns[kind], "\n") {
 		column, definition, _ := strings.Cut(line, " ")
@@ -109,6 +111,9 @@ func New(kind Kind, name string, mapping map[string]string) (*Table, error) {
 	}
 	return t, nil
 }
+
+// Column returns the configured name of a column, or "" if this kind of table has none.
+func (t *Table) Column(name string) string { return t.actual[name] }
 
 var quotedName = regexp.MustCompile(`"\w+"`)
 

@@ -74,7 +74,7 @@ func New(ctx context.Context, env feature.Env, file *connector.File, listen bool
 }
 
 func (h *Host) addRelay(e *entry, config connector.Outbox, own *tables.Table) *outbox.Relay {
-	r := &outbox.Relay{Table: store.Table{DB: h.env.DB, Own: own}, Env: h.env, Config: config, Report: e.report}
+	r := &outbox.Relay{Name: e.name, Table: store.Table{DB: h.env.DB, Own: own}, Env: h.env, Config: config, Report: e.report}
 	h.relays[e.name], h.leading, e.relay = r, append(h.leading, r.Run), r
 	return r
 }

@@ -1,3 +1,9 @@
--- Claim. "ids" is $1 as an array of the ID column's type.
+-- Claim. "ids" is $1 as an array of the ID column's type. It skips rows that are locked or have changed: $3 holds the versions that
+-- were read, and a transaction that committed later cannot be among them.
 update "outbox" set "state" = 'processing', "claim_token" = $2, "lease_expires_at" = clock_timestamp() + interval '10 seconds'
-where "id" = any("ids") and ("state" = 'pending' or "state" = 'processing' and coalesce("lease_expires_at" <= clock_timestamp(), true))
+where "id" = any(array(
+  select "id" from "outbox"
+  where "id" = any("ids") and xmin = any($3::xid[])
+    and ("state" = 'pending' or "state" = 'processing' and coalesce("lease_expires_at" <= clock_timestamp(), true))
+  for no key update skip locked))
+returning "sequence"::bigint

@@ -32,7 +32,15 @@ type Row struct {
 	SchemaVersion *int64
 	// Claimed is set while another relay holds a lease.
 	Claimed bool
+	// Version is the row's xmin, which changes with every update.
+	Version uint32
 	ReadAt  time.Time
+}
+
+// Skip selects rows that a poll leaves out.
+type Skip struct {
+	Topics, Keys []string
+	Sequences    []int64
 }
 
 // Table is an application's table if Own is set, and otherwise waggle.outbox.
@@ -49,11 +57,11 @@ func query[T any](ctx context.Context, t Table, scan pgx.RowToFunc[T], name stri
 }
 
 // Pending returns the next batch in sequence order.
-func (t Table) Pending(ctx context.Context, from int64, since time.Time, skipTopics []string) ([]*Row, error) {
+func (t Table) Pending(ctx context.Context, from int64, since time.Time, skip Skip) ([]*Row, error) {
 	return query(ctx, t, func(row pgx.CollectableRow) (*Row, error) {
 		r := new(Row)
-		return r, row.Scan(&r.Sequence, &r.ID, &r.Topic, &r.Key, &r.Payload, &r.Headers, &r.SchemaVersion, &r.Claimed, &r.ReadAt)
-	}, "pending", from, since, append([]string{}, skipTopics...))
+		return r, row.Scan(&r.Sequence, &r.ID, &r.Topic, &r.Key, &r.Payload, &r.Headers, &r.SchemaVersion, &r.Claimed, &r.Version, &r.ReadAt)
+	}, "pending", from, since, append([]string{}, skip.Topics...), append([]string{}, skip.Keys...), append([]int64{}, skip.Sequences...))
 }
 
 // Writers returns the open transactions that have written to the table.
@@ -93,9 +101,28 @@ func (t Table) write(ctx context.Context, name string, args ...any) (rows int64,
 	return rows, err
 }
 
-// Take deletes rows of waggle.outbox and returns the sequences of those that existed.
-func Take(ctx context.Context, tx pg.Tx, sequences []int64) ([]int64, error) {
-	return pg.Collect(ctx, tx, pgx.RowTo[int64], sql("builtin_take"), sequences)
+// Take deletes rows of waggle.outbox and returns the versions of those that existed, by sequence.
+func Take(ctx context.Context, tx pg.Tx, sequences []int64) (map[int64]uint32, error) {
+	rows, err := tx.Query(ctx, sql("builtin_take"), sequences)
+	if err != nil {
+		return nil, err
+	}
+	versions := make(map[int64]uint32, len(sequences))
+	var row Row
+	_, err = pgx.ForEachRow(rows, []any{&row.Sequence, &row.Version}, func() error {
+		versions[row.Sequence] = row.Version
+		return nil
+	})
+	return versions, err
+}
+
+// Unlocked returns those of the given rows of waggle.outbox that no transaction has locked.
+func (t Table) Unlocked(ctx context.Context, sequences []int64) (unlocked []int64, err error) {
+	err = t.DB.Write(ctx, func(tx pg.Tx) error {
+		unlocked, err = pg.Collect(ctx, tx, pgx.RowTo[int64], sql("builtin_unlocked"), sequences)
+		return err
+	})
+	return unlocked, err
 }
 
 // Fail sets rows of waggle.outbox aside.
@@ -111,23 +138,21 @@ type Claim struct {
 	Token  uuid.UUID
 }
 
-func (c Claim) exec(ctx context.Context, name string, ids []string, args ...any) (int64, error) {
-	statement := c.Table.SQL(strings.ReplaceAll(sql(name), `"ids"`, "$1::text[]::"+c.IDType+"[]"))
-	tag, err := c.Table.Pool.Exec(ctx, statement, append([]any{ids, c.Token}, args...)...)
-	return tag.RowsAffected(), err
+func (c Claim) statement(name string) string {
+	return c.Table.SQL(strings.ReplaceAll(sql(name), `"ids"`, "$1::text[]::"+c.IDType+"[]"))
 }
 
-// Acquire returns how many of the rows it has claimed.
-func (c Claim) Acquire(ctx context.Context, ids []string) (int64, error) {
-	return c.exec(ctx, "own_claim", ids)
+// Acquire returns the sequences of the rows that it has claimed.
+func (c Claim) Acquire(ctx context.Context, ids []string, versions []uint32) ([]int64, error) {
+	return pg.Collect(ctx, c.Table.Pool, pgx.RowTo[int64], c.statement("own_claim"), ids, c.Token, versions)
 }
 
 // Finish moves claimed rows to a state, or deletes them if the state is empty.
 func (c Claim) Finish(ctx context.Context, ids []string, state, message string) (err error) {
 	if state == "" {
-		_, err = c.exec(ctx, "own_delete", ids)
+		_, err = c.Table.Pool.Exec(ctx, c.statement("own_delete"), ids, c.Token)
 	} else {
-		_, err = c.exec(ctx, "own_finish", ids, state, message)
+		_, err = c.Table.Pool.Exec(ctx, c.statement("own_finish"), ids, c.Token, state, message)
 	}
 	return err
 }

@@ -67,7 +67,8 @@ var accepted = map[string]string{
 func (t *Table) Check(ctx context.Context) (idType string, err error) {
 	var types map[string]string
 	var indexes []usertable.Index
-	if err := t.Pool.QueryRow(ctx, sql("describe"), t.Name).Scan(&types, &indexes); err != nil {
+	var unfilled []string
+	if err := t.Pool.QueryRow(ctx, sql("describe"), t.Name).Scan(&types, &indexes, &unfilled); err != nil {
 		return "", err
 	}
 	if types == nil {
@@ -85,6 +86,7 @@ func (t *Table) Check(ctx context.Context) (idType string, err error) {
 			script += fmt.Sprintf("alter table %s alter column %s type %s using %[2]s::text::%[3]s;\n", t.Name, name, wanted)
 		}
 	}
+	script += t.repairRows(types, unfilled)
 	for _, wanted := range t.Indexes {
 		if !slices.ContainsFunc(indexes, func(found usertable.Index) bool { return satisfies(found, wanted) }) {
 			script += wanted.Definition + "\n"
@@ -94,6 +96,29 @@ func (t *Table) Check(ctx context.Context) (idType string, err error) {
 		return "", &MismatchError{t.Name, script}
 	}
 	return types[t.Columns[0].Name], nil
+}
+
+// repairRows returns the part of the script that makes sure that old and new rows are relayed, and in order.
+func (t *Table) repairRows(types map[string]string, unfilled []string) (script string) {
+	sequence := t.Column("sequence")
+	if sequence == "" { // an inbox, whose rows the broker writes
+		return ""
+	}
+	if types[sequence] == "" { // a new identity column is filled in physical order
+		order := `"created_at", "id"`
+		if types[t.Column("created_at")] == "" {
+			order = `"id"`
+		}
+		script += `update "outbox" o set "sequence" = n.n from (select "id", row_number() over (order by ` + order + `) from "outbox") n (id, n) where o."id" = n.id;` + "\n"
+	} else if slices.Contains(unfilled, sequence) {
+		script += `-- Rows without "sequence" are never relayed. Make it an identity column, or map sequence to a new column.` + "\n"
+	}
+	if types[t.Column("state")] == "" {
+		script += `-- All existing rows will be sent. To skip them, also run: update "outbox" set "state" = 'sent';` + "\n"
+	} else if slices.Contains(unfilled, t.Column("state")) {
+		script += `alter table "outbox" alter column "state" set default 'pending';` + "\n"
+	}
+	return t.SQL(script)
 }
 
 func satisfies(found, wanted usertable.Index) bool {

@@ -1,0 +1,1 @@
+select sequence from waggle.outbox where sequence = any($1) for update skip locked
