@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -82,6 +83,9 @@ func TestHTTPSourcesAuthenticateAndDeduplicate(t *testing.T) {
 		require.Empty(t, m.Headers)
 		require.Contains(t, m.TransactionID, ":12345678901234567890")
 	}
+	for _, key := range []string{"a", "b"} {
+		require.Equal(t, 202, postInbound(t, urls[0]+"/inbox/open", body, "Idempotency-Key", key, "X-Message-Id", "same"))
+	}
 }
 
 func TestHTTPDestinationsRetryAndReplaySeparately(t *testing.T) {
@@ -147,4 +151,29 @@ destinations:
 	s.run(0, "", "dlq replay "+letters[0].ID)
 	await("021")
 	require.Len(t, firedMessages(t, newClient(t, s.url), "q"), 3, "other groups do not see the replay")
+}
+
+func TestFailingMessagesDoNotStopADestination(t *testing.T) {
+	t.Parallel()
+	var active, failed, delivered atomic.Int64
+	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		assert.EqualValues(t, 1, active.Add(1))
+		defer active.Add(-1)
+		assert.Equal(t, "/base/hooks?code=1", r.RequestURI)
+		if body, _ := io.ReadAll(r.Body); string(body) == "0" {
+			failed.Add(1)
+			w.WriteHeader(http.StatusInternalServerError)
+		} else {
+			delivered.Add(1)
+		}
+	}))
+	t.Cleanup(receiver.Close)
+	file := connectorsFile(t, `destinations: {d: {type: http, queue: q, concurrency: 1, baseUrl: "%s/base?code=1", path: /hooks}}`, receiver.URL)
+	c := newClient(t, startCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 1, file)[0].url)
+	for i := range 10 {
+		_, err := c.Push(t.Context(), []client.Item{{Queue: "q", Partition: fmt.Sprint(i), Payload: fmt.Append(nil, i)}})
+		require.NoError(t, err)
+		eventually(t, "the first message has failed", func() bool { return failed.Load() > 0 })
+	}
+	eventually(t, "the other partitions are delivered", func() bool { return delivered.Load() == 9 })
 }

@@ -77,6 +77,11 @@ func (d *decoder) mapping(path string, node *yaml.Node) map[string]*yaml.Node {
 	}
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		name := node.Content[i].Value
+		// A missing space, or a comma in an unquoted value, turns part of a secret into a key.
+		if value := node.Content[i+1]; node.Style == yaml.FlowStyle && value.Tag == "!!null" && value.Value == "" || strings.Contains(name, ":") {
+			d.fail(path, "line %d, column %d: expected `key: value`; put a space after the colon and quote values with commas", node.Content[i].Line, node.Content[i].Column)
+			continue
+		}
 		if children[name] != nil {
 			d.fail(path+"."+name, "is given twice")
 		}

@@ -13,8 +13,10 @@ const TopicHeader = "waggle-topic"
 // Message is a message as another system sees it. ID is stable over redeliveries, and empty if that system has none.
 type Message struct {
 	ID, Key, Topic string
-	Header         http.Header
-	Body           []byte
+	// Position identifies a received message that has no ID.
+	Position string
+	Header   http.Header
+	Body     []byte
 }
 
 // Store commits received messages in order.
@@ -45,7 +47,7 @@ type SendError struct {
 
 func (e *SendError) Error() string { return e.Err.Error() }
 
-var credentialHeader = regexp.MustCompile(`(?i)authorization|cookie|signature|token|secret|password|api[-_]?key`)
+var credentialHeader = regexp.MustCompile(`(?i)authorization|cookie|signature|token$|secret|password|api[-_]?key`)
 
 // IsCredential reports whether a header's name suggests that it holds a credential.
 func IsCredential(name string) bool { return credentialHeader.MatchString(name) }

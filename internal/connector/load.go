@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
 	"reflect"
 	"regexp"
@@ -53,6 +54,7 @@ func parse(text []byte, getenv func(string) string) (*File, []error) {
 		d.decode("", root.Content[0], reflect.ValueOf(f).Elem())
 	}
 	checkAll(&d, "outboxes.", f.Outboxes, d.checkOutbox)
+	d.checkDistinctTables(f.Outboxes)
 	checkAll(&d, "sources.", f.Sources, d.checkSource)
 	checkAll(&d, "destinations.", f.Destinations, d.checkDestination)
 	f.secrets = d.secrets
@@ -110,7 +112,23 @@ func (d *decoder) checkOutbox(path string, o *Outbox) {
 	for _, route := range o.Routes {
 		queues = append(queues, route.Queues...)
 	}
+	d.require(!slices.Contains(queues, ""), path+".routes", "a queue name must not be empty")
 	d.checkCommon(path, o.Table, usertable.Outbox, queues...)
+}
+
+func (d *decoder) checkDistinctTables(outboxes map[string]*Outbox) {
+	first := map[[2]string]string{}
+	for _, name := range slices.Sorted(maps.Keys(outboxes)) {
+		table := [2]string{string(outboxes[name].DatabaseURL), strings.TrimPrefix(cmp.Or(outboxes[name].Name, "outbox"), "public.")}
+		d.require(first[table] == "", "outboxes."+name, "has the same table as "+first[table]+"; use one outbox with several routes")
+		first[table] = cmp.Or(first[table], name)
+	}
+}
+
+func (d *decoder) checkCredentials(path string, c Connection, headerName string) {
+	d.require(headerName == "" || httpguts.ValidHeaderFieldName(headerName), path+".auth.headerName", "is not a valid header name")
+	d.require(strings.HasPrefix(c.SecurityProtocol, "SASL") == (c.SASLUsername != "" || c.SASLPassword != ""), path+".securityProtocol",
+		"SASL_SSL and SASL_PLAINTEXT need saslUsername and saslPassword, and the other protocols take neither")
 }
 
 func (d *decoder) checkSource(path string, s *Source) {
@@ -118,6 +136,7 @@ func (d *decoder) checkSource(path string, s *Source) {
 	d.checkURL(path+".connectionUrl", string(s.ConnectionURL), "amqp")
 	d.require(s.DedupWindowDays <= 3650, path+".dedupWindowDays", "must be at most 3650")
 	auth := cmp.Or(s.Auth, &SourceAuth{})
+	d.checkCredentials(path, s.Connection, auth.HeaderName)
 	if auth.Type == "standard-webhooks" {
 		d.checkWebhookSecret(path+".auth.secret", auth.Secret)
 	}
@@ -128,6 +147,7 @@ func (d *decoder) checkSource(path string, s *Source) {
 
 func (d *decoder) checkDestination(path string, c *Destination) {
 	auth := cmp.Or(c.Auth, &DestinationAuth{})
+	d.checkCredentials(path, c.Connection, auth.HeaderName)
 	d.checkCommon(path, c.Table, usertable.Inbox, c.Queue)
 	d.checkURL(path+".baseUrl", string(c.BaseURL), "http")
 	d.checkURL(path+".auth.tokenUrl", auth.TokenURL, "http")

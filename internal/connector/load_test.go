@@ -69,3 +69,18 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestSettingsThatCannotWorkAreRejected(t *testing.T) {
+	for file, want := range map[string]string{
+		`sources: {s: {type: http, queue: q, auth: {type: bearer, token:hunter2}}}`:                        "put a space",
+		`sources: {s: {type: http, queue: q, auth: {type: bearer, token: a,hunter2}}}`:                     "quote values",
+		`sources: {s: {type: http, queue: q, auth: {type: api-key, key: k, headerName: a b}}}`:             "headerName",
+		`destinations: {d: {type: kafka, queue: q, topic: t, bootstrapServers: k, saslPassword: hunter2}}`: "securityProtocol",
+		`outboxes: {a: {}, b: {table: public.outbox}}`:                                                     "same table as a",
+		`outboxes: {a: {routes: [{topicPattern: t, queues: [""]}]}}`:                                       "must not be empty",
+	} {
+		_, errs := parse([]byte(file), noVariables)
+		require.ErrorContains(t, errors.Join(errs...), want)
+		require.NotContains(t, fmt.Sprint(errs), "hunter2")
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -119,7 +120,8 @@ func (s sender) publish(ctx context.Context, c *session, m connector.Message) er
 	for name, values := range m.Header {
 		p.Headers[name] = values[0]
 	}
-	confirmation, err := c.PublishWithDeferredConfirmWithContext(ctx, s.config.Exchange, cmp.Or(s.config.RoutingKey, m.Topic), true, false, p)
+	key := cmp.Or(strings.ReplaceAll(s.config.RoutingKey, "{topic}", m.Topic), s.config.Queue)
+	confirmation, err := c.PublishWithDeferredConfirmWithContext(ctx, s.config.Exchange, key, true, false, p)
 	if err != nil {
 		return err
 	}

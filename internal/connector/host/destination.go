@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/net/http/httpguts"
@@ -26,8 +27,13 @@ import (
 	tables "waggle/internal/usertable/store"
 )
 
-// defaultAttempts last about a day.
-const defaultAttempts = 1440
+const (
+	// defaultAttempts last about a day.
+	defaultAttempts    = 1440
+	defaultConcurrency = 16
+	// sparePartitions are leased beyond the concurrency, so that messages in back-off do not stop the others.
+	sparePartitions = 64
+)
 
 var (
 	backoff        = retry.Policy{Initial: 250 * time.Millisecond, Max: time.Minute, Jitter: 0.2}
@@ -41,6 +47,7 @@ type destination struct {
 	inbox   *tables.Table
 	sender  connector.Sender
 	limiter *rate.Limiter
+	sending chan struct{} // a semaphore for attempts
 }
 
 // run consumes the queue, and the retry queue that receives this destination's replayed dead letters.
@@ -55,12 +62,13 @@ func (d *destination) run(ctx context.Context) (err error) {
 		defer d.sender.Close()
 	}
 	d.limiter = rate.NewLimiter(cmp.Or(rate.Limit(d.config.RatePerSecond), rate.Inf), 1)
+	d.sending = make(chan struct{}, cmp.Or(d.config.Concurrency, defaultConcurrency))
 	main := worker.Config{
-		Queue: d.config.Queue, Group: broker.DestinationGroup + d.name, Concurrency: d.config.Concurrency, Lease: 10 * time.Second,
+		Queue: d.config.Queue, Group: broker.DestinationGroup + d.name, Concurrency: cap(d.sending) + sparePartitions, Lease: 10 * time.Second,
 		StopTimeout: 2 * time.Second, Logger: slog.New(slog.DiscardHandler),
 	}
 	replays := main
-	replays.Queue, replays.Concurrency = main.RetryQueue(), 1
+	replays.Queue = main.RetryQueue()
 	workers, ctx := errgroup.WithContext(ctx)
 	for _, config := range []worker.Config{main, replays} {
 		workers.Go(func() error {
@@ -90,6 +98,12 @@ func (d *destination) deliver(ctx context.Context, m worker.Message[json.RawMess
 }
 
 func (d *destination) attempt(ctx context.Context, m *client.Message, attempt int) error {
+	select {
+	case d.sending <- struct{}{}:
+		defer func() { <-d.sending }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	if err := d.limiter.Wait(ctx); err != nil {
 		return err
 	}
@@ -112,8 +126,13 @@ func (d *destination) header(m *client.Message, topic string, attempt int) http.
 		if !httpguts.ValidHeaderFieldValue(value) {
 			value = url.PathEscape(value)
 		}
-		if len(name) < 256 && httpguts.ValidHeaderFieldName(name) && value != "" {
+		switch {
+		case len(name) >= 256 || !httpguts.ValidHeaderFieldName(name) || value == "":
+		case d.config.Type == "http":
 			header.Set(name, value)
+		default: // other brokers have case-sensitive names
+			maps.DeleteFunc(header, func(other string, _ []string) bool { return strings.EqualFold(name, other) })
+			header[name] = []string{value}
 		}
 	}
 	for name, value := range m.Headers {

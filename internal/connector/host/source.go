@@ -49,7 +49,7 @@ func (s *source) extract(m connector.Message) tables.Received {
 	_ = decoder.Decode(&document) // Convert validates the body
 	r := tables.Received{
 		Source: s.name, Payload: bytes.TrimSpace(m.Body), Headers: map[string]string{},
-		Key:       storable(cmp.Or(m.Header.Get(c.IdempotencyKeyHeader), c.IdempotencyKeyPath.Text(document), m.Header.Get("X-Idempotency-Key"), m.Header.Get("X-Message-Id"), m.ID)),
+		Key:       storable(cmp.Or(m.Header.Get(c.IdempotencyKeyHeader), c.IdempotencyKeyPath.Text(document), m.ID, m.Header.Get("X-Idempotency-Key"), m.Header.Get("X-Message-Id"), m.Position)),
 		Aggregate: storable(cmp.Or(c.AggregateIDPath.Text(document), m.Key, m.Header.Get("X-Message-Key"))),
 		EventType: storable(cmp.Or(m.Header.Get(c.EventTypeHeader), c.EventTypePath.Text(document))),
 	}
@@ -99,7 +99,7 @@ func isRejection(err error) bool {
 // storeAll implements connector.Store. A message without any ID is never taken for a duplicate.
 func (s *source) storeAll(ctx context.Context, messages []connector.Message) (err error) {
 	for _, m := range messages {
-		m.ID = cmp.Or(m.ID, uuid.NewString())
+		m.Position = cmp.Or(m.Position, uuid.NewString())
 		r := s.extract(m)
 		if r.Error == "" {
 			if _, err = s.store(ctx, r); isRejection(err) {

@@ -49,7 +49,7 @@ func consume(ctx context.Context, source *connector.Source, store connector.Stor
 		var messages []connector.Message
 		for _, r := range fetches.Records() {
 			id := fmt.Sprintf("%s/%d/%d/%d", r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli()) // a recreated topic reuses offsets
-			m := connector.Message{ID: id, Key: string(r.Key), Body: r.Value, Header: http.Header{}}
+			m := connector.Message{Position: id, Key: string(r.Key), Body: r.Value, Header: http.Header{}}
 			for _, h := range r.Headers {
 				m.Header.Set(h.Key, string(h.Value))
 			}

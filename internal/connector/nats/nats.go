@@ -2,7 +2,6 @@
 package nats
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +57,7 @@ func receive(ctx context.Context, received jetstream.Msg, store connector.Store)
 	for name := range received.Headers() {
 		m.Header.Set(name, received.Headers().Get(name))
 	}
-	m.ID = cmp.Or(m.Header.Get(nats.MsgIdHdr), fmt.Sprintf("%d/%d", position.Sequence.Stream, position.Timestamp.UnixNano()))
+	m.ID, m.Position = m.Header.Get(nats.MsgIdHdr), fmt.Sprintf("%d/%d", position.Sequence.Stream, position.Timestamp.UnixNano())
 	if err := store(ctx, []connector.Message{m}); err != nil {
 		return errors.Join(err, received.Nak())
 	}

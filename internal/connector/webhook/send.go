@@ -50,7 +50,9 @@ func (s *sender) Close() { s.client.CloseIdleConnections() }
 func (s *sender) Send(ctx context.Context, m connector.Message) error {
 	address := string(s.config.BaseURL)
 	if s.config.Path != "" {
-		address = strings.TrimSuffix(address, "/") + s.config.Path
+		base, baseQuery, _ := strings.Cut(address, "?")
+		path, query, _ := strings.Cut(s.config.Path, "?")
+		address = strings.TrimSuffix(strings.TrimSuffix(base, "/")+path+"?"+strings.Trim(baseQuery+"&"+query, "&"), "?")
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(m.Body))
 	if err != nil {
