@@ -87,7 +87,7 @@ func (s *source) store(ctx context.Context, r tables.Received) (stored bool, err
 		_, err = s.host.client(s.config.Tenant).Transact(ctx, client.Transaction{Push: []client.Item{item}, KV: []client.KVOp{marker.IfAbsent().OrRollback()}})
 	}
 	if errors.Is(err, client.ErrPrecondition) || errors.Is(err, client.ErrDuplicate) {
-		return false, nil
+		return false, s.host.env.DB.Settle(ctx) // the original may not have reached the synchronous standbys
 	}
 	return err == nil, err
 }

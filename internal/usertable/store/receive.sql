@@ -4,4 +4,5 @@ select gen_random_uuid(), $1, $2, nullif($3, ''), nullif($4, ''), $5::text::json
   case when $7 = '' then 'pending' else 'dead' end, 'pull', clock_timestamp()
 -- The sender is acknowledged after this commit, so it must be on disk.
 from set_config('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'on'), true)
-on conflict ("source", "idempotency_key") do nothing
+-- A duplicate locks the original, which makes this commit wait for the synchronous standbys too.
+on conflict ("source", "idempotency_key") do update set "last_error" = null where false
