@@ -130,7 +130,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Cluster {{ $labels.job }} has no leader.
-          description: Messages are still delivered, but old data is not deleted and the disk fills up. Either brokers cannot connect to `--direct-url` or all run with `--never-lead`; their logs show which.
+          description: Messages are still delivered, but timers, schedules and outboxes wait, and old data is not deleted. Either brokers cannot connect to `--direct-url` or all run with `--never-lead`; their logs show which.
           runbook: docs/leader.md#when-a-leader-fails
       - alert: WaggleTwoLeaders
         expr: sum by (job) (waggle_leader_is_leader) > 1
@@ -281,3 +281,10 @@ groups:
           summary: Connector {{ $labels.name }} is failing.
           description: Run `waggle connector list` for the error.
           runbook: docs/connectors.md#operation
+      - alert: WaggleTimersDead
+        expr: sum by (job) (increase(waggle_timer_events_total{event="dead"}[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Timers in cluster {{ $labels.job }} could not be fired.
+          description: The `WG0802` log entry contains the error. Fix the cause, then run `waggle timer retry`.
+          runbook: docs/timers.md#timers

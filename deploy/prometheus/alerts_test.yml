@@ -609,3 +609,13 @@ tests:
       - expr: count by (alertname) (ALERTS{alertname="WaggleConnectorFailing", alertstate="firing"})
         eval_time: 10m
         exp_samples: [{labels: '{alertname="WaggleConnectorFailing"}', value: 1}]
+
+  - name: WaggleTimersDead
+    interval: 10s
+    input_series:
+      - series: 'waggle_timer_events_total{job="waggle", instance="a", event="dead"}'
+        values: '0x30 1x100'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleTimersDead", alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="WaggleTimersDead"}', value: 1}]
