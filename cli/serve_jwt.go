@@ -30,7 +30,7 @@ type JWTFlags struct {
 	RoleReadOnly    string `env:"JWT_ROLE_READ_ONLY" default:"read-only" help:"Role with read-only access."`
 	RoleWriteOnly   string `env:"JWT_ROLE_WRITE_ONLY" default:"write-only" help:"Role with push-only access."`
 
-	TenantClaim string `help:"Claim that holds the tenant UUID, or * for an operator. Use dots for a nested claim. Cluster-wide routes and metrics then require an operator token."`
+	TenantClaim string `env:"JWT_TENANT_CLAIM" help:"Claim that holds the tenant UUID, or * for an operator. Use dots for a nested claim. Cluster-wide routes and metrics then require an operator token."`
 
 	SkipPaths []string `env:"JWT_SKIP_PATHS" sep:"," default:"/health,/metrics/prometheus,/metrics,/" help:"Paths that require no token. A trailing slash matches all paths with that prefix."`
 }
