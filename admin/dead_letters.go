@@ -54,6 +54,40 @@ func (r *Reader) DeadLetters(ctx context.Context, tenant uuid.UUID, filter DeadL
 	if err != nil {
 		return nil, failed("list dead letters", err)
 	}
+	return r.lettersOf(rows), nil
+}
+
+// DeadLetter returns a dead letter of the tenant, or nil.
+func (r *Reader) DeadLetter(ctx context.Context, tenant uuid.UUID, id int64) (*DeadLetter, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	row, err := r.db.FindDeadLetter(ctx, tenant, id)
+	if err != nil {
+		return nil, failed("find dead letter", err)
+	}
+	if row == nil {
+		return nil, nil
+	}
+	return &r.lettersOf([]pg.ListedDeadLetter{*row})[0], nil
+}
+
+// DeleteDeadLetter deletes a dead letter of the tenant and returns it, or nil.
+func (r *Reader) DeleteDeadLetter(ctx context.Context, tenant uuid.UUID, id int64) (*DeadLetter, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	letter, err := r.DeadLetter(ctx, tenant, id)
+	if letter == nil {
+		return nil, err
+	}
+	if deleted, err := r.db.DeleteDeadLetter(ctx, id); err != nil {
+		return nil, failed("delete dead letter", err)
+	} else if !deleted {
+		return nil, nil
+	}
+	return letter, nil
+}
+
+func (r *Reader) lettersOf(rows []pg.ListedDeadLetter) []DeadLetter {
 	metadata := r.openLetters(rows)
 	letters := make([]DeadLetter, len(rows))
 	for i := range rows {
@@ -70,7 +104,7 @@ func (r *Reader) DeadLetters(ctx context.Context, tenant uuid.UUID, filter DeadL
 			Payload:  row.Payload, IsEncrypted: row.Sealed, ProducerSub: row.ProducerSub, FailedAt: row.FailedAt, PushedAt: pushed,
 		}
 	}
-	return letters, nil
+	return letters
 }
 
 func given(text string) *string {

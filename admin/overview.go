@@ -113,6 +113,25 @@ func (t *MessageTotals) add(n *pg.MessageCounts) {
 	t.DeadLetter += n.DeadLetter
 }
 
+// Totals is the part of an Overview whose cost does not depend on the number of partitions.
+type Totals struct {
+	Queues   int           `json:"queues"`
+	Messages MessageTotals `json:"messages"`
+	StatsAge float64       `json:"statsAge"`
+}
+
+// Totals sums the stored counters of a tenant's queues.
+func (r *Reader) Totals(ctx context.Context, tenant uuid.UUID) (Totals, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	queues, age, err := r.counted(ctx, &tenant)
+	totals := Totals{Queues: len(queues), StatsAge: age}
+	for i := range queues {
+		totals.Messages.add(&queues[i].MessageCounts)
+	}
+	return totals, err
+}
+
 // Spread describes numbers.
 type Spread struct {
 	Avg    float64 `json:"avg"`

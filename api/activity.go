@@ -7,12 +7,25 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/google/uuid"
+
 	"waggle/admin"
 )
 
 // ActivityReader reads traffic over time. *admin.Reader implements it.
 type ActivityReader interface {
 	Activity(ctx context.Context, w admin.Window, f admin.SeriesFilter, queues []string) ([]admin.ActivityPoint, error)
+	Totals(ctx context.Context, tenant uuid.UUID) (admin.Totals, error)
+}
+
+func (s *Server) activityRoutes() []*route {
+	read := func(h handler) map[string]handler {
+		return map[string]handler{http.MethodGet: s.inTurn(h), http.MethodHead: s.inTurn(h)}
+	}
+	return []*route{
+		{pattern: "/api/v1/analytics/activity", scoped: true, methods: read(s.showActivity)},
+		{pattern: "/api/v1/resources/totals", scoped: true, methods: read(func(x *exchange) { x.marshal(s.parts.Activity.Totals(x.r.Context(), x.tenant)) })},
+	}
 }
 
 // showActivity is GET /api/v1/analytics/activity.

@@ -28,7 +28,10 @@ func (s *Server) features() map[string][]*route {
 		present["connectors"] = s.connectorRoutes()
 	}
 	if s.parts.Activity != nil {
-		present["activity"] = []*route{{pattern: "/api/v1/analytics/activity", scoped: true, methods: map[string]handler{http.MethodGet: s.inTurn(s.showActivity), http.MethodHead: s.inTurn(s.showActivity)}}}
+		present["activity"] = s.activityRoutes()
+	}
+	if s.parts.DeadLetters != nil {
+		present["dead_letter"] = s.deadLetterRoutes()
 	}
 	return present
 }

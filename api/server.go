@@ -71,13 +71,14 @@ type Parts struct {
 	// SpoolRegistry may be nil.
 	SpoolRegistry SpoolRegistry
 	// The routes of a feature that is nil return 404. The features need Switches, and KV and Timers need each other.
-	Switches   switches.Board
-	Ephemeral  *ephemeral.Service
-	KV         *kv.Service
-	Timers     *timer.Service
-	Schedules  *cron.Service
-	Connectors Connectors
-	Activity   ActivityReader
+	Switches    switches.Board
+	Ephemeral   *ephemeral.Service
+	KV          *kv.Service
+	Timers      *timer.Service
+	Schedules   *cron.Service
+	Connectors  Connectors
+	Activity    ActivityReader
+	DeadLetters DeadLetterStore
 	// Process is what /metrics shows.
 	Process Process
 	// Maintenance holds the switches of the whole cluster.

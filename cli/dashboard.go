@@ -11,8 +11,8 @@ import (
 )
 
 // withDashboard gives the dashboard the diagnosis of `waggle why`.
-func withDashboard(api http.Handler, logger *zap.Logger) http.Handler {
-	return dashboard.New(api, logger, func(ctx context.Context, c *client.Client, queue, group string) (_ *client.Delivery, reasons []dashboard.Reason, _ error) {
+func withDashboard(api http.Handler, peers http.RoundTripper, logger *zap.Logger) http.Handler {
+	return dashboard.New(api, peers, logger, func(ctx context.Context, c *client.Client, queue, group string) (_ *client.Delivery, reasons []dashboard.Reason, _ error) {
 		facts, err := (&WhyCmd{Queue: queue, Group: group}).gather(ctx, c)
 		if err != nil {
 			return nil, nil, err

@@ -75,7 +75,7 @@ type Config struct {
 	// Connectors is set by `waggle serve --connectors`. It may be nil.
 	Connectors *connector.File
 	// Dashboard, if set, puts the web dashboard in front of the API.
-	Dashboard func(api http.Handler, logger *zap.Logger) http.Handler
+	Dashboard func(api http.Handler, peers http.RoundTripper, logger *zap.Logger) http.Handler
 
 	// SpoolDir enables the spool. SpoolBytes limits its size; 0 selects 4 GiB.
 	SpoolDir   string

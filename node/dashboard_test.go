@@ -72,7 +72,7 @@ func TestDashboardManagesAQueue(t *testing.T) {
 	runSQL(t, conn, `insert into waggle.outbox (topic, payload, last_error) values ($1, '1', $1)`, markup)
 	group := "group?queue=" + name + "&group=" + name
 	for i, page := range []string{
-		"", "queues", "queue?queue=" + name, "messages", "messages?queue=other&id=t", "groups", group, "dead-letters", "timers?queue=" + name,
+		"", "queues", "queue?queue=" + name, "messages", "messages?queue=other&id=t", "groups", group, "dead-letters", "dead-letter?id=1", "do?action=replay&selected=1", "timers?queue=" + name,
 		"schedules", "kv?namespace=n", "ephemeral", "connectors", "do?action=options&queue=" + name,
 	} {
 		_, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
@@ -85,7 +85,9 @@ func TestDashboardManagesAQueue(t *testing.T) {
 		b.checkAccessibility()
 	}
 	b.fill("new.leaseTime", "77")
+	b.fill("new.deadLetterRetentionSeconds", "600")
 	b.click("Save options")
+	m.log.await(t, "deadLetterRetentionSeconds:600 leaseTime:77")
 
 	selectLetters()
 	b.click("Replay selected")
@@ -140,7 +142,7 @@ func TestDashboardShowsFailures(t *testing.T) {
 func TestDashboardEnforcesRolesBehindAProxyWithAPrefix(t *testing.T) {
 	t.Parallel()
 	const secret = "a long and random secret for this test"
-	tenant, urls := uuid.NewString(), startCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 2, "JWT_ENABLED=true", "JWT_SECRET="+secret, "WAGGLE_JWT_TENANT_CLAIM=org").urls()
+	tenant, urls := uuid.NewString(), startCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 2, "JWT_ENABLED=true", "JWT_SECRET="+secret, "JWT_TENANT_CLAIM=org").urls()
 	token := func(role, tenant string) string {
 		signed, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"role": role, "org": tenant}).SignedString([]byte(secret))
 		require.NoError(t, err)
@@ -183,4 +185,42 @@ func TestDashboardCanBeTurnedOff(t *testing.T) {
 	for _, path := range []string{"/", "/ui/"} {
 		require.Equal(t, 404, rawCall(t, m, http.MethodGet, path).status)
 	}
+}
+
+func TestDashboardActsOnTheSelectedDeadLettersInOrder(t *testing.T) {
+	t.Parallel()
+	m := startCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 1, "QUEEN_TENANCY_HEADER=true", "QUEEN_KV_TRUSTED_PROXY=true")[0]
+	ctx, c := t.Context(), newClient(t, m.url)
+	_, err := c.Configure(ctx, client.Configuration{Queue: "q", Options: map[string]any{"dedupWindowSeconds": 0}})
+	require.NoError(t, err)
+	var want []string
+	for i := range 30 {
+		want = append(want, fmt.Sprint(i))
+		_, err := c.Push(ctx, []client.Item{{Queue: "q", TransactionID: "same", Payload: []byte(want[i])}})
+		require.NoError(t, err)
+		got, err := c.Pop(ctx, client.PopRequest{Queue: "q", Wait: true})
+		require.NoError(t, err)
+		ack := got.Messages[0].Ack()
+		ack.Status = client.DeadLetter
+		_, err = c.Ack(ctx, "", ack)
+		require.NoError(t, err)
+	}
+	for _, method := range []string{http.MethodGet, http.MethodDelete} {
+		require.Equal(t, 404, call(t, method, m.url+"/api/v1/dlq/1", "", client.TenantHeader, uuid.NewString()).status)
+		require.Equal(t, 404, call(t, method, m.url+"/api/v1/dlq/x", "").status)
+	}
+	b := openTab(t, m.url+"/ui/")
+	b.open("dead-letter?id=1")
+	b.shows(`Payload\s+0\s`)
+	b.click("Delete dead letters")
+	b.click("Delete dead letters")
+	require.NotContains(t, b.evaluate("document.body.innerText"), "Older")
+	b.click("Replay all 29")
+	b.click("Replay")
+	require.Equal(t, want[1:], payloadsByKey(receiveMessages(t, c, "q", 29))[""])
+	require.Equal(t, 404, postInbound(t, m.url+"/ui/do?action=replay&selected=2", ""))
+
+	b.open("do?action=pop-maintenance&turn=on")
+	b.click("Switch pop maintenance")
+	b.shows("All pops are paused")
 }

@@ -3,9 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
-	"net"
 	"net/http"
 	"slices"
 	"sync"
@@ -21,13 +19,7 @@ import (
 const registryCache = 2 * time.Second
 
 func (n *Node) startEphemeral(ctx context.Context) error {
-	peers := &ephemeralPeers{node: n, transport: &http.Transport{MaxIdleConnsPerHost: 256, IdleConnTimeout: time.Minute}}
-	if n.certificate != nil {
-		peers.transport.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-			host, _, _ := net.SplitHostPort(address)
-			return (&tls.Dialer{Config: n.certificate.forPeer(host)}).DialContext(ctx, network, address)
-		}
-	}
+	peers := &ephemeralPeers{node: n, transport: n.peerTransport()}
 	n.ephemeral = ephemeral.New(n.featureEnv(), peers, cmp.Or(n.config.Features.EphemeralBytes, 256<<20))
 	if err := n.ephemeral.Reload(ctx); err != nil {
 		return &DatabaseError{err}

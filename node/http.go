@@ -88,7 +88,7 @@ func (n *Node) serve() error {
 	}, api.Parts{
 		Auth: n.startAuth(), Spool: spool, SpoolRegistry: n.db, Switches: (*maintenance)(n), Ephemeral: n.ephemeral,
 		Connectors: features.connectors, KV: features.kv, Timers: features.timers, Schedules: features.schedules,
-		Broker: plane, Reads: reader, Purger: n.broker, Versions: reader, Activity: reader, Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
+		Broker: plane, Reads: reader, Purger: n.broker, Versions: reader, Activity: reader, DeadLetters: reader, Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
 		Maintenance: (*maintenance)(n), Process: queen, Draining: n.draining.Load, Gatherer: n.registry, Registerer: n.registry, Logger: n.logger,
 		Tracer: n.tracer, AllowedOrigins: n.config.AllowedOrigins, AllowedHosts: n.allowedHosts(),
 	})
@@ -98,7 +98,7 @@ func (n *Node) serve() error {
 	n.api = handler
 	n.parts.undo("connectors", n.parts.start("connectors", features.connectors.Start(n.clientOf)).stop)
 	if n.config.Dashboard != nil {
-		n.startup.Finish(n.config.Dashboard(handler, n.logger.Named("dashboard")))
+		n.startup.Finish(n.config.Dashboard(handler, n.peerTransport(), n.logger.Named("dashboard")))
 	} else {
 		n.startup.Finish(handler)
 	}
@@ -106,4 +106,16 @@ func (n *Node) serve() error {
 		n.parts.undo("http", n.server.Shutdown)
 	}
 	return nil
+}
+
+// peerTransport returns a transport for requests to other brokers, which may share this broker's certificate.
+func (n *Node) peerTransport() *http.Transport {
+	transport := &http.Transport{MaxIdleConnsPerHost: 256, IdleConnTimeout: time.Minute}
+	if n.certificate != nil {
+		transport.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			host, _, _ := net.SplitHostPort(address)
+			return (&tls.Dialer{Config: n.certificate.forPeer(host)}).DialContext(ctx, network, address)
+		}
+	}
+	return transport
 }

@@ -61,3 +61,11 @@ func TestRepairedTablesWithTheSameIDsShareAQueue(t *testing.T) {
 	m.restart(t)
 	require.Equal(t, map[string][]string{"a": {"1", "2"}, "b": {"1", "2", "3"}}, payloadsByKey(receiveMessages(t, newClient(t, m.url), "q", 5)))
 }
+
+func TestAFollowerReportsAnOutboxThatItCannotRead(t *testing.T) {
+	t.Parallel()
+	database := pgtest.New(t, pgtest.Finalized())
+	s := shell{T: t, url: startCluster(t, database.URL, 1, "WAGGLE_NEVER_LEAD=true")[0].url}
+	database.Administer(t, "alter table waggle.outbox rename to elsewhere")
+	eventually(t, "the error is listed", func() bool { return strings.Contains(s.run(0, "", "connector list"), "cannot read the table") })
+}

@@ -48,6 +48,8 @@ func TestAClusterWithTLS(t *testing.T) {
 	require.Contains(t, command(exitFailed, "health", "--url", other.url), "127.0.0.1", "a name that the certificate does not have")
 	require.Contains(t, command(0, "leader", "step-down"), leader+" stepped down", "the other broker has passed it on")
 	require.Contains(t, command(0, "doctor"), "brokers that answered: 2", "one of them is known by its address only")
+	page := call(t, http.MethodGet, other.url+"/ui/cluster", "", "Authorization", "b"+token[1:], "Cookie", "waggle_dashboard=expired")
+	require.Equal(t, 2, strings.Count(page.body, "no spool"), "the dashboard reaches its peer")
 }
 
 func TestADevClusterWithTLS(t *testing.T) {

@@ -73,6 +73,13 @@ func (u upgrade) run(t *testing.T) {
 		c := newClient(t, u.start(t, pgtest.New(t, pgtest.Empty()).URL, 1).urls()...)
 		sendAndWork(t, c, c, "q")
 	})
+	t.Run("the dashboard names the old broker", func(t *testing.T) {
+		url := pgtest.New(t, pgtest.Empty()).URL
+		c := u.start(t, url, 2)
+		replace(t, c[0], program)
+		require.Regexp(t, c[1].name+".*Still runs "+u.version, call(t, http.MethodGet, c[0].url+"/ui/cluster", "").body)
+		require.Equal(t, http.StatusOK, call(t, http.MethodGet, c[0].url+"/ui/", "").status)
+	})
 	if u.finalizeRejectsOld() {
 		t.Run("old brokers return after finalize", u.lateOnes)
 	}

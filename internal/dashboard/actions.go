@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 
+	"waggle/client"
+
 	"go.uber.org/zap"
 )
 
@@ -40,12 +42,12 @@ var actions = map[string]action{
 	},
 	"seek": {label: "Seek", note: "Moving forward skips messages. Moving back delivers them again.", done: "The group was moved.", destructive: true, fields: (*visit).seekFields, run: (*visit).seek},
 	"replay": {
-		label: "Replay", note: "All groups of the queue receive the messages again. A destination's go only to that destination.", done: "The dead letters were replayed.",
-		run: (*visit).replayLetters,
+		label: "Replay", note: "Each dead letter is appended for all groups of its queue, oldest first, so select a message that failed in several groups only once. A destination's go only to that destination.", done: "The dead letters were replayed.",
+		fields: (*visit).showSelected, run: (*visit).replayLetters,
 	},
 	"delete-letters": {
-		label: "Delete dead letters", note: "This permanently deletes the selected messages' dead letters, in all groups.", done: "The dead letters were deleted.", destructive: true,
-		run: (*visit).deleteLetters,
+		label: "Delete dead letters", note: "This permanently deletes the selected dead letters.", done: "The dead letters were deleted.", destructive: true,
+		fields: (*visit).showSelected, run: (*visit).deleteLetters,
 	},
 	"delete-all-letters": {
 		label: "Delete all", note: "This permanently deletes the dead letters, whatever their error.", done: "The dead letters were deleted.", destructive: true,
@@ -87,7 +89,7 @@ func (v *visit) target() string {
 			parts = append(parts, fmt.Sprintf("%s %.300q", name, value))
 		}
 	}
-	if selected := v.r.Form["selected"]; len(selected) > 0 {
+	if selected := v.selected(); len(selected) > 0 {
 		parts = append(parts, fmt.Sprint(len(selected), " selected"))
 	}
 	return strings.Join(parts, ", ")
@@ -105,7 +107,9 @@ func (v *visit) act() {
 			v.next = v.back("done", name)
 		}
 		v.logger.Info("dashboard action", zap.String("action", name), zap.String("target", v.target()), zap.Int("status", cmp.Or(v.status, http.StatusOK)),
-			zap.String("subject", shorten(v.subject(), 200)), zap.String("remote", v.r.RemoteAddr), zap.String("selected", shorten(strings.Join(v.r.Form["selected"], " "), 4000)))
+			zap.String("subject", shorten(v.subject(), 200)), zap.String("remote", v.r.RemoteAddr), zap.String("forwarded_for", shorten(v.r.Header.Get("X-Forwarded-For"), 200)),
+			zap.String("tenant_header", shorten(v.r.Header.Get(client.TenantHeader), 200)), zap.String("options", shorten(v.changes, 2000)),
+			zap.String("selected", shorten(strings.Join(v.r.Form["selected"], " "), 4000)))
 	}
 	v.Title, v.Subtitle = a.label, v.target()
 	v.Form = &form{Note: a.note, Submit: strings.Replace(a.label, "Edit", "Save", 1), Cancel: v.back(), Class: choose(a.destructive, "destructive", "")}

@@ -32,12 +32,7 @@ func (v *visit) cluster() {
 }
 
 func (v *visit) brokers(c client.Cluster) {
-	s, spools := v.section("Brokers", "Name", "State", "Version", "Frames", "Address", "#Spooled messages"), make([]cell, len(c.Members))
-	var asking sync.WaitGroup
-	for i, m := range c.Members {
-		asking.Go(func() { spools[i] = cell{Text: v.spoolOf(c, m), Class: "number"} })
-	}
-	asking.Wait()
+	s, views := v.section("Brokers", "Name", "State", "Version", "Frames", "Address", "#Spooled messages"), v.memberViews(c)
 	place := func(i int) (x, y int) {
 		sin, cos := math.Sincos(2 * math.Pi * float64(i) / float64(len(c.Members)))
 		return 260 + int(190*sin), 110 - int(80*cos)
@@ -49,28 +44,39 @@ func (v *visit) brokers(c client.Cluster) {
 		node.X, node.Y = place(i)
 		node.FromX, node.FromY = place(self)
 		s.Mesh = append(s.Mesh, node)
-		s.add(text(m.Name+choose(m.Leader, " (leader)", "")), badge(state, node.Class), text(m.Version), text(fmt.Sprint(m.Frames.Min, " to ", m.Frames.Max)), text(m.HTTP), spools[i])
+		s.add(text(m.Name+choose(m.Leader, " (leader)", "")), badge(state, node.Class), text(m.Version), text(fmt.Sprint(m.Frames.Min, " to ", m.Frames.Max)), text(m.HTTP), spoolCell(views[i]))
 	}
 }
 
-func (v *visit) spoolOf(c client.Cluster, m client.Member) string {
-	if m.State == "dead" || m.State == "left" || m.HTTP == "" {
-		return "unknown"
-	}
-	if m.Name != c.Self {
-		peer, err := v.client.Member(m, time.Second)
-		if err == nil {
-			c, err = peer.Cluster(v.ctx)
+// memberViews asks each member for its own view, which includes its spool. That of an unreachable member is zero.
+func (v *visit) memberViews(c client.Cluster) []client.Cluster {
+	views := make([]client.Cluster, len(c.Members))
+	var asking sync.WaitGroup
+	for i, m := range c.Members {
+		switch {
+		case m.State == "dead" || m.State == "left" || m.HTTP == "":
+		case m.Name == c.Self:
+			views[i] = c
+		default:
+			asking.Go(func() {
+				if peer, err := v.client.Member(m, time.Second); err == nil {
+					views[i], _ = peer.Cluster(v.ctx)
+				}
+			})
 		}
-		if err != nil {
-			return "unknown"
-		}
 	}
-	if c.Spool == nil {
-		return "no spool"
-	}
-	return number(c.Spool.PendingMessages).Text
+	asking.Wait()
+	return views
 }
+
+func spoolCell(view client.Cluster) cell {
+	if view.Spool == nil {
+		return cell{Text: choose(view.Self == "", "unknown", "no spool"), Class: "number"}
+	}
+	return number(view.Spool.PendingMessages)
+}
+
+type maintenanceModes struct{ MaintenanceMode, PopMaintenanceMode bool }
 
 type schemaState struct {
 	Database struct {
@@ -105,7 +111,7 @@ func (v *visit) upgrade() {
 }
 
 func (v *visit) maintenance() {
-	modes, err := get[struct{ MaintenanceMode, PopMaintenanceMode bool }](v, "system/maintenance")
+	modes, err := get[maintenanceModes](v, "system/maintenance")
 	if !v.permitted(err) {
 		return
 	}

@@ -40,7 +40,7 @@ type dashboard struct {
 	api      http.Handler
 	logger   *zap.Logger
 	diagnose Diagnose
-	peers    *http.Transport
+	peers    http.RoundTripper
 	lag      lagCache
 }
 
@@ -59,6 +59,7 @@ var routes = []route{
 	{"groups", "Consumer groups", "", (*visit).groups},
 	{"group", "Consumer group", "groups", (*visit).group},
 	{"dead-letters", "Dead letters", "", (*visit).deadLetters},
+	{"dead-letter", "Dead letter", "dead-letters", (*visit).deadLetter},
 	{"timers", "Timers", "", (*visit).timers},
 	{"schedules", "Schedules", "", (*visit).schedules},
 	{"kv", "Key-value store", "", (*visit).keyValues},
@@ -71,8 +72,8 @@ var routes = []route{
 }
 
 // New serves / and /ui/, and passes all other requests to the API.
-func New(api http.Handler, logger *zap.Logger, diagnose Diagnose) http.Handler {
-	return &dashboard{api, logger, diagnose, &http.Transport{IdleConnTimeout: 30 * time.Second}, lagCache{lists: map[string]cachedList{}}}
+func New(api http.Handler, peers http.RoundTripper, logger *zap.Logger, diagnose Diagnose) http.Handler {
+	return &dashboard{api, logger, diagnose, peers, lagCache{lists: map[string]cachedList{}}}
 }
 
 func (d *dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"waggle/client"
 )
@@ -31,6 +32,9 @@ func (v *visit) deadLetters() {
 	if !v.ok(err) {
 		return
 	}
+	if len(letters) == 0 && query.Offset > 0 {
+		v.next = v.here("skip", "", "offset", "")
+	}
 	if len(letters) == 0 {
 		v.section("No dead letters").orElse("Messages arrive here when their retries run out. To see some:", "waggle dev --demo")
 		return
@@ -43,10 +47,13 @@ func (v *visit) deadLetters() {
 		byError[signature(&l)] = append(byError[signature(&l)], l)
 	}
 	s := v.section(fmt.Sprintf("By error: dead letters %d to %d, newest first", query.Offset+1, query.Offset+len(letters)), "Error", "#Count", "Latest")
-	s.Links = []cell{link("Older", v.here("skip", strconv.Itoa(query.Offset+len(letters)), "offset", ""))}
+	v.sampleLinks(s, query, len(letters))
 	ranked := slices.SortedFunc(maps.Keys(byError), func(a, b string) int { return cmp.Or(len(byError[b])-len(byError[a]), cmp.Compare(a, b)) })
 	for _, name := range ranked[:min(len(ranked), 10)] {
 		s.add(link(name, v.here("error", name, "offset", "")), number(len(byError[name])), moment(&byError[name][0].FailedAt))
+	}
+	if len(ranked) > 10 {
+		s.add(text(fmt.Sprint(len(ranked)-10, " rarer errors")), cell{}, cell{})
 	}
 	if v.param("error") != "" {
 		letters, s.Links = byError[v.param("error")], append(s.Links, link("All errors", v.here("error", "")))
@@ -54,40 +61,93 @@ func (v *visit) deadLetters() {
 	v.letterTable(letters)
 }
 
-func (v *visit) letterTable(letters []client.DeadLetterMessage) {
-	s := v.section("Messages", "Select", "Failed", "Queue", "Group", "Error", "Payload").orElse("None has this error.", "")
-	s.Back, s.Bulk = v.here(), []field{{Label: "Replay selected", Value: "replay"}, {Label: "Delete selected", Value: "delete-letters"}}
-	for _, l := range paged(v, s, letters) {
-		at := moment(&l.FailedAt)
-		at.Href = messageHref(l.PartitionID, l.TransactionID)
-		check := url.Values{"id": {l.ID}, "p": {l.PartitionID}, "t": {l.TransactionID}}.Encode()
-		s.add(cell{Text: "Select " + l.ID, Check: check}, at, queueLink(l.Queue), groupLink(l.Queue, l.Group), text(shorten(l.Error, 200)), preview(l.Data))
+// sampleLinks probes for older dead letters, because large payloads make a sample short.
+func (v *visit) sampleLinks(s *section, query client.DeadLetterQuery, shown int) {
+	if query.Offset > 0 {
+		s.Links = append(s.Links, link("Newer", v.here("skip", strconv.Itoa(max(query.Offset-letterSample, 0)), "offset", "")))
+	}
+	query.Limit, query.Offset = 1, query.Offset+shown
+	if older, err := v.client.DeadLetters(v.ctx, query); v.ok(err) && len(older) > 0 {
+		s.Links = append(s.Links, link("Older", v.here("skip", strconv.Itoa(query.Offset), "offset", "")))
 	}
 }
 
-// eachLetter skips dead letters that are already gone, so a failed action can be repeated.
-func (v *visit) eachLetter(do func(letter url.Values) error) error {
-	selected := v.r.Form["selected"]
-	if len(selected) == 0 || len(selected) > letterSample {
-		return refuse(http.StatusBadRequest, "Select from 1 to 500 dead letters.")
+func (v *visit) letterTable(letters []client.DeadLetterMessage) {
+	s := v.section("Messages", "Select", "Failed", "Queue", "Group", "Error", "Payload").orElse("None has this error.", "")
+	s.Back, s.Bulk = v.here(), []field{{Label: "Replay selected", Value: "replay"}, {Label: "Delete selected", Value: "delete-letters"}}
+	if len(letters) > pageSize {
+		var ids []string
+		for _, l := range letters {
+			ids = append(ids, l.ID)
+		}
+		s.Links = []cell{link(fmt.Sprint("Replay all ", len(ids)), v.button("replay", "selected", strings.Join(ids, " ")).Href)}
 	}
-	for _, check := range selected {
-		letter, _ := url.ParseQuery(check)
-		if err := do(letter); err != nil && !errors.Is(err, client.ErrNotFound) {
-			return err
+	for _, l := range paged(v, s, letters) {
+		at := moment(&l.FailedAt)
+		at.Href = href("dead-letter", "id", l.ID)
+		s.add(cell{Text: "Select " + l.ID, Check: l.ID}, at, queueLink(l.Queue), groupLink(l.Queue, l.Group), text(shorten(l.Error, 200)), preview(l.Data))
+	}
+}
+
+func (v *visit) deadLetter() {
+	l, err := get[client.DeadLetterMessage](v, "dlq/"+url.PathEscape(cmp.Or(v.param("id"), "0")))
+	if !v.ok(err) {
+		return
+	}
+	v.Title = "Dead letter " + l.ID
+	v.Buttons = []cell{link("Message and traces", messageHref(l.PartitionID, l.TransactionID))}
+	for _, action := range []string{"replay", "delete-letters"} {
+		v.Buttons = append(v.Buttons, v.button(action, "selected", l.ID, "back", href("dead-letters")))
+	}
+	v.section("Error").Code = cmp.Or(l.Error, "(no error text)")
+	v.section("Payload").Code = indented(l.Data)
+	s := v.section("Metadata", "Field", "Value")
+	s.add(text("Queue"), queueLink(l.Queue))
+	s.add(text("Group"), groupLink(l.Queue, l.Group))
+	s.addFields(l.Headers, []stat{{"Failed", moment(&l.FailedAt).Text}, {"Retries", number(l.RetryCount).Text}, {"Partition", l.Partition}, {"Transaction ID", l.TransactionID}, {"Key", l.Key}})
+}
+
+// selected returns the IDs of the selected dead letters, oldest first. One value can hold several, separated by spaces.
+func (v *visit) selected() []string {
+	ids := strings.Fields(strings.Join(v.r.Form["selected"], " "))
+	slices.SortFunc(ids, func(a, b string) int { return cmp.Or(len(a)-len(b), cmp.Compare(a, b)) })
+	return slices.Compact(ids)
+}
+
+func (v *visit) showSelected() []field {
+	ids := v.selected()
+	s := v.section(choose(len(ids) > 10, "The oldest 10", "Selected"), "ID", "Queue", "Group", "Error", "Payload").orElse("No existing dead letter is selected.", "")
+	for _, id := range ids[:min(len(ids), 10)] {
+		if l, err := get[client.DeadLetterMessage](v, "dlq/"+url.PathEscape(id)); !errors.Is(err, client.ErrNotFound) && v.ok(err) {
+			s.add(text(l.ID), text(l.Queue), text(groupName(l.Group)), text(shorten(l.Error, 200)), preview(l.Data))
 		}
 	}
 	return nil
 }
 
+// eachLetter skips dead letters that are already gone, so a failed action can be repeated.
+func (v *visit) eachLetter(do func(id string) error) error {
+	ids := v.selected()
+	if len(ids) == 0 || len(ids) > letterSample {
+		return refuse(http.StatusBadRequest, "Select from 1 to 500 dead letters.")
+	}
+	result := refuse(http.StatusNotFound, "These dead letters have already been replayed or deleted.")
+	for _, id := range ids {
+		if err := do(id); err == nil {
+			result = nil
+		} else if !errors.Is(err, client.ErrNotFound) {
+			return err
+		}
+	}
+	return result
+}
+
 func (v *visit) replayLetters() error {
-	return v.eachLetter(func(l url.Values) error {
-		return errorOf(v.client.ReplayDeadLetter(v.ctx, client.Replay{ID: l.Get("id")}))
-	})
+	return v.eachLetter(func(id string) error { return errorOf(v.client.ReplayDeadLetter(v.ctx, client.Replay{ID: id})) })
 }
 
 func (v *visit) deleteLetters() error {
-	return v.eachLetter(func(l url.Values) error {
-		return errorOf(call[struct{}](v, http.MethodDelete, "messages/"+messagePath(l.Get("p"), l.Get("t")), ""))
+	return v.eachLetter(func(id string) error {
+		return errorOf(call[struct{}](v, http.MethodDelete, "dlq/"+url.PathEscape(id), ""))
 	})
 }

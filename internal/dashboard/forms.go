@@ -36,12 +36,23 @@ func (v *visit) push() error {
 	return err
 }
 
+// inertOptions are accepted for compatibility and have no effect.
+var inertOptions = []string{"ttl", "maxSize", "priority", "retryDelay", "retentionSinkHold", "retentionSinkHoldMaxSeconds"}
+
+// optionUnits has the units that are not part of a name.
+var optionUnits = map[string]string{"leaseTime": " (s)", "delayedProcessing": " (s)", "windowBuffer": " (s)", "minPopWaitTime": " (ms)"}
+
 func (v *visit) options() (map[string]any, error) {
 	d, err := v.client.Delivery(v.ctx, client.DeliveryQuery{Queue: v.param("queue")})
 	if err != nil {
 		return nil, err
 	}
-	return d.Options, nil
+	options := map[string]any{"deadLetterRetentionSeconds": 0.0} // the API omits it at 0
+	maps.Copy(options, d.Options)
+	for _, name := range inertOptions {
+		delete(options, name)
+	}
+	return options, nil
 }
 
 // optionFields includes the values as shown, so that saving does not undo a concurrent change.
@@ -49,7 +60,7 @@ func (v *visit) optionFields() (fields []field) {
 	options, err := v.options()
 	v.ok(err)
 	for _, name := range slices.Sorted(maps.Keys(options)) {
-		f := field{Name: "new." + name, Label: name, Value: fmt.Sprint(options[name])}
+		f := field{Name: "new." + name, Label: name + optionUnits[name], Value: fmt.Sprint(options[name])}
 		switch value := options[name].(type) {
 		case bool:
 			f.Choices = []string{"true", "false"}
@@ -79,6 +90,7 @@ func (v *visit) saveOptions() error {
 			return refuse(http.StatusBadRequest, name+" needs a number.")
 		}
 	}
+	v.changes = fmt.Sprintf("%s", changed)
 	return v.configure(changed)
 }
 

@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"waggle/client"
 )
 
 const queueMode = "__QUEUE_MODE__"
+
+var localURL = strings.NewReplacer("http://"+localHost, "This broker", "https://"+localHost, "This broker")
 
 func groupName(name string) string { return choose(name == queueMode, "(no group)", name) }
 
@@ -47,7 +50,7 @@ func (v *visit) group() {
 	v.Title, v.Subtitle = groupName(group), "Consumer group of "+queue
 	s := v.section("Why is this stuck?", "Finding", "What to do")
 	for _, r := range reasons {
-		s.add(text(r.Text), text(r.Remedy))
+		s.add(text(localURL.Replace(r.Text)), text(r.Remedy))
 	}
 	if d != nil {
 		v.Stats = countStats(client.Counts{Pending: d.Pending, Processing: d.Processing, DeadLetter: d.DeadLetters.Count})
@@ -62,7 +65,8 @@ func (v *visit) partitionTable(d *client.Delivery) {
 		"Partition", "#Next offset", "#End offset", "#Retries", "Oldest pending", "Leased until", "Consumer").orElse("A push creates its partition:", pushCommand)
 	for _, p := range shown {
 		lease := cmp.Or(p.Lease, &client.DeliveryLease{})
+		consumer := cmp.Or(lease.Consumer, &client.LeaseConsumer{})
 		s.add(link(p.Partition, href("messages", "queue", d.Queue, "partition", p.Partition)), number(p.Next), number(p.End), number(p.Retries),
-			moment(p.OldestAt), moment(&lease.ExpiresAt), text(cmp.Or(lease.Consumer, &client.LeaseConsumer{}).Address))
+			moment(p.OldestAt), moment(&lease.ExpiresAt), text(cmp.Or(consumer.ForwardedFor, consumer.Address)))
 	}
 }

@@ -24,7 +24,7 @@ func TestSlowGroupListsAreCachedPerTokenAndStillAuthorized(t *testing.T) {
 			time.Sleep(slowList)
 			lists++
 			fmt.Fprintf(w, `[{"name":"list-%d"}]`, lists)
-		}), zap.NewNop(), nil)
+		}), nil, zap.NewNop(), nil)
 		load := func(token string) string {
 			w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/ui/groups", nil)
 			r.AddCookie(&http.Cookie{Name: cookieName, Value: token})

@@ -42,15 +42,19 @@ func (v *visit) messages() {
 		v.ok(v.find(queue, partition, id))
 		return
 	}
-	list, err := get[struct{ Messages []message }](v, "messages", "queue", queue, "partition", partition, "from", "2000-01-01T00:00:00Z",
-		"limit", strconv.Itoa(pageSize), "offset", strconv.Itoa(v.offset()))
-	if !v.ok(err) {
-		return
+	read := func(offset, limit int) []message {
+		list, err := get[struct{ Messages []message }](v, "messages", "queue", queue, "partition", partition, "from", "2000-01-01T00:00:00Z",
+			"limit", strconv.Itoa(limit), "offset", strconv.Itoa(offset))
+		v.ok(err)
+		return list.Messages
 	}
+	list := read(v.offset(), pageSize+1)
+	more := len(list) > pageSize || len(list) > 0 && len(read(v.offset()+len(list), 1)) > 0 // large payloads make a page short
+	list = list[:min(len(list), pageSize)]
 	v.Subtitle = "Viewing consumes nothing"
 	s := v.section("Newest first", "Pushed", "Queue", "Partition", "Key", "Status", "Payload").orElse("No messages found. Push one:", pushCommand)
-	v.pageLinks(s, len(list.Messages), len(list.Messages) > 0) // large payloads make a page short
-	for _, m := range list.Messages {
+	v.pageLinks(s, len(list), more)
+	for _, m := range list {
 		at := moment(&m.CreatedAt)
 		at.Href = messageHref(m.PartitionID, m.ID)
 		s.add(at, queueLink(m.Queue), text(m.Partition), text(m.Key), m.badge(), preview(m.Data))
@@ -105,18 +109,23 @@ func (v *visit) message() {
 		{"Producer", m.ProducerSub},
 		{"Trace ID", m.TraceID},
 	}
-	for _, name := range slices.Sorted(maps.Keys(m.Headers)) {
-		fields = append(fields, stat{"Header " + name, cmp.Or(m.Headers[name], "(empty)")})
-	}
-	for _, f := range fields {
-		if f.Value != "" {
-			s.add(text(f.Label), text(f.Value))
-		}
-	}
+	s.addFields(m.Headers, fields)
 	list, err := get[struct{ Traces []trace }](v, "traces/"+messagePath(m.PartitionID, m.TransactionID))
 	v.ok(err)
 	s = v.section("Traces", "Time", "Event", "Group", "Data").orElse("No trace events. Consumers record them with:", "POST /api/v1/traces")
 	for _, t := range paged(v, s, list.Traces) {
 		s.add(moment(&t.At), text(t.Event), text(groupName(t.Group)), text(string(t.Data)))
+	}
+}
+
+// addFields adds a row for each field that has a value, and for each header.
+func (s *section) addFields(headers map[string]string, fields []stat) {
+	for _, name := range slices.Sorted(maps.Keys(headers)) {
+		fields = append(fields, stat{"Header " + name, cmp.Or(headers[name], "(empty)")})
+	}
+	for _, f := range fields {
+		if f.Value != "" {
+			s.add(text(f.Label), text(f.Value))
+		}
 	}
 }

@@ -16,7 +16,7 @@ type totals struct {
 }
 
 func (v *visit) overview() {
-	all, err := getLag[totals](v, "resources/overview")
+	all, err := get[totals](v, "resources/totals")
 	if !v.ok(err) {
 		return
 	}
@@ -57,8 +57,19 @@ func (v *visit) clusterFindings(s *section) {
 		}
 	}
 	report(cluster.Leader == nil, "There is no leader, so timers, outboxes and retention wait")
-	report(cluster.Spool != nil && cluster.Spool.PendingMessages+cluster.Spool.KeptFiles > 0, cluster.Self+" has spooled messages")
-	for _, m := range cluster.Members {
+	modes, err := get[maintenanceModes](v, "system/maintenance")
+	report(v.permitted(err) && modes.PopMaintenanceMode, "All pops are paused")
+	report(modes.MaintenanceMode || cluster.Spool != nil && cluster.Spool.Maintenance, "All pushes go to the spools")
+	orphans, err := v.client.OrphanedSpools(v.ctx)
+	report(v.ok(err) && len(orphans) > 0, "A stopped broker may have left spooled messages; run waggle spool status")
+	leader, err := v.client.Leader(v.ctx)
+	v.ok(err)
+	for _, j := range leader.Jobs {
+		report(!j.Enabled || j.LastError != nil, "The job "+j.Name+choose(j.Enabled, " has failed", " is switched off"))
+	}
+	views := v.memberViews(cluster)
+	for i, m := range cluster.Members {
+		report(views[i].Spool != nil && views[i].Spool.Bytes > 0, m.Name+" has spooled messages")
 		report(m.State == "suspect" || m.State == "dead", m.Name+" is "+m.State)
 	}
 	list, err := v.client.Connectors(v.ctx)

@@ -24,7 +24,7 @@ func (v *visit) signIn() {
 	if !v.posted() {
 		return
 	}
-	if v.token = strings.TrimPrefix(strings.TrimSpace(v.r.PostForm.Get("token")), "Bearer "); len(v.token) > maxTokenBytes {
+	if v.token = withoutBearer(v.r.PostForm.Get("token")); len(v.token) > maxTokenBytes {
 		v.ok(refuse(http.StatusBadRequest, "The token exceeds 4,000 bytes. Issue one with fewer claims."))
 	} else if _, err := get[struct{}](v, "openapi.json"); v.ok(err) { // needs no database
 		v.setCookie(v.token, 0)
@@ -43,4 +43,11 @@ func (v *visit) subject() string {
 	var claims jwt.RegisteredClaims
 	_, _, _ = jwt.NewParser().ParseUnverified(v.token, &claims)
 	return claims.Subject
+}
+
+func withoutBearer(header string) string {
+	if scheme, token, _ := strings.Cut(strings.TrimSpace(header), " "); strings.EqualFold(scheme, "Bearer") {
+		header = token
+	}
+	return strings.TrimSpace(header)
 }

@@ -31,11 +31,13 @@ type visit struct {
 	next string
 	// lagNote dates a cached group list.
 	lagNote string
+	// changes lists the options that an action has set, for the log.
+	changes string
 }
 
 func (d *dashboard) begin(w http.ResponseWriter, r *http.Request, name string) (v *visit, end func()) {
-	v = &visit{dashboard: d, w: w, r: r, name: name, token: strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")}
-	if cookie, err := r.Cookie(cookieName); err == nil {
+	v = &visit{dashboard: d, w: w, r: r, name: name, token: withoutBearer(r.Header.Get("Authorization"))}
+	if cookie, err := r.Cookie(cookieName); err == nil && strings.Count(v.token, ".") != 2 { // a JWT from a proxy takes precedence
 		v.token, v.SignedIn = cookie.Value, true
 	}
 	timeout, scheme := pageTimeout, "http://"
@@ -106,7 +108,7 @@ func (v *visit) ok(err error) bool {
 	if v.status == http.StatusForbidden {
 		v.Error = "Not permitted: " + v.Error
 	} else if v.status >= http.StatusInternalServerError {
-		v.Error = "The request failed; the database may be down or slow. Run `waggle doctor`. Cause: " + v.Error
+		v.Error = "The request failed; the database may be down or slow. Run `waggle doctor`. Cause: " + choose(v.Error == "pool", "no database connection", v.Error)
 	}
 	return false
 }

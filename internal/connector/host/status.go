@@ -27,6 +27,8 @@ type entry struct {
 	mu                       sync.Mutex // guards what follows
 	status                   client.Connector
 	failed, logged, measured time.Time
+	// unreadable is the error of the last measurement.
+	unreadable string
 }
 
 // errorTTL exceeds the longest back-off. An older error belongs to work that has moved to another broker.
@@ -61,9 +63,10 @@ func (e *entry) restarting(run func(context.Context) error) func(context.Context
 }
 
 // describe measures an outbox again if its figures are older than maxAge.
-func (e *entry) describe(ctx context.Context, maxAge time.Duration) client.Connector {
+func (e *entry) describe(ctx context.Context, maxAge time.Duration) (status client.Connector) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	defer func() { status.LastError = cmp.Or(status.LastError, e.unreadable) }()
 	if time.Since(e.failed) > errorTTL {
 		e.status.LastError = ""
 	}
@@ -75,7 +78,9 @@ func (e *entry) describe(ctx context.Context, maxAge time.Duration) client.Conne
 	age, ageErr := e.relay.Table.Age(ctx)
 	failed, err := e.relay.Table.Failed(ctx)
 	e.mu.Lock()
-	if ageErr == nil {
+	if e.unreadable = ""; ageErr != nil {
+		e.unreadable = "cannot read the table: " + e.host.file.Mask(ageErr)
+	} else {
 		e.status.OldestSeconds = age
 	}
 	if err == nil {

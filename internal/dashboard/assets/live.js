@@ -7,15 +7,19 @@ let loaded = clock();
 
 const paused = () => document.hidden || !one("#follow").checked || one("[name=selected]:checked") || !getSelection().isCollapsed;
 
+const identify = (control) => [control.tagName, control.id, control.href, control.value].join(" ");
+
 // Replaces the content, and keeps the keyboard focus and the tables' scroll positions.
 function replace(page) {
   const controls = "[data-live] :is(a, button, input, [tabindex])";
-  const focused = all(controls).indexOf(document.activeElement);
+  const focused = identify(document.activeElement);
+  const candidates = () => all(controls).filter((control) => identify(control) === focused);
+  const position = candidates().indexOf(document.activeElement);
   const scrolled = all(".scroll").map((table) => table.scrollLeft);
   const fresh = page.querySelectorAll("[data-live]");
   all("[data-live]").forEach((part, i) => part.isEqualNode(fresh[i]) || part.replaceWith(fresh[i]));
   all(".scroll").forEach((table, i) => (table.scrollLeft = scrolled[i] ?? 0));
-  all(controls)[focused]?.focus({ preventScroll: true });
+  candidates()[position]?.focus({ preventScroll: true });
 }
 
 // Returns the reason if the page could not be refreshed.
@@ -23,7 +27,8 @@ async function refresh() {
   const response = await fetch(location.href, { signal: AbortSignal.timeout(15000) });
   if (response.redirected) return location.assign(response.url);
   const page = new DOMParser().parseFromString(await response.text(), "text/html");
-  if (!response.ok) return page.querySelector("#error")?.textContent ?? `The broker returned status ${response.status}.`;
+  // A page that has some data despite an error replaces the old one, and shows that error itself.
+  if (!response.ok && !page.querySelector("tbody")) return page.querySelector("#error")?.textContent ?? `The broker returned status ${response.status}.`;
   if (!paused()) {
     replace(page);
     loaded = clock();
@@ -34,7 +39,7 @@ async function tick() {
   const began = performance.now();
   if (!paused()) {
     const failure = await refresh().catch(() => "The broker is unreachable.");
-    one("#stale").hidden = !failure || Boolean(one("#error"));
+    one("#stale").hidden = !failure || (failure === one("#error")?.textContent && !one("tbody"));
     one("#stale").textContent = failure ? `This data is stale, from ${loaded}. ${failure}` : "";
   }
   one("#updated").textContent = `${paused() ? "Paused at" : "Updated"} ${loaded}`;
