@@ -17,6 +17,8 @@ tests:
         values: '0x720'
       - series: 'waggle_outbox_failed_rows{job="waggle", instance="a", kind="outbox", name="waggle"}'
         values: '0x720'
+      - series: 'waggle_timer_events_total{job="waggle", instance="a", event="dead"}'
+        values: '0x200'
       - series: 'waggle_connector_failing{job="waggle", instance="a", kind="outbox", name="waggle"}'
         values: '0x720'
       - series: 'waggle_spool_pending_messages{job="waggle", instance="a"}'
