@@ -18,7 +18,7 @@ type DeadLetterStore interface {
 
 func (s *Server) deadLetterRoutes() []*route {
 	show, remove := serveDeadLetter(s.parts.DeadLetters.DeadLetter), serveDeadLetter(s.parts.DeadLetters.DeleteDeadLetter)
-	return []*route{{pattern: "/api/v1/dlq/:id", scoped: true, methods: map[string]handler{http.MethodGet: show, http.MethodHead: show, http.MethodDelete: remove}}}
+	return []*route{{pattern: "/api/v1/dlq/:id", scoped: true, noSlash: true, methods: map[string]handler{http.MethodGet: show, http.MethodHead: show, http.MethodDelete: remove}}}
 }
 
 func serveDeadLetter(do func(context.Context, uuid.UUID, int64) (*admin.DeadLetter, error)) handler {

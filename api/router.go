@@ -24,8 +24,10 @@ type route struct {
 	stub bool
 	// catchAll gives unencoded slashes to the second of two names instead of the first.
 	catchAll bool
-	methods  map[string]handler
-	allow    string
+	// noSlash is for a route whose name is an ID. Longer paths do not match it.
+	noSlash bool
+	methods map[string]handler
+	allow   string
 
 	// A pattern with names falls apart at its names: fixed[0] name fixed[1] name … The last piece is empty when the
 	// pattern ends with a name.
@@ -115,7 +117,7 @@ func (r *route) match(path string) ([]string, bool) {
 		return nil, false
 	}
 	last := len(r.fixed) - 1
-	if rest, ok = strings.CutSuffix(rest, r.fixed[last]); !ok {
+	if rest, ok = strings.CutSuffix(rest, r.fixed[last]); !ok || r.noSlash && strings.Contains(rest, "/") {
 		return nil, false
 	}
 	names := make([]string, last)

@@ -7,18 +7,18 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/pg"
+	"waggle/internal/spool"
 )
 
 // SpoolRegistry tracks the spool directories of all brokers.
 type SpoolRegistry interface {
-	OrphanedSpools(ctx context.Context) ([]pg.SpoolDirectory, error)
+	OrphanedSpools(ctx context.Context) ([]spool.Registration, error)
 	UnregisterSpool(ctx context.Context, id uuid.UUID) error
 }
 
-func (s *Server) orphanedSpools(x *exchange) (orphans []pg.SpoolDirectory, ok bool) {
+func (s *Server) orphanedSpools(x *exchange) (orphans []spool.Registration, ok bool) {
 	if s.parts.SpoolRegistry == nil {
-		return []pg.SpoolDirectory{}, true
+		return []spool.Registration{}, true
 	}
 	orphans, err := s.parts.SpoolRegistry.OrphanedSpools(x.r.Context())
 	if err != nil {
@@ -45,7 +45,7 @@ func (s *Server) forgetSpool(x *exchange) {
 	if !ok {
 		return
 	}
-	at := slices.IndexFunc(orphans, func(d pg.SpoolDirectory) bool { return d.ID == id })
+	at := slices.IndexFunc(orphans, func(d spool.Registration) bool { return d.ID == id })
 	if at < 0 {
 		x.fail(http.StatusNotFound, "no orphaned spool has this id: see `waggle spool status`", "")
 	} else if err := s.parts.SpoolRegistry.UnregisterSpool(x.r.Context(), id); err != nil {

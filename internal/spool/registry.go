@@ -10,6 +10,9 @@ import (
 	"waggle/pg"
 )
 
+// Registration is the database's record of a subdirectory.
+type Registration = pg.SpoolDirectory
+
 // syncRegistry records the locked subdirectories in the database, and removes the adopted ones that are empty. A directory is
 // registered before it has files, because the database is unavailable when they are written. Database errors are retried by the next
 // call. The caller holds s.adopting.
@@ -24,7 +27,7 @@ func (s *Spool) syncRegistry(ctx context.Context) error {
 		if dir != s.dir.own && isEmpty(dir) {
 			errs = append(errs, s.release(ctx, dir))
 		} else if !s.registered[dir] {
-			entry := pg.SpoolDirectory{ID: directoryID(dir), Broker: s.config.Name, Path: dir}
+			entry := Registration{ID: directoryID(dir), Broker: s.config.Name, Path: dir}
 			s.registered[dir] = s.config.DB.RegisterSpool(ctx, entry, s.config.StartID) == nil
 		}
 	}
