@@ -247,9 +247,9 @@ func TestEveryRowIsMeasured(t *testing.T) {
 	plane := newMemory()
 	cluster := startCluster(t, plane, 2)
 	cluster.Postgres = database.URL
-	// The others need groups or the metrics of a real broker.
+	// The others need groups, a spool or the metrics of a real broker.
 	names := slices.DeleteFunc(RowNames(), func(name string) bool {
-		return slices.Contains([]string{"fan-out", "mixed", "idle", "memory"}, name)
+		return slices.Contains([]string{"fan-out", "mixed", "idle", "memory", "spool100", "replay100"}, name)
 	})
 	config := shortConfig(t, names...)
 	config.Rounds, config.Side = 1, time.Second

@@ -86,6 +86,7 @@ func TestALogPassesThroughTheCluster(t *testing.T) {
 	longtest.Require(t)
 	const half = 50_000
 	c := startCluster(t, pgtest.New(t).URL, 3)
+	shell{T: t, url: c[0].url}.run(0, "", "queue configure journal leaseTime=60") // or the followers report a missing queue
 	files := [][]string{logLines(1, half), logLines(2, half)}
 	groups := map[string]*member{"billing": c[1], "audit": c[2]}
 	outputs := map[string]*collector{}
