@@ -12,7 +12,7 @@ import (
 
 // SpoolRegistry tracks the spool directories of all brokers.
 type SpoolRegistry interface {
-	OrphanedSpools(ctx context.Context) ([]spool.Registration, error)
+	OrphanedSpools(ctx context.Context, alive []string) ([]spool.Registration, error)
 	UnregisterSpool(ctx context.Context, id uuid.UUID) error
 }
 
@@ -20,7 +20,13 @@ func (s *Server) orphanedSpools(x *exchange) (orphans []spool.Registration, ok b
 	if s.parts.SpoolRegistry == nil {
 		return []spool.Registration{}, true
 	}
-	orphans, err := s.parts.SpoolRegistry.OrphanedSpools(x.r.Context())
+	var alive []string
+	for _, m := range s.parts.Cluster.View().Members {
+		if m.State == "alive" {
+			alive = append(alive, m.StartID)
+		}
+	}
+	orphans, err := s.parts.SpoolRegistry.OrphanedSpools(x.r.Context(), alive)
 	if err != nil {
 		x.failBroker("cannot list orphaned spools", err)
 	}

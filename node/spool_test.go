@@ -216,4 +216,7 @@ func TestTheSpoolOfAStoppedBrokerIsReported(t *testing.T) {
 	spooling.restart(t)
 	stop()
 	require.Empty(t, orphans())
+
+	runSQL(t, connectTo(t, url), "update waggle.broker set seen_at = now() - interval '1 minute'")
+	require.Empty(t, orphans(), "a running broker's heartbeat is stale after an outage")
 }

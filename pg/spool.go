@@ -63,6 +63,7 @@ func (d *DB) UnregisterSpool(ctx context.Context, id uuid.UUID) error {
 }
 
 // OrphanedSpools returns up to 100 registered directories whose broker has stopped. They may hold acknowledged messages.
-func (d *DB) OrphanedSpools(ctx context.Context) ([]SpoolDirectory, error) {
-	return collect(ctx, d.pool, "spool_orphans", pgx.RowToStructByPos[SpoolDirectory])
+// alive lists the start IDs of brokers that are known to run, because all heartbeats are stale after an outage.
+func (d *DB) OrphanedSpools(ctx context.Context, alive []string) ([]SpoolDirectory, error) {
+	return collect(ctx, d.pool, "spool_orphans", pgx.RowToStructByPos[SpoolDirectory], alive)
 }
