@@ -104,6 +104,9 @@ func (n *Node) jobs(fenced *pg.Fenced) []leader.Job {
 		{Name: "kv_expiry", Every: rarely, Timeout: rarely, Batch: func(ctx context.Context) (int64, bool, error) {
 			return n.features.Load().kv.Expire(ctx, fenced)
 		}},
+		{Name: "source_keys", Every: rarely, Timeout: rarely, Batch: func(ctx context.Context) (int64, bool, error) {
+			return n.features.Load().connectors.ExpireKeys(ctx, fenced)
+		}},
 		{Name: "leases", Every: rarely, Batch: fenced.CleanLeases},
 		{Name: "indexes", Every: rarely, Timeout: time.Hour, Batch: n.indexes(fenced)},
 		{Name: "records", Every: time.Minute, Batch: records.Run},

@@ -33,11 +33,12 @@ func peerPort(t *testing.T) int { return int(netip.MustParseAddrPort(freeAddress
 
 // Messages go from one queue through the peer to another queue, and the peer restarts meanwhile.
 func TestConnectorsSurviveAPeerRestart(t *testing.T) {
-	if os.Getenv("WAGGLE_TEST_CONNECTORS") == "" {
-		t.Skip("run `make test-connectors`")
-	}
+	t.Parallel()
 	for kind, create := range map[string]func(*testing.T) connectorPeer{"nats": natsPeer, "kafka": kafkaPeer, "rabbitmq": rabbitPeer} {
 		t.Run(kind, func(t *testing.T) {
+			if kind == "rabbitmq" && os.Getenv("WAGGLE_TEST_CONNECTORS") == "" {
+				t.Skip("run `make test-connectors`")
+			}
 			t.Parallel()
 			peer := create(t)
 			stop := peer.start()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"waggle/client"
 )
@@ -76,6 +77,32 @@ func BenchmarkOutboxLive(b *testing.B) {
 		require.NoError(b, conns[0].QueryRow(b.Context(), `select count(*) from waggle.outbox`).Scan(&backlog))
 		b.ReportMetric(rate, "inserts/s")
 		b.ReportMetric(1000*backlog/rate, "backlog-ms")
+	}
+}
+
+// BenchmarkKafkaSource drains a topic with 1,000 keys, and compares that with one commit per message in a bare table.
+func BenchmarkKafkaSource(b *testing.B) {
+	const messages = 30_000
+	topic, database := newKafkaTopic(b), durableDatabase(b).URL
+	startCluster(b, database, 1, connectorsFile(b, "sources: {in: {type: kafka, queue: q, topics: [t], groupId: g, bootstrapServers: %q}}", topic.address))
+	conn, records := connections(b, database, 1)[0], make([]*kgo.Record, messages)
+	runSQL(b, conn, `create table waggle.bare (id bigserial primary key, payload json)`)
+	topic.produce(&kgo.Record{Value: benchmarkPayload})
+	awaitSQL(b, conn, `exists (select from waggle.segment)`)
+	for stored := 1 + messages; b.Loop(); stored += messages {
+		bare := callsPerSecond(b, 1, func(int) error {
+			_, err := conn.Exec(b.Context(), `insert into waggle.bare (payload) values ($1)`, benchmarkPayload)
+			return err
+		})
+		for i := range records {
+			records[i] = &kgo.Record{Key: fmt.Append(nil, i%1000), Value: benchmarkPayload}
+		}
+		began := time.Now()
+		topic.produce(records...)
+		awaitSQL(b, conn, fmt.Sprint(`sum(count) = `, stored, ` from waggle.segment`))
+		rate := messages / time.Since(began).Seconds()
+		b.ReportMetric(rate, "messages/s")
+		b.ReportMetric(rate/bare, "of-bare")
 	}
 }
 

@@ -36,7 +36,7 @@ var mayImport = map[string][]string{
 	"internal/compact":        nil,
 	"internal/usertable":      nil,
 	"internal/connector":      nil,
-	"internal/connector/host": {"internal/connector", "internal/outbox", "internal/feature", "internal/inprocess", "broker", "client"},
+	"internal/connector/host": {"internal/connector", "internal/outbox", "internal/feature", "internal/inprocess", "broker", "client", "pg"},
 	"internal/outbox":         {"internal/connector", "internal/feature", "internal/inprocess", "internal/relay", "broker", "client", "pg"},
 	// Features are built on the broker, which never imports them.
 	"internal/spool":     {"broker", "broker/seal", "pg"},

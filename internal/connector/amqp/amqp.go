@@ -18,6 +18,9 @@ import (
 // Driver publishes persistent messages with confirms. It declares neither queues nor exchanges.
 var Driver = connector.Driver{Consume: consume, Open: open}
 
+// prefetch bounds the unacknowledged messages of a source, and so its batches.
+const prefetch = 256
+
 type session struct {
 	*amqp.Channel
 	conn     *amqp.Connection
@@ -30,7 +33,7 @@ func connect(url connector.Secret) (s *session, err error) {
 		return nil, err
 	}
 	if s.Channel, err = s.conn.Channel(); err == nil {
-		s.returned, err = s.NotifyReturn(make(chan amqp.Return, 1)), cmp.Or(s.Confirm(false), s.Qos(100, 0, false))
+		s.returned, err = s.NotifyReturn(make(chan amqp.Return, 1)), cmp.Or(s.Confirm(false), s.Qos(prefetch, 0, false))
 	}
 	if err != nil {
 		s.close()
@@ -52,20 +55,42 @@ func consume(ctx context.Context, source *connector.Source, store connector.Stor
 	if err != nil {
 		return err
 	}
+	// The library's channel has no buffer, so it cannot tell how many messages have arrived.
+	arrived := make(chan amqp.Delivery, prefetch)
+	go func() {
+		defer close(arrived)
+		for d := range deliveries {
+			arrived <- d
+		}
+	}()
+	defer func() {
+		s.close()
+		for range arrived {
+		}
+	}()
 	for err = store(ctx, nil); err == nil; {
-		d, open := <-deliveries
-		if !open {
+		last, open := <-arrived
+		if !open || s.IsClosed() { // what has arrived can no longer be acknowledged
 			return errors.New("the connection to RabbitMQ was closed")
 		}
-		m := connector.Message{ID: d.MessageId, Body: d.Body, Header: http.Header{}}
-		for name, value := range d.Headers {
-			m.Header.Set(name, fmt.Sprint(value))
+		messages := []connector.Message{messageOf(last)}
+		for range len(arrived) {
+			last = <-arrived
+			messages = append(messages, messageOf(last))
 		}
-		if err = store(ctx, []connector.Message{m}); err == nil {
-			err = d.Ack(false)
+		if err = store(ctx, messages); err == nil {
+			err = last.Ack(true)
 		}
 	}
 	return err
+}
+
+func messageOf(d amqp.Delivery) connector.Message {
+	m := connector.Message{ID: d.MessageId, Body: d.Body, Header: http.Header{}}
+	for name, value := range d.Headers {
+		m.Header.Set(name, fmt.Sprint(value))
+	}
+	return m
 }
 
 // sender gives each concurrent message a session, so that a return belongs to it and a timeout can close the connection.

@@ -3,11 +3,13 @@ package host
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 
 	"waggle/internal/connector"
 	"waggle/internal/connector/webhook"
 	"waggle/internal/feature"
+	tables "waggle/internal/usertable/store"
 )
 
 // Receive serves a request to an HTTP source, and reports whether its message is new.
@@ -24,7 +26,7 @@ func (h *Host) Receive(ctx context.Context, name string, header http.Header, bod
 		return false, feature.Refuse(http.StatusBadRequest, "bad_message", "%s", cmp.Or(r.Error, "the message has no idempotency key; send the configured field or an Idempotency-Key header"))
 	}
 	stored, err := s.store(ctx, r)
-	if isRejection(err) {
+	if errors.Is(err, tables.ErrRejected) {
 		return false, feature.Refuse(http.StatusBadRequest, "bad_message", "%v", err)
 	}
 	if err != nil {

@@ -23,8 +23,9 @@ import (
 )
 
 const (
-	dedupNamespace = "waggle-sources"
-	storeTimeout   = 30 * time.Second
+	storeTimeout = 30 * time.Second
+	// maxMessageBytes is the limit of an outbox row too. batchBytes ends a transaction.
+	maxMessageBytes, batchBytes = 16 << 20, 4 << 20
 )
 
 type source struct {
@@ -58,7 +59,9 @@ func (s *source) extract(m connector.Message) tables.Received {
 			r.Headers[name] = value
 		}
 	}
-	if _, err := inprocess.Convert([]client.Item{s.item(r)}); err != nil || len(r.Payload) == 0 {
+	if len(r.Payload) > maxMessageBytes {
+		r.Error = "the message exceeds 16 MiB"
+	} else if _, err := inprocess.Convert([]client.Item{s.item(r)}); err != nil || len(r.Payload) == 0 {
 		r.Error = fmt.Sprint("not a valid JSON message: ", cmp.Or(err, errors.New("the body is empty")))
 	}
 	return r
@@ -82,39 +85,52 @@ func (s *source) store(ctx context.Context, r tables.Received) (stored bool, err
 	case r.Error != "":
 		letter := broker.PushItem{Queue: item.Queue, Partition: broker.DefaultPartition, TransactionID: item.TransactionID, Payload: item.Payload}
 		return true, s.host.env.Broker.Reject(ctx, cmp.Or(s.config.Tenant, broker.DefaultTenant), letter, "source:"+s.name, r.Error)
-	default:
-		marker := client.KVPut(dedupNamespace, item.TransactionID, nil).WithTTL(time.Duration(cmp.Or(s.config.DedupWindowDays, 7)) * 24 * time.Hour)
-		_, err = s.host.client(s.config.Tenant).Transact(ctx, client.Transaction{Push: []client.Item{item}, KV: []client.KVOp{marker.IfAbsent().OrRollback()}})
 	}
-	if errors.Is(err, client.ErrPrecondition) || errors.Is(err, client.ErrDuplicate) {
-		return false, s.host.env.DB.Settle(ctx) // the original may not have reached the synchronous standbys
-	}
-	return err == nil, err
+	n, err := s.enqueue(ctx, []tables.Received{r})
+	return n > 0, err
 }
 
-func isRejection(err error) bool {
-	return errors.Is(err, tables.ErrRejected) || errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrTooLarge)
-}
-
-// storeAll implements connector.Store. A message without any ID is never taken for a duplicate.
-func (s *source) storeAll(ctx context.Context, messages []connector.Message) (err error) {
-	for _, m := range messages {
-		m.Position = cmp.Or(m.Position, uuid.NewString())
-		r := s.extract(m)
-		if r.Error == "" {
-			if _, err = s.store(ctx, r); isRejection(err) {
-				r.Error = err.Error()
+// storeAll implements connector.Store. Valid messages for a queue share transactions. A message without any ID is never taken for a duplicate.
+func (s *source) storeAll(ctx context.Context, messages []connector.Message) error {
+	for rest := messages; len(rest) > 0; {
+		var batch []tables.Received
+		for size := 0; len(rest) > 0 && size < batchBytes; rest = rest[1:] {
+			m := rest[0]
+			m.Position = cmp.Or(m.Position, uuid.NewString())
+			if r := s.extract(m); r.Error == "" && s.inbox == nil {
+				batch, size = append(batch, r), size+len(r.Payload)
+			} else if err := s.storeOrReject(ctx, r, m.Body); err != nil {
+				return err
 			}
 		}
-		if r.Error != "" {
-			r.Payload, _ = json.Marshal(map[string][]byte{"base64": m.Body})
-			clear(r.Headers)
-			_, err = s.store(ctx, r)
-		}
-		if err != nil {
+		if err := s.storeBatch(ctx, batch); err != nil {
 			return err
 		}
 	}
 	s.report(len(messages), nil)
 	return nil
+}
+
+func (s *source) storeBatch(ctx context.Context, batch []tables.Received) error {
+	if len(batch) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	_, err := s.enqueue(ctx, batch)
+	return err
+}
+
+// storeOrReject turns a message that cannot be stored into a dead letter or a dead inbox row, with its bytes in base64.
+func (s *source) storeOrReject(ctx context.Context, r tables.Received, body []byte) (err error) {
+	if r.Error == "" {
+		if _, err = s.store(ctx, r); !errors.Is(err, tables.ErrRejected) {
+			return err
+		}
+		r.Error = err.Error()
+	}
+	r.Payload, _ = json.Marshal(map[string][]byte{"base64": body})
+	clear(r.Headers)
+	_, err = s.store(ctx, r)
+	return err
 }

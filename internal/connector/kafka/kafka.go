@@ -42,7 +42,7 @@ func consume(ctx context.Context, source *connector.Source, store connector.Stor
 	}
 	defer c.CloseAllowingRebalance()
 	for err = c.Ping(ctx); err == nil; c.AllowRebalance() {
-		fetches := c.PollRecords(ctx, 100)
+		fetches := c.PollRecords(ctx, 500)
 		if err := fetches.Err(); err != nil {
 			return err
 		}
