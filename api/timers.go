@@ -13,13 +13,14 @@ import (
 	"waggle/internal/timer"
 )
 
-const maxTimerPrefix = 128
+const maxTimerPrefix, maxTimerQueues = 128, 100
 
 func (s *Server) timerRoutes() []*route {
 	return []*route{
 		timerFamily.route("/api/v1/timers", featureMethods{http.MethodPost: s.runTimers}),
 		timerFamily.route("/api/v1/timers/:queue/:timerKey", featureMethods{http.MethodGet: s.showTimer, http.MethodDelete: s.cancelTimer}),
 		timerFamily.route("/api/v1/timers/:queue", featureMethods{http.MethodGet: s.listTimers}),
+		timerFamily.route("/api/v1/resources/timers", featureMethods{http.MethodGet: s.listTimerQueues}),
 	}
 }
 
@@ -122,7 +123,11 @@ func (s *Server) listTimers(x *exchange, _ []byte) error {
 	if err != nil {
 		return err
 	}
-	timers, truncated, err := s.parts.Timers.List(x.r.Context(), after, clampPage(q.looseNumber("limit", defaultPage)))
+	state := keyword(q.loose("state"))
+	if state != "" && state != "dead" {
+		return timerFamily.invalidf("bad_state", "state must be dead, or be omitted")
+	}
+	timers, truncated, err := s.parts.Timers.List(x.r.Context(), after, clampPage(q.looseNumber("limit", defaultPage)), state == "dead")
 	if err != nil {
 		return err
 	}
@@ -135,6 +140,27 @@ func (s *Server) listTimers(x *exchange, _ []byte) error {
 	})
 }
 
+func (s *Server) listTimerQueues(x *exchange, _ []byte) error {
+	q := parseQuery(x.r.URL.RawQuery)
+	after := timer.ID{Tenant: x.tenant, Queue: q.loose("after")}
+	if err := checkName("after", after.Queue); err != nil {
+		return timerFamily.invalid("bad_name", err)
+	}
+	summary, err := s.parts.Timers.Summarize(x.r.Context(), after, min(clampPage(q.looseNumber("limit", defaultPage)), maxTimerQueues))
+	if err != nil {
+		return err
+	}
+	return x.ok(func(dst []byte) []byte {
+		dst = appendObjects(dst, `{"rows":`, len(summary.Queues), func(dst []byte, i int) []byte {
+			queue := &summary.Queues[i]
+			after.Queue = queue.Name
+			return appendCount(appendCount(appendField(dst, `"queue":`, queue.Name), `,"timers":`, queue.Timers), `,"dead":`, queue.Dead)
+		})
+		dst = appendCount(appendCount(dst, `,"dead":`, summary.Dead), `,"maxCount":`, timer.MaxCount)
+		return append(appendPageEnd(dst, summary.Truncated, after.Queue), '}')
+	})
+}
+
 func (s *Server) countTimers(x *exchange, q query) error {
 	prefix, err := x.timerID("prefix", q.loose("prefix"))
 	switch {
@@ -142,6 +168,8 @@ func (s *Server) countTimers(x *exchange, q query) error {
 		return err
 	case prefix.Key == "" || len(prefix.Key) > maxTimerPrefix:
 		return feature.Refuse(http.StatusBadRequest, "timers_count_prefix_required", "mode=count needs a prefix of 1 to %d bytes", maxTimerPrefix)
+	case q["state"] != nil:
+		return timerFamily.invalidf("bad_state", "remove state: mode=count counts all timers, and /api/v1/resources/timers the dead ones")
 	case q["after"] != nil || q["limit"] != nil:
 		return feature.Refuse(http.StatusBadRequest, "timers_count_no_paging", "remove after and limit: mode=count has no pages")
 	}

@@ -8,7 +8,7 @@ import (
 	"waggle/client"
 )
 
-const maxTimerBatch = 256
+const maxTimerBatch, maxTimerDelay = 256, 90 * 24 * time.Hour
 
 var errTimersUnknown = errors.New("some timers may have been scheduled; resume before they are due, or they are delivered twice")
 
@@ -25,6 +25,8 @@ func (c *PushCmd) timers(cl *client.Client) (*timerPusher, error) {
 	switch {
 	case c.Delay < 0:
 		return nil, usageError("--delay must not be negative")
+	case c.Delay > maxTimerDelay || valid && time.Until(at) > maxTimerDelay:
+		return nil, usageError("--delay and --at can be at most 90 days ahead; use `waggle schedule put` for a later date")
 	case c.Delay > 0:
 		return &timerPusher{client: cl, delay: c.Delay}, nil
 	case c.At == "":

@@ -10,7 +10,7 @@ import (
 )
 
 type timerCmd struct {
-	List   timerListCmd   `cmd:"" help:"List the timers of a queue. Create them with push --delay or --at."`
+	List   timerListCmd   `cmd:"" help:"List the queues that have timers, or the timers of one. Create them with push --delay or --at."`
 	Get    timerGetCmd    `cmd:"" help:"Show a timer and its payload."`
 	Cancel timerCancelCmd `cmd:"" help:"Cancel a timer."`
 	Retry  timerRetryCmd  `cmd:"" help:"Fire a dead timer again."`
@@ -19,16 +19,38 @@ type timerCmd struct {
 
 type timerListCmd struct {
 	Remote
-	Queue string `arg:"" help:"Queue name."`
-	After string `env:"-" help:"Start after this timer key."`
-	Limit int    `env:"-" default:"100" help:"Maximum number of timers, up to 1000."`
+	Queue string `arg:"" optional:"" help:"Queue name."`
+	Dead  bool   `env:"-" help:"List only the queue's dead timers."`
+	After string `env:"-" help:"Start after this timer key or queue."`
+	Limit int    `env:"-" default:"100" help:"Maximum number of rows: up to 1000 timers or 100 queues."`
 }
 
 // Run implements the command.
 func (c *timerListCmd) Run(ctx context.Context, s *Session) error {
+	switch {
+	case c.Queue == "" && c.Dead:
+		return usageError("--dead needs a queue; `waggle timer list` shows which have dead timers")
+	case c.Queue == "":
+		return request(&c.Remote, s, func(cl *client.Client) (client.TimerQueues, error) { return cl.TimerQueues(ctx, c.After, c.Limit) }, writeTimerQueues)
+	}
 	return request(&c.Remote, s, func(cl *client.Client) (client.Page[client.Timer], error) {
+		if c.Dead {
+			return cl.ListDeadTimers(ctx, c.Queue, c.After, c.Limit)
+		}
 		return cl.ListTimers(ctx, c.Queue, c.After, c.Limit)
 	}, writeTimers)
+}
+
+func writeTimerQueues(w io.Writer, queues client.TimerQueues) {
+	count := func(n int64) string {
+		if n == queues.MaxCount {
+			return number(n) + "+"
+		}
+		return number(n)
+	}
+	pageTable(w, queues.Page, []string{"QUEUE", "TIMERS", "DEAD"}, func(q client.TimerQueue) []string {
+		return []string{q.Queue, count(q.Timers), count(q.Dead)}
+	})
 }
 
 func writeTimers(w io.Writer, page client.Page[client.Timer]) {
@@ -102,7 +124,7 @@ func (c *timerRetryCmd) Run(ctx context.Context, s *Session) error {
 		if err != nil || !t.Dead {
 			return client.TimerResult{}, cmp.Or(err, fmt.Errorf("timer %q is not dead and will fire by itself", c.TimerKey))
 		}
-		return applyTimer(ctx, cl, client.TimerOp{Op: "reschedule", TimerMessage: t.TimerMessage, DeliverAt: t.DeliverAt})
+		return applyTimer(ctx, cl, t.Reschedule())
 	}, writeTimerResult)
 }
 

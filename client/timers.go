@@ -92,6 +92,11 @@ type Timer struct {
 	Dead bool `json:"dead"`
 }
 
+// Reschedule returns the operation that schedules the timer again for its original time. It revives a dead timer.
+func (t *Timer) Reschedule() TimerOp {
+	return TimerOp{Op: "reschedule", TimerMessage: t.TimerMessage, DeliverAt: t.DeliverAt}
+}
+
 // Timer returns nil if the timer has fired, was cancelled or never existed.
 func (c *Client) Timer(ctx context.Context, queue, timerKey string) (*Timer, error) {
 	var response struct {
@@ -106,10 +111,40 @@ func (c *Client) Timer(ctx context.Context, queue, timerKey string) (*Timer, err
 }
 
 // ListTimers returns a page of a queue's timers by key, without payloads. limit defaults to 100 and is at most 1,000.
-func (c *Client) ListTimers(ctx context.Context, queue, after string, limit int) (page Page[Timer], err error) {
-	path := fmt.Sprintf("%s?after=%s&limit=%d", timersPath(queue), url.QueryEscape(after), cmp.Or(limit, 100))
+func (c *Client) ListTimers(ctx context.Context, queue, after string, limit int) (Page[Timer], error) {
+	return c.listTimers(ctx, queue, after, limit, "")
+}
+
+// ListDeadTimers is ListTimers for the dead ones.
+func (c *Client) ListDeadTimers(ctx context.Context, queue, after string, limit int) (Page[Timer], error) {
+	return c.listTimers(ctx, queue, after, limit, "&state=dead")
+}
+
+func (c *Client) listTimers(ctx context.Context, queue, after string, limit int, filter string) (page Page[Timer], err error) {
+	path := fmt.Sprintf("%s?after=%s&limit=%d%s", timersPath(queue), url.QueryEscape(after), cmp.Or(limit, 100), filter)
 	_, err = c.doJSON(ctx, call{method: http.MethodGet, path: path}, &page)
 	return page, err
+}
+
+// TimerQueue is a queue that has timers. Timers includes the dead ones.
+type TimerQueue struct {
+	Queue  string `json:"queue"`
+	Timers int64  `json:"timers"`
+	Dead   int64  `json:"dead"`
+}
+
+// TimerQueues is a page of queues. Dead covers all queues. Every count stops at MaxCount.
+type TimerQueues struct {
+	Page[TimerQueue]
+	Dead     int64 `json:"dead"`
+	MaxCount int64 `json:"maxCount"`
+}
+
+// TimerQueues lists the queues that have timers, by name. limit defaults to 100, which is also the maximum.
+func (c *Client) TimerQueues(ctx context.Context, after string, limit int) (queues TimerQueues, err error) {
+	path := fmt.Sprintf("/api/v1/resources/timers?after=%s&limit=%d", url.QueryEscape(after), cmp.Or(limit, 100))
+	_, err = c.doJSON(ctx, call{method: http.MethodGet, path: path}, &queues)
+	return queues, err
 }
 
 // CountTimers counts a queue's timers whose keys have a non-empty prefix.

@@ -286,5 +286,5 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Timers in cluster {{ $labels.job }} could not be fired.
-          description: The `WG0802` log entry contains the error. Fix the cause, then run `waggle timer retry`.
+          description: Find them with `waggle timer list` and its `--dead` flag. Fix the cause, then run `waggle timer retry`.
           runbook: docs/timers.md#timers

@@ -67,12 +67,35 @@ func (s *Service) Get(ctx context.Context, id ID) (*Timer, error) {
 }
 
 // List returns up to limit timers of a queue, by key and without content.
-func (s *Service) List(ctx context.Context, after ID, limit int) (timers []*Timer, truncated bool, err error) {
+func (s *Service) List(ctx context.Context, after ID, limit int, onlyDead bool) (timers []*Timer, truncated bool, err error) {
 	if err := s.Gate.Admit(ctx, after.Tenant, 1); err != nil {
 		return nil, false, err
 	}
-	timers, err = store.List(ctx, s.env.DB, after, limit+1)
+	timers, err = store.List(ctx, s.env.DB, after, limit+1, onlyDead)
 	return timers[:min(len(timers), limit)], len(timers) > limit, err
+}
+
+// Summary is a page of the queues that have timers. Dead covers all queues. Each count stops at MaxCount.
+type Summary struct {
+	Queues    []store.Queue
+	Truncated bool
+	Dead      int64
+}
+
+// MaxCount bounds the cost of a Summary.
+const MaxCount = store.MaxCount
+
+// Summarize returns up to limit queues, by name.
+func (s *Service) Summarize(ctx context.Context, after ID, limit int) (Summary, error) {
+	if err := s.Gate.Admit(ctx, after.Tenant, 1); err != nil {
+		return Summary{}, err
+	}
+	queues, err := store.Queues(ctx, s.env.DB, after, limit+1)
+	if err != nil {
+		return Summary{}, err
+	}
+	dead, err := store.CountDead(ctx, s.env.DB, after.Tenant)
+	return Summary{queues[:min(len(queues), limit)], len(queues) > limit, dead}, err
 }
 
 // Count counts the timers of a queue whose keys have the prefix.

@@ -102,8 +102,31 @@ func Get(ctx context.Context, db *pg.DB, id ID) (*Timer, error) {
 }
 
 // List returns the timers of a queue that follow the given one, without content.
-func List(ctx context.Context, db *pg.DB, after ID, limit int) ([]*Timer, error) {
-	return pg.Read(ctx, db, scanTimer, sql("list"), after.Tenant, after.Queue, after.Key, limit)
+func List(ctx context.Context, db *pg.DB, after ID, limit int, onlyDead bool) ([]*Timer, error) {
+	statement := "list"
+	if onlyDead {
+		statement = "list_dead"
+	}
+	return pg.Read(ctx, db, scanTimer, sql(statement), after.Tenant, after.Queue, after.Key, limit)
+}
+
+// MaxCount is where the counts of Queues and CountDead stop.
+const MaxCount = 10_000
+
+// Queue is a queue that has timers. It may not exist yet.
+type Queue struct {
+	Name         string
+	Timers, Dead int64
+}
+
+// Queues returns the queues that follow the given one.
+func Queues(ctx context.Context, db *pg.DB, after ID, limit int) ([]Queue, error) {
+	return pg.Read(ctx, db, pgx.RowToStructByPos[Queue], sql("queues"), after.Tenant, after.Queue, limit, MaxCount)
+}
+
+// CountDead counts the dead timers of a tenant.
+func CountDead(ctx context.Context, db *pg.DB, tenant uuid.UUID) (int64, error) {
+	return pg.ReadValue[int64](ctx, db, sql("count_dead"), tenant, MaxCount)
 }
 
 // Count counts the timers of a queue whose keys have the prefix.
