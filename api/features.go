@@ -33,6 +33,9 @@ func (s *Server) features() map[string][]*route {
 	if s.parts.DeadLetters != nil {
 		present["dead_letter"] = s.deadLetterRoutes()
 	}
+	if s.parts.Messages != nil {
+		present["message_by_id"] = s.messageByIDRoutes()
+	}
 	return present
 }
 

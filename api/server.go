@@ -79,6 +79,7 @@ type Parts struct {
 	Connectors  Connectors
 	Activity    ActivityReader
 	DeadLetters DeadLetterStore
+	Messages    MessageFinder
 	// Process is what /metrics shows.
 	Process Process
 	// Maintenance holds the switches of the whole cluster.

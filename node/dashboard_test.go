@@ -73,7 +73,7 @@ func TestDashboardManagesAQueue(t *testing.T) {
 	group := "group?queue=" + name + "&group=" + name
 	for i, page := range []string{
 		"", "queues", "queue?queue=" + name, "messages", "messages?queue=other&id=t", "groups", group, "dead-letters", "dead-letter?id=1", "do?action=replay&selected=1", "timers?queue=" + name,
-		"schedules", "kv?namespace=n", "ephemeral", "connectors", "do?action=options&queue=" + name,
+		"timers", "timer?queue=" + name + "&key=" + name, "schedule?name=" + name, "key?namespace=n&key=" + name, "schedules", "kv?namespace=n", "ephemeral", "connectors", "do?action=options&queue=" + name,
 	} {
 		_, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
 			Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: []string{"light", "dark"}[i%2]}},

@@ -56,6 +56,17 @@ var actions = map[string]action{
 		},
 	},
 	"cancel-timer": {label: "Cancel timer", note: "Its message will not be sent.", done: "The timer was cancelled.", destructive: true, run: (*visit).cancelTimer},
+	"retry-timer":  {label: "Retry timer", note: "It fires at once. Fix the cause of its error first.", done: "The timer was scheduled again.", run: (*visit).retryTimer},
+	"pause-schedule": {
+		label: "Pause", note: "Ticks are skipped, and not caught up later.", done: "The schedule was paused.",
+		run: func(v *visit) error { return v.pauseSchedule(true) },
+	},
+	"resume-schedule": {
+		label: "Resume", note: "The schedule continues with its next tick.", done: "The schedule was resumed.",
+		run: func(v *visit) error { return v.pauseSchedule(false) },
+	},
+	"delete-schedule": {label: "Delete schedule", note: "It sends no more messages.", done: "The schedule was deleted.", destructive: true, run: (*visit).deleteSchedule},
+	"delete-key":      {label: "Delete key", note: "This permanently deletes the key and its value.", done: "The key was deleted.", destructive: true, run: (*visit).deleteKey},
 	"run-schedule": {
 		label: "Run now", note: "This sends one extra message.", done: "The message was scheduled.",
 		run: func(v *visit) error { return errorOf(v.client.RunSchedule(v.ctx, v.param("name"))) },
@@ -84,7 +95,7 @@ func (v *visit) button(name string, pairs ...string) cell {
 // target describes what an action applies to, for the form and the log.
 func (v *visit) target() string {
 	var parts []string
-	for _, name := range []string{"queue", "group", "name", "key", "turn", "to", "time"} {
+	for _, name := range []string{"queue", "group", "name", "namespace", "key", "turn", "to", "time"} {
 		if value := v.param(name); value != "" {
 			parts = append(parts, fmt.Sprintf("%s %.300q", name, value))
 		}

@@ -20,6 +20,27 @@ type activity struct {
 type chart struct {
 	Title, Top, From, To string
 	Lines                []line
+	Points               []point
+}
+
+// point is the strip around a bucket that shows its values on hover.
+type point struct {
+	X, Width float64
+	Text     string
+}
+
+// pointsOf describes buckets of the given length, the first of which begins at start.
+func pointsOf(lines []line, values [][]float64, start time.Time, step time.Duration) []point {
+	points := make([]point, len(values[0]))
+	width := 100 / float64(len(points)-1)
+	for i := range points {
+		left, right := max((float64(i)-0.5)*width, 0), min((float64(i)+0.5)*width, 100)
+		points[i] = point{math.Round(left*100) / 100, math.Round((right-left)*100) / 100, start.Add(time.Duration(i) * step).Format("15:04")}
+		for k, l := range lines {
+			points[i].Text += fmt.Sprintf(", %s: %s", l.Label, number(int64(math.Round(values[k][i]))).Text)
+		}
+	}
+	return points
 }
 
 // A line's Points fill a box of 100 by 100.
@@ -78,14 +99,20 @@ func (v *visit) charts(queue string) {
 		return
 	}
 	draw := func(title string, lines ...line) chart {
-		top := 0.0
-		for _, l := range lines {
-			top = max(top, axisTop(series(points, now, span, l.value)))
-		}
+		top, values := 0.0, make([][]float64, len(lines))
 		for i, l := range lines {
-			lines[i].Points = polyline(series(points, now, span, l.value), top)
+			values[i] = series(points, now, span, l.value)
+			top = max(top, axisTop(values[i]))
 		}
-		return chart{title, number(int64(top)).Text, now.Add(-span).Format("15:04"), now.Format("15:04"), lines}
+		for i := range lines {
+			lines[i].Points = polyline(values[i], top)
+		}
+		c := chart{Title: title, Top: number(int64(top)).Text, From: now.Add(-span).Format("15:04"), To: now.Format("15:04"), Lines: lines}
+		if len(points) > 0 {
+			step := time.Duration(points[0].Minutes) * time.Minute
+			c.Points = pointsOf(lines, values, now.Add(-span).Truncate(step), step)
+		}
+		return c
 	}
 	s := v.section("Activity")
 	s.Links, s.Charts = ranges, []chart{

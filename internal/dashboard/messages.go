@@ -56,15 +56,19 @@ func (v *visit) messages() {
 	v.pageLinks(s, len(list), more)
 	for _, m := range list {
 		at := moment(&m.CreatedAt)
-		at.Href = messageHref(m.PartitionID, m.ID)
+		at.Href = href("message", "partitionId", m.PartitionID, "id", m.ID, "transactionId", m.TransactionID)
 		s.add(at, queueLink(m.Queue), text(m.Partition), text(m.Key), m.badge(), preview(m.Data))
 	}
 }
 
-// find tries the partitions in turn, because an ID is indexed only within its partition.
+// find looks a message ID up, and otherwise tries the partitions in turn, because a transaction ID is indexed only within its partition.
 func (v *visit) find(queue, partition, id string) error {
+	if m, err := get[message](v, "resources/messages/"+url.PathEscape(id)); !errors.Is(err, client.ErrNotFound) {
+		v.next = choose(err == nil, messageHref(m.PartitionID, id), "")
+		return err
+	}
 	if queue == "" {
-		return refuse(http.StatusBadRequest, "Enter the queue to search by ID.")
+		return refuse(http.StatusNotFound, "No retained message has this message ID. To search for a transaction ID, enter the queue too.")
 	}
 	d, err := v.client.Delivery(v.ctx, client.DeliveryQuery{Queue: queue, Partition: partition})
 	if err != nil {
@@ -79,7 +83,7 @@ func (v *visit) find(queue, partition, id string) error {
 	if partition == "" && int64(len(d.Partitions)) < d.PartitionCount {
 		return refuse(http.StatusNotFound, fmt.Sprintf("Not found in %d of %d partitions. Enter the partition.", len(d.Partitions), d.PartitionCount))
 	}
-	return refuse(http.StatusNotFound, "No retained message has this ID.")
+	return refuse(http.StatusNotFound, "No retained message has this ID. Find one that a timer or the spool stored by its transaction ID.")
 }
 
 type trace struct {
@@ -91,6 +95,11 @@ type trace struct {
 
 func (v *visit) message() {
 	m, err := get[message](v, "messages/"+messagePath(v.param("partitionId"), v.param("id")))
+	if errors.Is(err, client.ErrNotFound) && v.param("transactionId") != "" { // the IDs that timers and the spool assign are not indexed
+		if m, err = get[message](v, "messages/"+messagePath(v.param("partitionId"), v.param("transactionId"))); err == nil && m.ID != v.param("id") {
+			v.Subtitle = "This is a later message with the same transaction ID as the one you selected"
+		}
+	}
 	if !v.ok(err) {
 		return
 	}

@@ -32,6 +32,9 @@ func (v *visit) overview() {
 	if all.Messages.DeadLetter > 0 {
 		s.add(badge("Dead letters", "bad"), link(number(all.Messages.DeadLetter).Text+" to replay or delete", href("dead-letters")))
 	}
+	if timers, _ := v.client.TimerQueues(v.ctx, "", 1); timers.Dead > 0 { // fails where the feature is unavailable
+		s.add(badge("Timers", "bad"), link(capped(timers.Dead, timers.MaxCount).Text+" could not be fired", href("timers")))
+	}
 	groups := v.groupsByLag()
 	for _, g := range groups[:min(len(groups), 5)] {
 		if g.MaxTimeLag >= attentionSeconds {

@@ -53,8 +53,8 @@ type form struct {
 }
 
 type field struct {
-	Name, Label, Type, Value string
-	Choices                  []string
+	Name, Label, Help, Type, Value string
+	Choices                        []string
 }
 
 // section appends a section. A column whose name begins with # holds numbers.
@@ -91,6 +91,16 @@ func (v *visit) pageLinks(s *section, shown int, more bool) {
 	}
 	if more {
 		s.Links = append(s.Links, link("Next", v.here("offset", strconv.Itoa(v.offset()+shown))))
+	}
+}
+
+// nextAfter links to the next page of a list that is paged by key.
+func (v *visit) nextAfter(s *section, more bool, after string) {
+	if v.param("after") != "" {
+		s.Links = append(s.Links, link("First", v.here("after", "")))
+	}
+	if more {
+		s.Links = append(s.Links, link("Next", v.here("after", after)))
 	}
 }
 
@@ -131,6 +141,14 @@ func number[T int | int64](n T) cell {
 		digits = digits[:i] + "," + digits[i:]
 	}
 	return cell{Text: digits, Class: "number"}
+}
+
+func size(bytes int64) cell {
+	value, unit := float64(bytes), 0
+	for ; value >= 999.5 && unit < 5; unit++ {
+		value /= 1000
+	}
+	return cell{Text: fmt.Sprintf("%.3g %s", value, []string{"B", "kB", "MB", "GB", "TB", "PB"}[unit]), Class: "number"}
 }
 
 func seconds(s float64) cell {

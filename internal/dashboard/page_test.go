@@ -34,3 +34,14 @@ func TestDeepJSONIsNotIndented(t *testing.T) {
 	require.Equal(t, deep, indented([]byte(deep)))
 	require.Equal(t, "[\n  1e400\n]", indented([]byte("[1e400]")))
 }
+
+func TestSizesHaveThreeDigits(t *testing.T) {
+	for bytes, want := range map[int64]string{0: "0 B", 999: "999 B", 1000: "1 kB", 46_041: "46 kB", 999_500: "1 MB", 1_234_567_890: "1.23 GB"} {
+		require.Equal(t, want, size(bytes).Text)
+	}
+}
+
+func TestChartPointsCoverTheWidthAndNameTheirValues(t *testing.T) {
+	points := pointsOf([]line{{Label: "a"}, {Label: "b"}}, [][]float64{{1, 2, 3000}, {0, 0.6, 0}}, time.Date(2031, 4, 5, 23, 55, 0, 0, time.UTC), 5*time.Minute)
+	require.Equal(t, []point{{0, 25, "23:55, a: 1, b: 0"}, {25, 50, "00:00, a: 2, b: 1"}, {75, 25, "00:05, a: 3,000, b: 0"}}, points)
+}

@@ -13,7 +13,7 @@ var queueColumns = map[string]func(*client.QueueSummary) int64{
 	"Pending":     func(q *client.QueueSummary) int64 { return q.Messages.Pending },
 	"In progress": func(q *client.QueueSummary) int64 { return q.Messages.Processing },
 	"Partitions":  func(q *client.QueueSummary) int64 { return q.Partitions },
-	"Bytes":       func(q *client.QueueSummary) int64 { return q.RetainedBytes },
+	"Size":        func(q *client.QueueSummary) int64 { return q.RetainedBytes },
 	"Name":        func(*client.QueueSummary) int64 { return 0 },
 }
 
@@ -30,7 +30,7 @@ func (v *visit) queues() {
 	slices.SortFunc(queues, func(a, b client.QueueSummary) int {
 		return cmp.Or(cmp.Compare(key(&b), key(&a)), cmp.Compare(a.Name, b.Name))
 	})
-	s := v.section(number(len(queues)).Text+" found", "Name", "Pushes, last hour", "#Pending", "#In progress", "#Partitions", "#Bytes").orElse("A push creates its queue:", pushCommand)
+	s := v.section(number(len(queues)).Text+" found", "Name", "Pushes, last hour", "#Pending", "#In progress", "#Partitions", "#Size").orElse("A push creates its queue:", pushCommand)
 	for i, column := range s.Head {
 		if queueColumns[column.Text] != nil {
 			s.Head[i].Href, s.Head[i].Current = v.here("sort", column.Text, "offset", ""), column.Text == order
@@ -43,7 +43,7 @@ func (v *visit) queues() {
 	}
 	for i, spark := range v.sparklines(names) {
 		q := queues[i]
-		s.add(queueLink(q.Name), spark, number(q.Messages.Pending), number(q.Messages.Processing), number(q.Partitions), number(q.RetainedBytes))
+		s.add(queueLink(q.Name), spark, number(q.Messages.Pending), number(q.Messages.Processing), number(q.Partitions), size(q.RetainedBytes))
 	}
 }
 

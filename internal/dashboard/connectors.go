@@ -1,0 +1,35 @@
+package dashboard
+
+import "waggle/client"
+
+func isStuck(c client.Connector) bool {
+	return c.LastError != "" || c.FailedRows > 0 || c.OldestSeconds > attentionSeconds
+}
+
+func (v *visit) connectors() {
+	list, err := v.client.Connectors(v.ctx)
+	v.ok(err)
+	outboxes := v.section("Outboxes", "Name", "Table", "State", "#Oldest row", "#Failed rows", "Last error")
+	others := v.section("Sources and destinations on this broker", "Name", "Type", "Queue or table", "State", "#Messages", "Last error").
+		orElse("None is configured. List them in a file:", "waggle serve --connectors connectors.yml")
+	for _, c := range list.Connectors {
+		state := choose(isStuck(c), badge("needs attention", "bad"), badge("ok", "good"))
+		if c.Kind != "outbox" {
+			others.add(text(c.Name), text(c.Type+" "+c.Kind), text(c.Target), state, number(c.Messages), text(c.LastError))
+		} else if outboxes.add(text(c.Name), text(c.Target), state, seconds(c.OldestSeconds), number(c.FailedRows), text(c.LastError)); c.FailedRows > 0 {
+			v.failedRows(c.Name)
+		}
+	}
+}
+
+func (v *visit) failedRows(outbox string) {
+	rows, err := v.client.FailedOutboxRows(v.ctx, outbox)
+	if !v.permitted(err) {
+		return
+	}
+	s := v.section("Failed rows of "+outbox, "ID", "Topic", "Error")
+	s.Links = []cell{v.button("retry-outbox", "name", outbox)}
+	for _, r := range paged(v, s, rows) {
+		s.add(text(r.ID), text(r.Topic), text(r.Error))
+	}
+}

@@ -1,0 +1,57 @@
+package dashboard
+
+import (
+	"net/http"
+
+	"waggle/client"
+)
+
+func nextRun(s *client.Schedule) cell {
+	return choose(s.Paused, badge("paused", "warn"), moment(&s.NextAt))
+}
+
+func (v *visit) schedules() {
+	list, err := v.client.Schedules(v.ctx)
+	v.ok(err)
+	s := v.section("By name", "Name", "Expression", "Time zone", "Queue", "Last run", "Next run", "Action").
+		orElse("No schedules. To create one:", "waggle schedule put report --cron '0 6 * * *' --queue reports")
+	for _, c := range paged(v, s, list) {
+		s.add(link(c.Name, href("schedule", "name", c.Name)), preview([]byte(c.Cron)), text(c.Timezone), queueLink(c.Queue), moment(&c.LastAt),
+			nextRun(&c), v.button("run-schedule", "name", c.Name))
+	}
+}
+
+func (v *visit) schedule() {
+	c, err := v.client.Schedule(v.ctx, v.param("name"))
+	if !v.ok(err) {
+		return
+	}
+	v.Title, v.Subtitle = c.Name, "Schedule"
+	v.Buttons = []cell{
+		v.button("run-schedule", "name", c.Name),
+		v.button(choose(c.Paused, "resume-schedule", "pause-schedule"), "name", c.Name),
+		v.button("delete-schedule", "name", c.Name, "back", href("schedules")),
+	}
+	v.section("Payload").Code = indented(c.Payload)
+	s := v.section("Settings", "Field", "Value")
+	s.add(text("Queue"), queueLink(c.Queue))
+	s.add(text("Next run"), nextRun(&c))
+	s.add(text("Last run"), moment(&c.LastAt))
+	s.addFields(c.Headers, []stat{{"Expression", c.Cron}, {"Time zone", c.Timezone}, {"Missed ticks that fire", c.CatchUp}, {"Partition", c.Partition}, {"Key", c.Key}})
+}
+
+func (v *visit) pauseSchedule(paused bool) error {
+	c, err := v.client.Schedule(v.ctx, v.param("name"))
+	if c.Paused = paused; err != nil {
+		return err
+	}
+	return errorOf(v.client.PutSchedule(v.ctx, c))
+}
+
+func (v *visit) deleteSchedule() error {
+	existed, err := v.client.DeleteSchedule(v.ctx, v.param("name"))
+	if err == nil && !existed {
+		return refuse(http.StatusNotFound, "The schedule has already been deleted.")
+	}
+	return err
+}

@@ -1,0 +1,83 @@
+package node_test
+
+import (
+	"encoding/json"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
+
+	"waggle/client"
+	"waggle/pg/pgtest"
+)
+
+func TestDashboardManagesTimersSchedulesAndKeys(t *testing.T) {
+	t.Parallel()
+	ctx, database := t.Context(), pgtest.New(t, pgtest.Finalized()).URL
+	m := startCluster(t, database, 1)[0]
+	b, c := openTab(t, m.url+"/ui/"), newClient(t, m.url)
+	confirm := func(label string) { b.click(label); b.click(label) }
+
+	_, err := c.Timers(ctx, client.TimerAfter("stuck", time.Hour, client.Item{Queue: "new", TransactionID: "t", Payload: []byte(`{"n":1}`)}))
+	require.NoError(t, err)
+	require.Equal(t, 409, postInbound(t, m.url+"/ui/do?action=retry-timer&queue=new&key=stuck", ""))
+	runSQL(t, connections(t, database, 1)[0], `update waggle.timer set deliver_at = now(), due_at = null, last_error = 'no room'`)
+	b.open("")
+	b.click("1 could not be fired")
+	b.click("1")
+	b.click("stuck")
+	b.shows(`(?s)"n": 1.*dead.*no room`)
+	confirm("Retry timer")
+	fired := receiveMessages(t, c, "new", 1)[0]
+
+	// The ID of a timer's message does not encode its position.
+	b.open("messages?queue=new")
+	b.click(fired.CreatedAt.UTC().Format(time.DateTime))
+	b.shows(`(?s)"n": 1.*` + fired.ID)
+
+	_, err = c.PutSchedule(ctx, client.Schedule{Name: "s", Cron: "@yearly", Queue: "q", Payload: []byte(`[7]`), Headers: map[string]string{"h": "v"}})
+	require.NoError(t, err)
+	b.open("schedules")
+	b.click("s")
+	confirm("Pause")
+	b.shows(`(?s)7.*Next run\s+paused.*Header h\s+v`)
+	confirm("Resume")
+	b.shows(`Next run\s+\d{4}-01-01`)
+	confirm("Delete schedule")
+	b.shows("No schedules")
+
+	put := func(value string) {
+		_, err := c.KV(ctx, client.KVPut("n", "k", json.RawMessage(`"`+value+`"`)))
+		require.NoError(t, err)
+	}
+	put(strings.Repeat("x", 500) + "end")
+	b.open("kv?namespace=n")
+	b.click("k")
+	b.shows("xend")
+	b.click("Delete key")
+	put("changed")
+	b.click("Delete key")
+	b.shows("has changed")
+	b.open("key?namespace=n&key=k")
+	confirm("Delete key")
+	b.shows("No keys found")
+}
+
+func TestAMessageIDFindsItsMessageWithinTheTenant(t *testing.T) {
+	t.Parallel()
+	m := startCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 1, "QUEEN_TENANCY_HEADER=true", "QUEEN_KV_TRUSTED_PROXY=true")[0]
+	pushed, err := newClient(t, m.url).Push(t.Context(), []client.Item{{Queue: "q", Partition: "p", TransactionID: "t", Payload: []byte(`"found it"`)}})
+	require.NoError(t, err)
+	route, id := m.url+"/api/v1/resources/messages/", pushed[0].MessageID
+	require.Regexp(t, `^\{"queue":"q","partition":"p","partitionId":"[0-9a-f-]{36}","transactionId":"t"\}$`, string(call(t, "GET", route+id, "").body))
+	require.Equal(t, 404, call(t, "GET", route+id, "", client.TenantHeader, uuid.NewString()).status)
+	for _, unknown := range []string{"t", uuid.NewString(), uuid.Must(uuid.NewV7()).String()} {
+		require.Equal(t, 404, call(t, "GET", route+unknown, "").status)
+	}
+	b := openTab(t, m.url+"/ui/")
+	b.open("messages?id=" + url.QueryEscape(id))
+	b.shows("found it")
+}
