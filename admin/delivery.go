@@ -20,6 +20,8 @@ type DeliveryQuestion struct {
 	Group         string
 	Partition     *string
 	TransactionID *string
+	// Brief leaves out the backlog, the partitions and the dead letters, whose cost grows with the queue.
+	Brief bool
 }
 
 // Delivery is all that decides whether a group is given the messages of a queue. Times are by the database's clock.
@@ -166,6 +168,10 @@ func (r *Reader) Delivery(ctx context.Context, tenant uuid.UUID, q DeliveryQuest
 		if row.Registered && row.StartMode != pg.StartAll {
 			d.Subscription.From = moment(row.StartAt)
 		}
+	}
+	if q.Brief {
+		d.PartitionCount, err = r.db.CountPartitions(ctx, row.ID)
+		return d, failedOrNil("count partitions", err)
 	}
 	partitions, err := r.db.DeliveryPartitions(ctx, row.ID, group, q.Partition, maxDeliveries)
 	if err != nil {

@@ -70,6 +70,7 @@ func badReads() map[string][]BadInput {
 		BadInput{Target: delivery + "?queue=q&queue=q", Says: "duplicate field `queue`"},
 		BadInput{Target: delivery + "?queue=q&partition=a%00b", Says: "partition" + control},
 		BadInput{Target: delivery + "?queue=q&group=" + longName, Says: "consumerGroup" + tooLong},
+		BadInput{Target: delivery + "?queue=q&partition=p&brief=true", Says: "brief cannot be combined with a partition"},
 		BadInput{Target: delivery + "?queue=q&transactionId=t", Says: "transactionId requires a partition"},
 		BadInput{Target: delivery + "?queue=q&partition=p&transactionId=" + longID, Says: "transactionId is longer than 65535 bytes"})
 

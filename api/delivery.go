@@ -50,11 +50,14 @@ func readDelivery(q query) (asked admin.DeliveryQuestion, err error) {
 	queue := parameters.optional("queue")
 	asked.Group = groupName(parameters.text("group"))
 	asked.Partition, asked.TransactionID = parameters.optional("partition"), parameters.optional("transactionId")
+	asked.Brief = parameters.flag("brief")
 	switch {
 	case parameters.err != nil:
 		return asked, parameters.err
 	case queue == nil:
 		return asked, errors.New("queue is required")
+	case asked.Brief && asked.Partition != nil:
+		return asked, errors.New("brief cannot be combined with a partition")
 	case asked.TransactionID != nil && asked.Partition == nil:
 		return asked, errors.New("transactionId requires a partition")
 	case asked.TransactionID != nil && len(*asked.TransactionID) > maxTransactionID:

@@ -81,3 +81,21 @@ func TestAMessageIDFindsItsMessageWithinTheTenant(t *testing.T) {
 	b.open("messages?id=" + url.QueryEscape(id))
 	b.shows("found it")
 }
+
+func TestTheQueuePageLeavesManyPartitionsToTheGroupPage(t *testing.T) {
+	t.Parallel()
+	database := pgtest.New(t, pgtest.Finalized()).URL
+	m := startCluster(t, database, 1)[0]
+	c := newClient(t, m.url)
+	_, err := c.Push(t.Context(), []client.Item{{Queue: "q", Partition: "busy"}, {Queue: "q", Partition: "busy"}})
+	require.NoError(t, err)
+	_, err = c.Pop(t.Context(), client.PopRequest{Queue: "q", Group: "g", Mode: "all", Batch: 1})
+	require.NoError(t, err)
+	page := func(name string) string { return string(rawCall(t, m, "GET", "/ui/"+name).body) }
+	require.Contains(t, page("queue?queue=q"), ">busy<")
+
+	runSQL(t, connections(t, database, 1)[0], `insert into waggle.partition (queue_id, name) select id, i from waggle.queue, generate_series(1, 10000) i`)
+	require.Regexp(t, `slowest group</dt><dd>2</dd>.*Partitions</dt><dd>10,001</dd>`, page("queue?queue=q"))
+	require.NotContains(t, page("queue?queue=q"), ">busy<")
+	require.Contains(t, page("group?queue=q&group=g"), ">busy<")
+}

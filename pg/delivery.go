@@ -62,6 +62,15 @@ func (d *DB) DeliveryPartitions(ctx context.Context, queue int64, group string, 
 	return collect(ctx, d.pool, "delivery_partitions", pgx.RowToStructByPos[DeliveryPartition], queue, group, partition, limit)
 }
 
+// CountPartitions counts the partitions of a queue.
+func (d *DB) CountPartitions(ctx context.Context, queue int64) (int64, error) {
+	counts, err := collect(ctx, d.pool, "count_partitions", pgx.RowTo[int64], queue)
+	if err != nil {
+		return 0, err
+	}
+	return counts[0], nil
+}
+
 // DeliveryLetters counts dead letters of a group, up to a thousand, and describes the newest.
 type DeliveryLetters struct {
 	Count         int64

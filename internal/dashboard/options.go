@@ -45,7 +45,7 @@ var optionGroups = []struct {
 }
 
 func (v *visit) options() (map[string]any, error) {
-	d, err := v.client.Delivery(v.ctx, client.DeliveryQuery{Queue: v.param("queue")})
+	d, err := v.briefly(v.param("queue"))
 	if err != nil {
 		return nil, err
 	}

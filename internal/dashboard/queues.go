@@ -47,15 +47,29 @@ func (v *visit) queues() {
 	}
 }
 
+// manyPartitions is where the queue page leaves the partitions to the group page: each reads all of them.
+const manyPartitions = 10_000
+
+// briefly returns a queue's options and its number of partitions.
+func (v *visit) briefly(queue string) (*client.Delivery, error) {
+	return get[*client.Delivery](v, "status/delivery", "queue", queue, "brief", "true")
+}
+
 func (v *visit) queue() {
-	name, slowest := v.param("queue"), queueMode
-	groups := slices.DeleteFunc(v.groupsByLag(), func(g client.GroupSummary) bool { return g.Queue != name })
-	if len(groups) > 0 {
-		slowest = groups[0].Name
-	}
-	d, err := v.client.Delivery(v.ctx, client.DeliveryQuery{Queue: name, Group: slowest})
+	name, slowest := v.param("queue"), client.GroupSummary{Name: queueMode}
+	d, err := v.briefly(name)
 	if !v.ok(err) {
 		return
+	}
+	groups := slices.DeleteFunc(v.groupsByLag(), func(g client.GroupSummary) bool { return g.Queue != name })
+	if len(groups) > 0 {
+		slowest = groups[0]
+	}
+	measured := d.PartitionCount <= manyPartitions || len(groups) == 0
+	if d.Pending = slowest.TotalLag; measured {
+		if d, err = v.client.Delivery(v.ctx, client.DeliveryQuery{Queue: name, Group: slowest.Name}); !v.ok(err) {
+			return
+		}
 	}
 	paused := d.Options["paused"] == true
 	v.Title, v.Subtitle = name, "Queue"
@@ -72,5 +86,10 @@ func (v *visit) queue() {
 	v.Buttons = append(v.Buttons, v.button("delete-queue", "queue", name, "back", href("queues")))
 	v.charts(name)
 	v.groupTable("Consumer groups", groups)
-	v.partitionTable(d)
+	if measured {
+		v.partitionTable(d)
+	} else {
+		s := v.section("Partitions").orElse("Each group's page lists the partitions in which it is furthest behind.", "")
+		s.Links = []cell{groupLink(name, slowest.Name)}
+	}
 }
