@@ -64,6 +64,11 @@ func TestDashboardManagesTimersSchedulesAndKeys(t *testing.T) {
 	b.open("key?namespace=n&key=k")
 	confirm("Delete key")
 	b.shows("No keys found")
+	for page, feature := range map[string]client.Feature{"kv": client.FeatureKV, "ephemeral": client.FeatureEphemeral} {
+		require.NoError(t, c.SwitchFeature(ctx, feature, false))
+		b.open(page)
+		b.shows("Not available: .*switched off")
+	}
 }
 
 func TestAMessageIDFindsItsMessageWithinTheTenant(t *testing.T) {

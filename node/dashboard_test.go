@@ -126,6 +126,8 @@ func TestDashboardShowsFailures(t *testing.T) {
 	leader, _, _ := c.awaitLeader(t, c[0], 0)
 	survivor := c.others(leader)[0]
 	b := openTab(t, survivor.url+"/ui/")
+	b.open("timers")
+	b.shows("Not available: the database upgrade is not finalized")
 	b.open("cluster")
 	b.shows(leader.name + ` \(leader\)`)
 	b.shows("waggle migrate finalize")

@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"strings"
 
 	"waggle/client"
+	"waggle/fault"
 	"waggle/internal/inprocess"
 )
 
@@ -80,9 +82,9 @@ func call[T any](v *visit, method, path, body string) (result T, err error) {
 	}
 	defer response.Body.Close()
 	if response.StatusCode >= http.StatusBadRequest {
-		var failure struct{ Error, Detail string }
+		var failure struct{ Error, Code, Reason, Detail string }
 		_ = json.NewDecoder(response.Body).Decode(&failure) // the status is enough
-		return result, &client.Error{Status: response.StatusCode, Message: failure.Error, Detail: failure.Detail}
+		return result, &client.Error{Status: response.StatusCode, Message: failure.Error, Code: failure.Code, Reason: failure.Reason, Detail: failure.Detail}
 	}
 	err = json.NewDecoder(response.Body).Decode(&result)
 	return result, err
@@ -100,17 +102,25 @@ func (v *visit) ok(err error) bool {
 		return err == nil
 	}
 	v.status, v.Error = http.StatusServiceUnavailable, err.Error()
-	if refused, found := errors.AsType[*client.Error](err); found {
+	refused, found := errors.AsType[*client.Error](err)
+	if found {
 		v.status, v.Error = refused.Status, strings.TrimSuffix(refused.Message+": "+refused.Detail, ": ")
 	} else if errors.Is(err, client.ErrInvalid) {
 		v.status = http.StatusBadRequest
 	}
 	if v.status == http.StatusForbidden {
 		v.Error = "Not permitted: " + v.Error
+	} else if found && isFeatureOff(refused) {
+		v.Error = "Not available: " + cmp.Or(refused.Detail, refused.Message)
 	} else if v.status >= http.StatusInternalServerError {
 		v.Error = "The request failed; the database may be down or slow. Run `waggle doctor`. Cause: " + choose(v.Error == "pool", "no database connection", v.Error)
 	}
 	return false
+}
+
+// isFeatureOff reports whether a feature is switched off or waits for the end of an upgrade.
+func isFeatureOff(e *client.Error) bool {
+	return e.Reason == fault.MigrationRequired || strings.HasSuffix(cmp.Or(e.Code, e.Message), "_disabled")
 }
 
 // permitted is ok for a part of the page that is omitted if the role may not see it.
