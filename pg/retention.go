@@ -106,7 +106,9 @@ const (
 	// A step holds the row locks of its partitions, so it is small: appends wait behind it. Together, partitions share the price of a
 	// transaction, which is several times that of taking a few segments away.
 	retentionTogether = 16
-	retentionSegments = 32
+	// retentionSegments and retentionBytes are shared by the partitions of a step. Under load most steps have one partition, because
+	// flushes hold the others.
+	retentionSegments = 512
 	retentionBytes    = 4 << 20
 	// stepsPerVisit keeps busy partitions from starving all others.
 	stepsPerVisit = 20
@@ -345,7 +347,7 @@ func (r *Retention) step(ctx context.Context, due []overdue, report *RetentionRe
 	}
 	var takings []taking
 	err = r.fenced.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		takings, err = removeSegments(ctx, tx, lock, due, retentionSegments)
+		takings, err = removeSegments(ctx, tx, lock, due, retentionSegments/len(due))
 		return err
 	})
 	if err != nil {

@@ -305,13 +305,14 @@ func TestRetentionWorksThroughABacklogInBoundedSteps(t *testing.T) {
 	b.next = 15000
 	b.segment(0)
 	retention := b.fenced.Retention()
-	var deleted int64
+	var deleted, steps int64
 	for more := true; more; {
 		report, err := retention.Run(b.ctx)
 		require.NoError(t, err)
-		deleted, more = deleted+report.Deleted, report.More
+		deleted, steps, more = deleted+report.Deleted, steps+report.ByQueue[b.queue].Steps, report.More
 	}
 	require.EqualValues(t, 1500, deleted)
+	require.EqualValues(t, 3, steps, "a partition that is alone gets all 512 segments of a step")
 	require.Equal(t, "15000:body ", b.log())
 	require.EqualValues(t, 15000, b.logStart())
 }
@@ -405,7 +406,7 @@ func TestABusyPartitionDoesNotWaitForTheWalk(t *testing.T) {
 	t.Parallel()
 	b := newLog(t, `{"retentionEnabled":true,"retentionSeconds":600}`)
 	b.exec(`insert into waggle.segment (partition_id, base_offset, created_at, count, format, ids, body)
-		select $1, n, now() - interval '2 hours', 1, 1, '\x00', '\x01' from generate_series(0, 999) n`, b.partition)
+		select $1, n, now() - interval '2 hours', 1, 1, '\x00', '\x01' from generate_series(0, 10999) n`, b.partition) // more than one visit takes
 	b.exec("insert into waggle.partition (queue_id, name) select $1, n::text from generate_series(1, 2000) n", b.queue)
 	last := b.addPartition(b.queue, "last")
 	b.segmentIn(last, 0, 2*hour)
@@ -417,7 +418,7 @@ func TestABusyPartitionDoesNotWaitForTheWalk(t *testing.T) {
 		_, err = retention.Run(b.ctx)
 	}
 	require.ErrorContains(t, err, fmt.Sprintf("partition %d: ", last))
-	require.EqualValues(t, 1000, b.logStart())
+	require.EqualValues(t, 11000, b.logStart())
 }
 
 // A look at many partitions of a queue with many groups takes longer than a job's statement may.
