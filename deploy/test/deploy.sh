@@ -93,6 +93,32 @@ cut_one_off() {
 	await "the broker that was cut off is back" see_each_other 3
 }
 
+# Every container is removed while its spool holds the only copy of some pushes.
+replace_all_during_an_outage() {
+	$COMPOSE stop postgres >/dev/null 2>&1
+	sleep 5 # the proxy would have taken unready brokers out by now
+	for n in 1 2 3 4 5 6; do
+		response=$(curl -s "$url/api/v1/push" -d "{\"items\":[{\"queue\":\"spooled\",\"payload\":$n}]}")
+		case $response in *'"status":"buffered"'*) ;; *) fail "a push during the outage was not spooled: $response" ;; esac
+	done
+	$COMPOSE ps -q broker | xargs docker rm --force >/dev/null
+	$COMPOSE up -d >/dev/null 2>&1
+	await "three new brokers in one mesh" see_each_other 3
+	await "each spooled message is stored once" holds_spooled "1 2 3 4 5 6"
+}
+
+holds_spooled() {
+	stored=$(curl -s "$url/api/v1/fetch" -d '{"entries":[{"queue":"spooled","offset":0}]}' | grep -o '"payload":[0-9]*' | cut -d: -f2 | sort | xargs)
+	[ "$stored" = "$1" ]
+}
+
+# A form is posted with the headers of a browser that has no Sec-Fetch-Site, so the proxy must pass on Host.
+use_the_dashboard() {
+	curl -s --location "$url/" | grep -qF '<title>Overview' || fail "the proxy does not lead to the dashboard"
+	curl -s --location --header "Origin: $url" "$url/ui/do?action=push" -d queue=posted -d payload=1 | grep -qF 'The message was accepted' ||
+		fail "the dashboard does not accept a form through the proxy"
+}
+
 # compile MACHINE [COMMAND...]: what the image's build step does. The command gets the program.
 compile() {
 	machine=$1 program=$(mktemp -d)/waggle
@@ -231,6 +257,12 @@ deploy/compose/witness.sh --rough "$url" "$0" kill_two
 
 say "cut one broker's network, and heal it"
 deploy/compose/witness.sh --rough "$url" "$0" cut_one_off
+
+say "replace all brokers while PostgreSQL is down"
+replace_all_during_an_outage
+
+say "the dashboard behind the proxy"
+use_the_dashboard
 
 say "a new start behind PgBouncer, and scale to 4: nobody notices"
 sweep >/dev/null
