@@ -94,7 +94,7 @@ func (f family) fail(x *exchange, err error) {
 		case fault.OutcomeUnknown, fault.Internal, fault.DatabaseError, fault.Encryption:
 			refusal.Status, refusal.Code = http.StatusInternalServerError, string(f)+"_error"
 		}
-		if !x.clientGone() {
+		if !x.clientGone() && cause.Reason != fault.MigrationRequired { // expected during an upgrade
 			x.server.logger.Warn("request failed", zap.String("code", "WG0508"), zap.String("route", x.pattern), zap.Error(err))
 		}
 	}

@@ -94,7 +94,7 @@ func (d *dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case !inside:
-		redirect(w, "ui/")
+		redirect(w, strings.TrimSuffix("ui/?"+r.URL.RawQuery, "?"))
 	case r.Method == http.MethodPost && browser.IsCrossOrigin(r):
 		http.Error(w, "cross-origin request rejected; use the dashboard's own form", http.StatusForbidden)
 	case strings.HasPrefix(name, "assets/"):

@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -33,6 +34,14 @@ func TestDeepJSONIsNotIndented(t *testing.T) {
 	deep := strings.Repeat("[", 5000) + strings.Repeat("]", 5000)
 	require.Equal(t, deep, indented([]byte(deep)))
 	require.Equal(t, "[\n  1e400\n]", indented([]byte("[1e400]")))
+}
+
+func TestTheEntryRedirectKeepsTheQuery(t *testing.T) {
+	for target, want := range map[string]string{"/": "ui/", "/ui": "ui/", "/ui?range=1h": "ui/?range=1h"} {
+		response := httptest.NewRecorder()
+		New(nil, nil, nil, nil).ServeHTTP(response, httptest.NewRequest(http.MethodGet, target, nil))
+		require.Equal(t, want, response.Header().Get("Location"))
+	}
 }
 
 func TestSizesHaveThreeDigits(t *testing.T) {
