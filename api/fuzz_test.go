@@ -156,7 +156,7 @@ func FuzzPath(f *testing.F) {
 				ask(t, server, method, before+name, nil)
 			}
 		}
-		if name == "" || !utf8.ValidString(name) || hasControl(name) || len(name) > maxName {
+		if name == "" || checkName("queue", name) != nil {
 			return
 		}
 		d.popped = nil

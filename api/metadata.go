@@ -12,12 +12,13 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/broker/segment"
+	"waggle/internal/feature/pushitem"
 )
 
 const (
-	maxKeyBytes    = 1024
-	maxHeaders     = 64
-	maxHeaderBytes = 16 << 10 // names and values together
+	maxKeyBytes    = pushitem.MaxKey
+	maxHeaders     = pushitem.MaxHeaders
+	maxHeaderBytes = pushitem.MaxHeaderBytes
 )
 
 // rawMetadata holds the metadata fields of a push item as valid JSON values. Absent fields are nil.

@@ -3,27 +3,16 @@ package api
 import (
 	"fmt"
 	"strings"
-	"unicode/utf8"
+
+	"waggle/internal/feature/pushitem"
 )
 
 const (
-	maxName          = 1024
-	maxTransactionID = 65535
+	maxName          = pushitem.MaxName
+	maxTransactionID = pushitem.MaxTransactionID
 )
 
-// checkName says what is wrong with a queue, partition or group name, if anything. Empty names are legal here: the
-// contract lets a queue be called "".
-func checkName(what, name string) error {
-	switch {
-	case len(name) > maxName:
-		return fmt.Errorf("%s is longer than %d bytes", what, maxName)
-	case hasControl(name):
-		return fmt.Errorf("%s contains a control character", what)
-	case !utf8.ValidString(name):
-		return fmt.Errorf("%s is not valid UTF-8", what)
-	}
-	return nil
-}
+func checkName(what, name string) error { return pushitem.CheckName(what, name) }
 
 func checkOptional(what string, name *string) error {
 	if name == nil {
@@ -38,15 +27,6 @@ func checkGroup(name string) error {
 		return fmt.Errorf("consumerGroup is longer than %d bytes", maxName)
 	}
 	return nil
-}
-
-func hasControl(text string) bool {
-	for i := range len(text) {
-		if text[i] < 0x20 {
-			return true
-		}
-	}
-	return false
 }
 
 // groupName normalises a consumer group: storage cannot hold U+0000.

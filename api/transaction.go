@@ -10,6 +10,7 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
+	"waggle/internal/feature/pushitem"
 )
 
 // maxOperations bounds the push items and acks of one transaction.
@@ -235,7 +236,8 @@ func readBundleItem(fields object) (*broker.PushItem, error) {
 	case err != nil:
 		return nil, err
 	case id != nil && *id != "":
-		if item.TransactionID, item.HasTransactionID = *id, true; hasControl(*id) {
+		item.TransactionID, item.HasTransactionID = *id, true
+		if pushitem.HasControl(*id) {
 			return nil, errors.New("transactionId contains a control character")
 		}
 		if len(*id) > maxTransactionID {

@@ -4,7 +4,12 @@ import (
 	"fmt"
 	"math"
 	"unicode/utf8"
+
+	"waggle/internal/lib/jsonscan"
 )
+
+// MaxDepth is how deep arrays and objects of one value may be nested.
+const MaxDepth = jsonscan.MaxDepth
 
 // SyntaxError says what was wrong and at which byte of the document.
 type SyntaxError struct {
@@ -35,7 +40,7 @@ func (s *Scanner) Reset(data []byte) {
 	s.data, s.pos, s.first, s.err = data, 0, false, nil
 	s.key, s.array = span{}, span{}
 	if !utf8.Valid(data) {
-		s.pos = firstInvalid(data)
+		s.pos = jsonscan.FirstInvalid(data)
 		s.fail("invalid UTF-8")
 	}
 }
@@ -72,7 +77,7 @@ func (s *Scanner) Peek() byte {
 	if s.err != nil {
 		return 0
 	}
-	s.pos = skipSpace(s.data, s.pos)
+	s.pos = jsonscan.SkipSpace(s.data, s.pos)
 	if s.pos == len(s.data) {
 		return 0
 	}
@@ -152,7 +157,7 @@ func (s *Scanner) Raw() []byte {
 		s.fail("expected a value")
 		return nil
 	}
-	end, text := skipValue(s.data, s.pos)
+	end, text := jsonscan.SkipValue(s.data, s.pos)
 	if text != "" {
 		s.pos = end
 		s.fail(text)
@@ -177,7 +182,7 @@ func (s *Scanner) String() ([]byte, bool) {
 		s.mismatch("expected a string")
 		return nil, false
 	}
-	end, escaped, text := skipString(s.data, s.pos+1)
+	end, escaped, text := jsonscan.SkipString(s.data, s.pos+1)
 	if text != "" {
 		s.pos = end
 		s.fail(text)
@@ -236,15 +241,4 @@ func parseInt(raw []byte) (int64, bool) {
 		return -int64(n), n <= 1<<63
 	}
 	return int64(n), n <= math.MaxInt64
-}
-
-func firstInvalid(data []byte) int {
-	for i := 0; i < len(data); {
-		r, size := utf8.DecodeRune(data[i:])
-		if r == utf8.RuneError && size == 1 {
-			return i
-		}
-		i += size
-	}
-	return len(data)
 }

@@ -6,23 +6,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/google/uuid"
-)
 
-// hex4 reads four hexadecimal digits, or returns -1. raw holds at least four bytes.
-func hex4(raw []byte) rune {
-	var r rune
-	for _, c := range raw[:4] {
-		switch {
-		case c-'0' <= 9:
-			r = r<<4 | rune(c-'0')
-		case c|0x20 >= 'a' && c|0x20 <= 'f':
-			r = r<<4 | rune(c|0x20-'a'+10)
-		default:
-			return -1
-		}
-	}
-	return r
-}
+	"waggle/internal/lib/jsonscan"
+)
 
 var unescaped = [256]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t'}
 
@@ -40,12 +26,12 @@ func unescape(dst, raw []byte) []byte {
 			i += 2
 			continue
 		}
-		r := hex4(raw[i+2:])
+		r := jsonscan.Hex4(raw[i+2:])
 		i += 6
 		if utf16.IsSurrogate(r) {
 			pair := rune(utf8.RuneError)
 			if i+6 <= len(raw) && raw[i] == '\\' && raw[i+1] == 'u' {
-				pair = utf16.DecodeRune(r, hex4(raw[i+2:]))
+				pair = utf16.DecodeRune(r, jsonscan.Hex4(raw[i+2:]))
 			}
 			if pair != utf8.RuneError {
 				i += 6

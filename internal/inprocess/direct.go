@@ -16,6 +16,7 @@ import (
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/client"
+	"waggle/internal/feature/pushitem"
 )
 
 // Direct implements client.Direct for one tenant.
@@ -37,35 +38,6 @@ func failure(operation string, status int, err error) error {
 	return e
 }
 
-// Convert validates items and returns them in the broker's form.
-func Convert(items []client.Item) ([]broker.PushItem, error) {
-	converted := make([]broker.PushItem, len(items))
-	var arena segment.Metadata
-	for i := range items {
-		item, start := &items[i], len(arena)
-		if item.Key != "" {
-			arena = arena.WithKey([]byte(item.Key))
-		}
-		for name, value := range item.Headers {
-			arena = arena.WithHeader([]byte(name), []byte(value))
-		}
-		if item.SchemaVersion > 0 {
-			arena = arena.WithSchemaVersion(item.SchemaVersion)
-		}
-		converted[i] = broker.PushItem{
-			Queue: item.Queue, Partition: cmp.Or(item.Partition, broker.DefaultPartition), ByKey: item.Key != "" && item.Partition == "",
-			TransactionID: item.TransactionID, HasTransactionID: item.TransactionID != "", Payload: item.Payload, Metadata: slices.Clip(arena[start:]),
-		}
-		if item.Payload == nil {
-			converted[i].Payload = []byte("null")
-		}
-		if err := api.CheckItem(&converted[i]); err != nil {
-			return nil, err
-		}
-	}
-	return converted, nil
-}
-
 // Push implements client.Direct.
 func (d Direct) Push(ctx context.Context, items []client.Item, withIDs bool) ([]client.PushResult, error) {
 	size := int64(0)
@@ -75,7 +47,7 @@ func (d Direct) Push(ctx context.Context, items []client.Item, withIDs bool) ([]
 	if size > d.MaxBytes {
 		return nil, failure("push", http.StatusRequestEntityTooLarge, fmt.Errorf("the payloads exceed %d bytes; split the push or raise MaxBodyBytes", d.MaxBytes))
 	}
-	converted, err := Convert(items)
+	converted, err := pushitem.Convert(items)
 	if err != nil {
 		return nil, failure("push", http.StatusBadRequest, err)
 	}

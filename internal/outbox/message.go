@@ -11,7 +11,7 @@ import (
 	"waggle/broker"
 	"waggle/client"
 	"waggle/internal/connector"
-	"waggle/internal/inprocess"
+	"waggle/internal/feature/pushitem"
 	"waggle/internal/outbox/store"
 )
 
@@ -43,7 +43,7 @@ func (r *run) messagesOf(row *store.Row) ([]broker.PushItem, error) {
 		item.SchemaVersion = uint32(*version)
 	}
 	if len(r.patterns) == 0 {
-		return inprocess.Convert([]client.Item{item})
+		return pushitem.Convert([]client.Item{item})
 	}
 	client.WithHeader(connector.TopicHeader, row.Topic)(&item)
 	var items []client.Item
@@ -57,5 +57,5 @@ func (r *run) messagesOf(row *store.Row) ([]broker.PushItem, error) {
 	if len(items) == 0 {
 		return nil, errors.New("no route matches the topic")
 	}
-	return inprocess.Convert(items)
+	return pushitem.Convert(items)
 }

@@ -32,15 +32,16 @@ var mayImport = map[string][]string{
 	"broker":                  {"pg", "broker/seal", "broker/segment", "broker/wireid"},
 	"engine":                  {"node", "client", "pg"},
 	"examples":                {"engine", "client"},
-	"internal/inprocess":      {"api", "broker", "broker/segment", "broker/wireid", "client"},
+	"internal/inprocess":      {"api", "internal/feature", "broker", "broker/segment", "broker/wireid", "client"},
 	"internal/compact":        nil,
+	"internal/lib":            nil,
 	"internal/usertable":      nil,
 	"internal/connector":      nil,
 	"internal/connector/host": {"internal/connector", "internal/outbox", "internal/feature", "internal/inprocess", "broker", "client", "pg"},
 	"internal/outbox":         {"internal/connector", "internal/feature", "internal/inprocess", "internal/relay", "broker", "client", "pg"},
 	// Features are built on the broker, which never imports them.
 	"internal/spool":     {"broker", "broker/seal", "pg"},
-	"internal/feature":   {"broker", "broker/seal", "pg"},
+	"internal/feature":   {"client", "broker/segment", "broker", "broker/seal", "pg"},
 	"internal/relay":     {"broker", "pg"},
 	"internal/kv":        {"internal/feature", "broker", "pg"},
 	"internal/timer":     {"internal/feature", "internal/relay", "broker", "broker/segment", "pg"},
@@ -80,7 +81,7 @@ var mayImport = map[string][]string{
 var features = []string{"internal/spool", "internal/feature", "internal/kv", "internal/timer", "internal/cron", "internal/ephemeral"}
 
 // libraries import nothing of ours, and any package may import them.
-var libraries = []string{"internal/textfile", "internal/browser", "internal/keyhash", "fault", "internal/pgconnect", "internal/retry", "internal/sqlfs", "internal/switches", "internal/compact", "internal/usertable"}
+var libraries = []string{"internal/lib", "internal/textfile", "internal/browser", "internal/keyhash", "fault", "internal/pgconnect", "internal/retry", "internal/sqlfs", "internal/switches", "internal/compact", "internal/usertable"}
 
 // onlyForTests are packages that no program may contain.
 var onlyForTests = []string{"pg/pgtest", "mesh/meshtest", "internal/longtest"}

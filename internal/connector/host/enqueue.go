@@ -10,7 +10,7 @@ import (
 	"waggle/broker"
 	"waggle/client"
 	"waggle/internal/connector/host/store"
-	"waggle/internal/inprocess"
+	"waggle/internal/feature/pushitem"
 	tables "waggle/internal/usertable/store"
 	"waggle/pg"
 )
@@ -29,7 +29,7 @@ func (s *source) enqueue(ctx context.Context, received []tables.Received) (int, 
 	var digests []store.Digest
 	messages := map[store.Digest]broker.Accepted{}
 	for _, r := range received {
-		items, err := inprocess.Convert([]client.Item{s.item(r)})
+		items, err := pushitem.Convert([]client.Item{s.item(r)})
 		if err != nil {
 			return 0, err
 		}

@@ -18,7 +18,7 @@ import (
 	"waggle/broker"
 	"waggle/client"
 	"waggle/internal/connector"
-	"waggle/internal/inprocess"
+	"waggle/internal/feature/pushitem"
 	tables "waggle/internal/usertable/store"
 )
 
@@ -61,7 +61,7 @@ func (s *source) extract(m connector.Message) tables.Received {
 	}
 	if len(r.Payload) > maxMessageBytes {
 		r.Error = "the message exceeds 16 MiB"
-	} else if _, err := inprocess.Convert([]client.Item{s.item(r)}); err != nil || len(r.Payload) == 0 {
+	} else if _, err := pushitem.Convert([]client.Item{s.item(r)}); err != nil || len(r.Payload) == 0 {
 		r.Error = fmt.Sprint("not a valid JSON message: ", cmp.Or(err, errors.New("the body is empty")))
 	}
 	return r

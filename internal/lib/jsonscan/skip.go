@@ -1,4 +1,4 @@
-package jsonwire
+package jsonscan
 
 import (
 	"encoding/binary"
@@ -29,7 +29,8 @@ func (n *nesting) inObject() bool {
 	return n.levels[top/64%len(n.levels)]>>(top%64)&1 == 1
 }
 
-func skipSpace(data []byte, i int) int {
+// SkipSpace returns the place of the first byte from i on that is not white space.
+func SkipSpace(data []byte, i int) int {
 	for i < len(data) {
 		switch data[i] {
 		case ' ', '\n', '\r', '\t':
@@ -41,28 +42,28 @@ func skipSpace(data []byte, i int) int {
 	return i
 }
 
-// skipValue checks the value that begins at i and returns the place after it. A non-empty text says what is wrong
+// SkipValue checks the value that begins at i and returns the place after it. A non-empty text says what is wrong
 // at the returned place. The document must be valid UTF-8. Written with labels because this loop sees every byte of
 // every message: a call a value costs a third of the speed.
-func skipValue(data []byte, i int) (int, string) {
+func SkipValue(data []byte, i int) (int, string) {
 	var stack nesting
 	var text string
 
 value:
-	i = skipSpace(data, i)
+	i = SkipSpace(data, i)
 	if i >= len(data) {
 		return i, "unexpected end of the document"
 	}
 	switch c := data[i]; {
 	case c == '"':
-		if i, _, text = skipString(data, i+1); text != "" {
+		if i, _, text = SkipString(data, i+1); text != "" {
 			return i, text
 		}
 	case c == '{':
 		if !stack.push(1) {
 			return i, "nested too deep"
 		}
-		i = skipSpace(data, i+1)
+		i = SkipSpace(data, i+1)
 		if i < len(data) && data[i] == '}' {
 			i++
 			stack.depth--
@@ -73,7 +74,7 @@ value:
 		if !stack.push(0) {
 			return i, "nested too deep"
 		}
-		i = skipSpace(data, i+1)
+		i = SkipSpace(data, i+1)
 		if i < len(data) && data[i] == ']' {
 			i++
 			stack.depth--
@@ -104,14 +105,14 @@ after:
 	if stack.depth == 0 {
 		return i, ""
 	}
-	i = skipSpace(data, i)
+	i = SkipSpace(data, i)
 	if i >= len(data) {
 		return i, "unexpected end of the document"
 	}
 	if object := stack.inObject(); data[i] == ',' {
 		i++
 		if object {
-			i = skipSpace(data, i)
+			i = SkipSpace(data, i)
 			goto key
 		}
 		goto value
@@ -126,10 +127,10 @@ key:
 	if i >= len(data) || data[i] != '"' {
 		return i, "expected a key"
 	}
-	if i, _, text = skipString(data, i+1); text != "" {
+	if i, _, text = SkipString(data, i+1); text != "" {
 		return i, text
 	}
-	i = skipSpace(data, i)
+	i = SkipSpace(data, i)
 	if i >= len(data) || data[i] != ':' {
 		return i, "expected ':'"
 	}
@@ -148,8 +149,8 @@ func stops(word uint64) uint64 {
 	return ((word - ones*0x20) | ((word ^ ones*'"') - ones) | ((word ^ ones*'\\') - ones)) & ^word & highs
 }
 
-// skipString returns the place after the closing quote of the string whose first character is at i.
-func skipString(data []byte, i int) (end int, escaped bool, text string) {
+// SkipString returns the place after the closing quote of the string whose first character is at i.
+func SkipString(data []byte, i int) (end int, escaped bool, text string) {
 	for {
 		for i+8 <= len(data) {
 			if marks := stops(binary.LittleEndian.Uint64(data[i:])); marks != 0 {
@@ -176,7 +177,7 @@ func skipString(data []byte, i int) (end int, escaped bool, text string) {
 			case '"', '\\', '/', 'b', 'f', 'n', 'r', 't':
 				i += 2
 			case 'u':
-				if i+6 > len(data) || hex4(data[i+2:]) < 0 {
+				if i+6 > len(data) || Hex4(data[i+2:]) < 0 {
 					return i, escaped, "invalid \\u escape"
 				}
 				i += 6
@@ -228,4 +229,20 @@ func skipWord(data []byte, i int, word string) (int, string) {
 		return i, "expected a value"
 	}
 	return i + len(word), ""
+}
+
+// Hex4 reads four hexadecimal digits, or returns -1. raw holds at least four bytes.
+func Hex4(raw []byte) rune {
+	var r rune
+	for _, c := range raw[:4] {
+		switch {
+		case c-'0' <= 9:
+			r = r<<4 | rune(c-'0')
+		case c|0x20 >= 'a' && c|0x20 <= 'f':
+			r = r<<4 | rune(c|0x20-'a'+10)
+		default:
+			return -1
+		}
+	}
+	return r
 }

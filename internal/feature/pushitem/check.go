@@ -1,0 +1,82 @@
+// Package pushitem holds the rules that a message must meet before it is stored.
+//
+// The HTTP API, the in-process client, the outbox and the sources all apply them, so they accept the same messages.
+package pushitem
+
+import (
+	"errors"
+	"fmt"
+	"unicode/utf8"
+
+	"waggle/broker"
+	"waggle/internal/lib/jsonscan"
+)
+
+const (
+	// MaxName is the length limit of a queue, partition or group name, in bytes.
+	MaxName = 1024
+	// MaxTransactionID is the length limit of a transaction ID, in bytes.
+	MaxTransactionID = 65535
+	// MaxKey is the length limit of a message key, in bytes.
+	MaxKey = 1024
+	// MaxHeaders is the number of headers that a message may have.
+	MaxHeaders = 64
+	// MaxHeaderBytes limits the names and values of a message's headers together.
+	MaxHeaderBytes = 16 << 10
+)
+
+// Check returns an error that names the first rule the item breaks. An invalid payload is a *jsonscan.Error.
+func Check(item *broker.PushItem) error {
+	key, _ := item.Metadata.Key()
+	valid := utf8.Valid(key) && utf8.ValidString(item.TransactionID)
+	headers, headerBytes := 0, 0
+	for name, value := range item.Metadata.Headers() {
+		headers++
+		headerBytes += len(name) + len(value)
+		valid = valid && utf8.Valid(name) && utf8.Valid(value)
+	}
+
+	switch {
+	case !valid:
+		return errors.New("transactionId, key and headers must be valid UTF-8")
+	case len(item.TransactionID) > MaxTransactionID || HasControl(item.TransactionID):
+		return fmt.Errorf("transactionId must be at most %d bytes without control characters", MaxTransactionID)
+	case len(key) > MaxKey:
+		return fmt.Errorf("key must be a string of at most %d bytes", MaxKey)
+	case headers > MaxHeaders || headerBytes > MaxHeaderBytes:
+		const format = "headers must have at most %d entries and %d bytes of names and values"
+		return fmt.Errorf(format, MaxHeaders, MaxHeaderBytes)
+	}
+
+	if err := CheckName("queue", item.Queue); err != nil {
+		return err
+	}
+	if err := CheckName("partition", item.Partition); err != nil {
+		return err
+	}
+	return jsonscan.Check(item.Payload)
+}
+
+// CheckName validates a queue or partition name, and calls it field in the error. The empty name is valid, because the
+// HTTP contract allows a queue called "".
+func CheckName(field, name string) error {
+	switch {
+	case len(name) > MaxName:
+		return fmt.Errorf("%s is longer than %d bytes", field, MaxName)
+	case HasControl(name):
+		return fmt.Errorf("%s contains a control character", field)
+	case !utf8.ValidString(name):
+		return fmt.Errorf("%s is not valid UTF-8", field)
+	}
+	return nil
+}
+
+// HasControl reports whether text contains a byte below 0x20.
+func HasControl(text string) bool {
+	for i := range len(text) {
+		if text[i] < 0x20 {
+			return true
+		}
+	}
+	return false
+}
