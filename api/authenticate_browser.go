@@ -3,7 +3,7 @@ package api
 import (
 	"net/http"
 
-	"waggle/internal/browser"
+	"waggle/internal/lib/browser"
 )
 
 // checkBrowser applies the host and origin rules and responds to CORS preflights. It returns false if it has responded.

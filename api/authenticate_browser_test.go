@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/browser"
+	"waggle/internal/lib/browser"
 )
 
 func TestCrossOriginRequestsCannotChangeState(t *testing.T) {

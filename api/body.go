@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"waggle/fault"
-	"waggle/internal/textfile"
+	"waggle/internal/lib/textfile"
 )
 
 var (

@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker"
-	"waggle/internal/compact"
+	"waggle/internal/lib/compact"
 )
 
 var contentCompact = []string{compact.MediaType}

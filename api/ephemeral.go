@@ -8,9 +8,9 @@ import (
 	"net/http"
 
 	"waggle/broker"
-	"waggle/internal/ephemeral"
 	"waggle/internal/feature"
-	"waggle/internal/switches"
+	"waggle/internal/feature/ephemeral"
+	"waggle/internal/lib/switches"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"waggle/internal/ephemeral"
 	"waggle/internal/feature"
+	"waggle/internal/feature/ephemeral"
 )
 
 const (

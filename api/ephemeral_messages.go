@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"waggle/broker"
-	"waggle/internal/ephemeral"
+	"waggle/internal/feature/ephemeral"
 )
 
 const (

@@ -11,11 +11,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/cron"
-	"waggle/internal/ephemeral"
 	"waggle/internal/feature"
-	"waggle/internal/kv"
-	"waggle/internal/timer"
+	"waggle/internal/feature/cron"
+	"waggle/internal/feature/ephemeral"
+	"waggle/internal/feature/kv"
+	"waggle/internal/feature/timer"
 )
 
 // withAllFeatures returns a server that lists every route but cannot serve any, and its OpenAPI document.

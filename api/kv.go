@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"waggle/internal/kv"
+	"waggle/internal/feature/kv"
 )
 
 func (s *Server) kvRoutes() []*route {

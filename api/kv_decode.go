@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"waggle/internal/feature"
-	"waggle/internal/kv"
+	"waggle/internal/feature/kv"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"waggle/internal/feature"
-	"waggle/internal/switches"
+	"waggle/internal/lib/switches"
 )
 
 var kvTimerSwitches = map[string]switches.Set{

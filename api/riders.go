@@ -11,8 +11,8 @@ import (
 	"waggle/broker"
 	"waggle/fault"
 	"waggle/internal/feature"
-	"waggle/internal/kv"
-	"waggle/internal/timer"
+	"waggle/internal/feature/kv"
+	"waggle/internal/feature/timer"
 )
 
 const maxRiderOperations = 64

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"waggle/broker"
-	"waggle/internal/cron"
+	"waggle/internal/feature/cron"
 )
 
 const (

@@ -17,12 +17,12 @@ import (
 
 	"waggle/api/auth"
 	"waggle/fault"
-	"waggle/internal/browser"
-	"waggle/internal/cron"
-	"waggle/internal/ephemeral"
-	"waggle/internal/kv"
-	"waggle/internal/switches"
-	"waggle/internal/timer"
+	"waggle/internal/feature/cron"
+	"waggle/internal/feature/ephemeral"
+	"waggle/internal/feature/kv"
+	"waggle/internal/feature/timer"
+	"waggle/internal/lib/browser"
+	"waggle/internal/lib/switches"
 )
 
 // Settings are the numbers and switches of the HTTP side. The zero value of a field means its default.

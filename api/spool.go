@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/spool"
+	"waggle/internal/feature/spool"
 )
 
 // Spool controls a broker's disk spool.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/spool"
+	"waggle/internal/feature/spool"
 )
 
 // SpoolRegistry tracks the spool directories of all brokers.

@@ -10,7 +10,7 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/internal/feature"
-	"waggle/internal/timer"
+	"waggle/internal/feature/timer"
 )
 
 const maxTimerPrefix, maxTimerQueues = 128, 100

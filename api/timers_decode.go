@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"waggle/internal/feature"
-	"waggle/internal/timer"
+	"waggle/internal/feature/timer"
 )
 
 const (

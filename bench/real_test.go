@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
-	"waggle/internal/longtest"
+	"waggle/internal/testkit/longtest"
 	"waggle/node"
 	"waggle/pg/pgtest"
 )

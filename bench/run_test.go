@@ -24,7 +24,7 @@ import (
 
 	"waggle/api"
 	"waggle/broker"
-	"waggle/internal/longtest"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 const (

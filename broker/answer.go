@@ -12,7 +12,7 @@ import (
 
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 	"waggle/pg"
 )
 

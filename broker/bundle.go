@@ -14,7 +14,7 @@ import (
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/fault"
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 	"waggle/pg"
 )
 

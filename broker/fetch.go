@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/segment"
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 	"waggle/pg"
 )
 

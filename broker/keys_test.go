@@ -9,7 +9,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/fault"
-	"waggle/internal/keyhash"
+	"waggle/internal/lib/keyhash"
 	"waggle/pg/schema"
 )
 

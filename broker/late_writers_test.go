@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/longtest"
+	"waggle/internal/testkit/longtest"
 )
 
 func TestLateWritersUpdate(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"waggle/cli/internal/recordfile"
 	"waggle/client"
-	"waggle/internal/recordfile"
 )
 
 // ackBatch is how many messages one call acknowledges.

@@ -9,11 +9,11 @@ import (
 	"github.com/alecthomas/kong"
 
 	"waggle/client"
-	"waggle/internal/connector"
-	"waggle/internal/connector/amqp"
-	"waggle/internal/connector/kafka"
-	"waggle/internal/connector/nats"
-	"waggle/internal/usertable"
+	"waggle/internal/feature/connector"
+	"waggle/internal/feature/connector/amqp"
+	"waggle/internal/feature/connector/kafka"
+	"waggle/internal/feature/connector/nats"
+	"waggle/internal/lib/usertable"
 	"waggle/node"
 )
 

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"waggle/cli/internal/queuecopy"
 	"waggle/client"
-	"waggle/internal/queuecopy"
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 type copyCmd struct {

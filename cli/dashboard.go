@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/client"
-	"waggle/internal/dashboard"
+	"waggle/internal/frontend/dashboard"
 )
 
 // withDashboard gives the dashboard the diagnosis of `waggle why`.

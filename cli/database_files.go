@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"waggle/internal/textfile"
+	"waggle/internal/lib/textfile"
 )
 
 // maxSecretBytes bounds a URL or password file that is read again.

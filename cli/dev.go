@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"waggle/internal/demo"
+	"waggle/cli/internal/demo"
 	"waggle/node"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"waggle/internal/textfile"
+	"waggle/internal/lib/textfile"
 )
 
 const (

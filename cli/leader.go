@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 // LeaderCmd groups the commands about the broker that does the background work.

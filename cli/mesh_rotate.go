@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 // rotationPoll is how often the progress of a rotation is asked for.

@@ -14,7 +14,7 @@ import (
 
 	"waggle/client"
 	"waggle/fault"
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 // createdAtLayout is the wire's: six decimals, always.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/cli/internal/recordfile"
 	"waggle/client"
 	"waggle/fault"
-	"waggle/internal/recordfile"
 )
 
 // shownRefusals keeps a file of the wrong kind from filling the terminal.

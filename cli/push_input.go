@@ -8,8 +8,8 @@ import (
 	"os"
 	"strings"
 
+	"waggle/cli/internal/recordfile"
 	"waggle/client"
-	"waggle/internal/recordfile"
 )
 
 // records detects the input's format. A regular file in a format that cannot skip a damaged part is first read to its end, so that

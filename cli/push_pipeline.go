@@ -11,10 +11,10 @@ import (
 	"sync"
 	"time"
 
+	"waggle/cli/internal/recordfile"
 	"waggle/client"
 	"waggle/fault"
-	"waggle/internal/recordfile"
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 const (

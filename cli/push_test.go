@@ -17,8 +17,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"waggle/cli/internal/recordfile"
 	"waggle/client"
-	"waggle/internal/recordfile"
 )
 
 func write(t *testing.T, content string) string {

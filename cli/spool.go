@@ -14,7 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/client"
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 type spoolCmd struct {

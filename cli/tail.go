@@ -10,7 +10,7 @@ import (
 
 	"waggle/client"
 	"waggle/fault"
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 const (

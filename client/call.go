@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"waggle/fault"
-	"waggle/internal/compact"
-	"waggle/internal/retry"
+	"waggle/internal/lib/compact"
+	"waggle/internal/lib/retry"
 )
 
 const (

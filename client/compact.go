@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/compact"
+	"waggle/internal/lib/compact"
 )
 
 // minCompactMessage bounds what a response can make the client allocate.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/compact"
+	"waggle/internal/lib/compact"
 )
 
 func compactPop(text string, version uint32) []byte {

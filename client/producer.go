@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"waggle/internal/compact"
+	"waggle/internal/lib/compact"
 )
 
 const (

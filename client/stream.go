@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"waggle/internal/keyhash"
+	"waggle/internal/lib/keyhash"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"

@@ -3,7 +3,7 @@ package doctor
 import (
 	"testing"
 
-	"waggle/internal/connector"
+	"waggle/internal/feature/connector"
 	"waggle/node"
 	"waggle/pg/pgtest"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 // The rhythm of announcements.

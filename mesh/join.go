@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 // Rhythm of looking for peers that are not in the view.

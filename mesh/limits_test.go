@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"waggle/internal/longtest"
+	"waggle/internal/testkit/longtest"
 )
 
 // bytesPerRun is what fn allocates, on average.

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"go.uber.org/zap"
 
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 // sendInterval is the pause to one peer after a frame of wakes or invalidations; the first after it leaves at once.

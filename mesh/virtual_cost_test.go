@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/longtest"
+	"waggle/internal/testkit/longtest"
 	"waggle/mesh"
 )
 

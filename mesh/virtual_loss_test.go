@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/longtest"
+	"waggle/internal/testkit/longtest"
 	"waggle/mesh"
 	"waggle/mesh/meshtest"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"waggle/internal/browser"
+	"waggle/internal/lib/browser"
 )
 
 // checkAccess validates the settings that decide which tenants and web pages a request may act for.

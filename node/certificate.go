@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/textfile"
+	"waggle/internal/lib/textfile"
 )
 
 // certificate is what the listener shows. A renewal needs no restart: its files are looked at in every handshake, which costs

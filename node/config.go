@@ -19,9 +19,9 @@ import (
 	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/broker/seal"
-	"waggle/internal/browser"
-	"waggle/internal/connector"
-	"waggle/internal/pgconnect"
+	"waggle/internal/feature/connector"
+	"waggle/internal/lib/browser"
+	"waggle/internal/lib/pgconnect"
 	"waggle/mesh"
 	"waggle/pg"
 )

@@ -19,7 +19,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 	"waggle/pg"
 	"waggle/pg/local"
 )

@@ -7,7 +7,7 @@ import (
 
 	"waggle/broker"
 	"waggle/client"
-	"waggle/internal/inprocess"
+	"waggle/internal/frontend/inprocess"
 )
 
 // Handler serves the HTTP API of a started node.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"waggle/broker/seal"
-	"waggle/internal/textfile"
+	"waggle/internal/lib/textfile"
 )
 
 // readEncryptionKeys fills in the keys that the settings name, the one to write with first: the first of the file, else

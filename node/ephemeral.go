@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"waggle/internal/ephemeral"
 	"waggle/internal/feature"
+	"waggle/internal/feature/ephemeral"
 	"waggle/mesh"
 	"waggle/pg"
 )

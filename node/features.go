@@ -7,11 +7,11 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/connector/host"
-	"waggle/internal/cron"
 	"waggle/internal/feature"
-	"waggle/internal/kv"
-	"waggle/internal/timer"
+	"waggle/internal/feature/connector/host"
+	"waggle/internal/feature/cron"
+	"waggle/internal/feature/kv"
+	"waggle/internal/feature/timer"
 	"waggle/mesh"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/longtest"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
-	"waggle/internal/switches"
+	"waggle/internal/lib/switches"
 	"waggle/mesh"
 )
 

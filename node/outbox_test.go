@@ -23,7 +23,7 @@ import (
 
 	"waggle/client"
 	"waggle/client/outbox"
-	"waggle/internal/longtest"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 

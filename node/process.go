@@ -11,7 +11,7 @@ import (
 	"sync"
 	"syscall"
 
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 // brokerProcess is one broker of a dev cluster.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 // basicProfiles is the default of Config.Profiles. Importing net/http/pprof here would add its routes to the http.DefaultServeMux of every

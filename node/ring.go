@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/textfile"
+	"waggle/internal/lib/textfile"
 	"waggle/mesh"
 	"waggle/pg"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 	"waggle/leader"
 	"waggle/mesh"
 	"waggle/pg"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"waggle/api"
-	"waggle/internal/spool"
-	"waggle/internal/switches"
+	"waggle/internal/feature/spool"
+	"waggle/internal/lib/switches"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"waggle/client"
-	"waggle/internal/longtest"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 )

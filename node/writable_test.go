@@ -13,7 +13,7 @@ import (
 
 	"waggle/client"
 	"waggle/fault"
-	"waggle/internal/longtest"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/pgconnect"
+	"waggle/internal/lib/pgconnect"
 	"waggle/pg/internal/pgsettings"
 	"waggle/pg/schema"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 // ErrUnknownOutcome says that nobody can tell any more whether the flush was committed.

@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"waggle/internal/pgconnect"
-	"waggle/internal/retry"
+	"waggle/internal/lib/pgconnect"
+	"waggle/internal/lib/retry"
 	"waggle/pg/internal/pgsettings"
 	"waggle/pg/schema"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 const (

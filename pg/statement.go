@@ -3,7 +3,7 @@ package pg
 import (
 	"embed"
 
-	"waggle/internal/sqlfs"
+	"waggle/internal/lib/sqlfs"
 )
 
 //go:embed sql

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"waggle/internal/switches"
+	"waggle/internal/lib/switches"
 
 	"github.com/jackc/pgx/v5"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"waggle/internal/pgconnect"
-	"waggle/internal/retry"
+	"waggle/internal/lib/pgconnect"
+	"waggle/internal/lib/retry"
 )
 
 // contendedTries bounds how often a transaction is run again after a deadlock or a lock timeout.

@@ -18,8 +18,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"go.uber.org/zap"
 
-	"waggle/internal/retry"
-	"waggle/internal/textfile"
+	"waggle/internal/lib/retry"
+	"waggle/internal/lib/textfile"
 )
 
 const (

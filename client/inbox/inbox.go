@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/retry"
-	"waggle/internal/sqlfs"
-	"waggle/internal/usertable"
+	"waggle/internal/lib/retry"
+	"waggle/internal/lib/sqlfs"
+	"waggle/internal/lib/usertable"
 )
 
 //go:embed sql

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 // split returns the partitions of a response.

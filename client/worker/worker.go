@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"waggle/client"
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 // pollTimeout is short because a stop waits for the poll: cancelling it could leave messages leased.

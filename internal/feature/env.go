@@ -9,7 +9,7 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/seal"
-	"waggle/internal/switches"
+	"waggle/internal/lib/switches"
 	"waggle/pg"
 )
 

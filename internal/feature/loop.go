@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 const stepTimeout = 30 * time.Second

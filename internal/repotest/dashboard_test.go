@@ -23,7 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
-	"waggle/internal/longtest"
+	"waggle/internal/testkit/longtest"
 )
 
 // prometheusServer is a real Prometheus that scrapes a cluster each second and evaluates our alerts.

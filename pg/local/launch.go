@@ -18,7 +18,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"go.uber.org/zap"
 
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 // launch starts the program and waits until it answers. Two failures pass by themselves and are tried again: the port was

@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/retry"
+	"waggle/internal/lib/retry"
 )
 
 // AwaitBlocked waits until a backend is blocked on a lock by the backend with pid holder, and returns the blocked backend's

@@ -14,8 +14,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"go.uber.org/zap"
 
-	"waggle/internal/pgconnect"
-	"waggle/internal/retry"
+	"waggle/internal/lib/pgconnect"
+	"waggle/internal/lib/retry"
 	"waggle/pg/internal/pgsettings"
 )
 

@@ -1,0 +1,116 @@
+package queuecopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"waggle/client"
+	"waggle/internal/lib/retry"
+)
+
+const (
+	maxBatch = 5000
+	// maxFailures in a row take about half a minute.
+	maxFailures = 20
+)
+
+func (q *Queue) copyPartition(ctx context.Context, r client.PartitionRange, reached func(offset int64)) error {
+	if r.Name == "" {
+		return errors.New("a partition with an empty name cannot be copied; consume it at the source")
+	}
+	backoff := retry.Policy{Initial: 50 * time.Millisecond, Max: 2 * time.Second, Jitter: 0.3}.Start()
+	furthest := int64(0)
+	for failures := 0; ; failures++ {
+		err := q.resume(ctx, r, func(offset int64) {
+			if reached(offset); offset > furthest {
+				furthest, failures = offset, 0
+			}
+		})
+		temporary := errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrPrecondition)
+		if !temporary || failures == maxFailures || backoff.Wait(ctx) != nil {
+			return err
+		}
+	}
+}
+
+// resume copies from the stored checkpoint to the end of the range.
+func (q *Queue) resume(ctx context.Context, r client.PartitionRange, reached func(offset int64)) error {
+	// A concurrent copy can only make the checkpoint, which is read second, the larger of the two.
+	target, err := q.To.Fetch(ctx, q.Name, r.Name, 0)
+	if err != nil {
+		return err
+	}
+	c, err := q.loadChecked(ctx, r.Name, target.End)
+	if err != nil {
+		return err
+	}
+	next, _ := c.ends()
+	for next = max(next, r.Start); ; {
+		if reached(next); next > r.Last {
+			return nil
+		}
+		page, err := q.From.Fetch(ctx, q.Name, r.Name, next)
+		if err != nil {
+			return err
+		}
+		if len(page.Records) == 0 && page.Start <= next {
+			return fmt.Errorf("the source returned no message at offset %d; check its log for unreadable data", next)
+		}
+		for rest := page.Records; len(rest) > 0; {
+			if rest, err = q.push(ctx, r.Name, c, rest); err != nil {
+				return err
+			}
+		}
+		next, _ = c.ends()
+		next = max(next, page.Start)
+	}
+}
+
+// transactionID replaces an empty ID, which a transaction cannot store.
+func transactionID(r *client.Record) string {
+	if r.TransactionID == "" {
+		return fmt.Sprint("copy:", r.Offset)
+	}
+	return r.TransactionID
+}
+
+// push stores a batch and returns the remaining records. A batch ends before a repeated ID, which a transaction would drop.
+func (q *Queue) push(ctx context.Context, partition string, c *checkpoint, records []client.Record) ([]client.Record, error) {
+	var t client.Transaction
+	for seen := map[string]bool{}; len(records) > 0 && len(seen) < maxBatch && !seen[transactionID(&records[0])]; records = records[1:] {
+		r := &records[0]
+		seen[transactionID(r)] = true
+		c.add(r.Offset)
+		t.Push = append(t.Push, client.Item{
+			Queue: q.Name, Partition: partition, TransactionID: transactionID(r), Payload: r.Data, Key: r.Key, Headers: r.Headers, SchemaVersion: r.SchemaVersion,
+		})
+	}
+	t.KV = []client.KVOp{c.write()}
+	result, err := q.To.Transact(ctx, t)
+	if errors.Is(err, client.ErrDuplicate) {
+		result, err = q.pushDuplicates(ctx, t)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.version = result.KV[0].Version
+	q.copied.Add(int64(len(t.Push)))
+	return records, nil
+}
+
+// pushDuplicates stores an ID that the source holds twice. If the copy ends in between, Finish restores the window.
+func (q *Queue) pushDuplicates(ctx context.Context, t client.Transaction) (client.TransactionResult, error) {
+	const option = "dedupWindowSeconds"
+	q.deduplication.Lock()
+	defer q.deduplication.Unlock()
+	if err := q.configure(ctx, map[string]any{option: 0}); err != nil {
+		return client.TransactionResult{}, err
+	}
+	result, err := q.To.Transact(ctx, t)
+	if errors.Is(err, client.ErrDuplicate) { // a concurrent copy has restored the window
+		err = errors.Join(client.ErrUnavailable, err)
+	}
+	return result, errors.Join(err, q.configure(context.WithoutCancel(ctx), map[string]any{option: q.source.Options[option]}))
+}

@@ -1,0 +1,144 @@
+// Package connector defines the connectors file and the interfaces of its drivers. Package host runs them.
+package connector
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/google/uuid"
+
+	"waggle/internal/lib/usertable"
+)
+
+// File is the content of --connectors. In the tags, for lists the types that take a key, need those that require it, and enum its values.
+type File struct {
+	Outboxes     map[string]*Outbox      `yaml:"outboxes"`
+	Sources      map[string]*Source      `yaml:"sources"`
+	Destinations map[string]*Destination `yaml:"destinations"`
+
+	// Fingerprint identifies the file's text before variables are expanded.
+	Fingerprint string
+	// Drivers serve the types rabbitmq, kafka and nats.
+	Drivers map[string]Driver
+	secrets []string
+}
+
+// Secret is a value that is masked in errors. It can be written as file:PATH.
+type Secret string
+
+func (Secret) String() string { return "***" }
+
+// Table locates an application's table. The default database is the broker's.
+type Table struct {
+	DatabaseURL   Secret            `yaml:"databaseUrl" for:"outbox pull inbox"`
+	Name          string            `yaml:"table" for:"outbox pull inbox"`
+	ColumnMapping map[string]string `yaml:"columnMapping" for:"outbox pull inbox"`
+	RetentionDays int               `yaml:"retentionDays" for:"outbox pull inbox"`
+}
+
+// As returns the table as an outbox or an inbox.
+func (t Table) As(kind usertable.Kind) (*usertable.Table, error) {
+	return usertable.New(kind, t.Name, t.ColumnMapping)
+}
+
+// Outbox relays an application's table.
+type Outbox struct {
+	Tenant uuid.UUID `yaml:"tenant"`
+	Table
+	After  string  `yaml:"after" enum:"mark delete"`
+	Routes []Route `yaml:"routes"`
+}
+
+// Route sends the topics that match a pattern to queues.
+type Route struct {
+	TopicPattern string   `yaml:"topicPattern" need:"*"`
+	Queues       []string `yaml:"queues" need:"*"`
+}
+
+// Connection holds the settings that sources and destinations of Kafka and NATS share.
+type Connection struct {
+	BootstrapServers string `yaml:"bootstrapServers" need:"kafka"`
+	SecurityProtocol string `yaml:"securityProtocol" for:"kafka" enum:"PLAINTEXT SSL SASL_PLAINTEXT SASL_SSL"`
+	SASLMechanism    string `yaml:"saslMechanism" for:"kafka" enum:"PLAIN SCRAM-SHA-256 SCRAM-SHA-512"`
+	SASLUsername     string `yaml:"saslUsername" for:"kafka"`
+	SASLPassword     Secret `yaml:"saslPassword" for:"kafka"`
+	Servers          Secret `yaml:"servers" need:"nats"`
+	Username         string `yaml:"username" for:"nats"`
+	Password         Secret `yaml:"password" for:"nats"`
+	Token            Secret `yaml:"token" for:"nats"`
+}
+
+// Source receives messages for a queue or an inbox table.
+type Source struct {
+	Type        string    `yaml:"type" need:"*" enum:"http rabbitmq kafka nats"`
+	Tenant      uuid.UUID `yaml:"tenant"`
+	Consumption string    `yaml:"consumption" enum:"push pull"`
+	Queue       string    `yaml:"queue" need:"push"`
+	Table
+	Connection
+	DedupWindowDays      int         `yaml:"dedupWindowDays" for:"push"`
+	IdempotencyKeyHeader string      `yaml:"idempotencyKeyHeader"`
+	IdempotencyKeyPath   Path        `yaml:"idempotencyKeyPath"`
+	AggregateIDPath      Path        `yaml:"aggregateIdPath"`
+	EventTypeHeader      string      `yaml:"eventTypeHeader"`
+	EventTypePath        Path        `yaml:"eventTypePath"`
+	StoreHeaders         []string    `yaml:"storeHeaders"`
+	Auth                 *SourceAuth `yaml:"auth" for:"http"`
+	ConnectionURL        Secret      `yaml:"connectionUrl" need:"rabbitmq"`
+	QueueName            string      `yaml:"queueName" need:"rabbitmq"`
+	Topics               []string    `yaml:"topics" need:"kafka"`
+	GroupID              string      `yaml:"groupId" need:"kafka"`
+	Stream               string      `yaml:"stream" need:"nats"`
+	Durable              string      `yaml:"durable" need:"nats"`
+	FilterSubject        string      `yaml:"filterSubject" for:"nats"`
+}
+
+// SourceAuth authenticates the sender of an HTTP source.
+type SourceAuth struct {
+	Type       string `yaml:"type" need:"*" enum:"bearer api-key hmac standard-webhooks github stripe"`
+	Token      Secret `yaml:"token" need:"bearer"`
+	Key        Secret `yaml:"key" need:"api-key"`
+	Secret     Secret `yaml:"secret" need:"hmac standard-webhooks github stripe"`
+	HeaderName string `yaml:"headerName" for:"api-key hmac"`
+}
+
+// Destination delivers a queue's messages.
+type Destination struct {
+	Type   string    `yaml:"type" need:"*" enum:"http rabbitmq kafka nats inbox"`
+	Tenant uuid.UUID `yaml:"tenant"`
+	Queue  string    `yaml:"queue" need:"*"`
+	Table
+	Connection
+	Headers       map[string]Secret `yaml:"headers" for:"http rabbitmq kafka nats"`
+	TimeoutMs     int               `yaml:"timeoutMs"`
+	Concurrency   int               `yaml:"concurrency"`
+	RatePerSecond int               `yaml:"ratePerSecond"`
+	MaxAttempts   int               `yaml:"maxAttempts"`
+	BaseURL       Secret            `yaml:"baseUrl" need:"http"`
+	Path          string            `yaml:"path" for:"http"`
+	SigningSecret Secret            `yaml:"signingSecret" for:"http"`
+	Auth          *DestinationAuth  `yaml:"auth" for:"http"`
+	URL           Secret            `yaml:"url" need:"rabbitmq"`
+	Exchange      string            `yaml:"exchange" for:"rabbitmq"`
+	RoutingKey    string            `yaml:"routingKey" for:"rabbitmq"`
+	Topic         string            `yaml:"topic" need:"kafka"`
+	Subject       string            `yaml:"subject" need:"nats"`
+}
+
+// Timeout bounds one attempt.
+func (d *Destination) Timeout() time.Duration {
+	return time.Duration(cmp.Or(d.TimeoutMs, 30_000)) * time.Millisecond
+}
+
+// DestinationAuth authenticates to an HTTP receiver.
+type DestinationAuth struct {
+	Type         string `yaml:"type" need:"*" enum:"header basic oauth2"`
+	HeaderName   string `yaml:"headerName" for:"header"`
+	HeaderValue  Secret `yaml:"headerValue" need:"header"`
+	Username     string `yaml:"username" need:"basic"`
+	Password     Secret `yaml:"password" need:"basic"`
+	TokenURL     string `yaml:"tokenUrl" need:"oauth2"`
+	ClientID     string `yaml:"clientId" need:"oauth2"`
+	ClientSecret Secret `yaml:"clientSecret" need:"oauth2"`
+	Scope        string `yaml:"scope" for:"oauth2"`
+}

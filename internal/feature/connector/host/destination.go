@@ -1,0 +1,151 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/net/http/httpguts"
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/time/rate"
+
+	"waggle/broker"
+	"waggle/client"
+	"waggle/client/worker"
+	"waggle/internal/feature/connector"
+	"waggle/internal/feature/connector/webhook"
+	"waggle/internal/lib/retry"
+	tables "waggle/internal/lib/usertable/store"
+)
+
+const (
+	// defaultAttempts last about a day.
+	defaultAttempts    = 1440
+	defaultConcurrency = 16
+	// sparePartitions are leased beyond the concurrency, so that messages in back-off do not stop the others.
+	sparePartitions = 64
+)
+
+var (
+	backoff        = retry.Policy{Initial: 250 * time.Millisecond, Max: time.Minute, Jitter: 0.2}
+	reservedHeader = regexp.MustCompile(`(?i)^((content|webhook|waggle|proxy|nats|x-forwarded|x-message|x-http-method)-.*|host|connection|keep-alive|te|trailer|` +
+		`transfer-encoding|upgrade|expect|forwarded|user-agent|accept-encoding|cc|bcc|x-topic|x-attempt|x-idempotency-key)$`)
+)
+
+type destination struct {
+	*entry
+	config  *connector.Destination
+	inbox   *tables.Table
+	sender  connector.Sender
+	limiter *rate.Limiter
+	sending chan struct{} // a semaphore for attempts
+}
+
+// run consumes the queue, and the retry queue that receives this destination's replayed dead letters.
+func (d *destination) run(ctx context.Context) (err error) {
+	if open := webhook.Open; d.inbox == nil {
+		if d.config.Type != "http" {
+			open = d.host.file.Drivers[d.config.Type].Open
+		}
+		if d.sender, err = open(d.config); err != nil {
+			return err
+		}
+		defer d.sender.Close()
+	}
+	d.limiter = rate.NewLimiter(cmp.Or(rate.Limit(d.config.RatePerSecond), rate.Inf), 1)
+	d.sending = make(chan struct{}, cmp.Or(d.config.Concurrency, defaultConcurrency))
+	main := worker.Config{
+		Queue: d.config.Queue, Group: broker.DestinationGroup + d.name, Concurrency: cap(d.sending) + sparePartitions, Lease: 10 * time.Second,
+		StopTimeout: 2 * time.Second, Logger: slog.New(slog.DiscardHandler),
+	}
+	replays := main
+	replays.Queue = main.RetryQueue()
+	workers, ctx := errgroup.WithContext(ctx)
+	for _, config := range []worker.Config{main, replays} {
+		workers.Go(func() error {
+			return worker.Run(ctx, d.host.client(d.config.Tenant), config, worker.Handle(d.deliver).OtherVersions())
+		})
+	}
+	return workers.Wait()
+}
+
+// deliver retries under the lease, so that the queue's retryLimit does not apply.
+func (d *destination) deliver(ctx context.Context, m worker.Message[json.RawMessage]) error {
+	for attempt, delays := m.DeliveryAttempt, backoff.Start(); ; attempt++ {
+		err := d.attempt(ctx, &m.Message, attempt)
+		if err == nil {
+			d.report(1, nil)
+			return nil
+		}
+		d.report(0, err)
+		failure := &connector.SendError{Permanent: errors.Is(err, tables.ErrRejected)}
+		if errors.As(err, &failure); failure.Permanent || attempt >= cmp.Or(d.config.MaxAttempts, defaultAttempts) {
+			return worker.DeadLetter(errors.New(d.host.file.Mask(err)))
+		}
+		if err := retry.Sleep(ctx, max(delays.Next(), min(failure.RetryAfter, time.Hour))); err != nil {
+			return err
+		}
+	}
+}
+
+func (d *destination) attempt(ctx context.Context, m *client.Message, attempt int) error {
+	select {
+	case d.sending <- struct{}{}:
+		defer func() { <-d.sending }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if err := d.limiter.Wait(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, d.config.Timeout())
+	defer cancel()
+	topic := cmp.Or(m.Headers[connector.TopicHeader], d.config.Queue)
+	if d.inbox == nil {
+		return d.sender.Send(ctx, connector.Message{ID: m.ID, Key: m.Key, Topic: topic, Body: m.Data, Header: d.header(m, topic, attempt)})
+	}
+	row := tables.Received{Source: d.name, Key: m.ID, Aggregate: storable(m.Key), EventType: storable(topic), Payload: m.Data, Headers: map[string]string{}}
+	maps.Copy(row.Headers, m.Headers)
+	_, err := d.inbox.Receive(ctx, row)
+	return err
+}
+
+// header gives reserved headers precedence over configured ones, and those over the message's.
+func (d *destination) header(m *client.Message, topic string, attempt int) http.Header {
+	header := http.Header{}
+	set := func(name, value string) {
+		if !httpguts.ValidHeaderFieldValue(value) {
+			value = url.PathEscape(value)
+		}
+		switch {
+		case len(name) >= 256 || !httpguts.ValidHeaderFieldName(name) || value == "":
+		case d.config.Type == "http":
+			header.Set(name, value)
+		default: // other brokers have case-sensitive names
+			maps.DeleteFunc(header, func(other string, _ []string) bool { return strings.EqualFold(name, other) })
+			header[name] = []string{value}
+		}
+	}
+	for name, value := range m.Headers {
+		if !reservedHeader.MatchString(name) && !connector.IsCredential(name) {
+			set(name, value)
+		}
+	}
+	for name, value := range d.config.Headers {
+		set(name, string(value))
+	}
+	set("X-Message-Id", m.ID)
+	set("X-Message-Key", m.Key)
+	set("X-Topic", topic)
+	set("X-Attempt", strconv.Itoa(attempt))
+	return header
+}

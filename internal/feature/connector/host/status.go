@@ -1,0 +1,151 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"waggle/client"
+	"waggle/internal/feature"
+	"waggle/internal/feature/outbox"
+	"waggle/internal/feature/outbox/store"
+	"waggle/internal/lib/retry"
+)
+
+// entry is the state of one connector.
+type entry struct {
+	host       *Host
+	name, kind string
+	relay      *outbox.Relay
+
+	mu                       sync.Mutex // guards what follows
+	status                   client.Connector
+	failed, logged, measured time.Time
+	// unreadable is the error of the last measurement.
+	unreadable string
+}
+
+// errorTTL exceeds the longest back-off. An older error belongs to work that has moved to another broker.
+const errorTTL = 2 * time.Minute
+
+func (h *Host) add(name, kind, driver, target string) *entry {
+	e := &entry{host: h, name: name, kind: kind, status: client.Connector{Name: name, Kind: kind, Type: driver, Target: target}}
+	h.entries = append(h.entries, e)
+	return e
+}
+
+func (e *entry) report(messages int, err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.status.Messages, e.status.LastError = e.status.Messages+int64(messages), ""; err == nil {
+		return
+	}
+	if e.status.LastError, e.failed = e.host.file.Mask(err), time.Now(); time.Since(e.logged) > time.Minute {
+		e.logged = e.failed
+		e.host.env.Logger.Warn("connector failed", zap.String("code", "WG0810"), zap.String(e.kind, e.name), zap.String("error", e.status.LastError))
+	}
+}
+
+func (e *entry) restarting(run func(context.Context) error) func(context.Context) {
+	return func(ctx context.Context) {
+		for ; ctx.Err() == nil; _ = retry.Sleep(ctx, 2*time.Second) {
+			if err := run(ctx); ctx.Err() == nil {
+				e.report(0, err)
+			}
+		}
+	}
+}
+
+// describe measures an outbox again if its figures are older than maxAge.
+func (e *entry) describe(ctx context.Context, maxAge time.Duration) (status client.Connector) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	defer func() { status.LastError = cmp.Or(status.LastError, e.unreadable) }()
+	if time.Since(e.failed) > errorTTL {
+		e.status.LastError = ""
+	}
+	if e.relay == nil || time.Since(e.measured) < maxAge || e.relay.Table.Own == nil && !e.host.env.DB.HasStep(outbox.Step) {
+		return e.status
+	}
+	e.measured = time.Now()
+	e.mu.Unlock()
+	age, ageErr := e.relay.Table.Age(ctx)
+	failed, err := e.relay.Table.Failed(ctx)
+	e.mu.Lock()
+	if e.unreadable = ""; ageErr != nil {
+		e.unreadable = "cannot read the table: " + e.host.file.Mask(ageErr)
+	} else {
+		e.status.OldestSeconds = age
+	}
+	if err == nil {
+		e.status.FailedRows = len(failed)
+	}
+	return e.status
+}
+
+func (h *Host) list(ctx context.Context, maxAge time.Duration) []client.Connector {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	list := make([]client.Connector, len(h.entries))
+	var measuring sync.WaitGroup
+	for i, e := range h.entries {
+		measuring.Go(func() { list[i] = e.describe(ctx, maxAge) })
+	}
+	measuring.Wait()
+	slices.SortFunc(list, func(a, b client.Connector) int { return cmp.Compare(a.Kind+a.Name, b.Kind+b.Name) })
+	return list
+}
+
+// List describes all connectors.
+func (h *Host) List(ctx context.Context) client.Connectors {
+	return client.Connectors{Fingerprint: h.file.Fingerprint, Connectors: h.list(ctx, time.Second)}
+}
+
+func (h *Host) outbox(ctx context.Context, name string) (store.Table, error) {
+	if h.relays[name] == nil {
+		return store.Table{}, feature.Refuse(http.StatusNotFound, "outbox_not_found", "there is no such outbox; see `waggle connector list`")
+	}
+	return h.relays[name].Table, h.env.DB.RequireStep(ctx, outbox.Step)
+}
+
+// Failed lists an outbox's failed rows.
+func (h *Host) Failed(ctx context.Context, name string) ([]client.FailedOutboxRow, error) {
+	table, err := h.outbox(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return table.Failed(ctx)
+}
+
+// Retry makes one failed row pending again, or all if id is empty.
+func (h *Host) Retry(ctx context.Context, name, id string) (int64, error) {
+	table, err := h.outbox(ctx, name)
+	if err != nil {
+		return 0, err
+	}
+	return table.Retry(ctx, id)
+}
+
+// Describe implements prometheus.Collector.
+func (*Host) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (h *Host) Collect(out chan<- prometheus.Metric) {
+	for _, c := range h.list(context.Background(), 15*time.Second) {
+		send := func(name, help string, kind prometheus.ValueType, value float64) {
+			out <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, []string{"kind", "name"}, nil), kind, value, c.Kind, c.Name)
+		}
+		send("waggle_connector_messages_total", "Messages that a connector has passed on.", prometheus.CounterValue, float64(c.Messages))
+		send("waggle_connector_failing", "Whether a connector's last attempt failed.", prometheus.GaugeValue, float64(min(len(c.LastError), 1)))
+		if c.Kind == "outbox" {
+			send("waggle_outbox_oldest_seconds", "How long the first due outbox row has waited.", prometheus.GaugeValue, c.OldestSeconds)
+			send("waggle_outbox_failed_rows", "Outbox rows that could not be stored, up to 1000.", prometheus.GaugeValue, float64(c.FailedRows))
+		}
+	}
+}

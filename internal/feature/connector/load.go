@@ -1,0 +1,161 @@
+package connector
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"maps"
+	"net/url"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	webhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
+	"go.yaml.in/yaml/v3"
+	"golang.org/x/net/http/httpguts"
+
+	"waggle/internal/lib/pgconnect"
+	"waggle/internal/lib/textfile"
+	"waggle/internal/lib/usertable"
+)
+
+// BuiltIn is the name under which waggle.outbox is listed.
+const BuiltIn = "waggle"
+
+var (
+	validName  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+	validQueue = regexp.MustCompile(`^[^\x00-\x1f]{0,200}$`)
+	userInfo   = regexp.MustCompile(`://[^/\s]*@`)
+)
+
+// Load reads a connectors file and returns all its errors.
+func Load(path string, getenv func(string) string) (*File, []error) {
+	text, err := textfile.ReadFile(path)
+	if err != nil {
+		return nil, []error{err}
+	}
+	return parse(text, getenv)
+}
+
+func parse(text []byte, getenv func(string) string) (*File, []error) {
+	var root yaml.Node
+	documents := yaml.NewDecoder(bytes.NewReader(text))
+	if err := documents.Decode(&root); err != nil && err != io.EOF {
+		return nil, []error{fmt.Errorf("%w (inside { } and [ ], ${VARIABLE} needs quotes)", err)}
+	}
+	f, d := &File{Fingerprint: fmt.Sprintf("%.8x", sha256.Sum256(text))}, decoder{getenv: getenv}
+	if documents.Decode(new(yaml.Node)) != io.EOF {
+		d.fail("", "the file must hold one YAML document")
+	}
+	if len(root.Content) > 0 {
+		d.decode("", root.Content[0], reflect.ValueOf(f).Elem())
+	}
+	checkAll(&d, "outboxes.", f.Outboxes, d.checkOutbox)
+	d.checkDistinctTables(f.Outboxes)
+	checkAll(&d, "sources.", f.Sources, d.checkSource)
+	checkAll(&d, "destinations.", f.Destinations, d.checkDestination)
+	f.secrets = d.secrets
+	slices.SortFunc(d.errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
+	return f, d.errs
+}
+
+// Mask returns an error's text without the file's secrets.
+func (f *File) Mask(err error) string {
+	text := err.Error()
+	for _, secret := range f.secrets {
+		if len(secret) >= 4 {
+			text = strings.ReplaceAll(text, secret, "***")
+		}
+	}
+	return fmt.Sprintf("%.2000s", userInfo.ReplaceAllString(text, "://***@"))
+}
+
+func checkAll[T any](d *decoder, section string, entries map[string]*T, check func(string, *T)) {
+	for name, entry := range entries {
+		d.require(validName.MatchString(name) && name != BuiltIn, section+name, "a name has up to 64 letters, digits, dots, dashes and underscores, and is not "+BuiltIn)
+		check(section+name, entry)
+	}
+}
+
+func (d *decoder) require(holds bool, path, rule string) {
+	if !holds {
+		d.fail(path, "%s", rule)
+	}
+}
+
+func (d *decoder) checkCommon(path string, t Table, kind usertable.Kind, queues ...string) {
+	if _, err := t.As(kind); err != nil {
+		d.fail(path, "%v", err)
+	}
+	_, err := pgconnect.Parse(string(t.DatabaseURL))
+	d.require(t.DatabaseURL == "" || err == nil, path+".databaseUrl", "must be a PostgreSQL URL")
+	for _, queue := range queues {
+		d.require(validQueue.MatchString(queue), path, "a queue name has up to 200 characters and no control characters")
+	}
+}
+
+func (d *decoder) checkURL(path, text, scheme string) {
+	u, err := url.Parse(text)
+	d.require(text == "" || err == nil && u.Host != "" && strings.TrimSuffix(u.Scheme, "s") == scheme, path, "must be a URL that begins with "+scheme+":// or "+scheme+"s://")
+}
+
+func (d *decoder) checkWebhookSecret(path string, secret Secret) {
+	_, err := webhooks.NewWebhook(string(secret))
+	d.require(secret == "" || err == nil, path, "must be whsec_ followed by base64")
+}
+
+func (d *decoder) checkOutbox(path string, o *Outbox) {
+	var queues []string
+	for _, route := range o.Routes {
+		queues = append(queues, route.Queues...)
+	}
+	d.require(!slices.Contains(queues, ""), path+".routes", "a queue name must not be empty")
+	d.checkCommon(path, o.Table, usertable.Outbox, queues...)
+}
+
+func (d *decoder) checkDistinctTables(outboxes map[string]*Outbox) {
+	first := map[[2]string]string{}
+	for _, name := range slices.Sorted(maps.Keys(outboxes)) {
+		table := [2]string{string(outboxes[name].DatabaseURL), strings.TrimPrefix(cmp.Or(outboxes[name].Name, "outbox"), "public.")}
+		d.require(first[table] == "", "outboxes."+name, "has the same table as "+first[table]+"; use one outbox with several routes")
+		first[table] = cmp.Or(first[table], name)
+	}
+}
+
+func (d *decoder) checkCredentials(path string, c Connection, headerName string) {
+	d.require(headerName == "" || httpguts.ValidHeaderFieldName(headerName), path+".auth.headerName", "is not a valid header name")
+	d.require(strings.HasPrefix(c.SecurityProtocol, "SASL") == (c.SASLUsername != "" || c.SASLPassword != ""), path+".securityProtocol",
+		"SASL_SSL and SASL_PLAINTEXT need saslUsername and saslPassword, and the other protocols take neither")
+}
+
+func (d *decoder) checkSource(path string, s *Source) {
+	d.checkCommon(path, s.Table, usertable.Inbox, s.Queue)
+	d.checkURL(path+".connectionUrl", string(s.ConnectionURL), "amqp")
+	d.require(s.DedupWindowDays <= 3650, path+".dedupWindowDays", "must be at most 3650")
+	auth := cmp.Or(s.Auth, &SourceAuth{})
+	d.checkCredentials(path, s.Connection, auth.HeaderName)
+	if auth.Type == "standard-webhooks" {
+		d.checkWebhookSecret(path+".auth.secret", auth.Secret)
+	}
+	for _, name := range append([]string{s.IdempotencyKeyHeader, s.EventTypeHeader}, s.StoreHeaders...) {
+		d.require(name == "" || !IsCredential(name) && !strings.EqualFold(name, auth.HeaderName), path, "the header "+name+" holds credentials and cannot be stored")
+	}
+}
+
+func (d *decoder) checkDestination(path string, c *Destination) {
+	auth := cmp.Or(c.Auth, &DestinationAuth{})
+	d.checkCredentials(path, c.Connection, auth.HeaderName)
+	d.checkCommon(path, c.Table, usertable.Inbox, c.Queue)
+	d.checkURL(path+".baseUrl", string(c.BaseURL), "http")
+	d.checkURL(path+".auth.tokenUrl", auth.TokenURL, "http")
+	d.checkURL(path+".url", string(c.URL), "amqp")
+	d.checkWebhookSecret(path+".signingSecret", c.SigningSecret)
+	_, err := url.ParseRequestURI(c.Path)
+	d.require(c.Path == "" || c.Path[0] == '/' && err == nil, path+".path", "must be a URL path that begins with /")
+	for name, value := range c.Headers {
+		d.require(httpguts.ValidHeaderFieldName(name) && httpguts.ValidHeaderFieldValue(string(value)), path+".headers."+name, "is not a valid header")
+	}
+}

@@ -1,0 +1,173 @@
+// Package cron pushes messages on a schedule.
+//
+// The leader turns each due tick into a timer and advances the schedule in one transaction, under the schedule's row lock (tick.go).
+// Timers fire once, so each tick gives one message.
+package cron
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"waggle/broker"
+	"waggle/internal/feature"
+	"waggle/internal/feature/cron/store"
+	"waggle/internal/feature/timer"
+	"waggle/pg"
+)
+
+const (
+	// maxPayloadBytes is low because catching up copies the payload up to maxCatchUp times in one transaction.
+	maxPayloadBytes = 64 << 10
+	pollEvery       = 2 * time.Second
+)
+
+var (
+	errNotFound = feature.Refuse(http.StatusNotFound, "schedule_not_found", "there is no such schedule; see `waggle schedule list`")
+	errQuota    = feature.Refuse(http.StatusForbidden, "schedules_quota_exceeded", "the tenant has reached --max-schedules; delete schedules or raise the limit")
+)
+
+// Schedule is a stored schedule.
+type Schedule = store.Schedule
+
+// Definition is what a client specifies.
+type Definition struct {
+	Name, Cron, Timezone, CatchUp string
+	Paused                        bool
+	Message                       broker.PushItem
+}
+
+// Service is one broker's access to schedules. It is safe for concurrent use.
+type Service struct {
+	Loop    *feature.Loop
+	env     feature.Env
+	gate    *feature.Gate
+	timers  *timer.Service
+	ticks   prometheus.Counter
+	started time.Time
+}
+
+// New returns a service that allows each tenant maxSchedules schedules.
+func New(env feature.Env, timers *timer.Service, maxSchedules int64) *Service {
+	count := func(ctx context.Context, tenant uuid.UUID) (int64, error) { return store.Count(ctx, env.DB, tenant) }
+	return &Service{
+		Loop: feature.NewLoop("schedules", pollEvery, env.Logger), env: env, timers: timers, started: time.Now(), gate: feature.NewGate(env, maxSchedules, count),
+		ticks: promauto.With(env.Registerer).NewCounter(prometheus.CounterOpts{Name: "waggle_schedule_ticks_total", Help: "Schedule ticks handed to timers."}),
+	}
+}
+
+func (d *Definition) check() (expression, error) {
+	e, err := parse(d.Cron, d.Timezone)
+	if _, known := catchUpTicks[d.CatchUp]; !known {
+		err = errors.New("catchUp must be last, all or none")
+	}
+	if err != nil {
+		return e, feature.Refuse(http.StatusBadRequest, "schedules_bad_request", "%v", err)
+	}
+	if len(d.Message.Payload) > maxPayloadBytes {
+		return e, feature.TooLarge("payload", maxPayloadBytes)
+	}
+	return e, nil
+}
+
+// Put creates or replaces a schedule. Replacing it with the same timing neither skips nor repeats a tick.
+func (s *Service) Put(ctx context.Context, tenant uuid.UUID, producerSub string, d Definition) (*Schedule, error) {
+	e, err := d.check()
+	if err != nil {
+		return nil, err
+	}
+	if err := s.gate.Admit(ctx, tenant, 1); err != nil {
+		return nil, err
+	}
+	if err := s.timers.Check(ctx, tenant, &d.Message); err != nil && (err != timer.ErrDisabled || !d.Paused) {
+		return nil, err
+	}
+	t, err := s.timers.Pack(tenant, producerSub, d.Message)
+	if err != nil {
+		return nil, err
+	}
+	schedule := &Schedule{
+		Tenant: tenant, Name: d.Name, Cron: d.Cron, Timezone: d.Timezone, CatchUp: d.CatchUp,
+		Queue: t.Queue, Partition: t.Partition, ProducerSub: t.ProducerSub, Content: t.Content, Size: t.Size, Sealed: t.Sealed,
+	}
+	return schedule, s.store(ctx, schedule, e, d.Paused)
+}
+
+func (s *Service) store(ctx context.Context, schedule *Schedule, e expression, paused bool) error {
+	room, err := s.gate.Room(ctx, schedule.Tenant, 1)
+	if err != nil {
+		return err
+	}
+	var created bool
+	err = s.env.Transact(ctx, func(ctx context.Context, tx *pg.BundleTx) (err error) {
+		var from time.Time
+		switch from, created, err = store.Put(ctx, tx.Tx(), schedule); {
+		case err != nil:
+			return err
+		case created && room == 0:
+			return errQuota
+		case paused:
+			schedule.NextAt = nil
+		case schedule.NextAt == nil:
+			schedule.NextAt = orNil(e.next(from))
+		}
+		store.Advance(tx, schedule)
+		return nil
+	})
+	if s.Loop.Expect(0); err == nil && created {
+		s.gate.Add(schedule.Tenant, 1)
+	}
+	return err
+}
+
+// Get returns a schedule and its message.
+func (s *Service) Get(ctx context.Context, tenant uuid.UUID, name string) (schedule *Schedule, message broker.PushItem, err error) {
+	if err := s.gate.Admit(ctx, tenant, 1); err != nil {
+		return nil, message, err
+	}
+	if schedule, err = store.Get(ctx, s.env.DB, tenant, name); schedule == nil {
+		return nil, message, cmp.Or[error](err, errNotFound)
+	}
+	message, err = s.timers.Unpack(timerOf(schedule, time.Time{}))
+	return schedule, message, err
+}
+
+// List returns up to limit schedules by name, without content.
+func (s *Service) List(ctx context.Context, tenant uuid.UUID, after string, limit int) (schedules []*Schedule, truncated bool, err error) {
+	if err := s.gate.Admit(ctx, tenant, 1); err != nil {
+		return nil, false, err
+	}
+	schedules, err = store.List(ctx, s.env.DB, tenant, after, limit+1)
+	return schedules[:min(len(schedules), limit)], len(schedules) > limit, err
+}
+
+// Delete reports whether the schedule existed. A tick that has become a timer still fires.
+func (s *Service) Delete(ctx context.Context, tenant uuid.UUID, name string) (existed bool, err error) {
+	if err := s.gate.Admit(ctx, tenant, 1); err != nil {
+		return false, err
+	}
+	if existed, err = store.Delete(ctx, s.env.DB, tenant, name); existed {
+		s.gate.Add(tenant, -1)
+	}
+	return existed, err
+}
+
+// RunNow schedules one extra message without delay, even if the schedule is paused.
+func (s *Service) RunNow(ctx context.Context, tenant uuid.UUID, producerSub, name string) (*timer.Result, error) {
+	_, message, err := s.Get(ctx, tenant, name)
+	if err != nil {
+		return nil, err
+	}
+	message.TransactionID = "schedule:" + name + ":run:" + uuid.NewString()
+	results, err := s.timers.Do(ctx, tenant, producerSub, []timer.Operation{{Key: message.TransactionID, Message: message}})
+	if err != nil {
+		return nil, err
+	}
+	return &results[0], nil
+}

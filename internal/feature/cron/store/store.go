@@ -1,0 +1,85 @@
+// Package store holds the queries of schedules.
+package store
+
+import (
+	"context"
+	"embed"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/sqlfs"
+	"waggle/pg"
+)
+
+//go:embed *.sql
+var files embed.FS
+
+var sql = sqlfs.MustLoad(files).Text
+
+// Schedule is a row of waggle.schedule. The fields from Queue to Sealed are copied to the timer of each tick.
+type Schedule struct {
+	Tenant                        uuid.UUID
+	Name, Cron, Timezone, CatchUp string
+	Queue                         string
+	Partition                     *string
+	ProducerSub, Content          []byte
+	Size                          int
+	Sealed                        bool
+	// NextAt is nil while the schedule is paused. LastAt is the planned time of the last tick that fired.
+	NextAt, LastAt *time.Time
+}
+
+var scanSchedule = pgx.RowToAddrOfStructByPos[Schedule]
+
+// Put stores the definition and fills in NextAt and LastAt. NextAt is nil if it has to be computed, from the returned time on.
+func Put(ctx context.Context, tx pg.Tx, s *Schedule) (from time.Time, created bool, err error) {
+	err = tx.QueryRow(ctx, sql("put"), s.Tenant, s.Name, s.Cron, s.Timezone, s.CatchUp, s.Queue, s.Partition, s.ProducerSub, s.Content, s.Size, s.Sealed).
+		Scan(&s.NextAt, &s.LastAt, &from, &created)
+	return from, created, err
+}
+
+// Advance stores NextAt and LastAt with the commit.
+func Advance(tx *pg.BundleTx, s *Schedule) {
+	tx.Queue(sql("advance"), s.Tenant, s.Name, s.NextAt, s.LastAt)
+}
+
+// Get returns nil if there is no such schedule.
+func Get(ctx context.Context, db *pg.DB, tenant uuid.UUID, name string) (*Schedule, error) {
+	found, err := pg.Read(ctx, db, scanSchedule, sql("get"), tenant, name)
+	if len(found) == 0 {
+		return nil, err
+	}
+	return found[0], nil
+}
+
+// List returns schedules by name, without content.
+func List(ctx context.Context, db *pg.DB, tenant uuid.UUID, after string, limit int) ([]*Schedule, error) {
+	return pg.Read(ctx, db, scanSchedule, sql("list"), tenant, after, limit)
+}
+
+// Due locks and returns a batch of due schedules.
+func Due(ctx context.Context, tx pg.Tx, now time.Time) ([]*Schedule, error) {
+	return pg.Collect(ctx, tx, scanSchedule, sql("due"), now)
+}
+
+// Delete reports whether the schedule existed.
+func Delete(ctx context.Context, db *pg.DB, tenant uuid.UUID, name string) (existed bool, err error) {
+	err = db.Write(ctx, func(tx pg.Tx) error {
+		tag, err := tx.Exec(ctx, sql("delete"), tenant, name)
+		existed = tag.RowsAffected() > 0
+		return err
+	})
+	return existed, err
+}
+
+// Count counts a tenant's schedules.
+func Count(ctx context.Context, db *pg.DB, tenant uuid.UUID) (int64, error) {
+	return pg.ReadValue[int64](ctx, db, sql("count"), tenant)
+}
+
+// Next returns the time until the earliest tick.
+func Next(ctx context.Context, db *pg.DB) (time.Duration, error) {
+	return pg.ReadValue[time.Duration](ctx, db, sql("next"))
+}

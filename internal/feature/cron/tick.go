@@ -1,0 +1,90 @@
+package cron
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"waggle/internal/feature/cron/store"
+	"waggle/internal/feature/timer"
+	"waggle/pg"
+)
+
+const (
+	maxCatchUp = 1000
+	// catchUp applies from a lateness of missedAfter, which outlasts the replacement of a frozen leader. For a tick that was due
+	// before this broker started, it applies from missedAtStart.
+	missedAfter, missedAtStart = 30 * time.Second, 3 * time.Second
+	lockedRetry                = 50 * time.Millisecond
+)
+
+// catchUpTicks holds how many of the newest missed ticks each policy fires.
+var catchUpTicks = map[string]int{"none": 0, "last": 1, "all": maxCatchUp}
+
+// Run turns ticks into timers until the context ends. It is safe to run on several brokers at once.
+func (s *Service) Run(ctx context.Context) { s.Loop.Run(ctx, s.step) }
+
+func (s *Service) step(ctx context.Context) (time.Duration, error) {
+	if !s.timers.Firing() {
+		return pollEvery, nil
+	}
+	wait, err := store.Next(ctx, s.env.DB)
+	if err != nil || wait > 0 {
+		return wait, err
+	}
+	var due []*Schedule
+	var timers []*timer.Timer
+	err = s.env.Transact(ctx, func(ctx context.Context, tx *pg.BundleTx) (err error) {
+		if due, err = store.Due(ctx, tx.Tx(), tx.Clock.Server); err != nil {
+			return err
+		}
+		timers = nil
+		for i := 0; i < len(due) && len(timers) < maxCatchUp/2; i++ {
+			timers = append(timers, s.advance(due[i], tx.Clock.Server)...)
+			store.Advance(tx, due[i])
+		}
+		return timer.Insert(ctx, tx.Tx(), timers)
+	})
+	if err != nil || len(due) == 0 {
+		return lockedRetry, err
+	}
+	s.ticks.Add(float64(len(timers)))
+	s.timers.Loop.Wake()
+	return 0, nil
+}
+
+// advance moves a due schedule past now and returns the timers of its ticks.
+func (s *Service) advance(schedule *Schedule, now time.Time) (timers []*timer.Timer) {
+	e, err := parse(schedule.Cron, schedule.Timezone)
+	if err != nil {
+		s.env.Logger.Error("schedule paused", zap.String("code", "WG0803"), zap.String("schedule", schedule.Name), zap.Error(err))
+		schedule.NextAt = nil
+		return nil
+	}
+	n := maxCatchUp
+	if late := now.Sub(*schedule.NextAt); late > min(missedAfter, max(missedAtStart, time.Since(s.started))) {
+		n = catchUpTicks[schedule.CatchUp]
+	}
+	for _, tick := range e.latest(*schedule.NextAt, now, n) {
+		timers, schedule.LastAt = append(timers, timerOf(schedule, tick)), &tick
+	}
+	schedule.NextAt = orNil(e.next(now))
+	return timers
+}
+
+func timerOf(s *Schedule, tick time.Time) *timer.Timer {
+	id := "schedule:" + s.Name + ":" + tick.UTC().Format(time.RFC3339)
+	return &timer.Timer{
+		ID: timer.ID{Tenant: s.Tenant, Queue: s.Queue, Key: id}, Partition: s.Partition, TransactionID: id, MessageID: uuid.Must(uuid.NewV7()),
+		ProducerSub: s.ProducerSub, Content: s.Content, Size: s.Size, Sealed: s.Sealed, DeliverAt: tick,
+	}
+}
+
+func orNil(t time.Time) *time.Time {
+	if t.IsZero() {
+		return nil
+	}
+	return &t
+}

@@ -1,0 +1,126 @@
+// Package store holds the queries of the key-value store.
+package store
+
+import (
+	"context"
+	"embed"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/sqlfs"
+	"waggle/pg"
+)
+
+//go:embed *.sql
+var files embed.FS
+
+var sql = sqlfs.MustLoad(files).Text
+
+// ID names a row.
+type ID struct {
+	Tenant         [16]byte
+	Namespace, Key string
+}
+
+// Row is a stored value. Version 0 means that the key does not exist.
+type Row struct {
+	ID
+	Value     []byte
+	Version   int64
+	ExpiresAt *time.Time
+	UpdatedAt time.Time
+	Expired   bool
+}
+
+var scanRow = pgx.RowToStructByPos[Row]
+
+func idColumns(ids []ID) []any {
+	tenants, namespaces, keys := make([][16]byte, len(ids)), make([]string, len(ids)), make([]string, len(ids))
+	for i, id := range ids {
+		tenants[i], namespaces[i], keys[i] = id.Tenant, id.Namespace, id.Key
+	}
+	return []any{tenants, namespaces, keys}
+}
+
+// Read returns the rows that exist, including expired ones.
+func Read(ctx context.Context, db *pg.DB, ids []ID) ([]Row, error) {
+	return pg.Read(ctx, db, scanRow, sql("read"), idColumns(ids)...)
+}
+
+// Lock locks distinct keys and returns their rows, and the time after the locks were granted. The caller must write every row that
+// has version 0.
+func Lock(ctx context.Context, tx pg.Tx, ids []ID) (rows []Row, now time.Time, err error) {
+	var batch pgx.Batch
+	columns := idColumns(ids)
+	batch.Queue(sql("lock"), columns...)
+	batch.Queue(sql("read"), columns...).Query(func(found pgx.Rows) (err error) {
+		rows, err = pgx.CollectRows(found, scanRow)
+		return err
+	})
+	batch.Queue("select clock_timestamp()").QueryRow(func(row pgx.Row) error { return row.Scan(&now) })
+	err = tx.SendBatch(ctx, &batch).Close()
+	return rows, now, err
+}
+
+// Write stores locked rows.
+func Write(ctx context.Context, tx pg.Tx, rows []Row) error {
+	_, err := tx.Exec(ctx, sql("write"), rowColumns(rows)...)
+	return err
+}
+
+// WriteAtCommit is Write in the round trip of the commit.
+func WriteAtCommit(tx *pg.BundleTx, rows []Row) { tx.Queue(sql("write"), rowColumns(rows)...) }
+
+func rowColumns(rows []Row) []any {
+	n := len(rows)
+	ids, values, versions, expires, updated := make([]ID, n), make([][]byte, n), make([]int64, n), make([]*time.Time, n), make([]time.Time, n)
+	for i, r := range rows {
+		ids[i], values[i], versions[i], expires[i], updated[i] = r.ID, r.Value, r.Version, r.ExpiresAt, r.UpdatedAt
+	}
+	return append(idColumns(ids), values, versions, expires, updated)
+}
+
+// Range selects the keys of a namespace that have a prefix and sort after After.
+type Range struct {
+	Prefix, After            string
+	Limit                    int
+	KeysOnly, IncludeExpired bool
+}
+
+// Scan returns the range in key order. If there is more than Limit rows or maxBytes of values, it returns one row too many. tx may be nil.
+func Scan(ctx context.Context, db *pg.DB, tx pg.Tx, tenant uuid.UUID, namespace string, r Range, maxBytes int) ([]Row, error) {
+	args := []any{tenant, namespace, r.Prefix, r.After, pg.PrefixEnd(r.Prefix), r.Limit + 1, r.KeysOnly, r.IncludeExpired, maxBytes}
+	if tx != nil {
+		return pg.Collect(ctx, tx, scanRow, sql("scan"), args...)
+	}
+	return pg.Read(ctx, db, scanRow, sql("scan"), args...)
+}
+
+// Namespace is a namespace and its number of live keys.
+type Namespace struct {
+	Name string
+	Keys int64
+}
+
+// Namespaces lists a tenant's namespaces.
+func Namespaces(ctx context.Context, db *pg.DB, tenant uuid.UUID) ([]Namespace, error) {
+	return pg.Read(ctx, db, pgx.RowToStructByPos[Namespace], sql("namespaces"), tenant)
+}
+
+// Count returns a tenant's number of live keys.
+func Count(ctx context.Context, db *pg.DB, tenant uuid.UUID) (int64, error) {
+	return pg.ReadValue[int64](ctx, db, sql("count"), tenant)
+}
+
+// Expire removes one batch of expired rows.
+func Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
+	const batch = 500
+	err = fenced.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
+		tag, err := tx.Exec(ctx, sql("expire"), batch)
+		rows = tag.RowsAffected()
+		return err
+	})
+	return rows, rows == batch, err
+}

@@ -1,0 +1,61 @@
+package outbox
+
+import (
+	"encoding/json"
+	"errors"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+
+	"waggle/broker"
+	"waggle/client"
+	"waggle/internal/feature/connector"
+	"waggle/internal/feature/outbox/store"
+	"waggle/internal/feature/pushitem"
+)
+
+// compile translates patterns in which * stands for text without dots, and ** for any text.
+func compile(routes []connector.Route) (patterns []*regexp.Regexp) {
+	for _, route := range routes {
+		glob := regexp.QuoteMeta(strings.ToValidUTF8(route.TopicPattern, ""))
+		patterns = append(patterns, regexp.MustCompile("^"+strings.NewReplacer(`\*\*`, `.*`, `\*`, `[^.]*`).Replace(glob)+"$"))
+	}
+	return patterns
+}
+
+// messagesOf returns one message for each queue that the row is routed to.
+func (r *run) messagesOf(row *store.Row) ([]broker.PushItem, error) {
+	item := client.Item{Queue: row.Topic, TransactionID: row.ID, Key: row.Key, Payload: row.Payload}
+	if r.Table.Own != nil && r.idType != "uuid" { // other tables may use the same IDs
+		item.TransactionID = r.Name + ":" + row.ID
+	}
+	switch version := row.SchemaVersion; {
+	case row.Topic == "":
+		return nil, errors.New("topic must not be empty")
+	case row.Payload == nil:
+		return nil, errors.New("payload exceeds 16 MiB")
+	case row.Headers != "" && row.Headers != "{}" && json.Unmarshal([]byte(row.Headers), &item.Headers) != nil:
+		return nil, errors.New("headers must be an object of strings, at most 16 KiB in all")
+	case version != nil && (*version < 1 || *version > math.MaxUint32):
+		return nil, errors.New("schema_version must be from 1 to 4294967295")
+	case version != nil:
+		item.SchemaVersion = uint32(*version)
+	}
+	if len(r.patterns) == 0 {
+		return pushitem.Convert([]client.Item{item})
+	}
+	client.WithHeader(connector.TopicHeader, row.Topic)(&item)
+	var items []client.Item
+	for i, pattern := range r.patterns {
+		for _, item.Queue = range r.Config.Routes[i].Queues {
+			if pattern.MatchString(row.Topic) && !slices.ContainsFunc(items, func(other client.Item) bool { return other.Queue == item.Queue }) {
+				items = append(items, item)
+			}
+		}
+	}
+	if len(items) == 0 {
+		return nil, errors.New("no route matches the topic")
+	}
+	return pushitem.Convert(items)
+}

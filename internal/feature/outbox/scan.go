@@ -1,0 +1,76 @@
+package outbox
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"waggle/internal/feature/outbox/store"
+	"waggle/pg"
+)
+
+const (
+	// rescanEvery finds rows that were made pending again, and retries rows and topics that were locked.
+	rescanEvery = 5 * time.Second
+	// proveEvery is the number of rows between two attempts to raise the bound.
+	proveEvery = 1000
+	// maxHeld bounds the keys and rows that are held back. Beyond it, locked rows delay their whole batch.
+	maxHeld = 2000
+)
+
+// scan keeps a lower bound for polls, so that they do not cross the dead rows that an old snapshot keeps. A transaction that can still
+// commit a sequence below one already seen was a writer when that was seen. Once those writers have ended, the sequence is proven.
+type scan struct {
+	from, proven, candidate int64
+	writers                 []string
+	unproven                int
+	since, rescanned        time.Time
+	history                 pg.History
+	// locked is reset together with from, so that no row passes a skipped one of its key.
+	locked store.Skip
+}
+
+func (s *scan) next(ctx context.Context, table store.Table) ([]*store.Row, error) {
+	if time.Since(s.rescanned) > rescanEvery {
+		s.from, s.locked, s.rescanned = 0, store.Skip{}, time.Now()
+	}
+	rows, err := table.Pending(ctx, s.from, s.since, s.locked)
+	if history := table.DB.History(); history != s.history { // a failover can reuse sequence numbers
+		*s = scan{history: history}
+		return nil, err
+	}
+	if err != nil || len(rows) == 0 {
+		s.from = s.proven + 1
+		return nil, err
+	}
+	s.from, s.since = min(rows[0].Sequence, s.proven+1), rows[0].ReadAt
+	if s.unproven += len(rows); s.unproven >= proveEvery {
+		s.unproven = 0
+		err = s.prove(ctx, table, rows[len(rows)-1].Sequence)
+	}
+	return rows, err
+}
+
+func (s *scan) prove(ctx context.Context, table store.Table, seen int64) error {
+	writers, err := table.Writers(ctx)
+	if err == nil && !slices.ContainsFunc(writers, func(w string) bool { return slices.Contains(s.writers, w) }) {
+		s.proven, s.candidate, s.writers = s.candidate, seen, writers
+	}
+	return err
+}
+
+// holdBack skips the rows that are not free, and all rows of their keys, until the next rescan. Their topics continue.
+func (s *scan) holdBack(rows []*store.Row, free []int64) {
+	slices.Sort(free)
+	for _, row := range rows {
+		if _, isFree := slices.BinarySearch(free, row.Sequence); isFree || len(s.locked.Keys)+len(s.locked.Sequences) >= maxHeld {
+			continue
+		}
+		if row.Key == "" {
+			s.locked.Sequences = append(s.locked.Sequences, row.Sequence)
+		} else if !slices.Contains(s.locked.Keys, row.Key) {
+			s.locked.Keys = append(s.locked.Keys, row.Key)
+		}
+		s.locked.Topics = slices.DeleteFunc(s.locked.Topics, func(topic string) bool { return topic == row.Topic })
+	}
+}

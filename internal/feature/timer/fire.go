@@ -1,0 +1,124 @@
+package timer
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"go.uber.org/zap"
+
+	"waggle/broker"
+	"waggle/fault"
+	"waggle/internal/feature"
+	"waggle/internal/feature/relay"
+	"waggle/internal/feature/timer/store"
+	"waggle/internal/lib/switches"
+	"waggle/pg"
+)
+
+const (
+	fireTimers  = 1000
+	fireBytes   = 8 << 20
+	maxAttempts = 5
+	// lockedRetry is the delay after a batch in which every timer was locked.
+	lockedRetry = 20 * time.Millisecond
+)
+
+type row = relay.Row[*Timer]
+
+func timersOf(rows []row) []*Timer {
+	timers := make([]*Timer, len(rows))
+	for i := range rows {
+		timers[i] = rows[i].Source
+	}
+	return timers
+}
+
+// Run fires timers until the context ends. It is safe to run on several brokers at once.
+func (s *Service) Run(ctx context.Context) { s.Loop.Run(ctx, s.step) }
+
+// Firing reports whether the schema has timers and firing is switched on.
+func (s *Service) Firing() bool {
+	return s.env.DB.HasStep(feature.Step) && !s.env.Switches.Current().Has(switches.TimerFiringDisabled)
+}
+
+func (s *Service) step(ctx context.Context) (time.Duration, error) {
+	if !s.Firing() {
+		return pollEvery, nil
+	}
+	wait, now, err := store.Next(ctx, s.env.DB)
+	if err != nil || wait > 0 {
+		return wait, err
+	}
+	skew := time.Until(now)
+	due, err := store.Due(ctx, s.env.DB, fireTimers, fireBytes)
+	if err != nil {
+		return 0, err
+	}
+	wait = lockedRetry
+	rows, failed := s.decode(due)
+	mover := relay.Mover[*Timer]{
+		Broker: s.env.Broker, KeepDuplicates: true,
+		Take: func(ctx context.Context, tx pg.Tx, rows []row) ([]int, error) {
+			return store.Take(ctx, tx, timersOf(rows))
+		},
+		Failed: func(rows []row, cause fault.Cause) { failed[cause] = append(failed[cause], timersOf(rows)...) },
+		Moved: func(rows []row) {
+			wait = 0
+			s.countFired(rows, time.Now().Add(skew))
+		},
+	}
+	err = mover.Move(ctx, rows)
+	for cause, timers := range failed {
+		err = errors.Join(err, s.fail(ctx, timers, cause))
+	}
+	return wait, err
+}
+
+func (s *Service) decode(due []*Timer) (rows []row, failed map[fault.Cause][]*Timer) {
+	rows, failed = make([]row, 0, len(due)), map[fault.Cause][]*Timer{}
+	for _, t := range due {
+		item, err := s.Unpack(t)
+		if err == nil {
+			item.Payload, err = Payload(item.Payload, t.Zstd)
+		}
+		if err != nil {
+			cause := fault.Cause{Reason: fault.Internal, Detail: err.Error()}
+			failed[cause] = append(failed[cause], t)
+			continue
+		}
+		rows = append(rows, row{Source: t, Message: broker.Accepted{PushItem: item, Tenant: t.Tenant, ID: t.MessageID, ProducerSub: string(t.ProducerSub)}})
+	}
+	return rows, failed
+}
+
+func (s *Service) countFired(rows []row, now time.Time) {
+	s.events.WithLabelValues("fired").Add(float64(len(rows)))
+	for i := range rows {
+		t := rows[i].Source
+		s.lateness.Observe(min(now.Sub(t.DeliverAt), now.Sub(t.CreatedAt)).Seconds())
+	}
+}
+
+// fail postpones the timers. Only a failure that a retry cannot fix uses up an attempt.
+func (s *Service) fail(ctx context.Context, timers []*Timer, cause fault.Cause) error {
+	add, dead := 1, 0
+	if cause.Reason == fault.Contention || cause.Reason == fault.DatabaseError {
+		add = 0
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second) // the batch may have used up its time
+	defer cancel()
+	if err := store.Fail(ctx, s.env.DB, timers, cause.Error(), add, maxAttempts); err != nil {
+		return err
+	}
+	for _, t := range timers {
+		if t.Attempts+add >= maxAttempts {
+			dead++
+		}
+	}
+	s.events.WithLabelValues("failed").Add(float64(len(timers)))
+	s.events.WithLabelValues("dead").Add(float64(dead))
+	s.env.Logger.Warn("timers could not be fired", zap.String("code", "WG0802"), zap.Int("timers", len(timers)), zap.Int("dead", dead),
+		zap.String("first_queue", timers[0].Queue), zap.Error(cause))
+	return nil
+}

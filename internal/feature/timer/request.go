@@ -1,0 +1,211 @@
+package timer
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"waggle/broker"
+	"waggle/internal/feature"
+	"waggle/internal/feature/timer/store"
+	"waggle/internal/lib/switches"
+	"waggle/pg"
+)
+
+// The outcomes of an operation.
+const (
+	Scheduled   = "scheduled"
+	Rescheduled = "rescheduled"
+	Cancelled   = "cancelled"
+	Absent      = "absent"
+)
+
+var (
+	// ErrDisabled refuses a request that schedules a timer while scheduling is switched off.
+	ErrDisabled = feature.Refuse(http.StatusServiceUnavailable, "timers_disabled", "scheduling is switched off; run `waggle timer switch scheduling on`")
+	errQuota    = feature.Refuse(http.StatusForbidden, "timers_quota_exceeded", "the tenant has reached --max-timers; cancel timers or raise the limit")
+)
+
+// Operation is a validated request to schedule or cancel a timer.
+type Operation struct {
+	Cancel  bool
+	Key     string
+	Message broker.PushItem
+	// At, if set, replaces Delay.
+	Delay time.Duration
+	At    time.Time
+	// Size is that of the payload after decompression.
+	Size            int
+	Zstd, Encrypted bool
+}
+
+// Result is the outcome of the operation at the same index.
+type Result struct {
+	Status string
+	Timer
+}
+
+// Request is a list of operations that are applied together. It is a broker.Rider.
+type Request struct {
+	// Results and Refusal are those of the last attempt. Refusal is a *feature.Error.
+	Results []Result
+	Refusal error
+
+	service     *Service
+	tenant      uuid.UUID
+	operations  []Operation
+	bytes       int
+	room, added int64
+	soonest     time.Duration
+}
+
+// Prepare admits the operations and encodes their messages.
+func (s *Service) Prepare(ctx context.Context, tenant uuid.UUID, producerSub string, operations []Operation) (r *Request, err error) {
+	if err := s.Gate.Admit(ctx, tenant, len(operations)); err != nil {
+		return nil, err
+	}
+	r = &Request{service: s, tenant: tenant, operations: operations, Results: make([]Result, len(operations))}
+	checked, schedules := map[string]bool{}, 0
+	for i := range operations {
+		o, t := &operations[i], &r.Results[i].Timer
+		if r.bytes += 1024 + len(o.Message.Payload); o.Cancel {
+			continue
+		}
+		if schedules++; !checked[o.Message.Queue] {
+			checked[o.Message.Queue] = true
+			if err := s.Check(ctx, tenant, &o.Message); err != nil {
+				return nil, err
+			}
+		}
+		if *t, err = s.Pack(tenant, producerSub, o.Message); err != nil {
+			return nil, err
+		}
+		t.Key, t.MessageID, t.Zstd, t.Encrypted, t.Size = o.Key, uuid.Must(uuid.NewV7()), o.Zstd, o.Encrypted, max(t.Size, o.Size)
+	}
+	r.room, err = s.Gate.Room(ctx, tenant, schedules)
+	return r, err
+}
+
+// Check returns an error if the message cannot be scheduled.
+func (s *Service) Check(ctx context.Context, tenant uuid.UUID, message *broker.PushItem) error {
+	if s.env.Switches.Current().Has(switches.TimerSchedulingDisabled) {
+		return ErrDisabled
+	}
+	return s.env.Broker.Check(ctx, tenant, message)
+}
+
+// Do runs the operations atomically.
+func (s *Service) Do(ctx context.Context, tenant uuid.UUID, producerSub string, operations []Operation) ([]Result, error) {
+	r, err := s.Prepare(ctx, tenant, producerSub, operations)
+	switch {
+	case err != nil:
+		return nil, err
+	case r.room < int64(len(operations)): // a refusal would roll back the whole group
+		err = s.group.CommitAlone(ctx, r)
+	default:
+		err = s.group.Commit(ctx, r, r.bytes)
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.Committed()
+	return r.Results, nil
+}
+
+// Apply implements broker.Rider.
+func (r *Request) Apply(ctx context.Context, tx *pg.BundleTx) error {
+	err := apply(ctx, tx, []*Request{r})
+	if err != nil && err == r.Refusal {
+		return &broker.Rollback{Reason: errQuota.Code, Text: err.Error()}
+	}
+	return err
+}
+
+// Committed implements broker.Rider.
+func (r *Request) Committed() {
+	r.service.Gate.Add(r.tenant, r.added)
+	r.service.Loop.Expect(r.soonest)
+	for i := range r.Results {
+		r.service.events.WithLabelValues(r.Results[i].Status).Inc()
+	}
+}
+
+// apply runs all operations in key order, which is the lock order. Operations on one key keep the order of their requests.
+func apply(ctx context.Context, tx *pg.BundleTx, requests []*Request) error {
+	var timers []*Timer
+	for _, r := range requests {
+		timers = r.begin(timers, tx.Clock.Server)
+	}
+	slices.SortStableFunc(timers, func(a, b *Timer) int {
+		return cmp.Or(bytes.Compare(a.Tenant[:], b.Tenant[:]), cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Key, b.Key))
+	})
+	var batch pgx.Batch
+	created, start := map[uuid.UUID]bool{}, 0
+	for i, t := range timers {
+		cancel := t.Content == nil
+		if cancel || i > 0 && t.ID == timers[i-1].ID {
+			store.QueueUpsert(&batch, timers[start:i], created)
+			start = i
+		}
+		if cancel {
+			store.QueueCancel(&batch, t)
+			start++
+		}
+	}
+	store.QueueUpsert(&batch, timers[start:], created)
+	if err := tx.Tx().SendBatch(ctx, &batch).Close(); err != nil {
+		return err
+	}
+	for _, r := range requests {
+		if r.finish(created); r.added > r.room {
+			r.Refusal = errQuota
+			return errQuota
+		}
+	}
+	return nil
+}
+
+// begin resets the results for an attempt and appends their timers. Those to cancel have no content.
+func (r *Request) begin(timers []*Timer, now time.Time) []*Timer {
+	r.added, r.soonest, r.Refusal = 0, time.Hour, nil
+	for i := range r.operations {
+		o, t := &r.operations[i], &r.Results[i].Timer
+		if timers = append(timers, t); o.Cancel {
+			*t = Timer{ID: ID{Tenant: r.tenant, Queue: o.Message.Queue, Key: o.Key}, TransactionID: o.Message.TransactionID}
+			continue
+		}
+		if t.DeliverAt = o.At; o.At.IsZero() {
+			t.DeliverAt = now.Add(o.Delay)
+		}
+		r.soonest = min(r.soonest, t.DeliverAt.Sub(now))
+	}
+	return timers
+}
+
+func (r *Request) finish(created map[uuid.UUID]bool) {
+	for i := range r.Results {
+		switch result := &r.Results[i]; {
+		case result.MessageID == uuid.Nil:
+			result.Status = Absent
+		case r.operations[i].Cancel:
+			result.Status, r.added = Cancelled, r.added-1
+		case created[result.MessageID]:
+			result.Status, r.added = Scheduled, r.added+1
+		default:
+			result.Status = Rescheduled
+		}
+	}
+}
+
+// Insert stores complete timers in another feature's transaction, without admission.
+func Insert(ctx context.Context, tx pg.Tx, timers []*Timer) error {
+	var batch pgx.Batch
+	store.QueueUpsert(&batch, timers, map[uuid.UUID]bool{})
+	return tx.SendBatch(ctx, &batch).Close()
+}

@@ -1,0 +1,167 @@
+// Package store holds the queries of timers.
+package store
+
+import (
+	"context"
+	"embed"
+	"errors"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/sqlfs"
+	"waggle/pg"
+)
+
+//go:embed *.sql
+var files embed.FS
+
+var sql = sqlfs.MustLoad(files).Text
+
+// ID names a timer.
+type ID struct {
+	Tenant     [16]byte
+	Queue, Key string
+}
+
+// Timer is a row of waggle.timer.
+type Timer struct {
+	ID
+	// Partition is nil if the message key selects it.
+	Partition     *string
+	TransactionID string
+	MessageID     [16]byte
+	ProducerSub   []byte
+	// Content holds metadata and payload, encoded like a dead letter.
+	Content []byte
+	Size    int
+	// Sealed means that the broker encrypted the content. Zstd and Encrypted are the client's flags.
+	Zstd, Sealed, Encrypted bool
+	DeliverAt               time.Time
+	Dead                    bool
+	Attempts                int
+	LastError               *string
+	CreatedAt, UpdatedAt    time.Time
+}
+
+var scanTimer = pgx.RowToAddrOfStructByPos[Timer]
+
+func column[T any](timers []*Timer, field func(*Timer) T) []T {
+	values := make([]T, len(timers))
+	for i, t := range timers {
+		values[i] = field(t)
+	}
+	return values
+}
+
+func identities(timers []*Timer, more ...any) []any {
+	return append([]any{
+		column(timers, func(t *Timer) [16]byte { return t.Tenant }), column(timers, func(t *Timer) string { return t.Queue }),
+		column(timers, func(t *Timer) string { return t.Key }), column(timers, func(t *Timer) [16]byte { return t.MessageID }),
+	}, more...)
+}
+
+// QueueUpsert adds the storing of distinct timers to a batch. created is filled by message ID.
+func QueueUpsert(batch *pgx.Batch, timers []*Timer, created map[uuid.UUID]bool) {
+	if len(timers) == 0 {
+		return
+	}
+	batch.Queue(sql("upsert"), identities(
+		timers,
+		column(timers, func(t *Timer) *string { return t.Partition }), column(timers, func(t *Timer) string { return t.TransactionID }),
+		column(timers, func(t *Timer) []byte { return t.ProducerSub }), column(timers, func(t *Timer) []byte { return t.Content }),
+		column(timers, func(t *Timer) int { return t.Size }), column(timers, func(t *Timer) bool { return t.Zstd }),
+		column(timers, func(t *Timer) bool { return t.Sealed }), column(timers, func(t *Timer) bool { return t.Encrypted }),
+		column(timers, func(t *Timer) time.Time { return t.DeliverAt }),
+	)...).Query(func(rows pgx.Rows) error {
+		var id [16]byte
+		var isNew bool
+		_, err := pgx.ForEachRow(rows, []any{&id, &isNew}, func() error { created[id] = isNew; return nil })
+		return err
+	})
+}
+
+// QueueCancel adds the removal of a timer to a batch. If the timer exists, its transaction ID, message ID and delivery time are filled in.
+func QueueCancel(batch *pgx.Batch, t *Timer) {
+	batch.Queue(sql("cancel"), t.Tenant, t.Queue, t.Key).QueryRow(func(row pgx.Row) error {
+		if err := row.Scan(&t.TransactionID, &t.MessageID, &t.DeliverAt); !errors.Is(err, pgx.ErrNoRows) {
+			return err
+		}
+		return nil
+	})
+}
+
+// Get returns nil if there is no such timer.
+func Get(ctx context.Context, db *pg.DB, id ID) (*Timer, error) {
+	found, err := pg.Read(ctx, db, scanTimer, sql("get"), id.Tenant, id.Queue, id.Key)
+	if len(found) == 0 {
+		return nil, err
+	}
+	return found[0], nil
+}
+
+// List returns the timers of a queue that follow the given one, without content.
+func List(ctx context.Context, db *pg.DB, after ID, limit int, onlyDead bool) ([]*Timer, error) {
+	statement := "list"
+	if onlyDead {
+		statement = "list_dead"
+	}
+	return pg.Read(ctx, db, scanTimer, sql(statement), after.Tenant, after.Queue, after.Key, limit)
+}
+
+// MaxCount is where the counts of Queues and CountDead stop.
+const MaxCount = 10_000
+
+// Queue is a queue that has timers. It may not exist yet.
+type Queue struct {
+	Name         string
+	Timers, Dead int64
+}
+
+// Queues returns the queues that follow the given one.
+func Queues(ctx context.Context, db *pg.DB, after ID, limit int) ([]Queue, error) {
+	return pg.Read(ctx, db, pgx.RowToStructByPos[Queue], sql("queues"), after.Tenant, after.Queue, limit, MaxCount)
+}
+
+// CountDead counts the dead timers of a tenant.
+func CountDead(ctx context.Context, db *pg.DB, tenant uuid.UUID) (int64, error) {
+	return pg.ReadValue[int64](ctx, db, sql("count_dead"), tenant, MaxCount)
+}
+
+// Count counts the timers of a queue whose keys have the prefix.
+func Count(ctx context.Context, db *pg.DB, prefix ID) (int64, error) {
+	return pg.ReadValue[int64](ctx, db, sql("count"), prefix.Tenant, prefix.Queue, prefix.Key, pg.PrefixEnd(prefix.Key))
+}
+
+// CountTenant counts all timers of a tenant.
+func CountTenant(ctx context.Context, db *pg.DB, tenant uuid.UUID) (int64, error) {
+	return pg.ReadValue[int64](ctx, db, sql("count_tenant"), tenant)
+}
+
+// Next returns the time until the earliest attempt, and the database's time. Without timers it returns an hour.
+func Next(ctx context.Context, db *pg.DB) (wait time.Duration, now time.Time, err error) {
+	found, err := pg.ReadIndexed(ctx, db, pgx.RowToStructByPos[struct{ Due, Now time.Time }], sql("next"))
+	if len(found) == 0 {
+		return time.Hour, now, err
+	}
+	return found[0].Due.Sub(found[0].Now), found[0].Now, nil
+}
+
+// Due returns a batch of due timers in firing order. Tenants get equal shares.
+func Due(ctx context.Context, db *pg.DB, limit, maxBytes int) ([]*Timer, error) {
+	return pg.ReadIndexed(ctx, db, scanTimer, sql("due"), limit, maxBytes)
+}
+
+// Take removes the timers and returns the indexes of those that were unchanged and not locked.
+func Take(ctx context.Context, tx pg.Tx, timers []*Timer) ([]int, error) {
+	return pg.Collect(ctx, tx, pgx.RowTo[int], sql("take"), identities(timers)...)
+}
+
+// Fail postpones the timers and adds to their attempts. A timer that reaches maxAttempts is dead.
+func Fail(ctx context.Context, db *pg.DB, timers []*Timer, message string, add, maxAttempts int) error {
+	return db.Write(ctx, func(tx pg.Tx) error {
+		_, err := tx.Exec(ctx, sql("fail"), identities(timers, message, add, maxAttempts)...)
+		return err
+	})
+}

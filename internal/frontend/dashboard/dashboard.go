@@ -1,0 +1,141 @@
+// Package dashboard serves the web dashboard. It is a client of the broker's HTTP API with the user's own token, so it has no
+// permissions of its own. All pages are directly below /ui/ and link relatively, which makes them work under any path prefix.
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"embed"
+	"html/template"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"waggle/client"
+	"waggle/internal/lib/browser"
+)
+
+const (
+	policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+	pageTimeout, actionTimeout = 8 * time.Second, time.Minute
+	maxFormBytes               = 1 << 20
+)
+
+//go:embed assets page.html
+var files embed.FS
+
+var layout = template.Must(template.ParseFS(files, "page.html"))
+
+// Reason is one cause of a backlog.
+type Reason struct{ Text, Remedy string }
+
+// Diagnose explains a group's backlog. The delivery state may be nil.
+type Diagnose func(ctx context.Context, c *client.Client, queue, group string) (*client.Delivery, []Reason, error)
+
+type dashboard struct {
+	api      http.Handler
+	logger   *zap.Logger
+	diagnose Diagnose
+	peers    http.RoundTripper
+	lag      lagCache
+}
+
+// A route with a parent is not in the menu.
+type route struct {
+	name, title, parent string
+	show                func(*visit)
+}
+
+var routes = []route{
+	{"", "Overview", "", (*visit).overview},
+	{"queues", "Queues", "", (*visit).queues},
+	{"queue", "Queue", "queues", (*visit).queue},
+	{"messages", "Messages", "", (*visit).messages},
+	{"message", "Message", "messages", (*visit).message},
+	{"groups", "Consumer groups", "", (*visit).groups},
+	{"group", "Consumer group", "groups", (*visit).group},
+	{"dead-letters", "Dead letters", "", (*visit).deadLetters},
+	{"dead-letter", "Dead letter", "dead-letters", (*visit).deadLetter},
+	{"timers", "Timers", "", (*visit).timers},
+	{"timer", "Timer", "timers", (*visit).timer},
+	{"schedules", "Schedules", "", (*visit).schedules},
+	{"schedule", "Schedule", "schedules", (*visit).schedule},
+	{"kv", "Key-value store", "", (*visit).keyValues},
+	{"key", "Key", "kv", (*visit).key},
+	{"ephemeral", "Ephemeral queues", "", (*visit).ephemeral},
+	{"connectors", "Outboxes and connectors", "", (*visit).connectors},
+	{"cluster", "Cluster", "", (*visit).cluster},
+	{"do", "Confirm", "do", (*visit).act},
+	{"sign-in", "Sign in", "sign-in", (*visit).signIn},
+	{"sign-out", "Sign out", "sign-out", (*visit).signOut},
+}
+
+// New serves / and /ui/, and passes all other requests to the API.
+func New(api http.Handler, peers http.RoundTripper, logger *zap.Logger, diagnose Diagnose) http.Handler {
+	return &dashboard{api, logger, diagnose, peers, lagCache{lists: map[string]cachedList{}}}
+}
+
+func (d *dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	name, inside := strings.CutPrefix(r.URL.Path, "/ui/")
+	if !inside && (r.Method != http.MethodGet || name != "/" && name != "/ui") {
+		d.api.ServeHTTP(w, r)
+		return
+	}
+	if r.ContentLength != 0 {
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(actionTimeout))
+	}
+	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
+	for header, value := range map[string]string{"Content-Security-Policy": policy, "X-Content-Type-Options": "nosniff", "Referrer-Policy": "same-origin", "Cache-Control": "no-store"} {
+		w.Header().Set(header, value)
+	}
+	switch {
+	case !inside:
+		redirect(w, strings.TrimSuffix("ui/?"+r.URL.RawQuery, "?"))
+	case r.Method == http.MethodPost && browser.IsCrossOrigin(r):
+		http.Error(w, "cross-origin request rejected; use the dashboard's own form", http.StatusForbidden)
+	case strings.HasPrefix(name, "assets/"):
+		http.ServeFileFS(w, r, files, name)
+	case r.ParseForm() != nil:
+		http.Error(w, "the form is malformed or exceeds 1 MiB", http.StatusBadRequest)
+	default:
+		d.servePage(w, r, name)
+	}
+}
+
+// redirect keeps the address relative, unlike http.Redirect.
+func redirect(w http.ResponseWriter, to string) {
+	w.Header().Set("Location", to)
+	w.WriteHeader(http.StatusSeeOther)
+}
+
+func (d *dashboard) servePage(w http.ResponseWriter, r *http.Request, name string) {
+	at := slices.IndexFunc(routes, func(r route) bool { return r.name == name })
+	if at < 0 {
+		http.NotFound(w, r)
+		return
+	}
+	v, end := d.begin(w, r, name)
+	defer end()
+	v.Title, v.Done = routes[at].title, actions[v.param("done")].done
+	for _, item := range routes {
+		if item.parent == "" {
+			v.Menu = append(v.Menu, cell{Text: item.title, Href: href(item.name), Current: item.name == cmp.Or(routes[at].parent, name)})
+		}
+	}
+	if routes[at].show(v); v.status == http.StatusUnauthorized && name != "sign-in" {
+		v.next = href("sign-in", "back", v.here())
+	}
+	if v.next != "" {
+		redirect(w, v.next)
+		return
+	}
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.WriteHeader(cmp.Or(v.status, http.StatusOK))
+	if err := layout.Execute(w, &v.page); err != nil {
+		d.logger.Debug("page not sent", zap.Error(err))
+	}
+}

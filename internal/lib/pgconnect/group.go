@@ -1,0 +1,188 @@
+package pgconnect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"waggle/internal/lib/retry"
+)
+
+const (
+	tooManyConnections = "53300"
+	// refusalPause is how long pools stop growing after the server refused a connection.
+	refusalPause = time.Second
+	// trimInterval is how long a connection must be unneeded before it is closed. Another broker may be waiting for its slot.
+	trimInterval = 4 * time.Second
+	// outsideTimeout bounds the retries of a connection outside the pools.
+	outsideTimeout = 2 * time.Second
+)
+
+// errCapped carries the server's SQLSTATE, so that callers treat both kinds of limit alike.
+var errCapped = &pgconn.PgError{Severity: "ERROR", Code: tooManyConnections, Message: "all connections allowed by --max-connections are in use"}
+
+// takeoverRetry gives the server time to free the slot of a closed connection.
+var takeoverRetry = retry.Policy{Initial: 20 * time.Millisecond, Max: 500 * time.Millisecond}
+
+func isLimit(err error) bool {
+	refused, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && refused.Code == tooManyConnections
+}
+
+// Group is a set of pools that share a connection limit: a configured cap, the server's limit, or both.
+//
+// The cap reserves one slot for each pool, so a request that holds a connection of one pool can always get one of
+// another. The server reserves nothing, so there a pool without connections may take over the last one of another pool.
+type Group struct {
+	limit int
+	pools []*Pool
+
+	connected atomic.Bool // a connection has succeeded at least once
+	borrowed  atomic.Int32
+	starving  atomic.Int32 // requests that are taking over a slot; other pools must not grow into it
+	refusal   atomic.Pointer[refusal]
+
+	stop     context.CancelFunc
+	trimming sync.WaitGroup
+}
+
+type refusal struct {
+	at  time.Time
+	err error
+}
+
+// NewGroup creates the pools without connecting. The limit is zero for none, or else at least the number of pools.
+func NewGroup(ctx context.Context, limit int, configs ...PoolConfig) (*Group, error) {
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	g := &Group{limit: limit, stop: stop}
+	for _, config := range configs {
+		pool, err := newPool(ctx, g, config)
+		if err != nil {
+			g.Close()
+			return nil, err
+		}
+		g.pools = append(g.pools, pool)
+	}
+	g.trimming.Go(func() {
+		for retry.Sleep(ctx, trimInterval) == nil {
+			g.trim()
+		}
+	})
+	return g, nil
+}
+
+// Pools returns the pools in the order of their configurations.
+func (g *Group) Pools() []*Pool { return g.pools }
+
+// Close waits until every connection has been released.
+func (g *Group) Close() {
+	g.stop()
+	g.trimming.Wait()
+	for _, p := range slices.Backward(g.pools) {
+		p.Close()
+	}
+}
+
+// trim closes the connections that no request has needed since the last call.
+func (g *Group) trim() {
+	for _, p := range g.pools {
+		stat := p.Stat()
+		needed := max(p.peak.Swap(stat.AcquiredConns()), p.config.Keep, 1)
+		if surplus := stat.TotalConns() - needed; surplus > 0 {
+			p.closeIdle(int(surplus))
+		}
+	}
+}
+
+// overCap includes connections that are being opened, so concurrent attempts cannot share the last slot.
+func (g *Group) overCap() bool {
+	if g.limit == 0 {
+		return false
+	}
+	used := g.borrowed.Load()
+	for _, p := range g.pools {
+		used += max(p.Stat().TotalConns(), 1)
+	}
+	return int(used) > g.limit
+}
+
+// admit decides whether p may open the connection it has just counted.
+func (g *Group) admit(p *Pool) error {
+	if p.Stat().TotalConns() <= 1 {
+		return nil
+	}
+	if g.overCap() {
+		return errCapped
+	}
+	if p.starving.Load() {
+		return nil
+	}
+	if last := g.refusal.Load(); last != nil && time.Since(last.at) < refusalPause {
+		return last.err
+	}
+	if g.limit > 0 && g.starving.Load() > 0 {
+		return errCapped
+	}
+	return nil
+}
+
+// reclaim frees a slot for taker, which is nil for a connection outside the pools. It leaves each pool keep connections,
+// and reports whether any had more. If none is idle, the largest pool closes the next one released.
+func (g *Group) reclaim(taker *Pool, keep int32) bool {
+	var largest *Pool
+	most := keep
+	for _, p := range g.pools {
+		open := p.open()
+		if p == taker || open <= keep {
+			continue
+		}
+		if p.closeIdle(1) {
+			return true
+		}
+		if open > most {
+			largest, most = p, open
+		}
+	}
+	if largest != nil {
+		largest.owes.Store(true)
+	}
+	return largest != nil
+}
+
+// ConnectOutside runs connect, which opens connections outside the pools. While the server refuses them for its
+// connection limit, the pools give up spare connections and connect runs again.
+func (g *Group) ConnectOutside(ctx context.Context, connect func() error) error {
+	delays, deadline := takeoverRetry.Start(), time.Now().Add(outsideTimeout)
+	for {
+		err := connect()
+		if !isLimit(err) || time.Now().After(deadline) {
+			return err
+		}
+		g.refusal.Store(&refusal{time.Now(), err})
+		if !g.reclaim(nil, 1) || delays.Wait(ctx) != nil {
+			return err
+		}
+	}
+}
+
+// Borrow takes one slot of the cap away from the pools until release is called.
+func (g *Group) Borrow(ctx context.Context) (release func(), err error) {
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+	defer cancel()
+	g.borrowed.Add(1)
+	release = func() { g.borrowed.Add(-1) }
+	for delays := takeoverRetry.Start(); g.overCap(); {
+		g.reclaim(nil, 1)
+		if delays.Wait(ctx) != nil {
+			release()
+			return nil, fmt.Errorf("%w: %w", ErrExhausted, errCapped)
+		}
+	}
+	return release, nil
+}
