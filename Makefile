@@ -57,7 +57,7 @@ test-net: postgres ## Test network partitions and packet loss in namespaces. Req
 
 test-connectors: postgres ## Test the RabbitMQ, NATS and Kafka connectors across a restart of their peer.
 	@deploy/ensure-rabbitmq.sh
-	WAGGLE_TEST_CONNECTORS=1 $(GO) test -count=1 -timeout 10m -v -run '^TestConnectorsSurviveAPeerRestart$$' ./node
+	WAGGLE_TEST_CONNECTORS=1 $(GO) test -count=1 -timeout 10m -v -run '^TestConnectorsSurviveAPeerRestart$$' ./internal/feature/connector/host
 
 test-failover: postgres ## Test a Patroni switchover and a killed primary under audited load.
 	@deploy/patroni/ensure.sh
@@ -80,7 +80,7 @@ check: ## Formatting, vet, staticcheck, tidy module file, import directions.
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
 	$(GO) mod tidy -diff
-	$(GO) test -count=1 -run 'TestImportsPointDownwards|TestTableHasNoCycle|TestPackageNamesSayWhatIsInside|TestOnlyPgHoldsSQL' ./internal/repotest
+	$(GO) test -count=1 -run 'TestImports|TestTableHasNoCycle|TestPackageNamesSayWhatIsInside|TestOnlyPgHoldsSQL' ./internal/repotest
 
 # How long each target is fuzzed, and which packages' targets.
 FUZZTIME ?= 30s

@@ -7,16 +7,16 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 
 	"waggle/client"
 	"waggle/engine"
+	"waggle/internal/testkit"
 	"waggle/node"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { testkit.Main(m) }
 
 func TestLifecycle(t *testing.T) {
 	ctx, database := t.Context(), pgtest.New(t, pgtest.Empty())
@@ -59,4 +59,12 @@ func TestTheSDKLinksNoBroker(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(linked), "waggle/client\n")
 	require.NotRegexp(t, `waggle/(broker|pg)|pgx`, string(linked))
+}
+
+// The command supplies these to node, so that applications that embed a broker do not link them.
+func TestTheEngineLinksNoDashboardOrConnectorDriver(t *testing.T) {
+	linked, err := exec.Command("go", "list", "-deps", "waggle/engine").Output()
+	require.NoError(t, err)
+	require.Contains(t, string(linked), "waggle/node\n")
+	require.NotRegexp(t, `frontend/dashboard|franz-go|nats-io|amqp091`, string(linked))
 }

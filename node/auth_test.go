@@ -15,6 +15,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -34,23 +35,38 @@ func TestTheSubOfATokenArrivesWithItsMessages(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "secret")
 	require.NoError(t, os.WriteFile(file, []byte(tokenSecret+"\n"), 0o600))
-	c := startCluster(t, pgtest.New(t).URL, 1, "JWT_ENABLED=true", "JWT_SECRET_FILE="+file, "JWT_CLOCK_SKEW=5", "JWT_JWKS_TIMEOUT_MS=100")
-	require.NotContains(t, c[0].log.String(), "authentication is off")
-	url := c[0].url
-	require.Equal(t, http.StatusOK, call(t, http.MethodGet, url+"/health", "").status)
-	require.Equal(t, http.StatusUnauthorized, call(t, http.MethodGet, url+"/api/v1/pop/queue/q", "").status)
+	c := testkit.StartCluster(
+		t,
+		pgtest.New(t).URL,
+		1,
+		"JWT_ENABLED=true",
+		"JWT_SECRET_FILE="+file,
+		"JWT_CLOCK_SKEW=5",
+		"JWT_JWKS_TIMEOUT_MS=100",
+	)
+	require.NotContains(t, c[0].Log.String(), "authentication is off")
+	url := c[0].URL
+	require.Equal(t, http.StatusOK, testkit.Call(t, http.MethodGet, url+"/health", "").Status)
+	require.Equal(t, http.StatusUnauthorized, testkit.Call(t, http.MethodGet, url+"/api/v1/pop/queue/q", "").Status)
 
 	const push = `{"items":[{"queue":"q","payload":1,"producerSub":"forged"}]}`
 	for _, sub := range []string{"user-1", ""} {
-		got := call(t, http.MethodPost, url+"/api/v1/push", push, "Authorization", bearer(t, "write-only", sub))
-		require.Contains(t, got.body, "queued")
+		got := testkit.Call(t, http.MethodPost, url+"/api/v1/push", push, "Authorization", bearer(t, "write-only", sub))
+		require.Contains(t, got.Body, "queued")
 	}
-	got := call(t, http.MethodGet, url+"/api/v1/pop/queue/q?batch=2&subscriptionMode=all", "", "Authorization", bearer(t, "read-write", "reader"))
-	require.Equal(t, http.StatusOK, got.status, got.body)
+	got := testkit.Call(
+		t,
+		http.MethodGet,
+		url+"/api/v1/pop/queue/q?batch=2&subscriptionMode=all",
+		"",
+		"Authorization",
+		bearer(t, "read-write", "reader"),
+	)
+	require.Equal(t, http.StatusOK, got.Status, got.Body)
 	var answer struct {
 		Messages []struct{ ProducerSub *string }
 	}
-	require.NoError(t, json.Unmarshal([]byte(got.body), &answer))
+	require.NoError(t, json.Unmarshal([]byte(got.Body), &answer))
 	require.Len(t, answer.Messages, 2)
 	require.Equal(t, "user-1", *answer.Messages[0].ProducerSub)
 	require.Nil(t, answer.Messages[1].ProducerSub)
@@ -66,13 +82,13 @@ func TestABrokerIsReadyOnceItHasKeysForTokens(t *testing.T) {
 		_, _ = io.WriteString(w, `{"keys":[]}`)
 	}))
 	defer issuer.Close()
-	url := startCluster(t, pgtest.New(t).URL, 1, "JWT_ENABLED=true", "JWT_ALGORITHM=RS256", "JWT_JWKS_URL="+issuer.URL)[0].url
-	got := call(t, http.MethodGet, url+"/health/ready", "")
-	require.Equal(t, http.StatusServiceUnavailable, got.status)
-	require.JSONEq(t, `{"ready":false,"code":"WG0045","reason":"keys for tokens have not been fetched yet"}`, got.body)
+	url := testkit.StartCluster(t, pgtest.New(t).URL, 1, "JWT_ENABLED=true", "JWT_ALGORITHM=RS256", "JWT_JWKS_URL="+issuer.URL)[0].URL
+	got := testkit.Call(t, http.MethodGet, url+"/health/ready", "")
+	require.Equal(t, http.StatusServiceUnavailable, got.Status)
+	require.JSONEq(t, `{"ready":false,"code":"WG0045","reason":"keys for tokens have not been fetched yet"}`, got.Body)
 	up.Store(true)
-	ready := func() bool { return call(t, http.MethodGet, url+"/health/ready", "").status == http.StatusOK }
-	eventually(t, "the broker is ready", ready)
+	ready := func() bool { return testkit.Call(t, http.MethodGet, url+"/health/ready", "").Status == http.StatusOK }
+	testkit.Eventually(t, "the broker is ready", ready)
 	up.Store(false)
 	require.True(t, ready(), "the last keys stay")
 }
@@ -81,20 +97,20 @@ func TestJWKSWithoutIssuerAndAudienceWarnsAtStartup(t *testing.T) {
 	t.Parallel()
 	issuer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"keys":[]}`) }))
 	defer issuer.Close()
-	m := startCluster(t, pgtest.New(t).URL, 1, "JWT_ENABLED=true", "JWT_ALGORITHM=RS256", "JWT_JWKS_URL="+issuer.URL)[0]
-	m.log.await(t, "WG0047")
-	require.Contains(t, m.log.String(), `"unchecked_claims":["iss","aud"]`)
+	m := testkit.StartCluster(t, pgtest.New(t).URL, 1, "JWT_ENABLED=true", "JWT_ALGORITHM=RS256", "JWT_JWKS_URL="+issuer.URL)[0]
+	m.Log.Await(t, "WG0047")
+	require.Contains(t, m.Log.String(), `"unchecked_claims":["iss","aud"]`)
 }
 
 func TestABrokerSaysOnceThatAuthenticationIsOff(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t).URL
-	_, port, _ := strings.Cut(freeAddress(t), ":")
+	_, port, _ := strings.Cut(testkit.FreeAddress(t), ":")
 	for listen, times := range map[string]int{"127.0.0.1:0": 0, "0.0.0.0:" + port: 1} {
-		m := newMember(t, "open", database, "WAGGLE_LISTEN="+listen)
-		m.launch(t)
-		m.log.await(t, `"listening"`)
-		require.Equal(t, times, strings.Count(m.log.String(), "authentication is off"), listen)
+		m := testkit.NewMember(t, "open", database, "WAGGLE_LISTEN="+listen)
+		m.Launch(t)
+		m.Log.Await(t, `"listening"`)
+		require.Equal(t, times, strings.Count(m.Log.String(), "authentication is off"), listen)
 	}
 }
 

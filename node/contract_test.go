@@ -13,15 +13,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
 // anyBroker speaks plain HTTP to a broker of the cluster, each time to another one.
 type anyBroker struct {
-	cluster cluster
+	cluster testkit.Cluster
 }
 
-func (a anyBroker) call(t *testing.T, method, path string, body any) answer {
+func (a anyBroker) call(t *testing.T, method, path string, body any) testkit.Response {
 	t.Helper()
 	text := ""
 	if body != nil {
@@ -29,7 +30,7 @@ func (a anyBroker) call(t *testing.T, method, path string, body any) answer {
 		require.NoError(t, err)
 		text = string(content)
 	}
-	return call(t, method, a.cluster[rand.IntN(len(a.cluster))].url+path, text)
+	return testkit.Call(t, method, a.cluster[rand.IntN(len(a.cluster))].URL+path, text)
 }
 
 type object = map[string]any
@@ -50,9 +51,9 @@ func (a anyBroker) push(t *testing.T, items ...object) []pushedItem {
 		items = []object{}
 	}
 	got := a.call(t, http.MethodPost, "/api/v1/push", object{"items": items})
-	require.Equal(t, http.StatusCreated, got.status, got.body)
+	require.Equal(t, http.StatusCreated, got.Status, got.Body)
 	var results []pushedItem
-	require.NoError(t, json.Unmarshal([]byte(got.body), &results))
+	require.NoError(t, json.Unmarshal([]byte(got.Body), &results))
 	require.Len(t, results, len(items))
 	return results
 }
@@ -71,16 +72,16 @@ func (a anyBroker) pop(t *testing.T, queue string, query ...string) []poppedMess
 		values.Set(query[i], query[i+1])
 	}
 	got := a.call(t, http.MethodGet, "/api/v1/pop/queue/"+queue+"?"+values.Encode(), nil)
-	if got.status == http.StatusNoContent {
-		require.Empty(t, got.body)
+	if got.Status == http.StatusNoContent {
+		require.Empty(t, got.Body)
 		return nil
 	}
-	require.Equal(t, http.StatusOK, got.status, got.body)
+	require.Equal(t, http.StatusOK, got.Status, got.Body)
 	var answer struct {
 		LeaseID  string
 		Messages []poppedMessage
 	}
-	require.NoError(t, json.Unmarshal([]byte(got.body), &answer))
+	require.NoError(t, json.Unmarshal([]byte(got.Body), &answer))
 	for _, m := range answer.Messages {
 		require.Equal(t, answer.LeaseID, m.LeaseID)
 	}
@@ -93,20 +94,20 @@ func (a anyBroker) ack(t *testing.T, group any, m poppedMessage, status, reason 
 		"transactionId": m.TransactionID, "partitionId": m.PartitionID, "leaseId": m.LeaseID, "status": status,
 		"consumerGroup": group, "error": reason,
 	})
-	require.Equal(t, http.StatusOK, got.status, got.body)
+	require.Equal(t, http.StatusOK, got.Status, got.Body)
 	var results []object
-	require.NoError(t, json.Unmarshal([]byte(got.body), &results))
+	require.NoError(t, json.Unmarshal([]byte(got.Body), &results))
 	require.Len(t, results, 1)
-	require.Equal(t, true, results[0]["success"], got.body)
+	require.Equal(t, true, results[0]["success"], got.Body)
 	return results[0]
 }
 
 func (a anyBroker) configure(t *testing.T, queue string, options object) object {
 	t.Helper()
 	got := a.call(t, http.MethodPost, "/api/v1/configure", object{"queue": queue, "options": options})
-	require.Equal(t, http.StatusOK, got.status, got.body)
+	require.Equal(t, http.StatusOK, got.Status, got.Body)
 	var answer object
-	require.NoError(t, json.Unmarshal([]byte(got.body), &answer))
+	require.NoError(t, json.Unmarshal([]byte(got.Body), &answer))
 	require.Equal(t, true, answer["configured"])
 	return answer["options"].(object)
 }
@@ -115,7 +116,7 @@ func (a anyBroker) configure(t *testing.T, queue string, options object) object 
 // show. Points 1 to 9; those after them have their tests where their subjects are.
 func TestContractOnAnyBroker(t *testing.T) {
 	t.Parallel()
-	a := anyBroker{startCluster(t, pgtest.New(t).URL, 3)}
+	a := anyBroker{testkit.StartCluster(t, pgtest.New(t).URL, 3)}
 	for name, test := range map[string]func(*testing.T, anyBroker){
 		"1 every option is echoed":                 optionsAreEchoed,
 		"2 a push is found by the next pop":        pushIsFound,
@@ -156,10 +157,10 @@ func optionsAreEchoed(t *testing.T, a anyBroker) {
 	require.Equal(t, 18.0, merged["leaseTime"])
 	require.Equal(t, 250.0, merged["retryDelay"])
 	got := a.call(t, http.MethodDelete, "/api/v1/resources/queues/options", nil)
-	require.Contains(t, got.body, `"deleted":true`)
+	require.Contains(t, got.Body, `"deleted":true`)
 	got = a.call(t, http.MethodDelete, "/api/v1/resources/queues/options", nil)
-	require.Equal(t, http.StatusOK, got.status)
-	require.Contains(t, got.body, `"deleted":false`)
+	require.Equal(t, http.StatusOK, got.Status)
+	require.Contains(t, got.Body, `"deleted":false`)
 }
 
 func pushIsFound(t *testing.T, a anyBroker) {
@@ -294,7 +295,7 @@ func severalPartitions(t *testing.T, a anyBroker) {
 	for range 2 { // longer than the lease
 		time.Sleep(700 * time.Millisecond)
 		extended := a.call(t, http.MethodPost, "/api/v1/lease/"+got[0].LeaseID+"/extend", object{"seconds": 1})
-		require.Contains(t, extended.body, `"renewed":3`)
+		require.Contains(t, extended.Body, `"renewed":3`)
 		require.Empty(t, a.pop(t, "wide", "partitions", "3"))
 	}
 
@@ -363,7 +364,7 @@ func deadLetters(t *testing.T, a anyBroker, group any) {
 			Data         json.RawMessage
 		}
 	}
-	require.NoError(t, json.Unmarshal([]byte(got.body), &dead), got.body)
+	require.NoError(t, json.Unmarshal([]byte(got.Body), &dead), got.Body)
 	require.Equal(t, 1, dead.Total)
 	require.Contains(t, dead.Messages[0].ErrorMessage, "handler said no for the 2th time")
 	require.JSONEq(t, `{"bad":true}`, string(dead.Messages[0].Data))
@@ -372,10 +373,10 @@ func deadLetters(t *testing.T, a anyBroker, group any) {
 func noRoute(t *testing.T, a anyBroker) {
 	for _, path := range []string{"/api/v1/stream/poll", "/api/v1/resources/partitions", "/api/v2", "/nothing"} {
 		got := a.call(t, http.MethodPost, path, object{})
-		require.Equal(t, http.StatusNotFound, got.status)
-		require.JSONEq(t, `{"error":"Not Found","code":"no_such_route"}`, got.body)
+		require.Equal(t, http.StatusNotFound, got.Status)
+		require.JSONEq(t, `{"error":"Not Found","code":"no_such_route"}`, got.Body)
 	}
-	require.Equal(t, http.StatusMethodNotAllowed, a.call(t, http.MethodGet, "/api/v1/push", nil).status)
+	require.Equal(t, http.StatusMethodNotAllowed, a.call(t, http.MethodGet, "/api/v1/push", nil).Status)
 }
 
 func emptyQueue(t *testing.T, a anyBroker) {
@@ -383,5 +384,5 @@ func emptyQueue(t *testing.T, a anyBroker) {
 	began := time.Now()
 	require.Empty(t, a.pop(t, "empty", "wait", "true", "timeout", "300"))
 	require.InDelta(t, 300, time.Since(began).Milliseconds(), 200)
-	require.Equal(t, http.StatusBadRequest, a.call(t, http.MethodGet, "/api/v1/pop/queue/empty?wait=yes", nil).status)
+	require.Equal(t, http.StatusBadRequest, a.call(t, http.MethodGet, "/api/v1/pop/queue/empty?wait=yes", nil).Status)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -21,12 +22,12 @@ func TestLeaderIsSteeredThroughEveryBroker(t *testing.T) {
 	for _, mesh := range []string{"on", "off"} {
 		t.Run("mesh "+mesh, func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t, pgtest.New(t).URL, 2, "WAGGLE_MESH="+mesh, "WAGGLE_RETENTION_INTERVAL=1h")
+			c := testkit.StartCluster(t, pgtest.New(t).URL, 2, "WAGGLE_MESH="+mesh, "WAGGLE_RETENTION_INTERVAL=1h")
 			var resigned time.Time
 			for _, m := range c {
-				asked := newClient(t, m.url)
+				asked := testkit.NewClient(t, m.URL)
 				var before client.LeaderStatus
-				eventually(t, "somebody leads and has run all jobs", func() bool {
+				testkit.Eventually(t, "somebody leads and has run all jobs", func() bool {
 					var err error
 					before, err = asked.Leader(t.Context())
 					return err == nil && before.Name != "" && len(before.Jobs) > 5 && jobOf(before, "retention").LastSuccess != nil
@@ -38,16 +39,16 @@ func TestLeaderIsSteeredThroughEveryBroker(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, before.Name, name)
 				var after client.LeaderStatus
-				eventually(t, "another broker leads", func() bool {
+				testkit.Eventually(t, "another broker leads", func() bool {
 					after, err = asked.Leader(t.Context())
 					return err == nil && after.Name != "" && after.Epoch > before.Epoch
 				})
 				require.NotEqual(t, before.Name, after.Name)
-				t.Logf("asked %s, %s led: another leads after %v", m.name, before.Name, time.Since(began))
+				t.Logf("asked %s, %s led: another leads after %v", m.Name, before.Name, time.Since(began))
 
 				last := jobOf(after, "retention").LastSuccess
 				require.NoError(t, asked.RunJob(t.Context(), "retention"))
-				took := eventually(t, "a job that is due in an hour runs at once", func() bool {
+				took := testkit.Eventually(t, "a job that is due in an hour runs at once", func() bool {
 					status, err := asked.Leader(t.Context())
 					return err == nil && jobOf(status, "retention").LastSuccess.After(*last)
 				})
@@ -76,19 +77,19 @@ func jobOf(status client.LeaderStatus, name string) client.Job {
 func TestJobsThatAreOffOrNeedANewerBuildRest(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t)
-	c := startCluster(t, database.URL, 1, "WAGGLE_RETENTION_INTERVAL=200ms")
-	asked := newClient(t, c[0].url)
+	c := testkit.StartCluster(t, database.URL, 1, "WAGGLE_RETENTION_INTERVAL=200ms")
+	asked := testkit.NewClient(t, c[0].URL)
 	runs := func(job string) float64 {
-		return c[0].metric(t, fmt.Sprintf(`waggle_leader_job_runs_total{job=%q}`, job))
+		return c[0].Metric(t, fmt.Sprintf(`waggle_leader_job_runs_total{job=%q}`, job))
 	}
-	eventually(t, "retention runs", func() bool { return runs("retention") > 1 })
+	testkit.Eventually(t, "retention runs", func() bool { return runs("retention") > 1 })
 	require.NoError(t, asked.SwitchJob(t.Context(), "retention", false))
 	time.Sleep(300 * time.Millisecond) // for a run that had begun
 	at := runs("retention")
 	time.Sleep(time.Second)
 	require.Equal(t, at, runs("retention"))
 	require.NoError(t, asked.SwitchJob(t.Context(), "retention", true))
-	eventually(t, "retention runs again", func() bool { return runs("retention") > at })
+	testkit.Eventually(t, "retention runs again", func() bool { return runs("retention") > at })
 
 	conn, err := pgx.Connect(t.Context(), database.URL)
 	require.NoError(t, err)
@@ -107,13 +108,16 @@ func TestJobsThatAreOffOrNeedANewerBuildRest(t *testing.T) {
 // The command waits for the successor and says who it is.
 func TestStepDownByCommand(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, pgtest.New(t).URL, 2)
-	eventually(t, "somebody leads", func() bool {
-		return strings.Contains(call(t, http.MethodGet, c[0].url+"/api/v1/cluster/leader", "").body, `"name":"broker`)
+	c := testkit.StartCluster(t, pgtest.New(t).URL, 2)
+	testkit.Eventually(t, "somebody leads", func() bool {
+		return strings.Contains(
+			testkit.Call(t, http.MethodGet, c[0].URL+"/api/v1/cluster/leader", "").Body,
+			`"name":"broker`,
+		)
 	})
 	var out strings.Builder
-	p := startProcess(t, nil, &out, "leader", "step-down", "--url", c[0].url, "--output", "json")
-	require.Equal(t, 0, p.exitCode(t, patience), p.log)
+	p := testkit.StartProcess(t, nil, &out, "leader", "step-down", "--url", c[0].URL, "--output", "json")
+	require.Equal(t, 0, p.ExitCode(t, testkit.Timeout), p.Log)
 	var answer struct {
 		SteppedDown, Leads string
 		Epoch              int
@@ -122,8 +126,8 @@ func TestStepDownByCommand(t *testing.T) {
 	require.NotEqual(t, answer.SteppedDown, answer.Leads)
 	require.NotEmpty(t, answer.Leads)
 	out.Reset()
-	p = startProcess(t, nil, &out, "leader", "status", "--url", c[1].url)
-	require.Equal(t, 0, p.exitCode(t, patience), p.log)
+	p = testkit.StartProcess(t, nil, &out, "leader", "status", "--url", c[1].URL)
+	require.Equal(t, 0, p.ExitCode(t, testkit.Timeout), p.Log)
 	require.Contains(t, out.String(), answer.Leads+" has been the leader since")
 	require.Contains(t, out.String(), "NEXT DUE", "its jobs, as far as they have run")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
 )
 
 // courier sends numbered messages in through one broker and takes them out through another, where a pop waits for them most
@@ -34,7 +35,13 @@ type courier struct {
 // startCourier pushes with the given pause until finish is called. The configurations know one broker each.
 func startCourier(t testing.TB, what, queue string, from, to client.Config, pause time.Duration) *courier {
 	t.Helper()
-	c := &courier{what: what, queue: queue, producer: newClientOf(t, from), consumer: newClientOf(t, to), stop: make(chan struct{})}
+	c := &courier{
+		what:     what,
+		queue:    queue,
+		producer: testkit.NewClientOf(t, from),
+		consumer: testkit.NewClientOf(t, to),
+		stop:     make(chan struct{}),
+	}
 	// The group begins before the first message.
 	_, err := c.consumer.Pop(t.Context(), c.request(false))
 	require.NoError(t, err)
@@ -67,7 +74,7 @@ func (c *courier) send(ctx context.Context, pause time.Duration) {
 			Queue: c.queue, Partition: "p", TransactionID: fmt.Sprint(number), Payload: json.RawMessage(fmt.Sprint(number)),
 		}
 		for !c.store(ctx, item) && ctx.Err() == nil {
-			sitOut(ctx)
+			testkit.BackOff(ctx)
 		}
 	}
 }
@@ -81,7 +88,7 @@ func (c *courier) receive(ctx context.Context) {
 	for ctx.Err() == nil {
 		got, err := c.consumer.Pop(ctx, c.request(true))
 		if err != nil {
-			sitOut(ctx)
+			testkit.BackOff(ctx)
 		}
 		if got != nil {
 			c.note(got.Messages, time.Now())
@@ -117,7 +124,7 @@ func (c *courier) lap() times {
 func (c *courier) finish(t testing.TB) times {
 	t.Helper()
 	close(c.stop)
-	eventually(t, c.what+": everything arrives", func() bool {
+	testkit.Eventually(t, c.what+": everything arrives", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return c.arrived >= len(c.sent)

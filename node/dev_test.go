@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/internal/testkit"
 )
 
 // devCluster is what cluster.json says.
@@ -27,12 +29,12 @@ type devCluster struct {
 }
 
 // startDev runs `waggle dev` and waits until it says that it is ready.
-func startDev(t *testing.T, folder string, flags ...string) *process {
+func startDev(t *testing.T, folder string, flags ...string) *testkit.Process {
 	t.Helper()
-	p := startProcess(t, nil, nil, append([]string{"dev", "--data", folder, "--port", "0"}, flags...)...)
+	p := testkit.StartProcess(t, nil, nil, append([]string{"dev", "--data", folder, "--port", "0"}, flags...)...)
 	began := time.Now()
-	line := p.log.await(t, "ready")
-	require.True(t, strings.HasPrefix(line, "ready"), p.log)
+	line := p.Log.Await(t, "ready")
+	require.True(t, strings.HasPrefix(line, "ready"), p.Log)
 	require.Less(t, time.Since(began), 30*time.Second)
 	return p
 }
@@ -45,10 +47,10 @@ func readDev(t *testing.T, folder string) (cluster devCluster) {
 	return cluster
 }
 
-func stopDev(t *testing.T, p *process, folder string) {
+func stopDev(t *testing.T, p *testkit.Process, folder string) {
 	t.Helper()
-	p.signal(syscall.SIGTERM)
-	require.Zero(t, p.exitCode(t, 15*time.Second), p.log)
+	p.Signal(syscall.SIGTERM)
+	require.Zero(t, p.ExitCode(t, 15*time.Second), p.Log)
 	require.NoFileExists(t, filepath.Join(folder, "cluster.json"))
 	require.NoFileExists(t, filepath.Join(folder, "env"))
 }
@@ -70,25 +72,29 @@ func TestDevCluster(t *testing.T) {
 	require.Len(t, cluster.Brokers, 3)
 	for i, b := range cluster.Brokers {
 		require.Equal(t, fmt.Sprintf("broker-%d", i+1), b.Name)
-		require.Equal(t, http.StatusOK, call(t, http.MethodGet, b.HTTP+"/health", "").status)
+		require.Equal(t, http.StatusOK, testkit.Call(t, http.MethodGet, b.HTTP+"/health", "").Status)
 		require.NotEmpty(t, b.Mesh)
 	}
 	var one int
-	require.NoError(t, connectTo(t, cluster.Postgres).QueryRow(t.Context(), "select 1").Scan(&one))
+	require.NoError(t, testkit.ConnectTo(t, cluster.Postgres).QueryRow(t.Context(), "select 1").Scan(&one))
 	push := `{"items":[{"queue":"q","payload":"kept"}]}`
-	require.Contains(t, call(t, http.MethodPost, cluster.Brokers[0].HTTP+"/api/v1/push", push).body, "queued")
+	require.Contains(t, testkit.Call(t, http.MethodPost, cluster.Brokers[0].HTTP+"/api/v1/push", push).Body, "queued")
 
 	t.Log("a broker that is killed stays dead")
 	require.NoError(t, syscall.Kill(cluster.Brokers[2].PID, syscall.SIGKILL))
-	dev.log.await(t, "broker-3 exited")
+	dev.Log.Await(t, "broker-3 exited")
 	require.False(t, answers(cluster.Brokers[2].HTTP))
 
 	t.Log("brokers outlive a restart of PostgreSQL")
-	dev.signal(syscall.SIGUSR1)
-	dev.log.await(t, "PostgreSQL was restarted")
-	require.NoError(t, connectTo(t, cluster.Postgres).QueryRow(t.Context(), "select 1").Scan(&one), "it is in its place")
-	eventually(t, "a broker has the database again", func() bool {
-		return call(t, http.MethodGet, cluster.Brokers[0].HTTP+"/health", "").status == http.StatusOK
+	dev.Signal(syscall.SIGUSR1)
+	dev.Log.Await(t, "PostgreSQL was restarted")
+	require.NoError(
+		t,
+		testkit.ConnectTo(t, cluster.Postgres).QueryRow(t.Context(), "select 1").Scan(&one),
+		"it is in its place",
+	)
+	testkit.Eventually(t, "a broker has the database again", func() bool {
+		return testkit.Call(t, http.MethodGet, cluster.Brokers[0].HTTP+"/health", "").Status == http.StatusOK
 	})
 
 	t.Log("a cluster that is told to stop stops, and keeps its data")
@@ -100,30 +106,34 @@ func TestDevCluster(t *testing.T) {
 	t.Log("a cluster that is killed leaves no broker behind, and nothing in the way of the next one")
 	dev = startDev(t, folder, "--respawn")
 	cluster = readDev(t, folder)
-	dev.kill()
+	dev.Kill()
 	for _, b := range cluster.Brokers {
-		eventually(t, b.Name+" has ended with its cluster", func() bool { return !answers(b.HTTP) })
+		testkit.Eventually(t, b.Name+" has ended with its cluster", func() bool { return !answers(b.HTTP) })
 	}
 	dev = startDev(t, folder, "--respawn")
 	cluster = readDev(t, folder)
-	require.Contains(t, call(t, http.MethodGet, cluster.Brokers[1].HTTP+"/api/v1/pop/queue/q", "").body, `"data":"kept"`)
+	require.Contains(
+		t,
+		testkit.Call(t, http.MethodGet, cluster.Brokers[1].HTTP+"/api/v1/pop/queue/q", "").Body,
+		`"data":"kept"`,
+	)
 
 	t.Log("with --respawn brokers that are killed come back under their addresses, also several at once")
 	for _, victim := range cluster.Brokers {
 		require.NoError(t, syscall.Kill(victim.PID, syscall.SIGKILL))
 	}
 	for i, victim := range cluster.Brokers {
-		eventually(t, "the cluster file names the new process", func() bool {
+		testkit.Eventually(t, "the cluster file names the new process", func() bool {
 			now := readDev(t, folder).Brokers[i]
 			return now.PID != victim.PID && now.HTTP == victim.HTTP
 		})
-		require.Equal(t, http.StatusOK, call(t, http.MethodGet, victim.HTTP+"/health", "").status)
+		require.Equal(t, http.StatusOK, testkit.Call(t, http.MethodGet, victim.HTTP+"/health", "").Status)
 	}
 
 	t.Log("two clusters in one folder are one too many")
-	second := startProcess(t, nil, nil, "dev", "--data", folder, "--port", "0")
-	require.NotZero(t, second.exitCode(t, patience))
-	require.Contains(t, second.log.String(), "waggle: ")
+	second := testkit.StartProcess(t, nil, nil, "dev", "--data", folder, "--port", "0")
+	require.NotZero(t, second.ExitCode(t, testkit.Timeout))
+	require.Contains(t, second.Log.String(), "waggle: ")
 	require.FileExists(t, filepath.Join(folder, "cluster.json"), "the second one touched nothing")
 	stopDev(t, dev, folder)
 }
@@ -143,19 +153,19 @@ func TestDevLeavesNoPostgreSQLBehind(t *testing.T) {
 		require.True(t, answers(database.Host))
 		broker := cluster.Brokers[0].PID
 		require.NoError(t, syscall.Kill(broker, syscall.SIGSTOP), "so that the stop takes long")
-		dev.signal(signals[0])
-		eventually(t, "the cluster is being stopped", func() bool {
+		dev.Signal(signals[0])
+		testkit.Eventually(t, "the cluster is being stopped", func() bool {
 			_, err := os.Stat(filepath.Join(folder, "cluster.json"))
 			return os.IsNotExist(err)
 		})
-		dev.signal(signals[1])
+		dev.Signal(signals[1])
 		if signals[1] == syscall.SIGHUP {
 			require.NoError(t, syscall.Kill(broker, syscall.SIGCONT))
-			require.Zero(t, dev.exitCode(t, patience), dev.log)
-			require.NotContains(t, dev.log.String(), "forced")
+			require.Zero(t, dev.ExitCode(t, testkit.Timeout), dev.Log)
+			require.NotContains(t, dev.Log.String(), "forced")
 		} else {
-			dev.exitCode(t, 9500*time.Millisecond)
-			require.Contains(t, dev.log.String(), "forced shutdown")
+			dev.ExitCode(t, 9500*time.Millisecond)
+			require.Contains(t, dev.Log.String(), "forced shutdown")
 		}
 		require.False(t, answers(database.Host), "%v", signals)
 	}
@@ -168,7 +178,7 @@ func TestDevRefusesPortsInUse(t *testing.T) {
 	defer listener.Close()
 	_, port, err := net.SplitHostPort(listener.Addr().String())
 	require.NoError(t, err)
-	p := startProcess(t, nil, nil, "dev", "--data", t.TempDir(), "--port", port)
-	require.Equal(t, exitAddress, p.exitCode(t, patience), p.log)
-	require.Contains(t, p.log.tail(1), "--port "+port)
+	p := testkit.StartProcess(t, nil, nil, "dev", "--data", t.TempDir(), "--port", port)
+	require.Equal(t, exitAddress, p.ExitCode(t, testkit.Timeout), p.Log)
+	require.Contains(t, p.Log.Tail(1), "--port "+port)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -22,11 +23,11 @@ import (
 func TestAStopLosesNoCall(t *testing.T) {
 	t.Parallel()
 	const delay = 2 * time.Second
-	c := startCluster(t, pgtest.New(t).URL, 1, "WAGGLE_DRAIN_DELAY="+delay.String())
+	c := testkit.StartCluster(t, pgtest.New(t).URL, 1, "WAGGLE_DRAIN_DELAY="+delay.String())
 	m := c[0]
 	const pops = 40
 	type end struct {
-		answer
+		testkit.Response
 		err error
 		at  time.Time
 	}
@@ -35,34 +36,44 @@ func TestAStopLosesNoCall(t *testing.T) {
 	t.Cleanup(kept.CloseIdleConnections)
 	for i := range pops {
 		go func() {
-			got, err := tryCallBy(t.Context(), kept, http.MethodGet, fmt.Sprintf("%s/api/v1/pop/queue/q%d?wait=true&timeout=60000", m.url, i%4), "")
+			got, err := testkit.TryCallBy(
+				t.Context(),
+				kept,
+				http.MethodGet,
+				fmt.Sprintf("%s/api/v1/pop/queue/q%d?wait=true&timeout=60000", m.URL, i%4),
+				"",
+			)
 			ends <- end{got, err, time.Now()}
 		}()
 	}
-	m.awaitParked(t, pops)
+	m.AwaitParked(t, pops)
 	push := beginPush(t, m, pops)
 
 	told := time.Now()
-	m.signal(syscall.SIGTERM)
-	eventually(t, "the broker says that it drains", func() bool {
-		return call(t, http.MethodGet, m.url+"/health/ready", "").status == http.StatusServiceUnavailable
+	m.Signal(syscall.SIGTERM)
+	testkit.Eventually(t, "the broker says that it drains", func() bool {
+		return testkit.Call(t, http.MethodGet, m.URL+"/health/ready", "").Status == http.StatusServiceUnavailable
 	})
 	require.Less(t, time.Since(told), 2*time.Second, "at once")
-	ready, err := tryCallBy(t.Context(), kept, http.MethodGet, m.url+"/health/ready", "")
+	ready, err := testkit.TryCallBy(t.Context(), kept, http.MethodGet, m.URL+"/health/ready", "")
 	require.NoError(t, err)
-	require.Contains(t, ready.body, "draining")
-	require.True(t, ready.closes)
-	require.Equal(t, http.StatusOK, call(t, http.MethodGet, m.url+"/health/live", "").status)
+	require.Contains(t, ready.Body, "draining")
+	require.True(t, ready.Closes)
+	require.Equal(t, http.StatusOK, testkit.Call(t, http.MethodGet, m.URL+"/health/live", "").Status)
 	late := time.Now()
-	require.Equal(t, http.StatusNoContent, call(t, http.MethodGet, m.url+"/api/v1/pop/queue/other?wait=true&timeout=60000", "").status)
+	require.Equal(
+		t,
+		http.StatusNoContent,
+		testkit.Call(t, http.MethodGet, m.URL+"/api/v1/pop/queue/other?wait=true&timeout=60000", "").Status,
+	)
 	require.Less(t, time.Since(late), 4*time.Second, "a new waiting pop parks for a second at most")
 
 	early := 0
 	for range pops {
 		e := <-ends
 		require.NoError(t, e.err)
-		require.Equal(t, http.StatusNoContent, e.status)
-		require.True(t, e.closes, "the client is told to open its next connection elsewhere")
+		require.Equal(t, http.StatusNoContent, e.Status)
+		require.True(t, e.Closes, "the client is told to open its next connection elsewhere")
 		require.Less(t, e.at.Sub(told), delay+300*time.Millisecond)
 		if e.at.Sub(told) < delay/2 {
 			early++
@@ -71,19 +82,19 @@ func TestAStopLosesNoCall(t *testing.T) {
 	require.Greater(t, early, pops/10, "they go one after the other, not all at the end")
 	require.Less(t, early, pops*9/10, "and not all at the beginning")
 
-	eventually(t, "the listener is closed", func() bool {
-		conn, err := net.Dial("tcp", strings.TrimPrefix(m.url, "http://"))
+	testkit.Eventually(t, "the listener is closed", func() bool {
+		conn, err := net.Dial("tcp", strings.TrimPrefix(m.URL, "http://"))
 		if err == nil {
 			conn.Close()
 		}
 		return err != nil
 	})
 	require.Contains(t, push.finish(t), "queued", "a push that was under way is stored")
-	require.Zero(t, m.exitCode(t, patience), m.log)
-	require.NotContains(t, m.log.String(), `"level":"error"`)
+	require.Zero(t, m.ExitCode(t, testkit.Timeout), m.Log)
+	require.NotContains(t, m.Log.String(), `"level":"error"`)
 
-	m.restart(t)
-	require.Contains(t, call(t, http.MethodGet, m.url+"/api/v1/pop/queue/underway", "").body, `"data":"whole"`)
+	m.Restart(t)
+	require.Contains(t, testkit.Call(t, http.MethodGet, m.URL+"/api/v1/pop/queue/underway", "").Body, `"data":"whole"`)
 }
 
 // halfPush is a push of which the broker has only the beginning.
@@ -92,15 +103,19 @@ type halfPush struct {
 	rest string
 }
 
-func beginPush(t *testing.T, m *member, parked int) *halfPush {
+func beginPush(t *testing.T, m *testkit.Member, parked int) *halfPush {
 	t.Helper()
 	body := `{"items":[{"queue":"underway","payload":"whole"}]}`
-	conn, err := net.Dial("tcp", strings.TrimPrefix(m.url, "http://"))
+	conn, err := net.Dial("tcp", strings.TrimPrefix(m.URL, "http://"))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	_, err = fmt.Fprintf(conn, "POST /api/v1/push HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", len(body), body[:20])
 	require.NoError(t, err)
-	eventually(t, "the push has begun", func() bool { return m.metric(t, "waggle_http_requests_in_flight") >= float64(parked+2) })
+	testkit.Eventually(
+		t,
+		"the push has begun",
+		func() bool { return m.Metric(t, "waggle_http_requests_in_flight") >= float64(parked+2) },
+	)
 	return &halfPush{conn, body[20:]}
 }
 
@@ -120,19 +135,19 @@ func (p *halfPush) finish(t *testing.T) string {
 
 func TestASecondSignalForces(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, pgtest.New(t).URL, 1, "WAGGLE_DRAIN_DELAY=1m")
+	c := testkit.StartCluster(t, pgtest.New(t).URL, 1, "WAGGLE_DRAIN_DELAY=1m")
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_, _ = tryCall(ctx, http.MethodGet, c[0].url+"/api/v1/pop/queue/q?wait=true&timeout=60000", "")
+		_, _ = testkit.TryCall(ctx, http.MethodGet, c[0].URL+"/api/v1/pop/queue/q?wait=true&timeout=60000", "")
 	}()
-	c[0].awaitParked(t, 1)
-	c[0].signal(syscall.SIGTERM)
-	c[0].log.await(t, `"msg":"stopping"`)
-	c[0].signal(syscall.SIGTERM)
-	require.Equal(t, exitFailed, c[0].exitCode(t, 2*time.Second))
-	require.Contains(t, c[0].log.tail(1), "forced")
+	c[0].AwaitParked(t, 1)
+	c[0].Signal(syscall.SIGTERM)
+	c[0].Log.Await(t, `"msg":"stopping"`)
+	c[0].Signal(syscall.SIGTERM)
+	require.Equal(t, exitFailed, c[0].ExitCode(t, 2*time.Second))
+	require.Contains(t, c[0].Log.Tail(1), "forced")
 	cancel()
 	<-done
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
@@ -12,7 +13,7 @@ import (
 func TestNewDatabaseIsFinalizedAfterItsFirstBrokerIsKilled(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t, pgtest.Empty())
-	super := connectTo(t, database.SuperURL)
+	super := testkit.ConnectTo(t, database.SuperURL)
 	// The trigger blocks schema creation after the first few migrations, until this session releases its lock.
 	_, err := super.Exec(t.Context(), `
 		create function public.stall() returns event_trigger language plpgsql as $$ begin
@@ -21,19 +22,19 @@ func TestNewDatabaseIsFinalizedAfterItsFirstBrokerIsKilled(t *testing.T) {
 		create event trigger stall on ddl_command_end execute function public.stall();
 		select pg_advisory_lock(1)`)
 	require.NoError(t, err)
-	first := newMember(t, "first", database.URL)
-	first.launch(t)
-	eventually(t, "schema creation stalls", func() (stalled bool) {
+	first := testkit.NewMember(t, "first", database.URL)
+	first.Launch(t)
+	testkit.Eventually(t, "schema creation stalls", func() (stalled bool) {
 		const waiting = "select exists (select from pg_stat_activity where datname = current_database() and wait_event = 'advisory')"
 		require.NoError(t, super.QueryRow(t.Context(), waiting).Scan(&stalled))
 		return stalled
 	})
-	first.kill()
+	first.Kill()
 	require.NoError(t, super.Close(t.Context()))
-	require.Zero(t, statusOf(t, program, database.URL).Database.Current)
+	require.Zero(t, statusOf(t, testkit.Program(t), database.URL).Database.Current)
 
-	startCluster(t, database.URL, 3)
-	status := statusOf(t, program, database.URL)
+	testkit.StartCluster(t, database.URL, 3)
+	status := statusOf(t, testkit.Program(t), database.URL)
 	require.Equal(t, schema.BuildKnows, status.Database.Current)
 	require.Greater(t, status.Database.Floor, 1)
 	require.Empty(t, status.Build.PendingFinalize)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -18,15 +19,15 @@ import (
 func TestAFrozenBrokerLosesItsLocks(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t)
-	c := startCluster(t, database.URL, 2)
-	c.awaitMesh(t)
+	c := testkit.StartCluster(t, database.URL, 2)
+	c.AwaitMesh(t)
 	frozen, other := c[0], c[1]
 	push := func(payload int) string {
 		return fmt.Sprintf(`{"items":[{"queue":"q","partition":"p","payload":%d}]}`, payload)
 	}
-	require.Contains(t, call(t, http.MethodPost, frozen.url+"/api/v1/push", push(1)).body, "queued")
+	require.Contains(t, testkit.Call(t, http.MethodPost, frozen.URL+"/api/v1/push", push(1)).Body, "queued")
 
-	conn := connectTo(t, database.SuperURL)
+	conn := testkit.ConnectTo(t, database.SuperURL)
 	answered, want := make(chan string, 1), 2
 	countAnswer := func() {
 		if strings.Contains(<-answered, "queued") { // not if it timed out
@@ -34,22 +35,22 @@ func TestAFrozenBrokerLosesItsLocks(t *testing.T) {
 		}
 	}
 	send := func() {
-		answer, err := tryCall(t.Context(), http.MethodPost, frozen.url+"/api/v1/push", push(2))
-		answered <- fmt.Sprint(answer.body, err)
+		answer, err := testkit.TryCall(t.Context(), http.MethodPost, frozen.URL+"/api/v1/push", push(2))
+		answered <- fmt.Sprint(answer.Body, err)
 	}
-	t.Cleanup(func() { frozen.signal(syscall.SIGCONT) })
+	t.Cleanup(func() { frozen.Signal(syscall.SIGCONT) })
 	for attempt := 1; !freezeInFlush(t, database.SuperURL, frozen, send); attempt++ {
 		require.Less(t, attempt, 10, "the broker was never frozen inside a flush")
 		t.Log("the freeze missed the flush")
-		frozen.signal(syscall.SIGCONT)
+		frozen.Signal(syscall.SIGCONT)
 		countAnswer()
 	}
 
-	other.log.await(t, "WG0210")
-	eventually(t, "the other broker pushes to the partition", func() bool {
-		return strings.Contains(call(t, http.MethodPost, other.url+"/api/v1/push", push(3)).body, "queued")
+	other.Log.Await(t, "WG0210")
+	testkit.Eventually(t, "the other broker pushes to the partition", func() bool {
+		return strings.Contains(testkit.Call(t, http.MethodPost, other.URL+"/api/v1/push", push(3)).Body, "queued")
 	})
-	frozen.signal(syscall.SIGCONT)
+	frozen.Signal(syscall.SIGCONT)
 	countAnswer()
 	var stored int
 	require.NoError(t, conn.QueryRow(t.Context(), "select sum(count) from waggle.segment").Scan(&stored))
@@ -58,20 +59,24 @@ func TestAFrozenBrokerLosesItsLocks(t *testing.T) {
 
 // freezeInFlush stops the broker while a push waits at the gate, and reports whether that left a flush open. It can miss: leader jobs
 // and new connections wait at the gate too, and signals are asynchronous.
-func freezeInFlush(t *testing.T, url string, m *member, push func()) bool {
-	watcher := connectTo(t, url)
+func freezeInFlush(t *testing.T, url string, m *testkit.Member, push func()) bool {
+	watcher := testkit.ConnectTo(t, url)
 	anySession := func(condition string) (found bool) {
 		require.NoError(t, watcher.QueryRow(t.Context(), `select exists (select from pg_stat_activity a
-			where datname = current_database() and application_name = 'waggle ' || $1 and `+condition+`)`, m.name).Scan(&found))
+			where datname = current_database() and application_name = 'waggle ' || $1 and `+condition+`)`, m.Name).Scan(&found))
 		return found
 	}
-	tx, err := connectTo(t, url).Begin(t.Context())
+	tx, err := testkit.ConnectTo(t, url).Begin(t.Context())
 	require.NoError(t, err)
 	_, err = tx.Exec(t.Context(), "lock table waggle.gate in access exclusive mode")
 	require.NoError(t, err)
 	go push()
-	eventually(t, "the flush waits at the gate", func() bool { return anySession("wait_event_type = 'Lock' and query like '%pg_current_xact_id%'") })
-	m.signal(syscall.SIGSTOP)
+	testkit.Eventually(
+		t,
+		"the flush waits at the gate",
+		func() bool { return anySession("wait_event_type = 'Lock' and query like '%pg_current_xact_id%'") },
+	)
+	m.Signal(syscall.SIGSTOP)
 	require.NoError(t, tx.Rollback(t.Context()))
 	time.Sleep(500 * time.Millisecond) // a commit that was sent before the signal arrived ends meanwhile
 	return anySession(`wait_event = 'ClientRead' and backend_xid is not null and

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -19,9 +20,9 @@ func TestHandOverTimes(t *testing.T) {
 		t.Skip("numbers take minutes and an idle machine: make test-leader")
 	}
 	const rounds = 20
-	c := startCluster(t, pgtest.New(t).URL, 3)
-	c.awaitMesh(t)
-	leader, epoch, _ := c.awaitLeader(t, c[0], 0)
+	c := testkit.StartCluster(t, pgtest.New(t).URL, 3)
+	c.AwaitMesh(t)
+	leader, epoch, _ := c.AwaitLeader(t, c[0], 0)
 	for _, end := range []struct {
 		name   string
 		signal syscall.Signal
@@ -33,19 +34,19 @@ func TestHandOverTimes(t *testing.T) {
 	} {
 		var times []time.Duration
 		for range rounds {
-			gone, rest := leader, c.others(leader)
-			gone.signal(end.signal)
+			gone, rest := leader, c.Others(leader)
+			gone.Signal(end.signal)
 			var took time.Duration
-			leader, epoch, took = rest.awaitLeader(t, rest[0], epoch)
+			leader, epoch, took = rest.AwaitLeader(t, rest[0], epoch)
 			times = append(times, took)
 			if end.signal == syscall.SIGSTOP {
-				gone.signal(syscall.SIGCONT)
-				gone.log.await(t, `"code":"WG0204"`)
+				gone.Signal(syscall.SIGCONT)
+				gone.Log.Await(t, `"code":"WG0204"`)
 			} else {
-				<-gone.done
-				gone.restart(t)
+				<-gone.Done
+				gone.Restart(t)
 			}
-			c.awaitMesh(t)
+			c.AwaitMesh(t)
 		}
 		slices.Sort(times)
 		t.Logf("%-22s p50 %7v  max %7v  of %d, limit %v", end.name, times[rounds/2].Round(time.Millisecond),

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
@@ -85,21 +86,43 @@ func (c *collector) Write(p []byte) (int, error) {
 func TestALogPassesThroughTheCluster(t *testing.T) {
 	longtest.Require(t)
 	const half = 50_000
-	c := startCluster(t, pgtest.New(t).URL, 3)
-	shell{T: t, url: c[0].url}.run(0, "", "queue configure journal leaseTime=60") // or the followers report a missing queue
+	c := testkit.StartCluster(t, pgtest.New(t).URL, 3)
+	testkit.Shell{
+		T:   t,
+		URL: c[0].URL,
+	}.Run(
+		0,
+		"",
+		"queue configure journal leaseTime=60",
+	) // or the followers report a missing queue
 	files := [][]string{logLines(1, half), logLines(2, half)}
-	groups := map[string]*member{"billing": c[1], "audit": c[2]}
+	groups := map[string]*testkit.Member{"billing": c[1], "audit": c[2]}
 	outputs := map[string]*collector{}
-	followers := map[string]*process{}
+	followers := map[string]*testkit.Process{}
 	for group, m := range groups {
 		outputs[group] = &collector{want: 2 * half, full: make(chan struct{})}
-		followers[group] = startProcess(t, nil, outputs[group], "pop", "journal", "--group", group, "--from", "all",
-			"--follow", "--ack", "--batch", "1000", "--url", m.url)
+		followers[group] = testkit.StartProcess(
+			t,
+			nil,
+			outputs[group],
+			"pop",
+			"journal",
+			"--group",
+			group,
+			"--from",
+			"all",
+			"--follow",
+			"--ack",
+			"--batch",
+			"1000",
+			"--url",
+			m.URL,
+		)
 	}
 
 	began := time.Now()
 	var paths []string
-	var pushers []*process
+	var pushers []*testkit.Process
 	var reports []*bytes.Buffer
 	for i, lines := range files {
 		path := filepath.Join(t.TempDir(), fmt.Sprintf("journal-%d.jsonl", i))
@@ -107,11 +130,14 @@ func TestALogPassesThroughTheCluster(t *testing.T) {
 		paths = append(paths, path)
 		report := &bytes.Buffer{}
 		reports = append(reports, report)
-		pushers = append(pushers, startProcess(t, nil, report, "push", "journal", path, "--partition-by", "_SYSTEMD_UNIT",
-			"--url", c[i].url, "--output", "json"))
+		pushers = append(
+			pushers,
+			testkit.StartProcess(t, nil, report, "push", "journal", path, "--partition-by", "_SYSTEMD_UNIT",
+				"--url", c[i].URL, "--output", "json"),
+		)
 	}
 	for i, p := range pushers {
-		require.Zero(t, p.exitCode(t, time.Minute), p.log)
+		require.Zero(t, p.ExitCode(t, time.Minute), p.Log)
 		var report struct{ Stored, Duplicates, Refused, Failed, ResumeFrom int }
 		require.NoError(t, json.Unmarshal(reports[i].Bytes(), &report))
 		require.Equal(t, half, report.Stored)
@@ -126,24 +152,42 @@ func TestALogPassesThroughTheCluster(t *testing.T) {
 			t.Fatalf("group %s got %d lines only", group, out.lines)
 		}
 		t.Logf("group %s had all after %v", group, time.Since(began))
-		followers[group].signal(syscall.SIGTERM)
-		require.Zero(t, followers[group].exitCode(t, patience), "an interrupted follower has done its work")
-		require.Empty(t, followers[group].log.String())
+		followers[group].Signal(syscall.SIGTERM)
+		require.Zero(t, followers[group].ExitCode(t, testkit.Timeout), "an interrupted follower has done its work")
+		require.Empty(t, followers[group].Log.String())
 		requireSameLog(t, files, out.text.Bytes())
 	}
 
 	// A push that is repeated from the middle, through another broker, stores nothing twice.
 	report := &bytes.Buffer{}
-	again := startProcess(t, nil, report, "push", "journal", paths[0], "--partition-by", "_SYSTEMD_UNIT", "--from", "49001",
-		"--url", c[2].url, "--output", "json")
-	require.Zero(t, again.exitCode(t, patience), again.log)
+	again := testkit.StartProcess(
+		t,
+		nil,
+		report,
+		"push",
+		"journal",
+		paths[0],
+		"--partition-by",
+		"_SYSTEMD_UNIT",
+		"--from",
+		"49001",
+		"--url",
+		c[2].URL,
+		"--output",
+		"json",
+	)
+	require.Zero(t, again.ExitCode(t, testkit.Timeout), again.Log)
 	var repeated struct{ Stored, Duplicates int }
 	require.NoError(t, json.Unmarshal(report.Bytes(), &repeated))
 	require.Equal(t, 1000, repeated.Duplicates)
 	require.Zero(t, repeated.Stored)
 	for group, m := range groups {
 		rest := &bytes.Buffer{}
-		require.Zero(t, startProcess(t, nil, rest, "pop", "journal", "--group", group, "--url", m.url).exitCode(t, patience))
+		require.Zero(
+			t,
+			testkit.StartProcess(t, nil, rest, "pop", "journal", "--group", group, "--url", m.URL).
+				ExitCode(t, testkit.Timeout),
+		)
 		require.Empty(t, rest.String())
 	}
 }

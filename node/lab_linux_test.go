@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -93,7 +94,7 @@ type lab struct {
 
 // host is a broker and the namespace around it.
 type host struct {
-	*member
+	*testkit.Member
 	number int
 	// mesh is the address that other brokers reach it at; clients keep to another, which stays.
 	mesh string
@@ -106,7 +107,7 @@ func laidOut(t *testing.T) *pgtest.Server {
 	server := pgtest.NewServer(t, map[string]string{
 		"listen_addresses": "127.0.0.1," + bridgeAddress, "max_connections": "300",
 	})
-	conn := connectTo(t, server.SuperURL())
+	conn := testkit.ConnectTo(t, server.SuperURL())
 	var rules string
 	require.NoError(t, conn.QueryRow(t.Context(), "show hba_file").Scan(&rules))
 	// The server may know its folder by a descriptor only.
@@ -131,19 +132,19 @@ func startLab(t *testing.T, server *pgtest.Server, count int, settings ...string
 	address.Host = bridgeAddress + ":" + l.databasePort
 	for n := 1; n <= count; n++ {
 		h := newHost(t, n)
-		h.member = newMember(t, fmt.Sprintf("broker-%d", n), address.String(), append([]string{
+		h.Member = testkit.NewMember(t, fmt.Sprintf("broker-%d", n), address.String(), append([]string{
 			"WAGGLE_LISTEN=:6632", "WAGGLE_MESH_LISTEN=:" + meshPort,
 		}, settings...)...)
-		h.url = "http://" + h.mesh + ":6632"
+		h.URL = "http://" + h.mesh + ":6632"
 		l.hosts = append(l.hosts, h)
 	}
 	for _, h := range l.hosts {
 		h.start(t)
 	}
 	for _, h := range l.hosts {
-		h.awaitListening(t)
+		h.AwaitListening(t)
 	}
-	l.awaitWhole(t, patience)
+	l.awaitWhole(t, testkit.Timeout)
 	return l
 }
 
@@ -197,7 +198,7 @@ func (h *host) inside(t testing.TB, work func()) {
 
 func (h *host) start(t testing.TB) {
 	t.Helper()
-	h.inside(t, func() { h.launch(t) })
+	h.inside(t, func() { h.Launch(t) })
 }
 
 // move gives the host another address for other brokers, at the broker's next start.
@@ -205,7 +206,7 @@ func (h *host) move(t testing.TB) {
 	t.Helper()
 	h.mesh = fmt.Sprintf("10.77.1.%d", 10+h.number)
 	h.inside(t, func() { ip(t, "addr add "+h.mesh+networkBits+" dev eth0") })
-	h.environ = append(h.environ, "WAGGLE_MESH_LISTEN="+h.mesh+":"+meshPort)
+	h.Environ = append(h.Environ, "WAGGLE_MESH_LISTEN="+h.mesh+":"+meshPort)
 }
 
 // lose makes the host lose packets of a chain (INPUT, OUTPUT) that a rule of iptables describes, without a word to anybody.
@@ -233,10 +234,10 @@ func (l *lab) heal(t testing.TB) {
 }
 
 // cluster is what this package's other tests know.
-func (l *lab) cluster() cluster {
-	c := make(cluster, len(l.hosts))
+func (l *lab) cluster() testkit.Cluster {
+	c := make(testkit.Cluster, len(l.hosts))
 	for i, h := range l.hosts {
-		c[i] = h.member
+		c[i] = h.Member
 	}
 	return c
 }
@@ -244,7 +245,7 @@ func (l *lab) cluster() cluster {
 // view asks one broker, which may be stopped or gone.
 func (h *host) view(t testing.TB) (client.Cluster, error) {
 	t.Helper()
-	asked, err := client.New(client.Config{URLs: []string{h.url}, Timeout: 2 * time.Second})
+	asked, err := client.New(client.Config{URLs: []string{h.URL}, Timeout: 2 * time.Second})
 	require.NoError(t, err)
 	defer asked.Close()
 	return asked.Cluster(t.Context())
@@ -271,11 +272,11 @@ func (h *host) startID(t testing.TB) string {
 	view, err := h.view(t)
 	require.NoError(t, err)
 	for _, m := range view.Members {
-		if m.Name == h.name && m.State == "alive" {
+		if m.Name == h.Name && m.State == "alive" {
 			return m.StartID
 		}
 	}
-	t.Fatalf("%s does not list itself: %+v", h.name, view)
+	t.Fatalf("%s does not list itself: %+v", h.Name, view)
 	return ""
 }
 
@@ -303,8 +304,8 @@ func (l *lab) awaitWhole(t testing.TB, limit time.Duration) time.Duration {
 	t.Helper()
 	began := time.Now()
 	for _, h := range l.hosts {
-		within(t, began, limit, h.name+" has a whole view", func() bool {
-			return h.isWhole(t, len(l.hosts)) && h.metric(t, "waggle_mesh_unheard") == 0
+		within(t, began, limit, h.Name+" has a whole view", func() bool {
+			return h.isWhole(t, len(l.hosts)) && h.Metric(t, "waggle_mesh_unheard") == 0
 		})
 	}
 	return time.Since(began)

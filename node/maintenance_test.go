@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -17,24 +18,24 @@ import (
 func TestPopMaintenanceIsClusterWideAndDurable(t *testing.T) {
 	for name, mesh := range map[string]string{"hints": "on", "heartbeats": "off"} {
 		t.Run(name, func(t *testing.T) {
-			c := startCluster(t, pgtest.New(t).URL, 2, "WAGGLE_MESH="+mesh)
+			c := testkit.StartCluster(t, pgtest.New(t).URL, 2, "WAGGLE_MESH="+mesh)
 			const path = "/api/v1/system/maintenance/pop"
 			turn := func(on string) {
-				got := call(t, http.MethodPost, c[0].url+path, `{"enabled":`+on+`}`)
-				require.Equal(t, http.StatusOK, got.status, got.body)
+				got := testkit.Call(t, http.MethodPost, c[0].URL+path, `{"enabled":`+on+`}`)
+				require.Equal(t, http.StatusOK, got.Status, got.Body)
 				began := time.Now()
 				require.Eventually(t, func() bool {
 					// A look at shared-state asks the broker itself, and not the database.
-					state := call(t, http.MethodGet, c[1].url+"/api/v1/system/shared-state", "")
-					return state.body == `{"enabled":false,"reason":"single_node_segments_broker","maintenance_mode":false,"pop_maintenance_mode":`+on+`}`
-				}, patience, 10*time.Millisecond)
+					state := testkit.Call(t, http.MethodGet, c[1].URL+"/api/v1/system/shared-state", "")
+					return state.Body == `{"enabled":false,"reason":"single_node_segments_broker","maintenance_mode":false,"pop_maintenance_mode":`+on+`}`
+				}, testkit.Timeout, 10*time.Millisecond)
 				if mesh == "on" {
 					require.Less(t, time.Since(began), 3*time.Second, "a hint is faster than the next heartbeat")
 				}
 			}
-			other := newClient(t, c[1].url)
+			other := testkit.NewClient(t, c[1].URL)
 			if mesh == "on" {
-				c.awaitMesh(t)
+				c.AwaitMesh(t)
 			}
 			parked := make(chan *client.PopAnswer, 1)
 			go func() {
@@ -44,7 +45,7 @@ func TestPopMaintenanceIsClusterWideAndDurable(t *testing.T) {
 				}
 			}()
 			turn("true")
-			_, err := newClient(t, c[0].url).Push(t.Context(), []client.Item{{Queue: "held"}})
+			_, err := testkit.NewClient(t, c[0].URL).Push(t.Context(), []client.Item{{Queue: "held"}})
 			require.NoError(t, err)
 			got, err := other.Pop(t.Context(), client.PopRequest{Queue: "held"})
 			require.NoError(t, err)
@@ -61,23 +62,23 @@ func TestPopMaintenanceIsClusterWideAndDurable(t *testing.T) {
 			select {
 			case got := <-parked:
 				require.Len(t, got.Messages, 1)
-			case <-time.After(patience):
+			case <-time.After(testkit.Timeout):
 				t.Fatal("the parked pop got nothing after maintenance")
 			}
 
 			turn("true")
-			c[0].kill()
+			c[0].Kill()
 			if mesh == "on" {
-				eventually(t, "the dead peer is known as such", func() bool {
+				testkit.Eventually(t, "the dead peer is known as such", func() bool {
 					answer := exchangeOf(t, c[1])
 					return answer.Enabled && answer.Dead == 1 && len(answer.Peers) == 0
 				})
 			}
-			c[1].kill()
-			c[1].restart(t)
+			c[1].Kill()
+			c[1].Restart(t)
 			require.Equal(t, "no_peers", exchangeOf(t, c[1]).Reason, "it is alone")
-			state := call(t, http.MethodGet, c[1].url+"/api/v1/system/maintenance", "")
-			require.Contains(t, state.body, `"popMaintenanceMode":true`)
+			state := testkit.Call(t, http.MethodGet, c[1].URL+"/api/v1/system/maintenance", "")
+			require.Contains(t, state.Body, `"popMaintenanceMode":true`)
 		})
 	}
 }
@@ -96,19 +97,19 @@ type exchange struct {
 	Paused   bool     `json:"pop_maintenance_mode"`
 }
 
-func exchangeOf(t *testing.T, m *member) (answer exchange) {
+func exchangeOf(t *testing.T, m *testkit.Member) (answer exchange) {
 	t.Helper()
-	got := call(t, http.MethodGet, m.url+"/internal/api/inter-instance/stats", "")
-	require.Equal(t, http.StatusOK, got.status)
-	require.NoError(t, json.Unmarshal([]byte(got.body), &answer))
+	got := testkit.Call(t, http.MethodGet, m.URL+"/internal/api/inter-instance/stats", "")
+	require.Equal(t, http.StatusOK, got.Status)
+	require.NoError(t, json.Unmarshal([]byte(got.Body), &answer))
 	return answer
 }
 
 // requireExchange checks it for one of two brokers, during pop maintenance.
-func requireExchange(t *testing.T, m *member, mesh bool) {
+func requireExchange(t *testing.T, m *testkit.Member, mesh bool) {
 	t.Helper()
 	answer := exchangeOf(t, m)
-	require.Equal(t, m.name, answer.ServerID)
+	require.Equal(t, m.Name, answer.ServerID)
 	require.Equal(t, mesh, answer.Enabled)
 	require.True(t, answer.Paused)
 	if !mesh {

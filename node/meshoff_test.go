@@ -9,10 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
+	"waggle/internal/testkit/ledger"
 	"waggle/pg/pgtest"
 )
 
@@ -20,11 +21,11 @@ import (
 func TestWithoutMesh(t *testing.T) {
 	server, counted := countingServer(t)
 	db := pgtest.New(t, pgtest.On(server))
-	c := startCluster(t, db.URL, 3, "WAGGLE_MESH=off")
+	c := testkit.StartCluster(t, db.URL, 3, "WAGGLE_MESH=off")
 	t.Run("nothing is lost and all is in order", func(t *testing.T) {
-		w := startWorkload(t, "orders", c.urls(), 4, 3)
-		pause(time.Second, 1500*time.Millisecond)
-		w.finish(t, true)
+		w := ledger.Start(t, "orders", c.URLs(), 4, 3)
+		testkit.Pause(time.Second, 1500*time.Millisecond)
+		w.Finish(t, true)
 	})
 	t.Run("an ack through another broker lets the rest go", func(t *testing.T) {
 		require.Less(t, ackElsewhere(t, c), 3*time.Second) // a lease lasts a minute; a re-check comes within a second, on an idle machine
@@ -40,7 +41,7 @@ func TestWithoutMesh(t *testing.T) {
 // countingServer counts statements if the server's packages allow it; otherwise transactions have to do.
 func countingServer(t *testing.T) (server *pgtest.Server, counted bool) {
 	t.Helper()
-	err := connectTo(t, pgtest.New(t, pgtest.Empty()).URL).QueryRow(t.Context(),
+	err := testkit.ConnectTo(t, pgtest.New(t, pgtest.Empty()).URL).QueryRow(t.Context(),
 		"select exists (select from pg_available_extensions where name = 'pg_stat_statements')").Scan(&counted)
 	require.NoError(t, err)
 	settings := map[string]string{}
@@ -52,16 +53,17 @@ func countingServer(t *testing.T) (server *pgtest.Server, counted bool) {
 	return pgtest.NewServer(t, settings), counted
 }
 
-func connectTo(t testing.TB, url string) *pgx.Conn {
-	t.Helper()
-	conn, err := pgx.Connect(t.Context(), url)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = conn.Close(context.Background()) })
-	return conn
-}
-
-func configurationBinds(t *testing.T, c cluster) {
-	first, pusher, popper := newClient(t, c[0].url), newClient(t, c[1].url), newClient(t, c[2].url)
+func configurationBinds(t *testing.T, c testkit.Cluster) {
+	first, pusher, popper := testkit.NewClient(
+		t,
+		c[0].URL,
+	), testkit.NewClient(
+		t,
+		c[1].URL,
+	), testkit.NewClient(
+		t,
+		c[2].URL,
+	)
 	configure := func(option string, value any) {
 		_, err := first.Configure(t.Context(), client.Configuration{Queue: "tuned", Options: map[string]any{option: value}})
 		require.NoError(t, err)
@@ -112,7 +114,7 @@ func configurationBinds(t *testing.T, c cluster) {
 	require.Equal(t, []string{"once"}, pop())
 }
 
-func parkedPops(t *testing.T, c cluster, db *pgtest.Database, counted bool) {
+func parkedPops(t *testing.T, c testkit.Cluster, db *pgtest.Database, counted bool) {
 	const queues, popsEach = 200, 5
 	ctx, cancel := context.WithCancel(t.Context())
 	var parked sync.WaitGroup
@@ -120,7 +122,7 @@ func parkedPops(t *testing.T, c cluster, db *pgtest.Database, counted bool) {
 	defer cancel()
 	clients := make([]*client.Client, len(c))
 	for i, m := range c {
-		clients[i] = newClient(t, m.url)
+		clients[i] = testkit.NewClient(t, m.URL)
 	}
 	name := func(i int) string { return fmt.Sprintf("parked-%03d", i) }
 	answers := make([]chan time.Time, queues)
@@ -139,11 +141,11 @@ func parkedPops(t *testing.T, c cluster, db *pgtest.Database, counted bool) {
 	}
 	total := func() (pops float64) {
 		for _, m := range c {
-			pops += m.metric(t, "waggle_broker_parked_pops")
+			pops += m.Metric(t, "waggle_broker_parked_pops")
 		}
 		return pops
 	}
-	eventually(t, "all pops are parked", func() bool { return total() == queues*popsEach })
+	testkit.Eventually(t, "all pops are parked", func() bool { return total() == queues*popsEach })
 
 	time.Sleep(3 * time.Second)     // the pauses between re-checks grow to their full length
 	const window = 10 * time.Second // one statistics pass falls into it
@@ -170,9 +172,9 @@ func parkedPops(t *testing.T, c cluster, db *pgtest.Database, counted bool) {
 			case <-ctx.Done():
 			}
 		})
-		pause(0, 20*time.Millisecond)
+		testkit.Pause(0, 20*time.Millisecond)
 	}
-	eventually(t, "each push has been answered", func() bool { return total() == queues*(popsEach-1) })
+	testkit.Eventually(t, "each push has been answered", func() bool { return total() == queues*(popsEach-1) })
 	cancel()
 	parked.Wait()
 	slices.Sort(took)
@@ -186,7 +188,7 @@ func parkedPops(t *testing.T, c cluster, db *pgtest.Database, counted bool) {
 // many connections they hold.
 func statementCounter(t testing.TB, db *pgtest.Database, counted bool) func() (statements, connections int) {
 	t.Helper()
-	conn := connectTo(t, db.SuperURL)
+	conn := testkit.ConnectTo(t, db.SuperURL)
 	query := "select xact_commit + xact_rollback from pg_stat_database where datname = current_database()"
 	if counted {
 		_, err := conn.Exec(t.Context(), "create extension if not exists pg_stat_statements")

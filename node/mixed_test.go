@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -20,21 +21,25 @@ func TestAnOldBrokerAmongNewOnesServesManyTenants(t *testing.T) {
 	const tenants = 20
 	tenancy := []string{"QUEEN_TENANCY_HEADER=true", "QUEEN_KV_TRUSTED_PROXY=1"}
 	database := pgtest.New(t).URL
-	old := newMember(t, "old", database, append(tenancy, "WAGGLE_MESH_FRAME_MAX=1")...)
-	old.launch(t)
-	old.awaitListening(t)
-	c := append(cluster{old}, startCluster(t, database, 2, tenancy...)...)
-	c.awaitMesh(t)
+	old := testkit.NewMember(t, "old", database, append(tenancy, "WAGGLE_MESH_FRAME_MAX=1")...)
+	old.Launch(t)
+	old.AwaitListening(t)
+	c := append(testkit.Cluster{old}, testkit.StartCluster(t, database, 2, tenancy...)...)
+	c.AwaitMesh(t)
 	var names []string
 	for range tenants {
 		names = append(names, uuid.NewString())
 	}
-	as := func(m *member, tenant string) client.Config {
-		return client.Config{URLs: []string{m.url}, Tenant: tenant}
+	as := func(m *testkit.Member, tenant string) client.Config {
+		return client.Config{URLs: []string{m.URL}, Tenant: tenant}
 	}
 
 	t.Run("messages", func(t *testing.T) {
-		ways := map[string][2]*member{"v1 to v2": {c[0], c[1]}, "v2 to v1": {c[1], c[0]}, "v2 to v2": {c[1], c[2]}}
+		ways := map[string][2]*testkit.Member{
+			"v1 to v2": {c[0], c[1]},
+			"v2 to v1": {c[1], c[0]},
+			"v2 to v2": {c[1], c[2]},
+		}
 		couriers := map[string][]*courier{}
 		for i, way := range slices.Sorted(maps.Keys(ways)) {
 			for n, tenant := range names {
@@ -55,11 +60,11 @@ func TestAnOldBrokerAmongNewOnesServesManyTenants(t *testing.T) {
 				took = append(took, one.finish(t)...)
 			}
 			t.Logf("%s: from push to answer: %v", way, took)
-			require.Less(t, took.at(0.5), patience/4, way)
+			require.Less(t, took.at(0.5), testkit.Timeout/4, way)
 		}
-		require.Positive(t, c[1].metric(t, `waggle_mesh_frames_in_total{kind="wake",version="1"}`))
-		require.Positive(t, c[2].metric(t, `waggle_mesh_frames_in_total{kind="wake",version="2"}`))
-		require.Zero(t, old.metric(t, `waggle_mesh_frames_in_total{kind="wake",version="2"}`))
+		require.Positive(t, c[1].Metric(t, `waggle_mesh_frames_in_total{kind="wake",version="1"}`))
+		require.Positive(t, c[2].Metric(t, `waggle_mesh_frames_in_total{kind="wake",version="2"}`))
+		require.Zero(t, old.Metric(t, `waggle_mesh_frames_in_total{kind="wake",version="2"}`))
 	})
 
 	t.Run("configurations", func(t *testing.T) {
@@ -69,22 +74,27 @@ func TestAnOldBrokerAmongNewOnesServesManyTenants(t *testing.T) {
 
 // configurationsReachEveryTenant changes a queue of one tenant through each broker in turn, and sees the change through the
 // others, and only there.
-func configurationsReachEveryTenant(t *testing.T, c cluster, tenants []string, as func(*member, string) client.Config) {
+func configurationsReachEveryTenant(
+	t *testing.T,
+	c testkit.Cluster,
+	tenants []string,
+	as func(*testkit.Member, string) client.Config,
+) {
 	const queue = "tuned"
-	clients := map[*member]map[string]*client.Client{}
+	clients := map[*testkit.Member]map[string]*client.Client{}
 	for _, m := range c {
 		clients[m] = map[string]*client.Client{}
 		for _, tenant := range tenants {
-			clients[m][tenant] = newClientOf(t, as(m, tenant))
+			clients[m][tenant] = testkit.NewClientOf(t, as(m, tenant))
 		}
 	}
-	push := func(m *member, tenant, id string) client.PushStatus {
+	push := func(m *testkit.Member, tenant, id string) client.PushStatus {
 		results, err := clients[m][tenant].Push(t.Context(), []client.Item{{Queue: queue, TransactionID: id}})
 		require.NoError(t, err)
 		return results[0].Status
 	}
-	invalidations := func(m *member, version string) float64 {
-		return m.metric(t, fmt.Sprintf(`waggle_mesh_frames_in_total{kind="invalidation",version=%q}`, version))
+	invalidations := func(m *testkit.Member, version string) float64 {
+		return m.Metric(t, fmt.Sprintf(`waggle_mesh_frames_in_total{kind="invalidation",version=%q}`, version))
 	}
 	var before []float64
 	for _, m := range c {
@@ -93,16 +103,27 @@ func configurationsReachEveryTenant(t *testing.T, c cluster, tenants []string, a
 	for n, tenant := range tenants {
 		by, other, third := c[n%3], c[(n+1)%3], c[(n+2)%3]
 		for _, m := range c {
-			require.Equal(t, client.Queued, push(m, tenant, "warm-"+m.name), "every broker knows the queue by now")
+			require.Equal(t, client.Queued, push(m, tenant, "warm-"+m.Name), "every broker knows the queue by now")
 		}
 		_, err := clients[by][tenant].Configure(t.Context(), client.Configuration{Queue: queue, Options: map[string]any{"dedupWindowSeconds": 0}})
 		require.NoError(t, err)
-		for _, m := range []*member{other, third} {
-			require.Equal(t, client.Queued, push(m, tenant, "warm-"+by.name), "%s forgot the window that %s took away", m.name, by.name)
+		for _, m := range []*testkit.Member{other, third} {
+			require.Equal(
+				t,
+				client.Queued,
+				push(m, tenant, "warm-"+by.Name),
+				"%s forgot the window that %s took away",
+				m.Name,
+				by.Name,
+			)
 		}
 	}
 	for i, m := range c {
-		eventually(t, m.name+" was told in frames without tenant", func() bool { return invalidations(m, "1") > before[i] })
+		testkit.Eventually(
+			t,
+			m.Name+" was told in frames without tenant",
+			func() bool { return invalidations(m, "1") > before[i] },
+		)
 	}
 
 	// Its queue deleted and made anew through other brokers, a tenant finds what it put into the new one, and no other tenant

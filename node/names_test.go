@@ -1,11 +1,8 @@
 package node_test
 
 import (
-	"bufio"
 	"encoding/json"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -15,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -27,11 +25,11 @@ var awkwardNames = []string{
 // Awkward names mean the same in bodies and in paths, encoded, and raw as far as HTTP allows, on every broker.
 func TestAwkwardNames(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, pgtest.New(t).URL, 2)
-	at := func(n int) *member { return c[n%len(c)] }
+	c := testkit.StartCluster(t, pgtest.New(t).URL, 2)
+	at := func(n int) *testkit.Member { return c[n%len(c)] }
 	for n, name := range awkwardNames {
 		t.Run(name, func(t *testing.T) {
-			cl := newClient(t, at(n).url)
+			cl := testkit.NewClient(t, at(n).URL)
 			results, err := cl.Push(t.Context(), []client.Item{
 				{Queue: name, Partition: name, TransactionID: name, Payload: json.RawMessage(`1`)},
 				{Queue: name, Partition: "other", Payload: json.RawMessage(`2`)},
@@ -40,36 +38,45 @@ func TestAwkwardNames(t *testing.T) {
 			require.Equal(t, client.Queued, results[0].Status)
 
 			encoded := "/api/v1/pop/queue/" + url.PathEscape(name) + "/partition/" + url.PathEscape(name)
-			requirePopped(t, call(t, http.MethodGet, at(n+1).url+encoded+"?consumerGroup="+url.QueryEscape(name)+"&subscriptionMode=all", ""), name)
+			requirePopped(
+				t,
+				testkit.Call(
+					t,
+					http.MethodGet,
+					at(n+1).URL+encoded+"?consumerGroup="+url.QueryEscape(name)+"&subscriptionMode=all",
+					"",
+				),
+				name,
+			)
 			if rawPath(name) {
 				raw := "/api/v1/pop/queue/" + name + "/partition/" + name + "?consumerGroup=raw&subscriptionMode=all"
-				requirePopped(t, rawCall(t, at(n+1), http.MethodGet, raw), name)
+				requirePopped(t, testkit.RawCall(t, at(n+1), http.MethodGet, raw), name)
 			}
 
 			path := "/api/v1/resources/queues/" + url.PathEscape(name)
-			got := call(t, http.MethodGet, at(n+1).url+path, "")
-			require.Equal(t, http.StatusOK, got.status, got.body)
+			got := testkit.Call(t, http.MethodGet, at(n+1).URL+path, "")
+			require.Equal(t, http.StatusOK, got.Status, got.Body)
 			var described struct{ Name string }
-			require.NoError(t, json.Unmarshal([]byte(got.body), &described))
+			require.NoError(t, json.Unmarshal([]byte(got.Body), &described))
 			require.Equal(t, name, described.Name)
 
 			var deleted struct {
 				Deleted, Existed bool
 				Queue            string
 			}
-			got = call(t, http.MethodDelete, at(n+1).url+path, "")
+			got = testkit.Call(t, http.MethodDelete, at(n+1).URL+path, "")
 			if rawPath(name) {
 				_, err := cl.Configure(t.Context(), client.Configuration{Queue: name})
 				require.NoError(t, err)
-				got = rawCall(t, at(n), http.MethodDelete, "/api/v1/resources/queues/"+name)
+				got = testkit.RawCall(t, at(n), http.MethodDelete, "/api/v1/resources/queues/"+name)
 			}
-			require.NoError(t, json.Unmarshal([]byte(got.body), &deleted))
-			require.True(t, deleted.Deleted && deleted.Existed, got.body)
+			require.NoError(t, json.Unmarshal([]byte(got.Body), &deleted))
+			require.True(t, deleted.Deleted && deleted.Existed, got.Body)
 			require.Equal(t, name, deleted.Queue)
-			require.Equal(t, http.StatusNotFound, call(t, http.MethodGet, at(n).url+path, "").status)
+			require.Equal(t, http.StatusNotFound, testkit.Call(t, http.MethodGet, at(n).URL+path, "").Status)
 		})
 	}
-	queues, err := newClient(t, c[0].url).Queues(t.Context())
+	queues, err := testkit.NewClient(t, c[0].URL).Queues(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, queues, "every queue that was made could be deleted by its name")
 }
@@ -80,11 +87,11 @@ func rawPath(name string) bool {
 	return !strings.ContainsAny(name, " ?#%") && !strings.Contains(name, "/partition/")
 }
 
-func requirePopped(t *testing.T, got answer, name string) {
+func requirePopped(t *testing.T, got testkit.Response, name string) {
 	t.Helper()
-	require.Equal(t, http.StatusOK, got.status, got.body)
+	require.Equal(t, http.StatusOK, got.Status, got.Body)
 	var popped client.PopAnswer
-	require.NoError(t, json.Unmarshal([]byte(got.body), &popped))
+	require.NoError(t, json.Unmarshal([]byte(got.Body), &popped))
 	require.Equal(t, name, popped.Queue)
 	require.Len(t, popped.Messages, 1)
 	require.Equal(t, name, popped.Messages[0].Partition)
@@ -92,29 +99,13 @@ func requirePopped(t *testing.T, got answer, name string) {
 	require.Equal(t, "1", string(popped.Messages[0].Data))
 }
 
-// rawCall puts the path on the wire as it is, as some clients do.
-func rawCall(t *testing.T, m *member, method, path string) answer {
-	t.Helper()
-	conn, err := net.Dial("tcp", strings.TrimPrefix(m.url, "http://"))
-	require.NoError(t, err)
-	defer conn.Close()
-	_, err = fmt.Fprintf(conn, "%s %s HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", method, path)
-	require.NoError(t, err)
-	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
-	require.NoError(t, err)
-	defer response.Body.Close()
-	content, err := io.ReadAll(response.Body)
-	require.NoError(t, err)
-	return answer{response.StatusCode, string(content), response.Close}
-}
-
 // Of eight pushes at once with one transaction id, over three brokers that do not speak to each other, one is stored.
 func TestEqualTransactionsAtOnce(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, pgtest.New(t).URL, 3, "WAGGLE_MESH=off")
+	c := testkit.StartCluster(t, pgtest.New(t).URL, 3, "WAGGLE_MESH=off")
 	var clients []*client.Client
 	for _, m := range c {
-		clients = append(clients, newClient(t, m.url))
+		clients = append(clients, testkit.NewClient(t, m.URL))
 	}
 	const rounds, at = 20, 8
 	for round := range rounds {

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
+	"waggle/internal/testkit/ledger"
 	"waggle/pg/pgtest"
 )
 
@@ -34,9 +36,9 @@ func TestNetwork(t *testing.T) {
 func (l *lab) couriers(t testing.TB, brokers int, pause time.Duration) (all []*courier) {
 	for i := range brokers {
 		from, to := l.hosts[i], l.hosts[(i+1)%brokers]
-		what := fmt.Sprintf("%s to %s every %v", from.name, to.name, pause)
+		what := fmt.Sprintf("%s to %s every %v", from.Name, to.Name, pause)
 		all = append(all, startCourier(t, what, fmt.Sprintf("courier-%d-%v", i, pause),
-			client.Config{URLs: []string{from.url}}, client.Config{URLs: []string{to.url}}, pause))
+			client.Config{URLs: []string{from.URL}}, client.Config{URLs: []string{to.URL}}, pause))
 	}
 	return all
 }
@@ -67,14 +69,18 @@ func silentPeer(t *testing.T, server *pgtest.Server) {
 		took := measure(couriers, window)
 		t.Logf("%s: %v", what, took)
 		for _, h := range l.hosts[:3] {
-			eventually(t, h.name+" has noticed", func() bool { return slices.Contains([]string{"suspect", "dead"}, h.stateOf(t, run)) })
+			testkit.Eventually(
+				t,
+				h.Name+" has noticed",
+				func() bool { return slices.Contains([]string{"suspect", "dead"}, h.stateOf(t, run)) },
+			)
 		}
 		require.Less(t, took.at(0.5), max(5*calm.at(0.5), 200*time.Millisecond), "the median, when %s", what)
 		require.Less(t, took.at(0.99), max(5*calm.at(0.99), 2*time.Second), "the p99, when %s", what)
 	}
-	victim.signal(syscall.SIGSTOP)
+	victim.Signal(syscall.SIGSTOP)
 	unmoved("a peer is stopped")
-	victim.signal(syscall.SIGCONT)
+	victim.Signal(syscall.SIGCONT)
 	t.Logf("views are whole %v after it goes on", l.awaitWhole(t, 90*time.Second).Round(time.Millisecond))
 
 	l.deafen(t, victim, "")
@@ -90,7 +96,7 @@ func silentPeer(t *testing.T, server *pgtest.Server) {
 func splits(t *testing.T, server *pgtest.Server) {
 	l := startLab(t, server, 3)
 	c := l.cluster()
-	leader, epoch, _ := c.awaitLeader(t, c[0], 0)
+	leader, epoch, _ := c.AwaitLeader(t, c[0], 0)
 	for n, cut := range []struct {
 		what string
 		rule string
@@ -105,25 +111,29 @@ func splits(t *testing.T, server *pgtest.Server) {
 		{"one broker speaks and hears nobody", "", l.hosts[2:], 5 * time.Second},
 	} {
 		t.Run(cut.what, func(t *testing.T) {
-			w := startWorkload(t, fmt.Sprint("orders-", n), c.urls(), 4, 3)
+			w := ledger.Start(t, fmt.Sprint("orders-", n), c.URLs(), 4, 3)
 			began := time.Now()
 			for _, h := range cut.deaf {
 				l.deafen(t, h, cut.rule)
 			}
 			for _, h := range cut.deaf {
-				took := within(t, began, 30*time.Second, h.name+" knows that it hears somebody no more", func() bool {
-					return h.metric(t, "waggle_mesh_unheard") > 0
+				took := within(t, began, 30*time.Second, h.Name+" knows that it hears somebody no more", func() bool {
+					return h.Metric(t, "waggle_mesh_unheard") > 0
 				})
-				t.Logf("%s says that it hears somebody no more after %v (promised: 10s)", h.name, took.Round(time.Millisecond))
+				t.Logf(
+					"%s says that it hears somebody no more after %v (promised: 10s)",
+					h.Name,
+					took.Round(time.Millisecond),
+				)
 			}
 			l.requireService(t, cut.what)
 			time.Sleep(cut.more)
 			l.requireService(t, cut.what)
-			l.requireOneLeader(t, leader.name, epoch)
+			l.requireOneLeader(t, leader.Name, epoch)
 			l.heal(t)
 			t.Logf("views are whole %v after the cut (promised: 45s)", l.awaitWhole(t, 90*time.Second).Round(time.Millisecond))
-			l.requireOneLeader(t, leader.name, epoch)
-			w.finish(t, true)
+			l.requireOneLeader(t, leader.Name, epoch)
+			w.Finish(t, true)
 		})
 	}
 }
@@ -132,16 +142,19 @@ func splits(t *testing.T, server *pgtest.Server) {
 func (l *lab) requireService(t testing.TB, queue string) {
 	t.Helper()
 	for i, h := range l.hosts {
-		in, out := newClient(t, h.url), newClient(t, l.hosts[(i+1)%len(l.hosts)].url)
+		in, out := testkit.NewClient(t, h.URL), testkit.NewClient(t, l.hosts[(i+1)%len(l.hosts)].URL)
 		for n := range 10 {
 			began := time.Now()
-			text := fmt.Sprintf("%s-%d-%d", h.name, n, began.UnixNano())
-			results, err := in.Push(t.Context(), []client.Item{{Queue: queue, Partition: h.name, TransactionID: text}})
-			require.NoError(t, err, "push through %s", h.name)
+			text := fmt.Sprintf("%s-%d-%d", h.Name, n, began.UnixNano())
+			results, err := in.Push(t.Context(), []client.Item{{Queue: queue, Partition: h.Name, TransactionID: text}})
+			require.NoError(t, err, "push through %s", h.Name)
 			require.Equal(t, client.Queued, results[0].Status)
-			got, err := out.Pop(t.Context(), client.PopRequest{Queue: queue, Partition: h.name, AutoAck: true, Wait: true, Timeout: patience})
+			got, err := out.Pop(
+				t.Context(),
+				client.PopRequest{Queue: queue, Partition: h.Name, AutoAck: true, Wait: true, Timeout: testkit.Timeout},
+			)
 			require.NoError(t, err)
-			require.NotNil(t, got, "pushed through %s, popped through another", h.name)
+			require.NotNil(t, got, "pushed through %s, popped through another", h.Name)
 			require.Len(t, got.Messages, 1)
 			require.Equal(t, text, got.Messages[0].TransactionID)
 		}
@@ -152,15 +165,15 @@ func (l *lab) requireService(t testing.TB, queue string) {
 func (l *lab) requireOneLeader(t testing.TB, name string, epoch int64) {
 	t.Helper()
 	for _, h := range l.hosts {
-		now := h.leader(t)
-		require.NotNil(t, now.Name, "%s knows the leader", h.name)
-		require.Equal(t, name, *now.Name, "as %s sees it", h.name)
-		require.Equal(t, epoch, *now.Epoch, "as %s sees it", h.name)
+		now := h.Leader(t)
+		require.NotNil(t, now.Name, "%s knows the leader", h.Name)
+		require.Equal(t, name, *now.Name, "as %s sees it", h.Name)
+		require.Equal(t, epoch, *now.Epoch, "as %s sees it", h.Name)
 		leads := 0.0
-		if h.name == name {
+		if h.Name == name {
 			leads = 1
 		}
-		require.Equal(t, leads, h.metric(t, "waggle_leader_is_leader"), h.name)
+		require.Equal(t, leads, h.Metric(t, "waggle_leader_is_leader"), h.Name)
 	}
 }
 
@@ -172,43 +185,47 @@ func cutFromDatabase(t *testing.T, server *pgtest.Server) {
 // leaderCutFromDatabase lets nothing from the database reach the leader, and nothing reach the database if alsoOut.
 func leaderCutFromDatabase(t *testing.T, l *lab, alsoOut bool) {
 	c := l.cluster()
-	leader, epoch, _ := c.awaitLeader(t, c[0], 0)
+	leader, epoch, _ := c.AwaitLeader(t, c[0], 0)
 	var victim *host
-	var others cluster
+	var others testkit.Cluster
 	for _, h := range l.hosts {
-		if h.member == leader {
+		if h.Member == leader {
 			victim = h
 		} else {
-			others = append(others, h.member)
+			others = append(others, h.Member)
 		}
 	}
-	w := startWorkload(t, "orders", others.urls(), 4, 3)
+	w := ledger.Start(t, "orders", others.URLs(), 4, 3)
 	began := time.Now()
 	victim.lose(t, "INPUT", "-s "+bridgeAddress+" -p tcp --sport "+l.databasePort)
 	if alsoOut {
 		victim.lose(t, "OUTPUT", "-d "+bridgeAddress+" -p tcp --dport "+l.databasePort)
 	}
-	var next leading
+	var next testkit.Leadership
 	took := within(t, began, time.Minute, "another leads", func() bool {
-		next = others[0].leader(t)
-		return next.Name != nil && *next.Name != victim.name && *next.Epoch > epoch
+		next = others[0].Leader(t)
+		return next.Name != nil && *next.Name != victim.Name && *next.Epoch > epoch
 	})
 	t.Logf("another leads %v after the leader lost the database (promised of a frozen one: 11.5s)", took.Round(time.Millisecond))
-	require.Zero(t, victim.metric(t, "waggle_leader_is_leader"), "the old leader has known before that it is none")
+	require.Zero(t, victim.Metric(t, "waggle_leader_is_leader"), "the old leader has known before that it is none")
 	for _, m := range c {
-		eventually(t, m.name+" hears the others all the same", func() bool { return m.metric(t, "waggle_mesh_unheard") == 0 })
+		testkit.Eventually(
+			t,
+			m.Name+" hears the others all the same",
+			func() bool { return m.Metric(t, "waggle_mesh_unheard") == 0 },
+		)
 	}
 	l.heal(t)
 	healed := time.Now()
 	took = within(t, healed, 90*time.Second, "the broker serves again", func() bool {
-		results, err := newClient(t, victim.url).Push(t.Context(), []client.Item{{Queue: "probe"}})
+		results, err := testkit.NewClient(t, victim.URL).Push(t.Context(), []client.Item{{Queue: "probe"}})
 		return err == nil && results[0].Status == client.Queued
 	})
 	t.Logf("it serves again %v after the cut", took.Round(time.Millisecond))
 	t.Logf("views are whole %v after the cut (promised: 45s)", l.awaitWhole(t, 90*time.Second).Round(time.Millisecond))
 	l.requireService(t, "afterwards")
-	require.Equal(t, next, others[0].leader(t), "the leader of the meantime stays")
-	w.finish(t, true)
+	require.Equal(t, next, others[0].Leader(t), "the leader of the meantime stays")
+	w.Finish(t, true)
 }
 
 func lossyNetwork(t *testing.T, server *pgtest.Server) {
@@ -229,7 +246,7 @@ func lossyNetwork(t *testing.T, server *pgtest.Server) {
 	require.Less(t, took.at(0.99), 2*time.Second)
 	require.Less(t, slow.at(0.99), 5*time.Second, "a lost wake is made up for by the next look")
 	for _, h := range l.hosts {
-		require.Positive(t, h.metric(t, "waggle_mesh_gaps_total"), "%s notices what is lost", h.name)
+		require.Positive(t, h.Metric(t, "waggle_mesh_gaps_total"), "%s notices what is lost", h.Name)
 	}
 	finishAll(t, append(busy, sparse...))
 	l.heal(t)
@@ -238,25 +255,32 @@ func lossyNetwork(t *testing.T, server *pgtest.Server) {
 
 func rollingMove(t *testing.T, server *pgtest.Server) {
 	l := startLab(t, server, 3)
-	w := startWorkload(t, "orders", l.cluster().urls(), 4, 3)
+	w := ledger.Start(t, "orders", l.cluster().URLs(), 4, 3)
 	for i, h := range l.hosts {
 		other := l.hosts[(i+1)%len(l.hosts)]
 		run := h.startID(t)
 		began := time.Now()
-		h.signal(syscall.SIGTERM)
+		h.Signal(syscall.SIGTERM)
 		took := within(t, began, 10*time.Second, "the others know that it left", func() bool { return other.stateOf(t, run) == "left" })
-		t.Logf("%s has left, as %s sees it, after %v (promised: 1s)", h.name, other.name, took.Round(time.Millisecond))
-		require.Zero(t, h.exitCode(t, patience))
+		t.Logf("%s has left, as %s sees it, after %v (promised: 1s)", h.Name, other.Name, took.Round(time.Millisecond))
+		require.Zero(t, h.ExitCode(t, testkit.Timeout))
 		h.move(t)
 		h.start(t)
-		h.awaitListening(t)
+		h.AwaitListening(t)
 	}
 	t.Logf("views are whole %v after the last restart, with nobody left over (promised: 30s)", l.awaitWhole(t, time.Minute).Round(time.Millisecond))
 	for _, h := range l.hosts {
-		require.NotContains(t, h.log.String(), "onflict", "%s met its own name", h.name)
+		require.NotContains(t, h.Log.String(), "onflict", "%s met its own name", h.Name)
 		for _, other := range l.hosts {
 			if other != h {
-				require.Contains(t, h.log.String(), `"address":"`+other.mesh+":"+meshPort+`"`, "%s reaches %s where it is now", h.name, other.name)
+				require.Contains(
+					t,
+					h.Log.String(),
+					`"address":"`+other.mesh+":"+meshPort+`"`,
+					"%s reaches %s where it is now",
+					h.Name,
+					other.Name,
+				)
 			}
 		}
 	}
@@ -264,12 +288,23 @@ func rollingMove(t *testing.T, server *pgtest.Server) {
 	victim, other := l.hosts[1], l.hosts[2]
 	run := victim.startID(t)
 	began := time.Now()
-	victim.kill()
-	took := within(t, began, 30*time.Second, "the others know that it died", func() bool { return other.stateOf(t, run) == "dead" })
-	t.Logf("%s is dead, as %s sees it, after %v (promised: 6.5s)", victim.name, other.name, took.Round(time.Millisecond))
+	victim.Kill()
+	took := within(
+		t,
+		began,
+		30*time.Second,
+		"the others know that it died",
+		func() bool { return other.stateOf(t, run) == "dead" },
+	)
+	t.Logf(
+		"%s is dead, as %s sees it, after %v (promised: 6.5s)",
+		victim.Name,
+		other.Name,
+		took.Round(time.Millisecond),
+	)
 	victim.start(t)
-	victim.awaitListening(t)
+	victim.AwaitListening(t)
 	t.Logf("views are whole %v after its restart (the row of the one that died counts for 30s)",
 		l.awaitWhole(t, 90*time.Second).Round(time.Millisecond))
-	w.finish(t, true)
+	w.Finish(t, true)
 }

@@ -15,11 +15,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
+	"waggle/internal/testkit/ledger"
 	"waggle/pg/local"
 )
 
 type patroniServer struct {
-	*process
+	*testkit.Process
 	rest, address, data string
 }
 
@@ -35,8 +37,8 @@ func startPatroni(t *testing.T, name, etcd string) *patroniServer {
 		require.NoError(t, exec.Command("chown", "-R", "postgres:", dir).Run())
 		command = append([]string{"setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups"}, command...)
 	}
-	s := &patroniServer{rest: freeAddress(t), address: freeAddress(t), data: filepath.Join(dir, "data")}
-	s.process = startProgram(t, command[0], []string{
+	s := &patroniServer{rest: testkit.FreeAddress(t), address: testkit.FreeAddress(t), data: filepath.Join(dir, "data")}
+	s.Process = testkit.StartProgram(t, command[0], []string{
 		"HOME=" + dir, "PATRONI_NAME=" + name, "PATRONI_ETCD3_HOSTS=" + etcd, "PATRONI_SUPERUSER_PASSWORD=secret", "PATRONI_REPLICATION_PASSWORD=secret",
 		"PATRONI_RESTAPI_LISTEN=" + s.rest, "PATRONI_RESTAPI_CONNECT_ADDRESS=" + s.rest, "PATRONI_POSTGRESQL_LISTEN=" + s.address,
 		"PATRONI_POSTGRESQL_CONNECT_ADDRESS=" + s.address, "PATRONI_POSTGRESQL_DATA_DIR=" + s.data, "PATRONI_POSTGRESQL_BIN_DIR=" + programs,
@@ -47,7 +49,7 @@ func startPatroni(t *testing.T, name, etcd string) *patroniServer {
 
 // crash ends Patroni and all PostgreSQL processes, as the loss of their machine would.
 func (s *patroniServer) crash() {
-	s.signal(syscall.SIGKILL)
+	s.Signal(syscall.SIGKILL)
 	file := filepath.Join(s.data, "postmaster.pid")
 	content, _ := os.ReadFile(file)
 	first, _, _ := strings.Cut(string(content), "\n")
@@ -62,28 +64,52 @@ func (s *patroniServer) crash() {
 
 func (s *patroniServer) awaitRole(t *testing.T, role string) {
 	require.Eventually(t, func() bool {
-		got, _ := tryCall(t.Context(), "GET", "http://"+s.rest+"/"+role, "")
-		return got.status == http.StatusOK
-	}, 90*time.Second, 100*time.Millisecond, "no %s: %v", role, s.log)
+		got, _ := testkit.TryCall(t.Context(), "GET", "http://"+s.rest+"/"+role, "")
+		return got.Status == http.StatusOK
+	}, 90*time.Second, 100*time.Millisecond, "no %s: %v", role, s.Log)
 }
 
 func TestPatroniFailover(t *testing.T) {
 	if os.Getenv("WAGGLE_TEST_FAILOVER") == "" {
 		t.Skip("run `make test-failover`")
 	}
-	etcd, peer := freeAddress(t), "http://"+freeAddress(t)
-	startProgram(t, "etcd", nil, nil, "--data-dir", t.TempDir(), "--listen-client-urls", "http://"+etcd, "--advertise-client-urls", "http://"+etcd,
-		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer).log.await(t, "ready to serve")
+	etcd, peer := testkit.FreeAddress(t), "http://"+testkit.FreeAddress(t)
+	testkit.StartProgram(
+		t,
+		"etcd",
+		nil,
+		nil,
+		"--data-dir",
+		t.TempDir(),
+		"--listen-client-urls",
+		"http://"+etcd,
+		"--advertise-client-urls",
+		"http://"+etcd,
+		"--listen-peer-urls",
+		peer,
+		"--initial-advertise-peer-urls",
+		peer,
+		"--initial-cluster",
+		"default="+peer,
+	).Log.Await(
+		t,
+		"ready to serve",
+	)
 	a := startPatroni(t, "a", etcd)
 	a.awaitRole(t, "primary")
 	b := startPatroni(t, "b", etcd)
 	b.awaitRole(t, "synchronous")
 
-	c := startCluster(t, "postgres://postgres:secret@"+a.address+","+b.address+"/postgres?target_session_attrs=read-write", 3, "WAGGLE_SPOOL_DIR="+t.TempDir())
-	producers, stop := startSpoolProducers(t, c)
+	c := testkit.StartCluster(
+		t,
+		"postgres://postgres:secret@"+a.address+","+b.address+"/postgres?target_session_attrs=read-write",
+		3,
+		"WAGGLE_SPOOL_DIR="+t.TempDir(),
+	)
+	producers, stop := ledger.StartSpoolProducers(t, c)
 	recovered := func(event string, began time.Time) {
 		for _, m := range c {
-			one := newClient(t, m.url)
+			one := testkit.NewClient(t, m.URL)
 			require.Eventually(t, func() bool {
 				results, err := one.Push(t.Context(), []client.Item{{Queue: "q"}})
 				return err == nil && results[0].Status == client.Queued
@@ -94,7 +120,11 @@ func TestPatroniFailover(t *testing.T) {
 	time.Sleep(2 * time.Second)
 
 	began := time.Now()
-	require.Equal(t, http.StatusOK, call(t, "POST", "http://"+a.rest+"/switchover", `{"leader":"a","candidate":"b"}`).status)
+	require.Equal(
+		t,
+		http.StatusOK,
+		testkit.Call(t, "POST", "http://"+a.rest+"/switchover", `{"leader":"a","candidate":"b"}`).Status,
+	)
 	recovered("switchover", began)
 	a.awaitRole(t, "synchronous")
 
@@ -105,9 +135,9 @@ func TestPatroniFailover(t *testing.T) {
 	recovered("primary killed", began)
 
 	stop()
-	shell{T: t, url: c[0].url}.run(0, "", "spool replay")
+	testkit.Shell{T: t, URL: c[0].URL}.Run(0, "", "spool replay")
 	for _, p := range producers {
-		require.NotZero(t, p.buffered.Load())
-		p.audit(t, newClient(t, c[0].url))
+		require.NotZero(t, p.Buffered.Load())
+		p.Audit(t, testkit.NewClient(t, c[0].URL))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -37,27 +38,27 @@ func (w *worker) Write(p []byte) (int, error) {
 func TestAPipelineDoesEachMessageOnce(t *testing.T) {
 	t.Parallel()
 	const messages = 500
-	url := startCluster(t, pgtest.New(t).URL, 1)[0].url
+	url := testkit.StartCluster(t, pgtest.New(t).URL, 1)[0].URL
 	items := make([]client.Item, messages)
 	for i := range items {
 		items[i] = client.Item{Queue: "work", Payload: fmt.Append(nil, i)}
 	}
-	_, err := newClient(t, url).Push(t.Context(), items)
+	_, err := testkit.NewClient(t, url).Push(t.Context(), items)
 	require.NoError(t, err)
 
-	ack := startProcess(t, nil, nil, "ack", "--url", url)
-	w := &worker{to: ack.stdin.(io.Writer), done: make(chan int, 10_000)}
-	pop := startProcess(t, nil, w, "pop", "work", "--follow", "--batch", "100", "--lease", "10s", "--url", url)
+	ack := testkit.StartProcess(t, nil, nil, "ack", "--url", url)
+	w := &worker{to: ack.Stdin.(io.Writer), done: make(chan int, 10_000)}
+	pop := testkit.StartProcess(t, nil, w, "pop", "work", "--follow", "--batch", "100", "--lease", "10s", "--url", url)
 	for seen := 0; seen < messages; {
 		select {
 		case seen = <-w.done:
-		case <-time.After(patience):
+		case <-time.After(testkit.Timeout):
 			t.Fatalf("%d messages came", seen)
 		}
 	}
-	pop.signal(syscall.SIGINT)
-	require.Zero(t, pop.exitCode(t, patience), pop.log)
-	require.NoError(t, ack.stdin.Close())
-	require.Zero(t, ack.exitCode(t, patience), ack.log)
-	require.Equal(t, fmt.Sprintf("acknowledged %d, refused 0, dead-lettered 0\n", messages), ack.log.String())
+	pop.Signal(syscall.SIGINT)
+	require.Zero(t, pop.ExitCode(t, testkit.Timeout), pop.Log)
+	require.NoError(t, ack.Stdin.Close())
+	require.Zero(t, ack.ExitCode(t, testkit.Timeout), ack.Log)
+	require.Equal(t, fmt.Sprintf("acknowledged %d, refused 0, dead-lettered 0\n", messages), ack.Log.String())
 }

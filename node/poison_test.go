@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -56,8 +57,13 @@ func consumeUntilPoison(url string) int {
 
 func TestAConsumerThatCrashesLosesOnlyThePoisonMessage(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, pgtest.New(t, pgtest.Empty()).URL, 3, "WAGGLE_DEFAULT_QUEUE_OPTIONS=leaseTime=2s,deliveryLimit=3")
-	producer := newClient(t, c.urls()...)
+	c := testkit.StartCluster(
+		t,
+		pgtest.New(t, pgtest.Empty()).URL,
+		3,
+		"WAGGLE_DEFAULT_QUEUE_OPTIONS=leaseTime=2s,deliveryLimit=3",
+	)
+	producer := testkit.NewClient(t, c.URLs()...)
 	var items []client.Item
 	var want []string
 	for i := range 100 {
@@ -75,10 +81,10 @@ func TestAConsumerThatCrashesLosesOnlyThePoisonMessage(t *testing.T) {
 	var completed bytes.Buffer
 	for run, exit := range []int{exitCrashed, exitCrashed, exitCrashed, 0} {
 		m := c[run%len(c)]
-		consumer := startProgram(t, self, []string{consumerURL + "=" + m.url}, &completed)
-		require.Equal(t, exit, consumer.exitCode(t, 2*patience), consumer.log)
-		m.kill() // the state must not depend on any broker's memory
-		m.restart(t)
+		consumer := testkit.StartProgram(t, self, []string{consumerURL + "=" + m.URL}, &completed)
+		require.Equal(t, exit, consumer.ExitCode(t, 2*testkit.Timeout), consumer.Log)
+		m.Kill() // the state must not depend on any broker's memory
+		m.Restart(t)
 	}
 	require.Equal(t, want, strings.Fields(completed.String()))
 	letters, err := producer.DeadLetters(t.Context(), client.DeadLetterQuery{Queue: "jobs"})

@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
@@ -36,9 +37,9 @@ const password = "geheim-7t3q"
 // telling what is wrong and what to do, without a stack and without the password.
 func requireRefusal(t *testing.T, code, lines int, says []string, environ []string, arguments ...string) {
 	t.Helper()
-	p := startProcess(t, environ, nil, append([]string{"serve"}, arguments...)...)
-	require.Equal(t, code, p.exitCode(t, patience), p.log)
-	said := p.log.String()
+	p := testkit.StartProcess(t, environ, nil, append([]string{"serve"}, arguments...)...)
+	require.Equal(t, code, p.ExitCode(t, testkit.Timeout), p.Log)
+	said := p.Log.String()
 	for _, unwanted := range []string{password, "goroutine", "panic", ".go:", "stacktrace"} {
 		require.NotContains(t, said, unwanted)
 	}
@@ -61,7 +62,7 @@ func TestABrokerThatCannotStartSaysWhy(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t)
 	free := func() []string {
-		return []string{"--listen", freeAddress(t), "--mesh-listen", "127.0.0.1:0", "--start-patience", "400ms"}
+		return []string{"--listen", testkit.FreeAddress(t), "--mesh-listen", "127.0.0.1:0", "--start-patience", "400ms"}
 	}
 	on := func(databaseURL string) []string { return append(free(), "--database-url", databaseURL) }
 	wrong := func(change func(*url.URL)) string {
@@ -76,7 +77,7 @@ func TestABrokerThatCannotStartSaysWhy(t *testing.T) {
 	usedAddress := taken.Addr().String()
 
 	readOnly := pgtest.New(t)
-	_, err = connectTo(t, readOnly.SuperURL).Exec(t.Context(),
+	_, err = testkit.ConnectTo(t, readOnly.SuperURL).Exec(t.Context(),
 		fmt.Sprintf("alter database %q set default_transaction_read_only = on", readOnly.Name))
 	require.NoError(t, err)
 
@@ -122,7 +123,7 @@ func TestABrokerThatCannotStartSaysWhy(t *testing.T) {
 			exitAddress, 1,
 			[]string{"--mesh-listen", usedAddress, "in use", "another"},
 			nil,
-			[]string{"--listen", freeAddress(t), "--mesh-listen", usedAddress, "--database-url", database.URL},
+			[]string{"--listen", testkit.FreeAddress(t), "--mesh-listen", usedAddress, "--database-url", database.URL},
 		},
 		"bad settings": {
 			exitUsage, 1,
@@ -163,15 +164,15 @@ func TestABrokerThatCannotStartSaysWhy(t *testing.T) {
 	}
 
 	t.Run("good settings, checked", func(t *testing.T) {
-		p := startProcess(t, nil, nil, append([]string{"serve"}, append(on(database.URL), "--check")...)...)
-		require.Zero(t, p.exitCode(t, patience), p.log)
+		p := testkit.StartProcess(t, nil, nil, append([]string{"serve"}, append(on(database.URL), "--check")...)...)
+		require.Zero(t, p.ExitCode(t, testkit.Timeout), p.Log)
 	})
 	t.Run("an unknown variable is no reason not to start", func(t *testing.T) {
-		m := newMember(t, "newer", database.URL, "WAGGLE_LISTN=:1", "WAGGLE_PORT=tcp://10.0.0.1:80")
-		m.launch(t)
-		m.awaitListening(t)
-		require.Contains(t, m.log.await(t, "unknown variable"), "WAGGLE_LISTEN")
-		require.NotContains(t, m.log.String(), "WAGGLE_PORT")
+		m := testkit.NewMember(t, "newer", database.URL, "WAGGLE_LISTN=:1", "WAGGLE_PORT=tcp://10.0.0.1:80")
+		m.Launch(t)
+		m.AwaitListening(t)
+		require.Contains(t, m.Log.Await(t, "unknown variable"), "WAGGLE_LISTEN")
+		require.NotContains(t, m.Log.String(), "WAGGLE_PORT")
 	})
 	t.Run("a secret in a file that is not there", func(t *testing.T) {
 		missing := filepath.Join(t.TempDir(), "url")
@@ -180,9 +181,9 @@ func TestABrokerThatCannotStartSaysWhy(t *testing.T) {
 	t.Run("a secret in a file", func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "url")
 		require.NoError(t, os.WriteFile(file, []byte(database.URL+"\n"), 0o600))
-		m := newMember(t, "discreet", "", "WAGGLE_DATABASE_URL_FILE="+file)
-		m.launch(t)
-		m.awaitListening(t)
+		m := testkit.NewMember(t, "discreet", "", "WAGGLE_DATABASE_URL_FILE="+file)
+		m.Launch(t)
+		m.AwaitListening(t)
 	})
 }
 
@@ -191,32 +192,33 @@ func TestABrokerWaitsForADatabaseThatIsLate(t *testing.T) {
 	server := pgtest.NewServer(t, nil)
 	database := pgtest.New(t, pgtest.On(server)).URL
 	server.Stop()
-	m := newMember(t, "patient", database)
-	m.launch(t)
-	m.log.await(t, "waiting for the database")
-	require.Equal(t, http.StatusOK, call(t, http.MethodGet, m.url+"/health/live", "").status)
-	got := call(t, http.MethodGet, m.url+"/health/ready", "")
-	require.Equal(t, http.StatusServiceUnavailable, got.status)
-	require.JSONEq(t, `{"ready":false,"code":"WG0001","reason":"starting"}`, got.body)
+	m := testkit.NewMember(t, "patient", database)
+	m.Launch(t)
+	m.Log.Await(t, "waiting for the database")
+	require.Equal(t, http.StatusOK, testkit.Call(t, http.MethodGet, m.URL+"/health/live", "").Status)
+	got := testkit.Call(t, http.MethodGet, m.URL+"/health/ready", "")
+	require.Equal(t, http.StatusServiceUnavailable, got.Status)
+	require.JSONEq(t, `{"ready":false,"code":"WG0001","reason":"starting"}`, got.Body)
 	server.Start()
-	m.awaitListening(t)
-	require.Equal(t, http.StatusOK, call(t, http.MethodGet, m.url+"/health/ready", "").status)
+	m.AwaitListening(t)
+	require.Equal(t, http.StatusOK, testkit.Call(t, http.MethodGet, m.URL+"/health/ready", "").Status)
 }
 
 func TestAStopDuringTheStartIsNoFailure(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t, pgtest.Empty()).URL
-	_, err := connectTo(t, database).Exec(t.Context(), "select pg_advisory_lock($1, $2)", schema.Product, schema.LockKey())
+	_, err := testkit.ConnectTo(t, database).
+		Exec(t.Context(), "select pg_advisory_lock($1, $2)", schema.Product, schema.LockKey())
 	require.NoError(t, err)
 	for waiting, database := range map[string]string{
 		"waiting for the database":                            "postgres://127.0.0.1:1/x",
 		"waiting for another session that applies the schema": database,
 	} {
-		m := newMember(t, "hasty", database)
-		m.launch(t)
-		m.log.await(t, waiting)
-		m.signal(syscall.SIGTERM)
-		require.Zero(t, m.exitCode(t, patience), m.log)
+		m := testkit.NewMember(t, "hasty", database)
+		m.Launch(t)
+		m.Log.Await(t, waiting)
+		m.Signal(syscall.SIGTERM)
+		require.Zero(t, m.ExitCode(t, testkit.Timeout), m.Log)
 	}
 }
 
@@ -224,22 +226,27 @@ func TestAStopDuringTheStartIsNoFailure(t *testing.T) {
 func TestABrokerOfAnotherClusterEnds(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t)
-	m := startCluster(t, database.URL, 1)[0]
-	_, err := connectTo(t, database.SuperURL).Exec(t.Context(), "update waggle.installation set cluster_id = gen_random_uuid()")
+	m := testkit.StartCluster(t, database.URL, 1)[0]
+	_, err := testkit.ConnectTo(t, database.SuperURL).
+		Exec(t.Context(), "update waggle.installation set cluster_id = gen_random_uuid()")
 	require.NoError(t, err)
-	require.Equal(t, exitDatabase, m.exitCode(t, patience))
-	require.Contains(t, m.log.tail(1), "restart the broker")
+	require.Equal(t, exitDatabase, m.ExitCode(t, testkit.Timeout))
+	require.Contains(t, m.Log.Tail(1), "restart the broker")
 }
 
 // A database whose floor is above what this build knows takes nothing more from it, and the broker leaves.
 func TestAFloorAboveTheBuildEndsIt(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t)
-	c := startCluster(t, database.URL, 2, "WAGGLE_DRAIN_DELAY=1500ms")
-	super := connectTo(t, database.SuperURL)
-	pusher := newClient(t, c[0].url)
+	c := testkit.StartCluster(t, database.URL, 2, "WAGGLE_DRAIN_DELAY=1500ms")
+	super := testkit.ConnectTo(t, database.SuperURL)
+	pusher := testkit.NewClient(t, c[0].URL)
 	push := `{"items":[{"queue":"q","partition":"%s","payload":1}]}`
-	require.Contains(t, call(t, http.MethodPost, c[0].url+"/api/v1/push", fmt.Sprintf(push, "p")).body, "queued")
+	require.Contains(
+		t,
+		testkit.Call(t, http.MethodPost, c[0].URL+"/api/v1/push", fmt.Sprintf(push, "p")).Body,
+		"queued",
+	)
 	pusher.Close()
 
 	stored := func() (rows string) {
@@ -252,17 +259,25 @@ func TestAFloorAboveTheBuildEndsIt(t *testing.T) {
 	require.NoError(t, err)
 	before := stored()
 
-	require.NotContains(t, call(t, http.MethodPost, c[0].url+"/api/v1/push", fmt.Sprintf(push, "p")).body, "queued")
-	require.NotContains(t, call(t, http.MethodPost, c[0].url+"/api/v1/push", fmt.Sprintf(push, "new")).body, "queued")
-	require.NotEqual(t, http.StatusOK, call(t, http.MethodGet, c[1].url+"/api/v1/pop/queue/q", "").status)
-	eventually(t, "the broker that met the fence says why it is not ready", func() bool {
-		got := call(t, http.MethodGet, c[0].url+"/health/ready", "")
-		return got.status == http.StatusServiceUnavailable && strings.Contains(got.body, "WG0023")
+	require.NotContains(
+		t,
+		testkit.Call(t, http.MethodPost, c[0].URL+"/api/v1/push", fmt.Sprintf(push, "p")).Body,
+		"queued",
+	)
+	require.NotContains(
+		t,
+		testkit.Call(t, http.MethodPost, c[0].URL+"/api/v1/push", fmt.Sprintf(push, "new")).Body,
+		"queued",
+	)
+	require.NotEqual(t, http.StatusOK, testkit.Call(t, http.MethodGet, c[1].URL+"/api/v1/pop/queue/q", "").Status)
+	testkit.Eventually(t, "the broker that met the fence says why it is not ready", func() bool {
+		got := testkit.Call(t, http.MethodGet, c[0].URL+"/health/ready", "")
+		return got.Status == http.StatusServiceUnavailable && strings.Contains(got.Body, "WG0023")
 	})
 	for _, m := range c {
-		require.Equal(t, exitGate, m.exitCode(t, patience))
-		require.Contains(t, m.log.tail(1), "waggle: ")
-		require.Contains(t, m.log.tail(1), "WG0023")
+		require.Equal(t, exitGate, m.ExitCode(t, testkit.Timeout))
+		require.Contains(t, m.Log.Tail(1), "waggle: ")
+		require.Contains(t, m.Log.Tail(1), "WG0023")
 	}
 	require.Equal(t, before, stored(), "nothing was written")
 
@@ -270,12 +285,12 @@ func TestAFloorAboveTheBuildEndsIt(t *testing.T) {
 	_, err = super.Exec(t.Context(), "alter table waggle.queue drop column namespace")
 	require.NoError(t, err)
 	requireRefusal(t, exitGate, 1, []string{"WG0023", "newer"}, nil,
-		"--database-url", database.URL, "--listen", freeAddress(t), "--mesh-listen", "127.0.0.1:0")
+		"--database-url", database.URL, "--listen", testkit.FreeAddress(t), "--mesh-listen", "127.0.0.1:0")
 	require.Equal(t, before, stored(), "nothing was written")
 	var script bytes.Buffer
-	check := startProcess(t, []string{"WAGGLE_DATABASE_URL=" + database.URL}, &script, "migrate", "check")
-	require.Equal(t, exitGate, check.exitCode(t, patience))
-	require.Contains(t, check.log.tail(1), "WG0023")
+	check := testkit.StartProcess(t, []string{"WAGGLE_DATABASE_URL=" + database.URL}, &script, "migrate", "check")
+	require.Equal(t, exitGate, check.ExitCode(t, testkit.Timeout))
+	require.Contains(t, check.Log.Tail(1), "WG0023")
 	require.Empty(t, script.String())
 }
 
@@ -299,7 +314,7 @@ func oldServer(t *testing.T) string {
 
 func answerAsOld(conn net.Conn) {
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(testkit.Timeout))
 	backend := pgproto3.NewBackend(conn, conn)
 	if _, err := backend.ReceiveStartupMessage(); err != nil {
 		return
@@ -392,6 +407,19 @@ func TestAStandbyIsWaitedForAndNamed(t *testing.T) {
 	primary := pgtest.NewServer(t, nil)
 	database := pgtest.New(t, pgtest.On(primary))
 	standby := pgtest.NewStandby(t, primary)
-	requireRefusal(t, exitDatabase, 1, []string{"400ms", "standby", "target_session_attrs"}, nil,
-		"--listen", freeAddress(t), "--mesh-listen", "127.0.0.1:0", "--start-patience", "400ms", "--database-url", database.On(standby.Server))
+	requireRefusal(
+		t,
+		exitDatabase,
+		1,
+		[]string{"400ms", "standby", "target_session_attrs"},
+		nil,
+		"--listen",
+		testkit.FreeAddress(t),
+		"--mesh-listen",
+		"127.0.0.1:0",
+		"--start-patience",
+		"400ms",
+		"--database-url",
+		database.On(standby.Server),
+	)
 }

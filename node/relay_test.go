@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/internal/testkit"
 )
 
 // relay stands in front of a broker's mesh: the address that the broker advertises. Others reach it there by UDP and TCP
@@ -27,8 +29,8 @@ type relay struct {
 // startRelay returns a relay, and the settings of the broker behind it.
 func startRelay(t *testing.T) (*relay, []string) {
 	t.Helper()
-	r := &relay{target: freeAddress(t), open: map[net.Conn]struct{}{}}
-	address := freeAddress(t)
+	r := &relay{target: testkit.FreeAddress(t), open: map[net.Conn]struct{}{}}
+	address := testkit.FreeAddress(t)
 	at, err := net.ResolveUDPAddr("udp", address)
 	require.NoError(t, err)
 	r.packets, err = net.ListenUDP("udp", at)

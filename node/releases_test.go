@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
@@ -112,12 +113,12 @@ func upgradesFrom(t *testing.T, version, binary string) []upgrade {
 	var upgrades []upgrade
 	for _, u.finalized = range []bool{false, true} {
 		database := pgtest.New(t, pgtest.Empty())
-		u.start(t, database.URL, 1)[0].kill()
+		u.start(t, database.URL, 1)[0].Kill()
 		status := statusOf(t, binary, database.URL)
 		require.Equal(t, u.release.Needs, status.Build.Needs)
 		require.Equal(t, u.release.Knows, status.Build.Knows)
 		u.step = status.Database.Current
-		u.migratesAtStart = len(statusOf(t, program, database.URL).Build.Pending) > 0
+		u.migratesAtStart = len(statusOf(t, testkit.Program(t), database.URL).Build.Pending) > 0
 		upgrades = append(upgrades, u)
 		if u.step == u.release.Knows {
 			break
@@ -136,16 +137,16 @@ func (u upgrade) finalizeRejectsOld() bool {
 func (u upgrade) hasNewRecordFormat() bool { return schema.RecordKnows > u.release.RecordKnows }
 
 // start runs brokers of the old release on an empty database.
-func (u upgrade) start(t *testing.T, database string, count int) cluster {
+func (u upgrade) start(t *testing.T, database string, count int) testkit.Cluster {
 	t.Helper()
-	c := make(cluster, count)
+	c := make(testkit.Cluster, count)
 	for i := range c {
-		c[i] = newMember(t, fmt.Sprintf("broker-%d", i+1), database)
-		c[i].build = u.old
-		c[i].launch(t)
-		c[i].awaitListening(t)
+		c[i] = testkit.NewMember(t, fmt.Sprintf("broker-%d", i+1), database)
+		c[i].Build = u.old
+		c[i].Launch(t)
+		c[i].AwaitListening(t)
 	}
-	require.Contains(t, c[0].log.await(t, `"msg":"listening"`), strconv.Quote(u.version))
+	require.Contains(t, c[0].Log.Await(t, `"msg":"listening"`), strconv.Quote(u.version))
 	if u.finalized {
 		done := migrate(t, u.old, database, "finalize")
 		require.Zero(t, done.code, done.stderr)

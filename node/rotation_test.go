@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -43,18 +44,18 @@ func (g *ghost) confirm() {
 	g.exec(`update waggle.broker set mesh_source = 'database', mesh_ring = (select mesh_ring from waggle.installation) where name = 'ghost'`)
 }
 
-func meshKeys(t *testing.T, m *member) client.MeshKeys {
+func meshKeys(t *testing.T, m *testkit.Member) client.MeshKeys {
 	t.Helper()
-	keys, err := newClient(t, m.url).MeshKeys(t.Context())
+	keys, err := testkit.NewClient(t, m.URL).MeshKeys(t.Context())
 	require.NoError(t, err)
 	return keys
 }
 
 // awaitStep waits until the rotation is in a step and nobody but the ghost is waited for.
-func awaitStep(t *testing.T, ask *member, step string) client.MeshKeys {
+func awaitStep(t *testing.T, ask *testkit.Member, step string) client.MeshKeys {
 	t.Helper()
 	var keys client.MeshKeys
-	eventually(t, "only the ghost has not confirmed step "+step, func() bool {
+	testkit.Eventually(t, "only the ghost has not confirmed step "+step, func() bool {
 		keys = meshKeys(t, ask)
 		return keys.Rotation != nil && keys.Rotation.Step == step && len(keys.Rotation.WaitingFor) == 1
 	})
@@ -63,7 +64,7 @@ func awaitStep(t *testing.T, ask *member, step string) client.MeshKeys {
 }
 
 // requireWakes lets every broker of the cluster wake pops on every other one.
-func (c cluster) requireWakes(t *testing.T, when string) {
+func requireWakes(t *testing.T, c testkit.Cluster, when string) {
 	t.Helper()
 	for i, consumer := range c {
 		producer := c[(i+1)%len(c)]
@@ -72,28 +73,36 @@ func (c cluster) requireWakes(t *testing.T, when string) {
 	}
 }
 
-func requireWake(t *testing.T, producer, consumer *member, when string) {
+func requireWake(t *testing.T, producer, consumer *testkit.Member, when string) {
 	t.Helper()
 	const wakes = `waggle_mesh_frames_in_total{kind="wake",version="2"}`
-	before := consumer.metric(t, wakes)
-	done := popBeside(t, newClient(t, consumer.url), client.PopRequest{Queue: "woken", Wait: true, AutoAck: true})
-	consumer.awaitParked(t, 1)
-	_, err := newClient(t, producer.url).Push(t.Context(), []client.Item{{Queue: "woken", Partition: "p"}})
+	before := consumer.Metric(t, wakes)
+	done := popBeside(
+		t,
+		testkit.NewClient(t, consumer.URL),
+		client.PopRequest{Queue: "woken", Wait: true, AutoAck: true},
+	)
+	consumer.AwaitParked(t, 1)
+	_, err := testkit.NewClient(t, producer.URL).Push(t.Context(), []client.Item{{Queue: "woken", Partition: "p"}})
 	require.NoError(t, err)
 	got := <-done
 	require.NoError(t, got.err)
 	require.Len(t, got.answer.Messages, 1)
-	eventually(t, fmt.Sprintf("the wake from %s to %s arrives %s", producer.name, consumer.name, when), func() bool {
-		return consumer.metric(t, wakes) > before
-	})
+	testkit.Eventually(
+		t,
+		fmt.Sprintf("the wake from %s to %s arrives %s", producer.Name, consumer.Name, when),
+		func() bool {
+			return consumer.Metric(t, wakes) > before
+		},
+	)
 }
 
 // A rotation is resumed by the next leader in whichever step the last one dies, takes up who starts in the middle, and
 // loses no packet.
 func TestTheMeshKeyIsRotatedOverTheDeathOfLeaders(t *testing.T) {
 	database := pgtest.New(t).URL
-	c := startCluster(t, database, 3)
-	c.awaitMesh(t)
+	c := testkit.StartCluster(t, database, 3)
+	c.AwaitMesh(t)
 	before := meshKeys(t, c[0])
 	require.Len(t, before.Keys, 1)
 	require.Len(t, before.Brokers, 3)
@@ -101,9 +110,9 @@ func TestTheMeshKeyIsRotatedOverTheDeathOfLeaders(t *testing.T) {
 		require.True(t, b.Confirmed, "%+v", b)
 		require.Equal(t, before.Keys[0].Fingerprint, b.Fingerprint)
 	}
-	g := newGhost(t, connectTo(t, database))
-	leader, epoch, _ := c.awaitLeader(t, c[0], 0)
-	started, err := newClient(t, c[1].url).RotateMeshKey(t.Context())
+	g := newGhost(t, testkit.ConnectTo(t, database))
+	leader, epoch, _ := c.AwaitLeader(t, c[0], 0)
+	started, err := testkit.NewClient(t, c[1].URL).RotateMeshKey(t.Context())
 	require.NoError(t, err)
 	require.True(t, started)
 	keys := awaitStep(t, c[0], "requested")
@@ -116,32 +125,32 @@ func TestTheMeshKeyIsRotatedOverTheDeathOfLeaders(t *testing.T) {
 		keys = awaitStep(t, leader, step)
 		require.Len(t, keys.Keys, fingerprints[step])
 		require.Equal(t, step == "install", keys.Keys[0].Fingerprint == before.Keys[0].Fingerprint, "which key encrypts in step %s", step)
-		c.requireWakes(t, "in step "+step)
+		requireWakes(t, c, "in step "+step)
 
 		gone := leader
-		gone.kill()
-		survivors := cluster{}
+		gone.Kill()
+		survivors := testkit.Cluster{}
 		for _, m := range c {
 			if m != gone {
 				survivors = append(survivors, m)
 			}
 		}
-		leader, epoch, _ = c.awaitLeader(t, survivors[0], epoch)
+		leader, epoch, _ = c.AwaitLeader(t, survivors[0], epoch)
 		require.Equal(t, step, awaitStep(t, leader, step).Rotation.Step, "the death of a leader is no confirmation")
-		survivors.requireWakes(t, "after the leader died in step "+step)
+		requireWakes(t, survivors, "after the leader died in step "+step)
 		// Who was killed counts as live for half a minute. That time has passed.
-		g.exec("update waggle.broker set seen_at = seen_at - interval '1 minute' where name = $1", gone.name)
-		gone.restart(t)
-		c.awaitMesh(t)
+		g.exec("update waggle.broker set seen_at = seen_at - interval '1 minute' where name = $1", gone.Name)
+		gone.Restart(t)
+		c.AwaitMesh(t)
 		keys = awaitStep(t, gone, step)
 		for _, b := range keys.Brokers {
 			require.Equal(t, b.Name != "ghost", b.Confirmed, "%+v", b)
 		}
-		c.requireWakes(t, "after a broker started in step "+step)
+		requireWakes(t, c, "after a broker started in step "+step)
 		g.confirm()
 	}
 	var after client.MeshKeys
-	eventually(t, "the rotation has ended", func() bool {
+	testkit.Eventually(t, "the rotation has ended", func() bool {
 		after = meshKeys(t, c[0])
 		return after.Rotation == nil
 	})
@@ -149,28 +158,33 @@ func TestTheMeshKeyIsRotatedOverTheDeathOfLeaders(t *testing.T) {
 	require.Len(t, after.Keys, 1)
 	require.NotEqual(t, before.Keys[0].Fingerprint, after.Keys[0].Fingerprint)
 	for _, m := range c {
-		require.Zero(t, m.metric(t, "waggle_mesh_undecryptable_total"), "no packet is lost for want of a key on %s", m.name)
+		require.Zero(
+			t,
+			m.Metric(t, "waggle_mesh_undecryptable_total"),
+			"no packet is lost for want of a key on %s",
+			m.Name,
+		)
 	}
 }
 
 // The command rotates while pops are woken from broker to broker, and says what it does.
 func TestTheRotateCommandLosesNoWake(t *testing.T) {
-	c := startCluster(t, pgtest.New(t).URL, 3)
-	c.awaitMesh(t)
+	c := testkit.StartCluster(t, pgtest.New(t).URL, 3)
+	c.AwaitMesh(t)
 	before := meshKeys(t, c[0])
-	c.awaitLeader(t, c[0], 0)
+	c.AwaitLeader(t, c[0], 0)
 	var said bytes.Buffer
-	command := startProcess(t, nil, &said, "mesh", "rotate-key", "--url", strings.Join(c.urls(), ","))
+	command := testkit.StartProcess(t, nil, &said, "mesh", "rotate-key", "--url", strings.Join(c.URLs(), ","))
 	rounds := 0
 	for running := true; running; rounds++ {
 		select {
-		case <-command.done:
+		case <-command.Done:
 			running = false
 		default:
 		}
-		c.requireWakes(t, "while the key is rotated")
+		requireWakes(t, c, "while the key is rotated")
 	}
-	require.Zero(t, command.exitCode(t, patience), "%s %s", &said, command.log)
+	require.Zero(t, command.ExitCode(t, testkit.Timeout), "%s %s", &said, command.Log)
 	t.Logf("%d rounds of six wakes:\n%s", rounds, &said)
 	require.Contains(t, said.String(), "done: every broker uses ring ")
 	after := meshKeys(t, c[0])
@@ -180,12 +194,12 @@ func TestTheRotateCommandLosesNoWake(t *testing.T) {
 		require.Equal(t, after.Keys[0].Fingerprint, b.Fingerprint)
 	}
 	for _, m := range c {
-		require.Zero(t, m.metric(t, "waggle_mesh_undecryptable_total"), m.name)
+		require.Zero(t, m.Metric(t, "waggle_mesh_undecryptable_total"), m.Name)
 	}
 
 	said.Reset()
-	ping := startProcess(t, nil, &said, "mesh", "ping", "--url", c[1].url)
-	require.Zero(t, ping.exitCode(t, patience), &said)
+	ping := testkit.StartProcess(t, nil, &said, "mesh", "ping", "--url", c[1].URL)
+	require.Zero(t, ping.ExitCode(t, testkit.Timeout), &said)
 	require.Regexp(t, `broker-2 +broker-1 +\S+ +alive +\d+\.\d\d +-`, said.String())
 	require.Regexp(t, `broker-2 +broker-3 +\S+ +alive +\d+\.\d\d +-`, said.String())
 }
@@ -193,24 +207,24 @@ func TestTheRotateCommandLosesNoWake(t *testing.T) {
 // Where no hint says that the ring has changed, heartbeats do: here the leader has no mesh.
 func TestTheMeshKeyIsRotatedWithoutHints(t *testing.T) {
 	database := pgtest.New(t).URL
-	c := startCluster(t, database, 2, "WAGGLE_NEVER_LEAD=true")
-	alone := newMember(t, "broker-3", database, "WAGGLE_MESH=off")
-	alone.restart(t)
-	c.awaitMesh(t)
+	c := testkit.StartCluster(t, database, 2, "WAGGLE_NEVER_LEAD=true")
+	alone := testkit.NewMember(t, "broker-3", database, "WAGGLE_MESH=off")
+	alone.Restart(t)
+	c.AwaitMesh(t)
 	before := meshKeys(t, alone)
 	require.Len(t, before.Brokers, 2, "who has no mesh needs no key")
 	var said bytes.Buffer
-	command := startProcess(t, nil, &said, "mesh", "rotate-key", "--url", alone.url)
-	require.Zero(t, command.exitCode(t, 3*patience), "%s %s", &said, command.log)
+	command := testkit.StartProcess(t, nil, &said, "mesh", "rotate-key", "--url", alone.URL)
+	require.Zero(t, command.ExitCode(t, 3*testkit.Timeout), "%s %s", &said, command.Log)
 	after := meshKeys(t, c[0])
 	require.Nil(t, after.Rotation)
 	require.NotEqual(t, before.Keys, after.Keys)
 	for _, b := range after.Brokers {
 		require.Equal(t, after.Keys[0].Fingerprint, b.Fingerprint)
 	}
-	c.requireWakes(t, "after a rotation without hints")
+	requireWakes(t, c, "after a rotation without hints")
 	for _, m := range c {
-		require.Zero(t, m.metric(t, "waggle_mesh_undecryptable_total"), m.name)
+		require.Zero(t, m.Metric(t, "waggle_mesh_undecryptable_total"), m.Name)
 	}
 }
 
@@ -219,25 +233,29 @@ func TestABrokerWithAnotherKeyIsRefusedAndShown(t *testing.T) {
 	database := pgtest.New(t).URL
 	file := filepath.Join(t.TempDir(), "mesh.keys")
 	require.NoError(t, os.WriteFile(file, []byte("# ours\n"+hex.EncodeToString(bytes.Repeat([]byte{7}, 32))+"\n"), 0o600))
-	c := startCluster(t, database, 2)
+	c := testkit.StartCluster(t, database, 2)
 	for i, setting := range []string{"WAGGLE_MESH_KEY_FILE=" + file, "WAGGLE_MESH_KEY_FILE=" + file, "WAGGLE_MESH_ENCRYPTION=off"} {
-		m := newMember(t, fmt.Sprintf("broker-%d", i+3), database, setting)
-		m.restart(t)
+		m := testkit.NewMember(t, fmt.Sprintf("broker-%d", i+3), database, setting)
+		m.Restart(t)
 		c = append(c, m)
 	}
-	c[4].log.await(t, `"code":"WG0311"`)
-	c[:2].awaitMesh(t)
-	c[2:4].awaitMesh(t)
+	c[4].Log.Await(t, `"code":"WG0311"`)
+	c[:2].AwaitMesh(t)
+	c[2:4].AwaitMesh(t)
 	for _, m := range c[:4] {
-		eventually(t, m.name+" drops packets that it cannot decrypt", func() bool { return m.metric(t, "waggle_mesh_undecryptable_total") > 0 })
-		require.Equal(t, 1.0, m.metric(t, `waggle_mesh_peers{state="alive"}`), "%s sees only its like", m.name)
+		testkit.Eventually(
+			t,
+			m.Name+" drops packets that it cannot decrypt",
+			func() bool { return m.Metric(t, "waggle_mesh_undecryptable_total") > 0 },
+		)
+		require.Equal(t, 1.0, m.Metric(t, `waggle_mesh_peers{state="alive"}`), "%s sees only its like", m.Name)
 	}
-	require.Equal(t, 0.0, c[4].metric(t, `waggle_mesh_peers{state="alive"}`))
+	require.Equal(t, 0.0, c[4].Metric(t, `waggle_mesh_peers{state="alive"}`))
 
-	members := func(ask *member) map[string]client.MeshMember {
-		self, members, err := newClient(t, ask.url).MeshMembers(t.Context())
+	members := func(ask *testkit.Member) map[string]client.MeshMember {
+		self, members, err := testkit.NewClient(t, ask.URL).MeshMembers(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, ask.name, self)
+		require.Equal(t, ask.Name, self)
 		byName := map[string]client.MeshMember{}
 		for _, m := range members {
 			byName[m.Name] = m
@@ -260,22 +278,27 @@ func TestABrokerWithAnotherKeyIsRefusedAndShown(t *testing.T) {
 	require.Contains(t, members(c[2])["broker-1"].Hint, "encrypts with a key that this broker does not have (database)")
 	require.Contains(t, members(c[4])["broker-1"].Hint, "encryption is on for that broker and off for this one")
 
-	_, err := newClient(t, c[0].url).Push(t.Context(), []client.Item{{Queue: "jobs"}})
+	_, err := testkit.NewClient(t, c[0].URL).Push(t.Context(), []client.Item{{Queue: "jobs"}})
 	require.NoError(t, err)
 	for i, group := range []string{"first", "second", "third"} {
-		got, err := newClient(t, c[i+2].url).Pop(t.Context(), client.PopRequest{Queue: "jobs", Group: group, Mode: "all", Wait: true})
+		got, err := testkit.NewClient(t, c[i+2].URL).
+			Pop(t.Context(), client.PopRequest{Queue: "jobs", Group: group, Mode: "all", Wait: true})
 		require.NoError(t, err)
 		require.Len(t, got.Messages, 1)
 	}
 
-	for _, m := range []*member{c[0], c[2]} {
-		refused := startProcess(t, nil, nil, "mesh", "rotate-key", "--url", m.url)
-		require.Equal(t, 4, refused.exitCode(t, patience), refused.log)
+	for _, m := range []*testkit.Member{c[0], c[2]} {
+		refused := testkit.StartProcess(t, nil, nil, "mesh", "rotate-key", "--url", m.URL)
+		require.Equal(t, 4, refused.ExitCode(t, testkit.Timeout), refused.Log)
 		for _, says := range []string{"broker-3: its keys come from a file (--mesh-key-file)", "broker-5: its mesh is not encrypted"} {
-			require.Contains(t, refused.log.String(), says)
+			require.Contains(t, refused.Log.String(), says)
 		}
 	}
-	require.Equal(t, http.StatusConflict, call(t, http.MethodPost, c[0].url+"/api/v1/system/cluster/mesh/keys/rotate", "").status)
+	require.Equal(
+		t,
+		http.StatusConflict,
+		testkit.Call(t, http.MethodPost, c[0].URL+"/api/v1/system/cluster/mesh/keys/rotate", "").Status,
+	)
 }
 
 func TestABadKeyFileIsRefusedAtTheStart(t *testing.T) {
@@ -286,9 +309,9 @@ func TestABadKeyFileIsRefusedAtTheStart(t *testing.T) {
 		"no such file":                                  {"WAGGLE_MESH_KEY_FILE=" + file + ".gone"},
 		"the keys in --mesh-key-file would not be used": {"WAGGLE_MESH_KEY_FILE=" + file, "WAGGLE_MESH_ENCRYPTION=off"},
 	} {
-		p := startProcess(t, append(settings, "WAGGLE_DATABASE_URL=postgres://nowhere/x"), nil, "serve")
-		require.Equal(t, 2, p.exitCode(t, patience))
-		require.Contains(t, p.log.String(), says)
-		require.NotContains(t, p.log.String(), "c2hvcnQ")
+		p := testkit.StartProcess(t, append(settings, "WAGGLE_DATABASE_URL=postgres://nowhere/x"), nil, "serve")
+		require.Equal(t, 2, p.ExitCode(t, testkit.Timeout))
+		require.Contains(t, p.Log.String(), says)
+		require.NotContains(t, p.Log.String(), "c2hvcnQ")
 	}
 }

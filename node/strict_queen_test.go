@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -19,23 +20,39 @@ func TestStrictQueenChangesFourResponses(t *testing.T) {
 		false: {`"ts":\d{13}}`, `"conflated":true`, `"deliveryAttempt":2`},
 		true:  {`"ts":"[-\d]+T[:\d]+\.\d{6}Z"`, `"conflated":2`, `"deliveryAttempt":1`},
 	} {
-		url := startCluster(t, pgtest.New(t).URL, 1, fmt.Sprint("WAGGLE_STRICT_QUEEN=", strict))[0].url
-		c, api := newClient(t, url), url+"/api/v1"
+		url := testkit.StartCluster(t, pgtest.New(t).URL, 1, fmt.Sprint("WAGGLE_STRICT_QUEEN=", strict))[0].URL
+		c, api := testkit.NewClient(t, url), url+"/api/v1"
 		_, err := c.Push(t.Context(), []client.Item{{Queue: "q"}, {Queue: "q"}, {Queue: "q"}})
 		require.NoError(t, err)
 		popAndAck := func(query, status string) string {
 			var got client.PopAnswer
-			require.NoError(t, json.Unmarshal([]byte(call(t, http.MethodGet, api+"/pop/queue/q?"+query, "").body), &got))
-			return call(t, http.MethodPost, api+"/ack", fmt.Sprintf(`{"transactionId":%q,"partitionId":%q,"consumerGroup":%q,"status":%q}`,
-				got.Messages[0].TransactionID, got.PartitionID, got.Group, status)).body
+			require.NoError(
+				t,
+				json.Unmarshal([]byte(testkit.Call(t, http.MethodGet, api+"/pop/queue/q?"+query, "").Body), &got),
+			)
+			return testkit.Call(
+				t,
+				http.MethodPost,
+				api+"/ack",
+				fmt.Sprintf(`{"transactionId":%q,"partitionId":%q,"consumerGroup":%q,"status":%q}`,
+					got.Messages[0].TransactionID, got.PartitionID, got.Group, status),
+			).Body
 		}
-		require.Regexp(t, want.ts, call(t, http.MethodPost, api+"/fetch", `{"entries":[{"queue":"q"}]}`).body)
+		require.Regexp(t, want.ts, testkit.Call(t, http.MethodPost, api+"/fetch", `{"entries":[{"queue":"q"}]}`).Body)
 		page, err := c.Fetch(t.Context(), "q", "Default", 0)
 		require.NoError(t, err)
 		require.WithinDuration(t, time.Now(), page.Records[0].CreatedAt, time.Minute)
-		require.Contains(t, popAndAck("consumerGroup=g&subscriptionMode=all&conflation=true", "completed"), want.conflated)
-		require.Contains(t, call(t, http.MethodDelete, api+"/consumer-groups/g", "").body, fmt.Sprint(`"metadataDeleted":`, strict))
+		require.Contains(
+			t,
+			popAndAck("consumerGroup=g&subscriptionMode=all&conflation=true", "completed"),
+			want.conflated,
+		)
+		require.Contains(
+			t,
+			testkit.Call(t, http.MethodDelete, api+"/consumer-groups/g", "").Body,
+			fmt.Sprint(`"metadataDeleted":`, strict),
+		)
 		popAndAck("", "retry")
-		require.Contains(t, call(t, http.MethodGet, api+"/pop/queue/q?autoAck=true", "").body, want.attempt)
+		require.Contains(t, testkit.Call(t, http.MethodGet, api+"/pop/queue/q?autoAck=true", "").Body, want.attempt)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -18,14 +19,14 @@ import (
 func TestTenantsShareNamesAndNothingElse(t *testing.T) {
 	database := pgtest.New(t).URL
 	tenancy := []string{"QUEEN_TENANCY_HEADER=true", "QUEEN_KV_TRUSTED_PROXY=1"}
-	old := newMember(t, "old", database, append(tenancy, "WAGGLE_MESH_FRAME_MAX=1")...)
-	old.launch(t)
-	old.awaitListening(t)
-	c := append(cluster{old}, startCluster(t, database, 2, tenancy...)...)
-	c.awaitMesh(t)
+	old := testkit.NewMember(t, "old", database, append(tenancy, "WAGGLE_MESH_FRAME_MAX=1")...)
+	old.Launch(t)
+	old.AwaitListening(t)
+	c := append(testkit.Cluster{old}, testkit.StartCluster(t, database, 2, tenancy...)...)
+	c.AwaitMesh(t)
 	tenants := []string{uuid.NewString(), uuid.NewString()}
-	of := func(tenant int, m *member) *client.Client {
-		return newClientOf(t, client.Config{URLs: []string{m.url}, Tenant: tenants[tenant]})
+	of := func(tenant int, m *testkit.Member) *client.Client {
+		return testkit.NewClientOf(t, client.Config{URLs: []string{m.URL}, Tenant: tenants[tenant]})
 	}
 
 	t.Run("a frame without tenant wakes both", func(t *testing.T) {
@@ -36,12 +37,18 @@ func TestTenantsShareNamesAndNothingElse(t *testing.T) {
 				Queue: "bills", Wait: true, AutoAck: true,
 			}))
 		}
-		modern.awaitParked(t, 2)
+		modern.AwaitParked(t, 2)
 		wakes := func() float64 {
-			return modern.metric(t, `waggle_broker_wakes_total{scope="partition"}`) + modern.metric(t, `waggle_broker_wakes_total{scope="queue"}`)
+			return modern.Metric(
+				t,
+				`waggle_broker_wakes_total{scope="partition"}`,
+			) + modern.Metric(
+				t,
+				`waggle_broker_wakes_total{scope="queue"}`,
+			)
 		}
 		before := wakes()
-		frames := modern.metric(t, `waggle_mesh_frames_in_total{kind="wake",version="1"}`)
+		frames := modern.Metric(t, `waggle_mesh_frames_in_total{kind="wake",version="1"}`)
 		push := func(tenant int) time.Time {
 			began := time.Now()
 			_, err := of(tenant, old).Push(t.Context(), []client.Item{{Queue: "bills", Payload: json.RawMessage(fmt.Sprint(tenant))}})
@@ -53,10 +60,10 @@ func TestTenantsShareNamesAndNothingElse(t *testing.T) {
 		require.NoError(t, first.err)
 		require.Equal(t, "0", string(first.answer.Messages[0].Data))
 		require.Less(t, first.at.Sub(began), 500*time.Millisecond)
-		eventually(t, "both tenants were woken", func() bool { return wakes() >= before+2 })
-		require.Greater(t, modern.metric(t, `waggle_mesh_frames_in_total{kind="wake",version="1"}`), frames)
-		require.Positive(t, modern.metric(t, "waggle_mesh_fanouts_total"))
-		modern.awaitParked(t, 1)
+		testkit.Eventually(t, "both tenants were woken", func() bool { return wakes() >= before+2 })
+		require.Greater(t, modern.Metric(t, `waggle_mesh_frames_in_total{kind="wake",version="1"}`), frames)
+		require.Positive(t, modern.Metric(t, "waggle_mesh_fanouts_total"))
+		modern.AwaitParked(t, 1)
 
 		began = push(1)
 		second := <-parked[1]
@@ -114,11 +121,11 @@ func TestTenantsShareNamesAndNothingElse(t *testing.T) {
 	})
 
 	t.Run("a header that is no UUID is refused, none is the default tenant", func(t *testing.T) {
-		got := call(t, http.MethodGet, c[1].url+"/api/v1/resources/queues", "", client.TenantHeader, "acme")
-		require.Equal(t, http.StatusBadRequest, got.status)
-		require.JSONEq(t, `{"error":"invalid x-queen-tenant header (must be a UUID)"}`, got.body)
-		got = call(t, http.MethodGet, c[1].url+"/api/v1/resources/queues", "")
-		require.Equal(t, http.StatusOK, got.status)
-		require.NotContains(t, got.body, "bills")
+		got := testkit.Call(t, http.MethodGet, c[1].URL+"/api/v1/resources/queues", "", client.TenantHeader, "acme")
+		require.Equal(t, http.StatusBadRequest, got.Status)
+		require.JSONEq(t, `{"error":"invalid x-queen-tenant header (must be a UUID)"}`, got.Body)
+		got = testkit.Call(t, http.MethodGet, c[1].URL+"/api/v1/resources/queues", "")
+		require.Equal(t, http.StatusOK, got.Status)
+		require.NotContains(t, got.Body, "bills")
 	})
 }

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"waggle/client"
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -93,7 +94,7 @@ func (c *traceCollector) take(request *collectorpb.ExportTraceServiceRequest) {
 // await returns the first span for which holds is true.
 func (c *traceCollector) await(t testing.TB, what string, holds func(span) bool) (found span) {
 	t.Helper()
-	eventually(t, "the collector has "+what, func() bool {
+	testkit.Eventually(t, "the collector has "+what, func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		at := slices.IndexFunc(c.spans, holds)
@@ -105,28 +106,40 @@ func (c *traceCollector) await(t testing.TB, what string, holds func(span) bool)
 	return found
 }
 
-func tracedPush(t testing.TB, m *member, queue, traceID, flags string) {
+func tracedPush(t testing.TB, m *testkit.Member, queue, traceID, flags string) {
 	t.Helper()
-	got := call(t, http.MethodPost, m.url+"/api/v1/push", fmt.Sprintf(`{"items":[{"queue":%q,"payload":1}]}`, queue),
-		"traceparent", "00-"+traceID+"-00f067aa0ba902b7-"+flags)
-	require.Less(t, got.status, 300, got.body)
+	got := testkit.Call(
+		t,
+		http.MethodPost,
+		m.URL+"/api/v1/push",
+		fmt.Sprintf(`{"items":[{"queue":%q,"payload":1}]}`, queue),
+		"traceparent",
+		"00-"+traceID+"-00f067aa0ba902b7-"+flags,
+	)
+	require.Less(t, got.Status, 300, got.Body)
 }
 
 func TestATraceLeadsFromAPushToAPopOnAnotherBroker(t *testing.T) {
 	traces := startCollector(t)
-	c := startCluster(t, pgtest.New(t).URL, 2, "OTEL_EXPORTER_OTLP_ENDPOINT="+traces.URL, "OTEL_BSP_SCHEDULE_DELAY=20")
-	c.awaitMesh(t)
-	c.awaitInterest(t)
+	c := testkit.StartCluster(
+		t,
+		pgtest.New(t).URL,
+		2,
+		"OTEL_EXPORTER_OTLP_ENDPOINT="+traces.URL,
+		"OTEL_BSP_SCHEDULE_DELAY=20",
+	)
+	c.AwaitMesh(t)
+	c.AwaitInterest(t)
 	const unsampled, sampled = "4bf92f3577b34da6a3ce929d0e0e4735", "4bf92f3577b34da6a3ce929d0e0e4736"
 	tracedPush(t, c[0], "elsewhere", unsampled, "00")
-	done := popBeside(t, newClient(t, c[1].url), client.PopRequest{Queue: "jobs", Wait: true})
-	c[1].awaitParked(t, 1)
-	c.awaitInterest(t)
+	done := popBeside(t, testkit.NewClient(t, c[1].URL), client.PopRequest{Queue: "jobs", Wait: true})
+	c[1].AwaitParked(t, 1)
+	c.AwaitInterest(t)
 	tracedPush(t, c[0], "jobs", sampled, "01")
 	got := <-done
 	require.NoError(t, got.err)
 	require.Len(t, got.answer.Messages, 1)
-	acked, err := newClient(t, c[1].url).AckBatch(t.Context(), "", got.answer.Completed())
+	acked, err := testkit.NewClient(t, c[1].URL).AckBatch(t.Context(), "", got.answer.Completed())
 	require.NoError(t, err)
 	require.True(t, acked[0].Success)
 
@@ -146,8 +159,13 @@ func TestATraceLeadsFromAPushToAPopOnAnotherBroker(t *testing.T) {
 	traces.await(t, "the flush of the claim", func(s span) bool { return s.Name == "flush" && s.isChildOf(pop) })
 	ack := traces.await(t, "the ack", func(s span) bool { return s.Name == "POST /api/v1/ack/batch" })
 	traces.await(t, "the flush of the ack", func(s span) bool { return s.Name == "flush" && s.isChildOf(ack) })
-	moved := call(t, http.MethodPost, c[0].url+"/api/v1/transaction", `{"operations":[{"type":"push","queue":"jobs","payload":2}]}`)
-	require.Equal(t, http.StatusOK, moved.status, moved.body)
+	moved := testkit.Call(
+		t,
+		http.MethodPost,
+		c[0].URL+"/api/v1/transaction",
+		`{"operations":[{"type":"push","queue":"jobs","payload":2}]}`,
+	)
+	require.Equal(t, http.StatusOK, moved.Status, moved.Body)
 	transaction := traces.await(t, "the transaction", func(s span) bool { return s.Name == "POST /api/v1/transaction" })
 	traces.await(t, "the flush of the transaction", func(s span) bool { return s.Name == "flush" && s.isChildOf(transaction) })
 	traces.mu.Lock()
@@ -168,22 +186,29 @@ func TestTracesGoOverGRPCToo(t *testing.T) {
 		server.Stop()
 		require.NoError(t, <-served)
 	})
-	c := startCluster(t, pgtest.New(t).URL, 1, "OTEL_EXPORTER_OTLP_ENDPOINT=http://"+listener.Addr().String(),
+	c := testkit.StartCluster(t, pgtest.New(t).URL, 1, "OTEL_EXPORTER_OTLP_ENDPOINT=http://"+listener.Addr().String(),
 		"OTEL_EXPORTER_OTLP_PROTOCOL=grpc", "OTEL_BSP_SCHEDULE_DELAY=20")
 	tracedPush(t, c[0], "jobs", "4bf92f3577b34da6a3ce929d0e0e4736", "01")
 	traces.await(t, "the push", func(s span) bool { return s.Name == "POST /api/v1/push" })
 }
 
 func TestADeadCollectorDelaysNobody(t *testing.T) {
-	c := startCluster(t, pgtest.New(t).URL, 1, "OTEL_EXPORTER_OTLP_ENDPOINT=http://"+freeAddress(t), "OTEL_BSP_SCHEDULE_DELAY=20",
-		"OTEL_BSP_MAX_QUEUE_SIZE=8", "OTEL_BSP_MAX_EXPORT_BATCH_SIZE=4")
+	c := testkit.StartCluster(
+		t,
+		pgtest.New(t).URL,
+		1,
+		"OTEL_EXPORTER_OTLP_ENDPOINT=http://"+testkit.FreeAddress(t),
+		"OTEL_BSP_SCHEDULE_DELAY=20",
+		"OTEL_BSP_MAX_QUEUE_SIZE=8",
+		"OTEL_BSP_MAX_EXPORT_BATCH_SIZE=4",
+	)
 	began := time.Now()
 	for range 100 {
 		tracedPush(t, c[0], "jobs", "4bf92f3577b34da6a3ce929d0e0e4736", "01")
 	}
 	require.Less(t, time.Since(began), 10*time.Second, "100 pushes")
 	began = time.Now()
-	c[0].signal(syscall.SIGTERM)
-	require.Zero(t, c[0].exitCode(t, patience))
+	c[0].Signal(syscall.SIGTERM)
+	require.Zero(t, c[0].ExitCode(t, testkit.Timeout))
 	require.Less(t, time.Since(began), 10*time.Second, "the stop")
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -15,7 +16,7 @@ import (
 func (u upgrade) metadata(t *testing.T) {
 	ctx, database := t.Context(), pgtest.New(t, pgtest.Empty())
 	c := u.start(t, database.URL, 2)
-	upgraded, old := newClient(t, c[0].url), newClient(t, c[1].url)
+	upgraded, old := testkit.NewClient(t, c[0].URL), testkit.NewClient(t, c[1].URL)
 	keyed := []client.Item{{Queue: "q", Key: "k", Payload: []byte("2")}}
 	popAndAck := func(status client.AckStatus) client.Message {
 		got, err := upgraded.Pop(ctx, client.PopRequest{Queue: "q"})
@@ -31,7 +32,7 @@ func (u upgrade) metadata(t *testing.T) {
 	_, err := old.Push(ctx, []client.Item{{Queue: "q", Payload: []byte("1")}})
 	require.NoError(t, err)
 
-	replace(t, c[0], program)
+	replace(t, c[0], testkit.Program(t))
 	_, err = upgraded.Push(ctx, keyed)
 	require.ErrorContains(t, err, "waggle migrate finalize")
 	popAndAck(client.Retry)
@@ -40,20 +41,36 @@ func (u upgrade) metadata(t *testing.T) {
 	require.Nil(t, withheld, "the old release respects a retry delay")
 	replace(t, c[0], u.old)
 
-	replace(t, c[0], program)
-	replace(t, c[1], program)
-	require.Zero(t, migrate(t, program, database.URL, "finalize").code)
+	replace(t, c[0], testkit.Program(t))
+	replace(t, c[1], testkit.Program(t))
+	require.Zero(t, migrate(t, testkit.Program(t), database.URL, "finalize").code)
 	_, err = upgraded.Push(ctx, keyed)
 	require.NoError(t, err)
 	u.refused(t, database.URL)
 
-	require.Zero(t, migrate(t, program, database.URL, "down", "--target-version="+strconv.Itoa(u.step)).code)
-	require.Zero(t, migrate(t, program, database.URL, "queue", "down", "q", "--target-version="+strconv.Itoa(u.release.RecordKnows)).code)
-	super := connectTo(t, database.SuperURL)
+	require.Zero(t, migrate(t, testkit.Program(t), database.URL, "down", "--target-version="+strconv.Itoa(u.step)).code)
+	require.Zero(
+		t,
+		migrate(
+			t,
+			testkit.Program(t),
+			database.URL,
+			"queue",
+			"down",
+			"q",
+			"--target-version="+strconv.Itoa(u.release.RecordKnows),
+		).code,
+	)
+	super := testkit.ConnectTo(t, database.SuperURL)
 	rewriteUntil := func(condition string) {
-		eventually(t, condition, func() (holds bool) {
-			startProcess(t, nil, nil, "leader", "run", "records", "--url", c[0].url).exitCode(t, patience)
-			require.NoError(t, super.QueryRow(ctx, "select exists (select from waggle.job, waggle.gate where "+condition+")").Scan(&holds))
+		testkit.Eventually(t, condition, func() (holds bool) {
+			testkit.StartProcess(t, nil, nil, "leader", "run", "records", "--url", c[0].URL).
+				ExitCode(t, testkit.Timeout)
+			require.NoError(
+				t,
+				super.QueryRow(ctx, "select exists (select from waggle.job, waggle.gate where "+condition+")").
+					Scan(&holds),
+			)
 			return holds
 		})
 	}

@@ -20,6 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
+	"waggle/internal/testkit/ledger"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
@@ -70,15 +72,19 @@ func (u upgrade) run(t *testing.T) {
 	t.Run("restore a dump beside its original", u.restored)
 	t.Run("new database", u.newDatabase)
 	t.Run("the SDK against the old release", func(t *testing.T) {
-		c := newClient(t, u.start(t, pgtest.New(t, pgtest.Empty()).URL, 1).urls()...)
-		sendAndWork(t, c, c, "q")
+		c := testkit.NewClient(t, u.start(t, pgtest.New(t, pgtest.Empty()).URL, 1).URLs()...)
+		testkit.SendAndWork(t, c, c, "q")
 	})
 	t.Run("the dashboard names the old broker", func(t *testing.T) {
 		url := pgtest.New(t, pgtest.Empty()).URL
 		c := u.start(t, url, 2)
-		replace(t, c[0], program)
-		require.Regexp(t, c[1].name+".*Still runs "+u.version, call(t, http.MethodGet, c[0].url+"/ui/cluster", "").body)
-		require.Equal(t, http.StatusOK, call(t, http.MethodGet, c[0].url+"/ui/", "").status)
+		replace(t, c[0], testkit.Program(t))
+		require.Regexp(
+			t,
+			c[1].Name+".*Still runs "+u.version,
+			testkit.Call(t, http.MethodGet, c[0].URL+"/ui/cluster", "").Body,
+		)
+		require.Equal(t, http.StatusOK, testkit.Call(t, http.MethodGet, c[0].URL+"/ui/", "").Status)
 	})
 	if u.finalizeRejectsOld() {
 		t.Run("old brokers return after finalize", u.lateOnes)
@@ -91,8 +97,8 @@ func (u upgrade) run(t *testing.T) {
 // newDatabase checks that this build finalizes only a database that it creates.
 func (u upgrade) newDatabase(t *testing.T) {
 	created := pgtest.New(t, pgtest.Empty())
-	startCluster(t, created.URL, 1)
-	require.Equal(t, schema.BuildKnows, statusOf(t, program, created.URL).Database.Current)
+	testkit.StartCluster(t, created.URL, 1)
+	require.Equal(t, schema.BuildKnows, statusOf(t, testkit.Program(t), created.URL).Database.Current)
 	if u.finalizeRejectsOld() {
 		u.refused(t, created.URL)
 	} else {
@@ -100,26 +106,26 @@ func (u upgrade) newDatabase(t *testing.T) {
 	}
 
 	for build, arguments := range map[string][]string{
-		u.old:   {"up"},
-		program: {"up", "--target-version", strconv.Itoa(u.release.Knows)},
+		u.old:              {"up"},
+		testkit.Program(t): {"up", "--target-version", strconv.Itoa(u.release.Knows)},
 	} {
 		shared := pgtest.New(t, pgtest.Empty())
 		up := migrate(t, build, shared.URL, arguments...)
 		require.Zero(t, up.code, up.stderr)
-		floor := statusOf(t, program, shared.URL).Database.Floor
-		startCluster(t, shared.URL, 1)[0].kill()
-		require.Equal(t, floor, statusOf(t, program, shared.URL).Database.Floor)
+		floor := statusOf(t, testkit.Program(t), shared.URL).Database.Floor
+		testkit.StartCluster(t, shared.URL, 1)[0].Kill()
+		require.Equal(t, floor, statusOf(t, testkit.Program(t), shared.URL).Database.Floor)
 		u.start(t, shared.URL, 1)
 	}
 }
 
 // replace stops a broker in order and starts it with another build.
-func replace(t *testing.T, m *member, build string) {
+func replace(t *testing.T, m *testkit.Member, build string) {
 	t.Helper()
-	m.signal(syscall.SIGTERM)
-	require.Zero(t, m.exitCode(t, patience), "%s: %s", m.name, m.log.tail(10))
-	m.build = build
-	m.restart(t)
+	m.Signal(syscall.SIGTERM)
+	require.Zero(t, m.ExitCode(t, testkit.Timeout), "%s: %s", m.Name, m.Log.Tail(10))
+	m.Build = build
+	m.Restart(t)
 }
 
 // migrated is the outcome of `waggle migrate`.
@@ -131,9 +137,15 @@ type migrated struct {
 func migrate(t *testing.T, build, database string, arguments ...string) migrated {
 	t.Helper()
 	var out bytes.Buffer
-	p := startProgram(t, build, []string{"WAGGLE_DATABASE_URL=" + database}, &out, append([]string{"migrate"}, arguments...)...)
-	code := p.exitCode(t, patience)
-	return migrated{code, out.String(), p.log.String()}
+	p := testkit.StartProgram(
+		t,
+		build,
+		[]string{"WAGGLE_DATABASE_URL=" + database},
+		&out,
+		append([]string{"migrate"}, arguments...)...,
+	)
+	code := p.ExitCode(t, testkit.Timeout)
+	return migrated{code, out.String(), p.Log.String()}
 }
 
 // standing is what `waggle migrate status` says.
@@ -166,9 +178,9 @@ func statusOf(t *testing.T, build, database string) (s standing) {
 func (u upgrade) roll(t *testing.T) {
 	database := pgtest.New(t, pgtest.Empty())
 	c := u.start(t, database.URL, 3)
-	c.awaitMesh(t)
-	orders := startStrictWorkload(t, "orders", c.urls(), 6, 3)
-	everywhere := client.Config{URLs: c.urls(), DownFor: 200 * time.Millisecond, Timeout: 10 * time.Second}
+	c.AwaitMesh(t)
+	orders := ledger.StartStrict(t, "orders", c.URLs(), 6, 3)
+	everywhere := client.Config{URLs: c.URLs(), DownFor: 200 * time.Millisecond, Timeout: 10 * time.Second}
 	parked := startCourier(t, "pops parked across the roll", "rare", everywhere, everywhere, 300*time.Millisecond)
 	before := statusOf(t, u.old, database.URL)
 
@@ -176,69 +188,69 @@ func (u upgrade) roll(t *testing.T) {
 		u.crashInTheApply(t, database)
 		require.Equal(t, before.Database, statusOf(t, u.old, database.URL).Database, "an interrupted migration is not recorded")
 	}
-	replace(t, c[0], program)
-	replace(t, c[1], program)
-	c.awaitMesh(t)
+	replace(t, c[0], testkit.Program(t))
+	replace(t, c[1], testkit.Program(t))
+	c.AwaitMesh(t)
 	u.sideBySide(t, c)
 	u.large(t, c[0], c[2])
 
 	fresh := `{"queue":"orders","options":{"deadLetterRetentionSeconds":86400}}`
 	if u.version == "0.1.0" { // the only release without this option
-		refused := call(t, http.MethodPost, c[0].url+"/api/v1/configure", fresh)
-		require.Equal(t, http.StatusConflict, refused.status)
-		require.Contains(t, refused.body, fmt.Sprintf(`"brokers":["%s (%s)"]`, c[2].name, u.version))
+		refused := testkit.Call(t, http.MethodPost, c[0].URL+"/api/v1/configure", fresh)
+		require.Equal(t, http.StatusConflict, refused.Status)
+		require.Contains(t, refused.Body, fmt.Sprintf(`"brokers":["%s (%s)"]`, c[2].Name, u.version))
 	}
 	if u.hasNewRecordFormat() {
-		require.Equal(t, 4, migrate(t, program, database.URL, "queue", "up", "orders").code)
+		require.Equal(t, 4, migrate(t, testkit.Program(t), database.URL, "queue", "up", "orders").code)
 	}
 	if u.finalizeRejectsOld() {
 		u.requireFinalizeBlocked(t, database.URL, c[2], c[0])
 	} else {
-		require.Zero(t, migrate(t, program, database.URL, "finalize", "--dry-run").code)
+		require.Zero(t, migrate(t, testkit.Program(t), database.URL, "finalize", "--dry-run").code)
 	}
-	require.Equal(t, before.Database.Floor, statusOf(t, program, database.URL).Database.Floor)
+	require.Equal(t, before.Database.Floor, statusOf(t, testkit.Program(t), database.URL).Database.Floor)
 
-	replace(t, c[2], program)
+	replace(t, c[2], testkit.Program(t))
 	for _, m := range c {
 		replace(t, m, u.old)
 	}
-	c.awaitMesh(t)
+	c.AwaitMesh(t)
 	for _, m := range c {
-		replace(t, m, program)
+		replace(t, m, testkit.Program(t))
 	}
-	c.awaitMesh(t)
-	done := migrate(t, program, database.URL, "finalize")
+	c.AwaitMesh(t)
+	done := migrate(t, testkit.Program(t), database.URL, "finalize")
 	require.Zero(t, done.code, done.stderr)
-	after := statusOf(t, program, database.URL)
+	after := statusOf(t, testkit.Program(t), database.URL)
 	require.Equal(t, after.Build.Knows, after.Database.Current)
 	if u.finalizeRejectsOld() {
 		require.Greater(t, after.Database.Floor, before.Build.Knows)
 		u.refused(t, database.URL)
 	} else {
 		replace(t, c[2], u.old)
-		c.awaitMesh(t)
-		replace(t, c[2], program)
+		c.AwaitMesh(t)
+		replace(t, c[2], testkit.Program(t))
 	}
-	require.Equal(t, http.StatusOK, call(t, http.MethodPost, c[0].url+"/api/v1/configure", fresh).status)
-	require.Zero(t, migrate(t, program, database.URL, "queue", "up", "orders").code)
+	require.Equal(t, http.StatusOK, testkit.Call(t, http.MethodPost, c[0].URL+"/api/v1/configure", fresh).Status)
+	require.Zero(t, migrate(t, testkit.Program(t), database.URL, "queue", "up", "orders").code)
 
 	time.Sleep(500 * time.Millisecond) // of load after finalize
 	t.Logf("from push to answer of a parked pop, all along: %v", parked.finish(t))
-	orders.finish(t, true)
+	orders.Finish(t, true)
 }
 
 // requireFinalizeBlocked checks that finalize fails and names only the broker that runs the old release.
-func (u upgrade) requireFinalizeBlocked(t *testing.T, database string, old, upgraded *member) {
+func (u upgrade) requireFinalizeBlocked(t *testing.T, database string, old, upgraded *testkit.Member) {
 	t.Helper()
-	blocked := migrate(t, program, database, "finalize")
+	blocked := migrate(t, testkit.Program(t), database, "finalize")
 	require.Equal(t, 4, blocked.code, "%+v", blocked)
-	require.Contains(t, blocked.stdout, old.name+" (version "+u.version)
-	require.NotContains(t, blocked.stdout, upgraded.name)
-	require.Equal(t, 4, migrate(t, program, database, "finalize", "--dry-run").code)
-	status := statusOf(t, program, database)
+	require.Contains(t, blocked.stdout, old.Name+" (version "+u.version)
+	require.NotContains(t, blocked.stdout, upgraded.Name)
+	require.Equal(t, 4, migrate(t, testkit.Program(t), database, "finalize", "--dry-run").code)
+	status := statusOf(t, testkit.Program(t), database)
 	require.NotEmpty(t, status.Build.PendingFinalize)
 	for _, b := range status.Brokers {
-		require.Equal(t, b.Name == old.name, b.Blocks, b.Name)
+		require.Equal(t, b.Name == old.Name, b.Blocks, b.Name)
 	}
 }
 
@@ -246,20 +258,20 @@ func (u upgrade) requireFinalizeBlocked(t *testing.T, database string, old, upgr
 // history stalls the broker there, whichever tables the migration changes.
 func (u upgrade) crashInTheApply(t *testing.T, database *pgtest.Database) {
 	t.Helper()
-	super := connectTo(t, database.SuperURL)
+	super := testkit.ConnectTo(t, database.SuperURL)
 	_, err := super.Exec(t.Context(), `
 		create function public.stall() returns trigger language plpgsql as 'begin perform pg_sleep(600); return new; end';
 		create trigger stall before insert on waggle.schema_step for each row execute function public.stall()`)
 	require.NoError(t, err)
-	first := newMember(t, "first", database.URL)
-	first.launch(t)
+	first := testkit.NewMember(t, "first", database.URL)
+	first.Launch(t)
 	var backend int
-	eventually(t, "the migration stalls", func() bool {
+	testkit.Eventually(t, "the migration stalls", func() bool {
 		const stalled = "select coalesce(max(pid), 0) from pg_stat_activity where datname = current_database() and wait_event = 'PgSleep'"
 		require.NoError(t, super.QueryRow(t.Context(), stalled).Scan(&backend))
 		return backend != 0
 	})
-	first.kill()
+	first.Kill()
 	_, err = super.Exec(t.Context(), "select pg_terminate_backend($1)", backend)
 	require.NoError(t, err)
 	_, err = super.Exec(t.Context(), "drop function public.stall() cascade")
@@ -267,9 +279,9 @@ func (u upgrade) crashInTheApply(t *testing.T, database *pgtest.Database) {
 }
 
 // sideBySide sends messages both ways between builds.
-func (u upgrade) sideBySide(t *testing.T, c cluster) {
+func (u upgrade) sideBySide(t *testing.T, c testkit.Cluster) {
 	t.Helper()
-	at := func(m *member) client.Config { return client.Config{URLs: []string{m.url}} }
+	at := func(m *testkit.Member) client.Config { return client.Config{URLs: []string{m.URL}} }
 	ways := map[string]*courier{
 		"old to new": startCourier(t, "old to new", "to-new", at(c[2]), at(c[0]), 50*time.Millisecond),
 		"new to old": startCourier(t, "new to old", "to-old", at(c[0]), at(c[2]), 50*time.Millisecond),
@@ -283,10 +295,10 @@ func (u upgrade) sideBySide(t *testing.T, c cluster) {
 }
 
 // large sends batches that their requests compress, several to a segment, and reads them with the old release.
-func (u upgrade) large(t *testing.T, from, to *member) {
+func (u upgrade) large(t *testing.T, from, to *testkit.Member) {
 	t.Helper()
 	const writers, records = 16, 80
-	pusher, popper := newClient(t, from.url), newClient(t, to.url)
+	pusher, popper := testkit.NewClient(t, from.URL), testkit.NewClient(t, to.URL)
 	text := strings.Repeat("side by side, ", 25)
 	var pushing sync.WaitGroup
 	for w := range writers {
@@ -316,11 +328,14 @@ func (u upgrade) large(t *testing.T, from, to *member) {
 // refused starts brokers that the database does not take.
 func (u upgrade) refused(t *testing.T, database string) {
 	t.Helper()
-	late := startProgram(t, u.old, []string{
-		"WAGGLE_NAME=late", "WAGGLE_DATABASE_URL=" + database, "WAGGLE_LISTEN=" + freeAddress(t), "WAGGLE_MESH_LISTEN=127.0.0.1:0",
+	late := testkit.StartProgram(t, u.old, []string{
+		"WAGGLE_NAME=late",
+		"WAGGLE_DATABASE_URL=" + database,
+		"WAGGLE_LISTEN=" + testkit.FreeAddress(t),
+		"WAGGLE_MESH_LISTEN=127.0.0.1:0",
 	}, nil, "serve", "--end-with-stdin")
-	require.Equal(t, exitGate, late.exitCode(t, patience), late.log)
-	require.Contains(t, late.log.tail(1), "WG0023")
+	require.Equal(t, exitGate, late.ExitCode(t, testkit.Timeout), late.Log)
+	require.Contains(t, late.Log.Tail(1), "WG0023")
 }
 
 // After finalize the schema can be taken down for the old release, and goes up again.
@@ -329,43 +344,51 @@ func (u upgrade) downAndUp(t *testing.T) {
 	old := u.start(t, database.URL, 1)[0]
 	needsMigration := u.step < schema.BuildNeeds
 	if needsMigration {
-		refused := startProgram(t, program, []string{
-			"WAGGLE_NAME=hasty", "WAGGLE_DATABASE_URL=" + database.URL, "WAGGLE_LISTEN=" + freeAddress(t), "WAGGLE_MESH_LISTEN=127.0.0.1:0",
+		refused := testkit.StartProgram(t, testkit.Program(t), []string{
+			"WAGGLE_NAME=hasty",
+			"WAGGLE_DATABASE_URL=" + database.URL,
+			"WAGGLE_LISTEN=" + testkit.FreeAddress(t),
+			"WAGGLE_MESH_LISTEN=127.0.0.1:0",
 			"WAGGLE_APPLY_SCHEMA=0",
 		}, nil, "serve", "--end-with-stdin")
-		require.Equal(t, exitGate, refused.exitCode(t, patience), refused.log)
-		require.Contains(t, refused.log.tail(1), "WG0022")
+		require.Equal(t, exitGate, refused.ExitCode(t, testkit.Timeout), refused.Log)
+		require.Contains(t, refused.Log.Tail(1), "WG0022")
 	}
 
-	orders := startWorkload(t, "orders", []string{old.url}, 2, 2)
-	replace(t, old, program)
-	require.Zero(t, migrate(t, program, database.URL, "finalize").code)
+	orders := ledger.Start(t, "orders", []string{old.URL}, 2, 2)
+	replace(t, old, testkit.Program(t))
+	require.Zero(t, migrate(t, testkit.Program(t), database.URL, "finalize").code)
 	target := "--target-version=" + strconv.Itoa(u.step)
 	if needsMigration {
-		blocked := migrate(t, program, database.URL, "down", target)
+		blocked := migrate(t, testkit.Program(t), database.URL, "down", target)
 		require.Equal(t, 4, blocked.code, "%+v", blocked)
-		require.Contains(t, blocked.stdout, old.name)
+		require.Contains(t, blocked.stdout, old.Name)
 	}
 
-	old.signal(syscall.SIGTERM)
-	require.Zero(t, old.exitCode(t, patience))
-	down := migrate(t, program, database.URL, "down", target)
+	old.Signal(syscall.SIGTERM)
+	require.Zero(t, old.ExitCode(t, testkit.Timeout))
+	down := migrate(t, testkit.Program(t), database.URL, "down", target)
 	require.Zero(t, down.code, down.stderr)
-	held := newMember(t, "held", database.URL)
-	held.launch(t)
+	held := testkit.NewMember(t, "held", database.URL)
+	held.Launch(t)
 	if needsMigration {
-		require.Equal(t, exitGate, held.exitCode(t, patience), "a new build does not apply again what was taken down")
-		require.Contains(t, held.log.tail(1), "WG0022")
+		require.Equal(
+			t,
+			exitGate,
+			held.ExitCode(t, testkit.Timeout),
+			"a new build does not apply again what was taken down",
+		)
+		require.Contains(t, held.Log.Tail(1), "WG0022")
 	} else {
-		held.awaitListening(t)
+		held.AwaitListening(t)
 	}
-	require.Equal(t, u.step, statusOf(t, program, database.URL).Database.Current)
-	old.build = u.old
-	old.restart(t)
-	pause(300*time.Millisecond, 500*time.Millisecond)
-	require.Zero(t, migrate(t, program, database.URL, "up").code)
-	replace(t, old, program)
-	orders.finish(t, true)
+	require.Equal(t, u.step, statusOf(t, testkit.Program(t), database.URL).Database.Current)
+	old.Build = u.old
+	old.Restart(t)
+	testkit.Pause(300*time.Millisecond, 500*time.Millisecond)
+	require.Zero(t, migrate(t, testkit.Program(t), database.URL, "up").code)
+	replace(t, old, testkit.Program(t))
+	orders.Finish(t, true)
 }
 
 // The apply does not hold traffic up, neither alone nor behind a dump.
@@ -374,7 +397,7 @@ func (u upgrade) applyBesideTraffic(t *testing.T) {
 		t.Run(fmt.Sprintf("pg_dump=%v", dumped), func(t *testing.T) {
 			database := pgtest.New(t, pgtest.Empty())
 			c := u.start(t, database.URL, 2)
-			load := startOpenLoop(t, c.urls(), 4*time.Millisecond)
+			load := startOpenLoop(t, c.URLs(), 4*time.Millisecond)
 			time.Sleep(500 * time.Millisecond) // until queue and partitions are there
 			load.longestGap()
 			time.Sleep(2 * time.Second) // of load, for comparison
@@ -382,7 +405,7 @@ func (u upgrade) applyBesideTraffic(t *testing.T) {
 			var dump *exec.Cmd
 			if dumped {
 				// A dump holds what this does for as long as it takes.
-				holder := connectTo(t, database.URL)
+				holder := testkit.ConnectTo(t, database.URL)
 				_, err := holder.Exec(t.Context(), "begin; lock table waggle.dead_letter, waggle.segment, waggle.queue, waggle.job in access share mode")
 				require.NoError(t, err)
 				time.AfterFunc(1500*time.Millisecond, func() { _, _ = holder.Exec(context.Background(), "commit") })
@@ -390,7 +413,7 @@ func (u upgrade) applyBesideTraffic(t *testing.T) {
 				require.NoError(t, dump.Start())
 			}
 			load.longestGap()
-			up := migrate(t, program, database.URL, "up")
+			up := migrate(t, testkit.Program(t), database.URL, "up")
 			require.Zero(t, up.code, up.stderr)
 			time.Sleep(200 * time.Millisecond)
 			busy := load.longestGap()
@@ -400,10 +423,10 @@ func (u upgrade) applyBesideTraffic(t *testing.T) {
 			t.Logf("longest time without a commit: %v before, %v during the apply", calm, busy)
 			require.Less(t, busy, max(250*time.Millisecond, 3*calm))
 			for _, m := range c {
-				replace(t, m, program)
+				replace(t, m, testkit.Program(t))
 			}
 			load.longestGap()
-			done := migrate(t, program, database.URL, "finalize")
+			done := migrate(t, testkit.Program(t), database.URL, "finalize")
 			require.Zero(t, done.code, done.stderr)
 			busy = load.longestGap()
 			t.Logf("longest time without a commit during finalize: %v", busy)
@@ -418,30 +441,34 @@ func (u upgrade) lateOnes(t *testing.T) {
 	database := pgtest.New(t, pgtest.Empty())
 	c := u.start(t, database.URL, 2)
 	frozen, other := c[0], c[1]
-	pusher := newClient(t, frozen.url)
+	pusher := testkit.NewClient(t, frozen.URL)
 	item := client.Item{Queue: "orders", Partition: "p", TransactionID: "before"}
 	results, err := pusher.Push(t.Context(), []client.Item{item})
 	require.NoError(t, err)
 	require.Equal(t, client.Queued, results[0].Status)
-	replace(t, other, program)
-	frozen.signal(syscall.SIGSTOP)
-	super := connectTo(t, database.SuperURL)
+	replace(t, other, testkit.Program(t))
+	frozen.Signal(syscall.SIGSTOP)
+	super := testkit.ConnectTo(t, database.SuperURL)
 	// As if it had been frozen for longer than the registry takes a broker for alive.
-	_, err = super.Exec(t.Context(), "update waggle.broker set seen_at = seen_at - interval '1 minute' where name = $1", frozen.name)
+	_, err = super.Exec(
+		t.Context(),
+		"update waggle.broker set seen_at = seen_at - interval '1 minute' where name = $1",
+		frozen.Name,
+	)
 	require.NoError(t, err)
-	done := migrate(t, program, database.URL, "finalize")
+	done := migrate(t, testkit.Program(t), database.URL, "finalize")
 	require.Zero(t, done.code, "%+v", done)
 	var stored int
 	count := "select count(*) from waggle.segment"
 	require.NoError(t, super.QueryRow(t.Context(), count).Scan(&stored))
-	frozen.signal(syscall.SIGCONT)
+	frozen.Signal(syscall.SIGCONT)
 	body, err := json.Marshal(map[string]any{"items": []map[string]any{{"queue": "orders", "partition": "p", "payload": 1}}})
 	require.NoError(t, err)
-	if got, err := tryCall(t.Context(), http.MethodPost, frozen.url+"/api/v1/push", string(body)); err == nil {
-		require.NotContains(t, got.body, `"queued"`)
+	if got, err := testkit.TryCall(t.Context(), http.MethodPost, frozen.URL+"/api/v1/push", string(body)); err == nil {
+		require.NotContains(t, got.Body, `"queued"`)
 	}
-	require.Equal(t, exitGate, frozen.exitCode(t, patience), frozen.log)
-	require.Contains(t, frozen.log.tail(1), "WG0023")
+	require.Equal(t, exitGate, frozen.ExitCode(t, testkit.Timeout), frozen.Log)
+	require.Contains(t, frozen.Log.Tail(1), "WG0023")
 	var now int
 	require.NoError(t, super.QueryRow(t.Context(), count).Scan(&now))
 	require.Equal(t, stored, now, "nothing of it was committed")
@@ -454,41 +481,49 @@ func (u upgrade) records(t *testing.T) {
 	database := pgtest.New(t, pgtest.Empty())
 	c := u.start(t, database.URL, 2)
 	for _, m := range c {
-		replace(t, m, program)
+		replace(t, m, testkit.Program(t))
 	}
-	orders := startStrictWorkload(t, "orders", c.urls(), 4, 2)
-	up := migrate(t, program, database.URL, "queue", "up", "orders")
+	orders := ledger.StartStrict(t, "orders", c.URLs(), 4, 2)
+	up := migrate(t, testkit.Program(t), database.URL, "queue", "up", "orders")
 	require.Zero(t, up.code, up.stderr)
-	pause(500*time.Millisecond, 700*time.Millisecond)
-	late := newMember(t, "late", database.URL)
-	late.build = u.old
-	late.launch(t)
-	require.Equal(t, exitGate, late.exitCode(t, patience), late.log)
-	require.Contains(t, late.log.tail(1), "WG0023")
-	require.Contains(t, late.log.tail(1), "orders")
+	testkit.Pause(500*time.Millisecond, 700*time.Millisecond)
+	late := testkit.NewMember(t, "late", database.URL)
+	late.Build = u.old
+	late.Launch(t)
+	require.Equal(t, exitGate, late.ExitCode(t, testkit.Timeout), late.Log)
+	require.Contains(t, late.Log.Tail(1), "WG0023")
+	require.Contains(t, late.Log.Tail(1), "orders")
 
-	down := migrate(t, program, database.URL, "queue", "down", "orders", "--target-version="+strconv.Itoa(u.release.RecordKnows))
+	down := migrate(
+		t,
+		testkit.Program(t),
+		database.URL,
+		"queue",
+		"down",
+		"orders",
+		"--target-version="+strconv.Itoa(u.release.RecordKnows),
+	)
 	require.Zero(t, down.code, down.stderr)
-	run := startProcess(t, nil, nil, "leader", "run", "records", "--url", c[0].url)
-	require.Zero(t, run.exitCode(t, patience), run.log)
-	super := connectTo(t, database.SuperURL)
-	eventually(t, "the record floor falls", func() bool {
+	run := testkit.StartProcess(t, nil, nil, "leader", "run", "records", "--url", c[0].URL)
+	require.Zero(t, run.ExitCode(t, testkit.Timeout), run.Log)
+	super := testkit.ConnectTo(t, database.SuperURL)
+	testkit.Eventually(t, "the record floor falls", func() bool {
 		var floor int
 		require.NoError(t, super.QueryRow(t.Context(), "select record_floor from waggle.gate").Scan(&floor))
 		return floor <= u.release.RecordKnows
 	})
-	late.restart(t)
-	pause(300*time.Millisecond, 400*time.Millisecond)
-	orders.finish(t, true)
+	late.Restart(t)
+	testkit.Pause(300*time.Millisecond, 400*time.Millisecond)
+	orders.Finish(t, true)
 }
 
 // A dump of a live database that is restored beside it is another cluster: the two do not meet.
 func (u upgrade) restored(t *testing.T) {
 	database := pgtest.New(t, pgtest.Empty())
 	c := u.start(t, database.URL, 2)
-	replace(t, c[0], program)
-	orders := startStrictWorkload(t, "orders", c.urls(), 2, 2)
-	pause(300*time.Millisecond, 400*time.Millisecond)
+	replace(t, c[0], testkit.Program(t))
+	orders := ledger.StartStrict(t, "orders", c.URLs(), 2, 2)
+	testkit.Pause(300*time.Millisecond, 400*time.Millisecond)
 	dump := filepath.Join(t.TempDir(), "dump")
 	copied := pgtest.New(t, pgtest.Empty())
 	for _, command := range []*exec.Cmd{
@@ -498,25 +533,25 @@ func (u upgrade) restored(t *testing.T) {
 		output, err := command.CombinedOutput()
 		require.NoError(t, err, "%s: %s", command, output)
 	}
-	twin := startCluster(t, copied.URL, 2)
-	require.Contains(t, twin[0].log.String()+twin[1].log.String(), "WG0008")
-	twin.awaitMesh(t)
-	replace(t, c[1], program)
-	c.awaitMesh(t)
+	twin := testkit.StartCluster(t, copied.URL, 2)
+	require.Contains(t, twin[0].Log.String()+twin[1].Log.String(), "WG0008")
+	twin.AwaitMesh(t)
+	replace(t, c[1], testkit.Program(t))
+	c.AwaitMesh(t)
 	require.NotEqual(t, identityOf(t, c[0]), identityOf(t, twin[0]))
 	for _, m := range slices.Concat(c, twin) {
-		require.Equal(t, 1.0, m.metric(t, `waggle_mesh_peers{state="alive"}`), "%s meets its own peer only", m.name)
+		require.Equal(t, 1.0, m.Metric(t, `waggle_mesh_peers{state="alive"}`), "%s meets its own peer only", m.Name)
 	}
-	require.NotEmpty(t, drainAll(t, newClient(t, twin.urls()...), "orders"), "the copy serves what was dumped")
-	orders.finish(t, true)
+	require.NotEmpty(t, drainAll(t, testkit.NewClient(t, twin.URLs()...), "orders"), "the copy serves what was dumped")
+	orders.Finish(t, true)
 }
 
-func identityOf(t *testing.T, m *member) string {
+func identityOf(t *testing.T, m *testkit.Member) string {
 	t.Helper()
 	var line struct {
 		ID string `json:"cluster_id"`
 	}
-	require.NoError(t, json.Unmarshal([]byte(m.log.await(t, `"msg":"listening"`)), &line))
+	require.NoError(t, json.Unmarshal([]byte(m.Log.Await(t, `"msg":"listening"`)), &line))
 	require.NotEmpty(t, line.ID)
 	return line.ID
 }
@@ -536,7 +571,7 @@ type openLoop struct {
 func startOpenLoop(t *testing.T, urls []string, every time.Duration) *openLoop {
 	t.Helper()
 	l := &openLoop{stop: make(chan struct{}), last: time.Now()}
-	by := newClientOf(t, client.Config{URLs: urls, Timeout: 10 * time.Second})
+	by := testkit.NewClientOf(t, client.Config{URLs: urls, Timeout: 10 * time.Second})
 	l.running.Go(func() {
 		ticker := time.NewTicker(every)
 		defer ticker.Stop()

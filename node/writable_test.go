@@ -13,6 +13,7 @@ import (
 
 	"waggle/client"
 	"waggle/fault"
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
@@ -34,7 +35,7 @@ func TestWriteFailuresAreReportedUntilRecovery(t *testing.T) {
 			}
 			t.Parallel()
 			database := pgtest.New(t)
-			super := connectTo(t, database.SuperURL)
+			super := testkit.ConnectTo(t, database.SuperURL)
 			exec := func(sql string) {
 				_, err := super.Exec(context.Background(), fmt.Sprintf(sql, pgx.Identifier{database.Name}.Sanitize()))
 				require.NoError(t, err)
@@ -45,8 +46,8 @@ func TestWriteFailuresAreReportedUntilRecovery(t *testing.T) {
 			address, err := url.Parse(database.URL)
 			require.NoError(t, err)
 			address.User = url.UserPassword(database.Name, "test")
-			base := startCluster(t, address.String(), 1)[0].url
-			cl := newClient(t, base)
+			base := testkit.StartCluster(t, address.String(), 1)[0].URL
+			cl := testkit.NewClient(t, base)
 			push := func() error {
 				_, err := cl.Push(t.Context(), []client.Item{{Queue: "q"}})
 				return err
@@ -56,12 +57,12 @@ func TestWriteFailuresAreReportedUntilRecovery(t *testing.T) {
 			require.NoError(t, err)
 
 			exec(test.breaks)
-			eventually(t, "pushes report the reason", func() bool {
+			testkit.Eventually(t, "pushes report the reason", func() bool {
 				_, err := super.Exec(t.Context(), "select pg_terminate_backend(pid) from pg_stat_activity where usename = $1", database.Name)
 				require.NoError(t, err)
 				return client.CauseOf(push()).Reason == reason
 			})
-			eventually(t, "acks report the reason", func() bool {
+			testkit.Eventually(t, "acks report the reason", func() bool {
 				result, err := cl.Ack(t.Context(), "", leased.Completed()[0])
 				return err == nil && result.Reason == reason
 			})
@@ -74,17 +75,20 @@ func TestWriteFailuresAreReportedUntilRecovery(t *testing.T) {
 				if request.path == "/health/ready" && reason == fault.DatabaseConnectionLimit {
 					continue // the broker stays ready
 				}
-				eventually(t, request.path+" reports the reason", func() bool {
-					return strings.Contains(call(t, request.method, base+request.path, request.body).body, `:"`+reason+`"`)
+				testkit.Eventually(t, request.path+" reports the reason", func() bool {
+					return strings.Contains(
+						testkit.Call(t, request.method, base+request.path, request.body).Body,
+						`:"`+reason+`"`,
+					)
 				})
 			}
 
 			exec(test.repairs)
-			took := eventually(t, "the broker is ready and healthy", func() bool {
+			took := testkit.Eventually(t, "the broker is ready and healthy", func() bool {
 				return cl.Ready(t.Context()) == nil && cl.Health(t.Context())[0].Err == nil
 			})
 			t.Log("recovered in", took)
-			eventually(t, "pushes succeed", func() bool { return push() == nil })
+			testkit.Eventually(t, "pushes succeed", func() bool { return push() == nil })
 		})
 	}
 }

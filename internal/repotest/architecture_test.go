@@ -15,41 +15,36 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// mayImport is the order of the house: for each package, which others of ours it may import. What stands here for a folder
-// holds for the packages below it that have no line of their own, and a folder's packages may import each other. Tests
-// may import more; they are not part of the program.
+// mayImport lists, for each folder, the folders that it may import. A line covers the packages below its folder that
+// have no line of their own, and those packages may import each other. Tests may import more.
 var mayImport = map[string][]string{
-	".":   {"cli"},
-	"cli": {"internal/recordfile", "internal/dashboard", "internal/demo", "internal/queuecopy", "internal/connector", "node", "bench", "client", "codes", "doctor", "pg"},
+	".":        {"cli"},
+	"cli":      {"node", "bench", "client", "codes", "doctor", "pg", "internal/frontend", "internal/feature"},
+	"engine":   {"node", "client", "pg"},
+	"examples": {"engine", "client"},
 	// doctor examines a deployment from outside.
 	"doctor": {"client", "pg"},
 	// bench also runs the HTTP layer with nothing behind it: the yardstick of a push that is not stored.
 	"bench": {"node", "engine", "client", "pg", "api", "broker"},
-	"node":  append([]string{"api", "api/auth", "admin", "broker", "broker/seal", "broker/segment", "broker/wireid", "mesh", "leader", "pg", "client", "internal/inprocess", "internal/connector", "internal/connector/host"}, features...),
+	"node": append(
+		[]string{"api", "api/auth", "admin", "mesh", "leader", "pg", "client", "internal/frontend", "internal/feature"},
+		dataPlane...,
+	),
+	"internal/frontend": append([]string{"api", "client", "internal/feature"}, dataPlane...),
 	// api speaks HTTP and knows no SQL; of leader and mesh it gets what it needs through interfaces that it declares.
-	"api":                     append([]string{"api/auth", "client", "admin", "broker", "broker/segment", "broker/wireid"}, features...),
-	"admin":                   {"pg", "broker/seal", "broker/segment", "broker/wireid"},
-	"broker":                  {"pg", "broker/seal", "broker/segment", "broker/wireid"},
-	"engine":                  {"node", "client", "pg"},
-	"examples":                {"engine", "client"},
-	"internal/inprocess":      {"api", "internal/feature", "broker", "broker/segment", "broker/wireid", "client"},
-	"internal/compact":        nil,
-	"internal/lib":            nil,
-	"internal/usertable":      nil,
-	"internal/connector":      nil,
-	"internal/connector/host": {"internal/connector", "internal/outbox", "internal/feature", "internal/inprocess", "broker", "client", "pg"},
-	"internal/outbox":         {"internal/connector", "internal/feature", "internal/inprocess", "internal/relay", "broker", "client", "pg"},
-	// Features are built on the broker, which never imports them.
-	"internal/spool":     {"broker", "broker/seal", "pg"},
-	"internal/feature":   {"client", "broker/segment", "broker", "broker/seal", "pg"},
-	"internal/relay":     {"broker", "pg"},
-	"internal/kv":        {"internal/feature", "broker", "pg"},
-	"internal/timer":     {"internal/feature", "internal/relay", "broker", "broker/segment", "pg"},
-	"internal/cron":      {"internal/feature", "internal/timer", "broker", "pg"},
-	"internal/ephemeral": {"internal/feature", "pg"},
-	"internal/queuecopy": {"client"},
-	"internal/demo":      {"client"},
-	"internal/dashboard": {"internal/inprocess", "client"},
+	"api": {
+		"api/auth",
+		"client",
+		"admin",
+		"internal/feature",
+		"broker",
+		"broker/segment",
+		"broker/wireid",
+	},
+	"internal/feature": append([]string{"client", "pg"}, dataPlane...),
+	"internal/testkit": append([]string{"client", "pg", "internal/feature"}, dataPlane...),
+	"admin":            {"pg", "broker/seal", "broker/segment", "broker/wireid"},
+	"broker":           {"pg", "broker/seal", "broker/segment", "broker/wireid"},
 	// The bottom: these import nothing of ours.
 	"api/auth":       nil,
 	"broker/seal":    nil,
@@ -58,33 +53,28 @@ var mayImport = map[string][]string{
 	"client":         nil,
 	"codes":          nil,
 	// The suite judges brokers from outside, ours among others.
-	"conformance":         nil,
-	"leader":              nil,
-	"mesh":                nil,
-	"pg":                  nil,
-	"internal/longtest":   nil,
-	"internal/repotest":   nil,
-	"fault":               nil,
-	"internal/pgconnect":  nil,
-	"internal/keyhash":    nil,
-	"internal/browser":    nil,
-	"internal/textfile":   nil,
-	"internal/recordfile": nil,
-	"internal/retry":      nil,
-	"internal/sqlfs":      nil,
-	"internal/switches":   nil,
+	"conformance":       nil,
+	"leader":            nil,
+	"mesh":              nil,
+	"pg":                nil,
+	"fault":             nil,
+	"internal/lib":      nil,
+	"internal/repotest": nil,
 	// These judge what is deployed, and are modules of their own.
 	"deploy/kubernetes":      nil,
 	"deploy/test/kubernetes": nil,
 }
 
-var features = []string{"internal/spool", "internal/feature", "internal/kv", "internal/timer", "internal/cron", "internal/ephemeral"}
+var dataPlane = []string{"broker", "broker/seal", "broker/segment", "broker/wireid"}
 
-// libraries import nothing of ours, and any package may import them.
-var libraries = []string{"internal/lib", "internal/textfile", "internal/browser", "internal/keyhash", "fault", "internal/pgconnect", "internal/retry", "internal/sqlfs", "internal/switches", "internal/compact", "internal/usertable"}
+// libraries may be imported by any package.
+var libraries = []string{"internal/lib", "fault"}
 
-// onlyForTests are packages that no program may contain.
-var onlyForTests = []string{"pg/pgtest", "mesh/meshtest", "internal/longtest"}
+// onlyForTests reports whether a folder holds test helpers, which no program may contain.
+func onlyForTests(folder string) bool {
+	top, _ := room(folder)
+	return top == "internal/testkit" || folder == "pg/pgtest" || folder == "mesh/meshtest"
+}
 
 // meaningless are names that say nothing of what a package holds.
 var meaningless = []string{"util", "utils", "common", "helper", "helpers", "types", "models", "misc", "base"}
@@ -180,10 +170,34 @@ func TestImportsPointDownwards(t *testing.T) {
 			if !allowed(from, target) {
 				t.Errorf("%s imports %s: %s may import only %v", s.file, target, from, mayImport[from])
 			}
-			if slices.Contains(onlyForTests, target) && !slices.Contains(onlyForTests, s.folder) {
+			if onlyForTests(target) && !onlyForTests(s.folder) {
 				t.Errorf("%s imports %s, which is for tests", s.file, target)
 			}
 		}
+	}
+}
+
+func TestImportsAreJudgedByPath(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		from, to string
+		allowed  bool
+	}{
+		{"internal/lib/new", "internal/lib/retry", true},
+		{"internal/lib/new", "pg", false},
+		{"internal/lib/new", "client", false},
+		{"internal/lib/new", "internal/feature", false},
+		{"internal/feature/new/store", "pg", true},
+		{"internal/feature/new", "api", false},
+		{"internal/feature/new", "api/jsonwire", false},
+		{"internal/feature/new", "internal/frontend/inprocess", false},
+		{"internal/frontend/new", "internal/feature/kv", true},
+		{"internal/frontend/new", "node", false},
+		{"broker", "internal/feature/kv", false},
+		{"cli", "internal/unsorted", false},
+	} {
+		from, _ := room(row.from)
+		require.Equal(t, row.allowed, allowed(from, row.to), "%s imports %s", row.from, row.to)
 	}
 }
 

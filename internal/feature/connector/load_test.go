@@ -15,7 +15,7 @@ import (
 func TestDocumentedFilesLoad(t *testing.T) {
 	env := map[string]string{"SHOP_DATABASE_URL": "postgres://db/shop", "STRIPE_SECRET": "s", "BILLING_SECRET": "whsec_AAAA"}
 	for _, page := range []string{"outbox", "connectors"} {
-		text, err := os.ReadFile("../../docs/" + page + ".md")
+		text, err := os.ReadFile("../../../docs/" + page + ".md")
 		require.NoError(t, err)
 		f, errs := parse(regexp.MustCompile("(?s)```yaml(.*?)```").FindSubmatch(text)[1], func(name string) string { return env[name] })
 		require.Empty(t, errs)

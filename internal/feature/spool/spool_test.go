@@ -16,19 +16,19 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 	"go.uber.org/zap"
 
 	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/fault"
+	"waggle/internal/testkit"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { testkit.Main(m) }
 
 // fixture has a queue "q" without deduplication, so that a second replay would show.
 type fixture struct {

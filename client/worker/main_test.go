@@ -1,0 +1,16 @@
+package worker_test
+
+import (
+	"log"
+	"os"
+	"testing"
+
+	"waggle/internal/testkit"
+)
+
+func TestMain(m *testing.M) {
+	if urls := os.Getenv(workerURLs); urls != "" {
+		log.Fatal(printingWorker(urls))
+	}
+	testkit.Main(m)
+}

@@ -1,0 +1,159 @@
+package host_test
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"testing"
+	"time"
+
+	natsserver "github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	amqp "github.com/rabbitmq/amqp091-go"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"waggle/client"
+	"waggle/internal/testkit"
+	"waggle/pg/pgtest"
+)
+
+// connectorPeer is another broker on loopback that keeps its data over a restart.
+type connectorPeer struct {
+	source, destination string
+	start               func() (stop func())
+	// prepare creates the peer's queue and publishes one message to it.
+	prepare func(body []byte)
+}
+
+func peerPort(t *testing.T) int { return int(netip.MustParseAddrPort(testkit.FreeAddress(t)).Port()) }
+
+// Messages go from one queue through the peer to another queue, and the peer restarts meanwhile.
+func TestConnectorsSurviveAPeerRestart(t *testing.T) {
+	t.Parallel()
+	for kind, create := range map[string]func(*testing.T) connectorPeer{"nats": natsPeer, "kafka": kafkaPeer, "rabbitmq": rabbitPeer} {
+		t.Run(kind, func(t *testing.T) {
+			if kind == "rabbitmq" && os.Getenv("WAGGLE_TEST_CONNECTORS") == "" {
+				t.Skip("run `make test-connectors`")
+			}
+			t.Parallel()
+			peer := create(t)
+			stop := peer.start()
+			t.Cleanup(func() { stop() })
+			peer.prepare([]byte("not JSON \xff"))
+			c := testkit.NewClient(
+				t,
+				testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 2, testkit.ConnectorsFile(t, `
+sources: {in: {type: %[1]s, queue: in, %[2]s}}
+destinations: {out: {type: %[1]s, queue: out, ratePerSecond: 100, timeoutMs: 3000, %[3]s}}`, kind, peer.source, peer.destination)).URLs()...,
+			)
+			items, want := make([]client.Item, 600), map[string][]string{}
+			for i := range items {
+				key := fmt.Sprint(i % 20)
+				items[i], want[key] = client.Item{Queue: "out", Key: key, Payload: fmt.Append(nil, i)}, append(want[key], fmt.Sprint(i))
+			}
+			_, err := c.Push(t.Context(), items)
+			require.NoError(t, err)
+			got := testkit.ReceiveMessages(t, c, "in", 20)
+			stop()
+			require.Less(t, len(got), len(items))
+			time.Sleep(time.Second)
+			stop = peer.start()
+			require.Equal(
+				t,
+				want,
+				testkit.PayloadsByKey(append(got, testkit.ReceiveMessages(t, c, "in", len(items)-len(got))...)),
+			)
+			for queue, count := range map[string]int{"in": 1, "out": 0} {
+				letters, err := c.DeadLetters(t.Context(), client.DeadLetterQuery{Queue: queue})
+				require.NoError(t, err)
+				require.Len(t, letters, count)
+			}
+		})
+	}
+}
+
+func natsPeer(t *testing.T) connectorPeer {
+	port, dir := peerPort(t), t.TempDir()
+	url := fmt.Sprint("nats://127.0.0.1:", port)
+	return connectorPeer{
+		source: fmt.Sprintf("servers: %q, stream: s, durable: d", url), destination: fmt.Sprintf("servers: %q, subject: s", url),
+		start: func() func() {
+			server, err := natsserver.NewServer(&natsserver.Options{Host: "127.0.0.1", Port: port, JetStream: true, StoreDir: dir, NoSigs: true})
+			require.NoError(t, err)
+			server.Start()
+			require.True(t, server.ReadyForConnections(testkit.Timeout))
+			return server.Shutdown
+		},
+		prepare: func(body []byte) {
+			conn, err := nats.Connect(url)
+			require.NoError(t, err)
+			defer conn.Close()
+			js, err := jetstream.New(conn)
+			require.NoError(t, err)
+			_, err = js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "s"})
+			require.NoError(t, err)
+			_, err = js.Publish(t.Context(), "s", body)
+			require.NoError(t, err)
+		},
+	}
+}
+
+func kafkaPeer(t *testing.T) connectorPeer {
+	port, dir := peerPort(t), t.TempDir()
+	address := fmt.Sprint("127.0.0.1:", port)
+	return connectorPeer{
+		source: fmt.Sprintf("bootstrapServers: %q, topics: [t], groupId: g", address), destination: fmt.Sprintf("bootstrapServers: %q, topic: t", address),
+		start: func() func() {
+			server, err := kfake.NewCluster(kfake.Ports(port), kfake.SeedTopics(4, "t"), kfake.DataDir(dir))
+			require.NoError(t, err)
+			return server.Close
+		},
+		prepare: func(body []byte) {
+			producer, err := kgo.NewClient(kgo.SeedBrokers(address))
+			require.NoError(t, err)
+			defer producer.Close()
+			require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: body}).FirstErr())
+		},
+	}
+}
+
+func rabbitPeer(t *testing.T) connectorPeer {
+	port, dir := peerPort(t), t.TempDir()
+	url := fmt.Sprintf("amqp://guest:guest@127.0.0.1:%d/", port)
+	environ := append(os.Environ(), "HOME="+dir, "RABBITMQ_MNESIA_BASE="+dir, "RABBITMQ_LOG_BASE="+dir, "RABBITMQ_ENABLED_PLUGINS_FILE="+dir+"/plugins",
+		"ERL_EPMD_ADDRESS=127.0.0.1", fmt.Sprint("ERL_EPMD_PORT=", peerPort(t)), fmt.Sprint("RABBITMQ_DIST_PORT=", peerPort(t)),
+		"RABBITMQ_NODE_IP_ADDRESS=127.0.0.1", fmt.Sprint("RABBITMQ_NODE_PORT=", port), "RABBITMQ_NODENAME=test@localhost",
+		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=-kernel inet_dist_use_interface {127,0,0,1}", "RUNNING_UNDER_SYSTEMD=true") // the last makes the script exec the server
+	testkit.StartProgram(t, "epmd", environ, io.Discard)
+	return connectorPeer{
+		source: fmt.Sprintf("connectionUrl: %q, queueName: q", url), destination: fmt.Sprintf("url: %q, routingKey: q", url),
+		start: func() func() {
+			server := testkit.StartProgram(
+				t,
+				cmp.Or(os.Getenv("RABBITMQ_SERVER"), "/usr/lib/rabbitmq/bin/rabbitmq-server"),
+				environ,
+				io.Discard,
+			)
+			require.Eventually(t, func() bool {
+				conn, err := amqp.Dial(url)
+				return err == nil && conn.Close() == nil
+			}, 2*time.Minute, 200*time.Millisecond)
+			return server.Kill
+		},
+		prepare: func(body []byte) {
+			conn, err := amqp.Dial(url)
+			require.NoError(t, err)
+			defer conn.Close()
+			channel, err := conn.Channel()
+			require.NoError(t, err)
+			_, err = channel.QueueDeclare("q", true, false, false, false, amqp.Table{"x-single-active-consumer": true})
+			require.NoError(t, err)
+			require.NoError(t, channel.PublishWithContext(t.Context(), "", "q", false, false, amqp.Publishing{MessageId: "bad", Body: body}))
+		},
+	}
+}

@@ -1,0 +1,100 @@
+package dashboard_test
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"waggle/internal/testkit"
+)
+
+// tab is a page in headless Chromium. Any console error other than a 4xx or 5xx page fails the test.
+type tab struct {
+	*testing.T
+	ctx  context.Context
+	base string
+}
+
+func openTab(t *testing.T, base string) tab {
+	path, err := exec.LookPath(cmp.Or(os.Getenv("CHROMIUM"), "chromium"))
+	if err != nil {
+		t.Skip("SKIPPED: the dashboard's browser tests; install chromium or set CHROMIUM")
+	}
+	limited, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
+	allocator, stop := chromedp.NewExecAllocator(limited, append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.WSURLReadTimeout(time.Minute),
+		chromedp.DisableGPU, chromedp.Flag("no-sandbox", os.Geteuid() == 0), chromedp.Flag("disable-component-update", true),
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))...)
+	ctx, closeTab := chromedp.NewContext(allocator)
+	var listening sync.WaitGroup
+	t.Cleanup(func() { closeTab(); stop(); cancel(); listening.Wait() })
+	require.NoError(t, chromedp.Do(ctx, chromedp.EmulateViewport(1280, 900)))
+	console := chromedp.Console(ctx)
+	listening.Go(func() {
+		for m, err := range console {
+			if err == nil && (m.Type == "error" || m.Type == chromedp.ConsoleException) {
+				assert.Regexp(t, "status of (400|401|403|409|50[03])", m.Text)
+			}
+		}
+	})
+	return tab{t, ctx, base}
+}
+
+func (b tab) evaluate(script string) string {
+	b.Helper()
+	result, err := chromedp.Run(b.ctx, chromedp.Evaluate[string](script, chromedp.EvalAwaitPromise))
+	require.NoError(b, err)
+	return result
+}
+
+func (b tab) open(page string) {
+	b.Helper()
+	require.NoError(b, chromedp.Do(b.ctx, chromedp.Navigate(b.base+page)))
+}
+
+// click follows the first link or button with this text.
+func (b tab) click(label string) {
+	b.Helper()
+	b.evaluate(fmt.Sprintf(`window.left = true; [...document.querySelectorAll("a, button")].find(e => e.textContent === %q).click(); ""`, label))
+	testkit.Eventually(b.T, "the next page has loaded", func() bool {
+		loaded, _ := chromedp.Run(b.ctx, chromedp.Evaluate[bool](`!window.left && document.readyState === "complete"`))
+		return loaded
+	})
+}
+
+func (b tab) fill(name, value string) {
+	b.Helper()
+	b.evaluate(fmt.Sprintf(`document.getElementsByName(%q)[0].value = %q`, name, value))
+}
+
+// shows waits, without reloading, until the page's text matches.
+func (b tab) shows(pattern string) {
+	b.Helper()
+	for deadline := time.Now().Add(80 * time.Second); ; time.Sleep(200 * time.Millisecond) {
+		text := b.evaluate("document.body.innerText")
+		if regexp.MustCompile(pattern).MatchString(text) {
+			return
+		}
+		require.True(b, time.Now().Before(deadline), "no %s in:\n%s", pattern, text)
+	}
+}
+
+func (b tab) checkAccessibility() {
+	b.Helper()
+	axe, err := os.ReadFile(testkit.Path(b, "bin/node_modules/axe-core/axe.min.js"))
+	if err != nil {
+		b.Log("SKIPPED: the accessibility check; run deploy/ensure-axe.sh")
+		return
+	}
+	assert.Empty(b, b.evaluate(string(axe)+`; axe.run().then(r => r.violations.filter(v => ["serious", "critical"].includes(v.impact))
+		.map(v => [location, v.id, v.nodes[0].html].join(" ")).join("\n"))`))
+}

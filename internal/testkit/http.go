@@ -1,0 +1,108 @@
+package testkit
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"waggle/client"
+)
+
+// NewClient knows the given brokers.
+func NewClient(t testing.TB, urls ...string) *client.Client {
+	t.Helper()
+	return NewClientOf(t, client.Config{URLs: urls, DownFor: 300 * time.Millisecond})
+}
+
+func NewClientOf(t testing.TB, config client.Config) *client.Client {
+	t.Helper()
+	c, err := client.New(config)
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	return c
+}
+
+// Response is what came over plain HTTP.
+type Response struct {
+	Status int
+	Body   string
+	// Closes says that the broker wants the connection closed.
+	Closes bool
+}
+
+// HTTPClient shares nothing between requests, so that no connection outlives its test. It looks at no certificate: that
+// is for the commands.
+var HTTPClient = &http.Client{
+	Transport: &http.Transport{
+		DisableKeepAlives: true,
+		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
+	},
+	Timeout: time.Minute,
+}
+
+// Call makes one request; header fields come in pairs.
+func Call(t testing.TB, method, url, body string, header ...string) Response {
+	t.Helper()
+	got, err := TryCall(t.Context(), method, url, body, header...)
+	require.NoError(t, err)
+	return got
+}
+
+func TryCall(ctx context.Context, method, url, body string, header ...string) (Response, error) {
+	return TryCallBy(ctx, HTTPClient, method, url, body, header...)
+}
+
+func TryCallBy(ctx context.Context, by *http.Client, method, url, body string, header ...string) (Response, error) {
+	request, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
+	if err != nil {
+		return Response{}, err
+	}
+	for i := 0; i+1 < len(header); i += 2 {
+		request.Header.Set(header[i], header[i+1])
+	}
+	response, err := by.Do(request)
+	if err != nil {
+		return Response{}, err
+	}
+	defer response.Body.Close()
+	content, err := io.ReadAll(response.Body)
+	return Response{response.StatusCode, string(content), response.Close}, err
+}
+
+// RawCall puts the path on the wire as it is, as some clients do.
+func RawCall(t *testing.T, m *Member, method, path string) Response {
+	t.Helper()
+	conn, err := net.Dial("tcp", strings.TrimPrefix(m.URL, "http://"))
+	require.NoError(t, err)
+	defer conn.Close()
+	_, err = fmt.Fprintf(conn, "%s %s HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", method, path)
+	require.NoError(t, err)
+	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	require.NoError(t, err)
+	defer response.Body.Close()
+	content, err := io.ReadAll(response.Body)
+	require.NoError(t, err)
+	return Response{response.StatusCode, string(content), response.Close}
+}
+
+func PostInbound(t *testing.T, url, body string, headers ...string) int {
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(body))
+	require.NoError(t, err)
+	for pair := range slices.Chunk(headers, 2) {
+		request.Header.Set(pair[0], pair[1])
+	}
+	response, err := http.DefaultClient.Do(request)
+	require.NoError(t, err)
+	defer response.Body.Close()
+	return response.StatusCode
+}

@@ -1,0 +1,42 @@
+package testkit
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"waggle/pg/pgtest"
+)
+
+// Shell runs CLI commands against one broker.
+type Shell struct {
+	*testing.T
+	URL, Dir string
+}
+
+func NewShell(t *testing.T) Shell {
+	t.Parallel()
+	s := Shell{T: t, Dir: t.TempDir()}
+	// The broker starts only if it ignores the byte order mark.
+	s.Write("url", "\ufeff"+pgtest.New(t, pgtest.Empty()).URL+"\r\n")
+	s.URL = StartCluster(t, "", 1, "WAGGLE_DATABASE_URL_FILE="+filepath.Join(s.Dir, "url"))[0].URL
+	return s
+}
+
+func (s Shell) Write(name, content string) {
+	require.NoError(s, os.WriteFile(filepath.Join(s.Dir, name), []byte(content), 0o600))
+}
+
+// Run checks the exit code and returns all output.
+func (s Shell) Run(exit int, stdin, arguments string) string {
+	s.Helper()
+	command := exec.CommandContext(s.Context(), Program(s), strings.Fields(arguments)...)
+	command.Dir, command.Env, command.Stdin = s.Dir, []string{"WAGGLE_URL=" + s.URL}, strings.NewReader(stdin)
+	output, _ := command.CombinedOutput()
+	require.Equal(s, exit, command.ProcessState.ExitCode(), "%s: %s", arguments, output)
+	return string(output)
+}

@@ -1,0 +1,35 @@
+package testkit
+
+import (
+	"context"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Timeout bounds every wait for something that has to happen. What has to happen fast is measured.
+const Timeout = 20 * time.Second
+
+// Eventually asks again until the answer is yes.
+func Eventually(t testing.TB, what string, holds func() bool) time.Duration {
+	t.Helper()
+	began := time.Now()
+	for !holds() {
+		require.Less(t, time.Since(began), Timeout, "waited in vain until: %s", what)
+		time.Sleep(2 * time.Millisecond) // between two questions
+	}
+	return time.Since(began)
+}
+
+// Pause lets the load run for a random time, so that what comes next meets it anywhere.
+func Pause(low, high time.Duration) { time.Sleep(low + rand.N(high-low)) }
+
+// BackOff keeps a client from hammering brokers that cannot serve it now.
+func BackOff(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(20 * time.Millisecond):
+	}
+}
