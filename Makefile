@@ -12,7 +12,7 @@ PG_PACKAGES ?= ./pg/... ./broker/... ./conformance
 RACE := $(shell command -v "$$($(GO) env CC)" >/dev/null 2>&1 && echo -race -gcflags=github.com/klauspost/compress/...=-d=checkptr=0)
 
 .DEFAULT_GOAL := help
-.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-kubernetes test-leader test-net test-postgres test-upgrade check fuzz bench bench-peers clean postgres
+.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-kubernetes test-leader test-net test-postgres test-upgrade check fuzz bench bench-peers clean postgres
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name text; do \
@@ -45,6 +45,9 @@ test-long: postgres ## Run the packages that have long scenarios, with those sce
 	WAGGLE_TEST_LONG=1 $(GO) tool gotestsum --format pkgname-and-test-fails -- $(RACE) -vet=off -p 1 -timeout 30m \
 		$$(grep -rl --include='*_test.go' 'longtest\.Require' . | xargs -n 1 dirname | sort -u)
 
+test-guards: postgres ## Remove guards one at a time and check that a test fails for each. ONLY=kv selects a table.
+	WAGGLE_TEST_GUARDS=1 $(GO) test -count=1 -timeout 90m -v -run '^TestEveryChangeIsCaught$$/$(ONLY)' ./internal/repotest/guards
+
 test-deploy: build ## Test the image, compose and its overlays under load. Requires Docker, or root to install it.
 	@deploy/test/deploy.sh
 
@@ -74,11 +77,12 @@ test-leader: postgres ## Measure leader failover times and run the election soak
 	WAGGLE_TEST_LEADER=1 $(GO) test -count=1 -timeout 20m -v -run 'TestHandOverTimes' ./node
 	WAGGLE_TEST_LEADER=1 $(GO) test $(RACE) -count=1 -timeout 10m -v -run 'TestLeadersInALongBadTime' ./leader
 
-check: ## Formatting, vet, staticcheck, tidy module file, import directions.
+check: ## Formatting, vet, staticcheck, golangci-lint on new lines, tidy module file, import directions.
 	@unformatted=$$($(GO) tool gofumpt -l .) || exit 1; \
 		if [ -n "$$unformatted" ]; then echo "not formatted, run '$(GO) tool gofumpt -w .':"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
+	GO="$(GO)" deploy/lint/run.sh
 	$(GO) mod tidy -diff
 	$(GO) test -count=1 -run 'TestImports|TestTableHasNoCycle|TestPackageNamesSayWhatIsInside|TestOnlyPgHoldsSQL' ./internal/repotest
 
@@ -96,7 +100,7 @@ bench-peers: build ## Compare with River, NATS, RabbitMQ, Redis and a plain tabl
 	cd bench/peers && $(GO) run . -waggle ../../bin/waggle $(ARGS)
 
 clean: ## Remove bin/, dist/ and the shared test servers. Data in .waggle is kept.
-	rm -rf bin dist "$${TMPDIR:-/tmp}/waggle-pgtest-$$(id -u)"-*
+	rm -rf bin dist "$${TMPDIR:-/tmp}/waggle-pgtest-$$(id -u)"-* "$${TMPDIR:-/tmp}/waggle-program-$$(id -u)"-*
 
 postgres:
 	@deploy/ensure-postgres.sh

@@ -1,0 +1,19 @@
+# The linters for new code. deploy/lint/run.sh applies them to the lines that changed since release 0.3.0.
+version: "2"
+linters:
+  default: standard
+  enable: [lll, revive]
+  settings:
+    lll:
+      line-length: 120
+      tab-width: 4
+    revive:
+      rules:
+        - name: exported
+          arguments: [disable-stuttering-check]
+issues:
+  max-issues-per-linter: 0
+  max-same-issues: 0
+  uniq-by-line: false
+run:
+  allow-serial-runners: true

@@ -1,0 +1,13 @@
+#!/bin/sh
+# run.sh [PACKAGE ...]: runs golangci-lint on the lines that changed since release 0.3.0, tests included. Run it from the
+# repository root. The linter has its own module in this folder, which keeps its dependencies out of go.mod.
+set -eu
+
+if [ "$(git rev-parse --is-shallow-repository 2>/dev/null)" != false ]; then
+	echo "*** SKIPPED: golangci-lint, which needs the git history to find new lines (git fetch --unshallow)" >&2
+	exit 0
+fi
+base=$(deploy/test/find-release.sh 0.3.0 "$(awk '$1 == "0.3.0" { print $2 }' deploy/test/releases)")
+
+"${GO:-go}" -C deploy/lint build -buildvcs=false -o ../../bin/ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+exec bin/golangci-lint run --new-from-rev "$base" "$@"

@@ -1,0 +1,19 @@
+// Package guards checks that the tests notice when a tenant condition, token, fence, ordering rule or limit is removed.
+//
+// Each YAML file in testdata lists small changes to the source, and the test that must fail for each:
+//
+//	# testdata/kv.yaml
+//	- name: a scan reads another tenant's keys
+//	  file: internal/feature/kv/store/scan.sql
+//	  old: tenant_id = $1
+//	  new: $1::uuid is not null
+//	  package: internal/feature/kv
+//	  test: TestTenantsAreIsolated
+//
+// The text in old must occur exactly once in the file. `make test` checks that, and that the test exists.
+//
+// `make test-guards` applies each change through the go command's -overlay flag, so the checkout is never modified. The
+// test must pass without the change and fail with it. A change that does not compile, or that makes a statement
+// invalid, proves nothing and is reported as an error. ONLY=kv selects one file, and ONLY=kv/scan the changes in it
+// whose names match.
+package guards
