@@ -13,6 +13,7 @@ import (
 	"waggle/pg/pgtest"
 )
 
+// BenchmarkPayload is a JSON string of 200 bytes.
 var BenchmarkPayload = []byte(`"` + strings.Repeat("x", 198) + `"`)
 
 // DurableDatabase returns a finalized database on a server that syncs its commits.
@@ -43,6 +44,7 @@ func CallsPerSecond(b *testing.B, workers int, call func(worker int) error) floa
 	return float64(calls.Load()) / time.Since(began).Seconds()
 }
 
+// P99Milliseconds sorts the samples and returns their 99th percentile.
 func P99Milliseconds(samples []time.Duration) float64 {
 	slices.Sort(samples)
 	return samples[len(samples)*99/100].Seconds() * 1000

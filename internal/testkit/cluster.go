@@ -22,8 +22,9 @@ import (
 // Member is one broker of a cluster under test. It keeps its address over restarts, as a deployed one does.
 type Member struct {
 	*Process
-	Name    string
-	URL     string
+	// Name is the name of the broker, and URL its HTTP address.
+	Name, URL string
+	// Environ holds the settings of its next start.
 	Environ []string
 	// Build is the program that it runs; empty for the one under test.
 	Build string
@@ -35,23 +36,24 @@ func (m *Member) Launch(t testing.TB) {
 	m.Process = StartProgram(t, cmp.Or(m.Build, Program(t)), m.Environ, nil, "serve", "--end-with-stdin")
 }
 
+// AwaitListening waits until the broker logs that it serves requests.
 func (m *Member) AwaitListening(t testing.TB) {
 	t.Helper()
 	m.Log.Await(t, `"msg":"listening"`)
 }
 
+// Restart starts a broker whose process has ended, and waits until it listens.
 func (m *Member) Restart(t testing.TB) {
 	t.Helper()
 	m.Launch(t)
 	m.AwaitListening(t)
 }
 
-// Cluster is some brokers on one database.
+// Cluster is a set of brokers on one database.
 type Cluster []*Member
 
-// StartCluster starts brokers and waits until each has said that it listens. The settings are variables; they come
-// after
-// the harness's own and win over them.
+// StartCluster starts brokers and waits until they listen. Settings are environment variables, such as
+// "WAGGLE_LANES=2", and override those of the harness.
 func StartCluster(t testing.TB, database string, count int, settings ...string) Cluster {
 	t.Helper()
 	c := make(Cluster, count)
@@ -65,6 +67,8 @@ func StartCluster(t testing.TB, database string, count int, settings ...string) 
 	return c
 }
 
+// NewMember configures a broker without starting it. When the test ends, the broker is stopped and its log is checked
+// for panics.
 func NewMember(t testing.TB, name, database string, settings ...string) *Member {
 	t.Helper()
 	address, scheme := FreeAddress(t), "http://"
@@ -94,6 +98,7 @@ func NewMember(t testing.TB, name, database string, settings ...string) *Member 
 	return m
 }
 
+// URLs returns the HTTP addresses of the brokers.
 func (c Cluster) URLs() []string {
 	urls := make([]string, len(c))
 	for i, m := range c {
@@ -107,9 +112,8 @@ var (
 	addresses   = map[int]bool{}
 )
 
-// FreeAddress lies below the ports that the kernel chooses for outgoing connections: none of those may take it while
-// its
-// broker is down.
+// FreeAddress returns an unused loopback address. The port is below the range that the kernel uses for outgoing
+// connections, so none of those can take it while its broker is down.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
 	addressesMu.Lock()
@@ -130,7 +134,7 @@ func FreeAddress(t testing.TB) string {
 	return ""
 }
 
-// Metric is one line of a broker's metrics; a line that is not there is -1.
+// Metric returns the value of one Prometheus series, or -1 if the broker does not export it.
 func (m *Member) Metric(t testing.TB, series string) float64 {
 	t.Helper()
 	got := Call(t, http.MethodGet, m.URL+"/metrics/prometheus", "")
@@ -146,6 +150,7 @@ func (m *Member) Metric(t testing.TB, series string) float64 {
 	return -1
 }
 
+// AwaitParked waits until at least count long polls are waiting on the broker.
 func (m *Member) AwaitParked(t testing.TB, count int) {
 	t.Helper()
 	Eventually(t, fmt.Sprintf("%d pops are parked on %s", count, m.Name), func() bool {
@@ -153,7 +158,7 @@ func (m *Member) AwaitParked(t testing.TB, count int) {
 	})
 }
 
-// Others are the brokers beside one.
+// Others returns all brokers but one.
 func (c Cluster) Others(than *Member) (rest Cluster) {
 	for _, m := range c {
 		if m != than {

@@ -18,12 +18,13 @@ import (
 	"waggle/client"
 )
 
-// NewClient knows the given brokers.
+// NewClient returns a client of the given brokers, and closes it when the test ends.
 func NewClient(t testing.TB, urls ...string) *client.Client {
 	t.Helper()
 	return NewClientOf(t, client.Config{URLs: urls, DownFor: 300 * time.Millisecond})
 }
 
+// NewClientOf is NewClient with a complete configuration.
 func NewClientOf(t testing.TB, config client.Config) *client.Client {
 	t.Helper()
 	c, err := client.New(config)
@@ -32,7 +33,7 @@ func NewClientOf(t testing.TB, config client.Config) *client.Client {
 	return c
 }
 
-// Response is what came over plain HTTP.
+// Response is the result of a plain HTTP request.
 type Response struct {
 	Status int
 	Body   string
@@ -40,8 +41,7 @@ type Response struct {
 	Closes bool
 }
 
-// HTTPClient shares nothing between requests, so that no connection outlives its test. It looks at no certificate: that
-// is for the commands.
+// HTTPClient reuses no connection, so that none outlives its test. It does not verify certificates.
 var HTTPClient = &http.Client{
 	Transport: &http.Transport{
 		DisableKeepAlives: true,
@@ -58,10 +58,12 @@ func Call(t testing.TB, method, url, body string, header ...string) Response {
 	return got
 }
 
+// TryCall is Call for a request that may fail.
 func TryCall(ctx context.Context, method, url, body string, header ...string) (Response, error) {
 	return TryCallBy(ctx, HTTPClient, method, url, body, header...)
 }
 
+// TryCallBy is TryCall with another HTTP client.
 func TryCallBy(ctx context.Context, by *http.Client, method, url, body string, header ...string) (Response, error) {
 	request, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
@@ -74,7 +76,7 @@ func TryCallBy(ctx context.Context, by *http.Client, method, url, body string, h
 	if err != nil {
 		return Response{}, err
 	}
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 	content, err := io.ReadAll(response.Body)
 	return Response{response.StatusCode, string(content), response.Close}, err
 }
@@ -84,17 +86,18 @@ func RawCall(t *testing.T, m *Member, method, path string) Response {
 	t.Helper()
 	conn, err := net.Dial("tcp", strings.TrimPrefix(m.URL, "http://"))
 	require.NoError(t, err)
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	_, err = fmt.Fprintf(conn, "%s %s HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", method, path)
 	require.NoError(t, err)
 	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	require.NoError(t, err)
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 	content, err := io.ReadAll(response.Body)
 	require.NoError(t, err)
 	return Response{response.StatusCode, string(content), response.Close}
 }
 
+// PostInbound posts a webhook and returns the response status. Headers come in pairs of name and value.
 func PostInbound(t *testing.T, url, body string, headers ...string) int {
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(body))
 	require.NoError(t, err)
@@ -103,6 +106,6 @@ func PostInbound(t *testing.T, url, body string, headers ...string) int {
 	}
 	response, err := http.DefaultClient.Do(request)
 	require.NoError(t, err)
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 	return response.StatusCode
 }

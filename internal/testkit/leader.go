@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// Leadership is a broker's view of the leader. Its fields are nil while there is none.
 type Leadership struct {
 	Name  *string
 	Epoch *int64

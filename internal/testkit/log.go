@@ -15,8 +15,10 @@ type Log struct {
 	changed chan struct{} // closed and replaced at every change
 }
 
+// NewLog returns an empty log.
 func NewLog() *Log { return &Log{changed: make(chan struct{})} }
 
+// Write implements io.Writer.
 func (l *Log) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -37,12 +39,14 @@ func (l *Log) announce() {
 	l.changed = make(chan struct{})
 }
 
+// String returns everything written so far.
 func (l *Log) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.String()
 }
 
+// Tail returns the last lines.
 func (l *Log) Tail(lines int) string {
 	all := strings.Split(strings.TrimSpace(l.String()), "\n")
 	return strings.Join(all[max(0, len(all)-lines):], "\n")

@@ -35,6 +35,7 @@ type MeshStatus struct {
 	Unheard  []string
 }
 
+// Mesh returns the broker's view of the mesh.
 func (m *Member) Mesh(t testing.TB) (status MeshStatus) {
 	t.Helper()
 	got := Call(t, http.MethodGet, m.URL+"/api/v1/cluster/mesh", "")

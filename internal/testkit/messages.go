@@ -28,6 +28,7 @@ func ReceiveMessages(t testing.TB, c *client.Client, queue string, n int) (messa
 	return messages
 }
 
+// PayloadsByKey groups the payloads by message key, keeping their order.
 func PayloadsByKey(messages []client.Message) map[string][]string {
 	payloads := map[string][]string{}
 	for _, m := range messages {

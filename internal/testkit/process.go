@@ -11,22 +11,25 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Process is one run of the program.
+// Process is one run of the waggle program.
 type Process struct {
 	command *exec.Cmd
-	Stdin   io.Closer
-	Log     *Log
-	Done    chan struct{}
+	// Stdin ends a process that runs with --end-with-stdin when it is closed.
+	Stdin io.Closer
+	// Log receives standard error.
+	Log *Log
+	// Done is closed when the process has ended.
+	Done chan struct{}
 }
 
-// StartProcess runs `waggle ARGUMENTS`. It sees no variables but PATH, HOME and the given ones, and it is dead when the
-// test has ended.
+// StartProcess runs `waggle ARGUMENTS` and kills it when the test ends. Its environment holds only PATH, HOME and
+// environ. If stdout is nil, standard output goes to the log.
 func StartProcess(t testing.TB, environ []string, stdout io.Writer, arguments ...string) *Process {
 	t.Helper()
 	return StartProgram(t, Program(t), environ, stdout, arguments...)
 }
 
-// StartProgram does so with another build.
+// StartProgram is StartProcess for another executable, such as an earlier release.
 func StartProgram(t testing.TB, program string, environ []string, stdout io.Writer, arguments ...string) *Process {
 	t.Helper()
 	p := &Process{command: exec.Command(program, arguments...), Log: NewLog(), Done: make(chan struct{})}
@@ -51,6 +54,7 @@ func StartProgram(t testing.TB, program string, environ []string, stdout io.Writ
 	return p
 }
 
+// Signal sends a signal. It does nothing if the process has ended.
 func (p *Process) Signal(s syscall.Signal) { _ = p.command.Process.Signal(s) }
 
 // Kill ends the process as a crash would, and waits for that.
@@ -59,7 +63,7 @@ func (p *Process) Kill() {
 	<-p.Done
 }
 
-// ExitCode waits for the end. A process that died of a signal has code -1.
+// ExitCode waits for the process to end. It returns -1 if a signal ended it.
 func (p *Process) ExitCode(t testing.TB, limit time.Duration) int {
 	t.Helper()
 	select {

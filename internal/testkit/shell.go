@@ -18,6 +18,7 @@ type Shell struct {
 	URL, Dir string
 }
 
+// NewShell marks the test as parallel and starts a broker on a new database.
 func NewShell(t *testing.T) Shell {
 	t.Parallel()
 	s := Shell{T: t, Dir: t.TempDir()}
@@ -27,6 +28,7 @@ func NewShell(t *testing.T) Shell {
 	return s
 }
 
+// Write creates a file in the working directory.
 func (s Shell) Write(name, content string) {
 	require.NoError(s, os.WriteFile(filepath.Join(s.Dir, name), []byte(content), 0o600))
 }

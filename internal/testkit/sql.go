@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// Connections opens n database connections, and closes them when the test ends.
 func Connections(t testing.TB, url string, n int) []*pgx.Conn {
 	conns := make([]*pgx.Conn, n)
 	for i := range conns {
@@ -20,6 +21,7 @@ func Connections(t testing.TB, url string, n int) []*pgx.Conn {
 	return conns
 }
 
+// ConnectTo opens one database connection, and closes it when the test ends.
 func ConnectTo(t testing.TB, url string) *pgx.Conn {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), url)
@@ -28,12 +30,14 @@ func ConnectTo(t testing.TB, url string) *pgx.Conn {
 	return conn
 }
 
+// RunSQL runs a statement that must succeed.
 func RunSQL(t testing.TB, conn *pgx.Conn, statement string, args ...any) {
 	t.Helper()
 	_, err := conn.Exec(t.Context(), statement, args...)
 	require.NoError(t, err)
 }
 
+// AwaitSQL polls until a boolean SQL expression is true.
 func AwaitSQL(t testing.TB, conn *pgx.Conn, condition string) {
 	t.Helper()
 	require.Eventually(t, func() (holds bool) {

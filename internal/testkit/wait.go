@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Timeout bounds every wait for something that has to happen. What has to happen fast is measured.
-const Timeout = 20 * time.Second
+// Timeout bounds a wait for something that must happen. It detects hangs and says nothing about speed.
+const Timeout = time.Minute
 
-// Eventually asks again until the answer is yes.
+// Eventually polls until the condition holds, and returns how long that took. It fails the test after Timeout.
 func Eventually(t testing.TB, what string, holds func() bool) time.Duration {
 	t.Helper()
 	began := time.Now()

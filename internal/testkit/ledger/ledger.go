@@ -1,3 +1,5 @@
+// Package ledger runs workloads against a cluster and audits them from what the clients saw: no acknowledged message
+// may be lost, stored twice, reordered or delivered after its ack.
 package ledger
 
 import (

@@ -19,14 +19,14 @@ import (
 )
 
 // SpoolProducer pushes numbered messages to its own partition through one broker. It never retries, and the queue does
-// not
-// deduplicate, so a message that is stored twice is the spool's fault.
+// not deduplicate, so a message that is stored twice is the spool's fault.
 type SpoolProducer struct {
 	url, partition string
 	acknowledged   map[int]string // message IDs by number
 	Buffered       atomic.Int64
 }
 
+// StartSpoolProducers starts one producer per broker on the queue "q". stop waits until they have ended.
 func StartSpoolProducers(t *testing.T, c testkit.Cluster) (producers []*SpoolProducer, stop func()) {
 	require.Equal(
 		t,
@@ -76,6 +76,7 @@ func (p *SpoolProducer) run(ctx context.Context) {
 	}
 }
 
+// Audit consumes the producer's partition. Every acknowledged message must arrive once, in order and with its ID.
 func (p *SpoolProducer) Audit(t *testing.T, c *client.Client) {
 	t.Logf("%s: %d acknowledged, %d of them buffered", p.partition, len(p.acknowledged), p.Buffered.Load())
 	for last := -1; ; {

@@ -167,7 +167,8 @@ func (w *Workload) mustPass(err error) {
 	w.failures = append(w.failures, err)
 }
 
-// Finish stops the producers, lets the consumers take the rest, and judges.
+// Finish stops the producers, waits for the consumers, and fails the test if a guarantee was broken. Pass false for
+// exclusive if leases may have ended early, as in a database crash.
 func (w *Workload) Finish(t testing.TB, exclusive bool) {
 	t.Helper()
 	close(w.stopPush)
