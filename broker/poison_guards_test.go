@@ -1,0 +1,41 @@
+package broker
+
+import (
+	"testing"
+
+	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
+
+	"waggle/pg"
+)
+
+func TestRedeliveryReviewNeedsTheCurrentLease(t *testing.T) {
+	t.Parallel()
+	tb := newBundle(t, 1)
+	b := tb.brokers[0]
+	tb.finalize()
+	require.NoError(t, tb.setOptions(map[string]any{"deliveryLimit": 2}))
+	tb.push(b, "q", "p", 0, 3)
+	current := tb.pop(b, request("q"))
+
+	q, err := b.catalog.find(t.Context(), queueKey{DefaultTenant, "q"})
+	require.NoError(t, err)
+	p := &partition{id: int64(tb.number("select id from waggle.partition"))}
+
+	// review returns the end of the batch after a pop with the lease has tried to isolate the first message.
+	review := func(lease uuid.UUID) (int, error) {
+		job := &claimJob{queue: q, set: &readySet{}, claims: []pg.Claim{{Lease: lease}}}
+		job.set.name = QueueMode
+		claim := &pg.Claiming{Last: 2, Repeated: 2, Attempt: 2, AfterExpiry: true}
+		_, err := b.reviewRedelivery(t.Context(), job, p, claim)
+		return tb.number("select batch_end from waggle.cursor"), err
+	}
+
+	end, err := review(uuid.New())
+	require.ErrorIs(t, err, errStaleLease)
+	require.Equal(t, 2, end)
+
+	end, err = review(current.Lease)
+	require.NoError(t, err)
+	require.Zero(t, end)
+}
