@@ -39,10 +39,11 @@ func TestEphemeralQueuesSpanBrokers(t *testing.T) {
 					Ephemeral("a/b c")
 			}
 			producer, consumer := as(0, "write-only", tenant), as(1, "read-write", tenant)
-			require.NoError(t, consumer.Configure(ctx, client.EphemeralOptions{RetryLimit: 1}))
+			options := client.EphemeralOptions{RetryLimit: 1, LeaseSeconds: 3600}
+			require.NoError(t, consumer.Configure(ctx, options))
 			if mesh == "on" {
 				c.AwaitMesh(t)
-				require.NoError(t, consumer.Configure(ctx, client.EphemeralOptions{RetryLimit: 1}))
+				require.NoError(t, consumer.Configure(ctx, options))
 				server.Stop() // messages need no database
 				defer server.Start()
 			}

@@ -42,7 +42,8 @@ func TestTimersAndTicksSurviveAKilledAndAFrozenLeader(t *testing.T) {
 }
 
 func fireThroughFaults(t *testing.T, freeze bool) {
-	brokers := testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 3)
+	database := pgtest.New(t, pgtest.Finalized()).URL
+	brokers := testkit.StartCluster(t, database, 3)
 	c, spacing := testkit.NewClient(t, brokers.URLs()...), 400*time.Microsecond
 	if freeze {
 		spacing *= 6
@@ -60,7 +61,8 @@ func fireThroughFaults(t *testing.T, freeze bool) {
 		defer func() { brokers = slices.Delete(brokers, at, at+1) }()
 		return brokers[at]
 	}
-	schedule, err := c.PutSchedule(t.Context(), client.Schedule{Name: "s", Cron: "@every 1s", Queue: "ticks"})
+	everySecond := client.Schedule{Name: "s", Cron: "@every 1s", Queue: "ticks", CatchUp: "all"}
+	schedule, err := c.PutSchedule(t.Context(), everySecond)
 	require.NoError(t, err)
 	due := map[string]time.Time{}
 	for _, r := range scheduleTimers(t, c, "q", 10_000, func(i int) time.Duration { return time.Duration(i) * spacing }) {
@@ -80,6 +82,8 @@ func fireThroughFaults(t *testing.T, freeze bool) {
 	}
 	require.Zero(t, len(due), "timers lost")
 
+	thirdTick := schedule.NextAt.Add(2 * time.Second).Format(time.RFC3339)
+	testkit.AwaitSQL(t, testkit.ConnectTo(t, database), "(select last_at from waggle.schedule) >= '"+thirdTick+"'")
 	_, err = c.DeleteSchedule(t.Context(), "s")
 	require.NoError(t, err)
 	var got, want []string
