@@ -34,7 +34,7 @@ const arenaPatience = 40 * time.Second
 
 func newArena(t *testing.T, options ...pgtest.Option) *arena {
 	t.Helper()
-	a := &arena{T: t, id: uuid.New(), db: pgtest.New(t, options...), lease: 3 * time.Second}
+	a := &arena{T: t, id: uuid.New(), db: pgtest.New(t, options...), lease: longLease}
 	a.exec(a.db.URL, makeHistory)
 	return a
 }

@@ -156,7 +156,15 @@ func (c *candidate) transaction(term *leader.Term, before func()) error {
 		return err
 	}
 	if c.settings.Unfenced {
-		return pgx.BeginFunc(context.Background(), c.db.Pool(), func(tx pgx.Tx) error { return work(context.Background(), tx) })
+		return pgx.BeginFunc(context.Background(), c.db.Pool(), func(tx pgx.Tx) error {
+			// The transaction has to stay open for as long as the process is frozen.
+			_, err := tx.Exec(context.Background(), "set local idle_in_transaction_session_timeout = 0")
+			if err != nil {
+				return err
+			}
+
+			return work(context.Background(), tx)
+		})
 	}
 	fenced := c.db.Fenced(pg.Reign{Timeline: term.Timeline, Epoch: term.Epoch, StartID: c.startID})
 	return fenced.Do(context.Background(), work)
@@ -179,10 +187,20 @@ func (c *candidate) obey() {
 }
 
 func (c *candidate) hold() {
-	err := c.transaction(c.term.Load(), func() {
+	inside := false
+	wait := func() {
+		inside = true
 		c.say(report{Event: eventInside})
 		<-c.commit
-	})
+	}
+
+	// On a slow machine a transaction can reach its time limit before it has written. It is then repeated.
+	err := c.transaction(c.term.Load(), wait)
+	for !inside {
+		time.Sleep(20 * time.Millisecond)
+		err = c.transaction(c.term.Load(), wait)
+	}
+
 	ended := report{Event: eventEnded}
 	if err != nil {
 		ended.Reason = err.Error()

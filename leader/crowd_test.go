@@ -35,13 +35,26 @@ func TestFiftyBrokersCampaign(t *testing.T) {
 	}
 	await := func(epoch int64) {
 		t.Helper()
-		require.Eventually(t, func() bool { return leading() == epoch }, 3*patience, 10*time.Millisecond, "epoch %d", epoch)
+		require.Eventually(
+			t,
+			func() bool { return leading() == epoch },
+			patience,
+			10*time.Millisecond,
+			"epoch %d",
+			epoch,
+		)
 	}
 	sessions := func() (n int64) {
 		return c.number("select count(*) from pg_stat_activity where datname = current_database() and application_name like 'waggle leader%'")
 	}
 	await(1)
-	require.Eventually(t, func() bool { return sessions() == count }, 3*patience, 50*time.Millisecond, "each has a session, and one only")
+	require.Eventually(
+		t,
+		func() bool { return sessions() == count },
+		patience,
+		50*time.Millisecond,
+		"each has a session, and one only",
+	)
 
 	transactions := func() int64 {
 		return c.number("select xact_commit + xact_rollback from pg_stat_database where datname = current_database()")
@@ -52,9 +65,8 @@ func TestFiftyBrokersCampaign(t *testing.T) {
 		require.Never(t, func() bool { return leading() != 1 }, 3*time.Second, 100*time.Millisecond)
 		rate := float64(transactions()-before) / time.Since(began).Seconds() / count
 		t.Logf("%.2f transactions a second for each broker", rate)
-		require.Positive(t, rate)
-		return rate < 1.3
-	}, 4*patience, time.Millisecond, "a try a second, give or take a fifth")
+		return rate > 0 && rate < 1.3
+	}, 2*patience, time.Millisecond, "a try a second, give or take a fifth")
 
 	// All of them are told at once that the leader has left: still one succeeds.
 	for _, b := range brokers {

@@ -43,6 +43,7 @@ func TestLeaderFailures(t *testing.T) {
 	t.Run("frozen for longer than a lease, between transactions or inside one", func(t *testing.T) {
 		t.Parallel()
 		a := newArena(t)
+		a.lease = defaultLease
 		first, second, epoch := a.pair(candidateSettings{})
 		require.NotEmpty(t, first.freezeAndThaw(second, epoch), "the transaction that was open is not committed")
 		first.awaitRefused()
@@ -79,6 +80,7 @@ func TestLeaderFailures(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := newArena(t)
+			a.lease = defaultLease
 			proxy := pgtest.NewProxy(t, a.db.URL)
 			first, second, epoch := a.pair(candidateSettings{LockURL: proxy.URL()})
 			for _, direction := range directions {
@@ -116,6 +118,7 @@ func (c *competitor) freezeAndThaw(next *competitor, epoch int64) string {
 func TestHistoryCheckerCatchesALeaderWithoutFence(t *testing.T) {
 	t.Parallel()
 	a := newArena(t)
+	a.lease = defaultLease
 	first, second, epoch := a.pair(candidateSettings{Unfenced: true})
 	require.Empty(t, first.freezeAndThaw(second, epoch))
 	first.awaitWritten()

@@ -38,6 +38,7 @@ func TestLeaderAfterAPromotion(t *testing.T) {
 	t.Run("the standby had not heard of the last epoch", func(t *testing.T) {
 		t.Parallel()
 		f := newFailover(t)
+		f.lease = defaultLease
 		first, second, epoch := f.pair(candidateSettings{})
 		f.standby.CatchUp()
 		f.standby.Lag()

@@ -22,6 +22,7 @@ func TestLeadersInALongBadTime(t *testing.T) {
 		t.Skip("takes minutes: make test-leader")
 	}
 	a := newArena(t)
+	a.lease = 3 * time.Second
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	dice := rand.New(rand.NewPCG(seed, 0))

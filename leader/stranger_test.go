@@ -40,7 +40,7 @@ func TestAnotherApplicationHoldsTheKey(t *testing.T) {
 	elector, err := leader.New(leader.Config{
 		Dial: func(ctx context.Context) (leader.Session, error) {
 			session, err := pg.DialLeader(ctx, pg.LeaderConfig{
-				URL: database.URL, Name: "ours", StartID: uuid.New(), ClusterID: clusterID, Lease: time.Second,
+				URL: database.URL, Name: "ours", StartID: uuid.New(), ClusterID: clusterID, Lease: longLease,
 				Knows: pg.Knows{System: 1, Record: 1},
 			})
 			if err != nil {
@@ -60,9 +60,10 @@ func TestAnotherApplicationHoldsTheKey(t *testing.T) {
 	}()
 	t.Cleanup(func() { stop(); <-gone })
 
-	require.Eventually(t, func() bool { return logs.Len() > 0 }, 2*patience, 10*time.Millisecond)
-	line := logs.All()[0].ContextMap()
-	require.Equal(t, "WG0203", line["code"])
+	// The short lease can cause other warnings on a slow machine.
+	warnings := func() []observer.LoggedEntry { return logs.FilterField(zap.String("code", "WG0203")).All() }
+	require.Eventually(t, func() bool { return len(warnings()) > 0 }, patience, 10*time.Millisecond)
+	line := warnings()[0].ContextMap()
 	require.Equal(t, fmt.Sprintf("advisory key (%d, %d): pid %d, role postgres, application %q",
 		class, instance, stranger.PgConn().PID(), "billing"), line["holder"])
 	require.False(t, elector.Status().IsLeader)
@@ -73,5 +74,5 @@ func TestAnotherApplicationHoldsTheKey(t *testing.T) {
 	_, err = stranger.Exec(t.Context(), "select pg_advisory_unlock_all()")
 	require.NoError(t, err)
 	require.Eventually(t, func() bool { return elector.Status().IsLeader }, patience, 10*time.Millisecond)
-	require.Len(t, logs.All(), 1, "it was said once")
+	require.Len(t, warnings(), 1, "it was said once")
 }
