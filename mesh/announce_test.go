@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/mesh"
 )
 
@@ -188,12 +189,22 @@ func TestAnnouncementsThatAreLostComeAgain(t *testing.T) {
 }
 
 func TestSummariesGetThroughALossyNetwork(t *testing.T) {
+	summariesUnderLoss(t, 3)
+}
+
+func TestManySummariesGetThroughALossyNetwork(t *testing.T) {
+	longtest.Require(t)
+	summariesUnderLoss(t, 10)
+}
+
+// summariesUnderLoss changes the interest of every broker in each round.
+func summariesUnderLoss(t *testing.T, rounds int) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		b := c.startChoosy(8, true)
 		c.network.SetLoss(.3)
 		c.network.SetJitter(5 * time.Millisecond)
-		for round := range 10 {
+		for round := range rounds {
 			generations := map[string]uint64{}
 			for _, x := range b {
 				x.wants(fmt.Sprint(x.View().Self().Name, " ", round))

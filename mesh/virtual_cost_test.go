@@ -138,9 +138,17 @@ func (h *clockHandler) Repair(mesh.RepairReason)       {}
 
 func TestAPeerThatIsStuckDoesNotMoveTheWakesOfTheOthers(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("a few seconds of computing")
-	}
+	stuckPeer(t, 6)
+}
+
+func TestAPeerThatIsStuckDoesNotMoveTheWakesOfManyOthers(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+	stuckPeer(t, manyBrokers)
+}
+
+// stuckPeer measures wakes among the brokers while the last one is stuck in one of several ways.
+func stuckPeer(t *testing.T, brokers int) {
 	for _, test := range []struct {
 		name  string
 		stick func(c *cluster, handler *clockHandler, victim *broker)
@@ -163,7 +171,7 @@ func TestAPeerThatIsStuckDoesNotMoveTheWakesOfTheOthers(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t)
 				var handlers []*clockHandler
-				for i := range manyBrokers {
+				for i := range brokers {
 					handler := &clockHandler{}
 					cfg := c.config(fmt.Sprintf("b%02d", i))
 					cfg.Handler = handler
@@ -171,7 +179,7 @@ func TestAPeerThatIsStuckDoesNotMoveTheWakesOfTheOthers(t *testing.T) {
 					handlers = append(handlers, handler)
 				}
 				c.awaitAlive(15 * time.Second)
-				last := manyBrokers - 1
+				last := brokers - 1
 				c.network.SetJitter(2 * time.Millisecond)
 				test.stick(c, handlers[last], c.brokers[last])
 				random := rand.New(rand.NewPCG(1, 2))

@@ -102,15 +102,19 @@ func TestWakesAreInTimeWhenThirtyPercentOfTheDatagramsAreLost(t *testing.T) {
 		brokers int
 		every   time.Duration // between two pushes in all
 		pushes  int
+		long    bool
 	}{
-		{3, 700 * time.Millisecond, 400},
-		{3, 40 * time.Millisecond, 2000},
-		{3, 2 * time.Millisecond, 5000},
-		{10, 100 * time.Millisecond, 1000},
-		{10, 2 * time.Millisecond, 3000},
-		{manyBrokers, 50 * time.Millisecond, 400},
+		{3, 700 * time.Millisecond, 400, false},
+		{3, 40 * time.Millisecond, 2000, false},
+		{3, 2 * time.Millisecond, 5000, false},
+		{10, 100 * time.Millisecond, 1000, true},
+		{10, 2 * time.Millisecond, 3000, true},
+		{manyBrokers, 50 * time.Millisecond, 400, true},
 	} {
 		t.Run(fmt.Sprintf("%d brokers, a push every %v", test.brokers, test.every), func(t *testing.T) {
+			if test.long {
+				longtest.Require(t)
+			}
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t)

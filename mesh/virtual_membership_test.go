@@ -13,20 +13,21 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/mesh"
 )
 
 // sizes are how many brokers the meshes have.
 func sizes() []int { return []int{3, 10, costlyBrokers} }
 
-// forSizes runs a test on meshes that have found each other.
+// forSizes runs a test on meshes that have found each other. More than ten brokers are a long scenario.
 func forSizes(t *testing.T, sizes []int, test func(t *testing.T, c *cluster)) {
 	for _, n := range sizes {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			t.Parallel()
-			if testing.Short() && n > 10 {
-				t.Skip("a few seconds of computing")
+			if n > 10 {
+				longtest.Require(t)
 			}
+			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t)
 				for i := range n {
@@ -85,6 +86,9 @@ func TestASplitIsShownAndHealsByItself(t *testing.T) {
 	} {
 		for _, lasts := range []time.Duration{20 * time.Second, 100 * time.Second} {
 			t.Run(fmt.Sprintf("%s for %v", test.name, lasts), func(t *testing.T) {
+				if lasts > time.Minute && test.name != "everything" {
+					longtest.Require(t)
+				}
 				t.Parallel()
 				sizes := sizes()
 				if lasts > time.Minute && test.name != "everything" {
@@ -161,13 +165,25 @@ func (c *cluster) drop(gone *broker) {
 
 func TestLeavesAndKillsAreSeenInTime(t *testing.T) {
 	t.Parallel()
+	leavesAndKills(t, 1)
+}
+
+func TestManyLeavesAndKillsAreSeenInTime(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+	leavesAndKills(t, 10)
+}
+
+// leavesAndKills kills, retires and freezes one broker in each round.
+func leavesAndKills(t *testing.T, maxRounds int) {
 	forSizes(t, sizes(), func(t *testing.T, c *cluster) {
 		n := len(c.brokers)
-		leaveLimit, killLimit, rounds := time.Second, 8*time.Second, 10 // a kill takes more than 6.5 s once in hundreds of times
+		rounds := maxRounds
+		leaveLimit, killLimit := time.Second, 8*time.Second // a kill takes more than 6.5 s once in hundreds of times
 		// In a small mesh the library waits longer for a second opinion while it still counts the dead of the last 30 s.
 		settle := 40 * time.Second
 		if n > 10 {
-			leaveLimit, killLimit, rounds, settle = 1500*time.Millisecond, 9*time.Second, 3, 0
+			leaveLimit, killLimit, rounds, settle = 1500*time.Millisecond, 9*time.Second, min(rounds, 3), 0
 		}
 		var leaves, kills, freezes time.Duration
 		replace := func(gone *broker) {
