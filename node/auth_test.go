@@ -82,7 +82,8 @@ func TestABrokerIsReadyOnceItHasKeysForTokens(t *testing.T) {
 		_, _ = io.WriteString(w, `{"keys":[]}`)
 	}))
 	defer issuer.Close()
-	url := testkit.StartCluster(t, pgtest.New(t).URL, 1, "JWT_ENABLED=true", "JWT_ALGORITHM=RS256", "JWT_JWKS_URL="+issuer.URL)[0].URL
+	url := testkit.StartCluster(t, pgtest.New(t).URL, 1,
+		"JWT_ENABLED=true", "JWT_ALGORITHM=RS256", "JWT_JWKS_URL="+issuer.URL)[0].URL
 	got := testkit.Call(t, http.MethodGet, url+"/health/ready", "")
 	require.Equal(t, http.StatusServiceUnavailable, got.Status)
 	require.JSONEq(t, `{"ready":false,"code":"WG0045","reason":"keys for tokens have not been fetched yet"}`, got.Body)
@@ -97,7 +98,8 @@ func TestJWKSWithoutIssuerAndAudienceWarnsAtStartup(t *testing.T) {
 	t.Parallel()
 	issuer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"keys":[]}`) }))
 	defer issuer.Close()
-	m := testkit.StartCluster(t, pgtest.New(t).URL, 1, "JWT_ENABLED=true", "JWT_ALGORITHM=RS256", "JWT_JWKS_URL="+issuer.URL)[0]
+	m := testkit.StartCluster(t, pgtest.New(t).URL, 1,
+		"JWT_ENABLED=true", "JWT_ALGORITHM=RS256", "JWT_JWKS_URL="+issuer.URL)[0]
 	m.Log.Await(t, "WG0047")
 	require.Contains(t, m.Log.String(), `"unchecked_claims":["iss","aud"]`)
 }

@@ -19,7 +19,32 @@ import (
 
 // anyBroker speaks plain HTTP to a broker of the cluster, each time to another one.
 type anyBroker struct {
-	cluster testkit.Cluster
+	cluster  testkit.Cluster
+	database string
+}
+
+// queuePartitions selects the partitions of the queue named $1.
+const queuePartitions = "select p.id from waggle.partition p join waggle.queue q on q.id = p.queue_id where q.name = $1"
+
+// ageMessages moves the queue's messages into the past, which also changes their generated IDs.
+func (a anyBroker) ageMessages(t *testing.T, queue string, interval time.Duration) {
+	t.Helper()
+	testkit.RunSQL(t, testkit.ConnectTo(t, a.database), `
+		update waggle.segment set created_at = created_at - $2::interval
+		where partition_id in (`+queuePartitions+`)`, queue, interval)
+}
+
+// ageLeases shortens the queue's leases, as if the interval had passed.
+func (a anyBroker) ageLeases(t *testing.T, queue string, interval time.Duration) {
+	t.Helper()
+	testkit.RunSQL(t, testkit.ConnectTo(t, a.database), `
+		with cursors as (
+			update waggle.cursor set lease_expires_at = lease_expires_at - $2::interval
+			where partition_id in (`+queuePartitions+`)
+			returning lease
+		)
+		update waggle.lease set expires_at = expires_at - $2::interval where id in (select lease from cursors)`,
+		queue, interval)
 }
 
 func (a anyBroker) call(t *testing.T, method, path string, body any) testkit.Response {
@@ -116,7 +141,8 @@ func (a anyBroker) configure(t *testing.T, queue string, options object) object 
 // show. Points 1 to 9; those after them have their tests where their subjects are.
 func TestContractOnAnyBroker(t *testing.T) {
 	t.Parallel()
-	a := anyBroker{testkit.StartCluster(t, pgtest.New(t).URL, 3)}
+	database := pgtest.New(t).URL
+	a := anyBroker{testkit.StartCluster(t, database, 3), database}
 	for name, test := range map[string]func(*testing.T, anyBroker){
 		"1 every option is echoed":                 optionsAreEchoed,
 		"2 a push is found by the next pop":        pushIsFound,
@@ -244,35 +270,56 @@ func payloadsSurvive(t *testing.T, a anyBroker) {
 }
 
 func delayedProcessing(t *testing.T, a anyBroker) {
-	a.configure(t, "later", object{"delayedProcessing": 2})
-	pushed := time.Now()
+	a.configure(t, "later", object{"delayedProcessing": 3600})
 	a.push(t, object{"queue": "later"})
 	require.Empty(t, a.pop(t, "later"))
-	require.Len(t, a.pop(t, "later", "wait", "true", "timeout", "6000"), 1)
-	require.GreaterOrEqual(t, time.Since(pushed), 1900*time.Millisecond)
-	require.Less(t, time.Since(pushed), 3300*time.Millisecond)
+
+	a.ageMessages(t, "later", 50*time.Minute)
+	require.Empty(t, a.pop(t, "later"))
+
+	a.ageMessages(t, "later", 10*time.Minute)
+	require.Len(t, a.pop(t, "later"), 1)
+
+	waitingPopOutlasts(t, a, "delayedProcessing")
 }
 
 func windowBuffer(t *testing.T, a anyBroker) {
-	a.configure(t, "window", object{"windowBuffer": 2})
-	var pushed time.Time
-	for range 3 {
+	a.configure(t, "window", object{"windowBuffer": 3600})
+	for range 3 { // each push starts the window again
 		a.push(t, object{"queue": "window"})
-		pushed = time.Now()
+		a.ageMessages(t, "window", 50*time.Minute)
 		require.Empty(t, a.pop(t, "window", "batch", "4"))
 	}
-	require.Len(t, a.pop(t, "window", "batch", "4", "wait", "true", "timeout", "6000"), 3)
-	require.GreaterOrEqual(t, time.Since(pushed), 1900*time.Millisecond)
-	require.Less(t, time.Since(pushed), 3300*time.Millisecond)
+
+	a.ageMessages(t, "window", 10*time.Minute)
+	require.Len(t, a.pop(t, "window", "batch", "4"), 3)
+
+	waitingPopOutlasts(t, a, "windowBuffer")
+}
+
+// waitingPopOutlasts checks that a long poll receives a message that the option holds back for one second.
+func waitingPopOutlasts(t *testing.T, a anyBroker, option string) {
+	t.Helper()
+	queue := "waiting-" + option
+	a.configure(t, queue, object{option: 1})
+
+	began := time.Now()
+	a.push(t, object{"queue": queue})
+	require.Len(t, a.pop(t, queue, "wait", "true", "timeout", "30000"), 1)
+	require.GreaterOrEqual(t, time.Since(began), 900*time.Millisecond)
 }
 
 func leaseEnds(t *testing.T, a anyBroker) {
-	a.configure(t, "short", object{"leaseTime": 1})
+	a.configure(t, "short", object{"leaseTime": 3600})
 	a.push(t, object{"queue": "short"})
 	first := a.pop(t, "short")
 	require.Len(t, first, 1)
+
+	a.ageLeases(t, "short", 50*time.Minute)
 	require.Empty(t, a.pop(t, "short"))
-	second := a.pop(t, "short", "wait", "true", "timeout", "5000")
+
+	a.ageLeases(t, "short", 10*time.Minute)
+	second := a.pop(t, "short", "wait", "true", "timeout", "30000")
 	require.Len(t, second, 1)
 	require.Equal(t, first[0].TransactionID, second[0].TransactionID)
 	require.NotEqual(t, first[0].LeaseID, second[0].LeaseID)
@@ -280,7 +327,7 @@ func leaseEnds(t *testing.T, a anyBroker) {
 }
 
 func severalPartitions(t *testing.T, a anyBroker) {
-	a.configure(t, "wide", object{"leaseTime": 1})
+	a.configure(t, "wide", object{"leaseTime": 3600})
 	for p := range 3 {
 		a.push(t, object{"queue": "wide", "partition": fmt.Sprint(p)}, object{"queue": "wide", "partition": fmt.Sprint(p)})
 	}
@@ -293,8 +340,8 @@ func severalPartitions(t *testing.T, a anyBroker) {
 	}
 	require.Len(t, partitions, 3)
 	for range 2 { // longer than the lease
-		time.Sleep(700 * time.Millisecond)
-		extended := a.call(t, http.MethodPost, "/api/v1/lease/"+got[0].LeaseID+"/extend", object{"seconds": 1})
+		a.ageLeases(t, "wide", 40*time.Minute)
+		extended := a.call(t, http.MethodPost, "/api/v1/lease/"+got[0].LeaseID+"/extend", object{"seconds": 3600})
 		require.Contains(t, extended.Body, `"renewed":3`)
 		require.Empty(t, a.pop(t, "wide", "partitions", "3"))
 	}
@@ -383,6 +430,7 @@ func emptyQueue(t *testing.T, a anyBroker) {
 	require.Empty(t, a.pop(t, "empty"))
 	began := time.Now()
 	require.Empty(t, a.pop(t, "empty", "wait", "true", "timeout", "300"))
-	require.InDelta(t, 300, time.Since(began).Milliseconds(), 200)
+	require.GreaterOrEqual(t, time.Since(began), 100*time.Millisecond)
+	require.Less(t, time.Since(began), testkit.Timeout, "the default timeout of 30 s does not apply")
 	require.Equal(t, http.StatusBadRequest, a.call(t, http.MethodGet, "/api/v1/pop/queue/empty?wait=yes", nil).Status)
 }

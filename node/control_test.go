@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -9,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
@@ -19,6 +17,7 @@ import (
 
 // Whichever broker is asked, the leader steps down, and its jobs run, stop and start again.
 func TestLeaderIsSteeredThroughEveryBroker(t *testing.T) {
+	t.Parallel()
 	for _, mesh := range []string{"on", "off"} {
 		t.Run("mesh "+mesh, func(t *testing.T) {
 			t.Parallel()
@@ -34,9 +33,9 @@ func TestLeaderIsSteeredThroughEveryBroker(t *testing.T) {
 				})
 				time.Sleep(time.Until(resigned.Add(6 * time.Second))) // who has stepped down sits out for 5 s: until then there is nobody else
 				began := time.Now()
-				resigned = began
 				name, err := asked.StepDown(t.Context())
 				require.NoError(t, err)
+				resigned = time.Now()
 				require.Equal(t, before.Name, name)
 				var after client.LeaderStatus
 				testkit.Eventually(t, "another broker leads", func() bool {
@@ -48,11 +47,11 @@ func TestLeaderIsSteeredThroughEveryBroker(t *testing.T) {
 
 				last := jobOf(after, "retention").LastSuccess
 				require.NoError(t, asked.RunJob(t.Context(), "retention"))
-				took := testkit.Eventually(t, "a job that is due in an hour runs at once", func() bool {
+				// Without a notification the leader would poll after a minute, which is longer than this waits.
+				testkit.Eventually(t, "a job that is due in an hour runs at once", func() bool {
 					status, err := asked.Leader(t.Context())
 					return err == nil && jobOf(status, "retention").LastSuccess.After(*last)
 				})
-				require.Less(t, took, 15*time.Second, "the leader was told")
 
 				require.NoError(t, asked.SwitchJob(t.Context(), "retention", false))
 				err = asked.RunJob(t.Context(), "retention")
@@ -83,23 +82,28 @@ func TestJobsThatAreOffOrNeedANewerBuildRest(t *testing.T) {
 		return c[0].Metric(t, fmt.Sprintf(`waggle_leader_job_runs_total{job=%q}`, job))
 	}
 	testkit.Eventually(t, "retention runs", func() bool { return runs("retention") > 1 })
-	require.NoError(t, asked.SwitchJob(t.Context(), "retention", false))
-	time.Sleep(300 * time.Millisecond) // for a run that had begun
-	at := runs("retention")
-	time.Sleep(time.Second)
-	require.Equal(t, at, runs("retention"))
-	require.NoError(t, asked.SwitchJob(t.Context(), "retention", true))
-	testkit.Eventually(t, "retention runs again", func() bool { return runs("retention") > at })
 
-	conn, err := pgx.Connect(t.Context(), database.URL)
-	require.NoError(t, err)
-	defer conn.Close(context.Background())
-	_, err = conn.Exec(t.Context(), "update waggle.job set min_build = 9999 where name = 'retention'")
-	require.NoError(t, err)
-	time.Sleep(500 * time.Millisecond)
-	at = runs("retention")
-	time.Sleep(time.Second)
-	require.Equal(t, at, runs("retention"))
+	// A run that began earlier may still finish, so the start times are compared and not the run counts.
+	conn := testkit.ConnectTo(t, database.URL)
+	lastStart := func() (at time.Time) {
+		row := conn.QueryRow(t.Context(), "select last_start from waggle.job where name = 'retention'")
+		require.NoError(t, row.Scan(&at))
+		return at
+	}
+	requireNoStart := func() time.Time {
+		at := lastStart()
+		time.Sleep(600 * time.Millisecond) // three intervals
+		require.Equal(t, at, lastStart())
+		return at
+	}
+
+	require.NoError(t, asked.SwitchJob(t.Context(), "retention", false))
+	stopped := requireNoStart()
+	require.NoError(t, asked.SwitchJob(t.Context(), "retention", true))
+	testkit.Eventually(t, "retention runs again", func() bool { return lastStart().After(stopped) })
+
+	testkit.RunSQL(t, conn, "update waggle.job set min_build = 9999 where name = 'retention'")
+	requireNoStart()
 	status, err := asked.Leader(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, 9999, jobOf(status, "retention").MinBuild)

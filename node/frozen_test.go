@@ -63,7 +63,8 @@ func freezeInFlush(t *testing.T, url string, m *testkit.Member, push func()) boo
 	watcher := testkit.ConnectTo(t, url)
 	anySession := func(condition string) (found bool) {
 		require.NoError(t, watcher.QueryRow(t.Context(), `select exists (select from pg_stat_activity a
-			where datname = current_database() and application_name = 'waggle ' || $1 and `+condition+`)`, m.Name).Scan(&found))
+			where datname = current_database() and application_name = 'waggle ' || $1
+			and `+condition+`)`, m.Name).Scan(&found))
 		return found
 	}
 	tx, err := testkit.ConnectTo(t, url).Begin(t.Context())
@@ -78,7 +79,24 @@ func freezeInFlush(t *testing.T, url string, m *testkit.Member, push func()) boo
 	)
 	m.Signal(syscall.SIGSTOP)
 	require.NoError(t, tx.Rollback(t.Context()))
-	time.Sleep(500 * time.Millisecond) // a commit that was sent before the signal arrived ends meanwhile
-	return anySession(`wait_event = 'ClientRead' and backend_xid is not null and
-		exists (select from pg_locks l where l.pid = a.pid and l.relation = 'waggle.segment'::regclass and l.mode = 'RowExclusiveLock')`)
+	time.Sleep(500 * time.Millisecond) // makes it likely that the statements already sent have run
+
+	var xid string
+	require.NoError(t, watcher.QueryRow(t.Context(), `select coalesce(max(backend_xid::text), '')
+		from pg_stat_activity a
+		where datname = current_database() and application_name = 'waggle ' || $1 and wait_event = 'ClientRead'
+		and exists (select from pg_locks l
+			where l.pid = a.pid and l.relation = 'waggle.segment'::regclass and l.mode = 'RowExclusiveLock')`,
+		m.Name).Scan(&xid))
+	if xid == "" {
+		return false
+	}
+
+	// A commit that was sent before the signal arrived can still end the transaction.
+	var status string
+	testkit.Eventually(t, "the flush has ended", func() bool {
+		require.NoError(t, watcher.QueryRow(t.Context(), "select pg_xact_status($1::text::xid8)", xid).Scan(&status))
+		return status != "in progress"
+	})
+	return status == "aborted"
 }

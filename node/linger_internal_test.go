@@ -110,7 +110,8 @@ func TestEndLingeringLeader(t *testing.T) {
 			t.Cleanup(db.Close)
 			startID := uuid.New()
 			session, err := pg.DialLeader(t.Context(), pg.LeaderConfig{
-				URL: database.URL, Name: "first", StartID: startID, Lease: time.Minute, Knows: pg.Knows{System: 1, Record: 1},
+				URL: database.URL, Name: "first", StartID: startID, Lease: time.Hour,
+				Knows: pg.Knows{System: 1, Record: 1},
 			})
 			require.NoError(t, err)
 			t.Cleanup(session.Close)
@@ -119,10 +120,13 @@ func TestEndLingeringLeader(t *testing.T) {
 			require.True(t, won)
 			_, _, _, err = session.Bump(t.Context())
 			require.NoError(t, err)
+			shift := time.Hour // keeps the heartbeat recent however long the test takes
 			if test.silent {
-				_, err := db.Pool().Exec(t.Context(), "update waggle.leader_seen set seen_at = seen_at - interval '1 minute'")
-				require.NoError(t, err)
+				shift = -time.Minute
 			}
+			const move = "update waggle.leader_seen set seen_at = seen_at + $1::interval"
+			_, err = db.Pool().Exec(t.Context(), move, shift)
+			require.NoError(t, err)
 			core, logs := observer.New(zapcore.WarnLevel)
 			n := &Node{db: db, logger: zap.New(core)}
 			n.elector, err = leader.New(leader.Config{NeverLead: true})

@@ -16,30 +16,36 @@ import (
 
 // Pop maintenance holds on every broker, with and without the mesh, outlives a restart of all, and loses nothing.
 func TestPopMaintenanceIsClusterWideAndDurable(t *testing.T) {
+	t.Parallel()
 	for name, mesh := range map[string]string{"hints": "on", "heartbeats": "off"} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			c := testkit.StartCluster(t, pgtest.New(t).URL, 2, "WAGGLE_MESH="+mesh)
 			const path = "/api/v1/system/maintenance/pop"
 			turn := func(on string) {
 				got := testkit.Call(t, http.MethodPost, c[0].URL+path, `{"enabled":`+on+`}`)
 				require.Equal(t, http.StatusOK, got.Status, got.Body)
-				began := time.Now()
 				require.Eventually(t, func() bool {
 					// A look at shared-state asks the broker itself, and not the database.
 					state := testkit.Call(t, http.MethodGet, c[1].URL+"/api/v1/system/shared-state", "")
-					return state.Body == `{"enabled":false,"reason":"single_node_segments_broker","maintenance_mode":false,"pop_maintenance_mode":`+on+`}`
+					return state.Body == `{"enabled":false,"reason":"single_node_segments_broker",`+
+						`"maintenance_mode":false,"pop_maintenance_mode":`+on+`}`
 				}, testkit.Timeout, 10*time.Millisecond)
-				if mesh == "on" {
-					require.Less(t, time.Since(began), 3*time.Second, "a hint is faster than the next heartbeat")
-				}
 			}
 			other := testkit.NewClient(t, c[1].URL)
 			if mesh == "on" {
 				c.AwaitMesh(t)
+				const heartbeat = 5 * time.Second
+				requireMoreRoundsThanPolls(t, heartbeat, func() {
+					turn("true")
+					turn("false")
+				})
 			}
 			parked := make(chan *client.PopAnswer, 1)
 			go func() {
-				got, err := other.Pop(t.Context(), client.PopRequest{Queue: "held", Wait: true, Timeout: time.Minute, AutoAck: true})
+				got, err := other.Pop(t.Context(), client.PopRequest{
+					Queue: "held", Wait: true, Timeout: 5 * time.Minute, AutoAck: true,
+				})
 				if err == nil {
 					parked <- got
 				}

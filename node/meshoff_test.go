@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,13 +14,14 @@ import (
 	"waggle/client"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/ledger"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 
 // Without gossip everything is the same, only later.
 func TestWithoutMesh(t *testing.T) {
-	server, counted := countingServer(t)
-	db := pgtest.New(t, pgtest.On(server))
+	t.Parallel()
+	db := pgtest.New(t)
 	c := testkit.StartCluster(t, db.URL, 3, "WAGGLE_MESH=off")
 	t.Run("nothing is lost and all is in order", func(t *testing.T) {
 		w := ledger.Start(t, "orders", c.URLs(), 4, 3)
@@ -28,13 +29,33 @@ func TestWithoutMesh(t *testing.T) {
 		w.Finish(t, true)
 	})
 	t.Run("an ack through another broker lets the rest go", func(t *testing.T) {
-		require.Less(t, ackElsewhere(t, c), 3*time.Second) // a lease lasts a minute; a re-check comes within a second, on an idle machine
+		ackElsewhere(t, c, func() {})
 	})
 	t.Run("a configuration binds the very next call on the other brokers", func(t *testing.T) {
 		configurationBinds(t, c)
 	})
-	t.Run("a thousand parked pops are idle and wake in time", func(t *testing.T) {
-		parkedPops(t, c, db, counted)
+	t.Run("parked pops hold no connection and are woken by polls", func(t *testing.T) {
+		parkedPops(t, c, db, 30, func() {})
+	})
+}
+
+func TestAThousandParkedPopsAreIdleWithoutMesh(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+	server, counted := countingServer(t)
+	db := pgtest.New(t, pgtest.On(server))
+	c := testkit.StartCluster(t, db.URL, 3, "WAGGLE_MESH=off")
+
+	parkedPops(t, c, db, 200, func() {
+		time.Sleep(3 * time.Second) // the pauses between re-checks grow to their full length
+		statements := statementCounter(t, db, counted)
+		began := time.Now()
+		before := statements()
+		time.Sleep(10 * time.Second) // one statistics pass falls into it
+
+		rate := float64(statements()-before) / time.Since(began).Seconds() / float64(len(c))
+		t.Logf("%.1f statements per second and broker", rate)
+		require.LessOrEqual(t, rate, 5.0, "statements per second and broker while idle")
 	})
 }
 
@@ -114,8 +135,9 @@ func configurationBinds(t *testing.T, c testkit.Cluster) {
 	require.Equal(t, []string{"once"}, pop())
 }
 
-func parkedPops(t *testing.T, c testkit.Cluster, db *pgtest.Database, counted bool) {
-	const queues, popsEach = 200, 5
+// parkedPops parks five pops on each queue, calls idle, and checks that one push to each queue reaches exactly one pop.
+func parkedPops(t *testing.T, c testkit.Cluster, db *pgtest.Database, queues int, idle func()) {
+	const popsEach = 5
 	ctx, cancel := context.WithCancel(t.Context())
 	var parked sync.WaitGroup
 	defer parked.Wait()
@@ -125,68 +147,50 @@ func parkedPops(t *testing.T, c testkit.Cluster, db *pgtest.Database, counted bo
 		clients[i] = testkit.NewClient(t, m.URL)
 	}
 	name := func(i int) string { return fmt.Sprintf("parked-%03d", i) }
-	answers := make([]chan time.Time, queues)
+	answers := make([]atomic.Int32, queues)
 	for i := range queues {
-		answers[i] = make(chan time.Time, popsEach)
 		for range popsEach {
 			parked.Go(func() {
 				got, err := clients[i%len(c)].Pop(ctx, client.PopRequest{
-					Queue: name(i), Batch: 1, Wait: true, Timeout: time.Minute, AutoAck: true,
+					Queue: name(i), Batch: 1, Wait: true, Timeout: 5 * time.Minute, AutoAck: true,
 				})
 				if err == nil && got != nil {
-					answers[i] <- time.Now()
+					answers[i].Add(1)
 				}
 			})
 		}
 	}
-	total := func() (pops float64) {
+	total := func() (pops int) {
 		for _, m := range c {
-			pops += m.Metric(t, "waggle_broker_parked_pops")
+			pops += int(m.Metric(t, "waggle_broker_parked_pops"))
 		}
 		return pops
 	}
 	testkit.Eventually(t, "all pops are parked", func() bool { return total() == queues*popsEach })
 
-	time.Sleep(3 * time.Second)     // the pauses between re-checks grow to their full length
-	const window = 10 * time.Second // one statistics pass falls into it
-	statements := statementCounter(t, db, counted)
-	before, connections := statements()
-	time.Sleep(window)
-	after, _ := statements()
-	rate := float64(after-before) / window.Seconds() / float64(len(c))
-	t.Logf("%.1f statements per second and broker with %d parked pops, %d connections", rate, queues*popsEach, connections)
-	require.LessOrEqual(t, rate, 5.0, "statements per second and broker while idle")
+	idle()
+	var connections int
+	require.NoError(t, testkit.ConnectTo(t, db.SuperURL).QueryRow(t.Context(),
+		"select count(*) from pg_stat_activity where datname = current_database() and usename = $1",
+		pgtest.Role).Scan(&connections))
 	require.Less(t, connections, 60, "parked pops hold no connection")
-	require.EqualValues(t, queues*popsEach, total(), "nobody left meanwhile")
+	require.Equal(t, queues*popsEach, total(), "nobody left meanwhile")
 
-	took := make([]time.Duration, queues)
 	for i := range queues {
-		began := time.Now()
 		results, err := clients[(i+1)%len(c)].Push(t.Context(), []client.Item{{Queue: name(i), Partition: "p"}})
 		require.NoError(t, err)
 		require.Equal(t, client.Queued, results[0].Status)
-		parked.Go(func() {
-			select {
-			case at := <-answers[i]:
-				took[i] = at.Sub(began)
-			case <-ctx.Done():
-			}
-		})
-		testkit.Pause(0, 20*time.Millisecond)
 	}
-	testkit.Eventually(t, "each push has been answered", func() bool { return total() == queues*(popsEach-1) })
-	cancel()
-	parked.Wait()
-	slices.Sort(took)
-	require.NotZero(t, took[0], "each push reached exactly one pop")
-	p99 := took[queues*99/100]
-	t.Logf("from push to answer through another broker: median %v, p99 %v, worst %v", took[queues/2], p99, took[queues-1])
-	require.LessOrEqual(t, p99, 2*time.Second) // 0.8 s on an idle machine; without re-checks it would be the whole timeout
+
+	// Without polls the pops would wait for their timeout, which is much longer than this waits.
+	for i := range queues {
+		testkit.Eventually(t, "one pop receives the push to "+name(i), func() bool { return answers[i].Load() == 1 })
+	}
+	testkit.Eventually(t, "the other pops are still parked", func() bool { return total() == queues*(popsEach-1) })
 }
 
-// statementCounter reads how many statements the brokers have sent, transaction control and settings left out, and how
-// many connections they hold.
-func statementCounter(t testing.TB, db *pgtest.Database, counted bool) func() (statements, connections int) {
+// statementCounter reads how many statements the brokers have sent, transaction control and settings left out.
+func statementCounter(t testing.TB, db *pgtest.Database, counted bool) func() int {
 	t.Helper()
 	conn := testkit.ConnectTo(t, db.SuperURL)
 	query := "select xact_commit + xact_rollback from pg_stat_database where datname = current_database()"
@@ -196,10 +200,8 @@ func statementCounter(t testing.TB, db *pgtest.Database, counted bool) func() (s
 		query = `select sum(calls)::int from pg_stat_statements s join pg_roles r on r.oid = s.userid
 			where rolname = '` + pgtest.Role + `' and query !~* '^\s*(begin|commit|rollback|start|set)\M'`
 	}
-	return func() (statements, connections int) {
+	return func() (statements int) {
 		require.NoError(t, conn.QueryRow(t.Context(), query).Scan(&statements))
-		require.NoError(t, conn.QueryRow(t.Context(),
-			"select count(*) from pg_stat_activity where usename = $1", pgtest.Role).Scan(&connections))
-		return statements, connections
+		return statements
 	}
 }

@@ -11,6 +11,7 @@ import (
 )
 
 func TestTheMeshTellsWhatItDoes(t *testing.T) {
+	t.Parallel()
 	database := pgtest.New(t).URL
 	c := testkit.StartCluster(t, database, 2)
 	c.AwaitMesh(t)

@@ -24,7 +24,7 @@ type worker struct {
 
 func (w *worker) Write(p []byte) (int, error) {
 	for line := range bytes.Lines(p) {
-		time.Sleep(5 * time.Millisecond) // the work
+		time.Sleep(time.Millisecond) // the work
 		w.seen += bytes.Count(line, []byte("\n"))
 		if _, err := w.to.Write(line); err != nil {
 			return 0, err
@@ -48,7 +48,7 @@ func TestAPipelineDoesEachMessageOnce(t *testing.T) {
 
 	ack := testkit.StartProcess(t, nil, nil, "ack", "--url", url)
 	w := &worker{to: ack.Stdin.(io.Writer), done: make(chan int, 10_000)}
-	pop := testkit.StartProcess(t, nil, w, "pop", "work", "--follow", "--batch", "100", "--lease", "10s", "--url", url)
+	pop := testkit.StartProcess(t, nil, w, "pop", "work", "--follow", "--batch", "100", "--lease", "10m", "--url", url)
 	for seen := 0; seen < messages; {
 		select {
 		case seen = <-w.done:

@@ -57,12 +57,9 @@ func consumeUntilPoison(url string) int {
 
 func TestAConsumerThatCrashesLosesOnlyThePoisonMessage(t *testing.T) {
 	t.Parallel()
-	c := testkit.StartCluster(
-		t,
-		pgtest.New(t, pgtest.Empty()).URL,
-		3,
-		"WAGGLE_DEFAULT_QUEUE_OPTIONS=leaseTime=2s,deliveryLimit=3",
-	)
+	database := pgtest.New(t, pgtest.Empty()).URL
+	c := testkit.StartCluster(t, database, 3, "WAGGLE_DEFAULT_QUEUE_OPTIONS=leaseTime=1h,deliveryLimit=3")
+	conn := testkit.ConnectTo(t, database)
 	producer := testkit.NewClient(t, c.URLs()...)
 	var items []client.Item
 	var want []string
@@ -83,6 +80,7 @@ func TestAConsumerThatCrashesLosesOnlyThePoisonMessage(t *testing.T) {
 		m := c[run%len(c)]
 		consumer := testkit.StartProgram(t, self, []string{consumerURL + "=" + m.URL}, &completed)
 		require.Equal(t, exit, consumer.ExitCode(t, 2*testkit.Timeout), consumer.Log)
+		testkit.RunSQL(t, conn, "update waggle.cursor set lease_expires_at = lease_expires_at - interval '1 hour'")
 		m.Kill() // the state must not depend on any broker's memory
 		m.Restart(t)
 	}

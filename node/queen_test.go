@@ -12,6 +12,7 @@ import (
 
 // What one broker did is shown by all of them, under the names of the compatible broker.
 func TestTotalsOfTheClusterAreShownByEachBroker(t *testing.T) {
+	t.Parallel()
 	c := testkit.StartCluster(t, pgtest.New(t).URL, 2, "WAGGLE_METRICS_FLUSH=1s")
 	first, second := testkit.NewClient(t, c[0].URL), testkit.NewClient(t, c[1].URL)
 	results, err := first.Push(t.Context(), []client.Item{{Queue: "q", Partition: "p"}, {Queue: "q", Partition: "p"}, {Queue: "q", Partition: "p"}})

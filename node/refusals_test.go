@@ -238,7 +238,11 @@ func TestABrokerOfAnotherClusterEnds(t *testing.T) {
 func TestAFloorAboveTheBuildEndsIt(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t)
-	c := testkit.StartCluster(t, database.URL, 2, "WAGGLE_DRAIN_DELAY=1500ms")
+	// The first broker keeps answering while it drains. The second one exits as soon as it finds the floor.
+	c := testkit.StartCluster(t, database.URL, 1, "WAGGLE_DRAIN_DELAY=1h")
+	defer c[0].Kill()
+	leaving := testkit.NewMember(t, "leaving", database.URL)
+	leaving.Restart(t)
 	super := testkit.ConnectTo(t, database.SuperURL)
 	pusher := testkit.NewClient(t, c[0].URL)
 	push := `{"items":[{"queue":"q","partition":"%s","payload":1}]}`
@@ -269,16 +273,15 @@ func TestAFloorAboveTheBuildEndsIt(t *testing.T) {
 		testkit.Call(t, http.MethodPost, c[0].URL+"/api/v1/push", fmt.Sprintf(push, "new")).Body,
 		"queued",
 	)
-	require.NotEqual(t, http.StatusOK, testkit.Call(t, http.MethodGet, c[1].URL+"/api/v1/pop/queue/q", "").Status)
+	require.NotEqual(t, http.StatusOK, testkit.Call(t, http.MethodGet, c[0].URL+"/api/v1/pop/queue/q", "").Status)
 	testkit.Eventually(t, "the broker that met the fence says why it is not ready", func() bool {
 		got := testkit.Call(t, http.MethodGet, c[0].URL+"/health/ready", "")
 		return got.Status == http.StatusServiceUnavailable && strings.Contains(got.Body, "WG0023")
 	})
-	for _, m := range c {
-		require.Equal(t, exitGate, m.ExitCode(t, testkit.Timeout))
-		require.Contains(t, m.Log.Tail(1), "waggle: ")
-		require.Contains(t, m.Log.Tail(1), "WG0023")
-	}
+	c[0].Log.Await(t, `"msg":"stopping"`)
+	require.Equal(t, exitGate, leaving.ExitCode(t, testkit.Timeout))
+	require.Contains(t, leaving.Log.Tail(1), "waggle: ")
+	require.Contains(t, leaving.Log.Tail(1), "WG0023")
 	require.Equal(t, before, stored(), "nothing was written")
 
 	// What the newer schema has removed is no damage, and nobody is told to bring it back.

@@ -6,7 +6,6 @@ import (
 	"net"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -91,7 +90,7 @@ func (r *relay) forwardStreams() {
 		}
 		r.running.Go(func() {
 			defer r.drop(client)
-			server, err := net.DialTimeout("tcp", r.target, time.Second)
+			server, err := net.DialTimeout("tcp", r.target, testkit.Timeout)
 			if err != nil {
 				return
 			}

@@ -100,6 +100,7 @@ func requireWake(t *testing.T, producer, consumer *testkit.Member, when string) 
 // A rotation is resumed by the next leader in whichever step the last one dies, takes up who starts in the middle, and
 // loses no packet.
 func TestTheMeshKeyIsRotatedOverTheDeathOfLeaders(t *testing.T) {
+	t.Parallel()
 	database := pgtest.New(t).URL
 	c := testkit.StartCluster(t, database, 3)
 	c.AwaitMesh(t)
@@ -169,6 +170,7 @@ func TestTheMeshKeyIsRotatedOverTheDeathOfLeaders(t *testing.T) {
 
 // The command rotates while pops are woken from broker to broker, and says what it does.
 func TestTheRotateCommandLosesNoWake(t *testing.T) {
+	t.Parallel()
 	c := testkit.StartCluster(t, pgtest.New(t).URL, 3)
 	c.AwaitMesh(t)
 	before := meshKeys(t, c[0])
@@ -206,6 +208,7 @@ func TestTheRotateCommandLosesNoWake(t *testing.T) {
 
 // Where no hint says that the ring has changed, heartbeats do: here the leader has no mesh.
 func TestTheMeshKeyIsRotatedWithoutHints(t *testing.T) {
+	t.Parallel()
 	database := pgtest.New(t).URL
 	c := testkit.StartCluster(t, database, 2, "WAGGLE_NEVER_LEAD=true")
 	alone := testkit.NewMember(t, "broker-3", database, "WAGGLE_MESH=off")
@@ -230,6 +233,7 @@ func TestTheMeshKeyIsRotatedWithoutHints(t *testing.T) {
 
 // Who has other keys, or none, is not let into the mesh and shown as what it is; its answers are the same.
 func TestABrokerWithAnotherKeyIsRefusedAndShown(t *testing.T) {
+	t.Parallel()
 	database := pgtest.New(t).URL
 	file := filepath.Join(t.TempDir(), "mesh.keys")
 	require.NoError(t, os.WriteFile(file, []byte("# ours\n"+hex.EncodeToString(bytes.Repeat([]byte{7}, 32))+"\n"), 0o600))
@@ -302,6 +306,7 @@ func TestABrokerWithAnotherKeyIsRefusedAndShown(t *testing.T) {
 }
 
 func TestABadKeyFileIsRefusedAtTheStart(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "mesh.keys")
 	require.NoError(t, os.WriteFile(file, []byte("# ours\nc2hvcnQ=\n"), 0o600))
 	for says, settings := range map[string][]string{

@@ -2,7 +2,6 @@ package node_test
 
 import (
 	"net/http"
-	"slices"
 	"testing"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 
 // Cursors that one broker moves are seen by a pop parked on another at once, because the first one says so.
 func TestASeekWakesAPopParkedOnAnotherBroker(t *testing.T) {
+	t.Parallel()
 	c := testkit.StartCluster(t, pgtest.New(t).URL, 2)
 	c.AwaitMesh(t)
 	consumer := testkit.NewClient(t, c[1].URL)
@@ -23,11 +23,11 @@ func TestASeekWakesAPopParkedOnAnotherBroker(t *testing.T) {
 	request := client.PopRequest{Queue: "jobs", Group: "ledger", Mode: "all", Wait: true, AutoAck: true}
 	_, err = consumer.Pop(t.Context(), request)
 	require.NoError(t, err)
-	var took []time.Duration
-	for range 5 {
+
+	const pollInterval = 800 * time.Millisecond
+	requireMoreRoundsThanPolls(t, pollInterval, func() {
 		done := popBeside(t, consumer, request)
 		c[1].AwaitParked(t, 1)
-		began := time.Now()
 		got := testkit.Call(
 			t,
 			http.MethodPost,
@@ -38,9 +38,5 @@ func TestASeekWakesAPopParkedOnAnotherBroker(t *testing.T) {
 		answer := <-done
 		require.NoError(t, answer.err)
 		require.Len(t, answer.answer.Messages, 1)
-		took = append(took, answer.at.Sub(began))
-	}
-	slices.Sort(took)
-	t.Logf("from seek to answer: median %v, worst %v", took[2], took[4])
-	require.Less(t, took[2], 300*time.Millisecond, "median from seek to answer")
+	})
 }

@@ -17,6 +17,7 @@ import (
 
 // Two tenants that use the same names meet nowhere, although an old broker's frames wake both.
 func TestTenantsShareNamesAndNothingElse(t *testing.T) {
+	t.Parallel()
 	database := pgtest.New(t).URL
 	tenancy := []string{"QUEEN_TENANCY_HEADER=true", "QUEEN_KV_TRUSTED_PROXY=1"}
 	old := testkit.NewMember(t, "old", database, append(tenancy, "WAGGLE_MESH_FRAME_MAX=1")...)
@@ -38,38 +39,29 @@ func TestTenantsShareNamesAndNothingElse(t *testing.T) {
 			}))
 		}
 		modern.AwaitParked(t, 2)
-		wakes := func() float64 {
-			return modern.Metric(
-				t,
-				`waggle_broker_wakes_total{scope="partition"}`,
-			) + modern.Metric(
-				t,
-				`waggle_broker_wakes_total{scope="queue"}`,
-			)
-		}
-		before := wakes()
+		before := matchedWakes(t, modern)
 		frames := modern.Metric(t, `waggle_mesh_frames_in_total{kind="wake",version="1"}`)
-		push := func(tenant int) time.Time {
-			began := time.Now()
+		push := func(tenant int) {
 			_, err := of(tenant, old).Push(t.Context(), []client.Item{{Queue: "bills", Payload: json.RawMessage(fmt.Sprint(tenant))}})
 			require.NoError(t, err)
-			return began
 		}
-		began := push(0)
+		push(0)
 		first := <-parked[0]
 		require.NoError(t, first.err)
 		require.Equal(t, "0", string(first.answer.Messages[0].Data))
-		require.Less(t, first.at.Sub(began), 500*time.Millisecond)
-		testkit.Eventually(t, "both tenants were woken", func() bool { return wakes() >= before+2 })
+		testkit.Eventually(t, "both tenants were woken", func() bool { return matchedWakes(t, modern) >= before+2 })
 		require.Greater(t, modern.Metric(t, `waggle_mesh_frames_in_total{kind="wake",version="1"}`), frames)
 		require.Positive(t, modern.Metric(t, "waggle_mesh_fanouts_total"))
 		modern.AwaitParked(t, 1)
 
-		began = push(1)
+		before = matchedWakes(t, modern)
+		push(1)
 		second := <-parked[1]
 		require.NoError(t, second.err)
 		require.Equal(t, "1", string(second.answer.Messages[0].Data))
-		require.Less(t, second.at.Sub(began), 500*time.Millisecond)
+		testkit.Eventually(t, "the second push came with a hint", func() bool {
+			return matchedWakes(t, modern) > before
+		})
 	})
 
 	t.Run("messages, acks, leases and queues are each tenant's own", func(t *testing.T) {

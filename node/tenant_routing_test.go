@@ -26,7 +26,8 @@ func TestHAProxyRoutesAndMovesATenant(t *testing.T) {
 	config, err := os.ReadFile("../deploy/haproxy/tenants.cfg")
 	require.NoError(t, err)
 	for _, name := range []string{"a", "b"} {
-		urls[name] = testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 1, "WAGGLE_TENANCY_HEADER=true", "WAGGLE_TRUSTED_PROXY=true")[0].URL
+		urls[name] = testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 1,
+			"WAGGLE_TENANCY_HEADER=true", "WAGGLE_TRUSTED_PROXY=true")[0].URL
 		config = regexp.MustCompile(name+`\d\.example\.com:6632`).ReplaceAll(config, []byte(strings.TrimPrefix(urls[name], "http://")))
 	}
 	s.Write(

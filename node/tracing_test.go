@@ -13,7 +13,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	collectorpb "go.opentelemetry.io/proto/otlp/collector/trace/v1"
@@ -120,6 +119,7 @@ func tracedPush(t testing.TB, m *testkit.Member, queue, traceID, flags string) {
 }
 
 func TestATraceLeadsFromAPushToAPopOnAnotherBroker(t *testing.T) {
+	t.Parallel()
 	traces := startCollector(t)
 	c := testkit.StartCluster(
 		t,
@@ -176,6 +176,7 @@ func TestATraceLeadsFromAPushToAPopOnAnotherBroker(t *testing.T) {
 }
 
 func TestTracesGoOverGRPCToo(t *testing.T) {
+	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	traces, server := &traceCollector{}, grpc.NewServer()
@@ -192,23 +193,27 @@ func TestTracesGoOverGRPCToo(t *testing.T) {
 	traces.await(t, "the push", func(s span) bool { return s.Name == "POST /api/v1/push" })
 }
 
+// The collector never responds and exports do not time out, so a push or a stop that waited for one would hang.
 func TestADeadCollectorDelaysNobody(t *testing.T) {
+	t.Parallel()
+	collector, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = collector.Close() })
+
 	c := testkit.StartCluster(
 		t,
 		pgtest.New(t).URL,
 		1,
-		"OTEL_EXPORTER_OTLP_ENDPOINT=http://"+testkit.FreeAddress(t),
+		"OTEL_EXPORTER_OTLP_ENDPOINT=http://"+collector.Addr().String(),
+		"OTEL_EXPORTER_OTLP_TIMEOUT=3600000",
+		"OTEL_BSP_EXPORT_TIMEOUT=3600000",
 		"OTEL_BSP_SCHEDULE_DELAY=20",
 		"OTEL_BSP_MAX_QUEUE_SIZE=8",
 		"OTEL_BSP_MAX_EXPORT_BATCH_SIZE=4",
 	)
-	began := time.Now()
-	for range 100 {
+	for range 30 { // more spans than the queue and one export hold
 		tracedPush(t, c[0], "jobs", "4bf92f3577b34da6a3ce929d0e0e4736", "01")
 	}
-	require.Less(t, time.Since(began), 10*time.Second, "100 pushes")
-	began = time.Now()
 	c[0].Signal(syscall.SIGTERM)
 	require.Zero(t, c[0].ExitCode(t, testkit.Timeout))
-	require.Less(t, time.Since(began), 10*time.Second, "the stop")
 }
