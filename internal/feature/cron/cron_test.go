@@ -91,7 +91,7 @@ func TestEachTickBecomesOneTimer(t *testing.T) {
 
 	holder, err := pg.Connect(t.Context(), f.database.URL, "test")
 	require.NoError(t, err)
-	defer holder.Close(t.Context())
+	defer func() { _ = holder.Close(t.Context()) }()
 	_, err = holder.Exec(t.Context(), `begin; select from waggle.schedule where name = 'due' for update`)
 	require.NoError(t, err)
 	require.Zero(t, f.tick(), "another leader has locked the schedule")

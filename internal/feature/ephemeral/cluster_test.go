@@ -35,8 +35,8 @@ func TestEphemeralQueuesSpanBrokers(t *testing.T) {
 			as := func(broker int, role, tenant string) client.EphemeralQueue {
 				token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"role": role}).SignedString([]byte(secret))
 				require.NoError(t, err)
-				return testkit.NewClientOf(t, client.Config{URLs: []string{c[broker].URL}, Token: token, Tenant: tenant}).
-					Ephemeral("a/b c")
+				config := client.Config{URLs: []string{c[broker].URL}, Token: token, Tenant: tenant}
+				return testkit.NewClientOf(t, config).Ephemeral("a/b c")
 			}
 			producer, consumer := as(0, "write-only", tenant), as(1, "read-write", tenant)
 			options := client.EphemeralOptions{RetryLimit: 1, LeaseSeconds: 3600}

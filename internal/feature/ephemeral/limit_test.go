@@ -61,8 +61,12 @@ func TestQuotas(t *testing.T) {
 		limit int
 		add   func(s *Service, name string) error
 	}{
-		{"queues", maxQueues, func(s *Service, name string) error { return s.Push(Name{Queue: name}, "p", onePayload) }},
-		{"partitions", maxPartitions, func(s *Service, name string) error { return s.Push(testQueue, name, onePayload) }},
+		{"queues", maxQueues, func(s *Service, name string) error {
+			return s.Push(Name{Queue: name}, "p", onePayload)
+		}},
+		{"partitions", maxPartitions, func(s *Service, name string) error {
+			return s.Push(testQueue, name, onePayload)
+		}},
 		{"groups", maxGroups, func(s *Service, name string) error {
 			_, err := s.Pop(Pop{Name: testQueue, Group: name})
 			return err

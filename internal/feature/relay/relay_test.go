@@ -62,7 +62,7 @@ func TestMove(t *testing.T) {
 	}{
 		{name: "a row that was not taken is left out", gone: "a2", stored: "a1 a3 b1"},
 		{name: "a bad row fails alone", bad: "a2", cause: content, stored: "a1 a3 b1", failed: "a2"},
-		{name: "ordered rows fail together", bad: "a2", cause: content, ordered: true, stored: "b1", failed: "a1 a2 a3"},
+		{name: "ordered rows fail as one", bad: "a2", cause: content, ordered: true, stored: "b1", failed: "a1 a2 a3"},
 		{name: "a locked partition fails together", bad: "a2", cause: locked, stored: "b1", failed: "a1 a2 a3"},
 		{name: "an unknown outcome stops the move", bad: "a2", cause: pg.ErrUnknownOutcome, stops: true},
 	} {

@@ -26,7 +26,8 @@ func BenchmarkTimerLateness(b *testing.B) {
 	for b.Loop() {
 		late := make([]time.Duration, 300)
 		for i := range late {
-			due := scheduleTimers(b, c, "q", 1, func(int) time.Duration { return rand.N(30 * time.Millisecond) })[0].DeliverAt
+			delay := func(int) time.Duration { return rand.N(30 * time.Millisecond) }
+			due := scheduleTimers(b, c, "q", 1, delay)[0].DeliverAt
 			got, err := c.Pop(b.Context(), client.PopRequest{Queue: "q", Wait: true, AutoAck: true})
 			require.NoError(b, err)
 			require.NotNil(b, got)
@@ -44,7 +45,8 @@ func BenchmarkTimerBurst(b *testing.B) {
 			c := testkit.NewClient(b, testkit.StartCluster(b, database.URL, 3).URLs()...)
 			insert := func(queue string, n int, due string) {
 				_, err := testkit.Connections(b, database.URL, 1)[0].Exec(b.Context(), `insert into waggle.timer
-					select $1, $2, i, i % 16, i, gen_random_uuid(), '', $3, 200, false, false, false, now(), now() + $4::text::interval from generate_series(1, $5) i`,
+					select $1, $2, i, i % 16, i, gen_random_uuid(), '', $3, 200, false, false, false, now(),
+						now() + $4::text::interval from generate_series(1, $5) i`,
 					broker.DefaultTenant, queue, testkit.BenchmarkPayload, due, n)
 				require.NoError(b, err)
 			}

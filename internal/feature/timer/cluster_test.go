@@ -126,7 +126,8 @@ func TestACancelThatRacesTheFiringHasOneOutcome(t *testing.T) {
 func TestFailingTimersAndBusyTenantsHoldUpNoOthers(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t, pgtest.Finalized())
-	url := testkit.StartCluster(t, database.URL, 1, "WAGGLE_MESH=off", "WAGGLE_MAX_QUEUES=2", "WAGGLE_TENANCY_HEADER=true", "WAGGLE_TRUSTED_PROXY=true",
+	url := testkit.StartCluster(t, database.URL, 1, "WAGGLE_MESH=off", "WAGGLE_MAX_QUEUES=2",
+		"WAGGLE_TENANCY_HEADER=true", "WAGGLE_TRUSTED_PROXY=true",
 		"WAGGLE_ENCRYPTION_KEY="+strings.Repeat("0123456789abcdef", 4))[0].URL
 	s, busy, quiet := testkit.Shell{
 		T:   t,
@@ -189,10 +190,8 @@ func TestTimersFireWithoutTheMesh(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t, pgtest.Finalized()).URL
 	testkit.StartCluster(t, database, 1, "WAGGLE_MESH=off")
-	c := testkit.NewClient(
-		t,
-		testkit.StartCluster(t, database, 1, "WAGGLE_MESH=off", "WAGGLE_NEVER_LEAD=true", "WAGGLE_NAME=follower")[0].URL,
-	)
+	settings := []string{"WAGGLE_MESH=off", "WAGGLE_NEVER_LEAD=true", "WAGGLE_NAME=follower"}
+	c := testkit.NewClient(t, testkit.StartCluster(t, database, 1, settings...)[0].URL)
 	scheduleTimers(t, c, "q", 1, noDelay)
 	require.Len(t, testkit.FiredMessages(t, c, "q"), 1)
 }
