@@ -88,3 +88,24 @@
   new: "true"
   package: broker
   test: TestKeysFollowAChangeOfKeyPartitions
+
+- name: an ack takes a retry delay for a lease
+  file: pg/sql/consume/ack_peek.sql
+  old: and c.lease <> '00000000-0000-0000-0000-000000000000'
+  new: ""
+  package: pg
+  test: TestOnlyAnUnexpiredLeaseIsLive
+
+- name: a transaction takes a retry delay for a lease
+  file: pg/sql/flush/bundle_cursors.sql
+  old: l.lease <> '00000000-0000-0000-0000-000000000000'
+  new: l.lease is not null
+  package: pg
+  test: TestOnlyAnUnexpiredLeaseIsLive
+
+- name: the fence without WAL functions takes no lock
+  file: pg/sql/cluster/leader_fence_without_wal.sql
+  old: for share of l
+  new: ""
+  package: pg
+  test: TestTheFenceWithoutWALFunctionsHoldsOffANewTerm
