@@ -29,7 +29,7 @@ func TestInboxEffectsCommitOnceAndInOrder(t *testing.T) {
 sources: {hook: {type: http, consumption: pull}}
 destinations: {copy: {type: inbox, queue: q}}`))[0].URL
 	for _, status := range []int{202, 200} {
-		for _, value := range []string{"panic", "stolen", "dead", "slow", "plain"} {
+		for _, value := range []string{"panic", "stolen", "dead", "plain"} {
 			require.Equal(
 				t,
 				status,
@@ -51,7 +51,13 @@ destinations: {copy: {type: inbox, queue: q}}`))[0].URL
 	ctx, stop := context.WithCancel(t.Context())
 	var running errgroup.Group
 	defer func() { stop(); assert.NoError(t, running.Wait()) }()
-	config := inbox.Config{Source: "hook", Concurrency: 3, Lease: 2 * time.Second, RetryDelay: time.Millisecond, Logger: slog.New(slog.DiscardHandler)}
+	config := inbox.Config{
+		Source:      "hook",
+		Concurrency: 3,
+		Lease:       time.Hour,
+		RetryDelay:  time.Millisecond,
+		Logger:      slog.New(slog.DiscardHandler),
+	}
 	running.Go(func() error {
 		return inbox.Run(ctx, db, config, func(ctx context.Context, tx *sql.Tx, m inbox.Message[string]) error {
 			_, err := tx.ExecContext(ctx, `insert into effect (value) values ($1)`, fmt.Sprint(m.Value, m.Attempt))
@@ -62,16 +68,14 @@ destinations: {copy: {type: inbox, queue: q}}`))[0].URL
 				_, err = db.Exec(`update inbox set claim_token = gen_random_uuid(), lease_expires_at = now() where id = $1`, m.ID)
 			case "dead0":
 				return inbox.ErrPermanent
-			case "slow0":
-				time.Sleep(config.Lease + time.Second)
 			}
 			return err
 		})
 	})
-	testkit.AwaitSQL(t, conn, `string_agg(value, ' ' order by n) = 'panic1 stolen1 slow0 plain0' from effect`)
+	testkit.AwaitSQL(t, conn, `string_agg(value, ' ' order by n) = 'panic1 stolen1 plain0' from effect`)
 	testkit.AwaitSQL(
 		t,
 		conn,
-		`string_agg(state, ' ' order by created_at) = 'processed processed dead processed processed pending' from inbox`,
+		`string_agg(state, ' ' order by created_at) = 'processed processed dead processed pending' from inbox`,
 	)
 }

@@ -26,7 +26,8 @@ func BenchmarkOutboxDrain(b *testing.B) {
 			testkit.RunSQL(
 				b,
 				conns[0],
-				`create table waggle.bare (like waggle.outbox including all); create table waggle.moved (like waggle.outbox, primary key (sequence))`,
+				`create table waggle.bare (like waggle.outbox including all);
+				create table waggle.moved (like waggle.outbox, primary key (sequence))`,
 			)
 			testkit.RunSQL(b, conns[0], fmt.Sprintf(fillOutbox, "bare"), shape.keys, testkit.BenchmarkPayload, 50_000)
 			began := time.Now()
@@ -34,7 +35,8 @@ func BenchmarkOutboxDrain(b *testing.B) {
 				testkit.RunSQL(
 					b,
 					conns[0],
-					`with d as (delete from waggle.bare where sequence = any(array(select sequence from waggle.bare order by 1 limit 1000)) returning *)
+					`with d as (delete from waggle.bare
+						where sequence = any(array(select sequence from waggle.bare order by 1 limit 1000)) returning *)
 					insert into waggle.moved select * from d`,
 				)
 			}

@@ -56,7 +56,7 @@ func relayThroughFaults(t *testing.T, table string, freeze bool) {
 	var committed atomic.Int64
 	var writers errgroup.Group
 	finish := func() error { stop.Store(true); return writers.Wait() }
-	defer finish()
+	defer func() { _ = finish() }()
 	for _, conn := range conns {
 		writers.Go(func() (err error) {
 			for err == nil && !stop.Load() {
@@ -68,7 +68,8 @@ func relayThroughFaults(t *testing.T, table string, freeze bool) {
 				_, err = conn.Exec(
 					ctx,
 					fmt.Sprintf(`begin; with c as (update counter set n = n + 1 where key = %d returning *)
-					insert into %s (topic, key, payload) select 'q', key, to_json(n * %d) from c; select pg_sleep(random() / 50); %s`, rand.IntN(1000), table, sign, end),
+					insert into %s (topic, key, payload) select 'q', key, to_json(n * %d) from c;
+					select pg_sleep(random() / 50); %s`, rand.IntN(1000), table, sign, end),
 				)
 			}
 			return err
@@ -134,7 +135,7 @@ func TestOutboxLateScheduledAndFailedRows(t *testing.T) {
 	}
 	require.NoError(t, late.Commit(ctx))
 	db := stdlib.OpenDB(*conns[0].Config())
-	defer db.Close()
+	defer func() { _ = db.Close() }()
 	next, err := db.Begin()
 	require.NoError(t, err)
 	require.NoError(t, cmp.Or(stream.SendSQL(ctx, next, "next"), next.Commit()))
@@ -158,7 +159,8 @@ func TestOwnOutboxIsRepairedRoutedAndPruned(t *testing.T) {
 	database := pgtest.New(t, pgtest.Finalized()).URL
 	conn := testkit.Connections(t, database, 1)[0]
 	testkit.RunSQL(t, conn, `create table "My ""Events" (id bigserial primary key, "order" text, body json);
-		insert into "My ""Events" ("order", body) values ('order.paid', '1'), ('other', '2'), ('order.a.b', '3'), ('order.old', '4')`)
+		insert into "My ""Events" ("order", body) values
+			('order.paid', '1'), ('other', '2'), ('order.a.b', '3'), ('order.old', '4')`)
 	m := testkit.NewMember(t, "broker", database, testkit.ConnectorsFile(t, `
 outboxes:
   app:
@@ -170,7 +172,8 @@ outboxes:
 	testkit.RunSQL(
 		t,
 		conn,
-		`update "My ""Events" set key = 'k'; update "My ""Events" set state = 'sent', updated_at = now() - interval '2 days' where id = 4`,
+		`update "My ""Events" set key = 'k';
+		update "My ""Events" set state = 'sent', updated_at = now() - interval '2 days' where id = 4`,
 	)
 	m.Restart(t)
 	c := testkit.NewClient(t, m.URL)
@@ -180,7 +183,8 @@ outboxes:
 	testkit.RunSQL(
 		t,
 		conn,
-		`update "My ""Events" set state = 'processing', lease_expires_at = now() where id = 1; update "My ""Events" set "order" = 'order.x' where id = 2`,
+		`update "My ""Events" set state = 'processing', lease_expires_at = now() where id = 1;
+		update "My ""Events" set "order" = 'order.x' where id = 2`,
 	)
 	require.Contains(t, testkit.Shell{T: t, URL: m.URL}.Run(0, "", "outbox failed app"), "no route matches")
 	testkit.Shell{T: t, URL: m.URL}.Run(0, "", "outbox retry app --id 2")
@@ -209,9 +213,12 @@ func TestQueueBoxOutboxNeedsNoMapping(t *testing.T) {
 	testkit.RunSQL(
 		t,
 		conn,
-		`create table outbox (id uuid primary key default gen_random_uuid(), topic varchar(255) not null, key varchar(255), payload jsonb not null,
-		headers jsonb not null default '{}', aggregate_type varchar(255), state varchar(50) default 'pending', attempt int default 0, max_attempts int default 5,
-		scheduled_at timestamptz default now(), created_at timestamptz default now(), updated_at timestamptz default now(), claimed_at timestamptz,
+		`create table outbox (id uuid primary key default gen_random_uuid(), topic varchar(255) not null,
+		key varchar(255), payload jsonb not null,
+		headers jsonb not null default '{}', aggregate_type varchar(255),
+		state varchar(50) default 'pending', attempt int default 0, max_attempts int default 5,
+		scheduled_at timestamptz default now(), created_at timestamptz default now(),
+		updated_at timestamptz default now(), claimed_at timestamptz,
 		claim_token uuid, lease_expires_at timestamptz, last_error text, sequence bigserial);
 		create index on outbox (state, scheduled_at) where state = 'pending';
 		create index on outbox (key, sequence) where state in ('pending', 'processing');

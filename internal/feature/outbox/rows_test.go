@@ -80,8 +80,10 @@ func TestRepairedTablesWithTheSameIDsShareAQueue(t *testing.T) {
 			t,
 			conn,
 			strings.ReplaceAll(
-				`create table T (id bigserial primary key, topic text default 'q', key text default 'T', payload json, state text);
-			insert into T (payload, state) values ('1', 'pending'), ('2', 'pending'); update T set topic = 'q' where id = 1`,
+				`create table T (id bigserial primary key, topic text default 'q',
+				key text default 'T', payload json, state text);
+			insert into T (payload, state) values ('1', 'pending'), ('2', 'pending');
+			update T set topic = 'q' where id = 1`,
 				"T",
 				table,
 			),

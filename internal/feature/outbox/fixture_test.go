@@ -1,0 +1,99 @@
+package outbox_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"waggle/internal/feature/connector"
+	"waggle/internal/feature/outbox"
+	"waggle/internal/feature/outbox/store"
+	"waggle/internal/lib/usertable"
+	tables "waggle/internal/lib/usertable/store"
+	"waggle/internal/testkit"
+	"waggle/internal/testkit/featuretest"
+)
+
+const (
+	builtInTable = "waggle.outbox"
+	ownTable     = "outbox"
+)
+
+// fixture is a relay that polls only when the test says so. Its tenant is not the default one.
+type fixture struct {
+	*testing.T
+	plane *featuretest.Plane
+	conn  *pgx.Conn
+	table string
+	relay *outbox.Relay
+	step  func(context.Context) (int, error)
+}
+
+func newFixture(t *testing.T, table string) *fixture {
+	plane := featuretest.New(t)
+	f := &fixture{T: t, plane: plane, conn: testkit.ConnectTo(t, plane.URL), table: table}
+	f.relay = &outbox.Relay{
+		Name:   "app",
+		Table:  store.Table{DB: plane.Env.DB},
+		Env:    plane.Env,
+		Config: connector.Outbox{Tenant: uuid.New()},
+	}
+
+	if table == ownTable {
+		described, err := usertable.New(usertable.Outbox, "", nil)
+		require.NoError(t, err)
+		f.exec(described.DDL())
+		f.relay.Table.Own, err = tables.Open(described, func() string { return plane.URL })
+		require.NoError(t, err)
+		t.Cleanup(f.relay.Table.Own.Pool.Close)
+	}
+
+	f.newTerm()
+	return f
+}
+
+// forEachTable runs a parallel subtest for the built-in table and one for an application's table.
+func forEachTable(t *testing.T, test func(*testing.T, *fixture)) {
+	for _, table := range []string{builtInTable, ownTable} {
+		t.Run(table, func(t *testing.T) {
+			t.Parallel()
+			test(t, newFixture(t, table))
+		})
+	}
+}
+
+func (f *fixture) newTerm() { f.step = f.relay.NewTerm() }
+
+// exec runs a statement in which $table stands for the outbox table.
+func (f *fixture) exec(statement string, args ...any) {
+	f.Helper()
+	testkit.RunSQL(f, f.conn, strings.ReplaceAll(statement, "$table", f.table), args...)
+}
+
+// insert adds rows with the topic "q" and the key "k".
+func (f *fixture) insert(payloads ...string) {
+	f.Helper()
+	for _, payload := range payloads {
+		f.exec(`insert into $table (topic, key, payload) values ('q', 'k', $1::text::json)`, payload)
+	}
+}
+
+// poll polls once, and consumes what the queue "q" then holds.
+func (f *fixture) poll() []string {
+	f.Helper()
+	_, err := f.step(f.Context())
+	require.NoError(f, err)
+	return f.plane.Consume(f, f.relay.Config.Tenant, "q")
+}
+
+// states lists the states of an application's table in sequence order.
+func (f *fixture) states() (states string) {
+	f.Helper()
+	const query = `select coalesce(string_agg(state, ' ' order by sequence), '') from outbox`
+	require.NoError(f, f.conn.QueryRow(f.Context(), query).Scan(&states))
+	return states
+}

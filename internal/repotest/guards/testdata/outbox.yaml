@@ -1,0 +1,62 @@
+- name: a replaced inbox claim completes its row
+  file: client/inbox/sql/complete.sql
+  old: '"claim_token" = $2'
+  new: '$2::uuid is not null'
+  package: client/inbox
+  test: TestTheWritesOfAReplacedClaimAreRolledBack
+
+- name: a replaced inbox claim retries its row
+  file: client/inbox/sql/retry.sql
+  old: '"claim_token" = $2'
+  new: '$2::uuid is not null'
+  package: client/inbox
+  test: TestOnlyALiveClaimChangesARow
+
+- name: an inbox row overtakes an earlier one of its aggregate
+  file: client/inbox/sql/claim.sql
+  old: head."id" <> m."id"
+  new: 'false'
+  package: client/inbox
+  test: TestAClaimTakesTheOldestRowThatMayRun
+
+- name: a replaced outbox claim finishes its row
+  file: internal/feature/outbox/store/own_finish.sql
+  old: '"claim_token" = $2'
+  new: '$2::uuid is not null'
+  package: internal/feature/outbox
+  test: TestOnlyTheCurrentClaimFinishesARow
+
+- name: a replaced outbox claim deletes its row
+  file: internal/feature/outbox/store/own_delete.sql
+  old: '"claim_token" = $2'
+  new: '$2::uuid is not null'
+  package: internal/feature/outbox
+  test: TestOnlyTheCurrentClaimFinishesARow
+
+- name: a row overtakes one that the database refuses
+  file: internal/feature/outbox/move.go
+  old: 'Ordered: true'
+  new: 'Ordered: false'
+  package: internal/feature/outbox
+  test: TestNoRowOvertakesOneThatTheDatabaseRefuses
+
+- name: a relay takes over a live claim
+  file: internal/feature/outbox/store/own_claim.sql
+  old: coalesce("lease_expires_at" <= clock_timestamp(), true)
+  new: 'true'
+  package: internal/feature/outbox
+  test: TestAClaimTakesOnlyFreeAndUnchangedRows
+
+- name: rows go to the default tenant
+  file: internal/feature/outbox/move.go
+  old: cmp.Or(r.Config.Tenant, broker.DefaultTenant)
+  new: broker.DefaultTenant
+  package: internal/feature/outbox
+  test: TestRowsReachTheirTenantOnceAndInSequenceOrder
+
+- name: pruning deletes unsent rows
+  file: internal/lib/usertable/store/prune_outbox.sql
+  old: '"state" = ''sent'''
+  new: 'true'
+  package: internal/lib/usertable/store
+  test: TestPruningAnOutboxRemovesOnlyOldSentRows
