@@ -57,7 +57,11 @@ func BenchmarkHTTPDestination(b *testing.B) {
 	b.Cleanup(receiver.Close)
 	c := testkit.NewClient(
 		b,
-		testkit.StartCluster(b, testkit.DurableDatabase(b).URL, 1, testkit.ConnectorsFile(b, "destinations: {d: {type: http, queue: q, concurrency: 16, baseUrl: %q}}", receiver.URL)).
+		testkit.StartCluster(b, testkit.DurableDatabase(b).URL, 1, testkit.ConnectorsFile(
+			b,
+			"destinations: {d: {type: http, queue: q, concurrency: 16, baseUrl: %q}}",
+			receiver.URL,
+		)).
 			URLs()...,
 	)
 	direct, items := http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16}}, make([]client.Item, 1000)

@@ -49,18 +49,20 @@ func TestConnectorsSurviveAPeerRestart(t *testing.T) {
 				t,
 				testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 2, testkit.ConnectorsFile(t, `
 sources: {in: {type: %[1]s, queue: in, %[2]s}}
-destinations: {out: {type: %[1]s, queue: out, ratePerSecond: 100, timeoutMs: 3000, %[3]s}}`, kind, peer.source, peer.destination)).URLs()...,
+destinations: {out: {type: %[1]s, queue: out, ratePerSecond: 100, timeoutMs: 3000, %[3]s}}`,
+					kind, peer.source, peer.destination)).URLs()...,
 			)
 			items, want := make([]client.Item, 600), map[string][]string{}
 			for i := range items {
 				key := fmt.Sprint(i % 20)
 				items[i], want[key] = client.Item{Queue: "out", Key: key, Payload: fmt.Append(nil, i)}, append(want[key], fmt.Sprint(i))
 			}
-			_, err := c.Push(t.Context(), items)
+			_, err := c.Push(t.Context(), items[:len(items)/2])
 			require.NoError(t, err)
 			got := testkit.ReceiveMessages(t, c, "in", 20)
 			stop()
-			require.Less(t, len(got), len(items))
+			_, err = c.Push(t.Context(), items[len(items)/2:])
+			require.NoError(t, err)
 			time.Sleep(time.Second)
 			stop = peer.start()
 			require.Equal(

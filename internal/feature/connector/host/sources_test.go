@@ -49,7 +49,8 @@ func TestASourceBatchDropsDuplicatesAndRejectsOnlyBadMessages(t *testing.T) {
 		testkit.StartCluster(
 			t, database, 1, "WAGGLE_DEFAULT_QUEUE_OPTIONS=dedupWindowSeconds=0", testkit.ConnectorsFile(
 				t,
-				"sources: {in: {type: kafka, queue: q, topics: [t], groupId: g, idempotencyKeyPath: $.id, bootstrapServers: %q}}",
+				"sources: {in: {type: kafka, queue: q, topics: [t], groupId: g, "+
+					"idempotencyKeyPath: $.id, bootstrapServers: %q}}",
 				topic.address,
 			),
 		).
@@ -83,8 +84,9 @@ func TestASourceBatchDropsDuplicatesAndRejectsOnlyBadMessages(t *testing.T) {
 func TestSourceKeysExpireAndAreIndependentOfTheKeyValueStore(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t, pgtest.Finalized()).URL
-	m := testkit.StartCluster(t, database, 1, "WAGGLE_MAX_KV_KEYS=1", "WAGGLE_DEFAULT_QUEUE_OPTIONS=dedupWindowSeconds=0",
-		testkit.ConnectorsFile(t, "sources: {a: {type: http, queue: q, dedupWindowDays: 2}, b: {type: http, queue: q}}"))[0]
+	const file = "sources: {a: {type: http, queue: q, dedupWindowDays: 2}, b: {type: http, queue: q}}"
+	m := testkit.StartCluster(t, database, 1, testkit.ConnectorsFile(t, file),
+		"WAGGLE_MAX_KV_KEYS=1", "WAGGLE_DEFAULT_QUEUE_OPTIONS=dedupWindowSeconds=0")[0]
 	c, conn := testkit.NewClient(t, m.URL), testkit.Connections(t, database, 1)[0]
 	post := func(requests ...string) (statuses []int) {
 		for _, request := range requests {

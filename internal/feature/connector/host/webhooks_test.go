@@ -51,7 +51,8 @@ func TestHTTPSourcesAuthenticateAndDeduplicate(t *testing.T) {
 	for name, kind := range kinds {
 		file += fmt.Sprintf("  %s: {type: http, queue: q, idempotencyKeyPath: $.id, aggregateIdPath: $.customer, auth: {type: %[1]s, %s}}\n", name, kind.config)
 	}
-	urls := testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 2, testkit.ConnectorsFile(t, "%s", file), "JWT_ENABLED=true", "JWT_SECRET="+webhookSecret+webhookSecret).
+	urls := testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 2, testkit.ConnectorsFile(t, "%s", file),
+		"JWT_ENABLED=true", "JWT_SECRET="+webhookSecret+webhookSecret).
 		URLs()
 	for name, kind := range kinds {
 		var statuses []int
@@ -142,7 +143,8 @@ func TestHTTPDestinationsRetryAndReplaySeparately(t *testing.T) {
 destinations:
   hang: {type: http, queue: q, baseUrl: "%[1]s/hang"}
   flaky: {type: http, queue: q, baseUrl: "%[1]s", path: /flaky, signingSecret: %[2]s, auth: {type: oauth2, tokenUrl: "%[1]s/token", clientId: a, clientSecret: b}}
-  picky: {type: http, queue: q, baseUrl: "%[1]s/picky", signingSecret: %[2]s, auth: {type: basic, username: a, password: b}}`, receiver.URL, webhookSecret))[0].URL,
+  picky: {type: http, queue: q, baseUrl: "%[1]s/picky", signingSecret: %[2]s,
+    auth: {type: basic, username: a, password: b}}`, receiver.URL, webhookSecret))[0].URL,
 	}
 	for i := range 3 {
 		_, err := testkit.NewClient(t, s.URL).Push(t.Context(), []client.Item{{

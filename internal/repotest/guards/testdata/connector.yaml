@@ -1,0 +1,27 @@
+- name: tenants share idempotency keys
+  file: internal/feature/connector/host/enqueue.go
+  old: DigestOf(tenant,
+  new: DigestOf(broker.DefaultTenant,
+  package: internal/feature/connector/host
+  test: TestIdempotencyKeysBelongToOneTenantAndSource
+
+- name: a source forgets a key within its window
+  file: internal/feature/connector/host/store/record.sql
+  old: k.expires_at <= clock_timestamp()
+  new: 'true'
+  package: internal/feature/connector/host
+  test: TestAnIdempotencyKeyLastsForItsWindow
+
+- name: a source skips authentication
+  file: internal/feature/connector/host/inbound.go
+  old: s.config.Auth != nil &&
+  new: false &&
+  package: internal/feature/connector/host
+  test: TestRefusedRequestsStoreNothing
+
+- name: an old Stripe signature is accepted
+  file: internal/feature/connector/webhook/verify.go
+  old: time.Since(time.Unix(seconds, 0)).Abs() <= stripeTolerance
+  new: seconds > 0
+  package: internal/feature/connector/webhook
+  test: TestOnlyValidCredentialsAreAccepted
