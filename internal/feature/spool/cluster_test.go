@@ -36,7 +36,8 @@ func spoolThroughOutage(t *testing.T, outage time.Duration) {
 	// The trigger slows replay down, so that the kill falls inside it.
 	database.Administer(
 		t,
-		`create function waggle.slow() returns trigger language plpgsql as 'begin perform pg_sleep(0.2); return null; end';
+		`create function waggle.slow() returns trigger language plpgsql
+			as 'begin perform pg_sleep(0.2); return null; end';
 		create trigger slow after insert on waggle.setting execute function waggle.slow()`,
 	)
 
@@ -52,10 +53,10 @@ func spoolThroughOutage(t *testing.T, outage time.Duration) {
 	time.Sleep(outage / 2)
 	c[0].Kill()
 	time.Sleep(outage / 2)
-	server.Start()
 
 	const pending = "waggle_spool_pending_messages"
-	peak := 0.0
+	peak := c[1].Metric(t, pending)
+	server.Start()
 	testkit.Eventually(t, "replay has begun", func() bool {
 		now := c[1].Metric(t, pending)
 		peak = max(peak, now)

@@ -311,6 +311,23 @@ func TestADeletedDirectoryIsRecreated(t *testing.T) {
 	require.Equal(t, []string{"1"}, f.payloads(s, "q"))
 }
 
+// awaitBlockedCommits returns once the server makes commits wait for a standby. It leaves no commit waiting.
+func awaitBlockedCommits(t *testing.T, url string) {
+	probe, observer := testkit.ConnectTo(t, url), testkit.ConnectTo(t, url)
+	var probing sync.WaitGroup
+	probing.Go(func() {
+		for err := error(nil); err == nil; {
+			_, err = probe.Exec(t.Context(), "select pg_logical_emit_message(true, 'probe', '')")
+		}
+	})
+
+	const waiting = "exists (select from pg_stat_activity where wait_event = 'SyncRep')"
+	testkit.AwaitSQL(t, observer, waiting)
+	testkit.RunSQL(t, observer, "select pg_terminate_backend($1)", probe.PgConn().PID())
+	probing.Wait()
+	testkit.AwaitSQL(t, observer, "not "+waiting)
+}
+
 func TestAFileStaysUntilItsReplayIsReplicated(t *testing.T) {
 	f := newFixture(t)
 	database := pgtest.New(t, pgtest.On(pgtest.NewServer(t, nil)), pgtest.Finalized())
@@ -323,11 +340,12 @@ func TestAFileStaysUntilItsReplayIsReplicated(t *testing.T) {
 	defer conn.Close(context.Background())
 	setStandbys := func(names string) {
 		database.Administer(t, "alter system set synchronous_standby_names = '"+names+"'")
-		database.Administer(t, "select pg_reload_conf(), pg_sleep(1)")
+		database.Administer(t, "select pg_reload_conf()")
 	}
 	// This is what a restart leaves of a replay that was waiting for a standby.
 	database.Administer(t, fmt.Sprintf(`insert into waggle.setting (name, value) values ('spool:%s', '{"stored":"%s"}')`, s.writer.id, checkpoint{}.with([]int{0})))
 	setStandbys("gone")
+	awaitBlockedCommits(t, database.SuperURL)
 	s.SetMaintenance(false)
 	require.Eventually(t, func() (waiting bool) {
 		return conn.QueryRow(t.Context(), "select exists (select from pg_stat_activity where wait_event = 'SyncRep')").Scan(&waiting) == nil && waiting

@@ -1,0 +1,20 @@
+- name: a push overtakes spooled messages
+  file: internal/feature/spool/push.go
+  old: s.backlog.Load() && s.throttle(ctx, tenant, items)
+  new: 'false'
+  package: internal/feature/spool
+  test: TestAPushIsSpooledOnlyBehindItsOwnQueue
+
+- name: replay ignores a changed checkpoint
+  file: internal/feature/spool/store.go
+  old: return tx.AdvanceSpool(p.header.id, p.stored.String(), next.String())
+  new: return nil
+  package: internal/feature/spool
+  test: TestAnOutdatedCheckpointStoresNothing
+
+- name: the files of another installation are replayed
+  file: internal/feature/spool/replay.go
+  old: cluster != s.config.Cluster && cluster != s.trusted
+  new: 'false'
+  package: internal/feature/spool
+  test: TestEncryptedFilesNeedTheKeyAndForeignOnesConsent
