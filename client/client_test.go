@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -85,6 +86,7 @@ func deadURL(t *testing.T) string {
 
 func newClient(t *testing.T, config Config) *Client {
 	t.Helper()
+	config.DownFor = cmp.Or(config.DownFor, time.Hour) // the default could expire during a slow test
 	c, err := New(config)
 	require.NoError(t, err)
 	t.Cleanup(c.Close)

@@ -6,7 +6,9 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -77,16 +79,34 @@ func TestServerErrorsOfCallsThatMustNotBeRepeated(t *testing.T) {
 // A frozen broker takes connections and never answers.
 func TestAcksLeaveAFrozenBroker(t *testing.T) {
 	t.Parallel()
-	frozen := newFakeFunc(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	well := newFake(t, 200, `[{"success":true}]`)
-	c := newClient(t, Config{URLs: []string{frozen.URL, well.URL}})
-	began := time.Now()
-	for range 2 {
-		_, err := c.AckBatch(t.Context(), "", []Ack{{TransactionID: "t", PartitionID: "p", Status: Completed, base: frozen.URL}})
-		require.NoError(t, err)
-	}
-	require.Less(t, time.Since(began), 10*time.Second, "longer than a lease may have left")
-	require.Len(t, frozen.got(), 3, "the ack and two looks whether it lives: it is passed over from then on")
+	synctest.Test(t, func(t *testing.T) {
+		c, frozenRequests := withFrozenBroker(t, `[{"success":true}]`)
+		began := time.Now()
+		for range 2 {
+			_, err := c.AckBatch(t.Context(), "", []Ack{{TransactionID: "t", PartitionID: "p", base: frozenURL}})
+			require.NoError(t, err)
+		}
+
+		require.Equal(t, hurry+2*aliveTimeout, time.Since(began))
+		require.EqualValues(t, 3, frozenRequests.Load(), "one ack and two liveness checks")
+	})
+}
+
+const frozenURL, healthyURL = "http://frozen", "http://healthy"
+
+// withFrozenBroker returns a client of two in-memory brokers, and the number of requests to the frozen one.
+func withFrozenBroker(t *testing.T, healthyResponse string) (*Client, *atomic.Int32) {
+	var frozenRequests atomic.Int32
+	transport := handlerTransport(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Host == "frozen" {
+			frozenRequests.Add(1)
+			<-r.Context().Done()
+			return
+		}
+		_, _ = w.Write([]byte(healthyResponse))
+	})
+	config := Config{URLs: []string{frozenURL, healthyURL}, HTTP: &http.Client{Transport: transport}}
+	return newClient(t, config), &frozenRequests
 }
 
 func TestPasswordsOfURLsAreNotShown(t *testing.T) {
@@ -145,16 +165,19 @@ func TestWhatABrokerCannotStoreGoesToAnother(t *testing.T) {
 // The caller's time may be over before anybody has asked whether the broker lives.
 func TestAFrozenBrokerIsFoundOutByCallsThatWaitNoLonger(t *testing.T) {
 	t.Parallel()
-	frozen := newFakeFunc(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
-	well := newFake(t, 200, `{"queues":[]}`)
-	c := newClient(t, Config{URLs: []string{frozen.URL, well.URL}})
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	_, err := c.Queues(ctx)
-	require.ErrorIs(t, err, context.DeadlineExceeded)
-	require.Eventually(t, func() bool { return c.order("", "")[0].base == well.URL }, 10*time.Second, 5*time.Millisecond)
-	_, err = c.Queues(t.Context())
-	require.NoError(t, err)
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := withFrozenBroker(t, `{"queues":[]}`)
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		_, err := c.Queues(ctx)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+
+		time.Sleep(2 * aliveTimeout)
+		synctest.Wait()
+		require.Equal(t, healthyURL, c.order("", "")[0].base)
+		_, err = c.Queues(t.Context())
+		require.NoError(t, err)
+	})
 }
 
 // Who is refused after a lost answer may have been heard the first time.

@@ -41,7 +41,7 @@ func TestSDKLosesAndReordersNothingThroughKills(t *testing.T) {
 	brokers := testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 3)
 	handled, err := os.OpenFile(t.TempDir()+"/handled", os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	require.NoError(t, err)
-	defer handled.Close()
+	defer func() { require.NoError(t, handled.Close()) }()
 	startWorker := func() *testkit.Process {
 		return testkit.StartProgram(
 			t,
@@ -141,10 +141,15 @@ func BenchmarkSDKOnThreeBrokers(b *testing.B) {
 		var handled atomic.Int64
 		var working errgroup.Group
 		working.Go(func() error {
-			return sdk.Run(ctx, c, sdk.Config{Queue: "q", Batch: 2000}, sdk.HandleBatch(func(_ context.Context, batch []sdk.Message[string]) error {
-				handled.Add(int64(len(batch)))
-				return nil
-			}))
+			return sdk.Run(
+				ctx,
+				c,
+				sdk.Config{Queue: "q", Batch: 2000},
+				sdk.HandleBatch(func(_ context.Context, batch []sdk.Message[string]) error {
+					handled.Add(int64(len(batch)))
+					return nil
+				}),
+			)
 		})
 		stream, items := client.NewStream[string](
 			c,

@@ -204,7 +204,6 @@ func unknownVersionsWait(f *fixture) {
 	ctx, stop := context.WithCancel(f.Context())
 	wait := f.start(ctx, f.recording(succeed))
 	f.expect("1/1")
-	time.Sleep(100 * time.Millisecond)
 	stop()
 	wait()
 	f.start(f.Context(), f.recording(succeed), f.recording(succeed).Versions(2))
@@ -224,20 +223,22 @@ func aStopHandsWorkBack(f *fixture) {
 	f.expect("1/1 2/1 3/1")
 }
 
+// leasesAreRenewedAndLost checks the responses that TestAHandlerDoesNotOutliveItsLease takes from a stub.
 func leasesAreRenewedAndLost(f *fixture) {
 	f.send(1)
-	f.config.Lease = 5 * time.Second
-	f.start(f.Context(), f.recording(func(ctx context.Context, _ message) error {
-		<-ctx.Done()
-		f.events <- fmt.Sprint(errors.Is(context.Cause(ctx), client.ErrLeaseLost))
-		return ctx.Err()
-	}))
-	f.expect("1/1")
-	time.Sleep(f.config.Lease + time.Second)
-	require.Empty(f, f.events)
-	_, err := f.client.Seek(f.Context(), client.SeekRequest{Queue: f.Name(), Group: "g"})
+	request := client.PopRequest{Queue: f.Name(), Group: "g", Mode: "all", Lease: time.Hour, Wait: true, Compact: true}
+	popped, err := f.client.Pop(f.Context(), request)
 	require.NoError(f, err)
-	f.expect("true")
+
+	extension, err := f.client.Extend(f.Context(), popped.LeaseID, time.Hour)
+	require.NoError(f, err)
+	require.True(f, extension.Success)
+
+	_, err = f.client.Seek(f.Context(), client.SeekRequest{Queue: f.Name(), Group: "g"})
+	require.NoError(f, err)
+	extension, err = f.client.Extend(f.Context(), popped.LeaseID, time.Hour)
+	require.NoError(f, err)
+	require.False(f, extension.Success)
 }
 
 func transactionsAreAtomic(f *fixture) {
