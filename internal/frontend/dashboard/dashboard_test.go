@@ -145,8 +145,9 @@ func TestDashboardShowsFailures(t *testing.T) {
 func TestDashboardEnforcesRolesBehindAProxyWithAPrefix(t *testing.T) {
 	t.Parallel()
 	const secret = "a long and random secret for this test"
-	tenant, urls := uuid.NewString(), testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 2, "JWT_ENABLED=true", "JWT_SECRET="+secret, "JWT_TENANT_CLAIM=org").
-		URLs()
+	tenant, database := uuid.NewString(), pgtest.New(t, pgtest.Finalized()).URL
+	settings := []string{"JWT_ENABLED=true", "JWT_SECRET=" + secret, "JWT_TENANT_CLAIM=org"}
+	urls := testkit.StartCluster(t, database, 2, settings...).URLs()
 	token := func(role, tenant string) string {
 		signed, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"role": role, "org": tenant}).SignedString([]byte(secret))
 		require.NoError(t, err)
@@ -206,7 +207,8 @@ func TestDashboardCanBeTurnedOff(t *testing.T) {
 
 func TestDashboardActsOnTheSelectedDeadLettersInOrder(t *testing.T) {
 	t.Parallel()
-	m := testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 1, "QUEEN_TENANCY_HEADER=true", "QUEEN_KV_TRUSTED_PROXY=true")[0]
+	database := pgtest.New(t, pgtest.Finalized()).URL
+	m := testkit.StartCluster(t, database, 1, "QUEEN_TENANCY_HEADER=true", "QUEEN_KV_TRUSTED_PROXY=true")[0]
 	ctx, c := t.Context(), testkit.NewClient(t, m.URL)
 	_, err := c.Configure(ctx, client.Configuration{Queue: "q", Options: map[string]any{"dedupWindowSeconds": 0}})
 	require.NoError(t, err)

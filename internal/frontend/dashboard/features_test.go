@@ -78,9 +78,10 @@ func TestDashboardManagesTimersSchedulesAndKeys(t *testing.T) {
 
 func TestAMessageIDFindsItsMessageWithinTheTenant(t *testing.T) {
 	t.Parallel()
-	m := testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 1, "QUEEN_TENANCY_HEADER=true", "QUEEN_KV_TRUSTED_PROXY=true")[0]
-	pushed, err := testkit.NewClient(t, m.URL).
-		Push(t.Context(), []client.Item{{Queue: "q", Partition: "p", TransactionID: "t", Payload: []byte(`"found it"`)}})
+	database := pgtest.New(t, pgtest.Finalized()).URL
+	m := testkit.StartCluster(t, database, 1, "QUEEN_TENANCY_HEADER=true", "QUEEN_KV_TRUSTED_PROXY=true")[0]
+	item := client.Item{Queue: "q", Partition: "p", TransactionID: "t", Payload: []byte(`"found it"`)}
+	pushed, err := testkit.NewClient(t, m.URL).Push(t.Context(), []client.Item{item})
 	require.NoError(t, err)
 	route, id := m.URL+"/api/v1/resources/messages/", pushed[0].MessageID
 	require.Regexp(
