@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
+	"waggle/internal/testkit/longtest"
 )
 
 func TestAnAckIsAListOfOne(t *testing.T) {
@@ -126,9 +127,17 @@ func TestALeaseIsExtendedWhateverTheBodyLooksLike(t *testing.T) {
 
 func TestManyAcksAreReadInOneGo(t *testing.T) {
 	t.Parallel()
+	t.Run("small", func(t *testing.T) { ackInOneBatch(t, 5000) })
+	t.Run("full", func(t *testing.T) {
+		longtest.Require(t)
+		ackInOneBatch(t, 100_000)
+	})
+}
+
+func ackInOneBatch(t *testing.T, acks int) {
 	f := setup(t)
 	one := `{"transactionId":"t","partitionId":"p"},`
-	body := `{"acknowledgments":[` + strings.TrimSuffix(strings.Repeat(one, 100_000), ",") + `]}`
+	body := `{"acknowledgments":[` + strings.TrimSuffix(strings.Repeat(one, acks), ",") + `]}`
 	require.Equal(t, http.StatusOK, f.do("POST", "/api/v1/ack/batch", body).Code)
-	require.Len(t, f.acked, 100_000)
+	require.Len(t, f.acked, acks)
 }

@@ -95,6 +95,9 @@ func TestBadInputIsRefusedWithTheFieldOnEveryRoute(t *testing.T) {
 	t.Parallel()
 	inputs := BadInputs()
 	f := setup(t)
+	f.transact = func(broker.Transaction) ([]broker.OperationResult, error) {
+		return nil, &broker.Rollback{Reason: "ack_rejected"}
+	}
 	served := map[string]bool{}
 	for _, r := range f.server.routes() {
 		for method := range r.methods {
@@ -115,10 +118,6 @@ func TestBadInputIsRefusedWithTheFieldOnEveryRoute(t *testing.T) {
 		for _, row := range rows {
 			if row.Deep {
 				continue
-			}
-			f := setup(t)
-			f.transact = func(broker.Transaction) ([]broker.OperationResult, error) {
-				return nil, &broker.Rollback{Reason: "ack_rejected"}
 			}
 			path, _, _ := strings.Cut(row.Target, "?")
 			found, _, _ := f.server.router.find(method, path)

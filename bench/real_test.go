@@ -45,7 +45,7 @@ func TestRowsThatTakeARealBroker(t *testing.T) {
 	longtest.Require(t)
 	config := shortConfig(t, "push100", "fan-out", "pipeline", "held", "idle", "memory")
 	config.Rounds, config.Side, config.Held, config.IdleFor = 1, 5*time.Second, 3*time.Second, 2*time.Second
-	report, err := Run(t.Context(), realCluster(t, 1), config)
+	report, err := runUntilMeasured(t, realCluster(t, 1), config)
 	require.NoError(t, err)
 	rows := map[string]Row{}
 	for _, row := range report.Rows {

@@ -253,7 +253,7 @@ func TestEveryRowIsMeasured(t *testing.T) {
 	})
 	config := shortConfig(t, names...)
 	config.Rounds, config.Side = 1, time.Second
-	report, err := Run(t.Context(), cluster, config)
+	report, err := runUntilMeasured(t, cluster, config)
 	require.NoError(t, err)
 	require.Len(t, report.Rows, len(names))
 	for i, row := range report.Rows {
@@ -324,9 +324,23 @@ func TestEveryRowIsMeasured(t *testing.T) {
 	}
 }
 
+// runUntilMeasured repeats Run with longer measurements while the machine is too busy to complete a request in one.
+func runUntilMeasured(t *testing.T, cluster Cluster, config Config) (*Report, error) {
+	for {
+		report, err := Run(t.Context(), cluster, config)
+		starved := err != nil && strings.Contains(err.Error(), "no messages were processed")
+		if !starved || config.Side > 30*time.Second {
+			return report, err
+		}
+
+		config.Side *= 2
+		config.Held *= 2
+	}
+}
+
 func TestWithoutADatabaseThereAreNoYardsticksOnIt(t *testing.T) {
 	t.Parallel()
-	report, err := Run(t.Context(), startCluster(t, newMemory(), 1), shortConfig(t, "push1", "push100", "wake"))
+	report, err := runUntilMeasured(t, startCluster(t, newMemory(), 1), shortConfig(t, "push1", "push100", "wake"))
 	require.NoError(t, err)
 	require.Len(t, report.Rows, 2, "wake needs two brokers")
 	require.NotNil(t, report.Rows[0].Ratio)
@@ -379,17 +393,30 @@ func TestAWrongClusterIsFoundOut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			config := shortConfig(t)
-			config.Rounds, config.Records, config.AckLast = 1, 5000, true
-			r := &runner{config: config, cluster: startCluster(t, &forgetting{memory: newMemory(), wrong: row.wrong}, 1), samples: map[string][]*sample{}}
-			require.NoError(t, r.open(t.Context()))
-			defer func() { require.NoError(t, r.close()) }()
-			got, err := r.drainWithin(t.Context(), 3*time.Second)
-			require.NoError(t, err)
-			row.check(t, got.tally)
-			require.False(t, got.tally.clean())
+			// A drain that misses a message uses up its patience, so that starts short and grows on a busy machine.
+			tally := drainWrongCluster(t, row.wrong, 3*time.Second)
+			for patience := 6 * time.Second; tally.Lost > 1 && patience < time.Minute; patience *= 2 {
+				tally = drainWrongCluster(t, row.wrong, patience)
+			}
+
+			row.check(t, tally)
+			require.False(t, tally.clean())
 		})
 	}
+}
+
+// drainWrongCluster fills and drains a cluster that applies wrong to one answer, and returns the audit.
+func drainWrongCluster(t *testing.T, wrong func(*broker.PopPart), patience time.Duration) *Tally {
+	config := shortConfig(t)
+	config.Rounds, config.Records, config.AckLast = 1, 5000, true
+	cluster := startCluster(t, &forgetting{memory: newMemory(), wrong: wrong}, 1)
+	r := &runner{config: config, cluster: cluster, samples: map[string][]*sample{}}
+	require.NoError(t, r.open(t.Context()))
+	defer func() { require.NoError(t, r.close()) }()
+
+	got, err := r.drainWithin(t.Context(), patience)
+	require.NoError(t, err)
+	return got.tally
 }
 
 func TestTheNoStoreYardstickHasTheHeadroomOfABroker(t *testing.T) {
@@ -402,7 +429,7 @@ func TestTheNoStoreYardstickHasTheHeadroomOfABroker(t *testing.T) {
 	require.Eventually(t, func() bool {
 		got, err := readMetrics(t.Context(), targetOf(t, yardstick.broker.HTTP), "go_gc_gogc_percent")
 		return err == nil && got["go_gc_gogc_percent"] > 100
-	}, 10*time.Second, 10*time.Millisecond)
+	}, 30*time.Second, 10*time.Millisecond)
 }
 
 // A backlog that shrinks during a side is consumed faster than anything is pushed.
@@ -416,10 +443,15 @@ func TestOnlyWhatCameThroughCounts(t *testing.T) {
 	shape := live100Shape()
 	shape.before, shape.rate = 20_000, 2_000
 	got, err := r.liveSide(t.Context(), "growth", shape)
+	for err == nil && got.tally.Delivered <= 20_000 && r.config.Side < 30*time.Second { // the machine was too busy
+		require.NoError(t, r.clean(t.Context()))
+		r.config.Side *= 2
+		got, err = r.liveSide(t.Context(), "growth", shape)
+	}
 	require.NoError(t, err)
 	require.True(t, got.tally.clean(), got.tally)
 	require.Greater(t, got.tally.Delivered, int64(20_000))
-	require.LessOrEqual(t, got.messages, int64(2_000*config.Side.Seconds())+batch100)
+	require.LessOrEqual(t, got.messages, int64(2_000*r.config.Side.Seconds())+batch100)
 }
 
 // forgetfulWire keeps what is pushed, and gives no answer to the first time of each third request.
@@ -454,6 +486,14 @@ func forgetfulWire(stored map[string]bool, again *int) http.HandlerFunc {
 
 func TestAPushWithoutAnswerIsRepeatedAndCountsFromItsPlan(t *testing.T) {
 	t.Parallel()
+	// A busy machine needs longer to send enough requests.
+	for length := 300 * time.Millisecond; !pushWithLostAnswers(t, length); length *= 2 {
+		require.Less(t, length, 30*time.Second, "too few messages were stored")
+	}
+}
+
+// pushWithLostAnswers checks a load of the given length. It returns false if too little was stored to judge it.
+func pushWithLostAnswers(t *testing.T, length time.Duration) bool {
 	stored, again := map[string]bool{}, 0
 	server := httptest.NewServer(forgetfulWire(stored, &again))
 	defer server.Close()
@@ -463,13 +503,17 @@ func TestAPushWithoutAnswerIsRepeatedAndCountsFromItsPlan(t *testing.T) {
 		audits: []*audit{ledger}, rate: 200,
 	}
 	begin := time.Now()
-	got := load.run(t.Context(), span{begin, begin.Add(300 * time.Millisecond)})()
-	require.Greater(t, len(stored), 50)
+	got := load.run(t.Context(), span{begin, begin.Add(length)})()
+	if len(stored) <= 50 {
+		return false
+	}
+
 	require.Equal(t, len(stored)/2/3, again, "each third request was sent once more")
 	require.Equal(t, int64(again), got.failed)
 	require.Zero(t, got.unanswered)
 	require.Equal(t, int64(len(stored)), ledger.result().Pushed, "all that was stored is acknowledged in the end")
 	require.GreaterOrEqual(t, got.latencies.Max(), failurePause.Microseconds()*95/100, "the pause is part of the latency")
+	return true
 }
 
 func TestRunRefusesAClusterThatIsIll(t *testing.T) {

@@ -283,14 +283,14 @@ func TestAnAckedPartitionDoesNotWaitForAnother(t *testing.T) {
 	look := tb.connect()
 	require.Eventually(t, func() bool {
 		return tb.count(look, "select count(*) from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'") > 0
-	}, 10*time.Second, 5*time.Millisecond)
+	}, 30*time.Second, 5*time.Millisecond)
 	go func() {
 		acked <- b.Ack(t.Context(), DefaultTenant, "g", append(acksOf(first, AckCompleted), acksOf(second, AckCompleted)...))
 	}()
 	require.Eventually(t, func() bool {
 		_, known := b.LeasedTo(first.Lease)
 		return !known
-	}, 10*time.Second, 5*time.Millisecond)
+	}, 30*time.Second, 5*time.Millisecond)
 	_, known := b.LeasedTo(second.Lease)
 	require.True(t, known)
 	require.NoError(t, tx.Rollback(t.Context()))

@@ -135,7 +135,7 @@ func TestAutopilotSharesAmongThoseWhoWait(t *testing.T) {
 	tb.warm(b, "q", 64)
 	req := piloted("q")
 	// Four wait for messages that appear all at once, behind the broker's back.
-	req.Wait, req.Timeout = true, 10*time.Second
+	req.Wait, req.Timeout = true, longWait
 	var mu sync.Mutex
 	var widths []int
 	var consumers sync.WaitGroup

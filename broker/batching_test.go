@@ -19,7 +19,7 @@ func TestBatchingCountsWhatSharesFlushes(t *testing.T) {
 	require.Len(t, payloads(first), 1)
 	tb.ackAll(b, "", first)
 	patient := request("q")
-	patient.Batch, patient.Wait, patient.Timeout = 10, true, 5*time.Second
+	patient.Batch, patient.Wait, patient.Timeout = 10, true, longWait
 	require.Len(t, payloads(tb.pop(b, patient)), 2)
 
 	got := b.Batching()

@@ -12,9 +12,17 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"waggle/broker/wireid"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
+)
+
+const (
+	// longWait is a pop timeout that no test reaches, so an answer to a waiting pop is never due to its deadline.
+	longWait = time.Hour
+	// hangLimit fails a call that hangs. It is shorter than the longest minPopWaitTime and the default lease.
+	hangLimit = 50 * time.Second
 )
 
 // testBundle is one or more brokers on one database, without a mesh unless a test adds hints.
@@ -95,12 +103,15 @@ func item(queue, partition string, i int) PushItem {
 }
 
 func request(queue string) PopRequest {
-	return PopRequest{Tenant: DefaultTenant, Queue: queue, Batch: 200, Partitions: 1, Timeout: 5 * time.Second}
+	return PopRequest{Tenant: DefaultTenant, Queue: queue, Batch: 200, Partitions: 1, Timeout: longWait}
 }
 
 func (tb *testBundle) pop(b *Broker, req PopRequest) *PopAnswer {
 	tb.t.Helper()
-	answer, err := b.Pop(tb.t.Context(), req)
+	ctx, cancel := context.WithTimeout(tb.t.Context(), hangLimit)
+	defer cancel()
+
+	answer, err := b.Pop(ctx, req)
 	require.NoError(tb.t, err)
 	return answer
 }
@@ -155,4 +166,21 @@ func ids(results []PushResult) []uuid.UUID {
 		out[i] = r.MessageID
 	}
 	return out
+}
+
+// ageLeases moves the end of every lease back, as if that much time had passed.
+func (tb *testBundle) ageLeases(by time.Duration) {
+	tb.t.Helper()
+	const age = "update waggle.cursor set lease_expires_at = lease_expires_at - $1::interval where lease is not null"
+	_, err := tb.connect().Exec(tb.t.Context(), age, by)
+	require.NoError(tb.t, err)
+}
+
+// inTwoSizes runs a scenario at a small size, and at its full size in `make test-long`.
+func inTwoSizes(t *testing.T, small, full int, scenario func(t *testing.T, size int)) {
+	t.Run("small", func(t *testing.T) { scenario(t, small) })
+	t.Run("full", func(t *testing.T) {
+		longtest.Require(t)
+		scenario(t, full)
+	})
 }

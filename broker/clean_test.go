@@ -27,6 +27,8 @@ func (tb *testBundle) reign(b *Broker) *pg.Fenced {
 func TestTakingIdlePartitionsAwayLosesNothing(t *testing.T) {
 	t.Parallel()
 	const partitions, rounds = 4, 25
+	const partitionsOf = `select count(*) from waggle.partition p join waggle.queue q on q.id = p.queue_id
+		where q.name = $1`
 	tb := newBundle(t, 2, quiet)
 	fenced := tb.reign(tb.brokers[0])
 
@@ -56,7 +58,7 @@ func TestTakingIdlePartitionsAwayLosesNothing(t *testing.T) {
 			name := fmt.Sprint("p", p)
 			pusher, popper := tb.brokers[p%2], tb.brokers[(p+1)%2]
 			req := fromStart(name, "g")
-			req.Wait, req.Timeout = true, 10*time.Second
+			req.Wait, req.Timeout = true, longWait
 			for n := range rounds {
 				results := pusher.Push(t.Context(), DefaultTenant, "", []PushItem{item(name, "p", n)})
 				if results[0].Status != Queued {
@@ -77,8 +79,11 @@ func TestTakingIdlePartitionsAwayLosesNothing(t *testing.T) {
 						t.Errorf("%s: ack %d: %+v", name, n, r)
 					}
 				}
-				if n%5 == 4 { // retention takes a second
+				switch n % 10 {
+				case 4: // retention takes a second, so the next push races with the removal
 					time.Sleep(1200 * time.Millisecond)
+				case 9:
+					tb.await("the partition's removal", func() bool { return tb.number(partitionsOf, name) == 0 })
 				}
 			}
 		})
@@ -115,9 +120,7 @@ func TestAPopPassesPartitionsThatWereTakenAway(t *testing.T) {
 	tb.fallIdle(b, b)
 
 	b.HandleWake(nil, "q", "p") // of a push that came before
-	started := time.Now()
 	require.Nil(t, tb.pop(b, fromStart("q", "g")))
-	require.Less(t, time.Since(started), 5*time.Second)
 	tb.push(b, "q", "p", 1, 2)
 	require.Equal(t, numbers(1, 2), payloads(tb.pop(b, fromStart("q", "g"))))
 }

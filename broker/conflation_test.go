@@ -166,16 +166,19 @@ func TestConflationMeetsDelaysAndQuietTimes(t *testing.T) {
 	a, b := tb.brokers[0], tb.brokers[1]
 	t.Run("only what is visible counts", func(t *testing.T) {
 		tb.push(a, "delay", "p", 0, 3)
-		tb.configure(a, "delay", map[string]any{"delayedProcessing": 5})
+		tb.configure(a, "delay", map[string]any{"delayedProcessing": 3600})
 		req := newest("delay", "g")
 		require.Empty(t, tb.pop(b, req).Parts)
-		time.Sleep(2 * time.Second)
+		_, err := tb.connect().Exec(t.Context(), "update waggle.segment set created_at = created_at - interval '1 hour'")
+		require.NoError(t, err)
 		tb.push(b, "delay", "p", 3, 5)
+		tb.configure(b, "delay", map[string]any{"delayedProcessing": 1800}) // a change ends the delay that b remembers
 		req.Wait = true
 		answer := tb.pop(b, req)
 		require.Equal(t, []string{`{"n":2}`}, payloads(answer))
 		tb.ackAll(a, "g", answer)
 		require.Equal(t, int64(2), tb.committed(a, "delay", "p", "g"))
+		tb.configure(a, "delay", map[string]any{"delayedProcessing": 1})
 		answer = tb.pop(a, req)
 		require.Equal(t, []string{`{"n":4}`}, payloads(answer))
 		tb.ackAll(a, "g", answer)
@@ -183,11 +186,12 @@ func TestConflationMeetsDelaysAndQuietTimes(t *testing.T) {
 	t.Run("a quiet window holds all back", func(t *testing.T) {
 		tb.push(a, "quiet", "p", 0, 3)
 		tb.configure(a, "quiet", map[string]any{"windowBuffer": 1})
+		began := time.Now()
 		tb.push(a, "quiet", "p", 3, 4)
 		req := newest("quiet", "g")
-		require.Empty(t, tb.pop(b, req).Parts)
 		req.Wait = true
 		require.Equal(t, []string{`{"n":3}`}, payloads(tb.pop(b, req)))
+		require.Greater(t, time.Since(began), time.Second)
 	})
 }
 
@@ -278,7 +282,7 @@ func TestConflationWakesParkedPopsWithTheNewestOnly(t *testing.T) {
 	a, b := tb.brokers[0], tb.brokers[1]
 	tb.pop(a, newest("q", "g"))
 	req := newest("q", "g")
-	req.Wait, req.Timeout = true, 10*time.Second
+	req.Wait, req.Timeout = true, longWait
 	for round, broker := range []*Broker{a, b} { // handed off in the commit, found by a look
 		got := make(chan *PopAnswer, 1)
 		go func() {
@@ -303,7 +307,7 @@ func TestConflationMeetsPausedPops(t *testing.T) {
 	a := tb.brokers[0]
 	tb.pop(a, newest("q", "g"))
 	waiting := newest("q", "g")
-	waiting.Wait, waiting.Timeout = true, 20*time.Second
+	waiting.Wait, waiting.Timeout = true, longWait
 	got := make(chan *PopAnswer, 1)
 	go func() {
 		answer, err := a.Pop(context.WithoutCancel(t.Context()), waiting)
@@ -417,9 +421,13 @@ func b2i(partition string) int64 {
 // Whatever happens, a conflating consumer never goes back behind what it acked and ends on the last message.
 func TestConflationAlwaysEndsOnTheLastMessage(t *testing.T) {
 	t.Parallel()
+	inTwoSizes(t, 12, 100, conflationEndsOnTheLastMessage)
+}
+
+func conflationEndsOnTheLastMessage(t *testing.T, cases int) {
 	tb := newBundle(t, 2)
 	runs := 0
-	rapid.Check(t, func(rt *rapid.T) {
+	checkAtMost(t, cases, func(rt *rapid.T) {
 		runs++
 		queue := fmt.Sprint("q", runs)
 		broker := func() *Broker { return tb.brokers[rapid.IntRange(0, 1).Draw(rt, "broker")] }

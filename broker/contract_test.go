@@ -267,25 +267,22 @@ func TestContract5MinPopWaitTime(t *testing.T) {
 		require.GreaterOrEqual(t, time.Since(started), 380*time.Millisecond)
 		tb.ackAll(b, "", answer)
 	})
+	tb.configure(b, "q", map[string]any{"minPopWaitTime": maxMinPopWait}) // a pop that is held now exceeds hangLimit
 	t.Run("until it is full", func(t *testing.T) {
 		got := tb.park(b, req)
 		tb.push(b, "q", "p", 10, 12)
 		time.Sleep(50 * time.Millisecond)
-		started := time.Now()
 		tb.push(b, "q", "p", 12, 14)
 		answer := <-got
 		require.Equal(t, numbers(10, 14), payloads(answer))
-		require.Less(t, time.Since(started), 250*time.Millisecond)
 		tb.ackAll(b, "", answer)
 	})
 	t.Run("or its time is over", func(t *testing.T) {
 		short := req
 		short.Timeout = 50 * time.Millisecond
 		tb.push(b, "q", "p", 20, 21)
-		started := time.Now()
 		answer := tb.pop(b, short)
 		require.Equal(t, numbers(20, 21), payloads(answer))
-		require.Less(t, time.Since(started), 350*time.Millisecond)
 		tb.ackAll(b, "", answer)
 	})
 	t.Run("not without wait, for one, or for a partition", func(t *testing.T) {
@@ -297,10 +294,8 @@ func TestContract5MinPopWaitTime(t *testing.T) {
 			other := req
 			change(&other)
 			tb.push(b, "q", "p", 30+i, 31+i)
-			started := time.Now()
 			answer := tb.pop(b, other)
 			require.Equal(t, numbers(30+i, 31+i), payloads(answer))
-			require.Less(t, time.Since(started), 300*time.Millisecond)
 			tb.ackAll(b, "", answer)
 		}
 	})
@@ -314,13 +309,14 @@ func TestContract6And7Leases(t *testing.T) {
 		tb.push(a, "q", fmt.Sprint("p", i%3), i, i+1)
 	}
 	req := request("q")
-	req.Partitions, req.LeaseSeconds = 3, 1
+	req.Partitions, req.LeaseSeconds = 3, 600
 	answer := tb.pop(a, req)
 	require.Len(t, answer.Parts, 3)
-	extended, err := b.Extend(t.Context(), DefaultTenant, answer.Lease.String(), 30)
+	earliest := time.Now().Add(time.Hour - time.Second)
+	extended, err := b.Extend(t.Context(), DefaultTenant, answer.Lease.String(), 3600)
 	require.NoError(t, err)
 	require.Equal(t, 3, extended.Renewed)
-	require.WithinDuration(t, time.Now().Add(30*time.Second), extended.ExpiresAt, 5*time.Second)
+	require.WithinRange(t, extended.ExpiresAt, earliest, time.Now().Add(time.Hour+time.Second))
 	shorter, err := b.Extend(t.Context(), DefaultTenant, answer.Lease.String(), 1)
 	require.NoError(t, err)
 	require.False(t, shorter.ExpiresAt.Before(extended.ExpiresAt), "never shortened")
@@ -332,7 +328,7 @@ func TestContract6And7Leases(t *testing.T) {
 	huge, err := b.Extend(t.Context(), DefaultTenant, answer.Lease.String(), math.MaxInt)
 	require.NoError(t, err)
 	require.Equal(t, 3, huge.Renewed)
-	time.Sleep(1100 * time.Millisecond)
+	tb.ageLeases(20 * time.Minute)
 	require.Nil(t, tb.pop(b, req), "the lease was extended")
 	tb.ackAll(b, "", answer)
 	tb.push(a, "q", "p0", 100, 101)

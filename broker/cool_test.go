@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -91,9 +92,13 @@ func TestACallThatNeedsAllOfAQueueEndsTheRests(t *testing.T) {
 	cancel()
 	_, err := b.watch.conclude(ctx, newPopCall(request("q"), time.Now()), []*readySet{s})
 	require.ErrorIs(t, err, context.Canceled)
-	began := time.Now()
-	b.watch.rest(s, time.Hour)
-	require.Less(t, time.Since(began), time.Second)
+
+	var rested atomic.Bool
+	go func() {
+		b.watch.rest(s, time.Hour)
+		rested.Store(true)
+	}()
+	require.Eventually(t, rested.Load, hangLimit, time.Millisecond)
 }
 
 // While a flush reads what others have written, it holds the partition.

@@ -52,7 +52,7 @@ func TestAPushThatWaitsThroughAFailoverKeepsToItsQueue(t *testing.T) {
 		defer lost.lane.mu.Unlock()
 		waiting := lost.lane.tenants.byTenant[DefaultTenant]
 		return waiting != nil && len(waiting.groups)-waiting.head == 2
-	}, 10*time.Second, time.Millisecond)
+	}, 30*time.Second, time.Millisecond)
 
 	standby.Promote()
 	there := tb.database.On(standby.Server)
@@ -105,7 +105,7 @@ func TestAClaimThatWaitsThroughAFailoverTakesNothing(t *testing.T) {
 	b := tb.addAt(proxy.URL())
 	pop := func(queue string) <-chan []string {
 		req := request(queue)
-		req.AutoAck, req.Wait, req.Timeout = true, true, 20*time.Second
+		req.AutoAck, req.Wait, req.Timeout = true, true, longWait
 		got := make(chan []string, 1)
 		go func() {
 			answer, _ := b.Pop(context.Background(), req)
@@ -120,13 +120,14 @@ func TestAClaimThatWaitsThroughAFailoverTakesNothing(t *testing.T) {
 	}
 	proxy.Blackhole(true)
 	pop("first")
-	require.Eventually(t, func() bool { return b.db.Stats()["flush"].AcquiredConns() == 1 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return b.db.Stats()["flush"].AcquiredConns() == 1 },
+		30*time.Second, time.Millisecond)
 	second := pop("second")
 	require.Eventually(t, func() bool {
 		b.claims.mu.Lock()
 		defer b.claims.mu.Unlock()
 		return len(b.claims.claims) == 1
-	}, 10*time.Second, time.Millisecond)
+	}, 30*time.Second, time.Millisecond)
 	b.forget()
 	proxy.Blackhole(false)
 	require.Equal(t, numbers(1, 5), <-second)

@@ -20,7 +20,7 @@ func TestAPinnedPopGetsTheFirstMessageOfANewPartition(t *testing.T) {
 	tb.push(a, "there", "other", 0, 1)
 	for _, queue := range []string{"there", "missing"} {
 		req := request(queue)
-		req.Pinned, req.Partition, req.Group, req.SubscriptionMode, req.Timeout = true, "p", "g", "new", 20*time.Second
+		req.Pinned, req.Partition, req.Group, req.SubscriptionMode, req.Timeout = true, "p", "g", "new", longWait
 		got := tb.park(b, req)
 		tb.push(a, queue, "p", 0, 2)
 		require.Equal(t, numbers(0, 2), payloads(<-got), queue)
@@ -117,7 +117,7 @@ func TestAPopOutlivesManyBeginnings(t *testing.T) {
 	tb := newBundle(t, 1)
 	b := tb.brokers[0]
 	req := request("q")
-	req.Pinned, req.Partition, req.Timeout = true, "p", 20*time.Second
+	req.Pinned, req.Partition, req.Timeout = true, "p", longWait
 	got := tb.park(b, req)
 	for range 2 * maxBeginnings {
 		b.HandleWake(&req.Tenant, "q", "p") // which was deleted again

@@ -216,7 +216,7 @@ func TestFetchWaitsOnlyForWhatIsMissing(t *testing.T) {
 		MaxWait: 30 * time.Second, MinBytes: 5000, Entries: []FetchEntry{{Queue: "q", Partition: "p", MaxBytes: 3000}},
 	})
 	require.Len(t, got[0].Records, 3, "more does not fit")
-	require.Less(t, time.Since(began), 15*time.Second)
+	require.Less(t, time.Since(began), 30*time.Second, "neither fetch has used up its MaxWait")
 }
 
 // What cannot be opened is told with its code, and does not keep the other entries from being read.

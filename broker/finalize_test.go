@@ -17,7 +17,11 @@ import (
 // whatever was in flight, and what it answered before that is stored.
 func TestNoFlushOfAnOlderBuildCommitsAfterFinalizeHasReturned(t *testing.T) {
 	t.Parallel()
-	const writers, rounds = 8, 60
+	inTwoSizes(t, 6, 60, finalizeUnderWrites)
+}
+
+func finalizeUnderWrites(t *testing.T, rounds int) {
+	const writers = 8
 	tb := newBundle(t, 0)
 	tb.knows.System = schema.BuildKnows - 1
 	tb.add(quiet)

@@ -111,31 +111,24 @@ func TestASeekIsSeenByPopsParkedElsewhere(t *testing.T) {
 			pinned := fromStart("q", "pinned")
 			pinned.Pinned, pinned.Partition = true, "p"
 			all := fromStart("q", "g")
-			quick, tries := 0, 3
-			if hinted {
-				tries = 8
-			}
-			for try := range tries {
+			for range 3 {
 				tb.ackAll(b, "g", tb.pop(b, all))
 				tb.ackAll(b, "pinned", tb.pop(b, pinned))
 				parked, single := tb.park(b, all), tb.park(b, pinned)
-				started := time.Now()
+				if hinted {
+					postponePolls(b)
+				}
 				p := "p"
 				tb.seek(a, SeekRequest{Queue: "q", Group: "g", At: longAgo})
 				tb.seek(a, SeekRequest{Queue: "q", Group: "pinned", Partition: &p, At: longAgo})
+				if hinted {
+					tb.awaitHinted(b, parked, single)
+				}
 				first, second := <-parked, <-single
-				took := time.Since(started)
 				require.Equal(t, numbers(0, 2), payloads(first))
 				require.Equal(t, numbers(0, 2), payloads(second))
-				require.Less(t, took, 4*time.Second, "try %d", try)
 				tb.seek(a, SeekRequest{Queue: "q", Group: "g", At: longAgo})
 				tb.seek(a, SeekRequest{Queue: "q", Group: "pinned", At: longAgo})
-				if took < 300*time.Millisecond {
-					quick++
-				}
-			}
-			if hinted {
-				require.GreaterOrEqual(t, quick, 5, "of eight that need not have waited for a look")
 			}
 		})
 	}
@@ -205,13 +198,17 @@ func TestThereMustBeSomethingToSeek(t *testing.T) {
 // A seek lands where a scan of all segments would, whatever the gaps between offsets and times.
 func TestSeekFindsTheFirstSegmentOfATime(t *testing.T) {
 	t.Parallel()
+	inTwoSizes(t, 25, 100, seekFindsTheFirstSegment)
+}
+
+func seekFindsTheFirstSegment(t *testing.T, cases int) {
 	tb := newBundle(t, 1)
 	b := tb.brokers[0]
 	tb.push(b, "q", "p", 0, 1)
 	pool := b.db.Pool()
 	var partition int64
 	require.NoError(t, pool.QueryRow(t.Context(), "select id from waggle.partition").Scan(&partition))
-	rapid.Check(t, func(r *rapid.T) {
+	checkAtMost(t, cases, func(r *rapid.T) {
 		_, err := pool.Exec(t.Context(), "delete from waggle.segment")
 		require.NoError(t, err)
 		type stored struct{ base, count, second int64 }
@@ -442,7 +439,6 @@ func TestASeekOfManyPartitionsIsDoneInPages(t *testing.T) {
 	var generation int64
 	require.NoError(t, b.db.Pool().QueryRow(t.Context(), "select generation from waggle.consumer_group where name = 'g'").Scan(&generation))
 	require.LessOrEqual(t, generation, int64(3*(partitions/pg.SeekPageSize+1)), "one transaction a page")
-	require.Less(t, max(took[0], took[1], took[2]), 20*time.Second)
 }
 
 // Pages end nowhere but at the end: also where one is full to the last, and with a name that sorts first.

@@ -309,7 +309,7 @@ func TestNothingIsLostWhenTheServerRestarts(t *testing.T) {
 		h.mu.Lock()
 		recovered := h.recover - away
 		h.mu.Unlock()
-		require.Less(h.t, recovered, 15*time.Second, "to work again after the server is back")
+		require.Less(h.t, recovered, 30*time.Second, "to work again after the server is back")
 		// A crash may leave sessions that hang in the middle of a commit.
 		restart(server.Kill)
 	})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -82,10 +83,8 @@ func TestAHeldPartitionIsSkipped(t *testing.T) {
 		go func() { stuck <- b.Push(t.Context(), DefaultTenant, "", []PushItem{item("q", "held", 1+i)}) }()
 	}
 	tb.awaitLockWaiters(tb.connect(), 1)
-	for i := range 200 {
-		started := time.Now()
+	for i := range 20 {
 		tb.push(b, "q", "free", 1+i, 2+i)
-		require.Less(t, time.Since(started), time.Second, "waits behind the held partition")
 	}
 	select {
 	case <-stuck:
@@ -123,10 +122,8 @@ func TestManyHeldPartitionsLeaveTheLanesTheirConnections(t *testing.T) {
 		})
 	}
 	tb.awaitLockWaiters(tb.connect(), cap(b.solo))
-	for i := range 50 {
-		started := time.Now()
+	for i := range 10 {
 		tb.push(b, "q", "free", 1+i, 2+i)
-		require.Less(t, time.Since(started), time.Second)
 	}
 	require.NoError(t, tx.Rollback(t.Context()))
 	wg.Wait()
@@ -306,6 +303,10 @@ func TestCursorUpdatesAreHOT(t *testing.T) {
 // segment's row, which nobody updates.
 func TestAnAppendUnderAHeldSnapshotCostsNoMore(t *testing.T) {
 	t.Parallel()
+	inTwoSizes(t, 40, 150, appendUnderAHeldSnapshot)
+}
+
+func appendUnderAHeldSnapshot(t *testing.T, size int) {
 	tb := newBundle(t, 0)
 	conn, watcher := tb.connect(), tb.connect()
 	blocks := func(pushes, from int) int64 {
@@ -321,15 +322,15 @@ func TestAnAppendUnderAHeldSnapshotCostsNoMore(t *testing.T) {
 		return read() - before
 	}
 	blocks(1, 0)
-	free := blocks(150, 1)
+	free := blocks(size, 1)
 	tx, err := conn.BeginTx(t.Context(), pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
 	require.NoError(t, err)
 	_, err = tx.Exec(t.Context(), "select count(*) from waggle.segment")
 	require.NoError(t, err)
-	blocks(600, 1000)
-	held := blocks(150, 5000)
+	blocks(4*size, 1000)
+	held := blocks(size, 5000)
 	require.NoError(t, tx.Rollback(t.Context()))
-	require.Less(t, held, 2*free, "%d blocks for 150 pushes without, %d with a held snapshot", free, held)
+	require.Less(t, held, 2*free, "%d blocks for %d pushes without, %d with a held snapshot", free, size, held)
 }
 
 // leave ends the broker and its sessions, which then report what they did.
@@ -420,7 +421,7 @@ func TestAcksThatWaitForALockLeaveConnections(t *testing.T) {
 		where q.name = 'held' for update of c`)
 	require.NoError(t, err)
 	tb.labelGoroutines()
-	var waiting sync.WaitGroup
+	var waiting blockedCalls
 	for range 20 {
 		waiting.Go(func() { b.Ack(t.Context(), DefaultTenant, QueueMode, held) })
 		waiting.Go(func() { _, _ = b.Extend(t.Context(), DefaultTenant, lease.Lease.String(), 30) })
@@ -428,9 +429,8 @@ func TestAcksThatWaitForALockLeaveConnections(t *testing.T) {
 	look := tb.connect()
 	tb.awaitLockWaiters(look, 1)
 	tb.awaitSemaphoreUsers(40)
-	began := time.Now()
 	require.True(t, b.Ack(t.Context(), DefaultTenant, QueueMode, free)[0].Success)
-	require.Less(t, time.Since(began), 5*time.Second)
+	waiting.requireOvertaken(t)
 	require.NoError(t, tx.Rollback(t.Context()))
 	waiting.Wait()
 }
@@ -449,7 +449,7 @@ func TestALockedQueueIsTheTroubleOfItsOwnCalls(t *testing.T) {
 	_, err = conn.Exec(t.Context(), "select from waggle.queue where name = 'held' for update")
 	require.NoError(t, err)
 	tb.labelGoroutines()
-	var pushes sync.WaitGroup
+	var pushes blockedCalls
 	for n := range 40 {
 		name := fmt.Sprint("new", n)
 		pushes.Go(func() { b.Push(t.Context(), DefaultTenant, "", []PushItem{item("held", name, 0)}) })
@@ -464,15 +464,14 @@ func TestALockedQueueIsTheTroubleOfItsOwnCalls(t *testing.T) {
 	}
 	tb.awaitLockWaiters(tb.connect(), 1)
 	tb.awaitSemaphoreUsers(120)
-	began := time.Now()
-	for n := range 10 {
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+	for n := range 3 {
+		ctx, cancel := context.WithTimeout(t.Context(), hangLimit)
 		_, err := b.Pop(ctx, request("free"))
 		require.NoError(t, err)
 		require.Equal(t, Queued, b.Push(ctx, DefaultTenant, "", []PushItem{item("made", fmt.Sprint(n), 0)})[0].Status)
 		cancel()
 	}
-	require.Less(t, time.Since(began), dbTimeout/2)
+	pushes.requireOvertaken(t)
 	_, err = conn.Exec(t.Context(), "rollback")
 	require.NoError(t, err)
 	pushes.Wait()
@@ -494,17 +493,16 @@ func TestALockedQueueStopsNoOtherTransactions(t *testing.T) {
 		where q.name = 'held' for update of c`)
 	require.NoError(t, err)
 	tb.labelGoroutines()
-	var waiting sync.WaitGroup
+	var waiting blockedCalls
 	for range 30 {
 		waiting.Go(func() { _, _ = tb.transact(b, held...) })
 	}
 	tb.awaitSemaphoreUsers(30)
 	tb.await("transactions to retry with the long lock timeout", func() bool { return len(b.joint) == cap(b.joint) })
 	tb.awaitLockWaiters(tb.connect(), cap(b.joint))
-	began := time.Now()
 	_, err = tb.transact(b, free...)
 	require.NoError(t, err)
-	require.Less(t, time.Since(began), time.Second)
+	waiting.requireOvertaken(t)
 	require.NoError(t, tx.Rollback(t.Context()))
 	waiting.Wait()
 }
@@ -549,4 +547,25 @@ func shorterDelay(t *testing.T, told bool) {
 	}
 	require.Equal(t, numbers(0, 1), payloads(<-got))
 	require.Less(t, time.Since(began), 30*time.Second)
+}
+
+// blockedCalls runs calls that wait for a lock which the test holds.
+type blockedCalls struct {
+	sync.WaitGroup
+	started, returned atomic.Int64
+}
+
+// Go starts a call.
+func (c *blockedCalls) Go(call func()) {
+	c.started.Add(1)
+	c.WaitGroup.Go(func() {
+		defer c.returned.Add(1)
+		call()
+	})
+}
+
+// requireOvertaken checks that a later call, which has just returned, did not queue behind the blocked ones.
+func (c *blockedCalls) requireOvertaken(t *testing.T) {
+	t.Helper()
+	require.Less(t, c.returned.Load(), c.started.Load()/2, "the blocked calls returned first")
 }

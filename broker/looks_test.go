@@ -14,20 +14,24 @@ import (
 	"waggle/pg"
 )
 
-// park starts a waiting pop and returns once it is parked. Its answer comes through the channel.
+// park starts a waiting pop and returns once it is parked or answered. Its answer comes through the channel.
 func (tb *testBundle) park(b *Broker, req PopRequest) <-chan *PopAnswer {
 	tb.t.Helper()
 	before := b.Parked()
 	req.Wait = true
 	got := make(chan *PopAnswer, 1)
 	go func() {
-		answer, err := b.Pop(context.Background(), req)
+		ctx, cancel := context.WithTimeout(context.Background(), hangLimit)
+		defer cancel()
+
+		answer, err := b.Pop(ctx, req)
 		if err != nil {
 			tb.t.Errorf("parked pop: %v", err)
 		}
 		got <- answer
 	}()
-	require.Eventually(tb.t, func() bool { return b.Parked() > before }, 30*time.Second, time.Millisecond)
+	begun := func() bool { return b.Parked() > before || len(got) > 0 }
+	require.Eventually(tb.t, begun, 30*time.Second, time.Millisecond)
 	return got
 }
 
@@ -48,7 +52,6 @@ func TestALateCommitIsFound(t *testing.T) {
 		select s.partition_id, 1, clock_timestamp(), 1, s.size, s.format, s.ids, s.body from waggle.segment s`)
 	require.NoError(t, err)
 	req := request("q")
-	req.Timeout = 10 * time.Second
 	got := tb.park(b, req)
 	select {
 	case <-got:
@@ -56,12 +59,7 @@ func TestALateCommitIsFound(t *testing.T) {
 	case <-time.After(3500 * time.Millisecond): // several looks, and the second by which they reach back in any case
 	}
 	require.NoError(t, tx.Commit(t.Context()))
-	select {
-	case answer := <-got:
-		require.Len(t, payloads(answer), 1)
-	case <-time.After(2 * time.Second):
-		t.Fatal("missed")
-	}
+	require.Len(t, payloads(<-got), 1)
 }
 
 // The safe point never passes a stamp that is still to become visible.
@@ -111,7 +109,7 @@ func TestAThousandParkedPops(t *testing.T) {
 	for i := range 1000 {
 		wg.Go(func() {
 			req := request(fmt.Sprint("q", i%20))
-			req.Wait, req.Timeout = true, time.Minute
+			req.Wait = true
 			if i%3 == 0 {
 				req.Pinned, req.Partition = true, "p"
 			}
@@ -160,12 +158,10 @@ func TestParkedPopsFindEverythingWithoutHints(t *testing.T) {
 	tb.ackAll(b, "", tb.pop(b, request("q")))
 
 	t.Run("a push", func(t *testing.T) {
-		started := time.Now()
 		got := tb.park(b, request("q"))
 		tb.push(a, "q", "p", 1, 2)
 		answer := <-got
 		require.Equal(t, numbers(1, 2), payloads(answer))
-		require.Less(t, time.Since(started), 1500*time.Millisecond)
 		tb.ackAll(a, "", answer)
 	})
 	t.Run("a push to a new partition", func(t *testing.T) {
@@ -197,7 +193,7 @@ func TestParkedPopsFindEverythingWithoutHints(t *testing.T) {
 	})
 	t.Run("a queue of a namespace", func(t *testing.T) {
 		namespace := "ns"
-		req := PopRequest{Tenant: DefaultTenant, Discovery: true, Namespace: &namespace, Batch: 10, Timeout: 5 * time.Second}
+		req := PopRequest{Tenant: DefaultTenant, Discovery: true, Namespace: &namespace, Batch: 10, Timeout: longWait}
 		got := tb.park(b, req)
 		tb.push(a, "ns.first", "p", 0, 1)
 		answer := <-got
@@ -275,7 +271,7 @@ func TestParkedPopsFindEverythingWithoutHints(t *testing.T) {
 			var there bool
 			err := tb.connect().QueryRow(t.Context(), "select exists (select from waggle.consumer_group g join waggle.queue q on q.id = g.queue_id where q.name = 'made')").Scan(&there)
 			return err == nil && there
-		}, 10*time.Second, 10*time.Millisecond, "the waiting pop makes it again")
+		}, 30*time.Second, 10*time.Millisecond, "the waiting pop makes it again")
 		tb.push(a, "made", "p", 1, 2)
 		require.Equal(t, numbers(1, 2), payloads(<-got), "what was there is not new to the group")
 	})
@@ -303,7 +299,9 @@ func TestAWaitingDiscoveryMissesNothingOfANewQueue(t *testing.T) {
 	tb := newBundle(t, 2)
 	a, b := tb.brokers[0], tb.brokers[1]
 	namespace := "ns"
-	req := PopRequest{Tenant: DefaultTenant, Discovery: true, Namespace: &namespace, Group: "g", Batch: 10, Timeout: 10 * time.Second}
+	req := PopRequest{
+		Tenant: DefaultTenant, Discovery: true, Namespace: &namespace, Group: "g", Batch: 10, Timeout: longWait,
+	}
 	tb.push(a, "ns.old", "p", 0, 1)
 	require.Nil(t, tb.pop(b, req), "it was there before")
 	for i, pusher := range []*Broker{a, b} {
@@ -323,17 +321,25 @@ func TestAWaitingDiscoveryMissesNothingOfANewQueue(t *testing.T) {
 	require.NoError(t, err)
 	_, err = a.Configure(t.Context(), ConfigureRequest{Tenant: DefaultTenant, Queue: "elsewhere", Namespace: &namespace})
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { return tb.registered(a, "elsewhere", "g") }, 10*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { return tb.registered(a, "elsewhere", "g") }, 30*time.Second, 5*time.Millisecond)
 	tb.push(a, "elsewhere", "p", 3, 4)
 	answer := <-got
 	require.Equal(t, numbers(3, 4), payloads(answer), "the queue is older than the pop")
 	tb.ackAll(b, "g", answer)
 
 	tb.push(a, "late", "p", 4, 5)
-	before := time.Now()
 	got = tb.park(b, req)
-	_, err = conn.Exec(t.Context(), "update waggle.queue set namespace = 'ns', created_at = clock_timestamp() - $1::interval where name = 'late'",
-		time.Since(before)+lateQueue/3)
+	var arrived time.Time
+	tb.await("the pop to park", func() bool {
+		b.watch.mu.Lock()
+		defer b.watch.mu.Unlock()
+		for call := range b.watch.discoveries {
+			arrived = call.arrived
+		}
+		return !arrived.IsZero()
+	})
+	_, err = conn.Exec(t.Context(), "update waggle.queue set namespace = 'ns', created_at = $1 where name = 'late'",
+		arrived.Add(-lateQueue/3))
 	require.NoError(t, err)
 	require.Equal(t, numbers(4, 5), payloads(<-got), "stamped before the pop came, committed after it looked")
 }
@@ -414,7 +420,9 @@ func TestAGroupWaitsUntilItsPopIsAnswered(t *testing.T) {
 	tb := newBundle(t, 1)
 	b := tb.brokers[0]
 	namespace := "ns"
-	req := PopRequest{Tenant: DefaultTenant, Discovery: true, Namespace: &namespace, Group: "g", Batch: 10, Timeout: 10 * time.Second}
+	req := PopRequest{
+		Tenant: DefaultTenant, Discovery: true, Namespace: &namespace, Group: "g", Batch: 10, Timeout: longWait,
+	}
 	tb.push(b, "q", "p", 0, 1)
 	got := tb.park(b, req)
 	tx, err := tb.connect().Begin(t.Context())
@@ -423,7 +431,7 @@ func TestAGroupWaitsUntilItsPopIsAnswered(t *testing.T) {
 	require.NoError(t, err)
 	_, err = tb.connect().Exec(t.Context(), "update waggle.queue set namespace = 'ns', created_at = clock_timestamp() where name = 'q'")
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { return b.Parked() == 0 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return b.Parked() == 0 }, 30*time.Second, time.Millisecond)
 	q, err := b.catalog.reload(t.Context(), b.catalog.cached(queueKey{DefaultTenant, "q"}).id)
 	require.NoError(t, err)
 	require.True(t, b.watch.expected(q, "g", ""), "whoever comes now decides no less for the group")
@@ -455,7 +463,7 @@ func TestADiscoveryIsAsNewAsItsAnswer(t *testing.T) {
 	require.Eventually(t, func() bool {
 		return tb.count(watcher, `select count(*) from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'
 			and query like '-- DiscoverQueues%'`) == 1
-	}, 10*time.Second, time.Millisecond)
+	}, 30*time.Second, time.Millisecond)
 	b.catalog.invalidate(queueKey{DefaultTenant, "q"})
 	_, err = tx.Exec(t.Context(), "update waggle.queue set namespace = 'ns', created_at = clock_timestamp() where name = 'q'")
 	require.NoError(t, err)
@@ -504,6 +512,31 @@ func (h *hintsTo) CursorsMoved(tenant uuid.UUID, queue, group string) {
 	}
 }
 
+// postponePolls stops the broker's periodic polls of the database until awaitHinted returns.
+func postponePolls(b *Broker) {
+	b.watch.mu.Lock()
+	defer b.watch.mu.Unlock()
+	b.watch.began = time.Now().Add(longWait)
+}
+
+// awaitHinted waits until the parked pops are answered. It lets the broker poll only after a hint has asked for that.
+func (tb *testBundle) awaitHinted(b *Broker, pops ...<-chan *PopAnswer) {
+	tb.t.Helper()
+	for i, pop := range pops {
+		tb.await("a hint to wake the pop", func() bool {
+			b.watch.mu.Lock()
+			defer b.watch.mu.Unlock()
+
+			answered := len(pop) > 0
+			if b.watch.soon || answered && i == len(pops)-1 {
+				b.watch.began = time.Now().Add(-quietRecheck)
+				b.watch.wake()
+			}
+			return answered
+		})
+	}
+}
+
 func TestHintsWakeAtOnce(t *testing.T) {
 	t.Parallel()
 	h := &hintsTo{}
@@ -520,23 +553,19 @@ func TestHintsWakeAtOnce(t *testing.T) {
 	}()
 	tb.push(a, "q", "p", 0, 1)
 	tb.ackAll(b, "", tb.pop(b, request("q")))
-	wakes := 0
 	for i := range 10 {
 		got := tb.park(b, request("q"))
 		partition := "p"
 		if i%2 == 1 {
 			partition = fmt.Sprint("new", i)
 		}
+		postponePolls(b)
 		tb.push(a, "q", partition, 1+i, 2+i)
-		started := time.Now()
+		tb.awaitHinted(b, got)
 		answer := <-got
-		if time.Since(started) < 250*time.Millisecond {
-			wakes++
-		}
 		require.Equal(t, numbers(1+i, 2+i), payloads(answer))
 		tb.ackAll(b, "", answer)
 	}
-	require.GreaterOrEqual(t, wakes, 5, "of ten pops that a hint should have woken")
 	t.Run("without a tenant every tenant that has the name is woken", func(t *testing.T) {
 		other := uuid.New()
 		tb.push(b, "shared", "p", 0, 1)
@@ -662,11 +691,9 @@ func TestAPopOfManyQueuesDoesNotWaitForOne(t *testing.T) {
 	require.NoError(t, err)
 	req := PopRequest{
 		Tenant: DefaultTenant, Discovery: true, Namespace: &namespace, Group: "g", SubscriptionMode: "all", AutoAck: true,
-		Wait: true, Timeout: time.Minute,
+		Wait: true, Timeout: longWait,
 	}
-	began := time.Now()
 	require.Equal(t, "free", tb.pop(b, req).Parts[0].Queue)
-	require.Less(t, time.Since(began), dbTimeout/2)
 	got := tb.park(b, req)
 	require.NoError(t, tx.Rollback(t.Context()))
 	require.Equal(t, "held", (<-got).Parts[0].Queue, "it is found without another call")

@@ -198,18 +198,29 @@ func checkModels(t *testing.T, run func(t *rapid.T, tb *testBundle, queue string
 		t.Run(fmt.Sprint(k), func(t *testing.T) {
 			t.Parallel()
 			tb := newBundle(t, 2, quiet)
-			n, shrinking := 0, false
-			rapid.Check(t, func(r *rapid.T) {
-				if n++; n > *histories && !shrinking {
-					return
-				}
-				passed := false
-				defer func() { shrinking = shrinking || !passed }()
+			n := 0
+			checkAtMost(t, *histories, func(r *rapid.T) {
+				n++
 				run(r, tb, fmt.Sprintf("q%d", n))
-				passed = true
 			})
 		})
 	}
+}
+
+// checkAtMost is rapid.Check with a limit on the number of cases. Shrinking a failure is not limited.
+func checkAtMost(t *testing.T, cases int, property func(*rapid.T)) {
+	tried, shrinking := 0, false
+	rapid.Check(t, func(r *rapid.T) {
+		tried++
+		if tried > cases && !shrinking {
+			return
+		}
+
+		passed := false
+		defer func() { shrinking = shrinking || !passed }()
+		property(r)
+		passed = true
+	})
 }
 
 // Random histories of pushes, pops, acks in any order, nacks, expiries and redeliveries of two groups, each step by either

@@ -92,12 +92,16 @@ func (c *crowd) forgotten() (count int) {
 	return count
 }
 
-// A hint costs what it concerns, with 100,000 queues of 10,000 tenants in memory.
+// A hint costs what it concerns, with up to 100,000 queues of 10,000 tenants in memory.
 func TestAHintMeetsOnlyWhatItIsFor(t *testing.T) {
 	t.Parallel()
-	const tenants, names = 10_000, 10
+	inTwoSizes(t, 500, 10_000, hintsAmongTenants)
+}
+
+func hintsAmongTenants(t *testing.T, tenants int) {
+	const names = 10
 	c := newCrowd(t, tenants, names)
-	some := tenantNumber(4711)
+	some := tenantNumber(tenants / 2)
 	// Whoever meets this one follows it to a queue that has no set, and panics.
 	trap := func(key queueKey) (remove func()) {
 		c.watch.hintable.set(key, []int64{-1})

@@ -146,12 +146,10 @@ func TestALostClaimIsGivenBack(t *testing.T) {
 	fired := proxy.CutOnSync(pgtest.BeforeAnswer, claims)
 	req := request("q")
 	req.Wait = true
-	started := time.Now()
-	answer := tb.pop(b, req)
+	answer := tb.pop(b, req) // within hangLimit, long before the lease would expire
 	<-fired
 	require.Equal(t, numbers(0, 3), payloads(answer))
 	require.Equal(t, 1, answer.Parts[0].Attempt, "it was not a delivery")
-	require.Less(t, time.Since(started), 20*time.Second, "long before the lease would expire")
 }
 
 // An ack that is committed though its answer is lost is no failure: its messages never come again.
@@ -224,7 +222,7 @@ func TestNothingIsADuplicateBeforeItsStandbysHaveIt(t *testing.T) {
 		case <-time.After(500 * time.Millisecond):
 			return true
 		}
-	}, 10*time.Second, 10*time.Millisecond)
+	}, 30*time.Second, 10*time.Millisecond)
 	demand("")
 	require.Equal(t, Duplicate, (<-again).Status)
 }
@@ -253,22 +251,28 @@ func TestWithoutADatabaseNothingIsPromised(t *testing.T) {
 	b := tb.brokers[0]
 	tb.push(b, "q", "p", 0, 1)
 	tb.ackAll(b, "", tb.pop(b, request("q")))
+	const timeout = 3 * time.Second
+	earliestDeadline := time.Now().Add(timeout)
 	waiting := make(chan error, 1)
 	go func() {
 		req := request("q")
-		req.Wait, req.Timeout = true, 3*time.Second
+		req.Wait, req.Timeout = true, timeout
 		_, err := b.Pop(context.Background(), req)
 		waiting <- err
 	}()
-	require.Eventually(t, func() bool { return b.Parked() == 1 }, 30*time.Second, time.Millisecond)
+	tb.await("the pop to park", func() bool { return b.Parked() == 1 || len(waiting) > 0 })
 	server.Stop()
+	stoppedFirst := time.Now().Before(earliestDeadline)
 	require.Equal(t, Failed, b.Push(t.Context(), DefaultTenant, "", []PushItem{item("q", "p", 1)})[0].Status)
 	require.Equal(t, Failed, b.Push(t.Context(), DefaultTenant, "", []PushItem{item("new", "p", 1)})[0].Status)
 	started := time.Now()
 	_, err := b.Pop(t.Context(), request("q"))
 	require.True(t, isUnavailable(err), "%v", err)
-	require.Error(t, <-waiting)
-	require.Less(t, time.Since(started), 8*time.Second)
+	err = <-waiting
+	if stoppedFirst { // otherwise the database may still have confirmed an empty answer
+		require.Error(t, err)
+	}
+	require.Less(t, time.Since(started), hangLimit)
 	_, err = b.Configure(t.Context(), ConfigureRequest{Tenant: DefaultTenant, Queue: "q"})
 	require.True(t, isUnavailable(err), "%v", err)
 	lease, err := wireid.Lease(time.Now(), 1)

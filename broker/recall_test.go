@@ -59,9 +59,12 @@ func TestPopsFromMemoryFollowTheDatabase(t *testing.T) {
 // Partitions that seem to have something, but were consumed at another broker, cost a pop few claims however many they are.
 func TestWhatOthersConsumedIsNotTriedOneByOne(t *testing.T) {
 	t.Parallel()
+	inTwoSizes(t, 100, 400, popAfterOthersConsumed)
+}
+
+func popAfterOthersConsumed(t *testing.T, partitions int) {
 	tb := newBundle(t, 2)
 	here, there := tb.brokers[0], tb.brokers[1]
-	const partitions = 400
 	tb.warm(here, "q", partitions)
 	var items []PushItem
 	for p := range partitions {

@@ -258,7 +258,8 @@ func TestAPopWithoutTheKeyFailsAndLosesNothing(t *testing.T) {
 					for range 4 {
 						began := time.Now()
 						answer, err := without.Pop(t.Context(), req)
-						for answer == nil && err == nil && time.Since(began) < 4*time.Second { // the last lease is being given back
+						// The last lease may still be on its way back.
+						for answer == nil && err == nil && time.Since(began) < hangLimit {
 							answer, err = without.Pop(t.Context(), req)
 						}
 						require.Nil(t, answer)
@@ -266,7 +267,7 @@ func TestAPopWithoutTheKeyFailsAndLosesNothing(t *testing.T) {
 						require.ErrorAs(t, err, &sealed)
 						require.Equal(t, `WG0032 queue "q": this broker does not have the encryption key "second"; `+
 							`add it to --encryption-keys-file of every broker`, sealed.ClientText())
-						require.Less(t, time.Since(began), 4*time.Second)
+						require.Less(t, time.Since(began), hangLimit)
 					}
 				}
 				require.Len(t, logs.All(), 2, "one a broker")

@@ -160,7 +160,7 @@ func TestCycleCommitsStatePushesAndAckTogether(t *testing.T) {
 	}
 	counted(a, QueueActivity{PushRequests: 1, PushMessages: 6})
 	req := request("in")
-	req.Group, req.SubscriptionMode, req.LeaseSeconds = "streams.q", "all", 4
+	req.Group, req.SubscriptionMode, req.LeaseSeconds = "streams.q", "all", 600
 	answer := tb.pop(a, req)
 	partition, lease := answer.Parts[0].PartitionID.String(), answer.Lease.String()
 	c := Cycle{
@@ -187,6 +187,7 @@ func TestCycleCommitsStatePushesAndAckTogether(t *testing.T) {
 	require.Contains(t, rollback.Text, errBelow)
 	counted(b, QueueActivity{AckRequests: 1, AckSuccess: 2}, QueueActivity{PushRequests: 2, PushMessages: 3})
 	require.Nil(t, tb.pop(a, req), "the lease stays")
+	tb.ageLeases(time.Hour)
 	require.Eventually(t, func() bool { answer = tb.pop(a, req); return answer != nil }, 20*time.Second, 50*time.Millisecond)
 	require.Len(t, answer.Parts[0].Messages, 4)
 	require.Equal(t, "txn-2", answer.Parts[0].Messages[0].TransactionID)

@@ -61,7 +61,7 @@ func TestTransactionMovesMessagesAtomically(t *testing.T) {
 	tb.push(a, "in", "p", 0, 3)
 	answer := tb.pop(a, request("in"))
 	waiting := request("out1")
-	waiting.Wait, waiting.Timeout = true, 20*time.Second
+	waiting.Wait, waiting.Timeout = true, longWait
 	parked := tb.park(b, waiting)
 	trace := uuid.New()
 	out := []PushItem{item("out1", "x", 1), item("out2", "y", 2), item("out1", "x", 1), {Queue: "out1", Partition: "x", Payload: []byte(`7`), TraceID: trace}}
@@ -366,7 +366,7 @@ func TestATransactionReadsNewOptionsOutsideOfItsLocks(t *testing.T) {
 		defer a.catalog.mu.RUnlock()
 		slot := a.catalog.queues[key]
 		return slot == nil || slot.queue == nil
-	}, 8*time.Second, 5*time.Millisecond, "it has found out")
+	}, 30*time.Second, 5*time.Millisecond, "it has found out")
 	tx, err := tb.connect().Begin(t.Context())
 	require.NoError(t, err)
 	_, err = tx.Exec(t.Context(), "set local lock_timeout = '5s'")

@@ -25,7 +25,8 @@ func TestAckDoesNotWaitForMore(t *testing.T) {
 	for i, line := range lines[:2] {
 		_, err := io.WriteString(worker, line)
 		require.NoError(t, err)
-		require.Eventually(t, func() bool { return f.acked() == i+1 }, 10*time.Second, time.Millisecond, "the worker may be busy for long")
+		require.Eventually(t, func() bool { return f.acked() == i+1 }, 30*time.Second, time.Millisecond,
+			"the worker may be busy for long")
 	}
 	interrupt()
 	select {
@@ -33,7 +34,7 @@ func TestAckDoesNotWaitForMore(t *testing.T) {
 		requireCode(t, ExitFailed, got)
 		require.Equal(t, "acknowledged 2, refused 0, dead-lettered 0\n", got.stdout)
 		require.Equal(t, "waggle: interrupted\n", got.stderr)
-	case <-time.After(10 * time.Second):
+	case <-time.After(30 * time.Second):
 		t.Fatal("the first interrupt does nothing while ack reads")
 	}
 }

@@ -115,7 +115,7 @@ func TestPopHoldsTheLeaseForASlowReader(t *testing.T) {
 			select {
 			case body := <-extended:
 				require.JSONEq(t, `{"seconds":1}`, body)
-			case <-time.After(10 * time.Second):
+			case <-time.After(30 * time.Second):
 				return 0, errors.New("the lease has ended")
 			}
 		}

@@ -17,7 +17,9 @@ import (
 )
 
 // reasons are what `waggle why` says.
-type reasons []struct {
+type reasons []whyReason
+
+type whyReason struct {
 	Reason string `json:"reason"`
 	Text   string `json:"text"`
 }
@@ -45,6 +47,11 @@ func why(t *testing.T, m *testkit.Member, arguments ...string) reasons {
 		Reasons reasons `json:"reasons"`
 	}
 	require.NoError(t, json.Unmarshal(content, &answer))
+
+	// On a busy machine any read can be slow, so only the test of that reason sees it.
+	if !strings.HasSuffix(t.Name(), "/database_slow") {
+		answer.Reasons = slices.DeleteFunc(answer.Reasons, func(r whyReason) bool { return r.Reason == "database_slow" })
+	}
 	return answer.Reasons
 }
 
@@ -153,8 +160,16 @@ func TestWhySaysWhatHoldsMessages(t *testing.T) {
 			q.pop(all)("failed")
 			q.pop("")("failed")
 		}, nil, []string{"ready", "retried"}},
-		"delayed":         {func(q whyQueue) { q.configure(`"delayedProcessing":60`); q.push(0, 1); q.pop(all) }, nil, []string{"delayed"}},
-		"buffered":        {func(q whyQueue) { q.configure(`"windowBuffer":60`); q.push(0, 1); q.pop(all) }, nil, []string{"buffered"}},
+		"delayed": {func(q whyQueue) {
+			q.configure(`"delayedProcessing":3600`)
+			q.push(0, 1)
+			q.pop(all)
+		}, nil, []string{"delayed"}},
+		"buffered": {func(q whyQueue) {
+			q.configure(`"windowBuffer":3600`)
+			q.push(0, 1)
+			q.pop(all)
+		}, nil, []string{"buffered"}},
 		"consumed":        {func(q whyQueue) { q.push(0, 1); q.pop(all + "autoAck=true") }, nil, []string{"consumed"}},
 		"dead_lettered":   {func(q whyQueue) { q.push(0, 2); q.pop(all + "batch=1")("dlq") }, message("t-0"), []string{"dead_lettered"}},
 		"before_start":    {func(q whyQueue) { q.push(0, 1); q.pop("subscriptionMode=new") }, nil, []string{"before_start"}},
@@ -181,9 +196,11 @@ func TestWhySaysWhatHoldsMessages(t *testing.T) {
 	}
 	for name, text := range map[string]string{
 		"leased": `^2 messages in partition p: the consumer at 127\.0\.0\.1:\d+ \(forwarded for 203\.0\.113\.7, user agent Go-http-client/1\.1\) ` +
-			`holds the first 1 in p until 2\S+Z \(in (5m0s|4m\d+s)\), with lease `,
-		"delayed":       `60 s after its push; the next one in p becomes available at 2\S+Z \(in (1m0s|\d\ds)\)\.$`,
-		"buffered":      `windowBuffer \(60 s\) passes without a push; p becomes available at 2\S+Z \(in (1m0s|\d\ds)\)\.$`,
+			`holds the first 1 in p until 2\S+Z \(in [1-5]m\d+s\), with lease `,
+		"delayed": `3600 s after its push; the next one in p becomes ` +
+			`available at 2\S+Z \(in (1h0m0s|\d\dm\d+s)\)\.$`,
+		"buffered": `windowBuffer \(3600 s\) passes without a push; p becomes ` +
+			`available at 2\S+Z \(in (1h0m0s|\d\dm\d+s)\)\.$`,
 		"dead_lettered": `^group g dead-lettered 1 message, most recently t-0 in partition p at 2\S+Z after 0 retries: no such account$`,
 	} {
 		said := why(t, c[1], "why-"+name, "--group", "g")
@@ -223,7 +240,7 @@ func TestWhySaysWhatHoldsMessages(t *testing.T) {
 	})
 	t.Run("database_slow", func(t *testing.T) {
 		proxy.Delay(60 * time.Millisecond)
-		require.Equal(t, []string{"ready", "database_slow"}, ask(c[1]))
+		require.Equal(t, []string{"ready", "database_slow"}, why(t, c[1], "waits", "--group", "g").names())
 		proxy.Delay(0)
 	})
 	t.Run("database_away", func(t *testing.T) {

@@ -188,7 +188,7 @@ func TestB13Maintenance(t *testing.T) {
 	}
 	on.is(t, 200, "{maintenanceMode:true,bufferedMessages:int,bufferHealthy:bool,message:string}")
 	defer s.post(t, path, object{"enabled": false})
-	eventually(t, 10*time.Second, "all brokers buffer", func() bool {
+	eventually(t, 30*time.Second, "all brokers buffer", func() bool {
 		id := unique("x")
 		for range 3 * len(s.urls) {
 			if push(t, s, unique("b13other"), "p", id).text(t, 0, "status") != "buffered" {
@@ -221,7 +221,7 @@ func TestPopMaintenance(t *testing.T) {
 	got = s.post(t, path, object{"enabled": true}).is(t, 200, "{popMaintenanceMode:true,message:string}")
 	defer s.post(t, path, object{"enabled": false})
 	require.Equal(t, "Pop maintenance mode ENABLED. All POP operations will return empty arrays.", got.text(t, "message"))
-	eventually(t, 10*time.Second, "every broker knows", func() bool {
+	eventually(t, 30*time.Second, "every broker knows", func() bool {
 		for range 4 * len(s.urls) {
 			if s.get(t, path).at(t, "popMaintenanceMode") != true {
 				return false
@@ -263,6 +263,7 @@ func TestB14Retention(t *testing.T) {
 		push(t, s, q, "p", "1")
 		eventually(t, 20*time.Second, "retention ran", func() bool { return empty(q) })
 		popsNothing(t, s, q, "")
+		configure(t, s, q, object{"maxWaitTimeSeconds": 3600})
 		push(t, s, q, "p", "2")
 		require.Equal(t, []string{"2"}, transactions(t, pop(t, s, q, "")))
 	})

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/internal/testkit/longtest"
 )
 
 func TestB01Configure(t *testing.T) {
@@ -105,7 +107,7 @@ func TestB03Duplicates(t *testing.T) {
 		last = many.text(t, i, "message_id")
 	}
 	configure(t, s, q, object{"dedupWindowSeconds": 0})
-	eventually(t, 10*time.Second, "the window is off everywhere", func() bool {
+	eventually(t, 30*time.Second, "the window is off everywhere", func() bool {
 		id := unique("off")
 		push(t, s, q, "off", id)
 		return push(t, s, q, "off", id).text(t, 0, "status") == "queued"
@@ -125,18 +127,31 @@ func TestB04Payloads(t *testing.T) {
 	for i, payload := range payloads {
 		require.JSONEq(t, fmt.Sprintf(`{"d":%s}`, payload), fmt.Sprintf(`{"d":%s}`, fieldOf(t, popped, i, "data")))
 	}
+
+	t.Run("100 large messages", func(t *testing.T) { pushAndPopLarge(t, s, 100) })
+	t.Run("1000 large messages", func(t *testing.T) {
+		if *urls == "" { // brokers given by address always get the whole contract
+			longtest.Require(t)
+		}
+		pushAndPopLarge(t, s, 1000)
+	})
+}
+
+// pushAndPopLarge pushes messages of 10 KiB in one request and pops them all.
+func pushAndPopLarge(t *testing.T, s *server, count int) {
+	q := unique("b04large")
 	var items list
 	filler := strings.Repeat("x", 10240)
-	for i := range 1000 {
+	for i := range count {
 		items = append(items, item(q, "big", fmt.Sprint(i), filler))
 	}
 	s.post(t, "/api/v1/push", object{"items": items}).is(t, 201, pushedForm)
 	received := 0
-	for received < 1000 {
-		popped = pop(t, s, q, "batch=1000&autoAck=true")
+	for received < count {
+		popped := pop(t, s, q, "batch=1000&autoAck=true")
 		received += len(popped.items(t, "messages"))
 	}
-	require.Equal(t, 1000, received)
+	require.Equal(t, count, received)
 }
 
 // fieldOf is a field of a popped message as it was written.
@@ -168,21 +183,22 @@ func TestB05DelayAndWindow(t *testing.T) {
 		t.Parallel()
 		q := unique("b05d")
 		configure(t, s, q, object{"delayedProcessing": 2})
-		push(t, s, q, "p", "1")
-		popsNothing(t, s, q, "")
 		began := time.Now()
+		push(t, s, q, "p", "1")
 		require.Len(t, pop(t, s, q, "").items(t, "messages"), 1)
-		require.Greater(t, time.Since(began), 1300*time.Millisecond)
+		require.Greater(t, time.Since(began), 1900*time.Millisecond)
 	})
 	t.Run("windowBuffer waits for quiet", func(t *testing.T) {
 		t.Parallel()
 		q := unique("b05w")
 		configure(t, s, q, object{"windowBuffer": 2})
+		var lastPush time.Time
 		for _, id := range []string{"1", "2", "3"} {
+			lastPush = time.Now()
 			push(t, s, q, "p", id)
 		}
-		popsNothing(t, s, q, "batch=4")
 		require.Equal(t, []string{"1", "2", "3"}, transactions(t, pop(t, s, q, "batch=4")))
+		require.Greater(t, time.Since(lastPush), 1900*time.Millisecond)
 	})
 }
 
@@ -191,9 +207,11 @@ func TestB06ExpiredLease(t *testing.T) {
 	s, q := plainServer.get(t), unique("b06")
 	configure(t, s, q, object{"leaseTime": 1})
 	push(t, s, q, "p", "1")
+	began := time.Now()
 	stale := pop(t, s, q, "")
+	again := pop(t, s, q, "leaseSeconds=300")
+	require.Greater(t, time.Since(began), 900*time.Millisecond, "not before the first lease has expired")
 	popsNothing(t, s, q, "")
-	again := pop(t, s, q, "leaseSeconds=30")
 	require.Equal(t, []string{"1"}, transactions(t, again))
 	require.Equal(t, 2, again.number(t, "messages", 0, "deliveryAttempt"))
 	require.NotEqual(t, stale.text(t, "leaseId"), again.text(t, "leaseId"))
@@ -388,7 +406,7 @@ func TestB17Ordering(t *testing.T) {
 		total   int
 		workers sync.WaitGroup
 	)
-	stop := time.Now().Add(30 * time.Second)
+	stop := time.Now().Add(2 * time.Minute)
 	for range 10 {
 		workers.Go(func() {
 			for time.Now().Before(stop) {

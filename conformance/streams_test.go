@@ -57,7 +57,7 @@ func TestB16Streams(t *testing.T) {
 
 	push(t, s, q, "p", numbered("m", 6)...)
 	group := "streams." + name
-	popQuery := "batch=200&partitions=4&subscriptionMode=all&leaseSeconds=1&consumerGroup=" + group
+	popQuery := "batch=200&partitions=4&subscriptionMode=all&leaseSeconds=300&consumerGroup=" + group
 	popped := pop(t, s, q, popQuery)
 	partition, lease := popped.text(t, "partitionId"), popped.text(t, "leaseId")
 	sink := unique("b16sink")
@@ -88,7 +88,13 @@ func TestB16Streams(t *testing.T) {
 	require.Empty(t, stateOf(t, s, query, partition, object{"ripe_at_or_before": 999}))
 	require.Len(t, pop(t, s, sink, "").items(t, "messages"), 1)
 
-	// The rest comes back in order when the lease has expired.
+	popsNothing(t, s, q, "consumerGroup="+group)
+
+	// The rest comes back in order when the lease is released, and again when the next lease has expired.
+	s.post(t, "/streams/v1/cycle", cycle(ackOf(lease, 5, 4, "failed"), true, list{}, list{})).is(t, 200, cycleForm)
+	popped = pop(t, s, q, "batch=200&partitions=4&leaseSeconds=1&consumerGroup="+group)
+	require.Equal(t, []string{"m-2", "m-3", "m-4", "m-5"}, transactions(t, popped))
+	lease = popped.text(t, "leaseId")
 	popped = pop(t, s, q, "batch=200&partitions=4&leaseSeconds=60&consumerGroup="+group)
 	require.Equal(t, []string{"m-2", "m-3", "m-4", "m-5"}, transactions(t, popped))
 	stale := lease

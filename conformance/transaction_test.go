@@ -86,7 +86,6 @@ func TestB10Transactions(t *testing.T) {
 	t.Run("an unknown id rolls everything back", func(t *testing.T) {
 		t.Parallel()
 		q, sink := unique("b10unknown"), unique("b10sink")
-		configure(t, s, q, object{"leaseTime": 1})
 		push(t, s, q, "p", "1")
 		popped := pop(t, s, q, "")
 		unknown := ackOperation(popped, t, 0, "completed")
@@ -97,7 +96,8 @@ func TestB10Transactions(t *testing.T) {
 		require.Equal(t, "ack_rejected", got.text(t, "reason"))
 		require.Regexp(t, "^QTXN", got.text(t, "error"))
 		require.Empty(t, got.items(t, "results"))
-		require.Equal(t, []string{"1"}, transactions(t, pop(t, s, q, "")), "back after the lease")
+		require.Equal(t, true, ack(t, s, popped, 0, "failed").at(t, 0, "success"), "the lease is still held")
+		require.Equal(t, []string{"1"}, transactions(t, pop(t, s, q, "")), "it was not completed")
 		popsNothing(t, s, sink, "")
 	})
 

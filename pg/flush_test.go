@@ -282,8 +282,13 @@ func TestALargeFlushIsLinear(t *testing.T) {
 	}
 	run(4000) // what follows misses what this one wrote, and clashes with all of it
 	small := min(run(400), run(400), run(400))
-	large := min(run(4000), run(4000))
-	require.Less(t, large, 40*small+500*time.Millisecond, "%v for 400, %v for 4000", small, large)
+
+	// Load only adds time, so one run within the limit is enough. A quadratic flush has none.
+	deadline := time.Now().Add(time.Minute)
+	for large := run(4000); large >= 40*small+500*time.Millisecond; large = run(4000) {
+		require.True(t, time.Now().Before(deadline), "%v for 400, %v for 4000", small, large)
+		small = min(run(400), run(400), run(400))
+	}
 }
 
 // A group that begins with what is new was registered on a clock that was a minute fast. It loses nothing of a partition that is made

@@ -97,20 +97,23 @@ func TestFence(t *testing.T) {
 	t.Run("lets go of a transaction that a frozen leader holds open", func(t *testing.T) {
 		t.Parallel()
 		b := newReign(t)
-		frozen := make(chan struct{})
+		frozen, thawed := make(chan struct{}), make(chan struct{})
 		done := make(chan error, 1)
 		go func() {
 			done <- b.fenced.Do(b.ctx, func(ctx context.Context, tx pgx.Tx) error {
 				close(frozen)
-				<-ctx.Done()
+				select {
+				case <-thawed:
+				case <-time.After(time.Minute):
+					t.Error("the open transaction still blocks the next leader")
+				}
 				_, err := tx.Exec(context.WithoutCancel(ctx), "select 1")
 				return err
 			})
 		}()
 		<-frozen
-		began := time.Now()
 		b.enthrone(uuid.New())
-		require.Less(t, time.Since(began), 2400*time.Millisecond)
+		close(thawed)
 		require.Error(t, <-done)
 	})
 }

@@ -36,7 +36,7 @@ func (b *lingerBundle) backend() *pg.LeaderBackend {
 
 // silence lets time pass in which the leader has not stamped itself.
 func (b *lingerBundle) silence() {
-	b.exec("update waggle.leader_seen set seen_at = seen_at - interval '7 seconds'")
+	b.exec("update waggle.leader_seen set seen_at = seen_at - interval '210 seconds'")
 }
 
 func (b *lingerBundle) end(backend *pg.LeaderBackend) bool {
@@ -55,7 +55,7 @@ func TestEndLeaderSession(t *testing.T) {
 		b.silence()
 		backend := b.backend()
 		require.Equal(t, "first", backend.Name)
-		require.Greater(t, backend.Unseen, 7*time.Second)
+		require.Greater(t, backend.Unseen, 210*time.Second)
 		require.True(t, b.end(backend))
 		second := b.dial("second", lease)
 		require.Eventually(t, func() bool {

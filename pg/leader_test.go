@@ -60,7 +60,8 @@ func (b *lockBundle) exec(sql string, args ...any) {
 	require.NoError(b, err)
 }
 
-const lease = 10 * time.Second
+// lease is long enough that no session expires during a test.
+const lease = 5 * time.Minute
 
 func TestLeaderSession(t *testing.T) {
 	t.Parallel()
@@ -166,7 +167,7 @@ func TestLeaderSession(t *testing.T) {
 		t.Parallel()
 		b := newLock(t)
 		b.lead("first", lease)
-		b.exec("update waggle.leader_seen set seen_at = seen_at - interval '11 seconds'")
+		b.exec("update waggle.leader_seen set seen_at = seen_at - interval '301 seconds'")
 		db, err := pg.Open(b.ctx, pg.Config{URL: b.url})
 		require.NoError(t, err)
 		defer db.Close()

@@ -108,18 +108,19 @@ func TestFlushesWaitForAServerThatIsRestarted(t *testing.T) {
 	require.ErrorIs(t, flush(), errRolledBack, "the connection had ended")
 	done := make(chan error, 1)
 	go func() { done <- flush() }()
-	require.Eventually(t, func() bool { return db.away.Load() != 0 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return db.away.Load() != 0 }, 30*time.Second, time.Millisecond)
 	server.Start()
 	require.NoError(t, <-done)
 
 	stop()
 	require.ErrorIs(t, flush(), errRolledBack)
-	db.away.Store(time.Now().Add(-awayPatience).UnixNano())
-	began := time.Now()
+	awaySince := time.Now().Add(-awayPatience).UnixNano()
+	db.away.Store(awaySince)
 	require.Error(t, flush(), "it has been away for long")
-	require.Less(t, time.Since(began), awayPatience/2)
+	require.False(t, db.HasPatience())
+	require.Equal(t, awaySince, db.away.Load(), "the flush has not started another wait")
 	server.Start()
-	require.Eventually(t, func() bool { return flush() == nil }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return flush() == nil }, 30*time.Second, time.Millisecond)
 }
 
 // A session that waits for a standby ends, and its commit is known here and nowhere else: nobody may be told that it is safe.
@@ -149,7 +150,7 @@ func TestALostCommitIsNoneBeforeItsStandbysHaveIt(t *testing.T) {
 		defer cancel()
 		_, err := db.pool.Exec(ctx, "select pg_logical_emit_message(true, 'test', '')")
 		return errors.Is(err, context.DeadlineExceeded)
-	}, 10*time.Second, 10*time.Millisecond)
+	}, 30*time.Second, 10*time.Millisecond)
 	short, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	require.ErrorIs(t, db.Settle(short), context.DeadlineExceeded)

@@ -16,7 +16,7 @@ import (
 // What a database sets for its sessions does not matter to the one that holds the lock: it sets its own, and reads it back.
 func TestLeaderSessionHasItsOwnTimeouts(t *testing.T) {
 	t.Parallel()
-	const lease = 6 * time.Second
+	const lease = 90 * time.Second
 	for name, setting := range map[string]string{"shorter than the lease": "1500ms", "longer than the lease": "1h", "none": "0"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -32,7 +32,8 @@ func TestLeaderSessionHasItsOwnTimeouts(t *testing.T) {
 			}, time.Minute, time.Millisecond)
 			defer session.Close()
 			for name, want := range map[string]string{
-				"idle_session_timeout": "6s", "statement_timeout": "2s", "idle_in_transaction_session_timeout": "2s", "lock_timeout": "250ms",
+				"idle_session_timeout": "90s", "statement_timeout": "30s",
+				"idle_in_transaction_session_timeout": "30s", "lock_timeout": "250ms",
 			} {
 				var found string
 				require.NoError(t, session.conn.QueryRow(t.Context(), "select current_setting($1)", name).Scan(&found))

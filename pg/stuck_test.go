@@ -34,7 +34,9 @@ func TestOnlyStuckSessionsOfDeadBrokersAreEnded(t *testing.T) {
 			startID := uuid.New()
 			super := b.connect()
 			_, err := super.Exec(t.Context(), `insert into waggle.broker (start_id, name, version, http, mesh, system_needs, system_knows, record_knows, frame_min, frame_max, seen_at)
-				values ($1, $2, '', '', '', 1, 1, 1, 1, 2, clock_timestamp() + interval '10 seconds' - make_interval(secs => $3))`, startID, test.broker, test.seenAgo.Seconds())
+				values ($1, $2, '', '', '', 1, 1, 1, 1, 2,
+					clock_timestamp() + interval '10 minutes' - make_interval(secs => $3))`,
+				startID, test.broker, test.seenAgo.Seconds())
 			require.NoError(t, err)
 
 			open := func() *pgx.Conn {
@@ -81,7 +83,7 @@ func TestOnlyStuckSessionsOfDeadBrokersAreEnded(t *testing.T) {
 			}
 			require.Len(t, found, 1)
 			require.Equal(t, frozen.PgConn().PID(), uint32(found[0].PID))
-			require.Eventually(t, func() bool { return !locked() }, 10*time.Second, 5*time.Millisecond)
+			require.Eventually(t, func() bool { return !locked() }, 30*time.Second, 5*time.Millisecond)
 		})
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
@@ -177,9 +176,11 @@ func TestOpenTransactionsDoNotHoldUpTheStop(t *testing.T) {
 	defer conn.Close(context.Background())
 	_, err = conn.Exec(t.Context(), "begin; create table open_work (n int)")
 	require.NoError(t, err)
-	began := time.Now()
 	require.NoError(t, server.Stop(t.Context()))
-	require.Less(t, time.Since(began), 5*time.Second)
+
+	// Only a fast shutdown ends a session with this error. The immediate one that follows a stalled stop does not.
+	_, err = conn.WaitForNotification(t.Context())
+	require.ErrorContains(t, err, "57P01")
 	require.NoError(t, server.Stop(t.Context()), "stopping twice is fine")
 }
 

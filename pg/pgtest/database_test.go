@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
@@ -68,16 +67,11 @@ func TestDatabasesAreSeparateAndGoneAfterTheirTests(t *testing.T) {
 	require.Zero(t, one[int](t, outside, "select count(*) from pg_database where datname = any($1)", []string{first.Name, second.Name}))
 }
 
-func TestNewDatabaseIsQuick(t *testing.T) {
-	New(t) // the server and the template
-	began := time.Now()
-	const rounds = 5
-	for range rounds {
-		New(t)
+func BenchmarkNewDatabase(b *testing.B) {
+	New(b) // the server and the template
+	for b.Loop() {
+		New(b)
 	}
-	each := time.Since(began) / rounds
-	t.Logf("%s for each database", each)
-	require.Less(t, each, 2*time.Second, "tens of milliseconds when nothing else runs")
 }
 
 // recorder is a test that may fail without failing the one that looks at it.

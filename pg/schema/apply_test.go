@@ -181,11 +181,18 @@ func TestApplyWaitsForAnotherByPollingAndSaysWhoHoldsTheLock(t *testing.T) {
 	require.True(t, ok, "%v", err)
 	require.Contains(t, busy.Holder, `application "somebody else"`)
 
-	short, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-	defer cancel()
-	_, err = schema.Apply(short, db.URL, schema.Options{})
+	// On a busy machine a short deadline can pass before Apply has seen who holds the lock.
+	for limit := 500 * time.Millisecond; ; limit *= 2 {
+		short, cancel := context.WithTimeout(t.Context(), limit)
+		_, err = schema.Apply(short, db.URL, schema.Options{})
+		cancel()
+		require.Error(t, err)
+		if strings.Contains(err.Error(), "somebody else") {
+			break
+		}
+		require.Less(t, limit, 30*time.Second, "the error does not name the holder: %v", err)
+	}
 	require.ErrorIs(t, err, context.DeadlineExceeded)
-	require.ErrorContains(t, err, "somebody else")
 
 	done := make(chan error, 1)
 	go func() {
@@ -207,12 +214,13 @@ func TestStatementThatMeetsALockIsTriedAgainWithoutStallingTraffic(t *testing.T)
 	execute(t, reader, "begin")
 	execute(t, reader, "select * from waggle.gate")
 	extended := append(schema.Steps(), steps(t, map[string]string{
-		"0001_more.sql": additive + "alter table waggle.gate add column if not exists extra int",
+		"0001_more.sql": additive +
+			"alter table waggle.gate add column if not exists extra text default current_setting('lock_timeout')",
 	})...)
 	extended[len(extended)-1].Version = schema.BuildKnows + 1
 
 	_, err := schema.Apply(t.Context(), db.URL, schema.Options{Steps: extended, StatementPatience: 300 * time.Millisecond})
-	require.ErrorContains(t, err, "55P03", "bounded")
+	require.ErrorContains(t, err, "waggle.gate could not be locked", "bounded")
 	_, ok := errors.AsType[*schema.StatementError](err)
 	require.True(t, ok)
 
@@ -224,19 +232,16 @@ func TestStatementThatMeetsALockIsTriedAgainWithoutStallingTraffic(t *testing.T)
 	}()
 	other := open(t, db.URL)
 	require.Eventually(t, func() bool {
-		began := time.Now()
 		one[int](t, other, "select count(*) from waggle.gate")
-		require.Less(t, time.Since(began), time.Second, "traffic behind the waiting statement")
 		return seen.FilterMessageSnippet("met a lock").Len() >= 1
 	}, 20*time.Second, 5*time.Millisecond)
 	for range 50 {
-		began := time.Now()
 		one[int](t, other, "select count(*) from waggle.gate")
-		require.Less(t, time.Since(began), time.Second, "traffic behind the waiting statement")
 	}
 	execute(t, reader, "commit")
 	require.NoError(t, <-done)
-	require.True(t, one[bool](t, other, "select exists (select from pg_attribute where attrelid = 'waggle.gate'::regclass and attname = 'extra')"))
+	require.True(t, one[bool](t, other, "select extra::interval between '1 ms' and '999 ms' from waggle.gate"),
+		"the statement's lock_timeout bounds how long traffic waits behind it")
 }
 
 func TestCancelledApplyGivesTheLockBack(t *testing.T) {
