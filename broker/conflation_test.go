@@ -169,7 +169,8 @@ func TestConflationMeetsDelaysAndQuietTimes(t *testing.T) {
 		tb.configure(a, "delay", map[string]any{"delayedProcessing": 3600})
 		req := newest("delay", "g")
 		require.Empty(t, tb.pop(b, req).Parts)
-		_, err := tb.connect().Exec(t.Context(), "update waggle.segment set created_at = created_at - interval '1 hour'")
+		_, err := tb.connect().Exec(t.Context(),
+			"update waggle.segment set created_at = created_at - interval '1 hour'")
 		require.NoError(t, err)
 		tb.push(b, "delay", "p", 3, 5)
 		tb.configure(b, "delay", map[string]any{"delayedProcessing": 1800}) // a change ends the delay that b remembers

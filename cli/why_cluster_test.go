@@ -50,7 +50,7 @@ func why(t *testing.T, m *testkit.Member, arguments ...string) reasons {
 
 	// On a busy machine any read can be slow, so only the test of that reason sees it.
 	if !strings.HasSuffix(t.Name(), "/database_slow") {
-		answer.Reasons = slices.DeleteFunc(answer.Reasons, func(r whyReason) bool { return r.Reason == "database_slow" })
+		return slices.DeleteFunc(answer.Reasons, func(r whyReason) bool { return r.Reason == "database_slow" })
 	}
 	return answer.Reasons
 }
