@@ -137,11 +137,11 @@ func (u upgrade) finalizeRejectsOld() bool {
 func (u upgrade) hasNewRecordFormat() bool { return schema.RecordKnows > u.release.RecordKnows }
 
 // start runs brokers of the old release on an empty database.
-func (u upgrade) start(t *testing.T, database string, count int) testkit.Cluster {
+func (u upgrade) start(t *testing.T, database string, count int, settings ...string) testkit.Cluster {
 	t.Helper()
 	c := make(testkit.Cluster, count)
 	for i := range c {
-		c[i] = testkit.NewMember(t, fmt.Sprintf("broker-%d", i+1), database)
+		c[i] = testkit.NewMember(t, fmt.Sprintf("broker-%d", i+1), database, settings...)
 		c[i].Build = u.old
 		c[i].Launch(t)
 		c[i].AwaitListening(t)

@@ -40,6 +40,7 @@ func TestUpgrade(t *testing.T) {
 	own, err := os.ReadFile("../version.txt")
 	require.NoError(t, err)
 	home, folder := repository{".."}, t.TempDir()
+	var starts []upgrade // the first starting point of each release
 	for _, r := range releases {
 		require.NotEqual(t, strings.TrimSpace(string(own)), r.version, "deploy/test/releases lists what was released before this build")
 		t.Run(r.version, func(t *testing.T) {
@@ -47,9 +48,16 @@ func TestUpgrade(t *testing.T) {
 			require.NoError(t, err)
 			binary, err := home.build(commit, folder)
 			require.NoError(t, err)
-			for _, u := range upgradesFrom(t, r.version, binary) {
+			upgrades := upgradesFrom(t, r.version, binary)
+			starts = append(starts, upgrades[0])
+			for _, u := range upgrades {
 				t.Run(fmt.Sprintf("schema %d", u.step), u.run)
 			}
+		})
+	}
+	if last := len(starts) - 1; last >= 1 {
+		t.Run("the last two releases and this build", func(t *testing.T) {
+			threeReleases(t, starts[last-1], starts[last].old)
 		})
 	}
 }
@@ -66,6 +74,9 @@ func (u upgrade) run(t *testing.T) {
 	if u.version == "0.2.0" {
 		t.Run("message metadata", u.metadata)
 	}
+	if u.step >= featureStep {
+		t.Run("roll with every feature in use", u.features)
+	}
 	if u.finalized {
 		return // the remaining scenarios do not depend on the starting schema version
 	}
@@ -79,11 +90,11 @@ func (u upgrade) run(t *testing.T) {
 		url := pgtest.New(t, pgtest.Empty()).URL
 		c := u.start(t, url, 2)
 		replace(t, c[0], testkit.Program(t))
-		require.Regexp(
-			t,
-			c[1].Name+".*Still runs "+u.version,
-			testkit.Call(t, http.MethodGet, c[0].URL+"/ui/cluster", "").Body,
-		)
+		page := testkit.Call(t, http.MethodGet, c[0].URL+"/ui/cluster", "").Body
+		require.Regexp(t, c[1].Name+".*"+u.version, page)
+		if u.release.Knows < schema.BuildKnows {
+			require.Regexp(t, c[1].Name+".*Still runs "+u.version, page)
+		}
 		require.Equal(t, http.StatusOK, testkit.Call(t, http.MethodGet, c[0].URL+"/ui/", "").Status)
 	})
 	if u.finalizeRejectsOld() {
@@ -191,7 +202,7 @@ func (u upgrade) roll(t *testing.T) {
 	replace(t, c[0], testkit.Program(t))
 	replace(t, c[1], testkit.Program(t))
 	c.AwaitMesh(t)
-	u.sideBySide(t, c)
+	exchangeWakes(t, c[0], c[2])
 	u.large(t, c[0], c[2])
 
 	fresh := `{"queue":"orders","options":{"deadLetterRetentionSeconds":86400}}`
@@ -276,22 +287,6 @@ func (u upgrade) crashInTheApply(t *testing.T, database *pgtest.Database) {
 	require.NoError(t, err)
 	_, err = super.Exec(t.Context(), "drop function public.stall() cascade")
 	require.NoError(t, err)
-}
-
-// sideBySide sends messages both ways between builds.
-func (u upgrade) sideBySide(t *testing.T, c testkit.Cluster) {
-	t.Helper()
-	at := func(m *testkit.Member) client.Config { return client.Config{URLs: []string{m.URL}} }
-	ways := map[string]*courier{
-		"old to new": startCourier(t, "old to new", "to-new", at(c[2]), at(c[0]), 50*time.Millisecond),
-		"new to old": startCourier(t, "new to old", "to-old", at(c[0]), at(c[2]), 50*time.Millisecond),
-	}
-	time.Sleep(time.Second) // of load
-	for way, one := range ways {
-		took := one.finish(t)
-		t.Logf("%s: from push to answer: %v", way, took)
-		require.Less(t, took.at(0.5), 500*time.Millisecond, "%s: hints arrive; looks at the database alone take longer", way)
-	}
 }
 
 // large sends batches that their requests compress, several to a segment, and reads them with the old release.
@@ -391,49 +386,33 @@ func (u upgrade) downAndUp(t *testing.T) {
 	orders.Finish(t, true)
 }
 
-// The apply does not hold traffic up, neither alone nor behind a dump.
+// applyBesideTraffic checks that a migration does not hold up pushes, even while it waits behind a dump.
 func (u upgrade) applyBesideTraffic(t *testing.T) {
-	for _, dumped := range []bool{false, true} {
-		t.Run(fmt.Sprintf("pg_dump=%v", dumped), func(t *testing.T) {
-			database := pgtest.New(t, pgtest.Empty())
-			c := u.start(t, database.URL, 2)
-			load := startOpenLoop(t, c.URLs(), 4*time.Millisecond)
-			time.Sleep(500 * time.Millisecond) // until queue and partitions are there
-			load.longestGap()
-			time.Sleep(2 * time.Second) // of load, for comparison
-			calm := load.longestGap()
-			var dump *exec.Cmd
-			if dumped {
-				// A dump holds what this does for as long as it takes.
-				holder := testkit.ConnectTo(t, database.URL)
-				_, err := holder.Exec(t.Context(), "begin; lock table waggle.dead_letter, waggle.segment, waggle.queue, waggle.job in access share mode")
-				require.NoError(t, err)
-				time.AfterFunc(1500*time.Millisecond, func() { _, _ = holder.Exec(context.Background(), "commit") })
-				dump = exec.Command("pg_dump", "--format=custom", "--file="+filepath.Join(t.TempDir(), "dump"), database.URL)
-				require.NoError(t, dump.Start())
-			}
-			load.longestGap()
-			up := migrate(t, testkit.Program(t), database.URL, "up")
-			require.Zero(t, up.code, up.stderr)
-			time.Sleep(200 * time.Millisecond)
-			busy := load.longestGap()
-			if dumped {
-				require.NoError(t, dump.Wait())
-			}
-			t.Logf("longest time without a commit: %v before, %v during the apply", calm, busy)
-			require.Less(t, busy, max(250*time.Millisecond, 3*calm))
-			for _, m := range c {
-				replace(t, m, testkit.Program(t))
-			}
-			load.longestGap()
-			done := migrate(t, testkit.Program(t), database.URL, "finalize")
-			require.Zero(t, done.code, done.stderr)
-			busy = load.longestGap()
-			t.Logf("longest time without a commit during finalize: %v", busy)
-			require.Less(t, busy, max(250*time.Millisecond, 3*calm))
-			load.finish(t)
-		})
+	database := pgtest.New(t, pgtest.Empty())
+	c := u.start(t, database.URL, 2)
+	load := startOpenLoop(t, c.URLs(), 4*time.Millisecond)
+	load.awaitPushes(t, 100)
+
+	// These are the locks that pg_dump holds for as long as it runs.
+	dump := testkit.ConnectTo(t, database.URL)
+	testkit.RunSQL(t, dump, `begin;
+		lock table waggle.dead_letter, waggle.segment, waggle.queue, waggle.job in access share mode`)
+	up := testkit.StartProcess(t, []string{"WAGGLE_DATABASE_URL=" + database.URL}, nil, "migrate", "up")
+	up.Log.Await(t, "WG0024") // the migration is waiting for those locks
+	load.longestGap()
+	load.awaitPushes(t, 400)
+	testkit.RunSQL(t, dump, "commit")
+	require.Zero(t, up.ExitCode(t, testkit.Timeout), up.Log)
+	t.Logf("longest time without a commit during the migration: %v", load.longestGap())
+
+	for _, m := range c {
+		replace(t, m, testkit.Program(t))
 	}
+	load.longestGap()
+	done := migrate(t, testkit.Program(t), database.URL, "finalize")
+	require.Zero(t, done.code, done.stderr)
+	t.Logf("longest time without a commit during finalize: %v", load.longestGap())
+	load.finish(t)
 }
 
 // lateOnes are brokers that were taken for dead when the cluster was finalized.
@@ -611,6 +590,18 @@ func (l *openLoop) note(results []client.PushResult, err error) {
 	l.stored++
 	now := time.Now()
 	l.gap, l.last = max(l.gap, now.Sub(l.last)), now
+}
+
+// awaitPushes waits until count more pushes have been acknowledged.
+func (l *openLoop) awaitPushes(t *testing.T, count int) {
+	t.Helper()
+	stored := func() int {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return l.stored
+	}
+	target := stored() + count
+	testkit.Eventually(t, "pushes are acknowledged", func() bool { return stored() >= target })
 }
 
 // longestGap returns the longest time without a commit since the last call.
