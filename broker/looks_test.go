@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
+	"waggle/pg/pgtest"
 )
 
 // park starts a waiting pop and returns once it is parked or answered. Its answer comes through the channel.
@@ -694,6 +695,7 @@ func TestAPopOfManyQueuesDoesNotWaitForOne(t *testing.T) {
 		Wait: true, Timeout: longWait,
 	}
 	require.Equal(t, "free", tb.pop(b, req).Parts[0].Queue)
+	pgtest.AwaitBlocked(t, conn.Config().ConnString(), conn.PgConn().PID()) // the pop did not wait for this
 	got := tb.park(b, req)
 	require.NoError(t, tx.Rollback(t.Context()))
 	require.Equal(t, "held", (<-got).Parts[0].Queue, "it is found without another call")

@@ -431,6 +431,6 @@ func emptyQueue(t *testing.T, a anyBroker) {
 	began := time.Now()
 	require.Empty(t, a.pop(t, "empty", "wait", "true", "timeout", "300"))
 	require.GreaterOrEqual(t, time.Since(began), 100*time.Millisecond)
-	require.Less(t, time.Since(began), testkit.Timeout, "the default timeout of 30 s does not apply")
+	require.Less(t, time.Since(began), 30*time.Second, "the default timeout of 30 s does not apply")
 	require.Equal(t, http.StatusBadRequest, a.call(t, http.MethodGet, "/api/v1/pop/queue/empty?wait=yes", nil).Status)
 }

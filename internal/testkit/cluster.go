@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -67,6 +68,8 @@ func StartCluster(t testing.TB, database string, count int, settings ...string) 
 	return c
 }
 
+var sqlState = regexp.MustCompile(`SQLSTATE \w{5}`)
+
 // NewMember configures a broker without starting it. When the test ends, the broker is stopped and its log is checked
 // for panics.
 func NewMember(t testing.TB, name, database string, settings ...string) *Member {
@@ -93,6 +96,10 @@ func NewMember(t testing.TB, name, database string, settings ...string) *Member 
 		}
 		if t.Failed() {
 			t.Logf("the log of %s ends with:\n%s", name, m.Log.Tail(15))
+			if states := sqlState.FindAllString(said, -1); len(states) > 0 {
+				slices.Sort(states)
+				t.Logf("%s logged these database errors: %v", name, slices.Compact(states))
+			}
 		}
 	})
 	return m

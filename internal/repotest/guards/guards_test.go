@@ -15,9 +15,8 @@ import (
 )
 
 // invalidChange matches the failures of a change that does not compile, or whose SQL is rejected before it runs.
-var invalidChange = regexp.MustCompile(
-	`\[(build|setup) failed\]|build the program|SQLSTATE (42601|42703|42883|42P01|42P08|42P18)|expected \d+ arguments`,
-)
+var invalidChange = regexp.MustCompile(`\[(build|setup) failed\]|build the program|` +
+	`SQLSTATE (42[6-9P]\w\w|22P02|08P01|0A000)|expected \d+ arguments|mismatched param and argument count`)
 
 func TestEveryChangeIsCaught(t *testing.T) {
 	if os.Getenv("WAGGLE_TEST_GUARDS") == "" {
@@ -40,6 +39,9 @@ func TestEveryChangeIsCaught(t *testing.T) {
 			})
 		}
 	})
+	if !t.Failed() {
+		require.NotEmpty(t, passing, "no table or change has that name; see the files in testdata")
+	}
 }
 
 // writeOverlay returns the path of a file for the go command's -overlay flag.
