@@ -11,6 +11,9 @@ PG_PACKAGES ?= ./pg/... ./broker/... ./conformance
 # -race also turns on pointer checks, which make the compression library many times slower.
 RACE := $(shell command -v "$$($(GO) env CC)" >/dev/null 2>&1 && echo -race -gcflags=github.com/klauspost/compress/...=-d=checkptr=0)
 
+# By default, every process that is built with -race sleeps for a second before it exits.
+export GORACE ?= atexit_sleep_ms=0
+
 .DEFAULT_GOAL := help
 .PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-kubernetes test-leader test-net test-postgres test-upgrade check fuzz bench bench-peers clean postgres
 
