@@ -77,6 +77,7 @@ func TestTenantsAndNamespacesAreIsolated(t *testing.T) {
 	require.Equal(t, "absent", own.do(on(kv.Delete, "b")).Reason)
 	require.Equal(t, "1", string(own.do(on(kv.Incr, "a")).Row.Value))
 	require.Equal(t, "1", own.value("a"))
+	require.Equal(t, "8", other.value("a"))
 	own.do(on(kv.Delete, "a"))
 
 	namespaces, err := service.Namespaces(t.Context(), own.id)

@@ -16,6 +16,7 @@ import (
 	tables "waggle/internal/lib/usertable/store"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
+	"waggle/pg/pgtest"
 )
 
 const (
@@ -33,8 +34,8 @@ type fixture struct {
 	step  func(context.Context) (int, error)
 }
 
-func newFixture(t *testing.T, table string) *fixture {
-	plane := featuretest.New(t)
+func newFixture(t *testing.T, table string, options ...pgtest.Option) *fixture {
+	plane := featuretest.New(t, options...)
 	f := &fixture{T: t, plane: plane, conn: testkit.ConnectTo(t, plane.URL), table: table}
 	f.relay = &outbox.Relay{
 		Name:   "app",

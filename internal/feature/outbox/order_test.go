@@ -7,6 +7,7 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/testkit"
+	"waggle/pg/pgtest"
 )
 
 func TestRowsReachTheirTenantOnceAndInSequenceOrder(t *testing.T) {
@@ -119,4 +120,33 @@ func TestAnOversizedRowFailsAndEndsItsBatch(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, failed, 1)
 	require.Contains(t, failed[0].Error, "exceeds 16 MiB")
+}
+
+func TestSequenceNumbersThatAFailoverReusesAreRelayedInOrder(t *testing.T) {
+	t.Parallel()
+	server := pgtest.NewServer(t, nil)
+	f := newFixture(t, builtInTable, pgtest.On(server))
+	for range 3 { // raises the lower bound of polls
+		f.exec(`insert into $table (topic, key, payload) select 'q', 'k', '0' from generate_series(1, 1000)`)
+		require.Len(t, f.poll(), 1000)
+	}
+
+	db := f.plane.Env.DB
+	before := db.History()
+	server.StopImmediately()
+	server.Start()
+	testkit.Eventually(t, "the crash is noticed", func() bool {
+		return db.Probe(t.Context()) == nil && db.History() != before
+	})
+	f.conn = testkit.ConnectTo(t, f.plane.URL)
+	f.exec(`insert into $table (sequence, topic, key, payload) overriding system value values (1, 'q', 'k', '1')`)
+	f.insert("2")
+
+	var relayed []string
+	testkit.Eventually(t, "both rows are relayed", func() bool {
+		_, _ = f.step(t.Context()) // may meet a connection from before the crash
+		relayed = append(relayed, f.plane.Consume(t, f.relay.Config.Tenant, "q")...)
+		return len(relayed) >= 2
+	})
+	require.Equal(t, []string{"1", "2"}, relayed)
 }

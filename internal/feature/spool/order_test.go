@@ -9,6 +9,7 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/testkit"
 )
 
 // openStopped returns a spool that is not in maintenance, and whose background replay has stopped.
@@ -103,4 +104,21 @@ func TestAnUnknownOutcomeIsNotSpooled(t *testing.T) {
 	t.Parallel()
 	require.True(t, isOutage(fault.Cause{Reason: fault.DatabaseUnreachable}))
 	require.False(t, isOutage(fault.Cause{Reason: fault.OutcomeUnknown}), "the push may have been stored")
+}
+
+func TestAPassStartsAgainWhenAFailoverHasLostItsCheckpoint(t *testing.T) {
+	f := newFixture(t)
+	s := f.openStopped("1")
+	file := s.files[0]
+	s.writer.release(file)
+	p := &pass{spool: s, file: file, offset: fileHeaderSize, refused: map[target]bool{}}
+	require.NoError(t, p.run(t.Context()))
+
+	// The promoted standby has neither the messages nor the checkpoint. Consuming them stands for the former.
+	require.Equal(t, []string{"1"}, f.payloads(s, "q"))
+	const lose = "delete from waggle.setting where name like '%' || $1::text"
+	testkit.RunSQL(t, testkit.ConnectTo(t, f.url), lose, p.header.id.String())
+
+	require.NoError(t, p.run(t.Context()))
+	require.Equal(t, []string{"1"}, f.payloads(s, "q"))
 }

@@ -97,3 +97,23 @@ func TestAnInboxNeedsAnIndexThatMakesItsKeysUnique(t *testing.T) {
 	_, err = table.Check(t.Context())
 	require.NoError(t, err)
 }
+
+func TestAnInboxRowIsCommittedSynchronously(t *testing.T) {
+	t.Parallel()
+	table := newTable(t, usertable.Inbox)
+	run(t, table, `
+		create function record_mode() returns trigger language plpgsql as $$ begin
+			new.payload = to_jsonb(current_setting('synchronous_commit'));
+			return new;
+		end $$;
+		create trigger record_mode before insert on inbox for each row execute function record_mode();
+		do $$ begin
+			execute format('alter role current_user in database %I set synchronous_commit = off', current_database());
+		end $$`)
+	table.Pool.Reset()
+
+	row := store.Received{Source: "a", Key: "k", Payload: []byte("1"), Headers: map[string]string{}}
+	_, err := table.Receive(t.Context(), row)
+	require.NoError(t, err)
+	require.Equal(t, `"on"`, payloads(t, table))
+}

@@ -60,3 +60,17 @@
   new: 'true'
   package: internal/lib/usertable/store
   test: TestPruningAnOutboxRemovesOnlyOldSentRows
+
+- name: the scan keeps its bound after a failover
+  file: internal/feature/outbox/scan.go
+  old: "history != s.history"
+  new: "false"
+  package: internal/feature/outbox
+  test: TestSequenceNumbersThatAFailoverReusesAreRelayedInOrder
+
+- name: an inbox row is acknowledged before it is on disk
+  file: internal/lib/usertable/store/receive.sql
+  old: "'off', 'on')"
+  new: "'off', 'off')"
+  package: internal/lib/usertable/store
+  test: TestAnInboxRowIsCommittedSynchronously

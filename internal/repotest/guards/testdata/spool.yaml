@@ -18,3 +18,10 @@
   new: 'false'
   package: internal/feature/spool
   test: TestEncryptedFilesNeedTheKeyAndForeignOnesConsent
+
+- name: replay skips messages that a failover has lost
+  file: internal/feature/spool/replay.go
+  old: "stored.count() < p.stored.count()"
+  new: "false"
+  package: internal/feature/spool
+  test: TestAPassStartsAgainWhenAFailoverHasLostItsCheckpoint
