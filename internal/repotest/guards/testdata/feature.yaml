@@ -32,3 +32,10 @@
   new: "range s.queues {\n\t\tif true {"
   package: internal/feature/ephemeral
   test: TestTenantsAreIsolated
+
+- name: ephemeral queues of other tenants count toward the quota
+  file: internal/feature/ephemeral/declare.go
+  old: other.Tenant == name.Tenant && other != name
+  new: other != name
+  package: internal/feature/ephemeral
+  test: TestTenantsAreIsolated

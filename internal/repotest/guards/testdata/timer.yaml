@@ -60,3 +60,10 @@
   new: ""
   package: internal/feature/relay
   test: TestMove
+
+- name: schedules of other tenants count toward the quota
+  file: internal/feature/cron/store/count.sql
+  old: tenant = $1
+  new: $1::uuid is not null
+  package: internal/feature/cron
+  test: TestTenantsAreIsolated
