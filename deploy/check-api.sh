@@ -7,6 +7,17 @@ apidiff() { "${GO:-go}" run golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2
 # These constants state which schema, record and frame versions a build uses, so a release may change their values.
 version_constants='pg/schema\.(BuildNeeds|BuildStarts|BuildKnows|RecordKnows)|broker/segment\.MaxFormat|mesh\.FrameMax'
 
+# Programs cannot import an internal package, so moving one changes nothing for them, even where an exported declaration
+# mentions its types. This drops the changes whose two sides differ only in such a path.
+without_internal_moves() {
+	awk '{
+		sides = $0
+		gsub("waggle/internal/([a-z]+/)*", "internal/", sides)
+		if (sub(/^.*: changed from /, "", sides) && split(sides, side, " to ") == 2 && side[1] == side[2]) next
+		print
+	}'
+}
+
 release=$(sed 's/ *#.*//' deploy/test/releases | grep . | tail -n 1)
 version=${release% *}
 commit=$("$(dirname "$0")/test/find-release.sh" "$version" "${release#* }")
@@ -23,7 +34,8 @@ if ! apidiff -incompatible "$work/released" waggle >"$work/changes" 2>"$work/log
 	cat "$work/log" >&2
 	exit 1
 fi
-if grep -Ev "^- \./($version_constants): value changed from [0-9]+ to [0-9]+\$" "$work/changes" >&2; then
+if without_internal_moves <"$work/changes" |
+	grep -Ev "^- \./($version_constants): value changed from [0-9]+ to [0-9]+\$" >&2; then
 	echo "these changes break the Go API of $version; restore the released declarations and add new ones beside them" >&2
 	exit 1
 fi
