@@ -25,3 +25,10 @@
   new: seconds > 0
   package: internal/feature/connector/webhook
   test: TestOnlyValidCredentialsAreAccepted
+
+- name: idempotency keys are locked in request order
+  file: internal/feature/connector/host/store/record.sql
+  old: " order by digest"
+  new: ""
+  package: internal/feature/connector/host
+  test: TestIdempotencyKeysAreLockedInSortedOrder
