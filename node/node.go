@@ -30,13 +30,6 @@ import (
 	"waggle/pg/schema"
 )
 
-// A stop takes the drain delay and at most these two: the first bounds stepping down, the second what follows the delay.
-// Whoever kills brokers that do not stop has to wait for longer.
-const (
-	resignPatience = 5 * time.Second
-	stopPatience   = 20 * time.Second
-)
-
 // Node is one broker. Make it with New, then Start, Run and Stop it once.
 type Node struct {
 	config   Config
@@ -178,45 +171,6 @@ func (n *Node) Run(ctx context.Context) error {
 		n.logger.Error("stopping", zap.String("code", "WG0003"), zap.Error(failure))
 	}
 	return errors.Join(failure, n.Stop(context.WithoutCancel(ctx)))
-}
-
-// Stop takes the broker out of service without losing a call: it is not ready at once, resigns, lets clients go over
-// the drain delay, and closes when nothing is in flight any more.
-func (n *Node) Stop(ctx context.Context) error {
-	n.logger.Info("stopping", zap.Duration("drain_delay", n.config.DrainDelay))
-	n.draining.Store(true)
-	if readiness := n.readiness.Load(); readiness.Code == "" {
-		n.setReadiness(false, "WG0002", "draining")
-	}
-	resign, cancel := context.WithTimeout(ctx, resignPatience)
-	if n.campaign != nil {
-		if err := n.campaign.stop(resign); err != nil {
-			n.logger.Warn("campaign did not end in time", zap.String("code", "WG0005"), zap.Error(err))
-		}
-	}
-	cancel()
-	n.drain(ctx)
-	ctx, cancel = context.WithTimeout(ctx, stopPatience)
-	defer cancel()
-	err := n.parts.down(ctx)
-	n.logger.Info("stopped")
-	return err
-}
-
-// drain tells the others, and lets parked pops go.
-func (n *Node) drain(ctx context.Context) {
-	if n.mesh != nil {
-		n.mesh.SetDraining(true)
-	}
-	n.hurryHeartbeat()
-	if n.broker == nil {
-		return
-	}
-	n.broker.Drain(n.config.DrainDelay)
-	select {
-	case <-ctx.Done():
-	case <-time.After(n.config.DrainDelay):
-	}
 }
 
 func (n *Node) setReadiness(ready bool, code, reason string) {
