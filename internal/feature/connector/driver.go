@@ -15,11 +15,14 @@ type Message struct {
 	ID, Key, Topic string
 	// Position identifies a received message that has no ID.
 	Position string
-	Header   http.Header
-	Body     []byte
+	// Partition is the waggle partition of a message that is being sent. Messages without a key are ordered by it.
+	Partition string
+	Header    http.Header
+	Body      []byte
 }
 
-// Store commits received messages in order.
+// Store commits received messages in order. It retries while the database is unavailable, so it can block for minutes,
+// and fails only when its context ends. A driver keeps its deliveries from being redelivered in the meantime.
 type Store func(context.Context, []Message) error
 
 // Driver connects to another broker.
