@@ -19,6 +19,7 @@ type Server struct {
 	t       testing.TB
 	options local.Options
 	running *local.Server
+	frozen  []int // the processes that Freeze has suspended
 }
 
 // NewServer starts a dedicated server, which takes two seconds, and stops it when the test has ended. The settings are those
@@ -60,6 +61,7 @@ func (s *Server) Start() {
 // Stop shuts the server down in an orderly way; sessions are ended.
 func (s *Server) Stop() {
 	s.t.Helper()
+	s.Thaw()
 	require.NoError(s.t, s.running.Stop(context.Background()), "stop dedicated server")
 }
 
@@ -67,6 +69,7 @@ func (s *Server) Stop() {
 func (s *Server) StopImmediately() {
 	s.t.Helper()
 	require.NoError(s.t, syscall.Kill(s.PID(), syscall.SIGQUIT), "stop dedicated server immediately")
+	s.Thaw()
 	<-s.running.Done()
 	s.Stop()
 }
@@ -75,4 +78,5 @@ func (s *Server) StopImmediately() {
 func (s *Server) Kill() {
 	s.t.Helper()
 	require.NoError(s.t, s.running.Kill(), "kill dedicated server")
+	s.Thaw() // suspended processes would never notice, and keep the shared memory
 }
