@@ -44,7 +44,7 @@ func (b *Broker) Reject(ctx context.Context, tenant uuid.UUID, item PushItem, gr
 		Payload: item.Payload, Error: cause, PushedAt: time.Now(),
 		Offset: -1 - int64(binary.BigEndian.Uint64(hash[:])>>12), // no record has a negative offset
 	}
-	if err := b.letterPayload(groups[0].queue, &letter, nil, false); err != nil {
+	if err := b.letterPayload(groups[0].queue, &letter, item.Metadata, false); err != nil {
 		return err
 	}
 	return b.Append(ctx, AppendRequest{Claim: func(_ context.Context, tx *pg.BundleTx) error { tx.Bury(letter); return nil }})

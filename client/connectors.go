@@ -17,6 +17,9 @@ type Connector struct {
 	// OldestSeconds and FailedRows are set for an outbox. FailedRows stops at 1,000.
 	OldestSeconds float64 `json:"oldestSeconds"`
 	FailedRows    int     `json:"failedRows"`
+	// Duplicates counts the messages that a source has dropped on the responding broker, because it had seen their
+	// idempotency keys. They are not included in Messages.
+	Duplicates int64 `json:"duplicates"`
 }
 
 // Connectors is a broker's list. Fingerprint identifies its connectors file, and is empty without one.

@@ -23,6 +23,7 @@ type Message struct {
 
 // Store commits received messages in order. It retries while the database is unavailable, so it can block for minutes,
 // and fails only when its context ends. A driver keeps its deliveries from being redelivered in the meantime.
+// It also calls Store without messages once it is connected, which tells the status that an idle source has recovered.
 type Store func(context.Context, []Message) error
 
 // Driver connects to another broker.

@@ -59,7 +59,7 @@ func New(ctx context.Context, env feature.Env, file *connector.File, listen bool
 			s.inbox = open(s.entry, config.Table, usertable.Inbox)
 		}
 		if config.Type != "http" {
-			h.everywhere = append(h.everywhere, s.restarting(func(ctx context.Context) error { return h.file.Drivers[config.Type].Consume(ctx, config, s.storeAll) }))
+			h.everywhere = append(h.everywhere, s.run)
 		}
 	}
 	for name, config := range h.file.Destinations {
@@ -67,7 +67,7 @@ func New(ctx context.Context, env feature.Env, file *connector.File, listen bool
 		if config.Type == "inbox" {
 			d.inbox = open(d.entry, config.Table, usertable.Inbox)
 		}
-		h.everywhere = append(h.everywhere, d.restarting(d.run))
+		h.everywhere = append(h.everywhere, d.restart.restarting(d.run))
 	}
 	env.Registerer.MustRegister(h)
 	return h, errors.Join(errs...)
@@ -90,7 +90,7 @@ func (h *Host) openTable(ctx context.Context, e *entry, config connector.Table, 
 	}
 	if h.tables = append(h.tables, table); config.RetentionDays > 0 {
 		source := map[usertable.Kind]string{usertable.Inbox: e.name}[kind]
-		h.leading = append(h.leading, e.restarting(func(ctx context.Context) error {
+		h.leading = append(h.leading, e.newFailure().restarting(func(ctx context.Context) error {
 			if err := table.Prune(ctx, config.RetentionDays, source); err != nil {
 				return err
 			}

@@ -15,10 +15,10 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/broker"
 	"waggle/client"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/pushitem"
+	"waggle/internal/lib/retry"
 	tables "waggle/internal/lib/usertable/store"
 )
 
@@ -27,6 +27,8 @@ const (
 	// maxMessageBytes is the limit of an outbox row too. batchBytes ends a transaction.
 	maxMessageBytes, batchBytes = 16 << 20, 4 << 20
 )
+
+var storeBackoff = retry.Policy{Initial: 100 * time.Millisecond, Max: 5 * time.Second, Jitter: 0.2}
 
 type source struct {
 	*entry
@@ -79,58 +81,114 @@ func (s *source) item(r tables.Received) client.Item {
 func (s *source) store(ctx context.Context, r tables.Received) (stored bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	switch item := s.item(r); {
+	switch {
 	case s.inbox != nil:
 		return s.inbox.Receive(ctx, r)
 	case r.Error != "":
-		letter := broker.PushItem{Queue: item.Queue, Partition: broker.DefaultPartition, TransactionID: item.TransactionID, Payload: item.Payload}
-		return true, s.host.env.Broker.Reject(ctx, cmp.Or(s.config.Tenant, broker.DefaultTenant), letter, "source:"+s.name, r.Error)
+		return true, s.storeDeadLetter(ctx, r)
 	}
 	n, err := s.enqueue(ctx, []tables.Received{r})
 	return n > 0, err
 }
 
-// storeAll implements connector.Store. Valid messages for a queue share transactions. A message without any ID is never taken for a duplicate.
+// run consumes from the other broker until the context ends.
+func (s *source) run(ctx context.Context) {
+	consume := s.host.file.Drivers[s.config.Type].Consume
+	s.restart.supervise(ctx, func(ctx context.Context, ready func()) error {
+		return consume(ctx, s.config, func(ctx context.Context, messages []connector.Message) error {
+			ready()
+			return s.storeAll(ctx, messages)
+		})
+	})
+}
+
+// storeAll implements connector.Store. Valid messages for a queue share transactions.
 func (s *source) storeAll(ctx context.Context, messages []connector.Message) error {
-	for rest := messages; len(rest) > 0; {
-		var batch []tables.Received
-		for size := 0; len(rest) > 0 && size < batchBytes; rest = rest[1:] {
-			m := rest[0]
-			m.Position = cmp.Or(m.Position, uuid.NewString())
-			if r := s.extract(m); r.Error == "" && s.inbox == nil {
-				batch, size = append(batch, r), size+len(r.Payload)
-			} else if err := s.storeOrReject(ctx, r, m.Body); err != nil {
+	var batch []tables.Received
+	size := 0
+	for _, m := range messages {
+		// A message without any ID gets a random one: its retries are duplicates, and no other message is.
+		m.Position = cmp.Or(m.Position, uuid.NewString())
+		r := s.extract(m)
+		if r.Error != "" || s.inbox != nil {
+			if err := s.storeOrReject(ctx, r, m); err != nil {
 				return err
 			}
+			continue
 		}
-		if err := s.storeBatch(ctx, batch); err != nil {
-			return err
+
+		batch = append(batch, r)
+		size += len(r.Payload)
+		if size >= batchBytes {
+			if err := s.storeBatch(ctx, batch); err != nil {
+				return err
+			}
+			batch, size = nil, 0
 		}
 	}
-	s.report(len(messages), nil)
-	return nil
+	return s.storeBatch(ctx, batch)
 }
 
 func (s *source) storeBatch(ctx context.Context, batch []tables.Received) error {
 	if len(batch) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	_, err := s.enqueue(ctx, batch)
-	return err
-}
-
-// storeOrReject turns a message that cannot be stored into a dead letter or a dead inbox row, with its bytes in base64.
-func (s *source) storeOrReject(ctx context.Context, r tables.Received, body []byte) (err error) {
-	if r.Error == "" {
-		if _, err = s.store(ctx, r); !errors.Is(err, tables.ErrRejected) {
+	return s.persist(ctx, func(ctx context.Context) error {
+		stored, err := s.enqueue(ctx, batch)
+		if err != nil {
 			return err
 		}
-		r.Error = err.Error()
+
+		s.report(stored, nil)
+		s.reportDuplicates(len(batch) - stored)
+		return nil
+	})
+}
+
+// storeOrReject commits one message, or else its dead letter.
+func (s *source) storeOrReject(ctx context.Context, r tables.Received, m connector.Message) error {
+	return s.persist(ctx, func(ctx context.Context) error {
+		if r.Error != "" {
+			return s.reject(ctx, r, m)
+		}
+
+		stored, err := s.store(ctx, r)
+		switch {
+		case errors.Is(err, tables.ErrRejected):
+			r.Error = err.Error()
+			return s.reject(ctx, r, m)
+		case err != nil:
+			return err
+		case stored:
+			s.report(1, nil)
+		default:
+			s.reportDuplicates(1)
+		}
+		return nil
+	})
+}
+
+// persist repeats a write until it succeeds or the context ends, and shows its error in the status meanwhile. A write
+// that failed may have committed, so it must be idempotent.
+func (s *source) persist(ctx context.Context, write func(context.Context) error) error {
+	failed := s.newFailure()
+	defer failed.clear()
+
+	delays := storeBackoff.Start()
+	for {
+		limited, cancel := context.WithTimeout(ctx, storeTimeout)
+		err := write(limited)
+		cancel()
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+
+		failed.set(fmt.Errorf("cannot store a message, and will retry: %w", err))
+		if err := delays.Wait(ctx); err != nil {
+			return err
+		}
 	}
-	r.Payload, _ = json.Marshal(map[string][]byte{"base64": body})
-	clear(r.Headers)
-	_, err = s.store(ctx, r)
-	return err
 }

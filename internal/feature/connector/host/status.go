@@ -9,13 +9,11 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"go.uber.org/zap"
 
 	"waggle/client"
 	"waggle/internal/feature"
 	"waggle/internal/feature/outbox"
 	"waggle/internal/feature/outbox/store"
-	"waggle/internal/lib/retry"
 )
 
 // entry is the state of one connector.
@@ -24,52 +22,62 @@ type entry struct {
 	name, kind string
 	relay      *outbox.Relay
 
-	mu                       sync.Mutex // guards what follows
-	status                   client.Connector
-	failed, logged, measured time.Time
+	// attempt is the error that was last passed to report, and restart the one that ended the connector's last run.
+	attempt, restart *failure
+
+	mu               sync.Mutex // guards what follows
+	status           client.Connector
+	failures         map[*failure]struct{}
+	logged, measured time.Time
 	// unreadable is the error of the last measurement.
 	unreadable string
 }
 
-// errorTTL exceeds the longest back-off. An older error belongs to work that has moved to another broker.
-const errorTTL = 2 * time.Minute
-
 func (h *Host) add(name, kind, driver, target string) *entry {
-	e := &entry{host: h, name: name, kind: kind, status: client.Connector{Name: name, Kind: kind, Type: driver, Target: target}}
+	e := &entry{
+		host:     h,
+		name:     name,
+		kind:     kind,
+		status:   client.Connector{Name: name, Kind: kind, Type: driver, Target: target},
+		failures: map[*failure]struct{}{},
+	}
+	e.attempt, e.restart = e.newFailure(), e.newFailure()
+
 	h.entries = append(h.entries, e)
 	return e
 }
 
+// report counts the messages that an attempt has passed on. Its error stays in the status until the next report, or for
+// errorTTL. Work that retries uses a failure instead, which no other work can clear.
 func (e *entry) report(messages int, err error) {
 	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.status.Messages, e.status.LastError = e.status.Messages+int64(messages), ""; err == nil {
+	e.status.Messages += int64(messages)
+	e.mu.Unlock()
+
+	if messages > 0 {
+		e.restart.clear()
+	}
+	if err == nil {
+		e.attempt.clear()
 		return
 	}
-	if e.status.LastError, e.failed = e.host.file.Mask(err), time.Now(); time.Since(e.logged) > time.Minute {
-		e.logged = e.failed
-		e.host.env.Logger.Warn("connector failed", zap.String("code", "WG0810"), zap.String(e.kind, e.name), zap.String("error", e.status.LastError))
-	}
+	e.attempt.set(err)
+	e.attempt.clearAfter(errorTTL)
 }
 
-func (e *entry) restarting(run func(context.Context) error) func(context.Context) {
-	return func(ctx context.Context) {
-		for ; ctx.Err() == nil; _ = retry.Sleep(ctx, 2*time.Second) {
-			if err := run(ctx); ctx.Err() == nil {
-				e.report(0, err)
-			}
-		}
-	}
+// reportDuplicates counts messages that were dropped because their idempotency keys had been seen. It leaves the errors
+// in the status as they are.
+func (e *entry) reportDuplicates(n int) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.status.Duplicates += int64(n)
 }
 
 // describe measures an outbox again if its figures are older than maxAge.
 func (e *entry) describe(ctx context.Context, maxAge time.Duration) (status client.Connector) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	defer func() { status.LastError = cmp.Or(status.LastError, e.unreadable) }()
-	if time.Since(e.failed) > errorTTL {
-		e.status.LastError = ""
-	}
+	defer func() { status.LastError = cmp.Or(e.lastError(), e.unreadable) }()
 	if e.relay == nil || time.Since(e.measured) < maxAge || e.relay.Table.Own == nil && !e.host.env.DB.HasStep(outbox.Step) {
 		return e.status
 	}
@@ -142,7 +150,11 @@ func (h *Host) Collect(out chan<- prometheus.Metric) {
 			out <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, []string{"kind", "name"}, nil), kind, value, c.Kind, c.Name)
 		}
 		send("waggle_connector_messages_total", "Messages that a connector has passed on.", prometheus.CounterValue, float64(c.Messages))
-		send("waggle_connector_failing", "Whether a connector's last attempt failed.", prometheus.GaugeValue, float64(min(len(c.LastError), 1)))
+		send("waggle_connector_failing", "Whether a connector has a current error.", prometheus.GaugeValue, float64(min(len(c.LastError), 1)))
+		if c.Kind == "source" {
+			send("waggle_connector_duplicates_total", "Messages that a source has dropped as duplicates.",
+				prometheus.CounterValue, float64(c.Duplicates))
+		}
 		if c.Kind == "outbox" {
 			send("waggle_outbox_oldest_seconds", "How long the first due outbox row has waited.", prometheus.GaugeValue, c.OldestSeconds)
 			send("waggle_outbox_failed_rows", "Outbox rows that could not be stored, up to 1000.", prometheus.GaugeValue, float64(c.FailedRows))
