@@ -34,6 +34,8 @@ type bundle struct {
 	dropDuplicates bool
 	// keepDuplicates and noWait are those of AppendRequest.
 	keepDuplicates, noWait bool
+	// alwaysSealed encrypts the pushes whatever the options of their queues are.
+	alwaysSealed bool
 	// resolve returns the groups to append, before each attempt. The default is resolvePushes.
 	resolve func(context.Context) ([]*pushGroup, error)
 	// also runs under all locks, before the commit.
@@ -175,6 +177,9 @@ func (u *bundle) once(ctx context.Context, held bool) error {
 	if err := u.build(ctx); err != nil {
 		return err
 	}
+	if err := u.keepSealed(ctx); err != nil {
+		return err
+	}
 	if err := u.confirm(ctx); err != nil {
 		return err
 	}
@@ -206,7 +211,7 @@ func (u *bundle) once(ctx context.Context, held bool) error {
 // bodyOf is the stored form of a segment.
 func (u *bundle) bodyOf(p *part, s *segment.Builder) ([]byte, error) {
 	packer := &p.partition.packer
-	if p.queue.options.EncryptionEnabled {
+	if p.queue.options.EncryptionEnabled || p.keptSealed {
 		return packer.Sealed(s, u.b.config.Keys.Segment(p.queue.id, p.partition.id))
 	}
 	return packer.Body(s, p.queue.format), nil

@@ -34,6 +34,8 @@ func (b *Broker) replayQueue(ctx context.Context, tenant uuid.UUID, letter *pg.L
 
 // Reject stores a dead letter for a message that never entered the log. Repeating it with the same transaction ID stores no second one.
 func (b *Broker) Reject(ctx context.Context, tenant uuid.UUID, item PushItem, group, cause string) error {
+	// No append checks the queue's version here, so the cached options could miss that encryption has been enabled.
+	b.catalog.invalidate(queueKey{tenant, item.Queue})
 	groups, err := b.resolveAccepted(ctx, []Accepted{{PushItem: item, Tenant: tenant}}, make([]PushResult, 1))
 	if err != nil {
 		return err

@@ -28,6 +28,8 @@ type part struct {
 	duplicates []duplicate
 	// gone says that the partition's row is not there any more.
 	gone bool
+	// keptSealed makes a bundle encrypt the part although its queue does not require that.
+	keptSealed bool
 
 	// known is the head up to which the ids were compared, -1 without a comparison. epoch is that of the window, for a bundle: it
 	// stands outside the lane.

@@ -59,6 +59,8 @@ type pushRecord struct {
 	derived      *wireid.Place
 	derivedAt    *dedup.Place
 	derivedAsked bool
+	// decrypted is PushItem.Decrypted.
+	decrypted bool
 	// leader is a record of another group in the same flush that has the same transaction id and came first.
 	leader *pushRecord
 }
@@ -263,6 +265,7 @@ func (e *encoding) next(item *PushItem, hash segment.Hash, result *PushResult) *
 	r := &e.records[0]
 	e.records = e.records[1:]
 	r.encoded, r.hash, r.result = e.arena[begin:len(e.arena):len(e.arena)], hash, result
+	r.decrypted = item.Decrypted
 	if item.HasTransactionID && len(item.TransactionID) == 36 && item.TransactionID[14] == '7' {
 		r.derived = derivedFrom(item.TransactionID)
 	}

@@ -40,7 +40,8 @@ type Replayed struct {
 var ErrNoDeadLetter = errors.New("no such dead letter")
 
 // Replay moves a dead letter back into a log: it appends the message, for all groups, and removes the row in one
-// transaction. The new message's transaction id follows from the row, so that nothing is written twice.
+// transaction. The new message's transaction id follows from the row, so that nothing is written twice. An encrypted
+// dead letter is stored encrypted in any queue.
 func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (Replayed, error) {
 	letter, err := b.findLetter(ctx, r)
 	if err != nil {
@@ -67,7 +68,7 @@ func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (Replayed, error) 
 		item.Partition = *r.Partition
 	}
 	pushed := make([]PushResult, 1)
-	u := &bundle{b: b, tenant: r.Tenant, dropDuplicates: true}
+	u := &bundle{b: b, tenant: r.Tenant, dropDuplicates: true, alwaysSealed: letter.Sealed}
 	u.push([]PushItem{item}, pushed, letter.ProducerSub)
 	u.also = func(_ context.Context, tx *pg.BundleTx) error {
 		there, err := tx.TakeDeadLetter(letter.ID)

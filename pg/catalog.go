@@ -267,6 +267,9 @@ func (d *DB) DeleteQueue(ctx context.Context, name QueueName) (id int64, err err
 		if err != nil {
 			return err
 		}
+		if err := d.rememberIfEncrypted(ctx, tx, id); err != nil {
+			return err
+		}
 		for _, step := range []statementName{
 			"delete_queue_lock_partitions", "delete_queue_cursors", "delete_queue_stats", "delete_queue_partitions",
 			"delete_queue_rest",

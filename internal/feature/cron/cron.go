@@ -106,6 +106,10 @@ func (s *Service) store(ctx context.Context, schedule *Schedule, e expression, p
 	}
 	var created bool
 	err = s.env.Transact(ctx, func(ctx context.Context, tx *pg.BundleTx) (err error) {
+		if err := timer.RequireEncryption(ctx, tx.Tx(), timerOf(schedule, time.Time{})); err != nil {
+			return err
+		}
+
 		var from time.Time
 		switch from, created, err = store.Put(ctx, tx.Tx(), schedule); {
 		case err != nil:

@@ -1,16 +1,22 @@
 package timer
 
 import (
+	"context"
 	"errors"
 	"sync"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
 	"github.com/klauspost/compress/zstd"
 
 	"waggle/broker"
+	"waggle/broker/seal"
 	"waggle/broker/segment"
 	"waggle/fault"
 	"waggle/internal/feature"
+	"waggle/internal/feature/timer/store"
+	"waggle/internal/lib/retryqueue"
+	"waggle/pg"
 )
 
 // MaxPayloadBytes limits a payload before and after decompression.
@@ -58,8 +64,65 @@ func (s *Service) Unpack(t *Timer) (m broker.PushItem, err error) {
 	if t.Sealed {
 		opener = s.env.Keys.Timer(t.Tenant, t.Queue)
 	}
-	if m.Metadata, m.Payload, err = segment.DecodeLetter(t.Content, opener); err != nil && t.Sealed {
-		return m, fault.Cause{Reason: fault.Encryption, Detail: "stored payload: " + err.Error()}
+
+	m.Decrypted = t.Sealed
+	m.Metadata, m.Payload, err = segment.DecodeLetter(t.Content, opener)
+	if err == nil || !t.Sealed {
+		return m, err
 	}
-	return m, err
+
+	if errors.As(err, new(*seal.KeyError)) {
+		detail := broker.CodeKeyMissing + " " + err.Error() + "; add it to --encryption-keys-file of every broker"
+		return m, missingKeyError{fault.Cause{Reason: fault.Encryption, Detail: detail}}
+	}
+	return m, fault.Cause{Reason: fault.Encryption, Detail: broker.CodeTampered + " stored payload: " + err.Error()}
+}
+
+// missingKeyError reports content that a broker with another key can decrypt.
+type missingKeyError struct{ fault.Cause }
+
+// Unwrap returns the cause that clients are given.
+func (e missingKeyError) Unwrap() error { return e.Cause }
+
+// errNoKey refuses to store the payload of an encrypted queue in clear.
+var errNoKey = fault.Cause{
+	Reason: fault.Encryption,
+	Detail: broker.CodeNoKey + " the queue requires encryption and this broker has no key; set --encryption-keys-file",
+}
+
+// RequireEncryption returns an error if a timer's content is not encrypted although its queue, or the queue that this
+// is the retry queue of, requires that. Unlike Check, it does not rely on cached options.
+func RequireEncryption(ctx context.Context, tx pg.Tx, timers ...*Timer) error {
+	var batch pgx.Batch
+	var required bool
+	queueEncryptionCheck(&batch, timers, &required)
+	if err := tx.SendBatch(ctx, &batch).Close(); err != nil {
+		return err
+	}
+
+	if required {
+		return errNoKey
+	}
+	return nil
+}
+
+// queueEncryptionCheck adds the query of RequireEncryption to a batch, if any timer has unencrypted content.
+func queueEncryptionCheck(batch *pgx.Batch, timers []*Timer, required *bool) {
+	queues := map[pg.QueueName]bool{}
+	for _, t := range timers {
+		if t.Content != nil && !t.Sealed {
+			queues[pg.QueueName{Tenant: t.Tenant, Name: t.Queue}] = true
+		}
+	}
+
+	var names []pg.QueueName
+	for queue := range queues {
+		names = append(names, queue)
+		for _, parent := range retryqueue.Parents(queue.Name) {
+			names = append(names, pg.QueueName{Tenant: queue.Tenant, Name: parent})
+		}
+	}
+	if len(names) > 0 {
+		store.QueueAnyEncrypted(batch, names, required)
+	}
 }

@@ -22,6 +22,8 @@ const (
 	maxAttempts = 5
 	// lockedRetry is the delay after a batch in which every timer was locked.
 	lockedRetry = 20 * time.Millisecond
+	// maxKeyRetry is the longest delay between the attempts of a timer whose key the leader lacks.
+	maxKeyRetry = time.Minute
 )
 
 type row = relay.Row[*Timer]
@@ -84,6 +86,9 @@ func (s *Service) decode(due []*Timer) (rows []row, failed map[fault.Cause][]*Ti
 		}
 		if err != nil {
 			cause := fault.Cause{Reason: fault.Internal, Detail: err.Error()}
+			if errors.As(err, new(missingKeyError)) {
+				cause.Reason = fault.Encryption
+			}
 			failed[cause] = append(failed[cause], t)
 			continue
 		}
@@ -100,19 +105,31 @@ func (s *Service) countFired(rows []row, now time.Time) {
 	}
 }
 
-// fail postpones the timers. Only a failure that a retry cannot fix uses up an attempt.
-func (s *Service) fail(ctx context.Context, timers []*Timer, cause fault.Cause) error {
-	add, dead := 1, 0
-	if cause.Reason == fault.Contention || cause.Reason == fault.DatabaseError {
-		add = 0
+// failureOf decides how timers are retried. Only a failure that a retry cannot fix uses up an attempt.
+func failureOf(cause fault.Cause) store.Failure {
+	failure := store.Failure{Message: cause.Error(), MaxAttempts: maxAttempts}
+	switch cause.Reason {
+	case fault.Contention, fault.DatabaseError:
+	case fault.Encryption: // a key is being rolled out, and a later leader will have it
+		failure.MaxDelay = maxKeyRetry
+	default:
+		failure.Attempts = 1
 	}
+	return failure
+}
+
+// fail postpones the timers, or marks them as dead.
+func (s *Service) fail(ctx context.Context, timers []*Timer, cause fault.Cause) error {
+	failure := failureOf(cause)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second) // the batch may have used up its time
 	defer cancel()
-	if err := store.Fail(ctx, s.env.DB, timers, cause.Error(), add, maxAttempts); err != nil {
+	if err := store.Fail(ctx, s.env.DB, timers, failure); err != nil {
 		return err
 	}
+
+	dead := 0
 	for _, t := range timers {
-		if t.Attempts+add >= maxAttempts {
+		if t.Attempts+failure.Attempts >= maxAttempts {
 			dead++
 		}
 	}

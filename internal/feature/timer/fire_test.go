@@ -37,8 +37,22 @@ func TestATimerReplacedDuringFiringIsLeftAlone(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []int{1}, taken, "the old content must not fire")
 
-	require.NoError(t, store.Fail(t.Context(), f.Env.DB, stale, "failed", 1, 1))
+	require.NoError(t, store.Fail(t.Context(), f.Env.DB, stale, finalFailure))
 	require.Equal(t, []string{"new"}, f.fire(t, own))
+}
+
+var finalFailure = store.Failure{Message: "failed", Attempts: 1, MaxAttempts: 1}
+
+func TestAFailureSkipsLockedTimers(t *testing.T) {
+	t.Parallel()
+	f, own := newFixture(t), uuid.New()
+	f.do(t, own, after(0, "free", "1"), after(0, "locked", "2"))
+	holder := testkit.ConnectTo(t, f.URL)
+	testkit.RunSQL(t, holder, `begin; select from waggle.timer where timer_key = 'locked' for update`)
+
+	require.NoError(t, store.Fail(t.Context(), f.Env.DB, f.due(t, 10, 1<<20), finalFailure))
+	require.True(t, f.get(t, own, "free").Dead)
+	require.False(t, f.get(t, own, "locked").Dead)
 }
 
 func TestFiring(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"time"
@@ -124,6 +125,9 @@ func (r *Request) Apply(ctx context.Context, tx *pg.BundleTx) error {
 	if err != nil && err == r.Refusal {
 		return &broker.Rollback{Reason: errQuota.Code, Text: err.Error()}
 	}
+	if errors.Is(err, errNoKey) {
+		return &broker.Rollback{Reason: broker.ReasonDatabase, Text: errNoKey.Detail, Cause: errNoKey}
+	}
 	return err
 }
 
@@ -159,9 +163,16 @@ func apply(ctx context.Context, tx *pg.BundleTx, requests []*Request) error {
 		}
 	}
 	store.QueueUpsert(&batch, timers[start:], created)
+
+	var needsKey bool
+	queueEncryptionCheck(&batch, timers, &needsKey)
 	if err := tx.Tx().SendBatch(ctx, &batch).Close(); err != nil {
 		return err
 	}
+	if needsKey {
+		return errNoKey
+	}
+
 	for _, r := range requests {
 		if r.finish(created); r.added > r.room {
 			r.Refusal = errQuota

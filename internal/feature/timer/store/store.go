@@ -92,6 +92,16 @@ func QueueCancel(batch *pgx.Batch, t *Timer) {
 	})
 }
 
+// QueueAnyEncrypted adds a query to a batch that sets encrypted if one of the queues requires encryption.
+func QueueAnyEncrypted(batch *pgx.Batch, queues []pg.QueueName, encrypted *bool) {
+	tenants := make([][16]byte, len(queues))
+	names := make([]string, len(queues))
+	for i, queue := range queues {
+		tenants[i], names[i] = queue.Tenant, queue.Name
+	}
+	batch.Queue(sql("any_encrypted"), tenants, names).QueryRow(func(row pgx.Row) error { return row.Scan(encrypted) })
+}
+
 // Get returns nil if there is no such timer.
 func Get(ctx context.Context, db *pg.DB, id ID) (*Timer, error) {
 	found, err := pg.Read(ctx, db, scanTimer, sql("get"), id.Tenant, id.Queue, id.Key)
@@ -158,10 +168,20 @@ func Take(ctx context.Context, tx pg.Tx, timers []*Timer) ([]int, error) {
 	return pg.Collect(ctx, tx, pgx.RowTo[int], sql("take"), identities(timers)...)
 }
 
-// Fail postpones the timers and adds to their attempts. A timer that reaches maxAttempts is dead.
-func Fail(ctx context.Context, db *pg.DB, timers []*Timer, message string, add, maxAttempts int) error {
+// Failure describes a failed attempt to fire timers.
+type Failure struct {
+	// Message becomes the timers' last error.
+	Message string
+	// Attempts is added to the timers' attempts. A timer that reaches MaxAttempts is dead.
+	Attempts, MaxAttempts int
+	// MaxDelay, if set, lets the retry delay grow up to it, as a tenth of the time that a timer is overdue.
+	MaxDelay time.Duration
+}
+
+// Fail postpones the timers that are unchanged and not locked.
+func Fail(ctx context.Context, db *pg.DB, timers []*Timer, f Failure) error {
 	return db.Write(ctx, func(tx pg.Tx) error {
-		_, err := tx.Exec(ctx, sql("fail"), identities(timers, message, add, maxAttempts)...)
+		_, err := tx.Exec(ctx, sql("fail"), identities(timers, f.Message, f.Attempts, f.MaxAttempts, f.MaxDelay)...)
 		return err
 	})
 }

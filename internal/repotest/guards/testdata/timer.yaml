@@ -67,3 +67,10 @@
   new: $1::uuid is not null
   package: internal/feature/cron
   test: TestTenantsAreIsolated
+
+- name: a failure waits for a locked timer
+  file: internal/feature/timer/store/fail.sql
+  old: for update skip locked
+  new: for update
+  package: internal/feature/timer
+  test: TestAFailureSkipsLockedTimers
