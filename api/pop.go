@@ -34,7 +34,9 @@ func (s *Server) pop(x *exchange, request broker.PopRequest) {
 		b.release()
 	}
 	request.Tenant, request.Consumer = x.tenant, x.consumer()
-	refusal, err := s.readPop(x, &request)
+	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+	maxBytes := parameters.number("maxBytes", 0)
+	refusal, err := s.readPop(x, &parameters, &request)
 	switch {
 	case err != nil:
 		x.text(http.StatusBadRequest, "Failed to deserialize query string: "+err.Error())
@@ -47,7 +49,7 @@ func (s *Server) pop(x *exchange, request broker.PopRequest) {
 		})
 		return
 	}
-	answer, err := s.parts.Broker.Pop(x.r.Context(), request)
+	answer, err := s.parts.Broker.Pop(broker.WithPopBytes(x.r.Context(), maxBytes), request)
 	if answer != nil {
 		defer answer.Release()
 	}
@@ -87,8 +89,7 @@ func (x *exchange) consumer() broker.Consumer {
 
 // readPop fills request from the query string. err is about a parameter that does not parse, refusal about a request
 // that cannot be.
-func (s *Server) readPop(x *exchange, request *broker.PopRequest) (refusal string, err error) {
-	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+func (s *Server) readPop(x *exchange, parameters *typed, request *broker.PopRequest) (refusal string, err error) {
 	request.Batch = parameters.number("batch", defaultBatch)
 	request.Partitions = parameters.number("partitions", defaultPartitions)
 	request.Wait = parameters.flag("wait")

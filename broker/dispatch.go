@@ -189,7 +189,7 @@ func (w *watch) recall(s *readySet, c *popCall, entries []*readyEntry) (runs []r
 	if left > 0 && len(entries) < manyRecalled || len(entries) > cmp.Or(c.partitions(s), len(entries)) {
 		return nil
 	}
-	bytes := recallBytes
+	bytes := min(recallBytes, cmp.Or(c.maxBytes, recallBytes))
 	for i, e := range entries {
 		run := recalled{Recalled: pg.Recalled{First: e.next, Last: e.newest, End: left > 0}}
 		if i == len(entries)-1 {
@@ -245,7 +245,7 @@ func (w *watch) job(s *readySet, c *popCall, entries []*readyEntry, runs []recal
 			LeaseSeconds: min(max(seconds, 1), math.MaxInt32), Batch: c.batch(),
 			Partitions: c.partitions(s), Delay: o.DelayedProcessing,
 			Quiet: o.WindowBuffer, AutoAck: !j.leased, LeaseRow: cursor == 0,
-			NewestOnly: j.newestOnly,
+			NewestOnly: j.newestOnly, MaxBytes: c.maxBytes,
 		}
 		switch {
 		case runs != nil:

@@ -133,7 +133,7 @@ func (c *Client) ack(ctx context.Context, path, group string, acks []Ack, body a
 		return nil, fmt.Errorf("encode ack: %w", err)
 	}
 	var results []AckResult
-	k := call{method: http.MethodPost, path: path, body: content, key: to.PartitionID, first: to.base, alive: hurry}
+	k := call{method: http.MethodPost, path: path, body: content, key: to.PartitionID, first: to.base, messages: true, alive: hurry}
 	got, err := c.doJSON(ctx, k, &results)
 	if err != nil {
 		return nil, err
@@ -163,6 +163,7 @@ func (c *Client) Extend(ctx context.Context, lease string, d time.Duration) (Ext
 	}
 	body := fmt.Appendf(nil, `{"seconds":%d}`, max(1, int64(d/time.Second)))
 	k := call{method: http.MethodPost, path: "/api/v1/lease/" + url.PathEscape(lease) + "/extend", body: body, key: lease, alive: hurry}
+	k.messages = true
 	var got Extension
 	_, err := c.doJSON(ctx, k, &got)
 	return got, err

@@ -50,6 +50,8 @@ type call struct {
 	// compact accepts the binary encoding. ifBroker restricts the request to one broker process.
 	compact  bool
 	ifBroker string
+	// messages is set for a push, pop, ack or extension. Their refusals are classified; see refusal.go.
+	messages bool
 	// once forbids a repeat after the request may have taken effect.
 	once bool
 	// timeout bounds one attempt; zero means the configured one.
@@ -88,11 +90,17 @@ func (c *Client) do(ctx context.Context, k call) (*answer, error) {
 			}
 		}
 		for _, s := range c.order(k.key, k.first) {
-			got, err := c.try(ctx, s, k)
+			got, err := c.tryWithToken(ctx, s, k)
 			if err == nil {
 				s.downUntil.Store(0)
 				got.again = again || k.wrote.Load() > 1 // the transport repeats it, too
 				return got, nil
+			}
+			if errors.Is(err, errRefresh) {
+				if again || k.wrote.Load() > 0 {
+					return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
+				}
+				return nil, err
 			}
 			if ctx.Err() != nil {
 				if errors.Is(ctx.Err(), context.DeadlineExceeded) {
@@ -108,7 +116,11 @@ func (c *Client) do(ctx context.Context, k call) (*answer, error) {
 			}
 			var refused *Error
 			if errors.As(err, &refused) && refused.Status < http.StatusInternalServerError {
-				s.downUntil.Store(0)
+				if refused.foreign {
+					c.passOver(s)
+				} else {
+					s.downUntil.Store(0)
+				}
 				refused.Again = again || k.wrote.Load() > 1
 				return nil, err
 			}
@@ -207,8 +219,8 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 		// Known to the transport, never sent: lets it replay the request when a kept-alive connection was closed.
 		req.Header["X-Idempotency-Key"] = nil
 	}
-	if c.config.Token != "" {
-		req.Header.Set("Authorization", "Bearer "+c.config.Token)
+	if token := c.token.get(); token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
 	}
 	if c.config.Tenant != "" {
 		req.Header.Set(TenantHeader, c.config.Tenant)
@@ -231,7 +243,12 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 			compact: resp.Header.Get("Content-Type") == compact.MediaType, instance: resp.Header.Get(compact.BrokerHeader),
 		}, nil
 	}
-	return nil, refusal(req, resp.StatusCode, content)
+
+	refused := refusal(req, resp.StatusCode, content)
+	if k.messages {
+		c.classify(refused, content)
+	}
+	return nil, refused
 }
 
 // readAll takes the memory for an answer of known length at once.

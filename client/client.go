@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"hash/fnv"
@@ -34,6 +35,10 @@ type Config struct {
 	URLs []string
 	// Token is sent as a bearer token when not empty.
 	Token string
+	// RefreshToken, if set, returns a new token. The client calls it before the first request if Token is empty, and
+	// after a 401, and then repeats the request. Concurrent requests share one call, and calls never overlap. The
+	// context ends after Timeout.
+	RefreshToken func(ctx context.Context) (string, error)
 	// Tenant is sent in TenantHeader when not empty.
 	Tenant string
 	// Timeout bounds one attempt of a call; a waiting pop is given its own timeout and five seconds on top.
@@ -57,6 +62,7 @@ type Client struct {
 	http    *http.Client
 	owned   *http.Transport
 	servers []*server
+	token   *tokenSource
 }
 
 // server is one broker's address and the moment until which it is passed over.
@@ -85,7 +91,7 @@ func New(config Config) (*Client, error) {
 	if config.Rounds <= 0 {
 		config.Rounds = defaultRounds
 	}
-	c := &Client{config: config, http: config.HTTP}
+	c := &Client{config: config, http: config.HTTP, token: newTokenSource(config)}
 	for _, text := range config.URLs {
 		base, err := baseURL(text)
 		if err != nil {

@@ -122,16 +122,22 @@ type Leader struct {
 // brokers by https is not sent in clear: that is an error.
 func (c *Client) Member(m Member, timeout time.Duration) (*Client, error) {
 	isTLS := func(url string) bool { return strings.HasPrefix(url, "https:") }
-	if c.config.Token != "" && !isTLS(m.HTTP) && slices.ContainsFunc(c.URLs(), isTLS) {
+	hasToken := c.config.Token != "" || c.config.RefreshToken != nil
+	if hasToken && !isTLS(m.HTTP) && slices.ContainsFunc(c.URLs(), isTLS) {
 		return nil, fmt.Errorf("refusing to send the token unencrypted to %s", m.HTTP)
 	}
 	config := c.config
 	config.URLs, config.Timeout, config.Rounds = []string{m.HTTP}, timeout, 1
 	other, err := New(config)
-	if err == nil && other.owned != nil {
+	if err != nil {
+		return nil, err
+	}
+
+	other.token = c.token
+	if other.owned != nil {
 		other.owned.TLSClientConfig = &tls.Config{ServerName: c.nameFor(other.servers[0])}
 	}
-	return other, err
+	return other, nil
 }
 
 // nameFor is what the certificate of another broker has to be good for. One that is known by its address only is held against the name

@@ -23,6 +23,9 @@ type Error struct {
 	Again bool
 	// Reason classifies a server error; package fault lists the values. Detail is an optional description.
 	Reason, Detail string
+
+	// foreign is set if the response is not a broker's. temporary makes the error match ErrUnavailable as well.
+	foreign, temporary bool
 }
 
 func (e *Error) Error() string {
@@ -45,6 +48,9 @@ func (e *Error) reason() string {
 	}
 	if e.Code != "" {
 		text += " (" + e.Code + ")"
+	}
+	if e.foreign {
+		text += " (not a broker's response; check the URL and any proxy)"
 	}
 	return text
 }

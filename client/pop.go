@@ -28,6 +28,9 @@ type PopRequest struct {
 	Group string
 	// Batch caps the messages of the answer; zero leaves it to the broker.
 	Batch int
+	// MaxBytes, if positive, lowers the size limit of the answer, which is 32 MiB. The answer has at least one stored
+	// segment: up to 1 MiB of messages, or one larger message. Brokers up to 0.3.0 ignore it.
+	MaxBytes int
 	// Partitions caps how many partitions the answer may claim; zero leaves it to the broker (one), below zero means
 	// no cap.
 	Partitions int
@@ -97,6 +100,7 @@ func (c *Client) Pop(ctx context.Context, r PopRequest) (*PopAnswer, error) {
 		return nil, err
 	}
 	k := call{method: http.MethodGet, path: path, key: r.Queue + "\x00" + r.Group, once: r.AutoAck, alive: hurry}
+	k.messages = true
 	if r.Compact && !r.AutoAck {
 		k.compact, k.key = true, r.Queue // the broker that a Stream sends to has the messages cached
 	}
@@ -151,6 +155,9 @@ func popPath(r PopRequest) (string, error) {
 	set(query, "subscriptionFrom", r.From)
 	if r.Batch != 0 {
 		query.Set("batch", strconv.Itoa(r.Batch))
+	}
+	if r.MaxBytes > 0 {
+		query.Set("maxBytes", strconv.Itoa(r.MaxBytes))
 	}
 	if r.Partitions != 0 {
 		query.Set("partitions", strconv.Itoa(r.Partitions))

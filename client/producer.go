@@ -15,7 +15,6 @@ import (
 )
 
 const (
-	spreadPartitions = 16
 	// batchBytes ends a shared request. A single larger send is not split.
 	batchBytes  = 1 << 20
 	sendTimeout = time.Minute

@@ -113,6 +113,7 @@ func (p *producer) pushTo(to origin, items []Item) ([]PushResult, origin, error)
 		return nil, to, err
 	}
 	k := call{method: http.MethodPost, path: "/api/v1/push", body: body, key: p.queue, first: to.base, ifBroker: to.instance, compact: true, alive: hurry}
+	k.messages = true
 	got, err := p.client.do(context.Background(), k)
 	for try := 1; try < brokerTries && isOtherBroker(err); try++ {
 		got, err = p.client.do(context.Background(), k)

@@ -28,6 +28,9 @@ type Item struct {
 	Key           string
 	Headers       map[string]string
 	SchemaVersion uint32
+
+	// fromStream is set for the items of a Stream, which are spread by their transaction IDs; see spread.go.
+	fromStream bool
 }
 
 // PushStatus is what became of an item.
@@ -61,6 +64,7 @@ type PushResult struct {
 // Push stores items, those of one partition in the order given. The unit of commit is a partition, so that some may be stored and others
 // not: then the error is a *NotStoredError, and the results say which.
 func (c *Client) Push(ctx context.Context, items []Item) ([]PushResult, error) {
+	items = withPartitions(items)
 	if c.config.Direct != nil {
 		results, err := c.config.Direct.Push(ctx, items, true)
 		return results, cmp.Or(err, notStored(results))
@@ -125,7 +129,8 @@ func (c *Client) push(ctx context.Context, items []Item) ([]PushResult, *server,
 	if len(items) > 0 {
 		key = items[0].Queue + "\x00" + items[0].Partition
 	}
-	got, err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/push", body: body, key: key, alive: hurry})
+	k := call{method: http.MethodPost, path: "/api/v1/push", body: body, key: key, messages: true, alive: hurry}
+	got, err := c.do(ctx, k)
 	if err != nil {
 		return nil, nil, err
 	}

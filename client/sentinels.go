@@ -12,13 +12,16 @@ import (
 
 // Errors for errors.Is. The typed errors of this package match them, and carry the details.
 var (
-	// ErrUnavailable is a temporary failure. It can come with ErrOutcomeUnknown.
+	// ErrUnavailable is a temporary failure. It can come with ErrOutcomeUnknown. A proxy's refusal of a push, pop, ack
+	// or extension matches both ErrUnavailable and the error of its status.
 	ErrUnavailable = errors.New("temporarily unavailable")
 	// ErrOutcomeUnknown means that the request may have been applied.
 	ErrOutcomeUnknown = errors.New("outcome unknown")
 	ErrInvalid        = errors.New("invalid request")
 	ErrTooLarge       = errors.New("request too large")
 	ErrUnauthorized   = errors.New("token missing or invalid")
+	// ErrTokenExpired comes with ErrUnauthorized.
+	ErrTokenExpired = errors.New("token expired; set Config.RefreshToken")
 	// ErrForbidden covers missing roles and exceeded quotas.
 	ErrForbidden = errors.New("forbidden")
 	ErrNotFound  = errors.New("not found")
@@ -51,8 +54,10 @@ func reasonIs(reason string, target error) bool {
 // Is implements errors.Is.
 func (e *Error) Is(target error) bool {
 	switch {
-	case target == ErrOutcomeUnknown && e.Again:
+	case target == ErrOutcomeUnknown && e.Again, target == ErrUnavailable && e.temporary:
 		return true
+	case target == ErrTokenExpired:
+		return e.Status == http.StatusUnauthorized && e.Message == tokenExpired
 	case e.Code == "no_such_route", strings.Contains(e.Message, " is not supported by this "): // how 0.2.0 refuses riders
 		return target == ErrUnsupported
 	case statusErrors[e.Status] != nil:

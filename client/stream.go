@@ -9,8 +9,6 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"waggle/internal/lib/keyhash"
-
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	jsonv1 "github.com/go-json-experiment/json/v1"
@@ -37,6 +35,7 @@ type Stream[T any] struct {
 func NewStream[T any](c *Client, queue string, options ...SendOption) *Stream[T] {
 	s := &Stream[T]{defaults: withOptions(Item{Queue: queue}, options), producer: producer{client: c, queue: queue}, idPrefix: rand.Text()[:16]}
 	s.defaults.TransactionID = ""
+	s.defaults.fromStream = true
 	return s
 }
 
@@ -71,7 +70,9 @@ func WithHeader(name, value string) SendOption {
 	}
 }
 
-// Item encodes a value for SendItems, a Transaction or a timer. The context's trace goes into the traceparent header.
+// Item encodes a value for SendItems, Push, a Transaction or a timer. With a transaction ID, it reaches the same
+// partition as with Send in each of these ways, so it is stored once. The context's trace goes into the traceparent
+// header.
 func (s *Stream[T]) Item(ctx context.Context, value T, options ...SendOption) (item Item, err error) {
 	item = s.defaults
 	if trace.SpanContextFromContext(ctx).IsValid() {
@@ -104,10 +105,11 @@ func (s *Stream[T]) SendItems(ctx context.Context, items ...Item) error {
 	id := append(make([]byte, 0, 32), s.idPrefix...)
 	for i := range items {
 		item := &items[i]
-		if item.Queue = s.defaults.Queue; item.TransactionID == "" {
+		item.Queue = s.defaults.Queue
+		item.fromStream = true
+		item.Partition = item.partition()
+		if item.TransactionID == "" {
 			item.TransactionID = string(strconv.AppendUint(id, s.ids.Add(1), 36))
-		} else if item.Key == "" && item.Partition == "" { // deduplication is per partition
-			item.Partition = strconv.Itoa(keyhash.Partition([]byte(item.TransactionID), spreadPartitions))
 		}
 	}
 	return s.producer.send(ctx, items)

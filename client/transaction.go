@@ -31,6 +31,7 @@ type TransactionResult struct {
 // Transact commits a transaction. A rollback is a *RollbackError, which matches ErrDuplicate, ErrLeaseLost or ErrPrecondition. The request is
 // not retried once it may have been applied: the error is then ErrOutcomeUnknown.
 func (c *Client) Transact(ctx context.Context, t Transaction) (TransactionResult, error) {
+	t.Push = withPartitions(t.Push)
 	body, err := t.encode()
 	if err != nil {
 		return TransactionResult{}, err

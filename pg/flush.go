@@ -91,9 +91,11 @@ type Claim struct {
 	LeaseSeconds int
 	Batch        int
 	Partitions   int
-	Delay        int
-	Quiet        int
-	AutoAck      bool
+	// MaxBytes, if positive, lowers the limit on the segments that the pop is given. It always gets one.
+	MaxBytes int
+	Delay    int
+	Quiet    int
+	AutoAck  bool
 	// LeaseRow says that the lease id names no cursor, so that a row must.
 	LeaseRow bool
 	// NewestOnly claims everything up to the newest visible record, and gives that one.
@@ -475,7 +477,7 @@ func (f *Flush) sendClaimsEach(send func(preparedName, ...[]byte), which []int) 
 		int8Param(claimBytes),
 	}
 	if slices.ContainsFunc(which, func(i int) bool { return f.Claims[i].Batch != 1 }) {
-		name, params = "flush_claim_each", append(params, ints(func(c *Claim) int { return c.Batch }), int8Param(popBytes))
+		name, params = "flush_claim_each", append(params, ints(func(c *Claim) int { return c.Batch }), ints((*Claim).byteLimit))
 	}
 	send(name, params...)
 }
@@ -497,7 +499,14 @@ func (f *Flush) sendClaims(send func(preparedName, ...[]byte), which []int) {
 		ints((*Claim).flags),
 		of(func(c *Claim) int64 { return c.CachedFrom }),
 		of(func(c *Claim) int64 { return c.CachedTo }),
-		int8Param(popBytes), int8Param(claimBytes))
+		ints((*Claim).byteLimit), int8Param(claimBytes))
+}
+
+func (c *Claim) byteLimit() int {
+	if c.MaxBytes <= 0 {
+		return popBytes
+	}
+	return min(c.MaxBytes, popBytes)
 }
 
 // flags says what flush_claim.sql does with the claim.

@@ -3,14 +3,21 @@ package worker
 import (
 	"context"
 	"errors"
+	"net/http"
 	"runtime"
 	"sync"
 	"time"
 
 	"waggle/client"
+	"waggle/internal/lib/retry"
 )
 
-const ackTimeout = 15 * time.Second
+const (
+	ackTimeout  = 15 * time.Second
+	ackAttempts = 5
+)
+
+var ackBackoff = retry.Policy{Initial: 100 * time.Millisecond, Max: time.Second, Jitter: 0.3}
 
 // acker combines the acks of concurrent partitions into one request.
 type acker struct {
@@ -55,5 +62,19 @@ func (a *acker) flush(b *ackBatch) {
 	a.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), ackTimeout)
 	defer cancel()
-	b.results, b.err = a.client.AckBatch(ctx, a.group, b.acks)
+
+	// The client has retried other failures. Without this, one refusal by a proxy would stall the partitions until
+	// their lease expires, and repeat their messages.
+	backoff := ackBackoff.Start()
+	for attempt := 1; ; attempt++ {
+		b.results, b.err = a.client.AckBatch(ctx, a.group, b.acks)
+		if attempt == ackAttempts || !isTemporaryRefusal(b.err) || backoff.Wait(ctx) != nil {
+			return
+		}
+	}
+}
+
+func isTemporaryRefusal(err error) bool {
+	refused, ok := errors.AsType[*client.Error](err)
+	return ok && refused.Status < http.StatusInternalServerError && errors.Is(err, client.ErrUnavailable)
 }

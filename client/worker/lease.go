@@ -9,14 +9,17 @@ import (
 	"waggle/internal/lib/retry"
 )
 
-// split returns the partitions of a response.
-func (w *worker) split(answer *client.PopAnswer) (partitions []*partition) {
+// split returns the partitions of a response. The messages after the first kept ones are placeholders.
+func (w *worker) split(answer *client.PopAnswer, kept int) (partitions []*partition) {
 	for rest := answer.Messages; len(rest) > 0; {
 		n := 1
 		for n < len(rest) && rest[n].PartitionID == rest[0].PartitionID {
 			n++
 		}
-		partitions, rest = append(partitions, &partition{worker: w, answer: answer, messages: rest[:n]}), rest[n:]
+
+		kept -= n
+		partitions = append(partitions, &partition{worker: w, answer: answer, messages: rest[:n], trimmed: kept < 0})
+		rest = rest[n:]
 	}
 	return partitions
 }
@@ -48,6 +51,8 @@ func (w *worker) renew(ctx context.Context, lease string, end context.CancelCaus
 			expiry.Reset(trusted - time.Since(sent))
 		} else if err == nil {
 			end(client.ErrLeaseLost)
+		} else if ctx.Err() == nil {
+			w.Logger.WarnContext(ctx, "lease not renewed; retrying", "error", err)
 		}
 	}
 }

@@ -31,6 +31,8 @@ type partition struct {
 	done     int
 	// singly is set after a batch has failed.
 	singly bool
+	// trimmed is set if the last message is a placeholder; see trim.
+	trimmed bool
 }
 
 func (p *partition) process(ctx context.Context) {
@@ -63,7 +65,15 @@ func (p *partition) step(ctx context.Context) error {
 		return Snooze(0)
 	default:
 	}
+
 	rest := p.messages[p.done:]
+	if p.trimmed {
+		rest = rest[:len(rest)-1]
+	}
+	if len(rest) == 0 {
+		return Snooze(0)
+	}
+
 	h, known := p.handlers[int64(rest[0].SchemaVersion)]
 	if !known {
 		h, known = p.handlers[otherVersions]

@@ -11,11 +11,9 @@ package worker
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -23,9 +21,6 @@ import (
 	"waggle/client"
 	"waggle/internal/lib/retry"
 )
-
-// pollTimeout is short because a stop waits for the poll: cancelling it could leave messages leased.
-const pollTimeout = 2 * time.Second
 
 // Config configures a worker. Only Queue is required.
 type Config struct {
@@ -36,6 +31,10 @@ type Config struct {
 	Concurrency int
 	// Batch is the maximum number of messages per pop. The default is 500.
 	Batch int
+	// MaxBytes bounds the messages that the worker holds. The default is 64 MiB. One pop takes at most a sixteenth of
+	// it, or half of it divided by Concurrency if that is more. A larger message is still processed, and the worker
+	// stops popping while its messages exceed the bound.
+	MaxBytes int
 	// Lease is how long the messages of a crashed worker wait, in whole seconds. The default is 30 s.
 	Lease time.Duration
 	// Backoff returns the delay after a failed attempt, counted from 1. The default doubles from 1 s to 5 min, with jitter. The
@@ -66,11 +65,12 @@ type worker struct {
 	handlers map[int64]Handler
 	running  chan struct{} // a semaphore for handlers
 	acks     acker
+	budget   *budget
 	stopping <-chan struct{}
 }
 
 func newWorker(c *client.Client, config Config, handlers []Handler) (w *worker, err error) {
-	if config.Queue == "" || min(config.Concurrency, config.Batch, config.SetAside) < 0 || config.Lease < 0 || config.Lease%time.Second != 0 {
+	if config.Queue == "" || min(config.Concurrency, config.Batch, config.MaxBytes, config.SetAside) < 0 || config.Lease < 0 || config.Lease%time.Second != 0 {
 		return nil, fmt.Errorf("%w: worker.Config needs a Queue, no negative numbers, and a Lease in whole seconds", client.ErrInvalid)
 	}
 	w = &worker{Config: config, client: c, acks: acker{client: c, group: config.Group}}
@@ -80,12 +80,20 @@ func newWorker(c *client.Client, config Config, handlers []Handler) (w *worker, 
 	if w.running = make(chan struct{}, w.Concurrency); w.Backoff == nil {
 		w.Backoff = defaultBackoff
 	}
+
+	slots := w.Concurrency
+	if w.SetAside > 0 {
+		slots *= 2 // the retry queue has its own
+	}
+	w.budget = newBudget(cmp.Or(w.MaxBytes, defaultMaxBytes), slots)
+
 	w.handlers, err = byVersion(handlers, config.Middleware)
 	return w, err
 }
 
 // Run consumes until the context ends. It then waits for the running handlers, hands back the other messages without using up an attempt,
-// and returns nil. It outlasts outages, and returns an error only if the configuration is invalid or the brokers refuse its pops.
+// and returns nil. It logs and outlasts outages, a proxy's responses and an expired token. It returns an error only if
+// the configuration is invalid, or a broker refuses its pops for a reason that cannot pass, such as a missing role.
 func Run(ctx context.Context, c *client.Client, config Config, handlers ...Handler) error {
 	w, err := newWorker(c, config, handlers)
 	if err != nil {
@@ -108,35 +116,4 @@ func Run(ctx context.Context, c *client.Client, config Config, handlers ...Handl
 	}
 	consumers.Go(func() error { return w.consume(ctx, work, pop) })
 	return consumers.Wait()
-}
-
-// consume keeps up to Concurrency partitions leased until ctx ends. work is the parent of the handlers' contexts.
-func (w *worker) consume(ctx, work context.Context, pop client.PopRequest) error {
-	var leases sync.WaitGroup
-	defer leases.Wait()
-	held := make(chan struct{}, w.Concurrency)
-	backoff := retry.Policy{Initial: 100 * time.Millisecond, Max: 5 * time.Second, Jitter: 0.3}.Start()
-	for ctx.Err() == nil {
-		held <- struct{}{} // waits for a free slot
-		<-held
-		if pop.Partitions = cap(held) - len(held); ctx.Err() != nil {
-			break
-		}
-		answer, err := w.client.Pop(work, pop)
-		switch {
-		case errors.Is(err, client.ErrInvalid), errors.Is(err, client.ErrUnauthorized), errors.Is(err, client.ErrForbidden), errors.Is(err, client.ErrNotFound), errors.Is(err, client.ErrClosed):
-			return fmt.Errorf("pop from %q: %w", pop.Queue, err)
-		case err != nil && ctx.Err() == nil:
-			w.Logger.WarnContext(ctx, "pop failed; retrying", "error", err)
-			_ = backoff.Wait(ctx)
-		case answer != nil:
-			backoff.Reset()
-			partitions := w.split(answer)
-			for range partitions {
-				held <- struct{}{}
-			}
-			leases.Go(func() { w.serve(work, answer.LeaseID, partitions, held) })
-		}
-	}
-	return nil
 }

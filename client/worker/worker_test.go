@@ -44,6 +44,8 @@ func TestSDK(t *testing.T) {
 	cases := map[string]func(*fixture){
 		"order": keysStayInOrder, "metadata": metadataArrives, "retries": failuresCountPerMessage, "batch": aFailedBatchIsSplit, "set aside": failuresAreSetAside,
 		"versions": unknownVersionsWait, "stop": aStopHandsWorkBack, "lease": leasesAreRenewedAndLost, "transaction": transactionsAreAtomic, "refusal": aBadSendFailsAlone,
+		"keyless": aKeylessItemIsStoredOnce, "maxBytes": aPopEndsAtMaxBytes,
+		"stalled": largeMessagesPassAStalledPartition, "trimmed": trimmedMessagesKeepTheirOrderAndAttempts,
 	}
 	var running sync.WaitGroup // the cases mostly wait, so they ignore -parallel
 	for transport, c := range map[string]*client.Client{"http": remote, "embedded": b.Client()} {

@@ -7,6 +7,7 @@ import (
 	"math"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -93,7 +94,7 @@ func (d Direct) Pop(ctx context.Context, r client.PopRequest) (*client.PopAnswer
 	if err := d.Stopped(); err != nil {
 		return nil, err
 	}
-	answer, err := d.Broker.Pop(ctx, request)
+	answer, err := d.Broker.Pop(broker.WithPopBytes(ctx, r.MaxBytes), request)
 	if answer != nil {
 		defer answer.Release()
 	}
@@ -113,7 +114,8 @@ func textOf(id uuid.UUID) string {
 	return id.String()
 }
 
-// convertAnswer copies the payloads, which the broker shares with other groups.
+// convertAnswer copies the payloads and strings. The broker shares them with other groups, and each would keep its
+// whole segment in memory.
 func convertAnswer(answer *broker.PopAnswer) *client.PopAnswer {
 	count, size := 0, 0
 	for _, part := range answer.Parts {
@@ -133,7 +135,8 @@ func convertAnswer(answer *broker.PopAnswer) *client.PopAnswer {
 			payloads = append(payloads, m.Payload...)
 			key, _ := m.Metadata.Key()
 			got.Messages = append(got.Messages, client.Message{
-				ID: m.ID.String(), TransactionID: m.TransactionID, TraceID: textOf(m.TraceID), Data: slices.Clip(payloads[start:]), ProducerSub: m.ProducerSub,
+				ID: m.ID.String(), TransactionID: strings.Clone(m.TransactionID), TraceID: textOf(m.TraceID),
+				Data: slices.Clip(payloads[start:]), ProducerSub: strings.Clone(m.ProducerSub),
 				CreatedAt: m.CreatedAt, PartitionID: partitionID, Partition: part.Partition, LeaseID: got.LeaseID, Group: got.Group,
 				DeliveryAttempt: part.AttemptOf(i), Key: string(key), Headers: headersOf(m.Metadata), SchemaVersion: m.Metadata.SchemaVersion(),
 			})

@@ -5,7 +5,7 @@
 -- 2 leased (remaining = ms until the lease ends), 3 locked, 4 no cursor row, 5 the queue's options differ or the
 -- queue is gone, 6 not yet visible (remaining = ms until it may be), 7 beyond what the pop or the flush may take.
 -- A retry delay (withhold.sql) is outcome 6. With outcome 0, remaining = -2 means that the previous lease expired.
--- A pop takes at most $15 bytes of records (or one segment), a flush $16.
+-- A pop takes at most max_bytes of records (or one segment), a flush $16.
 -- Bodies and ids of segments with a base in [cached_from, cached_to) are left out.
 -- flags: 1 autoAck, 2 the lease needs a row, 4 conflation: only the newest visible record is given, and the lease holds
 -- everything from the cursor to it.
@@ -17,9 +17,9 @@
 -- within "is true": by itself a where would make a join of it.
 with input as materialized (
   select * from unnest($1::bigint[], $2::bigint[], $3::bigint[], $4::bigint[], $5::int[], $6::uuid[], $7::int[], $8::int[],
-                       $9::int[], $10::int[], $11::int[], $12::int[], $13::bigint[], $14::bigint[])
+                       $9::int[], $10::int[], $11::int[], $12::int[], $13::bigint[], $14::bigint[], $15::int[])
     with ordinality as i (partition_id, group_id, queue_id, version, pop, lease, lease_seconds, batch,
-                          partitions, delay, quiet, flags, cached_from, cached_to, ord)
+                          partitions, delay, quiet, flags, cached_from, cached_to, max_bytes, ord)
 ), locked as materialized (
   select i.*, c.*
   from (select * from input order by partition_id, group_id) i
@@ -70,7 +70,7 @@ with input as materialized (
   from offered o
   window before as (partition by o.pop order by o.ord rows between unbounded preceding and 1 preceding)
 ), sized as materialized (
-  select f.ord, f.pop, f.id, f.place, f.first, f.take, f.newest, f.lease, f.lease_seconds, f.flags, f.withheld,
+  select f.ord, f.pop, f.id, f.place, f.first, f.take, f.newest, f.lease, f.lease_seconds, f.flags, f.withheld, f.max_bytes,
          -- A conflated record inherits the attempts of the unacknowledged one that it replaces.
          greatest(f.attempt_offset, case when f.attempt_offset >= f.start then f.first end) as repeated,
          case when f.attempt_offset >= f.start then f.attempt + 1 else 1 end as new_attempt,
@@ -91,7 +91,7 @@ with input as materialized (
 ), fitting as materialized (
   select s.*, sum(s.size::bigint) over by_flush as flush_bytes, row_number() over by_flush as flush_row
   from sized s
-  where s.pop_row = 1 or s.pop_bytes <= $15::bigint
+  where s.pop_row = 1 or s.pop_bytes <= s.max_bytes
   window by_flush as (order by s.ord, s.base_offset)
 ), given as materialized (
   select f.*, row_number() over (partition by f.ord order by f.base_offset) as nth,

@@ -1,7 +1,7 @@
 -- Flush (c), second half, for the usual claims: pops that ask for one partition each, without delay, quiet time or
 -- conflation, under a lease whose id names its cursor. It answers what flush_claim.sql answers, for a fraction of the cost;
 -- a cursor may be named only once, and rows of one candidate may come in any order. Columns as there.
--- A pop takes at most $12 bytes of records (or one segment), a flush $10. fits says that a segment is given, final that it is
+-- A pop takes at most max_bytes of records (or one segment), a flush $10. fits says that a segment is given, final that it is
 -- the last one that is.
 -- While somebody holds an old snapshot, every update leaves a version of its cursor that cannot be removed. So a cursor is read from
 -- the end of its index, where the newest version stands (a range, because of an equality the order would be dropped), and
@@ -11,9 +11,9 @@
 -- Nothing here joins one list of the input with another: it takes as long as the input is.
 with input as materialized (
   select * from unnest($1::bigint[], $2::bigint[], $3::bigint[], $4::bigint[], $5::uuid[], $6::int[], $7::boolean[], $8::bigint[],
-                       $9::bigint[], $11::int[])
+                       $9::bigint[], $11::int[], $12::int[])
     with ordinality as i (partition_id, group_id, queue_id, version, lease, lease_seconds, auto_ack, cached_from, cached_to,
-                          batch, ord)
+                          batch, max_bytes, ord)
 ), locked as materialized (
   select i.*, c.*
   from (select * from input order by partition_id, group_id) i
@@ -37,8 +37,8 @@ with input as materialized (
   ) n on true
 ), sized as materialized (
   select x.*,
-         x.base_offset is not null and (x.flush_row = 1 or x.flush_bytes <= $10) and (x.pop_row = 1 or x.pop_bytes <= $12) as fits,
-         x.next_size is null or x.flush_bytes + x.next_size > $10 or x.pop_bytes + x.next_size > $12 as final
+         x.base_offset is not null and (x.flush_row = 1 or x.flush_bytes <= $10) and (x.pop_row = 1 or x.pop_bytes <= x.max_bytes) as fits,
+         x.next_size is null or x.flush_bytes + x.next_size > $10 or x.pop_bytes + x.next_size > x.max_bytes as final
   from (
     select l.*, s.base_offset, s.count, s.created_at, s.format, s.ids, s.body,
            least(l.first + l.batch, s.base_offset + s.count) - 1 as last,

@@ -33,6 +33,10 @@ const (
 	defaultConcurrency = 16
 	// sparePartitions are leased beyond the concurrency, so that messages in back-off do not stop the others.
 	sparePartitions = 64
+	// destinationBytes is divided evenly among a broker's destinations, so that one cannot take the others' memory.
+	// Each gets at least minDestinationBytes.
+	destinationBytes    = 64 << 20
+	minDestinationBytes = 4 << 20
 )
 
 var (
@@ -63,19 +67,32 @@ func (d *destination) run(ctx context.Context) (err error) {
 	}
 	d.limiter = rate.NewLimiter(cmp.Or(rate.Limit(d.config.RatePerSecond), rate.Inf), 1)
 	d.sending = make(chan struct{}, cmp.Or(d.config.Concurrency, defaultConcurrency))
-	main := worker.Config{
-		Queue: d.config.Queue, Group: broker.DestinationGroup + d.name, Concurrency: cap(d.sending) + sparePartitions, Lease: 10 * time.Second,
-		StopTimeout: 2 * time.Second, Logger: slog.New(slog.DiscardHandler),
-	}
-	replays := main
-	replays.Queue = main.RetryQueue()
 	workers, ctx := errgroup.WithContext(ctx)
-	for _, config := range []worker.Config{main, replays} {
+	for _, config := range d.workerConfigs() {
 		workers.Go(func() error {
 			return worker.Run(ctx, d.host.client(d.config.Tenant), config, worker.Handle(d.deliver).OtherVersions())
 		})
 	}
 	return workers.Wait()
+}
+
+// workerConfigs returns the workers of the queue and of its replays, which get a quarter of the memory.
+func (d *destination) workerConfigs() []worker.Config {
+	share := max(destinationBytes/len(d.host.file.Destinations), minDestinationBytes)
+	main := worker.Config{
+		Queue:       d.config.Queue,
+		Group:       broker.DestinationGroup + d.name,
+		Concurrency: cap(d.sending) + sparePartitions,
+		MaxBytes:    share - share/4,
+		Lease:       10 * time.Second,
+		StopTimeout: 2 * time.Second,
+		Logger:      slog.New(slog.DiscardHandler),
+	}
+
+	replays := main
+	replays.Queue = main.RetryQueue()
+	replays.MaxBytes = share / 4
+	return []worker.Config{main, replays}
 }
 
 // deliver retries under the lease, so that the queue's retryLimit does not apply.
