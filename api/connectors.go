@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 
+	"waggle/broker"
 	"waggle/client"
 	"waggle/internal/feature"
 )
@@ -24,6 +25,12 @@ type Connectors interface {
 	Retry(ctx context.Context, outbox, id string) (int64, error)
 	// Receive authenticates and stores a request to an HTTP source, and reports whether its message is new.
 	Receive(ctx context.Context, source string, header http.Header, body []byte) (bool, error)
+}
+
+// spoolingConnectors are Connectors whose HTTP sources fall back to the spool.
+type spoolingConnectors interface {
+	// Accept is Receive with a third outcome, broker.Buffered.
+	Accept(ctx context.Context, source string, header http.Header, body []byte) (broker.PushStatus, error)
 }
 
 func (s *Server) connectorRoutes() []*route {
@@ -71,12 +78,28 @@ func (s *Server) receive(x *exchange) {
 		connectorFamily.fail(x, feature.Refuse(http.StatusRequestEntityTooLarge, "payload_too_large", "the body is incomplete or exceeds %d bytes", maxInboundBytes))
 		return
 	}
-	switch stored, err := s.parts.Connectors.Receive(x.r.Context(), x.names[0], x.r.Header, body); {
+
+	status, err := s.accept(x, body)
+	switch {
 	case err != nil:
 		connectorFamily.fail(x, err)
-	case stored:
+	case status == broker.Buffered:
+		x.json(http.StatusAccepted, []byte(`{"status":"buffered"}`))
+	case status == broker.Queued:
 		x.json(http.StatusAccepted, []byte(`{"status":"stored"}`))
 	default:
 		x.json(http.StatusOK, []byte(`{"status":"duplicate"}`))
 	}
+}
+
+func (s *Server) accept(x *exchange, body []byte) (broker.PushStatus, error) {
+	if sources, ok := s.parts.Connectors.(spoolingConnectors); ok {
+		return sources.Accept(x.r.Context(), x.names[0], x.r.Header, body)
+	}
+
+	stored, err := s.parts.Connectors.Receive(x.r.Context(), x.names[0], x.r.Header, body)
+	if stored {
+		return broker.Queued, err
+	}
+	return broker.Duplicate, err
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"net/http"
@@ -54,6 +55,8 @@ type Settings struct {
 	StrictQueen bool
 	// Embedded leaves the garbage collector to the application.
 	Embedded bool
+	// Instance lets producers recognize the process that has spooled their messages; default a random ID.
+	Instance string
 }
 
 // Parts are what a Server stands on. Auth, Tracer and the allow lists are optional.
@@ -142,7 +145,7 @@ func New(settings Settings, parts Parts) (*Server, error) {
 	}
 	s := &Server{
 		settings:    settings,
-		instance:    []string{uuid.NewString()},
+		instance:    []string{cmp.Or(settings.Instance, uuid.NewString())},
 		parts:       parts,
 		metrics:     counted,
 		bodyMemory:  semaphore.NewWeighted(settings.BodyMemory),

@@ -13,6 +13,7 @@ import (
 
 	"waggle/admin"
 	"waggle/api"
+	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/broker/wireid"
 )
@@ -81,13 +82,9 @@ func (n *Node) serve() error {
 	reader := admin.NewReader(n.db, ids, broker.ResolveOptions).WithKeys(n.keys, n.logger)
 	features := n.features.Load()
 	plane, spool := n.dataPlane()
-	handler, err := api.New(api.Settings{
-		Version: n.config.Version, Tenancy: n.config.Tenancy, MaxBodyBytes: n.config.MaxBodyBytes,
-		PopTimeout: n.config.PopTimeout, ClusterID: n.installation.ClusterID.String(), ServerID: n.config.Name,
-		StrictQueen: n.config.StrictQueen, Embedded: n.config.Embedded, TenantClaim: n.config.JWT.TenantClaim,
-	}, api.Parts{
-		Auth: n.startAuth(), Spool: spool, SpoolRegistry: n.db, Switches: (*maintenance)(n), Ephemeral: n.ephemeral,
-		Connectors: features.connectors, KV: features.kv, Timers: features.timers, Schedules: features.schedules,
+	handler, err := api.New(n.apiSettings(), api.Parts{
+		Auth: n.authOnce(), Spool: spool, SpoolRegistry: n.db, Switches: (*maintenance)(n), Ephemeral: n.ephemeral,
+		Connectors: n.connectors(), KV: features.kv, Timers: features.timers, Schedules: features.schedules,
 		Broker: plane, Reads: reader, Purger: n.broker, Versions: reader, Activity: reader, DeadLetters: reader, Messages: reader, Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
 		Maintenance: (*maintenance)(n), Process: queen, Draining: n.draining.Load, Gatherer: n.registry, Registerer: n.registry, Logger: n.logger,
 		Tracer: n.tracer, AllowedOrigins: n.config.AllowedOrigins, AllowedHosts: n.allowedHosts(),
@@ -97,15 +94,37 @@ func (n *Node) serve() error {
 	}
 	n.api = handler
 	n.parts.undo("connectors", n.parts.start("connectors", features.connectors.Start(n.clientOf)).stop)
+
+	var routes http.Handler = handler
 	if n.config.Dashboard != nil {
-		n.startup.Finish(n.config.Dashboard(handler, n.peerTransport(), n.logger.Named("dashboard")))
+		routes = n.config.Dashboard(handler, n.peerTransport(), n.logger.Named("dashboard"))
+	}
+	if n.spoolOnly != nil {
+		n.spoolOnly.started.Store(&routes)
 	} else {
-		n.startup.Finish(handler)
+		n.startup.Finish(routes)
 	}
 	if n.server != nil {
 		n.parts.undo("http", n.server.Shutdown)
 	}
 	return nil
+}
+
+func (n *Node) apiSettings() api.Settings {
+	return api.Settings{
+		Version: n.config.Version, Tenancy: n.config.Tenancy, MaxBodyBytes: n.config.MaxBodyBytes,
+		PopTimeout: n.config.PopTimeout, ClusterID: n.installation.ClusterID.String(), ServerID: n.config.Name,
+		StrictQueen: n.config.StrictQueen, Embedded: n.config.Embedded, TenantClaim: n.config.JWT.TenantClaim,
+		Instance: n.startID.String(),
+	}
+}
+
+// authOnce returns the verifier, which a broker that started during an outage has already.
+func (n *Node) authOnce() *auth.Verifier {
+	if n.spoolOnly != nil {
+		return n.verifier
+	}
+	return n.startAuth()
 }
 
 // peerTransport returns a transport for requests to other brokers, which may share this broker's certificate.

@@ -59,6 +59,8 @@ type Node struct {
 	server       *http.Server
 	startup      *api.Startup
 	api          *api.Server
+	// spoolOnly is nil unless the broker started during an outage.
+	spoolOnly *spoolOnlyHandler
 	// verifier is set before the first request is served; nil without tokens.
 	verifier     *auth.Verifier
 	heartbeatNow chan struct{}
@@ -97,10 +99,12 @@ func New(config Config, logger *zap.Logger) (*Node, error) {
 	return n, nil
 }
 
-// Start brings everything up, in order; on failure it takes down again what it had started.
+// Start brings everything up, in order; on failure it takes down again what it had started. A broker whose spool has
+// served this database before waits out an outage without a limit, and spools pushes in the meantime.
 func (n *Node) Start(ctx context.Context) (err error) {
 	defer func() {
 		if err != nil {
+			n.drainSpoolOnly(ctx)
 			stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopPatience)
 			defer cancel()
 			_ = n.parts.down(stop)
@@ -189,6 +193,9 @@ func (n *Node) openDatabase(ctx context.Context) error {
 	}
 	n.db = db
 	n.parts.undo("database", func(context.Context) error { db.Close(); return nil })
+	if err := n.spoolUntilDatabase(ctx); err != nil {
+		return err
+	}
 	if err := n.awaitDatabase(ctx); err != nil {
 		return err
 	}

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/gofrs/flock"
@@ -27,11 +29,30 @@ const (
 type directory struct {
 	root, own string
 	locks     map[string]*flock.Flock // by subdirectory
+	// hasOwn is false while the disk is too full to create own. Replay, which frees space, works without it.
+	hasOwn atomic.Bool
 }
 
 func openDirectory(ctx context.Context, root string) (*directory, error) {
 	d := &directory{root: root, own: filepath.Join(root, uuid.NewString()), locks: map[string]*flock.Flock{}}
-	return d, d.createOwn(ctx)
+	return d, d.createOwnIfPossible(ctx)
+}
+
+// createOwnIfPossible creates the process's subdirectory if it has none yet. A full disk is not an error.
+func (d *directory) createOwnIfPossible(ctx context.Context) error {
+	if d.hasOwn.Load() {
+		return nil
+	}
+
+	err := d.createOwn(ctx)
+	if isDiskFull(err) {
+		return nil
+	}
+	return err
+}
+
+func isDiskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
 func (d *directory) createOwn(ctx context.Context) error {
@@ -39,19 +60,42 @@ func (d *directory) createOwn(ctx context.Context) error {
 		return err
 	}
 	return d.withRootLock(ctx, func() error {
-		if err := os.MkdirAll(d.own, 0o700); err != nil {
-			return err
+		if d.hasOwn.Load() && !isGone(d.own) {
+			return nil
 		}
-		_ = syncDirectory(filepath.Dir(d.root)) // may be unreadable if the operator created root
-		if err := syncDirectory(d.root); err != nil {
-			return err
+
+		err := d.lockOwn()
+		if err != nil {
+			_ = os.Remove(d.own) // a peer would adopt a subdirectory that is not locked
 		}
-		if deleted := d.locks[d.own]; deleted != nil {
-			_ = deleted.Close()
-		}
-		d.locks[d.own] = newLock(d.own)
-		return d.locks[d.own].Lock()
+		d.hasOwn.Store(err == nil)
+		return err
 	})
+}
+
+// lockOwn creates and locks the process's subdirectory. The caller holds the root lock.
+func (d *directory) lockOwn() error {
+	if deleted := d.locks[d.own]; deleted != nil {
+		_ = deleted.Close()
+		delete(d.locks, d.own)
+	}
+
+	if err := os.MkdirAll(d.own, 0o700); err != nil {
+		return err
+	}
+	// These may be unreadable if the operator created them. A section's root is two levels below the operator's.
+	_ = syncDirectory(filepath.Dir(filepath.Dir(d.root)))
+	_ = syncDirectory(filepath.Dir(d.root))
+	if err := syncDirectory(d.root); err != nil {
+		return err
+	}
+
+	lock := newLock(d.own)
+	if err := lock.Lock(); err != nil {
+		return err
+	}
+	d.locks[d.own] = lock
+	return nil
 }
 
 func newLock(dir string) *flock.Flock {
@@ -72,6 +116,10 @@ func (d *directory) withRootLock(ctx context.Context, do func() error) error {
 // such files or no new ones, because those of a restarted broker must follow those of its predecessor. Unless forced, it leaves
 // them alone if peers already replay them all.
 func (d *directory) adopt(ctx context.Context, force bool) (paths []string, err error) {
+	if !d.hasOwn.Load() && isGone(newLock(d.root).Path()) { // the disk was full before any broker used the directory
+		return nil, nil
+	}
+
 	err = d.withRootLock(ctx, func() error {
 		entries, err := os.ReadDir(d.root)
 		errs := []error{err}
@@ -85,6 +133,9 @@ func (d *directory) adopt(ctx context.Context, force bool) (paths []string, err 
 			for _, dir := range others {
 				lock := newLock(dir)
 				locked, err := lock.TryRLock()
+				if isDiskFull(err) && isEmpty(dir) { // its process ended before it had created the lock file
+					continue
+				}
 				if errs = append(errs, err); locked {
 					d.locks[dir] = lock
 				}
@@ -142,9 +193,9 @@ func (d *directory) close() {
 	clear(d.locks)
 }
 
-// restoreDirectory recreates the broker's subdirectory if it has been deleted.
+// restoreDirectory creates the broker's subdirectory if it is missing.
 func (s *Spool) restoreDirectory() error {
-	if !isGone(s.dir.own) {
+	if s.dir.hasOwn.Load() && !isGone(s.dir.own) {
 		return nil
 	}
 	s.adopting.Lock()

@@ -10,4 +10,8 @@
 // the operator if a pass over it ends without that.
 //
 // While a queue has messages waiting for replay, new pushes to it wait or are spooled behind them (push.go).
+//
+// HTTP sources write to sections (section.go): spools of the same format that are replayed independently, through the
+// source's own deduplication. A record of the installation (installation.go) lets a broker spool before it has reached
+// the database.
 package spool

@@ -71,6 +71,7 @@ func (s *Spool) adopt(ctx context.Context, force bool) error {
 		}
 	})
 	paths, err := s.dir.adopt(ctx, force)
+	err = errors.Join(err, s.dir.createOwnIfPossible(ctx))
 	var found []*file
 	for _, path := range paths {
 		if ctx.Err() != nil {
@@ -137,7 +138,7 @@ func (s *Spool) scan(ctx context.Context, path string) *file {
 		messages, _ = decodeFrame(messages[:0], next, cipher)
 		f.index(messages, frames.offset)
 	}
-	if !s.outage.Load() {
+	if !s.databaseIsDown() {
 		stored, _ := s.loadCheckpoint(ctx, header.id)
 		f.stored = stored.count()
 	}
@@ -148,6 +149,14 @@ func (s *Spool) scan(ctx context.Context, path string) *file {
 // Retry starts another pass over the kept files, including those that a peer has adopted. A non-zero cluster allows the files of that
 // installation to be replayed into this one.
 func (s *Spool) Retry(ctx context.Context, cluster uuid.UUID) error {
+	var errs []error
+	for _, each := range s.withSections() {
+		errs = append(errs, each.retry(ctx, cluster))
+	}
+	return errors.Join(errs...)
+}
+
+func (s *Spool) retry(ctx context.Context, cluster uuid.UUID) error {
 	s.update(func() {
 		s.trusted = cluster
 		for _, f := range s.files {

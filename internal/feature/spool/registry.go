@@ -17,7 +17,7 @@ type Registration = pg.SpoolDirectory
 // registered before it has files, because the database is unavailable when they are written. Database errors are retried by the next
 // call. The caller holds s.adopting.
 func (s *Spool) syncRegistry(ctx context.Context) error {
-	if s.outage.Load() || s.config.DB.Down() {
+	if s.databaseIsDown() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
@@ -36,6 +36,10 @@ func (s *Spool) syncRegistry(ctx context.Context) error {
 
 // releaseEmpty runs at shutdown. What it cannot release is left to the next adoption. The caller holds s.adopting.
 func (s *Spool) releaseEmpty() {
+	if s.databaseIsDown() {
+		return
+	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), dbTimeout)
 	defer cancel()
 	for dir := range s.dir.locks {

@@ -65,8 +65,10 @@ func (s *Spool) replayAll(ctx context.Context) bool {
 			s.pass.problem = err
 		} else if err != nil {
 			s.pass.report(err)
+			s.setStalled(true)
 			return false
 		}
+		s.setStalled(false)
 		s.pass.finish(ctx)
 		s.pass = nil
 	}
@@ -101,6 +103,7 @@ func (p *pass) run(ctx context.Context) error {
 			return err
 		}
 		p.offset, p.failingSince = frames.offset, time.Time{}
+		p.spool.setStalled(false)
 		p.publish(p.stored.count() - before)
 	}
 	if p.stored.count() < p.file.messages {
@@ -132,7 +135,7 @@ func (p *pass) readHeader(from io.ReaderAt) (err error) {
 func (p *pass) read(frames *frameReader, b *batch) (more bool, err error) {
 	b.messages, b.numbers = b.messages[:0], b.numbers[:0]
 	cipher := p.spool.config.Keys.Spool(p.header.cluster)
-	for start := frames.offset; len(b.messages) < batchMessages && frames.offset-start < batchBytes; {
+	for start := frames.offset; len(b.messages) < p.spool.batchLimit() && frames.offset-start < batchBytes; {
 		next, err := frames.next()
 		if frames.damaged {
 			p.problem = cmp.Or(p.problem, errDamaged)
@@ -158,7 +161,9 @@ func (p *pass) read(frames *frameReader, b *batch) (more bool, err error) {
 // publish lets waiting pushes proceed. Near the end it grants no credit, so that they wait and then go to the database.
 func (p *pass) publish(stored int) {
 	s := p.spool
-	pending := int(s.Status().PendingMessages) - stored
+	var own Status
+	s.addTo(&own)
+	pending := int(own.PendingMessages) - stored
 	s.update(func() {
 		p.file.replayed, p.file.stored = p.offset, p.stored.count()
 		s.credit = max(min(s.credit+stored/2, pending-stored), 0)
@@ -169,7 +174,8 @@ func (p *pass) report(err error) {
 	if errors.Is(err, errPaused) || errors.Is(err, context.Canceled) {
 		return
 	}
-	if cause := broker.CauseOf(err); isOutage(cause) {
+	// A sink may depend on another database.
+	if cause := broker.CauseOf(err); isOutage(cause) && !errors.As(err, new(sinkError)) {
 		p.spool.noteOutage(cause.Reason)
 	}
 	if time.Since(p.logged) > 10*time.Second {

@@ -1,6 +1,7 @@
 package spool
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -30,10 +31,13 @@ type Config struct {
 	Name    string
 	StartID uuid.UUID
 	// Keys encrypts all frames. It is nil without encryption.
-	Keys   *seal.Keyring
+	Keys *seal.Keyring
+	// Broker is nil for a broker that starts during an outage. All pushes then go to disk until Attach.
 	Broker *broker.Broker
 	DB     *pg.DB
 	Logger *zap.Logger
+	// Sections names the sections to open. Those that have files are opened in any case.
+	Sections []string
 }
 
 // Spool is a broker whose pushes fall back to disk. It is safe for concurrent use.
@@ -45,10 +49,20 @@ type Spool struct {
 	wake    chan struct{}
 	running sync.WaitGroup
 	stop    context.CancelFunc
+	// root is the spool of pushes, which knows whether replay is paused. It is s itself, unless s is a section.
+	root *Spool
+	// sections is empty in a section, and sink is nil in the root. Neither changes after Start.
+	sections map[string]*Spool
+	sink     Sink
 	// pass belongs to the replay goroutine.
 	pass *pass
 
 	maintenance, outage atomic.Bool
+	closed              atomic.Bool
+	// attached is set once Broker may be used.
+	attached atomic.Bool
+	// stalled is set while replay waits for its next attempt.
+	stalled atomic.Bool
 	// backlog is set while any file waits for replay. It keeps the mutex off the normal push path.
 	backlog atomic.Bool
 
@@ -69,6 +83,20 @@ type Spool struct {
 
 // Open locks a new subdirectory of config.Dir and adopts leftover files. The caller must call Close.
 func Open(ctx context.Context, config Config) (*Spool, error) {
+	s, err := open(ctx, config, nil)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := s.openSections(ctx); err != nil {
+		s.close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// open opens one directory: a section of root, or the spool of pushes if root is nil.
+func open(ctx context.Context, config Config, root *Spool) (*Spool, error) {
 	dir, err := openDirectory(ctx, config.Dir)
 	if err != nil {
 		return nil, err
@@ -78,6 +106,10 @@ func Open(ctx context.Context, config Config) (*Spool, error) {
 		wake: make(chan struct{}, 1), changed: make(chan struct{}), registered: map[string]bool{},
 	}
 	s.writer.spool, s.writer.turn = s, make(chan struct{}, 1)
+	s.root = cmp.Or(root, s)
+	s.attached.Store(config.Broker != nil)
+	s.outage.Store(config.Broker == nil)
+
 	if err := s.adopt(ctx, true); err != nil {
 		s.releaseEmpty()
 		dir.close()
@@ -86,19 +118,72 @@ func Open(ctx context.Context, config Config) (*Spool, error) {
 	return s, nil
 }
 
+// Attach gives a broker to a spool that was opened without one, and otherwise does nothing. Call it before Start.
+func (s *Spool) Attach(plane *broker.Broker) {
+	if s.attached.Load() {
+		return
+	}
+
+	for _, each := range s.withSections() {
+		each.Broker = plane
+		each.attached.Store(true)
+	}
+}
+
+// Cluster returns the installation that new files are written for.
+func (s *Spool) Cluster() uuid.UUID { return s.config.Cluster }
+
+// Precheck returns the permanent error that storing the item would give, as far as it is known without the database.
+func (s *Spool) Precheck(tenant uuid.UUID, item *broker.PushItem) error {
+	if !s.attached.Load() {
+		return nil
+	}
+	return s.Broker.Precheck(tenant, item)
+}
+
+// SetSink says where the messages of sections are replayed to. Call it before Start if there can be sections.
+func (s *Spool) SetSink(sink Sink) {
+	for _, section := range s.sections {
+		section.sink = sink
+	}
+}
+
 // Start begins to replay in the background.
 func (s *Spool) Start() {
+	for _, section := range s.sections {
+		section.Start()
+	}
+
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	s.running.Go(func() { s.run(ctx) })
 }
 
 // Close stops the spool and leaves the remaining files to the next broker. It does not close the wrapped broker.
+// Calls after the first do nothing.
 func (s *Spool) Close() {
-	s.stop()
-	s.writer.close()
+	if s.closed.Swap(true) {
+		return
+	}
+
+	for _, each := range s.withSections() {
+		each.stop()
+		each.writer.close()
+	}
+
 	status := s.Status()
 	s.logger.Info("closing spool", zap.Int64("pending", status.PendingMessages), zap.Int64("failed", status.FailedMessages), zap.String("dir", s.config.Dir))
+	s.close()
+}
+
+// close unlocks the directories. The sections close concurrently, because each may wait for the database.
+func (s *Spool) close() {
+	var closing sync.WaitGroup
+	defer closing.Wait()
+	for _, section := range s.sections {
+		closing.Go(section.close)
+	}
+
 	s.running.Wait()
 	s.adopting.Lock()
 	defer s.adopting.Unlock()
@@ -110,22 +195,33 @@ func (s *Spool) Close() {
 func (s *Spool) SetMaintenance(on bool) {
 	if s.maintenance.Swap(on) != on {
 		s.logger.Info("push maintenance switched", zap.Bool("on", on))
-		s.update(func() { s.credit = 0 })
+		s.resetCredit()
+	}
+}
+
+// resetCredit also wakes all waiters, after a change of what paused returns.
+func (s *Spool) resetCredit() {
+	for _, each := range s.root.withSections() {
+		each.update(func() { each.credit = 0 })
 	}
 }
 
 // AwaitReplay returns when nothing is left to replay, replay is paused, or the context ends.
 func (s *Spool) AwaitReplay(ctx context.Context) {
-	s.await(ctx, func() bool { return !s.backlog.Load() || s.paused() })
+	for _, each := range s.withSections() {
+		each.await(ctx, func() bool { return !each.backlog.Load() || each.paused() || each.sinkIsFailing() })
+	}
 }
 
 // paused reports whether pushes go straight to disk and replay waits.
-func (s *Spool) paused() bool { return s.maintenance.Load() || s.outage.Load() || s.config.DB.Down() }
+func (s *Spool) paused() bool { return s.root.maintenance.Load() || s.databaseIsDown() }
+
+func (s *Spool) databaseIsDown() bool { return s.root.outage.Load() || s.config.DB.Down() }
 
 func (s *Spool) noteOutage(reason string) {
-	if !s.outage.Swap(true) {
+	if !s.root.outage.Swap(true) {
 		s.logger.Warn("database unavailable, spooling pushes", zap.String("code", "WG0440"), zap.String("reason", reason))
-		s.update(func() { s.credit = 0 })
+		s.resetCredit()
 	}
 }
 
@@ -185,7 +281,7 @@ func (s *Spool) run(ctx context.Context) {
 
 // probe ends an outage once the database accepts writes. It sends nothing at other times.
 func (s *Spool) probe(ctx context.Context) {
-	if !s.outage.Load() && !s.config.DB.Down() {
+	if s != s.root || !s.databaseIsDown() {
 		return
 	}
 	limited, cancel := context.WithTimeout(ctx, dbTimeout)

@@ -40,10 +40,20 @@ func (s *Spool) Status() Status {
 	if s == nil {
 		return Status{Healthy: true}
 	}
-	status := Status{
-		Maintenance: s.maintenance.Load(), LimitBytes: s.config.MaxBytes,
-		Healthy: time.Since(time.Unix(0, s.writer.failedAt.Load())) > unhealthyFor,
+
+	status := Status{Maintenance: s.maintenance.Load(), LimitBytes: s.config.MaxBytes, Healthy: true}
+	for _, each := range s.withSections() {
+		each.addTo(&status)
 	}
+	return status
+}
+
+// addTo counts the files of one directory.
+func (s *Spool) addTo(status *Status) {
+	if time.Since(time.Unix(0, s.writer.failedAt.Load())) <= unhealthyFor {
+		status.Healthy = false
+	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, f := range s.files {
@@ -58,7 +68,6 @@ func (s *Spool) Status() Status {
 			status.Kept = append(status.Kept, KeptFile{Path: f.path, FailedMessages: missing, Reason: f.kept})
 		}
 	}
-	return status
 }
 
 // Register adds the spool's metrics. Those of a nil Spool are 0.

@@ -37,7 +37,7 @@ func (p *pass) store(ctx context.Context, b batch) error {
 		}
 		if m := &b.messages[0]; n == 1 {
 			p.refused[targetOf(m.Tenant, &m.PushItem)] = true
-			p.problem = cmp.Or(p.problem, fmt.Errorf("queue %q refused messages: %w", m.Queue, broker.CauseOf(err)))
+			p.problem = cmp.Or(p.problem, p.spool.refusal(m.Queue, broker.CauseOf(err)))
 			return nil
 		}
 	}
@@ -45,6 +45,14 @@ func (p *pass) store(ctx context.Context, b batch) error {
 		return err
 	}
 	return p.store(ctx, b.slice(n/2, n))
+}
+
+// refusal is the reason to keep a file whose messages a queue, or in a section a source, has refused.
+func (s *Spool) refusal(name string, cause fault.Cause) error {
+	if s != s.root {
+		return fmt.Errorf("source %q refused messages: %w", name, cause)
+	}
+	return fmt.Errorf("queue %q refused messages: %w", name, cause)
 }
 
 // missing removes stored and refused messages, in place.
@@ -64,8 +72,17 @@ func (p *pass) commit(ctx context.Context, b batch) error {
 		return errPaused
 	}
 	next := p.stored.with(b.numbers)
+	messages := b.messages
+	if p.spool != p.spool.root && len(messages) > 0 {
+		// The sink ignores what it has stored before, so the checkpoint can follow in a transaction of its own.
+		if err := p.spool.sink(pg.FailFast(ctx), messages); err != nil {
+			return sinkError{err}
+		}
+		messages = nil
+	}
+
 	err := p.spool.Append(pg.FailFast(ctx), broker.AppendRequest{
-		Messages: b.messages,
+		Messages: messages,
 		Claim: func(_ context.Context, tx *pg.BundleTx) error {
 			return tx.AdvanceSpool(p.header.id, p.stored.String(), next.String())
 		},

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/google/uuid"
@@ -85,7 +84,7 @@ func (w *writer) append(messages []broker.Accepted, frame []byte) error {
 
 // admit fails the writes that exceed the size limit and returns the others.
 func (w *writer) admit(batch []*write) []*write {
-	free, admitted := w.spool.config.MaxBytes-w.spool.Status().Bytes-fileHeaderSize, batch[:0]
+	free, admitted := w.spool.freeBytes()-fileHeaderSize, batch[:0]
 	for _, r := range batch {
 		if size := int64(len(r.frame)); size <= min(free, maxFrameBytes) {
 			free, admitted = free-size, append(admitted, r)
@@ -179,7 +178,7 @@ func (w *writer) failure(err error) error {
 		w.spool.logger.Error("cannot write to the spool", zap.String("code", "WG0441"), zap.Error(err))
 	}
 	cause := errWrite
-	if !errors.As(err, &cause) && (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)) {
+	if !errors.As(err, &cause) && isDiskFull(err) {
 		return errDiskFull
 	}
 	return cause

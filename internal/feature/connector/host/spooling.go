@@ -1,0 +1,189 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"waggle/broker"
+	"waggle/client"
+	"waggle/fault"
+	"waggle/internal/feature"
+	"waggle/internal/feature/connector"
+	"waggle/internal/feature/pushitem"
+	"waggle/internal/feature/spool"
+	tables "waggle/internal/lib/usertable/store"
+)
+
+// errStarting makes the spool take the message of a broker that has not reached its database.
+var errStarting = fault.Cause{Reason: fault.DatabaseUnreachable}
+
+// Spooling is a Host whose HTTP sources fall back to the spool. They deduplicate when the spool is replayed.
+type Spooling struct {
+	*Host
+	// Spool must have been opened with the sections that SpoolSections returns.
+	Spool *spool.Spool
+}
+
+// SpoolSections returns the sections of the spool that the file's HTTP sources need. file may be nil.
+func SpoolSections(file *connector.File) []string {
+	if file == nil {
+		return nil
+	}
+
+	var sections []string
+	for name, config := range file.Sources {
+		if config.Type == "http" {
+			sections = append(sections, sectionOf(name, config))
+		}
+	}
+	return sections
+}
+
+// sectionOf gives a source with a database of its own a section of its own, so that its outage holds up no other.
+func sectionOf(name string, config *connector.Source) string {
+	if config.DatabaseURL != "" {
+		return "inbox-" + name
+	}
+	return "shared"
+}
+
+// NewSpoolOnly returns the HTTP sources of a broker that has not reached its database. They spool every message.
+// Only Accept may be called. file may be nil.
+func NewSpoolOnly(file *connector.File, spool *spool.Spool, logger *zap.Logger) Spooling {
+	h := &Host{env: feature.Env{Logger: logger}, file: cmp.Or(file, &connector.File{}), sources: map[string]*source{}}
+	for name, config := range h.file.Sources {
+		h.sources[name] = &source{entry: h.add(name, "source", config.Type, config.Queue), config: config}
+	}
+	return Spooling{Host: h, Spool: spool}
+}
+
+// Accept serves a request to an HTTP source. Its message is broker.Queued, broker.Duplicate or broker.Buffered.
+func (h Spooling) Accept(ctx context.Context, name string, header http.Header, body []byte) (broker.PushStatus, error) {
+	s, received, err := h.admit(name, header, body)
+	if err != nil {
+		return broker.Failed, err
+	}
+
+	message, err := h.toSpooled(s, received)
+	if err != nil {
+		return s.conclude(false, err)
+	}
+
+	// A sender that hangs up may never send the message again.
+	ctx = context.WithoutCancel(ctx)
+	var stored bool
+	spooled, err := h.Spool.Offer(ctx, sectionOf(name, s.config), message, func(ctx context.Context) (err error) {
+		if h.env.Broker == nil {
+			return errStarting
+		}
+		stored, err = s.store(ctx, received)
+		return err
+	})
+	if spooled {
+		return broker.Buffered, nil
+	}
+	return s.conclude(stored, err)
+}
+
+// envelope is a stored format: the metadata field of a spooled message. The transaction ID is the idempotency key.
+type envelope struct {
+	Aggregate string            `json:"aggregate,omitempty"`
+	EventType string            `json:"eventType,omitempty"`
+	Headers   map[string]string `json:"headers,omitempty"`
+}
+
+// toSpooled returns the message as the spool stores it. It fails if the source's queue is known to refuse it.
+func (h Spooling) toSpooled(s *source, received tables.Received) (broker.Accepted, error) {
+	if s.config.Consumption != "pull" {
+		items, err := pushitem.Convert([]client.Item{s.item(received)})
+		if err != nil {
+			return broker.Accepted{}, err
+		}
+		if err := h.Spool.Precheck(s.tenant(), &items[0]); err != nil {
+			return broker.Accepted{}, err
+		}
+	}
+
+	metadata, err := json.Marshal(envelope{received.Aggregate, received.EventType, received.Headers})
+	item := broker.PushItem{Queue: s.name, TransactionID: received.Key, Metadata: metadata, Payload: received.Payload}
+	return broker.Accepted{PushItem: item, Tenant: s.tenant()}, err
+}
+
+func fromSpooled(message broker.Accepted) (tables.Received, error) {
+	fields := envelope{Headers: map[string]string{}}
+	err := json.Unmarshal(message.Metadata, &fields)
+	return tables.Received{
+		Source: message.Queue, Key: message.TransactionID, Payload: message.Payload,
+		Aggregate: fields.Aggregate, EventType: fields.EventType, Headers: fields.Headers,
+	}, err
+}
+
+// Replay stores spooled messages through their sources. It implements spool.Sink.
+func (h *Host) Replay(ctx context.Context, messages []broker.Accepted) error {
+	bySource := map[*source][]tables.Received{}
+	for _, message := range messages {
+		s, err := h.sourceOf(message.Tenant, message.Queue)
+		if err != nil {
+			return err
+		}
+		received, err := fromSpooled(message)
+		if err != nil {
+			return err
+		}
+		bySource[s] = append(bySource[s], received)
+	}
+
+	for s, received := range bySource {
+		stored, err := s.replay(ctx, received)
+		if err != nil {
+			s.report(stored, err)
+			return err
+		}
+		s.reportStored(stored, len(received)-stored)
+	}
+	return nil
+}
+
+// sourceOf refuses a source that has been removed, or given to another tenant, since it spooled a message.
+func (h *Host) sourceOf(tenant uuid.UUID, name string) (*source, error) {
+	s := h.sources[name]
+	if s == nil || s.tenant() != tenant {
+		const format = "the connectors file has no such source for tenant %s; add it again and restart the broker"
+		return nil, fault.Cause{Reason: fault.InvalidName, Detail: fmt.Sprintf(format, tenant)}
+	}
+	return s, nil
+}
+
+// replay returns the number of new messages. One that an inbox cannot hold becomes a dead row, because its sender has
+// been told that it was accepted.
+func (s *source) replay(ctx context.Context, messages []tables.Received) (stored int, err error) {
+	if s.inbox == nil {
+		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+		defer cancel()
+		return s.enqueue(ctx, messages)
+	}
+
+	for _, received := range messages {
+		isNew, err := s.store(ctx, received)
+		if errors.Is(err, tables.ErrRejected) {
+			received.Error = err.Error()
+			isNew, err = true, s.storeOrReject(ctx, received, received.Payload)
+		}
+		if err != nil {
+			return stored, err
+		}
+		if isNew {
+			stored++
+		}
+	}
+	return stored, nil
+}
+
+func (s *source) tenant() uuid.UUID { return cmp.Or(s.config.Tenant, broker.DefaultTenant) }
