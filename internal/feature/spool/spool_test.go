@@ -36,6 +36,7 @@ type fixture struct {
 	config Config
 	limits broker.Limits
 	url    string
+	sink   Sink
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -61,6 +62,7 @@ func (f *fixture) open() *Spool {
 	_, err = s.Configure(f.Context(), broker.ConfigureRequest{Tenant: broker.DefaultTenant, Queue: "q", Options: map[string]any{"dedupWindowSeconds": 0.0}})
 	require.NoError(f, err)
 	s.SetMaintenance(true)
+	s.SetSink(f.sink)
 	s.Start()
 	return s
 }
