@@ -59,10 +59,20 @@ type write struct {
 
 // append returns nil once the messages are on disk. Its errors are of type fault.Cause.
 func (w *writer) append(messages []broker.Accepted, frame []byte) error {
+	return w.await(w.enqueue(messages, frame))
+}
+
+// enqueue fixes the position of the messages in the spool. The caller must then call await.
+func (w *writer) enqueue(messages []broker.Accepted, frame []byte) *write {
 	request := &write{messages, frame, make(chan error, 1)}
 	w.mu.Lock()
 	w.waiting = append(w.waiting, request)
 	w.mu.Unlock()
+	return request
+}
+
+// await returns nil once the request is on disk. Its errors are of type fault.Cause.
+func (w *writer) await(request *write) error {
 	select {
 	case err := <-request.done:
 		return err

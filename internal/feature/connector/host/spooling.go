@@ -141,12 +141,10 @@ func (h *Host) Replay(ctx context.Context, messages []broker.Accepted) error {
 	}
 
 	for s, received := range bySource {
-		stored, err := s.replay(ctx, received)
-		if err != nil {
-			s.report(stored, err)
+		if err := s.replay(ctx, received); err != nil {
+			s.report(0, err)
 			return err
 		}
-		s.reportStored(stored, len(received)-stored)
 	}
 	return nil
 }
@@ -161,29 +159,43 @@ func (h *Host) sourceOf(tenant uuid.UUID, name string) (*source, error) {
 	return s, nil
 }
 
-// replay returns the number of new messages. One that an inbox cannot hold becomes a dead row, because its sender has
-// been told that it was accepted.
-func (s *source) replay(ctx context.Context, messages []tables.Received) (stored int, err error) {
-	if s.inbox == nil {
-		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-		defer cancel()
-		return s.enqueue(ctx, messages)
+func (s *source) replay(ctx context.Context, messages []tables.Received) error {
+	if s.inbox != nil {
+		for _, received := range messages {
+			if err := s.replayToInbox(ctx, received); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
 
-	for _, received := range messages {
-		isNew, err := s.store(ctx, received)
-		if errors.Is(err, tables.ErrRejected) {
-			received.Error = err.Error()
-			isNew, err = true, s.storeOrReject(ctx, received, received.Payload)
-		}
-		if err != nil {
-			return stored, err
-		}
-		if isNew {
-			stored++
-		}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	stored, err := s.enqueue(ctx, messages)
+	if err == nil {
+		s.reportStored(stored, len(messages)-stored)
 	}
-	return stored, nil
+	return err
+}
+
+// replayToInbox stores a message that the inbox cannot hold as a dead row, because its sender cannot be told any more.
+func (s *source) replayToInbox(ctx context.Context, received tables.Received) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+
+	stored, err := s.store(ctx, received)
+	switch {
+	case errors.Is(err, tables.ErrRejected):
+		received.Error = err.Error()
+		return s.reject(ctx, received, connector.Message{Body: received.Payload})
+	case err != nil:
+		return err
+	case stored:
+		s.reportStored(1, 0)
+	default:
+		s.reportStored(0, 1)
+	}
+	return nil
 }
 
 func (s *source) tenant() uuid.UUID { return cmp.Or(s.config.Tenant, broker.DefaultTenant) }

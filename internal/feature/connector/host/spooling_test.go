@@ -93,7 +93,7 @@ sources:
 	require.NoError(t, conn.QueryRow(t.Context(), `
 		select array_agg(concat_ws(' ', idempotency_key, state, aggregate_id, event_type, headers->>'X-Kept')
 			order by idempotency_key) from inbox`).Scan(&rows))
-	require.Equal(t, []string{"a pending 7 opened é", "b dead opened"}, rows)
+	require.Equal(t, []string{"a pending 7 opened é", "b dead opened é"}, rows)
 }
 
 func TestSpooledRequestsAreKeptFromAnotherTenant(t *testing.T) {
