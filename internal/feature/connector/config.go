@@ -91,6 +91,19 @@ type Source struct {
 	Stream               string      `yaml:"stream" need:"nats"`
 	Durable              string      `yaml:"durable" need:"nats"`
 	FilterSubject        string      `yaml:"filterSubject" for:"nats"`
+
+	// OnProblem shows an error in the source's status, until the next call of Store. It is not part of the file.
+	OnProblem func(error)
+}
+
+// Report shows a problem that need not stop the driver. Without OnProblem it returns the problem, for Consume to return.
+func (s *Source) Report(problem error) error {
+	if problem == nil || s.OnProblem == nil {
+		return problem
+	}
+
+	s.OnProblem(problem)
+	return nil
 }
 
 // SourceAuth authenticates the sender of an HTTP source.

@@ -1,11 +1,13 @@
 // Package nats is the NATS JetStream driver.
+//
+// A source pulls one message at a time and sends in-progress acks until Store returns, so a database outage causes no
+// redelivery. A broker that stops with an unstored message does cause one. Before those can exhaust a durable's
+// MaxDeliver, which would drop the message, the source removes that limit. It changes nothing else in a durable.
 package nats
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -14,72 +16,47 @@ import (
 	"waggle/internal/feature/connector"
 )
 
+// pingInterval makes the library give up a silent connection after 30 s.
+const pingInterval = 10 * time.Second
+
 // Driver uses a durable pull consumer, and waits for the stream's ack when it publishes. It never creates a stream.
 var Driver = connector.Driver{Consume: consume, Open: open}
 
 func connect(c connector.Connection, options ...nats.Option) (jetstream.JetStream, error) {
-	conn, err := nats.Connect(string(c.Servers), append(options, nats.Name("waggle"), nats.UserInfo(c.Username, string(c.Password)), nats.Token(string(c.Token)))...)
+	options = append(options,
+		nats.Name("waggle"),
+		nats.UserInfo(c.Username, string(c.Password)),
+		nats.Token(string(c.Token)),
+		nats.PingInterval(pingInterval),
+		// The default handler prints to standard error. explain reads these errors from the connection.
+		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}),
+	)
+
+	conn, err := nats.Connect(string(c.Servers), options...)
 	if err != nil {
+		return nil, connectError(err)
+	}
+
+	js, err := jetstream.New(conn)
+	if err != nil {
+		conn.Close()
 		return nil, err
 	}
-	return jetstream.New(conn)
+	return js, nil
 }
 
-func consume(ctx context.Context, source *connector.Source, store connector.Store) error {
-	js, err := connect(source.Connection, nats.NoReconnect())
-	if err != nil {
-		return err
+func connectError(err error) error {
+	if errors.Is(err, nats.ErrAuthorization) {
+		return fmt.Errorf("cannot log in to NATS; check username and password, or token: %w", err)
 	}
-	defer js.Conn().Close()
-	consumer, err := js.Consumer(ctx, source.Stream, source.Durable)
-	if errors.Is(err, jetstream.ErrConsumerNotFound) { // one message in flight keeps the order across brokers
-		consumer, err = js.CreateConsumer(ctx, source.Stream, jetstream.ConsumerConfig{
-			Durable: source.Durable, FilterSubject: source.FilterSubject, AckPolicy: jetstream.AckExplicitPolicy, MaxAckPending: 1, AckWait: 10 * time.Second,
-		})
-	}
-	for err == nil && ctx.Err() == nil {
-		var received jetstream.Msg
-		if received, err = consumer.Next(jetstream.FetchMaxWait(2 * time.Second)); err == nil {
-			err = receive(ctx, received, store)
-		} else if errors.Is(err, nats.ErrTimeout) {
-			err = store(ctx, nil)
-		}
-	}
-	return err
+	return fmt.Errorf("cannot connect to NATS: %w", err)
 }
 
-func receive(ctx context.Context, received jetstream.Msg, store connector.Store) error {
-	position, err := received.Metadata()
-	if err != nil {
-		return err
-	}
-	m := connector.Message{Body: received.Data(), Header: http.Header{}}
-	for name := range received.Headers() {
-		m.Header.Set(name, received.Headers().Get(name))
-	}
-	m.ID, m.Position = m.Header.Get(nats.MsgIdHdr), fmt.Sprintf("%d/%d", position.Sequence.Stream, position.Timestamp.UnixNano())
-	if err := store(ctx, []connector.Message{m}); err != nil {
-		return errors.Join(err, received.Nak())
-	}
-	return received.Ack()
-}
-
-type sender struct {
-	js      jetstream.JetStream
-	subject string
-}
-
-func open(d *connector.Destination) (connector.Sender, error) {
-	js, err := connect(d.Connection, nats.RetryOnFailedConnect(true), nats.MaxReconnects(-1), nats.ReconnectBufSize(-1), nats.IgnoreAuthErrorAbort())
-	return sender{js, d.Subject}, err
-}
-
-func (s sender) Close() { s.js.Conn().Close() }
-
-func (s sender) Send(ctx context.Context, m connector.Message) error {
-	_, err := s.js.PublishMsg(ctx, &nats.Msg{Subject: s.subject, Data: m.Body, Header: nats.Header(m.Header)}, jetstream.WithMsgID(s.subject+":"+m.ID))
-	if errors.Is(err, nats.ErrMaxPayload) {
-		return &connector.SendError{Err: err, Permanent: true}
+// explain adds a denied permission to an error. The server does not respond to such a request, so it only times out.
+func explain(conn *nats.Conn, err error) error {
+	last := conn.LastError()
+	if errors.Is(last, nats.ErrPermissionViolation) {
+		return fmt.Errorf("%w (last server error: %w)", err, last)
 	}
 	return err
 }

@@ -1,0 +1,163 @@
+package nats
+
+import (
+	"context"
+	"net"
+	"testing"
+	"time"
+
+	natsserver "github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/stretchr/testify/require"
+
+	"waggle/internal/feature/connector"
+)
+
+const testTimeout = time.Minute
+
+// testServer is a NATS server with the stream s, which takes the subjects s.>.
+type testServer struct {
+	*natsserver.Server
+	t       *testing.T
+	options *natsserver.Options
+	js      jetstream.JetStream
+}
+
+// newServer denies the user waggle to publish to the given subjects.
+func newServer(t *testing.T, denied ...string) *testServer {
+	permissions := &natsserver.Permissions{Publish: &natsserver.SubjectPermission{Deny: denied}}
+	s := &testServer{t: t, options: &natsserver.Options{
+		Host: "127.0.0.1", Port: -1, JetStream: true, StoreDir: t.TempDir(), NoSigs: true,
+		Users: []*natsserver.User{
+			{Username: "admin", Password: "admin"},
+			{Username: "waggle", Password: "secret", Permissions: permissions},
+		},
+	}}
+	s.start()
+
+	conn, err := nats.Connect(s.ClientURL(), nats.UserInfo("admin", "admin"))
+	require.NoError(t, err)
+	t.Cleanup(conn.Close)
+
+	s.js, err = jetstream.New(conn)
+	require.NoError(t, err)
+	s.putStream(jetstream.StreamConfig{Name: "s", Subjects: []string{"s.>"}})
+	return s
+}
+
+func (s *testServer) start() {
+	var err error
+	s.Server, err = natsserver.NewServer(s.options.Clone())
+	require.NoError(s.t, err)
+
+	s.Start()
+	s.t.Cleanup(s.Shutdown)
+	require.True(s.t, s.ReadyForConnections(testTimeout))
+	s.options.Port = s.Addr().(*net.TCPAddr).Port
+}
+
+func (s *testServer) putStream(config jetstream.StreamConfig) {
+	_, err := s.js.CreateOrUpdateStream(s.t.Context(), config)
+	require.NoError(s.t, err)
+}
+
+func (s *testServer) putDurable(config jetstream.ConsumerConfig) {
+	config.Durable = "d"
+	_, err := s.js.CreateOrUpdateConsumer(s.t.Context(), "s", config)
+	require.NoError(s.t, err)
+}
+
+func (s *testServer) durable() *jetstream.ConsumerInfo {
+	durable, err := s.js.Consumer(s.t.Context(), "s", "d")
+	require.NoError(s.t, err)
+	return durable.CachedInfo()
+}
+
+func (s *testServer) publish(subject, body string) {
+	_, err := s.js.Publish(s.t.Context(), subject, []byte(body))
+	require.NoError(s.t, err)
+}
+
+func (s *testServer) connection() connector.Connection {
+	return connector.Connection{Servers: connector.Secret(s.ClientURL()), Username: "waggle", Password: "secret"}
+}
+
+func (s *testServer) source(filter string) *connector.Source {
+	return &connector.Source{Connection: s.connection(), Stream: "s", Durable: "d", FilterSubject: filter}
+}
+
+// running is a call of Consume. Its Store blocks until the test sends to commit.
+type running struct {
+	t        *testing.T
+	received chan connector.Message
+	commit   chan struct{}
+	problems chan error
+	stop     func()
+	ended    chan struct{}
+	err      error
+}
+
+func start(t *testing.T, source *connector.Source) *running {
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	r := &running{
+		t:        t,
+		received: make(chan connector.Message, 1),
+		commit:   make(chan struct{}, 1),
+		problems: make(chan error, 100),
+		ended:    make(chan struct{}),
+	}
+	r.stop = func() {
+		cancel()
+		<-r.ended
+	}
+	t.Cleanup(r.stop)
+
+	source.OnProblem = func(err error) { r.problems <- err }
+	go func() {
+		defer close(r.ended)
+		r.err = Driver.Consume(ctx, source, r.store)
+	}()
+	return r
+}
+
+func (r *running) store(ctx context.Context, messages []connector.Message) error {
+	for _, m := range messages {
+		r.received <- m
+		select {
+		case <-r.commit:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+func await[T any](r *running, events chan T) (event T) {
+	r.t.Helper()
+	select {
+	case event = <-events:
+	case <-r.ended:
+		r.t.Fatalf("Consume ended: %v", r.err)
+	}
+	return event
+}
+
+// next stores one message and returns it.
+func (r *running) next() connector.Message {
+	r.t.Helper()
+	m := await(r, r.received)
+	r.commit <- struct{}{}
+	return m
+}
+
+// refusal returns the error of a source that must not call Store, which would clear its status.
+func refusal(t *testing.T, source *connector.Source) error {
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	defer cancel()
+
+	return Driver.Consume(ctx, source, func(context.Context, []connector.Message) error {
+		t.Error("Store was called")
+		return context.Canceled
+	})
+}
