@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
 
 	"waggle/client"
 	"waggle/internal/testkit"
@@ -69,12 +70,37 @@ func (s *patroniServer) awaitRole(t *testing.T, role string) {
 	}, 90*time.Second, 100*time.Millisecond, "no %s: %v", role, s.Log)
 }
 
+func TestPatroniSettingsKeepOutagesShort(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("../deploy/patroni/patroni.yml")
+	require.NoError(t, err)
+
+	var file struct {
+		Bootstrap struct {
+			DCS map[string]any `yaml:"dcs"`
+		} `yaml:"bootstrap"`
+		PostgreSQL struct {
+			HBA []string `yaml:"pg_hba"`
+		} `yaml:"postgresql"`
+	}
+	require.NoError(t, yaml.Unmarshal(text, &file))
+
+	require.Subset(t, file.Bootstrap.DCS, map[string]any{
+		"ttl": 20, "loop_wait": 2, "retry_timeout": 8,
+		"primary_start_timeout": 10, "failsafe_mode": true, "synchronous_mode": true,
+	})
+	require.Equal(t, []string{
+		"host replication replicator all scram-sha-256",
+		"host all all all scram-sha-256",
+	}, file.PostgreSQL.HBA)
+}
+
 func TestPatroniFailover(t *testing.T) {
 	if os.Getenv("WAGGLE_TEST_FAILOVER") == "" {
 		t.Skip("run `make test-failover`")
 	}
 	etcd, peer := testkit.FreeAddress(t), "http://"+testkit.FreeAddress(t)
-	testkit.StartProgram(
+	etcdServer := testkit.StartProgram(
 		t,
 		"etcd",
 		nil,
@@ -91,10 +117,8 @@ func TestPatroniFailover(t *testing.T) {
 		peer,
 		"--initial-cluster",
 		"default="+peer,
-	).Log.Await(
-		t,
-		"ready to serve",
 	)
+	etcdServer.Log.Await(t, "ready to serve")
 	a := startPatroni(t, "a", etcd)
 	a.awaitRole(t, "primary")
 	b := startPatroni(t, "b", etcd)
@@ -126,6 +150,16 @@ func TestPatroniFailover(t *testing.T) {
 		testkit.Call(t, "POST", "http://"+a.rest+"/switchover", `{"leader":"a","candidate":"b"}`).Status,
 	)
 	recovered("switchover", began)
+	a.awaitRole(t, "synchronous")
+
+	etcdServer.Signal(syscall.SIGSTOP)
+	b.Log.Await(t, "continue to run as a leader because failsafe mode is enabled")
+	recovered("etcd frozen", time.Now())
+	etcdServer.Signal(syscall.SIGCONT)
+	require.Eventually(t, func() bool {
+		got, _ := testkit.TryCall(t.Context(), "GET", "http://"+b.rest+"/patroni", "")
+		return got.Status == http.StatusOK && !strings.Contains(got.Body, "failsafe_mode_is_active")
+	}, 90*time.Second, 100*time.Millisecond)
 	a.awaitRole(t, "synchronous")
 
 	began = time.Now()

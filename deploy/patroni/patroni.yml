@@ -11,6 +11,10 @@ bootstrap:
     ttl: 20
     loop_wait: 2
     retry_timeout: 8
+    # A crashed PostgreSQL gets this many seconds to recover before a standby replaces it. The default is 300.
+    primary_start_timeout: 10
+    # While etcd is unavailable, the primary keeps accepting writes if it reaches the REST API of every other server.
+    failsafe_mode: true
     # Only a standby that has every acknowledged commit is promoted. Without a standby, the primary continues alone. With three
     # servers, also set synchronous_mode_strict.
     synchronous_mode: true
@@ -30,6 +34,8 @@ postgresql:
     replication: {username: replicator}
   parameters:
     unix_socket_directories: .
+  # Brokers and standbys can be in other subnets, so any address may log in with a password. Replace the last `all` of each line
+  # with your networks, or restrict the port with a firewall.
   pg_hba:
-    - host replication replicator samenet scram-sha-256
-    - host all all samenet scram-sha-256
+    - host replication replicator all scram-sha-256
+    - host all all all scram-sha-256
