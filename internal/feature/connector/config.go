@@ -92,13 +92,14 @@ type Source struct {
 	Durable              string      `yaml:"durable" need:"nats"`
 	FilterSubject        string      `yaml:"filterSubject" for:"nats"`
 
-	// OnProblem shows an error in the source's status, until the next call of Store. It is not part of the file.
+	// OnProblem shows an error in the source's status in place of the last one. Nil clears it. The host sets it.
 	OnProblem func(error)
 }
 
-// Report shows a problem that need not stop the driver. Without OnProblem it returns the problem, for Consume to return.
+// Report shows a problem that need not stop the driver, or clears it if problem is nil. Without OnProblem it returns
+// the problem, for Consume to return.
 func (s *Source) Report(problem error) error {
-	if problem == nil || s.OnProblem == nil {
+	if s.OnProblem == nil {
 		return problem
 	}
 

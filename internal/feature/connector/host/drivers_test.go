@@ -3,15 +3,19 @@ package host_test
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"waggle/client"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/kafka"
 	"waggle/internal/feature/connector/nats"
 	"waggle/internal/testkit"
+	"waggle/pg/pgtest"
 )
 
 func TestAMessageThatWasNotStoredIsDeliveredAgain(t *testing.T) {
@@ -31,6 +35,22 @@ func TestAMessageThatWasNotStoredIsDeliveredAgain(t *testing.T) {
 		t.Cleanup(peer.start())
 		source := loadFile(t, "sources: {s: {type: nats, queue: q, %s}}", peer.source).Sources["s"]
 		requireRedelivery(t, nats.Driver, source, peer.prepare)
+	})
+}
+
+func TestAMisspelledKafkaTopicShowsInTheStatus(t *testing.T) {
+	t.Parallel()
+	const file = "sources: {s: {type: kafka, queue: q, topics: [t, misspelled], groupId: g, bootstrapServers: %q}}"
+	topic := newKafkaTopic(t)
+	database := pgtest.New(t, pgtest.Finalized()).URL
+	cluster := testkit.StartCluster(t, database, 1, testkit.ConnectorsFile(t, file, topic.address))
+	c := testkit.NewClient(t, cluster.URLs()...)
+
+	testkit.Eventually(t, "the status names the topic", func() bool {
+		status, err := c.Connectors(t.Context())
+		return err == nil && slices.ContainsFunc(status.Connectors, func(s client.Connector) bool {
+			return strings.Contains(s.LastError, `"misspelled" does not exist`)
+		})
 	})
 }
 

@@ -51,7 +51,8 @@ func open(d *connector.Destination) (connector.Sender, error) {
 }
 
 func newProducer(d *connector.Destination, options ...kgo.Opt) (*client, error) {
-	options = append(options,
+	options = append(
+		options,
 		kgo.DefaultProduceTopic(d.Topic),
 		kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.ProducerLinger(0),

@@ -79,7 +79,7 @@ func start(t *testing.T, source *connector.Source, adjust ...func(*consumer)) *r
 		cleared:  make(chan struct{}, 1),
 		ended:    make(chan struct{}),
 	}
-	source.OnProblem = func(err error) { offer(r.problems, err) }
+	source.OnProblem = r.report
 
 	c := consumer{source: source, store: r.store, checkInterval: 50 * time.Millisecond, errorTTL: time.Hour}
 	c.options = []kgo.Opt{
@@ -112,11 +112,15 @@ func (r *running) store(ctx context.Context, messages []connector.Message) error
 			return ctx.Err()
 		}
 	}
-
-	if len(messages) == 0 {
-		offer(r.cleared, struct{}{})
-	}
 	return nil
+}
+
+func (r *running) report(problem error) {
+	if problem == nil {
+		offer(r.cleared, struct{}{})
+		return
+	}
+	offer(r.problems, problem)
 }
 
 func offer[T any](events chan T, event T) {

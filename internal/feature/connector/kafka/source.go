@@ -66,11 +66,18 @@ func (c *consumer) run(ctx context.Context) error {
 		return c.client.explain(err)
 	}
 
+	if err := c.check(ctx); err != nil {
+		return err
+	}
+	if err := c.store(ctx, nil); err != nil {
+		return err
+	}
+
 	for ctx.Err() == nil {
-		if err := c.check(ctx); err != nil {
+		if err := c.poll(ctx); err != nil {
 			return err
 		}
-		if err := c.poll(ctx); err != nil {
+		if err := c.check(ctx); err != nil {
 			return err
 		}
 
@@ -103,7 +110,7 @@ func (c *consumer) check(ctx context.Context) error {
 	c.unavailable = errors.Join(problems...)
 	c.checked = time.Now()
 
-	return c.source.Report(c.unavailable)
+	return c.source.Report(c.problem())
 }
 
 func (c *consumer) poll(ctx context.Context) error {
@@ -119,17 +126,12 @@ func (c *consumer) poll(ctx context.Context) error {
 // handle stores and commits the records of one poll, whatever errors come with them.
 func (c *consumer) handle(ctx context.Context, fetches kgo.Fetches) error {
 	fetches.EachError(c.recordError)
+	unreported := c.source.Report(c.problem())
+
 	records := fetches.Records()
-	problem := errors.Join(c.stall.err, c.currentNotice(), c.unavailable)
-
-	// Storing nothing only clears the status.
-	if len(records) > 0 || problem == nil {
-		if err := c.store(ctx, messages(records)); err != nil {
-			return err
-		}
+	if err := c.store(ctx, messages(records)); err != nil {
+		return err
 	}
-	unreported := c.source.Report(problem)
-
 	if err := c.commit(ctx, append(resets(fetches), records...)); err != nil {
 		return err
 	}
@@ -155,11 +157,12 @@ func (c *consumer) recordError(topic string, partition int32, err error) {
 	}
 }
 
-func (c *consumer) currentNotice() error {
+// problem describes all that is wrong now, or is nil.
+func (c *consumer) problem() error {
 	if time.Since(c.notice.at) > c.errorTTL {
-		return nil
+		return errors.Join(c.unavailable, c.stall.err)
 	}
-	return c.notice.err
+	return errors.Join(c.unavailable, c.stall.err, c.notice.err)
 }
 
 // commit ends the membership if it fails. The next one starts at the last committed offsets.
@@ -183,7 +186,8 @@ func (c *consumer) commit(ctx context.Context, records []*kgo.Record) error {
 		c.source.GroupID, err)
 }
 
-// resets returns the position before each truncation point as a record to commit. An offset that stayed committed beyond
+// resets returns the position before each truncation point as a record to commit. An offset that stayed committed
+// beyond
 // the end of the log would make every new member report the loss again.
 func resets(fetches kgo.Fetches) []*kgo.Record {
 	var records []*kgo.Record

@@ -17,7 +17,11 @@ import (
 const createdFilter = "waggle.filterSubject"
 
 // openDurable returns a source's durable, and creates it if it is missing.
-func openDurable(ctx context.Context, js jetstream.JetStream, source *connector.Source) (*jetstream.ConsumerInfo, error) {
+func openDurable(
+	ctx context.Context,
+	js jetstream.JetStream,
+	source *connector.Source,
+) (*jetstream.ConsumerInfo, error) {
 	durable, err := js.Consumer(ctx, source.Stream, source.Durable)
 	if errors.Is(err, jetstream.ErrConsumerNotFound) {
 		durable, err = js.CreateConsumer(ctx, source.Stream, newDurable(source))

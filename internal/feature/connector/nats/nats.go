@@ -23,7 +23,8 @@ const pingInterval = 10 * time.Second
 var Driver = connector.Driver{Consume: consume, Open: open}
 
 func connect(c connector.Connection, options ...nats.Option) (jetstream.JetStream, error) {
-	options = append(options,
+	options = append(
+		options,
 		nats.Name("waggle"),
 		nats.UserInfo(c.Username, string(c.Password)),
 		nats.Token(string(c.Token)),

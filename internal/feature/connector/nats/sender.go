@@ -97,7 +97,8 @@ func (s *sender) connection(ctx context.Context) (jetstream.JetStream, error) {
 	}
 }
 
-// current returns nil before the first connection, and after a protocol error, for which the library does not reconnect.
+// current returns nil before the first connection, and after a protocol error, for which the library does not
+// reconnect.
 func (s *sender) current() jetstream.JetStream {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,7 +114,8 @@ func (s *sender) dial() (any, error) {
 		return js, nil
 	}
 
-	js, err := connect(s.config.Connection,
+	js, err := connect(
+		s.config.Connection,
 		nats.MaxReconnects(-1),
 		nats.ReconnectBufSize(-1),
 		nats.IgnoreAuthErrorAbort(),

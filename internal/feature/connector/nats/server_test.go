@@ -113,7 +113,11 @@ func start(t *testing.T, source *connector.Source) *running {
 	}
 	t.Cleanup(r.stop)
 
-	source.OnProblem = func(err error) { r.problems <- err }
+	source.OnProblem = func(err error) {
+		if err != nil {
+			r.problems <- err
+		}
+	}
 	go func() {
 		defer close(r.ended)
 		r.err = Driver.Consume(ctx, source, r.store)

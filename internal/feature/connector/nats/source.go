@@ -42,6 +42,8 @@ type consumer struct {
 	streamHidden bool
 	// limitFailure is why MaxDeliver could not be removed.
 	limitFailure error
+	// limitRemoved tells the operator, until the next check, that it was.
+	limitRemoved error
 }
 
 func consume(ctx context.Context, source *connector.Source, store connector.Store) error {
@@ -61,11 +63,13 @@ func (c *consumer) describe(err error) error {
 	return fmt.Errorf("NATS stream %q, durable %q: %w", c.source.Stream, c.source.Durable, err)
 }
 
-// warn reports a risk that is no reason to stop the source.
-func (c *consumer) warn(err error) {
-	if err != nil {
-		_ = c.source.Report(c.describe(err))
+// warn reports the current risks, which are no reason to stop the source.
+func (c *consumer) warn() {
+	problem := errors.Join(checkAckPolicy(c.config), c.limitFailure, c.limitRemoved)
+	if problem != nil {
+		problem = c.describe(problem)
 	}
+	_ = c.source.Report(problem)
 }
 
 func (c *consumer) run(ctx context.Context) error {
@@ -73,6 +77,7 @@ func (c *consumer) run(ctx context.Context) error {
 		if err := c.check(ctx); err != nil {
 			return err
 		}
+		c.warn()
 
 		delivery, err := c.pull(ctx)
 		if err != nil {
@@ -87,8 +92,6 @@ func (c *consumer) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-
-		c.warn(errors.Join(checkAckPolicy(c.config), c.limitFailure))
 	}
 	return ctx.Err()
 }
@@ -112,6 +115,7 @@ func (c *consumer) check(ctx context.Context) error {
 
 	c.config = durable.Config
 	c.checked = time.Now()
+	c.limitRemoved = nil
 	if c.config.MaxDeliver <= 0 {
 		c.limitFailure = nil
 	}
@@ -131,7 +135,8 @@ func (c *consumer) check(ctx context.Context) error {
 
 // pull returns the next message, or nil if none arrives in time.
 //
-// The library's own pull takes an empty message with a Status header for a response of the server, and never returns it.
+// The library's own pull takes an empty message with a Status header for a response of the server, and never returns
+// it.
 // The two differ in that only a message has a subject for its ack.
 func (c *consumer) pull(ctx context.Context) (*nats.Msg, error) {
 	conn := c.js.Conn()
@@ -214,6 +219,7 @@ func (c *consumer) keepRedeliverable(ctx context.Context, delivered uint64) {
 	if limit <= 0 || delivered+1 < uint64(limit) || c.limitFailure != nil {
 		return
 	}
+	defer c.warn()
 
 	// A shutdown is when the message needs another delivery.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
@@ -222,12 +228,11 @@ func (c *consumer) keepRedeliverable(ctx context.Context, delivered uint64) {
 	if err := removeDeliveryLimit(ctx, c.js, c.source); err != nil {
 		c.limitFailure = fmt.Errorf("MaxDeliver %d can drop a message before it is stored; set it to -1: %w",
 			limit, explain(c.js.Conn(), err))
-		c.warn(c.limitFailure)
 		return
 	}
 
 	c.config.MaxDeliver = -1
-	c.warn(fmt.Errorf("removed MaxDeliver %d, which could have dropped a message before it was stored", limit))
+	c.limitRemoved = fmt.Errorf("removed MaxDeliver %d, which could have dropped a message before it was stored", limit)
 }
 
 // hold sends in-progress acks until release is called.

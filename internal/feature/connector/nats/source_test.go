@@ -178,7 +178,12 @@ func TestAChangedFilterIsRefusedUntilTheDurableMatches(t *testing.T) {
 			server.publish("s.a", "1")
 			source := start(t, server.source(filters[0]))
 			source.next()
-			require.Eventually(t, func() bool { return server.durable().NumAckPending == 0 }, testTimeout, time.Millisecond)
+			require.Eventually(
+				t,
+				func() bool { return server.durable().NumAckPending == 0 },
+				testTimeout,
+				time.Millisecond,
+			)
 			source.stop()
 
 			require.ErrorContains(t, refusal(t, server.source(filters[1])), "nats consumer edit")
