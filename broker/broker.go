@@ -169,6 +169,9 @@ func New(config Config) *Broker {
 	if config.SafeFloor <= 0 {
 		config.SafeFloor = defaultSafeFloor
 	}
+	if config.PushesFailFast {
+		config.DB.ShortenOutageWaits()
+	}
 	conns, bundles := int(config.DB.Pool().Config().MaxConns), config.DB.BundleConns()
 	b := &Broker{
 		db: config.DB, ids: config.IDs, hints: config.Hints, log: config.Logger, config: config,

@@ -61,7 +61,7 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, er
 				continue
 			}
 			answer, err = b.nothing(req, nil), nil // its client asks again
-		case (req.Wait || pg.Unreachable(err) && b.db.HasPatience()) && rideOut(ctx, err, &away, patience):
+		case b.waitsForDatabase(&req, err) && rideOut(ctx, err, &away, patience):
 			beginnings--
 			continue
 		case answer.empty() && err == nil && req.Wait && b.PopsPaused():
@@ -78,6 +78,14 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, er
 	err = errors.New("queue or consumer group changed on every attempt")
 	b.metrics.popped(nil, err)
 	return nil, err
+}
+
+// waitsForDatabase reports whether a failed pop may try again while the database is unavailable.
+func (b *Broker) waitsForDatabase(req *PopRequest, err error) bool {
+	if req.Wait {
+		return !b.db.SilentTooLong()
+	}
+	return pg.Unreachable(err) && b.db.HasPatience()
 }
 
 // awayPause is how long a pop leaves a database that is away alone.

@@ -30,6 +30,9 @@ func (n *Node) Stop(ctx context.Context) error {
 	}
 	cancel()
 	n.drain(ctx)
+	if n.db != nil {
+		n.db.ShortenOutageWaits()
+	}
 	ctx, cancel = context.WithTimeout(ctx, stopPatience)
 	defer cancel()
 	err := n.parts.down(ctx)

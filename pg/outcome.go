@@ -9,14 +9,12 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-
-	"waggle/internal/lib/retry"
 )
 
 // ErrUnknownOutcome says that nobody can tell any more whether the flush was committed.
 var ErrUnknownOutcome = errors.New("commit outcome is unknown")
 
-// outcomePatience is how long a lost commit is asked for while the server is away or still busy with it.
+// outcomePatience is how long a lost commit is asked for while the server is still busy with it.
 const outcomePatience = 15 * time.Second
 
 // doubt is a transaction whose commit got no answer.
@@ -31,7 +29,8 @@ type doubt struct {
 func (d *DB) recover(f *Flush, in doubt) (*Flushed, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), outcomePatience)
 	defer cancel()
-	delays := retry.Policy{Initial: 20 * time.Millisecond, Max: time.Second}.Start()
+	lost := time.Now()
+	delays := reconnectRetry.Start()
 	for {
 		result, err := d.askOutcome(ctx, f, in)
 		switch {
@@ -41,6 +40,8 @@ func (d *DB) recover(f *Flush, in doubt) (*Flushed, error) {
 			return nil, fmt.Errorf("%w: %w", err, in.cause)
 		case errors.Is(err, ErrUnknownOutcome):
 			return nil, fmt.Errorf("%w: %w", err, in.cause)
+		case Unreachable(err) && !d.awaitsOutcome(lost):
+			return nil, fmt.Errorf("%w: %w", ErrUnknownOutcome, in.cause)
 		}
 		if delays.Wait(ctx) != nil {
 			return nil, fmt.Errorf("%w: %w", ErrUnknownOutcome, in.cause)

@@ -90,6 +90,8 @@ type DB struct {
 
 	touched atomic.Int64 // the last row that Touch has written
 	away    atomic.Int64 // since when no connection can be had, in Unix nanoseconds; zero while one can
+	// impatient is set by ShortenOutageWaits.
+	impatient atomic.Bool
 }
 
 const (
@@ -132,7 +134,7 @@ func Open(ctx context.Context, config Config) (*DB, error) {
 
 func (d *DB) poolConfig(conns int, prepare func(context.Context, *pgx.Conn) error) pgconnect.PoolConfig {
 	return pgconnect.PoolConfig{
-		Size: int32(conns), URL: d.URL, Tracer: counter{},
+		Size: int32(conns), URL: d.URL, DirectURL: d.DirectURL, Tracer: counter{},
 		Configure: func(settings *pgx.ConnConfig) {
 			schema.LimitConnect(&settings.Config)
 			pgsettings.Configure(settings)
@@ -222,17 +224,11 @@ func (d *DB) outlast(ctx context.Context, err error, delays *retry.Backoff) bool
 	if ctx.Err() != nil || !MayPass(err) || errors.Is(err, pgconnect.ErrExhausted) {
 		return false
 	}
-	d.away.CompareAndSwap(0, time.Now().UnixNano())
-	if !d.HasPatience() || ctx.Value(failFastKey{}) != nil && d.Down() {
+	d.noteAway()
+	if !d.HasPatience() || failsFast(ctx) && d.Down() {
 		return false
 	}
 	return delays.Wait(ctx) == nil
-}
-
-// HasPatience tells whether calls wait for the server if it is away: not once it has been for longer than awayPatience.
-func (d *DB) HasPatience() bool {
-	since := d.away.Load()
-	return since == 0 || time.Since(time.Unix(0, since)) <= awayPatience
 }
 
 // patient is a pool for what calls of clients read: it waits for a server that is away, and collect repeats what a broken connection ended.

@@ -48,8 +48,9 @@ type Group struct {
 	starving  atomic.Int32 // requests that are taking over a slot; other pools must not grow into it
 	refusal   atomic.Pointer[refusal]
 
+	watchdog *watchdog
 	stop     context.CancelFunc
-	trimming sync.WaitGroup
+	running  sync.WaitGroup
 }
 
 type refusal struct {
@@ -61,6 +62,7 @@ type refusal struct {
 func NewGroup(ctx context.Context, limit int, configs ...PoolConfig) (*Group, error) {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	g := &Group{limit: limit, stop: stop}
+	g.watchdog = newWatchdog(poolProbes{g})
 	for _, config := range configs {
 		pool, err := newPool(ctx, g, config)
 		if err != nil {
@@ -69,7 +71,8 @@ func NewGroup(ctx context.Context, limit int, configs ...PoolConfig) (*Group, er
 		}
 		g.pools = append(g.pools, pool)
 	}
-	g.trimming.Go(func() {
+	g.running.Go(func() { g.watchdog.run(ctx) })
+	g.running.Go(func() {
 		for retry.Sleep(ctx, trimInterval) == nil {
 			g.trim()
 		}
@@ -82,11 +85,22 @@ func (g *Group) Pools() []*Pool { return g.pools }
 
 // Close waits until every connection has been released.
 func (g *Group) Close() {
-	g.stop()
-	g.trimming.Wait()
+	// The watchdog stops last: a pool may be waiting for a connection to a silent server.
 	for _, p := range slices.Backward(g.pools) {
 		p.Close()
 	}
+	g.stop()
+	g.running.Wait()
+}
+
+// SilentSince returns when the pools' server stopped responding, or the zero time if it responds. Silence is detected
+// after four seconds. While it lasts, requests fail immediately with ErrSilent, unless the URL has another host.
+func (g *Group) SilentSince() time.Time {
+	since := g.watchdog.silentSince.Load()
+	if since == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, since)
 }
 
 // trim closes the connections that no request has needed since the last call.

@@ -39,6 +39,8 @@ type PoolConfig struct {
 	Configure    func(*pgx.ConnConfig)
 	AfterConnect func(context.Context, *pgx.Conn) error
 	Tracer       Tracer
+	// DirectURL, if set, reaches the server past a pooler. It is used to tell a frozen server from a busy pooler.
+	DirectURL func() string
 }
 
 // Pool is a pgx pool whose requests wait at a connection limit instead of failing.
@@ -63,7 +65,7 @@ func newPool(ctx context.Context, group *Group, config PoolConfig) (*Pool, error
 	p.configure(settings.ConnConfig)
 	settings.MaxConns, settings.MinConns, settings.MinIdleConns = config.Size, 0, 0
 	settings.HealthCheckPeriod = healthCheck
-	settings.BeforeConnect, settings.AfterConnect, settings.PrepareConn = p.beforeConnect, config.AfterConnect, reusable
+	settings.BeforeConnect, settings.AfterConnect, settings.PrepareConn = p.beforeConnect, p.afterConnect, reusable
 	if p.Pool, err = pgxpool.NewWithConfig(ctx, settings); err != nil {
 		return nil, fmt.Errorf("open pool: %w", err)
 	}
@@ -73,6 +75,17 @@ func newPool(ctx context.Context, group *Group, config PoolConfig) (*Pool, error
 func (p *Pool) configure(settings *pgx.ConnConfig) {
 	p.config.Configure(settings)
 	settings.Tracer = hooks{p.config.Tracer, p}
+	settings.DialFunc = p.group.watchdog.watch(settings.DialFunc)
+}
+
+func (p *Pool) afterConnect(ctx context.Context, conn *pgx.Conn) error {
+	if p.config.AfterConnect != nil {
+		if err := p.config.AfterConnect(ctx, conn); err != nil {
+			return err
+		}
+	}
+	p.group.watchdog.established(socketOf(conn))
+	return nil
 }
 
 func (p *Pool) beforeConnect(_ context.Context, settings *pgx.ConnConfig) error {
@@ -88,9 +101,13 @@ func (p *Pool) beforeConnect(_ context.Context, settings *pgx.ConnConfig) error 
 	return nil
 }
 
-// reusable retires read-only sessions. A session keeps the defaults that its role and database had when it started, so
-// only a new one sees that writes are allowed again.
+// reusable retires aborted connections and read-only sessions. A session keeps the defaults that its role and database
+// had when it started, so only a new one sees that writes are allowed again.
 func reusable(_ context.Context, conn *pgx.Conn) (bool, error) {
+	if socketOf(conn).aborted.Load() {
+		return false, nil
+	}
+
 	session := conn.PgConn()
 	if session.ParameterStatus("default_transaction_read_only") != "on" {
 		return true, nil
