@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"go.uber.org/zap"
 )
@@ -82,4 +83,19 @@ func (p *parts) down(ctx context.Context) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// closeWithin waits for release for at most limit, and then leaves it running. It is for connection pools outside pg:
+// pgx waits 15 s for each connection to a frozen server.
+func closeWithin(limit time.Duration, release func()) {
+	released := make(chan struct{})
+	go func() {
+		defer close(released)
+		release()
+	}()
+
+	select {
+	case <-released:
+	case <-time.After(limit):
+	}
 }
