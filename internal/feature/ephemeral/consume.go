@@ -32,23 +32,18 @@ type Message struct {
 
 // join registers the group, applies expiry and returns the partitions to read. The caller holds s.mu.
 func (s *Service) join(r Pop) (*queue, []*partition, error) {
-	q, err := s.open(r.Name)
+	q, err := s.open(r.Name, s.maxBytes)
 	if err != nil {
 		return nil, nil, err
 	}
-	if q.groups[r.Group] == nil {
-		if len(q.groups) >= maxGroups {
-			return nil, nil, quotaError("groups", maxGroups)
-		}
-		q.groups[r.Group] = &group{only: map[string]bool{}}
+	g, err := q.openGroup(r.Group)
+	if err != nil {
+		return nil, nil, err
 	}
-	g, limit := q.groups[r.Group], q.options().RetryLimit
 	g.used = q.used
-	if r.Partition == "" || len(g.only) > maxNamedPartitions {
-		g.only = nil
-	} else if g.only != nil {
-		g.only[r.Partition] = true
-	}
+	s.subscribe(g, r.Partition)
+
+	limit := q.options().RetryLimit
 	q.expire()
 	turn := g.turn % max(len(q.partitions), 1)
 	partitions := slices.DeleteFunc(slices.Concat(q.partitions[turn:], q.partitions[:turn]), func(p *partition) bool { return r.Partition != "" && p.name != r.Partition })
@@ -57,6 +52,7 @@ func (s *Service) join(r Pop) (*queue, []*partition, error) {
 			before := len(c.leases)
 			c.leases = slices.DeleteFunc(c.leases, func(l lease) bool { return l.attempts >= limit && !l.until.After(q.used) })
 			q.exhausted(before - len(c.leases))
+			s.chargeLeases(c)
 		}
 	}
 	return q, partitions, nil
@@ -81,44 +77,92 @@ func (q *queue) exhausted(n int) {
 	}
 }
 
-// Pop leases the available messages, redeliveries first. It does not wait.
-func (s *Service) Pop(r Pop) (messages []Message, err error) {
+// Pop leases the available messages, redeliveries first. It does not wait. On a full broker it returns fewer
+// messages, or an error if it can lease none.
+func (s *Service) Pop(r Pop) ([]Message, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	q, partitions, err := s.join(r)
 	if err != nil {
 		return nil, err
 	}
-	until, size := q.used.Add(time.Duration(q.options().LeaseSeconds)*time.Second), 0
-	full := func() bool { return len(messages) >= r.Batch || size >= maxResponseBytes }
-	for ; len(partitions) > 0 && !full(); partitions = partitions[1:] {
-		p := partitions[0]
-		if q.groups[r.Group].turn++; p.cursors[r.Group] == nil {
-			p.cursors[r.Group], s.bytes = &cursor{next: p.first}, s.bytes+overhead
+	s.makeRoom(min(int64(r.Batch), q.length)*entryOverhead, s.leaseLimit()) // the batch is shorter otherwise
+
+	b := batch{request: r, queue: q, group: q.groups[r.Group]}
+	for _, p := range partitions {
+		if b.full() {
+			break
 		}
-		c := p.cursors[r.Group]
-		earlier := c.leases
-		c.leases = c.leases[:0]
-		deliver := func(l lease) {
-			payload := p.messages[l.sequence-p.first].payload
-			messages, size = append(messages, Message{ID{p.epoch, l.sequence, p.name}.String(), p.name, l.attempts + 1, payload}), size+len(payload)
-			if !r.AutoAck {
-				c.leases = append(c.leases, lease{l.sequence, l.attempts + 1, until})
-			}
+		b.group.turn++
+		b.take(p)
+	}
+	if len(b.messages) == 0 && b.outOfMemory {
+		return nil, errBrokerFull
+	}
+
+	s.events.WithLabelValues("delivered").Add(float64(len(b.messages)))
+	return b.messages, nil
+}
+
+// batch collects the response to a pop.
+type batch struct {
+	request  Pop
+	queue    *queue
+	group    *group
+	messages []Message
+	size     int
+	// outOfMemory is set if a message was left because its lease or cursor did not fit.
+	outOfMemory bool
+}
+
+func (b *batch) full() bool { return len(b.messages) >= b.request.Batch || b.size >= maxResponseBytes }
+
+// take adds the available messages of a partition.
+func (b *batch) take(p *partition) {
+	s := b.queue.service
+	c := p.cursors[b.group.name]
+	if c == nil {
+		if s.bytes+cursorOverhead > s.maxBytes {
+			b.outOfMemory = b.outOfMemory || len(p.messages) > 0
+			return
 		}
-		for _, l := range earlier {
-			if full() || l.until.After(q.used) {
-				c.leases = append(c.leases, l)
-			} else {
-				deliver(l)
-			}
-		}
-		for ; c.next < p.end() && !full(); c.next++ {
-			deliver(lease{sequence: c.next})
+		c = &cursor{next: p.first}
+		p.cursors[b.group.name] = c
+		s.bytes += cursorOverhead
+	}
+
+	earlier := c.leases
+	c.leases = c.leases[:0]
+	for _, l := range earlier {
+		if b.full() || l.until.After(b.queue.used) {
+			c.leases = append(c.leases, l)
+		} else {
+			b.deliver(p, c, l)
 		}
 	}
-	s.events.WithLabelValues("delivered").Add(float64(len(messages)))
-	return messages, nil
+	s.chargeLeases(c)
+
+	for ; c.next < p.end() && !b.full(); c.next++ {
+		isCharged := !b.request.AutoAck && len(c.leases) > 0
+		if isCharged && s.bytes+entryOverhead > s.leaseLimit() {
+			b.outOfMemory = true
+			return
+		}
+		b.deliver(p, c, lease{sequence: c.next})
+		s.chargeLeases(c)
+	}
+}
+
+func (b *batch) deliver(p *partition, c *cursor, l lease) {
+	l.attempts++
+	payload := p.messages[l.sequence-p.first].payload
+	b.messages = append(b.messages, Message{ID{p.epoch, l.sequence, p.name}.String(), p.name, l.attempts, payload})
+	b.size += len(payload)
+
+	if !b.request.AutoAck {
+		l.until = b.queue.used.Add(time.Duration(b.queue.options().LeaseSeconds) * time.Second)
+		c.leases = append(c.leases, l)
+	}
 }
 
 // Await returns when a pop is worthwhile or the context ends. It takes no messages, so it can be abandoned without loss.
@@ -194,5 +238,6 @@ func (s *Service) Ack(name Name, group string, id ID, completed bool) string {
 	}
 	copy(c.leases[1:at+1], c.leases[:at]) // acks mostly come in order, so the front is the short side
 	c.leases = c.leases[1:]
+	s.chargeLeases(c)
 	return "acked"
 }

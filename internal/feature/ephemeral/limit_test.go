@@ -74,7 +74,7 @@ func TestQuotas(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := New(feature.Env{}, nil, 1<<20)
+				s := New(feature.Env{}, nil, 2<<20)
 				_, err := s.Pop(Pop{Name: Name{uuid.New(), "an idle queue of another tenant"}})
 				require.NoError(t, err)
 				for i := range test.limit {

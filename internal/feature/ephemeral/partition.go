@@ -12,6 +12,8 @@ type partition struct {
 	first       int64
 	messages    []message
 	cursors     map[string]*cursor
+	// allocated is the length of the array behind messages.
+	allocated int
 }
 
 type message struct {
@@ -23,7 +25,11 @@ type message struct {
 type cursor struct {
 	next   int64
 	leases []lease // by sequence number
+	// charged is the number of leases that the broker's bytes include. allocated is the length of their array.
+	charged, allocated int
 }
+
+func (c *cursor) cost() int64 { return cursorOverhead + leaseCost(c.charged) }
 
 // lease is an unacknowledged delivery. After until, the message can be delivered again.
 type lease struct {
@@ -59,16 +65,13 @@ func (c *cursor) find(sequence int64) (int, bool) {
 	return slices.BinarySearchFunc(c.leases, sequence, func(l lease, sequence int64) int { return cmp.Compare(l.sequence, sequence) })
 }
 
-// cut removes the first n messages and their leases, and returns the bytes of their payloads.
-func (p *partition) cut(n int64) (bytes int64) {
-	for _, m := range p.messages[:n] {
-		bytes += int64(len(m.payload))
-	}
+// cut removes the first n messages and their leases.
+func (p *partition) cut(n int64) {
 	clear(p.messages[:n])
-	p.messages, p.first = p.messages[n:], p.first+n
+	p.messages, p.allocated = shrink(p.messages[n:], max(p.allocated, cap(p.messages)))
+	p.first += n
 	for _, c := range p.cursors {
 		at, _ := c.find(p.first)
 		c.next, c.leases = max(c.next, p.first), c.leases[at:]
 	}
-	return bytes
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"slices"
 	"sort"
+	"strings"
 	"time"
 )
 
@@ -20,20 +21,6 @@ type queue struct {
 	// changed is closed and replaced when messages become available.
 	changed chan struct{}
 }
-
-type group struct {
-	used time.Time
-	// skipped counts messages that were dropped before the group finished them.
-	skipped int64
-	// turn rotates the partition that a pop starts with.
-	turn int
-	// only lists the partitions that the group has asked for. It is nil once the group reads all.
-	only map[string]bool
-	// announced is when the other brokers were last told of the group.
-	announced time.Time
-}
-
-func (g *group) reads(p *partition) bool { return g.only == nil || g.only[p.name] }
 
 func (q *queue) options() Options { return cmp.Or(q.service.declared[q.name], defaultOptions) }
 
@@ -77,14 +64,19 @@ func (q *queue) drop(p *partition, n int64) (lost int64) {
 		leased, _ := c.find(p.first + n)
 		g.skipped += int64(leased) + max(p.first+n-c.next, 0)
 	}
-	q.account(-n, -p.cut(n))
+
+	for _, m := range p.messages[:n] {
+		q.bytes -= int64(len(m.payload))
+		q.service.bytes -= m.cost()
+	}
+	q.length -= n
+	p.cut(n)
+	for _, c := range p.cursors {
+		q.service.chargeLeases(c)
+	}
+
 	q.service.events.WithLabelValues("dropped").Add(float64(lost))
 	return lost
-}
-
-func (q *queue) account(messages, bytes int64) {
-	q.length, q.bytes = q.length+messages, q.bytes+bytes
-	q.service.bytes += bytes + messages*overhead
 }
 
 func olderThan(messages []message, age time.Duration) int64 {
@@ -111,36 +103,26 @@ func (q *queue) removePartitions(matches func(*partition) bool) (lost int64) {
 			return false
 		}
 		lost += q.drop(p, int64(len(p.messages)))
-		q.service.bytes -= int64(len(p.name) + (1+len(p.cursors))*overhead)
+		q.service.bytes -= containerCost(p.name) + int64(len(p.cursors))*cursorOverhead
 		return true
 	})
+	q.partitions, _ = shrink(q.partitions, 0)
 	return lost
-}
-
-func (q *queue) removeIdleGroups() {
-	for name, g := range q.groups {
-		if time.Since(g.used) <= max(idleTimeout, time.Duration(q.options().LeaseSeconds)*time.Second) {
-			continue
-		}
-		delete(q.groups, name)
-		for _, p := range q.partitions {
-			if p.cursors[name] != nil {
-				delete(p.cursors, name)
-				q.service.bytes -= overhead
-			}
-		}
-	}
 }
 
 // Push appends all payloads or none. It copies them.
 func (s *Service) Push(name Name, partitionName string, payloads [][]byte) error {
-	messages, size := make([]message, len(payloads)), int64(0)
+	messages := make([]message, len(payloads))
+	var size, cost int64
 	for i, payload := range payloads {
-		messages[i].payload, size = bytes.Clone(payload), size+int64(len(payload))
+		messages[i].payload = bytes.Clone(payload)
+		size += int64(len(payload))
+		cost += messages[i].cost()
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	q, err := s.open(name)
+	q, err := s.open(name, s.pushLimit())
 	if err != nil {
 		return err
 	}
@@ -151,29 +133,33 @@ func (s *Service) Push(name Name, partitionName string, payloads [][]byte) error
 			return quotaError("partitions with messages", maxPartitions)
 		}
 	}
-	if err := q.makeRoom(int64(len(messages)), size); err != nil {
+	if p == nil {
+		cost += containerCost(partitionName)
+	}
+	if err := q.makeRoom(int64(len(messages)), size, cost); err != nil {
 		return err
 	}
 	if p == nil {
-		p = &partition{name: partitionName, epoch: newEpoch(), cursors: map[string]*cursor{}}
-		q.partitions, s.bytes = append(q.partitions, p), s.bytes+int64(len(p.name))+overhead
+		p = &partition{name: strings.Clone(partitionName), epoch: newEpoch(), cursors: map[string]*cursor{}}
+		q.partitions = append(q.partitions, p)
 	}
 	for i := range messages {
 		messages[i].pushed = q.used
 	}
 	p.messages = append(p.messages, messages...)
-	q.account(int64(len(messages)), size)
+	q.length += int64(len(messages))
+	q.bytes += size
+	s.bytes += cost
 	q.dropOldest()
 	s.events.WithLabelValues("pushed").Add(float64(len(messages)))
 	q.notify()
 	return nil
 }
 
-// makeRoom frees what is no longer needed if the push does not fit.
-func (q *queue) makeRoom(length, bytes int64) error {
+// makeRoom frees what is no longer needed if the push does not fit. cost is its charge to the broker.
+func (q *queue) makeRoom(length, bytes, cost int64) error {
 	s, o := q.service, q.options()
 	queueFull := func() bool { return q.length+length > o.MaxLength || q.bytes+bytes > o.MaxBytes }
-	brokerFull := func() bool { return s.bytes+bytes+length*overhead > s.maxBytes }
 	if queueFull() {
 		q.expire()
 		q.reclaim(0)
@@ -181,13 +167,7 @@ func (q *queue) makeRoom(length, bytes int64) error {
 	if bytes > o.MaxBytes || queueFull() && o.Policy == "reject" {
 		return errQueueFull
 	}
-	for _, other := range s.queues {
-		if !brokerFull() {
-			break
-		}
-		other.reclaim(0)
-	}
-	if brokerFull() {
+	if !s.makeRoom(cost, s.pushLimit()) {
 		return errBrokerFull
 	}
 	return nil

@@ -8,6 +8,7 @@ package ephemeral
 import (
 	"context"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -24,8 +25,6 @@ const (
 	maxQueues     = 1000 // per tenant
 	maxPartitions = 1024 // per queue
 	maxGroups     = 256  // per queue
-	// overhead is charged to the broker's limit for each message, partition and group position.
-	overhead = 128
 	// idleTimeout removes unused groups and unused implicit queues.
 	idleTimeout = 5 * time.Minute
 	// keepConsumed is how long after their push consumed messages stay available to new groups, space permitting.
@@ -35,7 +34,7 @@ const (
 
 var (
 	errDisabled   = feature.Refuse(http.StatusServiceUnavailable, "ephemeral_disabled", "ephemeral queues are switched off; run `waggle ephemeral switch on`")
-	errBrokerFull = feature.Refuse(http.StatusServiceUnavailable, "ephemeral_unavailable", "the broker has reached --ephemeral-bytes; consume messages or raise the limit")
+	errBrokerFull = feature.Refuse(http.StatusServiceUnavailable, "ephemeral_unavailable", "the broker has reached --ephemeral-bytes; consume and acknowledge messages, or raise the limit")
 	errQueueFull  = feature.Refuse(http.StatusTooManyRequests, "queue_full", "the push exceeds the queue's maxLength or maxBytes; consume messages or configure the queue")
 )
 
@@ -89,13 +88,19 @@ func (s *Service) Admit(tenant uuid.UUID) error {
 	return s.gate.Allow(tenant, 1)
 }
 
-// open finds or creates a queue. The caller holds s.mu.
-func (s *Service) open(name Name) (*queue, error) {
+// open finds or creates a queue, if the broker's bytes then stay within the limit. The caller holds s.mu.
+func (s *Service) open(name Name, limit int64) (*queue, error) {
 	q := s.queues[name]
 	if q == nil {
 		if s.counts[name.Tenant] >= maxQueues && !s.evict(name.Tenant) {
 			return nil, quotaError("ephemeral queues", maxQueues)
 		}
+		if !s.makeRoom(containerCost(name.Queue), limit) {
+			return nil, errBrokerFull
+		}
+
+		name.Queue = strings.Clone(name.Queue) // it may be a slice of the whole request line
+		s.bytes += containerCost(name.Queue)
 		q = &queue{service: s, name: name, groups: map[string]*group{}, changed: make(chan struct{})}
 		s.queues[name] = q
 		s.counts[name.Tenant]++
@@ -120,6 +125,11 @@ func (s *Service) evict(tenant uuid.UUID) (evicted bool) {
 
 func (s *Service) remove(q *queue) {
 	q.removePartitions(func(*partition) bool { return true })
+	s.bytes -= containerCost(q.name.Queue)
+	for _, g := range q.groups {
+		s.bytes -= g.cost()
+	}
+
 	delete(s.queues, q.name)
 	if s.counts[q.name.Tenant]--; s.counts[q.name.Tenant] == 0 {
 		delete(s.counts, q.name.Tenant)

@@ -30,7 +30,9 @@ func withQueue(t *testing.T, options string, test func(tester)) {
 		require.NoError(t, err)
 		s.declared = map[Name]Options{testQueue: parsed}
 		test(tester{t, s})
-		s.Reset(testQueue, true)
+		for name := range s.queues {
+			s.Reset(name, true)
+		}
 		require.Zero(t, s.bytes, "all memory is accounted for")
 	})
 }
@@ -159,6 +161,7 @@ func TestAGroupHoldsOnlyThePartitionsItReads(t *testing.T) {
 
 func TestAbandonedQueuesMakeRoom(t *testing.T) {
 	withQueue(t, `{}`, func(s tester) {
+		s.maxBytes = 2 << 20
 		require.NoError(s, s.push("a"))
 		for i := range maxQueues + 10 {
 			time.Sleep(10 * time.Millisecond)
