@@ -53,8 +53,8 @@ var table = []Kind{
 		"Set it to 0 for the role (alter role ... set ...): waggle applies its own timeouts.",
 	},
 	{
-		"encoding-incomplete", Warning, "The client or server encoding rejects some Unicode names.",
-		"Drain the queues that use non-ASCII names, then switch to UTF8.",
+		"encoding-incomplete", Warning, "The client or server encoding is not UTF8. It rejects some names, or a restored dump would change them.",
+		"Move to a UTF8 database with the command that doctor prints. A plain dump and restore can rename queues.",
 	},
 	{
 		"small-shared-buffers", Remark, "The indexes on waggle's tables are larger than `shared_buffers`.",

@@ -3,6 +3,7 @@ package pgtest
 import (
 	"context"
 	"fmt"
+	"maps"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -28,7 +29,15 @@ func (d *Database) SetOddSettings(t testing.TB) {
 	t.Helper()
 	admin := connect(t, d.SuperURL)
 	defer admin.Close(context.Background())
-	for name, value := range oddSettings {
+
+	settings := maps.Clone(oddSettings)
+	var installed bool
+	require.NoError(t, admin.QueryRow(t.Context(), "select to_regclass('waggle.queue') is not null").Scan(&installed))
+	if !installed {
+		settings["client_encoding"] = "SQL_ASCII" // a new installation refuses LATIN1
+	}
+
+	for name, value := range settings {
 		var known bool
 		require.NoError(t, admin.QueryRow(t.Context(), "select current_setting($1, true) is not null", name).Scan(&known))
 		if known {

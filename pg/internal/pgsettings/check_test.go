@@ -3,6 +3,7 @@ package pgsettings_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,7 +14,7 @@ import (
 	"waggle/pg/pgtest"
 )
 
-func TestCheckAcceptsTheEncodingsThatPreserveText(t *testing.T) {
+func TestCheckAcceptsOnlyEncodingsThatStoreTextCorrectly(t *testing.T) {
 	t.Parallel()
 	var sample strings.Builder
 	for r := rune(1); r <= 0x10ffff; r += 1 + r/256 {
@@ -43,7 +44,11 @@ func TestCheckAcceptsTheEncodingsThatPreserveText(t *testing.T) {
 			preserved := err == nil && echo == sample.String()
 			problem, err := pgsettings.Check(t.Context(), conn)
 			require.NoError(t, err)
-			require.Equal(t, !preserved, problem.Fatal, "%s on %s", client, server)
+			require.Equal(t, !preserved, strings.Contains(problem.Reason, "cannot store"), "%s on %s", client, server)
+
+			correct := []string{"UTF8", "SQL_ASCII"}
+			accepted := slices.Contains(correct, client) && slices.Contains(correct, server)
+			require.Equal(t, !accepted, problem.Fatal, "%s on %s", client, server)
 		}
 	}
 }
