@@ -133,7 +133,15 @@ func (c *Client) ack(ctx context.Context, path, group string, acks []Ack, body a
 		return nil, fmt.Errorf("encode ack: %w", err)
 	}
 	var results []AckResult
-	k := call{method: http.MethodPost, path: path, body: content, key: to.PartitionID, first: to.base, messages: true, alive: hurry}
+	k := call{
+		method:   http.MethodPost,
+		path:     path,
+		body:     content,
+		key:      to.PartitionID,
+		first:    to.base,
+		messages: true,
+		alive:    hurry,
+	}
 	got, err := c.doJSON(ctx, k, &results)
 	if err != nil {
 		return nil, err

@@ -39,8 +39,14 @@ type TimerOp struct {
 func TimerAt(timerKey string, at time.Time, item Item) TimerOp {
 	id := cmp.Or(item.TransactionID, uuid.NewString())
 	return TimerOp{Op: "schedule", DeliverAt: at, TimerMessage: TimerMessage{
-		Queue: item.Queue, TimerKey: cmp.Or(timerKey, id), Partition: item.partition(), TransactionID: id, Payload: orNull(item.Payload),
-		Key: item.Key, Headers: item.Headers, SchemaVersion: item.SchemaVersion,
+		Queue:         item.Queue,
+		TimerKey:      cmp.Or(timerKey, id),
+		Partition:     item.partition(),
+		TransactionID: id,
+		Payload:       orNull(item.Payload),
+		Key:           item.Key,
+		Headers:       item.Headers,
+		SchemaVersion: item.SchemaVersion,
 	}}
 }
 

@@ -59,7 +59,10 @@ func server(f *Facts) []Finding {
 			strings.Join(d.Server.ShortTimeouts, ", ")))
 	}
 	if d.EncodingProblem != "" {
-		out = append(out, found("encoding-incomplete", "%s", d.EncodingProblem).with("To move safely, %s.", d.EncodingRemedy))
+		out = append(
+			out,
+			found("encoding-incomplete", "%s", d.EncodingProblem).with("To move safely, %s.", d.EncodingRemedy),
+		)
 	}
 	var indexes int64
 	for _, t := range d.Tables {

@@ -53,7 +53,9 @@ var table = []Kind{
 		"Set it to 0 for the role (alter role ... set ...): waggle applies its own timeouts.",
 	},
 	{
-		"encoding-incomplete", Warning, "The client or server encoding is not UTF8. It rejects some names, or a restored dump would change them.",
+		"encoding-incomplete",
+		Warning,
+		"The client or server encoding is not UTF8. It rejects some names, or a restored dump would change them.",
 		"Move to a UTF8 database with the command that doctor prints. A plain dump and restore can rename queues.",
 	},
 	{

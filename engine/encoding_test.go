@@ -118,7 +118,13 @@ func TestAnOlderInstallationWorksAndMovesAsDoctorAdvises(t *testing.T) {
 			require.NoError(t, err, output)
 			old += "&client_encoding=" + test.client
 
-			request := client.PopRequest{Queue: test.name, Partition: test.name, Group: test.name, Mode: "all", Batch: 1}
+			request := client.PopRequest{
+				Queue:     test.name,
+				Partition: test.name,
+				Group:     test.name,
+				Mode:      "all",
+				Batch:     1,
+			}
 			request.AutoAck = true
 			requireNext := func(c *client.Client, want string) {
 				popped, err := c.Pop(t.Context(), request)

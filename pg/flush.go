@@ -477,7 +477,11 @@ func (f *Flush) sendClaimsEach(send func(preparedName, ...[]byte), which []int) 
 		int8Param(claimBytes),
 	}
 	if slices.ContainsFunc(which, func(i int) bool { return f.Claims[i].Batch != 1 }) {
-		name, params = "flush_claim_each", append(params, ints(func(c *Claim) int { return c.Batch }), ints((*Claim).byteLimit))
+		name, params = "flush_claim_each", append(
+			params,
+			ints(func(c *Claim) int { return c.Batch }),
+			ints((*Claim).byteLimit),
+		)
 	}
 	send(name, params...)
 }

@@ -33,9 +33,21 @@ const (
 )
 
 var (
-	errDisabled   = feature.Refuse(http.StatusServiceUnavailable, "ephemeral_disabled", "ephemeral queues are switched off; run `waggle ephemeral switch on`")
-	errBrokerFull = feature.Refuse(http.StatusServiceUnavailable, "ephemeral_unavailable", "the broker has reached --ephemeral-bytes; consume and acknowledge messages, or raise the limit")
-	errQueueFull  = feature.Refuse(http.StatusTooManyRequests, "queue_full", "the push exceeds the queue's maxLength or maxBytes; consume messages or configure the queue")
+	errDisabled = feature.Refuse(
+		http.StatusServiceUnavailable,
+		"ephemeral_disabled",
+		"ephemeral queues are switched off; run `waggle ephemeral switch on`",
+	)
+	errBrokerFull = feature.Refuse(
+		http.StatusServiceUnavailable,
+		"ephemeral_unavailable",
+		"the broker has reached --ephemeral-bytes; consume and acknowledge messages, or raise the limit",
+	)
+	errQueueFull = feature.Refuse(
+		http.StatusTooManyRequests,
+		"queue_full",
+		"the push exceeds the queue's maxLength or maxBytes; consume messages or configure the queue",
+	)
 )
 
 func quotaError(what string, limit int) error {
