@@ -1,10 +1,30 @@
 package outbox
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
-// NewTerm starts a leadership term, and returns the function that polls once in it.
-func (r *Relay) NewTerm() func(context.Context) (int, error) {
+// Term is a leadership term in which the test decides when to poll.
+type Term struct{ state *run }
+
+// NewTerm starts a leadership term.
+func (r *Relay) NewTerm() Term {
 	state := &run{Relay: r, patterns: compile(r.Config.Routes)}
 	state.history = r.Env.DB.History()
-	return state.step
+	return Term{state}
 }
+
+// Step polls once.
+func (t Term) Step(ctx context.Context) (int, error) { return t.state.step(ctx) }
+
+// Status returns what the relay reports after a poll that ended with err.
+func (t Term) Status(err error) error { return t.state.status(err) }
+
+// Elapse makes the periodic work due.
+func (t Term) Elapse() {
+	t.state.checked, t.state.rescanned, t.state.passAt = time.Time{}, time.Time{}, time.Time{}
+}
+
+// From returns the lower bound of the next poll.
+func (t Term) From() int64 { return t.state.from }

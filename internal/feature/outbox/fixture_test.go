@@ -31,6 +31,7 @@ type fixture struct {
 	conn  *pgx.Conn
 	table string
 	relay *outbox.Relay
+	term  outbox.Term
 	step  func(context.Context) (int, error)
 }
 
@@ -45,16 +46,22 @@ func newFixture(t *testing.T, table string, options ...pgtest.Option) *fixture {
 	}
 
 	if table == ownTable {
-		described, err := usertable.New(usertable.Outbox, "", nil)
-		require.NoError(t, err)
-		f.exec(described.DDL())
-		f.relay.Table.Own, err = tables.Open(described, func() string { return plane.URL })
-		require.NoError(t, err)
-		t.Cleanup(f.relay.Table.Own.Pool.Close)
+		f.useTable(table, plane.URL)
+		f.exec(f.relay.Table.Own.DDL())
 	}
 
 	f.newTerm()
 	return f
+}
+
+// useTable points the relay at an application's table.
+func (f *fixture) useTable(name, url string) {
+	described, err := usertable.New(usertable.Outbox, name, nil)
+	require.NoError(f, err)
+	f.table = name
+	f.relay.Table.Own, err = tables.Open(described, func() string { return url })
+	require.NoError(f, err)
+	f.Cleanup(f.relay.Table.Own.Pool.Close)
 }
 
 // forEachTable runs a parallel subtest for the built-in table and one for an application's table.
@@ -67,7 +74,10 @@ func forEachTable(t *testing.T, test func(*testing.T, *fixture)) {
 	}
 }
 
-func (f *fixture) newTerm() { f.step = f.relay.NewTerm() }
+func (f *fixture) newTerm() {
+	f.term = f.relay.NewTerm()
+	f.step = f.term.Step
+}
 
 // exec runs a statement in which $table stands for the outbox table.
 func (f *fixture) exec(statement string, args ...any) {

@@ -27,7 +27,7 @@ func compile(routes []connector.Route) (patterns []*regexp.Regexp) {
 // messagesOf returns one message for each queue that the row is routed to.
 func (r *run) messagesOf(row *store.Row) ([]broker.PushItem, error) {
 	item := client.Item{Queue: row.Topic, TransactionID: row.ID, Key: row.Key, Payload: row.Payload}
-	if r.Table.Own != nil && r.idType != "uuid" { // other tables may use the same IDs
+	if r.Table.Own != nil && r.column("id").Type != "uuid" { // other tables may use the same IDs
 		item.TransactionID = r.Name + ":" + row.ID
 	}
 	switch version := row.SchemaVersion; {

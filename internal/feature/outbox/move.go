@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -35,17 +36,40 @@ func (r *run) move(ctx context.Context, rows []*store.Row, take func(context.Con
 			all = append(all, routed{Source: row, Message: broker.Accepted{PushItem: m, Tenant: cmp.Or(r.Config.Tenant, broker.DefaultTenant)}})
 		}
 	}
-	mover := relay.Mover[*store.Row]{Broker: r.Env.Broker, Take: take, Ordered: true, Moved: func([]routed) {}, Failed: func(rows []routed, cause fault.Cause) {
-		for i := range rows {
-			row := rows[i].Source
-			if !fault.Retryable(cause.Reason) {
-				left[row] = cmp.Or(left[row], outcome{"dead", cause.Error()})
-			} else if left[row] = postponed; len(r.patterns) == 0 && !slices.Contains(r.locked.Topics, row.Topic) {
-				r.locked.Topics = append(r.locked.Topics, row.Topic) // with routes, another topic could overtake it in the same queue
-			}
-		}
-	}}
+	mover := relay.Mover[*store.Row]{
+		Broker:  r.Env.Broker,
+		Take:    take,
+		Ordered: true,
+		Moved:   func([]routed) {},
+		Failed:  func(rows []routed, cause fault.Cause) { r.recordFailure(left, rows, cause) },
+	}
 	return left, mover.Move(ctx, all)
+}
+
+// recordFailure sets the outcome of rows that were not stored.
+func (r *run) recordFailure(left map[*store.Row]outcome, rows []routed, cause fault.Cause) {
+	isRetryable := fault.Retryable(cause.Reason)
+	if isRetryable && cause.Reason != fault.Contention {
+		r.refusal = fmt.Errorf(
+			"rows for queue %q cannot be stored and will be retried: %w",
+			rows[0].Message.Queue,
+			cause,
+		)
+	}
+
+	for i := range rows {
+		row := rows[i].Source
+		if !isRetryable {
+			left[row] = cmp.Or(left[row], outcome{"dead", cause.Error()})
+			continue
+		}
+
+		left[row] = postponed
+		// With routes, another topic could overtake it in the same queue.
+		if len(r.patterns) == 0 && !slices.Contains(r.locked.Topics, row.Topic) {
+			r.locked.Topics = append(r.locked.Topics, row.Topic)
+		}
+	}
 }
 
 func (r *run) moveBuiltIn(ctx context.Context, rows []*store.Row) (int, error) {
@@ -109,7 +133,7 @@ func (r *run) moveOwn(ctx context.Context, rows []*store.Row) (int, error) {
 		versions = append(versions, rows[len(ids)].Version)
 		ids = append(ids, rows[len(ids)].ID)
 	}
-	claim := store.Claim{Table: r.Table.Own, IDType: r.idType, Token: uuid.New()}
+	claim := store.Claim{Table: r.Table.Own, IDType: r.column("id").Type, Token: uuid.New()}
 	claimed, err := claim.Acquire(ctx, ids, slices.Compact(versions))
 	var left map[*store.Row]outcome
 	if rows = rows[:len(ids)]; err == nil && len(claimed) == len(ids) {
@@ -131,7 +155,7 @@ func (r *run) moveOwn(ctx context.Context, rows []*store.Row) (int, error) {
 		byOutcome[o] = append(byOutcome[o], row.ID)
 	}
 	for o, ids := range byOutcome {
-		err = cmp.Or(err, claim.Finish(ctx, ids, o.state, o.message))
+		err = cmp.Or(err, claim.Finish(ctx, ids, o.state, r.column("last_error").Fit(o.message)))
 	}
 	return len(rows) - len(left), err
 }

@@ -5,7 +5,10 @@
 package outbox
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"regexp"
 	"sync"
 	"time"
@@ -14,6 +17,8 @@ import (
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/outbox/store"
 	"waggle/internal/lib/retry"
+	"waggle/internal/lib/usertable/inspect"
+	tables "waggle/internal/lib/usertable/store"
 	"waggle/pg"
 )
 
@@ -26,6 +31,8 @@ const (
 	busyFor = time.Second
 	// largeBatch is followed by the next poll at once.
 	largeBatch = 500
+	// checkEvery is the time between two inspections of the table's definition and settings.
+	checkEvery = 10 * time.Second
 )
 
 // Relay drains one table.
@@ -34,7 +41,7 @@ type Relay struct {
 	Table  store.Table
 	Env    feature.Env
 	Config connector.Outbox
-	// Report is told of every poll.
+	// Report is told of every poll. Its error may also be a problem with the table that did not stop the poll.
 	Report func(relayed int, err error)
 	// ListenURL, if set, is where notifications are awaited once the table has had a row.
 	ListenURL func() string
@@ -45,7 +52,11 @@ type run struct {
 	*Relay
 	scan
 	patterns []*regexp.Regexp
-	idType   string
+	// layout is that of an application's table.
+	layout *tables.Layout
+	// problem is the result of the last inspection.
+	problem error
+	checked time.Time
 }
 
 // Run relays until the context ends.
@@ -57,7 +68,7 @@ func (r *Relay) Run(ctx context.Context) {
 	loop.Run(ctx, func(limited context.Context) (time.Duration, error) {
 		n, err := state.step(limited)
 		if ctx.Err() == nil {
-			r.Report(n, err)
+			r.Report(n, state.status(err))
 		}
 		if n > 0 && lastRow.IsZero() && r.ListenURL != nil {
 			listening.Go(func() { r.listen(ctx, loop.Wake) })
@@ -67,7 +78,7 @@ func (r *Relay) Run(ctx context.Context) {
 		}
 		switch {
 		case err != nil:
-			state.scan, state.idType = scan{}, ""
+			state.scan, state.checked = scan{}, time.Time{}
 			return time.Second, nil
 		case n >= largeBatch:
 			return 0, nil
@@ -78,27 +89,76 @@ func (r *Relay) Run(ctx context.Context) {
 	})
 }
 
+// step polls once.
 func (r *run) step(ctx context.Context) (relayed int, err error) {
 	if r.Table.Own == nil && !r.Env.DB.HasStep(Step) {
+		r.check(ctx)
 		return 0, nil
 	}
-	if r.Table.Own != nil && r.idType == "" {
-		if err := r.Env.DB.RequireStep(ctx, Step); err != nil {
-			return 0, err
-		}
-		if r.idType, err = r.Table.Own.Check(ctx); err != nil {
+	if err := r.Env.DB.RequireStep(ctx, Step); err != nil {
+		return 0, err
+	}
+
+	r.check(ctx)
+	if r.Table.Own != nil {
+		r.layout, err = r.Table.Own.Layout(ctx)
+		if err != nil {
 			return 0, err
 		}
 	}
+
 	rows, err := r.next(ctx, r.Table)
 	if err != nil || len(rows) == 0 {
 		return 0, err
 	}
+	relayed, err = r.moveBatch(ctx, rows)
+	if err != nil || !rows[len(rows)-1].FillsBatch {
+		return relayed, err
+	}
+
+	passed, err := r.passBulky(ctx, rows)
+	return relayed + passed, err
+}
+
+func (r *run) moveBatch(ctx context.Context, rows []*store.Row) (int, error) {
 	if r.Table.Own == nil {
 		return r.moveBuiltIn(ctx, rows)
 	}
 	return r.moveOwn(ctx, rows)
 }
+
+// check inspects the table again if that is due. A problem does not stop the relay: the rows that it can still move
+// would gain nothing from waiting.
+func (r *run) check(ctx context.Context) {
+	if time.Since(r.checked) < checkEvery {
+		return
+	}
+
+	r.checked = time.Now()
+	if r.Table.Own == nil && !r.Env.DB.HasStep(Step) {
+		r.problem = r.Table.CheckUnmigrated(ctx)
+		return
+	}
+	r.problem = r.Table.Check(ctx, r.Config.After == "delete" || r.Config.RetentionDays > 0)
+}
+
+// status returns the error to report after a poll that ended with err.
+func (r *run) status(err error) error {
+	if err == nil {
+		return cmp.Or(r.problem, r.refusal)
+	}
+	if hasRemedy(r.problem) && !hasRemedy(err) {
+		return fmt.Errorf("%w: %w", err, r.problem)
+	}
+	return err
+}
+
+func hasRemedy(err error) bool {
+	return errors.As(err, new(*inspect.Problem)) || errors.As(err, new(*tables.MismatchError))
+}
+
+// column returns a column of an application's table by its default name.
+func (r *run) column(name string) tables.Column { return r.layout.Columns[r.Table.Own.Column(name)] }
 
 // listen ignores errors, because notifications only cut latency.
 func (r *Relay) listen(ctx context.Context, wake func()) {

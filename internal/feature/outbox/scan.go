@@ -28,11 +28,18 @@ type scan struct {
 	history                 pg.History
 	// locked is reset together with from, so that no row passes a skipped one of its key.
 	locked store.Skip
+	// refusal is the error that keeps a locked topic from being stored, if there is one.
+	refusal error
+	// bulky lists the topics whose large rows have filled a batch, and passAt is when other topics may next pass them.
+	bulky  []string
+	passAt time.Time
 }
 
 func (s *scan) next(ctx context.Context, table store.Table) ([]*store.Row, error) {
 	if time.Since(s.rescanned) > rescanEvery {
-		s.from, s.locked, s.rescanned = 0, store.Skip{}, time.Now()
+		if err := s.rescan(ctx, table); err != nil {
+			return nil, err
+		}
 	}
 	rows, err := table.Pending(ctx, s.from, s.since, s.locked)
 	if history := table.DB.History(); history != s.history { // a failover can reuse sequence numbers
@@ -49,6 +56,20 @@ func (s *scan) next(ctx context.Context, table store.Table) ([]*store.Row, error
 		err = s.prove(ctx, table, rows[len(rows)-1].Sequence)
 	}
 	return rows, err
+}
+
+// rescan lets the next poll start at the first row. It also moves the bound for later polls past rows that are
+// scheduled
+// for the future, which no batch would do.
+func (s *scan) rescan(ctx context.Context, table store.Table) error {
+	s.from, s.rescanned = 0, time.Now()
+	s.locked, s.refusal, s.bulky = store.Skip{}, nil, nil
+
+	last, err := table.LastPending(ctx)
+	if err != nil || last-s.proven < proveEvery {
+		return err
+	}
+	return s.prove(ctx, table, last)
 }
 
 func (s *scan) prove(ctx context.Context, table store.Table, seen int64) error {

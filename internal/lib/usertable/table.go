@@ -59,11 +59,23 @@ var indexes = map[Kind][]Index{
 	},
 }
 
-// Column has its configured name.
-type Column struct{ Name, Definition string }
+// optionalIndexes are created with a new table. A table without them works, but reads more rows.
+var optionalIndexes = map[Kind]string{
+	Outbox: `create index on "outbox" ("sequence") where "state" = 'dead';`,
+	Inbox:  `create index on "inbox" ("source", "aggregate_id") where "state" = 'processing';`,
+}
+
+// Column is a column that the table needs.
+type Column struct {
+	// Name is the configured name, and Default the name without a mapping.
+	Name, Default string
+	// Definition is the type, followed by the constraints and the default value.
+	Definition string
+}
 
 // Table is a table with its configured names.
 type Table struct {
+	Kind Kind
 	// Name is quoted, and may include a schema.
 	Name    string
 	Columns []Column
@@ -87,7 +99,7 @@ func New(kind Kind, name string, mapping map[string]string) (*Table, error) {
 		parts[i] = Quote(parts[i])
 	}
 	fold := func(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
-	t, mapped, actual := &Table{Name: strings.Join(parts, ".")}, map[string]string{}, map[string]string{}
+	t, mapped, actual := &Table{Kind: kind, Name: strings.Join(parts, ".")}, map[string]string{}, map[string]string{}
 	for key, column := range mapping {
 		mapped[fold(key)] = column
 	}
@@ -96,7 +108,8 @@ func New(kind Kind, name string, mapping map[string]string) (*Table, error) {
 	for line := range strings.SplitSeq(columns[kind], "\n") {
 		column, definition, _ := strings.Cut(line, " ")
 		actual[column] = cmp.Or(mapped[fold(column)], column)
-		t.Columns, t.names[Quote(column)] = append(t.Columns, Column{actual[column], definition}), Quote(actual[column])
+		t.Columns = append(t.Columns, Column{Name: actual[column], Default: column, Definition: definition})
+		t.names[Quote(column)] = Quote(actual[column])
 		delete(mapped, fold(column))
 	}
 	if len(mapped) > 0 {
@@ -132,5 +145,5 @@ func (t *Table) DDL() string {
 	for _, index := range t.Indexes[1:] {
 		script += index.Definition + "\n"
 	}
-	return script
+	return script + t.SQL(optionalIndexes[t.Kind]) + "\n"
 }

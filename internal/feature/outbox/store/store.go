@@ -4,7 +4,7 @@ package store
 import (
 	"context"
 	"embed"
-	"slices"
+	"math"
 	"strings"
 	"time"
 
@@ -35,6 +35,8 @@ type Row struct {
 	// Version is the row's xmin, which changes with every update.
 	Version uint32
 	ReadAt  time.Time
+	// FillsBatch is set for the last row of a batch that has reached its size limit.
+	FillsBatch bool
 }
 
 // Skip selects rows that a poll leaves out.
@@ -49,38 +51,99 @@ type Table struct {
 	Own *tables.Table
 }
 
-func query[T any](ctx context.Context, t Table, scan pgx.RowToFunc[T], name string, args ...any) ([]T, error) {
-	if t.Own == nil {
-		return pg.ReadIndexed(ctx, t.DB, scan, strings.ReplaceAll(sql(name), `"rows" r`, sql("builtin_rows")+" r"), args...)
+// statement returns a statement for this table.
+func (t Table) statement(name string) string {
+	rows := sql("builtin_rows")
+	if t.Own != nil {
+		rows = t.Own.SQL(sql("own_rows"))
 	}
-	return pg.Collect(ctx, t.Own.Pool, scan, strings.ReplaceAll(sql(name), `"rows" r`, t.Own.SQL(sql("own_rows"))+" r"), args...)
+	return strings.ReplaceAll(sql(name), `"rows" r`, rows+" r")
 }
 
-// Pending returns the next batch in sequence order.
+func query[T any](ctx context.Context, t Table, scan pgx.RowToFunc[T], statement string, args ...any) ([]T, error) {
+	if t.Own == nil {
+		return pg.ReadIndexed(ctx, t.DB, scan, statement, args...)
+	}
+	return pg.Collect(ctx, t.Own.Pool, scan, statement, args...)
+}
+
+// Pending returns the next batch in sequence order. A from of 1 or less is no bound.
 func (t Table) Pending(ctx context.Context, from int64, since time.Time, skip Skip) ([]*Row, error) {
-	return query(ctx, t, func(row pgx.CollectableRow) (*Row, error) {
-		r := new(Row)
-		return r, row.Scan(&r.Sequence, &r.ID, &r.Topic, &r.Key, &r.Payload, &r.Headers, &r.SchemaVersion, &r.Claimed, &r.Version, &r.ReadAt)
-	}, "pending", from, since, append([]string{}, skip.Topics...), append([]string{}, skip.Keys...), append([]int64{}, skip.Sequences...))
+	statement, err := t.PendingStatement(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if from <= 1 { // a sequence may start below 1
+		from = math.MinInt64
+	}
+
+	// A nil slice would be sent as null, which matches no row.
+	topics := append([]string{}, skip.Topics...)
+	keys := append([]string{}, skip.Keys...)
+	sequences := append([]int64{}, skip.Sequences...)
+	return query(ctx, t, scanRow, statement, from, since, topics, keys, sequences)
+}
+
+// PendingStatement returns the SQL of Pending, which depends on the type of the payload column.
+func (t Table) PendingStatement(ctx context.Context) (string, error) {
+	format := "text"
+	if t.Own != nil {
+		layout, err := t.Own.Layout(ctx)
+		if err != nil {
+			return "", err
+		}
+		if layout.Columns[t.Own.Column("payload")].Type == "bytea" {
+			format = "bytea"
+		}
+	}
+	return strings.ReplaceAll(t.statement("pending"), "{format}", format), nil
+}
+
+func scanRow(row pgx.CollectableRow) (*Row, error) {
+	r := new(Row)
+	err := row.Scan(&r.Sequence, &r.ID, &r.Topic, &r.Key, &r.Payload, &r.Headers, &r.SchemaVersion, &r.Claimed,
+		&r.Version, &r.ReadAt, &r.FillsBatch)
+	return r, err
+}
+
+// LastPending returns the highest sequence of a pending row, due or not, or zero.
+func (t Table) LastPending(ctx context.Context) (int64, error) {
+	last, err := query(ctx, t, pgx.RowTo[int64], t.statement("last_pending"))
+	if err != nil {
+		return 0, err
+	}
+	return last[0], nil
 }
 
 // Writers returns the open transactions that have written to the table.
 func (t Table) Writers(ctx context.Context) ([]string, error) {
 	if t.Own == nil {
-		return query(ctx, t, pgx.RowTo[string], "writers", "waggle.outbox")
+		return query(ctx, t, pgx.RowTo[string], sql("writers"), builtInName)
 	}
-	return query(ctx, t, pgx.RowTo[string], "writers", t.Own.Name)
+	return query(ctx, t, pgx.RowTo[string], sql("writers"), t.Own.Name)
 }
 
-// Age returns how many seconds the first due row has waited.
+// Age returns how many seconds the first due row has waited. If there seems to be none, it returns the error of Check,
+// so that no broker shows a table as empty whose rows it cannot see.
 func (t Table) Age(ctx context.Context) (float64, error) {
-	ages, err := query(ctx, t, pgx.RowTo[float64], "age")
-	return slices.Max(append(ages, 0)), err
+	ages, err := query(ctx, t, pgx.RowTo[float64], t.statement("age"))
+	if err != nil {
+		return 0, err
+	}
+	if ages[0] > 0 {
+		return ages[0], nil
+	}
+
+	err = t.Check(ctx, false)
+	if ctx.Err() != nil { // the age has been read, and the next call checks again
+		return 0, nil
+	}
+	return 0, err
 }
 
 // Failed returns the first 1,000 rows that could not be stored.
 func (t Table) Failed(ctx context.Context) ([]client.FailedOutboxRow, error) {
-	return query(ctx, t, pgx.RowToStructByPos[client.FailedOutboxRow], "failed")
+	return query(ctx, t, pgx.RowToStructByPos[client.FailedOutboxRow], t.statement("failed"))
 }
 
 // Retry makes a failed row pending again, or all if id is empty.

@@ -1,0 +1,72 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/usertable/inspect"
+	"waggle/pg"
+)
+
+const builtInName = "waggle.outbox"
+
+// ErrNotMigrated means that applications can insert into waggle.outbox, but the schema version does not allow relaying.
+var ErrNotMigrated = errors.New("waggle.outbox has rows that are not relayed at this schema version; " +
+	"run `waggle migrate up` and `waggle migrate finalize`")
+
+// Check returns an error if the table's definition or settings can hide, hold up or reorder rows. deletes says whether
+// rows are deleted from an application's table.
+func (t Table) Check(ctx context.Context, deletes bool) error {
+	if t.Own == nil {
+		return t.checkBuiltIn(ctx)
+	}
+
+	var commands []string
+	if deletes {
+		commands = append(commands, inspect.Delete)
+	}
+	if _, err := t.Own.Check(ctx, commands...); err != nil {
+		return err
+	}
+	return t.checkStates(ctx)
+}
+
+func (t Table) checkBuiltIn(ctx context.Context) error {
+	read := func(ctx context.Context, statement string, args ...any) (string, error) {
+		return pg.ReadValue[string](ctx, t.DB, statement, args...)
+	}
+
+	if err := inspect.Access(ctx, read, builtInName, inspect.Select, inspect.Update, inspect.Delete); err != nil {
+		return err
+	}
+	return inspect.Sequence(ctx, read, builtInName, "sequence")
+}
+
+// checkStates finds an application that calls its new rows something other than pending.
+func (t Table) checkStates(ctx context.Context) error {
+	unknown, err := pg.Collect(ctx, t.Own.Pool, pgx.RowTo[string], t.Own.SQL(sql("own_unknown_state")))
+	if err != nil || len(unknown) == 0 {
+		return err
+	}
+
+	const format = "the rows of table %s have states such as %q, and only 'pending' is relayed; " +
+		"insert rows with that state, or map state to a new name in columnMapping"
+	return fmt.Errorf(format, t.Own.Name, unknown[0])
+}
+
+// CheckUnmigrated returns ErrNotMigrated if waggle.outbox exists and has pending rows.
+func (t Table) CheckUnmigrated(ctx context.Context) error {
+	exists, err := pg.ReadValue[bool](ctx, t.DB, sql("builtin_exists"))
+	if err != nil || !exists {
+		return err
+	}
+
+	last, err := t.LastPending(ctx)
+	if err != nil || last == 0 {
+		return err
+	}
+	return ErrNotMigrated
+}

@@ -1,0 +1,3 @@
+-- Check: a state that the relay does not know, if a sample of the table has no other kind. Locks nothing.
+select coalesce(left(min(state), 100), 'null') from (select "state"::text as state from "outbox" limit 100) sample
+having bool_and(state is null or state not in ('pending', 'processing', 'sent', 'dead'))

@@ -1,0 +1,105 @@
+package store
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"waggle/internal/lib/usertable/inspect"
+)
+
+// Received is a row for an inbox. With Error, it is stored as dead.
+type Received struct {
+	Source, Key, Aggregate, EventType, Error string
+	Payload                                  []byte
+	Headers                                  map[string]string
+}
+
+// ErrRejected means that PostgreSQL cannot hold a row's data, such as \u0000 in jsonb.
+var ErrRejected = errors.New("the inbox table cannot hold the message")
+
+// Receive reports whether the row is new. A dead row is stored even if its keys do not fit their columns.
+func (t *Table) Receive(ctx context.Context, r Received) (bool, error) {
+	layout, err := t.Layout(ctx)
+	if err != nil {
+		return false, err
+	}
+
+	isNew, err := t.insert(ctx, layout, r)
+	if _, refused := errors.AsType[*pgconn.PgError](err); !refused {
+		return isNew, err
+	}
+
+	// The table may have been altered.
+	layout, problem := t.Check(ctx)
+	if layout == nil {
+		return false, problem
+	}
+	isNew, err = t.insert(ctx, layout, r)
+	if isDataError(err) && r.Error != "" {
+		isNew, err = t.insert(ctx, layout, t.withoutKeys(layout, r))
+	}
+	return isNew, explain(err, problem)
+}
+
+func (t *Table) insert(ctx context.Context, layout *Layout, r Received) (bool, error) {
+	idColumn, idValue := `"id",`, "gen_random_uuid(),"
+	if layout.Columns[t.Column("id")].isInteger() {
+		idColumn, idValue = "", ""
+	}
+	statement := strings.NewReplacer(
+		"{id column}", idColumn,
+		"{id value}", idValue,
+		"{aggregate type}", layout.Columns[t.Column("aggregate_id")].Type,
+	).Replace(sql("receive"))
+
+	lastError := layout.Columns[t.Column("last_error")].Fit(r.Error)
+	tag, err := t.Pool.Exec(ctx, t.SQL(statement),
+		r.Source, r.Key, r.Aggregate, r.EventType, string(r.Payload), r.Headers, lastError)
+	return tag.RowsAffected() > 0, err
+}
+
+// withoutKeys moves a dead row's keys into its error. Its new key is derived from the old one, so that a redelivery is
+// still a duplicate.
+func (t *Table) withoutKeys(layout *Layout, r Received) Received {
+	r.Error += fmt.Sprintf(" (idempotency key %.200q, aggregate %.200q, event type %.200q)",
+		r.Key, r.Aggregate, r.EventType)
+	r.Aggregate, r.EventType = "", ""
+
+	digest := sha256.Sum256([]byte(r.Key))
+	column := layout.Columns[t.Column("idempotency_key")]
+	r.Key = column.Fit(uuid.UUID(digest[:16]).String())
+	if column.isInteger() { // negative, to stay clear of real keys
+		bits := map[string]int{"smallint": 15, "integer": 31, "bigint": 63}[column.Type]
+		r.Key = "-" + strconv.FormatUint(binary.BigEndian.Uint64(digest[:])>>(64-bits), 10)
+	}
+	return r
+}
+
+// isDataError recognizes the classes "data exception" and "program limit exceeded".
+func isDataError(err error) bool {
+	refused, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && (strings.HasPrefix(refused.Code, "22") || strings.HasPrefix(refused.Code, "54"))
+}
+
+// explain classifies the error of an insert, and adds the remedy if the check has found one.
+func explain(err, problem error) error {
+	refused, ok := errors.AsType[*pgconn.PgError](err)
+	if !ok {
+		return err
+	}
+	if isDataError(err) {
+		return fmt.Errorf("%w: %s", ErrRejected, refused.Message)
+	}
+	if _, found := errors.AsType[*inspect.Problem](problem); found {
+		return fmt.Errorf("%w: %w", err, problem)
+	}
+	return err
+}
