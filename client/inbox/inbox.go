@@ -61,16 +61,20 @@ type worker[T any] struct {
 
 // Run processes rows, in order per aggregate, until the context ends. Running handlers then get one Lease to finish. If a claim is lost,
 // the handler's context is cancelled and its transaction rolled back. Run fails only if the table cannot be used at the start.
+// Later problems, such as row-level security that hides rows, are logged.
 func Run[T any](ctx context.Context, db *sql.DB, config Config, handle func(context.Context, *sql.Tx, Message[T]) error) (err error) {
 	w := worker[T]{Config: config, db: db, handle: handle}
 	if w.table, err = usertable.New(usertable.Inbox, config.Table, config.ColumnMapping); err != nil || config.Source == "" {
 		return cmp.Or(err, fmt.Errorf("%w: inbox.Config needs a Source", client.ErrInvalid))
 	}
 	w.Lease, w.Logger = cmp.Or(w.Lease, 30*time.Second), cmp.Or(w.Logger, slog.Default())
-	if _, err := db.ExecContext(ctx, w.sql("claim"), nil, 0); err != nil {
-		return fmt.Errorf("use table %s (`waggle inbox ddl` prints its definition): %w", w.table.Name, err)
+	w.PollInterval = cmp.Or(w.PollInterval, 250*time.Millisecond)
+	if err := w.checkAtStart(ctx); err != nil {
+		return err
 	}
+
 	var running sync.WaitGroup
+	running.Go(func() { w.watch(ctx) })
 	for range max(w.Concurrency, 1) {
 		running.Go(func() { w.poll(ctx) })
 	}
@@ -86,18 +90,32 @@ func (w *worker[T]) poll(stop context.Context) {
 	context.AfterFunc(stop, func() { time.AfterFunc(w.Lease, cancel) })
 	for stop.Err() == nil {
 		var m Message[T]
-		err := w.db.QueryRowContext(ctx, w.sql("claim"), w.Source, w.Lease.Milliseconds()).
-			Scan(&m.ID, &m.token, &m.IdempotencyKey, &m.AggregateID, &m.EventType, &m.payload, &m.headers, &m.Attempt)
+		err := withConn(ctx, w.db, func(conn *sql.Conn) error { return w.claim(ctx, conn, &m) })
 		if err == nil {
-			err = w.settle(ctx, &m, w.process(ctx, &m))
+			failure := withConn(ctx, w.db, func(conn *sql.Conn) error { return w.process(ctx, conn, &m) })
+			err = w.settle(ctx, &m, failure)
 		}
 		if err != nil && err != sql.ErrNoRows {
 			w.Logger.WarnContext(ctx, "inbox row not processed", "source", w.Source, "id", m.ID, "error", err)
 		}
 		if err != nil {
-			_ = retry.Sleep(stop, cmp.Or(w.PollInterval, 250*time.Millisecond))
+			_ = retry.Sleep(stop, w.PollInterval)
 		}
 	}
+}
+
+func (w *worker[T]) claim(ctx context.Context, conn *sql.Conn, m *Message[T]) error {
+	row := conn.QueryRowContext(ctx, w.sql("claim"), w.Source, w.Lease.Milliseconds())
+	return row.Scan(
+		&m.ID,
+		&m.token,
+		&m.IdempotencyKey,
+		&m.AggregateID,
+		&m.EventType,
+		&m.payload,
+		&m.headers,
+		&m.Attempt,
+	)
 }
 
 func fenced(result sql.Result, err error) error {
@@ -110,14 +128,14 @@ func fenced(result sql.Result, err error) error {
 	return nil
 }
 
-func (w *worker[T]) process(ctx context.Context, m *Message[T]) (err error) {
+func (w *worker[T]) process(ctx context.Context, conn *sql.Conn, m *Message[T]) (err error) {
 	if m.Attempt >= cmp.Or(w.MaxAttempts, 10) {
 		return errors.New("the claim expired on the last attempt")
 	}
 	if err := errors.Join(json.Unmarshal([]byte(m.payload), &m.Value), json.Unmarshal([]byte(m.headers), &m.Headers)); err != nil {
 		return errors.Join(ErrPermanent, err)
 	}
-	tx, err := w.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted}) // renewals change the row meanwhile
+	tx, err := conn.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted}) // renewals change the row meanwhile
 	if err != nil {
 		return err
 	}

@@ -14,8 +14,8 @@
 
 - name: an inbox row overtakes an earlier one of its aggregate
   file: client/inbox/sql/claim.sql
-  old: head."id" <> m."id"
-  new: 'false'
+  old: o.aggregate is null or
+  new: true or
   package: client/inbox
   test: TestAClaimTakesTheOldestRowThatMayRun
 
