@@ -18,7 +18,7 @@ type MigrateCmd struct {
 	Versions MigrateVersionsCmd `cmd:"" help:"List migrations and whether they have been applied."`
 	Up       MigrateUpCmd       `cmd:"" help:"Create the schema or apply backward-compatible migrations, as broker startup does, and release any hold."`
 	Finalize MigrateFinalizeCmd `cmd:"" help:"Finish an upgrade: lock out builds that lack the latest migration, then apply the deferred migrations."`
-	Down     MigrateDownCmd     `cmd:"" help:"Roll the schema back to an earlier version and hold it there until migrate up."`
+	Down     MigrateDownCmd     `cmd:"" help:"Roll the schema back to an earlier version and hold it there until migrate up. Tables with rows or grants are kept."`
 
 	Check       MigrateCheckCmd       `cmd:"" help:"Check the tables against this build's schema and print SQL to repair them."`
 	Queue       MigrateQueueCmd       `cmd:"" help:"Inspect and change the record format of queues."`
@@ -214,6 +214,30 @@ func (m *Migrator) blocked(s *Session, err error) error {
 	return Fail(ExitRefused, errors.New(text))
 }
 
+// reverted is the output of `migrate down`.
+type reverted struct {
+	moved
+	Dropped []string           `json:"dropped"`
+	Kept    []schema.KeptTable `json:"kept"`
+}
+
+func (r reverted) writeChanges(w io.Writer) {
+	const outbox = "waggle.outbox"
+	for _, dropped := range r.Dropped {
+		printf(w, "dropped %s\n", dropped)
+		if dropped == "table "+outbox {
+			printf(w, "inserts into %s fail until the next upgrade\n", outbox)
+		}
+	}
+
+	for _, kept := range r.Kept {
+		printf(w, "kept table %s: %s\n", kept.Name, kept.Reason)
+		if kept.Name == outbox {
+			printf(w, "rows in %s are not relayed until the next upgrade is finalized\n", outbox)
+		}
+	}
+}
+
 // MigrateDownCmd undoes steps.
 type MigrateDownCmd struct {
 	Migrator
@@ -235,8 +259,14 @@ func (c *MigrateDownCmd) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return databaseError(err)
 	}
-	return c.print(s.Stdout, movedBy(result), func(w io.Writer) {
+	answer := reverted{
+		moved:   movedBy(result),
+		Dropped: append([]string{}, result.Dropped...),
+		Kept:    append([]schema.KeptTable{}, result.Kept...),
+	}
+	return c.print(s.Stdout, answer, func(w io.Writer) {
 		fmt.Fprintf(w, "the database is held at version %d until `waggle migrate up` (previously %d)\n", result.After, result.Before)
+		answer.writeChanges(w)
 		if floor := status.Database.RecordFloor; floor > schema.RecordNeeds {
 			fmt.Fprintf(w, "builds that cannot read record format %d are still locked out: see `waggle migrate queue status`\n", floor)
 		}

@@ -67,6 +67,10 @@ type Result struct {
 	Before  int
 	After   int
 	Applied []Step
+	// Dropped names the tables and columns that Down has removed, such as "column waggle.cursor.isolated_to".
+	Dropped []string
+	// Kept lists the tables of reverted steps that Down has left in place.
+	Kept []KeptTable
 }
 
 // BusyError says that another session holds the apply's lock.

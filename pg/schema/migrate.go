@@ -406,7 +406,8 @@ func (m *Migration) raiseFloor(ctx context.Context, a *applier, floor int) error
 
 // Down takes the schema back to target and keeps it there until Up: first no build that needs more is admitted any more,
 // then the steps above target are undone, the last one first, and then the floor falls. It may be repeated when it was cut
-// off. The error is a *BlockedError while a live broker needs more than target.
+// off. The error is a *BlockedError while a live broker needs more than target. A table is dropped only if it
+// is empty and nothing has been granted on it or attached to it.
 func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 	if target == 0 {
 		return Result{}, &TargetError{"`migrate down` needs --target-version"}
@@ -459,10 +460,8 @@ func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 	}
 	result.After = target
 	for _, step := range slices.Backward(above) {
-		for _, group := range grouped(step.Down) {
-			if err := a.executeGroup(ctx, downFolder+"/"+step.File, group); err != nil {
-				return result, err
-			}
+		if err := a.revert(ctx, step, &result); err != nil {
+			return result, err
 		}
 		if step.Version <= at.current {
 			result.Applied = append(result.Applied, step)

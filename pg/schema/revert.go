@@ -1,0 +1,119 @@
+package schema
+
+import (
+	"context"
+	_ "embed"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+)
+
+//go:embed sql/table_attachments.sql
+var tableAttachmentsSQL string
+
+// KeptTable is a table that Down has left in place. Earlier builds ignore it, and the next upgrade uses it again.
+type KeptTable struct {
+	// Name includes the schema.
+	Name string `json:"name"`
+	// Reason says what dropping the table would have lost, such as "it has grants".
+	Reason string `json:"reason"`
+}
+
+// revert undoes a step, and adds what it has dropped and kept to the result.
+//
+// The step's own statements keep a table that has rows. Grants and policies belong to the table itself and would be
+// lost
+// with it, so an additive step is left in place if one of its tables has any.
+func (a *applier) revert(ctx context.Context, step Step, result *Result) error {
+	before, err := ReadShape(ctx, a.conn)
+	if err != nil {
+		return err
+	}
+	tables := createdTables(step)
+	attachments, err := a.readAttachments(ctx, tables)
+	if err != nil {
+		return err
+	}
+
+	keepsAll := len(attachments) > 0 && !step.RaisesFloor
+	if !keepsAll {
+		for _, group := range grouped(step.Down) {
+			if err := a.executeGroup(ctx, downFolder+"/"+step.File, group); err != nil {
+				return err
+			}
+		}
+	}
+
+	after, err := ReadShape(ctx, a.conn)
+	if err != nil {
+		return err
+	}
+	result.Dropped = append(result.Dropped, dropped(before, after)...)
+
+	for _, table := range tables {
+		if after[table] == nil {
+			continue
+		}
+
+		kept := KeptTable{Name: "waggle." + table, Reason: "it has rows"}
+		if attachments[table] != "" {
+			kept.Reason = "it has " + attachments[table]
+		} else if keepsAll {
+			kept.Reason = "another table of its migration is kept"
+		}
+		result.Kept = append(result.Kept, kept)
+	}
+	return nil
+}
+
+var createsTable = regexp.MustCompile(`(?i)^create table if not exists waggle\.([a-z_0-9]+)`)
+
+func createdTables(step Step) []string {
+	tables := []string{}
+	for _, statement := range step.Statements {
+		if match := createsTable.FindStringSubmatch(statement.Text); match != nil {
+			tables = append(tables, match[1])
+		}
+	}
+	return tables
+}
+
+// readAttachments describes, by table, what users have added to it.
+func (a *applier) readAttachments(ctx context.Context, tables []string) (map[string]string, error) {
+	rows, err := a.conn.Query(ctx, tableAttachmentsSQL, tables)
+	if err != nil {
+		return nil, fmt.Errorf("read grants: %w", err)
+	}
+
+	attachments := map[string]string{}
+	var table, attached string
+	_, err = pgx.ForEachRow(rows, []any{&table, &attached}, func() error {
+		attachments[table] = attached
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read grants: %w", err)
+	}
+	return attachments, nil
+}
+
+// dropped names the tables and columns that only the first shape has.
+func dropped(before, after Shape) []string {
+	var names []string
+	for _, table := range slices.Sorted(maps.Keys(before)) {
+		if after[table] == nil {
+			names = append(names, "table waggle."+table)
+			continue
+		}
+
+		for _, column := range slices.Sorted(maps.Keys(before[table].Columns)) {
+			if _, remains := after[table].Columns[column]; !remains {
+				names = append(names, "column waggle."+table+"."+column)
+			}
+		}
+	}
+	return names
+}
