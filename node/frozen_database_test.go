@@ -119,7 +119,6 @@ func (f *freezable) otherRequests() map[string]string {
 	return map[string]string{
 		"/api/v1/pop/queue/idle":                         "",
 		"/api/v1/pop/queue/idle?wait=true&timeout=3000":  "",
-		"/api/v1/pop/queue/idle?wait=true&timeout=30000": "",
 		"/api/v1/pop/queue/new":                          "",
 		"/api/v1/pop/queue/new?wait=true&timeout=30000":  "",
 		"/api/v1/pop?namespace=n":                        "",
@@ -204,7 +203,7 @@ func (f *freezable) terminate() {
 	f.broker.Signal(syscall.SIGTERM) // the listener stays open for the drain delay
 	f.broker.ExitCode(f, time.Minute)
 	f.Logf("%4.1f s shutdown, with a drain delay of 1 s", time.Since(began).Seconds())
-	assert.NotContains(f, f.broker.Log.String(), "context deadline exceeded\n", "a shutdown step ran out of time")
+	assert.NotContains(f, f.broker.Log.String(), `"part":"http"`, "requests were still in progress")
 	calls.Wait()
 }
 

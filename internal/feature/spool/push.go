@@ -38,8 +38,11 @@ func isOutage(cause fault.Cause) bool {
 
 // Push stores the items or spools them. An item whose commit has an unknown outcome stays failed: spooling could store it twice.
 func (s *Spool) Push(ctx context.Context, tenant uuid.UUID, producerSub string, items []broker.PushItem) []broker.PushResult {
+	position := s.arrivals.join()
+	defer position.leave()
+
 	if s.paused() || s.backlog.Load() && s.throttle(ctx, tenant, items) {
-		return s.buffer(tenant, producerSub, items)
+		return s.buffer(position, tenant, producerSub, items)
 	}
 	results := s.Broker.Push(ctx, tenant, producerSub, items)
 	var failed []broker.PushItem
@@ -51,7 +54,7 @@ func (s *Spool) Push(ctx context.Context, tenant uuid.UUID, producerSub string, 
 	}
 	if len(failed) > 0 {
 		s.noteOutage(results[indexes[0]].Cause.Reason)
-		for k, result := range s.buffer(tenant, producerSub, failed) {
+		for k, result := range s.buffer(position, tenant, producerSub, failed) {
 			results[indexes[k]] = result
 		}
 	}
@@ -107,7 +110,9 @@ func targetOf(tenant uuid.UUID, item *broker.PushItem) target {
 }
 
 // buffer writes the items to disk. As in the broker, the items of a partition fail together, and the first with a transaction ID wins.
-func (s *Spool) buffer(tenant uuid.UUID, producerSub string, items []broker.PushItem) []broker.PushResult {
+func (s *Spool) buffer(
+	position *arrival, tenant uuid.UUID, producerSub string, items []broker.PushItem,
+) []broker.PushResult {
 	type identity struct {
 		target
 		key, transactionID string
@@ -138,7 +143,7 @@ func (s *Spool) buffer(tenant uuid.UUID, producerSub string, items []broker.Push
 		}
 		messages = append(messages, broker.Accepted{PushItem: *item, Tenant: tenant, ID: id, ProducerSub: producerSub})
 	}
-	if err := s.write(messages); err != nil {
+	if err := s.writeInOrder(position, messages); err != nil {
 		for i := range results {
 			if results[i].Status == broker.Buffered {
 				results[i].Status, results[i].Cause = broker.Failed, broker.CauseOf(err)
@@ -162,19 +167,42 @@ func (s *Spool) precheck(tenant uuid.UUID, items []broker.PushItem) map[target]e
 	return refused
 }
 
+// writeInOrder writes the messages behind those of earlier pushes that the outage has failed too.
+func (s *Spool) writeInOrder(position *arrival, messages []broker.Accepted) error {
+	if len(messages) == 0 {
+		return nil
+	}
+	frame, err := s.encode(messages)
+	if err != nil {
+		return err
+	}
+
+	if s.databaseIsDown() {
+		position.awaitEarlier()
+	}
+	request := s.writer.enqueue(messages, frame)
+	position.leave() // before the sync, so that later pushes can share it
+	return s.writer.await(request)
+}
+
+// write returns nil once the messages are on disk.
 func (s *Spool) write(messages []broker.Accepted) error {
 	if len(messages) == 0 {
 		return nil
 	}
-	var cipher *seal.Cipher
-	if s.config.Keys.CanSeal() {
-		cipher = s.config.Keys.Spool(s.config.Cluster)
-	}
-	frame, err := encodeFrame(messages, cipher)
+	frame, err := s.encode(messages)
 	if err != nil {
 		return err
 	}
 	return s.writer.append(messages, frame)
+}
+
+func (s *Spool) encode(messages []broker.Accepted) ([]byte, error) {
+	var cipher *seal.Cipher
+	if s.config.Keys.CanSeal() {
+		cipher = s.config.Keys.Spool(s.config.Cluster)
+	}
+	return encodeFrame(messages, cipher)
 }
 
 // Transact runs a transaction once the queues that it pushes to have no spooled messages.

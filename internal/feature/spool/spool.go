@@ -54,6 +54,8 @@ type Spool struct {
 	// sections is empty in a section, and sink is nil in the root. Neither changes after Start.
 	sections map[string]*Spool
 	sink     Sink
+	// arrivals holds the pushes in progress.
+	arrivals arrivals
 	// pass belongs to the replay goroutine.
 	pass *pass
 
