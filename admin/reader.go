@@ -79,6 +79,8 @@ type QueueDetail struct {
 	Totals         Counts
 	RetainedBytes  int64
 	Segments       int64
+	// EverEncrypted is set if the queue may hold encrypted messages, whatever its options are now.
+	EverEncrypted bool
 }
 
 // PartitionDetail is one partition of a QueueDetail. Consumed is how far the slowest group is that has a say. Oldest and
@@ -141,6 +143,15 @@ func (r *Reader) Queue(ctx context.Context, tenant uuid.UUID, name string) (*Que
 	if queue.Options, queue.Priority, err = r.resolve(row.Options); err != nil {
 		return nil, failed("read options", err)
 	}
+
+	var marks struct {
+		EverEncrypted bool `json:"everEncrypted"`
+	}
+	if err := json.Unmarshal(row.Options, &marks); err != nil {
+		return nil, failed("read options", err)
+	}
+	queue.EverEncrypted = marks.EverEncrypted
+
 	partitions, err := r.db.ListPartitions(ctx, row.ID)
 	if err != nil {
 		return nil, failed("list partitions", err)

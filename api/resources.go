@@ -64,6 +64,9 @@ func appendQueueDetail(dst []byte, queue *admin.QueueDetail) []byte {
 	dst = append(dst, `,"options":`...)
 	dst = append(dst, queue.Options...)
 	dst = appendCount(dst, `,"optionsVersion":`, queue.OptionsVersion)
+	if queue.EverEncrypted {
+		dst = append(dst, `,"everEncrypted":true`...)
+	}
 	dst = append(dst, `,"partitions":[`...)
 	for i := range queue.Partitions {
 		if i > 0 {

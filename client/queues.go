@@ -134,6 +134,9 @@ type QueueDetail struct {
 	Totals        Counts            `json:"totals"`
 	RetainedBytes int64             `json:"retainedBytes"`
 	Segments      SegmentCounts     `json:"segments"`
+	// EverEncrypted is set if the queue may hold encrypted messages, whatever its options are now. Brokers up to 0.3.0
+	// do not report it.
+	EverEncrypted bool `json:"everEncrypted,omitempty"`
 }
 
 // Queues lists the tenant's queues, newest first.

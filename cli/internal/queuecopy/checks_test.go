@@ -42,6 +42,7 @@ func TestCopyChecks(t *testing.T) {
 		"foreign":     aTargetWithProducersIsRefused,
 		"same":        aQueueIsNotCopiedToItself,
 		"unencrypted": anUnencryptedTargetIsRefused,
+		"encrypted":   formerlyEncryptedMessagesStayEncrypted,
 		"recreated":   aRecreatedTargetStartsAgain,
 		"retention":   retentionStaysOffUntilFinish,
 		"positions":   positionsMoveOnlyForward,
@@ -174,10 +175,32 @@ func aQueueIsNotCopiedToItself(p pair) {
 }
 
 func anUnencryptedTargetIsRefused(p pair) {
-	require.NoError(p, p.newCopy().Pass(p.Context()))
+	following := p.newCopy()
+	require.NoError(p, following.Pass(p.Context()))
 	p.configure(p.source, "encryptionEnabled", true)
+	p.push(p.source, "id-3")
 
+	require.ErrorContains(p, following.Pass(p.Context()), "is encrypted and the target is not")
 	require.ErrorContains(p, p.newCopy().Pass(p.Context()), "is encrypted and the target is not")
+}
+
+func formerlyEncryptedMessagesStayEncrypted(p pair) {
+	p.configure(p.source, "encryptionEnabled", true)
+	p.push(p.source, "id-3")
+	p.configure(p.source, "encryptionEnabled", false)
+	encrypts := func() any {
+		target, err := p.target.Client().Queue(p.Context(), p.queue)
+		require.NoError(p, err)
+		return target.Options["encryptionEnabled"]
+	}
+
+	var whileCopying []any
+	p.complete(p.interceptedCopy(func(body []byte) []byte {
+		whileCopying = append(whileCopying, encrypts())
+		return body
+	}))
+	require.Equal(p, []any{true}, whileCopying)
+	require.Equal(p, false, encrypts())
 }
 
 func aRecreatedTargetStartsAgain(p pair) {

@@ -34,6 +34,8 @@ type Queue struct {
 	copied, ahead atomic.Int64
 	// deduplication is held while the target's deduplication is switched off.
 	deduplication sync.Mutex
+	// encrypted is set once the target is known to encrypt.
+	encrypted bool
 }
 
 // prepare creates the target queue. Retention stays off until Finish, because the groups have no positions yet.
@@ -57,9 +59,8 @@ func (q *Queue) prepare(ctx context.Context) (err error) {
 			return err
 		}
 		target, err = q.To.Queue(ctx, q.Name)
-	case q.source.Options["encryptionEnabled"] == true && target.Options["encryptionEnabled"] != true:
-		return errors.New("the source queue is encrypted and the target is not; set encryptionEnabled on the target")
 	}
+	q.encrypted = target.Options[encryptionOption] == true
 	if q.targetID = target.ID; err != nil {
 		return err
 	}
@@ -86,6 +87,12 @@ func (q *Queue) Pass(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if len(ranges) > 0 {
+		if err := q.matchEncryption(ctx); err != nil {
+			return err
+		}
+	}
+
 	var total int64
 	var done atomic.Int64
 	for _, r := range ranges {

@@ -53,6 +53,7 @@ func (q *Queue) Finish(ctx context.Context) (Report, error) {
 	if q.source, err = q.From.Queue(ctx, q.Name); err != nil {
 		return report, err
 	}
+	q.encrypted = q.encrypted && q.source.Options[encryptionOption] == true
 	if err := q.configure(ctx, q.source.Options); err != nil {
 		return report, err
 	}

@@ -58,7 +58,11 @@ func (q *Queue) resume(ctx context.Context, r client.PartitionRange, reached fun
 		if len(page.Records) == 0 && page.Start <= next {
 			return fmt.Errorf("the source returned no message at offset %d; check its log for unreadable data", next)
 		}
-		for rest := page.Records; len(rest) > 0; {
+		checked := q.dropUnchecked(page.Records, r)
+		if len(checked) == 0 && len(page.Records) > 0 { // the rest of the range has been deleted
+			return nil
+		}
+		for rest := checked; len(rest) > 0; {
 			if rest, err = q.push(ctx, r.Name, c, rest); err != nil {
 				return err
 			}
