@@ -87,10 +87,25 @@ var decoding = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsonv1.ReportErrorsWi
 
 func decode[T any](m *client.Message, value *T) error {
 	if err := json.Unmarshal(m.Data, value, decoding); err != nil {
-		return DeadLetter(fmt.Errorf("decode payload: %w", err))
+		return DeadLetter(decodeError{err})
 	}
 	return nil
 }
+
+// decodeError describes a decoding error without quoting the payload: its text is logged, and is stored in clear with
+// the dead letter even if the queue is encrypted.
+type decodeError struct{ cause error }
+
+func (e decodeError) Error() string {
+	semantic, ok := errors.AsType[*json.SemanticError](e.cause)
+	if !ok {
+		return "decode payload: invalid JSON"
+	}
+	return fmt.Sprintf("decode payload: cannot unmarshal the value near byte %d into Go type %v",
+		semantic.ByteOffset, semantic.GoType)
+}
+
+func (e decodeError) Unwrap() error { return e.cause }
 
 func byVersion(handlers []Handler, middleware []Middleware) (map[int64]Handler, error) {
 	all := map[int64]Handler{}
