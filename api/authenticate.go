@@ -37,6 +37,7 @@ func (x *exchange) authenticate(found *route) bool {
 func (x *exchange) acceptIdentity(id *auth.Identity, refusal *auth.Refusal) bool {
 	if refusal == nil {
 		x.producerSub = id.Subject
+		x.writeOnly = id.Roles.May(auth.WriteOnly) && !id.Roles.May(auth.ReadWrite)
 		return true
 	}
 	x.server.metrics.refused.WithLabelValues(refusal.Reason).Inc()

@@ -27,6 +27,8 @@ type exchange struct {
 	tenantFromToken bool
 	// producerSub is the sub of the caller's token; empty without one. It is stamped on whatever the request writes.
 	producerSub string
+	// writeOnly is set if the caller's token may push, but not change what others have written.
+	writeOnly bool
 
 	id      string
 	started time.Time

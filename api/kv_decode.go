@@ -43,7 +43,7 @@ func readKVOperations(body []byte, limit int) (operations []kv.Operation, err er
 		}
 		if id := [2]string{namespace, key}; o.Kind.Writes() {
 			if written[id] {
-				return kvFamily.invalidf("duplicate_key_in_call", "key %q is written twice; send one write per key", key)
+				return kvFamily.invalidf("duplicate_key_in_call", "its key is written twice; send one write per key")
 			}
 			written[id] = true
 		}

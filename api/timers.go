@@ -29,6 +29,12 @@ func (s *Server) runTimers(x *exchange, body []byte) error {
 	if err != nil {
 		return err
 	}
+
+	// The other routes that change timers, including transactions, need the read-write role.
+	for i := range operations {
+		operations[i].OwnOnly = x.writeOnly
+	}
+
 	results, err := s.parts.Timers.Do(x.r.Context(), x.tenant, x.producerSub, operations)
 	if errors.Is(err, timer.ErrDisabled) && slices.ContainsFunc(operations, func(o timer.Operation) bool { return o.Cancel }) {
 		x.w.Header().Set("X-Queen-Timers-Hint", "send cancels in a request of their own")

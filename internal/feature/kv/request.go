@@ -27,8 +27,9 @@ type PreconditionError struct {
 	Result
 }
 
+// Error omits the key and the value, because callers log it.
 func (e *PreconditionError) Error() string {
-	return fmt.Sprintf("required write to key %q was not applied (%s); nothing was changed", e.Row.Key, e.Reason)
+	return fmt.Sprintf("kv operation %d: required write was not applied (%s); nothing was changed", e.Index, e.Reason)
 }
 
 // Request is a list of operations that are applied together.

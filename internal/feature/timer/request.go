@@ -31,6 +31,8 @@ var (
 	// ErrDisabled refuses a request that schedules a timer while scheduling is switched off.
 	ErrDisabled = feature.Refuse(http.StatusServiceUnavailable, "timers_disabled", "scheduling is switched off; run `waggle timer switch scheduling on`")
 	errQuota    = feature.Refuse(http.StatusForbidden, "timers_quota_exceeded", "the tenant has reached --max-timers; cancel timers or raise the limit")
+	errNotOwner = feature.Refuse(http.StatusForbidden, "timer_not_owned",
+		"another subject has a timer with this queue and timerKey; use another timerKey or a read-write token")
 )
 
 // Operation is a validated request to schedule or cancel a timer.
@@ -44,6 +46,8 @@ type Operation struct {
 	// Size is that of the payload after decompression.
 	Size            int
 	Zstd, Encrypted bool
+	// OwnOnly protects the timers of other subjects: a cancel does not find them, and replacing one refuses the request.
+	OwnOnly bool
 }
 
 // Result is the outcome of the operation at the same index.
@@ -60,6 +64,7 @@ type Request struct {
 
 	service     *Service
 	tenant      uuid.UUID
+	producerSub string
 	operations  []Operation
 	bytes       int
 	room, added int64
@@ -71,7 +76,10 @@ func (s *Service) Prepare(ctx context.Context, tenant uuid.UUID, producerSub str
 	if err := s.Gate.Admit(ctx, tenant, len(operations)); err != nil {
 		return nil, err
 	}
-	r = &Request{service: s, tenant: tenant, operations: operations, Results: make([]Result, len(operations))}
+	r = &Request{
+		Results: make([]Result, len(operations)),
+		service: s, tenant: tenant, producerSub: producerSub, operations: operations,
+	}
 	checked, schedules := map[string]bool{}, 0
 	for i := range operations {
 		o, t := &operations[i], &r.Results[i].Timer
@@ -88,6 +96,7 @@ func (s *Service) Prepare(ctx context.Context, tenant uuid.UUID, producerSub str
 			return nil, err
 		}
 		t.Key, t.MessageID, t.Zstd, t.Encrypted, t.Size = o.Key, uuid.Must(uuid.NewV7()), o.Zstd, o.Encrypted, max(t.Size, o.Size)
+		t.OwnOnly = o.OwnOnly
 	}
 	r.room, err = s.Gate.Room(ctx, tenant, schedules)
 	return r, err
@@ -122,8 +131,8 @@ func (s *Service) Do(ctx context.Context, tenant uuid.UUID, producerSub string, 
 // Apply implements broker.Rider.
 func (r *Request) Apply(ctx context.Context, tx *pg.BundleTx) error {
 	err := apply(ctx, tx, []*Request{r})
-	if err != nil && err == r.Refusal {
-		return &broker.Rollback{Reason: errQuota.Code, Text: err.Error()}
+	if refusal, refused := errors.AsType[*feature.Error](err); refused {
+		return &broker.Rollback{Reason: refusal.Code, Text: refusal.Detail}
 	}
 	if errors.Is(err, errNoKey) {
 		return &broker.Rollback{Reason: broker.ReasonDatabase, Text: errNoKey.Detail, Cause: errNoKey}
@@ -174,9 +183,9 @@ func apply(ctx context.Context, tx *pg.BundleTx, requests []*Request) error {
 	}
 
 	for _, r := range requests {
-		if r.finish(created); r.added > r.room {
-			r.Refusal = errQuota
-			return errQuota
+		r.Refusal = r.finish(created)
+		if r.Refusal != nil {
+			return r.Refusal
 		}
 	}
 	return nil
@@ -188,7 +197,12 @@ func (r *Request) begin(timers []*Timer, now time.Time) []*Timer {
 	for i := range r.operations {
 		o, t := &r.operations[i], &r.Results[i].Timer
 		if timers = append(timers, t); o.Cancel {
-			*t = Timer{ID: ID{Tenant: r.tenant, Queue: o.Message.Queue, Key: o.Key}, TransactionID: o.Message.TransactionID}
+			*t = Timer{
+				ID:            ID{Tenant: r.tenant, Queue: o.Message.Queue, Key: o.Key},
+				TransactionID: o.Message.TransactionID,
+				ProducerSub:   []byte(r.producerSub),
+				OwnOnly:       o.OwnOnly,
+			}
 			continue
 		}
 		if t.DeliverAt = o.At; o.At.IsZero() {
@@ -199,19 +213,29 @@ func (r *Request) begin(timers []*Timer, now time.Time) []*Timer {
 	return timers
 }
 
-func (r *Request) finish(created map[uuid.UUID]bool) {
+// finish fills in the statuses. It returns a *feature.Error if the request must be rolled back.
+func (r *Request) finish(created map[uuid.UUID]bool) error {
 	for i := range r.Results {
-		switch result := &r.Results[i]; {
+		result := &r.Results[i]
+		isNew, stored := created[result.MessageID]
+		switch {
 		case result.MessageID == uuid.Nil:
 			result.Status = Absent
 		case r.operations[i].Cancel:
 			result.Status, r.added = Cancelled, r.added-1
-		case created[result.MessageID]:
+		case !stored:
+			return errNotOwner
+		case isNew:
 			result.Status, r.added = Scheduled, r.added+1
 		default:
 			result.Status = Rescheduled
 		}
 	}
+
+	if r.added > r.room {
+		return errQuota
+	}
+	return nil
 }
 
 // Insert stores complete timers in another feature's transaction, without admission.

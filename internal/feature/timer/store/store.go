@@ -43,6 +43,8 @@ type Timer struct {
 	Attempts                int
 	LastError               *string
 	CreatedAt, UpdatedAt    time.Time
+	// OwnOnly limits an upsert or cancel to a stored timer with the same ProducerSub. It is not stored.
+	OwnOnly bool `db:"-"`
 }
 
 var scanTimer = pgx.RowToAddrOfStructByPos[Timer]
@@ -62,11 +64,20 @@ func identities(timers []*Timer, more ...any) []any {
 	}, more...)
 }
 
-// QueueUpsert adds the storing of distinct timers to a batch. created is filled by message ID.
+// QueueUpsert adds the storing of distinct timers to a batch. created is filled by message ID. It gets no entry
+// for a timer that was not stored because of OwnOnly.
 func QueueUpsert(batch *pgx.Batch, timers []*Timer, created map[uuid.UUID]bool) {
 	if len(timers) == 0 {
 		return
 	}
+
+	ownOnly := [][16]byte{} // nil would be sent as null
+	for _, t := range timers {
+		if t.OwnOnly {
+			ownOnly = append(ownOnly, t.MessageID)
+		}
+	}
+
 	batch.Queue(sql("upsert"), identities(
 		timers,
 		column(timers, func(t *Timer) *string { return t.Partition }), column(timers, func(t *Timer) string { return t.TransactionID }),
@@ -74,6 +85,7 @@ func QueueUpsert(batch *pgx.Batch, timers []*Timer, created map[uuid.UUID]bool) 
 		column(timers, func(t *Timer) int { return t.Size }), column(timers, func(t *Timer) bool { return t.Zstd }),
 		column(timers, func(t *Timer) bool { return t.Sealed }), column(timers, func(t *Timer) bool { return t.Encrypted }),
 		column(timers, func(t *Timer) time.Time { return t.DeliverAt }),
+		ownOnly,
 	)...).Query(func(rows pgx.Rows) error {
 		var id [16]byte
 		var isNew bool
@@ -84,7 +96,7 @@ func QueueUpsert(batch *pgx.Batch, timers []*Timer, created map[uuid.UUID]bool) 
 
 // QueueCancel adds the removal of a timer to a batch. If the timer exists, its transaction ID, message ID and delivery time are filled in.
 func QueueCancel(batch *pgx.Batch, t *Timer) {
-	batch.Queue(sql("cancel"), t.Tenant, t.Queue, t.Key).QueryRow(func(row pgx.Row) error {
+	batch.Queue(sql("cancel"), t.Tenant, t.Queue, t.Key, t.OwnOnly, t.ProducerSub).QueryRow(func(row pgx.Row) error {
 		if err := row.Scan(&t.TransactionID, &t.MessageID, &t.DeliverAt); !errors.Is(err, pgx.ErrNoRows) {
 			return err
 		}
@@ -144,9 +156,13 @@ func Count(ctx context.Context, db *pg.DB, prefix ID) (int64, error) {
 	return pg.ReadValue[int64](ctx, db, sql("count"), prefix.Tenant, prefix.Queue, prefix.Key, pg.PrefixEnd(prefix.Key))
 }
 
-// CountTenant counts all timers of a tenant.
+// MaxFailedTicks is how many failed ticks of one schedule the queries consider. It exceeds what a schedule keeps: 1,000
+// dead ticks, 1,000 that are retried, and 1,000 of its last catch-up.
+const MaxFailedTicks = 4000
+
+// CountTenant counts the timers that use up a tenant's quota: all but the failed ticks of its schedules.
 func CountTenant(ctx context.Context, db *pg.DB, tenant uuid.UUID) (int64, error) {
-	return pg.ReadValue[int64](ctx, db, sql("count_tenant"), tenant)
+	return pg.ReadValue[int64](ctx, db, sql("count_tenant"), tenant, MaxFailedTicks)
 }
 
 // Next returns the time until the earliest attempt, and the database's time. Without timers it returns an hour.

@@ -1,4 +1,5 @@
 -- Upsert: schedules or replaces timers, and locks them in sorted order. Returns for each message ID whether its timer is new.
+-- Those with the message IDs $14 replace only timers of the same subject, and are otherwise missing from the result.
 insert into waggle.timer as t (tenant, queue, timer_key, message_id, partition, transaction_id, producer_sub, content, size, zstd, sealed,
                                encrypted, deliver_at, due_at)
 select tenant, queue, timer_key, message_id, partition, transaction_id, coalesce(producer_sub, ''), content, size, zstd, sealed,
@@ -12,4 +13,5 @@ set message_id = excluded.message_id, partition = excluded.partition, transactio
   producer_sub = excluded.producer_sub, content = excluded.content, size = excluded.size, zstd = excluded.zstd, sealed = excluded.sealed,
   encrypted = excluded.encrypted, deliver_at = excluded.deliver_at, due_at = excluded.due_at, attempts = 0, last_error = null,
   updated_at = now()
+where t.producer_sub = excluded.producer_sub or excluded.message_id <> all($14::uuid[])
 returning message_id, t.xmax = 0
