@@ -18,7 +18,10 @@ const (
 )
 
 // scheduleFields includes the read-only fields, so that a response can be sent back.
-var scheduleFields = []string{"cron", "timezone", "queue", "partition", "payload", "catchUp", "paused", "key", "headers", "schemaVersion", "name", "nextAt", "lastAt"}
+var scheduleFields = []string{
+	"cron", "timezone", "queue", "partition", "payload", "catchUp", "paused", "key", "headers", "schemaVersion",
+	"name", "nextAt", "lastAt", "failedTicks", "lastError",
+}
 
 func (s *Server) scheduleRoutes() []*route {
 	named := func(handle featureHandler) featureHandler {
@@ -82,6 +85,10 @@ func appendSchedule(dst []byte, s *cron.Schedule) []byte {
 	dst = appendField(appendField(appendField(dst, `"name":`, s.Name), `,"cron":`, s.Cron), `,"timezone":`, s.Timezone)
 	dst = appendNullable(appendField(dst, `,"queue":`, s.Queue), `,"partition":`, s.Partition)
 	dst = appendFlag(appendField(dst, `,"catchUp":`, s.CatchUp), `,"paused":`, s.NextAt == nil)
+	if s.FailedTicks > 0 {
+		dst = appendCount(dst, `,"failedTicks":`, s.FailedTicks)
+	}
+	dst = appendNonEmpty(dst, `,"lastError":`, s.LastError)
 	return appendTime(appendTime(dst, `,"nextAt":`, s.NextAt), `,"lastAt":`, s.LastAt)
 }
 

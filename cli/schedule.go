@@ -49,13 +49,16 @@ func writeSchedule(w io.Writer, s client.Schedule) {
 }
 
 func writeSchedules(w io.Writer, schedules []client.Schedule) {
-	rows := [][]string{{"NAME", "CRON", "TIME ZONE", "QUEUE", "CATCH UP", "LAST", "NEXT"}}
+	rows := [][]string{{"NAME", "CRON", "TIME ZONE", "QUEUE", "CATCH UP", "LAST", "NEXT", "FAILED", "ERROR"}}
 	for _, s := range schedules {
 		next := moment(s.NextAt)
 		if s.Paused {
 			next = "paused"
 		}
-		rows = append(rows, []string{s.Name, s.Cron, s.Timezone, s.Queue, s.CatchUp, moment(s.LastAt), next})
+		rows = append(rows, []string{
+			s.Name, s.Cron, s.Timezone, s.Queue, s.CatchUp, moment(s.LastAt), next,
+			number(s.FailedTicks), orDash(s.LastError),
+		})
 	}
 	table(w, rows)
 }

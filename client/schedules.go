@@ -28,12 +28,17 @@ type Schedule struct {
 	// NextAt and LastAt are set by the broker.
 	NextAt time.Time `json:"nextAt,omitzero"`
 	LastAt time.Time `json:"lastAt,omitzero"`
+	// FailedTicks is set by the broker. It counts the ticks that are dead or still retried.
+	FailedTicks int64 `json:"failedTicks,omitempty"`
+	// LastError is set by the broker while the schedule does not fire, and says why.
+	LastError string `json:"lastError,omitempty"`
 }
 
 func schedulePath(name string) string { return "/api/v1/schedules/" + url.PathEscape(name) }
 
 // PutSchedule creates or replaces a schedule. It is safe to call at every start of an application.
 func (c *Client) PutSchedule(ctx context.Context, s Schedule) (stored Schedule, err error) {
+	s.FailedTicks, s.LastError = 0, "" // 0.3.0 refuses these fields
 	err = c.sendJSON(ctx, call{method: http.MethodPut, path: schedulePath(s.Name)}, s, &stored)
 	return stored, err
 }

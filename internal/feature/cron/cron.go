@@ -50,6 +50,7 @@ type Service struct {
 	gate    *feature.Gate
 	timers  *timer.Service
 	ticks   prometheus.Counter
+	dropped prometheus.Counter
 	started time.Time
 }
 
@@ -59,6 +60,10 @@ func New(env feature.Env, timers *timer.Service, maxSchedules int64) *Service {
 	return &Service{
 		Loop: feature.NewLoop("schedules", pollEvery, env.Logger), env: env, timers: timers, started: time.Now(), gate: feature.NewGate(env, maxSchedules, count),
 		ticks: promauto.With(env.Registerer).NewCounter(prometheus.CounterOpts{Name: "waggle_schedule_ticks_total", Help: "Schedule ticks handed to timers."}),
+		dropped: promauto.With(env.Registerer).NewCounter(prometheus.CounterOpts{
+			Name: "waggle_schedule_ticks_dropped_total",
+			Help: "Failed schedule ticks that were removed in favor of newer ones.",
+		}),
 	}
 }
 
@@ -96,7 +101,12 @@ func (s *Service) Put(ctx context.Context, tenant uuid.UUID, producerSub string,
 		Tenant: tenant, Name: d.Name, Cron: d.Cron, Timezone: d.Timezone, CatchUp: d.CatchUp,
 		Queue: t.Queue, Partition: t.Partition, ProducerSub: t.ProducerSub, Content: t.Content, Size: t.Size, Sealed: t.Sealed,
 	}
-	return schedule, s.store(ctx, schedule, e, d.Paused)
+	if err := s.store(ctx, schedule, e, d.Paused); err != nil {
+		return nil, err
+	}
+
+	_ = s.describe(ctx, tenant, schedule) // an error would tell the client that the schedule was not stored
+	return schedule, nil
 }
 
 func (s *Service) store(ctx context.Context, schedule *Schedule, e expression, paused bool) error {
@@ -118,7 +128,7 @@ func (s *Service) store(ctx context.Context, schedule *Schedule, e expression, p
 			return errQuota
 		case paused:
 			schedule.NextAt = nil
-		case schedule.NextAt == nil:
+		case schedule.NextAt == nil, schedule.NextAt.After(from): // another release may have computed the stored tick
 			schedule.NextAt = orNil(e.next(from))
 		}
 		store.Advance(tx, schedule)
@@ -138,6 +148,10 @@ func (s *Service) Get(ctx context.Context, tenant uuid.UUID, name string) (sched
 	if schedule, err = store.Get(ctx, s.env.DB, tenant, name); schedule == nil {
 		return nil, message, cmp.Or[error](err, errNotFound)
 	}
+	if err := s.describe(ctx, tenant, schedule); err != nil {
+		return nil, message, err
+	}
+
 	message, err = s.timers.Unpack(timerOf(schedule, time.Time{}))
 	return schedule, message, err
 }
@@ -148,10 +162,15 @@ func (s *Service) List(ctx context.Context, tenant uuid.UUID, after string, limi
 		return nil, false, err
 	}
 	schedules, err = store.List(ctx, s.env.DB, tenant, after, limit+1)
-	return schedules[:min(len(schedules), limit)], len(schedules) > limit, err
+	if err != nil {
+		return nil, false, err
+	}
+
+	page := schedules[:min(len(schedules), limit)]
+	return page, len(schedules) > limit, s.describe(ctx, tenant, page...)
 }
 
-// Delete reports whether the schedule existed. A tick that has become a timer still fires.
+// Delete reports whether the schedule existed. A tick that has become a timer still fires, unless it has failed.
 func (s *Service) Delete(ctx context.Context, tenant uuid.UUID, name string) (existed bool, err error) {
 	if err := s.gate.Admit(ctx, tenant, 1); err != nil {
 		return false, err

@@ -3,64 +3,70 @@ package cron
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 	_ "time/tzdata" // the container image has no zone files
-
-	"github.com/robfig/cron/v3"
 )
 
-const (
-	maxExpressionBytes = 256
-	allHours           = 1<<24 - 1
-)
+const maxExpressionBytes = 256
 
-// expression computes the ticks of a schedule. The library matches fields at a fixed UTC offset; clock changes are handled here.
+// expression computes the ticks of a schedule. The fields match at a fixed UTC offset; clock changes are handled here.
 type expression struct {
-	fields *cron.SpecSchedule
+	fields fields
 	zone   *time.Location
 	// every replaces fields for @every.
 	every time.Duration
+	// stepsDays is set if a day field begins with a star and a step.
+	stepsDays bool
 }
-
-var sundayAsSeven = regexp.MustCompile(`(^|,)(?:([0-6])-)?7\b`)
 
 func parse(text, timezone string) (e expression, err error) {
 	if e.zone, err = time.LoadLocation(timezone); err != nil || strings.HasPrefix(strings.ToLower(timezone), "local") {
 		return e, fmt.Errorf("timezone %.64q is unknown; use an IANA name such as Europe/Berlin", timezone)
 	}
-	fields := strings.Fields(text)
+	words := strings.Fields(text)
 	switch {
 	case len(text) > maxExpressionBytes:
 		return e, fmt.Errorf("cron is longer than %d bytes", maxExpressionBytes)
 	case strings.Contains(text, "TZ="):
 		return e, errors.New("cron must not contain a time zone; use the timezone field")
-	case len(fields) == 2 && fields[0] == "@every":
-		if e.every, err = time.ParseDuration(fields[1]); err != nil || e.every < time.Second || e.every%time.Second != 0 {
+	case len(words) == 2 && words[0] == "@every":
+		e.every, err = time.ParseDuration(words[1])
+		if err != nil || e.every < time.Second || e.every%time.Second != 0 {
 			return e, errors.New("cron: @every needs whole seconds, at least one, such as 30s or 1h30m")
 		}
 		return e, nil
-	case len(fields) == 5 && !strings.Contains(fields[4], "/"): // crontab accepts 7 for Sunday, and the library does not
-		fields[4] = strings.ReplaceAll(sundayAsSeven.ReplaceAllString(fields[4], "${1}0,${2}-6"), ",-6", "")
+	case len(words) == weekdayField+1:
+		e.stepsDays = hasSteppedStar(words[dayField]) || hasSteppedStar(words[weekdayField])
 	}
-	parsed, err := cron.ParseStandard(strings.Join(fields, " "))
-	if e.fields, _ = parsed.(*cron.SpecSchedule); e.fields == nil {
-		return e, fmt.Errorf("cron must have five fields (minute hour day month weekday) or be a descriptor such as @daily: %w", err)
+
+	if e.fields, err = parseFields(words); err != nil {
+		return e, err
 	}
-	if f := e.fields; f.Minute == 0 || f.Hour == 0 || e.next(time.Unix(0, 0)).IsZero() {
+	if e.fields.next(time.Unix(0, 0).UTC()).IsZero() {
 		return e, fmt.Errorf("cron %q matches no date", text)
 	}
 	return e, nil
 }
 
-// next returns the first tick after t, or the zero time if there is none within five years. An expression for every hour follows
+func hasSteppedStar(field string) bool { return startsWithStar(field) && strings.Contains(field, "/") }
+
+// correct returns the first tick from a stored one on. Release 0.3.0 let either day field match when one was a star
+// with a step, so it has stored times that are no ticks.
+func (e expression) correct(stored time.Time) time.Time {
+	if !e.stepsDays {
+		return stored
+	}
+	return e.next(stored.Add(-time.Second))
+}
+
+// next returns the first tick after t, or the zero time if there is none. An expression for every hour follows
 // elapsed time. Any other fires once for each local time: at the clock change if that skips it, and at its first occurrence if it repeats.
 func (e expression) next(t time.Time) time.Time {
 	if seconds := int64(e.every / time.Second); seconds > 0 {
 		return time.Unix((t.Unix()/seconds+1)*seconds, 0).UTC()
 	}
-	fixed := e.fields.Hour&allHours != allHours
+	fixed := !e.fields.matchesEveryHour()
 	for period := t.In(e.zone); ; {
 		start, end := period.ZoneBounds()
 		if !end.IsZero() && !end.After(period) { // ZoneBounds ends leap years a day early where it extrapolates a rule
@@ -69,7 +75,7 @@ func (e expression) next(t time.Time) time.Time {
 		if repeatsUntil := start.Add(-shiftAt(start)); fixed && t.Before(repeatsUntil) {
 			t = repeatsUntil.Add(-time.Second)
 		}
-		tick := e.fields.Next(t.In(time.FixedZone(period.Zone())))
+		tick := e.fields.next(t.In(time.FixedZone(period.Zone())))
 		switch {
 		case end.IsZero() || tick.Before(end):
 			return tick.UTC()

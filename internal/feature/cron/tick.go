@@ -36,21 +36,29 @@ func (s *Service) step(ctx context.Context) (time.Duration, error) {
 	}
 	var due []*Schedule
 	var timers []*timer.Timer
+	var dropped int64
 	err = s.env.Transact(ctx, func(ctx context.Context, tx *pg.BundleTx) (err error) {
 		if due, err = store.Due(ctx, tx.Tx(), tx.Clock.Server); err != nil {
 			return err
 		}
 		timers = nil
-		for i := 0; i < len(due) && len(timers) < maxCatchUp/2; i++ {
-			timers = append(timers, s.advance(due[i], tx.Clock.Server)...)
-			store.Advance(tx, due[i])
+		advanced := 0
+		for ; advanced < len(due) && len(timers) < maxCatchUp/2; advanced++ {
+			timers = append(timers, s.advance(due[advanced], tx.Clock.Server)...)
+			store.Advance(tx, due[advanced])
 		}
-		return timer.Insert(ctx, tx.Tx(), timers)
+		if err := timer.Insert(ctx, tx.Tx(), timers); err != nil {
+			return err
+		}
+
+		dropped, err = prune(ctx, tx.Tx(), due[:advanced])
+		return err
 	})
 	if err != nil || len(due) == 0 {
 		return lockedRetry, err
 	}
 	s.ticks.Add(float64(len(timers)))
+	s.dropped.Add(float64(dropped))
 	s.timers.Loop.Wake()
 	return 0, nil
 }
@@ -63,11 +71,13 @@ func (s *Service) advance(schedule *Schedule, now time.Time) (timers []*timer.Ti
 		schedule.NextAt = nil
 		return nil
 	}
+
+	first := e.correct(*schedule.NextAt)
 	n := maxCatchUp
-	if late := now.Sub(*schedule.NextAt); late > min(missedAfter, max(missedAtStart, time.Since(s.started))) {
+	if late := now.Sub(first); late > min(missedAfter, max(missedAtStart, time.Since(s.started))) {
 		n = catchUpTicks[schedule.CatchUp]
 	}
-	for _, tick := range e.latest(*schedule.NextAt, now, n) {
+	for _, tick := range e.latest(first, now, n) {
 		timers, schedule.LastAt = append(timers, timerOf(schedule, tick)), &tick
 	}
 	schedule.NextAt = orNil(e.next(now))

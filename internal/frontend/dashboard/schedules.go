@@ -7,6 +7,9 @@ import (
 )
 
 func nextRun(s *client.Schedule) cell {
+	if s.LastError != "" && !s.Paused {
+		return badge("failing", "bad")
+	}
 	return choose(s.Paused, badge("paused", "warn"), moment(&s.NextAt))
 }
 
@@ -37,6 +40,9 @@ func (v *visit) schedule() {
 	s.add(text("Queue"), queueLink(c.Queue))
 	s.add(text("Next run"), nextRun(&c))
 	s.add(text("Last run"), moment(&c.LastAt))
+	if c.LastError != "" {
+		s.add(text("Last error"), text(c.LastError))
+	}
 	s.addFields(c.Headers, []stat{{"Expression", c.Cron}, {"Time zone", c.Timezone}, {"Missed ticks that fire", c.CatchUp}, {"Partition", c.Partition}, {"Key", c.Key}})
 }
 

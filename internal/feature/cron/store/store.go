@@ -29,6 +29,9 @@ type Schedule struct {
 	Sealed                        bool
 	// NextAt is nil while the schedule is paused. LastAt is the planned time of the last tick that fired.
 	NextAt, LastAt *time.Time
+	// FailedTicks and LastError are those of the schedule's Failure. They are not stored in its row.
+	FailedTicks int64  `db:"-"`
+	LastError   string `db:"-"`
 }
 
 var scanSchedule = pgx.RowToAddrOfStructByPos[Schedule]
@@ -64,11 +67,17 @@ func Due(ctx context.Context, tx pg.Tx, now time.Time) ([]*Schedule, error) {
 	return pg.Collect(ctx, tx, scanSchedule, sql("due"), now)
 }
 
-// Delete reports whether the schedule existed.
+// Delete removes a schedule and its failed ticks, and reports whether it existed.
 func Delete(ctx context.Context, db *pg.DB, tenant uuid.UUID, name string) (existed bool, err error) {
 	err = db.Write(ctx, func(tx pg.Tx) error {
-		tag, err := tx.Exec(ctx, sql("delete"), tenant, name)
-		existed = tag.RowsAffected() > 0
+		queues, err := pg.Collect(ctx, tx, pgx.RowTo[string], sql("delete"), tenant, name)
+		existed = len(queues) > 0
+		if err != nil || !existed {
+			return err
+		}
+
+		deleted := &Schedule{Tenant: tenant, Name: name, Queue: queues[0]}
+		_, err = Prune(ctx, tx, []Retention{{Schedule: deleted}}, 0)
 		return err
 	})
 	return existed, err

@@ -1,0 +1,23 @@
+-- Prune: removes failed ticks of the schedules with the tenants $1, names $2 and queues $3, except for the newest $4 dead ones
+-- and the newest $5 that are still retried. Looks at up to $6 per schedule. The key of a tick is 'schedule:NAME:' and a time of
+-- 20 characters, so the length excludes schedules whose names are longer. Runs after the schedule locks and skips locked timers.
+with failed as (
+  select s.tenant, s.queue, t.timer_key, case when t.dead then s.dead_kept else $5::int end as kept,
+    row_number() over (partition by s.tenant, s.name, t.dead order by t.timer_key desc) as place
+  from unnest($1::uuid[], $2::text[], $3::text[], $4::int[]) as s (tenant, name, queue, dead_kept),
+  lateral (
+    select timer_key, due_at is null as dead from waggle.timer t
+    where t.tenant = s.tenant and t.queue = s.queue and t.last_error is not null
+      and t.timer_key >= 'schedule:' || s.name || ':0' and t.timer_key < 'schedule:' || s.name || '::'
+      and length(t.timer_key) = length(s.name) + 30
+    order by timer_key desc limit $6) t
+)
+delete from waggle.timer
+where ctid = any(array(
+  select t.ctid
+  from failed f,
+  lateral (
+    select ctid from waggle.timer
+    where (tenant, queue, timer_key) = (f.tenant, f.queue, f.timer_key) and last_error is not null
+    for update skip locked) t
+  where f.place > f.kept))
