@@ -1,13 +1,15 @@
 // Package amqp is the RabbitMQ driver.
+//
+// A source holds its deliveries until they are stored, and never reconnects before that: each reconnect counts as a
+// redelivery, and a quorum queue drops a message after 20. A destination waits for the confirm of each message.
 package amqp
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"strings"
+	"net"
+	"sync/atomic"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -18,143 +20,99 @@ import (
 // Driver publishes persistent messages with confirms. It declares neither queues nor exchanges.
 var Driver = connector.Driver{Consume: consume, Open: open}
 
-// prefetch bounds the unacknowledged messages of a source, and so its batches.
-const prefetch = 256
+const (
+	// connectTimeout exceeds the three seconds that RabbitMQ waits before it refuses a password.
+	connectTimeout = 10 * time.Second
+	closeTimeout   = time.Second
+)
 
+var errConnectTimeout = fmt.Errorf("no response within %v", connectTimeout)
+
+// session is a connection with one channel.
 type session struct {
-	*amqp.Channel
-	conn     *amqp.Connection
+	socket  net.Conn
+	conn    *amqp.Connection
+	channel *amqp.Channel
+	// closed receives the error that has closed the channel, and returned an unroutable message.
+	closed   chan *amqp.Error
 	returned chan amqp.Return
+	// alarm is the last notice that RabbitMQ has stopped or resumed reading from the connection.
+	alarm atomic.Pointer[amqp.Blocking]
 }
 
-func connect(url connector.Secret) (s *session, err error) {
-	s = &session{}
-	if s.conn, err = amqp.DialConfig(string(url), amqp.Config{Dial: amqp.DefaultDial(5 * time.Second), Locale: "en_US"}); err != nil {
-		return nil, err
+// connect opens a session. The context bounds only that.
+func connect(ctx context.Context, url connector.Secret) (*session, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout, errConnectTimeout)
+	defer cancel()
+
+	s := &session{}
+	finish := func() bool { return true }
+	dial := func(network, address string) (_ net.Conn, err error) {
+		s.socket, err = new(net.Dialer).DialContext(ctx, network, address)
+		if err == nil {
+			finish = context.AfterFunc(ctx, s.abort)
+		}
+		return s.socket, err
 	}
-	if s.Channel, err = s.conn.Channel(); err == nil {
-		s.returned, err = s.NotifyReturn(make(chan amqp.Return, 1)), cmp.Or(s.Confirm(false), s.Qos(prefetch, 0, false))
+
+	err := s.handshake(url, dial)
+	if !finish() { // the library blames the credentials or the virtual host for an interrupted handshake
+		err = context.Cause(ctx)
 	}
 	if err != nil {
-		s.close()
-		return nil, err
+		s.abort()
+		return nil, fmt.Errorf("connect to RabbitMQ: %w", err)
 	}
 	return s, nil
 }
 
-func (s *session) close() { _ = s.conn.CloseDeadline(time.Now().Add(time.Second)) }
-
-func consume(ctx context.Context, source *connector.Source, store connector.Store) error {
-	s, err := connect(source.ConnectionURL)
+func (s *session) handshake(url connector.Secret, dial func(network, address string) (net.Conn, error)) (err error) {
+	s.conn, err = amqp.DialConfig(string(url), amqp.Config{Dial: dial})
 	if err != nil {
 		return err
 	}
-	defer s.close()
-	defer context.AfterFunc(ctx, s.close)()
-	deliveries, err := s.Consume(source.QueueName, "", false, false, false, false, nil)
-	if err != nil {
-		return err
-	}
-	// The library's channel has no buffer, so it cannot tell how many messages have arrived.
-	arrived := make(chan amqp.Delivery, prefetch)
-	go func() {
-		defer close(arrived)
-		for d := range deliveries {
-			arrived <- d
+	notices := s.conn.NotifyBlocked(make(chan amqp.Blocking, 1))
+	go func() { // ends with the connection
+		for notice := range notices {
+			s.alarm.Store(&notice)
 		}
 	}()
-	defer func() {
-		s.close()
-		for range arrived {
-		}
-	}()
-	for err = store(ctx, nil); err == nil; {
-		last, open := <-arrived
-		if !open || s.IsClosed() { // what has arrived can no longer be acknowledged
-			return errors.New("the connection to RabbitMQ was closed")
-		}
-		messages := []connector.Message{messageOf(last)}
-		for range len(arrived) {
-			last = <-arrived
-			messages = append(messages, messageOf(last))
-		}
-		if err = store(ctx, messages); err == nil {
-			err = last.Ack(true)
-		}
-	}
-	return err
-}
 
-func messageOf(d amqp.Delivery) connector.Message {
-	m := connector.Message{ID: d.MessageId, Body: d.Body, Header: http.Header{}}
-	for name, value := range d.Headers {
-		m.Header.Set(name, fmt.Sprint(value))
-	}
-	return m
-}
-
-// sender gives each concurrent message a session, so that a return belongs to it and a timeout can close the connection.
-type sender struct {
-	config *connector.Destination
-	idle   chan *session
-}
-
-func open(d *connector.Destination) (connector.Sender, error) {
-	return sender{d, make(chan *session, max(d.Concurrency, 16))}, nil
-}
-
-func (s sender) Close() {
-	for len(s.idle) > 0 {
-		(<-s.idle).close()
-	}
-}
-
-func (s sender) session() (*session, error) {
-	for {
-		select {
-		case c := <-s.idle:
-			if !c.IsClosed() {
-				return c, nil
-			}
-			c.close()
-		default:
-			return connect(s.config.URL)
-		}
-	}
-}
-
-func (s sender) Send(ctx context.Context, m connector.Message) error {
-	c, err := s.session()
+	s.channel, err = s.conn.Channel()
 	if err != nil {
 		return err
 	}
-	stop := context.AfterFunc(ctx, c.close)
-	if err = s.publish(ctx, c, m); stop() && err == nil {
-		select {
-		case s.idle <- c:
-			return nil
-		default:
-		}
-	}
-	c.close()
-	return err
+	s.closed = s.channel.NotifyClose(make(chan *amqp.Error, 1))
+	s.returned = s.channel.NotifyReturn(make(chan amqp.Return, 1))
+	return s.channel.Confirm(false)
 }
 
-func (s sender) publish(ctx context.Context, c *session, m connector.Message) error {
-	p := amqp.Publishing{MessageId: m.ID, Body: m.Body, ContentType: "application/json", DeliveryMode: amqp.Persistent, Headers: amqp.Table{}}
-	for name, values := range m.Header {
-		p.Headers[name] = values[0]
+// closeCause returns the error that has closed the channel, or otherwise if it is open. Call it once.
+func (s *session) closeCause(otherwise error) error {
+	if !s.channel.IsClosed() {
+		return otherwise
 	}
-	key := cmp.Or(strings.ReplaceAll(s.config.RoutingKey, "{topic}", m.Topic), s.config.Queue)
-	confirmation, err := c.PublishWithDeferredConfirmWithContext(ctx, s.config.Exchange, key, true, false, p)
-	if err != nil {
-		return err
+
+	cause := <-s.closed
+	switch {
+	case cause == nil:
+		return errors.New("the connection to RabbitMQ was closed")
+	case cause.Server:
+		return fmt.Errorf("RabbitMQ closed the channel: %w", cause)
 	}
-	if confirmed, err := confirmation.WaitContext(ctx); !confirmed {
-		return cmp.Or(err, errors.New("the message was not confirmed; check that the exchange exists"))
+	return fmt.Errorf("the connection to RabbitMQ was lost: %w", cause)
+}
+
+// close lets RabbitMQ process the acks that were sent, unless it does not respond.
+func (s *session) close() {
+	timeout := time.AfterFunc(closeTimeout, s.abort)
+	defer timeout.Stop()
+	_ = s.conn.Close() // fails only if the connection is gone
+}
+
+// abort closes the socket, which ends every call that waits for RabbitMQ.
+func (s *session) abort() {
+	if s.socket != nil {
+		_ = s.socket.Close()
 	}
-	if len(c.returned) > 0 { // a return precedes its confirm
-		return errors.New("the message is unroutable; bind a queue to the routing key")
-	}
-	return nil
 }

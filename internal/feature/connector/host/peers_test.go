@@ -1,11 +1,8 @@
 package host_test
 
 import (
-	"cmp"
 	"fmt"
-	"io"
 	"net/netip"
-	"os"
 	"testing"
 	"time"
 
@@ -19,6 +16,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/rabbittest"
 	"waggle/pg/pgtest"
 )
 
@@ -37,9 +35,6 @@ func TestConnectorsSurviveAPeerRestart(t *testing.T) {
 	t.Parallel()
 	for kind, create := range map[string]func(*testing.T) connectorPeer{"nats": natsPeer, "kafka": kafkaPeer, "rabbitmq": rabbitPeer} {
 		t.Run(kind, func(t *testing.T) {
-			if kind == "rabbitmq" && os.Getenv("WAGGLE_TEST_CONNECTORS") == "" {
-				t.Skip("run `make test-connectors`")
-			}
 			t.Parallel()
 			peer := create(t)
 			stop := peer.start()
@@ -125,37 +120,17 @@ func kafkaPeer(t *testing.T) connectorPeer {
 }
 
 func rabbitPeer(t *testing.T) connectorPeer {
-	port, dir := peerPort(t), t.TempDir()
-	url := fmt.Sprintf("amqp://guest:guest@127.0.0.1:%d/", port)
-	environ := append(os.Environ(), "HOME="+dir, "RABBITMQ_MNESIA_BASE="+dir, "RABBITMQ_LOG_BASE="+dir, "RABBITMQ_ENABLED_PLUGINS_FILE="+dir+"/plugins",
-		"ERL_EPMD_ADDRESS=127.0.0.1", fmt.Sprint("ERL_EPMD_PORT=", peerPort(t)), fmt.Sprint("RABBITMQ_DIST_PORT=", peerPort(t)),
-		"RABBITMQ_NODE_IP_ADDRESS=127.0.0.1", fmt.Sprint("RABBITMQ_NODE_PORT=", port), "RABBITMQ_NODENAME=test@localhost",
-		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=-kernel inet_dist_use_interface {127,0,0,1}", "RUNNING_UNDER_SYSTEMD=true") // the last makes the script exec the server
-	testkit.StartProgram(t, "epmd", environ, io.Discard)
+	server := rabbittest.New(t)
 	return connectorPeer{
-		source: fmt.Sprintf("connectionUrl: %q, queueName: q", url), destination: fmt.Sprintf("url: %q, routingKey: q", url),
-		start: func() func() {
-			server := testkit.StartProgram(
-				t,
-				cmp.Or(os.Getenv("RABBITMQ_SERVER"), "/usr/lib/rabbitmq/bin/rabbitmq-server"),
-				environ,
-				io.Discard,
-			)
-			require.Eventually(t, func() bool {
-				conn, err := amqp.Dial(url)
-				return err == nil && conn.Close() == nil
-			}, 2*time.Minute, 200*time.Millisecond)
-			return server.Kill
-		},
+		source:      fmt.Sprintf("connectionUrl: %q, queueName: q", server.URL),
+		destination: fmt.Sprintf("url: %q, routingKey: q", server.URL),
+		start:       func() func() { return server.Start(t).Kill },
 		prepare: func(body []byte) {
-			conn, err := amqp.Dial(url)
+			channel := server.Channel(t)
+			_, err := channel.QueueDeclare("q", true, false, false, false, amqp.Table{"x-single-active-consumer": true})
 			require.NoError(t, err)
-			defer conn.Close()
-			channel, err := conn.Channel()
-			require.NoError(t, err)
-			_, err = channel.QueueDeclare("q", true, false, false, false, amqp.Table{"x-single-active-consumer": true})
-			require.NoError(t, err)
-			require.NoError(t, channel.PublishWithContext(t.Context(), "", "q", false, false, amqp.Publishing{MessageId: "bad", Body: body}))
+			message := amqp.Publishing{MessageId: "bad", Body: body}
+			require.NoError(t, channel.PublishWithContext(t.Context(), "", "q", false, false, message))
 		},
 	}
 }
