@@ -7,42 +7,63 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	webhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
-	"golang.org/x/oauth2"
-	"golang.org/x/oauth2/clientcredentials"
 
 	"waggle/internal/feature/connector"
 )
+
+// An HTTP/2 connection outlives the requests that time out on it. It is pinged after pingInterval without a frame from
+// the server, and closed if the response or a write takes pingTimeout.
+const pingInterval, pingTimeout = 15 * time.Second, 10 * time.Second
 
 type sender struct {
 	config *connector.Destination
 	auth   *connector.DestinationAuth
 	client *http.Client
 	signer *webhooks.Webhook
-	tokens atomic.Pointer[oauth2.TokenSource]
+	tokens *tokenCache
 }
 
 // Open returns a sender that follows no redirects.
 func Open(config *connector.Destination) (_ connector.Sender, err error) {
-	s := &sender{config: config, auth: cmp.Or(config.Auth, &connector.DestinationAuth{}), client: &http.Client{
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: 1024, IdleConnTimeout: time.Minute}, Timeout: config.Timeout(),
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
-	if s.resetTokens(); config.SigningSecret != "" {
+	s := &sender{
+		config: config,
+		auth:   cmp.Or(config.Auth, &connector.DestinationAuth{}),
+		client: newClient(config.Timeout()),
+	}
+	s.tokens = newTokenCache(s.auth, s.client)
+	if config.SigningSecret != "" {
 		s.signer, err = webhooks.NewWebhook(string(config.SigningSecret))
 	}
 	return s, err
 }
 
-func (s *sender) resetTokens() {
-	config := clientcredentials.Config{ClientID: s.auth.ClientID, ClientSecret: string(s.auth.ClientSecret), TokenURL: s.auth.TokenURL, Scopes: strings.Fields(s.auth.Scope)}
-	s.tokens.Store(new(config.TokenSource(context.WithValue(context.Background(), oauth2.HTTPClient, s.client))))
+func newClient(timeout time.Duration) *http.Client {
+	transport := &http.Transport{
+		Proxy: http.ProxyFromEnvironment,
+		// A connection attempt continues after its request has ended, so it needs timeouts of its own.
+		DialContext:         (&net.Dialer{Timeout: timeout}).DialContext,
+		TLSHandshakeTimeout: timeout,
+		MaxIdleConnsPerHost: 1024,
+		IdleConnTimeout:     time.Minute,
+		ForceAttemptHTTP2:   true,
+		HTTP2: &http.HTTP2Config{
+			SendPingTimeout:  pingInterval,
+			PingTimeout:      pingTimeout,
+			WriteByteTimeout: pingTimeout,
+		},
+	}
+	return &http.Client{
+		Transport:     transport,
+		Timeout:       timeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 }
 
 func (s *sender) Close() { s.client.CloseIdleConnections() }
@@ -91,10 +112,8 @@ func (s *sender) authenticate(request *http.Request) error {
 	case "basic":
 		request.SetBasicAuth(s.auth.Username, string(s.auth.Password))
 	case "oauth2":
-		token, err := (*s.tokens.Load()).Token()
-		if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its text quotes the response
-			return fmt.Errorf("the token endpoint returned status %d", refused.Response.StatusCode)
-		} else if err != nil {
+		token, err := s.tokens.get(request.Context())
+		if err != nil {
 			return err
 		}
 		token.SetAuthHeader(request)
@@ -111,7 +130,7 @@ func (s *sender) classify(response *http.Response) error {
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
 		failure.Permanent = true
 	case http.StatusUnauthorized:
-		s.resetTokens()
+		s.tokens.reset()
 	}
 	if seconds, err := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 32); err == nil {
 		failure.RetryAfter = time.Duration(seconds) * time.Second
