@@ -37,13 +37,21 @@ type connectorListCmd struct{ Remote }
 // Run implements the command.
 func (c *connectorListCmd) Run(ctx context.Context, s *Session) error {
 	return request(&c.Remote, s, func(cl *client.Client) (client.Connectors, error) { return cl.Connectors(ctx) }, func(w io.Writer, list client.Connectors) {
-		rows := [][]string{{"KIND", "NAME", "TYPE", "QUEUE OR TABLE", "MESSAGES HERE", "BACKLOG", "ERROR"}}
+		rows := [][]string{
+			{"KIND", "NAME", "TYPE", "QUEUE OR TABLE", "MESSAGES HERE", "DUPLICATES", "BACKLOG", "ERROR"},
+		}
 		for _, c := range list.Connectors {
 			backlog := "-"
 			if c.Kind == "outbox" {
 				backlog = fmt.Sprintf("%.0f s, %d failed", c.OldestSeconds, c.FailedRows)
 			}
-			rows = append(rows, []string{c.Kind, c.Name, c.Type, c.Target, number(c.Messages), backlog, orDash(c.LastError)})
+			duplicates := "-"
+			if c.Kind == "source" {
+				duplicates = number(c.Duplicates)
+			}
+			rows = append(rows, []string{
+				c.Kind, c.Name, c.Type, c.Target, number(c.Messages), duplicates, backlog, orDash(c.LastError),
+			})
 		}
 		table(w, rows)
 	})
