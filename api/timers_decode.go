@@ -27,7 +27,10 @@ func readTimerOperations(body []byte, limit int) (operations []timer.Operation, 
 		o, err := readTimerOperation(fields)
 		id := [2]string{o.Message.Queue, o.Key}
 		if err == nil && seen[id] {
-			return timerFamily.invalidf("duplicate_key_in_call", "its timerKey appears twice; send one operation per timer")
+			return timerFamily.invalidf(
+				"duplicate_key_in_call",
+				"its timerKey appears twice; send one operation per timer",
+			)
 		}
 		operations, seen[id] = append(operations, o), true
 		return err

@@ -34,7 +34,8 @@ type PushItem struct {
 	// Metadata is copied before Push returns. With ByKey, the hash of its key replaces Partition.
 	Metadata segment.Metadata
 	ByKey    bool
-	// Decrypted marks a payload that was stored encrypted until now, such as a timer's. Append keeps it encrypted if its
+	// Decrypted marks a payload that was stored encrypted until now, such as a timer's. Append keeps it encrypted if
+	// its
 	// queue replaces a deleted encrypted queue, or is the retry queue of an encrypted one.
 	Decrypted bool
 

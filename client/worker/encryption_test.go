@@ -30,7 +30,10 @@ func TestAMessageThatIsSetAsideStaysEncrypted(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, e.Close(context.WithoutCancel(t.Context()))) })
 
 	c := e.Client()
-	_, err = c.Configure(t.Context(), client.Configuration{Queue: "q", Options: map[string]any{"encryptionEnabled": true}})
+	_, err = c.Configure(
+		t.Context(),
+		client.Configuration{Queue: "q", Options: map[string]any{"encryptionEnabled": true}},
+	)
 	require.NoError(t, err)
 	_, err = c.Push(t.Context(), []client.Item{{Queue: "q", Payload: []byte(`"a secret"`)}})
 	require.NoError(t, err)

@@ -50,6 +50,9 @@ func sampleFile(t testing.TB, seed uint64) (data []byte, requests [][]broker.Acc
 		var cipher *seal.Cipher
 		if k%2 == 1 {
 			cipher = testKeys(t).Spool(testHeader.cluster)
+			for i := range messages {
+				messages[i].Decrypted = true
+			}
 		}
 		encoded, err := encodeFrame(messages, cipher)
 		require.NoError(t, err)
@@ -148,6 +151,9 @@ func FuzzFile(f *testing.F) {
 		require.NoError(t, err)
 		again, err := decodeFrame(nil, frame{count: int(count), body: encoded[frameHeaderSize:]}, nil)
 		require.NoError(t, err)
+		for i := range messages {
+			messages[i].Decrypted = false // the second frame is not encrypted
+		}
 		require.Equal(t, messages, again)
 	})
 }

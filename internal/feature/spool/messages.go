@@ -66,7 +66,8 @@ func appendField[T ~string | ~[]byte](dst []byte, field T) []byte {
 // decodeFrame appends the messages of a frame to dst. They share memory with its body.
 func decodeFrame(dst []broker.Accepted, f frame, cipher *seal.Cipher) ([]broker.Accepted, error) {
 	d := decoder{rest: f.body}
-	if cipherHeader := d.field(); len(cipherHeader) > 0 {
+	cipherHeader := d.field()
+	if len(cipherHeader) > 0 {
 		err := cipher.Unlock(cipherHeader)
 		if err == nil {
 			d.rest, err = cipher.Open(nil, d.rest, nil)
@@ -76,6 +77,7 @@ func decodeFrame(dst []broker.Accepted, f frame, cipher *seal.Cipher) ([]broker.
 		}
 	}
 	var m broker.Accepted
+	m.Decrypted = len(cipherHeader) > 0
 	copy(m.Tenant[:], d.take(len(uuid.Nil)))
 	m.ProducerSub = string(d.field())
 	for range f.count {

@@ -23,7 +23,9 @@ import (
 const MaxPayloadBytes = 1 << 20
 
 // The window is that of common streaming encoders. The output limit is checked separately.
-var decoder = sync.OnceValues(func() (*zstd.Decoder, error) { return zstd.NewReader(nil, zstd.WithDecoderMaxMemory(8<<20)) })
+var decoder = sync.OnceValues(
+	func() (*zstd.Decoder, error) { return zstd.NewReader(nil, zstd.WithDecoderMaxMemory(8<<20)) },
+)
 
 // Payload returns the payload that a client's bytes stand for. The error is a *feature.Error if it is too large.
 func Payload(data []byte, compressed bool) ([]byte, error) {
@@ -31,7 +33,8 @@ func Payload(data []byte, compressed bool) ([]byte, error) {
 	if err == nil && compressed && len(data) <= MaxPayloadBytes {
 		data, err = d.DecodeAll(data, nil)
 	}
-	if len(data) > MaxPayloadBytes || errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded) {
+	if len(data) > MaxPayloadBytes || errors.Is(err, zstd.ErrDecoderSizeExceeded) ||
+		errors.Is(err, zstd.ErrWindowSizeExceeded) {
 		return nil, feature.TooLarge("payload", MaxPayloadBytes)
 	}
 	return data, err
@@ -56,7 +59,12 @@ func (s *Service) Pack(tenant uuid.UUID, producerSub string, m broker.PushItem) 
 
 // Unpack reverses Pack. A compressed payload stays compressed.
 func (s *Service) Unpack(t *Timer) (m broker.PushItem, err error) {
-	m = broker.PushItem{Queue: t.Queue, TransactionID: t.TransactionID, HasTransactionID: true, ByKey: t.Partition == nil}
+	m = broker.PushItem{
+		Queue:            t.Queue,
+		TransactionID:    t.TransactionID,
+		HasTransactionID: true,
+		ByKey:            t.Partition == nil,
+	}
 	if !m.ByKey {
 		m.Partition = *t.Partition
 	}

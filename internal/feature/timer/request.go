@@ -46,7 +46,8 @@ type Operation struct {
 	// Size is that of the payload after decompression.
 	Size            int
 	Zstd, Encrypted bool
-	// OwnOnly protects the timers of other subjects: a cancel does not find them, and replacing one refuses the request.
+	// OwnOnly protects the timers of other subjects: a cancel does not find them, and replacing one refuses the
+	// request.
 	OwnOnly bool
 }
 

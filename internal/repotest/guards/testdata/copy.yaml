@@ -27,8 +27,8 @@
   test: TestCopyChecks/recreated
 
 - name: an encrypted queue is copied to an unencrypted one
-  file: cli/internal/queuecopy/copy.go
-  old: 'target.Options["encryptionEnabled"] != true'
+  file: cli/internal/queuecopy/encryption.go
+  old: 'source.Options[encryptionOption] == true'
   new: 'false'
   package: cli/internal/queuecopy
   test: TestCopyChecks/unencrypted
