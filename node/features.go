@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"sync"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -71,7 +72,7 @@ func (n *Node) startFeatures(ctx context.Context) (err error) {
 	n.features.Store(f)
 	n.parts.undo("features", func(context.Context) error {
 		f.running.Wait()
-		f.connectors.Close()
+		closeWithin(time.Second, f.connectors.Close)
 		return nil
 	})
 	return err
