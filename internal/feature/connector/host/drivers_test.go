@@ -46,6 +46,9 @@ func TestAMisspelledKafkaTopicShowsInTheStatus(t *testing.T) {
 	cluster := testkit.StartCluster(t, database, 1, testkit.ConnectorsFile(t, file, topic.address))
 	c := testkit.NewClient(t, cluster.URLs()...)
 
+	topic.produce(kgo.StringRecord("1"))
+	require.Len(t, testkit.ReceiveMessages(t, c, "q", 1), 1, "the other topic keeps moving")
+
 	testkit.Eventually(t, "the status names the topic", func() bool {
 		status, err := c.Connectors(t.Context())
 		return err == nil && slices.ContainsFunc(status.Connectors, func(s client.Connector) bool {

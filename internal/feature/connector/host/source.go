@@ -93,6 +93,16 @@ func (s *source) store(ctx context.Context, r tables.Received) (stored bool, err
 
 // run consumes from the other broker until the context ends.
 func (s *source) run(ctx context.Context) {
+	problem := s.newFailure()
+	defer problem.clear()
+	s.config.OnProblem = func(err error) {
+		if err == nil {
+			problem.clear()
+			return
+		}
+		problem.set(err)
+	}
+
 	consume := s.host.file.Drivers[s.config.Type].Consume
 	s.restart.supervise(ctx, func(ctx context.Context, ready func()) error {
 		return consume(ctx, s.config, func(ctx context.Context, messages []connector.Message) error {
