@@ -3,8 +3,11 @@
 --
 -- The oldest row that may run is normally among the 64 oldest due rows. If all of those are blocked, the statement
 -- jumps from one aggregate to the next in the index, so it does not read the rows that wait. PostgreSQL evaluates each
--- WITH query only as far as the last LIMIT needs it. Aggregates are compared by range, because with = the planner reads
--- the whole table when one aggregate has most of the rows.
+-- WITH query only as far as the last LIMIT needs it.
+--
+-- Two forms keep the plan on the indexes, whatever the statistics say. Aggregates are compared by range, because with =
+-- the planner reads the whole table when one aggregate has most of the rows. "limit (select null::int)" limits nothing,
+-- but keeps it from sorting a backlog that it takes to be small.
 with recursive waggle_open as not materialized (
   select m."id" as id, m."aggregate_id" as aggregate, m."created_at" as created, m."consumption" = 'pull' as pulled,
     case when m."state" = 'pending' then m."scheduled_at" else m."lease_expires_at" end as due
@@ -12,16 +15,19 @@ with recursive waggle_open as not materialized (
   where m."source" = $1 and m."state" in ('pending', 'processing')
 ),
 waggle_oldest as (
-  select id, aggregate from waggle_open where pulled and due <= clock_timestamp() order by created, id limit 64
+  select id, aggregate from (select * from waggle_open order by created, id limit (select null::int)) r
+  where pulled and due <= clock_timestamp() limit 64
 ),
 -- The aggregates that have a due row.
 waggle_aggregates as (
-  (select aggregate from waggle_open
-   where aggregate is not null and due <= clock_timestamp() order by aggregate, created limit 1)
+  (select aggregate from (
+     select * from waggle_open where aggregate is not null order by aggregate, created limit (select null::int)) r
+   where due <= clock_timestamp() limit 1)
   union all
   select n.aggregate from waggle_aggregates a, lateral (
-    select aggregate from waggle_open
-    where aggregate > a.aggregate and due <= clock_timestamp() order by aggregate, created limit 1) n
+    select aggregate from (
+      select * from waggle_open where aggregate > a.aggregate order by aggregate, created limit (select null::int)) r
+    where due <= clock_timestamp() limit 1) n
 ),
 -- Due rows that no earlier row blocks.
 waggle_further as (
@@ -32,8 +38,9 @@ waggle_further as (
      order by id limit 1) head
    where head.pulled and head.due <= clock_timestamp() limit 32)
   union all
-  (select id, created from waggle_open
-   where aggregate is null and pulled and due <= clock_timestamp() order by aggregate, created limit 32)
+  (select id, created from (
+     select * from waggle_open where aggregate is null order by aggregate, created limit (select null::int)) r
+   where pulled and due <= clock_timestamp() limit 32)
 ),
 waggle_candidates as (
   select o.id from waggle_oldest o

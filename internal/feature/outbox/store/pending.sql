@@ -4,9 +4,10 @@
 --
 -- A large value is only a pointer until it is converted or measured. PostgreSQL evaluates the WITH query only as far as
 -- it is read, and both readers stop at the row that fills the batch, so the values of later rows are never fetched.
+-- The sum is a float8, because a sum of bigints is a slow numeric.
 with waggle_sized as materialized (
   select *, row_number() over upto as position,
-    sum(coalesce(octet_length(payload::{format}), 0)::bigint + coalesce(octet_length(headers::text), 0)
+    sum(coalesce(octet_length(payload::{format}), 0)::float8 + coalesce(octet_length(headers::text), 0)
       + octet_length(topic) + octet_length(key)) over upto as bytes
   from (
     select sequence, id, topic, key, payload, headers, schema_version, claimed, version from "rows" r
