@@ -22,7 +22,7 @@ func acceptOnly(token string) *http.Client {
 			http.Error(w, `{"error":"Token has expired"}`, http.StatusUnauthorized)
 			return
 		}
-		fmt.Fprint(w, `{"success":true}`)
+		_, _ = fmt.Fprint(w, `{"success":true}`)
 	})}
 }
 

@@ -59,10 +59,8 @@ func server(f *Facts) []Finding {
 			strings.Join(d.Server.ShortTimeouts, ", ")))
 	}
 	if d.EncodingProblem != "" {
-		out = append(
-			out,
-			found("encoding-incomplete", "%s", d.EncodingProblem).with("To move safely, %s.", d.EncodingRemedy),
-		)
+		finding := found("encoding-incomplete", "%s", d.EncodingProblem)
+		out = append(out, finding.with("To move safely, %s.", d.EncodingRemedy))
 	}
 	var indexes int64
 	for _, t := range d.Tables {

@@ -477,11 +477,8 @@ func (f *Flush) sendClaimsEach(send func(preparedName, ...[]byte), which []int) 
 		int8Param(claimBytes),
 	}
 	if slices.ContainsFunc(which, func(i int) bool { return f.Claims[i].Batch != 1 }) {
-		name, params = "flush_claim_each", append(
-			params,
-			ints(func(c *Claim) int { return c.Batch }),
-			ints((*Claim).byteLimit),
-		)
+		name = "flush_claim_each"
+		params = append(params, ints(func(c *Claim) int { return c.Batch }), ints((*Claim).byteLimit))
 	}
 	send(name, params...)
 }

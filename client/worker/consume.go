@@ -95,7 +95,7 @@ func (w *worker) logPopFailure(ctx context.Context, err error) {
 	switch {
 	case ctx.Err() != nil:
 	case errors.Is(err, client.ErrTokenExpired):
-		w.Logger.ErrorContext(ctx, "the token has expired; retrying until client.Config.RefreshToken supplies a new one",
+		w.Logger.ErrorContext(ctx, "the token has expired; retrying; set or check client.Config.RefreshToken",
 			"error", err)
 	default:
 		w.Logger.WarnContext(ctx, "pop failed; retrying", "error", err)

@@ -86,9 +86,9 @@ func TestAPopAndAnAckAreRepeatedAfterAProxyRefusedThem(t *testing.T) {
 			case n == 1:
 				http.NotFound(w, r)
 			case count == &acks:
-				fmt.Fprint(w, `[{"success":true}]`)
+				_, _ = fmt.Fprint(w, `[{"success":true}]`)
 			case n == 2:
-				fmt.Fprint(w, `{"leaseId":"l","messages":[{"transactionId":"t","data":1}]}`)
+				_, _ = fmt.Fprint(w, `{"leaseId":"l","messages":[{"transactionId":"t","data":1}]}`)
 			default:
 				w.WriteHeader(http.StatusNoContent)
 			}

@@ -70,7 +70,8 @@ type worker struct {
 }
 
 func newWorker(c *client.Client, config Config, handlers []Handler) (w *worker, err error) {
-	if config.Queue == "" || min(config.Concurrency, config.Batch, config.MaxBytes, config.SetAside) < 0 || config.Lease < 0 || config.Lease%time.Second != 0 {
+	negative := min(config.Concurrency, config.Batch, config.MaxBytes, config.SetAside) < 0 || config.Lease < 0
+	if config.Queue == "" || negative || config.Lease%time.Second != 0 {
 		return nil, fmt.Errorf("%w: worker.Config needs a Queue, no negative numbers, and a Lease in whole seconds", client.ErrInvalid)
 	}
 	w = &worker{Config: config, client: c, acks: acker{client: c, group: config.Group}}
