@@ -72,7 +72,8 @@ func TestAWriteOnlyTokenReachesOnlyItsOwnTimers(t *testing.T) {
 	alice.timers(200, scheduling("a", "private"))
 	stored := operator.call(200, http.MethodGet, "timers/q/a", "")
 
-	for _, other := range []bearer{as("bob", "write-only"), as("", "write-only"), as("eve", "write-only", "read-only")} {
+	others := []bearer{as("bob", "write-only"), as("", "write-only"), as("carol", "write-only", "read-only")}
+	for _, other := range others {
 		require.Equal(t, absent, other.timers(200, cancelling("a")))
 
 		refusal := other.timers(403, scheduling("new", "new")+","+scheduling("a", "replaced"))

@@ -35,8 +35,7 @@ type PushItem struct {
 	Metadata segment.Metadata
 	ByKey    bool
 	// Decrypted marks a payload that was stored encrypted until now, such as a timer's. Append keeps it encrypted if
-	// its
-	// queue replaces a deleted encrypted queue, or is the retry queue of an encrypted one.
+	// its queue replaces a deleted encrypted queue, or is the retry queue of an encrypted one.
 	Decrypted bool
 
 	// keyPartitions is set by route.

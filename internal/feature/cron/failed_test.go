@@ -39,7 +39,8 @@ func (f fixture) failTicks(tenant uuid.UUID, name string, from, to int, dead boo
 }
 
 func (f fixture) makeDue(tenant uuid.UUID, name string) {
-	const format = `update waggle.schedule set next_at = next_at - interval '1000 hours' where tenant = '%s' and name = '%s'`
+	const format = `update waggle.schedule set next_at = next_at - interval '1000 hours'
+		where tenant = '%s' and name = '%s'`
 	f.database.Administer(f.t, fmt.Sprintf(format, tenant, name))
 }
 

@@ -43,8 +43,9 @@ func parseFields(words []string) (fields, error) {
 	parsed, err := cron.ParseStandard(strings.Join(words, " "))
 	spec, ok := parsed.(*cron.SpecSchedule)
 	if !ok {
-		const format = "cron must have five fields (minute hour day month weekday) or be a descriptor such as @daily: %w"
-		return fields{}, fmt.Errorf(format, err)
+		return fields{}, fmt.Errorf(
+			"cron must have five fields (minute hour day month weekday) or be a descriptor such as @daily: %w", err,
+		)
 	}
 
 	spec.Dom &^= starBit

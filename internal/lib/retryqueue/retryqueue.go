@@ -1,5 +1,5 @@
-// Package retryqueue interprets the names of retry queues. Workers and destinations move the failed messages of QUEUE to
-// QUEUE.retry.GROUP, so these messages need the encryption of QUEUE.
+// Package retryqueue interprets the names of retry queues. Workers and destinations move the failed messages of
+// QUEUE to QUEUE.retry.GROUP, so these messages need the encryption of QUEUE.
 package retryqueue
 
 import "strings"
