@@ -85,7 +85,8 @@ func TestRowsOfTheSameAgeRunInTheOrderOfTheirIDs(t *testing.T) {
 	add(t, conn, "blocked", `'m'`, 100)
 	delay(t, conn, "blocked1")
 	testkit.RunSQL(t, conn, `insert into inbox (id, source, idempotency_key, aggregate_id, payload, created_at)
-		select lpad(n::text, 32, '0')::uuid, 's', n, 'a', '0', now() + interval '1 second' from unnest('{2,1,3}'::int[]) n`)
+		select lpad(n::text, 32, '0')::uuid, 's', n, 'a', '0', now() + interval '1 second'
+		from unnest('{2,1,3}'::int[]) n`)
 
 	require.Equal(t, "1", claim(t, conn).key)
 }

@@ -84,7 +84,7 @@ func withConn(ctx context.Context, db *sql.DB, use func(*sql.Conn) error) error 
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }() // fails only if the connection has been discarded
 
 	err = use(conn)
 	if refused, ok := errors.AsType[stateError](err); ok && refused.SQLState() == readOnlyState {

@@ -69,7 +69,7 @@ func TestAWorkerRefusesATableWhoseRowsAreAllHidden(t *testing.T) {
 	conn := newInbox(t)
 	testkit.RunSQL(t, conn, hideRows)
 	db := stdlib.OpenDB(*conn.Config())
-	defer db.Close()
+	defer func() { require.NoError(t, db.Close()) }()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 

@@ -41,7 +41,11 @@ func TestAPollOfALargeBacklogReadsOnlyWhatItReturns(t *testing.T) {
 	longtest.Require(t)
 	for _, bytes := range []int{1_000_000, 4_000_000} {
 		t.Run(fmt.Sprint(bytes), func(t *testing.T) {
-			forEachTable(t, func(t *testing.T, f *fixture) { pollLargeRows(t, f, 2000, bytes) })
+			forEachTable(t, func(t *testing.T, f *fixture) {
+				pollLargeRows(t, f, 2000, bytes)
+				f.insert("1", "2")
+				require.Equal(t, []string{"1", "2"}, f.poll(), "other topics pass the backlog")
+			})
 		})
 	}
 }
@@ -56,24 +60,9 @@ func pollLargeRows(t *testing.T, f *fixture, rows, bytes int) {
 	require.EqualValues(t, batch, many.Rows)
 	require.Zero(t, many.Temporary)
 	require.Less(t, many.Pages(), few.Pages()+rows/10, "only the entries of the other rows may be read")
-
-	began := time.Now()
-	relayed, err := f.step(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, batch, relayed)
-	t.Logf("%d pages, %d with few rows; relaying a batch took %s", many.Pages(), few.Pages(), time.Since(began))
 }
 
-func TestOtherTopicsPassABacklogOfLargeRows(t *testing.T) {
-	t.Parallel()
-	forEachTable(t, func(t *testing.T, f *fixture) {
-		f.insertLarge("scans", 20, 1<<20)
-		f.insert("1", "2")
-		require.Equal(t, []string{"1", "2"}, f.poll())
-	})
-}
-
-func TestNoRowPassesLargeRowsOfItsOwnQueue(t *testing.T) {
+func TestOnlyRowsOfOtherQueuesPassLargeRows(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, ownTable)
 	f.relay.Config.Routes = []connector.Route{

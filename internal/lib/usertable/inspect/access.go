@@ -106,8 +106,8 @@ func (a *access) checkPolicies(ctx context.Context, query Query, command command
 
 	for _, policy := range command.Policies {
 		if !policy.Permissive && !a.admits(ctx, query, policy.Condition) {
-			const format = "row-level security on table %s hides rows from role %s: the restrictive policy %s applies " +
-				"to it; give the role BYPASSRLS, or limit that policy to other roles"
+			const format = "row-level security on table %s hides rows from role %s: the restrictive policy %s " +
+				"applies to it; give the role BYPASSRLS, or limit that policy to other roles"
 			return problemUnlessEnded(ctx, fmt.Sprintf(format, a.Table, a.Role, policy.Name))
 		}
 	}

@@ -55,12 +55,14 @@ func TestAccessFindsWhatHidesRows(t *testing.T) {
 	)
 
 	for name, test := range map[string]struct{ setup, want string }{
-		"row-level security is off":  {`alter table $table disable row level security`, ""},
-		"the role has BYPASSRLS":     {`alter role $role bypassrls`, ""},
-		"the role owns the table":    {`alter table $table owner to $role`, ""},
-		"a policy admits everything": {policy + `using (` + tenant + `); create policy q on $table to $role using (true)`, ""},
-		"a policy names the role":    {policy + `using (current_user like 'Relay %' or ` + tenant + `)`, ""},
-		"a policy is always met":     {policy + `using ($table.id is not null)`, ""},
+		"row-level security is off": {`alter table $table disable row level security`, ""},
+		"the role has BYPASSRLS":    {`alter role $role bypassrls`, ""},
+		"the role owns the table":   {`alter table $table owner to $role`, ""},
+		"a policy admits everything": {
+			policy + `using (` + tenant + `); create policy q on $table to $role using (true)`, "",
+		},
+		"a policy names the role": {policy + `using (current_user like 'Relay %' or ` + tenant + `)`, ""},
+		"a policy is always met":  {policy + `using ($table.id is not null)`, ""},
 		"a policy applies only with a tenant": {
 			policy + `using (current_setting('app.tenant', true) is null or ` + tenant + `)`, "",
 		},
@@ -116,11 +118,17 @@ func TestSequenceFindsWhatReordersRows(t *testing.T) {
 	s := newSession(t)
 
 	for name, test := range map[string]struct{ setup, want string }{
-		"an identity":          {`create table $table ("N" bigint generated always as identity)`, ""},
-		"another column":       {`create table $table ("N" serial, m int generated always as identity (cache 20))`, ""},
-		"a cached identity":    {`create table $table ("N" bigint generated always as identity (cache 20))`, "CACHE 20"},
-		"a descending one":     {`create table $table ("N" int generated always as identity (increment -1))`, "counts down"},
-		"a sequence by itself": {`create sequence "S" cache 5; create table $table ("N" int default nextval('"S"'))`, "CACHE 5"},
+		"an identity":    {`create table $table ("N" bigint generated always as identity)`, ""},
+		"another column": {`create table $table ("N" serial, m int generated always as identity (cache 20))`, ""},
+		"a cached identity": {
+			`create table $table ("N" bigint generated always as identity (cache 20))`, "CACHE 20",
+		},
+		"a descending one": {
+			`create table $table ("N" int generated always as identity (increment -1))`, "counts down",
+		},
+		"a sequence by itself": {
+			`create sequence "S" cache 5; create table $table ("N" int default nextval('"S"'))`, "CACHE 5",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer s.exec(t, `rollback`)

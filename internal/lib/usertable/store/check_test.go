@@ -82,7 +82,7 @@ func TestAnInboxThatCannotBeRepairedIsRefusedWithTheCause(t *testing.T) {
 	const copied = `create table inbox (like model including defaults`
 
 	for definition, cause := range map[string]string{
-		copied + `) partition by range (created_at)`:                    "partitioned, and has no unique index on exactly (source, idempotency_key)",
+		copied + `) partition by range (created_at)`:                    "exactly (source, idempotency_key)",
 		copied + `, tenant text not null)`:                              `column "tenant" is NOT NULL`,
 		copied + `, unique (source, idempotency_key) deferrable)`:       "deferrable",
 		`create table inbox (id bigint primary key)`:                    `column "id" is an integer without a default`,

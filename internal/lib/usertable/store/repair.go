@@ -38,7 +38,8 @@ type repair struct {
 // compare returns a *MismatchError unless every statement of the connector works on the layout.
 func compare(table *usertable.Table, layout *Layout) error {
 	if layout.Kind != ordinaryTable && layout.Kind != partitionedTable {
-		return &MismatchError{Table: table.Name, Cause: "it is a view or another kind of relation; name a table instead"}
+		const cause = "it is a view or another kind of relation; name a table instead"
+		return &MismatchError{Table: table.Name, Cause: cause}
 	}
 
 	r := &repair{table: table, layout: layout}
@@ -94,7 +95,8 @@ func (r *repair) addColumn(column usertable.Column) {
 	sequence := r.layout.NewSequence
 	literal := "'" + strings.ReplaceAll(sequence, "'", "''") + "'"
 	r.write(fmt.Sprintf("create sequence %s;", sequence))
-	r.write(fmt.Sprintf("alter table %s add column %s bigint not null default nextval(%s);", r.table.Name, name, literal))
+	definition := "bigint not null default nextval(" + literal + ")"
+	r.write(fmt.Sprintf("alter table %s add column %s %s;", r.table.Name, name, definition))
 	r.write(fmt.Sprintf("alter sequence %s owned by %s.%s;", sequence, r.table.Name, name))
 	for _, role := range r.layout.Writers {
 		r.write(fmt.Sprintf("grant usage on sequence %s to %s;", sequence, role))
@@ -164,7 +166,8 @@ func (r *repair) checkInboxRows() {
 
 	for _, name := range slices.Sorted(maps.Keys(omitted)) {
 		if omitted[name].NotNull && !omitted[name].Filled {
-			r.refuse("column %s is NOT NULL and the broker has no value for it; give it a default", usertable.Quote(name))
+			const format = "column %s is NOT NULL and the broker has no value for it; give it a default"
+			r.refuse(format, usertable.Quote(name))
 		}
 	}
 }
@@ -179,7 +182,8 @@ func (r *repair) addDefault(column usertable.Column) bool {
 	_, value, hasDefault := strings.Cut(column.Definition, " not null default ")
 	if hasDefault {
 		r.alter(column, "set default "+value)
-		r.write(fmt.Sprintf("update %s set %s = default where %[2]s is null;", r.table.Name, usertable.Quote(column.Name)))
+		name := usertable.Quote(column.Name)
+		r.write(fmt.Sprintf("update %s set %s = default where %[2]s is null;", r.table.Name, name))
 	}
 	return hasDefault
 }

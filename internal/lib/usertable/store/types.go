@@ -115,14 +115,16 @@ func (r *repair) checkType(column usertable.Column) {
 func (t *Table) checkInboxLimits(layout *Layout) error {
 	for _, name := range []string{"aggregate_id", "event_type"} {
 		if layout.Columns[t.Column(name)].NotNull && !layout.HasInsertTrigger {
-			const format = "table %s cannot store a message without %s; run: alter table %[1]s alter column %[3]s drop not null;"
+			const format = "table %s cannot store a message without %s; " +
+				"run: alter table %[1]s alter column %[3]s drop not null;"
 			return &inspect.Problem{Text: fmt.Sprintf(format, t.Name, name, usertable.Quote(t.Column(name)))}
 		}
 	}
 
 	lastError := t.Column("last_error")
 	if limit := layout.Columns[lastError].MaxLength; limit > 0 && limit < errorLength {
-		const format = "table %s cannot store a long error of a worker; run: alter table %[1]s alter column %[2]s type text;"
+		const format = "table %s cannot store a long error of a worker; " +
+			"run: alter table %[1]s alter column %[2]s type text;"
 		return &inspect.Problem{Text: fmt.Sprintf(format, t.Name, usertable.Quote(lastError))}
 	}
 	return nil

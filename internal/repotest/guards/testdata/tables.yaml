@@ -10,7 +10,7 @@
   old: shared >= 0
   new: shared >= len(rows)
   package: internal/feature/outbox
-  test: TestNoRowPassesLargeRowsOfItsOwnQueue
+  test: TestOnlyRowsOfOtherQueuesPassLargeRows
 
 - name: a writer in a partition is overlooked
   file: internal/feature/outbox/store/writers.sql
