@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/ledger"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
@@ -91,19 +92,13 @@ func startFreezable(t *testing.T, setup freezeSetup) *freezable {
 	}
 	if setup.pooler {
 		settings = append(settings, "WAGGLE_DIRECT_URL="+url)
-		url = pooled(t, url)
+		url = pgtest.NewPgBouncerWith(t, url, "pool_mode = session") // works with any version
 	}
 
 	cluster := testkit.StartCluster(t, url, 1, settings...)
 	f.broker = cluster[0]
 	cluster.AwaitLeader(t, f.broker, 0)
 	return f
-}
-
-// pooled puts PgBouncer in front of the database.
-func pooled(t *testing.T, url string) string {
-	pgtest.RequirePreparedStatements(t)
-	return pgtest.NewPgBouncerWith(t, url, pgtest.PreparedStatements)
 }
 
 // otherRequests maps paths to bodies. An empty body means GET.
@@ -222,4 +217,36 @@ func (f *freezable) requireStored() {
 		require.Len(f, popped.Messages, want, queue)
 	}
 	clear(f.accepted)
+}
+
+func TestFreezesUnderLoadLoseAndRepeatNothing(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+	server := pgtest.NewServer(t, nil)
+	database := pgtest.New(t, pgtest.On(server), pgtest.Empty())
+	cluster := testkit.StartCluster(t, database.URL, 3, "FILE_BUFFER_DIR="+t.TempDir())
+	producers, stop := ledger.StartSpoolProducers(t, cluster)
+
+	for range 4 {
+		testkit.Pause(500*time.Millisecond, time.Second)
+		server.Freeze()
+		began := time.Now()
+		for _, p := range producers {
+			before := p.Buffered.Load()
+			testkit.Eventually(t, "pushes are spooled", func() bool { return p.Buffered.Load() > before })
+		}
+		t.Logf("%4.1f s until all brokers spooled", time.Since(began).Seconds())
+
+		server.Thaw()
+		for _, m := range cluster {
+			testkit.Eventually(t, "replay catches up", func() bool {
+				return m.Metric(t, "waggle_spool_pending_messages") == 0
+			})
+		}
+	}
+
+	stop()
+	for _, p := range producers {
+		p.Audit(t, testkit.NewClient(t, cluster[0].URL))
+	}
 }
