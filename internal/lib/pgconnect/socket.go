@@ -41,6 +41,8 @@ type socket struct {
 	watchdog *watchdog
 	endpoint *endpoint
 	aborted  atomic.Bool
+	// pooled is set once the connection is set up. Earlier data is no sign of life: a pooler handles logins by itself.
+	pooled atomic.Bool
 }
 
 // socketOf returns the socket of a pooled connection.
@@ -105,7 +107,7 @@ func (s *socket) Read(buffer []byte) (int, error) {
 	n, err := s.Conn.Read(buffer)
 	s.endpoint.waiting.Add(-1)
 
-	if n > 0 {
+	if n > 0 && s.pooled.Load() {
 		s.endpoint.heard.Store(true)
 	}
 	return n, s.explain("read", err)

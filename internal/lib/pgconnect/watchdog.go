@@ -72,6 +72,8 @@ func (w *watchdog) established(s *socket) {
 	defer w.mu.Unlock()
 
 	if !s.aborted.Load() {
+		s.pooled.Store(true)
+		s.endpoint.heard.Store(true)
 		w.current = s.endpoint
 		w.silentSince.Store(0)
 	}

@@ -14,8 +14,11 @@ import (
 
 const silentAfter = silentTicks * watchdogTick
 
-// scriptedServer responds to the watchdog's probes as a test says. Its connections never send anything.
+// scriptedServer responds to the watchdog's probes as a test says. Its connections send nothing by themselves.
 type scriptedServer struct {
+	// newest is the server's end of the last connection.
+	newest net.Conn
+
 	answersPings, answersHandshakes, recovered atomic.Bool
 	probes                                     atomic.Int32
 
@@ -27,7 +30,8 @@ func startWatchdog(t *testing.T) *scriptedServer {
 	s := &scriptedServer{}
 	s.watchdog = newWatchdog(s)
 	s.dial = s.watchdog.watch(func(context.Context, string, string) (net.Conn, error) {
-		client, _ := net.Pipe()
+		client, server := net.Pipe()
+		s.newest = server
 		return client, nil
 	})
 	go s.watchdog.run(t.Context())
@@ -80,10 +84,11 @@ func TestASilentServerIsRefusedUntilItRecovers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		server := startWatchdog(t)
-		idle := server.connect(t, "a")
+		idle, busy := server.connect(t, "a"), server.connect(t, "a")
+		time.Sleep(time.Second)
 		began := time.Now()
 
-		require.ErrorIs(t, <-startRead(server.connect(t, "a")), ErrSilent)
+		require.ErrorIs(t, <-startRead(busy), ErrSilent)
 		require.InDelta(t, 4*time.Second, time.Since(began), float64(watchdogTick))
 		require.InDelta(t, began.UnixNano(), server.watchdog.silentSince.Load(), float64(watchdogTick))
 		_, err := idle.Write([]byte{0})
@@ -122,6 +127,30 @@ func TestAServerThatAnswersAProbeIsNotSilent(t *testing.T) {
 			failed := startRead(server.connect(t, "a"))
 			time.Sleep(time.Minute)
 			require.Empty(t, failed, probe)
+		})
+	}
+}
+
+func TestOnlyDataOnAPooledConnectionIsASignOfLife(t *testing.T) {
+	t.Parallel()
+	for _, pooled := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			server := startWatchdog(t)
+			failed := startRead(server.connect(t, "a"))
+			other, err := server.dial(t.Context(), "tcp", "a")
+			require.NoError(t, err)
+			if pooled {
+				server.watchdog.established(other.(*socket))
+			}
+
+			time.Sleep(silentAfter - time.Second)
+			received := startRead(other)
+			_, err = server.newest.Write([]byte{0})
+			require.NoError(t, err)
+			require.NoError(t, <-received)
+
+			time.Sleep(2 * time.Second)
+			require.Equal(t, pooled, len(failed) == 0)
 		})
 	}
 }
