@@ -76,6 +76,9 @@ type freezable struct {
 }
 
 func startFreezable(t *testing.T, setup freezeSetup) *freezable {
+	if setup.pooler { // session mode would not help: version 1.18 crashes when a client abandons a cancel request
+		pgtest.RequirePreparedStatements(t)
+	}
 	server := pgtest.NewServer(t, nil)
 	url := pgtest.New(t, pgtest.On(server), pgtest.Finalized()).URL
 	f := &freezable{T: t, setup: setup, freeze: server.Freeze, thaw: server.Thaw, accepted: map[string]int{}}
@@ -92,7 +95,7 @@ func startFreezable(t *testing.T, setup freezeSetup) *freezable {
 	}
 	if setup.pooler {
 		settings = append(settings, "WAGGLE_DIRECT_URL="+url)
-		url = pgtest.NewPgBouncerWith(t, url, "pool_mode = session") // works with any version
+		url = pgtest.NewPgBouncerWith(t, url, pgtest.PreparedStatements)
 	}
 
 	cluster := testkit.StartCluster(t, url, 1, settings...)
