@@ -12,7 +12,9 @@ import (
 )
 
 // ErrSilent means that the server has stopped responding, although it has closed and refused no connection.
-var ErrSilent = errors.New("the database server does not respond; check that it is running and that the network reaches it")
+var ErrSilent = errors.New(
+	"the database server does not respond; check that it is running and that the network reaches it",
+)
 
 // address is what pgx dials: an IP address and port, or the path of a Unix socket.
 type address struct{ network, name string }
@@ -137,7 +139,8 @@ func (s *socket) abort() {
 	_ = s.Conn.Close() // an error means that it is closed already
 }
 
-// explain replaces the error of an aborted socket. It remains a network error, so callers treat it as a lost connection.
+// explain replaces the error of an aborted socket. It remains a network error, so callers treat it as a lost
+// connection.
 func (s *socket) explain(operation string, err error) error {
 	if err == nil || !s.aborted.Load() {
 		return err

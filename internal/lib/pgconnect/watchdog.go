@@ -29,7 +29,8 @@ type probes interface {
 }
 
 // watchdog detects a server that is frozen, or behind a network that drops everything. TCP cannot: the kernel of a
-// frozen server still acknowledges data. Nor can a statement timeout, because a statement may be slow or wait for a lock.
+// frozen server still acknowledges data. Nor can a statement timeout, because a statement may be slow or wait for a
+// lock.
 //
 // An address is silent when sockets have waited for four seconds, none has received a byte, and no probe was answered.
 // The watchdog then aborts those sockets, and refuses new ones until a trial connection no longer hangs. Other hosts of
