@@ -10,7 +10,7 @@ import (
 	"waggle/internal/testkit"
 )
 
-//go:embed testdata/tables.sql
+//go:embed testdata/tables.txt
 var applicationTables string
 
 // newApplication returns a relay for one of the tables in testdata.
