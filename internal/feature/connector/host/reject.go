@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,22 +25,24 @@ type rejectedPayload struct {
 }
 
 // reject stores a dead letter or a dead inbox row for a message that cannot be stored because of r.Error.
-func (s *source) reject(ctx context.Context, r tables.Received, m connector.Message) error {
+func (s *source) reject(ctx context.Context, r tables.Received, m connector.Message) (err error) {
 	if m.Body == nil && m.Key != "" {
 		r.Error = "the message is a tombstone: it has a key and no body"
 	}
 
 	r.Headers = s.storableHeaders(r)
-	err := s.storeRejected(ctx, r, m)
-	if errors.Is(err, tables.ErrRejected) { // the columns of an application's table may be narrower than the defaults
-		m.Key = cmp.Or(m.Key, r.Aggregate)
-		r.Aggregate, r.EventType, r.Headers = "", "", map[string]string{}
-		err = s.storeRejected(ctx, r, m)
+	payload := rejectedPayload{Body: m.Body}
+	if m.Key != r.Aggregate {
+		payload.Key = []byte(m.Key)
 	}
+	r.Payload, err = json.Marshal(payload)
 	if err != nil {
 		return err
 	}
 
+	if _, err := s.store(ctx, r); err != nil {
+		return err
+	}
 	s.report(0, fmt.Errorf("a message was dead-lettered: %s", r.Error))
 	return nil
 }
@@ -61,20 +62,6 @@ func (s *source) storableHeaders(r tables.Received) map[string]string {
 		}
 	}
 	return kept
-}
-
-func (s *source) storeRejected(ctx context.Context, r tables.Received, m connector.Message) (err error) {
-	payload := rejectedPayload{Body: m.Body}
-	if m.Key != r.Aggregate {
-		payload.Key = []byte(m.Key)
-	}
-	r.Payload, err = json.Marshal(payload)
-	if err != nil {
-		return err
-	}
-
-	_, err = s.store(ctx, r)
-	return err
 }
 
 // storeDeadLetter puts the dead letter in the partition of its key, so that a replay joins that key's other messages.

@@ -150,7 +150,8 @@ func (h *Host) Collect(out chan<- prometheus.Metric) {
 			out <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, []string{"kind", "name"}, nil), kind, value, c.Kind, c.Name)
 		}
 		send("waggle_connector_messages_total", "Messages that a connector has passed on.", prometheus.CounterValue, float64(c.Messages))
-		send("waggle_connector_failing", "Whether a connector has a current error.", prometheus.GaugeValue, float64(min(len(c.LastError), 1)))
+		send("waggle_connector_failing", "Whether a connector has a current error.",
+			prometheus.GaugeValue, float64(min(len(c.LastError), 1)))
 		if c.Kind == "source" {
 			send("waggle_connector_duplicates_total", "Messages that a source has dropped as duplicates.",
 				prometheus.CounterValue, float64(c.Duplicates))

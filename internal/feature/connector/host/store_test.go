@@ -168,13 +168,14 @@ func TestADeadInboxRowKeepsWhatItsColumnsCanHold(t *testing.T) {
 	}))
 
 	var rows string
-	const query = `select json_agg(json_build_array(state, aggregate_id, headers, payload) order by idempotency_key)
+	const query = `select json_agg(json_build_array(state, aggregate_id, headers, payload) order by created_at)
 		from inbox`
 	require.NoError(t, conn.QueryRow(t.Context(), query).Scan(&rows))
 	require.JSONEq(t, `[
 		["dead", "k", {"Good": "v"}, {"base64": null}],
-		["dead", null, {}, {"base64": "MQ==", "keyBase64": "bG9uZw=="}]
+		["dead", null, {}, {"base64": "MQ=="}]
 	]`, rows)
+	testkit.AwaitSQL(t, conn, `count(*) = 1 from inbox where last_error like '%aggregate "long"%'`)
 }
 
 func TestARetryDoesNotStoreAMessageWithoutAnIDTwice(t *testing.T) {
