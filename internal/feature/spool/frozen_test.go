@@ -155,3 +155,20 @@ func TestAPushWaitsForEarlierOnesButNotForLong(t *testing.T) {
 		require.Equal(t, arrivalTimeout, time.Since(began), "the third never leaves")
 	})
 }
+
+// Goroutines often wake in order by chance, so the tests above cannot show that the spool enforces it.
+func TestAPushIsSpooledBehindEarlierOnesDuringAnOutage(t *testing.T) {
+	f := newFixture(t)
+	s := f.open()
+	s.stop() // its probe would end the outage
+	s.running.Wait()
+	s.noteOutage(fault.DatabaseUnreachable)
+
+	earlier, later := s.arrivals.join(), s.arrivals.join()
+	defer earlier.leave()
+	message := broker.Accepted{PushItem: item("q", "1"), Tenant: broker.DefaultTenant, ID: uuid.New()}
+	began := time.Now()
+	require.NoError(t, s.writeInOrder(later, []broker.Accepted{message}))
+
+	require.GreaterOrEqual(t, time.Since(began), arrivalTimeout, "it waits for as long as it may")
+}

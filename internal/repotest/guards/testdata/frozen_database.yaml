@@ -3,7 +3,7 @@
   old: position.awaitEarlier()
   new: _ = position
   package: internal/feature/spool
-  test: TestPushesThatWaitForASilentServerAreSpooledOnceAndInOrder
+  test: TestAPushIsSpooledBehindEarlierOnesDuringAnOutage
 
 - name: a commit that was sent to a silent server is spooled too
   file: pg/outcome.go
