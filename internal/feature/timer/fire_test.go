@@ -1,6 +1,7 @@
 package timer_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -50,7 +51,9 @@ func TestAFailureSkipsLockedTimers(t *testing.T) {
 	holder := testkit.ConnectTo(t, f.URL)
 	testkit.RunSQL(t, holder, `begin; select from waggle.timer where timer_key = 'locked' for update`)
 
-	require.NoError(t, store.Fail(t.Context(), f.Env.DB, f.due(t, 10, 1<<20), finalFailure))
+	ctx, stop := context.WithTimeout(t.Context(), 20*time.Second) // ends a wait for the lock
+	defer stop()
+	require.NoError(t, store.Fail(ctx, f.Env.DB, f.due(t, 10, 1<<20), finalFailure))
 	require.True(t, f.get(t, own, "free").Dead)
 	require.False(t, f.get(t, own, "locked").Dead)
 }
