@@ -97,15 +97,19 @@ func (d *destination) workerConfigs() []worker.Config {
 
 // deliver retries under the lease, so that the queue's retryLimit does not apply.
 func (d *destination) deliver(ctx context.Context, m worker.Message[json.RawMessage]) error {
+	retrying := d.newFailure()
+	defer retrying.clear()
+
 	for attempt, delays := m.DeliveryAttempt, backoff.Start(); ; attempt++ {
 		err := d.attempt(ctx, &m.Message, attempt)
 		if err == nil {
 			d.report(1, nil)
 			return nil
 		}
-		d.report(0, err)
+		retrying.set(err)
 		failure := &connector.SendError{Permanent: errors.Is(err, tables.ErrRejected)}
 		if errors.As(err, &failure); failure.Permanent || attempt >= cmp.Or(d.config.MaxAttempts, defaultAttempts) {
+			d.report(0, err)
 			return worker.DeadLetter(errors.New(d.host.file.Mask(err)))
 		}
 		if err := retry.Sleep(ctx, max(delays.Next(), min(failure.RetryAfter, time.Hour))); err != nil {
