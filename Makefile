@@ -61,9 +61,10 @@ test-net: postgres ## Test network partitions and packet loss in namespaces. Req
 	@deploy/can-test-net.sh
 	WAGGLE_TEST_NET=1 $(GO) test -count=1 -timeout 15m -v -run '^TestNetwork$$' ./node
 
-test-connectors: postgres ## Test the RabbitMQ, NATS and Kafka connectors across a restart of their peer.
+test-connectors: postgres ## Test the RabbitMQ, NATS and Kafka connectors across a restart of their peer, and RabbitMQ through an outage.
 	@deploy/ensure-rabbitmq.sh
-	WAGGLE_TEST_CONNECTORS=1 $(GO) test -count=1 -timeout 10m -v -run '^TestConnectorsSurviveAPeerRestart$$' ./internal/feature/connector/host
+	WAGGLE_TEST_CONNECTORS=1 $(GO) test -count=1 -timeout 10m -v -run '^(TestConnectorsSurviveAPeerRestart|TestRabbitMQ.*)$$' \
+		./internal/feature/connector/host ./internal/feature/connector/amqp
 
 test-failover: postgres ## Test a Patroni switchover and a killed primary under audited load.
 	@deploy/patroni/ensure.sh

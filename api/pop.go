@@ -35,7 +35,7 @@ func (s *Server) pop(x *exchange, request broker.PopRequest) {
 	}
 	request.Tenant, request.Consumer = x.tenant, x.consumer()
 	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
-	maxBytes := parameters.number("maxBytes", 0)
+	request.MaxBytes = parameters.number("maxBytes", 0)
 	refusal, err := s.readPop(x, &parameters, &request)
 	switch {
 	case err != nil:
@@ -49,7 +49,7 @@ func (s *Server) pop(x *exchange, request broker.PopRequest) {
 		})
 		return
 	}
-	answer, err := s.parts.Broker.Pop(broker.WithPopBytes(x.r.Context(), maxBytes), request)
+	answer, err := s.parts.Broker.Pop(x.r.Context(), request)
 	if answer != nil {
 		defer answer.Release()
 	}

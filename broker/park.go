@@ -15,7 +15,7 @@ import (
 // gone. Guarded by watch.mu but for done and settled.
 type popCall struct {
 	req        PopRequest
-	maxBytes   int // from WithPopBytes, or 0
+	maxBytes   int // PopRequest.MaxBytes, or 0
 	pinnedName string
 	start      pg.Start // of a pinned group that is not registered
 	discovered int64    // the fingerprint of the queues that a discovery has found
@@ -144,7 +144,7 @@ func (w *watch) finish(c *popCall, outcome popOutcome) {
 
 // serve lets the call wait in the sets until something is claimed for it or its time is over.
 func (w *watch) serve(ctx context.Context, c *popCall, sets []*readySet, deadline time.Time) (popOutcome, error) {
-	c.maxBytes = popBytesOf(ctx)
+	c.maxBytes = max(c.req.MaxBytes, 0)
 	var jobs []*claimJob
 	w.mu.Lock()
 	w.seq++

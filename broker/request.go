@@ -82,9 +82,11 @@ type PopRequest struct {
 	Batch int
 	// Partitions caps how many partitions one answer may claim; 0 and below mean no cap.
 	Partitions int
-	Wait       bool
-	Timeout    time.Duration
-	AutoAck    bool
+	// MaxBytes lowers the size limit of the answer when positive. It counts whole segments, and a pop always gets one.
+	MaxBytes int
+	Wait     bool
+	Timeout  time.Duration
+	AutoAck  bool
 	// LeaseSeconds overrides the queue's lease time when positive.
 	LeaseSeconds     int
 	SubscriptionMode string

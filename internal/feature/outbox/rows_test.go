@@ -107,6 +107,6 @@ func TestAFollowerReportsAnOutboxThatItCannotRead(t *testing.T) {
 	testkit.Eventually(
 		t,
 		"the error is listed",
-		func() bool { return strings.Contains(s.Run(0, "", "connector list"), "cannot read the table") },
+		func() bool { return strings.Contains(s.Run(0, "", "connector list"), "table check failed") },
 	)
 }

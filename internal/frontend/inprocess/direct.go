@@ -81,6 +81,7 @@ func (d Direct) Pop(ctx context.Context, r client.PopRequest) (*client.PopAnswer
 		Tenant: d.Tenant, Queue: r.Queue, Partition: r.Partition, Pinned: r.Partition != "", Batch: cmp.Or(r.Batch, 200), BatchDefault: r.Batch == 0,
 		Partitions: cmp.Or(r.Partitions, 1), PartitionsDefault: r.Partitions == 0, Autopilot: r.Autopilot, Wait: r.Wait, Timeout: r.Timeout, AutoAck: r.AutoAck,
 		LeaseSeconds: seconds(r.Lease), SubscriptionMode: r.Mode, SubscriptionFrom: r.From, Consumer: broker.Consumer{Address: "in process"},
+		MaxBytes: r.MaxBytes,
 	}
 	if r.Group != broker.QueueMode {
 		request.Group = r.Group
@@ -94,7 +95,7 @@ func (d Direct) Pop(ctx context.Context, r client.PopRequest) (*client.PopAnswer
 	if err := d.Stopped(); err != nil {
 		return nil, err
 	}
-	answer, err := d.Broker.Pop(broker.WithPopBytes(ctx, r.MaxBytes), request)
+	answer, err := d.Broker.Pop(ctx, request)
 	if answer != nil {
 		defer answer.Release()
 	}

@@ -36,7 +36,8 @@ func (h *Host) admit(name string, header http.Header, body []byte) (*source, tab
 		return refuse(http.StatusNotFound, "source_not_found", "there is no such HTTP source")
 	}
 	if s.config.Auth != nil && !webhook.Verify(s.config.Auth, header, body) {
-		return refuse(http.StatusUnauthorized, "unauthorized", "the credentials or the signature are missing or invalid")
+		const detail = "the credentials or the signature are missing or invalid"
+		return refuse(http.StatusUnauthorized, "unauthorized", detail)
 	}
 
 	id := cmp.Or(header.Get("Webhook-Id"), header.Get("X-GitHub-Delivery"), header.Get("Idempotency-Key"))

@@ -87,7 +87,7 @@ func (e *entry) describe(ctx context.Context, maxAge time.Duration) (status clie
 	failed, err := e.relay.Table.Failed(ctx)
 	e.mu.Lock()
 	if e.unreadable = ""; ageErr != nil {
-		e.unreadable = "cannot read the table: " + e.host.file.Mask(ageErr)
+		e.unreadable = "table check failed: " + e.host.file.Mask(ageErr)
 	} else {
 		e.status.OldestSeconds = age
 	}
