@@ -35,7 +35,7 @@ var table = []Code{
 	{
 		ID: "WG0007", Text: `waiting for the database`,
 		Meaning: `At startup, the database is unreachable or rejects the connection.`,
-		Remedy:  "The log entry contains the cause. The broker exits when the `--start-patience` timeout expires.",
+		Remedy:  "The log entry contains the cause. The broker exits after `--start-patience`, unless it is spooling.",
 		Look:    `waggle serve --check`,
 	},
 	{
@@ -564,7 +564,7 @@ var table = []Code{
 	},
 	{
 		ID: "WG0802", Text: `timers could not be fired`,
-		Meaning: "The timers are retried later. After five permanent failures they are dead, and stay stored with their error.",
+		Meaning: "The timers are retried. Five permanent failures, except a missing key, leave them stored as dead.",
 		Remedy:  "Fix the error, then run `waggle timer list QUEUE` and `waggle timer retry` for dead timers.",
 	},
 	{
