@@ -12,14 +12,16 @@ import (
 // acquire claims rows of an application's table as another relay would, and returns how many it got.
 func (f *fixture) acquire(rows ...*store.Row) (store.Claim, int) {
 	var ids []string
+	var sequences []int64
 	var versions []uint32
 	for _, row := range rows {
 		ids = append(ids, row.ID)
+		sequences = append(sequences, row.Sequence)
 		versions = append(versions, row.Version)
 	}
 
 	claim := store.Claim{Table: f.relay.Table.Own, IDType: "uuid", Token: uuid.New()}
-	claimed, err := claim.Acquire(f.Context(), ids, versions)
+	claimed, err := claim.Acquire(f.Context(), ids, sequences, versions)
 	require.NoError(f, err)
 	return claim, len(claimed)
 }
@@ -27,8 +29,8 @@ func (f *fixture) acquire(rows ...*store.Row) (store.Claim, int) {
 // firstRow returns the current version of the first row of an application's table.
 func (f *fixture) firstRow() *store.Row {
 	var row store.Row
-	const query = `select id::text, xmin from outbox order by sequence limit 1`
-	require.NoError(f, f.conn.QueryRow(f.Context(), query).Scan(&row.ID, &row.Version))
+	const query = `select id::text, sequence, xmin from outbox order by sequence limit 1`
+	require.NoError(f, f.conn.QueryRow(f.Context(), query).Scan(&row.ID, &row.Sequence, &row.Version))
 	return &row
 }
 

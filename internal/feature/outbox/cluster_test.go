@@ -195,9 +195,10 @@ outboxes:
 
 // repairScript starts a broker that must refuse its table, and returns the statements it prints.
 func repairScript(t *testing.T, m *testkit.Member) string {
+	program := testkit.Program(t) // the build must not use up the timeout
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
-	command := exec.CommandContext(ctx, testkit.Program(t), "serve")
+	command := exec.CommandContext(ctx, program, "serve")
 	command.Env = m.Environ
 	output, err := command.CombinedOutput()
 	require.Error(t, err)

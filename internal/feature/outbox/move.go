@@ -128,13 +128,15 @@ func takeBuiltIn(ctx context.Context, tx pg.Tx, rows []routed) (indexes []int, e
 // moveOwn stops at a row that another relay has claimed, which keeps the order.
 func (r *run) moveOwn(ctx context.Context, rows []*store.Row) (int, error) {
 	var ids []string
+	var sequences []int64
 	var versions []uint32
 	for len(ids) < len(rows) && !rows[len(ids)].Claimed {
 		versions = append(versions, rows[len(ids)].Version)
+		sequences = append(sequences, rows[len(ids)].Sequence)
 		ids = append(ids, rows[len(ids)].ID)
 	}
 	claim := store.Claim{Table: r.Table.Own, IDType: r.column("id").Type, Token: uuid.New()}
-	claimed, err := claim.Acquire(ctx, ids, slices.Compact(versions))
+	claimed, err := claim.Acquire(ctx, ids, sequences, slices.Compact(versions))
 	var left map[*store.Row]outcome
 	if rows = rows[:len(ids)]; err == nil && len(claimed) == len(ids) {
 		left, err = r.move(ctx, rows, nil)

@@ -48,6 +48,25 @@ func TestARepairedPartitionedTableIsRelayedInOrder(t *testing.T) {
 		`has_sequence_privilege('public', pg_get_serial_sequence('by_month', 'sequence'), 'usage')`)
 }
 
+func TestARepeatedIDInAPartitionedTableChangesOnlyItsOwnRow(t *testing.T) {
+	t.Parallel()
+	f := newApplication(t, "by_month")
+	f.repair()
+	f.exec(`insert into by_month (topic, payload) values ('q', '1')`)
+	f.exec(`insert into by_month (id, topic, payload, created_at, scheduled_at)
+		select id, 'later', '2', now(), now() + interval '1 day' from by_month`)
+	f.exec(`insert into by_month (topic, payload) values ('q', '3')`)
+
+	require.Equal(t, []string{"1", "3"}, f.poll())
+
+	f.exec(`update by_month set updated_at = now() - interval '2 days'`)
+	require.NoError(t, f.relay.Table.Own.Prune(t.Context(), 1, ""))
+	var left string
+	const query = `select coalesce(string_agg(topic || ' ' || state, ', '), '') from by_month`
+	require.NoError(t, f.conn.QueryRow(t.Context(), query).Scan(&left))
+	require.Equal(t, "later pending", left)
+}
+
 func TestALateCommitInAPartitionIsNotPassedOver(t *testing.T) {
 	t.Parallel()
 	f := newApplication(t, "by_month")

@@ -206,8 +206,8 @@ func (c Claim) statement(name string) string {
 }
 
 // Acquire returns the sequences of the rows that it has claimed.
-func (c Claim) Acquire(ctx context.Context, ids []string, versions []uint32) ([]int64, error) {
-	return pg.Collect(ctx, c.Table.Pool, pgx.RowTo[int64], c.statement("own_claim"), ids, c.Token, versions)
+func (c Claim) Acquire(ctx context.Context, ids []string, sequences []int64, versions []uint32) ([]int64, error) {
+	return pg.Collect(ctx, c.Table.Pool, pgx.RowTo[int64], c.statement("own_claim"), ids, c.Token, versions, sequences)
 }
 
 // Finish moves claimed rows to a state, or deletes them if the state is empty.

@@ -1,2 +1,4 @@
-delete from "outbox" where "id" in (
-  select "id" from "outbox" where "state" = 'sent' and "updated_at" < now() - make_interval(days => $1) limit 10000 for update skip locked)
+-- Prune: deletes old sent rows. The sequence tells rows apart where a partitioned table repeats an ID.
+delete from "outbox" where ("id", coalesce("sequence", 0)) in (
+  select "id", coalesce("sequence", 0) from "outbox"
+  where "state" = 'sent' and "updated_at" < now() - make_interval(days => $1) limit 10000 for update skip locked)
