@@ -122,6 +122,17 @@ func TestAMessageWhoseKeysDoNotFitCanBeStoredAsDead(t *testing.T) {
 	}
 }
 
+func TestAnExhaustedIDSequenceIsNotBlamedOnTheMessage(t *testing.T) {
+	t.Parallel()
+	table := newTable(t, usertable.Inbox)
+	run(t, table, `alter table inbox drop id, add id serial primary key;
+		select setval('inbox_id_seq', 2147483647)`)
+
+	_, err := table.Receive(t.Context(), received("k", ""))
+	require.ErrorContains(t, err, "inbox_id_seq")
+	require.NotErrorIs(t, err, store.ErrRejected)
+}
+
 func TestAnInboxReportsWhatRefusesItsRows(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, usertable.Inbox)

@@ -83,10 +83,16 @@ func (t *Table) withoutKeys(layout *Layout, r Received) Received {
 	return r
 }
 
-// isDataError recognizes the classes "data exception" and "program limit exceeded".
+// isDataError recognizes the classes "data exception" and "program limit exceeded". An exhausted sequence is in the
+// first, but refuses every message.
 func isDataError(err error) bool {
+	const sequenceExhausted = "2200H"
+
 	refused, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && (strings.HasPrefix(refused.Code, "22") || strings.HasPrefix(refused.Code, "54"))
+	if !ok || refused.Code == sequenceExhausted {
+		return false
+	}
+	return strings.HasPrefix(refused.Code, "22") || strings.HasPrefix(refused.Code, "54")
 }
 
 // explain classifies the error of an insert, and adds the remedy if the check has found one.
