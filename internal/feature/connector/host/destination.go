@@ -67,8 +67,13 @@ func (d *destination) run(ctx context.Context) (err error) {
 	}
 	d.limiter = rate.NewLimiter(cmp.Or(rate.Limit(d.config.RatePerSecond), rate.Inf), 1)
 	d.sending = make(chan struct{}, cmp.Or(d.config.Concurrency, defaultConcurrency))
+
+	logged := d.newFailure()
+	defer logged.clear()
+
 	workers, ctx := errgroup.WithContext(ctx)
 	for _, config := range d.workerConfigs() {
+		config.Logger = slog.New(workerLog{logged})
 		workers.Go(func() error {
 			return worker.Run(ctx, d.host.client(d.config.Tenant), config, worker.Handle(d.deliver).OtherVersions())
 		})
@@ -86,7 +91,6 @@ func (d *destination) workerConfigs() []worker.Config {
 		MaxBytes:    share - share/4,
 		Lease:       10 * time.Second,
 		StopTimeout: 2 * time.Second,
-		Logger:      slog.New(slog.DiscardHandler),
 	}
 
 	replays := main
