@@ -17,12 +17,13 @@ import (
 	"waggle/internal/feature/connector"
 )
 
-// messageOf converts a delivery. A null header is an absent one.
+// messageOf converts a delivery. A null header is an absent one. So is one without a name, because the host looks up
+// the empty name for a setting that is not given.
 func messageOf(d amqp.Delivery) connector.Message {
 	m := connector.Message{ID: d.MessageId, Body: d.Body, Header: http.Header{}}
 	// Names that differ only in case become one. Sorting picks the same value in every redelivery.
 	for _, name := range slices.Sorted(maps.Keys(d.Headers)) {
-		if value := d.Headers[name]; value != nil {
+		if value := d.Headers[name]; value != nil && name != "" {
 			m.Header.Set(name, headerText(value))
 		}
 	}

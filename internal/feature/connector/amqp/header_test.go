@@ -35,9 +35,9 @@ var everyFieldType = map[string]struct {
 	"No-Items": {[]any{}, "[]"},
 }
 
-// typedHeaders returns everyFieldType and a null, as they are published and as a source receives them.
+// typedHeaders returns everyFieldType, a null and a nameless header, as they are published and as they are received.
 func typedHeaders() (amqp.Table, http.Header) {
-	table, header := amqp.Table{"X-Idempotency-Key": nil}, http.Header{}
+	table, header := amqp.Table{"X-Idempotency-Key": nil, "": "not an ID"}, http.Header{}
 	for name, field := range everyFieldType {
 		table[name] = field.value
 		header.Set(name, field.text)
