@@ -30,7 +30,7 @@ var errConnectTimeout = fmt.Errorf("no response within %v", connectTimeout)
 
 // session is a connection with one channel.
 type session struct {
-	socket  net.Conn
+	socket  *window
 	conn    *amqp.Connection
 	channel *amqp.Channel
 	// closed receives the error that has closed the channel, and returned an unroutable message.
@@ -47,12 +47,15 @@ func connect(ctx context.Context, url connector.Secret) (*session, error) {
 
 	s := &session{}
 	finish := func() bool { return true }
-	dial := func(network, address string) (_ net.Conn, err error) {
-		s.socket, err = new(net.Dialer).DialContext(ctx, network, address)
-		if err == nil {
-			finish = context.AfterFunc(ctx, s.abort)
+	dial := func(network, address string) (net.Conn, error) {
+		socket, err := new(net.Dialer).DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
 		}
-		return s.socket, err
+
+		s.socket = newWindow(socket)
+		finish = context.AfterFunc(ctx, s.abort)
+		return s.socket, nil
 	}
 
 	err := s.handshake(url, dial)

@@ -15,6 +15,8 @@ import (
 const (
 	// prefetch bounds the unacknowledged messages of a source, and so its batches.
 	prefetch = 256
+	// batchBytes ends a batch, so that a full window opens again after one commit.
+	batchBytes = 4 << 20
 	// stopTimeout is how long a stopping source may finish its batch. A batch that is committed but not acknowledged
 	// is delivered again, which repeats its messages without an ID.
 	stopTimeout = 2 * time.Second
@@ -49,6 +51,7 @@ func consume(ctx context.Context, source *connector.Source, store connector.Stor
 	go func() {
 		defer close(arrived)
 		for d := range deliveries {
+			s.socket.add(len(d.Body))
 			arrived <- d
 		}
 	}()
@@ -59,6 +62,11 @@ func consume(ctx context.Context, source *connector.Source, store connector.Stor
 	}()
 
 	err = receive(ctx, arrived, func(messages []connector.Message) error {
+		defer func() {
+			for _, m := range messages {
+				s.socket.add(-len(m.Body))
+			}
+		}()
 		if s.channel.IsClosed() { // RabbitMQ has taken the messages back
 			return amqp.ErrClosed
 		}
@@ -102,7 +110,7 @@ func receive(ctx context.Context, arrived <-chan amqp.Delivery, store func([]con
 		}
 
 		messages := []connector.Message{messageOf(last)}
-		for range len(arrived) {
+		for size := len(last.Body); size < batchBytes && len(arrived) > 0; size += len(last.Body) {
 			last = <-arrived
 			messages = append(messages, messageOf(last))
 		}

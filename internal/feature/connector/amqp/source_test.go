@@ -151,6 +151,10 @@ func TestRabbitMQSource(t *testing.T) {
 		require.Equal(t, "m", q.next(t).ID)
 	})
 
+	t.Run("a backlog larger than the window passes in order", func(t *testing.T) {
+		declare(t, server, "classic", nil).requireBacklogPasses(t)
+	})
+
 	t.Run("headers of every type arrive as text", func(t *testing.T) {
 		t.Parallel()
 		q := declare(t, server, "classic", nil)
