@@ -53,7 +53,8 @@ func remedy(client, server encoding, installed bool) string {
 	switch {
 	case installed:
 		// In the brokers' client encoding, the dump has the UTF-8 bytes that they sent. Only its label is wrong.
-		return fmt.Sprintf("empty waggle.outbox, stop all brokers, create a new database (%s), and copy the schema "+
+		return fmt.Sprintf("wait until waggle.outbox and the spools are empty, stop all brokers, "+
+			"create a new database (%s), and copy the schema "+
 			"with `pg_dump --schema=waggle --encoding=%s \"$OLD_URL\" | "+
 			"sed '1,/^SET client_encoding/s/^SET client_encoding.*/SET client_encoding = UTF8;/' | "+
 			"psql -1 -f - -v ON_ERROR_STOP=1 \"$NEW_URL\"`; then use it with client_encoding=UTF8", create, client.name)

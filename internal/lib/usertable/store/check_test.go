@@ -48,8 +48,8 @@ func TestAnInboxThatPassesTheCheckStoresMessages(t *testing.T) {
 		{change: `alter last_error set not null`, key: "k", needsRepair: true},
 		{change: `alter state type varchar(8)`, key: "k", needsRepair: true},
 		{change: `alter created_at type timestamp`, key: "k", needsRepair: true},
-		{change: `alter scheduled_at drop default, alter scheduled_at drop not null`, key: "k", needsRepair: true},
-		{change: `alter attempt drop default`, key: "k", needsRepair: true},
+		{change: `alter scheduled_at drop default, alter scheduled_at drop not null`, key: "k"},
+		{change: `alter attempt drop default`, key: "k"},
 	} {
 		t.Run(test.change, func(t *testing.T) {
 			run(t, table, `drop table inbox;`+table.DDL()+`alter table inbox `+test.change)
@@ -95,6 +95,18 @@ func TestAnInboxThatCannotBeRepairedIsRefusedWithTheCause(t *testing.T) {
 		require.ErrorContains(t, err, cause)
 		run(t, table, "drop "+strings.Fields(definition)[1]+" inbox")
 	}
+}
+
+func TestANarrowSourceColumnIsNotBlamedOnTheMessage(t *testing.T) {
+	t.Parallel()
+	table := newTable(t, usertable.Inbox)
+	run(t, table, `alter table inbox alter source type varchar(3)`)
+	row := received("k", "")
+	row.Source = "payments"
+
+	_, err := table.Receive(t.Context(), row)
+	require.ErrorContains(t, err, "too short")
+	require.NotErrorIs(t, err, store.ErrRejected)
 }
 
 func TestAMessageWhoseKeysDoNotFitCanBeStoredAsDead(t *testing.T) {

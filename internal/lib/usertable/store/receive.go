@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"waggle/internal/lib/usertable"
 	"waggle/internal/lib/usertable/inspect"
 )
 
@@ -50,13 +51,16 @@ func (t *Table) Receive(ctx context.Context, r Received) (bool, error) {
 }
 
 func (t *Table) insert(ctx context.Context, layout *Layout, r Received) (bool, error) {
-	idColumn, idValue := `"id",`, "gen_random_uuid(),"
-	if layout.Columns[t.Column("id")].isInteger() {
-		idColumn, idValue = "", ""
+	// This would refuse every message, so it must not pass for the fault of one.
+	if source := layout.Columns[t.Column("source")]; source.Fit(r.Source) != r.Source {
+		const format = "column %s of table %s is too short for the name %q; change its type to text"
+		return false, fmt.Errorf(format, usertable.Quote(t.Column("source")), t.Name, r.Source)
 	}
+
+	columns, values := t.unfilled(layout)
 	statement := strings.NewReplacer(
-		"{id column}", idColumn,
-		"{id value}", idValue,
+		"{unfilled columns}", columns,
+		"{unfilled values}", values,
 		"{aggregate type}", layout.Columns[t.Column("aggregate_id")].Type,
 	).Replace(sql("receive"))
 
@@ -64,6 +68,20 @@ func (t *Table) insert(ctx context.Context, layout *Layout, r Received) (bool, e
 	tag, err := t.Pool.Exec(ctx, t.SQL(statement),
 		r.Source, r.Key, r.Aggregate, r.EventType, string(r.Payload), r.Headers, lastError)
 	return tag.RowsAffected() > 0, err
+}
+
+// unfilled returns the columns that the table does not fill itself, and their values. Each is followed by a comma.
+func (t *Table) unfilled(layout *Layout) (columns, values string) {
+	if !layout.Columns[t.Column("id")].isInteger() {
+		columns, values = `"id",`, "gen_random_uuid(),"
+	}
+	if !layout.Columns[t.Column("scheduled_at")].Filled {
+		columns, values = columns+`"scheduled_at",`, values+"now(),"
+	}
+	if !layout.Columns[t.Column("attempt")].Filled {
+		columns, values = columns+`"attempt",`, values+"0,"
+	}
+	return columns, values
 }
 
 // withoutKeys moves a dead row's keys into its error. Its new key is derived from the old one, so that a redelivery is

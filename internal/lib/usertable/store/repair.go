@@ -140,7 +140,7 @@ func (r *repair) checkOutboxRows() {
 // receivedColumns are those that receive.sql writes, apart from the ID.
 var receivedColumns = []string{
 	"source", "idempotency_key", "aggregate_id", "event_type", "payload", "headers", "last_error", "state",
-	"consumption", "created_at",
+	"consumption", "created_at", "scheduled_at", "attempt",
 }
 
 // checkInboxRows makes sure that the broker's insert succeeds, and leaves a row that a worker can claim.
@@ -153,15 +153,12 @@ func (r *repair) checkInboxRows() {
 	for _, name := range slices.Concat(receivedColumns, clearedColumns) {
 		delete(omitted, r.table.Column(name))
 	}
-	if !r.found("id").isInteger() {
-		delete(omitted, r.table.Column("id"))
-	}
+	delete(omitted, r.table.Column("id"))
 
-	for _, column := range r.table.Columns {
-		found, isOmitted := omitted[column.Name]
-		if isOmitted && !found.Filled && r.addDefault(column) {
-			delete(omitted, column.Name)
-		}
+	id := r.found("id")
+	if id.isInteger() && !id.Filled {
+		const format = "column %s is an integer without a default; make it an identity column"
+		r.refuse(format, usertable.Quote(r.table.Column("id")))
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(omitted)) {
@@ -170,22 +167,6 @@ func (r *repair) checkInboxRows() {
 			r.refuse(format, usertable.Quote(name))
 		}
 	}
-}
-
-// addDefault reports whether the column is one that workers need a value in.
-func (r *repair) addDefault(column usertable.Column) bool {
-	if column.Default == "id" {
-		r.refuse("column %s is an integer without a default; make it an identity column", usertable.Quote(column.Name))
-		return true
-	}
-
-	_, value, hasDefault := strings.Cut(column.Definition, " not null default ")
-	if hasDefault {
-		r.alter(column, "set default "+value)
-		name := usertable.Quote(column.Name)
-		r.write(fmt.Sprintf("update %s set %s = default where %[2]s is null;", r.table.Name, name))
-	}
-	return hasDefault
 }
 
 func (r *repair) checkIndex(wanted usertable.Index) {
