@@ -78,6 +78,6 @@ func TestTheNextHostReplacesASilentOne(t *testing.T) {
 	require.ErrorIs(t, conn.Ping(t.Context()), pgconnect.ErrSilent)
 	conn.Release()
 
-	require.NoError(t, pool.Ping(t.Context()))
+	require.Eventually(t, func() bool { return pool.Ping(t.Context()) == nil }, time.Minute, 10*time.Millisecond)
 	require.Zero(t, group.SilentSince())
 }

@@ -78,7 +78,7 @@ func (w *watchdog) refuses(to address) bool {
 
 	e := w.endpoints[to]
 	if e == nil || !e.silent {
-		return false
+		return w.pause > 0
 	}
 	e.wanted = true
 	return true

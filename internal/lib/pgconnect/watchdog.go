@@ -16,6 +16,9 @@ const (
 	handshakeTicks = 15
 	// silentTicks is when the server counts as silent. It leaves a push one of its five seconds to reach the spool.
 	silentTicks = 40
+	// pauseTicks is how long all addresses are refused after the current one has fallen silent. The next address may
+	// lead to the same server, and a request that has already waited must get its error before it waits again.
+	pauseTicks = 5
 )
 
 // probes are the ways to ask a server for a sign of life.
@@ -34,7 +37,7 @@ type probes interface {
 //
 // An address is silent when sockets have waited for four seconds, none has received a byte, and no probe was answered.
 // The watchdog then aborts those sockets, and refuses new ones until a trial connection no longer hangs. Other hosts of
-// the URL are not affected. It sends nothing unless a socket has waited for a second.
+// the URL are tried half a second later. It sends nothing unless a socket has waited for a second.
 type watchdog struct {
 	probes  probes
 	running sync.WaitGroup
@@ -45,6 +48,8 @@ type watchdog struct {
 	endpoints map[address]*endpoint
 	// current is where the newest pooled connection leads.
 	current *endpoint
+	// pause is the number of ticks for which all addresses are still refused.
+	pause int
 }
 
 func newWatchdog(probes probes) *watchdog {
@@ -84,6 +89,7 @@ func (w *watchdog) tick(ctx context.Context) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
+	w.pause = max(w.pause-1, 0)
 	for _, e := range w.endpoints {
 		if e.silent {
 			continue
@@ -154,6 +160,9 @@ func (w *watchdog) startHandshake(ctx context.Context, e *endpoint) {
 func (w *watchdog) declareSilent(ctx context.Context, e *endpoint) {
 	e.resetQuiet()
 	e.silent = true
+	if w.current == e {
+		w.pause = pauseTicks
+	}
 	if w.current == nil || w.current == e {
 		w.current = e
 		w.silentSince.Store(time.Now().Add(-silentTicks * watchdogTick).UnixNano())

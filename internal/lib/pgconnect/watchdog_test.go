@@ -183,3 +183,20 @@ func TestAFormerServerFallsSilentWithoutAffectingTheCurrentOne(t *testing.T) {
 		require.Equal(t, probes, server.probes.Load(), "an address that is no longer dialed is no longer tried")
 	})
 }
+
+// A frozen server may have two addresses, as localhost does. Requests that have waited for one must not wait again.
+func TestOtherAddressesAreRefusedJustAfterTheCurrentOneFallsSilent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		server := startWatchdog(t)
+		require.ErrorIs(t, <-startRead(server.connect(t, "a")), ErrSilent)
+		_, err := server.dial(t.Context(), "tcp", "b")
+		require.ErrorIs(t, err, ErrSilent)
+
+		time.Sleep(time.Second)
+		former := startRead(server.connect(t, "b"))
+		server.connect(t, "c")
+		require.ErrorIs(t, <-former, ErrSilent)
+		server.connect(t, "c")
+	})
+}
