@@ -46,9 +46,9 @@ func SpoolSections(file *connector.File) []string {
 	return sections
 }
 
-// sectionOf gives a source with a database of its own a section of its own, so that its outage holds up no other.
+// sectionOf gives a source with an inbox table its own section, so that a failure of the table holds up no other.
 func sectionOf(name string, config *connector.Source) string {
-	if config.DatabaseURL != "" {
+	if config.Consumption == "pull" {
 		return "inbox-" + name
 	}
 	return "shared"

@@ -122,3 +122,28 @@ func TestSpooledRequestsAreKeptFromAnotherTenant(t *testing.T) {
 	require.Empty(t, awaitReplayed(t, h).Kept)
 	require.Equal(t, []string{"1"}, plane.Consume(t, owner, "q"))
 }
+
+func TestAnInboxThatCannotBeWrittenHoldsUpNoOtherSource(t *testing.T) {
+	t.Parallel()
+	plane := featuretest.New(t)
+	conn := testkit.ConnectTo(t, plane.URL)
+	table, err := usertable.New(usertable.Inbox, "waggle.hooks", nil)
+	require.NoError(t, err)
+	testkit.RunSQL(t, conn, table.DDL())
+	h := newSpooling(t, plane, t.TempDir(), `
+sources:
+  queued: {type: http, queue: q}
+  pulled: {type: http, consumption: pull, table: waggle.hooks}`)
+	testkit.RunSQL(t, conn, "revoke insert on waggle.hooks from current_user")
+
+	h.Spool.SetMaintenance(true)
+	require.Equal(t, broker.Buffered, accept(t, h, "pulled", "a", "1"))
+	require.Equal(t, broker.Buffered, accept(t, h, "queued", "a", "2"))
+	h.Spool.SetMaintenance(false)
+	testkit.Eventually(t, "only the inbox waits", func() bool { return h.Spool.Status().PendingMessages == 1 })
+	require.Equal(t, []string{"2"}, plane.Consume(t, broker.DefaultTenant, "q"))
+
+	testkit.RunSQL(t, conn, "grant insert on waggle.hooks to current_user")
+	require.Empty(t, awaitReplayed(t, h).Kept)
+	testkit.AwaitSQL(t, conn, "exists (select from waggle.hooks)")
+}
