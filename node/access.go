@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"slices"
@@ -32,7 +33,8 @@ func (c *Config) checkAccess(refuse func(string, any, string)) {
 
 // allowedHosts adds the advertised host to a configured list, because peers forward requests to it.
 func (n *Node) allowedHosts() []string {
-	advertised, err := url.Parse(n.httpURL)
+	// Before the database is reached, only a host name in --listen is known. IP addresses are always allowed.
+	advertised, err := url.Parse(cmp.Or(n.httpURL, n.advertisedURL("127.0.0.1")))
 	if err != nil || !n.config.hosts.Restricted() {
 		return n.config.AllowedHosts
 	}

@@ -116,7 +116,7 @@ func (n *Node) serveSpoolOnly() error {
 		Logger:         n.logger,
 		Tracer:         n.tracer,
 		AllowedOrigins: n.config.AllowedOrigins,
-		AllowedHosts:   n.config.AllowedHosts,
+		AllowedHosts:   n.allowedHosts(),
 	})
 	if err != nil {
 		return err

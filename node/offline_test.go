@@ -111,3 +111,14 @@ func TestPushesSpooledAtStartAreKeptFromAnotherInstallation(t *testing.T) {
 	messages := testkit.ReceiveMessages(t, c, "q", 1)
 	require.Equal(t, []string{"2"}, testkit.PayloadsByKey(messages)[""])
 }
+
+func TestABrokerThatOnlySpoolsAcceptsItsAdvertisedHost(t *testing.T) {
+	t.Parallel()
+	m, _ := stoppedWithSpool(t, pgtest.New(t).URL, "WAGGLE_ALLOWED_HOSTS=waggle.example.com")
+	m.URL = strings.Replace(m.URL, "127.0.0.1", "localhost", 1)
+	m.Environ = append(m.Environ, "WAGGLE_LISTEN="+strings.TrimPrefix(m.URL, "http://"))
+
+	m.Launch(t)
+	m.Log.Await(t, spoolOnlyLog)
+	require.Contains(t, pushPayload(t, m, "1").Body, `"status":"buffered"`)
+}
