@@ -2,11 +2,17 @@ package node
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"io"
+	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
@@ -84,11 +90,25 @@ func (n *Node) probeOutage(ctx context.Context, timeout time.Duration) error {
 	case fault.DatabaseReadOnly, fault.DatabaseDiskFull, fault.DatabaseConnectionLimit, fault.DatabaseTimeout:
 		return err
 	case fault.DatabaseUnreachable:
-		if passing(err) { // not a missing database, for example
+		if passing(err) && !isTLSMismatch(err) { // not a missing database, for example
 			return err
 		}
 	}
 	return nil
+}
+
+// isTLSMismatch reports whether a server responded, but does not meet the TLS settings. Such a broker must not become
+// ready: a rolling update would replace all the working ones.
+func isTLSMismatch(err error) bool {
+	var server *pgconn.PgError
+	var network *net.OpError
+	if errors.As(err, &server) || errors.As(err, &network) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return false // from another host, or from the attempt without TLS
+	}
+
+	return errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(x509.UnknownAuthorityError)) ||
+		errors.As(err, new(x509.CertificateInvalidError)) ||
+		strings.Contains(err.Error(), "server refused TLS connection") // pgconn has no type for this
 }
 
 // serveSpoolOnly makes the broker ready, with the routes that work without a database.

@@ -91,6 +91,19 @@ func TestASpoolThatHasNotServedTheDatabaseDoesNotStartABroker(t *testing.T) {
 	require.Contains(t, m.Log.String(), "cannot be reached")
 }
 
+func TestWrongTLSSettingsAreNoOutage(t *testing.T) {
+	t.Parallel()
+	database := pgtest.New(t).URL
+	m, proxy := stoppedWithSpool(t, database)
+	proxy.Redirect(t, database)
+
+	strict := strings.Replace(proxy.URL(), "sslmode=disable", "sslmode=verify-full", 1)
+	m.Environ = append(m.Environ, "WAGGLE_START_PATIENCE=0s", "WAGGLE_DATABASE_URL="+strict)
+	m.Launch(t)
+	require.NotZero(t, m.ExitCode(t, testkit.Timeout))
+	require.Contains(t, m.Log.String(), "TLS")
+}
+
 func TestPushesSpooledAtStartAreKeptFromAnotherInstallation(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t).URL
