@@ -18,7 +18,7 @@ type MigrateCmd struct {
 	Versions MigrateVersionsCmd `cmd:"" help:"List migrations and whether they have been applied."`
 	Up       MigrateUpCmd       `cmd:"" help:"Create the schema or apply backward-compatible migrations, as broker startup does, and release any hold."`
 	Finalize MigrateFinalizeCmd `cmd:"" help:"Finish an upgrade: lock out builds that lack the latest migration, then apply the deferred migrations."`
-	Down     MigrateDownCmd     `cmd:"" help:"Roll the schema back to an earlier version and hold it there until migrate up. Tables with rows or grants are kept."`
+	Down     MigrateDownCmd     `cmd:"" help:"Roll the schema back and hold it until migrate up. Keeps used tables."`
 
 	Check       MigrateCheckCmd       `cmd:"" help:"Check the tables against this build's schema and print SQL to repair them."`
 	Queue       MigrateQueueCmd       `cmd:"" help:"Inspect and change the record format of queues."`

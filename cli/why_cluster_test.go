@@ -266,5 +266,8 @@ func TestWhySaysWhatHoldsMessages(t *testing.T) {
 	c[0].Kill()
 	c[0].Restart(t)
 	require.Equal(t, "no_consumer", ask(c[1])[0])
-	require.Contains(t, why(t, c[1], "why-leased", "--group", "g")[0].Text, "the broker that granted the lease has stopped")
+	testkit.Eventually(t, "the mesh has dropped the killed process", func() bool {
+		said := why(t, c[1], "why-leased", "--group", "g")
+		return strings.Contains(said[0].Text, "the broker that granted the lease has stopped")
+	})
 }

@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// A stop takes the drain delay and at most these two: the first bounds stepping down, the second what follows the delay.
+// A stop takes the drain delay and at most these two: one for stepping down, and one for what follows the delay.
 // Whoever kills brokers that do not stop has to wait for longer.
 const (
 	resignPatience = 5 * time.Second

@@ -28,7 +28,8 @@ func Explain(t testing.TB, conn *pgx.Conn, statement string, args ...any) PlanFa
 	var plans []struct {
 		Plan PlanFacts `json:"Plan"`
 	}
-	err = tx.QueryRow(t.Context(), "explain (analyze, buffers, timing off, format json) "+statement, args...).Scan(&plans)
+	const explain = "explain (analyze, buffers, timing off, format json) "
+	err = tx.QueryRow(t.Context(), explain+statement, args...).Scan(&plans)
 	require.NoError(t, err)
 	require.NoError(t, tx.Rollback(t.Context()))
 	return plans[0].Plan

@@ -19,7 +19,7 @@ func TestAFullWindowPausesReadingUntilItHasRoomOrIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		w := newWindow(near)
-		defer w.Close()
+		defer func() { _ = w.Close() }()
 		go func() { _, _ = far.Write([]byte("ab")) }()
 
 		done := make(chan error, 1)

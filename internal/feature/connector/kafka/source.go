@@ -15,6 +15,8 @@ import (
 
 const (
 	maxPollRecords = 500
+	// maxFetchBytes bounds the compressed bytes buffered from each Kafka broker. One larger batch still passes.
+	maxFetchBytes  = 8 << 20
 	requestTimeout = 30 * time.Second
 )
 
@@ -52,6 +54,7 @@ func (c *consumer) run(ctx context.Context) error {
 		kgo.ConsumeTopics(c.source.Topics...),
 		kgo.DisableAutoCommit(),
 		kgo.BlockRebalanceOnPoll(),
+		kgo.FetchMaxBytes(maxFetchBytes),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 	}, c.options...)
 
