@@ -152,10 +152,8 @@ func (h *Host) Collect(out chan<- prometheus.Metric) {
 		send("waggle_connector_messages_total", "Messages that a connector has passed on.", prometheus.CounterValue, float64(c.Messages))
 		send("waggle_connector_failing", "Whether a connector has a current error.",
 			prometheus.GaugeValue, float64(min(len(c.LastError), 1)))
-		if c.Kind == "source" {
-			send("waggle_connector_duplicates_total", "Messages that a source has dropped as duplicates.",
-				prometheus.CounterValue, float64(c.Duplicates))
-		}
+		send("waggle_connector_duplicates_total", "Messages that a source has dropped as duplicates.",
+			prometheus.CounterValue, float64(c.Duplicates))
 		if c.Kind == "outbox" {
 			send("waggle_outbox_oldest_seconds", "How long the first due outbox row has waited.", prometheus.GaugeValue, c.OldestSeconds)
 			send("waggle_outbox_failed_rows", "Outbox rows that could not be stored, up to 1000.", prometheus.GaugeValue, float64(c.FailedRows))
