@@ -576,6 +576,6 @@ var table = []Code{
 		ID: "WG0810", Text: `connector failed`,
 		Meaning: "An outbox, source or destination failed and will retry, or its table has a setting that hides " +
 			"or reorders rows. Logged once a minute.",
-		Remedy:  "Fix the error in the log entry. `waggle connector list` shows the current state.",
+		Remedy: "Fix the error in the log entry. `waggle connector list` shows the current state.",
 	},
 }
