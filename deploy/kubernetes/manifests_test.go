@@ -405,7 +405,8 @@ func defaultOf(t *testing.T, guide, flag string) string {
 // patience reads one of the bounds of a stop where the broker has it; this module does not import the product.
 func patience(t *testing.T, name string) time.Duration {
 	t.Helper()
-	line := regexp.MustCompile(`\b` + name + ` += (\d+) \* time\.Second\n`).FindStringSubmatch(read(t, root+"/node/node.go"))
+	source := read(t, root+"/node/stop.go")
+	line := regexp.MustCompile(`\b` + name + ` += (\d+) \* time\.Second\n`).FindStringSubmatch(source)
 	require.NotNil(t, line, name)
 	seconds, err := time.ParseDuration(line[1] + "s")
 	require.NoError(t, err)
