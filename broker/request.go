@@ -102,6 +102,10 @@ type PopRequest struct {
 	Autopilot bool
 	// Consumer is remembered with the lease, for whoever asks who has the messages.
 	Consumer Consumer
+	// Delivery must be the group's mode, and sets it on the group's first pop. Empty means PerPartition.
+	Delivery Delivery
+	// PerKey is how many consecutive messages of one key a PerKey lease may hold; below 1 counts as 1.
+	PerKey int
 
 	// expecting is the beginning of the pop that looked for queues first, nil before it has.
 	expecting *popCall
@@ -139,6 +143,8 @@ type PopAnswer struct {
 	Paused bool
 	// Autopilot is set where the autopilot has chosen.
 	Autopilot *Piloted
+	// Delivery is PerKey or PerMessage, and empty for partition delivery.
+	Delivery Delivery
 
 	handed *handedOut
 }
@@ -152,10 +158,16 @@ type PopPart struct {
 	Attempt  int
 	Repeated int
 	Messages []Message
+	// Offsets and Attempts have one entry for each message with key or message delivery, and are nil otherwise.
+	Offsets  []int64
+	Attempts []int
 }
 
 // AttemptOf returns which delivery it is of the message at the index.
 func (p *PopPart) AttemptOf(i int) int {
+	if p.Attempts != nil {
+		return p.Attempts[i]
+	}
 	if i < p.Repeated {
 		return p.Attempt
 	}
@@ -208,6 +220,8 @@ type AckItem struct {
 	// Sequential, on a negative ack, says that the later messages of the lease were not started. Failures and delivery attempts are
 	// then counted for this message alone.
 	Sequential bool
+	// Offset, if not nil, selects among messages with the same transaction ID. Partition delivery ignores it.
+	Offset *int64
 }
 
 // AckResult stands at the same index as its item. Error is empty on success.
