@@ -252,6 +252,9 @@ func (c *MigrateDownCmd) Run(ctx context.Context, s *Session) error {
 	}
 	defer m.Close(ctx)
 	result, err := m.Down(ctx, c.TargetVersion)
+	if refusal, ok := errors.AsType[*schema.GroupSettingsError](err); ok {
+		return c.printConfiguredGroups(s, refusal)
+	}
 	if err != nil {
 		return c.blocked(s, err)
 	}

@@ -406,8 +406,9 @@ func (m *Migration) raiseFloor(ctx context.Context, a *applier, floor int) error
 
 // Down takes the schema back to target and keeps it there until Up: first no build that needs more is admitted any more,
 // then the steps above target are undone, the last one first, and then the floor falls. It may be repeated when it was cut
-// off. The error is a *BlockedError while a live broker needs more than target. A table is dropped only if it
-// is empty and nothing has been granted on it or attached to it.
+// off. The error is a *BlockedError while a live broker needs more than target, and a *GroupSettingsError while a
+// consumer group has settings that would be lost. A table of an additive step is dropped only if it is empty and
+// nothing has been granted on it or attached to it.
 func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 	if target == 0 {
 		return Result{}, &TargetError{"`migrate down` needs --target-version"}
@@ -445,6 +446,9 @@ func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 	}
 	err = m.underGateLock(ctx, a, func(tx pgx.Tx) error {
 		if err := m.needMore(ctx, tx, target, nil); err != nil {
+			return err
+		}
+		if err := checkGroupSettings(ctx, tx, at.current, target); err != nil {
 			return err
 		}
 		if _, err := tx.Exec(ctx, holdWriteSQL, target); err != nil {

@@ -25,8 +25,7 @@ type KeptTable struct {
 // revert undoes a step, and adds what it has dropped and kept to the result.
 //
 // The step's own statements keep a table that has rows. Grants and policies belong to the table itself and would be
-// lost
-// with it, so an additive step is left in place if one of its tables has any.
+// lost with it, so an additive step is left in place if one of its tables has any.
 func (a *applier) revert(ctx context.Context, step Step, result *Result) error {
 	before, err := ReadShape(ctx, a.conn)
 	if err != nil {
@@ -42,7 +41,7 @@ func (a *applier) revert(ctx context.Context, step Step, result *Result) error {
 	if !keepsAll {
 		for _, group := range grouped(step.Down) {
 			if err := a.executeGroup(ctx, downFolder+"/"+step.File, group); err != nil {
-				return err
+				return explainLateRefusal(err)
 			}
 		}
 	}

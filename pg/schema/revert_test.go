@@ -25,6 +25,8 @@ func TestDownNamesWhatItDropsAndKeepsRows(t *testing.T) {
 	execute(t, conn, `insert into waggle.outbox (topic, payload) values ('q', '1')`)
 	execute(t, conn, `insert into waggle.kv values (gen_random_uuid(), 'n', 'k', 'v', 1, null, now())`)
 
+	_, err := m.Down(t.Context(), lastStepOf030)
+	require.NoError(t, err)
 	result, err := m.Down(t.Context(), 9)
 	require.NoError(t, err)
 	require.Equal(t, []string{

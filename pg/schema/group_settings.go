@@ -1,0 +1,105 @@
+package schema
+
+import (
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+const (
+	// groupSettingsStep adds the settings of consumer groups.
+	groupSettingsStep = 16
+	// maxConfiguredGroups is how many groups a GroupSettingsError names.
+	maxConfiguredGroups = 20
+	// raiseException is the SQLSTATE with which a down migration refuses to run.
+	raiseException = "P0001"
+)
+
+//go:embed sql/configured_groups.sql
+var configuredGroupsSQL string
+
+// ConfiguredGroup is a consumer group with settings that releases up to 0.3.0 ignore.
+type ConfiguredGroup struct {
+	// Tenant owns the queue.
+	Tenant uuid.UUID `json:"tenant"`
+	// Queue is the queue's name.
+	Queue string `json:"queue"`
+	// Group is the group's name.
+	Group string `json:"group"`
+	// LeasesMessages says that the group has key or message delivery.
+	LeasesMessages bool `json:"leasesMessages"`
+	// Paused says that the group is paused.
+	Paused bool `json:"paused"`
+	// RateLimited says that the group has a rate limit.
+	RateLimited bool `json:"rateLimited"`
+}
+
+// GroupSettingsError refuses a downgrade that would drop group settings. The database is unchanged. It wraps a
+// *RefusedError.
+type GroupSettingsError struct {
+	// Groups lists up to 20 of the groups.
+	Groups []ConfiguredGroup
+	// Total counts all of them.
+	Total int
+	// Interrupted says that an earlier downgrade has begun. Settings cannot be changed until Up has undone that.
+	Interrupted bool
+}
+
+func (e *GroupSettingsError) Error() string {
+	subject := fmt.Sprintf("%d consumer groups have", e.Total)
+	if e.Total == 1 {
+		subject = "1 consumer group has"
+	}
+
+	remedy := "reset the settings with `waggle group configure`, or use `waggle group delete`"
+	if e.Interrupted {
+		remedy = "run `waggle migrate up`, then " + remedy
+	}
+	return fmt.Sprintf("%s settings that earlier releases ignore, so nothing was changed; %s", subject, remedy)
+}
+
+// Unwrap lets callers treat the error like any other refusal.
+func (e *GroupSettingsError) Unwrap() error { return &RefusedError{Text: e.Error()} }
+
+// checkGroupSettings returns a *GroupSettingsError if going from step current down to target would drop settings.
+func checkGroupSettings(ctx context.Context, q rowsQuerier, current, target int) error {
+	if target >= groupSettingsStep {
+		return nil
+	}
+
+	rows, err := q.Query(ctx, configuredGroupsSQL, maxConfiguredGroups)
+	if err != nil {
+		return fmt.Errorf("read group settings: %w", err)
+	}
+
+	refusal := &GroupSettingsError{Interrupted: current < groupSettingsStep}
+	refusal.Groups, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (ConfiguredGroup, error) {
+		var g ConfiguredGroup
+		err := row.Scan(&g.Tenant, &g.Queue, &g.Group, &g.LeasesMessages, &g.Paused, &g.RateLimited, &refusal.Total)
+		return g, err
+	})
+	if err != nil {
+		return fmt.Errorf("read group settings: %w", err)
+	}
+	if refusal.Total == 0 {
+		return nil
+	}
+	return refusal
+}
+
+// explainLateRefusal describes a down migration that refused to run after the migration history was shortened. A broker
+// can configure a group after checkGroupSettings, until its next heartbeat. Other errors are returned unchanged.
+func explainLateRefusal(err error) error {
+	failure, ok := errors.AsType[*pgconn.PgError](err)
+	if !ok || failure.Code != raiseException {
+		return err
+	}
+
+	const format = "the downgrade stopped midway, so run `waggle migrate up` first: %s"
+	return &RefusedError{Text: fmt.Sprintf(format, failure.Message)}
+}
