@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -20,38 +21,71 @@ func (s *Server) ack(x *exchange) {
 	var scanner jsonwire.Scanner
 	scanner.Reset(b.data)
 	item, group := x.scanAck(&scanner)
-	s.acknowledge(x, scanner.End(), group, []broker.AckItem{item})
+	if err := scanner.End(); err != nil {
+		x.fail(http.StatusBadRequest, badBody(err).Error(), "")
+		return
+	}
+	s.acknowledge(x, group, []broker.AckItem{item})
 }
 
 // ackBatch is POST /api/v1/ack/batch: the group stands at the top level only.
 func (s *Server) ackBatch(x *exchange) {
+	batch, ok := x.readAckBatch()
+	switch {
+	case !ok:
+	case batch.pop != nil:
+		s.ackAndPop(x, &batch)
+	default:
+		s.acknowledge(x, batch.group, batch.items)
+	}
+}
+
+// ackBatch is the body of a batch of acks. It shares no memory with the request.
+type ackBatch struct {
+	group string
+	items []broker.AckItem
+	// pop holds the parameters of the pop that follows the acks, and is nil without one.
+	pop query
+}
+
+// readAckBatch responds and returns false if the body is invalid. It releases the body, which a long poll must not hold.
+func (x *exchange) readAckBatch() (ackBatch, bool) {
 	b := x.readBody()
 	if b == nil {
-		return
+		return ackBatch{}, false
 	}
 	defer b.release()
+
+	batch, err := x.scanAckBatch(b.data)
+	if err != nil {
+		x.fail(http.StatusBadRequest, err.Error(), "")
+	}
+	return batch, err == nil
+}
+
+// scanAckBatch returns errors that are texts for the client.
+func (x *exchange) scanAckBatch(data []byte) (batch ackBatch, err error) {
 	var scanner jsonwire.Scanner
-	scanner.Reset(b.data)
-	var group, itemGroup string
-	var items []broker.AckItem
-	found := false
+	scanner.Reset(data)
+	itemGroup, found := "", false
 	scanner.BeginObject()
 	for key, ok := scanner.NextKey(); ok; key, ok = scanner.NextKey() {
 		switch string(key) {
 		case "consumerGroup":
-			group = scanText(&scanner)
+			batch.group = scanText(&scanner)
 		case "acknowledgments":
 			found = true
-			items = items[:0]
+			batch.items = batch.items[:0]
 			scanner.BeginArray()
 			for scanner.NextElement() {
-				if len(items) == maxItems {
-					x.fail(http.StatusBadRequest, tooMany("acknowledgments", maxItems).Error(), "")
-					return
+				if len(batch.items) == maxItems {
+					return batch, tooMany("acknowledgments", maxItems)
 				}
 				item, named := x.scanAck(&scanner)
-				items, itemGroup = append(items, item), cmp.Or(itemGroup, named)
+				batch.items, itemGroup = append(batch.items, item), cmp.Or(itemGroup, named)
 			}
+		case "pop":
+			batch.pop = x.scanPop(&scanner)
 		case "status", "leaseId", "delayMs":
 			x.warn("field", string(key), "is ignored here; set it in each acknowledgment")
 			scanner.Raw()
@@ -60,14 +94,17 @@ func (s *Server) ackBatch(x *exchange) {
 			scanner.Raw()
 		}
 	}
-	err := scanner.End()
-	if err == nil && !found {
-		err = fmt.Errorf("missing field %q", "acknowledgments")
-	}
-	if itemGroup != "" && itemGroup != cmp.Or(group, broker.QueueMode) {
+
+	if itemGroup != "" && itemGroup != cmp.Or(batch.group, broker.QueueMode) {
 		x.warn("consumerGroup", itemGroup, "is ignored in an acknowledgment; set it at the top level")
 	}
-	s.acknowledge(x, err, group, items)
+	if err := scanner.End(); err != nil {
+		return batch, badBody(err)
+	}
+	if !found {
+		return batch, badBody(fmt.Errorf("missing field %q", "acknowledgments"))
+	}
+	return batch, nil
 }
 
 // scanAck reads one acknowledgement. A syntax error is left in the scanner.
@@ -87,6 +124,11 @@ func (x *exchange) scanAck(scanner *jsonwire.Scanner) (item broker.AckItem, grou
 			group = scanText(scanner)
 		case "sequential":
 			item.Sequential = string(scanner.Raw()) == "true"
+		case "offset":
+			var err error
+			if item.Offset, err = readAckOffset(scanner.Raw()); err != nil {
+				scanner.Fail(err)
+			}
 		case "delayMs":
 			var err error
 			if item.Delay, err = readDelay(scanner.Raw()); err != nil {
@@ -105,6 +147,19 @@ func (x *exchange) scanAck(scanner *jsonwire.Scanner) (item broker.AckItem, grou
 		}
 	}
 	return item, group
+}
+
+// readAckOffset returns nil for an offset that is absent or null.
+func readAckOffset(raw []byte) (*int64, error) {
+	if isAbsent(raw) {
+		return nil, nil
+	}
+
+	offset, err := strconv.ParseInt(string(raw), 10, 64)
+	if err != nil || offset < 0 {
+		return nil, errors.New("offset must be an integer of 0 or more")
+	}
+	return &offset, nil
 }
 
 // scanText reads a string or a null, which counts as absent.
@@ -132,29 +187,30 @@ func (x *exchange) ackStatus(text string) broker.AckStatus {
 	return broker.AckFailed
 }
 
-func (s *Server) acknowledge(x *exchange, err error, group string, items []broker.AckItem) {
-	if err != nil {
-		x.fail(http.StatusBadRequest, badBody(err).Error(), "")
-		return
+func (s *Server) acknowledge(x *exchange, group string, items []broker.AckItem) {
+	results := s.applyAcks(x, group, items)
+	x.answer(http.StatusOK, func(dst []byte) []byte { return s.appendAckResults(dst, items, results) })
+}
+
+func (s *Server) applyAcks(x *exchange, group string, items []broker.AckItem) []broker.AckResult {
+	if len(items) == 0 {
+		return nil
 	}
+
 	// An empty group is queue mode, on pops too: the contract leaves the choice open, and no client sends one.
-	if group == "" {
-		group = broker.QueueMode
-	}
-	var results []broker.AckResult
-	if len(items) > 0 {
-		results = s.parts.Broker.Ack(x.r.Context(), x.tenant, groupName(group), items)
-	}
-	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = append(dst, '[')
-		for i := range results {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
-			dst = s.appendAckResult(dst, i, items[i].TransactionID, &results[i])
+	group = cmp.Or(group, broker.QueueMode)
+	return s.parts.Broker.Ack(x.r.Context(), x.tenant, groupName(group), items)
+}
+
+func (s *Server) appendAckResults(dst []byte, items []broker.AckItem, results []broker.AckResult) []byte {
+	dst = append(dst, '[')
+	for i := range results {
+		if i > 0 {
+			dst = append(dst, ',')
 		}
-		return append(dst, ']')
-	})
+		dst = s.appendAckResult(dst, i, items[i].TransactionID, &results[i])
+	}
+	return append(dst, ']')
 }
 
 func (s *Server) appendAckResult(dst []byte, index int, transactionID string, result *broker.AckResult) []byte {

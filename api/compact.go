@@ -12,10 +12,25 @@ import (
 	"waggle/internal/lib/compact"
 )
 
-var contentCompact = []string{compact.MediaType}
+var (
+	contentCompact   = []string{compact.MediaType}
+	contentCompactV2 = []string{compact.MediaTypeV2}
+)
 
 func (x *exchange) acceptsCompact() bool {
 	return strings.HasPrefix(x.r.Header.Get("Accept"), compact.MediaType)
+}
+
+// acceptsCompactPop reports whether the client reads a version of the encoding that can express the response.
+func (x *exchange) acceptsCompactPop(answer *broker.PopAnswer, ackResults []byte) bool {
+	if !x.acceptsCompact() {
+		return false
+	}
+	return !needsCompactV2(answer, ackResults) || strings.Contains(x.r.Header.Get("Accept"), compact.MediaTypeV2)
+}
+
+func needsCompactV2(answer *broker.PopAnswer, ackResults []byte) bool {
+	return answer.Delivery != "" || ackResults != nil
 }
 
 // checkBroker lets a producer stay with the process that has spooled its messages, even behind a load balancer.
@@ -46,16 +61,26 @@ func (x *exchange) writeCompactPush(results []broker.PushResult) bool {
 }
 
 // writeCompactPop sends large responses in pieces, like writePop.
-func (x *exchange) writeCompactPop(answer *broker.PopAnswer) {
+func (x *exchange) writeCompactPop(answer *broker.PopAnswer, ackResults []byte) {
 	b, count := takeBuffer(), 0
 	defer b.release()
 	for i := range answer.Parts {
 		count += len(answer.Parts[i].Messages)
 	}
-	dst := compact.AppendNumber(compact.AppendField(append(b.data, answer.Lease[:]...), cmp.Or(answer.Group, broker.QueueMode)), count)
+
+	dst, content := b.data, contentCompact
+	if needsCompactV2(answer, ackResults) {
+		content = contentCompactV2
+		dst = compact.AppendField(dst, ackResults)
+		dst = compact.AppendField(dst, string(answer.Delivery))
+	}
+	dst = append(dst, answer.Lease[:]...)
+	dst = compact.AppendField(dst, cmp.Or(answer.Group, broker.QueueMode))
+	dst = compact.AppendNumber(dst, count)
+
 	flush := func(length int) error {
 		if x.status == 0 {
-			x.begin(http.StatusOK, contentCompact, length)
+			x.begin(http.StatusOK, content, length)
 		}
 		b.data, dst = dst, dst[:0]
 		return x.write(b.data)
@@ -67,6 +92,9 @@ func (x *exchange) writeCompactPop(answer *broker.PopAnswer) {
 		for k := range part.Messages {
 			if len(dst) > popPiece && flush(-1) != nil {
 				return
+			}
+			if answer.Delivery != "" {
+				dst = compact.AppendNumber(dst, part.Offsets[k])
 			}
 			dst = appendCompactMessage(dst, &part.Messages[k], part.AttemptOf(k))
 		}

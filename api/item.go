@@ -25,5 +25,8 @@ func CheckPop(r *broker.PopRequest) error {
 	if refusal := refuseConflation(r); refusal != "" {
 		return errors.New(refusal)
 	}
+	if err := checkDelivery(r, r.PerKey != 0); err != nil {
+		return err
+	}
 	return cmp.Or(checkName("queue", r.Queue), checkName("partition", r.Partition), checkGroup(r.Group))
 }

@@ -35,7 +35,6 @@ func (s *Server) pop(x *exchange, request broker.PopRequest) {
 	}
 	request.Tenant, request.Consumer = x.tenant, x.consumer()
 	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
-	request.MaxBytes = parameters.number("maxBytes", 0)
 	refusal, err := s.readPop(x, &parameters, &request)
 	switch {
 	case err != nil:
@@ -55,24 +54,32 @@ func (s *Server) pop(x *exchange, request broker.PopRequest) {
 	}
 	switch {
 	case x.clientGone():
-		if answer != nil {
-			s.parts.Broker.GiveBack(answer)
-		}
-		x.noContent()
-		x.status = statusClientGone
+		x.abandonPop(answer)
 	case err != nil:
-		x.failBroker("pop failed", err)
-	case answer == nil || len(answer.Parts) == 0 && !answer.Conflation && !answer.ConflationConflict:
+		x.failPop(err)
+	case isEmptyPop(answer):
 		x.noContent()
 	case answer.Paused:
-		x.answer(http.StatusOK, func(dst []byte) []byte {
-			return append(dst, `{"messages":[],"paused":true,"conflation":true}`...)
-		})
-	case x.acceptsCompact() && !request.AutoAck:
-		x.writeCompactPop(answer)
+		x.json(http.StatusOK, []byte(pausedPop))
+	case x.acceptsCompactPop(answer, nil) && !request.AutoAck:
+		x.writeCompactPop(answer, nil)
 	default:
-		x.writePop(&request, answer)
+		x.writePop(&request, answer, nil)
 	}
+}
+
+// isEmptyPop reports whether there is nothing to tell the client.
+func isEmptyPop(answer *broker.PopAnswer) bool {
+	return answer == nil || len(answer.Parts) == 0 && !answer.Conflation && !answer.ConflationConflict
+}
+
+// abandonPop ends a request whose client has gone, and returns its messages, if any, without counting a delivery.
+func (x *exchange) abandonPop(answer *broker.PopAnswer) {
+	if answer != nil {
+		x.server.parts.Broker.GiveBack(answer)
+	}
+	x.noContent()
+	x.status = statusClientGone
 }
 
 // consumer is who asks. Of several headers the last one counts: the nearest proxy has added it.
@@ -90,6 +97,7 @@ func (x *exchange) consumer() broker.Consumer {
 // readPop fills request from the query string. err is about a parameter that does not parse, refusal about a request
 // that cannot be.
 func (s *Server) readPop(x *exchange, parameters *typed, request *broker.PopRequest) (refusal string, err error) {
+	request.MaxBytes = parameters.number("maxBytes", 0)
 	request.Batch = parameters.number("batch", defaultBatch)
 	request.Partitions = parameters.number("partitions", defaultPartitions)
 	request.Wait = parameters.flag("wait")
@@ -103,6 +111,8 @@ func (s *Server) readPop(x *exchange, parameters *typed, request *broker.PopRequ
 	request.BatchDefault, request.PartitionsDefault = parameters.absent("batch"), parameters.absent("partitions")
 	request.Conflation = parameters.optionalFlag("conflation")
 	request.Autopilot = parameters.flag("autopilot")
+	request.Delivery = broker.Delivery(keyword(parameters.text("delivery")))
+	request.PerKey = parameters.number("perKey", 0)
 	if parameters.err != nil {
 		return "", parameters.err
 	}
@@ -113,6 +123,12 @@ func (s *Server) readPop(x *exchange, parameters *typed, request *broker.PopRequ
 	// The order of the refusals is the contract's.
 	if refusal := refuseConflation(request); refusal != "" {
 		return refusal, nil
+	}
+	if err := checkDelivery(request, !parameters.absent("perKey")); err != nil {
+		return err.Error(), nil
+	}
+	if request.PerKey != 0 && request.Delivery != broker.PerKey {
+		x.warn("parameter", "perKey", "is ignored without delivery=key")
 	}
 	if request.Discovery {
 		if request.Namespace, request.Task = namespace, task; namespace == nil && task == nil {
@@ -141,6 +157,8 @@ func refuseConflation(request *broker.PopRequest) string {
 		return "conflation requires consumerGroup: it is a property of a queue and a group"
 	case request.AutoAck:
 		return "conflation cannot be combined with autoAck"
+	case request.Delivery == broker.PerKey, request.Delivery == broker.PerMessage:
+		return "conflation cannot be combined with key or message delivery"
 	}
 	return ""
 }
@@ -148,16 +166,24 @@ func refuseConflation(request *broker.PopRequest) string {
 // failBroker answers an error of the data plane in the words of the contract and logs what it was. An error that has words
 // of its own for clients has been logged where it arose, as often as an operator wants to read it.
 func (x *exchange) failBroker(text string, err error) {
+	if isDeliveryMismatch(err) {
+		x.fail(http.StatusConflict, err.Error(), codeDeliveryMismatch)
+		return
+	}
+	x.failServer(x.brokerFailureText(text, err), err)
+}
+
+// brokerFailureText logs the error as failBroker describes, and returns the text for the client.
+func (x *exchange) brokerFailureText(text string, err error) string {
 	var explained interface{ ClientText() string }
 	if errors.As(err, &explained) {
-		x.failServer(explained.ClientText(), err)
-		return
+		return explained.ClientText()
 	}
 	x.server.logger.Warn(text, zap.String("code", "WG0508"), zap.String("route", x.pattern), zap.String("request_id", x.requestID()), zap.Error(err))
 	if unavailable(err) {
-		text = "pool"
+		return "pool"
 	}
-	x.failServer(text, err)
+	return text
 }
 
 // unavailable says whether err means that no connection to the database could be had.

@@ -14,11 +14,20 @@ import (
 // with its length; a larger one goes out in chunks, so that an answer is never in memory twice.
 const popPiece = 512 << 10
 
-// writePop answers with messages. Payloads are copied as they are.
-func (x *exchange) writePop(request *broker.PopRequest, answer *broker.PopAnswer) {
+// pausedPop is what a conflating pop gets while pops are paused.
+const pausedPop = `{"messages":[],"paused":true,"conflation":true}`
+
+// writePop answers with messages. Payloads are copied as they are. ackResults is the JSON array of the request's ack
+// results, or nil for a plain pop.
+func (x *exchange) writePop(request *broker.PopRequest, answer *broker.PopAnswer, ackResults []byte) {
 	b := takeBuffer()
 	defer b.release()
-	dst := appendPopHead(b.data, request, answer)
+
+	dst := b.data
+	if ackResults != nil {
+		dst = appendAckPopHead(dst, ackResults)
+	}
+	dst = appendPopHead(dst, request, answer)
 	tail := appendMessageTail(make([]byte, 0, 256), answer)
 	first, begun := true, false
 	for i := range answer.Parts {
@@ -42,15 +51,21 @@ func (x *exchange) writePop(request *broker.PopRequest, answer *broker.PopAnswer
 			}
 			first = false
 			dst = appendMessage(dst, message)
+			if part.Offsets != nil {
+				dst = appendCount(dst, `,"offset":`, part.Offsets[j])
+			}
 			dst = append(dst, place...)
-			attempt := 1
-			if j < part.Repeated && !(request.AutoAck && x.server.settings.StrictQueen) {
-				attempt = part.Attempt
+			attempt := part.AttemptOf(j)
+			if request.AutoAck && x.server.settings.StrictQueen {
+				attempt = 1
 			}
 			dst = append(strconv.AppendInt(dst, int64(attempt), 10), '}')
 		}
 	}
 	dst = appendPopEnd(dst, answer)
+	if ackResults != nil {
+		dst = append(dst, '}')
+	}
 	b.data = dst
 	if !begun {
 		x.json(http.StatusOK, dst)
@@ -78,9 +93,18 @@ func appendPopHead(dst []byte, request *broker.PopRequest, answer *broker.PopAns
 	dst = appendLease(dst, answer)
 	dst = append(dst, `,"consumerGroup":`...)
 	dst = appendGroup(dst, answer)
+	dst = appendNonEmpty(dst, `,"delivery":`, string(deliveryEcho(request, answer)))
 	dst = append(dst, `,"partitionsClaimed":`...)
 	dst = strconv.AppendInt(dst, int64(len(answer.Parts)), 10)
 	return append(dst, `,"messages":[`...)
+}
+
+// deliveryEcho is the mode that the broker has applied. Partition delivery is echoed only if the request names it.
+func deliveryEcho(request *broker.PopRequest, answer *broker.PopAnswer) broker.Delivery {
+	if answer.Delivery == "" && request.Delivery == broker.PerPartition {
+		return broker.PerPartition
+	}
+	return answer.Delivery
 }
 
 // appendPopEnd closes the list of messages; the keys after it are there only in the modes that they tell of.

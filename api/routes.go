@@ -35,7 +35,6 @@ func (s *Server) routes() []*route {
 		methods[http.MethodPost] = write
 		return methods
 	}
-	remove := func(h handler) map[string]handler { return map[string]handler{http.MethodDelete: h} }
 
 	queue := look(s.describeQueue)
 	queue[http.MethodDelete] = s.deleteQueue
@@ -45,6 +44,9 @@ func (s *Server) routes() []*route {
 	message[http.MethodDelete] = s.deleteMessage
 	group := look(s.describeGroup)
 	group[http.MethodDelete] = s.deleteGroup
+	queueGroup := get(s.showGroupSettings)
+	queueGroup[http.MethodPut] = s.configureGroup
+	queueGroup[http.MethodDelete] = s.deleteQueueGroup
 	// A group may be called like the route.
 	lagging := look(s.listLagging)
 	lagging[http.MethodDelete] = s.deleteGroupCalled("lagging")
@@ -117,7 +119,7 @@ func (s *Server) routes() []*route {
 		{pattern: "/api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek", scoped: true, methods: post(s.seekPartition)},
 		{pattern: "/api/v1/consumer-groups/:group/queues/:queue/seek", scoped: true, methods: post(s.seekQueue)},
 		{pattern: "/api/v1/consumer-groups/:group/subscription", scoped: true, methods: post(s.resubscribe)},
-		{pattern: "/api/v1/consumer-groups/:group/queues/:queue", scoped: true, methods: remove(s.deleteQueueGroup)},
+		{pattern: "/api/v1/consumer-groups/:group/queues/:queue", scoped: true, methods: queueGroup},
 		{pattern: "/api/v1/consumer-groups/:group", scoped: true, methods: group},
 
 		{pattern: "/api/v1/traces", scoped: true, methods: post(s.writeTrace)},

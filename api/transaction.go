@@ -284,6 +284,9 @@ func (x *exchange) readAckOperation(fields object) (o broker.Operation, err erro
 		}
 	}
 	o.Ack.Sequential = string(fields["sequential"]) == "true"
+	if o.Ack.Offset, err = readAckOffset(fields["offset"]); err != nil {
+		return o, err
+	}
 	o.Ack.Delay, err = readDelay(fields["delayMs"])
 	return o, err
 }

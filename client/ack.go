@@ -34,6 +34,9 @@ type Ack struct {
 	// Sequential, on a negative ack, says that the later messages of the lease were not started. Their delivery does not count as an
 	// attempt, and retryLimit counts per message.
 	Sequential bool `json:"sequential,omitempty"`
+	// Offset, if not nil, selects among messages with the same transaction ID. Message.Ack sets it with PerKey and
+	// PerMessage delivery. Partition delivery ignores it.
+	Offset *int64 `json:"offset,omitempty"`
 
 	// base is the URL of the broker that gave the lease, if known.
 	base string
@@ -67,8 +70,13 @@ func (a *PopAnswer) Completed() []Ack {
 
 // CompletedPartitions does the same with one ack for each partition: that of its last message, which completes those before it.
 // The request and its answer are shorter. Messages with the transaction id of the last one are acknowledged, too: a broker takes
-// a single ack of an id for the first message that has it.
+// a single ack of an id for the first message that has it. With PerKey and PerMessage delivery, where an ack completes no
+// other message, it is the same as Completed.
 func (a *PopAnswer) CompletedPartitions() []Ack {
+	if a.Delivery.leasesMessages() {
+		return a.Completed()
+	}
+
 	var acks []Ack
 	for rest := a.Messages; len(rest) > 0; {
 		n := 1
@@ -92,9 +100,13 @@ func (a *PopAnswer) Ack(m Message) Ack {
 	return ack
 }
 
-// Ack returns the ack that completes the message and those before it.
+// Ack returns the ack that completes the message and, with partition delivery, those before it.
 func (m Message) Ack() Ack {
-	return Ack{TransactionID: m.TransactionID, PartitionID: m.PartitionID, Status: Completed, LeaseID: m.LeaseID}
+	ack := Ack{TransactionID: m.TransactionID, PartitionID: m.PartitionID, Status: Completed, LeaseID: m.LeaseID}
+	if m.Delivery.leasesMessages() {
+		ack.Offset = new(m.Offset)
+	}
+	return ack
 }
 
 // Ack acknowledges one message; group is empty for queue mode. A refusal of the message is in the result, not an
@@ -146,6 +158,11 @@ func (c *Client) ack(ctx context.Context, path, group string, acks []Ack, body a
 	if err != nil {
 		return nil, err
 	}
+	return checkAckResults(results, want, got)
+}
+
+// checkAckResults verifies the number of results, and marks the refusals that a retry may have caused.
+func checkAckResults(results []AckResult, want int, got *answer) ([]AckResult, error) {
 	for i := range results {
 		results[i].Doubtful = got.again && !results[i].Success
 	}
@@ -164,7 +181,7 @@ type Extension struct {
 }
 
 // Extend renews a lease on all its partitions to at least d from now, in whole seconds. An unknown or expired lease
-// is an Extension with Success false.
+// is an Extension with Success false. With PerKey and PerMessage delivery, Renewed counts the unsettled messages.
 func (c *Client) Extend(ctx context.Context, lease string, d time.Duration) (Extension, error) {
 	if c.config.Direct != nil {
 		return c.config.Direct.Extend(ctx, lease, d)

@@ -69,6 +69,8 @@ type answer struct {
 	// compact is set for a binary body. instance identifies the broker process.
 	compact  bool
 	instance string
+	// compactV2 is set as well if the body has version 2 of the encoding.
+	compactV2 bool
 	// from is the broker that gave it.
 	from *server
 	// date is the header of that name.
@@ -210,7 +212,7 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 	req.Header.Set("User-Agent", "waggle-go") // with the default, brokers report failed push items in the 0.2.0 format
 	req.Header.Set("Accept", "application/json")
 	if k.compact {
-		req.Header.Set("Accept", compact.MediaType+", application/json")
+		req.Header.Set("Accept", compact.MediaType+", "+compact.MediaTypeV2+", application/json")
 	}
 	if k.ifBroker != "" {
 		req.Header.Set(compact.IfBrokerHeader, k.ifBroker)
@@ -238,9 +240,11 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 		return nil, fmt.Errorf("read response: %w", err)
 	}
 	if resp.StatusCode/100 == 2 {
+		mediaType := resp.Header.Get("Content-Type")
+		isV2 := mediaType == compact.MediaTypeV2
 		return &answer{
 			status: resp.StatusCode, body: content, from: s, date: resp.Header.Get("Date"),
-			compact: resp.Header.Get("Content-Type") == compact.MediaType, instance: resp.Header.Get(compact.BrokerHeader),
+			compact: mediaType == compact.MediaType || isV2, compactV2: isV2, instance: resp.Header.Get(compact.BrokerHeader),
 		}, nil
 	}
 

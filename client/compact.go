@@ -13,9 +13,23 @@ const minCompactMessage = 25
 
 // readCompactPop decodes a pop response. The payloads share the body's memory.
 func readCompactPop(body []byte) (*PopAnswer, error) {
+	return readCompactLease(&compact.Reader{Rest: body}, "")
+}
+
+// readCompactPopV2 does the same for version 2. ackResults is a JSON array, or empty after a plain pop.
+func readCompactPopV2(body []byte) (got *PopAnswer, ackResults []byte, err error) {
 	r := compact.Reader{Rest: body}
-	got := &PopAnswer{LeaseID: uuid.UUID(r.ID()).String(), Group: string(r.Field())}
-	got.Messages = make([]Message, 0, min(r.Number(), uint64(len(body)/minCompactMessage)))
+	ackResults = r.Field()
+	delivery := DeliveryMode(r.Field())
+
+	got, err = readCompactLease(&r, delivery)
+	return got, ackResults, err
+}
+
+// readCompactLease reads the part that the versions share.
+func readCompactLease(r *compact.Reader, delivery DeliveryMode) (*PopAnswer, error) {
+	got := &PopAnswer{LeaseID: uuid.UUID(r.ID()).String(), Group: string(r.Field()), Delivery: delivery}
+	got.Messages = make([]Message, 0, min(r.Number(), uint64(len(r.Rest)/minCompactMessage)))
 	for ; len(r.Rest) > 0; got.PartitionsClaimed++ {
 		got.Queue = string(r.Field())
 		m := Message{Partition: string(r.Field()), PartitionID: uuid.UUID(r.ID()).String(), LeaseID: got.LeaseID, Group: got.Group}
@@ -23,6 +37,9 @@ func readCompactPop(body []byte) (*PopAnswer, error) {
 			got.Partition, got.PartitionID = m.Partition, m.PartitionID
 		}
 		for n := r.Number(); n > 0 && r.Err == nil; n-- {
+			if delivery != "" {
+				m.Offset = int64(r.Number())
+			}
 			m.ID, m.TransactionID, m.TraceID, m.ProducerSub = uuid.UUID(r.ID()).String(), string(r.Field()), string(r.Field()), string(r.Field())
 			m.CreatedAt, m.DeliveryAttempt, m.SchemaVersion = time.UnixMicro(int64(r.Number())).UTC(), int(r.Number()), uint32(r.Number())
 			for m.Key, m.Headers = string(r.Field()), nil; r.Number() == 1; {

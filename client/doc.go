@@ -15,7 +15,8 @@
 //     AutoAck, a lost response means lost messages, so the pop is retried only if it cannot have taken effect;
 //     otherwise the caller gets a *LostAnswerError. A server error counts as a lost response, unless it reports that
 //     the broker has no database connection.
-//   - Ack, AckBatch, Extend, Configure (without IfVersion), DeleteQueue and all reads are retried.
+//   - AckAndPop is retried like Pop.
+//   - Ack, AckBatch, Extend, Configure (without IfVersion), ConfigureGroup, DeleteQueue and all reads are retried.
 //
 // A request rejected by a broker returns an *Error. If no broker is reachable, it returns an *UnreachableError.
 // Both work with errors.Is; see ErrUnavailable. Outside a Stream, payloads are raw JSON.

@@ -51,6 +51,12 @@ type PopRequest struct {
 	Conflation bool
 	// Compact asks for the binary encoding, which is faster to decode. The payloads then share one allocation. It is ignored with AutoAck.
 	Compact bool
+	// Delivery must be the group's mode, and sets it on the group's first pop. The default is PerPartition. With PerKey
+	// and PerMessage, a zero Partitions means no cap, and Autopilot does not apply.
+	Delivery DeliveryMode
+	// PerKey is how many consecutive messages of one key the lease may hold with PerKey delivery, up to 10,000. The
+	// default is 1.
+	PerKey int
 }
 
 // PopAnswer is a claim of one or more partitions under one lease.
@@ -62,6 +68,8 @@ type PopAnswer struct {
 	Group             string    `json:"consumerGroup"`
 	PartitionsClaimed int       `json:"partitionsClaimed"`
 	Messages          []Message `json:"messages"`
+	// Delivery is PerKey or PerMessage, and empty for partition delivery.
+	Delivery DeliveryMode `json:"delivery,omitempty"`
 
 	// Compact is set if the response was not JSON, which implies a broker of release 0.3.0 or later.
 	Compact bool `json:"-"`
@@ -70,7 +78,7 @@ type PopAnswer struct {
 	base string
 }
 
-// Message is one delivered message. Messages of one partition are contiguous and in order.
+// Message is one delivered message. Messages of one partition are adjacent and in order.
 type Message struct {
 	ID              string          `json:"id"`
 	TransactionID   string          `json:"transactionId"`
@@ -87,43 +95,76 @@ type Message struct {
 	Key           string            `json:"key,omitempty"`
 	Headers       map[string]string `json:"headers,omitempty"`
 	SchemaVersion uint32            `json:"schemaVersion,omitempty"`
+
+	// Delivery is that of the PopAnswer.
+	Delivery DeliveryMode `json:"delivery,omitempty"`
+	// Offset is the position in the partition with PerKey and PerMessage delivery, and zero otherwise.
+	Offset int64 `json:"offset,omitempty"`
 }
 
 // Pop claims messages; nil and no error means that there were none. Cancelling ctx ends a parked pop, and the broker
 // takes back what it was about to give.
+//
+// The error matches ErrDeliveryMismatch if r.Delivery is not the group's mode, and ErrDeliveryUnsupported if the broker
+// is too old for it.
 func (c *Client) Pop(ctx context.Context, r PopRequest) (*PopAnswer, error) {
-	if r.Timeout = r.timeout(); c.config.Direct != nil && r.Queue != "" {
-		return c.config.Direct.Pop(ctx, r)
+	r.Timeout = r.timeout()
+
+	pop := c.popOverHTTP
+	if c.popsDirectly(r) {
+		pop = c.config.Direct.Pop
 	}
+	got, err := pop(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return c.acceptPop(ctx, r, got)
+}
+
+func (c *Client) popsDirectly(r PopRequest) bool { return c.config.Direct != nil && r.Queue != "" }
+
+func (c *Client) popOverHTTP(ctx context.Context, r PopRequest) (*PopAnswer, error) {
 	path, err := popPath(r)
 	if err != nil {
 		return nil, err
 	}
-	k := call{method: http.MethodGet, path: path, key: r.Queue + "\x00" + r.Group, once: r.AutoAck, alive: hurry}
-	k.messages = true
+
+	k := popCall(r)
+	k.method, k.path = http.MethodGet, path
+	from, err := c.do(ctx, k)
+	if err != nil || from.status == http.StatusNoContent {
+		return nil, err
+	}
+
+	got, err := decodePop(from)
+	if err != nil {
+		return nil, fmt.Errorf("decode response to %s %s: %w", k.method, k.path, err)
+	}
+	got.base, got.Compact = from.from.base, from.compact
+	return got, nil
+}
+
+// popCall returns the routing, encoding, retry rule and timeouts of a request that pops.
+func popCall(r PopRequest) call {
+	k := call{key: r.Queue + "\x00" + r.Group, once: r.AutoAck, alive: hurry, messages: true}
 	if r.Compact && !r.AutoAck {
 		k.compact, k.key = true, r.Queue // the broker that a Stream sends to has the messages cached
 	}
 	if r.Wait {
 		k.timeout, k.alive = r.timeout()+waitAllowance, waitingHurry
 	}
-	from, err := c.do(ctx, k)
-	if err != nil || from.status == http.StatusNoContent {
-		return nil, err
+	return k
+}
+
+func decodePop(from *answer) (*PopAnswer, error) {
+	switch {
+	case from.compactV2:
+		got, _, err := readCompactPopV2(from.body)
+		return got, err
+	case from.compact:
+		return readCompactPop(from.body)
 	}
-	read := readPop
-	if from.compact {
-		read = readCompactPop
-	}
-	got, err := read(from.body)
-	if err != nil {
-		return nil, fmt.Errorf("decode response to %s %s: %w", k.method, k.path, err)
-	}
-	if len(got.Messages) == 0 {
-		return nil, nil
-	}
-	got.base, got.Compact = from.from.base, from.compact
-	return got, nil
+	return readPop(from.body)
 }
 
 func (r PopRequest) timeout() time.Duration {
@@ -133,20 +174,32 @@ func (r PopRequest) timeout() time.Duration {
 	return r.Timeout
 }
 
-func popPath(r PopRequest) (string, error) {
-	query := url.Values{}
-	path := "/api/v1/pop"
+// checkTarget verifies that the request says what to pop from.
+func (r PopRequest) checkTarget() error {
 	switch {
 	case r.Queue != "":
+		return nil
+	case r.Partition != "":
+		return errors.New("pop from a partition requires a queue")
+	case r.Namespace == "" && r.Task == "":
+		return errors.New("pop requires a queue, a namespace or a task")
+	}
+	return nil
+}
+
+func popPath(r PopRequest) (string, error) {
+	if err := r.checkTarget(); err != nil {
+		return "", err
+	}
+
+	query := url.Values{}
+	path := "/api/v1/pop"
+	if r.Queue != "" {
 		path += "/queue/" + url.PathEscape(r.Queue)
 		if r.Partition != "" {
 			path += "/partition/" + url.PathEscape(r.Partition)
 		}
-	case r.Partition != "":
-		return "", errors.New("pop from a partition requires a queue")
-	case r.Namespace == "" && r.Task == "":
-		return "", errors.New("pop requires a queue, a namespace or a task")
-	default:
+	} else {
 		set(query, "namespace", r.Namespace)
 		set(query, "task", r.Task)
 	}
@@ -161,6 +214,12 @@ func popPath(r PopRequest) (string, error) {
 	}
 	if r.Partitions != 0 {
 		query.Set("partitions", strconv.Itoa(r.Partitions))
+	}
+	if r.Delivery != PerPartition {
+		set(query, "delivery", string(r.Delivery))
+	}
+	if r.PerKey != 0 {
+		query.Set("perKey", strconv.Itoa(r.PerKey))
 	}
 	if r.Conflation {
 		query.Set("conflation", "true")

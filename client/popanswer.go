@@ -12,9 +12,29 @@ import (
 
 // readPop decodes the answer to a pop. encoding/json would read the text twice and each payload once more, which takes three times as long.
 func readPop(body []byte) (*PopAnswer, error) {
-	r := popReader{jsontext.NewDecoder(bytes.NewBuffer(body), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))}
 	got := new(PopAnswer)
-	err := r.object(func(name []byte) error {
+	if err := readWhole(body, func(r popReader) error { return r.answer(got) }); err != nil {
+		return nil, err
+	}
+	return got, nil
+}
+
+// readWhole calls read, which must consume the body.
+func readWhole(body []byte, read func(popReader) error) error {
+	r := popReader{jsontext.NewDecoder(bytes.NewBuffer(body), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))}
+	if err := read(r); err != nil {
+		return err
+	}
+	if _, err := r.decoder.ReadToken(); err != io.EOF {
+		return fmt.Errorf("unexpected data after the response: %w", err)
+	}
+	return nil
+}
+
+type popReader struct{ decoder *jsontext.Decoder }
+
+func (r popReader) answer(got *PopAnswer) error {
+	return r.object(func(name []byte) error {
 		switch string(name) {
 		case `"queue"`:
 			return r.text(&got.Queue)
@@ -26,6 +46,8 @@ func readPop(body []byte) (*PopAnswer, error) {
 			return r.text(&got.LeaseID)
 		case `"consumerGroup"`:
 			return r.text(&got.Group)
+		case `"delivery"`:
+			return r.text((*string)(&got.Delivery))
 		case `"partitionsClaimed"`:
 			return r.other(&got.PartitionsClaimed)
 		case `"messages"`:
@@ -33,16 +55,7 @@ func readPop(body []byte) (*PopAnswer, error) {
 		}
 		return r.decoder.SkipValue()
 	})
-	if err != nil {
-		return nil, err
-	}
-	if _, err := r.decoder.ReadToken(); err != io.EOF {
-		return nil, fmt.Errorf("unexpected data after the response: %w", err)
-	}
-	return got, nil
 }
-
-type popReader struct{ decoder *jsontext.Decoder }
 
 // object calls field with the name of each member, in quotes, for it to read the value.
 func (r popReader) object(field func(name []byte) error) error {
@@ -125,6 +138,8 @@ func (r popReader) message(m *Message) error {
 			return r.other(&m.Headers)
 		case `"schemaVersion"`:
 			return r.other(&m.SchemaVersion)
+		case `"offset"`:
+			return r.other(&m.Offset)
 		case `"deliveryAttempt"`:
 			return r.other(&m.DeliveryAttempt)
 		}

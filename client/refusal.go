@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"waggle/fault"
 )
 
 // A proxy can respond with any status, and no header identifies a broker's response. The message routes (push, pop,
@@ -54,6 +56,8 @@ func isFromBroker(e *Error, content []byte) bool {
 		return e.Message == "Insufficient permissions" || slices.Contains(forbiddenCodes, e.Code)
 	case http.StatusNotFound:
 		return e.Code == "no_such_route"
+	case http.StatusConflict:
+		return e.Code == codeDeliveryMismatch || e.Code == fault.MigrationRequired
 	case http.StatusMisdirectedRequest, http.StatusTooManyRequests:
 		return true
 	}

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -30,6 +31,10 @@ var (
 	ErrClosed = errors.New("the embedded broker has stopped")
 	// ErrUnsupported means that the broker is too old for a feature, or that the database upgrade is not finalized.
 	ErrUnsupported = errors.New("not supported by the broker")
+	// ErrDeliveryUnsupported means that the broker ignored PopRequest.Delivery. It comes with ErrUnsupported.
+	ErrDeliveryUnsupported = fmt.Errorf("key and message delivery are %w: upgrade all brokers", ErrUnsupported)
+	// ErrDeliveryMismatch means that the group has another delivery mode. It comes with ErrConflict.
+	ErrDeliveryMismatch = errors.New("the consumer group has another delivery mode")
 	// ErrDuplicate, ErrLeaseLost and ErrPrecondition roll a transaction back.
 	ErrDuplicate    = errors.New("transaction ID already stored")
 	ErrLeaseLost    = errors.New("lease expired or message not leased")
@@ -58,6 +63,10 @@ func (e *Error) Is(target error) bool {
 		return true
 	case target == ErrTokenExpired:
 		return e.Status == http.StatusUnauthorized && e.Message == tokenExpired
+	case target == ErrDeliveryMismatch:
+		return e.Code == codeDeliveryMismatch
+	case target == ErrUnsupported && e.Code == fault.MigrationRequired:
+		return true
 	case e.Code == "no_such_route", strings.Contains(e.Message, " is not supported by this "): // how 0.2.0 refuses riders
 		return target == ErrUnsupported
 	case statusErrors[e.Status] != nil:

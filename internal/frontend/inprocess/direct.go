@@ -3,6 +3,7 @@ package inprocess
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/client"
+	"waggle/fault"
 	"waggle/internal/feature/pushitem"
 )
 
@@ -81,7 +83,7 @@ func (d Direct) Pop(ctx context.Context, r client.PopRequest) (*client.PopAnswer
 		Tenant: d.Tenant, Queue: r.Queue, Partition: r.Partition, Pinned: r.Partition != "", Batch: cmp.Or(r.Batch, 200), BatchDefault: r.Batch == 0,
 		Partitions: cmp.Or(r.Partitions, 1), PartitionsDefault: r.Partitions == 0, Autopilot: r.Autopilot, Wait: r.Wait, Timeout: r.Timeout, AutoAck: r.AutoAck,
 		LeaseSeconds: seconds(r.Lease), SubscriptionMode: r.Mode, SubscriptionFrom: r.From, Consumer: broker.Consumer{Address: "in process"},
-		MaxBytes: r.MaxBytes,
+		MaxBytes: r.MaxBytes, Delivery: broker.Delivery(r.Delivery), PerKey: r.PerKey,
 	}
 	if r.Group != broker.QueueMode {
 		request.Group = r.Group
@@ -105,7 +107,21 @@ func (d Direct) Pop(ctx context.Context, r client.PopRequest) (*client.PopAnswer
 	case err == nil || ctx.Err() != nil:
 		return nil, ctx.Err()
 	}
-	return nil, failure("pop", http.StatusInternalServerError, err)
+	return nil, popFailure(err)
+}
+
+// popFailure returns the error that the HTTP client would.
+func popFailure(err error) error {
+	conflict := &client.Error{Method: "pop", URL: "embedded", Status: http.StatusConflict, Message: err.Error()}
+	switch {
+	case errors.As(err, new(*broker.DeliveryMismatchError)):
+		conflict.Code = "delivery_mismatch"
+	case broker.CauseOf(err).Reason == fault.MigrationRequired:
+		conflict.Code, conflict.Reason = fault.MigrationRequired, fault.MigrationRequired
+	default:
+		return failure("pop", http.StatusInternalServerError, err)
+	}
+	return conflict
 }
 
 func textOf(id uuid.UUID) string {
@@ -128,6 +144,7 @@ func convertAnswer(answer *broker.PopAnswer) *client.PopAnswer {
 	got := &client.PopAnswer{
 		Queue: first.Queue, Partition: first.Partition, PartitionID: first.PartitionID.String(), LeaseID: textOf(answer.Lease),
 		Group: cmp.Or(answer.Group, broker.QueueMode), PartitionsClaimed: len(answer.Parts), Messages: make([]client.Message, 0, count), Compact: true,
+		Delivery: client.DeliveryMode(answer.Delivery),
 	}
 	for _, part := range answer.Parts {
 		partitionID := part.PartitionID.String()
@@ -141,6 +158,9 @@ func convertAnswer(answer *broker.PopAnswer) *client.PopAnswer {
 				CreatedAt: m.CreatedAt, PartitionID: partitionID, Partition: part.Partition, LeaseID: got.LeaseID, Group: got.Group,
 				DeliveryAttempt: part.AttemptOf(i), Key: string(key), Headers: headersOf(m.Metadata), SchemaVersion: m.Metadata.SchemaVersion(),
 			})
+			if part.Offsets != nil {
+				got.Messages[len(got.Messages)-1].Offset = part.Offsets[i]
+			}
 		}
 	}
 	return got
@@ -169,6 +189,10 @@ func (d Direct) Ack(ctx context.Context, group string, acks []client.Ack) ([]cli
 			return nil, failure("ack", http.StatusBadRequest, fmt.Errorf("status %q must be completed, failed, retry or dlq", a.Status))
 		}
 		items[i] = broker.AckItem{TransactionID: a.TransactionID, PartitionID: a.PartitionID, Status: status, Lease: a.LeaseID, Error: a.Error, Sequential: a.Sequential}
+		if a.Offset != nil && *a.Offset < 0 {
+			return nil, failure("ack", http.StatusBadRequest, errors.New("offset must be an integer of 0 or more"))
+		}
+		items[i].Offset = a.Offset
 		if a.DelayMs != nil {
 			items[i].Delay = new(time.Duration(*a.DelayMs) * time.Millisecond)
 		}

@@ -7,6 +7,13 @@
 //	part:    queue (field), partition (field), partition ID, number of messages, messages
 //	message: ID, transaction ID, trace ID and producer (fields), creation time in Unix microseconds, delivery attempt, schema version,
 //	         key (field), for each header the number 1 and its name and value (fields), the number 0, payload (field)
+//
+// Version 2 is for the pop responses that version 1 cannot express: those with key or message delivery, and those that
+// follow acks in the same request.
+//
+//	pop:     the JSON array of ack results (field, empty without acks), delivery mode (field, empty for partition
+//	         delivery), and then as in version 1
+//	message: its offset if the delivery mode is not empty, and then as in version 1
 package compact
 
 import (
@@ -17,6 +24,8 @@ import (
 const (
 	// MediaType names this version of the encoding.
 	MediaType = "application/vnd.waggle.compact.v1"
+	// MediaTypeV2 must follow MediaType in Accept, because 0.3.0 brokers read only the first entry.
+	MediaTypeV2 = "application/vnd.waggle.compact.v2"
 	// BrokerHeader identifies the process that responded to a push. A push with IfBrokerHeader gets status 421 from any other.
 	BrokerHeader   = "Waggle-Broker"
 	IfBrokerHeader = "Waggle-If-Broker"

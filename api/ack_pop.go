@@ -1,0 +1,151 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"waggle/api/jsonwire"
+	"waggle/broker"
+)
+
+// ackAndPop serves a batch of acks that carries a pop. Once an ack may have been applied, the response has status 200
+// and the results, whatever becomes of the pop.
+func (s *Server) ackAndPop(x *exchange, batch *ackBatch) {
+	request, err := s.readBatchPop(x, batch)
+	if err != nil {
+		x.fail(http.StatusBadRequest, "pop: "+err.Error(), "")
+		return
+	}
+
+	results := s.applyAcks(x, batch.group, batch.items)
+	if x.clientGone() {
+		x.abandonPop(nil)
+		return
+	}
+	if slices.ContainsFunc(results, func(r broker.AckResult) bool { return r.Cause.Reason != "" }) {
+		request.Wait = false // the client must learn of the failure in time to retry the ack within its lease
+	}
+
+	answer, err := s.parts.Broker.Pop(x.r.Context(), request)
+	if answer != nil {
+		defer answer.Release()
+	}
+	if x.clientGone() {
+		x.abandonPop(answer)
+		return
+	}
+
+	encoded := takeBuffer()
+	defer encoded.release()
+	encoded.data = s.appendAckResults(encoded.data, batch.items, results)
+
+	switch {
+	case err != nil:
+		x.writeAcksAndPopFailure(encoded.data, x.popFailure(err))
+	case isEmptyPop(answer):
+		x.writeAcksAnd(encoded.data, "null")
+	case answer.Paused:
+		x.writeAcksAnd(encoded.data, pausedPop)
+	case x.acceptsCompactPop(answer, encoded.data) && !request.AutoAck:
+		x.writeCompactPop(answer, encoded.data)
+	default:
+		x.writePop(&request, answer, encoded.data)
+	}
+}
+
+// writeAcksAnd responds with the ack results and the JSON text of a pop without messages.
+func (x *exchange) writeAcksAnd(ackResults []byte, pop string) {
+	x.answer(http.StatusOK, func(dst []byte) []byte {
+		dst = appendAckPopHead(dst, ackResults)
+		dst = append(dst, pop...)
+		return append(dst, '}')
+	})
+}
+
+func (x *exchange) writeAcksAndPopFailure(ackResults []byte, failure popFailure) {
+	x.answer(http.StatusOK, func(dst []byte) []byte {
+		dst = appendAckPopHead(dst, ackResults)
+		dst = appendCount(dst, `null,"popError":{"status":`, int64(failure.status))
+		dst = failure.appendFields(append(dst, ','))
+		return append(dst, "}}"...)
+	})
+}
+
+// appendAckPopHead opens the response, up to the value of "pop".
+func appendAckPopHead(dst, ackResults []byte) []byte {
+	dst = append(dst, `{"results":`...)
+	dst = append(dst, ackResults...)
+	return append(dst, `,"pop":`...)
+}
+
+// readBatchPop applies the rules of the pop routes. Its errors are texts for the client.
+func (s *Server) readBatchPop(x *exchange, batch *ackBatch) (broker.PopRequest, error) {
+	parameters := typed{query: batch.pop}
+	if parameters.absent("consumerGroup") {
+		batch.pop["consumerGroup"] = []string{batch.group}
+	}
+
+	request := broker.PopRequest{
+		Tenant: x.tenant, Consumer: x.consumer(),
+		Queue: parameters.text("queue"), Partition: parameters.text("partition"),
+	}
+	request.Pinned = request.Partition != ""
+	request.Discovery = request.Queue == ""
+	if request.Discovery && (request.Pinned || parameters.absent("namespace") && parameters.absent("task")) {
+		return request, errors.New("queue is required")
+	}
+
+	refusal, err := s.readPop(x, &parameters, &request)
+	if refusal != "" {
+		return request, errors.New(refusal)
+	}
+	return request, err
+}
+
+// popFields are the members of a pop object, with their JSON types.
+var popFields = map[string]string{
+	"queue": "string", "partition": "string", "namespace": "string", "task": "string", "consumerGroup": "string",
+	"subscriptionMode": "string", "subscriptionFrom": "string", "delivery": "string",
+	"batch": "integer", "maxBytes": "integer", "partitions": "integer", "perKey": "integer", "timeout": "integer",
+	"leaseSeconds": "integer",
+	"wait":         "boolean", "autoAck": "boolean", "conflation": "boolean", "autopilot": "boolean",
+}
+
+// scanPop reads a pop object as the query parameters that it stands for. Null is no pop. An error is left in the
+// scanner.
+func (x *exchange) scanPop(scanner *jsonwire.Scanner) query {
+	if scanner.Null() {
+		return nil
+	}
+
+	parameters := query{}
+	scanner.BeginObject()
+	for key, ok := scanner.NextKey(); ok; key, ok = scanner.NextKey() {
+		name := string(key)
+		kind, known := popFields[name]
+		switch {
+		case !known:
+			x.warn("pop field", name, "is unknown and ignored")
+			scanner.Raw()
+		case scanner.Null():
+			delete(parameters, name)
+		default:
+			parameters[name] = []string{scanPopValue(scanner, name, kind)}
+		}
+	}
+	return parameters
+}
+
+// scanPopValue leaves it to readPop to parse numbers and booleans.
+func scanPopValue(scanner *jsonwire.Scanner, name, kind string) string {
+	if kind == "string" {
+		return scanText(scanner)
+	}
+
+	if first := scanner.Peek(); first == '"' || first == '{' || first == '[' {
+		scanner.Fail(fmt.Errorf("pop.%s must be a JSON %s", name, kind))
+	}
+	return string(scanner.Raw())
+}

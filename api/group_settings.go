@@ -1,0 +1,234 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"waggle/broker"
+	"waggle/fault"
+)
+
+// maxPerKey is the highest perKey of a pop. No response holds more messages.
+const maxPerKey = 10_000
+
+var errDeliveryMode = errors.New("delivery must be partition, key or message")
+
+// groupConfigurer is the optional part of a Broker that keeps group settings. Without it, their routes return 404.
+type groupConfigurer interface {
+	ConfigureGroup(ctx context.Context, request broker.ConfigureGroupRequest) (broker.GroupSettings, error)
+	GroupSettings(ctx context.Context, tenant uuid.UUID, queue, group string) (broker.GroupSettings, error)
+}
+
+var _ groupConfigurer = (*broker.Broker)(nil)
+
+// groupSettings is the response of both routes.
+type groupSettings struct {
+	Delivery      broker.Delivery `json:"delivery"`
+	MaxInFlight   int             `json:"maxInFlight"`
+	RatePerSecond float64         `json:"ratePerSecond"`
+	Paused        bool            `json:"paused"`
+}
+
+// showGroupSettings is GET /api/v1/consumer-groups/:group/queues/:queue.
+func (s *Server) showGroupSettings(x *exchange) {
+	groups, ok := s.parts.Broker.(groupConfigurer)
+	if !ok {
+		noSuchRoute(x)
+		return
+	}
+
+	group, queue, err := x.groupAndQueue()
+	if err != nil {
+		x.fail(http.StatusBadRequest, err.Error(), "")
+		return
+	}
+
+	settings, err := groups.GroupSettings(x.r.Context(), x.tenant, queue, group)
+	switch {
+	case errors.Is(err, broker.ErrNotFound):
+		x.fail(http.StatusNotFound, "the queue does not exist or has no such consumer group", "group_not_found")
+	case err != nil:
+		x.failBroker("read group settings failed", err)
+	default:
+		x.writeGroupSettings(settings)
+	}
+}
+
+// configureGroup is PUT /api/v1/consumer-groups/:group/queues/:queue.
+func (s *Server) configureGroup(x *exchange) {
+	groups, ok := s.parts.Broker.(groupConfigurer)
+	if !ok {
+		noSuchRoute(x)
+		return
+	}
+
+	b := x.readBody()
+	if b == nil {
+		return
+	}
+	request, err := x.readGroupSettings(b.data)
+	b.release()
+	if err != nil {
+		x.fail(http.StatusBadRequest, err.Error(), "")
+		return
+	}
+
+	settings, err := groups.ConfigureGroup(x.r.Context(), request)
+	if err != nil {
+		s.failConfigureGroup(x, err)
+		return
+	}
+
+	s.logger.Info("consumer group configured", zap.Stringer("tenant", x.tenant), zap.String("group", x.names[0]),
+		zap.String("queue", request.Queue), zap.String("delivery", string(settings.Delivery)),
+		zap.Int("max_in_flight", settings.MaxInFlight), zap.Float64("rate_per_second", settings.RatePerSecond),
+		zap.Bool("paused", settings.Paused))
+	x.writeGroupSettings(settings)
+}
+
+func (x *exchange) writeGroupSettings(settings broker.GroupSettings) {
+	x.marshal(groupSettings{
+		Delivery:      settings.Delivery,
+		MaxInFlight:   settings.MaxInFlight,
+		RatePerSecond: settings.RatePerSecond,
+		Paused:        settings.Paused,
+	}, nil)
+}
+
+func (s *Server) failConfigureGroup(x *exchange, err error) {
+	switch {
+	case errors.As(err, new(*broker.InvalidOptionError)):
+		s.failConfigure(x, err)
+	case errors.Is(err, broker.ErrDeliveryChange):
+		x.fail(http.StatusConflict, err.Error(), "delivery_change")
+	case broker.CauseOf(err).Reason == fault.MigrationRequired:
+		x.failPop(err)
+	default:
+		x.failBroker("configure group failed", err)
+	}
+}
+
+// groupAndQueue returns the names in the path. The group is empty for queue mode.
+func (x *exchange) groupAndQueue() (group, queue string, err error) {
+	group, queue = groupName(x.names[0]), x.names[1]
+	if group == broker.QueueMode {
+		group = ""
+	}
+	return group, queue, errors.Join(checkGroup(group), checkName("queue", queue))
+}
+
+// readGroupSettings reads the path, the query and the body. Its errors are texts for the client.
+func (x *exchange) readGroupSettings(data []byte) (request broker.ConfigureGroupRequest, err error) {
+	request.Tenant = x.tenant
+	if request.Group, request.Queue, err = x.groupAndQueue(); err != nil {
+		return request, err
+	}
+
+	if err := checkJSON(data); err != nil {
+		return request, badBody(err)
+	}
+	fields, ok := objectOf(data)
+	if !ok {
+		return request, errors.New("the body must be a JSON object of group settings")
+	}
+
+	parameters := parseQuery(x.r.URL.RawQuery)
+	start := fieldReader{object: fields}
+	request.SubscriptionMode = start.text("subscriptionMode", parameters.loose("subscriptionMode"))
+	request.SubscriptionFrom = start.text("subscriptionFrom", parameters.loose("subscriptionFrom"))
+	if start.err != nil {
+		return request, start.err
+	}
+	x.checkSubscription(&broker.PopRequest{
+		SubscriptionMode: request.SubscriptionMode,
+		SubscriptionFrom: request.SubscriptionFrom,
+	})
+
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if err := x.readGroupSetting(fields, name, &request); err != nil {
+			return request, err
+		}
+	}
+	return request, nil
+}
+
+// readGroupSetting reads a field that the body has. Null stands for the default.
+func (x *exchange) readGroupSetting(fields object, name string, request *broker.ConfigureGroupRequest) error {
+	switch name {
+	case "delivery":
+		mode, err := readDeliveryMode(fields[name])
+		request.Delivery = &mode
+		return err
+	case "maxInFlight":
+		limit, err := fields.number(name, 0, 0, math.MaxInt32)
+		request.MaxInFlight = new(int(limit))
+		return err
+	case "ratePerSecond":
+		rate, err := readRate(fields[name])
+		request.RatePerSecond = &rate
+		return err
+	case "paused":
+		paused, err := fields.flag(name, false)
+		request.Paused = &paused
+		return err
+	case "topics", "filter":
+		// Ignoring a filter would deliver messages that the caller does not want.
+		if raw := fields[name]; !isAbsent(raw) && string(raw) != `""` && !emptyArray(string(raw)) {
+			return fmt.Errorf("%s is not supported by this broker: remove it, and filter in the consumer", name)
+		}
+	case "subscriptionMode", "subscriptionFrom":
+	default:
+		x.warn("field", name, "is ignored; the settings are delivery, maxInFlight, ratePerSecond and paused")
+	}
+	return nil
+}
+
+func readDeliveryMode(raw json.RawMessage) (broker.Delivery, error) {
+	if isAbsent(raw) {
+		return broker.PerPartition, nil
+	}
+
+	text, _ := textOf(raw)
+	mode := broker.Delivery(keyword(text))
+	if !isDeliveryMode(mode) {
+		return "", errDeliveryMode
+	}
+	return mode, nil
+}
+
+func readRate(raw json.RawMessage) (float64, error) {
+	if isAbsent(raw) {
+		return 0, nil
+	}
+
+	rate, err := strconv.ParseFloat(string(raw), 64)
+	if err != nil || rate < 0 || rate > broker.MaxRatePerSecond {
+		return 0, fmt.Errorf("ratePerSecond must be a number from 0 to %d", int64(broker.MaxRatePerSecond))
+	}
+	return math.Abs(rate), nil // -0 is valid JSON
+}
+
+func isDeliveryMode(mode broker.Delivery) bool {
+	return mode == broker.PerPartition || mode == broker.PerKey || mode == broker.PerMessage
+}
+
+// checkDelivery checks the delivery parameters of a pop.
+func checkDelivery(request *broker.PopRequest, hasPerKey bool) error {
+	if request.Delivery != "" && !isDeliveryMode(request.Delivery) {
+		return errDeliveryMode
+	}
+	if hasPerKey && (request.PerKey < 1 || request.PerKey > maxPerKey) {
+		return fmt.Errorf("perKey must be an integer from 1 to %d", maxPerKey)
+	}
+	return nil
+}

@@ -1,0 +1,48 @@
+package api
+
+import (
+	"errors"
+	"net/http"
+
+	"waggle/broker"
+	"waggle/fault"
+)
+
+const codeDeliveryMismatch = "delivery_mismatch"
+
+// failPop responds to a pop that the data plane refused or could not serve.
+func (x *exchange) failPop(err error) {
+	failure := x.popFailure(err)
+	x.answer(failure.status, func(dst []byte) []byte {
+		return append(failure.appendFields(append(dst, '{')), '}')
+	})
+}
+
+// popFailure is the error response of a pop.
+type popFailure struct {
+	status int
+	text   string
+	code   string
+	cause  fault.Cause
+}
+
+// popFailure gives status 409 to the errors that another broker or a retry would repeat.
+func (x *exchange) popFailure(err error) popFailure {
+	if isDeliveryMismatch(err) {
+		return popFailure{status: http.StatusConflict, text: err.Error(), code: codeDeliveryMismatch}
+	}
+
+	cause := broker.CauseOf(err)
+	if cause.Reason == fault.MigrationRequired {
+		return popFailure{status: http.StatusConflict, text: err.Error(), code: cause.Reason, cause: fault.Cause{Reason: cause.Reason}}
+	}
+	return popFailure{status: http.StatusInternalServerError, text: x.brokerFailureText("pop failed", err), cause: cause}
+}
+
+func isDeliveryMismatch(err error) bool { return errors.As(err, new(*broker.DeliveryMismatchError)) }
+
+func (f *popFailure) appendFields(dst []byte) []byte {
+	dst = appendField(dst, `"error":`, f.text)
+	dst = appendNonEmpty(dst, `,"code":`, f.code)
+	return appendCause(dst, f.cause)
+}
