@@ -43,9 +43,8 @@ func (b *budget) await(ctx context.Context) int {
 		held, released := b.held, b.released
 		b.mu.Unlock()
 
-		if held < b.limit {
-			half := b.limit / 2
-			return max(half/b.slots, (half-held)/8, 1)
+		if allowance := b.allowanceAt(held); allowance > 0 {
+			return allowance
 		}
 		select {
 		case <-released:
@@ -53,6 +52,21 @@ func (b *budget) await(ctx context.Context) int {
 			return 0
 		}
 	}
+}
+
+// allowance is await without waiting: it returns 0 if there is no room.
+func (b *budget) allowance() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.allowanceAt(b.held)
+}
+
+func (b *budget) allowanceAt(held int) int {
+	if held < b.limit {
+		half := b.limit / 2
+		return max(half/b.slots, (half-held)/8, 1)
+	}
+	return 0
 }
 
 // charge counts the messages until release is called. A message larger than half the limit counts as half, so that

@@ -31,8 +31,13 @@ func (w *worker) consume(ctx, work context.Context, pop client.PopRequest) error
 	averageSize := 1
 
 	for ctx.Err() == nil {
-		held <- struct{}{} // waits for a free slot
-		<-held
+		select {
+		case held <- struct{}{}: // waits for a free slot
+			<-held
+		case <-ctx.Done():
+			return nil
+		}
+
 		allowance := w.budget.await(ctx)
 		if ctx.Err() != nil {
 			break
@@ -81,7 +86,7 @@ func (w *worker) start(
 // isPermanent reports whether a pop failed in a way that only a change of configuration can end.
 func isPermanent(err error) bool {
 	switch {
-	case errors.Is(err, client.ErrClosed):
+	case errors.Is(err, client.ErrClosed), errors.Is(err, client.ErrDeliveryMismatch):
 		return true
 	case errors.Is(err, client.ErrUnavailable), errors.Is(err, client.ErrTokenExpired):
 		return false

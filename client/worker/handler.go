@@ -21,14 +21,14 @@ type Message[T any] struct {
 	Value T
 }
 
-// Func processes consecutive messages of one partition: exactly one, except for HandleBatch.
+// Func processes messages of one partition: exactly one, except for HandleBatch.
 type Func func(ctx context.Context, messages []client.Message) error
 
 // Middleware wraps handler calls, for example to log or trace them.
 type Middleware func(next Func) Func
 
 // Handler processes the messages of some schema versions: by default, version 1 and messages without a version. A message that no
-// handler takes is logged and offered again every few seconds, and its partition waits.
+// handler takes is logged and offered again every few seconds, and its partition waits, or with PerKey its key.
 type Handler struct {
 	call     Func
 	batch    bool
@@ -69,6 +69,9 @@ func Handle[T any](handle func(context.Context, Message[T]) error) Handler {
 
 // HandleBatch calls handle with consecutive messages of one partition and version. If that fails, it calls it with each message alone,
 // so that only the cause is retried or dead-lettered. Snooze and RetryAfter apply to the first message at once.
+//
+// With PerKey and PerMessage, a batch has messages of one partition with any keys, and Snooze and RetryAfter apply to
+// all of them. If the worker also has a handler from Handle, a batch has consecutive messages of one key.
 func HandleBatch[T any](handle func(context.Context, []Message[T]) error) Handler {
 	return Handler{versions: []int64{0, 1}, batch: true, call: func(ctx context.Context, messages []client.Message) error {
 		batch := make([]Message[T], len(messages))
@@ -161,7 +164,8 @@ func RetryAfter(delay time.Duration, err error) error {
 	return verdict{orNoCause(err), client.AckFailed, delay}
 }
 
-// Snooze delivers the message again after the delay, without counting a failure. Its partition waits.
+// Snooze delivers the message again after the delay, without counting a failure. Its partition waits, or with PerKey
+// its key.
 func Snooze(delay time.Duration) error { return verdict{errNoCause, client.Retry, delay} }
 
 // DeadLetter gives the message up without retries.

@@ -28,10 +28,10 @@ func (w *worker) split(answer *client.PopAnswer, kept int) (partitions []*partit
 func (w *worker) serve(work context.Context, lease string, partitions []*partition, held <-chan struct{}) {
 	ctx, end := context.WithCancelCause(work)
 	var renewing, processing sync.WaitGroup
-	renewing.Go(func() { w.renew(ctx, lease, end) })
+	renewing.Go(func() { w.renew(ctx, lease, time.Now(), end) })
 	for _, p := range partitions {
 		processing.Go(func() {
-			defer func() { <-held }()
+			defer p.vacate(held)
 			p.process(ctx)
 		})
 	}
@@ -41,11 +41,12 @@ func (w *worker) serve(work context.Context, lease string, partitions []*partiti
 }
 
 // renew gives the lease up shortly before it can expire, if no broker confirms an extension.
-func (w *worker) renew(ctx context.Context, lease string, end context.CancelCauseFunc) {
+func (w *worker) renew(ctx context.Context, lease string, received time.Time, end context.CancelCauseFunc) {
 	trusted := w.Lease - w.Lease/10
-	expiry := time.AfterFunc(trusted, func() { end(client.ErrLeaseLost) })
+	expiry := time.AfterFunc(trusted-time.Since(received), func() { end(client.ErrLeaseLost) })
 	defer expiry.Stop()
-	for retry.Sleep(ctx, w.Lease/4) == nil {
+
+	for delay := w.Lease/4 - time.Since(received); retry.Sleep(ctx, delay) == nil; delay = w.Lease / 4 {
 		sent := time.Now()
 		if extension, err := w.client.Extend(ctx, lease, w.Lease); extension.Success {
 			expiry.Reset(trusted - time.Since(sent))

@@ -33,11 +33,22 @@ type partition struct {
 	singly bool
 	// trimmed is set if the last message is a placeholder; see trim.
 	trimmed bool
+	// abandoned, if not nil, is closed when a handler that ignored its context returns.
+	abandoned <-chan struct{}
 }
 
 func (p *partition) process(ctx context.Context) {
-	p.running <- struct{}{}
-	defer func() { <-p.running }()
+	select {
+	case p.running <- struct{}{}:
+		defer p.vacate(p.running)
+	case <-p.stopping: // the first step hands the messages back
+	}
+
+	if len(p.running) == p.Concurrency {
+		p.noHint.Store(true)
+	}
+
+	began := time.Now()
 	for i := range p.messages {
 		p.messages[i].DeliveryAttempt += p.failures(&p.messages[i])
 	}
@@ -52,18 +63,33 @@ func (p *partition) process(ctx context.Context) {
 		if err := p.step(ctx); err != nil && !p.fail(ctx, err) {
 			return
 		}
+		if p.done < len(p.messages) {
+			p.hintAtConcurrency(ctx, began)
+		}
 	}
 	if p.done > 0 {
 		p.acknowledge(ctx, p.done, client.Ack{Status: client.Completed})
 	}
 }
 
+// vacate frees the partition's slot in a semaphore as soon as none of its handlers is running.
+func (p *partition) vacate(slots <-chan struct{}) {
+	abandoned := p.abandoned
+	if abandoned == nil {
+		<-slots
+		return
+	}
+
+	go func() {
+		<-abandoned
+		<-slots
+	}()
+}
+
 // step calls one handler. An error is that of the first unfinished message.
 func (p *partition) step(ctx context.Context) error {
-	select {
-	case <-p.stopping:
+	if p.isStopping() {
 		return Snooze(0)
-	default:
 	}
 
 	rest := p.messages[p.done:]
@@ -74,10 +100,7 @@ func (p *partition) step(ctx context.Context) error {
 		return Snooze(0)
 	}
 
-	h, known := p.handlers[int64(rest[0].SchemaVersion)]
-	if !known {
-		h, known = p.handlers[otherVersions]
-	}
+	h, known := p.handlerFor(&rest[0])
 	if !known {
 		p.Logger.ErrorContext(ctx, "no handler for this schema version; the partition waits", "schemaVersion", rest[0].SchemaVersion, "partition", rest[0].Partition)
 		return Snooze(unknownVersionDelay)
@@ -88,7 +111,11 @@ func (p *partition) step(ctx context.Context) error {
 	}
 	err := ctx.Err()
 	if err == nil {
-		err = h.run(ctx, rest[:n])
+		var abandoned <-chan struct{}
+		abandoned, err = p.invoke(ctx, h, rest[:n])
+		if abandoned != nil {
+			p.abandoned = abandoned
+		}
 	}
 	switch v, _ := errors.AsType[verdict](err); {
 	case err == nil:

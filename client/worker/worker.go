@@ -1,11 +1,12 @@
 // Package worker consumes a queue with typed handlers. It pops, renews leases, retries and acknowledges.
 //
-//	err := worker.Run(ctx, c, worker.Config{Queue: "orders", Group: "billing"},
+//	err := worker.Run(ctx, c, worker.Config{Queue: "orders", Group: "billing", Delivery: worker.PerKey},
 //		worker.Handle(func(ctx context.Context, m worker.Message[Order]) error {
 //			return charge(ctx, m.Value)
 //		}))
 //
-// Partitions are processed concurrently, and the messages of each in order. Delivery is at least once.
+// Config.Delivery selects what stays in order: each key, each partition or nothing. Everything else is processed
+// concurrently. Delivery is at least once. RunPool serves several queues from one pool of handlers.
 package worker
 
 import (
@@ -14,6 +15,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -22,11 +24,26 @@ import (
 	"waggle/internal/lib/retry"
 )
 
+// The values of Config.Delivery.
+const (
+	// PerPartition runs one handler per partition, and keeps each partition in order.
+	PerPartition = client.PerPartition
+	// PerKey runs one handler per key, and keeps each key in order. Messages without a key have no order.
+	PerKey = client.PerKey
+	// PerMessage runs any messages concurrently, in no particular order.
+	PerMessage = client.PerMessage
+)
+
+const defaultConcurrency = 16
+
 // Config configures a worker. Only Queue is required.
 type Config struct {
 	// Group is empty for queue mode. A new group starts at the oldest message, unless SkipExisting is set.
 	Queue, Group string
 	SkipExisting bool
+	// Delivery is the group's mode: a new group takes it, and an existing group must have it. The default is
+	// PerPartition. With PerKey and PerMessage, a slow or failing message delays no other key.
+	Delivery client.DeliveryMode
 	// Concurrency is the number of handlers that may run at once. The default is 16.
 	Concurrency int
 	// Batch is the maximum number of messages per pop. The default is 500.
@@ -37,11 +54,19 @@ type Config struct {
 	MaxBytes int
 	// Lease is how long the messages of a crashed worker wait, in whole seconds. The default is 30 s.
 	Lease time.Duration
+	// HandlerTimeout, if positive, is the deadline of each handler call. Its context then ends with the cause
+	// ErrHandlerTimeout, and an error counts as a failure.
+	//
+	// A handler that is still running 5 s after its context ended is abandoned: its message fails and is no longer
+	// renewed, its result is ignored, and Run does not wait for it. Until it returns, it occupies its slot, and this
+	// process does not start its key (with PerPartition, its partition) again. Other processes may.
+	HandlerTimeout time.Duration
 	// Backoff returns the delay after a failed attempt, counted from 1. The default doubles from 1 s to 5 min, with jitter. The
 	// queue's retryLimit decides when the message is dead-lettered.
 	Backoff func(attempt int) time.Duration
 	// SetAside, if positive, lets a partition continue past a failed message. The message goes on a timer to RetryQueue, which the
 	// worker also consumes, and is dead-lettered there after this many retries. It loses its place in the order.
+	// It needs PerPartition.
 	SetAside int
 	// StopTimeout is how long running handlers may continue after Run's context ends. The default is 30 s.
 	StopTimeout time.Duration
@@ -67,20 +92,43 @@ type worker struct {
 	acks     acker
 	budget   *budget
 	stopping <-chan struct{}
+	// noHint is set if Delivery was chosen, Concurrency has been reached, or the hint about them has been logged.
+	noHint atomic.Bool
+}
+
+// leasesMessages reports whether leases hold single messages instead of partitions.
+func (c Config) leasesMessages() bool { return c.Delivery == PerKey || c.Delivery == PerMessage }
+
+func (c Config) validate() error {
+	negative := min(c.Concurrency, c.Batch, c.MaxBytes, c.SetAside) < 0 || min(c.Lease, c.HandlerTimeout) < 0
+	switch {
+	case c.Queue == "" || negative || c.Lease%time.Second != 0:
+		return fmt.Errorf("%w: worker.Config needs a Queue, no negative numbers, and a Lease in whole seconds",
+			client.ErrInvalid)
+	case c.Delivery != "" && c.Delivery != PerPartition && !c.leasesMessages():
+		return fmt.Errorf("%w: unknown Delivery %q; use worker.PerKey, worker.PerMessage or worker.PerPartition",
+			client.ErrInvalid, c.Delivery)
+	case c.SetAside > 0 && c.leasesMessages():
+		return fmt.Errorf("%w: SetAside needs partition delivery; remove it: "+
+			"a failed message delays only its own key with PerKey, and nothing with PerMessage", client.ErrInvalid)
+	}
+	return nil
 }
 
 func newWorker(c *client.Client, config Config, handlers []Handler) (w *worker, err error) {
-	negative := min(config.Concurrency, config.Batch, config.MaxBytes, config.SetAside) < 0 || config.Lease < 0
-	if config.Queue == "" || negative || config.Lease%time.Second != 0 {
-		return nil, fmt.Errorf("%w: worker.Config needs a Queue, no negative numbers, and a Lease in whole seconds", client.ErrInvalid)
+	if err := config.validate(); err != nil {
+		return nil, err
 	}
+
 	w = &worker{Config: config, client: c, acks: acker{client: c, group: config.Group}}
-	w.Concurrency, w.Batch = cmp.Or(w.Concurrency, 16), cmp.Or(w.Batch, 500)
+	w.Concurrency, w.Batch = cmp.Or(w.Concurrency, defaultConcurrency), cmp.Or(w.Batch, 500)
 	w.Lease, w.StopTimeout = cmp.Or(w.Lease, 30*time.Second), cmp.Or(w.StopTimeout, 30*time.Second)
 	w.Logger = cmp.Or(w.Logger, slog.Default()).With("queue", w.Queue, "group", w.Group)
 	if w.running = make(chan struct{}, w.Concurrency); w.Backoff == nil {
 		w.Backoff = defaultBackoff
 	}
+
+	w.noHint.Store(w.Delivery != "")
 
 	slots := w.Concurrency
 	if w.SetAside > 0 {
@@ -95,19 +143,22 @@ func newWorker(c *client.Client, config Config, handlers []Handler) (w *worker, 
 // Run consumes until the context ends. It then waits for the running handlers, hands back the other messages without using up an attempt,
 // and returns nil. It logs and outlasts outages, a proxy's responses and an expired token. It returns an error only if
 // the configuration is invalid, or a broker refuses its pops for a reason that cannot pass, such as a missing role.
+//
+// With PerKey and PerMessage, the error matches client.ErrDeliveryMismatch if the group has another mode,
+// client.ErrDeliveryUnsupported if a broker is too old, and client.ErrUnsupported if the upgrade is not finalized.
 func Run(ctx context.Context, c *client.Client, config Config, handlers ...Handler) error {
+	if config.leasesMessages() {
+		return RunPool(ctx, c, PoolConfig{Concurrency: config.Concurrency}, Serve(config, handlers...))
+	}
+
 	w, err := newWorker(c, config, handlers)
 	if err != nil {
 		return err
 	}
 	consumers, ctx := errgroup.WithContext(ctx)
-	work, abort := context.WithCancel(context.WithoutCancel(ctx))
+	work, abort := w.workContext(ctx)
 	defer abort()
 	w.stopping = ctx.Done()
-	context.AfterFunc(ctx, func() {
-		_ = retry.Sleep(work, w.StopTimeout)
-		abort()
-	})
 	pop := client.PopRequest{Queue: w.RetryQueue(), Group: w.Group, Batch: w.Batch, Lease: w.Lease, Mode: "all", Wait: true, Timeout: pollTimeout, Compact: true}
 	if retries := pop; w.SetAside > 0 {
 		consumers.Go(func() error { return w.consume(ctx, work, retries) })
@@ -117,4 +168,31 @@ func Run(ctx context.Context, c *client.Client, config Config, handlers ...Handl
 	}
 	consumers.Go(func() error { return w.consume(ctx, work, pop) })
 	return consumers.Wait()
+}
+
+// workContext returns the parent of the handlers' contexts, which ends StopTimeout after ctx.
+func (w *worker) workContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	work, abort := context.WithCancel(context.WithoutCancel(ctx))
+	context.AfterFunc(ctx, func() {
+		_ = retry.Sleep(work, w.StopTimeout)
+		abort()
+	})
+	return work, abort
+}
+
+func (w *worker) isStopping() bool {
+	select {
+	case <-w.stopping:
+		return true
+	default:
+		return false
+	}
+}
+
+func (w *worker) handlerFor(m *client.Message) (h Handler, known bool) {
+	h, known = w.handlers[int64(m.SchemaVersion)]
+	if !known {
+		h, known = w.handlers[otherVersions]
+	}
+	return h, known
 }

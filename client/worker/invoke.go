@@ -1,0 +1,88 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"waggle/client"
+)
+
+// abandonAfter is how long a worker with a HandlerTimeout waits for a handler whose context has ended.
+const abandonAfter = 5 * time.Second
+
+// ErrHandlerTimeout is the cause of a handler's context when Config.HandlerTimeout has passed.
+var ErrHandlerTimeout = errors.New("handler timeout exceeded")
+
+var (
+	errAbandoned    = fmt.Errorf("%w, and the handler ignored its context", ErrHandlerTimeout)
+	errGoexit       = errors.New("the handler called runtime.Goexit")
+	errStillRunning = errors.New("a handler of an earlier delivery is still running")
+)
+
+// invoke calls a handler. If it stops waiting for the handler, abandoned is not nil, and is closed when the handler
+// returns. The caller must keep its slot occupied until then.
+func (w *worker) invoke(
+	ctx context.Context, h Handler, messages []client.Message,
+) (abandoned <-chan struct{}, err error) {
+	if w.HandlerTimeout == 0 && !w.leasesMessages() {
+		return nil, h.run(ctx, messages)
+	}
+
+	// A handler or middleware may modify the messages, so the subjects are copied.
+	var single [1]subject
+	subjects := w.appendSubjects(single[:0], messages)
+	if busyFor, ok := handling.enter(subjects); !ok {
+		return nil, verdict{errStillRunning, client.Retry, min(max(busyFor, minBusyDelay), maxBusyDelay)}
+	}
+
+	if w.HandlerTimeout > 0 {
+		return w.invokeWithTimeout(ctx, h, messages, append([]subject(nil), subjects...))
+	}
+	defer handling.leave(subjects)
+	return nil, h.run(ctx, messages)
+}
+
+func (w *worker) invokeWithTimeout(
+	ctx context.Context, h Handler, messages []client.Message, subjects []subject,
+) (abandoned <-chan struct{}, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, w.HandlerTimeout, ErrHandlerTimeout)
+	defer cancel()
+
+	first := messages[0]
+	returned := make(chan struct{})
+	result := errGoexit
+	go func() {
+		defer close(returned)
+		defer handling.leave(subjects)
+		result = h.run(ctx, messages)
+	}()
+
+	if !awaitHandler(ctx, returned) {
+		w.Logger.ErrorContext(ctx, "the handler ignores its context; its slot stays occupied until it returns",
+			"partition", first.Partition, "transactionId", first.TransactionID, "cause", context.Cause(ctx))
+		return returned, RetryAfter(w.Backoff(first.DeliveryAttempt), errAbandoned)
+	}
+
+	if result != nil && errors.Is(context.Cause(ctx), ErrHandlerTimeout) && !errors.Is(result, ErrHandlerTimeout) {
+		return nil, fmt.Errorf("%w: %w", ErrHandlerTimeout, result)
+	}
+	return nil, result
+}
+
+// awaitHandler reports whether the handler returned within abandonAfter of the end of its context.
+func awaitHandler(ctx context.Context, returned <-chan struct{}) bool {
+	select {
+	case <-returned:
+		return true
+	case <-ctx.Done():
+	}
+
+	select {
+	case <-returned:
+		return true
+	case <-time.After(abandonAfter):
+		return false
+	}
+}

@@ -1,0 +1,136 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"waggle/client"
+	"waggle/fault"
+)
+
+const (
+	maxAcksPerRequest = 2000
+	// maxAckBytes bounds the variable parts of one request's acks.
+	maxAckBytes = 256 << 10
+)
+
+// pendingAck is an ack that no broker has confirmed yet.
+type pendingAck struct {
+	ack client.Ack
+	run *run
+	// covers is 1, plus the later messages of the key that a negative ack returns.
+	covers int
+}
+
+// isAckDue allows one ack request at a time, which keeps the acks of a key in order.
+func (s *source) isAckDue() bool { return len(s.acks) > 0 && !s.acking }
+
+// complete queues the acks of the run's first n messages.
+func (s *source) complete(r *run, n int) {
+	for i := range n {
+		s.acks = append(s.acks, pendingAck{ack: r.lease.answer.Ack(r.messages[i]), run: r, covers: 1})
+	}
+	r.messages = r.messages[n:]
+}
+
+// reject ends the run with a negative ack of the first unfinished message of each key.
+func (s *source) reject(r *run, v verdict) {
+	if r.mixed {
+		parts := s.splitByKey(r.lease, r.messages)
+		for i := range parts {
+			s.reject(&parts[i], v)
+		}
+		r.messages = nil
+		return
+	}
+
+	ack := r.lease.answer.Ack(r.messages[0])
+	ack.Status = v.status
+	ack.DelayMs = new(min(max(v.delay, 0), maxDelay).Milliseconds())
+	if v.status != client.Retry {
+		text := v.Error()
+		ack.Error = strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], "")
+	}
+
+	s.acks = append(s.acks, pendingAck{ack: ack, run: r, covers: len(r.messages)})
+	r.messages = nil
+}
+
+// handBack returns the run's unfinished messages without counting a failure.
+func (s *source) handBack(r *run) { s.reject(r, verdict{errNoCause, client.Retry, 0}) }
+
+func (s *source) takeAcks() []pendingAck {
+	n, size := 0, 0
+	for n < min(len(s.acks), maxAcksPerRequest) && size < maxAckBytes {
+		size += len(s.acks[n].ack.TransactionID) + len(s.acks[n].ack.Error)
+		n++
+	}
+
+	taken := s.acks[:n:n]
+	s.acks = append(make([]pendingAck, 0, len(s.acks)), s.acks[n:]...)
+	s.acking = true
+	return taken
+}
+
+// finishAcks takes in the results of a request. An ack that failed temporarily is repeated while its lease lasts.
+func (s *source) finishAcks(work context.Context, e *exchange) {
+	var again, done []pendingAck
+	var dropped int
+	var cause error
+
+	done = e.acks[:0]
+	for i, a := range e.acks {
+		temporary, err := e.ackError(i)
+		if temporary && a.run.lease.ctx.Err() == nil {
+			again, cause = append(again, a), err
+			continue
+		}
+		if err != nil {
+			a.run.refused.Store(true)
+			dropped, cause = dropped+1, err
+		}
+		done = append(done, a)
+	}
+
+	if dropped > 0 {
+		s.Logger.WarnContext(work, "ack failed; the messages may be delivered again", "messages", dropped, "error", cause)
+	} else if len(again) > 0 {
+		s.Logger.WarnContext(work, "ack failed; retrying", "messages", len(again), "error", cause)
+	}
+
+	s.pool.mu.Lock()
+	defer s.pool.mu.Unlock()
+
+	for _, a := range done {
+		s.settle(a.run.lease, a.covers)
+	}
+	if len(again) > 0 {
+		s.acks = slices.Concat(again, s.acks)
+	}
+
+	// The messages of a combined request must not wait for the delay. Its acks are next repeated alone.
+	if len(again) == 0 {
+		s.ackBackoff.Reset()
+	} else if e.answer == nil {
+		s.pause(work, s.ackBackoff.Next())
+	}
+
+	s.acking = false
+	s.pool.advance()
+}
+
+// ackError returns why the ack at the index was not applied, and whether repeating it can help.
+func (e *exchange) ackError(i int) (temporary bool, err error) {
+	if len(e.results) != len(e.acks) {
+		hopeless := isPermanent(e.err) || errors.Is(e.err, client.ErrTooLarge)
+		return e.pop != nil || !hopeless, e.err
+	}
+
+	result := &e.results[i]
+	if result.Success {
+		return false, nil
+	}
+	return result.Reason != "" && fault.Retryable(result.Reason), errors.New(result.Error)
+}
