@@ -34,11 +34,16 @@ const (
 	sideOneGroup  = "one-group"
 	sideMixed     = "mixed"
 	sideMixedOne  = "mixed-one"
+
+	sideAckPop      = "live1ackpop"
+	sideClient      = "live1client"
+	sideClientApart = "live1client-apart"
 )
 
 // sideOrder is the order within a round: a yardstick stands right before what it measures.
 var sideOrder = []string{
-	sideNoStore, sidePush1, sidePush1Wide, sideLive1, sideThrough1, sideBlobs, sidePush100, sideDrain100, sideLive100, sideCluster, sideUpdate, sideWake, sideWake50,
+	sideNoStore, sidePush1, sidePush1Wide, sideLive1, sideAckPop, sideClientApart, sideClient, sideThrough1,
+	sideBlobs, sidePush100, sideDrain100, sideLive100, sideCluster, sideUpdate, sideWake, sideWake50,
 	sideFixed64, sidePilot64, sideFixed1, sidePilot1, sideFixed16, sidePilot16, sideMoveApart, sideMove, sidePipeApart, sidePipeline,
 	sideOneGroup, sideFanOut, sideMixedOne, sideMixed, sideSpool, sideReplay, sideUnheld, sideHeld,
 	// These leave many partitions behind, which statistics and vacuum then look at.
@@ -87,6 +92,14 @@ var budget = []rowSpec{
 	{
 		name: "live1", work: "pop and ack of one message at a time, just pushed, 64 partitions, 64 consumers",
 		side: sideLive1, yardstick: sidePush1, against: "push1", budget: 0.3,
+	},
+	{
+		name: "live1ackpop", work: "live1 with each ack and the next pop in one request",
+		side: sideAckPop, yardstick: sideLive1, against: "live1", budget: 1.4,
+	},
+	{
+		name: "live1client", work: "live1 with consumers that use the Go client's AckAndPop",
+		side: sideClient, yardstick: sideClientApart, against: "the same with AckBatch and Pop", budget: 1.4,
 	},
 	{
 		name: "through1", work: "push1 with 64 consumers, batch 1, 64 partitions, keeping up: a push, a pop and an ack for each message",
@@ -166,7 +179,7 @@ func wakeLimits(updateP50, updateP99 float64) (p50, p99 float64) {
 var Workloads = map[string][]string{
 	"push":  {"push1", "push1wide", "push100"},
 	"drain": {"drain100"},
-	"live":  {"live100", "live1", "through1"},
+	"live":  {"live100", "live1", "live1ackpop", "live1client", "through1"},
 	"wake":  {"wake", "wake50"},
 	"budget": {
 		"push1", "push1wide", "push100", "drain100", "live100", "live1", "wake", "cluster", "sparse", "held", "idle", "memory",

@@ -42,6 +42,8 @@ type drainLoad struct {
 	backlog *backlog
 	// drained is when the last one was, in Unix nanoseconds.
 	drained atomic.Int64
+	// ackPopper, when set, creates consumers that replace the default ones. Their requests fail after the deadline.
+	ackPopper func(queue string, deadline time.Time) ackPopper
 }
 
 // pollTimeout is how long an idle consumer parks before it looks whether all is done.
@@ -52,14 +54,23 @@ const emptyPatience = hostileLease + 3*time.Second
 
 // run starts the consumers; the function it returns waits until all is consumed, or for the end of the span and grace.
 func (l *drainLoad) run(ctx context.Context, s span, grace time.Duration) func() *sample {
-	return gather(l.consumers, func(_ int, c *counter) { l.work(ctx, s, s.end.Add(grace), c) })
+	work := l.work
+	if l.ackPopper != nil {
+		work = l.ackAndPop
+	}
+	return gather(l.consumers, func(_ int, c *counter) { work(ctx, s, s.end.Add(grace), c) })
+}
+
+// popRequest is a whole long-poll request; ask is its query.
+func popRequest(queue, ask string) []byte {
+	return fmt.Appendf(nil, "GET /api/v1/pop/queue/%s?%s&wait=true&timeout=%d HTTP/1.1\r\n"+hostLine+"\r\n",
+		url.PathEscape(queue), ask, pollTimeout.Milliseconds())
 }
 
 func (l *drainLoad) work(ctx context.Context, s span, deadline time.Time, c *counter) {
 	w := newWire(l.target, deadline.Add(time.Second))
 	defer w.close()
-	pop := fmt.Appendf(nil, "GET /api/v1/pop/queue/%s?%s&wait=true&timeout=%d HTTP/1.1\r\n"+hostLine+"\r\n",
-		url.PathEscape(l.queue), l.ask, pollTimeout.Milliseconds())
+	pop := popRequest(l.queue, l.ask)
 	taken := delivery{group: l.group}
 	var onward *mover
 	if l.move != nil {
@@ -158,6 +169,8 @@ type delivery struct {
 	text       []byte
 	// ack is the request that acknowledges it.
 	ack []byte
+	// pop, when set, is the "pop" member of that request, with its leading comma.
+	pop []byte
 }
 
 var (
@@ -252,7 +265,7 @@ func (d *delivery) decode(body []byte) error {
 // appendAck writes the whole request that acknowledges the delivery.
 func (d *delivery) appendAck(dst []byte, last bool) []byte {
 	const item = `{"transactionId":"","partitionId":"","leaseId":"","status":"completed"}`
-	size := len(`{"acknowledgments":[]}`) - 1
+	size := len(`{"acknowledgments":[]}`) - 1 + len(d.pop)
 	if d.group != "" {
 		size += len(`"consumerGroup":"",`) + len(d.group)
 	}
@@ -287,7 +300,9 @@ func (d *delivery) appendAck(dst []byte, last bool) []byte {
 		dst = append(dst, d.lease...)
 		dst = append(dst, `","status":"completed"}`...)
 	}
-	return append(dst, "]}"...)
+	dst = append(dst, ']')
+	dst = append(dst, d.pop...)
+	return append(dst, '}')
 }
 
 // acks tells whether the i-th message is acknowledged by itself. Messages of a partition stand together.

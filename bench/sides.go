@@ -32,10 +32,9 @@ func (r *runner) side(ctx context.Context, side string) (*sample, error) {
 	case sideLive100:
 		return r.liveSide(ctx, side, live100Shape())
 	case sideLive1:
-		return r.liveSide(ctx, side, liveShape{
-			connections: connections100, batch: batch100, partitions: partitionsLive, consumers: consumersLive1, backlog: backlog1,
-			ask: askBatch(1),
-		})
+		return r.liveSide(ctx, side, live1Shape())
+	case sideAckPop, sideClient, sideClientApart:
+		return r.ackPopSide(ctx, side)
 	case sideThrough1:
 		return r.liveSide(ctx, side, liveShape{
 			connections: connections1, batch: 1, partitions: partitionsLive, consumers: consumersLive1, backlog: backlog1,
@@ -267,6 +266,8 @@ type liveShape struct {
 	lasting time.Duration
 	// onward consumers pass what they pop on to another queue, together with the acknowledgement or apart from it.
 	onward, together bool
+	// ackPopper is as in drainLoad.
+	ackPopper func(queue string, deadline time.Time) ackPopper
 }
 
 // The leader counts fresh partitions once. So many are waited for, and no longer than firstCount: a million take minutes.
@@ -341,6 +342,7 @@ func (r *runner) liveSide(ctx context.Context, side string, shape liveShape) (*s
 		drain := &drainLoad{
 			target: r.targets[0], queue: queue, consumers: max(shape.consumers/copies, 1), group: shape.group, ask: shape.ask, ackLast: r.config.AckLast,
 			move: move, audit: ledger, wanted: &wanted, consumed: new(atomic.Int64), backlog: waits, endToEnd: shape.rate > 0,
+			ackPopper: shape.ackPopper,
 		}
 		if shape.groups > 0 {
 			drain.group = fmt.Sprintf("group-%d", i)
