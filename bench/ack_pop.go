@@ -91,7 +91,11 @@ var popMember = []byte(`,"pop":`)
 func newWireAckPopper(to target, queue string, deadline time.Time) *wireAckPopper {
 	member := fmt.Appendf(nil, `%s{"queue":%q,"batch":1,"wait":true,"timeout":%d}`,
 		popMember, queue, pollTimeout.Milliseconds())
-	return &wireAckPopper{wire: newWire(to, deadline), pop: popRequest(queue, askBatch(1)), taken: delivery{pop: member}}
+	return &wireAckPopper{
+		wire:  newWire(to, deadline),
+		pop:   popRequest(queue, askBatch(1)),
+		taken: delivery{pop: member},
+	}
 }
 
 func (p *wireAckPopper) next(ctx context.Context) ([]byte, error) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // ticksPerSecond is USER_HZ, in which the kernel reports processor time to programs on every Linux.
@@ -71,11 +73,32 @@ func readProcesses() map[int]stat {
 		}
 		s := stat{}
 		s.parent, _ = strconv.Atoi(fields[1])
-		for _, field := range fields[11:15] {
-			ticks, _ := strconv.ParseInt(field, 10, 64)
-			s.time += time.Duration(ticks) * time.Second / ticksPerSecond
+		own, err := processClock(pid)
+		if err != nil {
+			own = sumTicks(fields[11:13])
 		}
+		s.time = own + sumTicks(fields[13:15]) // the latter is that of children that have ended
 		all[pid] = s
 	}
 	return all
+}
+
+func sumTicks(fields []string) (sum time.Duration) {
+	for _, field := range fields {
+		ticks, _ := strconv.ParseInt(field, 10, 64)
+		sum += time.Duration(ticks) * time.Second / ticksPerSecond
+	}
+	return sum
+}
+
+// processClock reads a process's CPU clock. /proc rounds down to 10 ms, which is too coarse for a short measurement
+// of many PostgreSQL backends.
+func processClock(pid int) (time.Duration, error) {
+	clock := int32(^pid<<3 | 2) // the ID that clock_getcpuclockid(3) returns on Linux
+
+	var spent unix.Timespec
+	if err := unix.ClockGettime(clock, &spent); err != nil {
+		return 0, err
+	}
+	return time.Duration(spent.Nano()), nil
 }

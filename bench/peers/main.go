@@ -1,6 +1,8 @@
 // Command peers runs the same work on waggle and on what people would use instead, one after the other on the same machine:
 // durable publish, deliver, acknowledge, with 256-byte payloads. It stands in a module of its own, so that the product does
 // not depend on any of them.
+//
+// With -jobs, it instead compares waggle with River on handlers that take time or fail. docs/benchmarks.md has the method.
 package main
 
 import (
@@ -23,6 +25,7 @@ type options struct {
 	rounds int
 	side   time.Duration
 	json   bool
+	jobs   jobOptions
 }
 
 func main() {
@@ -32,6 +35,7 @@ func main() {
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds; each figure is the median")
 	flag.DurationVar(&o.side, "side", 4*time.Second, "duration of each measurement")
 	flag.BoolVar(&o.json, "json", false, "write JSON")
+	o.jobs.register(flag.CommandLine)
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -42,6 +46,10 @@ func main() {
 }
 
 func run(ctx context.Context, o options) error {
+	if o.jobs.scenarios != "" {
+		return runJobs(ctx, o)
+	}
+
 	folder, err := os.MkdirTemp("", "waggle-peers-")
 	if err != nil {
 		return err
