@@ -87,6 +87,7 @@ func BadInputs() map[string][]BadInput {
 	for name, rows := range badReads() {
 		inputs[name] = rows
 	}
+	addBadDeliveryInputs(inputs)
 	return inputs
 }
 

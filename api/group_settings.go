@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/google/uuid"
 	"go.uber.org/zap"
@@ -212,7 +213,9 @@ func readRate(raw json.RawMessage) (float64, error) {
 	}
 
 	rate, err := strconv.ParseFloat(string(raw), 64)
-	if err != nil || rate < 0 || rate > broker.MaxRatePerSecond {
+	mantissa, _, _ := strings.Cut(strings.ToLower(string(raw)), "e")
+	underflows := rate == 0 && strings.ContainsAny(mantissa, "123456789") // zero would remove the limit
+	if err != nil || underflows || rate < 0 || rate > broker.MaxRatePerSecond {
 		return 0, fmt.Errorf("ratePerSecond must be a number from 0 to %d", int64(broker.MaxRatePerSecond))
 	}
 	return math.Abs(rate), nil // -0 is valid JSON

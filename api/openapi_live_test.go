@@ -94,6 +94,8 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	check(404, "POST", group+"/queues/{queue}/seek", "/api/v1/consumer-groups/ledger/queues/none/seek", `{"toEnd":true}`)
 	check(200, "POST", group+"/queues/{queue}/partitions/{partition}/seek", "/api/v1/consumer-groups/ledger/queues/bills/partitions/acme/seek", "")
 	check(200, "POST", group+"/subscription", "/api/v1/consumer-groups/ledger/subscription", `{"subscriptionTimestamp":"2001-01-01T00:00:00Z"}`)
+	check(400, "PUT", group+"/queues/{queue}", "/api/v1/consumer-groups/ledger/queues/bills", `{"paused":1}`)
+	check(400, "GET", group+"/queues/{queue}", "/api/v1/consumer-groups/ledger/queues/%01", "")
 	plain(200, "DELETE", "/api/v1/consumer-groups/lagging", "")
 	check(200, "DELETE", group+"/queues/{queue}", "/api/v1/consumer-groups/ledger/queues/bills", "")
 	check(200, "DELETE", group, "/api/v1/consumer-groups/ledger?deleteMetadata=true", "")

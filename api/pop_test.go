@@ -233,7 +233,7 @@ func TestAPoppedPayloadKeepsItsBytes(t *testing.T) {
 		answer.Parts[0].Messages[0] = broker.Message{Payload: payload, TransactionID: name, ProducerSub: name, CreatedAt: created}
 		dst := httptest.NewRecorder()
 		x := &exchange{server: f.server, w: dst, r: httptest.NewRequest("GET", "/", nil)}
-		x.writePop(&broker.PopRequest{Queue: name}, answer)
+		x.writePop(&broker.PopRequest{Queue: name}, answer, nil)
 		var got struct {
 			Queue, Partition, ConsumerGroup string
 			Messages                        []struct {
@@ -306,7 +306,7 @@ func BenchmarkWritePop(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		w.Body.Reset()
-		(&exchange{server: s, w: w, r: r}).writePop(&broker.PopRequest{Queue: "bills"}, answer)
+		(&exchange{server: s, w: w, r: r}).writePop(&broker.PopRequest{Queue: "bills"}, answer, nil)
 	}
 	b.SetBytes(int64(w.Body.Len()))
 }
