@@ -39,3 +39,44 @@ func FuzzCompactPop(f *testing.F) {
 		require.LessOrEqual(t, len(got.Messages), 1+len(body)/minCompactMessage)
 	})
 }
+
+// compactPopV2 has one message, whose attempt is 2.
+func compactPopV2(results string, delivery DeliveryMode, offset int64) []byte {
+	const firstMessage = 40 // where it starts in compactPop("a", 1)
+
+	lease := compactPop("a", 1)
+	if delivery != "" {
+		lease = slices.Insert(lease, firstMessage, compact.AppendNumber(nil, offset)...)
+	}
+	return slices.Concat(compact.AppendField(nil, results), compact.AppendField(nil, string(delivery)), lease)
+}
+
+func TestCompactPopV2IsReadWholeOrNotAtAll(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewPCG(2, 0))
+	for range 50 {
+		results, offset := strings.Repeat("r", random.IntN(200)), random.Int64()>>random.IntN(64)
+		body := compactPopV2(results, PerKey, offset)
+
+		got, gotResults, err := readCompactPopV2(body)
+		require.NoError(t, err)
+		require.Equal(t, results, string(gotResults))
+		require.Equal(t, PerKey, got.Delivery)
+		require.Equal(t, offset, got.Messages[0].Offset)
+		require.Equal(t, 2, got.Messages[0].DeliveryAttempt)
+
+		for size := range len(body) {
+			got, _, err := readCompactPopV2(body[:size])
+			require.True(t, err != nil || len(got.Messages) == 0)
+		}
+	}
+}
+
+func FuzzCompactPopV2(f *testing.F) {
+	f.Add(compactPopV2("[]", "", 0))
+	f.Add(compactPopV2("", PerMessage, 300))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		got, _, _ := readCompactPopV2(body)
+		require.LessOrEqual(t, len(got.Messages), 1+len(body)/minCompactMessage)
+	})
+}

@@ -18,6 +18,7 @@ func TestAPopIsReadAsEncodingJSONWould(t *testing.T) {
 			"partitionId":"i","partition":"p","leaseId":"l","consumerGroup":"g","deliveryAttempt":3,"later":[]},{"data":null},{}]}`, false},
 		"nulls":              {`{"queue":null,"partitionsClaimed":null,"messages":[{"id":null,"traceId":null,"data":"x","createdAt":null,"deliveryAttempt":null}]}`, false},
 		"escapes":            {`{"queue":"a\"\\\/\n\u00e9\ud83d\ude00","messages":[{"transactionId":"\u0000","data":" \\ "},{"data":"half a pair: \ud83d"}]}`, false},
+		"key delivery":       {keyLease, false},
 		"nothing":            {`{"messages":[]}`, false},
 		"no list":            {`{"messages":null}`, false},
 		"cut off":            {`{"messages":[{"id":"1"}`, true},
