@@ -45,6 +45,12 @@ type Delivery struct {
 	DeadLetters    DeliveryLetters     `json:"deadLetters"`
 	// Message is nil unless one was asked for and its place is known.
 	Message *DeliveryMessage `json:"message"`
+	// Settings are the defaults for a group that does not exist.
+	Settings GroupSettings `json:"settings"`
+	// RateBalance is how many deliveries the rate limit allows now. It is nil without a limit.
+	RateBalance *float64 `json:"rateBalance,omitempty"`
+	// Open is nil with partition delivery, and in a brief response.
+	Open *DeliveryOpen `json:"open,omitempty"`
 }
 
 // Subscription is how a group began.
@@ -89,6 +95,15 @@ type DeliveryPartition struct {
 	Given bool `json:"given"`
 	// Closed says why the broker that answers cannot read what comes next; empty where it can, or was not tried.
 	Closed string `json:"closed"`
+	// Pending counts the unfinished messages.
+	Pending int64 `json:"pending"`
+	// Processing counts those of them that are leased.
+	Processing int64 `json:"processing"`
+	// NextUnread is Next with partition delivery. Otherwise Next is the oldest unfinished message, and NextUnread follows
+	// the open ones.
+	NextUnread int64 `json:"nextUnread"`
+	// UnreadAt is when the message at NextUnread was pushed.
+	UnreadAt Moment `json:"unreadAt"`
 }
 
 // DeliveryLease holds the messages from Next up to To, which it leaves out.
@@ -130,6 +145,10 @@ type DeliveryMessage struct {
 	Offset   int64  `json:"offset"`
 	PushedAt Moment `json:"pushedAt"`
 	Removed  bool   `json:"removed"`
+	// Open is nil unless it is one of the group's open messages.
+	Open *OpenMessage `json:"open,omitempty"`
+	// Blocker is the earliest open message of its key, if it waits behind that.
+	Blocker *OpenMessage `json:"blocker,omitempty"`
 }
 
 const (
@@ -160,6 +179,7 @@ func (r *Reader) Delivery(ctx context.Context, tenant uuid.UUID, q DeliveryQuest
 		return nil, failed("read options", err)
 	}
 	d.At, d.Consumers.LastPopAt = Moment(row.Now), moment(row.LastPop)
+	d.Settings, d.RateBalance = GroupSettings(row.ListedSettings), rateBalance(row)
 	if row.Known {
 		d.Subscription = &Subscription{Conflation: row.Conflation}
 		if row.Registered {
@@ -198,6 +218,16 @@ func (r *Reader) Delivery(ctx context.Context, tenant uuid.UUID, q DeliveryQuest
 			return nil, failed("find message", err)
 		}
 	}
+
+	if row.GroupID < 0 {
+		viewed := &pg.ViewedGroup{Queue: row.ID, ID: row.GroupID, Delivery: row.Delivery, Now: row.Now}
+		if q.Partition != nil && len(partitions) == 1 {
+			viewed.Partition = partitions[0].ID
+		}
+		if err := r.addOpen(ctx, tenant, d, viewed, partitions); err != nil {
+			return nil, failed("read open messages", err)
+		}
+	}
 	return d, nil
 }
 
@@ -206,6 +236,8 @@ func (d *Delivery) add(ids *wireid.Codec, p *pg.DeliveryPartition) {
 	at := DeliveryPartition{
 		Partition: p.Name, PartitionID: ids.Partition(p.ID), Next: p.Next, End: p.End, Start: p.Start,
 		OldestAt: moment(p.Oldest), NewestAt: moment(p.Newest), Deliveries: p.Attempt, Retries: p.Retry, Given: p.Given,
+		Pending: p.PartitionPending, Processing: p.PartitionProcessing,
+		NextUnread: p.NextUnread, UnreadAt: moment(p.UnreadAt),
 	}
 	if p.Lease != nil && *p.Lease == uuid.Nil {
 		at.RetryAt = new(moment(p.LeaseExpires))
@@ -219,17 +251,17 @@ func (d *Delivery) add(ids *wireid.Codec, p *pg.DeliveryPartition) {
 func (r *Reader) tryToOpen(ctx context.Context, d *Delivery, queue *pg.DeliveryQueue, partitions []pg.DeliveryPartition) error {
 	for i := range partitions[:min(len(partitions), maxOpened)] {
 		p := &partitions[i]
-		if p.Next >= p.End {
+		if p.NextUnread >= p.End {
 			continue
 		}
-		stored, found, err := r.db.SegmentAt(ctx, p.ID, p.Next)
+		stored, found, err := r.db.SegmentAt(ctx, p.ID, p.NextUnread)
 		if err != nil {
 			return err
 		}
 		if !found || !segment.IsSealed(stored.Body) {
 			continue
 		}
-		if _, err := r.openRecord(queue.ID, p.ID, &stored, int(p.Next-stored.Base)); err != nil {
+		if _, err := r.openRecord(queue.ID, p.ID, &stored, int(p.NextUnread-stored.Base)); err != nil {
 			d.Partitions[i].Closed = err.Error()
 		}
 	}

@@ -38,6 +38,20 @@ type Group struct {
 	StartAt      time.Time
 	RegisteredAt time.Time
 	Conflation   bool
+	// Settings are those of the group in this queue.
+	Settings GroupSettings
+}
+
+// GroupSettings are the settings of a group in one queue.
+type GroupSettings struct {
+	// Delivery is partition, key or message.
+	Delivery string `json:"delivery"`
+	// MaxInFlight limits the leased messages. Zero means no limit.
+	MaxInFlight int `json:"maxInFlight"`
+	// RatePerSecond limits the deliveries. Zero means no limit.
+	RatePerSecond float64 `json:"ratePerSecond"`
+	// Paused keeps the group's pops empty.
+	Paused bool `json:"paused"`
 }
 
 // Lagging is a partition in which a group has had something to consume for a while.
@@ -56,6 +70,8 @@ type GroupQueue struct {
 	Queue      string
 	Conflation bool
 	Partitions []GroupPartition
+	// Settings are those of the group in this queue.
+	Settings GroupSettings
 }
 
 // GroupPartition is where a group stands in one partition.
@@ -113,7 +129,7 @@ var startModes = [...]string{pg.StartAll: "all", pg.StartNew: "new", pg.StartFro
 func groupOf(row *pg.ListedGroup) Group {
 	g := Group{
 		Name: row.Name, Queue: row.Queue, Cursors: row.Cursors, Behind: row.Behind, Lag: row.Records, TimeLag: seconds(row.Seconds),
-		State: GroupStable, Conflation: row.Conflation,
+		State: GroupStable, Conflation: row.Conflation, Settings: GroupSettings(row.ListedSettings),
 	}
 	switch {
 	case row.Cursors == 0:
@@ -161,7 +177,8 @@ func (r *Reader) Group(ctx context.Context, tenant uuid.UUID, name string) ([]Gr
 	var queues []GroupQueue
 	for _, row := range rows {
 		if n := len(queues); n == 0 || queues[n-1].Queue != row.Queue {
-			queues = append(queues, GroupQueue{Queue: row.Queue, Conflation: row.Conflation})
+			settings := GroupSettings(row.ListedSettings)
+			queues = append(queues, GroupQueue{Queue: row.Queue, Conflation: row.Conflation, Settings: settings})
 		}
 		if row.Partition == nil {
 			continue

@@ -54,6 +54,8 @@ type GroupView struct {
 type standing struct {
 	groups  []pg.MessageMark
 	letters map[int64]bool
+	// open has the open messages of the segments that were met.
+	open openIndex
 }
 
 // judgement is a message as its partition's groups see it together.
@@ -72,7 +74,7 @@ func (s *standing) judge(offset int64) judgement {
 	leased := false
 	for i := range s.groups {
 		mark := &s.groups[i]
-		status := markStatus(mark, offset)
+		status, _ := s.statusFor(mark, offset)
 		if mark.Group == queueMode {
 			j.queueStatus = status
 			continue
@@ -110,8 +112,9 @@ func (s *standing) judge(offset int64) judgement {
 func (s *standing) leaseEnd(offset int64, named bool) (last time.Time) {
 	for i := range s.groups {
 		mark := &s.groups[i]
-		if (mark.Group != queueMode) == named && markStatus(mark, offset) == MessageProcessing && mark.LeaseExpires.After(last) {
-			last = *mark.LeaseExpires
+		_, expires := s.statusFor(mark, offset)
+		if (mark.Group != queueMode) == named && expires.After(last) {
+			last = expires
 		}
 	}
 	return last
@@ -121,36 +124,42 @@ func (s *standing) views(offset int64) []GroupView {
 	views := make([]GroupView, len(s.groups))
 	for i := range s.groups {
 		mark := &s.groups[i]
-		views[i].Group = mark.Group
-		switch markStatus(mark, offset) {
-		case MessageCompleted:
-			views[i].Consumed = true
-		case MessageProcessing:
-			views[i].LeaseExpiresAt = *mark.LeaseExpires
-		}
+		status, expires := s.statusFor(mark, offset)
+		views[i] = GroupView{Group: mark.Group, Consumed: status == MessageCompleted, LeaseExpiresAt: expires}
 	}
 	return views
 }
 
-func markStatus(mark *pg.MessageMark, offset int64) MessageStatus {
+// statusFor returns a message's status for one group, and the end of its lease if it is processing.
+func (s *standing) statusFor(mark *pg.MessageMark, offset int64) (MessageStatus, time.Time) {
 	switch {
 	case offset <= mark.Committed:
-		return MessageCompleted
+		return MessageCompleted, time.Time{}
 	case mark.LeasedTo != nil && offset <= *mark.LeasedTo:
-		return MessageProcessing
+		return MessageProcessing, *mark.LeaseExpires
+	case offset >= mark.NextUnread:
+		return MessagePending, time.Time{}
 	}
-	return MessagePending
+
+	expires, open := s.open[groupOffset{mark.GroupID, mark.Partition, offset}]
+	switch {
+	case !open:
+		return MessageCompleted, time.Time{}
+	case expires.IsZero():
+		return MessagePending, time.Time{}
+	}
+	return MessageProcessing, expires
 }
 
 // standings are those of all partitions that a call has met.
 type standings map[int64]*standing
 
-// meet reads what is not known yet of the segments' partitions, and their dead letters.
+// meet reads what is not known yet of the segments' partitions, and their dead letters and open messages.
 func (all standings) meet(ctx context.Context, db *pg.DB, segments []pg.SegmentRef) error {
 	var fresh []int64
 	for _, s := range segments {
 		if all[s.Partition] == nil {
-			all[s.Partition] = &standing{letters: map[int64]bool{}}
+			all[s.Partition] = &standing{letters: map[int64]bool{}, open: openIndex{}}
 			fresh = append(fresh, s.Partition)
 		}
 	}
@@ -169,6 +178,38 @@ func (all standings) meet(ctx context.Context, db *pg.DB, segments []pg.SegmentR
 	}
 	for _, at := range letters {
 		all[at.Partition].letters[at.Offset] = true
+	}
+	return all.meetOpen(ctx, db, segments)
+}
+
+// meetOpen reads which messages of the segments are open for groups with key or message delivery.
+func (all standings) meetOpen(ctx context.Context, db *pg.DB, segments []pg.SegmentRef) error {
+	spans := map[int64]pg.GroupRange{}
+	for _, s := range segments {
+		span, seen := spans[s.Partition]
+		if !seen || s.Base < span.Low {
+			span.Low = s.Base
+		}
+		span.High = max(span.High, s.Base+int64(s.Count))
+		spans[s.Partition] = span
+	}
+
+	var ranges []pg.GroupRange
+	for partition, span := range spans {
+		for _, mark := range all[partition].groups {
+			low, high := max(span.Low, mark.Committed+1), min(span.High, mark.NextUnread)
+			if low < high {
+				ranges = append(ranges, pg.GroupRange{Group: mark.GroupID, Partition: partition, Low: low, High: high})
+			}
+		}
+	}
+
+	found, err := readOpenIndex(ctx, db, ranges)
+	if err != nil {
+		return err
+	}
+	for at, expires := range found {
+		all[at.partition].open[at] = expires
 	}
 	return nil
 }

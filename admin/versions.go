@@ -123,8 +123,12 @@ func (s *versionScan) step(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	open, err := s.openIn(ctx, segments, groups)
+	if err != nil {
+		return err
+	}
 	for i := range segments {
-		if err := s.countSegment(&segments[i], groups); err != nil {
+		if err := s.countSegment(&segments[i], groups, open); err != nil {
 			return err
 		}
 	}
@@ -134,10 +138,38 @@ func (s *versionScan) step(ctx context.Context) (err error) {
 	return nil
 }
 
-func (s *versionScan) countSegment(stored *pg.Segment, groups []pg.GroupPosition) error {
+// openIn reads which messages of consecutive segments are open for groups with key or message delivery.
+func (s *versionScan) openIn(ctx context.Context, segments []pg.Segment, groups []pg.GroupPosition) (openIndex, error) {
+	if len(segments) == 0 {
+		return nil, nil
+	}
+	last := segments[len(segments)-1]
+
+	var ranges []pg.GroupRange
+	for _, g := range groups {
+		low, high := max(s.offset, g.Next), min(last.Base+int64(last.Count), g.NextUnread)
+		if low < high {
+			ranges = append(ranges, pg.GroupRange{Group: g.GroupID, Partition: g.Partition, Low: low, High: high})
+		}
+	}
+	return readOpenIndex(ctx, s.reader.db, ranges)
+}
+
+// unfinished counts the offsets in [from, to) that a group has not settled.
+func unfinished(g pg.GroupPosition, open openIndex, from, to int64) int64 {
+	n := max(to-max(from, g.Next, g.NextUnread), 0)
+	for offset := max(from, g.Next); offset < min(to, g.NextUnread); offset++ {
+		if _, found := open[groupOffset{g.GroupID, g.Partition, offset}]; found {
+			n++
+		}
+	}
+	return n
+}
+
+func (s *versionScan) countSegment(stored *pg.Segment, groups []pg.GroupPosition, open openIndex) error {
 	add := func(version uint32, from, to int64) {
 		for _, g := range groups {
-			if n := to - max(from, g.Next); n > 0 {
+			if n := unfinished(g, open, from, to); n > 0 {
 				s.count(version, g.Group).Pending += n
 			}
 		}

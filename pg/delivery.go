@@ -22,6 +22,12 @@ type DeliveryQueue struct {
 	Conflation bool
 	// LastPop begins the last minute or hour of which brokers say that somebody asked for messages of the queue.
 	LastPop *time.Time
+	// GroupID is 0 unless Known, and negative with key or message delivery.
+	GroupID int64
+	ListedSettings
+	// RateTokens is the balance of the rate limit at RateAt, which is nil before the first delivery under a limit.
+	RateTokens float64
+	RateAt     *time.Time
 }
 
 // DeliveryQueue returns nil when the tenant has no such queue.
@@ -55,6 +61,14 @@ type DeliveryPartition struct {
 	// Attempt counts how often what comes next was handed out, Retry the failures that were charged for it.
 	Attempt int
 	Retry   int
+	// PartitionPending and PartitionProcessing are this partition's share of Pending and Processing.
+	PartitionPending, PartitionProcessing int64
+	// Unread counts the messages from NextUnread on, in all partitions that were meant.
+	Unread int64
+	// NextUnread follows the open messages of a group with key or message delivery, and is Next for other groups.
+	NextUnread int64
+	// UnreadAt is when the message at NextUnread was pushed, or nil.
+	UnreadAt *time.Time
 }
 
 // DeliveryPartitions returns the partitions of a queue with most before the group, or the one of that name.

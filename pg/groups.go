@@ -22,6 +22,18 @@ type ListedGroup struct {
 	StartMode    StartMode
 	StartAt      *time.Time
 	Conflation   bool
+	ListedSettings
+}
+
+// ListedSettings are a group's settings. They are the defaults before schema step 16.
+type ListedSettings struct {
+	// Delivery is partition, key or message.
+	Delivery string
+	// MaxInFlight and RatePerSecond are 0 without a limit.
+	MaxInFlight   int
+	RatePerSecond float64
+	// Paused keeps the group's pops empty.
+	Paused bool
 }
 
 // ListGroups returns the groups of a tenant by name and queue, of all queues or of the one with the name.
@@ -54,6 +66,7 @@ type GroupPlace struct {
 	Records    int64
 	Seconds    float64
 	Leased     bool
+	ListedSettings
 }
 
 // DescribeGroup returns where the group stands in the partitions of its queues.

@@ -82,6 +82,10 @@ type MessageMark struct {
 	Committed    int64
 	LeasedTo     *int64
 	LeaseExpires *time.Time
+	// GroupID selects the group in OpenWithin.
+	GroupID int64
+	// NextUnread is 0 with partition delivery. Otherwise the messages before it are settled unless they are open.
+	NextUnread int64
 }
 
 // MessageMarks returns the marks of every group that has a say in one of the partitions.

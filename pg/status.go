@@ -16,10 +16,20 @@ type LeaseCounts struct {
 
 // CountLeases counts the live leases of the queues.
 func (d *DB) CountLeases(ctx context.Context, queues []int64) (c LeaseCounts, err error) {
-	err = d.pool.QueryRow(ctx, statement("count_leases"), queues).Scan(&c.Active, &c.Partitions, &c.Batch)
+	var byMessage []int64
+	err = d.pool.QueryRow(ctx, statement("count_leases"), queues).Scan(&c.Active, &c.Partitions, &c.Batch, &byMessage)
 	if err != nil {
 		return c, fmt.Errorf("count leases: %w", err)
 	}
+	if len(byMessage) == 0 {
+		return c, nil
+	}
+
+	var leases int64
+	if err := d.pool.QueryRow(ctx, statement("count_open_leases"), byMessage).Scan(&leases); err != nil {
+		return c, fmt.Errorf("count message leases: %w", err)
+	}
+	c.Active += leases
 	return c, nil
 }
 

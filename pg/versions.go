@@ -18,6 +18,10 @@ type GroupPosition struct {
 	Partition int64
 	Group     string
 	Next, End int64
+	// GroupID selects the group in OpenWithin.
+	GroupID int64
+	// NextUnread is 0 with partition delivery. Otherwise the messages before it are settled unless they are open.
+	NextUnread int64
 }
 
 // GroupPositions returns all groups' positions in a page of partitions, in ID order from fromPartition on. A queue without groups is

@@ -5,6 +5,9 @@
 -- A message is judged by the named groups where there are any, else by queue mode: outstanding until all of them have
 -- consumed it, processing while it is inside a live lease of one of them. A group that pops single partitions only has
 -- a say where it has a cursor; a registered one without a cursor has yet to read the whole partition.
+--
+-- Key and message delivery are counted as in measure_lag.sql. Cursors do not say which messages are open, so where such a
+-- group shares a partition with others, the counts are those of the group with the most.
 with logs as (
   select p.id, p.queue_id,
          count(s.body) as segments,
@@ -21,19 +24,21 @@ with logs as (
 ),
 marks as (
   select l.id, g.name <> '__QUEUE_MODE__' as named, coalesce(c.committed, -1) as committed,
-         case when c.lease_expires_at > now() then c.batch_end end as leased_to
+         case when c.lease_expires_at > now() then c.batch_end end as leased_to,
+         greatest(c.committed, case when g.id < 0 then c.attempt_offset - c.attempt end, -1) as settled,
+         case when g.id < 0 and c.lease_expires_at > now() then least(c.retry, c.attempt_offset + 1 - l.first) end as in_flight
   from logs l
   join waggle.consumer_group g on g.queue_id = l.queue_id
   left join waggle.cursor c on c.partition_id = l.id and c.group_id = g.id
   where c.id is not null or g.registered_at is not null
 ),
 judged as (
-  select id, committed, leased_to
+  select id, committed, leased_to, settled, in_flight
   from (select m.*, bool_or(named) over (partition by id) as any_named from marks m) m
   where named = any_named
 ),
 states as (
-  select id, min(committed) as committed,
+  select id, min(committed) as committed, min(settled) as settled, max(in_flight) as in_flight,
          range_agg(int8range(committed + 1, leased_to + 1)) filter (where leased_to > committed) as leased
   from judged group by id
 ),
@@ -43,9 +48,9 @@ letters as (
 ),
 counted as (
   select l.*, coalesce(d.letters, 0) as letters, coalesce(s.committed, -1) + 1 as consumed,
-         greatest(l.next - greatest(coalesce(s.committed, -1) + 1, l.first), 0) as outstanding,
-         coalesce((select sum(upper(r) - lower(r))
-                   from unnest(s.leased * int8multirange(int8range(l.first, l.next))) r), 0) as processing
+         greatest(l.next - greatest(coalesce(s.settled, -1) + 1, l.first), 0) as outstanding,
+         greatest((select sum(upper(r) - lower(r))
+                   from unnest(s.leased * int8multirange(int8range(l.first, l.next))) r), s.in_flight, 0) as processing
   from logs l
   left join states s on s.id = l.id
   left join letters d on d.partition_id = l.id

@@ -1,10 +1,14 @@
 -- DeliveryQueue: the queue $2 of tenant $1, its group $3 where there is one, and the last minute or hour in which brokers
 -- say that somebody popped from the queue or waited for it. They say so each minute. Looks a week back, one index probe an
--- interval. Locks nothing.
+-- interval. Locks nothing. The settings are read as in list_groups.sql.
 select q.id, q.options, clock_timestamp(), g.id is not null, g.registered_at is not null, coalesce(g.start_mode, 0::smallint),
-       g.start_at, coalesce(g.conflation, false), a.bucket
+       g.start_at, coalesce(g.conflation, false), a.bucket, coalesce(g.id, 0),
+       coalesce(nullif(j.fields ->> 'delivery', 'unset'), 'partition'), coalesce((j.fields ->> 'max_in_flight')::int, 0),
+       coalesce((j.fields ->> 'rate_per_second')::float8, 0), coalesce((j.fields ->> 'paused')::boolean, false),
+       coalesce((j.fields ->> 'rate_tokens')::float8, 0), (j.fields ->> 'rate_at')::timestamptz
 from waggle.queue q
 left join waggle.consumer_group g on g.queue_id = q.id and g.name = $3
+cross join lateral (select to_jsonb(g) as fields offset 0) j
 left join lateral (
   select m.bucket
   from (

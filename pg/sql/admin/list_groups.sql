@@ -1,15 +1,22 @@
 -- ListGroups: the groups of tenant $1 with how far each is behind, in all of its queues, or in the one called $2. A
 -- group that only pops single partitions is behind only where it has a cursor. Two index probes a partition, one more
 -- where a group is several segments behind; locks nothing. How long a queue holds messages back does not count.
+-- Key and message delivery are counted as in measure_lag.sql. The settings have no columns before schema step 16.
 with groups as materialized (
   select g.id, g.queue_id, g.name, q.name as queue_name, g.registered_at, g.start_mode, g.start_at, g.conflation,
          greatest(case when jsonb_typeof(q.options -> 'delayedProcessing') = 'number' then (q.options ->> 'delayedProcessing')::float8 end,
-                  case when jsonb_typeof(q.options -> 'windowBuffer') = 'number' then (q.options ->> 'windowBuffer')::float8 end, 0) as held
+                  case when jsonb_typeof(q.options -> 'windowBuffer') = 'number' then (q.options ->> 'windowBuffer')::float8 end, 0) as held,
+         coalesce(nullif(j.fields ->> 'delivery', 'unset'), 'partition') as delivery,
+         coalesce((j.fields ->> 'max_in_flight')::int, 0) as max_in_flight,
+         coalesce((j.fields ->> 'rate_per_second')::float8, 0) as rate,
+         coalesce((j.fields ->> 'paused')::boolean, false) as paused
   from waggle.queue q join waggle.consumer_group g on g.queue_id = q.id
+  cross join lateral (select to_jsonb(g) as fields offset 0) j
   where q.tenant = $1 and ($2::text is null or q.name = $2)
 ), sums as materialized (
   select g.id as group_id, count(c.id) as cursors, count(*) filter (where a.first < h.next) as behind,
-         sum(h.next - a.first) filter (where a.first < h.next)::bigint as records,
+         sum(h.next - greatest(a.first, case when g.id < 0 then c.attempt_offset - c.attempt + 1 end))
+           filter (where a.first < h.next)::bigint as records,
          min(case when a.first >= h.base_offset then h.created_at
                   else (select s.created_at from waggle.segment s where s.partition_id = h.id and s.base_offset <= a.first
                         order by s.base_offset desc limit 1) end) filter (where a.first < h.next) as oldest
@@ -29,7 +36,8 @@ with groups as materialized (
   group by g.id
 )
 select g.name, g.queue_name, coalesce(s.cursors, 0), coalesce(s.behind, 0), coalesce(s.records, 0),
-       greatest(extract(epoch from clock_timestamp() - s.oldest)::float8 - g.held, 0), g.registered_at, g.start_mode, g.start_at, g.conflation
+       greatest(extract(epoch from clock_timestamp() - s.oldest)::float8 - g.held, 0), g.registered_at, g.start_mode, g.start_at, g.conflation,
+       g.delivery, g.max_in_flight, g.rate, g.paused
 from groups g
 left join sums s on s.group_id = g.id
 order by g.name, g.queue_name

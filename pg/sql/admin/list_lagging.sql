@@ -1,5 +1,6 @@
 -- ListLagging: the partitions in which a group of tenant $1 has had something to consume for $2 s or longer, the
 -- longest first, at most $3. Costs what list_groups.sql does; locks nothing.
+-- Key and message delivery are counted as in measure_lag.sql.
 with groups as materialized (
   select g.id, g.queue_id, g.name, q.name as queue_name, g.registered_at,
          make_interval(secs => greatest(
@@ -16,14 +17,15 @@ with groups as materialized (
   where p.queue_id in (select queue_id from groups)
 ), behind as materialized (
   select g.name as group_name, g.queue_name, g.held, h.name as partition_name, h.id, h.next,
-         greatest(coalesce(c.committed, -1) + 1, h.first) as first
+         greatest(coalesce(c.committed, -1) + 1, h.first) as first,
+         case when g.id < 0 then c.attempt_offset - c.attempt end as settled
   from groups g
   join heads h on h.queue_id = g.queue_id
   left join waggle.cursor c on c.partition_id = h.id and c.group_id = g.id
   where (c.id is not null or g.registered_at is not null)
     and greatest(coalesce(c.committed, -1) + 1, h.first) < h.next
 )
-select b.group_name, b.queue_name, b.partition_name, b.id, b.next - b.first,
+select b.group_name, b.queue_name, b.partition_name, b.id, b.next - greatest(b.first, b.settled + 1),
        extract(epoch from clock_timestamp() - o.created_at - b.held)::float8 as seconds, o.created_at
 from behind b
 cross join lateral (select s.created_at from waggle.segment s

@@ -3,13 +3,16 @@
 -- lease. A group that there is not has everything before it; a registered one without a cursor begins where its
 -- registration says; one that only pops single partitions has a say where it has a cursor. One row without a partition
 -- when the queue has none, no row when there is no queue. Two index probes a partition; locks nothing.
+-- Key and message delivery are counted as in measure_lag.sql.
 with queue as materialized (
   select q.id, g.id as group_id, g.registered_at, g.start_mode, g.start_at, coalesce(g.conflation, false) as conflation
   from waggle.queue q left join waggle.consumer_group g on g.queue_id = q.id and g.name = $3
   where q.tenant = $1 and q.name = $2
 ), counted as materialized (
   select p.name, b.pending,
-         case when c.lease is not null and c.lease_expires_at > clock_timestamp()
+         case when c.group_id < 0 and c.lease_expires_at > clock_timestamp()
+              then least(c.retry, greatest(c.attempt_offset + 1 - b.first, 0))
+              when c.lease is not null and c.lease_expires_at > clock_timestamp()
               then least(b.pending, greatest(c.batch_end + 1 - b.first, 0)) else 0 end as processing
   from queue q
   join waggle.partition p on p.queue_id = q.id
@@ -19,6 +22,7 @@ with queue as materialized (
                      where s.partition_id = p.id order by s.base_offset desc limit 1) n on true
   cross join lateral (
     select greatest(coalesce(f.live_offset, 0), case
+             when c.group_id < 0 then greatest(c.committed, c.attempt_offset - c.attempt) + 1
              when c.id is not null then c.committed + 1
              when q.group_id is null or q.registered_at is not null and q.start_mode = 0 then 0
              when q.registered_at is not null then coalesce((

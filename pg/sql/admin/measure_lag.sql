@@ -4,6 +4,9 @@
 --
 -- A group without a cursor in a partition has yet to read all of it, unless it is one that only pops single
 -- partitions: then that partition is none of its business.
+--
+-- A group with key or message delivery (a negative ID, see schema step 16) settles messages out of order. Its oldest
+-- unfinished message follows committed, and it has as many left as if its cursor stood at attempt_offset - attempt.
 with heads as materialized (
   select p.id, p.queue_id, coalesce(f.live_offset, 0) as first, n.next
   from waggle.partition p
@@ -13,7 +16,8 @@ with heads as materialized (
   where p.queue_id in (select queue_id from waggle.consumer_group)
 ),
 behind as (
-  select g.id as group_id, h.id as partition_id, h.next, greatest(coalesce(c.committed, -1) + 1, h.first) as first
+  select g.id as group_id, h.id as partition_id, h.next, greatest(coalesce(c.committed, -1) + 1, h.first) as first,
+         case when g.id < 0 then c.attempt_offset - c.attempt end as settled
   from heads h
   join waggle.consumer_group g on g.queue_id = h.queue_id
   left join waggle.cursor c on c.partition_id = h.id and c.group_id = g.id
@@ -21,7 +25,7 @@ behind as (
     and greatest(coalesce(c.committed, -1) + 1, h.first) < h.next
 ),
 lags as (
-  select b.group_id, sum(b.next - b.first)::bigint as records,
+  select b.group_id, sum(b.next - greatest(b.first, b.settled + 1))::bigint as records,
          extract(epoch from clock_timestamp() - min(o.created_at))::float8 as age
   from behind b
   join lateral (select s.created_at from waggle.segment s

@@ -38,30 +38,33 @@ logs as materialized (
 ),
 marks as (
   select l.partition_id, g.name <> '__QUEUE_MODE__' as named, coalesce(c.committed, -1) as committed,
-         case when c.lease_expires_at > clock_timestamp() then c.batch_end end as leased_to
+         case when c.lease_expires_at > clock_timestamp() then c.batch_end end as leased_to,
+         greatest(c.committed, case when g.id < 0 then c.attempt_offset - c.attempt end, -1) as settled,
+         case when g.id < 0 and c.lease_expires_at > clock_timestamp()
+              then least(c.retry, least(c.attempt_offset + 1, l.new_next) - (l.new_next - l.all_messages)) end as in_flight
   from logs l
   join waggle.consumer_group g on g.queue_id = l.queue_id
   left join lateral (
-    select c.id, c.committed, c.lease_expires_at, c.batch_end from waggle.cursor c
+    select c.id, c.committed, c.lease_expires_at, c.batch_end, c.attempt_offset, c.attempt, c.retry from waggle.cursor c
     where c.partition_id = l.partition_id and c.group_id >= g.id and c.group_id <= g.id order by c.group_id desc limit 1
   ) c on true
   where c.id is not null or g.registered_at is not null
 ),
 judged as (
-  select m.partition_id, m.committed, m.leased_to
+  select m.partition_id, m.committed, m.leased_to, m.settled, m.in_flight
   from (select k.*, bool_or(k.named) over (partition by k.partition_id) as any_named from marks k) m
   where m.named = m.any_named
 ),
 states as materialized (
-  select j.partition_id, min(j.committed) as committed,
+  select j.partition_id, min(j.committed) as committed, min(j.settled) as settled, max(j.in_flight) as in_flight,
          range_agg(int8range(j.committed + 1, j.leased_to + 1)) filter (where j.leased_to > j.committed) as leased
   from judged j group by j.partition_id
 ),
 counted as materialized (
   select l.*, coalesce(s.committed, -1) as committed,
-         greatest(l.new_next - greatest(coalesce(s.committed, -1) + 1, l.new_next - l.all_messages), 0) as outstanding,
-         coalesce((select sum(upper(r) - lower(r))
-                   from unnest(s.leased * int8multirange(int8range(l.new_next - l.all_messages, l.new_next))) r), 0)::bigint as leased
+         greatest(l.new_next - greatest(coalesce(s.settled, -1) + 1, l.new_next - l.all_messages), 0) as outstanding,
+         greatest((select sum(upper(r) - lower(r))
+                   from unnest(s.leased * int8multirange(int8range(l.new_next - l.all_messages, l.new_next))) r), s.in_flight, 0)::bigint as leased
   from logs l left join states s on s.partition_id = l.partition_id
 ),
 written as (

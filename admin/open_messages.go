@@ -1,0 +1,295 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/segment"
+	"waggle/broker/wireid"
+	"waggle/pg"
+)
+
+// OpenMessage is a message that a group with key or message delivery has read but not settled.
+type OpenMessage struct {
+	// Partition is the partition's name.
+	Partition string `json:"partition"`
+	// PartitionID is its ID in acks and message routes.
+	PartitionID uuid.UUID `json:"partitionId"`
+	// Offset is the position in the partition.
+	Offset int64 `json:"offset"`
+	// ID is the message ID. It is empty, like TransactionID and Key, if the broker cannot read the message.
+	ID string `json:"id"`
+	// TransactionID is the one that was pushed, or else the message ID.
+	TransactionID string `json:"transactionId"`
+	// Key is empty for a message without one.
+	Key string `json:"key"`
+	// Encrypted says that the message is stored encrypted.
+	Encrypted bool `json:"isEncrypted,omitempty"`
+	// State is what the message is waiting for.
+	State OpenState `json:"state"`
+	// Attempt counts its deliveries so far.
+	Attempt int32 `json:"attempt"`
+	// Failures counts the failed acks, which retryLimit limits.
+	Failures int32 `json:"failures"`
+	// Expiries counts the expired leases, which deliveryLimit limits.
+	Expiries int32 `json:"expiries"`
+	// LastError is the beginning of the error of the last negative ack.
+	LastError string `json:"lastError"`
+	// RetryAt is set in the state OpenRetryWait.
+	RetryAt *Moment `json:"retryAt,omitempty"`
+	// LeaseID is set in the state OpenLeased.
+	LeaseID *uuid.UUID `json:"leaseId,omitempty"`
+	// LeaseExpiresAt is set in the state OpenLeased.
+	LeaseExpiresAt *Moment `json:"leaseExpiresAt,omitempty"`
+	// Consumer is nil unless the responding broker granted the lease.
+	Consumer *LeaseConsumer `json:"consumer,omitempty"`
+	// BehindOffset is set in the state OpenBehindKey. It is the offset of the key's earliest open message.
+	BehindOffset *int64 `json:"behindOffset,omitempty"`
+	// Blocks counts the messages that wait behind this one.
+	Blocks int64 `json:"blocks"`
+}
+
+// OpenMessageQuery selects a page of open messages.
+type OpenMessageQuery struct {
+	// Queue and Group name the consumer group.
+	Queue, Group string
+	// Partition is nil for all partitions.
+	Partition *string
+	// State is empty for all states.
+	State OpenState
+	// After is the NextAfter of the previous page, or empty.
+	After string
+	// Limit is the most messages to return. Below 1 counts as 1.
+	Limit int
+}
+
+// OpenMessagePage lists open messages by partition, in order of creation, and offset.
+type OpenMessagePage struct {
+	// Delivery is the group's mode. A group with partition delivery has no open messages.
+	Delivery string `json:"delivery"`
+	// At is the database's time.
+	At Moment `json:"at"`
+	// Counts cover all pages and states of the selected partitions.
+	Counts OpenCounts `json:"counts"`
+	// Messages can be fewer than the limit on any page.
+	Messages []OpenMessage `json:"messages"`
+	// NextAfter continues the list. It is empty on the last page.
+	NextAfter string `json:"nextAfter,omitempty"`
+}
+
+// Errors of OpenMessages.
+var (
+	// ErrNoGroup means that the tenant has no such queue, or the queue no such group.
+	ErrNoGroup = errors.New("the queue has no such consumer group: run `waggle group list` to list the groups")
+	// ErrNoPartition means that the queue has no such partition.
+	ErrNoPartition = errors.New("the queue has no such partition: run `waggle queue describe` to list the partitions")
+	// ErrBadAfter refuses a position that no page has returned.
+	ErrBadAfter = errors.New("after must be the nextAfter value of the previous response")
+)
+
+// maxErrorBytes bounds the error that is shown of each open message.
+const maxErrorBytes = 4 << 10
+
+// OpenMessages lists a group's open messages. Keys and transaction IDs come from the log, so a page ends early once 32 MiB
+// of it have been read.
+func (r *Reader) OpenMessages(ctx context.Context, tenant uuid.UUID, q OpenMessageQuery) (*OpenMessagePage, error) {
+	return r.openMessages(ctx, tenant, q, maxPageBytes)
+}
+
+func (r *Reader) openMessages(
+	ctx context.Context, tenant uuid.UUID, q OpenMessageQuery, maxBytes int,
+) (*OpenMessagePage, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+
+	start, err := parseAfter(q.After)
+	if err != nil {
+		return nil, err
+	}
+
+	group, err := r.db.FindOpenGroup(ctx, pg.QueueName{Tenant: tenant, Name: q.Queue}, storable(q.Group), q.Partition)
+	switch {
+	case err != nil:
+		return nil, failed("find group", err)
+	case group == nil:
+		return nil, ErrNoGroup
+	case q.Partition != nil && group.Partition == 0:
+		return nil, ErrNoPartition
+	}
+
+	page := &OpenMessagePage{Delivery: group.Delivery, At: Moment(group.Now), Messages: []OpenMessage{}}
+	if group.ID > 0 {
+		return page, nil
+	}
+
+	var chosen openEntries
+	var more bool
+	lister, err := r.viewOpen(ctx, tenant, group, func(all openEntries) openEntries {
+		selected := all.within(group.Partition)
+		page.Counts = selected.count()
+		chosen, more = selected.from(start).firstIn(q.State, max(q.Limit, 1))
+		return chosen
+	})
+	if err != nil {
+		return nil, failed("read open messages", err)
+	}
+
+	for i, entry := range chosen {
+		message, err := lister.describe(ctx, entry)
+		if err != nil {
+			return nil, failed("read messages", err)
+		}
+		page.Messages = append(page.Messages, *message)
+
+		last := i == len(chosen)-1
+		if last && more || !last && lister.bytes >= maxBytes {
+			page.NextAfter = formatAfter(entry.position())
+			break
+		}
+	}
+	return page, nil
+}
+
+// firstIn returns up to limit entries in a state, or in any if that is empty, and whether more follow.
+func (all openEntries) firstIn(state OpenState, limit int) (first openEntries, more bool) {
+	for _, entry := range all {
+		if state != "" && entry.state != state {
+			continue
+		}
+		if len(first) == limit {
+			return first, true
+		}
+		first = append(first, entry)
+	}
+	return first, false
+}
+
+func formatAfter(last pg.OffsetPlace) string {
+	return fmt.Sprintf(cursorFormat, last.Partition, last.Offset)
+}
+
+// parseAfter returns the position at which a page begins.
+func parseAfter(after string) (at pg.OffsetPlace, err error) {
+	if after == "" {
+		return at, nil
+	}
+
+	_, err = fmt.Sscanf(after, cursorFormat, &at.Partition, &at.Offset)
+	if err != nil || formatAfter(at) != after || at.Partition < 0 || at.Offset < 0 || at.Offset > wireid.MaxOffset {
+		return pg.OffsetPlace{}, ErrBadAfter
+	}
+	at.Offset++
+	return at, nil
+}
+
+// openLister turns entries into messages.
+type openLister struct {
+	reader *Reader
+	queue  int64
+	places map[int64]*place
+	errors map[int64][]byte
+
+	// partition, stored and opened are the segment that was read last. opened is nil if it cannot be decoded.
+	partition int64
+	stored    pg.Segment
+	opened    *segment.Segment
+	// bytes is the size of all that was read.
+	bytes int
+}
+
+// viewOpen reads a group's open messages, and returns a lister for those that choose selects. Nil entries are ignored.
+func (r *Reader) viewOpen(
+	ctx context.Context, tenant uuid.UUID, group *pg.ViewedGroup, choose func(openEntries) openEntries,
+) (*openLister, error) {
+	lister := &openLister{reader: r, queue: group.Queue}
+	var partitions []pg.SegmentRef
+
+	err := r.db.ViewOpenMessages(ctx, group.ID, func(view pg.OpenView) error {
+		rows, err := view.Rows(ctx)
+		if err != nil {
+			return err
+		}
+
+		var ids []int64
+		for _, entry := range choose(classify(rows, group)) {
+			if entry != nil {
+				ids = append(ids, entry.row.ID)
+				partitions = append(partitions, pg.SegmentRef{Partition: entry.row.Partition})
+			}
+		}
+		lister.errors, err = view.Errors(ctx, ids, maxErrorBytes)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	lister.places, err = r.places(ctx, tenant, partitions)
+	return lister, err
+}
+
+// describe returns nil for nil. A message that cannot be read is described without what the log has of it, so that a lost
+// encryption key does not hide it.
+func (l *openLister) describe(ctx context.Context, entry *openEntry) (*OpenMessage, error) {
+	if entry == nil {
+		return nil, nil
+	}
+
+	row := entry.row
+	m := &OpenMessage{
+		PartitionID: l.reader.ids.Partition(row.Partition), Offset: entry.offset, State: entry.state,
+		Attempt: row.Attempts, Failures: row.Failures, Expiries: row.Expiries, Blocks: entry.behind,
+		LastError: strings.ToValidUTF8(string(l.errors[row.ID]), "\ufffd"),
+	}
+	switch entry.state {
+	case OpenLeased:
+		m.LeaseID, m.LeaseExpiresAt = row.Lease, new(moment(row.Due))
+	case OpenRetryWait:
+		m.RetryAt = new(moment(row.Due))
+	case OpenBehindKey:
+		m.BehindOffset = new(entry.head.offset)
+	case OpenReady:
+	}
+	if at := l.places[row.Partition]; at != nil {
+		m.Partition = at.Partition
+	}
+
+	if err := l.load(ctx, entry.position()); err != nil {
+		return nil, err
+	}
+	m.Encrypted = segment.IsSealed(l.stored.Body)
+
+	index := int(entry.offset - l.stored.Base)
+	if l.opened != nil && index < l.opened.Len() {
+		head := headOf(l.opened.Record(index), &l.stored, entry.offset, row.Partition)
+		key, _ := head.Metadata.Key()
+		m.ID, m.TransactionID, m.Key = head.ID.String(), strings.Clone(head.TransactionID), string(key)
+	}
+	return m, nil
+}
+
+// load reads the segment that holds a position, unless that was read last.
+func (l *openLister) load(ctx context.Context, at pg.OffsetPlace) error {
+	if l.partition == at.Partition && at.Offset >= l.stored.Base && at.Offset < l.stored.Base+int64(l.stored.Count) {
+		return nil
+	}
+
+	stored, _, err := l.reader.db.SegmentAt(ctx, at.Partition, at.Offset)
+	if err != nil {
+		return err
+	}
+	l.partition, l.stored, l.opened = at.Partition, stored, nil
+	l.bytes += len(stored.Body)
+	if stored.Body == nil {
+		return nil
+	}
+
+	if opened, err := l.reader.openSegment(l.queue, at.Partition, &stored); err == nil {
+		l.opened = &opened
+	}
+	return nil
+}

@@ -1,0 +1,120 @@
+package pg
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+)
+
+// ViewedGroup is a group whose open messages are to be read.
+type ViewedGroup struct {
+	// Queue and ID identify the group. The ID is negative with key or message delivery.
+	Queue, ID int64
+	// Delivery is partition, key or message.
+	Delivery string
+	// Partition is the ID of the partition that was named, or 0.
+	Partition int64
+	// Now is the server's clock.
+	Now time.Time
+}
+
+// FindOpenGroup returns nil if the tenant has no such queue, or the queue no such group. The partition may be nil.
+func (d *DB) FindOpenGroup(ctx context.Context, q QueueName, group string, partition *string) (*ViewedGroup, error) {
+	scan := pgx.RowToStructByPos[ViewedGroup]
+	rows, err := collect(ctx, d.pool, "open_view_group", scan, [16]byte(q.Tenant), q.Name, group, partition)
+	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	return &rows[0], nil
+}
+
+// OpenView reads one group's open messages from a single snapshot, because brokers replace the rows all the time.
+type OpenView struct {
+	tx    pgx.Tx
+	group int64
+}
+
+// ViewOpenMessages calls read with a view that is valid until read returns. It needs schema step 16.
+func (d *DB) ViewOpenMessages(ctx context.Context, group int64, read func(OpenView) error) error {
+	options := pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}
+	return pgx.BeginTxFunc(ctx, d.pool, options, func(tx pgx.Tx) error {
+		return read(OpenView{tx: tx, group: group})
+	})
+}
+
+// ViewedRow is up to 64 open messages in the same state. Schema step 16 describes the columns.
+type ViewedRow struct {
+	// ID identifies the row within its group.
+	ID int64
+	// Bit n of Members stands for the offset First + n of the Partition.
+	Partition, First, Members int64
+	// Start is the partition's first retained offset. Members below it have been removed.
+	Start int64
+	// Leased stays set for some time after the lease has expired.
+	Leased bool
+	// Attempts counts deliveries, Failures failed acks, and Expiries expired leases.
+	Attempts, Failures, Expiries int32
+	// Due is the end of the lease while Leased, and otherwise the earliest next delivery. Nil means now.
+	Due *time.Time
+	// Lease is the last lease, or nil.
+	Lease *uuid.UUID
+	// Hashes has 16 bytes for each member. The first 8 are the hash of its key, or 0.
+	Hashes []byte
+}
+
+// Rows returns all rows of the group, in no particular order.
+func (v OpenView) Rows(ctx context.Context) ([]ViewedRow, error) {
+	return collect(ctx, v.tx, "open_view_rows", func(row pgx.CollectableRow) (r ViewedRow, err error) {
+		err = row.Scan(&r.ID, &r.Partition, &r.First, &r.Members, &r.Start, &r.Leased,
+			&r.Attempts, &r.Failures, &r.Expiries, &r.Due, &r.Lease, &r.Hashes)
+		return r, err
+	}, v.group)
+}
+
+// Errors returns the last errors of the rows by ID, each cut after maxBytes.
+func (v OpenView) Errors(ctx context.Context, ids []int64, maxBytes int) (map[int64][]byte, error) {
+	type rowError struct {
+		ID   int64
+		Text []byte
+	}
+	rows, err := collect(ctx, v.tx, "open_view_errors", pgx.RowToStructByPos[rowError], v.group, ids, maxBytes)
+	if err != nil {
+		return nil, err
+	}
+
+	texts := make(map[int64][]byte, len(rows))
+	for _, row := range rows {
+		texts[row.ID] = row.Text
+	}
+	return texts, nil
+}
+
+// GroupRange is the offsets [Low, High) of a partition, for one group.
+type GroupRange struct {
+	// Group and Partition are IDs.
+	Group, Partition int64
+	// High is exclusive.
+	Low, High int64
+}
+
+// OpenMembers are open messages of a group.
+type OpenMembers struct {
+	// Bit n of Members stands for the offset First + n of the Partition.
+	Group, Partition, First, Members int64
+	// LeaseExpires is nil without a live lease.
+	LeaseExpires *time.Time
+}
+
+// OpenWithin returns all open messages in the ranges, and possibly some next to them. It needs schema step 16.
+func (d *DB) OpenWithin(ctx context.Context, ranges []GroupRange) ([]OpenMembers, error) {
+	var groups, partitions, low, high []int64
+	for _, r := range ranges {
+		groups = append(groups, r.Group)
+		partitions = append(partitions, r.Partition)
+		low = append(low, r.Low)
+		high = append(high, r.High)
+	}
+	return collect(ctx, d.pool, "open_view_ranges", pgx.RowToStructByPos[OpenMembers], groups, partitions, low, high)
+}
