@@ -54,7 +54,17 @@ func appendGroupSummary(dst []byte, group *admin.Group) []byte {
 	dst = append(dst, `,"subscriptionCreatedAt":`...)
 	dst = appendMoment(dst, group.RegisteredAt)
 	dst = append(dst, `,"conflation":`...)
-	return append(strconv.AppendBool(dst, group.Conflation), '}')
+	dst = strconv.AppendBool(dst, group.Conflation)
+	return append(appendListedSettings(dst, group.Settings), '}')
+}
+
+// appendListedSettings adds "settings" to an open, non-empty JSON object.
+func appendListedSettings(dst []byte, settings admin.GroupSettings) []byte {
+	dst = jsonwire.AppendString(append(dst, `,"settings":{"delivery":`...), settings.Delivery)
+	dst = appendCount(dst, `,"maxInFlight":`, int64(settings.MaxInFlight))
+	dst = strconv.AppendFloat(append(dst, `,"ratePerSecond":`...), settings.RatePerSecond, 'f', -1, 64)
+	dst = strconv.AppendBool(append(dst, `,"paused":`...), settings.Paused)
+	return append(dst, '}')
 }
 
 func wholeSeconds(d time.Duration) int64 { return int64(d / time.Second) }
@@ -121,7 +131,8 @@ func (s *Server) describeGroup(x *exchange) {
 				}
 				dst = appendGroupPartition(dst, &queues[i].Partitions[k])
 			}
-			dst = append(dst, "]}"...)
+			dst = appendListedSettings(append(dst, ']'), queues[i].Settings)
+			dst = append(dst, '}')
 		}
 		return append(dst, '}')
 	})

@@ -96,6 +96,10 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	check(200, "POST", group+"/subscription", "/api/v1/consumer-groups/ledger/subscription", `{"subscriptionTimestamp":"2001-01-01T00:00:00Z"}`)
 	check(400, "PUT", group+"/queues/{queue}", "/api/v1/consumer-groups/ledger/queues/bills", `{"paused":1}`)
 	check(400, "GET", group+"/queues/{queue}", "/api/v1/consumer-groups/ledger/queues/%01", "")
+	open, openOfLedger := group+"/queues/{queue}/messages", "/api/v1/consumer-groups/ledger/queues/bills/messages"
+	check(200, "GET", open, openOfLedger, "")
+	check(400, "POST", open+"/retry", openOfLedger+"/retry", `{}`)
+	check(400, "POST", open+"/dead-letter", openOfLedger+"/dead-letter", `{}`)
 	plain(200, "DELETE", "/api/v1/consumer-groups/lagging", "")
 	check(200, "DELETE", group+"/queues/{queue}", "/api/v1/consumer-groups/ledger/queues/bills", "")
 	check(200, "DELETE", group, "/api/v1/consumer-groups/ledger?deleteMetadata=true", "")

@@ -50,6 +50,7 @@ func (s *Server) routes() []*route {
 	// A group may be called like the route.
 	lagging := look(s.listLagging)
 	lagging[http.MethodDelete] = s.deleteGroupCalled("lagging")
+	const openMessages = "/api/v1/consumer-groups/:group/queues/:queue/messages"
 
 	all := []*route{
 		{pattern: "/api/v1/push", scoped: true, methods: post(s.push)},
@@ -118,6 +119,9 @@ func (s *Server) routes() []*route {
 		{pattern: "/api/v1/consumer-groups/lagging", scoped: true, methods: lagging},
 		{pattern: "/api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek", scoped: true, methods: post(s.seekPartition)},
 		{pattern: "/api/v1/consumer-groups/:group/queues/:queue/seek", scoped: true, methods: post(s.seekQueue)},
+		{pattern: openMessages, scoped: true, methods: look(s.listOpenMessages)},
+		{pattern: openMessages + "/retry", scoped: true, methods: post(s.retryOpenMessage)},
+		{pattern: openMessages + "/dead-letter", scoped: true, methods: post(s.deadLetterOpenMessage)},
 		{pattern: "/api/v1/consumer-groups/:group/subscription", scoped: true, methods: post(s.resubscribe)},
 		{pattern: "/api/v1/consumer-groups/:group/queues/:queue", scoped: true, methods: queueGroup},
 		{pattern: "/api/v1/consumer-groups/:group", scoped: true, methods: group},

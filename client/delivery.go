@@ -46,6 +46,12 @@ type Delivery struct {
 	} `json:"deadLetters"`
 	// Message is nil unless one was asked for and its place is known.
 	Message *DeliveryMessage `json:"message"`
+	// Settings are the group's. They are zero from brokers up to 0.3.0.
+	Settings GroupSettings `json:"settings"`
+	// RateBalance is how many deliveries the rate limit allows now. It is nil without a limit.
+	RateBalance *float64 `json:"rateBalance,omitempty"`
+	// Open is nil unless the group uses key or message delivery.
+	Open *DeliveryOpen `json:"open,omitempty"`
 }
 
 // Subscription is how a group began. Mode is all, new or timestamp, or empty for one that only popped single partitions.
@@ -75,6 +81,15 @@ type DeliveryPartition struct {
 	Given bool `json:"given"`
 	// Closed says why the broker cannot read what comes next.
 	Closed string `json:"closed"`
+	// Pending counts the unfinished messages. It is zero from brokers up to 0.3.0, like the following fields.
+	Pending int64 `json:"pending"`
+	// Processing counts those of them that are leased.
+	Processing int64 `json:"processing"`
+	// NextUnread is Next with partition delivery. Otherwise Next is the oldest unfinished message, and NextUnread follows
+	// the open ones.
+	NextUnread int64 `json:"nextUnread"`
+	// UnreadAt is when the message at NextUnread was pushed.
+	UnreadAt *time.Time `json:"unreadAt"`
 }
 
 // DeliveryLease holds what lies before the offset To.
@@ -109,6 +124,32 @@ type DeliveryMessage struct {
 	Offset   int64     `json:"offset"`
 	PushedAt time.Time `json:"pushedAt"`
 	Removed  bool      `json:"removed"`
+	// Open is nil unless it is one of the group's open messages.
+	Open *OpenMessage `json:"open,omitempty"`
+	// Blocker is the earliest open message of its key, if it waits behind that.
+	Blocker *OpenMessage `json:"blocker,omitempty"`
+}
+
+// DeliveryOpen describes the open messages of a group with key or message delivery.
+type DeliveryOpen struct {
+	// Total counts the group's open messages in all partitions.
+	Total int64 `json:"total"`
+	// InFlight counts those that are leased, which maxInFlight limits.
+	InFlight int64 `json:"inFlight"`
+	// Limit is the highest possible Total.
+	Limit int64 `json:"limit"`
+	// ReadAheadLimit is the Total from which a partition is not read past a busy key.
+	ReadAheadLimit int64 `json:"readAheadLimit"`
+	// Counts, like the remaining fields, cover the partitions that were asked for.
+	Counts OpenCounts `json:"counts"`
+	// Unread counts the messages that follow the open ones.
+	Unread int64 `json:"unread"`
+	// NextExpiry is the leased message whose lease ends first, or nil.
+	NextExpiry *OpenMessage `json:"nextExpiry"`
+	// NextRetry is the message whose retry delay ends first, or nil.
+	NextRetry *OpenMessage `json:"nextRetry"`
+	// Blocker is the message with the most others behind it, or nil.
+	Blocker *OpenMessage `json:"blocker"`
 }
 
 // Delivery asks one broker. A queue or partition that there is not is an *Error with status 404 and the code

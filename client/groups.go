@@ -25,6 +25,8 @@ type GroupSummary struct {
 	SubscriptionMode  string     `json:"subscriptionMode"`
 	SubscribedAt      *time.Time `json:"subscriptionTimestamp"`
 	Conflation        bool       `json:"conflation"`
+	// Settings are zero from brokers up to 0.3.0.
+	Settings GroupSettings `json:"settings"`
 }
 
 // Groups lists the tenant's consumer groups, one entry a group and queue.
@@ -66,6 +68,8 @@ type GroupPartition struct {
 type GroupQueue struct {
 	Conflation bool             `json:"conflation"`
 	Partitions []GroupPartition `json:"partitions"`
+	// Settings are zero from brokers up to 0.3.0.
+	Settings GroupSettings `json:"settings"`
 }
 
 // Group describes a consumer group, by queue; an unknown one has no queues.
