@@ -18,6 +18,10 @@ type GroupCmd struct {
 	Lagging  GroupLaggingCmd  `cmd:"" help:"List partitions with old unconsumed messages."`
 	Describe GroupDescribeCmd `cmd:"" help:"Show a group's position in each partition."`
 	Delete   GroupDeleteCmd   `cmd:"" help:"Delete a group's cursors and its registered start position."`
+
+	Messages   GroupMessagesCmd   `cmd:"" help:"List the open messages of a group with key or message delivery."`
+	Retry      GroupRetryCmd      `cmd:"" help:"End the retry delay of an open message."`
+	DeadLetter GroupDeadLetterCmd `cmd:"" help:"Dead-letter an open message, which frees its key."`
 }
 
 // GroupListCmd lists groups.

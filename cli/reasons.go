@@ -40,6 +40,8 @@ type deliveryFacts struct {
 	// consumers says that another broker has pops of the group; unasked are the brokers that could not be asked.
 	consumers bool
 	unasked   []string
+	// parked counts the group's waiting long polls on all brokers that were asked.
+	parked int
 }
 
 const (
@@ -78,11 +80,14 @@ func reasonsOf(f *deliveryFacts) []Reason {
 			Remedy: `An administrator can disable it with POST /api/v1/system/maintenance/pop {"enabled":false}.`,
 		})
 	}
-	if f.paused() {
+	if f.queuePaused() {
 		reasons = append(reasons, Reason{
 			Name: "queue_paused", Messages: d.Pending, Text: "the queue is paused: pops return no messages.",
 			Remedy: "Run `waggle queue resume " + shellWord(d.Queue) + "`.",
 		})
+	}
+	if d.Settings.Paused {
+		reasons = append(reasons, f.groupPaused())
 	}
 	waits := d.Pending > 0
 	switch {
@@ -170,7 +175,9 @@ func (f *deliveryFacts) message() (reasons []Reason, waits bool) {
 		return append(reasons, f.removed(fmt.Sprintf("retention or a purge deleted %s, which was pushed at %s.", name, moment(m.PushedAt)))), false
 	case subscription == nil:
 		return append(reasons, f.unknownGroup()), false
-	case m.Offset >= at.Next:
+	case d.Open != nil && (m.Open != nil || m.Offset >= at.NextUnread):
+		return reasons, true
+	case d.Open == nil && m.Offset >= at.Next:
 		if ahead := m.Offset - at.Next; ahead > 0 && (at.Lease == nil || m.Offset >= at.Lease.To) {
 			reasons = append(reasons, Reason{
 				Name: "behind", Messages: ahead, Partition: at.Partition,
@@ -306,12 +313,11 @@ type hold struct {
 	until time.Time
 }
 
-// held sorts partitions with something before the group by what holds them.
-func (f *deliveryFacts) held() []Reason {
-	d := f.delivery
+// holdsOf sorts partitions with something before the group by what holds them.
+func (f *deliveryFacts) holdsOf(partitions []client.DeliveryPartition) []Reason {
 	holds := map[string]*hold{}
-	for i := range d.Partitions {
-		p := &d.Partitions[i]
+	for i := range partitions {
+		p := &partitions[i]
 		if p.Next >= p.End {
 			continue
 		}
@@ -329,11 +335,26 @@ func (f *deliveryFacts) held() []Reason {
 	}
 	var reasons []Reason
 	for name, h := range holds {
-		reasons = append(reasons, f.describe(name, h))
+		reason := f.describe(name, h)
+		if name == "ready" || name == "no_consumer" {
+			reason = f.throttle(reason)
+		}
+		reasons = append(reasons, reason)
 	}
 	slices.SortFunc(reasons, func(a, b Reason) int {
 		return cmp.Or(cmp.Compare(b.Messages, a.Messages), strings.Compare(a.Name, b.Name))
 	})
+	return reasons
+}
+
+// held says what holds the messages that the group has before it.
+func (f *deliveryFacts) held() []Reason {
+	d := f.delivery
+	if d.Open != nil {
+		return f.heldOpen()
+	}
+
+	reasons := f.holdsOf(d.Partitions)
 	for i := range d.Partitions {
 		if p := &d.Partitions[i]; p.Next < p.End && p.Deliveries > 1 {
 			reasons = append(reasons, Reason{
@@ -345,10 +366,12 @@ func (f *deliveryFacts) held() []Reason {
 			break // one shows how it is
 		}
 	}
-	return reasons
+	return append(reasons, f.idleConsumers()...)
 }
 
-func (f *deliveryFacts) paused() bool { return f.delivery.Options["paused"] == true }
+func (f *deliveryFacts) queuePaused() bool { return f.delivery.Options["paused"] == true }
+
+func (f *deliveryFacts) paused() bool { return f.queuePaused() || f.delivery.Settings.Paused }
 
 // afterExpiry explains what the queue does with a message whose lease expires.
 func (f *deliveryFacts) afterExpiry() string {
@@ -463,7 +486,7 @@ func (f *deliveryFacts) describe(name string, h *hold) Reason {
 	case "ready":
 		r.Text = fmt.Sprintf("%s: ready for delivery, and %s has popped in the last minute. Delivery continues with its next pop.", waiting, whose(d.Group))
 		r.Remedy = "If the backlog persists, consumers are slower than producers or only pop other partitions."
-		if wait := f.option("minPopWaitTime"); wait > 0 {
+		if wait := f.option("minPopWaitTime"); wait > 0 && d.Open == nil {
 			r.Remedy += fmt.Sprintf(" A long poll waits up to minPopWaitTime (%d ms) to fill its batch.", wait)
 		}
 	}

@@ -128,7 +128,8 @@ func (c *WhyCmd) gather(ctx context.Context, cl *client.Client) (*deliveryFacts,
 		}
 		return nil, named("list mesh members", err)
 	}
-	if facts.delivery.Pending > 0 && (!facts.hasConsumers() || facts.leasedToUnknown() != nil) {
+	blocked, _ := facts.blockedByLeases()
+	if facts.delivery.Pending > 0 && (!facts.hasConsumers() || facts.leasedToUnknown() != nil || blocked > 0) {
 		return facts, c.askOthers(ctx, cl, facts)
 	}
 	return facts, nil
@@ -176,6 +177,7 @@ func (c *WhyCmd) askOthers(ctx context.Context, cl *client.Client, facts *delive
 	for i, m := range cluster.Members {
 		switch {
 		case answers[i] != nil:
+			facts.parked += answers[i].Consumers.ParkedHere
 			facts.consumers = facts.consumers || answers[i].Consumers.ParkedHere > 0 || answers[i].Consumers.PoppedHere
 			if there := answers[i].Partitions[0].Lease; leased != nil && there != nil && there.ID == leased.Lease.ID && there.Consumer != nil {
 				leased.Lease.Consumer = there.Consumer

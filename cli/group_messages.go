@@ -1,0 +1,165 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"waggle/client"
+)
+
+// shownErrorRunes is where a table cuts an error.
+const shownErrorRunes = 100
+
+// GroupMessagesCmd lists the open messages of a group with key or message delivery.
+type GroupMessagesCmd struct {
+	Connection
+	Output
+	Group     string `arg:"" default:"__QUEUE_MODE__" help:"Group name. Omit for queue mode."`
+	Queue     string `env:"-" required:"" help:"Queue name."`
+	Partition string `env:"-" help:"Filter by partition."`
+	State     string `env:"-" help:"Filter by state: leased, retry_wait, behind_key or ready."`
+	Limit     int    `env:"-" default:"100" help:"Maximum number of messages to list, up to 1000."`
+	After     string `env:"-" help:"Continue a list. The previous page prints the value."`
+}
+
+// Run implements the command.
+func (c *GroupMessagesCmd) Run(ctx context.Context, s *Session) error {
+	state := client.OpenState(strings.ReplaceAll(c.State, "-", "_"))
+	switch state {
+	case "", client.OpenLeased, client.OpenRetryWait, client.OpenBehindKey, client.OpenReady:
+	default:
+		return usageError("--state %q: must be leased, retry_wait, behind_key or ready", c.State)
+	}
+	if c.Limit < 1 || c.Limit > 1000 {
+		return usageError("--limit must be from 1 to 1000; use --after to list more")
+	}
+
+	cl, err := c.connect()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+
+	page, err := cl.OpenMessages(ctx, client.OpenMessageQuery{
+		Queue: c.Queue, Group: c.Group, Partition: c.Partition, State: state, After: c.After, Limit: c.Limit,
+	})
+	if err != nil {
+		return fmt.Errorf("list open messages: %w", err)
+	}
+	return c.print(s.Stdout, page, func(w io.Writer) { c.printPage(w, page) })
+}
+
+func (c *GroupMessagesCmd) printPage(w io.Writer, page *client.OpenMessagePage) {
+	if page.Delivery == client.PerPartition {
+		printf(w, "%s uses partition delivery, which has no open messages; run `waggle why %s --group %s` to see its leases\n",
+			whose(c.Group), shellWord(c.Queue), shellWord(c.Group))
+		return
+	}
+
+	counts := page.Counts
+	printf(w, "%d leased, %d waiting for a retry, %d behind their key, %d ready\n",
+		counts.Leased, counts.RetryWait, counts.BehindKey, counts.Ready)
+	if len(page.Messages) == 0 {
+		return
+	}
+
+	rows := [][]string{{"PARTITION", "OFFSET", "TRANSACTION", "KEY", "STATE", "ATTEMPT", "UNTIL", "ERROR"}}
+	for i := range page.Messages {
+		m := &page.Messages[i]
+		rows = append(rows, []string{
+			m.Partition, number(m.Offset), orDash(m.TransactionID), orDash(m.Key), string(m.State),
+			number(int64(m.Attempt)), waitsUntil(m), orDash(shortError(m.LastError)),
+		})
+	}
+	fmt.Fprintln(w)
+	table(w, rows)
+
+	if page.NextAfter != "" {
+		printf(w, "\nMore follow: add --after %s\n", shellWord(page.NextAfter))
+	}
+}
+
+// waitsUntil says what ends a message's state.
+func waitsUntil(m *client.OpenMessage) string {
+	if m.BehindOffset != nil {
+		return fmt.Sprintf("offset %d", *m.BehindOffset)
+	}
+	return moment(stateEnd(m))
+}
+
+// stateEnd returns the end of a message's lease or retry delay, or the zero time.
+func stateEnd(m *client.OpenMessage) time.Time {
+	switch {
+	case m.LeaseExpiresAt != nil:
+		return *m.LeaseExpiresAt
+	case m.RetryAt != nil:
+		return *m.RetryAt
+	}
+	return time.Time{}
+}
+
+func shortError(text string) string {
+	if short := fmt.Sprintf("%.*s", shownErrorRunes, text); len(short) < len(text) {
+		return short + "..."
+	}
+	return text
+}
+
+// OpenMessageFlags name an open message.
+type OpenMessageFlags struct {
+	Connection
+	Output
+	Group     string `arg:"" default:"__QUEUE_MODE__" help:"Group name. Omit for queue mode."`
+	Queue     string `env:"-" required:"" help:"Queue name."`
+	Partition string `env:"-" required:"" help:"The message's partition, as shown by group messages."`
+	Offset    int64  `env:"-" required:"" help:"The message's offset, as shown by group messages."`
+}
+
+type openMessageAction func(*client.Client, context.Context, client.OpenMessageRef) error
+
+// apply runs the action, which doing names in errors and done in the output.
+func (f *OpenMessageFlags) apply(ctx context.Context, s *Session, act openMessageAction, doing, done string) error {
+	if f.Offset < 0 {
+		return usageError("--offset must not be negative")
+	}
+
+	cl, err := f.connect()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+
+	err = act(cl, ctx, client.OpenMessageRef{Queue: f.Queue, Group: f.Group, Partition: f.Partition, Offset: f.Offset})
+	if err != nil {
+		return fmt.Errorf("%s message: %w", doing, err)
+	}
+
+	answer := struct {
+		Queue     string `json:"queue"`
+		Group     string `json:"group"`
+		Partition string `json:"partition"`
+		Offset    int64  `json:"offset"`
+	}{f.Queue, f.Group, f.Partition, f.Offset}
+	return f.print(s.Stdout, answer, func(w io.Writer) {
+		printf(w, "%s offset %d of partition %s for %s\n", done, f.Offset, f.Partition, whose(f.Group))
+	})
+}
+
+// GroupRetryCmd ends the retry delay of an open message.
+type GroupRetryCmd struct{ OpenMessageFlags }
+
+// Run implements the command.
+func (c *GroupRetryCmd) Run(ctx context.Context, s *Session) error {
+	return c.apply(ctx, s, (*client.Client).RetryOpenMessage, "retry", "ended the retry delay of")
+}
+
+// GroupDeadLetterCmd dead-letters an open message.
+type GroupDeadLetterCmd struct{ OpenMessageFlags }
+
+// Run implements the command.
+func (c *GroupDeadLetterCmd) Run(ctx context.Context, s *Session) error {
+	return c.apply(ctx, s, (*client.Client).DeadLetterOpenMessage, "dead-letter", "dead-lettered")
+}

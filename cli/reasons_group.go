@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// groupCommand returns a `waggle group` command line for the asked group.
+func (f *deliveryFacts) groupCommand(name, flags string) string {
+	group, queue := f.delivery.Group, f.delivery.Queue
+	if strings.HasPrefix(group, "-") || strings.HasPrefix(queue, "-") {
+		return fmt.Sprintf("waggle group %s --queue=%s %s -- %s", name, shellWord(queue), flags, shellWord(group))
+	}
+	return fmt.Sprintf("waggle group %s %s --queue %s %s", name, shellWord(group), shellWord(queue), flags)
+}
+
+func (f *deliveryFacts) groupPaused() Reason {
+	d := f.delivery
+	return Reason{
+		Name: "group_paused", Messages: d.Pending,
+		Text:   whose(d.Group) + " is paused: its pops return no messages.",
+		Remedy: "Run `" + f.groupCommand("configure", "--no-paused") + "`.",
+	}
+}
+
+// throttle replaces the reason "ready" if a limit of the group keeps consumers from the messages.
+func (f *deliveryFacts) throttle(ready Reason) Reason {
+	d := f.delivery
+	limit := int64(d.Settings.MaxInFlight)
+
+	if d.Open != nil && limit > 0 && d.Open.InFlight >= limit {
+		return Reason{
+			Name: "max_in_flight", Messages: ready.Messages, Partition: ready.Partition,
+			Text: fmt.Sprintf("%s must wait: %s has %s leased, and maxInFlight is %d.",
+				messages(ready.Messages), whose(d.Group), messages(d.Open.InFlight), limit),
+			Remedy: "Each ack makes room for another message. `" + f.groupCommand("configure", "--max-in-flight N") +
+				"` changes the limit, and 0 removes it.",
+		}
+	}
+
+	// A bucket that is half empty is drained about as fast as it fills.
+	rate := d.Settings.RatePerSecond
+	if d.RateBalance == nil || *d.RateBalance >= max(rate/2, 1) {
+		return ready
+	}
+
+	r := Reason{
+		Name: "rate_limited", Messages: ready.Messages, Partition: ready.Partition,
+		Text: fmt.Sprintf("%s must wait: ratePerSecond of %s is %s, so delivering them takes about %s.",
+			messages(ready.Messages), whose(d.Group), strconv.FormatFloat(rate, 'f', -1, 64),
+			timeAtRate(float64(ready.Messages)-*d.RateBalance, rate).Round(time.Second)),
+		Remedy: "`" + f.groupCommand("configure", "--rate N") + "` changes the limit, and 0 removes it.",
+	}
+	if *d.RateBalance < 1 {
+		r.Until = new(d.At.Add(timeAtRate(1-*d.RateBalance, rate)))
+	}
+	return r
+}
+
+// timeAtRate returns how long the deliveries take, up to a century.
+func timeAtRate(deliveries, perSecond float64) time.Duration {
+	const century = 100 * 365 * 24 * time.Hour
+	return time.Duration(math.Min(max(deliveries, 0)/perSecond, century.Seconds()) * float64(time.Second))
+}
+
+// blockedByLeases counts the messages that wait behind the leased ones of their partitions, and the leased partitions.
+func (f *deliveryFacts) blockedByLeases() (blocked int64, leases int) {
+	for i := range f.delivery.Partitions {
+		if p := &f.delivery.Partitions[i]; p.Lease != nil {
+			blocked += max(p.End-p.Lease.To, 0)
+			leases++
+		}
+	}
+	return blocked, leases
+}
+
+// idleConsumers suggests another mode to a group whose consumers wait while partition leases block messages.
+func (f *deliveryFacts) idleConsumers() []Reason {
+	d := f.delivery
+	blocked, leases := f.blockedByLeases()
+	waiting := max(f.parked, d.Consumers.ParkedHere)
+	if blocked == 0 || waiting == 0 || f.paused() || d.PopsPaused || d.Subscription.Conflation {
+		return nil
+	}
+
+	return []Reason{{
+		Name: "idle_consumers", Messages: blocked,
+		Text: fmt.Sprintf("a partition serves one consumer at a time, so some consumers have no work "+
+			"(waiting long polls: %d, leased partitions: %d, messages behind those leases: %d).", waiting, leases, blocked),
+		Remedy: "Key delivery keeps only each key in order, and message delivery keeps no order; both share a partition " +
+			"among all consumers. Run `" + f.groupCommand("configure", "--delivery key") + "`, and pop with delivery=key.",
+	}}
+}

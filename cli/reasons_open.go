@@ -1,0 +1,213 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"waggle/client"
+)
+
+// heldOpen says what holds the messages of a group with key or message delivery.
+func (f *deliveryFacts) heldOpen() []Reason {
+	open := f.delivery.Open
+	if m := f.delivery.Message; m != nil {
+		return f.heldMessage(m)
+	}
+
+	reasons := f.heldUnread()
+	if open.Counts.Ready > 0 && !f.paused() {
+		reasons = f.addReady(reasons, open.Counts.Ready)
+	}
+	if open.Blocker != nil {
+		reasons = append(reasons, f.behindKey(open.Counts.BehindKey, open.Blocker))
+	}
+	if open.NextRetry != nil {
+		reasons = append(reasons, f.retryWait(open.Counts.RetryWait, open.NextRetry))
+	}
+	if open.NextExpiry != nil {
+		reasons = append(reasons, f.inFlight(open.Counts.Leased, open.NextExpiry))
+	}
+	return reasons
+}
+
+// heldMessage says what holds one unfinished message.
+func (f *deliveryFacts) heldMessage(m *client.DeliveryMessage) []Reason {
+	switch {
+	case m.Open == nil:
+		return f.heldUnread()
+	case m.Open.State == client.OpenLeased:
+		return []Reason{f.inFlight(1, m.Open)}
+	case m.Open.State == client.OpenRetryWait:
+		return []Reason{f.retryWait(1, m.Open)}
+	case m.Blocker != nil:
+		return []Reason{f.behindKey(1, m.Blocker)}
+	case f.paused():
+		return nil
+	}
+	return f.addReady(nil, 1)
+}
+
+// heldUnread says what holds the messages that the group has not read yet.
+func (f *deliveryFacts) heldUnread() []Reason {
+	if f.atOpenLimit() {
+		return []Reason{f.openLimit()}
+	}
+
+	// These messages wait like those of a partition group without a lease.
+	unread := slices.Clone(f.delivery.Partitions)
+	for i := range unread {
+		unread[i].Next, unread[i].OldestAt = unread[i].NextUnread, unread[i].UnreadAt
+	}
+	return f.holdsOf(unread)
+}
+
+// addReady counts open messages that the next pop can take, unless the reasons already say that some are available.
+func (f *deliveryFacts) addReady(reasons []Reason, count int64) []Reason {
+	available := []string{"ready", "no_consumer", "max_in_flight", "rate_limited"}
+	if slices.ContainsFunc(reasons, func(r Reason) bool { return slices.Contains(available, r.Name) }) {
+		return reasons
+	}
+
+	name := "no_consumer"
+	if f.hasConsumers() {
+		name = "ready"
+	}
+	h := &hold{messages: count, worst: &f.delivery.Partitions[0]}
+	for i := range f.delivery.Partitions {
+		if p := &f.delivery.Partitions[i]; p.Pending > p.End-p.NextUnread {
+			h.partitions++
+		}
+	}
+	return append(reasons, f.throttle(f.describe(name, h)))
+}
+
+func (f *deliveryFacts) atOpenLimit() bool {
+	open := f.delivery.Open
+	pastKeys := f.delivery.Settings.Delivery == client.PerKey && open.Total >= open.ReadAheadLimit
+	return open.Unread > 0 && (open.Total >= open.Limit || pastKeys)
+}
+
+// openLimit names the state that most of the open messages are in.
+func (f *deliveryFacts) openLimit() Reason {
+	open := f.delivery.Open
+	counts := open.Counts
+
+	r := Reason{Name: "open_limit", Messages: open.Unread}
+	r.Text = fmt.Sprintf("%s has %d open messages and has stopped reading, because the limit is %d. %s not read yet.",
+		whose(f.delivery.Group), open.Total, open.Limit, messagesAre(open.Unread))
+	if open.Total < open.Limit {
+		r.Text = fmt.Sprintf("%s has %d open messages. From %d on, a partition is not read past a message whose key is busy. %s not read yet.",
+			whose(f.delivery.Group), open.Total, open.ReadAheadLimit, messagesAre(open.Unread))
+	}
+
+	switch most := max(counts.BehindKey, counts.RetryWait, counts.Leased, counts.Ready); {
+	case counts.BehindKey+counts.RetryWait+counts.Leased+counts.Ready < open.Total/2:
+		r.Remedy = "Most of them are in other partitions: run the command again without --partition."
+	case most == counts.BehindKey && open.Blocker != nil:
+		r.Partition = open.Blocker.Partition
+		r.Text += fmt.Sprintf(" The cause is %d messages behind their key, %d of them behind %s.",
+			most, open.Blocker.Blocks, keyOf(open.Blocker))
+		r.Remedy = "Reading resumes as they are settled. Fix or dead-letter the message that holds the key, " +
+			"or spread the messages over more keys."
+	case most == counts.RetryWait && open.NextRetry != nil:
+		r.Text += fmt.Sprintf(" The cause is %d messages that wait for a retry.", most)
+		r.Remedy = "Reading resumes as they are settled. Fix the consumer's errors, or shorten the delays: " +
+			"they come from retryBackoffMs or the ack's delayMs."
+	case most == counts.Leased:
+		r.Text += fmt.Sprintf(" The cause is %d leased messages.", most)
+		r.Remedy = "Reading resumes as they are settled. Acknowledge them, or pop smaller batches."
+	default:
+		r.Text += fmt.Sprintf(" The cause is %d messages that wait for their next delivery.", most)
+		r.Remedy = "Reading resumes as they are settled. Check that consumers are running and acknowledge their messages."
+	}
+	return r
+}
+
+func (f *deliveryFacts) behindKey(count int64, blocker *client.OpenMessage) Reason {
+	r := Reason{
+		Name: "behind_key", Messages: count, Partition: blocker.Partition,
+		Text: fmt.Sprintf("%s waiting for an earlier message of the same key. %s behind %s of %s, which %s.",
+			messagesAre(count), messagesAre(blocker.Blocks), nameOf(blocker), keyOf(blocker), f.stateOf(blocker)),
+		Remedy: "A key is delivered in order, and other keys are not delayed.",
+	}
+	if blocker.Attempt > 1 || blocker.State == client.OpenRetryWait {
+		r.Remedy += " To give that message up, run `" + f.messageCommand("dead-letter", blocker) + "`."
+	}
+	return r
+}
+
+func (f *deliveryFacts) retryWait(count int64, next *client.OpenMessage) Reason {
+	return Reason{
+		Name: "retry_wait", Messages: count, Partition: next.Partition, Until: next.RetryAt,
+		Text: fmt.Sprintf("%s waiting for a retry. %s %s.", messagesAre(count), firstOf(count, next), f.stateOf(next)),
+		Remedy: "The delay comes from retryBackoffMs or the ack's delayMs. `" + f.messageCommand("retry", next) +
+			"` ends it, and `" + f.groupCommand("messages", "--state retry_wait") + "` lists these messages.",
+	}
+}
+
+func (f *deliveryFacts) inFlight(count int64, next *client.OpenMessage) Reason {
+	r := Reason{
+		Name: "in_flight", Messages: count, Partition: next.Partition, Until: next.LeaseExpiresAt,
+		Text: fmt.Sprintf("%s leased. %s %s.", messagesAre(count), firstOf(count, next), f.stateOf(next)),
+		Remedy: "A message is delivered again if its lease expires without an ack. `" +
+			f.groupCommand("messages", "--state leased") + "` lists these messages.",
+	}
+	if next.Expiries > 0 && f.option("deliveryLimit") == 0 {
+		r.Remedy += " An expiry does not count as a retry, so this repeats indefinitely unless deliveryLimit is set."
+	}
+	return r
+}
+
+// stateOf completes a sentence about a message.
+func (f *deliveryFacts) stateOf(m *client.OpenMessage) string {
+	end := stateEnd(m)
+	until := fmt.Sprintf("%s (in %s)", moment(end), end.Sub(f.delivery.At).Round(time.Second))
+
+	text := "is ready for the next pop"
+	switch m.State {
+	case client.OpenLeased:
+		text = fmt.Sprintf("is leased for attempt %d until %s", m.Attempt, until)
+		if m.Consumer != nil {
+			text += " by " + f.consumerOf(&client.DeliveryLease{Consumer: m.Consumer})
+		}
+	case client.OpenRetryWait:
+		text = fmt.Sprintf("is due for attempt %d at %s", m.Attempt+1, until)
+	case client.OpenBehindKey, client.OpenReady:
+	}
+
+	if m.LastError != "" {
+		text += fmt.Sprintf("; its last error was %q", shortError(m.LastError))
+	}
+	return text
+}
+
+func (f *deliveryFacts) messageCommand(name string, m *client.OpenMessage) string {
+	return f.groupCommand(name, fmt.Sprintf("--partition=%s --offset %d", shellWord(m.Partition), m.Offset))
+}
+
+// firstOf begins a sentence about the message whose state ends first among count.
+func firstOf(count int64, m *client.OpenMessage) string {
+	if count == 1 {
+		return "The message at " + nameOf(m)
+	}
+	return "The first, at " + nameOf(m) + ","
+}
+
+func nameOf(m *client.OpenMessage) string {
+	return fmt.Sprintf("offset %d in partition %s", m.Offset, m.Partition)
+}
+
+func keyOf(m *client.OpenMessage) string {
+	if m.ID == "" {
+		return "a key that this broker cannot read"
+	}
+	return fmt.Sprintf("key %q", m.Key)
+}
+
+func messagesAre(n int64) string {
+	if n == 1 {
+		return "1 message is"
+	}
+	return messages(n) + " are"
+}

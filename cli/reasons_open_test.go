@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"waggle/client"
+)
+
+// openFacts is a group with key delivery that has open messages from offset 0 on, and unread ones after them.
+func openFacts(counts client.OpenCounts, unread int64, change ...func(*deliveryFacts)) *deliveryFacts {
+	total := counts.Leased + counts.RetryWait + counts.BehindKey + counts.Ready
+	f := factsOf(0, total+unread)
+	d := f.delivery
+	d.Settings.Delivery = client.PerKey
+	d.Open = &client.DeliveryOpen{
+		Total: total, InFlight: counts.Leased, Limit: 150, ReadAheadLimit: 125, Counts: counts, Unread: unread,
+	}
+	p := &d.Partitions[0]
+	p.Pending, p.NextUnread, p.UnreadAt = d.Pending, total, p.OldestAt
+
+	example := func(count int64, m client.OpenMessage) *client.OpenMessage {
+		if count == 0 {
+			return nil
+		}
+		m.ID, m.Partition, m.Key, m.Attempt = "id", "acme", "hot", 1
+		return &m
+	}
+	soon := new(whyNow.Add(time.Minute))
+	retry := client.OpenMessage{State: client.OpenRetryWait, RetryAt: soon, LastError: "refused", Blocks: counts.BehindKey}
+	d.Open.NextExpiry = example(counts.Leased, client.OpenMessage{State: client.OpenLeased, LeaseExpiresAt: soon})
+	d.Open.NextRetry = example(counts.RetryWait, retry)
+	d.Open.Blocker = example(counts.BehindKey, retry)
+
+	for _, c := range change {
+		c(f)
+	}
+	return f
+}
+
+func groupPaused(f *deliveryFacts) { f.delivery.Settings.Paused = true }
+
+func maxInFlight(n int) func(*deliveryFacts) {
+	return func(f *deliveryFacts) { f.delivery.Settings.MaxInFlight = n }
+}
+
+func rateLimit(perSecond, balance float64) func(*deliveryFacts) {
+	return func(f *deliveryFacts) {
+		f.delivery.Settings.RatePerSecond, f.delivery.RateBalance = perSecond, &balance
+	}
+}
+
+func TestReasonsOfGroupSettingsAndOpenMessages(t *testing.T) {
+	t.Parallel()
+	type counts = client.OpenCounts
+	stuck := counts{RetryWait: 1, BehindKey: 4}
+	perMessage := func(f *deliveryFacts) { f.delivery.Settings.Delivery = client.PerMessage }
+	parkedElsewhere := func(f *deliveryFacts) { f.parked = 2 }
+	behind := func(f *deliveryFacts) {
+		f.delivery.Message.Open = &client.OpenMessage{State: client.OpenBehindKey}
+		f.delivery.Message.Blocker = f.delivery.Open.Blocker
+	}
+
+	for name, row := range map[string]struct {
+		facts      *deliveryFacts
+		want, says string
+	}{
+		"paused partition group": {factsOf(0, 5, groupPaused), "group_paused", "configure ledger --queue bills --no-paused"},
+		"paused":                 {openFacts(counts{Ready: 1}, 5, groupPaused), "group_paused", "group ledger is paused"},
+		"rate of a partition group": {
+			factsOf(0, 5, rateLimit(0.5, 0)), "rate_limited", "is 0.5, so delivering them takes about 10s",
+		},
+		"tiny rate":        {factsOf(0, 5, rateLimit(1e-300, 0)), "rate_limited", "takes about 876000h"},
+		"rate not reached": {openFacts(counts{}, 5, rateLimit(100, 99)), "ready", "5 messages"},
+		"in flight":        {openFacts(counts{Leased: 2}, 5, maxInFlight(2)), "max_in_flight in_flight", "maxInFlight is 2"},
+		"room for one":     {openFacts(counts{Leased: 1}, 5, maxInFlight(2)), "ready in_flight", "1 message is leased"},
+		"nothing to lease": {openFacts(counts{Leased: 2}, 0, maxInFlight(2)), "in_flight", "2 messages are leased"},
+		"due retry":        {openFacts(counts{Ready: 3}, 0), "ready", "3 messages"},
+		"delayed":          {openFacts(counts{}, 5, option("delayedProcessing", 600)), "delayed", "5 messages"},
+		"stuck key": {
+			openFacts(stuck, 0), "behind_key retry_wait", "waggle group dead-letter ledger --queue bills --partition=acme --offset 0",
+		},
+		"hot key": {
+			openFacts(counts{RetryWait: 1, BehindKey: 124}, 5), "open_limit behind_key retry_wait", `124 of them behind key "hot"`,
+		},
+		"below the limit":   {openFacts(counts{RetryWait: 149}, 5, perMessage), "ready retry_wait", `"refused"`},
+		"too many retries":  {openFacts(counts{RetryWait: 150}, 5, perMessage), "open_limit retry_wait", "150 messages that wait for a retry"},
+		"settled message":   {openFacts(stuck, 0, message(2)), "consumed", `has consumed message "t"`},
+		"unread message":    {openFacts(stuck, 5, message(7)), "ready", "ready for delivery"},
+		"blocked message":   {openFacts(stuck, 5, message(2), behind), "behind_key", "is due for attempt 2"},
+		"idle consumers":    {factsOf(0, 9, lease, parkedElsewhere), "leased idle_consumers", "--delivery key"},
+		"nothing for them":  {factsOf(0, 3, lease, parkedElsewhere), "leased", "3 messages"},
+		"no idle consumers": {factsOf(0, 9, lease), "leased", "9 messages"},
+	} {
+		var names []string
+		var text string
+		for _, r := range reasonsOf(row.facts) {
+			names, text = append(names, r.Name), text+r.Text+"\n"+r.Remedy+"\n"
+		}
+		require.Equal(t, row.want, strings.Join(names, " "), name)
+		require.Contains(t, text, row.says, name)
+	}
+}
