@@ -301,6 +301,10 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 		}
 		return err
 	})
+	look("open messages", func(ctx context.Context) (err error) {
+		d.Crowded, err = e.CrowdedGroups(ctx, manyOpen, shown)
+		return err
+	})
 }
 
 func (d *DatabaseFacts) readSchema(ctx context.Context, config *Config) error {

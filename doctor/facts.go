@@ -98,6 +98,8 @@ type DatabaseFacts struct {
 	Registry []pg.Broker
 	Lag      []pg.GroupLag
 	Unread   []pg.UnreadQueue
+	// Crowded are the groups at or near the limit on open messages.
+	Crowded []pg.CrowdedGroup
 	// Unstoppable lists what must change before the role can terminate the sessions of a frozen broker.
 	Unstoppable []string
 	// EncodingProblem is empty if the database can store all Unicode text.
@@ -107,7 +109,7 @@ type DatabaseFacts struct {
 // rules are all of them, what explains others first.
 var rules = []func(*Facts) []Finding{
 	reach, server, access, termination, gate, poolers, locks, leadership, jobs, mesh,
-	connectors, spools, tokens, versions, clocks, connections, speed, holders, slots, tables, queues, missed,
+	connectors, spools, tokens, versions, clocks, connections, speed, holders, slots, tables, openMessages, queues, missed,
 }
 
 // judge runs the rules.

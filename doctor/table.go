@@ -167,7 +167,13 @@ var table = []Kind{
 	},
 	{
 		"group-behind", Warning, "A consumer group's lag exceeds `--lag`.",
-		"Add consumers, up to one per partition. If the group is no longer used, run `waggle group delete`.",
+		"Run `waggle why`, or add consumers; with partition delivery, up to one per partition. " +
+			"If the group is no longer used, run `waggle group delete`.",
+	},
+	{
+		"open-message-limit", Warning,
+		"A group with key or message delivery has at least 100,000 open messages. At the limit, new messages wait.",
+		"Run `waggle why` to find the key or the retries that cause it, and `waggle group messages` to list them.",
 	},
 	{
 		"not-looked-at", Remark, "A check was skipped or could not be completed, so its result is unknown.",
