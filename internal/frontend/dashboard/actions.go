@@ -41,6 +41,28 @@ var actions = map[string]action{
 		run: func(v *visit) error { return errorOf(v.client.DeleteQueue(v.ctx, v.param("queue"))) },
 	},
 	"seek": {label: "Seek", note: "Moving forward skips messages. Moving back delivers them again.", done: "The group was moved.", destructive: true, fields: (*visit).seekFields, run: (*visit).seek},
+	"pause-group": {
+		label: "Pause", note: "This group's pops return nothing. Its acks, and other groups, continue.",
+		done: "The group was paused.",
+		run:  func(v *visit) error { return v.configureGroup(client.ConfigureGroupRequest{Paused: new(true)}) },
+	},
+	"resume-group": {
+		label: "Resume", note: "The group's consumers receive messages again.", done: "The group was resumed.",
+		run: func(v *visit) error { return v.configureGroup(client.ConfigureGroupRequest{Paused: new(false)}) },
+	},
+	"group-limits": {
+		label: "Edit limits", note: "The limits apply to the next pop on every broker.", done: "The limits were saved.",
+		fields: (*visit).limitFields, run: (*visit).saveLimits,
+	},
+	"retry-message": {
+		label: "Retry now", note: "This ends the message's retry delay.", done: "The retry delay was ended.",
+		run: func(v *visit) error { return v.actOnMessage(v.client.RetryOpenMessage) },
+	},
+	"dead-letter-message": {
+		label: "Dead-letter", note: "The group gives the message up, and continues with the next one of its key.",
+		done: "The message was dead-lettered.", destructive: true,
+		run: func(v *visit) error { return v.actOnMessage(v.client.DeadLetterOpenMessage) },
+	},
 	"replay": {
 		label: "Replay", note: "Each dead letter is appended for all groups of its queue, oldest first, so select a message that failed in several groups only once. A destination's go only to that destination.", done: "The dead letters were replayed.",
 		fields: (*visit).showSelected, run: (*visit).replayLetters,
@@ -95,7 +117,8 @@ func (v *visit) button(name string, pairs ...string) cell {
 // target describes what an action applies to, for the form and the log.
 func (v *visit) target() string {
 	var parts []string
-	for _, name := range []string{"queue", "group", "name", "namespace", "key", "turn", "to", "time"} {
+	names := []string{"queue", "group", "partition", "offset", "name", "namespace", "key", "turn", "to", "time"}
+	for _, name := range names {
 		if value := v.param(name); value != "" {
 			parts = append(parts, fmt.Sprintf("%s %.300q", name, value))
 		}

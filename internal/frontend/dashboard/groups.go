@@ -34,10 +34,15 @@ func (v *visit) groups() {
 }
 
 func (v *visit) groupTable(title string, groups []client.GroupSummary) {
-	s := v.section(title+v.lagNote, "Group", "Queue", "State", "#Lag", "#Oldest").orElse("No groups found. A pop creates its group:", "waggle pop orders --group billing")
+	s := v.section(title+v.lagNote, "Group", "Queue", "Delivery", "State", "#Lag", "#Oldest").
+		orElse("No groups found. A pop creates its group:", "waggle pop orders --group billing")
 	for _, g := range paged(v, s, groups) {
 		state := choose(g.MaxTimeLag >= attentionSeconds, badge("behind", "warn"), choose(g.MaxTimeLag >= 5, badge("backlog", ""), badge("keeping up", "good")))
-		s.add(groupLink(g.Queue, g.Name), queueLink(g.Queue), state, number(g.TotalLag), seconds(g.MaxTimeLag))
+		if g.Settings.Paused {
+			state = badge("paused", "warn")
+		}
+		s.add(groupLink(g.Queue, g.Name), queueLink(g.Queue), text(string(g.Settings.Delivery)), state,
+			number(g.TotalLag), seconds(g.MaxTimeLag))
 	}
 }
 
@@ -55,13 +60,26 @@ func (v *visit) group() {
 	if d != nil {
 		v.Stats = countStats(client.Counts{Pending: d.Pending, Processing: d.Processing, DeadLetter: d.DeadLetters.Count})
 		v.Buttons = []cell{link("Dead letters", href("dead-letters", "queue", queue, "group", group)), v.button("seek", "queue", queue, "group", group)}
+		if d.Subscription != nil {
+			v.showSettings(d)
+		}
+		if leasesMessages(d.Settings) {
+			v.openMessages(queue, group)
+		}
 		v.partitionTable(d)
 	}
 }
 
 func (v *visit) partitionTable(d *client.Delivery) {
 	shown := d.Partitions[:min(len(d.Partitions), 50)]
-	s := v.section(fmt.Sprintf("Partitions: %d of %s, by backlog of %s", len(shown), number(d.PartitionCount).Text, groupName(d.Group)),
+	title := fmt.Sprintf("Partitions: %d of %s, by backlog of %s",
+		len(shown), number(d.PartitionCount).Text, groupName(d.Group))
+	if leasesMessages(d.Settings) {
+		v.openPartitionTable(title, d.Queue, shown)
+		return
+	}
+
+	s := v.section(title,
 		"Partition", "#Next offset", "#End offset", "#Retries", "Oldest pending", "Leased until", "Consumer").orElse("A push creates its partition:", pushCommand)
 	for _, p := range shown {
 		lease := cmp.Or(p.Lease, &client.DeliveryLease{})

@@ -41,10 +41,11 @@ type section struct {
 	Back string
 }
 
-// cell is text, a link, a sparkline or a checkbox.
+// cell is text, a link, a sparkline, a checkbox or a row of buttons.
 type cell struct {
 	Text, Href, Class, Spark, Check string
 	Current                         bool
+	Cells                           []cell
 }
 
 type form struct {

@@ -1,0 +1,95 @@
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"waggle/client"
+)
+
+var openBadges = map[client.OpenState]cell{
+	client.OpenLeased:    badge("leased", "blue"),
+	client.OpenRetryWait: badge("waits for retry", "warn"),
+	client.OpenBehindKey: badge("behind its key", ""),
+	client.OpenReady:     badge("ready", "good"),
+}
+
+// openMessages adds a page of the group's open messages.
+func (v *visit) openMessages(queue, group string) {
+	page, err := v.client.OpenMessages(v.ctx, client.OpenMessageQuery{
+		Queue: queue, Group: group, State: client.OpenState(v.param("state")), After: v.param("after"), Limit: pageSize,
+	})
+	if !v.ok(err) {
+		return
+	}
+
+	s := v.section("Open messages", "Partition", "#Offset", "Key", "State", "#Attempt", "Until", "Last error", "Actions").
+		orElse("None. A message is open from when the group reads it until it is completed or dead-lettered.", "")
+	v.stateLinks(s, page.Counts)
+	v.nextAfter(s, page.NextAfter != "", page.NextAfter)
+
+	for i := range page.Messages {
+		m := &page.Messages[i]
+		offset := number(m.Offset)
+		if m.ID != "" {
+			offset.Href = href("message", "partitionId", m.PartitionID, "id", m.ID, "transactionId", m.TransactionID)
+		}
+		until := moment(cmp.Or(m.LeaseExpiresAt, m.RetryAt))
+		if m.BehindOffset != nil {
+			until = text("offset " + number(*m.BehindOffset).Text + " is settled")
+		}
+
+		s.add(text(m.Partition), offset, text(shorten(m.Key, 200)), openBadges[m.State], number(m.Attempt), until,
+			text(shorten(m.LastError, 200)), v.openActions(queue, group, m))
+	}
+}
+
+// stateLinks filter the list by state.
+func (v *visit) stateLinks(s *section, counts client.OpenCounts) {
+	add := func(label string, state client.OpenState, count int64) {
+		filter := link(label+" "+number(count).Text, v.here("state", string(state), "after", ""))
+		filter.Current = v.param("state") == string(state)
+		s.Links = append(s.Links, filter)
+	}
+
+	add("All", "", counts.Leased+counts.RetryWait+counts.BehindKey+counts.Ready)
+	add("Leased", client.OpenLeased, counts.Leased)
+	add("Waiting for retry", client.OpenRetryWait, counts.RetryWait)
+	add("Behind their key", client.OpenBehindKey, counts.BehindKey)
+	add("Ready", client.OpenReady, counts.Ready)
+}
+
+func (v *visit) openActions(queue, group string, m *client.OpenMessage) (all cell) {
+	target := []string{"queue", queue, "group", group, "partition", m.Partition, "offset", fmt.Sprint(m.Offset)}
+	if m.State == client.OpenRetryWait {
+		all.Cells = append(all.Cells, v.button("retry-message", target...))
+	}
+	all.Cells = append(all.Cells, v.button("dead-letter-message", target...))
+	return all
+}
+
+func (v *visit) actOnMessage(act func(context.Context, client.OpenMessageRef) error) error {
+	offset, err := strconv.ParseInt(v.param("offset"), 10, 64)
+	if err != nil {
+		return refuse(http.StatusBadRequest, "Select a message on the group's page.")
+	}
+
+	return act(v.ctx, client.OpenMessageRef{
+		Queue: v.param("queue"), Group: v.param("group"), Partition: v.param("partition"), Offset: offset,
+	})
+}
+
+// openPartitionTable is partitionTable for a group with key or message delivery.
+func (v *visit) openPartitionTable(title, queue string, shown []client.DeliveryPartition) {
+	s := v.section(title, "Partition", "#Unfinished", "#Leased", "#Not read yet", "#Oldest offset", "#End offset", "Oldest pending").
+		orElse("A push creates its partition:", pushCommand)
+
+	for i := range shown {
+		p := &shown[i]
+		s.add(link(p.Partition, href("messages", "queue", queue, "partition", p.Partition)), number(p.Pending),
+			number(p.Processing), number(max(p.End-p.NextUnread, 0)), number(p.Next), number(p.End), moment(p.OldestAt))
+	}
+}
