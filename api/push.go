@@ -24,12 +24,16 @@ func (s *Server) push(x *exchange) {
 	defer d.release()
 	items, err := d.decode(b.data)
 	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+		x.failPushBody(err)
 		return
 	}
 	x.checkField(d.misspelled, pushFields)
 	if len(items) == 0 {
 		x.json(http.StatusCreated, []byte("[]"))
+		return
+	}
+	if len(d.delayed.pushes) > 0 {
+		s.pushDelayed(x, items, &d.delayed)
 		return
 	}
 	results := s.parts.Broker.Push(x.r.Context(), x.tenant, x.producerSub, items)
@@ -42,7 +46,7 @@ func (s *Server) push(x *exchange) {
 			if i > 0 {
 				dst = append(dst, ',')
 			}
-			dst = x.appendPushResult(dst, i, items[i].Queue, &results[i])
+			dst = x.appendPushResult(dst, i, items[i].Queue, &results[i], "")
 		}
 		return append(dst, ']')
 	})
@@ -61,7 +65,10 @@ func (s *Server) pushStatus(results []broker.PushResult) int {
 	return http.StatusCreated
 }
 
-func (x *exchange) appendPushResult(dst []byte, index int, queue string, result *broker.PushResult) []byte {
+// appendPushResult takes an empty timerKey for an item without a delay.
+func (x *exchange) appendPushResult(
+	dst []byte, index int, queue string, result *broker.PushResult, timerKey string,
+) []byte {
 	dst = append(dst, `{"index":`...)
 	dst = strconv.AppendInt(dst, int64(index), 10)
 	dst = append(dst, `,"message_id":`...)
@@ -76,6 +83,8 @@ func (x *exchange) appendPushResult(dst []byte, index int, queue string, result 
 		dst = append(dst, `,"error":"internal"`...)
 		dst = appendNonEmpty(dst, `,"cause":`, result.Cause.Reason)
 		dst = appendCause(dst, pushCause(x.r, result))
+	} else if timerKey != "" {
+		dst = appendField(dst, `,"timerKey":`, timerKey)
 	} else if at, ok := wireid.ParseMessage(result.MessageID); ok && result.Status != broker.Buffered {
 		dst = appendCount(dst, `,"offset":`, at.Offset)
 	}

@@ -18,6 +18,8 @@ type pushDecoder struct {
 	items    []broker.PushItem
 	names    internTable
 	metadata metadataDecoder
+	// delayed are those items of the last body that have a delay.
+	delayed delayedItems
 	// misspelled is an ignored field of the last body that resembles a known one.
 	misspelled []byte
 }
@@ -34,6 +36,7 @@ func (d *pushDecoder) release() {
 	d.items = d.items[:0]
 	d.scanner.Reset(nil)
 	d.metadata = metadataDecoder{}
+	d.delayed = delayedItems{}
 	if cap(d.items) <= maxPooledItems {
 		pushDecoders.Put(d)
 	}
@@ -58,6 +61,7 @@ func (d *pushDecoder) decode(data []byte) ([]broker.PushItem, error) {
 		}
 		found = true
 		d.items = d.items[:0]
+		d.delayed = delayedItems{}
 		s.BeginArray()
 		for s.NextElement() {
 			if len(d.items) == maxItems {
@@ -83,6 +87,7 @@ func (d *pushDecoder) item(ids *strings.Builder) error {
 	item := broker.PushItem{Partition: broker.DefaultPartition}
 	var hasQueue, hasPartition bool
 	var metadata rawMetadata
+	var delayMs, deliverAt []byte
 	at := len(d.items)
 	s.BeginObject()
 	for key, ok := s.NextKey(); ok; key, ok = s.NextKey() {
@@ -125,6 +130,10 @@ func (d *pushDecoder) item(ids *strings.Builder) error {
 			metadata.headers = s.Raw()
 		case "schemaVersion":
 			metadata.schemaVersion = s.Raw()
+		case "delayMs":
+			delayMs = s.Raw()
+		case "deliverAt":
+			deliverAt = s.Raw()
 		default:
 			if d.misspelled == nil && misspelledField(key, pushFields) != "" {
 				d.misspelled = bytes.Clone(key)
@@ -142,6 +151,11 @@ func (d *pushDecoder) item(ids *strings.Builder) error {
 	}
 	if err := d.metadata.decode(&metadata, hasPartition, &item); err != nil {
 		return fmt.Errorf("items[%d]: %w", at, err)
+	}
+	if delayMs != nil || deliverAt != nil {
+		if err := d.delayed.add(at, &item, delayMs, deliverAt); err != nil {
+			return fmt.Errorf("items[%d]: %w", at, err)
+		}
 	}
 	d.items = append(d.items, item)
 	return nil

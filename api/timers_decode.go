@@ -60,24 +60,31 @@ func readTimerOperation(fields object) (o timer.Operation, err error) {
 	return o, r.err
 }
 
-func readTimerTime(o *timer.Operation, fields object) error {
-	millis, err := strconv.ParseFloat(string(fields["delayMs"]), 64)
-	if at, given := textOf(fields["deliverAt"]); given {
-		o.At, err = time.Parse(time.RFC3339, at)
-		millis = float64(time.Until(o.At).Milliseconds())
+func readTimerTime(o *timer.Operation, fields object) (err error) {
+	o.Delay, o.At, err = readDeliveryTime(fields["delayMs"], fields["deliverAt"])
+	return err
+}
+
+// readDeliveryTime reads the time fields of a timer or a delayed push. at, if set, replaces delay.
+func readDeliveryTime(delayMs, deliverAt []byte) (delay time.Duration, at time.Time, err error) {
+	millis, err := strconv.ParseFloat(string(delayMs), 64)
+	if text, given := textOf(deliverAt); given {
+		at, err = time.Parse(time.RFC3339, text)
+		millis = float64(time.Until(at).Milliseconds())
 	}
-	if err != nil || isAbsent(fields["delayMs"]) == isAbsent(fields["deliverAt"]) {
-		return errors.New("set either delayMs to a number or deliverAt to an RFC 3339 time")
+	if err != nil || isAbsent(delayMs) == isAbsent(deliverAt) {
+		return 0, time.Time{}, errors.New("set either delayMs to a number or deliverAt to an RFC 3339 time")
 	}
+
 	horizon := float64(timerHorizon.Milliseconds())
 	if millis > horizon {
-		return feature.Refuse(http.StatusForbidden, "timer_horizon_exceeded", "a timer can be at most 90 days ahead; use a schedule or a chain of timers")
+		return 0, time.Time{}, feature.Refuse(http.StatusForbidden, "timer_horizon_exceeded",
+			"a timer can be at most 90 days ahead; use a schedule or a chain of timers")
 	}
 	if millis < -horizon {
-		millis, o.At = -horizon, time.Time{}
+		millis, at = -horizon, time.Time{}
 	}
-	o.Delay = time.Duration(math.Ceil(millis)) * time.Millisecond
-	return nil
+	return time.Duration(math.Ceil(millis)) * time.Millisecond, at, nil
 }
 
 func readTimerPayload(o *timer.Operation, raw []byte) (err error) {

@@ -24,6 +24,8 @@ const (
 type producer struct {
 	client *Client
 	queue  string
+	// delayed is set if all items have a delay, and otherwise none has. Delayed items are never spooled.
+	delayed bool
 	// items and spooled belong to the flushing goroutine.
 	items   []Item
 	spooled spooled
@@ -39,6 +41,8 @@ type send struct {
 	// items are those not yet stored. unknown is set once an attempt may have stored them.
 	items   []Item
 	unknown bool
+	// ignored is ErrDelayIgnored once a broker has stored an item without its delay.
+	ignored error
 	done    chan error
 }
 
@@ -136,6 +140,9 @@ func (p *producer) attempt(batch []*send) error {
 	}
 	next := 0
 	for _, s := range batch {
+		if p.delayed && delayIgnored(s.items, results[next:]) {
+			s.ignored = ErrDelayIgnored
+		}
 		s.items = slices.DeleteFunc(s.items, func(Item) bool {
 			next++
 			return results[next-1].Status != Failed
@@ -149,7 +156,7 @@ func (s *send) settle(err error, final bool) bool {
 	s.unknown = s.unknown || errors.Is(err, ErrOutcomeUnknown)
 	switch {
 	case len(s.items) == 0:
-		s.done <- nil
+		s.done <- s.ignored
 	case !final && s.ctx.Err() == nil && time.Now().Before(s.deadline):
 		return false
 	case s.unknown:

@@ -39,6 +39,10 @@ type spooled struct {
 type origin struct{ instance, base string }
 
 func (p *producer) pushInOrder(items []Item) ([]PushResult, error) {
+	if p.delayed { // never spooled, so any broker will do
+		results, _, err := p.pushTo(origin{}, items)
+		return results, err
+	}
 	if direct := p.client.config.Direct; direct != nil {
 		return direct.Push(context.Background(), items, false)
 	}
@@ -106,7 +110,7 @@ func (p *producer) move() error {
 	return nil
 }
 
-// pushTo fills in only the status and cause of each result.
+// pushTo fills in only the status, cause and timer key of each result.
 func (p *producer) pushTo(to origin, items []Item) ([]PushResult, origin, error) {
 	body, err := appendPush(nil, items)
 	if err != nil {
@@ -137,6 +141,9 @@ func readCompactPush(body []byte, items int) ([]PushResult, error) {
 			results[i].Status = PushStatus(status)
 		}
 		r.ID()
+		if results[i].Status == Scheduled {
+			results[i].TimerKey = string(r.Field())
+		}
 	}
 	return results, r.Err
 }

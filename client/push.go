@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/google/uuid"
@@ -28,6 +29,10 @@ type Item struct {
 	Key           string
 	Headers       map[string]string
 	SchemaVersion uint32
+	// Delay postpones the delivery by up to 90 days; see WithDelay. The default is no delay.
+	Delay time.Duration
+	// DeliverAt postpones the delivery until a time. Set at most one of Delay and DeliverAt.
+	DeliverAt time.Time
 
 	// fromStream is set for the items of a Stream, which are spread by their transaction IDs; see spread.go.
 	fromStream bool
@@ -42,6 +47,8 @@ const (
 	Duplicate PushStatus = "duplicate"
 	Buffered  PushStatus = "buffered"
 	Failed    PushStatus = "failed"
+	// Scheduled items have a delay, and are stored as timers.
+	Scheduled PushStatus = "scheduled"
 )
 
 // PushResult stands at the same index as its item.
@@ -54,6 +61,8 @@ type PushResult struct {
 	Error         string     `json:"error,omitempty"`
 	// Offset is the position in the partition of a queued item, or of a duplicate's original. Brokers before 0.3.0 leave it 0.
 	Offset int64 `json:"offset,omitempty"`
+	// TimerKey names the timer of a delayed item, for Client.Timer and TimerCancel. Such an item has no Offset.
+	TimerKey string `json:"timerKey,omitempty"`
 	// Reason describes the failure if retrying cannot help, and is empty otherwise.
 	Reason string `json:"reason,omitempty"`
 	// Cause classifies the failure. It is fault.OutcomeUnknown if any attempt may have stored the item. A 0.2.0 broker reports
@@ -62,10 +71,11 @@ type PushResult struct {
 }
 
 // Push stores items, those of one partition in the order given. The unit of commit is a partition, so that some may be stored and others
-// not: then the error is a *NotStoredError, and the results say which.
+// not: then the error is a *NotStoredError, and the results say which. If an old broker stored a
+// delayed item without its delay, the error is ErrDelayIgnored.
 func (c *Client) Push(ctx context.Context, items []Item) ([]PushResult, error) {
 	items = withPartitions(items)
-	if c.config.Direct != nil {
+	if c.config.Direct != nil && !hasDelay(items) {
 		results, err := c.config.Direct.Push(ctx, items, true)
 		return results, cmp.Or(err, notStored(results))
 	}
@@ -96,7 +106,7 @@ func (c *Client) Push(ctx context.Context, items []Item) ([]PushResult, error) {
 			}
 		}
 	}
-	return results, notStored(results)
+	return results, pushError(items, results)
 }
 
 func notStored(results []PushResult) error {
@@ -215,6 +225,7 @@ func appendPush(dst []byte, items []Item) ([]byte, error) {
 		if dst, err = appendMetadata(dst, &items[i]); err != nil {
 			return nil, fmt.Errorf("encode item %d: %w", i, err)
 		}
+		dst = appendDelay(dst, &items[i])
 		dst = append(dst, `,"payload":`...)
 		switch {
 		case item.Payload == nil:

@@ -23,10 +23,13 @@ var encoding = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsontext.EscapeForHTM
 // concurrent sends share requests.
 //
 // Messages with the same key or partition are stored in the order in which their sends returned. Others are spread over 16 partitions.
+// A delayed message takes its place in that order when it is due.
 // Retries rely on the queue's deduplication window, which is on by default.
 type Stream[T any] struct {
 	defaults Item
 	producer producer
+	// delayed sends the messages with a delay. They cannot be spooled, and must not hold up the others in an outage.
+	delayed  producer
 	idPrefix string
 	ids      atomic.Uint64
 }
@@ -34,12 +37,13 @@ type Stream[T any] struct {
 // NewStream returns a stream. The options apply to all its messages.
 func NewStream[T any](c *Client, queue string, options ...SendOption) *Stream[T] {
 	s := &Stream[T]{defaults: withOptions(Item{Queue: queue}, options), producer: producer{client: c, queue: queue}, idPrefix: rand.Text()[:16]}
+	s.delayed = producer{client: c, queue: queue, delayed: true}
 	s.defaults.TransactionID = ""
 	s.defaults.fromStream = true
 	return s
 }
 
-// SendOption sets a message's metadata.
+// SendOption sets a message's metadata or delay.
 type SendOption func(*Item)
 
 func withOptions(item Item, options []SendOption) Item {
@@ -112,5 +116,20 @@ func (s *Stream[T]) SendItems(ctx context.Context, items ...Item) error {
 			item.TransactionID = string(strconv.AppendUint(id, s.ids.Add(1), 36))
 		}
 	}
-	return s.producer.send(ctx, items)
+	if !hasDelay(items) {
+		return s.producer.send(ctx, items)
+	}
+
+	var immediate, delayed []Item
+	for i := range items {
+		if items[i].isDelayed() {
+			delayed = append(delayed, items[i])
+		} else {
+			immediate = append(immediate, items[i])
+		}
+	}
+	if err := s.producer.send(ctx, immediate); err != nil {
+		return err
+	}
+	return s.delayed.send(ctx, delayed)
 }

@@ -35,7 +35,7 @@ type TimerOp struct {
 }
 
 // TimerAt delivers the item at a time, at most 90 days ahead. It replaces the queue's timer with the same key. An empty key selects the
-// item's transaction ID, which is generated if it is empty too.
+// item's transaction ID, which is generated if it is empty too. The item's own Delay and DeliverAt are not used.
 func TimerAt(timerKey string, at time.Time, item Item) TimerOp {
 	id := cmp.Or(item.TransactionID, uuid.NewString())
 	return TimerOp{Op: "schedule", DeliverAt: at, TimerMessage: TimerMessage{

@@ -20,7 +20,8 @@ import (
 const insert = `insert into waggle.outbox (id, topic, key, payload, headers, schema_version)
 values ($1::text::uuid, $2, nullif($3, ''), $4::text::json, nullif($5, 'null')::jsonb, nullif($6::bigint, 0))`
 
-// Stream sends values of type T to one queue. It takes the options of client.Stream, except WithPartition. A transaction ID must be a UUID.
+// Stream sends values of type T to one queue. It takes the options of client.Stream, except WithPartition,
+// WithDelay and WithDeliverAt. A transaction ID must be a UUID.
 type Stream[T any] struct{ encoder *client.Stream[T] }
 
 // NewStream returns a stream. The options apply to all its messages.
@@ -51,6 +52,9 @@ func (s Stream[T]) arguments(ctx context.Context, value T, options []client.Send
 	id := cmp.Or(item.TransactionID, uuid.NewString())
 	if item.Partition != "" || uuid.Validate(id) != nil {
 		return nil, fmt.Errorf("%w: an outbox message takes a key instead of a partition, and a UUID as its transaction ID", client.ErrInvalid)
+	}
+	if item.Delay != 0 || !item.DeliverAt.IsZero() {
+		return nil, fmt.Errorf("%w: an outbox message cannot have a delay; send it with a client.Stream", client.ErrInvalid)
 	}
 	headers, _ := json.Marshal(item.Headers) // only strings
 	return []any{id, item.Queue, item.Key, string(item.Payload), string(headers), int64(item.SchemaVersion)}, err

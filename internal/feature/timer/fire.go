@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"waggle/broker"
@@ -60,7 +61,7 @@ func (s *Service) step(ctx context.Context) (time.Duration, error) {
 	wait = lockedRetry
 	rows, failed := s.decode(due)
 	mover := relay.Mover[*Timer]{
-		Broker: s.env.Broker, KeepDuplicates: true,
+		Broker: s.env.Broker,
 		Take: func(ctx context.Context, tx pg.Tx, rows []row) ([]int, error) {
 			return store.Take(ctx, tx, timersOf(rows))
 		},
@@ -70,11 +71,45 @@ func (s *Service) step(ctx context.Context) (time.Duration, error) {
 			s.countFired(rows, time.Now().Add(skew))
 		},
 	}
-	err = mover.Move(ctx, rows)
+	for round, rows := range inRounds(rows) {
+		mover.KeepDuplicates = !firesPushes(round)
+		if err = mover.Move(ctx, rows); err != nil {
+			break
+		}
+	}
 	for cause, timers := range failed {
 		err = errors.Join(err, s.fail(ctx, timers, cause))
 	}
 	return wait, err
+}
+
+// firesPushes reports whether a round of inRounds holds delayed pushes.
+func firesPushes(round int) bool { return round%2 == 1 }
+
+// inRounds separates explicit timers from delayed pushes, because an append deduplicates all its messages or none.
+// Firing the rounds in turn keeps the order of each partition. Unless a partition has both kinds, there are at most two.
+func inRounds(rows []row) [][]row {
+	type target struct {
+		tenant           uuid.UUID
+		queue, partition string
+	}
+
+	var rounds [][]row
+	latest := map[target]int{}
+	for i := range rows {
+		message := &rows[i].Message
+		to := target{message.Tenant, message.Queue, message.Partition}
+		if firesPushes(latest[to]) != isPush(rows[i].Source.Key, &message.PushItem) {
+			latest[to]++
+		}
+
+		round := latest[to]
+		for len(rounds) <= round {
+			rounds = append(rounds, nil)
+		}
+		rounds[round] = append(rounds[round], rows[i])
+	}
+	return rounds
 }
 
 func (s *Service) decode(due []*Timer) (rows []row, failed map[fault.Cause][]*Timer) {

@@ -2,6 +2,8 @@
 //
 // A timer is a row. The leader fires it by appending its message and deleting the row in one transaction (fire.go), so it fires once
 // even with two leaders, and a cancel either finds the row or comes too late. All times are those of the database.
+//
+// A push with a delay is a timer too (push.go). Unlike other timers, it is deduplicated by its transaction ID.
 package timer
 
 import (
@@ -36,6 +38,7 @@ type Service struct {
 	Loop     *feature.Loop
 	env      feature.Env
 	group    *feature.Group[*Request]
+	pushes   *feature.Group[*pushRequest]
 	events   *prometheus.CounterVec
 	lateness prometheus.Histogram
 }
@@ -43,12 +46,13 @@ type Service struct {
 // New returns a service that allows each tenant maxTimers timers.
 func New(env feature.Env, maxTimers int64) *Service {
 	s := &Service{env: env, Loop: feature.NewLoop("timers", pollEvery, env.Logger), group: feature.NewGroup(env, groupBytes, apply)}
+	s.pushes = feature.NewGroup(env, groupBytes, s.applyPushes)
 	s.Gate = feature.NewGate(env, maxTimers, func(ctx context.Context, tenant uuid.UUID) (int64, error) {
 		return store.CountTenant(ctx, env.DB, tenant)
 	})
 	metrics := promauto.With(env.Registerer)
 	s.events = metrics.NewCounterVec(prometheus.CounterOpts{Name: "waggle_timer_events_total", Help: "Timer operations and firing attempts, by outcome."}, []string{"event"})
-	for _, event := range []string{Scheduled, Rescheduled, Cancelled, Absent, "fired", "failed", "dead"} {
+	for _, event := range []string{Scheduled, Rescheduled, Cancelled, Absent, "duplicate", "fired", "failed", "dead"} {
 		s.events.WithLabelValues(event)
 	}
 	s.lateness = metrics.NewHistogram(prometheus.HistogramOpts{

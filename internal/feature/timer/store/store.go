@@ -64,6 +64,37 @@ func identities(timers []*Timer, more ...any) []any {
 	}, more...)
 }
 
+// contents returns the columns that scheduling writes.
+func contents(timers []*Timer) []any {
+	return identities(
+		timers,
+		column(timers, func(t *Timer) *string { return t.Partition }),
+		column(timers, func(t *Timer) string { return t.TransactionID }),
+		column(timers, func(t *Timer) []byte { return t.ProducerSub }),
+		column(timers, func(t *Timer) []byte { return t.Content }),
+		column(timers, func(t *Timer) int { return t.Size }),
+		column(timers, func(t *Timer) bool { return t.Zstd }),
+		column(timers, func(t *Timer) bool { return t.Sealed }),
+		column(timers, func(t *Timer) bool { return t.Encrypted }),
+		column(timers, func(t *Timer) time.Time { return t.DeliverAt }),
+	)
+}
+
+// QueueInsert adds the storing of timers to a batch, and leaves those out whose keys are taken. inserted gets the
+// message IDs of the others.
+func QueueInsert(batch *pgx.Batch, timers []*Timer, inserted map[uuid.UUID]bool) {
+	batch.Queue(sql("insert"), contents(timers)...).Query(func(rows pgx.Rows) error {
+		var id [16]byte
+		_, err := pgx.ForEachRow(rows, []any{&id}, func() error { inserted[id] = true; return nil })
+		return err
+	})
+}
+
+// MessageIDs returns for each timer the message ID that is stored under its key, or its own if there is none.
+func MessageIDs(ctx context.Context, tx pg.Tx, timers []*Timer) ([][16]byte, error) {
+	return pg.Collect(ctx, tx, pgx.RowTo[[16]byte], sql("message_ids"), identities(timers)...)
+}
+
 // QueueUpsert adds the storing of distinct timers to a batch. created is filled by message ID. It gets no entry
 // for a timer that was not stored because of OwnOnly.
 func QueueUpsert(batch *pgx.Batch, timers []*Timer, created map[uuid.UUID]bool) {
@@ -78,15 +109,7 @@ func QueueUpsert(batch *pgx.Batch, timers []*Timer, created map[uuid.UUID]bool) 
 		}
 	}
 
-	batch.Queue(sql("upsert"), identities(
-		timers,
-		column(timers, func(t *Timer) *string { return t.Partition }), column(timers, func(t *Timer) string { return t.TransactionID }),
-		column(timers, func(t *Timer) []byte { return t.ProducerSub }), column(timers, func(t *Timer) []byte { return t.Content }),
-		column(timers, func(t *Timer) int { return t.Size }), column(timers, func(t *Timer) bool { return t.Zstd }),
-		column(timers, func(t *Timer) bool { return t.Sealed }), column(timers, func(t *Timer) bool { return t.Encrypted }),
-		column(timers, func(t *Timer) time.Time { return t.DeliverAt }),
-		ownOnly,
-	)...).Query(func(rows pgx.Rows) error {
+	batch.Queue(sql("upsert"), append(contents(timers), ownOnly)...).Query(func(rows pgx.Rows) error {
 		var id [16]byte
 		var isNew bool
 		_, err := pgx.ForEachRow(rows, []any{&id, &isNew}, func() error { created[id] = isNew; return nil })

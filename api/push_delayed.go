@@ -1,0 +1,151 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"waggle/broker"
+	"waggle/fault"
+	"waggle/internal/feature"
+	"waggle/internal/feature/timer"
+	"waggle/internal/lib/compact"
+)
+
+// errDelayOffline fails the delayed items on a broker that has started without its database, and only has a spool.
+var errDelayOffline = fault.Cause{
+	Reason: fault.DatabaseUnreachable,
+	Detail: "database unreachable, and a push with delayMs or deliverAt is never spooled; retry later",
+}
+
+const delayUnsupported = "a push with delayMs or deliverAt is not supported by this server: nothing was stored"
+
+// delayedItems are the items of a push or transaction that have a delay.
+type delayedItems struct {
+	pushes []timer.Push
+	// indexes are their positions in the request, in ascending order.
+	indexes []int
+}
+
+// add checks an item against the limits of a timer and adds it, unless both of its time fields are absent. An exceeded
+// limit is a *feature.Error.
+func (d *delayedItems) add(index int, item *broker.PushItem, delayMs, deliverAt []byte) error {
+	if isAbsent(delayMs) && isAbsent(deliverAt) {
+		return nil
+	}
+
+	switch {
+	case item.Queue == "":
+		return errors.New("queue must not be empty if the item has a delay")
+	case len(item.TransactionID) > maxName:
+		return fmt.Errorf("transactionId must be at most %d bytes if the item has a delay", maxName)
+	case len(item.Payload) > timer.MaxPayloadBytes:
+		return feature.TooLarge("payload of a delayed item", timer.MaxPayloadBytes)
+	}
+
+	delay, at, err := readDeliveryTime(delayMs, deliverAt)
+	if err != nil {
+		return err
+	}
+	d.pushes = append(d.pushes, timer.Push{Item: *item, Delay: delay, At: at})
+	d.indexes = append(d.indexes, index)
+	return nil
+}
+
+// without returns the elements of all that are not at the indexes.
+func without[T any](all []T, indexes []int) []T {
+	rest := make([]T, 0, len(all)-len(indexes))
+	for i := range all {
+		if len(indexes) > 0 && indexes[0] == i {
+			indexes = indexes[1:]
+			continue
+		}
+		rest = append(rest, all[i])
+	}
+	return rest
+}
+
+// interleave reverses without: it puts the elements of picked at the indexes, and those of rest in between.
+func interleave[T any](rest, picked []T, indexes []int) []T {
+	all := make([]T, 0, len(rest)+len(picked))
+	for k, index := range indexes {
+		gap := index - len(all)
+		all = append(all, rest[:gap]...)
+		all = append(all, picked[k])
+		rest = rest[gap:]
+	}
+	return append(all, rest...)
+}
+
+// failPushBody responds to an error of the push decoder.
+func (x *exchange) failPushBody(err error) {
+	if refusal, refused := errors.AsType[*feature.Error](err); refused {
+		x.fail(refusal.Status, err.Error(), refusal.Code)
+		return
+	}
+	x.fail(http.StatusBadRequest, err.Error(), "")
+}
+
+// pushDelayed serves a push that has delayed items. They go to the timers and so bypass the spool. The other items are
+// stored first, so that they neither wait for the timers nor fail with them.
+func (s *Server) pushDelayed(x *exchange, items []broker.PushItem, delayed *delayedItems) {
+	if s.parts.Timers == nil && s.parts.Spool == nil {
+		x.fail(http.StatusBadRequest, delayUnsupported, "")
+		return
+	}
+
+	var stored []broker.PushResult
+	if immediate := without(items, delayed.indexes); len(immediate) > 0 {
+		stored = s.parts.Broker.Push(x.r.Context(), x.tenant, x.producerSub, immediate)
+	}
+	others := make([]timer.PushResult, len(stored))
+	for i := range stored {
+		others[i].PushResult = stored[i]
+	}
+
+	scheduled := s.schedulePushes(x, delayed.pushes)
+	results := interleave(others, scheduled, delayed.indexes)
+	if x.acceptsCompact() && !slices.ContainsFunc(results, needsJSON) {
+		x.writeCompactDelayed(results)
+		return
+	}
+
+	x.answer(s.pushStatus(stored), func(dst []byte) []byte {
+		dst = append(dst, '[')
+		for i := range results {
+			if i > 0 {
+				dst = append(dst, ',')
+			}
+			dst = x.appendPushResult(dst, i, items[i].Queue, &results[i].PushResult, results[i].TimerKey)
+		}
+		return append(dst, ']')
+	})
+}
+
+func (s *Server) schedulePushes(x *exchange, pushes []timer.Push) []timer.PushResult {
+	if s.parts.Timers == nil {
+		return timer.FailedPushes(pushes, errDelayOffline)
+	}
+	return s.parts.Timers.Push(x.r.Context(), x.tenant, x.producerSub, pushes)
+}
+
+// needsJSON reports whether the compact encoding cannot hold the result. It has a timer key only after "scheduled".
+func needsJSON(result timer.PushResult) bool {
+	return result.Status == broker.Failed || result.Status == broker.Duplicate && result.TimerKey != ""
+}
+
+func (x *exchange) writeCompactDelayed(results []timer.PushResult) {
+	b := takeBuffer()
+	defer b.release()
+
+	for i := range results {
+		b.data = compact.AppendField(b.data, string(results[i].Status))
+		b.data = append(b.data, results[i].MessageID[:]...)
+		if results[i].Status == timer.PushScheduled {
+			b.data = compact.AppendField(b.data, results[i].TimerKey)
+		}
+	}
+	x.begin(http.StatusCreated, contentCompact, len(b.data))
+	_ = x.write(b.data)
+}

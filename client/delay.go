@@ -1,0 +1,75 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+)
+
+// ErrDelayIgnored means that a broker of release 0.3.0 or earlier accepted a delayed message and ignored the delay. The
+// message is stored and is delivered at once, so do not send it again. The error also matches ErrUnsupported.
+var ErrDelayIgnored = fmt.Errorf("a delay is %w: it stored the message for immediate delivery; "+
+	"upgrade all brokers, then run `waggle migrate finalize`", ErrUnsupported)
+
+// WithDelay delivers the message after a delay of up to 90 days, measured by the database's clock. It replaces an
+// earlier WithDelay or WithDeliverAt, and a delay of 0 sends the message at once.
+//
+// A delayed message waits as a timer and is never spooled. A retry with its transaction ID is a duplicate until it has
+// been delivered, and for the queue's deduplication window after that.
+func WithDelay(delay time.Duration) SendOption {
+	return func(i *Item) { i.Delay, i.DeliverAt = delay, time.Time{} }
+}
+
+// WithDeliverAt is WithDelay for a point in time. A past time delivers the message without waiting.
+func WithDeliverAt(at time.Time) SendOption {
+	return func(i *Item) { i.Delay, i.DeliverAt = 0, at }
+}
+
+func (i *Item) isDelayed() bool { return i.Delay != 0 || !i.DeliverAt.IsZero() }
+
+func hasDelay(items []Item) bool {
+	for i := range items {
+		if items[i].isDelayed() {
+			return true
+		}
+	}
+	return false
+}
+
+// appendDelay appends the item's time fields. The broker refuses an item that has both.
+func appendDelay(dst []byte, item *Item) []byte {
+	if item.Delay != 0 {
+		millis := item.Delay.Milliseconds()
+		if item.Delay%time.Millisecond > 0 {
+			millis++
+		}
+		dst = strconv.AppendInt(append(dst, `,"delayMs":`...), millis, 10)
+	}
+
+	if !item.DeliverAt.IsZero() {
+		dst = append(dst, `,"deliverAt":"`...)
+		dst = item.DeliverAt.UTC().AppendFormat(dst, time.RFC3339Nano)
+		dst = append(dst, '"')
+	}
+	return dst
+}
+
+// delayIgnored reports whether a broker accepted one of the delayed items without naming its timer. That includes a
+// duplicate, whose original may be an earlier attempt on such a broker.
+func delayIgnored(items []Item, results []PushResult) bool {
+	for i := range items {
+		if items[i].isDelayed() && results[i].Status != Failed && results[i].TimerKey == "" {
+			return true
+		}
+	}
+	return false
+}
+
+// pushError returns the error of a push that has results.
+func pushError(items []Item, results []PushResult) error {
+	if delayIgnored(items, results) {
+		return errors.Join(ErrDelayIgnored, notStored(results))
+	}
+	return notStored(results)
+}
