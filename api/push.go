@@ -29,7 +29,7 @@ func (s *Server) push(x *exchange) {
 	}
 	x.checkField(d.misspelled, pushFields)
 	if len(items) == 0 {
-		x.json(http.StatusCreated, []byte("[]"))
+		s.pushNothing(x)
 		return
 	}
 	if len(d.delayed.pushes) > 0 {

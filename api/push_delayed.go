@@ -19,7 +19,10 @@ var errDelayOffline = fault.Cause{
 	Detail: "database unreachable, and a push with delayMs or deliverAt is never spooled; retry later",
 }
 
-const delayUnsupported = "a push with delayMs or deliverAt is not supported by this server: nothing was stored"
+const (
+	delayHeader      = "Waggle-Delayed-Push"
+	delayUnsupported = "a push with delayMs or deliverAt is not supported by this server: nothing was stored"
+)
 
 // delayedItems are the items of a push or transaction that have a delay.
 type delayedItems struct {
@@ -85,6 +88,24 @@ func (x *exchange) failPushBody(err error) {
 		return
 	}
 	x.fail(http.StatusBadRequest, err.Error(), "")
+}
+
+// pushNothing serves a push without items. Its header lets a client find out, without any risk, that no broker of the
+// cluster would ignore a delay.
+func (s *Server) pushNothing(x *exchange) {
+	if s.parts.Timers != nil && s.parts.Timers.TakesPushes(x.r.Context()) {
+		x.w.Header().Set(delayHeader, "true")
+	}
+	x.json(http.StatusCreated, []byte("[]"))
+}
+
+// warnOfDelay warns of the time fields in an item of a stream cycle.
+func (x *exchange) warnOfDelay(item object) {
+	for _, field := range []string{"delayMs", "deliverAt"} {
+		if !isAbsent(item[field]) {
+			x.warn("field", field, "is ignored in a stream cycle; use a transaction")
+		}
+	}
 }
 
 // pushDelayed serves a push that has delayed items. They go to the timers and so bypass the spool. The other items are

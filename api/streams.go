@@ -296,6 +296,7 @@ func (x *exchange) readCycle(fields object) (c broker.Cycle, err error) {
 		if queue := string(item["queue"]); queue == "" || queue == "null" || queue == `""` {
 			return nil // the contract skips these
 		}
+		x.warnOfDelay(item)
 		read, err := readBundleItem(item)
 		if err == nil {
 			c.Pushes = append(c.Pushes, *read)

@@ -10,6 +10,7 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
+	"waggle/internal/feature"
 	"waggle/internal/feature/pushitem"
 )
 
@@ -33,23 +34,29 @@ func (s *Server) transaction(x *exchange) {
 	}
 	body, _ := objectOf(b.data)
 	t, err := x.readTransaction(body)
+	if errors.As(err, new(*feature.Error)) {
+		x.failRiders(call, riders{}, err)
+		return
+	}
 	if err != nil {
 		x.answerRollback(http.StatusBadRequest, call, &broker.Rollback{Reason: reasonBadRequest, Text: err.Error()})
 		return
 	}
 	t.Tenant, t.ProducerSub = x.tenant, x.producerSub
-	riders, err := x.readRiders(body, &t)
+	riders, err := x.readRiders(body, &t.Transaction)
 	if err != nil {
 		x.failRiders(call, riders, err)
 		return
 	}
-	results, err := s.parts.Broker.Transact(x.r.Context(), t)
+	results, err := s.transact(x, &t)
 	var rollback *broker.Rollback
 	switch {
 	case err != nil && riders.refusal() != nil:
 		x.failRiders(call, riders, riders.refusal())
 	case errors.As(err, &rollback):
 		x.answerRollback(http.StatusOK, call, rollback)
+	case err != nil && len(t.delayed.pushes) > 0:
+		x.failRiders(call, riders, err)
 	case err != nil:
 		x.failBroker("transaction failed", err)
 	default:
@@ -92,7 +99,7 @@ func appendRollback(dst []byte, call uuid.UUID, rollback *broker.Rollback) []byt
 	return append(dst, `,"results":[]`...)
 }
 
-func appendOperationResult(dst []byte, index int, operation *broker.Operation, result *broker.OperationResult) []byte {
+func appendOperationResult(dst []byte, index int, operation *broker.Operation, result *operationResult) []byte {
 	dst = appendCount(dst, `{"index":`, int64(index))
 	if operation.Push == nil {
 		dst = append(dst, `,"type":"ack","success":true,"transactionId":`...)
@@ -108,7 +115,7 @@ func appendOperationResult(dst []byte, index int, operation *broker.Operation, r
 	if result.Duplicate {
 		dst = append(dst, `,"duplicate":true`...)
 	}
-	return append(dst, '}')
+	return append(result.appendTimer(dst), '}')
 }
 
 // checkJSON holds a body against the strict grammar before it is read with a laxer parser.
@@ -120,7 +127,7 @@ func checkJSON(data []byte) error {
 }
 
 // readTransaction reads the pushes and acks. Its errors are texts for the client.
-func (x *exchange) readTransaction(body object) (t broker.Transaction, err error) {
+func (x *exchange) readTransaction(body object) (t transactionRequest, err error) {
 	operations, ok := arrayOf(body["operations"], maxOperations)
 	if !ok {
 		return t, errors.New("transaction requires an operations array")
@@ -144,6 +151,9 @@ func (x *exchange) readTransaction(body object) (t broker.Transaction, err error
 			return t, fmt.Errorf("operations contain more than %d pushed items and acks", maxOperations)
 		}
 	}
+	if len(t.delayed.pushes) > 0 && x.server.parts.Timers == nil {
+		return t, errors.New(delayUnsupported)
+	}
 	return t, nil
 }
 
@@ -152,7 +162,7 @@ func emptyArray(raw string) bool {
 	return ok && len(items) == 0
 }
 
-func (x *exchange) readOperation(raw json.RawMessage, t *broker.Transaction) error {
+func (x *exchange) readOperation(raw json.RawMessage, t *transactionRequest) error {
 	fields, ok := objectOf(raw)
 	if !ok {
 		return errors.New(" must be an object")
@@ -178,14 +188,12 @@ func (x *exchange) readOperation(raw json.RawMessage, t *broker.Transaction) err
 }
 
 // readPushOperation takes the items of a push, or the flat form of one.
-func (x *exchange) readPushOperation(fields object, t *broker.Transaction) error {
+func (x *exchange) readPushOperation(fields object, t *transactionRequest) error {
 	list := fields["items"]
 	if list == nil || string(list) == "null" {
-		item, err := readBundleItem(fields)
-		if err != nil {
+		if err := x.addPush(fields, t); err != nil {
 			return fmt.Errorf(".%w", err)
 		}
-		t.Operations = append(t.Operations, broker.Operation{Push: item})
 		return nil
 	}
 	items, ok := arrayOf(list, maxOperations)
@@ -198,11 +206,9 @@ func (x *exchange) readPushOperation(fields object, t *broker.Transaction) error
 			return fmt.Errorf(".items[%d] must be an object", k)
 		}
 		x.checkFields(fields, pushFields)
-		item, err := readBundleItem(fields)
-		if err != nil {
+		if err := x.addPush(fields, t); err != nil {
 			return fmt.Errorf(".items[%d].%w", k, err)
 		}
-		t.Operations = append(t.Operations, broker.Operation{Push: item})
 	}
 	return nil
 }

@@ -141,7 +141,7 @@ func nearest(name string, known []parameter) (meant string) {
 // Body fields whose absence silently changes the result.
 var (
 	ackFields  = []string{"consumerGroup", "status", "leaseId", "delayMs"}
-	pushFields = []string{"partition", "transactionId", "key", "headers", "schemaVersion"}
+	pushFields = []string{"partition", "transactionId", "key", "headers", "schemaVersion", "delayMs", "deliverAt"}
 )
 
 // misspelledField returns the known field that an unknown one is another spelling of, or nothing. It is stricter than nearest, because

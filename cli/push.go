@@ -49,6 +49,9 @@ type PushCmd struct {
 
 	Delay time.Duration `env:"-" xor:"when" help:"Deliver the messages after this delay, such as 10m, using timers."`
 	At    string        `env:"-" xor:"when" help:"Deliver the messages at this time, using timers. UTC unless it has an offset."`
+
+	DelayBy string `env:"-" xor:"when" help:"Top-level field that holds each message's delay in milliseconds, such as delayMs."`
+	AtBy    string `env:"-" xor:"when" help:"Top-level field that holds each message's delivery time, such as deliverAt."`
 }
 
 // Help explains what the flags cannot.
@@ -59,7 +62,7 @@ long or lacks the --partition-by field is refused and reported by number. The ot
 
 A line's transactionId is a hash of the source name, line number and text. Pushing the same source again within the
 queue's deduplication window creates no duplicates, so you can rerun an interrupted push or resume it with --from.
-With --delay or --at, that holds only until the timers fire.
+For delayed messages, the window starts at their delivery; before ` + "`waggle migrate finalize`" + ` it ends there.
 Do not add or remove lines in between: lines with new numbers are stored again.
 The source name defaults to the file's absolute path. To store identical lines from files with the same path, for example
 on several hosts, give each file its own --source. Standard input and pipes get a new source name on every run unless
@@ -134,8 +137,7 @@ func (c *PushCmd) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	defer cl.Close()
-	timers, err := c.timers(cl)
-	if err != nil {
+	if err := c.applyDelay(&template); err != nil {
 		return err
 	}
 
@@ -148,6 +150,7 @@ func (c *PushCmd) Run(ctx context.Context, s *Session) error {
 	refusals := 0
 	p := &pipeline{
 		client: cl, template: template, partitionBy: c.PartitionBy, keyBy: c.KeyBy, source: source,
+		delayBy: c.DelayBy, atBy: c.AtBy,
 		batch: c.Batch, workers: c.Concurrency, retryFor: c.RetryFor,
 		retrying: func(cause fault.Cause) { bar.notice(fmt.Sprintf("push: %v, retrying", cause)) },
 		refuse: func(line int64, reason string) {
@@ -156,8 +159,8 @@ func (c *PushCmd) Run(ctx context.Context, s *Session) error {
 			}
 		},
 	}
-	if timers != nil {
-		p.client, p.batch = timers, min(p.batch, maxTimerBatch)
+	if c.delays() {
+		p.client, p.batch = &timerPusher{client: cl}, min(p.batch, maxTimerBatch)
 	}
 	var dry dryRun
 	if c.DryRun {
@@ -173,7 +176,7 @@ func (c *PushCmd) Run(ctx context.Context, s *Session) error {
 	if got.Format = records.Format; c.DryRun {
 		got.WouldStore, got.Stored, got.ResumeFrom = new(got.Stored), 0, c.From
 	}
-	got.Scheduled = timers != nil
+	got.Scheduled = c.delays()
 	got.Resume = c.resume(cl, source, size < 0, got.ResumeFrom)
 	if err := c.print(s.Stdout, got, func(w io.Writer) { got.write(w, dry.preview, failure != nil) }); err != nil {
 		return err
@@ -270,6 +273,8 @@ func (c *PushCmd) resume(cl *client.Client, source string, stream bool, line int
 	flag("--encoding", c.Encoding, "")
 	flag("--delay", c.Delay.String(), "0s")
 	flag("--at", c.At, "")
+	flag("--delay-by", c.DelayBy, "")
+	flag("--at-by", c.AtBy, "")
 	flag("--key", c.Key, "")
 	flag("--key-by", c.KeyBy, "")
 	flag("--schema-version", number(int64(c.SchemaVersion)), "0")

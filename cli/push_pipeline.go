@@ -39,6 +39,8 @@ type pipeline struct {
 	template    client.Item
 	keyBy       string
 	partitionBy string
+	delayBy     string
+	atBy        string
 	source      string
 	batch       int
 	workers     int
@@ -180,6 +182,12 @@ func (p *pipeline) item(text []byte, line int64) (item client.Item, err error) {
 	if p.keyBy != "" && err == nil {
 		item.Key, err = fieldOf(text, "key", p.keyBy)
 	}
+	if p.delayBy != "" && err == nil {
+		item.Delay, err = delayOf(text, p.delayBy)
+	}
+	if p.atBy != "" && err == nil {
+		item.DeliverAt, err = deliveryTimeOf(text, p.atBy)
+	}
 	if max(len(item.Key), len(item.Partition)) > maxNameBytes {
 		err = fmt.Errorf("key or partition is longer than %d bytes", maxNameBytes)
 	}
@@ -295,7 +303,7 @@ func (p *pipeline) try(ctx context.Context, batch []entry) ([]entry, error) {
 		case client.Buffered:
 			p.buffered++
 			p.stored++
-		case client.Queued:
+		case client.Queued, client.Scheduled:
 			p.stored++
 		case client.Duplicate:
 			p.duplicates++

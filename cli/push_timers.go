@@ -3,6 +3,10 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"sync"
 	"time"
 
 	"waggle/client"
@@ -12,47 +16,113 @@ const maxTimerBatch, maxTimerDelay = 256, 90 * 24 * time.Hour
 
 var errTimersUnknown = errors.New("some timers may have been scheduled; resume before they are due, or they are delivered twice")
 
-// timerPusher schedules items instead of pushing them. The timer key is the transaction ID, so a rerun replaces pending timers.
-type timerPusher struct {
-	client *client.Client
-	delay  time.Duration
-	at     time.Time
+// delays reports whether the flags ask for a delayed delivery.
+func (c *PushCmd) delays() bool {
+	return c.Delay > 0 || c.At != "" || c.DelayBy != "" || c.AtBy != ""
 }
 
-// timers returns nil without --delay and --at.
-func (c *PushCmd) timers(cl *client.Client) (*timerPusher, error) {
+// applyDelay sets the time that --delay or --at gives to all items.
+func (c *PushCmd) applyDelay(template *client.Item) error {
 	at, valid := parseDate(c.At)
 	switch {
 	case c.Delay < 0:
-		return nil, usageError("--delay must not be negative")
+		return usageError("--delay must not be negative")
 	case c.Delay > maxTimerDelay || valid && time.Until(at) > maxTimerDelay:
-		return nil, usageError("--delay and --at can be at most 90 days ahead; use `waggle schedule put` for a later date")
-	case c.Delay > 0:
-		return &timerPusher{client: cl, delay: c.Delay}, nil
-	case c.At == "":
-		return nil, nil
-	case !valid:
-		return nil, usageError("--at %q is not a time; write it as '2031-04-05 06:07' (UTC) or 2031-04-05T06:07:08+02:00", c.At)
+		return usageError("--delay and --at can be at most 90 days ahead; use `waggle schedule put` for a later date")
+	case c.At != "" && !valid:
+		return usageError("--at %q is not a time; write it as '2031-04-05 06:07' (UTC) or 2031-04-05T06:07:08+02:00", c.At)
 	}
-	return &timerPusher{client: cl, at: at}, nil
+
+	template.Delay = c.Delay
+	if valid {
+		template.DeliverAt = at
+	}
+	return nil
 }
 
+// delayOf reads the delay of a line from a field in milliseconds. It is at least a millisecond, so that every line
+// becomes a timer.
+func delayOf(text []byte, field string) (time.Duration, error) {
+	value, err := fieldOf(text, "delay", field)
+	if err != nil {
+		return 0, err
+	}
+
+	millis, err := strconv.ParseFloat(value, 64)
+	if err != nil || math.IsNaN(millis) || millis < 0 || millis > float64(maxTimerDelay.Milliseconds()) {
+		return 0, fmt.Errorf("delay field %q must be a number of milliseconds, from 0 to 90 days", field)
+	}
+	return time.Duration(max(math.Ceil(millis), 1)) * time.Millisecond, nil
+}
+
+// deliveryTimeOf reads the delivery time of a line from a field.
+func deliveryTimeOf(text []byte, field string) (time.Time, error) {
+	value, err := fieldOf(text, "time", field)
+	if err != nil {
+		return time.Time{}, err
+	}
+
+	at, valid := parseDate(value)
+	if !valid || time.Until(at) > maxTimerDelay {
+		const format = "time field %q must be a time such as 2031-04-05T06:07:08Z, at most 90 days ahead"
+		return time.Time{}, fmt.Errorf(format, field)
+	}
+	return at, nil
+}
+
+// timerPusher sends items that have a delay. If the cluster does not take delayed pushes, it schedules explicit timers,
+// whose key is the transaction ID. A rerun then replaces pending timers, but repeats those that have fired.
+type timerPusher struct {
+	client *client.Client
+
+	mu sync.Mutex // guards what follows
+	// asked is set once supported is known.
+	asked, supported bool
+}
+
+// Push implements pusher.
 func (p *timerPusher) Push(ctx context.Context, items []client.Item) ([]client.PushResult, error) {
+	supported, err := p.supportsDelay(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if supported {
+		return p.client.Push(ctx, items)
+	}
+	return p.schedule(ctx, items)
+}
+
+func (p *timerPusher) supportsDelay(ctx context.Context) (bool, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.asked {
+		return p.supported, nil
+	}
+
+	supported, err := p.client.SupportsDelay(ctx)
+	p.asked, p.supported = err == nil, supported
+	return supported, err
+}
+
+func (p *timerPusher) schedule(ctx context.Context, items []client.Item) ([]client.PushResult, error) {
 	operations := make([]client.TimerOp, len(items))
 	for i, item := range items {
-		if p.delay > 0 {
-			operations[i] = client.TimerAfter("", p.delay, item)
+		if item.DeliverAt.IsZero() {
+			operations[i] = client.TimerAfter("", item.Delay, item)
 		} else {
-			operations[i] = client.TimerAt("", p.at, item)
+			operations[i] = client.TimerAt("", item.DeliverAt, item)
 		}
 	}
+
 	scheduled, err := p.client.Timers(ctx, operations...)
 	if errors.Is(err, client.ErrOutcomeUnknown) {
 		return nil, errors.Join(errTimersUnknown, err)
 	}
+
 	results := make([]client.PushResult, len(scheduled))
 	for i, r := range scheduled {
-		if results[i].Status = client.Queued; r.Status == "rescheduled" {
+		results[i].Status = client.Scheduled
+		if r.Status == "rescheduled" {
 			results[i].Status = client.Duplicate
 		}
 	}

@@ -75,6 +75,8 @@ type answer struct {
 	from *server
 	// date is the header of that name.
 	date string
+	// takesDelay is set if the broker says that it takes delayed pushes.
+	takesDelay bool
 	// again says that an earlier try may have taken effect.
 	again bool
 }
@@ -245,6 +247,7 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 		return &answer{
 			status: resp.StatusCode, body: content, from: s, date: resp.Header.Get("Date"),
 			compact: mediaType == compact.MediaType || isV2, compactV2: isV2, instance: resp.Header.Get(compact.BrokerHeader),
+			takesDelay: resp.Header.Get("Waggle-Delayed-Push") == "true",
 		}, nil
 	}
 

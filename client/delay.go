@@ -1,8 +1,10 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strconv"
 	"time"
 )
@@ -24,6 +26,16 @@ func WithDelay(delay time.Duration) SendOption {
 // WithDeliverAt is WithDelay for a point in time. A past time delivers the message without waiting.
 func WithDeliverAt(at time.Time) SendOption {
 	return func(i *Item) { i.Delay, i.DeliverAt = 0, at }
+}
+
+// SupportsDelay reports whether the cluster takes delayed messages: its database is finalized, so that no broker can
+// ignore a delay. It stores nothing, and needs only the right to push.
+func (c *Client) SupportsDelay(ctx context.Context) (bool, error) {
+	got, err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/push", body: []byte(`{"items":[]}`), alive: hurry})
+	if err != nil {
+		return false, err
+	}
+	return got.takesDelay, nil
 }
 
 func (i *Item) isDelayed() bool { return i.Delay != 0 || !i.DeliverAt.IsZero() }

@@ -10,6 +10,7 @@ import (
 
 // Transaction holds operations that commit together or not at all. Its pushes are never spooled.
 type Transaction struct {
+	// Push may have up to 256 items with a delay.
 	Push []Item
 	// Ack acknowledges messages for Group, which is empty for queue mode.
 	Ack   []Ack
@@ -29,7 +30,8 @@ type TransactionResult struct {
 }
 
 // Transact commits a transaction. A rollback is a *RollbackError, which matches ErrDuplicate, ErrLeaseLost or ErrPrecondition. The request is
-// not retried once it may have been applied: the error is then ErrOutcomeUnknown.
+// not retried once it may have been applied: the error is then ErrOutcomeUnknown. With ErrDelayIgnored, the
+// transaction has committed.
 func (c *Client) Transact(ctx context.Context, t Transaction) (TransactionResult, error) {
 	t.Push = withPartitions(t.Push)
 	body, err := t.encode()
@@ -55,7 +57,12 @@ func (c *Client) Transact(ctx context.Context, t Transaction) (TransactionResult
 	case len(response.Results) != len(t.Push)+len(t.Ack)+len(t.KV)+len(t.Timers):
 		return TransactionResult{}, fmt.Errorf("transaction returned an unexpected number of results: %d", len(response.Results))
 	}
-	return splitResults(response.Results), nil
+
+	result := splitResults(response.Results)
+	if len(result.Push) == len(t.Push) && delayIgnored(t.Push, result.Push) {
+		return result, ErrDelayIgnored
+	}
+	return result, nil
 }
 
 // encode leaves the payload bytes unchanged, which encoding/json would not.
@@ -99,6 +106,10 @@ func splitResults(results []operationResult) (split TransactionResult) {
 		switch r.Type {
 		case "push":
 			pushed := PushResult{Index: len(split.Push), MessageID: r.MessageID, TransactionID: r.ID, Queue: r.QueueName, Status: Queued}
+			pushed.TimerKey = r.TimerKey
+			if pushed.TimerKey != "" {
+				pushed.Status = Scheduled
+			}
 			if r.Duplicate {
 				pushed.Status = Duplicate
 			}

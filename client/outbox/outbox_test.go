@@ -13,7 +13,9 @@ func TestOptionsThatTheTableCannotHoldAreRejected(t *testing.T) {
 	t.Parallel()
 	stream := outbox.NewStream[int]("q")
 
-	for _, option := range []client.SendOption{client.WithPartition("p"), client.WithTransactionID("not a UUID")} {
+	for _, option := range []client.SendOption{
+		client.WithPartition("p"), client.WithTransactionID("not a UUID"), client.WithDelay(1),
+	} {
 		require.ErrorIs(t, stream.Send(t.Context(), nil, 1, option), client.ErrInvalid)
 		require.ErrorIs(t, stream.SendSQL(t.Context(), nil, 1, option), client.ErrInvalid)
 	}

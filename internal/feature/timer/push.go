@@ -74,6 +74,13 @@ func isPush(key string, item *broker.PushItem) bool {
 	return strings.HasPrefix(key, pushKeyPrefix) && key == pushKey(item)
 }
 
+// TakesPushes reports whether the database is known to be ready for delayed pushes.
+func (s *Service) TakesPushes(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // an empty push does not wait for an outage to end
+	defer cancel()
+	return s.env.DB.RequireStep(ctx, pushStep) == nil
+}
+
 // Push schedules the items that are not duplicates. Those of one queue commit in order, in batches: if one fails, so do
 // the later ones.
 func (s *Service) Push(ctx context.Context, tenant uuid.UUID, producerSub string, pushes []Push) []PushResult {

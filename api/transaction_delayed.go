@@ -1,0 +1,100 @@
+package api
+
+import (
+	"fmt"
+
+	"github.com/google/uuid"
+
+	"waggle/broker"
+	"waggle/internal/feature/timer"
+)
+
+// transactionRequest is a transaction as it was sent. Operations includes the delayed items.
+type transactionRequest struct {
+	broker.Transaction
+	delayed delayedItems
+}
+
+// operationResult has a timer key if its operation is a delayed push.
+type operationResult struct {
+	broker.OperationResult
+	timerKey string
+}
+
+// addPush reads one push item into the transaction.
+func (x *exchange) addPush(fields object, t *transactionRequest) error {
+	item, err := readBundleItem(fields)
+	if err != nil {
+		return err
+	}
+
+	before := len(t.delayed.pushes)
+	if err := t.delayed.add(len(t.Operations), item, fields["delayMs"], fields["deliverAt"]); err != nil {
+		return err
+	}
+	if len(t.delayed.pushes) > timer.MaxPushes {
+		return fmt.Errorf("delayMs or deliverAt is set on more than %d items; split the transaction", timer.MaxPushes)
+	}
+	if len(t.delayed.pushes) > before && item.TraceID != uuid.Nil {
+		x.warn("field", "traceId", "is ignored on a delayed item; use a header")
+	}
+
+	t.Operations = append(t.Operations, broker.Operation{Push: item})
+	return nil
+}
+
+// transact commits the transaction. Its delayed items become timers.
+func (s *Server) transact(x *exchange, t *transactionRequest) ([]operationResult, error) {
+	ctx := x.r.Context()
+	if len(t.delayed.pushes) == 0 {
+		results, err := s.parts.Broker.Transact(ctx, t.Transaction)
+		return withoutTimers(results), err
+	}
+
+	var others []broker.OperationResult
+	pushed, err := s.parts.Timers.PushWith(ctx, t.Tenant, t.ProducerSub, t.delayed.pushes, func(rider broker.Rider) error {
+		rest := t.Transaction
+		rest.Operations = without(t.Operations, t.delayed.indexes)
+		rest.Riders = append(rest.Riders, rider)
+
+		var err error
+		others, err = s.parts.Broker.Transact(ctx, rest)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	scheduled := make([]operationResult, len(pushed))
+	for i := range pushed {
+		scheduled[i].timerKey = pushed[i].TimerKey
+		scheduled[i].OperationResult = broker.OperationResult{
+			TransactionID: pushed[i].TransactionID,
+			MessageID:     pushed[i].MessageID,
+			Duplicate:     pushed[i].Status == broker.Duplicate,
+		}
+	}
+	return interleave(withoutTimers(others), scheduled, t.delayed.indexes), nil
+}
+
+func withoutTimers(results []broker.OperationResult) []operationResult {
+	converted := make([]operationResult, len(results))
+	for i := range results {
+		converted[i].OperationResult = results[i]
+	}
+	return converted
+}
+
+// appendTimer adds the fields of a delayed push to its open result object.
+func (r *operationResult) appendTimer(dst []byte) []byte {
+	if r.timerKey == "" {
+		return dst
+	}
+
+	status := timer.PushScheduled
+	if r.Duplicate {
+		status = broker.Duplicate
+	}
+	dst = appendField(dst, `,"status":`, string(status))
+	return appendField(dst, `,"timerKey":`, r.timerKey)
+}
