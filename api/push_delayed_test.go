@@ -51,7 +51,7 @@ func TestDelayedItemsAreValidatedAndLimited(t *testing.T) {
 	tooMany := strings.Repeat(`{"queue":"q","delayMs":1},`, 256) + `{"queue":"q","delayMs":1}`
 	s.expect(`POST transaction {"operations":[{"type":"push","items":[`+tooMany+`]}]}`, `400 …more than 256`)
 
-	s.expect(`POST system/kv-timers {"timersScheduleEnabled":false}`, `200 `)
+	s.expect(`POST system/kv-timers {"timersSchedule":false}`, `200 `)
 	expect(later, `201 …"queued"…"failed"…switched off`, `403 …timers_disabled`)
 }
 

@@ -84,6 +84,8 @@ func (s *Service) TakesPushes(ctx context.Context) bool {
 // Push schedules the items that are not duplicates. Those of one queue commit in order, in batches: if one fails, so do
 // the later ones.
 func (s *Service) Push(ctx context.Context, tenant uuid.UUID, producerSub string, pushes []Push) []PushResult {
+	ctx = pg.FailFast(ctx) // the response may also carry spooled items, which must not wait for an outage to end
+
 	results := make([]PushResult, len(pushes))
 	var cause fault.Cause
 	for _, indexes := range indexesByQueue(pushes) {

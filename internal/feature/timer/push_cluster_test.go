@@ -36,7 +36,7 @@ func TestPushCommandUsesExplicitTimersBeforeFinalize(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t, pgtest.Finalized())
 	database.Administer(t, `delete from waggle.schema_step where scope = 'system' and version > 15`)
-	s := testkit.Shell{T: t, URL: testkit.StartCluster(t, database.URL, 1)[0].URL}
+	s := testkit.Shell{T: t, URL: testkit.StartCluster(t, database.URL, 1, "WAGGLE_APPLY_SCHEMA=0")[0].URL}
 
 	require.Contains(t, s.Run(0, "1\n", "push q --delay 1h --source a"), "stored 1")
 	require.Contains(t, s.Run(0, "1\n", "push q --delay 1h --source a"), "duplicates 1")
