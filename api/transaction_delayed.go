@@ -52,7 +52,7 @@ func (s *Server) transact(x *exchange, t *transactionRequest) ([]operationResult
 	}
 
 	var others []broker.OperationResult
-	pushed, err := s.parts.Timers.PushWith(ctx, t.Tenant, t.ProducerSub, t.delayed.pushes, func(rider broker.Rider) error {
+	commit := func(rider broker.Rider) error {
 		rest := t.Transaction
 		rest.Operations = without(t.Operations, t.delayed.indexes)
 		rest.Riders = append(rest.Riders, rider)
@@ -60,7 +60,9 @@ func (s *Server) transact(x *exchange, t *transactionRequest) ([]operationResult
 		var err error
 		others, err = s.parts.Broker.Transact(ctx, rest)
 		return err
-	})
+	}
+
+	pushed, err := s.parts.Timers.PushWith(ctx, t.Tenant, t.ProducerSub, t.delayed.pushes, commit)
 	if err != nil {
 		return nil, err
 	}

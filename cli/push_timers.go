@@ -30,7 +30,8 @@ func (c *PushCmd) applyDelay(template *client.Item) error {
 	case c.Delay > maxTimerDelay || valid && time.Until(at) > maxTimerDelay:
 		return usageError("--delay and --at can be at most 90 days ahead; use `waggle schedule put` for a later date")
 	case c.At != "" && !valid:
-		return usageError("--at %q is not a time; write it as '2031-04-05 06:07' (UTC) or 2031-04-05T06:07:08+02:00", c.At)
+		const examples = "'2031-04-05 06:07' (UTC) or 2031-04-05T06:07:08+02:00"
+		return usageError("--at %q is not a time; write it as %s", c.At, examples)
 	}
 
 	template.Delay = c.Delay

@@ -31,7 +31,8 @@ func WithDeliverAt(at time.Time) SendOption {
 // SupportsDelay reports whether the cluster takes delayed messages: its database is finalized, so that no broker can
 // ignore a delay. It stores nothing, and needs only the right to push.
 func (c *Client) SupportsDelay(ctx context.Context) (bool, error) {
-	got, err := c.do(ctx, call{method: http.MethodPost, path: "/api/v1/push", body: []byte(`{"items":[]}`), alive: hurry})
+	emptyPush := call{method: http.MethodPost, path: "/api/v1/push", body: []byte(`{"items":[]}`), alive: hurry}
+	got, err := c.do(ctx, emptyPush)
 	if err != nil {
 		return false, err
 	}

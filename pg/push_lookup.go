@@ -44,7 +44,8 @@ func (t *BundleTx) IDsSince(ctx context.Context, heads []KnownHead) ([]LogNews, 
 		version int64
 		s       Segment
 	)
-	_, err = pgx.ForEachRow(rows, []any{&index, &exists, &version, &s.Base, &s.CreatedAt, &s.Count, &s.IDs}, func() error {
+	columns := []any{&index, &exists, &version, &s.Base, &s.CreatedAt, &s.Count, &s.IDs}
+	_, err = pgx.ForEachRow(rows, columns, func() error {
 		news[index].Exists, news[index].QueueVersion = exists, version
 		if s.Count > 0 {
 			news[index].Segments = append(news[index].Segments, s)

@@ -87,7 +87,8 @@ func (s *Service) step(ctx context.Context) (time.Duration, error) {
 func firesPushes(round int) bool { return round%2 == 1 }
 
 // inRounds separates explicit timers from delayed pushes, because an append deduplicates all its messages or none.
-// Firing the rounds in turn keeps the order of each partition. Unless a partition has both kinds, there are at most two.
+// Firing the rounds in turn keeps the order of each partition. There are at most two unless a partition
+// has both kinds.
 func inRounds(rows []row) [][]row {
 	type target struct {
 		tenant           uuid.UUID
