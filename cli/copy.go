@@ -32,7 +32,7 @@ type copyCmd struct {
 	bar            *progress
 }
 
-const leftBehind = "not copied: dead letters, timers, schedules, key-value pairs, stream state, traces, leases and retry counts; " +
+const leftBehind = "not copied: dead letters, timers, schedules, key-value pairs, stream state, traces, leases, retry counts and delays; " +
 	"message IDs, creation times and producers are new"
 
 // Run implements the command.
@@ -101,8 +101,16 @@ func (c *copyCmd) pass(ctx context.Context) error {
 			c.Queue = append(c.Queue, q.Name)
 		}
 	}
+
+	isNew := func(name string) bool { return c.queues[name] == nil }
+	if slices.ContainsFunc(c.Queue, isNew) {
+		if err := queuecopy.CheckGroupSupport(ctx, c.source, c.target, c.Queue); err != nil {
+			return err
+		}
+	}
+
 	for _, name := range c.Queue {
-		if c.queues[name] == nil {
+		if isNew(name) {
 			c.queues[name] = &queuecopy.Queue{From: c.source, To: c.target, Name: name, Progress: func(done, total int64) { c.bar.show(name, done, total) }}
 		}
 		if err := c.queues[name].Pass(ctx); err != nil {

@@ -16,7 +16,6 @@ import (
 	"waggle/cli/internal/queuecopy"
 	"waggle/client"
 	"waggle/engine"
-	"waggle/internal/frontend/inprocess"
 	"waggle/node"
 	"waggle/pg/pgtest"
 )
@@ -58,8 +57,12 @@ func TestCopyChecks(t *testing.T) {
 }
 
 func openEngine(t *testing.T) *engine.Engine {
+	return openEngineOn(t, pgtest.New(t, pgtest.Finalized()))
+}
+
+func openEngineOn(t *testing.T, database *pgtest.Database) *engine.Engine {
 	e, err := engine.Open(t.Context(), engine.Config{
-		DatabaseURL: pgtest.New(t, pgtest.Finalized()).URL,
+		DatabaseURL: database.URL,
 		Logger:      slog.New(slog.DiscardHandler),
 		Configure:   func(c *node.Config) { c.NeverLead, c.EncryptionKey = true, strings.Repeat("ab", 32) },
 	})
@@ -100,20 +103,13 @@ func (p pair) newCopy() *queuecopy.Queue {
 
 // interceptedCopy passes the body of each transaction through change before the target receives it.
 func (p pair) interceptedCopy(change func([]byte) []byte) *queuecopy.Queue {
-	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return p.copyThrough(func(_ http.ResponseWriter, r *http.Request) bool {
 		if strings.HasSuffix(r.URL.Path, "/transaction") {
 			body, _ := io.ReadAll(r.Body) // it is in memory
 			r.Body = io.NopCloser(bytes.NewReader(change(body)))
 		}
-		p.target.Handler().ServeHTTP(w, r)
+		return false
 	})
-	transport := inprocess.Transport{Handler: handler, Stopped: p.Context().Err}
-	to, err := client.New(client.Config{HTTP: &http.Client{Transport: transport}})
-	require.NoError(p, err)
-
-	q := p.newCopy()
-	q.To = to
-	return q
 }
 
 func (p pair) complete(q *queuecopy.Queue) queuecopy.Report {

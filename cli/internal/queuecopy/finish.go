@@ -28,7 +28,7 @@ type Report struct {
 	GroupsAhead int64 `json:"groupsAhead"`
 }
 
-// Finish compares both sides, and then copies the group positions and the options. Call it after a Pass.
+// Finish compares both sides, and then copies the groups and the options. Call it after a Pass.
 func (q *Queue) Finish(ctx context.Context) (Report, error) {
 	report := Report{Queue: q.Name, Copied: q.copied.Load()}
 	ranges, _, err := q.From.ChangedPartitions(ctx, q.Name, time.Time{})
@@ -110,8 +110,8 @@ type reader struct {
 	page             client.Fetched
 }
 
-// checksum returns nil for a message that retention has deleted.
-func (r *reader) checksum(ctx context.Context, offset int64) (_ []byte, err error) {
+// record returns nil for a message that retention has deleted.
+func (r *reader) record(ctx context.Context, offset int64) (_ *client.Record, err error) {
 	for len(r.page.Records) > 0 && r.page.Records[0].Offset < offset {
 		r.page.Records = r.page.Records[1:]
 	}
@@ -124,7 +124,17 @@ func (r *reader) checksum(ctx context.Context, offset int64) (_ []byte, err erro
 	if len(r.page.Records) == 0 {
 		return nil, fmt.Errorf("offset %d is missing at %s; delete the target queue and copy again", offset, r.client.URLs()[0])
 	}
-	m, sum := &r.page.Records[0], sha256.New()
+	return &r.page.Records[0], nil
+}
+
+// checksum returns nil for a message that retention has deleted.
+func (r *reader) checksum(ctx context.Context, offset int64) ([]byte, error) {
+	m, err := r.record(ctx, offset)
+	if m == nil {
+		return nil, err
+	}
+
+	sum := sha256.New()
 	fmt.Fprintf(sum, "%q %q %q %d %s", transactionID(m), m.Key, m.Headers, m.SchemaVersion, m.Data)
 	return sum.Sum(nil), nil
 }

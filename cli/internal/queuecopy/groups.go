@@ -1,13 +1,23 @@
 package queuecopy
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"waggle/client"
 )
+
+// ackBatch is how many messages one request completes.
+const ackBatch = 1000
+
+var defaultSettings = client.GroupSettings{Delivery: client.PerPartition}
+
+// orDefaults replaces settings that a broker did not report.
+func orDefaults(settings client.GroupSettings) client.GroupSettings {
+	return cmp.Or(settings, defaultSettings)
+}
 
 func (q *Queue) copyGroups(ctx context.Context, ranges []client.PartitionRange, checkpoints map[string]*checkpoint) (n int, err error) {
 	groups, err := q.From.Groups(ctx)
@@ -15,7 +25,9 @@ func (q *Queue) copyGroups(ctx context.Context, ranges []client.PartitionRange, 
 		if group.Queue != q.Name {
 			continue
 		}
-		if err := q.copyGroup(ctx, group, ranges, checkpoints); err != nil {
+
+		g := &groupCopy{queue: q, group: group, ranges: ranges, checkpoints: checkpoints}
+		if err := g.run(ctx); err != nil {
 			return n, fmt.Errorf("group %q: %w", group.Name, err)
 		}
 		n++
@@ -23,61 +35,207 @@ func (q *Queue) copyGroups(ctx context.Context, ranges []client.PartitionRange, 
 	return n, err
 }
 
-// copyGroup moves positions only forward, so that a repeated copy does not undo what was consumed at the target.
-func (q *Queue) copyGroup(ctx context.Context, group client.GroupSummary, ranges []client.PartitionRange, checkpoints map[string]*checkpoint) error {
-	source, sourceErr := q.positions(ctx, q.From, group.Name)
-	target, targetErr := q.positions(ctx, q.To, group.Name)
-	if err := errors.Join(sourceErr, targetErr); err != nil {
+// groupCopy copies one group. Afterwards, a message is settled at the target if it was settled on either side, so a
+// repeated copy does not undo what was consumed at the target, and completes an interrupted one.
+type groupCopy struct {
+	queue       *Queue
+	group       client.GroupSummary
+	ranges      []client.PartitionRange
+	checkpoints map[string]*checkpoint
+
+	// source and target were read before the first change. Both hold target offsets.
+	source, target groupState
+}
+
+func (g *groupCopy) run(ctx context.Context) error {
+	if err := g.read(ctx); err != nil {
 		return err
 	}
-	seek := func(ctx context.Context, partition string) error {
-		offset := target[partition]
-		if c := checkpoints[partition]; c != nil {
-			offset = max(offset, c.translate(source[partition]))
-		}
-		_, err := q.To.Seek(ctx, client.SeekRequest{Group: group.Name, Queue: q.Name, Partition: partition, Offset: &offset})
+
+	// Positions come first: a group that starts at "new" would be registered at the end of the copied messages.
+	if err := g.eachCopiedPartition(ctx, g.moveForward); err != nil {
 		return err
 	}
-	err := eachPartition(ctx, ranges, func(ctx context.Context, _ int, r client.PartitionRange) error {
-		if c := checkpoints[r.Name]; len(c.Runs) == 0 {
-			return nil
-		} else if c.translate(source[r.Name]) < target[r.Name] {
-			q.ahead.Add(1)
-			return nil
+
+	// Single messages can be completed only while the target has key or message delivery.
+	if g.source.leasesMessages() {
+		if err := g.copySettings(ctx); err != nil {
+			return err
 		}
-		return seek(ctx, r.Name)
-	})
+		return g.eachCopiedPartition(ctx, g.completeSettled)
+	}
+
+	var err error
+	if g.target.leasesMessages() {
+		err = g.eachCopiedPartition(ctx, g.completeSettled)
+	} else {
+		err = g.register(ctx)
+	}
 	if err != nil {
 		return err
 	}
-	leased, err := q.register(ctx, group)
+
+	sourceHasSettings := g.source.settings != client.GroupSettings{}
+	if !sourceHasSettings || g.source.settings == orDefaults(g.target.settings) {
+		return nil
+	}
+	return g.copySettings(ctx)
+}
+
+func (g *groupCopy) read(ctx context.Context) (err error) {
+	q := g.queue
+	if g.source, err = g.readerAt(q.From).read(ctx); err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	if g.target, err = g.readerAt(q.To).read(ctx); err != nil {
+		return fmt.Errorf("target: %w", err)
+	}
+
+	for name, p := range g.source.partitions {
+		g.source.partitions[name] = p.inTargetOffsets(cmp.Or(g.checkpoints[name], &checkpoint{}))
+	}
+	return nil
+}
+
+func (g *groupCopy) readerAt(c *client.Client) groupReader {
+	return groupReader{client: c, queue: g.queue.Name, group: g.group.Name}
+}
+
+func (g *groupCopy) eachCopiedPartition(ctx context.Context, do func(context.Context, string) error) error {
+	return eachPartition(ctx, g.ranges, func(ctx context.Context, _ int, r client.PartitionRange) error {
+		if len(g.checkpoints[r.Name].Runs) == 0 {
+			return nil
+		}
+		return do(ctx, r.Name)
+	})
+}
+
+// afterSeek returns the target's progress after moveForward, and whether that takes a seek. A seek discards what the
+// group has settled from its offset on, so it is used only where there is nothing.
+func (g *groupCopy) afterSeek(partition string) (p progress, seeks bool) {
+	first := g.source.partitions[partition].firstUnsettled()
+	target := g.target.partitions[partition]
+	if first < target.next {
+		return target, false
+	}
+	return progress{next: first}, true
+}
+
+// moveForward positions the target at the source's first unsettled message.
+func (g *groupCopy) moveForward(ctx context.Context, partition string) error {
+	if g.target.partitions[partition].isAheadOf(g.source.partitions[partition]) {
+		g.queue.ahead.Add(1)
+	}
+
+	p, seeks := g.afterSeek(partition)
+	if !seeks {
+		return nil
+	}
+	return g.seek(ctx, partition, p.next)
+}
+
+func (g *groupCopy) seek(ctx context.Context, partition string, offset int64) error {
+	request := client.SeekRequest{Group: g.group.Name, Queue: g.queue.Name, Partition: partition, Offset: &offset}
+	_, err := g.queue.To.Seek(ctx, request)
+	return err
+}
+
+// completeSettled completes the messages that the source has settled after its first open one. The target opens the
+// unread messages between them.
+func (g *groupCopy) completeSettled(ctx context.Context, partition string) error {
+	source := g.source.partitions[partition]
+	target, _ := g.afterSeek(partition)
+	if !source.isAheadOf(target) {
+		return nil
+	}
+
+	position, err := g.readerAt(g.queue.To).position(ctx, partition)
+	if err != nil {
+		return err
+	}
+
+	messages := reader{client: g.queue.To, queue: g.queue.Name, partition: partition}
+	var acks []client.Ack
+	for offset := range source.settledBeyond(target) {
+		m, err := messages.record(ctx, offset)
+		if err != nil {
+			return err
+		}
+		if m == nil {
+			continue
+		}
+
+		acks = append(acks, client.Ack{
+			TransactionID: m.TransactionID, PartitionID: position.PartitionID, Offset: &offset, Status: client.Completed,
+		})
+		if len(acks) < ackBatch {
+			continue
+		}
+		if err := g.complete(ctx, acks); err != nil {
+			return err
+		}
+		acks = nil
+	}
+	return g.complete(ctx, acks)
+}
+
+func (g *groupCopy) complete(ctx context.Context, acks []client.Ack) error {
+	results, err := g.queue.To.AckBatch(ctx, g.group.Name, acks)
+	if err != nil {
+		return err
+	}
+
+	for i, result := range results {
+		if !result.Success {
+			return fmt.Errorf("complete target offset %d: %s; copy again", *acks[i].Offset, result.Error)
+		}
+	}
+	return nil
+}
+
+// copySettings also registers the group, if it is not yet.
+func (g *groupCopy) copySettings(ctx context.Context) error {
+	settings := g.source.settings
+	request := client.ConfigureGroupRequest{
+		Group: g.group.Name, Queue: g.queue.Name, Delivery: settings.Delivery,
+		MaxInFlight: &settings.MaxInFlight, RatePerSecond: &settings.RatePerSecond, Paused: &settings.Paused,
+	}
+	request.Mode, request.From = g.subscription()
+
+	if _, err := g.queue.To.ConfigureGroup(ctx, request); err != nil {
+		return fmt.Errorf("copy settings: %w", err)
+	}
+	return nil
+}
+
+// subscription returns the source's start position, as the parameters of a pop.
+func (g *groupCopy) subscription() (mode, from string) {
+	if g.group.SubscriptionMode == "timestamp" && g.group.SubscribedAt != nil {
+		return "", g.group.SubscribedAt.Format(time.RFC3339Nano)
+	}
+	return g.group.SubscriptionMode, ""
+}
+
+// register subscribes a group with partition delivery to partitions that are created later. It uses a pop, which works
+// on every release and carries conflation, but may lease a message.
+func (g *groupCopy) register(ctx context.Context) error {
+	q := g.queue
+	if g.group.SubscriptionMode == "" || g.group.Name == client.QueueMode {
+		return nil
+	}
+
+	state, err := q.To.Delivery(ctx, client.DeliveryQuery{Queue: q.Name, Group: g.group.Name})
+	if err != nil || state.Subscription != nil && state.Subscription.Mode != "" {
+		return err
+	}
+
+	pop := client.PopRequest{Queue: q.Name, Group: g.group.Name, Batch: 1, Partitions: 1, Conflation: g.group.Conflation}
+	pop.Mode, pop.From = g.subscription()
+	leased, err := q.To.Pop(ctx, pop)
 	if leased == nil {
 		return err
 	}
-	return seek(ctx, leased.Partition) // ends the lease
-}
 
-// register subscribes the group to partitions that are created later. Only a pop does that, and it may lease a message.
-func (q *Queue) register(ctx context.Context, group client.GroupSummary) (*client.PopAnswer, error) {
-	if group.SubscriptionMode == "" || group.Name == client.QueueMode {
-		return nil, nil
-	}
-	if state, err := q.To.Delivery(ctx, client.DeliveryQuery{Queue: q.Name, Group: group.Name}); err != nil || state.Subscription != nil && state.Subscription.Mode != "" {
-		return nil, err
-	}
-	pop := client.PopRequest{Queue: q.Name, Group: group.Name, Batch: 1, Partitions: 1, Mode: group.SubscriptionMode, Conflation: group.Conflation}
-	if group.SubscriptionMode == "timestamp" && group.SubscribedAt != nil {
-		pop.Mode, pop.From = "", group.SubscribedAt.Format(time.RFC3339Nano)
-	}
-	return q.To.Pop(ctx, pop)
-}
-
-// positions returns the group's next offset by partition.
-func (q *Queue) positions(ctx context.Context, c *client.Client, group string) (map[string]int64, error) {
-	queues, err := c.Group(ctx, group)
-	positions := map[string]int64{}
-	for _, p := range queues[q.Name].Partitions {
-		positions[p.Partition] = p.TotalConsumed
-	}
-	return positions, err
+	p, _ := g.afterSeek(leased.Partition)
+	return g.seek(ctx, leased.Partition, p.next) // ends the lease
 }

@@ -1,0 +1,113 @@
+package queuecopy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"waggle/client"
+)
+
+// openPage is the largest page of open messages.
+const openPage = 1000
+
+// groupState is a group on one side of the copy.
+type groupState struct {
+	// settings is zero if the group does not exist, or the broker has no group settings.
+	settings client.GroupSettings
+	// partitions is indexed by name.
+	partitions map[string]progress
+}
+
+// leasesMessages reports whether the group has key or message delivery.
+func (g groupState) leasesMessages() bool {
+	return g.settings.Delivery == client.PerKey || g.settings.Delivery == client.PerMessage
+}
+
+// groupReader reads a group on one side of the copy.
+type groupReader struct {
+	client       *client.Client
+	queue, group string
+}
+
+func (r groupReader) read(ctx context.Context) (groupState, error) {
+	queues, err := r.client.Group(ctx, r.group)
+	if err != nil {
+		return groupState{}, err
+	}
+
+	state := groupState{settings: queues[r.queue].Settings, partitions: map[string]progress{}}
+	for _, p := range queues[r.queue].Partitions {
+		state.partitions[p.Partition] = progress{next: p.TotalConsumed}
+	}
+	if !state.leasesMessages() {
+		return state, nil
+	}
+
+	open, err := r.listOpen(ctx, "")
+	if err != nil {
+		return state, err
+	}
+	for partition := range open {
+		if state.partitions[partition], err = r.readPartition(ctx, partition); err != nil {
+			return state, fmt.Errorf("partition %q: %w", partition, err)
+		}
+	}
+	return state, nil
+}
+
+// readPartition never takes an unsettled message for settled, even while the group is in use: a message that the group
+// had read before the listing, and that is missing from it, has been settled.
+func (r groupReader) readPartition(ctx context.Context, partition string) (progress, error) {
+	before, err := r.position(ctx, partition)
+	if err != nil {
+		return progress{}, err
+	}
+
+	open, err := r.listOpen(ctx, partition)
+	if err != nil {
+		return progress{}, err
+	}
+
+	// A seek or a change of mode also ends open messages, but moves the position back.
+	after, err := r.position(ctx, partition)
+	if err != nil {
+		return progress{}, err
+	}
+
+	next := min(before.NextUnread, after.NextUnread)
+	offsets := slices.DeleteFunc(open[partition], func(offset int64) bool { return offset >= next })
+	return progress{next: next, open: offsets}, nil
+}
+
+func (r groupReader) position(ctx context.Context, partition string) (client.DeliveryPartition, error) {
+	state, err := r.client.Delivery(ctx, client.DeliveryQuery{Queue: r.queue, Group: r.group, Partition: partition})
+	if err != nil {
+		return client.DeliveryPartition{}, fmt.Errorf("read position: %w", err)
+	}
+	if len(state.Partitions) == 0 {
+		return client.DeliveryPartition{}, fmt.Errorf("read position: %w", client.ErrNotFound)
+	}
+	return state.Partitions[0], nil
+}
+
+// listOpen returns the sorted offsets of the open messages by partition. An empty name selects all partitions.
+func (r groupReader) listOpen(ctx context.Context, partition string) (map[string][]int64, error) {
+	open := map[string][]int64{}
+	query := client.OpenMessageQuery{Queue: r.queue, Group: r.group, Partition: partition, Limit: openPage}
+	for {
+		page, err := r.client.OpenMessages(ctx, query)
+		if err != nil {
+			return nil, fmt.Errorf("list open messages: %w", err)
+		}
+
+		for i := range page.Messages {
+			m := &page.Messages[i]
+			open[m.Partition] = append(open[m.Partition], m.Offset)
+		}
+		if page.NextAfter == "" {
+			return open, nil
+		}
+		query.After = page.NextAfter
+	}
+}

@@ -1,0 +1,242 @@
+package queuecopy_test
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"waggle/cli/internal/queuecopy"
+	"waggle/client"
+	"waggle/engine"
+	"waggle/internal/frontend/inprocess"
+	"waggle/internal/testkit/longtest"
+	"waggle/pg/pgtest"
+)
+
+func TestCopyOfGroups(t *testing.T) {
+	t.Parallel()
+	source, target := openEngine(t), openEngine(t)
+	for name, test := range map[string]func(pair){
+		"settings":    settingsAreCopied,
+		"open":        onlyUnsettledMessagesAreDelivered,
+		"repeated":    aRepeatedCopyKeepsWhatEitherSideSettled,
+		"interrupted": anInterruptedCopyIsCompleted,
+		"pages":       func(p pair) { manyMessagesAreCopied(p, 2100, 2) },
+		"unsupported": aTargetWithoutSettingsIsRefused,
+		"long": func(p pair) {
+			longtest.Require(p.T)
+			manyMessagesAreCopied(p, 200_000, 1000)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(pair{t, source, target, name})
+		})
+	}
+}
+
+// pushNumbers pushes messages whose transaction IDs are the numbers from first to before end. key gives their keys.
+func (p pair) pushNumbers(side *engine.Engine, partition string, first, end int, key func(int) string) {
+	for ; first < end; first += 5000 {
+		var items []client.Item
+		for n := first; n < min(end, first+5000); n++ {
+			items = append(items, client.Item{
+				Queue: p.queue, Partition: partition, TransactionID: strconv.Itoa(n), Key: key(n), Payload: []byte("1"),
+			})
+		}
+
+		_, err := side.Client().Push(p.Context(), items)
+		require.NoError(p, err)
+	}
+}
+
+func noKey(int) string { return "" }
+
+func (p pair) configureGroup(side *engine.Engine, request client.ConfigureGroupRequest) {
+	request.Queue, request.Group = p.queue, p.queue
+	_, err := side.Client().ConfigureGroup(p.Context(), request)
+	require.NoError(p, err)
+}
+
+func (p pair) settings(side *engine.Engine) client.GroupSettings {
+	settings, err := side.Client().GroupSettings(p.Context(), p.queue, p.queue)
+	require.NoError(p, err)
+	return settings
+}
+
+// work pops until the group has nothing to deliver, and returns the messages' numbers. It delays the messages that
+// fails selects by an hour, and completes the others.
+func (p pair) work(side *engine.Engine, fails func(int) bool) []int {
+	var numbers []int
+	request := client.PopRequest{Queue: p.queue, Group: p.queue, Batch: 1000, Delivery: p.settings(side).Delivery}
+	for {
+		got, err := side.Client().Pop(p.Context(), request)
+		require.NoError(p, err)
+		if got == nil {
+			return numbers
+		}
+
+		acks := got.Completed()
+		for i := range acks {
+			n, err := strconv.Atoi(acks[i].TransactionID)
+			require.NoError(p, err)
+			numbers = append(numbers, n)
+			if fails(n) {
+				acks[i].Status, acks[i].DelayMs = client.Retry, new(time.Hour.Milliseconds())
+			}
+		}
+
+		results, err := side.Client().AckBatch(p.Context(), p.queue, acks)
+		require.NoError(p, err)
+		for _, result := range results {
+			require.True(p, result.Success, result.Error)
+		}
+	}
+}
+
+func among(numbers ...int) func(int) bool {
+	return func(n int) bool { return slices.Contains(numbers, n) }
+}
+
+// settle completes messages of partition p whose numbers are their offsets.
+func (p pair) settle(side *engine.Engine, offsets ...int64) {
+	state, err := side.Client().Delivery(p.Context(), client.DeliveryQuery{Queue: p.queue, Partition: "p"})
+	require.NoError(p, err)
+
+	for _, offset := range offsets {
+		result, err := side.Client().Ack(p.Context(), p.queue, client.Ack{
+			TransactionID: fmt.Sprint(offset), PartitionID: state.Partitions[0].PartitionID, Offset: &offset,
+			Status: client.Completed,
+		})
+		require.NoError(p, err)
+		require.True(p, result.Success, result.Error)
+	}
+}
+
+// copyThrough returns a copy whose requests to the target go to intercept first. That returns true if it has responded.
+func (p pair) copyThrough(intercept func(http.ResponseWriter, *http.Request) bool) *queuecopy.Queue {
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !intercept(w, r) {
+			p.target.Handler().ServeHTTP(w, r)
+		}
+	})
+	transport := inprocess.Transport{Handler: handler, Stopped: p.Context().Err}
+	to, err := client.New(client.Config{HTTP: &http.Client{Transport: transport}})
+	require.NoError(p, err)
+
+	q := p.newCopy()
+	q.To = to
+	return q
+}
+
+func settingsAreCopied(p pair) {
+	p.pushNumbers(p.source, "p", 0, 2, noKey)
+	for _, request := range []client.ConfigureGroupRequest{
+		{Mode: "all", Paused: new(true), RatePerSecond: new(0.5)},
+		{Delivery: client.PerMessage, MaxInFlight: new(7)},
+		{Delivery: client.PerPartition, MaxInFlight: new(0), Paused: new(false), RatePerSecond: new(0.0)},
+	} {
+		p.configureGroup(p.source, request)
+		p.complete(p.newCopy())
+		require.Equal(p, p.settings(p.source), p.settings(p.target))
+	}
+	require.Equal(p, []int{0, 1}, p.work(p.target, among()))
+}
+
+func onlyUnsettledMessagesAreDelivered(p pair) {
+	p.pushNumbers(p.source, "p", 100, 103, noKey)
+	_, err := p.source.Client().PurgeQueue(p.Context(), p.queue) // the offsets of the two sides differ
+	require.NoError(p, err)
+	p.configureGroup(p.source, client.ConfigureGroupRequest{Delivery: client.PerKey, Mode: "new"})
+
+	key := func(n int) string { return strconv.Itoa(n % 4) }
+	p.pushNumbers(p.source, "p", 0, 12, key)
+	p.pushNumbers(p.source, "done", 20, 23, key)
+	p.work(p.source, among(1, 6))
+	p.pushNumbers(p.source, "p", 12, 14, key)
+	p.pushNumbers(p.source, "unread", 30, 31, key)
+
+	require.Zero(p, p.complete(p.newCopy()).GroupsAhead)
+	p.pushNumbers(p.target, "later", 40, 41, key)
+	delivered := p.work(p.target, among())
+	require.ElementsMatch(p, []int{1, 5, 9, 13, 6, 10, 12, 30, 40}, delivered)
+
+	otherKey := func(n int) bool { return key(n) != "1" }
+	require.Equal(p, []int{1, 5, 9, 13}, slices.DeleteFunc(delivered, otherKey))
+}
+
+func aRepeatedCopyKeepsWhatEitherSideSettled(p pair) {
+	p.pushNumbers(p.source, "p", 0, 10, noKey)
+	p.configureGroup(p.source, client.ConfigureGroupRequest{Delivery: client.PerMessage, Mode: "all"})
+	p.settle(p.source, 1, 4)
+	p.complete(p.newCopy())
+	require.Zero(p, p.complete(p.newCopy()).GroupsAhead)
+
+	p.settle(p.target, 3, 6)
+	p.settle(p.source, 0, 5, 8)
+	require.EqualValues(p, 1, p.complete(p.newCopy()).GroupsAhead)
+	require.ElementsMatch(p, []int{2, 7, 9}, p.work(p.target, among()))
+}
+
+func anInterruptedCopyIsCompleted(p pair) {
+	p.pushNumbers(p.source, "p", 0, 4, noKey)
+	p.configureGroup(p.source, client.ConfigureGroupRequest{Delivery: client.PerMessage, Mode: "all"})
+	p.work(p.source, among(1))
+
+	q := p.copyThrough(func(w http.ResponseWriter, r *http.Request) bool {
+		isAck := strings.HasSuffix(r.URL.Path, "/ack/batch")
+		if isAck {
+			fmt.Fprint(w, `[{"success":true},{"success":false,"error":"no database"}]`)
+		}
+		return isAck
+	})
+	require.NoError(p, q.Pass(p.Context()))
+	_, err := q.Finish(p.Context())
+	require.ErrorContains(p, err, "complete target offset 3: no database")
+
+	p.complete(p.newCopy())
+	require.Equal(p, []int{1}, p.work(p.target, among()))
+}
+
+// manyMessagesAreCopied leaves one message in every step open.
+func manyMessagesAreCopied(p pair, count, step int) {
+	p.pushNumbers(p.source, "p", 0, count, noKey)
+	p.configureGroup(p.source, client.ConfigureGroupRequest{Delivery: client.PerMessage, Mode: "all"})
+	var open []int
+	for n := 0; n < count; n += step {
+		open = append(open, n)
+	}
+	p.work(p.source, func(n int) bool { return n%step == 0 })
+
+	p.complete(p.newCopy())
+	require.Equal(p, open, slices.Sorted(slices.Values(p.work(p.target, among()))))
+}
+
+func aTargetWithoutSettingsIsRefused(p pair) {
+	check := func(to *client.Client) error {
+		return queuecopy.CheckGroupSupport(p.Context(), p.source.Client(), to, []string{p.queue})
+	}
+	unfinalized := openEngineOn(p.T, pgtest.New(p.T)).Client()
+	released := p.copyThrough(func(w http.ResponseWriter, _ *http.Request) bool {
+		fmt.Fprint(w, "{}") // how 0.3.0 describes the group that it takes the path for
+		return true
+	}).To
+
+	p.configureGroup(p.source, client.ConfigureGroupRequest{Delivery: client.PerPartition})
+	require.NoError(p, check(unfinalized))
+	require.NoError(p, check(released))
+
+	p.configureGroup(p.source, client.ConfigureGroupRequest{Paused: new(true)})
+	require.ErrorContains(p, check(unfinalized), "has settings that the target cannot store")
+	require.ErrorContains(p, check(released), "has settings that the target cannot store")
+	require.NoError(p, check(p.target.Client()))
+
+	_, err := p.target.Client().Queue(p.Context(), p.queue)
+	require.ErrorIs(p, err, client.ErrNotFound)
+}
