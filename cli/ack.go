@@ -28,6 +28,9 @@ type AckCmd struct {
 	Status         string   `env:"-" enum:"completed,failed,retry,dlq" default:"completed" help:"Ack status: completed, failed (counts toward the retry limit), retry (does not count) or dlq."`
 	Error          string   `env:"-" help:"Failure reason, stored with the dead letter."`
 
+	// Offset has one element for each transaction ID, or none.
+	Offset []int64 `env:"-" help:"With key or message delivery: offsets of the messages given as arguments, in the same order. Required if a transaction ID is ambiguous."`
+
 	Delay   *time.Duration `env:"-" help:"With status failed or retry: how long to wait before redelivery, at most 24h."`
 	MaxLine int            `default:"1048576" help:"Maximum payload length in bytes of a line on standard input."`
 }
@@ -41,20 +44,16 @@ type ackReport struct {
 	Again int `json:"again,omitempty"`
 }
 
-func (r *ackReport) comesAgain() bool {
-	r.Again++
-	return true
-}
-
-// heldLease is what a consumer holds of one partition.
-type heldLease struct{ id, partition string }
-
-func leaseOf(a client.Ack) heldLease { return heldLease{a.LeaseID, a.PartitionID} }
-
 // Run implements the command; it fails when any acknowledgement was refused.
 func (c *AckCmd) Run(ctx context.Context, s *Session) error {
 	if len(c.TransactionIDs) > 0 && c.PartitionID == "" {
 		return usageError("--partition-id is required when transaction IDs are given as arguments")
+	}
+	if len(c.Offset) > 0 && len(c.Offset) != len(c.TransactionIDs) {
+		return usageError("--offset needs one value for each transaction ID given as an argument")
+	}
+	if slices.ContainsFunc(c.Offset, func(offset int64) bool { return offset < 0 }) {
+		return usageError("--offset must not be negative")
 	}
 	if c.Delay != nil && c.Status != "failed" && c.Status != "retry" {
 		return usageError("--delay needs --status failed or retry")
@@ -64,34 +63,27 @@ func (c *AckCmd) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	defer cl.Close()
-	var got ackReport
+
 	// What a worker has done is acknowledged even if it was interrupted.
 	sending, cancel := outlive(ctx, ackPatience)
 	defer cancel()
-	freed := map[heldLease]bool{}
-	send := func(group string, acks []client.Ack) error {
-		acks = slices.DeleteFunc(acks, func(a client.Ack) bool { return freed[leaseOf(a)] && got.comesAgain() })
-		if len(acks) == 0 {
-			return nil
-		}
-		return c.send(sending, s, cl, group, acks, &got, freed)
-	}
+	sender := newAckSender(cl, s.Stderr)
+	send := func(lines []*ackLine) error { return sender.send(sending, lines) }
 	if len(c.TransactionIDs) > 0 {
-		acks := make([]client.Ack, len(c.TransactionIDs))
-		for i, id := range c.TransactionIDs {
-			acks[i] = c.ack(id, c.PartitionID, c.Lease)
-		}
-		err = send(c.Group, acks)
+		err = send(c.argumentLines(ctx, cl))
 	} else {
 		err = c.sendLines(ctx, s.Stdin, send)
 	}
+
+	got := sender.report
 	if err != nil && got == (ackReport{}) {
 		return err
 	}
 	if err := c.print(s.Stdout, got, func(w io.Writer) {
 		fmt.Fprintf(w, "acknowledged %d, refused %d, dead-lettered %d\n", got.Acknowledged, got.Refused, got.DeadLettered)
 		if got.Again > 0 {
-			fmt.Fprintf(w, "%d will be redelivered: rejecting a partition's first message also releases the messages after it\n", got.Again)
+			fmt.Fprintf(w, "%d will be redelivered: rejecting a %s's first message also releases the messages after it\n",
+				got.Again, sender.releasedWith)
 		}
 	}); err != nil {
 		return err
@@ -115,19 +107,62 @@ func (c *AckCmd) ack(transactionID, partitionID, lease string) client.Ack {
 	return ack
 }
 
+// argumentLines returns the acks of the messages that were given as arguments.
+func (c *AckCmd) argumentLines(ctx context.Context, cl *client.Client) []*ackLine {
+	// The mode matters only for counting several negative acks.
+	alone := len(c.Offset) > 0
+	if !alone && len(c.TransactionIDs) > 1 && c.Status != string(client.Completed) {
+		alone = leasesMessagesEverywhere(ctx, cl, c.Group)
+	}
+
+	lines := make([]*ackLine, len(c.TransactionIDs))
+	for i, id := range c.TransactionIDs {
+		lines[i] = &ackLine{group: c.Group, ack: c.ack(id, c.PartitionID, c.Lease), alone: alone}
+		if len(c.Offset) > 0 {
+			lines[i].ack.Offset = &c.Offset[i]
+		}
+	}
+	return lines
+}
+
+// leasesMessagesEverywhere reports whether the group is known to have key or message delivery on all its queues.
+func leasesMessagesEverywhere(ctx context.Context, cl *client.Client, group string) bool {
+	queues, err := cl.Group(ctx, cmp.Or(group, client.QueueModeGroup))
+	if err != nil {
+		return false
+	}
+
+	for _, queue := range queues {
+		if !leasesMessages(queue.Settings.Delivery) {
+			return false
+		}
+	}
+	return len(queues) > 0
+}
+
+// lineOf returns the ack of a line of pop's output.
+func (c *AckCmd) lineOf(l *popLine, err error) *ackLine {
+	line := &ackLine{group: l.Group, ack: c.ack(l.TransactionID, l.PartitionID, l.LeaseID), err: err}
+	line.ack.Offset = l.Offset
+	line.alone = leasesMessages(l.Delivery)
+	if l.Delivery == client.PerKey {
+		line.key = l.Key
+	}
+	return line
+}
+
 // sendLines acknowledges whatever has been read as soon as the call before is answered. Behind a worker that takes its time,
 // waiting for a full batch would let leases end, and every message come again. What was read before a bad line or an
 // interrupt is still sent.
-func (c *AckCmd) sendLines(ctx context.Context, r io.Reader, send func(string, []client.Ack) error) error {
+func (c *AckCmd) sendLines(ctx context.Context, r io.Reader, send func([]*ackLine) error) error {
 	lines := c.scan(ctx, r)
 	for next := nextLine(ctx, lines); next != nil; {
 		if next.err != nil {
 			return next.err
 		}
-		var acks []client.Ack
-		group := next.group
+		var acks []*ackLine
 		acks, next = collectAcks(next, lines)
-		if err := send(group, acks); err != nil {
+		if err := send(acks); err != nil {
 			return err
 		}
 		if next == nil {
@@ -142,6 +177,9 @@ type ackLine struct {
 	group string
 	ack   client.Ack
 	err   error
+	// alone says that the ack applies to its message only. key is set with key delivery.
+	alone bool
+	key   string
 }
 
 // scan reads ahead, and closes the channel at the end of the input. It may outlive the run when that is interrupted: a read
@@ -165,7 +203,7 @@ func (c *AckCmd) scan(ctx context.Context, r io.Reader) <-chan *ackLine {
 				err = fmt.Errorf("message %d has no partitionId: ack expects the output of pop without --data-only", n)
 			}
 			select {
-			case out <- &ackLine{l.Group, c.ack(l.TransactionID, l.PartitionID, l.LeaseID), err}:
+			case out <- c.lineOf(&l, err):
 			case <-ctx.Done():
 				return
 			}
@@ -205,45 +243,18 @@ func nextLine(ctx context.Context, lines <-chan *ackLine) *ackLine {
 
 // collectAcks takes what waits and fits into one call, which has one group as the contract wants it. The line after that is
 // nil when there is none yet.
-func collectAcks(first *ackLine, lines <-chan *ackLine) (acks []client.Ack, next *ackLine) {
-	acks = []client.Ack{first.ack}
+func collectAcks(first *ackLine, lines <-chan *ackLine) (acks []*ackLine, next *ackLine) {
+	acks = []*ackLine{first}
 	for len(acks) < ackBatch {
 		select {
 		case l := <-lines:
 			if l == nil || l.err != nil || l.group != first.group {
 				return acks, l
 			}
-			acks = append(acks, l.ack)
+			acks = append(acks, l)
 		default:
 			return acks, nil
 		}
 	}
 	return acks, nil
-}
-
-func (c *AckCmd) send(ctx context.Context, s *Session, cl *client.Client, group string, acks []client.Ack, sum *ackReport, freed map[heldLease]bool) error {
-	results, err := cl.AckBatch(ctx, group, acks)
-	if err != nil {
-		return fmt.Errorf("acknowledge: %w", err)
-	}
-	buried := map[string]bool{} // partitions; the broker says dlq of all their messages
-	for i, r := range results {
-		if r.LeaseReleased && acks[i].LeaseID != "" && acks[i].Status != client.Completed {
-			freed[leaseOf(acks[i])] = true
-		}
-		switch {
-		case !r.Success:
-			sum.Refused++
-			printf(s.Stderr, "waggle: %s was not acknowledged: %s\n", acks[i].TransactionID, ackFailure(r))
-		case r.DLQ && buried[acks[i].PartitionID]:
-			sum.Again++
-		case r.DLQ && acks[i].Status != client.Completed:
-			buried[acks[i].PartitionID] = true
-			sum.DeadLettered++
-			sum.Acknowledged++
-		default:
-			sum.Acknowledged++
-		}
-	}
-	return nil
 }

@@ -16,9 +16,10 @@ import (
 type GroupCmd struct {
 	List     GroupListCmd     `cmd:"" help:"List consumer groups and their lag."`
 	Lagging  GroupLaggingCmd  `cmd:"" help:"List partitions with old unconsumed messages."`
-	Describe GroupDescribeCmd `cmd:"" help:"Show a group's position in each partition."`
+	Describe GroupDescribeCmd `cmd:"" aliases:"show" help:"Show a group's position in each partition, and its settings."`
 	Delete   GroupDeleteCmd   `cmd:"" help:"Delete a group's cursors and its registered start position."`
 
+	Configure  groupConfigureCmd  `cmd:"" help:"Show or change a group's delivery mode, limits and pause."`
 	Messages   GroupMessagesCmd   `cmd:"" help:"List the open messages of a group with key or message delivery."`
 	Retry      GroupRetryCmd      `cmd:"" help:"End the retry delay of an open message."`
 	DeadLetter GroupDeadLetterCmd `cmd:"" help:"Dead-letter an open message, which frees its key."`
@@ -126,7 +127,23 @@ func (c *GroupDescribeCmd) Run(ctx context.Context, s *Session) error {
 			}
 		}
 		table(w, rows)
+		c.writeSettings(w, queues)
 	})
+}
+
+// writeSettings prints nothing for a broker without group settings.
+func (c *GroupDescribeCmd) writeSettings(w io.Writer, queues map[string]client.GroupQueue) {
+	settings := map[string]client.GroupSettings{}
+	for name, queue := range queues {
+		if queue.Settings.Delivery != "" {
+			settings[name] = queue.Settings
+		}
+	}
+
+	if len(settings) > 0 {
+		fmt.Fprintln(w)
+		writeGroupSettings(w, c.Group, settings)
+	}
 }
 
 // GroupDeleteCmd deletes a group.

@@ -1,14 +1,187 @@
 package cli
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"io"
+	"maps"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
 	"strings"
+
+	"waggle/client"
 )
 
-// configureCommand returns a `group configure` command line with the given flags.
-func configureCommand(group, queue, flags string) string {
-	if strings.HasPrefix(group, "-") || strings.HasPrefix(queue, "-") {
-		return fmt.Sprintf("waggle group configure --queue=%s %s -- %s", shellWord(queue), flags, shellWord(group))
+// maxRate is the highest ratePerSecond that brokers accept.
+const maxRate = 1_000_000_000
+
+// groupConfigureCmd shows or changes the settings of a group on one queue.
+type groupConfigureCmd struct {
+	Connection
+	Output
+	Group       string   `arg:"" optional:"" help:"Group name. Omit for queue mode."`
+	Queue       string   `env:"-" required:"" help:"Queue name."`
+	Delivery    *string  `env:"-" enum:"partition,key,message" help:"What a lease holds and what stays in order: partition, key or message."`
+	MaxInFlight *int     `env:"-" help:"Maximum number of leased messages over all consumers; 0 means no limit. Needs key or message delivery."`
+	Rate        *float64 `env:"-" help:"Maximum deliveries per second over all consumers, such as 100 or 0.5; 0 means no limit."`
+	Paused      *bool    `env:"-" negatable:"" help:"Pause or resume this group. Other groups of the queue continue."`
+	From        string   `env:"-" help:"Start position of a new group: beginning, end, a date such as 2031-04-05, or an age such as 2h or 7d."`
+}
+
+// Help implements kong.HelpProvider.
+func (c *groupConfigureCmd) Help() string {
+	return `Without a setting, the command shows the current ones. Otherwise it changes those that you give, and creates the
+queue and the group if needed. Changes apply to the next pop on every broker.
+
+    waggle group configure mailer --queue orders --delivery key --max-in-flight 50 --from beginning
+    waggle group configure mailer --queue orders --paused`
+}
+
+// Run implements the command.
+func (c *groupConfigureCmd) Run(ctx context.Context, s *Session) error {
+	c.Group = cmp.Or(c.Group, client.QueueModeGroup)
+	if err := c.check(); err != nil {
+		return err
 	}
-	return fmt.Sprintf("waggle group configure %s --queue %s %s", shellWord(group), shellWord(queue), flags)
+
+	cl, err := c.connect()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+
+	var settings client.GroupSettings
+	if c.changesSettings() {
+		settings, err = c.change(ctx, cl, s.Stderr)
+	} else {
+		settings, err = c.read(ctx, cl)
+	}
+	if err != nil {
+		return err
+	}
+
+	return c.print(s.Stdout, settings, func(w io.Writer) {
+		writeGroupSettings(w, c.Group, map[string]client.GroupSettings{c.Queue: settings})
+	})
+}
+
+func (c *groupConfigureCmd) check() error {
+	switch {
+	case c.MaxInFlight != nil && (*c.MaxInFlight < 0 || *c.MaxInFlight > math.MaxInt32):
+		return usageError("--max-in-flight %d: must be from 0 to %d", *c.MaxInFlight, math.MaxInt32)
+	case c.Rate != nil && (math.IsNaN(*c.Rate) || *c.Rate < 0 || *c.Rate > maxRate):
+		return usageError("--rate %v: must be from 0 to %d", *c.Rate, maxRate)
+	case c.From != "" && c.Group == client.QueueModeGroup:
+		return usageError("--from requires a group: queue mode always starts at the first message")
+	}
+	return cmp.Or(checkName("--queue", c.Queue), checkName("group", c.Group))
+}
+
+func (c *groupConfigureCmd) changesSettings() bool {
+	return c.Delivery != nil || c.MaxInFlight != nil || c.Rate != nil || c.Paused != nil || c.From != ""
+}
+
+func (c *groupConfigureCmd) read(ctx context.Context, cl *client.Client) (client.GroupSettings, error) {
+	settings, err := cl.GroupSettings(ctx, c.Group, c.Queue)
+	if errors.Is(err, client.ErrNotFound) {
+		const format = "group %q not found on queue %q; run `waggle group list` to list groups"
+		return settings, fmt.Errorf(format, c.Group, c.Queue)
+	}
+	if err != nil {
+		return settings, withSettingsExitCode(fmt.Errorf("read group settings: %w", err))
+	}
+	return settings, nil
+}
+
+func (c *groupConfigureCmd) change(ctx context.Context, cl *client.Client, log io.Writer) (client.GroupSettings, error) {
+	request := client.ConfigureGroupRequest{
+		Group: c.Group, Queue: c.Queue, MaxInFlight: c.MaxInFlight, RatePerSecond: c.Rate, Paused: c.Paused,
+	}
+	if c.Delivery != nil {
+		request.Delivery = client.DeliveryMode(*c.Delivery)
+	}
+
+	var err error
+	request.Mode, request.From, err = resolveStart(ctx, cl, c.Queue, c.Group, c.From)
+	if err != nil {
+		return client.GroupSettings{}, err
+	}
+
+	_, lookupErr := cl.GroupSettings(ctx, c.Group, c.Queue)
+	settings, err := cl.ConfigureGroup(ctx, request)
+	if err != nil {
+		return settings, withSettingsExitCode(fmt.Errorf("configure group: %w", err))
+	}
+
+	switch {
+	case errors.Is(lookupErr, client.ErrNotFound):
+		c.reportNewGroup(ctx, cl, log)
+	case lookupErr == nil && c.From != "":
+		printf(log, "waggle: group %s already exists and --from applies only to new groups; run `%s` to move it\n",
+			c.Group, c.seekCommand(cl, c.From))
+	}
+	return settings, nil
+}
+
+// reportNewGroup makes a misspelled name visible, and a default start position that skips the backlog.
+func (c *groupConfigureCmd) reportNewGroup(ctx context.Context, cl *client.Client, log io.Writer) {
+	printf(log, "waggle: created group %s on queue %s\n", c.Group, c.Queue)
+	if c.From != "" {
+		return
+	}
+
+	state, err := cl.Delivery(ctx, client.DeliveryQuery{Queue: c.Queue, Group: c.Group})
+	if err != nil || state.Subscription == nil || state.Subscription.Mode != "new" || state.PartitionCount == 0 {
+		return
+	}
+	printf(log, "waggle: it starts at the end of the queue; run `%s` to include earlier messages\n",
+		c.seekCommand(cl, "beginning"))
+}
+
+func (c *groupConfigureCmd) seekCommand(cl *client.Client, to string) string {
+	words := []string{"waggle seek", shellWord(c.Queue), "--group", shellWord(c.Group), "--to", shellWord(to)}
+	return strings.Join(append(words, c.words(cl)...), " ")
+}
+
+// withSettingsExitCode separates invalid settings and refused changes from other failures.
+func withSettingsExitCode(err error) error {
+	switch {
+	case errors.Is(err, client.ErrUnsupported), errors.Is(err, client.ErrConflict):
+		return Fail(ExitRefused, err)
+	case isStatus(err, http.StatusBadRequest):
+		return Fail(ExitUsage, err)
+	}
+	return err
+}
+
+// writeGroupSettings prints a table of a group's settings by queue.
+func writeGroupSettings(w io.Writer, group string, byQueue map[string]client.GroupSettings) {
+	rows := [][]string{{"GROUP", "QUEUE", "DELIVERY", "MAX IN FLIGHT", "RATE", "PAUSED"}}
+	for _, queue := range slices.Sorted(maps.Keys(byQueue)) {
+		settings := byQueue[queue]
+		inFlight, rate := "-", "-"
+		if settings.MaxInFlight > 0 {
+			inFlight = strconv.Itoa(settings.MaxInFlight)
+		}
+		if settings.RatePerSecond > 0 {
+			rate = strconv.FormatFloat(settings.RatePerSecond, 'f', -1, 64) + "/s"
+		}
+
+		paused := strconv.FormatBool(settings.Paused)
+		rows = append(rows, []string{group, queue, string(settings.Delivery), inFlight, rate, paused})
+	}
+	table(w, rows)
+}
+
+// configureCommand returns a `group configure` command line with the given flags.
+func configureCommand(group, queue string, flags ...string) string {
+	options := strings.Join(flags, " ")
+	if strings.HasPrefix(group, "-") || strings.HasPrefix(queue, "-") {
+		return fmt.Sprintf("waggle group configure --queue=%s %s -- %s", shellWord(queue), options, shellWord(group))
+	}
+	return fmt.Sprintf("waggle group configure %s --queue %s %s", shellWord(group), shellWord(queue), options)
 }

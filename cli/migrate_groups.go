@@ -2,7 +2,6 @@ package cli
 
 import (
 	"io"
-	"strings"
 
 	"waggle/pg/schema"
 )
@@ -43,5 +42,5 @@ func resetCommand(group schema.ConfiguredGroup) string {
 	if group.Paused {
 		flags = append(flags, "--no-paused")
 	}
-	return configureCommand(group.Group, group.Queue, strings.Join(flags, " "))
+	return configureCommand(group.Group, group.Queue, flags...)
 }

@@ -65,25 +65,32 @@ type PopCmd struct {
 	Limit      int           `help:"Keep consuming up to this total number of messages."`
 	DataOnly   bool          `help:"Print only the payloads."`
 	Verbose    bool          `short:"v" env:"-" help:"Report failed requests on standard error, including those that succeed on retry."`
+
+	// Delivery is the group's mode. The group's first pop sets it.
+	Delivery string `enum:"partition,key,message" default:"partition" help:"The group's delivery mode: partition, key or message. A new group takes it."`
+	// PerKey is zero for the broker's default.
+	PerKey int `help:"With --delivery key: maximum number of messages of one key per request. Defaults to 1."`
 }
 
 // popLine is one line of output; ack reads it back.
 type popLine struct {
-	Queue           string            `json:"queue"`
-	Partition       string            `json:"partition"`
-	PartitionID     string            `json:"partitionId"`
-	ID              string            `json:"id"`
-	TransactionID   string            `json:"transactionId"`
-	Group           string            `json:"group"`
-	LeaseID         string            `json:"leaseId,omitempty"`
-	DeliveryAttempt int               `json:"deliveryAttempt"`
-	CreatedAt       string            `json:"createdAt"`
-	TraceID         string            `json:"traceId,omitempty"`
-	ProducerSub     string            `json:"producerSub,omitempty"`
-	Key             string            `json:"key,omitempty"`
-	Headers         map[string]string `json:"headers,omitempty"`
-	SchemaVersion   uint32            `json:"schemaVersion,omitempty"`
-	Data            json.RawMessage   `json:"data"`
+	Queue           string              `json:"queue"`
+	Partition       string              `json:"partition"`
+	PartitionID     string              `json:"partitionId"`
+	ID              string              `json:"id"`
+	TransactionID   string              `json:"transactionId"`
+	Group           string              `json:"group"`
+	LeaseID         string              `json:"leaseId,omitempty"`
+	Delivery        client.DeliveryMode `json:"delivery,omitempty"`
+	Offset          *int64              `json:"offset,omitempty"`
+	DeliveryAttempt int                 `json:"deliveryAttempt"`
+	CreatedAt       string              `json:"createdAt"`
+	TraceID         string              `json:"traceId,omitempty"`
+	ProducerSub     string              `json:"producerSub,omitempty"`
+	Key             string              `json:"key,omitempty"`
+	Headers         map[string]string   `json:"headers,omitempty"`
+	SchemaVersion   uint32              `json:"schemaVersion,omitempty"`
+	Data            json.RawMessage     `json:"data"`
 }
 
 // Help explains the output.
@@ -91,7 +98,9 @@ func (c *PopCmd) Help() string {
 	return `Each output line is a JSON object with the fields queue, partition, partitionId, id, transactionId, group, leaseId,
 deliveryAttempt, createdAt and data. "waggle ack" reads this format. By default, pop sends one request. With --limit it
 continues until it reaches the limit or no messages are available; with --follow, until interrupted. An empty result is
-not an error.`
+not an error.
+
+With --delivery key or message, a lease holds single messages, and each line also has the fields delivery and offset.`
 }
 
 // Run implements the command.
@@ -113,9 +122,12 @@ func (c *PopCmd) Run(ctx context.Context, s *Session) error {
 	if err := p.applyFrom(ctx, &request); err != nil {
 		return err
 	}
+	if err := p.checkDeliverySupport(ctx); err != nil {
+		return err
+	}
 	p.reportMissingQueue(ctx)
 	if err := p.run(ctx, request); err != nil {
-		return err
+		return p.explainRefusal(ctx, err)
 	}
 	if p.unacknowledged > 0 {
 		return fmt.Errorf("%d messages were written but not acknowledged; they may be redelivered", p.unacknowledged)
@@ -127,6 +139,7 @@ func (c *PopCmd) request() (client.PopRequest, error) {
 	r := client.PopRequest{
 		Queue: c.Queue, Partition: c.Partition, Group: c.Group, Batch: c.Batch, Partitions: c.Partitions,
 		Wait: c.Wait || c.Follow, Timeout: c.Timeout, AutoAck: c.AutoAck, Lease: c.Lease,
+		Delivery: client.DeliveryMode(c.Delivery), PerKey: c.PerKey,
 	}
 	if c.Partitions == 0 {
 		r.Partitions = -1
@@ -138,6 +151,10 @@ func (c *PopCmd) request() (client.PopRequest, error) {
 		return r, usageError("--batch %d: must be at least 1", c.Batch)
 	case c.Limit < 0:
 		return r, usageError("--limit %d: must not be negative", c.Limit)
+	case c.PerKey < 0 || c.PerKey > maxPerKey:
+		return r, usageError("--per-key %d: must be from 1 to %d", c.PerKey, maxPerKey)
+	case c.PerKey > 0 && r.Delivery != client.PerKey:
+		return r, usageError("--per-key requires --delivery key")
 	case c.Ack && c.AutoAck:
 		return r, usageError("--ack and --auto-ack are mutually exclusive")
 	case c.From != "" && c.Group == "":
@@ -184,9 +201,7 @@ func (p *popper) run(ctx context.Context, request client.PopRequest) error {
 			p.complained = false
 			p.explainStart(ctx, request)
 			if !p.command.Follow {
-				if p.written > 0 && !p.command.Ack && !p.command.AutoAck {
-					fmt.Fprintf(p.stderr, "waggle: stopped after %d messages: use --ack to consume more from the same partitions\n", p.written)
-				}
+				p.suggestAck(request.Delivery)
 				return nil
 			}
 			continue
@@ -345,7 +360,7 @@ func (p *popper) write(got *client.PopAnswer, m client.Message) error {
 		Queue: got.Queue, Partition: m.Partition, PartitionID: m.PartitionID, ID: m.ID, TransactionID: m.TransactionID,
 		Group: m.Group, LeaseID: m.LeaseID, DeliveryAttempt: m.DeliveryAttempt,
 		CreatedAt: m.CreatedAt.UTC().Format(createdAtLayout), TraceID: m.TraceID, ProducerSub: m.ProducerSub, Data: data,
-		Key: m.Key, Headers: m.Headers, SchemaVersion: m.SchemaVersion,
+		Key: m.Key, Headers: m.Headers, SchemaVersion: m.SchemaVersion, Delivery: m.Delivery, Offset: m.Ack().Offset,
 	}, ""); err != nil {
 		return err
 	}

@@ -13,32 +13,37 @@ import (
 const queueCheckTimeout = 2 * time.Second
 
 // applyFrom sets the start position of a new group.
-func (p *popper) applyFrom(ctx context.Context, request *client.PopRequest) error {
+func (p *popper) applyFrom(ctx context.Context, request *client.PopRequest) (err error) {
 	c := p.command
-	if c.From == "" {
-		return nil
+	request.Mode, request.From, err = resolveStart(ctx, p.client, c.Queue, c.Group, c.From)
+	return err
+}
+
+// resolveStart converts the value of --from to a subscription mode or a subscription time. An empty value gives neither.
+func resolveStart(ctx context.Context, cl *client.Client, queue, group, value string) (mode, from string, err error) {
+	if value == "" {
+		return "", "", nil
 	}
-	from, err := parsePosition("--from", c.From)
+
+	position, err := parsePosition("--from", value)
 	switch {
 	case err != nil:
-		return err
-	case from.beginning:
-		request.Mode = "all"
-		return nil
-	case from.end:
-		request.Mode = "new"
-		return nil
+		return "", "", err
+	case position.beginning:
+		return "all", "", nil
+	case position.end:
+		return "new", "", nil
 	}
+
 	var state *client.Delivery
-	if from.age > 0 {
-		state, _ = p.client.Delivery(ctx, client.DeliveryQuery{Queue: c.Queue, Group: c.Group}) // resolve has a fallback
+	if position.age > 0 {
+		state, _ = cl.Delivery(ctx, client.DeliveryQuery{Queue: queue, Group: group}) // resolve has a fallback
 	}
-	at, err := from.resolve(ctx, p.client, state)
+	at, err := position.resolve(ctx, cl, state)
 	if err != nil {
-		return err
+		return "", "", err
 	}
-	request.From = at.UTC().Truncate(time.Microsecond).Format(time.RFC3339Nano)
-	return nil
+	return "", at.UTC().Truncate(time.Microsecond).Format(time.RFC3339Nano), nil
 }
 
 // reportMissingQueue must run before the first pop, which can create the queue. It leaves other failures to that pop, and has

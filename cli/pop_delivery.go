@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"waggle/client"
+)
+
+// maxPerKey is the highest perKey that brokers accept.
+const maxPerKey = 10_000
+
+// leasesMessages reports whether leases hold single messages instead of partitions.
+func leasesMessages(mode client.DeliveryMode) bool {
+	return mode == client.PerKey || mode == client.PerMessage
+}
+
+// checkDeliverySupport refuses a broker without delivery modes, where a pop would create the group with partition
+// delivery. It leaves other failures to that pop.
+func (p *popper) checkDeliverySupport(ctx context.Context) error {
+	c := p.command
+	if !leasesMessages(client.DeliveryMode(c.Delivery)) {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, queueCheckTimeout)
+	defer cancel()
+	_, err := p.client.GroupSettings(ctx, c.Group, c.Queue)
+	if errors.Is(err, client.ErrUnsupported) {
+		return Fail(ExitRefused, client.ErrDeliveryUnsupported)
+	}
+	return nil
+}
+
+// explainRefusal names the flag that a pop in the wrong mode needs, and sets the exit code of a refused mode.
+func (p *popper) explainRefusal(ctx context.Context, err error) error {
+	c := p.command
+	if errors.Is(err, client.ErrUnsupported) && leasesMessages(client.DeliveryMode(c.Delivery)) {
+		return Fail(ExitRefused, err)
+	}
+	if !errors.Is(err, client.ErrDeliveryMismatch) {
+		return err
+	}
+
+	settings, readErr := p.client.GroupSettings(ctx, c.Group, c.Queue)
+	if readErr != nil {
+		return Fail(ExitRefused, fmt.Errorf("%w; give the group's mode with --delivery", err))
+	}
+
+	group := cmp.Or(c.Group, client.QueueModeGroup)
+	change := configureCommand(group, c.Queue, append(c.words(p.client), "--delivery", c.Delivery)...)
+	const format = "group %s of queue %s has %s delivery: use --delivery %[3]s, or change the mode with `%s`"
+	return Fail(ExitRefused, fmt.Errorf(format, group, c.Queue, settings.Delivery, change))
+}
+
+// suggestAck explains why a pop without acks can end although the queue has more messages.
+func (p *popper) suggestAck(mode client.DeliveryMode) {
+	if p.written == 0 || p.command.Ack || p.command.AutoAck || mode == client.PerMessage {
+		return
+	}
+
+	held := "partitions"
+	if mode == client.PerKey {
+		held = "keys"
+	}
+	printf(p.stderr, "waggle: stopped after %d messages: use --ack to consume more from the same %s\n", p.written, held)
+}
