@@ -77,6 +77,9 @@ func (u upgrade) run(t *testing.T) {
 	if u.step >= featureStep {
 		t.Run("roll with every feature in use", u.features)
 	}
+	if u.step >= featureStep && u.step < deliveryStep {
+		t.Run("change a group to key delivery", u.keyDelivery)
+	}
 	if u.finalized {
 		return // the remaining scenarios do not depend on the starting schema version
 	}
