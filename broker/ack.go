@@ -36,7 +36,8 @@ func (b *Broker) Ack(ctx context.Context, tenant uuid.UUID, group string, items 
 	ctx = context.WithoutCancel(ctx)
 	group = storableText(group)
 	sets := b.ownedSets(ctx, tenant, items, results)
-	if slow := b.ackFromMemory(ctx, group, sets, items, results); len(slow) > 0 {
+	byPartition := b.ackMessageLeases(ctx, group, sets, items, results)
+	if slow := b.ackFromMemory(ctx, group, byPartition, items, results); len(slow) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, dbTimeout)
 		defer cancel()
 		slow = b.ackFromPeek(ctx, group, slow, items, results)
@@ -251,6 +252,9 @@ func (b *Broker) ackSlowly(ctx context.Context, s *ackSet, group string, items [
 		d, cursor, err = b.ackLookedUp(ctx, s, group, items)
 	}
 	switch {
+	case errors.Is(err, errTracksMessages):
+		b.ackMessages(ctx, cursor.Group, group, []*ackSet{s}, items, results)
+		return
 	case errors.Is(err, errStaleLease):
 		s.refuse(results, errLease)
 		return
@@ -307,6 +311,8 @@ func (b *Broker) ackLookedUp(ctx context.Context, s *ackSet, group string, items
 		return decision{}, seen, pg.ErrNoCursor
 	case !s.mayAck(seen):
 		return decision{}, seen, errStaleLease
+	case pg.TracksMessages(seen.Group):
+		return decision{}, seen, errTracksMessages
 	}
 	list, err := b.lookUpOffsets(ctx, s, items, stateOf(seen))
 	if err != nil {
@@ -348,6 +354,9 @@ func (b *Broker) ackUnderLock(ctx context.Context, s *ackSet, group string,
 		state := stateOf(cursor)
 		if !s.mayAck(cursor) {
 			return errStaleLease
+		}
+		if pg.TracksMessages(cursor.Group) {
+			return errTracksMessages
 		}
 		if cursor.QueueVersion != s.queue.version {
 			return errOptions
@@ -423,11 +432,14 @@ func (b *Broker) letterOf(s *ackSet, group string, d *decision, retry int, store
 	return letter, nil
 }
 
-// Extend renews a lease on every cursor that it still holds.
+// Extend renews a lease on every cursor, or every message, that it still holds.
 func (b *Broker) Extend(ctx context.Context, tenant uuid.UUID, lease string, seconds int) (ExtendResult, error) {
 	id, err := uuid.Parse(lease)
 	if err != nil {
 		return ExtendResult{}, nil
+	}
+	if group, ok := wireid.ParseGroupLease(id); ok {
+		return b.extendMessages(ctx, tenant, group, id, seconds)
 	}
 	cursor, ok := wireid.ParseLease(id)
 	if !ok {

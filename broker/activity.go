@@ -29,6 +29,8 @@ type activity struct {
 	lockedUntil atomic.Int64
 	// registrations counts those of groups that have ended here.
 	registrations atomic.Int64
+	// removals counts the retention runs that have not been followed by dropRemoved yet.
+	removals atomic.Int64
 }
 
 // totals count what this process has done since its start.
@@ -216,13 +218,16 @@ func (b *Broker) GiveBackActivity(lost []QueueActivity) {
 	}
 }
 
-// NoteRemoved counts the messages of a queue that retention took away.
+// NoteRemoved counts the messages of a queue that retention took away, and closes those that were open.
 func (b *Broker) NoteRemoved(queue, expired, completed, evicted, steps int64) {
 	a := b.activities.of(queue)
 	a.expired.Add(expired)
 	a.completed.Add(completed)
 	a.evicted.Add(evicted)
 	a.steps.Add(steps)
+	if expired+evicted > 0 {
+		b.dropRemovedSoon(queue, a)
+	}
 }
 
 // parkedByQueue counts the pops that wait, by queue.

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
 	"waggle/internal/lib/retry"
@@ -21,6 +22,8 @@ type handedOut struct {
 	b     *Broker
 	bytes int64
 	parts []heldPart
+	// group is set instead of parts with key or message delivery.
+	group delivery.GroupRef
 	taken atomic.Bool
 }
 
@@ -36,6 +39,9 @@ func (a *PopAnswer) Release() {
 // nil when retention had emptied everything that was claimed.
 func (b *Broker) answer(ctx context.Context, outcome popOutcome) (*PopAnswer, error) {
 	job := outcome.job
+	if job.messages != nil {
+		return b.answerMessages(ctx, job)
+	}
 	if err := b.limitDeliveries(ctx, job, outcome.claims); err != nil {
 		return nil, err
 	}
@@ -89,6 +95,9 @@ func (b *Broker) answer(ctx context.Context, outcome popOutcome) (*PopAnswer, er
 	}
 	if len(out.Parts) == 0 && refusal != nil {
 		return nil, refusal
+	}
+	if err := b.chargeRate(ctx, job, out); err != nil {
+		return nil, err
 	}
 	if len(closed) > 0 { // what can be read does not wait for what cannot
 		b.giveBack(out.Lease, closed)
@@ -216,21 +225,31 @@ func (b *Broker) segmentsOf(ctx context.Context, p *partition, c *pg.Claiming) (
 
 // keep decodes a committed segment and remembers it.
 func (b *Broker) keep(p *partition, s *pg.Segment) (*tail.Entry, error) {
-	decoded, err := b.open(p.queue, p.id, s)
+	return b.decode(p.queue, p.id, s)
+}
+
+// decode is keep for row IDs.
+func (b *Broker) decode(queue, partition int64, s *pg.Segment) (*tail.Entry, error) {
+	decoded, err := b.open(queue, partition, s)
 	if err != nil {
-		return nil, fmt.Errorf("segment %d of partition %d: %w", s.Base, p.id, err)
+		return nil, fmt.Errorf("segment %d of partition %d: %w", s.Base, partition, err)
 	}
 	if len(s.IDs) != s.Count*segment.HashSize {
-		return nil, fmt.Errorf("segment %d of partition %d: %w: ids", s.Base, p.id, segment.ErrCorrupt)
+		return nil, fmt.Errorf("segment %d of partition %d: %w: ids", s.Base, partition, segment.ErrCorrupt)
 	}
-	b.tail.Add(p.id, s.Base, s.CreatedAt, decoded, s.IDs, 0)
+	b.tail.Add(partition, s.Base, s.CreatedAt, decoded, s.IDs, 0)
 	return &tail.Entry{Base: s.Base, CreatedAt: s.CreatedAt, Segment: decoded, IDs: s.IDs}, nil
 }
 
 // GiveBack ends the answer's lease without charge: its client was gone before the first byte.
 func (b *Broker) GiveBack(answer *PopAnswer) {
 	answer.Release()
-	if h := answer.handed; h != nil && answer.Lease != uuid.Nil {
+	h := answer.handed
+	switch {
+	case h == nil || answer.Lease == uuid.Nil:
+	case answer.Delivery != "":
+		h.b.releaseLease(h.group, answer.Lease)
+	default:
 		h.b.giveBack(answer.Lease, h.parts) // what it holds means something to the broker that gave it
 	}
 }
@@ -238,6 +257,10 @@ func (b *Broker) GiveBack(answer *PopAnswer) {
 // giveBackClaims does the same for what was claimed for a call that has ended.
 func (b *Broker) giveBackClaims(j *claimJob, claims []pg.Claiming) {
 	if !j.leased {
+		return
+	}
+	if j.messages != nil {
+		b.releaseLease(j.messages.group.GroupRef, j.messages.claim.Lease)
 		return
 	}
 	var parts []heldPart

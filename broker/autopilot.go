@@ -160,10 +160,14 @@ func (w *watch) steer(s *readySet, c *popCall) {
 
 // batch is how many messages one claim may give the call.
 func (c *popCall) batch() int {
+	batch := c.req.Batch
 	if c.piloted != nil {
-		return c.piloted.Batch
+		batch = c.piloted.Batch
 	}
-	return c.req.Batch
+	if c.allowance > 0 {
+		return min(batch, c.allowance)
+	}
+	return batch
 }
 
 func (m *metrics) piloted(mode AutopilotMode, choice *Piloted) {

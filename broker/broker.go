@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/sync/singleflight"
 
+	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/tail"
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
@@ -99,10 +100,12 @@ type Broker struct {
 	watch  *watch
 	tail   *tail.Cache
 	leases *leaseMemory
-	room   *room
-	limits *limiter
-	alarms alarms
-	clock  clock
+	// delivery serves the groups with key or message delivery.
+	delivery *delivery.Engine
+	room     *room
+	limits   *limiter
+	alarms   alarms
+	clock    clock
 	// solo bounds the flushes that may wait for a partition's lock, and wide those that claim very many partitions, so that they leave
 	// connections to the lanes.
 	solo, wide chan struct{}
@@ -186,6 +189,7 @@ func New(config Config) *Broker {
 	b.ctx, b.cancel = context.WithCancelCause(context.Background())
 	b.catalog = newCatalog(b)
 	b.watch = newWatch(b)
+	b.delivery = newDeliveryEngine(b)
 	b.metrics = newMetrics(config.Registerer, b)
 	for i := range config.Lanes {
 		b.lanes = append(b.lanes, newLane(b, i, config.DedupBytes/config.Lanes))
@@ -198,6 +202,7 @@ func New(config Config) *Broker {
 	b.spawn(b.watch.run)
 	b.spawn(b.tellTouched)
 	b.spawn(b.cool)
+	b.spawn(b.trimGroups)
 	config.DB.OnMoved(b.forget)
 	return b
 }
@@ -215,6 +220,7 @@ func (b *Broker) forget() {
 		l.forget()
 	}
 	b.watch.forget()
+	b.delivery.Clear()
 }
 
 // Close lets parked pops go, waits for flushes in flight and stops. Calls that come after fail.

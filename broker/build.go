@@ -89,7 +89,7 @@ func (w *watch) built(s *readySet, epoch int64, page []pg.Readiness, last bool) 
 		e := s.entry(w.b.catalog.storePartition(epoch, pg.Partition{ID: r.Partition, Queue: s.key.queue, Name: r.Name}))
 		switch {
 		case e.state != idle:
-		case r.LeaseRemaining > 0:
+		case r.LeaseRemaining > 0 && s.messages == nil:
 			e.until = time.Now().Add(r.LeaseRemaining)
 			e.become(leased)
 		default:
@@ -146,6 +146,9 @@ func (w *watch) begin(ctx context.Context) error {
 // rebuild makes the set doubt all it knows, because cursors were moved or because it missed too much. It reports
 // whether the set must be read again by build. Called with mu held.
 func (w *watch) rebuild(s *readySet) (read bool) {
+	if s.messages != nil {
+		s.messages.stale = true
+	}
 	for _, e := range s.entries {
 		e.doubt()
 	}

@@ -186,7 +186,9 @@ func (u *bundle) once(ctx context.Context, held bool) error {
 	if err := u.peek(ctx); err != nil {
 		return err
 	}
-	work := &pg.Bundle{History: u.history, Decide: func(tx *pg.BundleTx) error { return u.decide(ctx, tx) }}
+	groups := u.messageGroups()
+	work := &pg.Bundle{History: u.history, Locks: groups.lock}
+	work.Decide = func(tx *pg.BundleTx) error { return u.decide(ctx, tx, groups) }
 	for _, p := range u.parts {
 		for _, s := range p.builders {
 			body, err := u.bodyOf(p, s)
@@ -204,6 +206,7 @@ func (u *bundle) once(ctx context.Context, held bool) error {
 	}
 	span := u.b.spans.bundle(ctx, u)
 	err := u.send(ctx, work, held)
+	groups.end(err == nil)
 	u.b.spans.bundled(span, err)
 	return err
 }
@@ -328,7 +331,7 @@ func (u *bundle) outdated(p *part, gone bool) {
 }
 
 // decide looks at what the first trip found, under all locks, and says what the second one writes.
-func (u *bundle) decide(ctx context.Context, tx *pg.BundleTx) error {
+func (u *bundle) decide(ctx context.Context, tx *pg.BundleTx, groups bundleGroups) error {
 	u.appendings = tx.Appendings
 	u.b.tick(tx.Clock)
 	at := 0
@@ -347,6 +350,9 @@ func (u *bundle) decide(ctx context.Context, tx *pg.BundleTx) error {
 		if err := s.decide(ctx, u, tx, i); err != nil {
 			return err
 		}
+	}
+	if err := groups.decide(ctx, u, tx); err != nil {
+		return err
 	}
 	if u.also != nil {
 		return u.also(ctx, tx)

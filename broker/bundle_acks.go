@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/delivery"
 	"waggle/pg"
 )
 
@@ -27,6 +28,8 @@ type bundleSet struct {
 	decision decision
 	// outdated says that the queue has other options than the last try knew.
 	outdated bool
+	// messages is set if the group uses key or message delivery. Only the results of decision apply then.
+	messages *delivery.GroupRef
 }
 
 // ackSets groups acks by cursor. groups holds the group of each ack.
@@ -98,6 +101,7 @@ func (u *bundle) peek(ctx context.Context) error {
 	u.holding = u.b.leases.holding(u.required)
 	byGroup := map[string][]*bundleSet{}
 	for _, s := range u.sets {
+		s.messages = nil
 		if len(s.indexes) > 0 && !s.remember(u) {
 			byGroup[s.group] = append(byGroup[s.group], s)
 		}
@@ -116,6 +120,9 @@ func (u *bundle) peek(ctx context.Context) error {
 			switch {
 			case s.seen.ID == 0:
 				return rejected(errNoConsumer)
+			case pg.TracksMessages(s.seen.Group):
+				s.messages = &delivery.GroupRef{ID: s.seen.Group, Queue: s.queue.id, Name: s.group}
+				continue
 			case found[i].offsets != nil:
 				s.offsets = s.resolved(u.acks, found[i].offsets)
 				continue
@@ -177,6 +184,12 @@ func (s *bundleSet) decide(ctx context.Context, u *bundle, tx *pg.BundleTx, at i
 		return errAgain
 	case len(s.indexes) == 0:
 		return nil // whoever named it decides
+	case s.messages != nil && s.messages.ID == s.cursor.Group:
+		return nil // bundleGroups decides
+	case s.fromMemory && pg.TracksMessages(s.cursor.Group):
+		return rejected(errLease)
+	case s.messages != nil || pg.TracksMessages(s.cursor.Group):
+		return errAgain // the group's mode has changed
 	}
 	for _, i := range s.indexes {
 		if !holds(s.cursor, leaseFor(u.acks[i].Lease, s.required, s.cursor)) {
@@ -218,6 +231,9 @@ func (s *bundleSet) write(ctx context.Context, b *Broker, tx *pg.BundleTx, at in
 // publish tells of what a committed decision released.
 func (s *bundleSet) publish(b *Broker) {
 	d := &s.decision
+	if s.messages != nil {
+		return
+	}
 	b.touched.add(s.partition.id)
 	b.countDecision(s.queue, d)
 	b.conflated(s.queue, stateOf(s.cursor), *d)

@@ -33,6 +33,8 @@ type queue struct {
 	format    int16
 	made      time.Time
 	activity  *activity
+	// groupLimits has the partition-delivery groups that are paused or rate-limited, by ID.
+	groupLimits map[int64]groupLimit
 }
 
 // partition is a partition row and, for its lane alone, what is known of its log.
@@ -187,6 +189,7 @@ func (c *catalog) store(row pg.Queue, generation uint64) *queue {
 	q := &queue{
 		queueKey: queueKey{row.Tenant, row.Name}, id: row.ID, wire: c.b.ids.Queue(row.ID), namespace: row.Namespace,
 		task: row.Task, options: options, version: row.Version, format: row.WriteFormat, made: row.Made, activity: c.b.activities.of(row.ID),
+		groupLimits: parseGroupLimits(row.Options),
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"waggle/broker/internal/delivery"
 	"waggle/fault"
 	"waggle/pg"
 )
@@ -25,6 +26,8 @@ func CauseOf(err error) fault.Cause {
 		return fault.Cause{Reason: fault.InvalidName}
 	case errors.Is(err, errClosed):
 		return fault.Cause{Reason: fault.Draining}
+	case errors.Is(err, delivery.ErrRetry):
+		return errContention
 	case errors.Is(err, errLate):
 		return fault.Cause{Reason: fault.DatabaseTimeout}
 	case errors.Is(err, errAgain), errors.Is(err, errGone), errors.Is(err, errRegistering), errors.Is(err, errOptions), errors.Is(err, errMoved):

@@ -30,7 +30,7 @@ var errRegistering = Unavailable(errors.New("the group is still being registered
 // again; all who come meanwhile wait for the same.
 func (b *Broker) register(ctx context.Context, q *queue, req PopRequest) (pg.Group, error) {
 	start, conflates := b.start(req, req.Pinned), req.conflates()
-	done := b.registering.DoChan(fmt.Sprint(q.id, conflates, req.Group), func() (any, error) {
+	done := b.registering.DoChan(fmt.Sprint(q.id, conflates, req.Delivery, ":", req.Group), func() (any, error) {
 		ctx, cancel := context.WithTimeout(b.ctx, registerTimeout)
 		defer cancel()
 		asked, at, known := time.Now(), time.UnixMicro(b.clock.micros()), b.clock.reading.Load() != nil
@@ -39,9 +39,12 @@ func (b *Broker) register(ctx context.Context, q *queue, req PopRequest) (pg.Gro
 			if start.Mode == pg.StartNew && time.Since(asked) > noWait && known { // what was pushed while it waited for its turn is new, too
 				start = pg.Start{Mode: pg.StartFrom, At: at}
 			}
-			if conflates {
+			switch {
+			case req.Delivery != PerPartition:
+				group, err = b.chooseMode(ctx, q, req, start)
+			case conflates:
 				group, err = b.db.RegisterConflating(ctx, q.id, req.Group, start)
-			} else {
+			default:
 				group, err = b.db.RegisterGroup(ctx, q.id, req.Group, start)
 			}
 			return err

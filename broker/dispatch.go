@@ -29,6 +29,8 @@ type claimJob struct {
 	leased bool
 	// generation is the group's, as far as it was known when the claim was made.
 	generation int64
+	// messages replaces entries and claims with key or message delivery.
+	messages *messageClaim
 }
 
 const (
@@ -43,7 +45,10 @@ const (
 // dispatch gives the set's ready entries to its parked pops, oldest first. It returns the jobs, to be sent once mu is
 // released.
 func (w *watch) dispatch(s *readySet) []*claimJob {
-	if s.gone || s.queue.options.Paused || w.full() || s.ready.Len()+s.suspects.Len() == 0 {
+	if s.messages != nil {
+		return w.dispatchMessages(s)
+	}
+	if s.gone || s.paused() || w.full() || s.ready.Len()+s.suspects.Len() == 0 {
 		return nil
 	}
 	jobs := w.dispatchPinned(s)
@@ -52,6 +57,9 @@ func (w *watch) dispatch(s *readySet) []*claimJob {
 	}
 	for el := s.parked.Front(); el != nil && s.ready.Len()+s.suspects.Len() > 0; el = el.Next() {
 		if c := el.Value.(*popCall); !c.claiming && !w.onHold(s, c, 0) {
+			if !w.admit(s, c) {
+				break
+			}
 			if job := w.candidates(s, c); job != nil {
 				jobs = append(jobs, job)
 			}
@@ -78,6 +86,9 @@ func (w *watch) dispatchPinned(s *readySet) []*claimJob {
 		}
 		for at := l.Front(); at != nil; at = at.Next() {
 			if c := at.Value.(*popCall); !c.claiming {
+				if !w.admit(s, c) {
+					return jobs
+				}
 				jobs = append(jobs, w.job(s, c, []*readyEntry{e}, nil))
 				delete(s.due, e)
 				break
@@ -221,7 +232,7 @@ func (w *watch) job(s *readySet, c *popCall, entries []*readyEntry, runs []recal
 		claims:     make([]pg.Claim, 0, len(entries)),
 	}
 	o := s.queue.options
-	j.leased = !c.req.AutoAck || o.EncryptionEnabled || o.EverEncrypted
+	j.leased = !c.req.AutoAck || o.EncryptionEnabled || o.EverEncrypted || s.limit().RatePerSecond > 0
 	seconds := c.req.LeaseSeconds
 	if seconds <= 0 {
 		seconds = o.LeaseTime
@@ -263,6 +274,10 @@ func (w *watch) job(s *readySet, c *popCall, entries []*readyEntry, runs []recal
 // send gives jobs to the lane of claims; never called with mu held.
 func (w *watch) send(jobs []*claimJob) {
 	for _, j := range jobs {
+		if j.messages != nil {
+			w.sendMessageClaim(j)
+			continue
+		}
 		w.b.claims.claim(j)
 	}
 }
@@ -334,7 +349,7 @@ func (w *watch) passOn(acks []*ackJob) (jobs []*claimJob) {
 }
 
 func (w *watch) oldest(s *readySet, p *partition, added int) *popCall {
-	if s.queue.options.Paused {
+	if s.messages != nil || s.paused() || s.limit().RatePerSecond > 0 {
 		return nil
 	}
 	for _, l := range []*list.List{s.pinned[p.name], s.parked} {

@@ -1,11 +1,17 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/google/uuid"
+
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/delivery/store"
+	"waggle/pg"
 )
 
 // Delivery is what a consumer group's leases hold.
@@ -24,9 +30,9 @@ const (
 // Limits of group settings.
 const (
 	// MaxOpenMessages is how many messages of a group can be leased, waiting for a retry or waiting behind their key.
-	MaxOpenMessages = 150_000
+	MaxOpenMessages = delivery.MaxOpen
 	// MaxReadAhead is the number of open messages from which a partition is no longer read past a busy key.
-	MaxReadAhead = 125_000
+	MaxReadAhead = delivery.MaxReadAhead
 	// MaxRatePerSecond is the highest rate limit.
 	MaxRatePerSecond = 1e9
 )
@@ -81,37 +87,216 @@ func (e *DeliveryMismatchError) Error() string {
 }
 
 // ErrDeliveryChange is wrapped by errors that refuse a change of mode because it would skip or repeat a message.
-var ErrDeliveryChange = errors.New("the delivery mode cannot change now")
+var ErrDeliveryChange = pg.ErrDeliveryChange
 
-// ErrMessageLeased refuses to retry an open message while a consumer holds it.
-var ErrMessageLeased = errors.New("the message is leased: wait for its ack or for the lease to expire")
+// ConfigureGroup merges the settings and returns all of them. They apply to the next pop on every broker. Its errors
+// include *InvalidOptionError, ErrDeliveryChange, ErrLimit and pg.ErrNotFinalized.
+func (b *Broker) ConfigureGroup(ctx context.Context, req ConfigureGroupRequest) (GroupSettings, error) {
+	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
+	defer cancel()
 
-// OpenMessageRef names an open message of a group with key or message delivery.
-type OpenMessageRef struct {
-	// Tenant owns the queue.
-	Tenant uuid.UUID
-	// Queue and Partition are names. Group is empty for queue mode.
-	Queue, Partition, Group string
-	// Offset is the message's position in the partition.
-	Offset int64
+	req.Group = cmp.Or(req.Group, QueueMode)
+	if err := req.check(); err != nil {
+		return GroupSettings{}, err
+	}
+	if err := b.db.RequireStep(ctx, store.Step); err != nil {
+		return GroupSettings{}, unreachable(err)
+	}
+
+	for range maxBeginnings {
+		group, err := b.configureGroupOnce(ctx, &req)
+		if errors.Is(err, pg.ErrNoQueue) {
+			continue
+		}
+		if errors.Is(err, pg.ErrTooManyGroupLimits) {
+			err = &InvalidOptionError{Invalid: []string{"paused", "ratePerSecond"}, Reason: err.Error()}
+		}
+		return settingsOf(group), unreachable(err)
+	}
+	return GroupSettings{}, errContention
 }
 
-// ConfigureGroup merges the settings and returns all of them.
-func (b *Broker) ConfigureGroup(context.Context, ConfigureGroupRequest) (GroupSettings, error) {
-	return GroupSettings{}, errors.ErrUnsupported
+func (b *Broker) configureGroupOnce(ctx context.Context, req *ConfigureGroupRequest) (pg.Group, error) {
+	key := queueKey{req.Tenant, req.Queue}
+	queues, err := b.catalog.ensure(ctx, []queueKey{key})
+	if err != nil {
+		return pg.Group{}, err
+	}
+	q := queues[key]
+	if q == nil {
+		return pg.Group{}, pg.ErrNoQueue
+	}
+
+	_, found, err := b.db.FindGroup(ctx, q.id, req.Group)
+	if err == nil && !found {
+		err = b.limits.admit(ctx, req.Tenant, pg.TenantCounts{Groups: 1})
+	}
+	if err != nil {
+		return pg.Group{}, err
+	}
+
+	first := PopRequest{Group: req.Group, SubscriptionMode: req.SubscriptionMode, SubscriptionFrom: req.SubscriptionFrom}
+	var group pg.Group
+	err = b.inTurn(ctx, q.activity, func() (err error) {
+		group, err = b.db.ConfigureGroup(ctx, q.id, req.Group, b.start(first, false), req.merge)
+		return err
+	})
+
+	b.catalog.invalidate(key)
+	if err != nil {
+		return pg.Group{}, err
+	}
+	b.watch.reconfigured(&req.Tenant, req.Queue)
+	b.hints.Invalidate(req.Tenant, req.Queue, q.version+1)
+	return group, nil
 }
 
-// GroupSettings returns ErrNotFound if the queue or the group does not exist.
-func (b *Broker) GroupSettings(_ context.Context, _ uuid.UUID, _, _ string) (GroupSettings, error) {
-	return GroupSettings{}, errors.ErrUnsupported
+// check refuses values that are invalid for any group.
+func (r *ConfigureGroupRequest) check() error {
+	switch {
+	case !storableName(r.Queue), !storableName(r.Group):
+		return errName
+	case r.Delivery != nil && !r.Delivery.valid():
+		return errInvalidDelivery
+	case r.MaxInFlight != nil && (*r.MaxInFlight < 0 || *r.MaxInFlight > math.MaxInt32):
+		return invalidSetting("maxInFlight", "must be between 0 and 2147483647")
+	case r.RatePerSecond != nil && !(*r.RatePerSecond >= 0 && *r.RatePerSecond <= MaxRatePerSecond):
+		return invalidSetting("ratePerSecond", "must be between 0 and 1000000000")
+	case r.Delivery != nil && *r.Delivery == PerPartition && r.MaxInFlight != nil && *r.MaxInFlight > 0:
+		return errPartitionInFlight
+	}
+	return nil
 }
 
-// RetryOpenMessage ends the message's retry delay.
-func (b *Broker) RetryOpenMessage(context.Context, OpenMessageRef) error {
-	return errors.ErrUnsupported
+// merge applies the request to the stored settings.
+func (r *ConfigureGroupRequest) merge(settings pg.GroupSettings) (pg.GroupSettings, error) {
+	if r.Delivery != nil {
+		settings.Delivery = string(*r.Delivery)
+	}
+	if r.MaxInFlight != nil {
+		settings.MaxInFlight = *r.MaxInFlight
+	}
+	if r.RatePerSecond != nil {
+		settings.RatePerSecond = *r.RatePerSecond
+	}
+	if r.Paused != nil {
+		settings.Paused = *r.Paused
+	}
+
+	if Delivery(settings.Delivery) == PerPartition && settings.MaxInFlight > 0 {
+		return settings, errPartitionInFlight
+	}
+	return settings, nil
 }
 
-// DeadLetterOpenMessage dead-letters the message.
-func (b *Broker) DeadLetterOpenMessage(context.Context, OpenMessageRef) error {
-	return errors.ErrUnsupported
+var (
+	errInvalidDelivery   = invalidSetting("delivery", "must be partition, key or message")
+	errPartitionInFlight = invalidSetting("maxInFlight", "needs key or message delivery: set it to 0, or change delivery")
+)
+
+func invalidSetting(name, problem string) error {
+	return &InvalidOptionError{Invalid: []string{name}, Reason: name + " " + problem}
+}
+
+func (d Delivery) valid() bool { return d == PerPartition || d == PerKey || d == PerMessage }
+
+// GroupSettings returns ErrNotFound if the queue or the group does not exist. The group is empty for queue mode.
+func (b *Broker) GroupSettings(ctx context.Context, tenant uuid.UUID, queue, group string) (GroupSettings, error) {
+	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	defer cancel()
+
+	_, found, err := b.findGroup(ctx, tenant, queue, cmp.Or(group, QueueMode))
+	if err != nil {
+		return GroupSettings{}, err
+	}
+	return settingsOf(found), nil
+}
+
+// findGroup reads a queue and one of its groups from the database, or returns ErrNotFound.
+func (b *Broker) findGroup(ctx context.Context, tenant uuid.UUID, queueName, name string) (int64, pg.Group, error) {
+	if !storableName(queueName) || !storableName(name) {
+		return 0, pg.Group{}, ErrNotFound
+	}
+
+	queues, err := b.db.FindQueues(ctx, []pg.QueueName{{Tenant: tenant, Name: queueName}})
+	if err != nil {
+		return 0, pg.Group{}, unavailable(err)
+	}
+	if len(queues) == 0 {
+		return 0, pg.Group{}, ErrNotFound
+	}
+
+	group, found, err := b.db.FindGroup(ctx, queues[0].ID, name)
+	if err != nil {
+		return 0, pg.Group{}, unavailable(err)
+	}
+	if !found {
+		return 0, pg.Group{}, ErrNotFound
+	}
+	return queues[0].ID, group, nil
+}
+
+func settingsOf(group pg.Group) GroupSettings {
+	stored := group.Settings
+	settings := GroupSettings{
+		Delivery: Delivery(stored.Delivery), MaxInFlight: stored.MaxInFlight,
+		RatePerSecond: stored.RatePerSecond, Paused: stored.Paused,
+	}
+	if stored.Delivery == pg.DeliveryUnset {
+		settings.Delivery = PerPartition
+	}
+	return settings
+}
+
+// checkDelivery fills in the pop's mode and refuses one that cannot be served.
+func (b *Broker) checkDelivery(ctx context.Context, req *PopRequest) error {
+	req.Delivery = cmp.Or(req.Delivery, PerPartition)
+	switch {
+	case req.Delivery == PerPartition:
+		return nil
+	case !req.Delivery.valid():
+		return errInvalidDelivery
+	case req.conflates():
+		return invalidSetting("conflation", "needs partition delivery")
+	case b.db.HasStep(store.Step):
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	defer cancel()
+	return unreachable(b.db.RequireStep(ctx, store.Step))
+}
+
+// matchMode lets a pop select the mode of a group that has none, and refuses a pop in another mode.
+func (b *Broker) matchMode(ctx context.Context, q *queue, req PopRequest, group pg.Group) (pg.Group, error) {
+	if group.Settings.Delivery == pg.DeliveryUnset {
+		err := b.inTurn(ctx, q.activity, func() (err error) {
+			group, err = b.chooseMode(ctx, q, req, b.start(req, req.Pinned))
+			return err
+		})
+		if err != nil {
+			return group, err
+		}
+	}
+
+	if stored := Delivery(group.Settings.Delivery); stored != req.Delivery {
+		return group, &DeliveryMismatchError{Queue: q.name, Group: req.Group, Stored: stored, Requested: req.Delivery}
+	}
+	return group, nil
+}
+
+// chooseMode registers the group if needed, and gives it the pop's mode unless it has one.
+func (b *Broker) chooseMode(ctx context.Context, q *queue, req PopRequest, start pg.Start) (pg.Group, error) {
+	choose := func(settings pg.GroupSettings) (pg.GroupSettings, error) {
+		if settings.Delivery != pg.DeliveryUnset {
+			return settings, nil
+		}
+
+		settings.Delivery = string(req.Delivery)
+		if req.Delivery == PerPartition {
+			settings.MaxInFlight = 0
+		}
+		return settings, nil
+	}
+	return b.db.ConfigureGroup(ctx, q.id, req.Group, start, choose)
 }

@@ -103,6 +103,9 @@ func (w *watch) reconfigured(tenant *uuid.UUID, queue string) {
 	for _, q := range w.hinted(tenant, queue) {
 		w.lookSoon()
 		for _, s := range w.byQueue[q.id] {
+			if s.messages != nil {
+				s.messages.stale = true
+			}
 			for e := range s.delayed {
 				e.become(suspect)
 			}

@@ -123,6 +123,9 @@ func (m *metrics) gauges(registerer prometheus.Registerer, b *Broker) {
 	gauge("tail_cache_bytes", "Size of the segment cache in bytes.", func() float64 { n, _, _, _ := b.tail.Stats(); return float64(n) })
 	gauge("tail_cache_segments", "Decoded segments in the segment cache.", func() float64 { _, n, _, _ := b.tail.Stats(); return float64(n) })
 	gauge("lease_memory_bytes", "Size of the lease cache in bytes.", func() float64 { n, _ := b.leases.stats(); return float64(n) })
+	gauge("cached_open_messages", "Open messages of key and message delivery in memory.", func() float64 {
+		return float64(b.delivery.OpenMessages())
+	})
 	gauge("dedup_window_bytes", "Size of the deduplication cache in bytes.", func() float64 {
 		n := int64(0)
 		for _, l := range b.lanes {

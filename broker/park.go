@@ -37,6 +37,10 @@ type popCall struct {
 	done       chan popOutcome
 	settled    chan struct{} // a claim for the call has been answered without giving it anything
 	span       trace.Span    // of the request, nil if it is not traced
+	// allowance, if positive, is what the group's rate limit leaves for the claim that is being made.
+	allowance int
+	// cutoff is the watch's sequence number from which news no longer keep a concluding call waiting, or 0.
+	cutoff uint64
 }
 
 type parkedAt struct {
@@ -262,6 +266,7 @@ func (w *watch) lastTry(c *popCall, sets []*readySet) (next <-chan struct{}, ove
 		w.send(jobs)
 	}()
 	c.concluding = true
+	w.setCutoff(c, sets)
 	switch {
 	case c.finished:
 		return nil, true
@@ -319,6 +324,9 @@ func (c *popCall) takes(e *readyEntry) bool { return !c.req.Pinned || c.pinnedNa
 // for another call leaves over. Pinned pops are served first, however late they come: what they leave is not waited for again and again.
 func (w *watch) undecided(c *popCall, sets []*readySet) bool {
 	for _, s := range sets {
+		if s.messages != nil && !s.gone && s.messages.owes(c) || s.throttle.pendingFor(c) {
+			return true
+		}
 		if w.full() && s.ready.Len()+s.suspects.Len() > 0 {
 			return true
 		}

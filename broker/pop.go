@@ -29,6 +29,10 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, er
 		req.Group = QueueMode
 	}
 	req.Batch = min(max(req.Batch, 1), maxPopRecords)
+	if err := b.checkDelivery(ctx, &req); err != nil {
+		b.metrics.popped(nil, err)
+		return nil, err
+	}
 	deadline := arrived.Add(req.Timeout)
 	patience := arrived.Add(dbTimeout)
 	if req.Wait {
@@ -44,7 +48,7 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, er
 		}
 		answer, err = b.popOnce(ctx, &req, arrived, deadline)
 		switch {
-		case errors.Is(err, errAppeared), errors.Is(err, errOnlyPoison):
+		case errors.Is(err, errAppeared), errors.Is(err, errOnlyPoison), errors.Is(err, errOverRate):
 			beginnings--
 			continue
 		case errors.Is(err, errGone) && req.Discovery && req.Wait: // somebody deletes queues of the namespace
@@ -156,7 +160,7 @@ func (b *Broker) popOnce(ctx context.Context, req *PopRequest, arrived, deadline
 	if answer == nil {
 		return nil, errAgain
 	}
-	b.spans.delivered(call.span, outcome)
+	b.spans.delivered(call.span, outcome, answer)
 	return answer, nil
 }
 
@@ -164,7 +168,7 @@ func (b *Broker) popOnce(ctx context.Context, req *PopRequest, arrived, deadline
 func (b *Broker) openQueue(ctx context.Context, req PopRequest) ([]*readySet, error) {
 	key := queueKey{req.Tenant, req.Queue}
 	if q := b.catalog.cached(key); q != nil {
-		if s := b.watch.findRegistered(q, req.Group); s != nil {
+		if s := b.watch.findRegistered(q, req.Group); s.serves(req.Delivery) {
 			return []*readySet{s}, nil
 		}
 	}
@@ -186,7 +190,7 @@ func (b *Broker) openQueue(ctx context.Context, req PopRequest) ([]*readySet, er
 }
 
 func (b *Broker) openGroup(ctx context.Context, q *queue, req PopRequest) (*readySet, error) {
-	if s := b.watch.findRegistered(q, req.Group); s != nil {
+	if s := b.watch.findRegistered(q, req.Group); s.serves(req.Delivery) {
 		return s, nil
 	}
 	group, found, err := b.db.FindGroup(ctx, q.id, req.Group)
@@ -198,6 +202,9 @@ func (b *Broker) openGroup(ctx context.Context, q *queue, req PopRequest) (*read
 			b.startBefore(&req)
 		}
 		group, err = b.register(ctx, q, req)
+	}
+	if err == nil {
+		group, err = b.matchMode(ctx, q, req, group)
 	}
 	if errors.Is(err, pg.ErrNoQueue) {
 		b.catalog.outdated(q)
@@ -253,18 +260,20 @@ func (b *Broker) startBefore(req *PopRequest) {
 	}
 }
 
-// pinnedSet is the set of a group that pops a single partition, which registers the group only with conflation.
+// pinnedSet is the set of a group that pops a single partition, which registers the group only with conflation,
+// or with key or message delivery.
 func (b *Broker) pinnedSet(ctx context.Context, q *queue, req PopRequest) (*readySet, error) {
-	if req.conflates() {
+	if req.conflates() || req.Delivery != PerPartition {
 		return b.openGroup(ctx, q, req)
 	}
-	if set := b.watch.find(q, req.Group); set != nil {
+	if set := b.watch.find(q, req.Group); set.serves(PerPartition) {
 		return set, nil
 	}
-	return b.openPinned(ctx, q, req.Group)
+	return b.openPinned(ctx, q, req)
 }
 
-func (b *Broker) openPinned(ctx context.Context, q *queue, name string) (*readySet, error) {
+func (b *Broker) openPinned(ctx context.Context, q *queue, req PopRequest) (*readySet, error) {
+	name := req.Group
 	group, found, err := b.db.FindGroup(ctx, q.id, name)
 	if err == nil && !found {
 		if err = b.limits.admit(ctx, q.tenant, pg.TenantCounts{Groups: 1}); err == nil {
@@ -273,6 +282,9 @@ func (b *Broker) openPinned(ctx context.Context, q *queue, name string) (*readyS
 				return err
 			})
 		}
+	}
+	if err == nil {
+		group, err = b.matchMode(ctx, q, req, group)
 	}
 	if errors.Is(err, pg.ErrNoQueue) {
 		b.catalog.outdated(q)
@@ -295,6 +307,9 @@ func unavailable(err error) error {
 		if errors.Is(err, other) {
 			return err
 		}
+	}
+	if _, mismatch := errors.AsType[*DeliveryMismatchError](err); mismatch {
+		return err
 	}
 	return Unavailable(err)
 }

@@ -28,6 +28,9 @@ func (b *Broker) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) 
 		return 0, ErrNotFound
 	}
 	removed, err := b.db.EmptyQueue(ctx, q.id, q.options.lookupWindow())
+	if err == nil {
+		err = b.dropRemoved(ctx, q.id)
+	}
 	b.watch.reconfigured(&tenant, name) // retry delays have ended with their messages
 	b.hints.Invalidate(tenant, name, q.version)
 	return removed, unreachable(err)

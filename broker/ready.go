@@ -46,6 +46,10 @@ type readySet struct {
 	pruned     time.Time
 	pace       pace
 	distrust   int // so many claims recall nothing
+
+	// messages is nil unless the group uses key or message delivery.
+	messages *messageSet
+	throttle throttle
 }
 
 type entryState uint8

@@ -137,6 +137,9 @@ func (w *watch) recheck(safe *safeRead) {
 	defer cancel()
 	err := w.lookAt(ctx, safe)
 	if err == nil {
+		err = w.pollOpenMessages(ctx)
+	}
+	if err == nil {
 		err = w.findMissing(ctx)
 	}
 	if err == nil {

@@ -158,13 +158,18 @@ func (p *part) seal(l *lane) bool {
 // letterPayload turns a record's payload into what its dead letter holds: sealed anew under the letter's own place, if the
 // queue is encrypted or the record was.
 func (b *Broker) letterPayload(q *queue, l *pg.DeadLetter, metadata segment.Metadata, wasSealed bool) error {
+	return b.unreadable(q, b.encodeLetter(l, metadata, wasSealed || q.options.EncryptionEnabled))
+}
+
+// encodeLetter replaces the letter's payload with its stored form.
+func (b *Broker) encodeLetter(l *pg.DeadLetter, metadata segment.Metadata, sealed bool) error {
 	var sealer segment.Sealer
-	if wasSealed || q.options.EncryptionEnabled {
+	if sealed {
 		sealer = b.config.Keys.DeadLetter(l.Queue, l.Partition, l.Offset, l.Group)
 	}
 	payload, err := segment.EncodeLetter(metadata, l.Payload, sealer)
 	if err != nil {
-		return b.unreadable(q, err)
+		return err
 	}
 	l.Payload, l.Sealed = payload, sealer != nil
 	return nil

@@ -225,6 +225,9 @@ func (b *Broker) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 // advance moves the source's cursor, which the bundle has locked.
 func (s *bundleSet) advance(ctx context.Context, tx *pg.BundleTx, c *Cycle, answer *CycleAnswer) error {
 	cursor := s.cursor
+	if pg.TracksMessages(cursor.Group) {
+		return &Rollback{Reason: ReasonAckRejected, Text: "stream cycles need a consumer group with partition delivery"}
+	}
 	handed := stateOf(cursor).handedAfter()
 	if c.Ack.Lease == "" || !holds(cursor, c.Ack.Lease) {
 		return &Rollback{Reason: ReasonAckRejected, Text: errLease}

@@ -211,13 +211,23 @@ func (s *spans) forgetOldest(at tracedPlace) {
 }
 
 // delivered links a pop with the traced pushes of what it was given.
-func (s *spans) delivered(pop trace.Span, outcome popOutcome) {
+func (s *spans) delivered(pop trace.Span, outcome popOutcome, answer *PopAnswer) {
 	if pop == nil {
 		return
 	}
 	q := outcome.job.queue
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for i := range answer.Parts {
+		part := &answer.Parts[i]
+		for _, push := range s.recent[tracedPlace{q.tenant, q.name, part.Partition}] {
+			at, _ := slices.BinarySearch(part.Offsets, push.First)
+			if at < len(part.Offsets) && part.Offsets[at] <= push.Last {
+				attributes := partitionAttributes(q.name, part.Partition)
+				pop.AddLink(trace.Link{SpanContext: push.spanContext(), Attributes: attributes})
+			}
+		}
+	}
 	for i := range outcome.claims {
 		given, name := &outcome.claims[i], outcome.job.entries[i].partition.name
 		if given.Outcome != pg.Claimed {

@@ -18,7 +18,7 @@ func offPath(b *Broker, f *flight, u *bundle, p *part, call *popCall) {
 	b.spans.flushed(b.spans.flush(b.ctx, f), nil)
 	b.spans.bundled(b.spans.bundle(b.ctx, u), nil)
 	b.spans.stored(p, 0)
-	b.spans.delivered(call.span, popOutcome{})
+	b.spans.delivered(call.span, popOutcome{}, nil)
 }
 
 func TestTracingIsFreeWhenItIsOff(t *testing.T) {

@@ -107,6 +107,10 @@ func (s *readySet) use(q *queue) {
 // configured lets what was delayed be tried again: the delay may have been shortened.
 func (s *readySet) configured(q *queue) {
 	s.queue = q
+	s.throttle.reset()
+	if s.messages != nil {
+		s.messages.stale = true
+	}
 	for e := range s.delayed {
 		e.become(ready)
 	}
@@ -116,7 +120,7 @@ func (s *readySet) configured(q *queue) {
 func (w *watch) open(q *queue, name string, group pg.Group) *readySet {
 	w.mu.Lock()
 	s := w.sets[setKey{q.id, group.ID}]
-	fresh := s == nil
+	fresh := s == nil || s.messages != nil && s.messages.mode != Delivery(group.Settings.Delivery)
 	switch {
 	case fresh:
 		s = w.add(q, name, group)
@@ -147,6 +151,9 @@ func (w *watch) add(q *queue, name string, group pg.Group) *readySet {
 	}
 	w.b.interested(q.queueKey)
 	s := newReadySet(q, name, group)
+	if pg.TracksMessages(group.ID) {
+		s.messages = newMessageSet(Delivery(group.Settings.Delivery))
+	}
 	w.sets[s.key] = s
 	w.byQueue[q.id] = append(w.byQueue[q.id], s)
 	w.named[namedSet{q.id, name}] = s
@@ -165,6 +172,7 @@ func (w *watch) remove(s *readySet, err error) {
 		return
 	}
 	s.gone = true
+	s.messages.stop()
 	delete(w.sets, s.key)
 	delete(w.named, namedSet{s.key.queue, s.name})
 	w.byQueue[s.key.queue] = slices.DeleteFunc(w.byQueue[s.key.queue], func(other *readySet) bool { return other == s })

@@ -22,6 +22,8 @@ type Bundle struct {
 	History History
 	// Hasty bundles wait for no lock that is held for long.
 	Hasty bool
+	// Locks, if set, adds statements to the first trip, after the partitions are locked and before the cursors are.
+	Locks func(*pgx.Batch)
 }
 
 // CursorName says which cursor is meant.
@@ -152,6 +154,9 @@ func (b *Bundle) first(ctx context.Context, conn *pgx.Conn, knows Knows, tx *Bun
 	}
 	if len(b.Appends) > 0 {
 		b.queueAppends(batch, tx)
+	}
+	if b.Locks != nil {
+		b.Locks(batch)
 	}
 	if len(b.Cursors) > 0 {
 		b.queueCursors(batch, tx)

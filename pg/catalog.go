@@ -270,9 +270,19 @@ func (d *DB) DeleteQueue(ctx context.Context, name QueueName) (id int64, err err
 		if err := d.rememberIfEncrypted(ctx, tx, id); err != nil {
 			return err
 		}
+		if _, err := tx.Exec(ctx, statement("delete_queue_lock_partitions"), id); err != nil {
+			return fmt.Errorf("delete_queue_lock_partitions: %w", err)
+		}
+		groups, err := collect(ctx, tx, "delete_queue_lock_groups", pgx.RowTo[int64], id)
+		if err != nil {
+			return err
+		}
+		if err := deleteOpenMessages(ctx, tx, groups...); err != nil {
+			return err
+		}
+
 		for _, step := range []statementName{
-			"delete_queue_lock_partitions", "delete_queue_cursors", "delete_queue_stats", "delete_queue_partitions",
-			"delete_queue_rest",
+			"delete_queue_cursors", "delete_queue_stats", "delete_queue_partitions", "delete_queue_rest",
 		} {
 			if _, err := tx.Exec(ctx, statement(step), id); err != nil {
 				return fmt.Errorf("%s: %w", step, err)

@@ -34,6 +34,8 @@ type Group struct {
 	// Conflation says that the group is given only the newest message of each partition. It is fixed by the
 	// registration: a row of the same id never changes it.
 	Conflation bool
+	// Settings are the defaults before schema step 16.
+	Settings GroupSettings
 }
 
 // ErrNoQueue and ErrNoGroup say that the row is gone.
@@ -53,7 +55,8 @@ func findGroup(ctx context.Context, db interface {
 ) (g Group, found bool, err error) {
 	var at *time.Time
 	err = db.QueryRow(ctx, statement("find_group"), queue, name).
-		Scan(&g.ID, &g.Registered, &g.Start.Mode, &at, &g.Generation, &g.Conflation)
+		Scan(&g.ID, &g.Registered, &g.Start.Mode, &at, &g.Generation, &g.Conflation,
+			&g.Settings.Delivery, &g.Settings.MaxInFlight, &g.Settings.RatePerSecond, &g.Settings.Paused)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return g, false, nil
 	}

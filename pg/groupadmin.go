@@ -82,6 +82,9 @@ func seekPage(ctx context.Context, tx pgx.Tx, seek Seek, after string, first boo
 	if err == nil && partitions > 0 {
 		last = name
 	}
+	if err == nil && partitions > 0 && TracksMessages(group) {
+		_, err = tx.Exec(ctx, statement("seek_open_messages"), group, after, first, last)
+	}
 	return moved, partitions, last, err
 }
 
@@ -122,6 +125,9 @@ func (d *DB) DeleteGroup(ctx context.Context, queue QueueName, group string, row
 			return err
 		}
 		moved.Cursors = int(tag.RowsAffected())
+		if err := deleteOpenMessages(ctx, tx, id); err != nil {
+			return err
+		}
 		if row {
 			_, err = tx.Exec(ctx, statement("delete_group_row"), id)
 		}

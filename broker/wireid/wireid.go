@@ -93,6 +93,25 @@ func ParseLease(id uuid.UUID) (cursor int64, ok bool) {
 	return int64(high)<<28 | int64(low>>34), ok
 }
 
+// GroupLease mints the ID of a lease on single messages. It is a UUIDv8 that starts with the group's row ID.
+func GroupLease(group int64) uuid.UUID {
+	var id uuid.UUID
+	rand.Read(id[6:]) // never fails
+
+	var number [8]byte
+	binary.BigEndian.PutUint64(number[:], uint64(-group))
+	copy(id[:6], number[2:])
+	id[6] = 0x80 | id[6]&0x0f
+	id[8] = 0x80 | id[8]&0x3f
+	return id
+}
+
+// ParseGroupLease returns the group of a lease made by GroupLease. Such groups have negative IDs.
+func ParseGroupLease(id uuid.UUID) (group int64, ok bool) {
+	group = -int64(binary.BigEndian.Uint64(id[:8]) >> 16)
+	return group, id.Version() == 8 && id.Variant() == uuid.RFC4122 && group != 0
+}
+
 type kind byte
 
 const (

@@ -169,6 +169,26 @@ func (c *Cache) Get(partition, base int64, createdAt time.Time) (*Entry, bool) {
 	return segments[at], true
 }
 
+// Holding returns the cached segment that contains the offset, or nil. It may be from an earlier database history.
+func (c *Cache) Holding(partition, offset int64) *Entry {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	segments := c.logs[partition]
+	at, found := position(segments, offset)
+	if !found {
+		at--
+	}
+	if at < 0 || offset >= segments[at].End() {
+		return nil
+	}
+
+	c.hits++
+	c.unlink(segments[at])
+	c.link(segments[at])
+	return segments[at]
+}
+
 // maxRun bounds how far back Run looks for the beginning of what is newest.
 const maxRun = 1024
 

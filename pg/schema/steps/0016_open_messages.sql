@@ -22,7 +22,7 @@ alter table waggle.consumer_group
 -- Up to 64 open messages that are in the same state. Bit n of members, counted from the lowest, stands for first_offset + n.
 -- hashes has 16 bytes for each member: the hash of its key (0 for none) and the hash of its transaction ID.
 -- due_at is the end of the lease while leased, and otherwise the earliest next delivery, or null for "now".
--- lease stays set after it has expired. rejected says that the last delivery ended with a negative ack.
+-- lease stays set after it has expired. rejected says that a delivery ended with a negative ack.
 -- Rows are replaced, never updated, and only under the lock of the group's row. IDs rise within a group.
 create table if not exists waggle.open_message (
   group_id           bigint not null,

@@ -89,6 +89,8 @@ with clock as materialized (
   cross join lateral (
     select c.id from waggle.cursor c
     where c.partition_id = d.partition_id and c.committed < d.upto
+      -- With key or message delivery, a cursor that has open messages is moved by the round that drops them.
+      and (c.group_id > 0 or c.attempt = 0)
       and (c.lease is null or c.lease = '00000000-0000-0000-0000-000000000000' or c.lease_expires_at <= clock_timestamp())
     order by c.group_id
     for no key update skip locked

@@ -1,0 +1,445 @@
+package delivery
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+)
+
+// Verdict is what a consumer says of a message.
+type Verdict uint8
+
+// The verdicts. Failed counts towards the retry limit, and Retry does not.
+const (
+	Completed Verdict = iota
+	Failed
+	Retry
+	DeadLetter
+)
+
+// Ack names a message by offset, by transaction ID, or by both.
+type Ack struct {
+	// Partition is the partition's row ID.
+	Partition int64
+	// Offset is -1 if it is not known.
+	Offset int64
+	// TransactionID may be empty if Offset is known.
+	TransactionID string
+	// Lease must hold the message. The zero UUID skips that check.
+	Lease uuid.UUID
+	// OneOf, if it is set and Lease is zero, must accept the lease that holds the message.
+	OneOf func(lease uuid.UUID) bool
+	// Verdict is the ack's status.
+	Verdict Verdict
+	// Error is the reason for a negative ack.
+	Error string
+	// Delay, if not nil, replaces the queue's back-off.
+	Delay *time.Duration
+	// OnlyWaiting refuses a message that is leased.
+	OnlyWaiting bool
+}
+
+// allows reports whether the message is in the lease that the ack requires.
+func (a *Ack) allows(m *message) bool {
+	switch {
+	case a.Lease != uuid.Nil:
+		return m.leased && m.lease == a.Lease
+	case a.OneOf != nil:
+		return m.leased && a.OneOf(m.lease)
+	default:
+		return true
+	}
+}
+
+// Outcome is what became of an Ack.
+type Outcome uint8
+
+// The outcomes. Only Applied changes the message.
+const (
+	Applied Outcome = iota
+	// StaleLease: the lease does not hold the message.
+	StaleLease
+	// Settled: the message was settled before.
+	Settled
+	// NotFound: no open message has this transaction ID, or the group has not read this offset.
+	NotFound
+	// Ambiguous: several messages have this transaction ID.
+	Ambiguous
+	// StillLeased: the message is leased, and the ack has OnlyWaiting.
+	StillLeased
+	// TooFarAhead: reading up to the message would exceed MaxOpen.
+	TooFarAhead
+	// Unreadable: the message cannot be decoded.
+	Unreadable
+	// Deferred: the transaction has read too many bytes, and the ack must be sent again.
+	Deferred
+)
+
+// Acked is the result of an Ack.
+type Acked struct {
+	// Outcome says whether the ack was applied.
+	Outcome Outcome
+	// DeadLettered says that the ack wrote a dead letter.
+	DeadLettered bool
+	// LeaseReleased says that the ack's lease holds no more messages.
+	LeaseReleased bool
+	// Err is set with Unreadable.
+	Err error
+}
+
+// ack applies the acks of one request. All are checked against the state before any of them, so that their order in
+// the request does not matter.
+func (r *rules) ack(acks []Ack) ([]Acked, error) {
+	results := make([]Acked, len(acks))
+	targets := make([]*message, len(acks))
+	r.findByID(acks, targets, results)
+
+	var negative []int
+	for i := range acks {
+		if err := r.resolve(&acks[i], len(acks), &targets[i], &results[i]); err != nil {
+			return nil, err
+		}
+		if results[i].Outcome == Applied && acks[i].Verdict != Completed {
+			negative = append(negative, i)
+		}
+	}
+
+	for i, m := range targets {
+		if results[i].Outcome == Applied && acks[i].Verdict == Completed && !m.settled {
+			r.settle(m)
+			r.freed = true
+		}
+	}
+	if err := r.rejectAll(acks, negative, targets, results); err != nil {
+		return nil, err
+	}
+
+	for i := range results {
+		_, holds := r.leases[acks[i].Lease]
+		results[i].LeaseReleased = results[i].Outcome == Applied && acks[i].Lease != uuid.Nil && !holds
+	}
+	return results, nil
+}
+
+// findByID finds the messages of acks without an offset: in their lease, or else in their partition.
+func (r *rules) findByID(acks []Ack, targets []*message, results []Acked) {
+	type scope struct {
+		lease     uuid.UUID
+		partition int64
+	}
+	type name struct {
+		partition int64
+		id        uint64
+	}
+
+	var scopes map[scope]map[name][]int
+	for i := range acks {
+		ack := &acks[i]
+		if ack.Offset >= 0 {
+			continue
+		}
+		in := scope{lease: ack.Lease}
+		if ack.Lease == uuid.Nil {
+			in.partition = ack.Partition
+		}
+		if scopes == nil {
+			scopes = map[scope]map[name][]int{}
+		}
+		if scopes[in] == nil {
+			scopes[in] = map[name][]int{}
+		}
+		wanted := name{ack.Partition, hashID(ack.TransactionID)}
+		scopes[in][wanted] = append(scopes[in][wanted], i)
+	}
+
+	for in, wanted := range scopes {
+		r.eachIn(in.lease, in.partition, func(m *message) {
+			for _, i := range wanted[name{m.partition.id, m.id}] {
+				if !acks[i].allows(m) {
+					continue
+				}
+				if targets[i] != nil {
+					results[i].Outcome = Ambiguous
+				}
+				targets[i] = m
+			}
+		})
+	}
+}
+
+// eachIn visits the messages of a lease or, for the zero UUID, of a partition.
+func (r *rules) eachIn(lease uuid.UUID, partitionID int64, visit func(*message)) {
+	if lease != uuid.Nil {
+		for m := range r.leases[lease] {
+			visit(m)
+		}
+		return
+	}
+
+	if p := r.partitions[partitionID]; p != nil {
+		for _, m := range p.byOffset {
+			visit(m)
+		}
+	}
+}
+
+// resolve sets the target of an ack that may be applied, and the outcome of any other.
+func (r *rules) resolve(ack *Ack, acksInRequest int, target **message, result *Acked) error {
+	if _, live := r.leases[ack.Lease]; ack.Lease != uuid.Nil && !live {
+		result.Outcome = StaleLease
+	}
+	if result.Outcome != Applied {
+		return nil
+	}
+
+	if ack.Offset >= 0 {
+		if r.find(ack.Partition, ack.Offset) == nil {
+			err := r.resolveNotOpen(ack, acksInRequest, result)
+			if err != nil || result.Outcome != Applied {
+				return err
+			}
+		}
+		*target = r.find(ack.Partition, ack.Offset)
+	}
+
+	m := *target
+	switch {
+	case m == nil, ack.TransactionID != "" && m.id != hashID(ack.TransactionID):
+		result.Outcome = NotFound
+	case !ack.allows(m):
+		result.Outcome = StaleLease
+	case ack.OnlyWaiting && m.leased:
+		result.Outcome = StillLeased
+	}
+	return nil
+}
+
+// resolveNotOpen handles an offset that is settled or unread. An unread message can be completed without a lease: it
+// is opened, together with those before it.
+func (r *rules) resolveNotOpen(ack *Ack, acksInRequest int, result *Acked) error {
+	at, err := r.log.position(ack.Partition)
+	if err != nil {
+		return err
+	}
+
+	switch {
+	case at.gone || at.noCursor || ack.Offset >= at.end:
+		result.Outcome = NotFound
+	case ack.Offset < at.next:
+		result.Outcome = Settled
+	case ack.Lease != uuid.Nil || ack.OneOf != nil || ack.Verdict != Completed:
+		result.Outcome = NotFound
+	case int64(r.open)+ack.Offset-at.next >= int64(MaxOpen+acksInRequest):
+		result.Outcome = TooFarAhead
+	default:
+		return r.readThrough(ack, at, result)
+	}
+	return nil
+}
+
+func (r *rules) readThrough(ack *Ack, at *position, result *Acked) error {
+	for at.next <= ack.Offset {
+		if r.log.exhausted() {
+			result.Outcome = Deferred
+			return nil
+		}
+
+		record, err := r.log.unread(ack.Partition)
+		if isUnreadable(err) {
+			*result = Acked{Outcome: Unreadable, Err: err}
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if record == nil || record.Offset > ack.Offset {
+			result.Outcome = Settled // it has been removed from the log
+			return nil
+		}
+
+		r.admit(record, status{})
+		r.markRead(ack.Partition, record.Offset)
+		r.freed = true
+		at.next = record.Offset + 1
+	}
+	return nil
+}
+
+// rejectAll applies negative acks in offset order, so that only the first failure of a key is counted.
+func (r *rules) rejectAll(acks []Ack, negative []int, targets []*message, results []Acked) error {
+	slices.SortFunc(negative, func(a, b int) int {
+		return cmp.Or(
+			cmp.Compare(targets[a].offset, targets[b].offset),
+			cmp.Compare(severity(acks[b].Verdict), severity(acks[a].Verdict)),
+		)
+	})
+
+	returned := map[*message]struct{}{}
+	for _, i := range negative {
+		m := targets[i]
+		_, handled := returned[m]
+		if handled && (acks[i].Verdict != DeadLetter || m.settled) {
+			continue
+		}
+		if m.settled {
+			results[i].Outcome = Settled
+			continue
+		}
+
+		later := m.laterInLease()
+		if err := r.reject(m, &acks[i], &results[i]); err != nil {
+			return err
+		}
+		if results[i].Outcome != Applied {
+			continue
+		}
+
+		returned[m] = struct{}{}
+		for _, follower := range later {
+			r.giveBack(follower)
+			returned[follower] = struct{}{}
+		}
+	}
+	return nil
+}
+
+func severity(verdict Verdict) int {
+	return slices.Index([]Verdict{Retry, Failed, DeadLetter}, verdict)
+}
+
+// laterInLease returns the later messages of m's key that its lease holds.
+func (m *message) laterInLease() []*message {
+	if m.chain == nil || !m.leased {
+		return nil
+	}
+
+	var later []*message
+	for element := m.inChain.Next(); element != nil; element = element.Next() {
+		next := messageOf(element)
+		if !next.leased || next.lease != m.lease {
+			break
+		}
+		later = append(later, next)
+	}
+	return later
+}
+
+// reject applies one negative ack.
+func (r *rules) reject(m *message, ack *Ack, result *Acked) error {
+	r.freed = true
+	exhausted := ack.Verdict == Failed && int(m.failures) >= r.policy.RetryLimit
+	switch {
+	case ack.Verdict != DeadLetter && !exhausted:
+		r.scheduleRetry(m, ack)
+		return nil
+	case exhausted && !r.policy.KeepsLetters:
+		r.settle(m)
+		return nil
+	case r.log.exhausted():
+		result.Outcome = Deferred
+		return nil
+	}
+
+	letters := len(r.letters)
+	err := r.deadLetter(m, cmp.Or(ack.Error, m.lastError, "Retries exhausted"))
+	if isUnreadable(err) {
+		*result = Acked{Outcome: Unreadable, Err: err}
+		return nil
+	}
+	result.DeadLettered = len(r.letters) > letters
+	return err
+}
+
+func (r *rules) scheduleRetry(m *message, ack *Ack) {
+	next := m.status
+	next.rejected = next.rejected || m.leased || ack.Verdict == Failed
+	next.leased = false
+	next.lease = uuid.Nil
+	next.due = 0
+	if ack.Error != "" {
+		next.lastError = shorten(ack.Error)
+	}
+
+	var delay time.Duration
+	if ack.Verdict == Failed {
+		next.failures++
+		delay = r.policy.Backoff(int(next.failures))
+	}
+	if ack.Delay != nil {
+		delay = *ack.Delay
+	}
+	if delay > 0 {
+		next.due = r.now.Add(delay).UnixMicro()
+		r.counts.Delayed++
+	}
+	r.update(m, next)
+}
+
+// shorten copies the start of an error text.
+func shorten(text string) string {
+	if len(text) > maxErrorBytes {
+		text = text[:maxErrorBytes]
+	}
+	return strings.Clone(strings.ToValidUTF8(text, ""))
+}
+
+// giveBack ends a message's lease as if it had not been delivered.
+func (r *rules) giveBack(m *message) {
+	next := m.status
+	next.leased = false
+	next.lease = uuid.Nil
+	next.due = 0
+	next.attempts--
+	if next.attempts == 0 {
+		next.firstDelivered = 0
+	}
+	r.update(m, next)
+	r.freed = true
+}
+
+// held returns the messages of a lease in a slice, which stays valid while they change.
+func (r *rules) held(lease uuid.UUID) []*message {
+	messages := make([]*message, 0, len(r.leases[lease]))
+	for m := range r.leases[lease] {
+		messages = append(messages, m)
+	}
+	return messages
+}
+
+// release gives back everything that a lease holds.
+func (r *rules) release(lease uuid.UUID) {
+	for _, m := range r.held(lease) {
+		r.giveBack(m)
+	}
+}
+
+// Extended is the result of a lease extension.
+type Extended struct {
+	// Messages is the number that the lease still holds.
+	Messages int
+	// ExpiresAt is when the first of them expires.
+	ExpiresAt time.Time
+}
+
+// extend renews a lease. It never shortens one.
+func (r *rules) extend(lease uuid.UUID, leaseTime time.Duration) Extended {
+	var result Extended
+	due := r.now.Add(leaseTime).UnixMicro()
+	for _, m := range r.held(lease) {
+		if m.due < due {
+			next := m.status
+			next.due = due
+			r.update(m, next)
+		}
+
+		expiresAt := time.UnixMicro(m.due).UTC()
+		if result.Messages == 0 || expiresAt.Before(result.ExpiresAt) {
+			result.ExpiresAt = expiresAt
+		}
+		result.Messages++
+	}
+	return result
+}

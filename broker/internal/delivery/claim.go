@@ -1,0 +1,444 @@
+package delivery
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+)
+
+const (
+	// maxScanned bounds the work of one transaction that delivers nothing. A visit to a partition counts as
+	// partitionCost records.
+	maxScanned    = 16 << 10
+	partitionCost = 8
+	// partitionsPerQuery bounds how many partitions are read ahead of their turn.
+	partitionsPerQuery = 256
+)
+
+// Claim asks for messages.
+type Claim struct {
+	// Feed lists the partitions with unread messages.
+	Feed *Feed
+	// Keyed must match the group's mode.
+	Keyed bool
+	// Lease is the ID of the new lease.
+	Lease uuid.UUID
+	// LeaseTime replaces the queue's if it is positive.
+	LeaseTime time.Duration
+	// Partition, if not 0, is the only partition to take from.
+	Partition int64
+	// Batch is the most messages to take.
+	Batch int
+	// Partitions, if positive, is the most partitions to take from.
+	Partitions int
+	// PerKey is the most messages of one key to take.
+	PerKey int
+	// MaxBytes limits the size of the messages. The first is taken whatever its size.
+	MaxBytes int
+	// AutoAck settles the messages instead of leasing them.
+	AutoAck bool
+}
+
+// Delivered is a claimed message.
+type Delivered struct {
+	*Record
+	// Attempt is 1 for the first delivery.
+	Attempt int
+}
+
+// Claimed is the result of a Claim.
+type Claimed struct {
+	// Messages are sorted by partition and offset.
+	Messages []Delivered
+	// Incomplete says that the search stopped early, so an empty result proves nothing.
+	Incomplete bool
+	// Unreadable is set if a partition was skipped because it cannot be decoded.
+	Unreadable error
+}
+
+// claimer serves one claim.
+type claimer struct {
+	*rules
+	claim  *Claim
+	result Claimed
+	// room is how many more messages may be taken.
+	room  int
+	bytes int
+	taken []*message
+	from  map[int64]struct{}
+}
+
+// claim leases messages that are already open before it reads new ones.
+func (r *rules) claim(claim *Claim) (Claimed, error) {
+	c := &claimer{rules: r, claim: claim, room: min(claim.Batch, r.allowed()), from: map[int64]struct{}{}}
+	if c.room <= 0 {
+		return Claimed{}, nil
+	}
+
+	// Without alternating, a message that is retried for ever would starve the others, or be starved by them.
+	r.claims++
+	steps := []func() error{c.takeSuspect, c.takeOrdinary, c.takeUnread, c.takeRepeated}
+	if r.claims%2 == 0 {
+		steps = []func() error{c.takeSuspect, c.takeRepeated, c.takeOrdinary, c.takeUnread}
+	}
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return Claimed{}, err
+		}
+	}
+
+	c.finish()
+	return c.result, nil
+}
+
+// allowed returns how many messages the group's settings allow now.
+func (r *rules) allowed() int {
+	if r.paused || r.policy.Paused {
+		return 0
+	}
+
+	allowed := r.rate.available()
+	if r.maxInFlight > 0 {
+		allowed = min(allowed, r.maxInFlight-r.leased)
+	}
+	return allowed
+}
+
+func (c *claimer) finish() {
+	c.result.Incomplete = c.result.Incomplete || len(c.needCursors) > 0
+	c.rate.take(len(c.taken))
+	if c.claim.AutoAck {
+		for _, m := range c.taken {
+			c.settle(m)
+			c.freed = true
+		}
+	}
+
+	slices.SortFunc(c.result.Messages, func(a, b Delivered) int {
+		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
+	})
+}
+
+// done reports whether the claim is full, or the transaction has done enough.
+func (c *claimer) done() bool {
+	if c.room == 0 {
+		return true
+	}
+	if c.scanned >= maxScanned || c.log.exhausted() {
+		c.result.Incomplete = true
+		return true
+	}
+	return false
+}
+
+// accepts reports whether the claim may take from the partition.
+func (c *claimer) accepts(partitionID int64) bool {
+	_, used := c.from[partitionID]
+	return used || c.claim.Partitions <= 0 || len(c.from) < c.claim.Partitions
+}
+
+// fits reports whether the record is within the size limit, and ends the claim if it is not.
+func (c *claimer) fits(record *Record) bool {
+	if len(c.taken) > 0 && c.bytes+record.size() > c.claim.MaxBytes {
+		c.room = 0
+	}
+	return c.room > 0
+}
+
+// leasedStatus returns the status of a message once this claim holds it.
+func (c *claimer) leasedStatus(next status) status {
+	leaseTime := c.claim.LeaseTime
+	if leaseTime <= 0 {
+		leaseTime = c.policy.LeaseTime
+	}
+
+	next.leased = true
+	next.lease = c.claim.Lease
+	next.due = c.now.Add(leaseTime).UnixMicro()
+	next.attempts++
+	if next.firstDelivered == 0 {
+		next.firstDelivered = c.now.UnixMicro()
+	}
+	return next
+}
+
+// deliver adds a message that has just been leased to the result.
+func (c *claimer) deliver(m *message, record *Record) {
+	c.result.Messages = append(c.result.Messages, Delivered{Record: record, Attempt: int(m.attempts)})
+	c.taken = append(c.taken, m)
+	c.from[record.Partition] = struct{}{}
+	c.bytes += record.size()
+	c.room--
+}
+
+// skipUnreadable records an error that concerns one partition, and returns any other.
+func (c *claimer) skipUnreadable(err error) error {
+	if !isUnreadable(err) {
+		return err
+	}
+	c.result.Unreadable = err
+	return nil
+}
+
+// takeSuspect leases one message that keeps expiring, and nothing with it. A group has one such lease at a time.
+func (c *claimer) takeSuspect() error {
+	if c.policy.DeliveryLimit == 0 || c.leasedSuspects > 0 {
+		return nil
+	}
+
+	room := c.room
+	c.room = 1
+	if err := c.takeReady(suspect); err != nil {
+		return err
+	}
+
+	if len(c.taken) == 0 {
+		c.room = room
+	}
+	c.counts.Isolated += len(c.taken)
+	return nil
+}
+
+func (c *claimer) takeOrdinary() error { return c.takeReady(ordinary) }
+
+func (c *claimer) takeRepeated() error {
+	if err := c.takeReady(repeated); err != nil {
+		return err
+	}
+	if c.policy.DeliveryLimit > 0 {
+		return nil
+	}
+	return c.takeReady(suspect) // the limit has been switched off
+}
+
+// takeReady leases open messages of one class, a partition at a time.
+func (c *claimer) takeReady(class class) error {
+	for _, batch := range c.readyPartitions(class) {
+		if c.done() {
+			return nil
+		}
+		if err := c.log.expectPartitions(batch); err != nil {
+			return err
+		}
+
+		for _, w := range batch {
+			if c.done() || !c.accepts(w.partition) {
+				continue
+			}
+			if err := c.skipUnreadable(c.takeReadyIn(w.partition, class)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// readyPartitions lists the partitions to visit for a class, in batches that share a query.
+func (c *claimer) readyPartitions(class class) [][]want {
+	if c.claim.Partition != 0 {
+		p := c.partitions[c.claim.Partition]
+		if p == nil || p.turn[class] == nil {
+			return nil
+		}
+		return [][]want{{{partition: p.id}}}
+	}
+
+	// Listing more than the claim needs leaves alternatives to partitions that are unreadable or were emptied.
+	var wanted []want
+	turn := c.ready[class].Front()
+	for ; turn != nil && c.room > 0 && len(wanted) < c.room+partitionsPerQuery; turn = turn.Next() {
+		wanted = append(wanted, want{partition: turn.Value.(*partition).id})
+	}
+	return slices.Collect(slices.Chunk(wanted, min(max(c.room, 1), partitionsPerQuery)))
+}
+
+func (c *claimer) takeReadyIn(partitionID int64, class class) error {
+	if _, err := c.locate(partitionID); err != nil {
+		return err
+	}
+
+	p := c.partitions[partitionID]
+	if p.turn[class] == nil {
+		c.result.Incomplete = true // retention emptied it, which may have freed other messages
+		c.scanned += partitionCost
+		return nil
+	}
+	c.ready[class].MoveToBack(p.turn[class])
+
+	// The top of a heap is close to its sorted order.
+	ready := &p.ready[class]
+	if err := c.log.expectMessages(ready.items[:min(ready.Len(), c.room)]); err != nil {
+		return err
+	}
+	for ready.Len() > 0 && !c.done() {
+		if err := c.takeKey(ready.first()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// takeKey leases a deliverable message and the messages of its key that may go with it.
+func (c *claimer) takeKey(m *message) error {
+	for {
+		record, err := c.log.content(m)
+		if err != nil {
+			return err
+		}
+		if record == nil {
+			c.settle(m)
+			c.freed = true
+			c.scanned++
+			return nil
+		}
+		if !c.fits(record) {
+			return nil
+		}
+
+		c.update(m, c.leasedStatus(m.status))
+		c.deliver(m, record)
+
+		if m.chain == nil || !c.extendsKey(m) || c.done() {
+			return nil
+		}
+		m = messageOf(m.inChain.Next())
+		if m == nil || m.delayed || m.class() == suspect && c.policy.DeliveryLimit > 0 {
+			return nil
+		}
+	}
+}
+
+// extendsKey reports whether the message after last in its key may join the lease. After a negative ack, the later
+// messages wait until the failed one is settled.
+func (c *claimer) extendsKey(last *message) bool {
+	return last.leased && last.lease == c.claim.Lease && !last.rejected && last.chain.leased < c.claim.PerKey
+}
+
+// takeUnread reads the log, a partition at a time.
+func (c *claimer) takeUnread() error {
+	feed := c.claim.Feed
+	feed.resume(c.state)
+	if c.claim.Partition != 0 {
+		if feed.unread[c.claim.Partition] == nil || c.done() {
+			return nil
+		}
+		return c.visit(want{partition: c.claim.Partition, messages: c.room})
+	}
+
+	// Every visit removes its partition from the feed or moves it to the back.
+	for left := feed.order.Len(); left > 0 && c.canRead(); {
+		batch := feed.next(c.room)
+		batch = batch[:min(len(batch), left)]
+		left -= len(batch)
+		if err := c.log.expectPartitions(batch); err != nil {
+			return err
+		}
+
+		for _, w := range batch {
+			if !c.canRead() || !c.accepts(w.partition) {
+				return nil
+			}
+			if err := c.visit(w); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c *claimer) canRead() bool { return c.open < MaxOpen && !c.done() }
+
+// visit reads one partition of the feed, and decides whether it stays there.
+func (c *claimer) visit(w want) error {
+	feed := c.claim.Feed
+	if err := c.log.expectPartitions([]want{w}); err != nil {
+		return err
+	}
+	at, err := c.locate(w.partition)
+	if err != nil {
+		return err
+	}
+
+	if at.noCursor && !at.gone {
+		feed.remove(w.partition)
+		c.needCursors = append(c.needCursors, w.partition)
+		return nil
+	}
+
+	first := at.next
+	taken := len(c.taken)
+	err = c.read(w.partition, at)
+	if at.next > first {
+		c.markRead(w.partition, at.next-1)
+	}
+	if len(c.taken) == taken && err == nil {
+		c.scanned += partitionCost
+	}
+
+	if at.next >= at.end {
+		feed.remove(w.partition)
+	} else if feed.unread[w.partition] != nil {
+		feed.rotate(w.partition, at.end-at.next)
+	}
+	return c.skipUnreadable(err)
+}
+
+// read opens messages in offset order. It leases those whose key is free, and leaves the others waiting.
+func (c *claimer) read(partitionID int64, at *position) error {
+	for at.next < at.end && c.canRead() {
+		record, err := c.log.unread(partitionID)
+		if err != nil || record == nil {
+			return err
+		}
+		if wait := c.untilVisible(record, at); wait > 0 {
+			c.postpone(partitionID, wait)
+			return nil
+		}
+
+		switch {
+		case !c.keyAllows(record) && c.open >= MaxReadAhead:
+			c.claim.Feed.stall(partitionID, record.key)
+			return nil
+		case !c.keyAllows(record):
+			c.admit(record, status{})
+			c.scanned++
+		case !c.fits(record):
+			return nil
+		default:
+			c.deliver(c.admit(record, c.leasedStatus(status{})), record)
+		}
+		at.next = record.Offset + 1
+	}
+	return nil
+}
+
+// keyAllows reports whether a message that was just read may be leased.
+func (c *claimer) keyAllows(record *Record) bool {
+	if !c.keyIsBusy(record.Partition, record.key) {
+		return true
+	}
+	chain := c.partitions[record.Partition].chains[record.key]
+	return c.extendsKey(messageOf(chain.messages.Back()))
+}
+
+// untilVisible applies the queue's delayedProcessing and windowBuffer.
+func (c *claimer) untilVisible(record *Record, at *position) time.Duration {
+	var wait time.Duration
+	if c.policy.Delay > 0 {
+		wait = record.CreatedAt.Add(c.policy.Delay).Sub(c.now)
+	}
+	if c.policy.Quiet > 0 {
+		wait = max(wait, at.appendedAt.Add(c.policy.Quiet).Sub(c.now))
+	}
+	return wait
+}
+
+func (c *claimer) postpone(partitionID int64, wait time.Duration) {
+	c.claim.Feed.remove(partitionID)
+	if c.postponed == nil {
+		c.postponed = map[int64]time.Duration{}
+	}
+	c.postponed[partitionID] = wait
+}

@@ -1,0 +1,36 @@
+// Package delivery implements key and message delivery: leases that hold single messages instead of partitions.
+//
+// # State
+//
+// A group reads each partition in order. A message is open from when it is read until it is settled, and only open
+// messages are recorded, so a stuck message costs one row however many later ones complete. Messages that are close
+// together and in the same state share a row. Bodies stay in the log.
+//
+// # Rounds
+//
+// A round is one transaction that applies all pending acks, extensions and claims of one group on one broker:
+//
+//	lock the group's row -> read the changes since the cached version -> apply the rules -> write -> commit
+//
+// The row lock serializes the rounds of all brokers, which makes key order, maxInFlight and the rate limit exact. Each
+// broker caches the group's open messages in a State. The cache is brought up to date under the lock before any
+// decision, so it can be evicted at any time. A transaction that does not commit undoes its changes to the cache.
+//
+// A push-and-ack transaction takes part through a Tx, which runs the same steps inside it.
+//
+// # Locking
+//
+// The group's row is locked after partitions and before cursors. Group.stateMu is taken after the row lock and held
+// until the outcome of the commit is known. Group.mu and Feed.mu are never held across a call.
+//
+// # Files
+//
+//	message.go state.go heap.go   open messages and their indexes
+//	rows.go                       conversion between a State and stored rows
+//	claim.go ack.go expire.go     the delivery rules, which do no I/O except through a Log
+//	rate.go                       the rate limit
+//	feed.go                       partitions that may have unread messages
+//	log.go reader.go              access to the log within a transaction
+//	tx.go round.go engine.go      transactions, group commit and the cache of groups
+//	store/                        SQL
+package delivery

@@ -1,0 +1,218 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"waggle/broker/internal/delivery/store"
+	"waggle/broker/internal/tail"
+	"waggle/pg"
+)
+
+const (
+	// idleAfter is how long an unused group stays cached.
+	idleAfter = time.Minute
+	// maxCachedMessages bounds the open messages cached for all groups together, at about 400 bytes each.
+	maxCachedMessages = 600_000
+)
+
+// Config connects an Engine to its broker. All fields are required.
+type Config struct {
+	// DB is used outside transactions.
+	DB *pg.DB
+	// Segments is the broker's segment cache.
+	Segments *tail.Cache
+	// Run runs a transaction. lockWasHeld says that an earlier attempt timed out on a lock.
+	Run func(ctx context.Context, work *pg.Bundle, lockWasHeld bool) error
+	// Spawn starts a goroutine that the broker waits for. It reports false once the broker is closed.
+	Spawn func(func()) bool
+	// ErrClosed is the error of requests from then on.
+	ErrClosed error
+
+	// Policy reads a queue's stored options.
+	Policy func(options []byte) Policy
+	// Decode decodes a stored segment and caches it.
+	Decode func(queue, partition int64, stored *pg.Segment) (*tail.Entry, error)
+	// Content reads one message of a segment.
+	Content func(entry *tail.Entry, partition, offset int64) (Content, error)
+	// Letter makes a dead letter.
+	Letter func(GroupRef, Letter) (pg.DeadLetter, error)
+
+	// Notify is called after a transaction, without locks held.
+	Notify func(*Event)
+}
+
+// Engine holds the groups that a broker is serving. It is safe for concurrent use.
+type Engine struct {
+	config Config
+
+	mu     sync.Mutex // guards groups
+	groups map[int64]*Group
+}
+
+// GroupRef identifies a consumer group with key or message delivery.
+type GroupRef struct {
+	// ID is the group's row ID, which is negative.
+	ID int64
+	// Queue is the queue's row ID.
+	Queue int64
+	// Name is the group's name.
+	Name string
+}
+
+// Group serves one consumer group. It is safe for concurrent use. Callers get it from the Engine for each request.
+type Group struct {
+	GroupRef
+	engine *Engine
+	// version and open mirror head.Version and state.open for readers that must not wait for a commit.
+	version, open atomic.Int64
+
+	// usedAt is guarded by Engine.mu.
+	usedAt time.Time
+
+	mu      sync.Mutex // guards the next two fields
+	pending []*request
+	running bool
+
+	stateMu sync.Mutex // guards the rest
+	// state is nil unless it is cached. It reflects the changes up to head, in this generation of the group.
+	state      *state
+	head       store.Head
+	generation int64
+	// policy is from this version of the queue's options.
+	policy       Policy
+	queueVersion int64
+}
+
+// New returns an engine without groups.
+func New(config Config) *Engine { return &Engine{config: config, groups: map[int64]*Group{}} }
+
+// Group returns the group, which need not exist any more.
+func (e *Engine) Group(ref GroupRef) *Group {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	g := e.groups[ref.ID]
+	if g == nil || g.GroupRef != ref {
+		g = &Group{GroupRef: ref, engine: e}
+		e.groups[ref.ID] = g
+	}
+	g.usedAt = time.Now()
+	return g
+}
+
+// Find returns the group with the ID, or nil if there is none.
+func (e *Engine) Find(ctx context.Context, id int64) (*Group, error) {
+	if g := e.cached(id); g != nil {
+		return e.Group(g.GroupRef), nil
+	}
+
+	queue, name, err := store.FindGroup(ctx, e.config.DB, id)
+	if errors.Is(err, pg.ErrNoGroup) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return e.Group(GroupRef{ID: id, Queue: queue, Name: name}), nil
+}
+
+// WithOpenMessages returns the queue's groups that have open messages.
+func (e *Engine) WithOpenMessages(ctx context.Context, queue int64) ([]*Group, error) {
+	names, err := store.GroupsWithOpenMessages(ctx, e.config.DB, queue)
+	if err != nil {
+		return nil, err
+	}
+
+	var groups []*Group
+	for id, name := range names {
+		groups = append(groups, e.Group(GroupRef{ID: id, Queue: queue, Name: name}))
+	}
+	return groups, nil
+}
+
+// Outdated returns those of the groups that have changes which this broker has not seen.
+func (e *Engine) Outdated(ctx context.Context, ids []int64) ([]int64, error) {
+	versions, err := store.Versions(ctx, e.config.DB, ids)
+	if err != nil {
+		return nil, err
+	}
+
+	var outdated []int64
+	for i, id := range ids {
+		if g := e.cached(id); g == nil || g.version.Load() != versions[i] {
+			outdated = append(outdated, id)
+		}
+	}
+	return outdated, nil
+}
+
+func (e *Engine) cached(id int64) *Group {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.groups[id]
+}
+
+// Clear evicts every group.
+func (e *Engine) Clear() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	clear(e.groups)
+}
+
+// OpenMessages returns the number of cached open messages.
+func (e *Engine) OpenMessages() int64 {
+	var total int64
+	for _, g := range e.all() {
+		total += g.open.Load()
+	}
+	return total
+}
+
+func (e *Engine) all() []*Group {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.Collect(maps.Values(e.groups))
+}
+
+// Trim evicts idle groups, and the states of the least recently used ones while too many messages are cached.
+func (e *Engine) Trim(now time.Time) {
+	var cached int64
+	for _, g := range e.evictIdle(now) {
+		cached += g.open.Load()
+		if cached > maxCachedMessages && g.stateMu.TryLock() {
+			g.dropState()
+			g.stateMu.Unlock()
+		}
+	}
+}
+
+// evictIdle returns the remaining groups, the most recently used first.
+func (e *Engine) evictIdle(now time.Time) []*Group {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	maps.DeleteFunc(e.groups, func(_ int64, g *Group) bool {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		return !g.running && now.Sub(g.usedAt) > idleAfter
+	})
+	return slices.SortedFunc(maps.Values(e.groups), func(a, b *Group) int { return b.usedAt.Compare(a.usedAt) })
+}
+
+func (g *Group) setHead(head store.Head) {
+	g.head = head
+	g.state.lastID = head.LastID
+	g.version.Store(head.Version)
+}
+
+func (g *Group) dropState() {
+	g.state = nil
+	g.version.Store(-1)
+	g.open.Store(0)
+}

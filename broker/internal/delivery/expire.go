@@ -1,0 +1,182 @@
+package delivery
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Policy is the queue options that the rules use.
+type Policy struct {
+	// LeaseTime applies to claims that name none.
+	LeaseTime time.Duration
+	// RetryLimit is how many failures of a message are retried.
+	RetryLimit int
+	// Backoff returns the delay after a message's nth failure.
+	Backoff func(failures int) time.Duration
+	// KeepsLetters says that a message without retries is dead-lettered instead of dropped.
+	KeepsLetters bool
+	// SealsLetters says that dead letters are encrypted.
+	SealsLetters bool
+	// DeliveryLimit is the number of expiries after which a message is dead-lettered, or 0.
+	DeliveryLimit int
+	// Delay is the age from which a message is delivered.
+	Delay time.Duration
+	// Quiet is how long a partition must have had no append before it is read.
+	Quiet time.Duration
+	// Paused says that the whole queue is paused.
+	Paused bool
+}
+
+// rules applies requests to a state at one moment.
+type rules struct {
+	*state
+	log    messageLog
+	policy *Policy
+	now    time.Time
+
+	paused      bool
+	maxInFlight int
+	rate        bucket
+
+	// The rest accumulates the effects of the transaction.
+	letters []Letter
+	counts  Counts
+	// freed says that a message may have become deliverable, now or after a retry delay.
+	freed bool
+	// scanned counts the partitions visited and the records read without being delivered.
+	scanned int
+	// needCursors and postponed are partitions that left the feed and must be offered again.
+	needCursors []int64
+	postponed   map[int64]time.Duration
+}
+
+// Counts are events for metrics.
+type Counts struct {
+	// DeadLetters includes Poisoned.
+	DeadLetters int
+	// Poisoned messages reached the delivery limit.
+	Poisoned int
+	// Isolated messages were leased alone after expiries.
+	Isolated int
+	// Delayed messages began a retry delay.
+	Delayed int
+}
+
+// Letter is a message to dead-letter.
+type Letter struct {
+	*Record
+	// Cause is the error text.
+	Cause string
+	// Failures is the number of failures that were retried.
+	Failures int
+	// Sealed says that the dead letter must be encrypted.
+	Sealed bool
+}
+
+// expire ends the leases and retry delays that are over.
+func (r *rules) expire() error {
+	now := r.now.UnixMicro()
+	for m := r.timers.first(); m != nil && m.due <= now; m = r.timers.first() {
+		r.freed = true
+		if m.delayed {
+			m.delayed = false
+			r.place(m)
+			continue
+		}
+		if err := r.expireLease(m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// expireLease dead-letters a message only if it was leased alone: otherwise another message may have caused the expiry.
+func (r *rules) expireLease(m *message) error {
+	wasAlone := m.class() == suspect
+	limit := r.policy.DeliveryLimit
+
+	next := m.status
+	next.leased = false
+	next.due = 0
+	if limit > 0 {
+		next.expiries++
+	}
+	r.update(m, next)
+	if limit == 0 || !wasAlone || int(m.expiries) < limit {
+		return nil
+	}
+
+	err := r.deadLetter(m, fmt.Sprintf("Delivery limit reached: lease expired on delivery %d", m.attempts))
+	if isUnreadable(err) {
+		return nil // a broker that has the key delivers it again
+	}
+	r.counts.Poisoned++
+	return err
+}
+
+// deadLetter settles a message and keeps a copy, unless it has been removed from the log.
+func (r *rules) deadLetter(m *message, cause string) error {
+	record, err := r.log.content(m)
+	if err != nil {
+		return err
+	}
+
+	if record != nil {
+		letter := Letter{Record: record, Cause: cause, Failures: int(m.failures), Sealed: r.policy.SealsLetters}
+		r.letters = append(r.letters, letter)
+		r.counts.DeadLetters++
+	}
+	r.settle(m)
+	return nil
+}
+
+// locate returns the group's position in a partition, and settles the open messages that retention has removed.
+// Leased ones stay: they can still be acknowledged, and still hold their key.
+func (r *rules) locate(partitionID int64) (*position, error) {
+	at, err := r.log.position(partitionID)
+	if err != nil {
+		return nil, err
+	}
+
+	p := r.partitions[partitionID]
+	if p == nil {
+		return at, nil
+	}
+
+	for element := p.messages.Front(); element != nil; {
+		m := messageOf(element)
+		element = element.Next()
+		if m.offset >= at.start && !at.gone {
+			break
+		}
+		if !m.leased {
+			r.settle(m)
+			r.freed = true
+		}
+	}
+	return at, nil
+}
+
+// dropRemoved runs locate for every partition with open messages.
+func (r *rules) dropRemoved() error {
+	wanted := make([]want, 0, len(r.partitions))
+	for id := range r.partitions {
+		wanted = append(wanted, want{partition: id})
+	}
+	if err := r.log.expectPartitions(wanted); err != nil {
+		return err
+	}
+
+	for _, w := range wanted {
+		if _, err := r.locate(w.partition); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func isUnreadable(err error) bool {
+	_, unreadable := errors.AsType[*UnreadableError](err)
+	return unreadable
+}

@@ -1,0 +1,63 @@
+package delivery
+
+import "container/heap"
+
+// messageHeap is a priority queue. A message is in at most one.
+type messageHeap struct {
+	items  []*message
+	before func(a, b *message) bool
+}
+
+func byDue(a, b *message) bool { return a.due < b.due }
+
+func byOffset(a, b *message) bool { return a.offset < b.offset }
+
+func byAttempts(a, b *message) bool {
+	if a.attempts != b.attempts {
+		return a.attempts < b.attempts
+	}
+	return a.offset < b.offset
+}
+
+// first returns nil if the heap is empty.
+func (h *messageHeap) first() *message {
+	if len(h.items) == 0 {
+		return nil
+	}
+	return h.items[0]
+}
+
+func (h *messageHeap) add(m *message) { heap.Push(h, m) }
+
+func (h *messageHeap) remove(m *message) { heap.Remove(h, m.inHeap) }
+
+// Len implements heap.Interface.
+func (h *messageHeap) Len() int { return len(h.items) }
+
+// Less implements heap.Interface.
+func (h *messageHeap) Less(i, j int) bool { return h.before(h.items[i], h.items[j]) }
+
+// Swap implements heap.Interface.
+func (h *messageHeap) Swap(i, j int) {
+	h.items[i], h.items[j] = h.items[j], h.items[i]
+	h.items[i].inHeap = i
+	h.items[j].inHeap = j
+}
+
+// Push implements heap.Interface.
+func (h *messageHeap) Push(item any) {
+	m := item.(*message)
+	m.heap = h
+	m.inHeap = len(h.items)
+	h.items = append(h.items, m)
+}
+
+// Pop implements heap.Interface.
+func (h *messageHeap) Pop() any {
+	last := len(h.items) - 1
+	m := h.items[last]
+	h.items[last] = nil
+	h.items = h.items[:last]
+	m.heap = nil
+	return m
+}

@@ -1,0 +1,127 @@
+package delivery
+
+import (
+	"container/list"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/google/uuid"
+)
+
+// Limits on a group's open messages.
+const (
+	// MaxOpen is the number of open messages at which nothing more is read.
+	MaxOpen = 150_000
+	// MaxReadAhead is the number of open messages from which a partition is not read past a busy key. The gap to
+	// MaxOpen keeps one key's backlog from stopping other partitions.
+	MaxReadAhead = 125_000
+	// maxErrorBytes is how much of a negative ack's error text stays with an open message.
+	maxErrorBytes = 1024
+)
+
+const (
+	// suspectAfter is the number of expiries from which a message is leased alone.
+	suspectAfter = 2
+	// repeatedAfter is the number of deliveries from which a message takes turns with others instead of going first.
+	repeatedAfter = 4
+)
+
+// status is what messages must have in common to share a row. Times are Unix microseconds, and 0 for none.
+type status struct {
+	leased   bool
+	rejected bool
+	attempts int32
+	failures int32
+	expiries int32
+	// due is the end of the lease while leased, and otherwise the end of the retry delay.
+	due            int64
+	firstDelivered int64
+	lease          uuid.UUID
+	lastError      string
+}
+
+// message is an open message.
+type message struct {
+	status
+	partition *partition
+	offset    int64
+	// key and id are hashes of the key, 0 for none, and of the transaction ID.
+	key, id uint64
+
+	// delayed says that the retry delay has not been seen to end.
+	delayed bool
+	settled bool
+	// row is nil until the message is stored.
+	row *row
+
+	inPartition *list.Element
+	chain       *keyChain
+	inChain     *list.Element
+	heap        *messageHeap
+	inHeap      int
+}
+
+// class orders messages that can be delivered.
+type class int
+
+const (
+	ordinary class = iota
+	repeated
+	suspect
+	classes
+)
+
+func (s status) class() class {
+	switch {
+	case s.expiries >= suspectAfter:
+		return suspect
+	case s.attempts >= repeatedAfter:
+		return repeated
+	default:
+		return ordinary
+	}
+}
+
+// keyChain holds the open messages of one key in one partition, in offset order.
+type keyChain struct {
+	messages list.List
+	leased   int
+}
+
+func (c *keyChain) first() *message { return messageOf(c.messages.Front()) }
+
+func messageOf(element *list.Element) *message {
+	if element == nil {
+		return nil
+	}
+	return element.Value.(*message)
+}
+
+// insertInOrder adds m to a list that is sorted by offset. It searches from the nearer end.
+func insertInOrder(messages *list.List, m *message) *list.Element {
+	first := messageOf(messages.Front())
+	last := messageOf(messages.Back())
+	if last == nil || last.offset < m.offset {
+		return messages.PushBack(m)
+	}
+
+	if m.offset-first.offset < last.offset-m.offset {
+		next := messages.Front()
+		for messageOf(next).offset < m.offset {
+			next = next.Next()
+		}
+		return messages.InsertBefore(m, next)
+	}
+
+	next := messages.Back()
+	for next.Prev() != nil && messageOf(next.Prev()).offset > m.offset {
+		next = next.Prev()
+	}
+	return messages.InsertBefore(m, next)
+}
+
+// hashKey never returns 0. Hashes are stored, so the function must not change. Two keys with the same hash are
+// delivered as one key.
+func hashKey(key []byte) uint64 { return max(xxhash.Sum64(key), 1) }
+
+// hashID is stored like hashKey.
+func hashID(transactionID string) uint64 { return xxhash.Sum64String(transactionID) }

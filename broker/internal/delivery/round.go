@@ -1,0 +1,296 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/internal/delivery/store"
+	"waggle/internal/lib/retry"
+	"waggle/pg"
+)
+
+const (
+	// roundTimeout bounds a round with all its attempts.
+	roundTimeout = 10 * time.Second
+	// roundItems bounds the acks and claimed messages of a round. It always takes one request.
+	roundItems = 32 << 10
+	// roundTries bounds the attempts of a round that meets deadlocks, held locks or broken connections.
+	roundTries = 12
+	// seedRetryDelay follows a failure to create cursors.
+	seedRetryDelay = 200 * time.Millisecond
+)
+
+var roundRetry = retry.Policy{Initial: 5 * time.Millisecond, Max: 40 * time.Millisecond, Jitter: 0.3}
+
+// errNoChange rolls back a round that wrote nothing, which saves the wait for the disk.
+var errNoChange = errors.New("no change")
+
+// ErrModeChanged refuses a claim that names another mode than the group's.
+var ErrModeChanged = errors.New("the group's delivery mode has changed")
+
+// request is work for a round. Its functions may run once for every attempt.
+type request struct {
+	// items is its weight against roundItems.
+	items int
+	apply func(*rules) error
+	// claim is set for claims, which run after the other requests.
+	claim *Claim
+	done  func(error)
+}
+
+// Ack applies the acks of one request in the group's next round.
+func (g *Group) Ack(acks []Ack) (results []Acked, err error) {
+	err = g.await(&request{items: len(acks), apply: func(r *rules) (err error) {
+		results, err = r.ack(acks)
+		return err
+	}})
+	if err != nil {
+		return nil, err
+	}
+	return results, nil
+}
+
+// Extend renews the messages that a lease still holds.
+func (g *Group) Extend(lease uuid.UUID, leaseTime time.Duration) (result Extended, err error) {
+	err = g.await(&request{items: 1, apply: func(r *rules) error {
+		result = r.extend(lease, leaseTime)
+		return nil
+	}})
+	if err != nil {
+		return Extended{}, err
+	}
+	return result, nil
+}
+
+// Release ends a lease as if its messages had not been delivered.
+func (g *Group) Release(lease uuid.UUID) error {
+	return g.await(&request{items: 1, apply: func(r *rules) error {
+		r.release(lease)
+		return nil
+	}})
+}
+
+// DropRemoved settles the open messages that retention or a purge has removed.
+func (g *Group) DropRemoved() error {
+	return g.await(&request{items: 1, apply: (*rules).dropRemoved})
+}
+
+// Claim runs in the group's next round and then calls done, never on the caller's goroutine unless the broker is
+// closed. After pg.ErrUnknownOutcome the lease may exist.
+func (g *Group) Claim(claim *Claim, done func(Claimed, error)) {
+	var result Claimed
+	var refusal error
+	g.submit(&request{
+		items: claim.Batch,
+		claim: claim,
+		apply: func(r *rules) (err error) {
+			result, refusal = Claimed{}, nil
+			if claim.Keyed != r.keyed {
+				refusal = ErrModeChanged
+				return nil
+			}
+			result, err = r.claim(claim)
+			return err
+		},
+		done: func(err error) {
+			if err != nil {
+				done(Claimed{}, err)
+				return
+			}
+			done(result, refusal)
+		},
+	})
+}
+
+func (g *Group) await(r *request) error {
+	result := make(chan error, 1)
+	r.done = func(err error) { result <- err }
+	g.submit(r)
+	return <-result
+}
+
+// submit queues a request, and starts the group's goroutine if it is idle.
+func (g *Group) submit(r *request) {
+	g.mu.Lock()
+	g.pending = append(g.pending, r)
+	start := !g.running
+	g.running = true
+	g.mu.Unlock()
+
+	if !start || g.engine.config.Spawn(g.run) {
+		return
+	}
+	for requests := g.take(); len(requests) > 0; requests = g.take() {
+		for _, r := range requests {
+			r.done(g.engine.config.ErrClosed)
+		}
+	}
+}
+
+func (g *Group) run() {
+	for requests := g.take(); len(requests) > 0; requests = g.take() {
+		g.round(requests)
+	}
+}
+
+// take returns the requests of the next round, claims last. If there are none, the group is idle from then on.
+func (g *Group) take() []*request {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	count, items := 0, 0
+	for count < len(g.pending) && items < roundItems {
+		items += g.pending[count].items
+		count++
+	}
+
+	var others, claims []*request
+	for _, r := range g.pending[:count] {
+		if r.claim != nil {
+			claims = append(claims, r)
+		} else {
+			others = append(others, r)
+		}
+	}
+
+	g.pending = slices.Delete(g.pending, 0, count)
+	g.running = count > 0
+	return append(others, claims...)
+}
+
+// round commits the requests together and answers them.
+func (g *Group) round(requests []*request) {
+	ctx, cancel := context.WithTimeout(context.Background(), roundTimeout)
+	defer cancel()
+
+	var event *Event
+	var err error
+	backoff := roundRetry.Start()
+	lockWasHeld := false
+	for try := 1; ; try++ {
+		event, err = g.attempt(ctx, requests, lockWasHeld)
+		lockWasHeld = lockWasHeld || pg.LockTimedOut(err)
+
+		again := errors.Is(err, ErrRetry) || pg.Classify(err) == pg.Contended
+		if !again || try == roundTries || backoff.Wait(ctx) != nil {
+			break
+		}
+	}
+
+	for _, r := range requests {
+		r.done(err)
+	}
+	if event != nil {
+		g.engine.config.Notify(event)
+	}
+}
+
+// attempt runs one transaction.
+func (g *Group) attempt(ctx context.Context, requests []*request, lockWasHeld bool) (*Event, error) {
+	feeds := collectFeeds(requests)
+	t := g.NewTx()
+	t.lock.Wanted = g.expect(requests)
+
+	work := &pg.Bundle{Locks: t.Lock, Decide: func(tx *pg.BundleTx) error { return t.decide(ctx, tx, requests) }}
+	err := g.engine.config.Run(ctx, work, lockWasHeld)
+	if errors.Is(err, errNoChange) {
+		err = nil
+	}
+	event := t.end(err == nil)
+
+	if err != nil {
+		t.restore(feeds)
+		return event, err
+	}
+	if len(t.rules.needCursors) > 0 {
+		g.seed(ctx, t.rules.needCursors, feeds)
+	}
+	return event, nil
+}
+
+func collectFeeds(requests []*request) []*Feed {
+	var feeds []*Feed
+	for _, r := range requests {
+		if r.claim != nil && !slices.Contains(feeds, r.claim.Feed) {
+			r.claim.Feed.collect()
+			feeds = append(feeds, r.claim.Feed)
+		}
+	}
+	return feeds
+}
+
+func (t *Tx) decide(ctx context.Context, tx *pg.BundleTx, requests []*request) error {
+	if err := t.Begin(ctx, tx); err != nil {
+		return err
+	}
+	for _, r := range requests {
+		if err := r.apply(t.rules); err != nil {
+			return err
+		}
+	}
+
+	wrote, err := t.Write(tx)
+	if err == nil && !wrote {
+		return errNoChange
+	}
+	return err
+}
+
+// expect guesses which partitions the claims will use, so that they can be read together with the lock.
+func (g *Group) expect(requests []*request) []store.Wanted {
+	var feed *Feed
+	messages := 0
+	wanted := map[int64]int{}
+	for _, r := range requests {
+		switch {
+		case r.claim == nil:
+		case r.claim.Partition == 0:
+			feed = r.claim.Feed
+			messages += r.claim.Batch
+		case r.claim.Feed.unread[r.claim.Partition] != nil:
+			wanted[r.claim.Partition] += r.claim.Batch
+		}
+	}
+
+	if feed != nil {
+		for _, w := range feed.next(messages) {
+			wanted[w.partition] += w.messages
+		}
+	}
+
+	var list []store.Wanted
+	for id, records := range wanted {
+		list = append(list, store.Wanted{Partition: id, Records: records})
+	}
+	return list[:min(len(list), partitionsPerQuery)]
+}
+
+// restore returns to the feeds what a failed transaction may have taken from them.
+func (t *Tx) restore(feeds []*Feed) {
+	if t.reader == nil {
+		return
+	}
+	for _, feed := range feeds {
+		for id := range t.reader.partitions {
+			feed.add(id)
+		}
+	}
+}
+
+// seed creates the cursors in partitions that are newer than the group, and returns those to the feeds. It needs its
+// own transaction, because partitions are locked before groups.
+func (g *Group) seed(ctx context.Context, partitions []int64, feeds []*Feed) {
+	if _, err := g.engine.config.DB.SeedCursors(ctx, g.ID, partitions, pg.Start{}); err != nil {
+		_ = retry.Sleep(ctx, seedRetryDelay) // the next round tries again
+	}
+
+	for _, feed := range feeds {
+		for _, id := range partitions {
+			feed.add(id)
+		}
+	}
+}

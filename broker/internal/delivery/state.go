@@ -1,0 +1,234 @@
+package delivery
+
+import (
+	"container/list"
+
+	"github.com/google/uuid"
+)
+
+// state is the open messages of one group, indexed for the delivery rules. It is not safe for concurrent use.
+type state struct {
+	// keyed says that keys are delivered in order.
+	keyed bool
+
+	partitions map[int64]*partition
+	leases     map[uuid.UUID]map[*message]struct{}
+	// timers holds the messages that are leased or delayed.
+	timers messageHeap
+	// ready lists, by class, the partitions with messages that can be delivered, in the order of their turns.
+	ready [classes]list.List
+
+	open           int
+	leased         int
+	leasedSuspects int
+	// claims counts the claims served, so that repeated messages go first in every other one.
+	claims int
+
+	rows   map[int64]*row
+	lastID int64
+	edits  edits
+}
+
+// partition is the open messages of one partition.
+type partition struct {
+	id       int64
+	messages list.List
+	byOffset map[int64]*message
+	chains   map[uint64]*keyChain
+	leased   int
+
+	ready [classes]messageHeap
+	turn  [classes]*list.Element
+}
+
+func newState(keyed bool) *state {
+	return &state{
+		keyed:      keyed,
+		partitions: map[int64]*partition{},
+		leases:     map[uuid.UUID]map[*message]struct{}{},
+		timers:     messageHeap{before: byDue},
+		rows:       map[int64]*row{},
+	}
+}
+
+// find returns nil if the message is not open.
+func (s *state) find(partitionID, offset int64) *message {
+	p := s.partitions[partitionID]
+	if p == nil {
+		return nil
+	}
+	return p.byOffset[offset]
+}
+
+// keyIsBusy reports whether a message that is read now must wait behind its key.
+func (s *state) keyIsBusy(partitionID int64, key uint64) bool {
+	p := s.partitions[partitionID]
+	return p != nil && p.chains[key] != nil
+}
+
+// readyPartition returns a partition with a message that can be delivered, or 0.
+func (s *state) readyPartition() int64 {
+	for class := range classes {
+		if turn := s.ready[class].Front(); turn != nil {
+			return turn.Value.(*partition).id
+		}
+	}
+	return 0
+}
+
+// nextDue returns when the next lease or retry delay ends, or 0.
+func (s *state) nextDue() int64 {
+	m := s.timers.first()
+	if m == nil {
+		return 0
+	}
+	return m.due
+}
+
+func (s *state) partition(id int64) *partition {
+	p := s.partitions[id]
+	if p != nil {
+		return p
+	}
+
+	p = &partition{id: id, byOffset: map[int64]*message{}}
+	if s.keyed {
+		p.chains = map[uint64]*keyChain{}
+	}
+	p.ready[ordinary].before = byOffset
+	p.ready[repeated].before = byAttempts
+	p.ready[suspect].before = byAttempts
+	s.partitions[id] = p
+	return p
+}
+
+// add opens a message.
+func (s *state) add(partitionID, offset int64, key, id uint64, initial status) *message {
+	p := s.partition(partitionID)
+	m := &message{partition: p, offset: offset, key: key, id: id}
+	m.inPartition = insertInOrder(&p.messages, m)
+	p.byOffset[offset] = m
+	s.open++
+
+	if s.keyed && key != 0 {
+		m.chain = p.chains[key]
+		if m.chain == nil {
+			m.chain = &keyChain{}
+			p.chains[key] = m.chain
+		}
+		m.inChain = insertInOrder(&m.chain.messages, m)
+
+		// The message may have displaced the first of its key.
+		if next := messageOf(m.inChain.Next()); next != nil {
+			s.place(next)
+		}
+	}
+
+	s.setStatus(m, initial)
+	return m
+}
+
+// remove closes a message.
+func (s *state) remove(m *message) {
+	s.countLease(m, -1)
+	s.unplace(m)
+	m.settled = true
+
+	p := m.partition
+	p.messages.Remove(m.inPartition)
+	delete(p.byOffset, m.offset)
+	s.open--
+
+	if m.chain == nil {
+		return
+	}
+	m.chain.messages.Remove(m.inChain)
+	if first := m.chain.first(); first != nil {
+		s.place(first)
+	} else {
+		delete(p.chains, m.key)
+	}
+}
+
+func (s *state) setStatus(m *message, next status) {
+	s.countLease(m, -1)
+	s.unplace(m)
+
+	m.status = next
+	m.delayed = !next.leased && next.due != 0
+
+	s.countLease(m, +1)
+	s.place(m)
+	if m.chain != nil && m.chain.first() != m {
+		s.place(m.chain.first())
+	}
+}
+
+// countLease adds a leased message to the lease indexes, or removes it from them.
+func (s *state) countLease(m *message, sign int) {
+	if !m.leased {
+		return
+	}
+
+	s.leased += sign
+	m.partition.leased += sign
+	if m.chain != nil {
+		m.chain.leased += sign
+	}
+	if m.class() == suspect {
+		s.leasedSuspects += sign
+	}
+
+	held := s.leases[m.lease]
+	switch {
+	case sign > 0 && held == nil:
+		s.leases[m.lease] = map[*message]struct{}{m: {}}
+	case sign > 0:
+		held[m] = struct{}{}
+	case len(held) == 1:
+		delete(s.leases, m.lease)
+	default:
+		delete(held, m)
+	}
+}
+
+// place moves a message to the heap that it belongs in. One that waits behind its key is in none.
+func (s *state) place(m *message) {
+	var target *messageHeap
+	switch {
+	case m.leased || m.delayed:
+		target = &s.timers
+	case m.chain == nil || m.chain.first() == m && m.chain.leased == 0:
+		target = &m.partition.ready[m.class()]
+	}
+	if target == m.heap {
+		return
+	}
+
+	s.unplace(m)
+	if target == nil {
+		return
+	}
+	target.add(m)
+
+	p := m.partition
+	class := m.class()
+	if target != &s.timers && p.turn[class] == nil {
+		p.turn[class] = s.ready[class].PushBack(p)
+	}
+}
+
+func (s *state) unplace(m *message) {
+	from := m.heap
+	if from == nil {
+		return
+	}
+	from.remove(m)
+
+	p := m.partition
+	class := m.class()
+	if from != &s.timers && from.Len() == 0 {
+		s.ready[class].Remove(p.turn[class])
+		p.turn[class] = nil
+	}
+}

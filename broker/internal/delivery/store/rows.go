@@ -1,0 +1,188 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"waggle/pg"
+)
+
+const (
+	// keptChanges is how many changes a broker may miss before it must load a group's state again.
+	keptChanges = 1024
+	// trimEvery is how many changes are deleted at a time.
+	trimEvery = 128
+)
+
+// Row is a row of waggle.open_message. Schema step 16 describes the columns. Times are Unix microseconds, or 0.
+type Row struct {
+	// ID rises within a group.
+	ID int64
+	// Partition is the partition's row ID.
+	Partition int64
+	// FirstOffset is the offset of the lowest bit of Members.
+	FirstOffset int64
+	// Members has a bit for each open message.
+	Members int64
+	// Hashes has a key hash and a transaction ID hash for each member.
+	Hashes []byte
+	// Leased says that Lease holds the messages until Due.
+	Leased bool
+	// Rejected says that a delivery ended with a negative ack.
+	Rejected bool
+	// Attempts, Failures and Expiries count deliveries, failed acks and expired leases.
+	Attempts, Failures, Expiries int32
+	// Due is the end of the lease or of the retry delay.
+	Due int64
+	// FirstDelivered is the time of the first delivery.
+	FirstDelivered int64
+	// Lease is the current or the expired lease.
+	Lease uuid.UUID
+	// LastError is from the last negative ack that had one.
+	LastError string
+}
+
+// Head identifies a change.
+type Head struct {
+	// Version counts a group's changes from 1.
+	Version int64
+	// Token is random.
+	Token int64
+	// LastID is the highest row ID used so far.
+	LastID int64
+}
+
+// Logged is a row of waggle.open_message_change.
+type Logged struct {
+	Head
+	// Deleted are the IDs of the rows that the change deleted.
+	Deleted []int64
+}
+
+// Cursor summarizes a partition's open messages for the group's cursor.
+type Cursor struct {
+	// Partition is the partition's row ID.
+	Partition int64
+	// LastRead is the last offset read, or -1 if the change read nothing.
+	LastRead int64
+	// LowestOpen is -1 if nothing is open.
+	LowestOpen int64
+	// Open and Leased count messages.
+	Open, Leased int
+	// LeaseEnd is the latest expiry that the change set, in Unix microseconds, or 0.
+	LeaseEnd int64
+}
+
+// Change is what a transaction writes for a group.
+type Change struct {
+	Logged
+	// Inserted are the new rows.
+	Inserted []Row
+	// Cursors are sorted by partition.
+	Cursors []Cursor
+}
+
+func scanLogged(row pgx.CollectableRow) (l Logged, err error) {
+	err = row.Scan(&l.Version, &l.Token, &l.LastID, &l.Deleted)
+	return l, err
+}
+
+func scanRow(row pgx.CollectableRow) (r Row, err error) {
+	var due, firstDelivered *time.Time
+	var lease pgtype.UUID
+	var lastError []byte
+	err = row.Scan(&r.ID, &r.Partition, &r.FirstOffset, &r.Members, &r.Hashes, &r.Leased, &r.Rejected,
+		&r.Attempts, &r.Failures, &r.Expiries, &due, &firstDelivered, &lease, &lastError)
+
+	r.Due = micros(due)
+	r.FirstDelivered = micros(firstDelivered)
+	r.Lease = lease.Bytes
+	r.LastError = string(lastError)
+	return r, err
+}
+
+// Load reads all rows of a locked group, and its last change.
+func Load(ctx context.Context, tx pg.Tx, group int64) (head Head, rows []Row, err error) {
+	batch := &pgx.Batch{}
+	batch.Queue(statements.Text("read_head"), group).Query(func(found pgx.Rows) error {
+		_, err := pgx.ForEachRow(found, []any{&head.Version, &head.Token, &head.LastID}, func() error { return nil })
+		return err
+	})
+	batch.Queue(statements.Text("read_rows"), group, 0).Query(func(found pgx.Rows) (err error) {
+		rows, err = pgx.CollectRows(found, scanRow)
+		return err
+	})
+
+	if err := tx.SendBatch(ctx, batch).Close(); err != nil {
+		return Head{}, nil, fmt.Errorf("load open messages: %w", err)
+	}
+	return head, rows, nil
+}
+
+// Queue writes the change when the bundle commits. The group must be locked.
+func (c *Change) Queue(tx *pg.BundleTx, group int64) {
+	deleted := append([]int64{}, c.Deleted...) // nil would be sent as null
+	tx.Queue(statements.Text("write_change"), group, c.Version, c.Token, c.LastID, deleted)
+	if len(c.Inserted) > 0 {
+		tx.Queue(statements.Text("insert_rows"), rowArguments(group, c.Inserted)...)
+	}
+	if c.Version%trimEvery == 0 && c.Version > keptChanges {
+		upTo := c.Version - keptChanges
+		tx.Queue(statements.Text("trim_changes"), group, upTo-trimEvery, upTo)
+	}
+
+	c.queueCursors(tx, group)
+}
+
+func (c *Change) queueCursors(tx *pg.BundleTx, group int64) {
+	var partitions, lastRead, lowestOpen []int64
+	var open, leased []int32
+	var leaseEnd []*time.Time
+	for _, cursor := range c.Cursors {
+		partitions = append(partitions, cursor.Partition)
+		lastRead = append(lastRead, cursor.LastRead)
+		lowestOpen = append(lowestOpen, cursor.LowestOpen)
+		open = append(open, int32(cursor.Open))
+		leased = append(leased, int32(cursor.Leased))
+		leaseEnd = append(leaseEnd, nullableTime(cursor.LeaseEnd))
+	}
+
+	tx.Queue(statements.Text("lock_cursors"), group, partitions)
+	tx.Queue(statements.Text("write_cursors"), group, partitions, lastRead, lowestOpen, open, leased, leaseEnd)
+}
+
+func rowArguments(group int64, rows []Row) []any {
+	var ids, partitions, firstOffsets, members []int64
+	var hashes, lastErrors [][]byte
+	var leased, rejected []bool
+	var attempts, failures, expiries []int32
+	var due, firstDelivered []*time.Time
+	var leases []pgtype.UUID
+	for i := range rows {
+		r := &rows[i]
+		ids = append(ids, r.ID)
+		partitions = append(partitions, r.Partition)
+		firstOffsets = append(firstOffsets, r.FirstOffset)
+		members = append(members, r.Members)
+		hashes = append(hashes, r.Hashes)
+		leased = append(leased, r.Leased)
+		rejected = append(rejected, r.Rejected)
+		attempts = append(attempts, r.Attempts)
+		failures = append(failures, r.Failures)
+		expiries = append(expiries, r.Expiries)
+		due = append(due, nullableTime(r.Due))
+		firstDelivered = append(firstDelivered, nullableTime(r.FirstDelivered))
+		leases = append(leases, pgtype.UUID{Bytes: r.Lease, Valid: r.Lease != uuid.Nil})
+		lastErrors = append(lastErrors, append([]byte{}, r.LastError...))
+	}
+
+	return []any{
+		group, ids, partitions, firstOffsets, members, hashes, leased, rejected,
+		attempts, failures, expiries, due, firstDelivered, leases, lastErrors,
+	}
+}

@@ -1,0 +1,259 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"waggle/broker/internal/delivery/store"
+	"waggle/pg"
+)
+
+// Tx is one group's part in a database transaction. Call Lock, Begin, any number of Ack and then Write, in that order.
+// End must always follow, once the outcome of the transaction is known.
+type Tx struct {
+	group *Group
+	lock  store.Lock
+
+	// The rest is set by Begin.
+	rules  *rules
+	reader *reader
+	// caughtUp says that other brokers had changed the state.
+	caughtUp bool
+	change   *change
+	// holdsState says that the Tx holds group.stateMu.
+	holdsState bool
+}
+
+// NewTx prepares a transaction. It must be called before the transaction takes a connection.
+func (g *Group) NewTx() *Tx {
+	g.stateMu.Lock()
+	defer g.stateMu.Unlock()
+
+	t := &Tx{group: g, lock: store.Lock{Group: g.ID, QueueVersion: g.queueVersion}}
+	if g.state != nil {
+		t.lock.Since = &store.Since{Version: g.head.Version, LastID: g.state.lastID}
+	}
+	return t
+}
+
+// Lock queues the statements that lock the group and read what has changed.
+func (t *Tx) Lock(batch *pgx.Batch) { t.lock.Queue(batch) }
+
+// Begin brings the cached state up to date. It returns pg.ErrNoGroup if the group no longer exists.
+func (t *Tx) Begin(ctx context.Context, tx *pg.BundleTx) error {
+	g := t.group
+	locked := t.lock.Locked
+	if locked == nil {
+		return pg.ErrNoGroup
+	}
+
+	g.stateMu.Lock()
+	t.holdsState = true
+	if locked.Options != nil {
+		g.policy = g.engine.config.Policy(locked.Options)
+		g.queueVersion = locked.QueueVersion
+	}
+	if g.queueVersion != locked.QueueVersion {
+		return ErrRetry // another transaction replaced the cached options meanwhile
+	}
+
+	t.reader = newReader(ctx, tx.Tx(), &g.engine.config, g)
+	t.reader.keep(t.lock.Positions)
+	loaded := !t.catchUp()
+	if loaded {
+		if err := t.load(ctx, tx.Tx()); err != nil {
+			return err
+		}
+	}
+
+	t.rules = &rules{
+		state: g.state, log: t.reader, policy: &g.policy, now: locked.Now,
+		paused: locked.Paused, maxInFlight: locked.MaxInFlight, rate: newBucket(locked),
+	}
+	return t.rules.expire()
+}
+
+// ErrRetry says that the transaction must be rolled back and run again.
+var ErrRetry = errors.New("the queue's options changed during the transaction")
+
+// catchUp applies the changes of other brokers. It reports false if they do not continue the cached state.
+func (t *Tx) catchUp() bool {
+	g := t.group
+	if g.state == nil || t.lock.Since == nil || g.generation != t.lock.Locked.Generation {
+		return false
+	}
+
+	later, continues := changesAfter(g.head, t.lock.Changes)
+	if !continues || len(later) == 0 {
+		return continues
+	}
+
+	var deleted []int64
+	for i := range later {
+		deleted = append(deleted, later[i].Deleted...)
+	}
+	var inserted []store.Row
+	for _, row := range t.lock.Rows {
+		if row.ID > g.state.lastID {
+			inserted = append(inserted, row)
+		}
+	}
+	if g.state.apply(deleted, inserted) != nil {
+		return false
+	}
+
+	g.setHead(later[len(later)-1].Head)
+	t.caughtUp = true
+	return true
+}
+
+// changesAfter returns the changes that follow head, and whether head is in their history.
+func changesAfter(head store.Head, changes []store.Logged) ([]store.Logged, bool) {
+	if head.Version == 0 {
+		return changes, len(changes) == 0 || changes[0].Version == 1
+	}
+
+	for i := range changes {
+		if changes[i].Head == head {
+			return changes[i+1:], true
+		}
+	}
+	return nil, false
+}
+
+func (t *Tx) load(ctx context.Context, tx pg.Tx) error {
+	g := t.group
+	g.dropState()
+
+	head, rows, err := store.Load(ctx, tx, g.ID)
+	if err != nil {
+		return err
+	}
+	loaded := newState(t.lock.Locked.Keyed)
+	if err := loaded.apply(nil, rows); err != nil {
+		return err
+	}
+
+	g.state = loaded
+	g.generation = t.lock.Locked.Generation
+	g.setHead(head)
+	t.caughtUp = true
+	return nil
+}
+
+// Ack applies the acks of one request.
+func (t *Tx) Ack(acks []Ack) ([]Acked, error) { return t.rules.ack(acks) }
+
+// Write queues the changes for the commit. It reports false if there are none.
+func (t *Tx) Write(tx *pg.BundleTx) (bool, error) {
+	g := t.group
+	t.change = g.state.flush()
+	if t.change.empty() {
+		return false, nil
+	}
+
+	for _, l := range t.rules.letters {
+		letter, err := g.engine.config.Letter(g.GroupRef, l)
+		if err != nil {
+			return false, err
+		}
+		tx.Bury(letter)
+	}
+
+	t.change.Version = g.head.Version + 1
+	t.change.Token = rand.Int64()
+	t.change.Queue(tx, g.ID)
+	if t.rules.rate.taken {
+		store.QueueRate(tx, g.ID, t.rules.rate.tokens, t.rules.now)
+	}
+	return true, nil
+}
+
+// End keeps the changes to the cached state if the transaction committed, and undoes them otherwise.
+func (t *Tx) End(committed bool) {
+	if event := t.end(committed); event != nil {
+		t.group.engine.config.Notify(event)
+	}
+}
+
+// end is End without the notification.
+func (t *Tx) end(committed bool) *Event {
+	if !t.holdsState {
+		return nil
+	}
+	g := t.group
+	t.holdsState = false
+	defer g.stateMu.Unlock()
+
+	if t.rules == nil {
+		return nil
+	}
+	if t.change == nil {
+		t.change = g.state.flush()
+	}
+
+	switch {
+	case t.change.empty():
+	case committed:
+		g.setHead(t.change.Head)
+	case g.state.undo(t.change) != nil:
+		g.dropState()
+		return nil
+	}
+	g.open.Store(int64(g.state.open))
+	return t.event(committed && !t.change.empty())
+}
+
+// Event tells the broker what a transaction found and did.
+type Event struct {
+	// Group is the group of the transaction.
+	Group *Group
+	// Available says that waiting pops should try again.
+	Available bool
+	// Wake, if positive, is the time after which they should try in any case.
+	Wake time.Duration
+	// Announce, if not 0, is a partition that peer brokers should be told about.
+	Announce int64
+	// Partitions are those whose cursors were written.
+	Partitions []int64
+	// Postponed are partitions that left the feed, with the time until their next message is visible.
+	Postponed map[int64]time.Duration
+	// Counts are zero unless the transaction committed.
+	Counts Counts
+}
+
+func (t *Tx) event(wrote bool) *Event {
+	r := t.rules
+	event := &Event{Group: t.group, Wake: r.rate.wait(), Postponed: r.postponed}
+	if due := r.nextDue(); due != 0 {
+		wait := max(time.UnixMicro(due).Sub(r.now), time.Millisecond)
+		if event.Wake == 0 || wait < event.Wake {
+			event.Wake = wait
+		}
+	}
+
+	// At a limit, settling one message lets another be read.
+	limited := r.maxInFlight > 0 || r.open+len(t.change.replaced)*rowSpan >= MaxReadAhead
+	ready := r.readyPartition()
+	event.Available = (r.freed || t.caughtUp) && (ready != 0 || limited)
+	if !wrote {
+		return event
+	}
+
+	event.Counts = r.counts
+	for i := range t.change.Cursors {
+		event.Partitions = append(event.Partitions, t.change.Cursors[i].Partition)
+	}
+	switch {
+	case !r.freed:
+	case ready != 0 && r.allowed() > 0:
+		event.Announce = ready
+	case limited && r.allowed() > 0, r.counts.Delayed > 0:
+		event.Announce = event.Partitions[0]
+	}
+	return event
+}

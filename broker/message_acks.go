@@ -1,0 +1,316 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/delivery"
+	"waggle/broker/wireid"
+	"waggle/pg"
+)
+
+const (
+	errAmbiguous   = "ambiguous transactionId: several open messages have it; add the message's offset to the ack"
+	errSettled     = "already committed: the message was settled before this ack"
+	errTooFarAhead = "the message is too far ahead of the consumer group: acknowledge earlier messages first"
+	errAckBytes    = "the acks need too many bytes of messages at once: send fewer"
+)
+
+// errTracksMessages rolls back a partition ack on a group with key or message delivery.
+var errTracksMessages = errors.New("the group uses key or message delivery")
+
+// ErrMessageLeased refuses to retry an open message while a consumer holds it.
+var ErrMessageLeased = errors.New("the message is leased: wait for its ack or for the lease to expire")
+
+// messageAck is an item of a request on its way to a round.
+type messageAck struct {
+	set   *ackSet
+	index int
+	ack   delivery.Ack
+}
+
+// ackMessageLeases applies the sets whose lease holds single messages, and returns the others.
+func (b *Broker) ackMessageLeases(ctx context.Context, group string, sets []*ackSet, items []AckItem,
+	results []AckResult,
+) []*ackSet {
+	var byGroup map[int64][]*ackSet
+	for _, s := range sets {
+		if id, ok := wireid.ParseGroupLease(s.lease); ok {
+			if byGroup == nil {
+				byGroup = map[int64][]*ackSet{}
+			}
+			byGroup[id] = append(byGroup[id], s)
+		}
+	}
+	if byGroup == nil {
+		return sets
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	defer cancel()
+	for id, ofGroup := range byGroup {
+		b.ackMessages(ctx, id, group, ofGroup, items, results)
+	}
+
+	var rest []*ackSet
+	for _, s := range sets {
+		if _, ok := wireid.ParseGroupLease(s.lease); !ok {
+			rest = append(rest, s)
+		}
+	}
+	return rest
+}
+
+// ackMessages applies sets of the tenant's partitions to the group with the ID.
+func (b *Broker) ackMessages(ctx context.Context, id int64, name string, sets []*ackSet, items []AckItem,
+	results []AckResult,
+) {
+	group, err := b.delivery.Find(ctx, id)
+	var pending []messageAck
+	for _, s := range sets {
+		switch {
+		case err != nil:
+			s.fail(results, errAckFlush, err)
+		case group == nil || group.Queue != s.queue.id || group.Name != name:
+			s.refuse(results, errLease)
+		default:
+			for _, i := range s.indexes {
+				pending = append(pending, messageAck{set: s, index: i, ack: deliveryAck(s, &items[i], s.lease)})
+			}
+		}
+	}
+
+	for len(pending) > 0 {
+		again, err := b.ackRound(ctx, group, pending, items, results)
+		if err == nil && len(again) > 0 {
+			pending = again
+			err = context.Cause(ctx)
+		}
+		if err != nil {
+			b.failMessageAcks(pending, results, err)
+			return
+		}
+		pending = again
+	}
+}
+
+// ackRound sends the acks to one round, and returns those that need another.
+func (b *Broker) ackRound(ctx context.Context, group *delivery.Group, pending []messageAck, items []AckItem,
+	results []AckResult,
+) (again []messageAck, err error) {
+	acks := make([]delivery.Ack, len(pending))
+	for i := range pending {
+		acks[i] = pending[i].ack
+	}
+	outcomes, err := group.Ack(acks)
+	if err != nil {
+		return nil, err
+	}
+
+	unknown := map[*ackSet][]messageAck{}
+	for i, m := range pending {
+		results[m.index] = b.messageAckResult(m.set.queue, &m.ack, outcomes[i])
+		switch {
+		case outcomes[i].Outcome == delivery.Deferred:
+			again = append(again, m)
+		case outcomes[i].Outcome == delivery.NotFound && m.ack.Offset < 0:
+			unknown[m.set] = append(unknown[m.set], m)
+		}
+	}
+
+	for s, missing := range unknown {
+		found, err := b.findOffsets(ctx, s, group.Name, missing, items)
+		if err != nil {
+			b.failMessageAcks(missing, results, err)
+		}
+		again = append(again, found...)
+	}
+	return again, nil
+}
+
+// findOffsets searches the log for messages that are not open, to tell a repeated ack from a wrong one.
+func (b *Broker) findOffsets(ctx context.Context, s *ackSet, group string, missing []messageAck, items []AckItem,
+) (found []messageAck, err error) {
+	cursors, err := b.db.PeekCursors(ctx, []int64{s.queue.id}, []int64{s.partition.id}, group)
+	if err != nil || cursors[0].ID == 0 {
+		return nil, err
+	}
+
+	subset := *s
+	subset.indexes = nil
+	for _, m := range missing {
+		subset.indexes = append(subset.indexes, m.index)
+	}
+	places, err := b.lookUpOffsets(ctx, &subset, items, cursorState{committed: cursors[0].Committed})
+	if err != nil {
+		return nil, err
+	}
+
+	for i, m := range missing {
+		if places[i].offset >= 0 {
+			m.ack.Offset = places[i].offset
+			found = append(found, m)
+		}
+	}
+	return found, nil
+}
+
+func (b *Broker) failMessageAcks(acks []messageAck, results []AckResult, err error) {
+	result := AckResult{Error: errAckFlush, Cause: CauseOf(err)}
+	sealed, isSealed := errors.AsType[*SealedError](b.unreadable(acks[0].set.queue, err))
+	switch {
+	case errors.Is(err, pg.ErrNoGroup):
+		result = AckResult{Error: errLease}
+	case isSealed:
+		result = AckResult{Error: sealed.ClientText(), Cause: CauseOf(sealed)}
+	default:
+		b.log.Error("ack failed", zap.String("code", "WG0421"), zap.Error(err), zap.String("queue", acks[0].set.queue.name))
+	}
+
+	for _, m := range acks {
+		results[m.index] = result
+	}
+}
+
+var verdicts = [...]delivery.Verdict{
+	AckCompleted: delivery.Completed, AckFailed: delivery.Failed, AckRetry: delivery.Retry, AckDLQ: delivery.DeadLetter,
+}
+
+func deliveryAck(s *ackSet, item *AckItem, lease uuid.UUID) delivery.Ack {
+	ack := delivery.Ack{
+		Partition: s.partition.id, Offset: -1, TransactionID: item.TransactionID, Lease: lease,
+		Verdict: delivery.Failed, Error: item.Error,
+	}
+	if int(item.Status) < len(verdicts) {
+		ack.Verdict = verdicts[item.Status]
+	}
+	if item.Offset != nil {
+		ack.Offset = *item.Offset
+	}
+	if item.Delay != nil {
+		ack.Delay = new(min(*item.Delay, MaxRetryDelay))
+	}
+	return ack
+}
+
+func (b *Broker) messageAckResult(q *queue, ack *delivery.Ack, acked delivery.Acked) AckResult {
+	switch acked.Outcome {
+	case delivery.Applied:
+		return AckResult{Success: true, DLQ: acked.DeadLettered, LeaseReleased: acked.LeaseReleased}
+	case delivery.Settled:
+		if ack.Verdict == delivery.Completed {
+			return AckResult{Success: true, Noop: true}
+		}
+		return AckResult{Error: errSettled}
+	case delivery.NotFound:
+		return AckResult{Error: errUnresolvable}
+	case delivery.Ambiguous:
+		return AckResult{Error: errAmbiguous}
+	case delivery.TooFarAhead:
+		return AckResult{Error: errTooFarAhead}
+	case delivery.Deferred:
+		return AckResult{Error: errAckBytes}
+	case delivery.Unreadable:
+		err := b.unreadable(q, acked.Err)
+		return AckResult{Error: err.Error(), Cause: CauseOf(err)}
+	default:
+		return AckResult{Error: errLease}
+	}
+}
+
+// extendMessages renews a lease on single messages, if its group is the tenant's.
+func (b *Broker) extendMessages(ctx context.Context, tenant uuid.UUID, id int64, lease uuid.UUID, seconds int,
+) (ExtendResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	defer cancel()
+
+	group, err := b.delivery.Find(ctx, id)
+	if err != nil || group == nil {
+		return ExtendResult{}, unreachable(err)
+	}
+	queues, err := b.catalog.queuesByID(ctx, []int64{group.Queue})
+	if err != nil {
+		return ExtendResult{}, unreachable(err)
+	}
+	if q := queues[group.Queue]; q == nil || q.tenant != tenant {
+		return ExtendResult{}, nil
+	}
+
+	extended, err := group.Extend(lease, time.Duration(min(max(seconds, 1), math.MaxInt32))*time.Second)
+	if errors.Is(err, pg.ErrNoGroup) {
+		return ExtendResult{}, nil
+	}
+	return ExtendResult{Renewed: extended.Messages, ExpiresAt: extended.ExpiresAt}, unreachable(err)
+}
+
+// OpenMessageRef names an open message of a group with key or message delivery.
+type OpenMessageRef struct {
+	// Tenant owns the queue.
+	Tenant uuid.UUID
+	// Queue and Partition are names. Group is empty for queue mode.
+	Queue, Partition, Group string
+	// Offset is the message's position in the partition.
+	Offset int64
+}
+
+// RetryOpenMessage ends the message's retry delay. It returns ErrNotFound if the message is not open, and
+// ErrMessageLeased while a consumer holds it.
+func (b *Broker) RetryOpenMessage(ctx context.Context, ref OpenMessageRef) error {
+	return b.ackOpenMessage(ctx, ref, delivery.Ack{Verdict: delivery.Retry, OnlyWaiting: true})
+}
+
+// DeadLetterOpenMessage dead-letters the message, even if it is leased. It returns ErrNotFound if it is not open.
+func (b *Broker) DeadLetterOpenMessage(ctx context.Context, ref OpenMessageRef) error {
+	return b.ackOpenMessage(ctx, ref, delivery.Ack{Verdict: delivery.DeadLetter})
+}
+
+func (b *Broker) ackOpenMessage(ctx context.Context, ref OpenMessageRef, ack delivery.Ack) error {
+	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	defer cancel()
+
+	name := cmp.Or(ref.Group, QueueMode)
+	queue, group, err := b.findGroup(ctx, ref.Tenant, ref.Queue, name)
+	if err != nil {
+		return err
+	}
+	if !pg.TracksMessages(group.ID) || ref.Offset < 0 || !storableName(ref.Partition) {
+		return ErrNotFound
+	}
+	partitions, err := b.db.FindPartitions(ctx, []pg.PartitionName{{Queue: queue, Name: ref.Partition}})
+	if err != nil {
+		return unavailable(err)
+	}
+	if len(partitions) == 0 {
+		return ErrNotFound
+	}
+
+	ack.Partition = partitions[0].ID
+	ack.Offset = ref.Offset
+	results, err := b.delivery.Group(delivery.GroupRef{ID: group.ID, Queue: queue, Name: name}).Ack([]delivery.Ack{ack})
+	if errors.Is(err, pg.ErrNoGroup) {
+		return ErrNotFound
+	}
+	if err != nil {
+		return unreachable(sealedError(ref.Queue, err))
+	}
+
+	switch results[0].Outcome {
+	case delivery.Applied:
+		return nil
+	case delivery.StillLeased:
+		return ErrMessageLeased
+	case delivery.Unreadable:
+		return sealedError(ref.Queue, results[0].Err)
+	case delivery.Deferred:
+		return fmt.Errorf("%w: the group is busy", errContention)
+	default:
+		return ErrNotFound
+	}
+}

@@ -1,0 +1,493 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
+
+	"waggle/broker/segment"
+	"waggle/pg/pgtest"
+)
+
+// jobs drives group "workers" of queue "jobs" in one delivery mode.
+type jobs struct {
+	*testBundle
+	mode   Delivery
+	pushed int
+}
+
+func newJobs(t *testing.T, mode Delivery, brokers int, change ...func(*Config)) *jobs {
+	t.Helper()
+	t.Parallel()
+	j := &jobs{testBundle: newBundleIn(t, pgtest.New(t, pgtest.Finalized()), brokers, change...), mode: mode}
+	j.configure(ConfigureGroupRequest{Delivery: &mode})
+	return j
+}
+
+func (j *jobs) tryConfigure(req ConfigureGroupRequest) (GroupSettings, error) {
+	req.Tenant, req.Queue, req.Group = DefaultTenant, "jobs", "workers"
+	return j.brokers[0].ConfigureGroup(j.t.Context(), req)
+}
+
+func (j *jobs) configure(req ConfigureGroupRequest) GroupSettings {
+	j.t.Helper()
+	settings, err := j.tryConfigure(req)
+	require.NoError(j.t, err)
+	return settings
+}
+
+func (j *jobs) options(options map[string]any) {
+	j.t.Helper()
+	_, err := j.brokers[0].Configure(j.t.Context(), ConfigureRequest{Tenant: DefaultTenant, Queue: "jobs", Options: options})
+	require.NoError(j.t, err)
+}
+
+// send pushes one message for each character, which is its key, or no key for '-'. Payloads count from 0.
+func (j *jobs) send(keys string) {
+	j.t.Helper()
+	j.sendTo("p", keys)
+}
+
+func (j *jobs) sendTo(partition, keys string) {
+	j.t.Helper()
+	var items []PushItem
+	for _, key := range []byte(keys) {
+		next := item("jobs", partition, j.pushed)
+		if key != '-' {
+			next.Metadata = segment.Metadata(nil).WithKey([]byte{key})
+		}
+		items = append(items, next)
+		j.pushed++
+	}
+	for _, result := range j.brokers[0].Push(j.t.Context(), DefaultTenant, "", items) {
+		require.Equal(j.t, Queued, result.Status)
+	}
+}
+
+func (j *jobs) request(batch int) PopRequest {
+	return PopRequest{
+		Tenant: DefaultTenant, Queue: "jobs", Group: "workers", Batch: batch, Delivery: j.mode,
+		Partitions: 1, PartitionsDefault: true, Timeout: longWait,
+	}
+}
+
+// take pops on the broker with the index, and requires the messages with these numbers.
+func (j *jobs) take(broker, batch int, want ...int) *PopAnswer {
+	j.t.Helper()
+	return j.takeWith(broker, j.request(batch), want...)
+}
+
+func (j *jobs) takeWith(broker int, req PopRequest, want ...int) *PopAnswer {
+	j.t.Helper()
+	answer := j.pop(j.brokers[broker], req)
+	require.Equal(j.t, numbered(want...), payloads(answer))
+	if answer != nil {
+		answer.Release()
+	}
+	return answer
+}
+
+// await starts a long poll and returns once it is waiting.
+func (j *jobs) await(broker int) func(want ...int) *PopAnswer {
+	j.t.Helper()
+	b := j.brokers[broker]
+	req := j.request(10)
+	req.Wait = true
+
+	var answer *PopAnswer
+	done := make(chan error, 1)
+	ctx, cancel := context.WithTimeout(j.t.Context(), hangLimit)
+	go func() {
+		var err error
+		answer, err = b.Pop(ctx, req)
+		done <- err
+	}()
+	require.Eventually(j.t, func() bool { return b.Parked() > 0 || len(done) > 0 }, hangLimit, time.Millisecond)
+
+	return func(want ...int) *PopAnswer {
+		j.t.Helper()
+		defer cancel()
+		require.NoError(j.t, <-done)
+		require.Equal(j.t, numbered(want...), payloads(answer))
+		return answer
+	}
+}
+
+func numbered(numbers ...int) []string {
+	var out []string
+	for _, n := range numbers {
+		out = append(out, fmt.Sprintf(`{"n":%d}`, n))
+	}
+	return out
+}
+
+// ackOf returns the ack for the message with the number.
+func (j *jobs) ackOf(answer *PopAnswer, n int, status AckStatus) AckItem {
+	j.t.Helper()
+	for _, ack := range acksOf(answer, status) {
+		if ack.TransactionID == fmt.Sprintf("txn-%d", n) {
+			return ack
+		}
+	}
+	require.FailNow(j.t, "the response lacks the message", n)
+	return AckItem{}
+}
+
+func (j *jobs) submit(broker int, acks ...AckItem) []AckResult {
+	return j.brokers[broker].Ack(j.t.Context(), DefaultTenant, "workers", acks)
+}
+
+// ack requires the ack to be applied.
+func (j *jobs) ack(broker int, answer *PopAnswer, n int, status AckStatus) AckResult {
+	j.t.Helper()
+	result := j.submit(broker, j.ackOf(answer, n, status))[0]
+	require.Empty(j.t, result.Error)
+	require.True(j.t, result.Success && !result.Noop)
+	return result
+}
+
+// age moves all leases and retry delays back, and makes the brokers reload them.
+func (j *jobs) age(by time.Duration) {
+	j.t.Helper()
+	const age = `
+		with groups as (update waggle.consumer_group set generation = generation + 1, rate_at = rate_at - $1::interval),
+		     cursors as (update waggle.cursor set lease_expires_at = lease_expires_at - $1::interval)
+		update waggle.open_message set due_at = due_at - $1::interval`
+	_, err := j.connect().Exec(j.t.Context(), age, by)
+	require.NoError(j.t, err)
+}
+
+func (j *jobs) number(query string) int64 {
+	j.t.Helper()
+	var n int64
+	conn := j.connect()
+	require.NoError(j.t, conn.QueryRow(j.t.Context(), query).Scan(&n))
+	require.NoError(j.t, conn.Close(j.t.Context()))
+	return n
+}
+
+func (j *jobs) committed() int64 { return j.number("select committed from waggle.cursor") }
+
+func (j *jobs) rows() int64 { return j.number("select count(*) from waggle.open_message") }
+
+func TestMessageDeliveryAcksEachMessageOnAnyBroker(t *testing.T) {
+	j := newJobs(t, PerMessage, 2)
+	j.send("aaaaa")
+
+	first := j.take(0, 3, 0, 1, 2)
+	second := j.take(1, 3, 3, 4)
+	require.Equal(t, PerMessage, second.Delivery)
+	require.Equal(t, []int64{3, 4}, second.Parts[0].Offsets)
+	j.take(0, 3)
+
+	require.False(t, j.ack(1, first, 2, AckCompleted).LeaseReleased)
+	j.ack(0, second, 4, AckCompleted)
+	j.ack(1, first, 1, AckFailed)
+	require.EqualValues(t, -1, j.committed())
+
+	again := j.take(0, 10, 1)
+	require.Equal(t, 2, again.Parts[0].AttemptOf(0))
+	require.Equal(t, errLease, j.submit(0, j.ackOf(first, 1, AckCompleted))[0].Error, "another lease holds it now")
+	require.Equal(t, AckResult{Success: true, Noop: true}, j.submit(0, j.ackOf(first, 2, AckCompleted))[0])
+	require.Equal(t, errSettled, j.submit(0, j.ackOf(first, 2, AckFailed))[0].Error)
+
+	require.True(t, j.ack(0, first, 0, AckCompleted).LeaseReleased)
+	require.EqualValues(t, 0, j.committed())
+	j.ack(1, again, 1, AckCompleted)
+	j.ack(1, second, 3, AckCompleted)
+	require.EqualValues(t, 4, j.committed())
+	require.Zero(t, j.rows())
+	j.take(1, 10)
+}
+
+func TestKeyDeliveryKeepsEachKeyInOneLeaseAndInOrder(t *testing.T) {
+	j := newJobs(t, PerKey, 2)
+	j.send("aab--ab")
+	j.sendTo("q", "a")
+
+	first := j.take(0, 10, 0, 2, 3, 4, 7)
+	j.take(1, 10)
+
+	j.ack(1, first, 2, AckCompleted)
+	j.take(1, 10, 6)
+
+	j.ack(0, first, 0, AckFailed)
+	retried := j.take(1, 10, 0)
+	j.ack(0, retried, 0, AckCompleted)
+
+	several := j.request(10)
+	several.PerKey = 5
+	j.takeWith(0, several, 1, 5)
+}
+
+func TestNegativeAckReturnsTheRestOfItsKey(t *testing.T) {
+	j := newJobs(t, PerKey, 1)
+	j.send("aaab")
+	req := j.request(10)
+	req.PerKey = 3
+	first := j.takeWith(0, req, 0, 1, 2, 3)
+
+	results := j.submit(0, j.ackOf(first, 1, AckFailed), j.ackOf(first, 0, AckFailed))
+	require.True(t, results[0].Success && results[1].Success)
+	require.Equal(t, errLease, j.submit(0, j.ackOf(first, 2, AckCompleted))[0].Error)
+
+	retried := j.takeWith(0, req, 0)
+	j.ack(0, retried, 0, AckCompleted)
+	rest := j.takeWith(0, req, 1, 2)
+	require.Equal(t, []int{1, 1}, rest.Parts[0].Attempts, "returned messages are not counted")
+}
+
+func TestExpiryRedeliversOnlyUnsettledMessages(t *testing.T) {
+	j := newJobs(t, PerMessage, 2)
+	j.send("----")
+	first := j.take(0, 2, 0, 1)
+	second := j.take(0, 2, 2, 3)
+	j.ack(0, first, 1, AckCompleted)
+	j.ack(0, second, 2, AckCompleted)
+
+	extended, err := j.brokers[1].Extend(t.Context(), DefaultTenant, second.Lease.String(), 3600)
+	require.NoError(t, err)
+	require.Equal(t, 1, extended.Renewed)
+	shortened, err := j.brokers[0].Extend(t.Context(), DefaultTenant, second.Lease.String(), 1)
+	require.NoError(t, err)
+	require.Equal(t, extended, shortened)
+
+	j.age(10 * time.Minute)
+	require.Equal(t, errLease, j.submit(1, j.ackOf(first, 0, AckCompleted))[0].Error)
+	extended, err = j.brokers[0].Extend(t.Context(), DefaultTenant, first.Lease.String(), 3600)
+	require.NoError(t, err)
+	require.Zero(t, extended.Renewed)
+	j.take(1, 10, 0)
+}
+
+func TestMessageLeasesBelongToTheirTenantAndGroup(t *testing.T) {
+	j := newJobs(t, PerMessage, 2)
+	j.send("-")
+	answer := j.take(0, 1, 0)
+	acks := acksOf(answer, AckCompleted)
+	other := uuid.New()
+
+	for _, b := range j.brokers {
+		extended, err := b.Extend(t.Context(), other, answer.Lease.String(), 3600)
+		require.NoError(t, err)
+		require.Zero(t, extended.Renewed)
+		require.Equal(t, errNotOwned, b.Ack(t.Context(), other, "workers", acks)[0].Error)
+		require.Equal(t, errLease, b.Ack(t.Context(), DefaultTenant, "others", acks)[0].Error)
+
+		_, err = b.GroupSettings(t.Context(), other, "jobs", "workers")
+		require.ErrorIs(t, err, ErrNotFound)
+		ref := OpenMessageRef{Tenant: other, Queue: "jobs", Partition: "p", Group: "workers"}
+		require.ErrorIs(t, b.DeadLetterOpenMessage(t.Context(), ref), ErrNotFound)
+	}
+	j.ack(1, answer, 0, AckCompleted)
+}
+
+func TestRetriesAreCountedAndDelayedPerMessage(t *testing.T) {
+	j := newJobs(t, PerMessage, 1)
+	j.options(map[string]any{"retryLimit": 1, "retryBackoffMs": 3_600_000, "retryBackoffMaxMs": 3_600_000})
+	j.send("---")
+	first := j.take(0, 2, 0, 1)
+
+	j.ack(0, first, 0, AckFailed)
+	j.ack(0, first, 1, AckRetry)
+	second := j.take(0, 10, 1, 2)
+	j.ack(0, second, 1, AckCompleted)
+	require.True(t, j.ack(0, second, 2, AckDLQ).DLQ)
+
+	j.age(2 * time.Hour)
+	last := j.ackOf(j.take(0, 10, 0), 0, AckFailed)
+	last.Error = "boom"
+	require.True(t, j.submit(0, last)[0].DLQ)
+	require.EqualValues(t, 1, j.number("select retry_count from waggle.dead_letter where error = 'boom'"))
+	require.EqualValues(t, 2, j.committed())
+}
+
+func TestOperatorRetriesAndDeadLettersOpenMessages(t *testing.T) {
+	j := newJobs(t, PerKey, 1)
+	b := j.brokers[0]
+	j.send("aab")
+	first := j.take(0, 10, 0, 2)
+	ref := OpenMessageRef{Tenant: DefaultTenant, Queue: "jobs", Partition: "p", Group: "workers"}
+	require.ErrorIs(t, b.RetryOpenMessage(t.Context(), ref), ErrMessageLeased)
+
+	later := j.ackOf(first, 0, AckFailed)
+	later.Delay = new(time.Hour)
+	require.True(t, j.submit(0, later)[0].Success)
+	j.take(0, 10)
+	require.NoError(t, b.RetryOpenMessage(t.Context(), ref))
+	j.take(0, 10, 0)
+
+	require.NoError(t, b.DeadLetterOpenMessage(t.Context(), ref))
+	require.ErrorIs(t, b.DeadLetterOpenMessage(t.Context(), ref), ErrNotFound)
+	j.take(0, 10, 1)
+}
+
+func TestAcksWithoutLeaseOrWithAmbiguousIDs(t *testing.T) {
+	j := newJobs(t, PerMessage, 1)
+	j.options(map[string]any{"dedupWindowSeconds": 0})
+	j.send("-")
+	j.pushed = 0
+	j.send("----")
+	first := j.take(0, 2, 0, 0)
+
+	ack := j.ackOf(first, 0, AckCompleted)
+	require.Equal(t, errAmbiguous, j.submit(0, ack)[0].Error)
+	ack.Offset = new(int64(1))
+	require.True(t, j.submit(0, ack)[0].Success)
+
+	unread := AckItem{PartitionID: ack.PartitionID, TransactionID: "txn-2"}
+	require.Equal(t, AckResult{Success: true}, j.submit(0, unread)[0])
+	require.Equal(t, AckResult{Success: true, Noop: true}, j.submit(0, unread)[0])
+	unread.TransactionID = "never pushed"
+	require.Equal(t, errUnresolvable, j.submit(0, unread)[0].Error)
+	require.EqualValues(t, -1, j.committed(), "an ack without a lease must not move the cursor past open messages")
+	j.take(0, 10, 1, 3)
+}
+
+func TestTransactionsAckSingleMessages(t *testing.T) {
+	j := newJobs(t, PerKey, 2)
+	j.send("abca")
+	first := j.take(0, 2, 0, 1)
+	second := j.take(0, 1, 2)
+	transact := func(required []string, pushID int, acks ...AckItem) error {
+		push := item("results", "p", pushID)
+		operations := []Operation{{Push: &push}}
+		for i := range acks {
+			operations = append(operations, Operation{Ack: &acks[i], Group: "workers"})
+		}
+		request := Transaction{Tenant: DefaultTenant, Operations: operations, RequiredLeases: required}
+		_, err := j.brokers[1].Transact(t.Context(), request)
+		return err
+	}
+	rejects := func(err error) {
+		t.Helper()
+		var rollback *Rollback
+		require.ErrorAs(t, err, &rollback)
+		require.Equal(t, ReasonAckRejected, rollback.Reason)
+	}
+
+	stale := j.ackOf(second, 2, AckCompleted)
+	stale.Lease = first.Lease.String()
+	rejects(transact(nil, 0, j.ackOf(first, 0, AckCompleted), stale))
+	j.take(1, 10) // the first ack was undone, so its key is still busy
+
+	require.NoError(t, transact(nil, 1, j.ackOf(first, 0, AckCompleted)))
+	rejects(transact(nil, 2, j.ackOf(first, 0, AckCompleted)))
+	j.take(1, 10, 3)
+
+	stale.Lease = ""
+	rejects(transact([]string{first.Lease.String()}, 3, stale))
+	rejects(transact([]string{first.Lease.String(), uuid.NewString()}, 4, stale))
+	require.NoError(t, transact([]string{first.Lease.String(), second.Lease.String()}, 5, stale))
+	require.Equal(t, numbered(1, 5), payloads(j.pop(j.brokers[0], request("results"))))
+}
+
+func TestAutoAckSettlesOnlyWhatItDelivers(t *testing.T) {
+	j := newJobs(t, PerKey, 1)
+	j.send("aabb")
+	leased := j.take(0, 1, 0)
+
+	req := j.request(10)
+	req.AutoAck = true
+	require.Equal(t, uuid.Nil, j.takeWith(0, req, 2).Lease)
+	j.takeWith(0, req, 3)
+	j.takeWith(0, req)
+
+	j.ack(0, leased, 0, AckCompleted)
+	j.takeWith(0, req, 1)
+	require.EqualValues(t, 3, j.committed())
+}
+
+func TestGivenBackMessagesAreNotCounted(t *testing.T) {
+	j := newJobs(t, PerMessage, 1)
+	j.send("-")
+	j.brokers[0].GiveBack(j.take(0, 1, 0))
+	require.Equal(t, 1, j.await(0)(0).Parts[0].AttemptOf(0))
+}
+
+func TestLongPollsOfMessageGroupsWakeWithoutTheMesh(t *testing.T) {
+	j := newJobs(t, PerKey, 2)
+	waiting := j.await(1)
+	j.send("aa")
+	first := waiting(0)
+
+	waiting = j.await(1)
+	j.ack(0, first, 0, AckCompleted)
+	second := waiting(1)
+
+	waiting = j.await(1)
+	later := j.ackOf(second, 1, AckRetry)
+	later.Delay = new(1200 * time.Millisecond)
+	require.True(t, j.submit(0, later)[0].Success)
+	waiting(1)
+}
+
+func TestPinnedAndDiscoveryPopsOfMessageGroups(t *testing.T) {
+	j := newJobs(t, PerMessage, 1)
+	pinned := j.request(10)
+	pinned.Pinned, pinned.Partition = true, "q"
+	j.takeWith(0, pinned)
+
+	j.send("--")
+	j.sendTo("q", "--")
+	j.sendTo("r", "--")
+	j.takeWith(0, pinned, 2, 3)
+
+	capped := j.request(10)
+	capped.PartitionsDefault = false
+	require.Len(t, j.pop(j.brokers[0], capped).Parts, 1)
+
+	discovery := j.request(10)
+	discovery.Queue, discovery.Discovery, discovery.Namespace = "", true, new("jobs")
+	discovery.MaxBytes = 1
+	require.Len(t, payloads(j.pop(j.brokers[0], discovery)), 1)
+}
+
+func TestMessageDeliveryRespectsDelayedProcessing(t *testing.T) {
+	j := newJobs(t, PerMessage, 1)
+	j.options(map[string]any{"delayedProcessing": 3600})
+	j.send("-")
+	j.take(0, 1)
+
+	waiting := j.await(0)
+	j.options(map[string]any{"delayedProcessing": 1})
+	waiting(0)
+}
+
+func TestSeekPurgeAndDeletionHandleOpenMessages(t *testing.T) {
+	j := newJobs(t, PerKey, 2)
+	b := j.brokers[0]
+	j.send("aab")
+	first := j.take(1, 10, 0, 2)
+	j.ack(1, first, 2, AckCompleted)
+
+	_, err := b.Seek(t.Context(), SeekRequest{Tenant: DefaultTenant, Queue: "jobs", Group: "workers", Offset: new(int64(0))})
+	require.NoError(t, err)
+	require.Equal(t, errLease, j.submit(1, j.ackOf(first, 0, AckCompleted))[0].Error)
+	second := j.take(1, 10, 0, 2)
+
+	later := j.ackOf(second, 0, AckFailed)
+	later.Delay = new(time.Hour)
+	require.True(t, j.submit(1, later)[0].Success)
+	_, err = b.PurgeQueue(t.Context(), DefaultTenant, "jobs")
+	require.NoError(t, err)
+	require.EqualValues(t, 1, j.number("select attempt from waggle.cursor"), "only the leased message stays open")
+
+	j.send("ab")
+	j.take(1, 10, 3)
+	j.ack(1, second, 2, AckCompleted)
+	j.take(1, 10, 4)
+
+	_, err = b.DeleteGroup(t.Context(), DefaultTenant, "workers", nil, false)
+	require.NoError(t, err)
+	require.Zero(t, j.rows())
+	j.take(1, 10, 3, 4)
+
+	_, err = b.DeleteQueue(t.Context(), DefaultTenant, "jobs")
+	require.NoError(t, err)
+	require.Zero(t, j.rows()+j.number("select count(*) from waggle.open_message_change"))
+}

@@ -1,0 +1,355 @@
+package broker
+
+import (
+	"container/list"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"waggle/broker/internal/delivery"
+	"waggle/broker/wireid"
+	"waggle/pg"
+)
+
+// Pops of groups with key or message delivery wait in ready sets like all others. The set passes its ready partitions
+// to the group's feed, and sends pops to the group's rounds for as long as those may have something for them.
+
+const (
+	// claimsPerList bounds the waiting pops of one partition, or of the whole queue, that are in rounds at a time.
+	claimsPerList = 64
+	// maxPopBytes is the default size limit of a response.
+	maxPopBytes = 32 << 20
+	// anyPartition stands for pops that name no partition. It is not a valid name.
+	anyPartition = "\x00"
+)
+
+// messageSet extends a ready set for key and message delivery. It is guarded by watch.mu. Its sequence numbers are
+// those of watch.seq.
+type messageSet struct {
+	mode Delivery
+	feed *delivery.Feed
+
+	// news is when messages last may have become available. stale asks the next dispatch to renew it.
+	news  uint64
+	stale bool
+	// emptyAt is, by partition name, when the last claim that found nothing was made.
+	emptyAt map[string]uint64
+	// retryAt delays claims after a failed round.
+	retryAt time.Time
+
+	// timer fires at wakeAt, when a lease, a retry delay or a wait for the rate limit ends.
+	timer  *time.Timer
+	wakeAt time.Time
+}
+
+// messageClaim is a claim for a pop with key or message delivery.
+type messageClaim struct {
+	group *delivery.Group
+	claim delivery.Claim
+	seq   uint64
+	// claimed is set when the round has ended.
+	claimed delivery.Claimed
+}
+
+func newMessageSet(mode Delivery) *messageSet {
+	return &messageSet{mode: mode, feed: delivery.NewFeed(), emptyAt: map[string]uint64{}}
+}
+
+// stop may be called on nil.
+func (m *messageSet) stop() {
+	if m != nil && m.timer != nil {
+		m.timer.Stop()
+	}
+}
+
+// serves reports whether the set exists and has the mode. A set's mode never changes.
+func (s *readySet) serves(mode Delivery) bool {
+	switch {
+	case s == nil:
+		return false
+	case s.messages == nil:
+		return mode == PerPartition
+	default:
+		return mode == s.messages.mode
+	}
+}
+
+func (c *popCall) listName() string {
+	if c.req.Pinned {
+		return c.pinnedName
+	}
+	return anyPartition
+}
+
+// owes reports whether the call needs a claim: none has come back empty since it arrived, or since the last news.
+func (m *messageSet) owes(c *popCall) bool {
+	news := m.news
+	if c.cutoff != 0 {
+		news = min(news, c.cutoff)
+	}
+	return m.emptyAt[c.listName()] < max(news, c.seq)
+}
+
+// setCutoff lets a concluding call ignore the news that come after its poll. Otherwise a busy group would keep it
+// claiming for ever. It is called with mu held.
+func (w *watch) setCutoff(c *popCall, sets []*readySet) {
+	if c.cutoff != 0 || c.finished || len(sets) == 0 || sets[0].messages == nil {
+		return
+	}
+	if !w.looked.After(c.arrived) {
+		w.look()
+		return
+	}
+	if slices.ContainsFunc(sets, func(s *readySet) bool { return !s.gone && !s.isBuilt() }) {
+		return
+	}
+
+	for _, s := range sets {
+		w.takeNews(s)
+	}
+	c.cutoff = w.seq
+}
+
+// takeNews moves the set's ready partitions to its feed. It is called with mu held.
+func (w *watch) takeNews(s *readySet) {
+	m := s.messages
+	for _, entries := range []*list.List{s.ready, s.suspects} {
+		for entries.Len() > 0 {
+			e := entries.Front().Value.(*readyEntry)
+			e.next = e.newest + 1
+			e.dirty = false
+			e.tried = time.Now()
+			e.become(idle)
+
+			m.feed.Offer(e.partition.id)
+			m.stale = true
+		}
+	}
+	clear(s.due)
+
+	if m.stale {
+		w.seq++
+		m.news = w.seq
+		m.stale = false
+	}
+}
+
+// dispatchMessages is dispatch for key and message delivery.
+func (w *watch) dispatchMessages(s *readySet) []*claimJob {
+	m := s.messages
+	w.takeNews(s)
+	if s.gone || w.full() || time.Now().Before(m.retryAt) {
+		return nil
+	}
+	if len(m.emptyAt) > 2*len(s.pinned)+claimsPerList {
+		clear(m.emptyAt)
+	}
+
+	var jobs []*claimJob
+	for name, calls := range s.pinned {
+		p := w.b.catalog.cachedPartition(partitionKey{s.key.queue, name})
+		jobs = w.appendMessageJobs(jobs, s, calls, p)
+	}
+	return w.appendMessageJobs(jobs, s, s.parked, nil)
+}
+
+// appendMessageJobs makes claims for the oldest calls of a list. pinned is nil for a partition that is not known.
+func (w *watch) appendMessageJobs(jobs []*claimJob, s *readySet, calls *list.List, pinned *partition) []*claimJob {
+	m := s.messages
+	first := calls.Front()
+	if first == nil {
+		return jobs
+	}
+
+	// Without news, only the calls that arrived since the last empty claim are owed one.
+	if emptyAt := m.emptyAt[first.Value.(*popCall).listName()]; emptyAt >= m.news {
+		first = nil
+		for at := calls.Back(); at != nil && at.Value.(*popCall).seq > emptyAt; at = at.Prev() {
+			first = at
+		}
+	}
+
+	busy := 0
+	for at := first; at != nil && busy < claimsPerList; at = at.Next() {
+		c := at.Value.(*popCall)
+		if !m.owes(c) {
+			continue
+		}
+		busy++
+		if !c.claiming {
+			jobs = append(jobs, w.messageJob(s, c, pinned))
+		}
+	}
+	return jobs
+}
+
+func (w *watch) messageJob(s *readySet, c *popCall, pinned *partition) *claimJob {
+	c.claiming = true
+	s.used = time.Now()
+	w.seq++
+
+	claim := delivery.Claim{
+		Feed: s.messages.feed, Keyed: s.messages.mode == PerKey, Lease: wireid.GroupLease(s.key.group),
+		LeaseTime: time.Duration(min(c.req.LeaseSeconds, math.MaxInt32)) * time.Second,
+		Batch:     c.req.Batch, PerKey: max(c.req.PerKey, 1), MaxBytes: maxPopBytes, AutoAck: c.req.AutoAck,
+	}
+	if c.maxBytes > 0 {
+		claim.MaxBytes = min(c.maxBytes, maxPopBytes)
+	}
+	switch {
+	case pinned != nil:
+		claim.Partition = pinned.id
+	case c.req.Pinned:
+		claim.Batch = 0 // the round still checks that the group exists and has this mode
+	case !c.req.PartitionsDefault:
+		claim.Partitions = c.req.Partitions
+	}
+
+	group := w.b.delivery.Group(delivery.GroupRef{ID: s.key.group, Queue: s.key.queue, Name: s.name})
+	return &claimJob{
+		call: c, set: s, queue: s.queue, leased: !c.req.AutoAck,
+		messages: &messageClaim{group: group, claim: claim, seq: w.seq},
+	}
+}
+
+// sendMessageClaim is never called with mu held.
+func (w *watch) sendMessageClaim(j *claimJob) {
+	j.messages.group.Claim(&j.messages.claim, func(claimed delivery.Claimed, err error) {
+		j.messages.claimed = claimed
+		unwanted := w.messageClaimEnded(j, err)
+		if unwanted || errors.Is(err, pg.ErrUnknownOutcome) {
+			w.b.giveBackClaims(j, nil)
+		}
+	})
+}
+
+// messageClaimEnded ends the call or lets it wait on. It reports whether messages were claimed for a call that is gone.
+func (w *watch) messageClaimEnded(j *claimJob, err error) (unwanted bool) {
+	c, s, claimed := j.call, j.set, &j.messages.claimed
+	if err == nil && len(claimed.Messages) == 0 && claimed.Unreadable != nil {
+		err = claimed.Unreadable
+	}
+
+	w.mu.Lock()
+	c.claiming = false
+	switch {
+	case err != nil:
+		w.messageClaimFailed(j, err)
+	case len(claimed.Messages) > 0:
+		unwanted = c.finished
+		w.finish(c, popOutcome{job: j})
+	case !claimed.Incomplete:
+		name := c.listName()
+		s.messages.emptyAt[name] = max(s.messages.emptyAt[name], j.messages.seq)
+	}
+	if c.leaving {
+		w.finish(c, popOutcome{})
+	}
+	c.settle()
+
+	// Another queue of a discovery goes first, so that a busy one cannot keep the call from it.
+	var jobs []*claimJob
+	for _, at := range c.places {
+		if at.set != s {
+			jobs = append(jobs, w.dispatch(at.set)...)
+		}
+	}
+	jobs = append(jobs, w.dispatch(s)...)
+	w.mu.Unlock()
+
+	w.send(jobs)
+	return unwanted
+}
+
+// messageClaimFailed is called with mu held.
+func (w *watch) messageClaimFailed(j *claimJob, err error) {
+	c := j.call
+	_, unreadable := errors.AsType[*delivery.UnreadableError](err)
+	switch {
+	case errors.Is(err, pg.ErrNoGroup), errors.Is(err, delivery.ErrModeChanged):
+		w.remove(j.set, errGone)
+		return
+	case unreadable:
+		w.finish(c, popOutcome{err: w.b.unreadable(j.queue, err)})
+		return
+	case errors.Is(err, errClosed), !c.req.Wait, c.concluding, !j.leased && errors.Is(err, pg.ErrUnknownOutcome):
+		w.finish(c, popOutcome{err: fmt.Errorf("pop failed: %w", unreachable(err))})
+	}
+
+	j.set.messages.retryAt = time.Now().Add(failurePause)
+	time.AfterFunc(failurePause, func() {
+		w.mu.Lock()
+		w.serveAndUnlock(j.set)
+	})
+}
+
+// roundEnded passes on what a round found to the pops that wait for its group.
+func (w *watch) roundEnded(event *delivery.Event) {
+	w.mu.Lock()
+	s := w.sets[setKey{event.Group.Queue, event.Group.ID}]
+	if s == nil {
+		w.mu.Unlock()
+		return
+	}
+
+	for id, wait := range event.Postponed {
+		if e := s.entries[id]; e != nil {
+			w.retryIn(e, delayed, wait)
+		}
+	}
+	if event.Wake > 0 {
+		w.wakeIn(s, event.Wake)
+	}
+	s.messages.stale = s.messages.stale || event.Available
+	w.serveAndUnlock(s)
+}
+
+// wakeIn makes the set's pops try again after the wait, unless they will sooner. It is called with mu held.
+func (w *watch) wakeIn(s *readySet, wait time.Duration) {
+	m := s.messages
+	at := time.Now().Add(wait)
+	if !m.wakeAt.IsZero() && m.wakeAt.Before(at) {
+		return
+	}
+
+	m.stop()
+	m.wakeAt = at
+	m.timer = time.AfterFunc(wait, func() {
+		w.mu.Lock()
+		m.wakeAt = time.Time{}
+		m.stale = true
+		w.serveAndUnlock(s)
+	})
+}
+
+// pollOpenMessages finds the groups with waiting pops that other brokers have changed. It covers lost hints.
+func (w *watch) pollOpenMessages(ctx context.Context) error {
+	var ids []int64
+	var sets map[int64]*readySet
+	w.mu.Lock()
+	for _, s := range w.sets {
+		if s.messages == nil || s.waiters() == 0 {
+			continue
+		}
+		if sets == nil {
+			sets = map[int64]*readySet{}
+		}
+		ids = append(ids, s.key.group)
+		sets[s.key.group] = s
+	}
+	w.mu.Unlock()
+	if len(ids) == 0 {
+		return nil
+	}
+
+	outdated, err := w.b.delivery.Outdated(ctx, ids)
+	for _, id := range outdated {
+		w.mu.Lock()
+		sets[id].messages.stale = true
+		w.serveAndUnlock(sets[id])
+	}
+	return err
+}

@@ -1,0 +1,145 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/tail"
+	"waggle/pg"
+)
+
+// trimGroupsEvery is how often cached open messages are evicted.
+const trimGroupsEvery = time.Second
+
+// newDeliveryEngine connects key and message delivery to the broker's connections, caches and keys.
+func newDeliveryEngine(b *Broker) *delivery.Engine {
+	return delivery.New(delivery.Config{
+		DB: b.db, Segments: b.tail, Run: b.runRound, Spawn: b.spawn, ErrClosed: errClosed,
+		Policy: b.deliveryPolicy, Decode: b.decode, Content: contentAt, Letter: b.messageLetter, Notify: b.roundEnded,
+	})
+}
+
+// runRound shares the connections of bundles. A round that waits for a long-held lock leaves one to the others.
+func (b *Broker) runRound(ctx context.Context, work *pg.Bundle, lockWasHeld bool) error {
+	work.Hasty = !lockWasHeld
+	slots := []chan struct{}{b.bundling}
+	if lockWasHeld {
+		slots = []chan struct{}{b.joint, b.bundling}
+	}
+
+	err := inTurns(ctx, func() error { return b.db.Bundle(ctx, work) }, slots...)
+	if errors.Is(err, pg.ErrFloor) && b.config.FloorRaised != nil {
+		b.config.FloorRaised()
+	}
+	return err
+}
+
+func (b *Broker) deliveryPolicy(document []byte) delivery.Policy {
+	options, _ := parseOptions(document) // unreadable options count as defaults, as in the catalog
+	return delivery.Policy{
+		LeaseTime:     time.Duration(max(options.LeaseTime, 1)) * time.Second,
+		RetryLimit:    options.RetryLimit,
+		Backoff:       func(failures int) time.Duration { return options.retryDelay(failures, rand.Float64()) },
+		KeepsLetters:  options.keepsLetters(),
+		SealsLetters:  options.EncryptionEnabled || options.EverEncrypted && b.config.Keys.CanSeal(),
+		DeliveryLimit: options.DeliveryLimit,
+		Delay:         time.Duration(options.DelayedProcessing) * time.Second,
+		Quiet:         time.Duration(options.WindowBuffer) * time.Second,
+		Paused:        options.Paused,
+	}
+}
+
+func contentAt(entry *tail.Entry, partition, offset int64) (delivery.Content, error) {
+	m, err := messageAt(entry.Segment, int(offset-entry.Base), entry.CreatedAt, offset, partition)
+	return delivery.Content(m), err
+}
+
+func (b *Broker) messageLetter(group delivery.GroupRef, l delivery.Letter) (pg.DeadLetter, error) {
+	letter := pg.DeadLetter{
+		Queue: group.Queue, Partition: l.Partition, Group: group.Name, Offset: l.Offset, MessageID: l.ID,
+		TransactionID: storableText(l.TransactionID), ProducerSub: storableText(l.ProducerSub), Payload: l.Payload,
+		Error: l.Cause, RetryCount: l.Failures, PushedAt: l.CreatedAt,
+	}
+	err := b.encodeLetter(&letter, l.Metadata, l.Sealed)
+	return letter, err
+}
+
+// roundEnded updates the metrics, and wakes the pops that the round may concern, here and on other brokers.
+func (b *Broker) roundEnded(event *delivery.Event) {
+	for _, id := range event.Partitions {
+		b.touched.add(id)
+	}
+	if counts := event.Counts; counts != (delivery.Counts{}) {
+		b.metrics.deadLetters.Add(float64(counts.DeadLetters))
+		b.metrics.poisoned.Add(float64(counts.Poisoned))
+		b.metrics.isolated.Add(float64(counts.Isolated))
+		b.metrics.retryDelays.Add(float64(counts.Delayed))
+		b.activities.of(event.Group.Queue).letters.Add(int64(counts.DeadLetters))
+	}
+
+	b.watch.roundEnded(event)
+	if event.Announce == 0 {
+		return
+	}
+
+	// If the names are not cached, the peers' polls find the change.
+	b.catalog.mu.RLock()
+	q := b.catalog.byID[event.Group.Queue]
+	p := b.catalog.partByID[event.Announce]
+	b.catalog.mu.RUnlock()
+	if q != nil && p != nil {
+		b.hints.Wake(q.tenant, q.name, p.name)
+	}
+}
+
+func (b *Broker) trimGroups() {
+	ticker := time.NewTicker(trimGroupsEvery)
+	defer ticker.Stop()
+
+	for {
+		select {
+		case <-b.ctx.Done():
+			return
+		case now := <-ticker.C:
+			b.delivery.Trim(now)
+		}
+	}
+}
+
+// dropRemoved settles the queue's open messages that are no longer in the log.
+func (b *Broker) dropRemoved(ctx context.Context, queue int64) error {
+	groups, err := b.delivery.WithOpenMessages(ctx, queue)
+	if err != nil {
+		return err
+	}
+
+	for _, group := range groups {
+		if err := group.DropRemoved(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dropRemovedSoon runs dropRemoved in the background, one run at a time for each queue.
+func (b *Broker) dropRemovedSoon(queue int64, of *activity) {
+	if of.removals.Add(1) > 1 {
+		return
+	}
+
+	b.spawn(func() {
+		for due := of.removals.Load(); due > 0; due = of.removals.Add(-due) {
+			ctx, cancel := context.WithTimeout(b.ctx, dbTimeout)
+			err := b.dropRemoved(ctx, queue)
+			cancel()
+			if err != nil { // a round also drops them before it would deliver them
+				b.log.Debug("removed open messages not dropped", zap.Int64("queue", queue), zap.Error(err))
+			}
+		}
+	})
+}

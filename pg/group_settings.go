@@ -1,0 +1,167 @@
+package pg
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// DeliveryUnset is the stored mode of a group that was configured without one and has not popped yet.
+const DeliveryUnset = "unset"
+
+// maxGroupLimits bounds the entries that ConfigureGroup adds to a queue's options.
+const maxGroupLimits = 1000
+
+// Errors of ConfigureGroup.
+var (
+	ErrDeliveryChange     = errors.New("the delivery mode cannot change now")
+	ErrTooManyGroupLimits = fmt.Errorf("at most %d groups of a queue with partition delivery can be paused or "+
+		"rate-limited: resume or delete another", maxGroupLimits)
+)
+
+// GroupSettings are the stored settings of a consumer group.
+type GroupSettings struct {
+	// Delivery is partition, key, message or DeliveryUnset.
+	Delivery string
+	// MaxInFlight is 0 for no limit.
+	MaxInFlight int
+	// RatePerSecond is 0 for no limit.
+	RatePerSecond float64
+	// Paused keeps the group's pops empty.
+	Paused bool
+}
+
+// TracksMessages reports whether the group with this row ID uses key or message delivery. A group gets a new ID when
+// it changes between those and partition delivery, so a cached ID never selects the wrong protocol.
+func TracksMessages(group int64) bool { return group < 0 }
+
+// ConfigureGroup registers the group if needed and stores what change makes of its settings. It needs schema step 16.
+func (d *DB) ConfigureGroup(ctx context.Context, queue int64, name string, start Start,
+	change func(GroupSettings) (GroupSettings, error),
+) (g Group, err error) {
+	err = d.write(ctx, func(tx pgx.Tx) error {
+		before, err := holdRegistered(ctx, tx, queue, name, start)
+		if err != nil {
+			return err
+		}
+		settings, err := change(before.Settings)
+		if err != nil {
+			return err
+		}
+
+		if err := writeSettings(ctx, tx, queue, before, settings); err != nil {
+			return err
+		}
+		g, _, err = findGroup(ctx, tx, queue, name)
+		return err
+	})
+	return g, err
+}
+
+// holdRegistered locks the queue and the group. A group that has never been given a message has no mode yet.
+func holdRegistered(ctx context.Context, tx pgx.Tx, queue int64, name string, start Start) (Group, error) {
+	held, err := collect(ctx, tx, "settings_lock_queue", pgx.RowTo[int64], queue)
+	if err != nil {
+		return Group{}, err
+	}
+	if len(held) == 0 {
+		return Group{}, ErrNoQueue
+	}
+
+	// The upsert locks the row even if it changes nothing.
+	registered, err := tx.Exec(ctx, statement("register_group"), queue, name, start.Mode, timeOrNull(start))
+	if err != nil {
+		return Group{}, fmt.Errorf("register group: %w", err)
+	}
+	g, _, err := findGroup(ctx, tx, queue, name)
+	if err != nil || registered.RowsAffected() == 0 {
+		return g, err
+	}
+
+	var consumed bool
+	if err := tx.QueryRow(ctx, statement("settings_consumed"), queue, g.ID).Scan(&consumed); err != nil {
+		return g, fmt.Errorf("read cursors: %w", err)
+	}
+	if !consumed {
+		g.Settings.Delivery = DeliveryUnset
+	}
+
+	_, err = tx.Exec(ctx, statement("seed_all_cursors"), queue, g.ID, start.Mode, timeOrNull(start))
+	return g, err
+}
+
+func writeSettings(ctx context.Context, tx pgx.Tx, queue int64, before Group, settings GroupSettings) error {
+	id := before.ID
+	tracks := settings.Delivery == "key" || settings.Delivery == "message"
+	if tracks != TracksMessages(id) {
+		var err error
+		if id, err = convertGroup(ctx, tx, queue, before); err != nil {
+			return err
+		}
+	}
+
+	_, err := tx.Exec(ctx, statement("settings_write"),
+		id, settings.Delivery, settings.MaxInFlight, settings.RatePerSecond, settings.Paused)
+	if err != nil {
+		return fmt.Errorf("write group settings: %w", err)
+	}
+
+	var limited int
+	if err := tx.QueryRow(ctx, statement("settings_publish"), queue).Scan(&limited); err != nil {
+		return fmt.Errorf("publish group limits: %w", err)
+	}
+	if limited > maxGroupLimits {
+		return ErrTooManyGroupLimits
+	}
+	return nil
+}
+
+// convertGroup changes a group to or from partition delivery, and returns its new ID.
+func convertGroup(ctx context.Context, tx pgx.Tx, queue int64, g Group) (id int64, err error) {
+	if g.Conflation {
+		return 0, fmt.Errorf("%w: the group uses conflation; delete it, or use another group", ErrDeliveryChange)
+	}
+
+	// The new ID locks the row exclusively, which waits for transactions that are creating cursors.
+	if err := tx.QueryRow(ctx, statement("convert_renumber"), g.ID).Scan(&id); err != nil {
+		return 0, fmt.Errorf("renumber group: %w", err)
+	}
+
+	var leased, settledAhead int
+	if err := tx.QueryRow(ctx, statement("convert_check"), queue, g.ID).Scan(&leased, &settledAhead); err != nil {
+		return 0, fmt.Errorf("check cursors: %w", err)
+	}
+	if leased > 0 {
+		return 0, fmt.Errorf("%w: consumers hold leases in %d partitions; pause the group or stop them, "+
+			"wait for the leases to end, and try again", ErrDeliveryChange, leased)
+	}
+	if settledAhead > 0 {
+		return 0, fmt.Errorf("%w: in %d partitions, messages after an open one are already settled and would be "+
+			"delivered again; let the open messages finish, or dead-letter them", ErrDeliveryChange, settledAhead)
+	}
+
+	if !TracksMessages(g.ID) {
+		if err := tx.QueryRow(ctx, statement("convert_negate"), id).Scan(&id); err != nil {
+			return 0, fmt.Errorf("renumber group: %w", err)
+		}
+	}
+	if _, err := tx.Exec(ctx, statement("convert_cursors"), queue, g.ID, id); err != nil {
+		return 0, fmt.Errorf("move cursors: %w", err)
+	}
+	return id, deleteOpenMessages(ctx, tx, g.ID)
+}
+
+// deleteOpenMessages deletes the state of those locked groups that use key or message delivery.
+func deleteOpenMessages(ctx context.Context, tx pgx.Tx, groups ...int64) error {
+	for _, id := range groups {
+		if !TracksMessages(id) {
+			continue
+		}
+		if _, err := tx.Exec(ctx, statement("delete_open_messages"), id); err != nil {
+			return fmt.Errorf("delete open messages: %w", err)
+		}
+	}
+	return nil
+}
