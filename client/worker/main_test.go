@@ -12,5 +12,8 @@ func TestMain(m *testing.M) {
 	if urls := os.Getenv(workerURLs); urls != "" {
 		log.Fatal(printingWorker(urls))
 	}
+	if url := os.Getenv(crashingWorkerURL); url != "" {
+		log.Fatal(crashingWorker(url))
+	}
 	testkit.Main(m)
 }

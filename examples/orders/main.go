@@ -46,10 +46,11 @@ func run(ctx context.Context, c *client.Client, ship func(order)) error {
 	}
 	stages, ctx := errgroup.WithContext(ctx)
 	stages.Go(func() error {
-		return worker.Run(ctx, c, worker.Config{Queue: "shop.placed", Group: "billing"}, bill(c))
+		return worker.Run(ctx, c, worker.Config{Queue: "shop.placed", Group: "billing", Delivery: worker.PerKey}, bill(c))
 	})
 	stages.Go(func() error {
-		return worker.Run(ctx, c, worker.Config{Queue: "shop.billed", Group: "shipping"}, worker.Handle(func(_ context.Context, m worker.Message[order]) error {
+		config := worker.Config{Queue: "shop.billed", Group: "shipping", Delivery: worker.PerKey}
+		return worker.Run(ctx, c, config, worker.Handle(func(_ context.Context, m worker.Message[order]) error {
 			ship(m.Value)
 			return nil
 		}))
