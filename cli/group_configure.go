@@ -117,6 +117,10 @@ func (c *groupConfigureCmd) change(ctx context.Context, cl *client.Client, log i
 		return settings, withSettingsExitCode(fmt.Errorf("configure group: %w", err))
 	}
 
+	if settings.MaxInFlight > 0 && !leasesMessages(settings.Delivery) {
+		printf(log, "waggle: --max-in-flight needs key or message delivery: choose one with --delivery or the first pop\n")
+	}
+
 	switch {
 	case errors.Is(lookupErr, client.ErrNotFound):
 		c.reportNewGroup(ctx, cl, log)

@@ -65,19 +65,18 @@ func (g *groupCopy) run(ctx context.Context) error {
 		return g.eachCopiedPartition(ctx, g.completeSettled)
 	}
 
+	sourceHasSettings := g.source.settings != client.GroupSettings{}
+	settingsDiffer := sourceHasSettings && g.source.settings != orDefaults(g.target.settings)
+
 	var err error
-	if g.target.leasesMessages() {
+	switch {
+	case g.target.leasesMessages():
 		err = g.eachCopiedPartition(ctx, g.completeSettled)
-	} else {
+	case !settingsDiffer || g.group.Conflation:
 		err = g.register(ctx)
 	}
-	if err != nil {
+	if err != nil || !settingsDiffer {
 		return err
-	}
-
-	sourceHasSettings := g.source.settings != client.GroupSettings{}
-	if !sourceHasSettings || g.source.settings == orDefaults(g.target.settings) {
-		return nil
 	}
 	return g.copySettings(ctx)
 }
@@ -197,10 +196,15 @@ func (g *groupCopy) complete(ctx context.Context, acks []client.Ack) error {
 func (g *groupCopy) copySettings(ctx context.Context) error {
 	settings := g.source.settings
 	request := client.ConfigureGroupRequest{
-		Group: g.group.Name, Queue: g.queue.Name, Delivery: settings.Delivery,
+		Group: g.group.Name, Queue: g.queue.Name,
 		MaxInFlight: &settings.MaxInFlight, RatePerSecond: &settings.RatePerSecond, Paused: &settings.Paused,
 	}
 	request.Mode, request.From = g.subscription()
+
+	// A group whose first pop will choose its mode is reported with partition delivery, so that is not always named.
+	if g.source.leasesMessages() || g.target.leasesMessages() && settings.MaxInFlight == 0 {
+		request.Delivery = settings.Delivery
+	}
 
 	if _, err := g.queue.To.ConfigureGroup(ctx, request); err != nil {
 		return fmt.Errorf("copy settings: %w", err)

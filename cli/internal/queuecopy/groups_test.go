@@ -24,6 +24,7 @@ func TestCopyOfGroups(t *testing.T) {
 	source, target := openEngine(t), openEngine(t)
 	for name, test := range map[string]func(pair){
 		"settings":    settingsAreCopied,
+		"undecided":   theFirstPopStillChoosesTheMode,
 		"open":        onlyUnsettledMessagesAreDelivered,
 		"repeated":    aRepeatedCopyKeepsWhatEitherSideSettled,
 		"interrupted": anInterruptedCopyIsCompleted,
@@ -147,6 +148,17 @@ func settingsAreCopied(p pair) {
 		require.Equal(p, p.settings(p.source), p.settings(p.target))
 	}
 	require.Equal(p, []int{0, 1}, p.work(p.target, among()))
+}
+
+func theFirstPopStillChoosesTheMode(p pair) {
+	p.pushNumbers(p.source, "p", 0, 3, noKey)
+	p.configureGroup(p.source, client.ConfigureGroupRequest{Mode: "all", MaxInFlight: new(2)})
+	p.complete(p.newCopy())
+
+	request := client.PopRequest{Queue: p.queue, Group: p.queue, Batch: 9, Delivery: client.PerMessage}
+	got, err := p.target.Client().Pop(p.Context(), request)
+	require.NoError(p, err)
+	require.Len(p, got.Messages, 2)
 }
 
 func onlyUnsettledMessagesAreDelivered(p pair) {
