@@ -18,7 +18,7 @@ var ErrHandlerTimeout = errors.New("handler timeout exceeded")
 var (
 	errAbandoned    = fmt.Errorf("%w, and the handler ignored its context", ErrHandlerTimeout)
 	errGoexit       = errors.New("the handler called runtime.Goexit")
-	errStillRunning = errors.New("a handler of an earlier delivery is still running")
+	errStillRunning = fmt.Errorf("%w: a handler of an earlier delivery is still running", errHandedBack)
 )
 
 // invoke calls a handler. If it stops waiting for the handler, abandoned is not nil, and is closed when the handler

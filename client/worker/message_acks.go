@@ -16,6 +16,9 @@ const (
 	maxAckBytes = 256 << 10
 )
 
+// errHandedBack marks a delivery that the worker, not a handler, gave up. It should not count as an attempt.
+var errHandedBack = errors.New("handed back")
+
 // pendingAck is an ack that no broker has confirmed yet.
 type pendingAck struct {
 	ack client.Ack
@@ -49,6 +52,7 @@ func (s *source) reject(r *run, v verdict) {
 	ack := r.lease.answer.Ack(r.messages[0])
 	ack.Status = v.status
 	ack.DelayMs = new(min(max(v.delay, 0), maxDelay).Milliseconds())
+	ack.Sequential = v.status == client.Retry && errors.Is(v.error, errHandedBack)
 	if v.status != client.Retry {
 		text := v.Error()
 		ack.Error = strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], "")
@@ -59,7 +63,7 @@ func (s *source) reject(r *run, v verdict) {
 }
 
 // handBack returns the run's unfinished messages without counting a failure.
-func (s *source) handBack(r *run) { s.reject(r, verdict{errNoCause, client.Retry, 0}) }
+func (s *source) handBack(r *run) { s.reject(r, verdict{errHandedBack, client.Retry, 0}) }
 
 func (s *source) takeAcks() []pendingAck {
 	n, size := 0, 0

@@ -120,7 +120,7 @@ func (s *source) fail(r *run, n int, err error) {
 
 	switch {
 	case r.lease.ctx.Err() != nil: // the message is not at fault
-		v, divided = verdict{errNoCause, client.Retry, 0}, false
+		v, divided = verdict{errHandedBack, client.Retry, 0}, false
 	case r.mixed && errors.Is(err, errStillRunning):
 		divided = true
 	case !chosen:
@@ -184,7 +184,7 @@ func (s *source) postponeUnknown(r *run) {
 	if r.mixed {
 		s.divide(r, false)
 	} else {
-		s.reject(r, verdict{errNoCause, client.Retry, unknownVersionDelay})
+		s.reject(r, verdict{errHandedBack, client.Retry, unknownVersionDelay})
 	}
 	s.pool.mu.Unlock()
 

@@ -228,6 +228,7 @@ func TestStopTimeoutCancelsHandlersWithoutAFailure(t *testing.T) {
 
 		require.Len(t, b.acks, 1)
 		require.Equal(t, client.Retry, b.acks[0].Status)
+		require.True(t, b.acks[0].Sequential)
 		require.Equal(t, 31*time.Second+stubLatency, b.acks[0].at)
 	})
 }
