@@ -191,6 +191,9 @@ func deliveryAck(s *ackSet, item *AckItem, lease uuid.UUID) delivery.Ack {
 	if int(item.Status) < len(verdicts) {
 		ack.Verdict = verdicts[item.Status]
 	}
+	if item.Status == AckRetry && item.Sequential && item.Error == "" && (item.Delay == nil || *item.Delay == 0) {
+		ack.Verdict = delivery.NotStarted
+	}
 	if item.Offset != nil {
 		ack.Offset = *item.Offset
 	}

@@ -74,27 +74,20 @@ func New(t testing.TB, chosen ...Option) *Database {
 	template := "template0"
 	if !o.empty {
 		var err error
-		template, err = ensureTemplate(t.Context(), admin, adminURL)
+		template, err = ensureTemplate(t.Context(), admin, adminURL, o.finalized)
 		require.NoError(t, err, "prepare template database")
 	}
 	name := databaseName(t.Name())
 	createDatabase(t, admin, name, template)
 	db := &Database{Name: name, SuperURL: withDatabase(adminURL, name), URL: asRole(withDatabase(adminURL, name))}
 	t.Cleanup(func() { db.drop(t, adminURL, o) })
-	if o.finalized {
-		db.Finalize(t)
-	}
 	return db
 }
 
 // Finalize applies the steps that raise the floor, as if no older build were left.
 func (d *Database) Finalize(t testing.TB) {
 	t.Helper()
-	m, err := schema.OpenMigration(t.Context(), d.URL, schema.Options{Build: "test"})
-	require.NoError(t, err, "open migration")
-	defer m.Close(context.Background())
-	_, err = m.Finalize(t.Context(), 0, false)
-	require.NoError(t, err, "finalize")
+	require.NoError(t, finalize(t.Context(), d.URL), "finalize")
 }
 
 // Migrate applies the schema of this build, for databases that were made Empty.
@@ -171,10 +164,13 @@ var templateMu sync.Mutex // lets one test of this binary at a time look for the
 // ensureTemplate returns a database that holds the schema of this build. It is made under another name and renamed when it
 // is complete, by whichever binary is first; its name carries a hash of the steps, so that work trees with different steps
 // share a server.
-func ensureTemplate(ctx context.Context, admin *pgx.Conn, adminURL string) (string, error) {
+func ensureTemplate(ctx context.Context, admin *pgx.Conn, adminURL string, finalized bool) (string, error) {
 	templateMu.Lock()
 	defer templateMu.Unlock()
 	name := "waggle_template_" + stepsHash()
+	if finalized {
+		name += "_finalized"
+	}
 	exists := func() (found bool, err error) {
 		err = admin.QueryRow(ctx, "select exists (select from pg_database where datname = $1)", name).Scan(&found)
 		return found, err
@@ -189,10 +185,10 @@ func ensureTemplate(ctx context.Context, admin *pgx.Conn, adminURL string) (stri
 	if found, err := exists(); found || err != nil {
 		return name, err
 	}
-	return name, makeTemplate(ctx, admin, adminURL, name)
+	return name, makeTemplate(ctx, admin, adminURL, name, finalized)
 }
 
-func makeTemplate(ctx context.Context, admin *pgx.Conn, adminURL, name string) error {
+func makeTemplate(ctx context.Context, admin *pgx.Conn, adminURL, name string, finalized bool) error {
 	draft := name + "_draft"
 	for _, statement := range []string{
 		"drop database if exists " + quote(draft) + " with (force)",
@@ -202,7 +198,11 @@ func makeTemplate(ctx context.Context, admin *pgx.Conn, adminURL, name string) e
 			return fmt.Errorf("create template: %w", err)
 		}
 	}
-	if err := applyUnfinalized(ctx, asRole(withDatabase(adminURL, draft))); err != nil {
+	apply := applyUnfinalized
+	if finalized {
+		apply = applyFinalized
+	}
+	if err := apply(ctx, asRole(withDatabase(adminURL, draft))); err != nil {
 		return fmt.Errorf("apply schema to template: %w", err)
 	}
 	// The session that applied the schema may be a moment from gone, and a database in use is not renamed.
@@ -224,6 +224,25 @@ func applyUnfinalized(ctx context.Context, url string) error {
 		return err
 	}
 	_, err := schema.Apply(ctx, url, schema.Options{Build: "test"})
+	return err
+}
+
+// applyFinalized leaves the history of an upgrade, like Finalize.
+func applyFinalized(ctx context.Context, url string) error {
+	if err := applyUnfinalized(ctx, url); err != nil {
+		return err
+	}
+	return finalize(ctx, url)
+}
+
+func finalize(ctx context.Context, url string) error {
+	m, err := schema.OpenMigration(ctx, url, schema.Options{Build: "test"})
+	if err != nil {
+		return fmt.Errorf("open migration: %w", err)
+	}
+	defer m.Close(context.Background())
+
+	_, err = m.Finalize(ctx, 0, false)
 	return err
 }
 

@@ -12,12 +12,13 @@ import (
 // Verdict is what a consumer says of a message.
 type Verdict uint8
 
-// The verdicts. Failed counts towards the retry limit, and Retry does not.
+// The verdicts. Failed counts towards the retry limit, and Retry does not. NotStarted is not even a delivery.
 const (
 	Completed Verdict = iota
 	Failed
 	Retry
 	DeadLetter
+	NotStarted
 )
 
 // Ack names a message by offset, by transaction ID, or by both.
@@ -307,7 +308,7 @@ func (r *rules) rejectAll(acks []Ack, negative []int, targets []*message, result
 }
 
 func severity(verdict Verdict) int {
-	return slices.Index([]Verdict{Retry, Failed, DeadLetter}, verdict)
+	return slices.Index([]Verdict{NotStarted, Retry, Failed, DeadLetter}, verdict)
 }
 
 // laterInLease returns the later messages of m's key that its lease holds.
@@ -332,6 +333,9 @@ func (r *rules) reject(m *message, ack *Ack, result *Acked) error {
 	r.freed = true
 	exhausted := ack.Verdict == Failed && int(m.failures) >= r.policy.RetryLimit
 	switch {
+	case ack.Verdict == NotStarted && m.leased:
+		r.giveBack(m)
+		return nil
 	case ack.Verdict != DeadLetter && !exhausted:
 		r.scheduleRetry(m, ack)
 		return nil

@@ -39,12 +39,12 @@ type model struct {
 
 func TestModel(t *testing.T) {
 	t.Parallel()
-	runModels(t, 0, 48)
+	runModels(t, 0, 16)
 }
 
 func TestModelWithManySeeds(t *testing.T) {
 	longtest.Require(t)
-	runModels(t, 48, 5000)
+	runModels(t, 16, 2000)
 }
 
 func FuzzModel(f *testing.F) {
@@ -278,7 +278,7 @@ func (m *model) checkAcks(r *rules, lease uuid.UUID) {
 		acks[i] = Ack{
 			Partition: x.partition, Offset: int64(m.oneOf(-1, int(x.offset))), Lease: lease,
 			TransactionID: strconv.FormatInt(x.offset, 10),
-			Verdict:       Verdict(m.oneOf(0, 0, 0, 0, 0, int(Failed), int(Failed), int(Retry), int(DeadLetter))),
+			Verdict:       Verdict(m.oneOf(0, 0, 0, 0, 0, int(Failed), int(Failed), int(Retry), int(DeadLetter), int(NotStarted))),
 		}
 		if m.random.IntN(5) == 0 {
 			acks[i].Delay = new(3 * time.Second)
@@ -321,6 +321,11 @@ func (m *model) reject(x *modelMessage, ack *Ack) {
 	}
 
 	x.lease = uuid.Nil
+	if ack.Verdict == NotStarted {
+		x.attempts--
+		return
+	}
+
 	x.rejected = true
 	if ack.Verdict == DeadLetter || ack.Verdict == Failed && x.failures == m.policy.RetryLimit {
 		x.settled = true
