@@ -22,9 +22,10 @@
 //
 // # Locking
 //
-// Rows are locked in this order: queue, partition (by ID), cursor (by partition and group), dependent rows. Shared flushes
-// never wait for a row lock. A partition that a peer keeps locked gets a separate flush, and only a few of those may wait
-// at once. Acks that cannot use a flush resolve their offsets first and take no second connection while they hold locks.
+// Rows are locked in this order: queue, partition (by ID), group (by ID), cursor (by partition and group), dependent
+// rows. Shared flushes never wait for a row lock. A partition that a peer keeps locked gets a separate flush, and only
+// a few of those may wait at once. Acks that cannot use a flush resolve their offsets first and take no second
+// connection while they hold locks.
 // Those within live leases lock up to 64 cursors per transaction; the rest lock one cursor at a time.
 //
 // A lane's mutex guards its pending work, and watch.mu guards ready sets and waiting long polls. Neither is held across a
@@ -45,5 +46,7 @@
 //	discovery.go                        pops by namespace or task
 //	ack.go ackfast.go acktogether.go    single-cursor, in-flush and multi-cursor acks
 //	resolve.go ackrules.go              offset resolution and ack rules
+//	message_*.go internal/delivery      key and message delivery
+//	group_settings.go group_limits.go   group settings, and the limits of partition delivery
 //	tracing.go                          trace spans
 package broker

@@ -413,7 +413,10 @@ var unexpectedStatus = regexp.MustCompile(`(?m)^HTTP (000|40[0-8]|4[1-9]\d|5\d\d
 
 // executed are the documents whose blocks are run, in this order, against one cluster. Commands that take a machine for
 // themselves or a container engine, run other tests, or start one more broker, are only parsed.
-var executed = []string{"README.md", "docs/http-api.md", "docs/mesh.md", "docs/leader.md", "docs/upgrades.md", "docs/operations.md", "docs/consumers.md"}
+var executed = []string{
+	"README.md", "docs/http-api.md", "docs/mesh.md", "docs/leader.md", "docs/upgrades.md", "docs/operations.md",
+	"docs/consumers.md", "docs/jobs.md",
+}
 
 var notExecuted = regexp.MustCompile(`(?m)^(make|go test|docker|bin/waggle (serve|bench)) `)
 
@@ -443,6 +446,7 @@ func TestTheDocumentsRunAsWritten(t *testing.T) {
 	for _, expected := range []string{`"renewed":1`, `"leaseReleased":true`, `"ignored":["colour"]`, `"code":"version_conflict"`, "HTTP 409"} {
 		require.Contains(t, api, expected)
 	}
+	require.Contains(t, outputs["docs/jobs.md"], `"template":"welcome"`)
 	requireMetricsAreDocumented(t, c)
 	requireExpressionsHaveMetrics(t, c)
 }
