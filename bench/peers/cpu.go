@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -28,11 +29,26 @@ func ownTime() time.Duration {
 }
 
 // processesTime is that of processes and all below them, those that have ended included.
-func processesTime(pids []int) (sum time.Duration) {
+func processesTime(pids []int) time.Duration {
+	// A child that ends during a scan may be counted neither by itself nor in its parent, so scan until none has.
+	_, before := scanFamilies(pids)
+	for {
+		sum, members := scanFamilies(pids)
+		ended := slices.ContainsFunc(before, func(pid int) bool { return !slices.Contains(members, pid) })
+		if !ended {
+			return sum
+		}
+		before = members
+	}
+}
+
+// scanFamilies returns the processes and their descendants, with their total time.
+func scanFamilies(pids []int) (sum time.Duration, members []int) {
 	stats := readProcesses()
 	var add func(pid int)
 	add = func(pid int) {
 		sum += stats[pid].time
+		members = append(members, pid)
 		for child, s := range stats {
 			if s.parent == pid {
 				add(child)
@@ -42,7 +58,7 @@ func processesTime(pids []int) (sum time.Duration) {
 	for _, pid := range pids {
 		add(pid)
 	}
-	return sum
+	return sum, members
 }
 
 type stat struct {
