@@ -82,8 +82,12 @@ func (c *AckCmd) Run(ctx context.Context, s *Session) error {
 	if err := c.print(s.Stdout, got, func(w io.Writer) {
 		fmt.Fprintf(w, "acknowledged %d, refused %d, dead-lettered %d\n", got.Acknowledged, got.Refused, got.DeadLettered)
 		if got.Again > 0 {
-			fmt.Fprintf(w, "%d will be redelivered: rejecting a %s's first message also releases the messages after it\n",
-				got.Again, sender.releasedWith)
+			fmt.Fprintf(
+				w,
+				"%d will be redelivered: rejecting a %s's first message also releases the messages after it\n",
+				got.Again,
+				sender.releasedWith,
+			)
 		}
 	}); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -16,19 +17,21 @@ type leasePart struct{ lease, partition, key string }
 
 func (l *ackLine) part() leasePart { return leasePart{l.ack.LeaseID, l.ack.PartitionID, l.key} }
 
+func (l *ackLine) offset() int64 { return *cmp.Or(l.ack.Offset, new(int64)) }
+
 // ackSender sends the acks of one run of the command and counts their results.
 type ackSender struct {
 	client *client.Client
 	stderr io.Writer
 	report ackReport
-	// released holds the parts that a negative ack has released.
-	released map[leasePart]bool
+	// released holds the parts that a negative ack has released, with the offset of that ack if it had one.
+	released map[leasePart]int64
 	// releasedWith is "partition" or "key": what the messages in report.Again were released with.
 	releasedWith string
 }
 
 func newAckSender(cl *client.Client, stderr io.Writer) *ackSender {
-	return &ackSender{client: cl, stderr: stderr, released: map[leasePart]bool{}, releasedWith: "partition"}
+	return &ackSender{client: cl, stderr: stderr, released: map[leasePart]int64{}, releasedWith: "partition"}
 }
 
 // send acknowledges lines of one group.
@@ -36,7 +39,7 @@ func (s *ackSender) send(ctx context.Context, lines []*ackLine) error {
 	var sent []*ackLine
 	var acks []client.Ack
 	for _, line := range lines {
-		if !line.alone && s.released[line.part()] {
+		if _, released := s.released[line.part()]; released && !line.alone {
 			s.report.Again++
 			continue
 		}
@@ -63,8 +66,10 @@ func (s *ackSender) send(ctx context.Context, lines []*ackLine) error {
 
 // countMessage counts a result of key or message delivery.
 func (s *ackSender) countMessage(line *ackLine, result client.AckResult) {
+	// The broker accepts the ack of a returned message, without effect, in the request that returned it.
+	rejected, released := s.released[line.part()]
 	switch {
-	case !result.Success && result.Reason == "" && s.released[line.part()]:
+	case released && line.offset() > rejected && result.Reason == "" && !result.DLQ:
 		s.report.Again++
 		s.releasedWith = "key"
 		return
@@ -115,7 +120,7 @@ func (s *ackSender) noteRelease(line *ackLine) {
 	if len(s.released) == maxReleased {
 		clear(s.released)
 	}
-	s.released[line.part()] = true
+	s.released[line.part()] = line.offset()
 }
 
 func (s *ackSender) refuse(line *ackLine, result client.AckResult) {

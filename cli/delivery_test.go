@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
@@ -88,7 +89,8 @@ func TestDeliveryCommands(t *testing.T) {
 		"all":       popAcknowledgesEveryMessage,
 		"single":    ackSettlesOnlyItsMessages,
 		"negative":  negativeAcksAreCountedPerMessage,
-		"returned":  aReturnedKeyIsNotAFailure,
+		"together":  aReturnedKeyIsCounted(3),
+		"apart":     aReturnedKeyIsCounted(1),
 		"arguments": ackTakesOffsetsAsArguments,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -171,24 +173,25 @@ func negativeAcksAreCountedPerMessage(q jobQueue) {
 	q.requirePending(0)
 }
 
-func aReturnedKeyIsNotAFailure(q jobQueue) {
-	q.push("a", "a", "b")
-	var lines []*ackLine
-	command := AckCmd{Status: "failed"}
-	for text := range strings.Lines(q.pop("--delivery key --per-key 2 --from beginning")) {
-		var line popLine
-		require.NoError(q, json.Unmarshal([]byte(text), &line))
-		lines = append(lines, command.lineOf(&line, nil))
-	}
+func aReturnedKeyIsCounted(acksPerRequest int) func(jobQueue) {
+	return func(q jobQueue) {
+		q.push("a", "a", "b")
+		var lines []*ackLine
+		command := AckCmd{Status: "failed"}
+		for text := range strings.Lines(q.pop("--delivery key --per-key 2 --from beginning")) {
+			var line popLine
+			require.NoError(q, json.Unmarshal([]byte(text), &line))
+			lines = append(lines, command.lineOf(&line, nil))
+		}
 
-	// One request each, as behind a slow worker.
-	var stderr strings.Builder
-	sender := newAckSender(q.client, &stderr)
-	for i := range lines {
-		require.NoError(q, sender.send(q.Context(), lines[i:i+1]))
+		var stderr strings.Builder
+		sender := newAckSender(q.client, &stderr)
+		for request := range slices.Chunk(lines, acksPerRequest) {
+			require.NoError(q, sender.send(q.Context(), request))
+		}
+		require.Equal(q, ackReport{Acknowledged: 2, Again: 1}, sender.report)
+		require.Empty(q, stderr.String())
 	}
-	require.Equal(q, ackReport{Acknowledged: 2, Again: 1}, sender.report)
-	require.Empty(q, stderr.String())
 }
 
 func ackTakesOffsetsAsArguments(q jobQueue) {

@@ -25,8 +25,8 @@ type groupConfigureCmd struct {
 	Output
 	Group       string   `arg:"" optional:"" help:"Group name. Omit for queue mode."`
 	Queue       string   `env:"-" required:"" help:"Queue name."`
-	Delivery    *string  `env:"-" enum:"partition,key,message" help:"What a lease holds and what stays in order: partition, key or message."`
-	MaxInFlight *int     `env:"-" help:"Maximum number of leased messages over all consumers; 0 means no limit. Needs key or message delivery."`
+	Delivery    *string  `env:"-" enum:"partition,key,message" placeholder:"MODE" help:"What a lease holds and what stays in order: partition, key or message."`
+	MaxInFlight *int     `env:"-" placeholder:"N" help:"Maximum number of leased messages over all consumers; 0 means no limit. Needs key or message delivery."`
 	Rate        *float64 `env:"-" help:"Maximum deliveries per second over all consumers, such as 100 or 0.5; 0 means no limit."`
 	Paused      *bool    `env:"-" negatable:"" help:"Pause or resume this group. Other groups of the queue continue."`
 	From        string   `env:"-" help:"Start position of a new group: beginning, end, a date such as 2031-04-05, or an age such as 2h or 7d."`
@@ -37,8 +37,8 @@ func (c *groupConfigureCmd) Help() string {
 	return `Without a setting, the command shows the current ones. Otherwise it changes those that you give, and creates the
 queue and the group if needed. Changes apply to the next pop on every broker.
 
-    waggle group configure mailer --queue orders --delivery key --max-in-flight 50 --from beginning
-    waggle group configure mailer --queue orders --paused`
+    waggle group configure mailer --queue orders --delivery key --from beginning
+    waggle group configure mailer --queue orders --max-in-flight 50 --rate 100`
 }
 
 // Run implements the command.
@@ -97,7 +97,11 @@ func (c *groupConfigureCmd) read(ctx context.Context, cl *client.Client) (client
 	return settings, nil
 }
 
-func (c *groupConfigureCmd) change(ctx context.Context, cl *client.Client, log io.Writer) (client.GroupSettings, error) {
+func (c *groupConfigureCmd) change(
+	ctx context.Context,
+	cl *client.Client,
+	log io.Writer,
+) (client.GroupSettings, error) {
 	request := client.ConfigureGroupRequest{
 		Group: c.Group, Queue: c.Queue, MaxInFlight: c.MaxInFlight, RatePerSecond: c.Rate, Paused: c.Paused,
 	}
@@ -118,7 +122,10 @@ func (c *groupConfigureCmd) change(ctx context.Context, cl *client.Client, log i
 	}
 
 	if settings.MaxInFlight > 0 && !leasesMessages(settings.Delivery) {
-		printf(log, "waggle: --max-in-flight needs key or message delivery: choose one with --delivery or the first pop\n")
+		printf(
+			log,
+			"waggle: --max-in-flight needs key or message delivery: choose one with --delivery or the first pop\n",
+		)
 	}
 
 	switch {

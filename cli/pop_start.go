@@ -19,7 +19,8 @@ func (p *popper) applyFrom(ctx context.Context, request *client.PopRequest) (err
 	return err
 }
 
-// resolveStart converts the value of --from to a subscription mode or a subscription time. An empty value gives neither.
+// resolveStart converts the value of --from to a subscription mode or a subscription time. An empty value gives
+// neither.
 func resolveStart(ctx context.Context, cl *client.Client, queue, group, value string) (mode, from string, err error) {
 	if value == "" {
 		return "", "", nil

@@ -54,7 +54,10 @@ func (u upgrade) keyDelivery(t *testing.T) {
 	require.Contains(t, refused.stdout, "waggle group configure g --queue q --delivery partition")
 
 	pushKeyed(t, upgraded, 10, 12)
-	_, err = upgraded.ConfigureGroup(ctx, client.ConfigureGroupRequest{Queue: "q", Group: "g", Delivery: client.PerPartition})
+	_, err = upgraded.ConfigureGroup(
+		ctx,
+		client.ConfigureGroupRequest{Queue: "q", Group: "g", Delivery: client.PerPartition},
+	)
 	require.NoError(t, err)
 	down := migrate(t, testkit.Program(t), database.URL, "down", target)
 	require.Zero(t, down.code, down.stderr)

@@ -19,7 +19,11 @@ func orDefaults(settings client.GroupSettings) client.GroupSettings {
 	return cmp.Or(settings, defaultSettings)
 }
 
-func (q *Queue) copyGroups(ctx context.Context, ranges []client.PartitionRange, checkpoints map[string]*checkpoint) (n int, err error) {
+func (q *Queue) copyGroups(
+	ctx context.Context,
+	ranges []client.PartitionRange,
+	checkpoints map[string]*checkpoint,
+) (n int, err error) {
 	groups, err := q.From.Groups(ctx)
 	for _, group := range groups {
 		if group.Queue != q.Name {
@@ -165,7 +169,10 @@ func (g *groupCopy) completeSettled(ctx context.Context, partition string) error
 		}
 
 		acks = append(acks, client.Ack{
-			TransactionID: m.TransactionID, PartitionID: position.PartitionID, Offset: &offset, Status: client.Completed,
+			TransactionID: m.TransactionID,
+			PartitionID:   position.PartitionID,
+			Offset:        &offset,
+			Status:        client.Completed,
 		})
 		if len(acks) < ackBatch {
 			continue
@@ -233,7 +240,13 @@ func (g *groupCopy) register(ctx context.Context) error {
 		return err
 	}
 
-	pop := client.PopRequest{Queue: q.Name, Group: g.group.Name, Batch: 1, Partitions: 1, Conflation: g.group.Conflation}
+	pop := client.PopRequest{
+		Queue:      q.Name,
+		Group:      g.group.Name,
+		Batch:      1,
+		Partitions: 1,
+		Conflation: g.group.Conflation,
+	}
 	pop.Mode, pop.From = g.subscription()
 	leased, err := q.To.Pop(ctx, pop)
 	if leased == nil {

@@ -29,8 +29,8 @@ func CheckGroupSupport(ctx context.Context, from, to *client.Client, queues []st
 	err = probeGroupSettings(ctx, to, groups[i])
 	if errors.Is(err, client.ErrUnsupported) {
 		return fmt.Errorf("group %q of queue %q has settings that the target cannot store: upgrade the target and run "+
-			"`waggle migrate finalize` there, or reset them with `waggle group configure` (%w)",
-			groups[i].Name, groups[i].Queue, err)
+			"`waggle migrate finalize` there, or reset them with `waggle group configure`",
+			groups[i].Name, groups[i].Queue)
 	}
 	if err != nil {
 		return fmt.Errorf("check the target's support for group settings: %w", err)
