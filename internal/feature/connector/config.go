@@ -137,6 +137,9 @@ type Destination struct {
 	RoutingKey    string            `yaml:"routingKey" for:"rabbitmq"`
 	Topic         string            `yaml:"topic" need:"kafka"`
 	Subject       string            `yaml:"subject" need:"nats"`
+
+	// Delivery is the mode of the destination's consumer group. Empty means partition.
+	Delivery string `yaml:"delivery" enum:"partition key message"`
 }
 
 // Timeout bounds one attempt.

@@ -76,6 +76,7 @@ func TestSettingsThatCannotWorkAreRejected(t *testing.T) {
 		`sources: {s: {type: http, queue: q, auth: {type: bearer, token: a,hunter2}}}`:                     "quote values",
 		`sources: {s: {type: http, queue: q, auth: {type: api-key, key: k, headerName: a b}}}`:             "headerName",
 		`destinations: {d: {type: kafka, queue: q, topic: t, bootstrapServers: k, saslPassword: hunter2}}`: "securityProtocol",
+		`destinations: {d: {type: inbox, queue: q, delivery: keys}}`:                                       "one of partition, key, message",
 		`outboxes: {a: {}, b: {table: public.outbox}}`:                                                     "same table as a",
 		`outboxes: {a: {routes: [{topicPattern: t, queues: [""]}]}}`:                                       "must not be empty",
 	} {

@@ -52,6 +52,8 @@ type destination struct {
 	sender  connector.Sender
 	limiter *rate.Limiter
 	sending chan struct{} // a semaphore for attempts
+	pauses  pauseSchedule
+	retries retryErrors
 }
 
 // run consumes the queue, and the retry queue that receives this destination's replayed dead letters.
@@ -68,17 +70,73 @@ func (d *destination) run(ctx context.Context) (err error) {
 	d.limiter = rate.NewLimiter(cmp.Or(rate.Limit(d.config.RatePerSecond), rate.Inf), 1)
 	d.sending = make(chan struct{}, cmp.Or(d.config.Concurrency, defaultConcurrency))
 
-	logged := d.newFailure()
+	logged, wrongMode := d.newFailure(), d.newFailure()
 	defer logged.clear()
+	defer wrongMode.clear()
 
-	workers, ctx := errgroup.WithContext(ctx)
+	for {
+		plan, err := d.choosePlan(ctx, wrongMode)
+		if err != nil {
+			return err
+		}
+
+		err = d.runWorkers(ctx, plan, slog.New(workerLog{logged}))
+		if err != nil && !errors.Is(err, client.ErrDeliveryMismatch) {
+			return err
+		}
+		if err := retry.Sleep(ctx, modePollInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// runWorkers delivers until the plan ends or a worker fails.
+func (d *destination) runWorkers(ctx context.Context, plan deliveryPlan, logger *slog.Logger) error {
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	planned, endPlan := context.WithCancel(ctx)
+	defer endPlan()
+
+	var workers errgroup.Group
 	for _, config := range d.workerConfigs() {
-		config.Logger = slog.New(workerLog{logged})
+		config.Logger = logger
+		deliver := d.deliver
+		if mode := plan.modes[config.Queue]; mode != broker.PerPartition {
+			config.Delivery = client.DeliveryMode(mode)
+			config.Concurrency = cap(d.sending) // a message in back-off holds no handler
+			deliver = d.deliverOnce
+		}
+
 		workers.Go(func() error {
-			return worker.Run(ctx, d.host.client(d.config.Tenant), config, worker.Handle(d.deliver).OtherVersions())
+			defer endPlan()
+			return worker.Run(running, d.host.client(d.config.Tenant), config, worker.Handle(deliver).OtherVersions())
 		})
 	}
+	plan.awaitEnd(planned)
+
+	// A stopping worker cancels slow attempts, which the receiver would then get twice.
+	resume := d.suspendAttempts(ctx)
+	defer resume()
+	stop()
 	return workers.Wait()
+}
+
+// suspendAttempts waits for the running attempts, and admits no others until resume is called.
+func (d *destination) suspendAttempts(ctx context.Context) (resume func()) {
+	taken := 0
+	for taken < cap(d.sending) && ctx.Err() == nil {
+		select {
+		case d.sending <- struct{}{}:
+			taken++
+		case <-ctx.Done():
+		}
+	}
+
+	return func() {
+		for range taken {
+			<-d.sending
+		}
+	}
 }
 
 // workerConfigs returns the workers of the queue and of its replays, which get a quarter of the memory.
@@ -99,7 +157,7 @@ func (d *destination) workerConfigs() []worker.Config {
 	return []worker.Config{main, replays}
 }
 
-// deliver retries under the lease, so that the queue's retryLimit does not apply.
+// deliver serves partition delivery. It retries under the lease, so that the queue's retryLimit does not apply.
 func (d *destination) deliver(ctx context.Context, m worker.Message[json.RawMessage]) error {
 	retrying := d.newFailure()
 	defer retrying.clear()
@@ -111,15 +169,34 @@ func (d *destination) deliver(ctx context.Context, m worker.Message[json.RawMess
 			return nil
 		}
 		retrying.set(err)
-		failure := &connector.SendError{Permanent: errors.Is(err, tables.ErrRejected)}
-		if errors.As(err, &failure); failure.Permanent || attempt >= cmp.Or(d.config.MaxAttempts, defaultAttempts) {
-			d.report(0, err)
-			return worker.DeadLetter(errors.New(d.host.file.Mask(err)))
+		if d.isFinal(err, attempt) {
+			return d.deadLetter(err)
 		}
-		if err := retry.Sleep(ctx, max(delays.Next(), min(failure.RetryAfter, time.Hour))); err != nil {
+		if err := retry.Sleep(ctx, max(delays.Next(), requestedDelay(err))); err != nil {
 			return err
 		}
 	}
+}
+
+// isFinal reports whether a failed attempt is the message's last.
+func (d *destination) isFinal(err error, attempt int) bool {
+	failure, classified := errors.AsType[*connector.SendError](err)
+	permanent := classified && failure.Permanent || errors.Is(err, tables.ErrRejected)
+	return permanent || attempt >= cmp.Or(d.config.MaxAttempts, defaultAttempts)
+}
+
+func (d *destination) deadLetter(err error) error {
+	d.report(0, err)
+	return worker.DeadLetter(errors.New(d.host.file.Mask(err)))
+}
+
+// requestedDelay returns how long the receiver has asked to wait, up to an hour.
+func requestedDelay(err error) time.Duration {
+	failure, classified := errors.AsType[*connector.SendError](err)
+	if !classified {
+		return 0
+	}
+	return min(failure.RetryAfter, time.Hour)
 }
 
 func (d *destination) attempt(ctx context.Context, m *client.Message, attempt int) error {

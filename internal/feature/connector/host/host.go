@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -34,6 +35,8 @@ type Host struct {
 	// everywhere and leading are the long-running tasks.
 	everywhere, leading []func(context.Context)
 	tables              []*tables.Table
+	// terms counts the running calls of Lead. An ending term can overlap the next.
+	terms atomic.Int32
 }
 
 // New checks the configured tables. A database that is unreachable now does not keep the broker from starting. With listen, waggle.outbox
@@ -64,6 +67,7 @@ func New(ctx context.Context, env feature.Env, file *connector.File, listen bool
 	}
 	for name, config := range h.file.Destinations {
 		d := &destination{entry: h.add(name, "destination", config.Type, config.Queue), config: config}
+		d.pauses = defaultPauses
 		if config.Type == "inbox" {
 			d.inbox = open(d.entry, config.Table, usertable.Inbox)
 		}
@@ -115,8 +119,14 @@ func (h *Host) Start(clientOf func(uuid.UUID) *client.Client) func(context.Conte
 	}
 }
 
-// Lead runs the outboxes and retention until the context ends.
-func (h *Host) Lead(ctx context.Context) { runAll(ctx, h.leading) }
+// Lead runs the outboxes and retention until the context ends. Meanwhile, this broker's file decides the delivery modes
+// of the destinations.
+func (h *Host) Lead(ctx context.Context) {
+	h.terms.Add(1)
+	defer h.terms.Add(-1)
+
+	runAll(ctx, h.leading)
+}
 
 func runAll(ctx context.Context, tasks []func(context.Context)) {
 	var running sync.WaitGroup

@@ -16,6 +16,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/longtest"
 	"waggle/internal/testkit/rabbittest"
 	"waggle/pg/pgtest"
 )
@@ -33,6 +34,16 @@ func peerPort(t *testing.T) int { return int(netip.MustParseAddrPort(testkit.Fre
 // Messages go from one queue through the peer to another queue, and the peer restarts meanwhile.
 func TestConnectorsSurviveAPeerRestart(t *testing.T) {
 	t.Parallel()
+	restartPeers(t, "partition")
+}
+
+func TestKeyDeliverySurvivesAPeerRestart(t *testing.T) {
+	longtest.Require(t)
+	t.Parallel()
+	restartPeers(t, "key")
+}
+
+func restartPeers(t *testing.T, delivery string) {
 	for kind, create := range map[string]func(*testing.T) connectorPeer{"nats": natsPeer, "kafka": kafkaPeer, "rabbitmq": rabbitPeer} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
@@ -44,8 +55,8 @@ func TestConnectorsSurviveAPeerRestart(t *testing.T) {
 				t,
 				testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 2, testkit.ConnectorsFile(t, `
 sources: {in: {type: %[1]s, queue: in, %[2]s}}
-destinations: {out: {type: %[1]s, queue: out, ratePerSecond: 100, timeoutMs: 3000, %[3]s}}`,
-					kind, peer.source, peer.destination)).URLs()...,
+destinations: {out: {type: %[1]s, queue: out, ratePerSecond: 100, timeoutMs: 3000, delivery: %[4]s, %[3]s}}`,
+					kind, peer.source, peer.destination, delivery)).URLs()...,
 			)
 			items, want := make([]client.Item, 600), map[string][]string{}
 			for i := range items {
