@@ -35,7 +35,7 @@ type OpenMessage struct {
 	Attempt int32 `json:"attempt"`
 	// Failures counts the failed acks, which retryLimit limits.
 	Failures int32 `json:"failures"`
-	// Expiries counts the expired leases, which deliveryLimit limits.
+	// Expiries counts the leases that expired while the queue had a deliveryLimit.
 	Expiries int32 `json:"expiries"`
 	// LastError is the beginning of the error of the last negative ack.
 	LastError string `json:"lastError"`
@@ -45,8 +45,6 @@ type OpenMessage struct {
 	LeaseID *uuid.UUID `json:"leaseId,omitempty"`
 	// LeaseExpiresAt is set in the state OpenLeased.
 	LeaseExpiresAt *Moment `json:"leaseExpiresAt,omitempty"`
-	// Consumer is nil unless the responding broker granted the lease.
-	Consumer *LeaseConsumer `json:"consumer,omitempty"`
 	// BehindOffset is set in the state OpenBehindKey. It is the offset of the key's earliest open message.
 	BehindOffset *int64 `json:"behindOffset,omitempty"`
 	// Blocks counts the messages that wait behind this one.
@@ -90,9 +88,6 @@ var (
 	// ErrBadAfter refuses a position that no page has returned.
 	ErrBadAfter = errors.New("after must be the nextAfter value of the previous response")
 )
-
-// maxErrorBytes bounds the error that is shown of each open message.
-const maxErrorBytes = 4 << 10
 
 // OpenMessages lists a group's open messages. Keys and transaction IDs come from the log, so a page ends early once 32 MiB
 // of it have been read.
@@ -221,7 +216,7 @@ func (r *Reader) viewOpen(
 				partitions = append(partitions, pg.SegmentRef{Partition: entry.row.Partition})
 			}
 		}
-		lister.errors, err = view.Errors(ctx, ids, maxErrorBytes)
+		lister.errors, err = view.Errors(ctx, ids)
 		return err
 	})
 	if err != nil {

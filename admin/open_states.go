@@ -68,7 +68,8 @@ func (e *openEntry) position() pg.OffsetPlace {
 // openEntries are a group's open messages, ordered by partition and offset.
 type openEntries []*openEntry
 
-// classify expands a group's rows and gives each message its state. It leaves out those that retention has removed.
+// classify expands a group's rows and gives each message its state. It leaves out those that retention has
+// removed, unless they are leased: these still hold their key and count towards maxInFlight.
 func classify(rows []pg.ViewedRow, group *pg.ViewedGroup) openEntries {
 	var entries openEntries
 	for i := range rows {
@@ -98,7 +99,7 @@ func (all openEntries) appendRow(row *pg.ViewedRow, now time.Time) openEntries {
 			entry.key = binary.BigEndian.Uint64(hashes)
 			hashes = hashes[memberHashBytes:]
 		}
-		if offset >= row.Start {
+		if offset >= row.Start || state == OpenLeased {
 			all = append(all, entry)
 		}
 	}

@@ -45,12 +45,6 @@ func (s *Server) showDelivery(x *exchange) {
 
 	if open := delivery.Open; open != nil {
 		open.Limit, open.ReadAheadLimit = broker.MaxOpenMessages, broker.MaxReadAhead
-		s.nameConsumer(open.NextExpiry)
-		s.nameConsumer(open.Blocker)
-	}
-	if message := delivery.Message; message != nil {
-		s.nameConsumer(message.Open)
-		s.nameConsumer(message.Blocker)
 	}
 	x.marshal(delivery, nil)
 }

@@ -52,9 +52,6 @@ func (s *Server) listOpenMessages(x *exchange) {
 	case err != nil:
 		x.failBroker("list open messages failed", err)
 	default:
-		for i := range page.Messages {
-			s.nameConsumer(&page.Messages[i])
-		}
 		x.marshal(page, nil)
 	}
 }
@@ -78,16 +75,6 @@ func readOpenMessageQuery(group, queue string, q query) (admin.OpenMessageQuery,
 	return asked, errors.Join(
 		parameters.err, checkGroup(group), checkName("queue", queue), checkOptional("partition", asked.Partition),
 	)
-}
-
-// nameConsumer adds the holder of a message's lease, if this broker granted it. The message may be nil.
-func (s *Server) nameConsumer(message *admin.OpenMessage) {
-	if message == nil || message.LeaseID == nil {
-		return
-	}
-	if consumer, known := s.parts.Broker.LeasedTo(*message.LeaseID); known {
-		message.Consumer = new(admin.LeaseConsumer(consumer))
-	}
 }
 
 // retryOpenMessage is POST /api/v1/consumer-groups/:group/queues/:queue/messages/retry.

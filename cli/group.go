@@ -50,15 +50,30 @@ func (c *GroupListCmd) Run(ctx context.Context, s *Session) error {
 		}
 	}
 	return c.print(s.Stdout, shown, func(w io.Writer) {
-		rows := [][]string{{"GROUP", "QUEUE", "STATE", "PARTITIONS", "BEHIND", "LAG", "WAITING", "MODE"}}
+		rows := [][]string{{"GROUP", "QUEUE", "STATE", "PARTITIONS", "BEHIND", "LAG", "WAITING", "MODE", "DELIVERY"}}
 		for _, g := range shown {
 			rows = append(rows, []string{
 				g.Name, g.Queue, g.State, number(g.Members), number(g.PartitionsWithLag), number(g.TotalLag),
-				seconds(g.MaxTimeLag), orDash(g.SubscriptionMode),
+				seconds(g.MaxTimeLag), orDash(g.SubscriptionMode), orDash(summarizeSettings(g.Settings)),
 			})
 		}
 		table(w, rows)
 	})
+}
+
+// summarizeSettings names the delivery mode and the settings that are not at their default.
+func summarizeSettings(settings client.GroupSettings) string {
+	text := string(settings.Delivery)
+	if settings.MaxInFlight > 0 {
+		text += fmt.Sprintf(", at most %d in flight", settings.MaxInFlight)
+	}
+	if settings.RatePerSecond > 0 {
+		text += ", " + strconv.FormatFloat(settings.RatePerSecond, 'f', -1, 64) + "/s"
+	}
+	if settings.Paused {
+		text += ", paused"
+	}
+	return text
 }
 
 func seconds(n float64) string {

@@ -153,7 +153,7 @@ func (f *deliveryFacts) inFlight(count int64, next *client.OpenMessage) Reason {
 		Remedy: "A message is delivered again if its lease expires without an ack. `" +
 			f.groupCommand("messages", "--state leased") + "` lists these messages.",
 	}
-	if next.Expiries > 0 && f.option("deliveryLimit") == 0 {
+	if next.Attempt > next.Failures+1 && f.option("deliveryLimit") == 0 {
 		r.Remedy += " An expiry does not count as a retry, so this repeats indefinitely unless deliveryLimit is set."
 	}
 	return r
@@ -168,9 +168,6 @@ func (f *deliveryFacts) stateOf(m *client.OpenMessage) string {
 	switch m.State {
 	case client.OpenLeased:
 		text = fmt.Sprintf("is leased for attempt %d until %s", m.Attempt, until)
-		if m.Consumer != nil {
-			text += " by " + f.consumerOf(&client.DeliveryLease{Consumer: m.Consumer})
-		}
 	case client.OpenRetryWait:
 		text = fmt.Sprintf("is due for attempt %d at %s", m.Attempt+1, until)
 	case client.OpenBehindKey, client.OpenReady:

@@ -48,9 +48,9 @@ type OpenMessage struct {
 	Attempt int `json:"attempt"`
 	// Failures counts the failed acks, which retryLimit limits.
 	Failures int `json:"failures"`
-	// Expiries counts the expired leases, which deliveryLimit limits.
+	// Expiries counts the leases that expired while the queue had a deliveryLimit.
 	Expiries int `json:"expiries"`
-	// LastError is the error of the last negative ack, cut after 4 KiB.
+	// LastError is the error of the last negative ack, cut after 1 KiB.
 	LastError string `json:"lastError"`
 	// RetryAt is set in the state OpenRetryWait.
 	RetryAt *time.Time `json:"retryAt,omitempty"`
@@ -58,8 +58,6 @@ type OpenMessage struct {
 	LeaseID string `json:"leaseId,omitempty"`
 	// LeaseExpiresAt is set in the state OpenLeased.
 	LeaseExpiresAt *time.Time `json:"leaseExpiresAt,omitempty"`
-	// Consumer is nil unless the responding broker granted the lease.
-	Consumer *LeaseConsumer `json:"consumer,omitempty"`
 	// BehindOffset is set in the state OpenBehindKey. It is the offset of the key's earliest open message.
 	BehindOffset *int64 `json:"behindOffset,omitempty"`
 	// Blocks counts the messages that wait behind this one.

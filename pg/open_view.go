@@ -73,13 +73,13 @@ func (v OpenView) Rows(ctx context.Context) ([]ViewedRow, error) {
 	}, v.group)
 }
 
-// Errors returns the last errors of the rows by ID, each cut after maxBytes.
-func (v OpenView) Errors(ctx context.Context, ids []int64, maxBytes int) (map[int64][]byte, error) {
+// Errors returns the last errors of the rows by ID.
+func (v OpenView) Errors(ctx context.Context, ids []int64) (map[int64][]byte, error) {
 	type rowError struct {
 		ID   int64
 		Text []byte
 	}
-	rows, err := collect(ctx, v.tx, "open_view_errors", pgx.RowToStructByPos[rowError], v.group, ids, maxBytes)
+	rows, err := collect(ctx, v.tx, "open_view_errors", pgx.RowToStructByPos[rowError], v.group, ids)
 	if err != nil {
 		return nil, err
 	}
