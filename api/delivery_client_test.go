@@ -43,8 +43,9 @@ func randomLease(random *rand.Rand, mode broker.Delivery, large bool) (*broker.P
 				size += popPiece
 			}
 			m := client.Message{
-				ID: uuid.NewString(), TransactionID: oneOf(random, "t", "é\n"), CreatedAt: created.Truncate(time.Second).UTC(),
-				Data: json.RawMessage(`"` + strings.Repeat("x", size) + `"`), DeliveryAttempt: 1,
+				ID: uuid.NewString(), TransactionID: oneOf(random, "t", "é\n"),
+				CreatedAt: created.Truncate(time.Second).UTC(),
+				Data:      json.RawMessage(`"` + strings.Repeat("x", size) + `"`), DeliveryAttempt: 1,
 				Partition: part.Partition, PartitionID: part.PartitionID.String(),
 				LeaseID: answer.Lease.String(), Group: "g", Delivery: client.DeliveryMode(mode),
 			}

@@ -94,12 +94,13 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	check(404, "POST", group+"/queues/{queue}/seek", "/api/v1/consumer-groups/ledger/queues/none/seek", `{"toEnd":true}`)
 	check(200, "POST", group+"/queues/{queue}/partitions/{partition}/seek", "/api/v1/consumer-groups/ledger/queues/bills/partitions/acme/seek", "")
 	check(200, "POST", group+"/subscription", "/api/v1/consumer-groups/ledger/subscription", `{"subscriptionTimestamp":"2001-01-01T00:00:00Z"}`)
-	check(400, "PUT", group+"/queues/{queue}", "/api/v1/consumer-groups/ledger/queues/bills", `{"paused":1}`)
-	check(400, "GET", group+"/queues/{queue}", "/api/v1/consumer-groups/ledger/queues/%01", "")
-	open, openOfLedger := group+"/queues/{queue}/messages", "/api/v1/consumer-groups/ledger/queues/bills/messages"
-	check(200, "GET", open, openOfLedger, "")
-	check(400, "POST", open+"/retry", openOfLedger+"/retry", `{}`)
-	check(400, "POST", open+"/dead-letter", openOfLedger+"/dead-letter", `{}`)
+	check(200, "GET", group+"/queues/{queue}", "/api/v1/consumer-groups/ledger/queues/bills", "")
+	check(404, "GET", group+"/queues/{queue}", "/api/v1/consumer-groups/clerks/queues/bills", "")
+	// The database is not finalized.
+	check(409, "PUT", group+"/queues/{queue}", "/api/v1/consumer-groups/clerks/queues/bills", `{"delivery":"key"}`)
+	check(409, "GET", "/api/v1/pop/queue/{queue}", "/api/v1/pop/queue/bills?consumerGroup=clerks&delivery=key", "")
+	plain(200, "POST", "/api/v1/ack/batch",
+		`{"acknowledgments":[`+item+`,"offset":0}],"consumerGroup":"ledger","pop":{"queue":"bills","batch":1}}`)
 	plain(200, "DELETE", "/api/v1/consumer-groups/lagging", "")
 	check(200, "DELETE", group+"/queues/{queue}", "/api/v1/consumer-groups/ledger/queues/bills", "")
 	check(200, "DELETE", group, "/api/v1/consumer-groups/ledger?deleteMetadata=true", "")

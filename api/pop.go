@@ -166,10 +166,6 @@ func refuseConflation(request *broker.PopRequest) string {
 // failBroker answers an error of the data plane in the words of the contract and logs what it was. An error that has words
 // of its own for clients has been logged where it arose, as often as an operator wants to read it.
 func (x *exchange) failBroker(text string, err error) {
-	if isDeliveryMismatch(err) {
-		x.fail(http.StatusConflict, err.Error(), codeDeliveryMismatch)
-		return
-	}
 	x.failServer(x.brokerFailureText(text, err), err)
 }
 

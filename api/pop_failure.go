@@ -28,18 +28,17 @@ type popFailure struct {
 
 // popFailure gives status 409 to the errors that another broker or a retry would repeat.
 func (x *exchange) popFailure(err error) popFailure {
-	if isDeliveryMismatch(err) {
+	if errors.As(err, new(*broker.DeliveryMismatchError)) {
 		return popFailure{status: http.StatusConflict, text: err.Error(), code: codeDeliveryMismatch}
 	}
 
 	cause := broker.CauseOf(err)
 	if cause.Reason == fault.MigrationRequired {
-		return popFailure{status: http.StatusConflict, text: err.Error(), code: cause.Reason, cause: fault.Cause{Reason: cause.Reason}}
+		cause.Detail = "" // it repeats the text
+		return popFailure{status: http.StatusConflict, text: err.Error(), code: cause.Reason, cause: cause}
 	}
 	return popFailure{status: http.StatusInternalServerError, text: x.brokerFailureText("pop failed", err), cause: cause}
 }
-
-func isDeliveryMismatch(err error) bool { return errors.As(err, new(*broker.DeliveryMismatchError)) }
 
 func (f *popFailure) appendFields(dst []byte) []byte {
 	dst = appendField(dst, `"error":`, f.text)

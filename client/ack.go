@@ -70,8 +70,9 @@ func (a *PopAnswer) Completed() []Ack {
 
 // CompletedPartitions does the same with one ack for each partition: that of its last message, which completes those before it.
 // The request and its answer are shorter. Messages with the transaction id of the last one are acknowledged, too: a broker takes
-// a single ack of an id for the first message that has it. With PerKey and PerMessage delivery, where an ack completes no
-// other message, it is the same as Completed.
+// a single ack of an id for the first message that has it.
+//
+// With PerKey and PerMessage delivery, where an ack completes no other message, it is the same as Completed.
 func (a *PopAnswer) CompletedPartitions() []Ack {
 	if a.Delivery.leasesMessages() {
 		return a.Completed()

@@ -17,7 +17,9 @@ import (
 // whole request: after ErrInvalid no ack was applied, and otherwise the acks can be sent again.
 //
 // With r.Wait, the acks take effect at once, but their results arrive only when the pop ends.
-func (c *Client) AckAndPop(ctx context.Context, group string, acks []Ack, r PopRequest) ([]AckResult, *PopAnswer, error) {
+func (c *Client) AckAndPop(
+	ctx context.Context, group string, acks []Ack, r PopRequest,
+) ([]AckResult, *PopAnswer, error) {
 	if err := r.checkTarget(); err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
@@ -35,7 +37,9 @@ func (c *Client) AckAndPop(ctx context.Context, group string, acks []Ack, r PopR
 }
 
 // ackThenPop is AckAndPop where there is no request to save.
-func (c *Client) ackThenPop(ctx context.Context, group string, acks []Ack, r PopRequest) ([]AckResult, *PopAnswer, error) {
+func (c *Client) ackThenPop(
+	ctx context.Context, group string, acks []Ack, r PopRequest,
+) ([]AckResult, *PopAnswer, error) {
 	results, err := c.AckBatch(ctx, group, acks)
 	if err != nil {
 		return nil, nil, err

@@ -246,7 +246,8 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 		isV2 := mediaType == compact.MediaTypeV2
 		return &answer{
 			status: resp.StatusCode, body: content, from: s, date: resp.Header.Get("Date"),
-			compact: mediaType == compact.MediaType || isV2, compactV2: isV2, instance: resp.Header.Get(compact.BrokerHeader),
+			compact: mediaType == compact.MediaType || isV2, compactV2: isV2,
+			instance:   resp.Header.Get(compact.BrokerHeader),
 			takesDelay: resp.Header.Get("Waggle-Delayed-Push") == "true",
 		}, nil
 	}

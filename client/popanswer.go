@@ -21,7 +21,9 @@ func readPop(body []byte) (*PopAnswer, error) {
 
 // readWhole calls read, which must consume the body.
 func readWhole(body []byte, read func(popReader) error) error {
-	r := popReader{jsontext.NewDecoder(bytes.NewBuffer(body), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))}
+	r := popReader{jsontext.NewDecoder(
+		bytes.NewBuffer(body), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true),
+	)}
 	if err := read(r); err != nil {
 		return err
 	}

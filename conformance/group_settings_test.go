@@ -78,7 +78,7 @@ func TestAPausedGroupDoesNotPauseOthers(t *testing.T) {
 		pop(t, s, q, "consumerGroup=other&subscriptionMode=all")
 
 		configureGroup(t, s, q, object{"paused": false})
-		pop(t, s, q, inMode(mode))
+		s.get(t, popPath(q, inMode(mode))).is(t, 200, poppedForm)
 	}
 }
 
@@ -109,7 +109,7 @@ func TestRatePerSecondHoldsOverAllBrokers(t *testing.T) {
 		popsNothingAnywhere(t, s, q, inMode(mode))
 
 		configureGroup(t, s, q, object{"ratePerSecond": nil})
-		require.Equal(t, []string{"2"}, transactions(t, pop(t, s, q, inMode(mode))), mode)
+		require.Equal(t, []string{"2"}, transactions(t, s.get(t, popPath(q, inMode(mode))).is(t, 200, poppedForm)), mode)
 	}
 }
 
