@@ -191,7 +191,7 @@ func deliveryAck(s *ackSet, item *AckItem, lease uuid.UUID) delivery.Ack {
 	if int(item.Status) < len(verdicts) {
 		ack.Verdict = verdicts[item.Status]
 	}
-	if item.Status == AckRetry && item.Sequential && item.Error == "" && (item.Delay == nil || *item.Delay == 0) {
+	if item.Status == AckRetry && item.Sequential {
 		ack.Verdict = delivery.NotStarted
 	}
 	if item.Offset != nil {

@@ -218,8 +218,8 @@ type AckItem struct {
 	// Delay, if not nil, replaces the queue's back-off after AckFailed or AckRetry. It is capped at MaxRetryDelay.
 	Delay *time.Duration
 	// Sequential, on a negative ack, says that the later messages of the lease were not started. Failures and delivery attempts are
-	// then counted for this message alone. With key or message delivery, it matters only on an AckRetry without an
-	// error or a delay, and says that this message was not started either.
+	// then counted for this message alone. With key or message delivery, it matters only on AckRetry, and says
+	// that this message was not started either.
 	Sequential bool
 	// Offset, if not nil, selects among messages with the same transaction ID. Partition delivery ignores it.
 	Offset *int64

@@ -335,6 +335,7 @@ func (r *rules) reject(m *message, ack *Ack, result *Acked) error {
 	switch {
 	case ack.Verdict == NotStarted && m.leased:
 		r.giveBack(m)
+		r.delay(m, m.status, ack.delayOr(0))
 		return nil
 	case ack.Verdict != DeadLetter && !exhausted:
 		r.scheduleRetry(m, ack)
@@ -367,14 +368,23 @@ func (r *rules) scheduleRetry(m *message, ack *Ack) {
 		next.lastError = shorten(ack.Error)
 	}
 
-	var delay time.Duration
+	var backoff time.Duration
 	if ack.Verdict == Failed {
 		next.failures++
-		delay = r.policy.Backoff(int(next.failures))
+		backoff = r.policy.Backoff(int(next.failures))
 	}
-	if ack.Delay != nil {
-		delay = *ack.Delay
+	r.delay(m, next, ack.delayOr(backoff))
+}
+
+func (a *Ack) delayOr(otherwise time.Duration) time.Duration {
+	if a.Delay != nil {
+		return *a.Delay
 	}
+	return otherwise
+}
+
+// delay stores the status of a message that may be delivered again after the delay.
+func (r *rules) delay(m *message, next status, delay time.Duration) {
 	if delay > 0 {
 		next.due = r.now.Add(delay).UnixMicro()
 		r.counts.Delayed++

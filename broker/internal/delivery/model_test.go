@@ -323,6 +323,7 @@ func (m *model) reject(x *modelMessage, ack *Ack) {
 	x.lease = uuid.Nil
 	if ack.Verdict == NotStarted {
 		x.attempts--
+		x.notBefore = m.now.Add(ack.delayOr(0))
 		return
 	}
 
