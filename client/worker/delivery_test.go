@@ -40,7 +40,7 @@ func TestKeyAndMessageDelivery(t *testing.T) {
 	cases := map[string]func(*fixture){
 		"order":       keysStayInOrder,
 		"retries":     failuresCountPerMessage,
-		"stop":        aStopCountsNoFailure,
+		"stop":        aStopUsesUpNoAttempt,
 		"concurrent":  onePartitionFillsAllSlots,
 		"failing key": aFailingKeyDelaysNoOther,
 		"batch":       aBadMessageLeavesItsBatch,
@@ -115,7 +115,7 @@ func aFailingKeyDelaysNoOther(f *fixture) {
 	require.Empty(f, f.events)
 }
 
-func aStopCountsNoFailure(f *fixture) {
+func aStopUsesUpNoAttempt(f *fixture) {
 	options := map[string]any{"retryLimit": 0}
 	_, err := f.client.Configure(f.Context(), client.Configuration{Queue: f.Name(), Options: options})
 	require.NoError(f, err)
@@ -128,11 +128,8 @@ func aStopCountsNoFailure(f *fixture) {
 		return hang(ctx)
 	}))()
 
-	f.start(f.Context(), worker.Handle(func(_ context.Context, m message) error {
-		f.events <- strconv.Itoa(m.Value)
-		return nil
-	}))
-	f.expect("1 2")
+	f.start(f.Context(), f.recording(succeed))
+	f.expect("1/1 2/1")
 }
 
 func aBadMessageLeavesItsBatch(f *fixture) {

@@ -31,6 +31,8 @@ type jobStub struct {
 	client *client.Client
 	log    *testkit.Log
 	began  time.Time
+	// popDelay is added to the latency of pops.
+	popDelay time.Duration
 	// failAcks, if set, can fail an ack request. refuse, if set, can reject a single ack.
 	failAcks func() error
 	refuse   func(client.Ack) bool
@@ -169,7 +171,7 @@ func (b *jobStub) applied(status client.AckStatus) (acks []stubAck) {
 }
 
 func (b *jobStub) Pop(_ context.Context, r client.PopRequest) (*client.PopAnswer, error) {
-	time.Sleep(stubLatency)
+	time.Sleep(stubLatency + b.popDelay)
 	timeout := time.After(r.Timeout)
 
 	for {

@@ -52,9 +52,12 @@ func (s *source) reject(r *run, v verdict) {
 	ack := r.lease.answer.Ack(r.messages[0])
 	ack.Status = v.status
 	ack.DelayMs = new(min(max(v.delay, 0), maxDelay).Milliseconds())
-	ack.Sequential = v.status == client.Retry && errors.Is(v.error, errHandedBack)
-	if v.status != client.Retry {
-		text := v.Error()
+	ack.Sequential = errors.Is(v.error, errHandedBack)
+
+	// A Snooze has an error to show only if the handler wrapped it in one.
+	text := v.Error()
+	isSilent := v.status == client.Retry && text == errNoCause.Error()
+	if !ack.Sequential && !isSilent {
 		ack.Error = strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], "")
 	}
 

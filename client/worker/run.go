@@ -126,8 +126,10 @@ func (s *source) fail(r *run, n int, err error) {
 	case !chosen:
 		v = verdict{err, client.AckFailed, s.Backoff(m.DeliveryAttempt)}
 	}
-	if !divided && v.status != client.Retry {
+	if !errors.Is(v.error, errHandedBack) {
 		v.error = errors.New(err.Error()) // with the handler's wrapping, and without calling its code under the mutex
+	}
+	if !divided && v.status != client.Retry {
 		s.Logger.WarnContext(r.lease.ctx, "handler failed",
 			"partition", m.Partition, "transactionId", m.TransactionID, "attempt", m.DeliveryAttempt, "error", err)
 	}

@@ -154,6 +154,7 @@ func (s *source) finishPop(ctx, work context.Context, e *exchange, sent time.Tim
 	}
 	if !e.pop.Wait {
 		s.requested -= e.size
+		s.pool.pace.observePop(time.Since(sent))
 	}
 	s.idle = lease == nil || !s.isFull(e, lease.size, len(runs))
 

@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -31,6 +32,34 @@ func TestSlotsStayBusyAndNeverExceedConcurrency(t *testing.T) {
 		// This is simulated time. Waiting for a pop after each of the 50 rounds would take 100 ms more.
 		time.Sleep(520 * time.Millisecond)
 		b.requireCounts("q", 0, 0)
+	})
+}
+
+func TestSlotsStayBusyWithADistantBroker(t *testing.T) {
+	withJobStub(t, func(t *testing.T, b *jobStub) {
+		b.popDelay = 60 * time.Millisecond
+		b.push("q", keyless(1000)...)
+		b.start(b.config("q", worker.PerMessage, 4), sleeping(10*time.Millisecond))
+
+		time.Sleep(3 * time.Second) // the handlers alone take 2.5 s
+		b.requireCounts("q", 0, 0)
+	})
+}
+
+func TestOnlyAWrappedSnoozeStoresAnError(t *testing.T) {
+	withJobStub(t, func(t *testing.T, b *jobStub) {
+		b.push("q", keyless(2)...)
+		b.start(b.config("q", worker.PerMessage, 1), worker.Handle(func(_ context.Context, m message) error {
+			snooze := worker.Snooze(time.Hour)
+			return []error{snooze, fmt.Errorf("status 503: %w", snooze)}[m.Value]
+		}))
+		time.Sleep(time.Second)
+
+		acks := b.applied(client.Retry)
+		require.Len(t, acks, 2)
+		require.Empty(t, acks[0].Error)
+		require.Contains(t, acks[1].Error, "status 503")
+		require.False(t, acks[0].Sequential || acks[1].Sequential, "a handler saw these deliveries")
 	})
 }
 
