@@ -93,6 +93,7 @@ func TestTheGoClientSendsDelayedMessages(t *testing.T) {
 	config := node.DefaultConfig("test")
 	config.DatabaseURL = pgtest.New(t, pgtest.Finalized()).URL
 	config.Listen, config.MeshOff, config.DrainDelay = "127.0.0.1:0", true, 0
+	config.SpoolDir = t.TempDir()
 	n, err := node.New(config, zap.NewNop())
 	require.NoError(t, err)
 	require.NoError(t, n.Start(t.Context()))
@@ -101,6 +102,16 @@ func TestTheGoClientSendsDelayedMessages(t *testing.T) {
 	for queue, c := range map[string]*client.Client{"http": testkit.NewClient(t, n.URL()), "embedded": n.Client()} {
 		t.Run(queue, func(t *testing.T) { sendDelayed(t, c, queue) })
 	}
+
+	t.Run("they bypass the spool", func(t *testing.T) {
+		switched := testkit.Call(t, http.MethodPost, n.URL()+"/api/v1/system/maintenance", `{"enabled":true}`)
+		require.Equal(t, http.StatusOK, switched.Status, switched.Body)
+
+		results, err := n.Client().Push(t.Context(), []client.Item{{Queue: "q"}, {Queue: "q", Delay: time.Hour}})
+		require.NoError(t, err)
+		require.Equal(t, client.Buffered, results[0].Status)
+		require.Equal(t, client.Scheduled, results[1].Status)
+	})
 }
 
 func sendDelayed(t *testing.T, c *client.Client, queue string) {

@@ -50,8 +50,8 @@ type PushCmd struct {
 	Delay time.Duration `env:"-" xor:"when" help:"Deliver the messages after this delay, such as 10m, using timers."`
 	At    string        `env:"-" xor:"when" help:"Deliver the messages at this time, using timers. UTC unless it has an offset."`
 
-	DelayBy string `env:"-" xor:"when" help:"Top-level field that holds each message's delay in milliseconds, such as delayMs."`
-	AtBy    string `env:"-" xor:"when" help:"Top-level field that holds each message's delivery time, such as deliverAt."`
+	DelayBy string `env:"-" xor:"when" help:"Top-level field with each message's delay in milliseconds."`
+	AtBy    string `env:"-" xor:"when" help:"Top-level field with each message's delivery time."`
 }
 
 // Help explains what the flags cannot.

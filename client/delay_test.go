@@ -16,11 +16,11 @@ func TestADelayThatABrokerIgnoresIsAnError(t *testing.T) {
 		old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
 			if r.URL.Path == "/api/v1/transaction" {
-				fmt.Fprint(w, `{"success":true,"results":[{"type":"push","success":true}]}`)
+				_, _ = fmt.Fprint(w, `{"success":true,"results":[{"type":"push","success":true}]}`)
 				return
 			}
 			w.WriteHeader(http.StatusCreated)
-			fmt.Fprintf(w, `[{"status":%q}]`, status)
+			_, _ = fmt.Fprintf(w, `[{"status":%q}]`, status)
 		}))
 		t.Cleanup(old.Close)
 		c, err := New(Config{URLs: []string{old.URL}})

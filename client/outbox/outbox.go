@@ -54,7 +54,7 @@ func (s Stream[T]) arguments(ctx context.Context, value T, options []client.Send
 		return nil, fmt.Errorf("%w: an outbox message takes a key instead of a partition, and a UUID as its transaction ID", client.ErrInvalid)
 	}
 	if item.Delay != 0 || !item.DeliverAt.IsZero() {
-		return nil, fmt.Errorf("%w: an outbox message cannot have a delay; send it with a client.Stream", client.ErrInvalid)
+		return nil, fmt.Errorf("%w: an outbox message cannot have a delay; use a client.Stream", client.ErrInvalid)
 	}
 	headers, _ := json.Marshal(item.Headers) // only strings
 	return []any{id, item.Queue, item.Key, string(item.Payload), string(headers), int64(item.SchemaVersion)}, err

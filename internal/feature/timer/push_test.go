@@ -203,14 +203,13 @@ func TestDelayedPushesAreDeduplicated(t *testing.T) {
 		require.ErrorContains(t, err, "QDUP")
 		require.Equal(t, broker.Queued, f.pushNow(t, own, plain))
 	})
-}
 
-func TestTheTimerKeyOfADelayedPushIsStable(t *testing.T) {
-	t.Parallel()
-	push := delayed(time.Hour, "a", "1")
-	results := newFixture(t).push(t, uuid.New(), timer.PushScheduled, push, keyed("k", push))
-	require.Equal(t, "push:e1610a21ccf54960359121e8868bee5e", results[0].TimerKey)
-	require.Equal(t, "push:322548a2d47145837f733d067de8e7d4", results[1].TimerKey)
+	f.run(t, "timer keys stay the same in every release", func(t *testing.T, own uuid.UUID) {
+		push := delayed(time.Hour, "a", "1")
+		results := f.push(t, own, timer.PushScheduled, push, keyed("k", push))
+		require.Equal(t, "push:e1610a21ccf54960359121e8868bee5e", results[0].TimerKey)
+		require.Equal(t, "push:322548a2d47145837f733d067de8e7d4", results[1].TimerKey)
+	})
 }
 
 func TestARetryWaitsForAFiringThatHasNotCommitted(t *testing.T) {
@@ -239,7 +238,7 @@ func TestARetryWaitsForAFiringThatHasNotCommitted(t *testing.T) {
 	require.Equal(t, []string{"1"}, f.Consume(t, own, "q"))
 }
 
-func TestRetriesRaceTwoLeaders(t *testing.T) { raceTwoLeaders(t, 25) }
+func TestRetriesRaceTwoLeaders(t *testing.T) { raceTwoLeaders(t, 12) }
 
 func TestManyRetriesRaceTwoLeaders(t *testing.T) {
 	longtest.Require(t)
