@@ -59,7 +59,7 @@ func (r *jobRun) measure(ctx context.Context) (jobSample, error) {
 	if err != nil {
 		return jobSample{}, err
 	}
-	defer conn.Close(ctx)
+	defer func() { _ = conn.Close(ctx) }()
 
 	if _, err := r.runBacklog(ctx, jobHandler{}, min(warmUpJobs, r.options.size)); err != nil {
 		return jobSample{}, fmt.Errorf("warm up: %w", err)

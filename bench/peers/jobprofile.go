@@ -77,7 +77,7 @@ func startBrokerProfile(ctx context.Context, address, path string) (stop func() 
 	}
 
 	return func() error {
-		defer conn.Close()
+		defer func() { _ = conn.Close() }()
 		if err := saveBrokerProfile(conn.(*net.TCPConn), path); err != nil {
 			return fmt.Errorf("save %s: %w", path, err)
 		}
@@ -97,7 +97,7 @@ func saveBrokerProfile(conn *net.TCPConn, path string) error {
 	if err != nil {
 		return err
 	}
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 
 	profile, err := io.ReadAll(response.Body)
 	if err != nil {

@@ -82,8 +82,8 @@ func runJobs(ctx context.Context, o options) error {
 		encoder.SetIndent("", "  ")
 		return encoder.Encode(results)
 	}
-	writeJobTable(os.Stdout, results)
-	return nil
+	_, err = fmt.Print(jobTable(results))
+	return err
 }
 
 func selectJobCases(o options) ([]*jobCase, error) {
@@ -128,7 +128,7 @@ func measureJobCases(ctx context.Context, o options, cases []*jobCase) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(folder)
+	defer func() { _ = os.RemoveAll(folder) }()
 
 	server, err := startPostgres(ctx, folder)
 	if err != nil {

@@ -73,19 +73,19 @@ func TestTheTableOfJobsComparesWithinARound(t *testing.T) {
 	for i, rates := range [][]float64{{4000, 3000, 1000}, {1000, 3000, 500}, {2000, 1500, 500}} {
 		for _, rate := range rates {
 			spent := cpuTimes{postgres: time.Duration(i+1) * time.Millisecond}
-			cases[i].samples = append(cases[i].samples, jobSample{jobs: 100, rate: rate, sending: spent, working: spent})
+			sample := jobSample{jobs: 100, rate: rate, sending: spent, working: spent}
+			cases[i].samples = append(cases[i].samples, sample)
 		}
 	}
 
-	var out strings.Builder
-	writeJobTable(&out, summarizeJobs(cases, 500))
+	table := jobTable(summarizeJobs(cases, 500))
 	for _, want := range []string{
 		"| 100ms | waggle | 100 | 3000 | 0.60 | 2.00 (1.00 to 4.00) |  | 20.0 | 0.50 (0.50 to 0.50) |",
 		"| 100ms | river | 100 | 1000 | 0.20 |  |  | 40.0 |  | 0.0 / 0.0 / 40.0 | 20.0 |",
 		"| 100ms+keys | waggle | 100 | 1500 | 0.30 |  | 0.50 (0.50 to 0.50) | 60.0 |  |",
 	} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("no %q in\n%s", want, out.String())
+		if !strings.Contains(table, want) {
+			t.Errorf("no %q in\n%s", want, table)
 		}
 	}
 }

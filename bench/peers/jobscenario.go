@@ -86,7 +86,7 @@ func parseJobScenarios(list string) ([]jobScenario, error) {
 }
 
 func jobScenarioSyntax() string {
-	return fmt.Sprintf("use all, or a comma-separated list of HANDLER and HANDLER+VARIANT, with handlers %v and variants %v",
+	return fmt.Sprintf("use all, or HANDLER[+VARIANT],... with handlers %v and variants %v",
 		slices.Sorted(maps.Keys(jobHandlers)), jobVariants)
 }
 

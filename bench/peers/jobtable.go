@@ -2,8 +2,8 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"slices"
+	"strings"
 )
 
 // jobResult has the medians of a case's rounds. CPU time is in microseconds per job.
@@ -104,19 +104,21 @@ func (c *jobCase) ratioTo(other *jobCase, figure func(jobSample) float64) *ratio
 	return &ratio{Median: median(quotients), Lowest: slices.Min(quotients), Highest: slices.Max(quotients)}
 }
 
-// writeJobTable prints the results as Markdown.
-func writeJobTable(w io.Writer, results []jobResult) {
-	fmt.Fprintln(w, "| scenario | system | jobs | jobs/s | of the limit | of River's rate | of the plain case "+
+// jobTable formats the results as Markdown.
+func jobTable(results []jobResult) string {
+	var table strings.Builder
+	fmt.Fprintln(&table, "| scenario | system | jobs | jobs/s | of the limit | of River's rate | of the plain case "+
 		"| CPU us per job | of River's CPU | client / brokers / PostgreSQL | for sending |")
-	fmt.Fprintln(w, "|---|---|---|---|---|---|---|---|---|---|---|")
+	fmt.Fprintln(&table, "|---|---|---|---|---|---|---|---|---|---|---|")
 
 	for _, r := range results {
 		ofLimit := ""
 		if r.RateToLimit > 0 {
 			ofLimit = fmt.Sprintf("%.2f", r.RateToLimit)
 		}
-		fmt.Fprintf(w, "| %s | %s | %d | %.0f | %s | %v | %v | %.1f | %v | %.1f / %.1f / %.1f | %.1f |\n",
+		fmt.Fprintf(&table, "| %s | %s | %d | %.0f | %s | %v | %v | %.1f | %v | %.1f / %.1f / %.1f | %.1f |\n",
 			r.Scenario, r.System, r.Jobs, r.Rate, ofLimit, r.RateToRiver, r.RateToPlain,
 			r.CPU, r.CPUToRiver, r.ClientCPU, r.BrokerCPU, r.PostgresCPU, r.SendingCPU)
 	}
+	return table.String()
 }

@@ -2,7 +2,7 @@
 // durable publish, deliver, acknowledge, with 256-byte payloads. It stands in a module of its own, so that the product does
 // not depend on any of them.
 //
-// With -jobs, it instead compares waggle with River on handlers that take time or fail. docs/benchmarks.md has the method.
+// With -jobs, it instead compares waggle with River on handlers that take time or fail; see docs/benchmarks.md.
 package main
 
 import (
