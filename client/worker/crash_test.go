@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strconv"
@@ -36,7 +37,7 @@ func crashingWorker(url string) error {
 		return err
 	}
 
-	config := worker.Config{Queue: "q", Group: "g", Delivery: worker.PerMessage, Concurrency: 100, Lease: 2 * time.Second}
+	config := worker.Config{Queue: "q", Group: "g", Delivery: worker.PerMessage, Concurrency: 100}
 	return worker.Run(context.Background(), c, config, worker.Handle(func(_ context.Context, m message) error {
 		if m.Value == poison {
 			os.Exit(poisonExit)
@@ -58,7 +59,8 @@ func numberedItems(n int, keyOf func(int) string) []client.Item {
 
 func TestOnlyTheMessageThatCrashesAWorkerIsDeadLettered(t *testing.T) {
 	t.Parallel()
-	e := openEngine(t, pgtest.Finalized())
+	database := pgtest.New(t, pgtest.Finalized())
+	e := openEngine(t, database)
 	c := e.Client()
 	_, err := c.Configure(t.Context(), client.Configuration{Queue: "q", Options: map[string]any{"deliveryLimit": 3}})
 	require.NoError(t, err)
@@ -66,13 +68,20 @@ func TestOnlyTheMessageThatCrashesAWorkerIsDeadLettered(t *testing.T) {
 	require.NoError(t, err)
 
 	finished := testkit.NewLog()
-	start := func() *testkit.Process {
-		return testkit.StartProgram(t, os.Args[0], []string{crashingWorkerURL + "=" + e.URL()}, finished)
+	start := func(url string) *testkit.Process {
+		return testkit.StartProgram(t, os.Args[0], []string{crashingWorkerURL + "=" + url}, finished)
 	}
+	conn := testkit.ConnectTo(t, database.URL)
 	for range 3 {
-		require.Equal(t, poisonExit, start().ExitCode(t, testkit.Timeout))
+		server := httptest.NewServer(e.Handler())
+		exit := start(server.URL).ExitCode(t, testkit.Timeout)
+		server.Close() // waits for the last requests of the process
+
+		require.Equal(t, poisonExit, exit)
+		testkit.RunSQL(t, conn, `update waggle.consumer_group set generation = generation + 1;
+			update waggle.open_message set due_at = now() - interval '1 second' where leased`)
 	}
-	survivor := start()
+	survivor := start(e.URL())
 	awaitPending(t, c, "q", 0)
 	survivor.Kill()
 

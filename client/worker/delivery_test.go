@@ -18,15 +18,14 @@ import (
 	"waggle/client"
 	"waggle/client/worker"
 	"waggle/engine"
-	"waggle/engine/enginetest"
 	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
 // openEngine starts a broker in the test process. It also listens for HTTP.
-func openEngine(t *testing.T, options ...pgtest.Option) *engine.Engine {
+func openEngine(t *testing.T, database *pgtest.Database) *engine.Engine {
 	e, err := engine.Open(t.Context(), engine.Config{
-		DatabaseURL: pgtest.New(t, options...).URL, Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
+		DatabaseURL: database.URL, Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, e.Close(context.WithoutCancel(t.Context()))) })
@@ -36,7 +35,7 @@ func openEngine(t *testing.T, options ...pgtest.Option) *engine.Engine {
 // TestKeyAndMessageDelivery runs every case over HTTP and embedded.
 func TestKeyAndMessageDelivery(t *testing.T) {
 	t.Parallel()
-	b := enginetest.New(t, func(c *engine.Config) { c.Listen = "127.0.0.1:0" })
+	b := openEngine(t, pgtest.New(t, pgtest.Finalized()))
 	cases := map[string]func(*fixture){
 		"order":       keysStayInOrder,
 		"retries":     failuresCountPerMessage,
@@ -137,7 +136,10 @@ func aBadMessageLeavesItsBatch(f *fixture) {
 	_, err := f.client.Configure(f.Context(), client.Configuration{Queue: f.Name(), Options: options})
 	require.NoError(f, err)
 	for _, payload := range []string{"1", `"text"`, "3"} { // acks must tell equal IDs apart
-		require.NoError(f, f.stream.SendItems(f.Context(), client.Item{TransactionID: "same", Payload: []byte(payload)}))
+		require.NoError(
+			f,
+			f.stream.SendItems(f.Context(), client.Item{TransactionID: "same", Payload: []byte(payload)}),
+		)
 	}
 
 	f.config.Delivery, f.config.Concurrency = worker.PerMessage, 1
@@ -212,7 +214,7 @@ func anotherModeIsRefused(f *fixture) {
 
 func TestKeyDeliveryIsRefusedBeforeFinalize(t *testing.T) {
 	t.Parallel()
-	e := openEngine(t)
+	e := openEngine(t, pgtest.New(t))
 
 	for _, c := range []*client.Client{e.Client(), testkit.NewClient(t, e.URL())} {
 		ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
@@ -236,7 +238,9 @@ func TestABrokerWithoutDeliveryModesIsRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := newStubBroker("p")
-			settings := handlerTransport(func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, row.settings) })
+			settings := handlerTransport(
+				func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, row.settings) },
+			)
 			c, err := client.New(client.Config{Direct: ignoringDelivery{b}, HTTP: &http.Client{Transport: settings}})
 			require.NoError(t, err)
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

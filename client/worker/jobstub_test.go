@@ -89,7 +89,10 @@ func (b *jobStub) config(queue string, delivery client.DeliveryMode, concurrency
 
 // start runs a worker. stop ends it and waits for it.
 func (b *jobStub) start(config worker.Config, handlers ...worker.Handler) (stop func()) {
-	return runUntilStopped(b.t, func(ctx context.Context) error { return worker.Run(ctx, b.client, config, handlers...) })
+	return runUntilStopped(
+		b.t,
+		func(ctx context.Context) error { return worker.Run(ctx, b.client, config, handlers...) },
+	)
 }
 
 func runUntilStopped(t *testing.T, run func(context.Context) error) (stop func()) {

@@ -102,7 +102,14 @@ func (s *source) finishAcks(work context.Context, e *exchange) {
 	}
 
 	if dropped > 0 {
-		s.Logger.WarnContext(work, "ack failed; the messages may be delivered again", "messages", dropped, "error", cause)
+		s.Logger.WarnContext(
+			work,
+			"ack failed; the messages may be delivered again",
+			"messages",
+			dropped,
+			"error",
+			cause,
+		)
 	} else if len(again) > 0 {
 		s.Logger.WarnContext(work, "ack failed; retrying", "messages", len(again), "error", cause)
 	}

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// maxPops is the number of pops that a source has in flight. There is one more sender, so an ack never waits for one.
+	// maxPops is the number of pops that a source has in flight. There is one more sender, so an ack never waits for
+	// one.
 	maxPops = 2
 	// maxUnsentAcks stops the pops of a source whose acks do not keep up.
 	maxUnsentAcks = 2 * maxAcksPerRequest

@@ -155,7 +155,9 @@ func TestKeysStayInOrderThroughFailures(t *testing.T) {
 					}
 					return nil
 				}
-				handler := worker.Handle(func(ctx context.Context, m message) error { return handle(ctx, []message{m}) })
+				handler := worker.Handle(
+					func(ctx context.Context, m message) error { return handle(ctx, []message{m}) },
+				)
 				if kind == "batch" {
 					handler = worker.HandleBatch(handle)
 				}

@@ -46,7 +46,12 @@ func run(ctx context.Context, c *client.Client, ship func(order)) error {
 	}
 	stages, ctx := errgroup.WithContext(ctx)
 	stages.Go(func() error {
-		return worker.Run(ctx, c, worker.Config{Queue: "shop.placed", Group: "billing", Delivery: worker.PerKey}, bill(c))
+		return worker.Run(
+			ctx,
+			c,
+			worker.Config{Queue: "shop.placed", Group: "billing", Delivery: worker.PerKey},
+			bill(c),
+		)
 	})
 	stages.Go(func() error {
 		config := worker.Config{Queue: "shop.billed", Group: "shipping", Delivery: worker.PerKey}
