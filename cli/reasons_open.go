@@ -50,16 +50,18 @@ func (f *deliveryFacts) heldMessage(m *client.DeliveryMessage) []Reason {
 
 // heldUnread says what holds the messages that the group has not read yet.
 func (f *deliveryFacts) heldUnread() []Reason {
-	if f.atOpenLimit() {
-		return []Reason{f.openLimit()}
-	}
-
 	// These messages wait like those of a partition group without a lease.
 	unread := slices.Clone(f.delivery.Partitions)
 	for i := range unread {
 		unread[i].Next, unread[i].OldestAt = unread[i].NextUnread, unread[i].UnreadAt
 	}
-	return f.holdsOf(unread)
+	reasons := f.holdsOf(unread)
+	if !f.atOpenLimit() {
+		return reasons
+	}
+
+	reasons = slices.DeleteFunc(reasons, func(r Reason) bool { return r.Name == "ready" })
+	return append([]Reason{f.openLimit()}, reasons...)
 }
 
 // addReady counts open messages that the next pop can take, unless the reasons already say that some are available.
@@ -127,8 +129,8 @@ func (f *deliveryFacts) openLimit() Reason {
 func (f *deliveryFacts) behindKey(count int64, blocker *client.OpenMessage) Reason {
 	r := Reason{
 		Name: "behind_key", Messages: count, Partition: blocker.Partition,
-		Text: fmt.Sprintf("%s waiting for an earlier message of the same key. %s behind %s of %s, which %s.",
-			messagesAre(count), messagesAre(blocker.Blocks), nameOf(blocker), keyOf(blocker), f.stateOf(blocker)),
+		Text: fmt.Sprintf("%s waiting for an earlier message of the same key. The message at %s holds up %d with %s, "+
+			"and %s.", messagesAre(count), nameOf(blocker), blocker.Blocks, keyOf(blocker), f.stateOf(blocker)),
 		Remedy: "A key is delivered in order, and other keys are not delayed.",
 	}
 	if blocker.Attempt > 1 || blocker.State == client.OpenRetryWait {

@@ -58,6 +58,7 @@ func TestReasonsOfGroupSettingsAndOpenMessages(t *testing.T) {
 	type counts = client.OpenCounts
 	stuck := counts{RetryWait: 1, BehindKey: 4}
 	perMessage := func(f *deliveryFacts) { f.delivery.Settings.Delivery = client.PerMessage }
+	noConsumers := func(f *deliveryFacts) { f.delivery.Consumers.PoppedHere = false }
 	parkedElsewhere := func(f *deliveryFacts) { f.parked = 2 }
 	behind := func(f *deliveryFacts) {
 		f.delivery.Message.Open = &client.OpenMessage{State: client.OpenBehindKey}
@@ -85,6 +86,9 @@ func TestReasonsOfGroupSettingsAndOpenMessages(t *testing.T) {
 		},
 		"hot key": {
 			openFacts(counts{RetryWait: 1, BehindKey: 124}, 5), "open_limit behind_key retry_wait", `124 of them behind key "hot"`,
+		},
+		"limit without consumers": {
+			openFacts(counts{Leased: 150}, 5, noConsumers), "open_limit no_consumer in_flight", "The cause is 150 leased",
 		},
 		"below the limit":   {openFacts(counts{RetryWait: 149}, 5, perMessage), "ready retry_wait", `"refused"`},
 		"too many retries":  {openFacts(counts{RetryWait: 150}, 5, perMessage), "open_limit retry_wait", "150 messages that wait for a retry"},

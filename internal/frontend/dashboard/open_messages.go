@@ -37,9 +37,9 @@ func (v *visit) openMessages(queue, group string) {
 		if m.ID != "" {
 			offset.Href = href("message", "partitionId", m.PartitionID, "id", m.ID, "transactionId", m.TransactionID)
 		}
-		until := moment(cmp.Or(m.LeaseExpiresAt, m.RetryAt))
+		until := text(moment(cmp.Or(m.LeaseExpiresAt, m.RetryAt)).Text) // may wrap, to leave room for the error
 		if m.BehindOffset != nil {
-			until = text("offset " + number(*m.BehindOffset).Text + " is settled")
+			until = text("after offset " + number(*m.BehindOffset).Text)
 		}
 
 		s.add(text(m.Partition), offset, text(shorten(m.Key, 200)), openBadges[m.State], number(m.Attempt), until,
