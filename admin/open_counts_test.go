@@ -42,7 +42,7 @@ func (j jobs) requireLag(unfinished, leased int64) {
 	require.NoError(j, err)
 	require.Equal(j, unfinished, queues[0].Partitions[0].Lag)
 	require.Equal(j, leased > 0, queues[0].Partitions[0].LeaseActive)
-	require.Zero(j, queues[0].Partitions[0].Consumed, "copy takes this for the position, so it must skip no open message")
+	require.Zero(j, queues[0].Partitions[0].Consumed, "this is a position, and skips no open message")
 
 	depth, err := j.reader.Depth(ctx, j.tenant, "q", "g")
 	require.NoError(j, err)
@@ -98,8 +98,8 @@ func TestStatisticsNoticeMessagesSettledBehindAStuckOne(t *testing.T) {
 	partition := b.partition(queue, "p")
 	b.segment(partition, 0, 10, 10, past)
 	b.exec(`insert into waggle.consumer_group (id, queue_id, name) overriding system value values (-1, $1, 'g')`, queue)
-	b.exec(`insert into waggle.cursor (partition_id, group_id, committed, attempt_offset, attempt) values ($1, -1, -1, 3, 1)`,
-		partition)
+	b.exec(`insert into waggle.cursor (partition_id, group_id, committed, attempt_offset, attempt)
+		values ($1, -1, -1, 3, 1)`, partition)
 	require.EqualValues(t, 7, b.only("q").Pending)
 
 	b.exec(`update waggle.cursor set attempt_offset = 9`)
@@ -142,7 +142,8 @@ func TestGroupReadsShowTheSettings(t *testing.T) {
 		Tenant: j.tenant, Queue: "q", Group: "g", MaxInFlight: new(7), RatePerSecond: new(0.5), Paused: new(true),
 	})
 	require.NoError(t, err)
-	_, err = j.broker.ConfigureGroup(t.Context(), broker.ConfigureGroupRequest{Tenant: j.tenant, Queue: "q", Group: "h"})
+	unset := broker.ConfigureGroupRequest{Tenant: j.tenant, Queue: "q", Group: "h"}
+	_, err = j.broker.ConfigureGroup(t.Context(), unset)
 	require.NoError(t, err)
 	want := GroupSettings{Delivery: "key", MaxInFlight: 7, RatePerSecond: 0.5, Paused: true}
 

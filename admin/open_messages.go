@@ -89,8 +89,8 @@ var (
 	ErrBadAfter = errors.New("after must be the nextAfter value of the previous response")
 )
 
-// OpenMessages lists a group's open messages. Keys and transaction IDs come from the log, so a page ends early once 32 MiB
-// of it have been read.
+// OpenMessages lists a group's open messages. Keys and transaction IDs come from the log, so a page ends early once
+// 32 MiB of it have been read.
 func (r *Reader) OpenMessages(ctx context.Context, tenant uuid.UUID, q OpenMessageQuery) (*OpenMessagePage, error) {
 	return r.openMessages(ctx, tenant, q, maxPageBytes)
 }
@@ -227,8 +227,8 @@ func (r *Reader) viewOpen(
 	return lister, err
 }
 
-// describe returns nil for nil. A message that cannot be read is described without what the log has of it, so that a lost
-// encryption key does not hide it.
+// describe returns nil for nil. A message that cannot be read is described without what the log has of it, so that
+// a lost encryption key does not hide it.
 func (l *openLister) describe(ctx context.Context, entry *openEntry) (*OpenMessage, error) {
 	if entry == nil {
 		return nil, nil

@@ -85,8 +85,8 @@ func (j jobs) fail(group string, item broker.AckItem, reason string, delay time.
 	j.ack(group, item)
 }
 
-// seed leaves the group g with a0 waiting for a retry, a1 behind it, c3 leased, e5 ready, f6 and f7 not read, and b2 and
-// d4 completed.
+// seed leaves the group g with a0 waiting for a retry, a1 behind it, c3 leased, e5 ready, f6 and f7 not read, and
+// b2 and d4 completed.
 func (j jobs) seed() map[string]broker.AckItem {
 	j.Helper()
 	j.push("p", "a0", "a1", "b2", "c3", "d4", "e5")
@@ -125,8 +125,8 @@ func TestOpenMessagesAreListedWithTheirState(t *testing.T) {
 	require.Empty(t, page.NextAfter)
 
 	failed, behind, leased := page.Messages[0], page.Messages[1], page.Messages[2]
-	require.Equal(t, "p a 1 1 1 no such account",
-		fmt.Sprint(failed.Partition, " ", failed.Key, " ", failed.Attempt, failed.Failures, failed.Blocks, " ", failed.LastError))
+	require.Equal(t, []string{"p", "a", "no such account"}, []string{failed.Partition, failed.Key, failed.LastError})
+	require.Equal(t, "1 1 1", fmt.Sprint(failed.Attempt, failed.Failures, failed.Blocks))
 	require.WithinDuration(t, time.Time(page.At).Add(time.Hour), time.Time(*failed.RetryAt), 30*time.Minute)
 	require.Zero(t, behind.Attempt)
 	require.Equal(t, new(int64(0)), behind.BehindOffset)

@@ -30,7 +30,8 @@ func TestAKeyBlocksOnlyLaterMessagesOfItsPartition(t *testing.T) {
 		offsets, states = append(offsets, entry.offset), append(states, entry.state)
 	}
 	require.Equal(t, []int64{10, 11, 12, 75, 0, 1, 2}, offsets)
-	require.Equal(t, []OpenState{OpenLeased, OpenLeased, OpenReady, OpenBehindKey, OpenReady, OpenReady, OpenReady}, states)
+	want := []OpenState{OpenLeased, OpenLeased, OpenReady, OpenBehindKey, OpenReady, OpenReady, OpenReady}
+	require.Equal(t, want, states)
 }
 
 func TestAfterContinuesBehindItsPosition(t *testing.T) {

@@ -28,8 +28,10 @@ func TestOpenMessageRoutes(t *testing.T) {
 	s.expect(`GET `+openMessages+`?limit=1`, `200 …"t0"…"nextAfter"`)
 	s.expect(`GET `+openMessages+`?state=behind_key&partition=p`, `200 …"messages":[{"partition":"p"…"t1"`)
 	s.expect(`GET status/delivery?queue=q&group=g&partition=p&transactionId=t1`,
-		`200 …"blocker":…"settings":{"delivery":"key"…"open":{"total":2,"inFlight":1,"limit":150000,"readAheadLimit":125000`)
-	s.expect(`GET consumer-groups`, `200 …"settings":{"delivery":"key","maxInFlight":0,"ratePerSecond":0,"paused":false}`)
+		`200 …"blocker":…"settings":{"delivery":"key"…`+
+			`"open":{"total":2,"inFlight":1,"limit":150000,"readAheadLimit":125000`)
+	s.expect(`GET consumer-groups`,
+		`200 …"settings":{"delivery":"key","maxInFlight":0,"ratePerSecond":0,"paused":false}`)
 	s.expect(`GET consumer-groups/g`, `200 …"settings":{"delivery":"key"`)
 
 	s.expect(`GET `+openMessages+`?state=stuck`, `400 …state must be`)
@@ -41,7 +43,8 @@ func TestOpenMessageRoutes(t *testing.T) {
 
 	for _, action := range []string{"/retry ", "/dead-letter "} {
 		for _, body := range []string{
-			``, `[]`, `{"partition":"p"}`, `{"offset":0}`, `{"partition":"p","offset":-1}`, `{"partition":"p","offset":"0"}`,
+			``, `[]`, `{"partition":"p"}`, `{"offset":0}`,
+			`{"partition":"p","offset":-1}`, `{"partition":"p","offset":"0"}`,
 		} {
 			s.expect(`POST `+openMessages+action+body, `400 `)
 		}

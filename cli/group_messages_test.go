@@ -14,7 +14,7 @@ func TestGroupMessagesPrintsUserTextAsText(t *testing.T) {
 			"retryAt":"2031-04-05T06:00:00Z","lastError":"no\naccount"},
 		{"partition":"p","offset":1,"transactionId":"t1","key":"a","state":"behind_key","behindOffset":0}]}`)
 
-	got := run(t, "", "group", "messages", "a/b", "--queue", "q", "--state", "retry-wait", "--limit", "2", "--url", f.URL)
+	got := run(t, "", "group", "messages", "a/b", "--queue", "q", "--state=retry-wait", "--limit=2", "--url", f.URL)
 	requireCode(t, ExitDone, got)
 	require.Equal(t, []string{"GET /api/v1/consumer-groups/a%2Fb/queues/q/messages?limit=2&state=retry_wait "}, *asked)
 	require.Equal(t, `0 leased, 1 waiting for a retry, 1 behind their key, 0 ready

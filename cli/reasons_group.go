@@ -86,11 +86,13 @@ func (f *deliveryFacts) idleConsumers() []Reason {
 		return nil
 	}
 
+	command := f.groupCommand("configure", "--delivery key")
 	return []Reason{{
 		Name: "idle_consumers", Messages: blocked,
 		Text: fmt.Sprintf("a partition serves one consumer at a time, so some consumers have no work "+
-			"(waiting long polls: %d, leased partitions: %d, messages behind those leases: %d).", waiting, leases, blocked),
-		Remedy: "Key delivery keeps only each key in order, and message delivery keeps no order; both share a partition " +
-			"among all consumers. Run `" + f.groupCommand("configure", "--delivery key") + "`, and pop with delivery=key.",
+			"(waiting long polls: %d, leased partitions: %d, messages behind those leases: %d).",
+			waiting, leases, blocked),
+		Remedy: "Key delivery keeps only each key in order, and message delivery keeps no order; both share " +
+			"a partition among all consumers. Run `" + command + "`, and pop with delivery=key.",
 	}}
 }

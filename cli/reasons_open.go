@@ -99,7 +99,8 @@ func (f *deliveryFacts) openLimit() Reason {
 	r.Text = fmt.Sprintf("%s has %d open messages and has stopped reading, because the limit is %d. %s not read yet.",
 		whose(f.delivery.Group), open.Total, open.Limit, messagesAre(open.Unread))
 	if open.Total < open.Limit {
-		r.Text = fmt.Sprintf("%s has %d open messages. From %d on, a partition is not read past a message whose key is busy. %s not read yet.",
+		r.Text = fmt.Sprintf("%s has %d open messages. From %d on, a partition is not read past a message "+
+			"whose key is busy. %s not read yet.",
 			whose(f.delivery.Group), open.Total, open.ReadAheadLimit, messagesAre(open.Unread))
 	}
 

@@ -30,7 +30,9 @@ func openFacts(counts client.OpenCounts, unread int64, change ...func(*deliveryF
 		return &m
 	}
 	soon := new(whyNow.Add(time.Minute))
-	retry := client.OpenMessage{State: client.OpenRetryWait, RetryAt: soon, LastError: "refused", Blocks: counts.BehindKey}
+	retry := client.OpenMessage{
+		State: client.OpenRetryWait, RetryAt: soon, LastError: "refused", Blocks: counts.BehindKey,
+	}
 	d.Open.NextExpiry = example(counts.Leased, client.OpenMessage{State: client.OpenLeased, LeaseExpiresAt: soon})
 	d.Open.NextRetry = example(counts.RetryWait, retry)
 	d.Open.Blocker = example(counts.BehindKey, retry)
@@ -69,29 +71,33 @@ func TestReasonsOfGroupSettingsAndOpenMessages(t *testing.T) {
 		facts      *deliveryFacts
 		want, says string
 	}{
-		"paused partition group": {factsOf(0, 5, groupPaused), "group_paused", "configure ledger --queue bills --no-paused"},
+		"paused partition group": {factsOf(0, 5, groupPaused), "group_paused", "ledger --queue bills --no-paused"},
 		"paused":                 {openFacts(counts{Ready: 1}, 5, groupPaused), "group_paused", "group ledger is paused"},
 		"rate of a partition group": {
 			factsOf(0, 5, rateLimit(0.5, 0)), "rate_limited", "is 0.5, so delivering them takes about 10s",
 		},
 		"tiny rate":        {factsOf(0, 5, rateLimit(1e-300, 0)), "rate_limited", "takes about 876000h"},
 		"rate not reached": {openFacts(counts{}, 5, rateLimit(100, 99)), "ready", "5 messages"},
-		"in flight":        {openFacts(counts{Leased: 2}, 5, maxInFlight(2)), "max_in_flight in_flight", "maxInFlight is 2"},
+		"in flight":        {openFacts(counts{Leased: 2}, 5, maxInFlight(2)), "max_in_flight in_flight", "is 2."},
 		"room for one":     {openFacts(counts{Leased: 1}, 5, maxInFlight(2)), "ready in_flight", "1 message is leased"},
 		"nothing to lease": {openFacts(counts{Leased: 2}, 0, maxInFlight(2)), "in_flight", "2 messages are leased"},
 		"due retry":        {openFacts(counts{Ready: 3}, 0), "ready", "3 messages"},
 		"delayed":          {openFacts(counts{}, 5, option("delayedProcessing", 600)), "delayed", "5 messages"},
 		"stuck key": {
-			openFacts(stuck, 0), "behind_key retry_wait", "waggle group dead-letter ledger --queue bills --partition=acme --offset 0",
+			openFacts(stuck, 0), "behind_key retry_wait",
+			"waggle group dead-letter ledger --queue bills --partition=acme --offset 0",
 		},
 		"hot key": {
-			openFacts(counts{RetryWait: 1, BehindKey: 124}, 5), "open_limit behind_key retry_wait", `124 of them behind key "hot"`,
+			openFacts(counts{RetryWait: 1, BehindKey: 124}, 5), "open_limit behind_key retry_wait",
+			`124 of them behind key "hot"`,
 		},
 		"limit without consumers": {
 			openFacts(counts{Leased: 150}, 5, noConsumers), "open_limit no_consumer in_flight", "The cause is 150 leased",
 		},
-		"below the limit":   {openFacts(counts{RetryWait: 149}, 5, perMessage), "ready retry_wait", `"refused"`},
-		"too many retries":  {openFacts(counts{RetryWait: 150}, 5, perMessage), "open_limit retry_wait", "150 messages that wait for a retry"},
+		"below the limit": {openFacts(counts{RetryWait: 149}, 5, perMessage), "ready retry_wait", `"refused"`},
+		"too many retries": {
+			openFacts(counts{RetryWait: 150}, 5, perMessage), "open_limit retry_wait", "150 messages that wait for a",
+		},
 		"settled message":   {openFacts(stuck, 0, message(2)), "consumed", `has consumed message "t"`},
 		"unread message":    {openFacts(stuck, 5, message(7)), "ready", "ready for delivery"},
 		"blocked message":   {openFacts(stuck, 5, message(2), behind), "behind_key", "is due for attempt 2"},

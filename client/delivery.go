@@ -85,8 +85,8 @@ type DeliveryPartition struct {
 	Pending int64 `json:"pending"`
 	// Processing counts those of them that are leased.
 	Processing int64 `json:"processing"`
-	// NextUnread is Next with partition delivery. Otherwise Next is the oldest unfinished message, and NextUnread follows
-	// the open ones.
+	// NextUnread is Next with partition delivery. Otherwise Next is the oldest unfinished message, and NextUnread
+	// follows the open ones.
 	NextUnread int64 `json:"nextUnread"`
 	// UnreadAt is when the message at NextUnread was pushed.
 	UnreadAt *time.Time `json:"unreadAt"`

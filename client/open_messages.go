@@ -141,8 +141,8 @@ type OpenMessageRef struct {
 	Offset int64
 }
 
-// RetryOpenMessage ends a message's retry delay. It returns ErrNotFound if the message is not open, and ErrConflict while
-// it is leased.
+// RetryOpenMessage ends a message's retry delay. It returns ErrNotFound if the message is not open, and ErrConflict
+// while it is leased.
 func (c *Client) RetryOpenMessage(ctx context.Context, message OpenMessageRef) error {
 	return c.actOnOpenMessage(ctx, "retry", message)
 }

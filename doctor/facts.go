@@ -109,7 +109,8 @@ type DatabaseFacts struct {
 // rules are all of them, what explains others first.
 var rules = []func(*Facts) []Finding{
 	reach, server, access, termination, gate, poolers, locks, leadership, jobs, mesh,
-	connectors, spools, tokens, versions, clocks, connections, speed, holders, slots, tables, openMessages, queues, missed,
+	connectors, spools, tokens, versions, clocks, connections, speed, holders, slots, tables,
+	openMessages, queues, missed,
 }
 
 // judge runs the rules.

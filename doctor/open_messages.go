@@ -26,7 +26,8 @@ func openMessages(f *Facts) []Finding {
 		}
 
 		out = append(out, found("open-message-limit",
-			"group %s of queue %s%s has %d open messages: %s (reading past a busy key stops at %d, and all reading at %d)",
+			"group %s of queue %s%s has %d open messages: %s "+
+				"(reading past a busy key stops at %d, and all reading at %d)",
 			g.Group, g.Queue, tenant(g.Tenant), g.Open, state, readAheadLimit, openMessageLimit))
 	}
 	return out

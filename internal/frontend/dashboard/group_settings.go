@@ -51,7 +51,8 @@ func (v *visit) limitFields() (fields []field) {
 	if leasesMessages(settings) {
 		add("maxInFlight", "Leased messages over all consumers. 0 is off", "number", strconv.Itoa(settings.MaxInFlight))
 	}
-	add("ratePerSecond", "Deliveries over all consumers; may be a fraction. 0 is off", "", formatRate(settings.RatePerSecond))
+	rate := formatRate(settings.RatePerSecond)
+	add("ratePerSecond", "Deliveries over all consumers; may be a fraction. 0 is off", "text", rate)
 	return fields
 }
 

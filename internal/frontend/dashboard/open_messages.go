@@ -84,7 +84,8 @@ func (v *visit) actOnMessage(act func(context.Context, client.OpenMessageRef) er
 
 // openPartitionTable is partitionTable for a group with key or message delivery.
 func (v *visit) openPartitionTable(title, queue string, shown []client.DeliveryPartition) {
-	s := v.section(title, "Partition", "#Unfinished", "#Leased", "#Not read yet", "#Oldest offset", "#End offset", "Oldest pending").
+	s := v.section(title,
+		"Partition", "#Unfinished", "#Leased", "#Not read yet", "#Oldest offset", "#End offset", "Oldest pending").
 		orElse("A push creates its partition:", pushCommand)
 
 	for i := range shown {

@@ -25,7 +25,8 @@ func TestDashboardManagesOpenMessagesAndGroupSettings(t *testing.T) {
 	item := client.Item{Queue: markup, Partition: markup, Key: markup}
 	_, err := c.Push(ctx, []client.Item{item, item})
 	require.NoError(t, err)
-	got, err := c.Pop(ctx, client.PopRequest{Queue: markup, Group: markup, Mode: "all", Batch: 10, Delivery: client.PerKey})
+	pop := client.PopRequest{Queue: markup, Group: markup, Mode: "all", Batch: 10, Delivery: client.PerKey}
+	got, err := c.Pop(ctx, pop)
 	require.NoError(t, err)
 	ack := got.Messages[0].Ack()
 	ack.Status, ack.Error, ack.DelayMs = client.AckFailed, markup, new(time.Hour.Milliseconds())
@@ -53,10 +54,11 @@ func TestDashboardManagesOpenMessagesAndGroupSettings(t *testing.T) {
 
 	settings, err := c.GroupSettings(ctx, markup, markup)
 	require.NoError(t, err)
-	require.Equal(t, client.GroupSettings{Delivery: client.PerKey, MaxInFlight: 7, RatePerSecond: 0.5, Paused: true}, settings)
+	want := client.GroupSettings{Delivery: client.PerKey, MaxInFlight: 7, RatePerSecond: 0.5, Paused: true}
+	require.Equal(t, want, settings)
 
 	b.click("Resume")
 	_, err = c.DeleteGroup(ctx, markup, markup, true)
 	require.NoError(t, err)
-	require.Equal(t, 404, testkit.PostInbound(t, b.evaluate("location.href"), ""), "a deleted group is not created again")
+	require.Equal(t, 404, testkit.PostInbound(t, b.evaluate("location.href"), ""), "the group stays deleted")
 }
