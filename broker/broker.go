@@ -219,8 +219,8 @@ func (b *Broker) forget() {
 	for _, l := range b.lanes {
 		l.forget()
 	}
+	b.delivery.Invalidate()
 	b.watch.forget()
-	b.delivery.Clear()
 }
 
 // Close lets parked pops go, waits for flushes in flight and stops. Calls that come after fail.

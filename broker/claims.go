@@ -61,6 +61,7 @@ func (w *watch) claimAnswered(j *claimJob, answers []pg.Claiming) {
 	}
 	c := j.call
 	c.claiming = false
+	j.set.throttle.refund(c, answers)
 	if empty {
 		c.empties++
 	} else {

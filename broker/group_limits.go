@@ -57,11 +57,41 @@ type throttle struct {
 // reset discards the estimate.
 func (t *throttle) reset() {
 	t.allowance = 0
+	t.readAt = time.Time{}
 	t.emptyUntil = time.Time{}
 }
 
-// pendingFor reports whether the call should wait for a reading before it ends empty.
-func (t *throttle) pendingFor(c *popCall) bool { return t.reading && t.readAt.Before(c.arrived) }
+// awaitsRate reports whether the call should wait for a reading before it ends empty.
+func (s *readySet) awaitsRate(c *popCall) bool {
+	if !s.throttle.reading {
+		return false
+	}
+	if !c.req.Pinned {
+		return s.ready.Len()+s.suspects.Len() > 0
+	}
+
+	for e := range s.due {
+		if c.takes(e) {
+			return true
+		}
+	}
+	return false
+}
+
+// refund returns the part of a claim's allowance that it has not used.
+func (t *throttle) refund(c *popCall, answers []pg.Claiming) {
+	if c.allowance == 0 || !c.allowedAt.Equal(t.readAt) {
+		return
+	}
+
+	unused := int64(c.allowance)
+	for i := range answers {
+		if answers[i].Outcome == pg.Claimed {
+			unused -= answers[i].Last - answers[i].First + 1
+		}
+	}
+	t.allowance += int(max(unused, 0))
+}
 
 // admit reports whether a claim may be made for the call, and limits its size. It is called with mu held.
 func (w *watch) admit(s *readySet, c *popCall) bool {
@@ -73,6 +103,7 @@ func (w *watch) admit(s *readySet, c *popCall) bool {
 	t := &s.throttle
 	if t.allowance > 0 {
 		c.allowance = min(t.allowance, c.req.Batch)
+		c.allowedAt = t.readAt
 		t.allowance -= c.allowance
 		return true
 	}

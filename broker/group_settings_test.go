@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"fmt"
 	"math"
 	"testing"
 	"time"
@@ -155,5 +156,46 @@ func TestPauseAndRateApplyToTheNextPopInEveryMode(t *testing.T) {
 			j.configure(ConfigureGroupRequest{RatePerSecond: new(1.5)})
 			j.ack(1, j.await(1)(4), 4, AckCompleted)
 		})
+	}
+}
+
+func TestGroupOfPinnedPopsSkipsNothingWhenItIsConfigured(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*jobs){
+		"paused and resumed": func(j *jobs) {
+			j.configure(ConfigureGroupRequest{Paused: new(true)})
+			j.configure(ConfigureGroupRequest{Paused: new(false)})
+		},
+		"a refused pop": func(j *jobs) { j.requireMismatch(0, PerKey, PerPartition) },
+		"another mode": func(j *jobs) {
+			j.mode = PerMessage
+			j.configure(ConfigureGroupRequest{Delivery: &j.mode})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			j := &jobs{testBundle: newBundleIn(t, pgtest.New(t, pgtest.Finalized()), 1), mode: PerPartition}
+			pinned := func(partition string) PopRequest {
+				req := j.request(10)
+				req.Pinned, req.Partition, req.SubscriptionMode = true, partition, "all"
+				return req
+			}
+			j.sendTo("a", "-")
+			j.sendTo("b", "--")
+			j.ackAll(j.brokers[0], "workers", j.takeWith(0, pinned("a"), 0))
+
+			change(j)
+			j.takeWith(0, pinned("a"))
+			j.takeWith(0, pinned("b"), 1, 2)
+		})
+	}
+}
+
+func TestRateLimitedPopIsNotEmptyWhileTokensAreLeft(t *testing.T) {
+	j := newJobs(t, PerPartition, 1)
+	j.configure(ConfigureGroupRequest{RatePerSecond: new(10.0)})
+	for i := range 5 {
+		j.sendTo(fmt.Sprint("p", i), "-")
+		j.take(0, 10, i)
 	}
 }

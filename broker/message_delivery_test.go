@@ -331,3 +331,57 @@ func TestSeekPurgeAndDeletionHandleOpenMessages(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, j.rows()+j.number("select count(*) from waggle.open_message_change"))
 }
+
+func TestAckAheadKeepsEarlierMessagesDelayed(t *testing.T) {
+	j := newJobs(t, PerMessage, 1)
+	j.send("-")
+	ack := j.ackOf(j.take(0, 1, 0), 0, AckCompleted)
+	j.options(map[string]any{"delayedProcessing": 3600})
+	j.send("--")
+
+	ack.Lease, ack.TransactionID = "", "txn-2"
+	require.True(t, j.submit(0, ack)[0].Success)
+	j.take(0, 10)
+}
+
+func TestDelayedPartitionReturnsAfterItsEntryWasPruned(t *testing.T) {
+	j := newJobs(t, PerMessage, 1)
+	b := j.brokers[0]
+	j.options(map[string]any{"delayedProcessing": 7200})
+	j.send("-")
+	j.send("-")
+	j.number(`with aged as (update waggle.segment
+		set created_at = now() - case base_offset when 0 then interval '3h' else interval '7198.5s' end) select 0`)
+	j.take(0, 1, 0)
+
+	b.watch.mu.Lock()
+	for _, s := range b.watch.sets {
+		s.prune(time.Now().Add(2 * pruneAfter))
+	}
+	b.watch.mu.Unlock()
+	j.await(0)(1)
+}
+
+func TestNewsReachOnlyThePopsOfTheirPartition(t *testing.T) {
+	j := newJobs(t, PerKey, 1)
+	b := j.brokers[0]
+	j.sendTo("a", "kk")
+	first := j.take(0, 10, 0)
+
+	parked := map[string]<-chan *PopAnswer{}
+	for _, name := range []string{"a", "b"} {
+		req := j.request(10)
+		req.Pinned, req.Partition = true, name
+		parked[name] = j.park(b, req)
+	}
+	j.ack(0, first, 0, AckCompleted)
+	require.Equal(t, numbered(1), payloads(<-parked["a"]))
+
+	b.watch.mu.Lock()
+	for _, s := range b.watch.sets {
+		require.Zero(t, s.messages.lists["b"].news)
+	}
+	b.watch.mu.Unlock()
+	j.sendTo("b", "k")
+	require.Equal(t, numbered(2), payloads(<-parked["b"]))
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -32,17 +33,26 @@ type messageSet struct {
 	mode Delivery
 	feed *delivery.Feed
 
-	// news is when messages last may have become available. stale asks the next dispatch to renew it.
+	// news is when messages last may have become available in any partition. stale asks the next dispatch to renew it.
 	news  uint64
 	stale bool
-	// emptyAt is, by partition name, when the last claim that found nothing was made.
-	emptyAt map[string]uint64
+	// lists describes the lists of waiting pops, by partition name. changed names those that may need claims.
+	lists   map[string]listState
+	changed map[string]struct{}
 	// retryAt delays claims after a failed round.
 	retryAt time.Time
 
 	// timer fires at wakeAt, when a lease, a retry delay or a wait for the rate limit ends.
 	timer  *time.Timer
 	wakeAt time.Time
+}
+
+// listState describes the pops that wait for one partition, or for any.
+type listState struct {
+	// news is when messages last may have become available for this list.
+	news uint64
+	// emptyAt is when the last claim that found nothing was made.
+	emptyAt uint64
 }
 
 // messageClaim is a claim for a pop with key or message delivery.
@@ -55,13 +65,22 @@ type messageClaim struct {
 }
 
 func newMessageSet(mode Delivery) *messageSet {
-	return &messageSet{mode: mode, feed: delivery.NewFeed(), emptyAt: map[string]uint64{}}
+	return &messageSet{
+		mode: mode, feed: delivery.NewFeed(), lists: map[string]listState{}, changed: map[string]struct{}{},
+	}
 }
 
 // stop may be called on nil.
 func (m *messageSet) stop() {
 	if m != nil && m.timer != nil {
 		m.timer.Stop()
+	}
+}
+
+// revisit makes the next dispatch look at the call's list. It may be called on nil.
+func (m *messageSet) revisit(c *popCall) {
+	if m != nil {
+		m.changed[c.listName()] = struct{}{}
 	}
 }
 
@@ -86,11 +105,12 @@ func (c *popCall) listName() string {
 
 // owes reports whether the call needs a claim: none has come back empty since it arrived, or since the last news.
 func (m *messageSet) owes(c *popCall) bool {
-	news := m.news
+	state := m.lists[c.listName()]
+	news := max(m.news, state.news)
 	if c.cutoff != 0 {
 		news = min(news, c.cutoff)
 	}
-	return m.emptyAt[c.listName()] < max(news, c.seq)
+	return state.emptyAt < max(news, c.seq)
 }
 
 // setCutoff lets a concluding call ignore the news that come after its poll. Otherwise a busy group would keep it
@@ -125,35 +145,66 @@ func (w *watch) takeNews(s *readySet) {
 			e.become(idle)
 
 			m.feed.Offer(e.partition.id)
-			m.stale = true
+			w.tell(s, e.partition.name)
 		}
 	}
 	clear(s.due)
 
-	if m.stale {
-		w.seq++
-		m.news = w.seq
-		m.stale = false
+	if !m.stale {
+		return
 	}
+	w.seq++
+	m.news = w.seq
+	m.stale = false
+	m.changed[anyPartition] = struct{}{}
+	for name := range s.pinned {
+		m.changed[name] = struct{}{}
+	}
+}
+
+// tell notes that messages may have become available in one partition. It is called with mu held.
+func (w *watch) tell(s *readySet, partition string) {
+	m := s.messages
+	w.seq++
+	for _, name := range []string{partition, anyPartition} {
+		if s.waitingFor(name) == nil {
+			continue // a pop that arrives later claims in any case
+		}
+		state := m.lists[name]
+		state.news = w.seq
+		m.lists[name] = state
+		m.changed[name] = struct{}{}
+	}
+}
+
+// waitingFor returns the list with the name, or nil.
+func (s *readySet) waitingFor(name string) *list.List {
+	if name == anyPartition {
+		return s.parked
+	}
+	return s.pinned[name]
 }
 
 // dispatchMessages is dispatch for key and message delivery.
 func (w *watch) dispatchMessages(s *readySet) []*claimJob {
 	m := s.messages
 	w.takeNews(s)
-	if s.gone || w.full() || time.Now().Before(m.retryAt) {
+	if s.gone || w.full() || time.Now().Before(m.retryAt) || len(m.changed) == 0 {
 		return nil
 	}
-	if len(m.emptyAt) > 2*len(s.pinned)+claimsPerList {
-		clear(m.emptyAt)
+	if len(m.lists) > 2*len(s.pinned)+claimsPerList {
+		maps.DeleteFunc(m.lists, func(name string, _ listState) bool { return s.waitingFor(name) == nil })
 	}
 
 	var jobs []*claimJob
-	for name, calls := range s.pinned {
-		p := w.b.catalog.cachedPartition(partitionKey{s.key.queue, name})
-		jobs = w.appendMessageJobs(jobs, s, calls, p)
+	for name := range m.changed {
+		if calls := s.waitingFor(name); calls != nil {
+			p := w.b.catalog.cachedPartition(partitionKey{s.key.queue, name})
+			jobs = w.appendMessageJobs(jobs, s, calls, p)
+		}
 	}
-	return w.appendMessageJobs(jobs, s, s.parked, nil)
+	m.changed = map[string]struct{}{} // a cleared map would stay as slow to range over as it was at its largest
+	return jobs
 }
 
 // appendMessageJobs makes claims for the oldest calls of a list. pinned is nil for a partition that is not known.
@@ -165,9 +216,9 @@ func (w *watch) appendMessageJobs(jobs []*claimJob, s *readySet, calls *list.Lis
 	}
 
 	// Without news, only the calls that arrived since the last empty claim are owed one.
-	if emptyAt := m.emptyAt[first.Value.(*popCall).listName()]; emptyAt >= m.news {
+	if state := m.lists[first.Value.(*popCall).listName()]; state.emptyAt >= max(m.news, state.news) {
 		first = nil
-		for at := calls.Back(); at != nil && at.Value.(*popCall).seq > emptyAt; at = at.Prev() {
+		for at := calls.Back(); at != nil && at.Value.(*popCall).seq > state.emptyAt; at = at.Prev() {
 			first = at
 		}
 	}
@@ -195,6 +246,7 @@ func (w *watch) messageJob(s *readySet, c *popCall, pinned *partition) *claimJob
 		Feed: s.messages.feed, Keyed: s.messages.mode == PerKey, Lease: wireid.GroupLease(s.key.group),
 		LeaseTime: time.Duration(min(c.req.LeaseSeconds, math.MaxInt32)) * time.Second,
 		Batch:     c.req.Batch, PerKey: max(c.req.PerKey, 1), MaxBytes: maxPopBytes, AutoAck: c.req.AutoAck,
+		Abandoned: &c.gone,
 	}
 	if c.maxBytes > 0 {
 		claim.MaxBytes = min(c.maxBytes, maxPopBytes)
@@ -235,6 +287,7 @@ func (w *watch) messageClaimEnded(j *claimJob, err error) (unwanted bool) {
 
 	w.mu.Lock()
 	c.claiming = false
+	places := c.places
 	switch {
 	case err != nil:
 		w.messageClaimFailed(j, err)
@@ -242,8 +295,9 @@ func (w *watch) messageClaimEnded(j *claimJob, err error) (unwanted bool) {
 		unwanted = c.finished
 		w.finish(c, popOutcome{job: j})
 	case !claimed.Incomplete:
-		name := c.listName()
-		s.messages.emptyAt[name] = max(s.messages.emptyAt[name], j.messages.seq)
+		state := s.messages.lists[c.listName()]
+		state.emptyAt = max(state.emptyAt, j.messages.seq)
+		s.messages.lists[c.listName()] = state
 	}
 	if c.leaving {
 		w.finish(c, popOutcome{})
@@ -252,11 +306,13 @@ func (w *watch) messageClaimEnded(j *claimJob, err error) (unwanted bool) {
 
 	// Another queue of a discovery goes first, so that a busy one cannot keep the call from it.
 	var jobs []*claimJob
-	for _, at := range c.places {
+	for _, at := range places {
 		if at.set != s {
+			at.set.messages.revisit(c)
 			jobs = append(jobs, w.dispatch(at.set)...)
 		}
 	}
+	s.messages.revisit(c)
 	jobs = append(jobs, w.dispatch(s)...)
 	w.mu.Unlock()
 
@@ -296,8 +352,13 @@ func (w *watch) roundEnded(event *delivery.Event) {
 	}
 
 	for id, wait := range event.Postponed {
+		w.postpone(s, id, wait)
+	}
+	for _, id := range event.Ready {
 		if e := s.entries[id]; e != nil {
-			w.retryIn(e, delayed, wait)
+			w.tell(s, e.partition.name)
+		} else {
+			s.messages.stale = true
 		}
 	}
 	if event.Wake > 0 {
@@ -305,6 +366,22 @@ func (w *watch) roundEnded(event *delivery.Event) {
 	}
 	s.messages.stale = s.messages.stale || event.Available
 	w.serveAndUnlock(s)
+}
+
+// postpone offers a partition to the feed again after the wait. It is called with mu held.
+func (w *watch) postpone(s *readySet, partition int64, wait time.Duration) {
+	if e := s.entries[partition]; e != nil {
+		w.retryIn(e, delayed, wait)
+		return
+	}
+
+	// The entry has been pruned.
+	time.AfterFunc(wait, func() {
+		w.mu.Lock()
+		s.messages.feed.Offer(partition)
+		s.messages.stale = true
+		w.serveAndUnlock(s)
+	})
 }
 
 // wakeIn makes the set's pops try again after the wait, unless they will sooner. It is called with mu held.

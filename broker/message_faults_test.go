@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"context"
+	"fmt"
 	"runtime"
 	"strings"
 	"testing"
@@ -214,5 +216,69 @@ func TestStuckMessageDoesNotGrowMemoryOrTables(t *testing.T) {
 			t.Logf("heap after 100,000 messages: %d bytes; at the end: %d", early, heap())
 			require.Less(t, heap(), early+8<<20)
 		}
+	})
+}
+
+func TestPopThatHasLeftClaimsNothing(t *testing.T) {
+	j := newJobs(t, PerMessage, 1, quiet)
+	j.take(0, 1)
+	holder, err := j.connect().Begin(t.Context())
+	require.NoError(t, err)
+	_, err = holder.Exec(t.Context(), "select from waggle.consumer_group for no key update")
+	require.NoError(t, err)
+
+	ctx, leave := context.WithCancel(t.Context())
+	left := make(chan error, 1)
+	go func() {
+		req := j.request(10)
+		req.AutoAck, req.Wait = true, true
+		_, err := j.brokers[0].Pop(ctx, req)
+		left <- err
+	}()
+	j.awaitLockWaiters(j.connect(), 1)
+	leave()
+	require.ErrorIs(t, <-left, context.Canceled)
+
+	// The cursor is created first, so that the waiting claim could take the message at once.
+	j.send("-")
+	j.number(`with seeded as (insert into waggle.cursor (partition_id, group_id, committed)
+		select p.id, g.id, -1 from waggle.partition p, waggle.consumer_group g) select 0`)
+	require.NoError(t, holder.Rollback(t.Context()))
+	j.take(0, 10, 0)
+}
+
+func TestDeadLetterThatCannotBeEncryptedBlocksNothing(t *testing.T) {
+	j := newJobs(t, PerMessage, 1, withKeys(t, firstKey))
+	j.add(withKeys(t), quiet)
+	j.options(map[string]any{"deliveryLimit": 3})
+	j.send("-")
+	for range 3 {
+		j.age(time.Hour)
+		j.take(0, 1, 0)
+	}
+	j.send("-")
+	j.encrypt(j.brokers[0], "jobs", true)
+
+	j.age(time.Hour)
+	j.take(1, 10, 0)
+	j.take(1, 10, 1)
+}
+
+func TestManyNewPartitionsDoNotHoldUpARound(t *testing.T) {
+	inTwoSizes(t, 2_500, 40_000, func(t *testing.T, partitions int) {
+		j := newJobs(t, PerMessage, 1)
+		j.take(0, 1)
+		for from := 0; from < partitions; from += 2_500 {
+			var items []PushItem
+			for i := from; i < from+2_500; i++ {
+				items = append(items, item("jobs", fmt.Sprint("p", i), i))
+			}
+			j.brokers[0].Push(t.Context(), DefaultTenant, "", items)
+		}
+
+		req := j.request(1)
+		req.Wait = true
+		require.Len(t, payloads(j.pop(j.brokers[0], req)), 1)
+		require.Less(t, j.number("select count(*) from waggle.cursor"), partitions)
 	})
 }

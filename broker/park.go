@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
@@ -37,10 +38,14 @@ type popCall struct {
 	done       chan popOutcome
 	settled    chan struct{} // a claim for the call has been answered without giving it anything
 	span       trace.Span    // of the request, nil if it is not traced
-	// allowance, if positive, is what the group's rate limit leaves for the claim that is being made.
+	// allowance, if positive, is what the group's rate limit leaves for the claim that is being made, by the
+	// reading at allowedAt.
 	allowance int
+	allowedAt time.Time
 	// cutoff is the watch's sequence number from which news no longer keep a concluding call waiting, or 0.
 	cutoff uint64
+	// gone mirrors finished for claims that wait for a round.
+	gone atomic.Bool
 }
 
 type parkedAt struct {
@@ -93,6 +98,7 @@ func (w *watch) park(c *popCall, sets []*readySet) {
 		w.discoveries[c] = struct{}{}
 	}
 	for _, s := range sets {
+		s.messages.revisit(c)
 		l := s.parked
 		if c.req.Pinned {
 			if l = s.pinned[c.pinnedName]; l == nil {
@@ -118,6 +124,7 @@ func (w *watch) park(c *popCall, sets []*readySet) {
 }
 
 func (w *watch) unpark(c *popCall) {
+	c.gone.Store(c.finished)
 	if !c.parked {
 		return
 	}
@@ -286,6 +293,7 @@ func (w *watch) lastTry(c *popCall, sets []*readySet) (next <-chan struct{}, ove
 			continue
 		}
 		s.reviveFor(c)
+		s.messages.revisit(c)
 		jobs = append(jobs, w.dispatch(s)...)
 	}
 	switch {
@@ -324,7 +332,7 @@ func (c *popCall) takes(e *readyEntry) bool { return !c.req.Pinned || c.pinnedNa
 // for another call leaves over. Pinned pops are served first, however late they come: what they leave is not waited for again and again.
 func (w *watch) undecided(c *popCall, sets []*readySet) bool {
 	for _, s := range sets {
-		if s.messages != nil && !s.gone && s.messages.owes(c) || s.throttle.pendingFor(c) {
+		if s.messages != nil && !s.gone && s.messages.owes(c) || s.awaitsRate(c) {
 			return true
 		}
 		if w.full() && s.ready.Len()+s.suspects.Len() > 0 {

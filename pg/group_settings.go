@@ -37,12 +37,14 @@ type GroupSettings struct {
 // it changes between those and partition delivery, so a cached ID never selects the wrong protocol.
 func TracksMessages(group int64) bool { return group < 0 }
 
-// ConfigureGroup registers the group if needed and stores what change makes of its settings. It needs schema step 16.
+// ConfigureGroup stores what change makes of the group's settings. A new group is registered with start. A group that
+// only pops single partitions stays unregistered while it has partition delivery: each pop chooses its own start.
+// ConfigureGroup needs schema step 16.
 func (d *DB) ConfigureGroup(ctx context.Context, queue int64, name string, start Start,
 	change func(GroupSettings) (GroupSettings, error),
 ) (g Group, err error) {
 	err = d.write(ctx, func(tx pgx.Tx) error {
-		before, err := holdRegistered(ctx, tx, queue, name, start)
+		before, created, err := holdConfigured(ctx, tx, queue, name)
 		if err != nil {
 			return err
 		}
@@ -51,6 +53,11 @@ func (d *DB) ConfigureGroup(ctx context.Context, queue int64, name string, start
 			return err
 		}
 
+		if !before.Registered && (created || settings.tracksMessages()) {
+			if err := registerConfigured(ctx, tx, queue, name, before, start); err != nil {
+				return err
+			}
+		}
 		if err := writeSettings(ctx, tx, queue, before, settings); err != nil {
 			return err
 		}
@@ -60,42 +67,55 @@ func (d *DB) ConfigureGroup(ctx context.Context, queue int64, name string, start
 	return g, err
 }
 
-// holdRegistered locks the queue and the group. A group that has never been given a message has no mode yet.
-func holdRegistered(ctx context.Context, tx pgx.Tx, queue int64, name string, start Start) (Group, error) {
+func (s GroupSettings) tracksMessages() bool { return s.Delivery == "key" || s.Delivery == "message" }
+
+// holdConfigured locks the queue and the group. An unregistered group that has never been given a message has no mode.
+func holdConfigured(ctx context.Context, tx pgx.Tx, queue int64, name string) (g Group, created bool, err error) {
 	held, err := collect(ctx, tx, "settings_lock_queue", pgx.RowTo[int64], queue)
 	if err != nil {
-		return Group{}, err
+		return g, false, err
 	}
 	if len(held) == 0 {
-		return Group{}, ErrNoQueue
+		return g, false, ErrNoQueue
 	}
 
-	// The upsert locks the row even if it changes nothing.
-	registered, err := tx.Exec(ctx, statement("register_group"), queue, name, start.Mode, timeOrNull(start))
+	inserted, err := tx.Exec(ctx, statement("settings_lock_group"), queue, name)
 	if err != nil {
-		return Group{}, fmt.Errorf("register group: %w", err)
+		return g, false, fmt.Errorf("lock group: %w", err)
 	}
-	g, _, err := findGroup(ctx, tx, queue, name)
-	if err != nil || registered.RowsAffected() == 0 {
-		return g, err
+	g, _, err = findGroup(ctx, tx, queue, name)
+	if err != nil || g.Registered {
+		return g, false, err
 	}
 
-	var consumed bool
-	if err := tx.QueryRow(ctx, statement("settings_consumed"), queue, g.ID).Scan(&consumed); err != nil {
-		return g, fmt.Errorf("read cursors: %w", err)
+	var unset bool
+	if err := tx.QueryRow(ctx, statement("settings_unset"), queue, g.ID).Scan(&unset); err != nil {
+		return g, false, fmt.Errorf("read cursors: %w", err)
 	}
-	if !consumed {
+	if unset {
 		g.Settings.Delivery = DeliveryUnset
 	}
+	return g, inserted.RowsAffected() > 0, nil
+}
 
-	_, err = tx.Exec(ctx, statement("seed_all_cursors"), queue, g.ID, start.Mode, timeOrNull(start))
-	return g, err
+// registerConfigured gives the group a cursor in every partition. One that has been consuming skips nothing.
+func registerConfigured(ctx context.Context, tx pgx.Tx, queue int64, name string, g Group, start Start) error {
+	if g.Settings.Delivery != DeliveryUnset {
+		start = Start{Mode: StartAll}
+	}
+
+	if _, err := tx.Exec(ctx, statement("register_group"), queue, name, start.Mode, timeOrNull(start)); err != nil {
+		return fmt.Errorf("register group: %w", err)
+	}
+	if _, err := tx.Exec(ctx, statement("seed_all_cursors"), queue, g.ID, start.Mode, timeOrNull(start)); err != nil {
+		return fmt.Errorf("create cursors: %w", err)
+	}
+	return nil
 }
 
 func writeSettings(ctx context.Context, tx pgx.Tx, queue int64, before Group, settings GroupSettings) error {
 	id := before.ID
-	tracks := settings.Delivery == "key" || settings.Delivery == "message"
-	if tracks != TracksMessages(id) {
+	if settings.tracksMessages() != TracksMessages(id) {
 		var err error
 		if id, err = convertGroup(ctx, tx, queue, before); err != nil {
 			return err

@@ -75,7 +75,7 @@ const (
 	TooFarAhead
 	// Unreadable: the message cannot be decoded.
 	Unreadable
-	// Deferred: the transaction has read too many bytes, and the ack must be sent again.
+	// Deferred: the transaction has read too much, and the ack must be sent again.
 	Deferred
 )
 
@@ -261,7 +261,11 @@ func (r *rules) readThrough(ack *Ack, at *position, result *Acked) error {
 			return nil
 		}
 
-		r.admit(record, status{})
+		var waiting status
+		if wait := r.untilVisible(record, at); wait > 0 {
+			waiting.due = r.now.Add(wait).UnixMicro()
+		}
+		r.admit(record, waiting)
 		r.markRead(ack.Partition, record.Offset)
 		r.freed = true
 		at.next = record.Offset + 1
@@ -348,13 +352,13 @@ func (r *rules) reject(m *message, ack *Ack, result *Acked) error {
 		return nil
 	}
 
-	letters := len(r.letters)
+	letters := r.counts.DeadLetters
 	err := r.deadLetter(m, cmp.Or(ack.Error, m.lastError, "Retries exhausted"))
 	if isUnreadable(err) {
 		*result = Acked{Outcome: Unreadable, Err: err}
 		return nil
 	}
-	result.DeadLettered = len(r.letters) > letters
+	result.DeadLettered = r.counts.DeadLetters > letters
 	return err
 }
 

@@ -3,6 +3,7 @@ package delivery
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -39,7 +40,11 @@ type Claim struct {
 	MaxBytes int
 	// AutoAck settles the messages instead of leasing them.
 	AutoAck bool
+	// Abandoned, if not nil, is set once the consumer has left. The claim then takes nothing.
+	Abandoned *atomic.Bool
 }
+
+func (c *Claim) abandoned() bool { return c.Abandoned != nil && c.Abandoned.Load() }
 
 // Delivered is a claimed message.
 type Delivered struct {
@@ -72,6 +77,10 @@ type claimer struct {
 
 // claim leases messages that are already open before it reads new ones.
 func (r *rules) claim(claim *Claim) (Claimed, error) {
+	if claim.abandoned() {
+		return Claimed{Incomplete: true}, nil
+	}
+
 	c := &claimer{rules: r, claim: claim, room: min(claim.Batch, r.allowed()), from: map[int64]struct{}{}}
 	if c.room <= 0 {
 		return Claimed{}, nil
@@ -215,7 +224,7 @@ func (c *claimer) takeRepeated() error {
 
 // takeReady leases open messages of one class, a partition at a time.
 func (c *claimer) takeReady(class class) error {
-	for _, batch := range c.readyPartitions(class) {
+	for _, batch := range c.readyBatches(class) {
 		if c.done() {
 			return nil
 		}
@@ -235,8 +244,8 @@ func (c *claimer) takeReady(class class) error {
 	return nil
 }
 
-// readyPartitions lists the partitions to visit for a class, in batches that share a query.
-func (c *claimer) readyPartitions(class class) [][]want {
+// readyBatches lists the partitions to visit for a class, in batches that share a query.
+func (c *claimer) readyBatches(class class) [][]want {
 	if c.claim.Partition != 0 {
 		p := c.partitions[c.claim.Partition]
 		if p == nil || p.turn[class] == nil {
@@ -328,8 +337,9 @@ func (c *claimer) takeUnread() error {
 	}
 
 	// Every visit removes its partition from the feed or moves it to the back.
-	for left := feed.order.Len(); left > 0 && c.canRead(); {
-		batch := feed.next(c.room)
+	// The batches grow, in case most partitions turn out to be empty.
+	for left, least := feed.order.Len(), 1; left > 0 && c.canRead(); least = min(4*least, partitionsPerQuery) {
+		batch := feed.next(c.room, least)
 		batch = batch[:min(len(batch), left)]
 		left -= len(batch)
 		if err := c.log.expectPartitions(batch); err != nil {
@@ -364,6 +374,7 @@ func (c *claimer) visit(w want) error {
 	if at.noCursor && !at.gone {
 		feed.remove(w.partition)
 		c.needCursors = append(c.needCursors, w.partition)
+		c.scanned += partitionCost
 		return nil
 	}
 
@@ -424,13 +435,13 @@ func (c *claimer) keyAllows(record *Record) bool {
 }
 
 // untilVisible applies the queue's delayedProcessing and windowBuffer.
-func (c *claimer) untilVisible(record *Record, at *position) time.Duration {
+func (r *rules) untilVisible(record *Record, at *position) time.Duration {
 	var wait time.Duration
-	if c.policy.Delay > 0 {
-		wait = record.CreatedAt.Add(c.policy.Delay).Sub(c.now)
+	if r.policy.Delay > 0 {
+		wait = record.CreatedAt.Add(r.policy.Delay).Sub(r.now)
 	}
-	if c.policy.Quiet > 0 {
-		wait = max(wait, at.appendedAt.Add(c.policy.Quiet).Sub(c.now))
+	if r.policy.Quiet > 0 {
+		wait = max(wait, at.appendedAt.Add(r.policy.Quiet).Sub(r.now))
 	}
 	return wait
 }

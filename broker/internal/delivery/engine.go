@@ -71,6 +71,8 @@ type Group struct {
 	engine *Engine
 	// version and open mirror head.Version and state.open for readers that must not wait for a commit.
 	version, open atomic.Int64
+	// invalid makes the next transaction discard the cached state.
+	invalid atomic.Bool
 
 	// usedAt is guarded by Engine.mu.
 	usedAt time.Time
@@ -108,7 +110,7 @@ func (e *Engine) Group(ref GroupRef) *Group {
 
 // Find returns the group with the ID, or nil if there is none.
 func (e *Engine) Find(ctx context.Context, id int64) (*Group, error) {
-	if g := e.cached(id); g != nil {
+	if g := e.cached(id); g != nil && !g.invalid.Load() {
 		return e.Group(g.GroupRef), nil
 	}
 
@@ -158,11 +160,11 @@ func (e *Engine) cached(id int64) *Group {
 	return e.groups[id]
 }
 
-// Clear evicts every group.
-func (e *Engine) Clear() {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	clear(e.groups)
+// Invalidate voids everything that is cached. The groups stay, because a Feed must not be used by two of them at once.
+func (e *Engine) Invalidate() {
+	for _, g := range e.all() {
+		g.invalid.Store(true)
+	}
 }
 
 // OpenMessages returns the number of cached open messages.

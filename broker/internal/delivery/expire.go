@@ -40,8 +40,7 @@ type rules struct {
 	rate        bucket
 
 	// The rest accumulates the effects of the transaction.
-	letters []Letter
-	counts  Counts
+	counts Counts
 	// freed says that a message may have become deliverable, now or after a retry delay.
 	freed bool
 	// scanned counts the partitions visited and the records read without being delivered.
@@ -124,7 +123,9 @@ func (r *rules) deadLetter(m *message, cause string) error {
 
 	if record != nil {
 		letter := Letter{Record: record, Cause: cause, Failures: int(m.failures), Sealed: r.policy.SealsLetters}
-		r.letters = append(r.letters, letter)
+		if err := r.log.deadLetter(letter); err != nil {
+			return err
+		}
 		r.counts.DeadLetters++
 	}
 	r.settle(m)

@@ -89,13 +89,13 @@ func (f *Feed) resume(s *state) {
 	}
 }
 
-// next returns the first partitions that together are likely to hold the number of messages.
-func (f *Feed) next(messages int) []want {
+// next returns the first partitions that together are likely to hold the number of messages, but no fewer than least.
+func (f *Feed) next(messages, least int) []want {
 	var wanted []want
 	missing := int64(messages)
-	for element := f.order.Front(); element != nil && missing > 0; element = element.Next() {
+	for element := f.order.Front(); element != nil && (missing > 0 || len(wanted) < least); element = element.Next() {
 		p := element.Value.(*unreadPartition)
-		wanted = append(wanted, want{partition: p.id, messages: int(missing)})
+		wanted = append(wanted, want{partition: p.id, messages: int(max(missing, 1))})
 		missing -= max(p.backlog, 1)
 		if len(wanted) == partitionsPerQuery {
 			break

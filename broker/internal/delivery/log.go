@@ -57,8 +57,8 @@ type position struct {
 	gone, noCursor bool
 }
 
-// UnreadableError says that a segment cannot be decoded, for example because its encryption key is missing. Other
-// partitions are not affected.
+// UnreadableError says that a segment cannot be decoded or a dead letter cannot be encrypted, usually because a key
+// is missing. Other messages are not affected.
 type UnreadableError struct {
 	// Cause is the error of decoding.
 	Cause error
@@ -76,11 +76,13 @@ type messageLog interface {
 	unread(partitionID int64) (*Record, error)
 	// content returns nil if the message has been removed from the log.
 	content(m *message) (*Record, error)
+	// deadLetter adds a dead letter to the transaction.
+	deadLetter(Letter) error
 
 	// expectPartitions and expectMessages announce later calls, so that they can share a query.
 	expectPartitions(wanted []want) error
 	expectMessages(messages []*message) error
-	// exhausted reports that the transaction has read as many bytes as it should.
+	// exhausted reports that the transaction has read as much as it should.
 	exhausted() bool
 }
 

@@ -13,6 +13,8 @@ import (
 const (
 	// maxReadBytes bounds the decoded segments that one transaction uses. Its results keep them in memory.
 	maxReadBytes = 64 << 20
+	// maxRoundQueries bounds the time for which a round holds its group's lock.
+	maxRoundQueries = 128
 	// bytesPerQuery bounds the bodies that are read before they are needed.
 	bytesPerQuery = 4 << 20
 	// readAhead is how many records are listed at a time once a partition has needed more than was expected.
@@ -24,8 +26,11 @@ type reader struct {
 	ctx    context.Context
 	tx     pg.Tx
 	config *Config
-	queue  int64
-	group  int64
+	group  GroupRef
+	// maxQueries is 0 for a transaction that cannot be continued by another.
+	maxQueries int
+	queries    int
+	letters    []pg.DeadLetter
 
 	partitions map[int64]*readPartition
 	// pending are listed segments that have not been loaded, in the order in which they will be needed.
@@ -57,12 +62,23 @@ func (s *listedSegment) holds(offset int64) bool { return offset >= s.Base && of
 
 func newReader(ctx context.Context, tx pg.Tx, config *Config, group *Group) *reader {
 	return &reader{
-		ctx: ctx, tx: tx, config: config, queue: group.Queue, group: group.ID,
+		ctx: ctx, tx: tx, config: config, group: group.GroupRef,
 		partitions: map[int64]*readPartition{}, used: map[*tail.Entry]struct{}{},
 	}
 }
 
-func (r *reader) exhausted() bool { return r.bytes >= maxReadBytes }
+func (r *reader) exhausted() bool {
+	return r.bytes >= maxReadBytes || r.maxQueries > 0 && r.queries >= r.maxQueries
+}
+
+func (r *reader) deadLetter(l Letter) error {
+	letter, err := r.config.Letter(r.group, l)
+	if err != nil {
+		return &UnreadableError{Cause: err}
+	}
+	r.letters = append(r.letters, letter)
+	return nil
+}
 
 func (r *reader) position(partitionID int64) (*position, error) {
 	if err := r.expectPartitions([]want{{partition: partitionID}}); err != nil {
@@ -80,7 +96,8 @@ func (r *reader) expectPartitions(wanted []want) error {
 	}
 
 	for batch := range slices.Chunk(missing, partitionsPerQuery) {
-		positions, err := store.ReadPositions(r.ctx, r.tx, r.group, batch)
+		r.queries++
+		positions, err := store.ReadPositions(r.ctx, r.tx, r.group.ID, batch)
 		if err != nil {
 			return err
 		}
@@ -155,7 +172,8 @@ func (r *reader) unread(partitionID int64) (*Record, error) {
 
 func (r *reader) listAhead(partitionID int64, p *readPartition) error {
 	wanted := []store.Wanted{{Partition: partitionID, From: p.next, Records: readAhead}}
-	positions, err := store.ReadPositions(r.ctx, r.tx, r.group, wanted)
+	r.queries++
+	positions, err := store.ReadPositions(r.ctx, r.tx, r.group.ID, wanted)
 	if err != nil {
 		return err
 	}
@@ -231,6 +249,7 @@ func (r *reader) expectMessages(messages []*message) error {
 }
 
 func (r *reader) listBehind(partitionID int64, offsets []int64) error {
+	r.queries++
 	segments, err := store.FindSegments(r.ctx, r.tx, partitionID, offsets)
 	if err != nil {
 		return err
@@ -259,6 +278,7 @@ func (r *reader) load(s *listedSegment) error {
 	for i, listed := range batch {
 		places[i] = pg.Place{Partition: listed.Partition, Base: listed.Base}
 	}
+	r.queries++
 	bodies, err := store.ReadBodies(r.ctx, r.tx, places)
 	if err != nil {
 		return err
@@ -276,7 +296,7 @@ func (r *reader) decode(s *listedSegment, stored *pg.Segment) {
 		return
 	}
 
-	entry, err := r.config.Decode(r.queue, s.Partition, stored)
+	entry, err := r.config.Decode(r.group.Queue, s.Partition, stored)
 	if err != nil {
 		s.err = &UnreadableError{Cause: err}
 		return

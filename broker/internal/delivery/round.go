@@ -144,7 +144,9 @@ func (g *Group) take() []*request {
 
 	count, items := 0, 0
 	for count < len(g.pending) && items < roundItems {
-		items += g.pending[count].items
+		if r := g.pending[count]; r.claim == nil || !r.claim.abandoned() {
+			items += r.items
+		}
 		count++
 	}
 
@@ -227,17 +229,18 @@ func (t *Tx) decide(ctx context.Context, tx *pg.BundleTx, requests []*request) e
 	if err := t.Begin(ctx, tx); err != nil {
 		return err
 	}
+
+	t.reader.maxQueries = t.reader.queries + maxRoundQueries
 	for _, r := range requests {
 		if err := r.apply(t.rules); err != nil {
 			return err
 		}
 	}
 
-	wrote, err := t.Write(tx)
-	if err == nil && !wrote {
+	if !t.Write(tx) {
 		return errNoChange
 	}
-	return err
+	return nil
 }
 
 // expect guesses which partitions the claims will use, so that they can be read together with the lock.
@@ -257,7 +260,7 @@ func (g *Group) expect(requests []*request) []store.Wanted {
 	}
 
 	if feed != nil {
-		for _, w := range feed.next(messages) {
+		for _, w := range feed.next(messages, 1) {
 			wanted[w.partition] += w.messages
 		}
 	}
@@ -289,8 +292,9 @@ func (g *Group) seed(ctx context.Context, partitions []int64, feeds []*Feed) {
 	}
 
 	for _, feed := range feeds {
-		for _, id := range partitions {
+		for _, id := range slices.Backward(partitions) {
 			feed.add(id)
+			feed.order.MoveToFront(feed.unread[id])
 		}
 	}
 }

@@ -84,7 +84,7 @@ func (s *sim) round(broker int, work func(*rules) bool) {
 	}
 
 	s.store(c)
-	s.letters = append(s.letters, r.letters...)
+	s.letters = append(s.letters, log.written...)
 	if r.rate.taken {
 		s.rate.RateTokens, s.rate.RateAt = r.rate.tokens, new(s.now)
 	}
@@ -181,6 +181,12 @@ func (s *sim) ack(lease uuid.UUID, verdict Verdict, messages ...Delivered) {
 type simLog struct {
 	*sim
 	positions map[int64]*position
+	written   []Letter
+}
+
+func (l *simLog) deadLetter(letter Letter) error {
+	l.written = append(l.written, letter)
+	return nil
 }
 
 func (l *simLog) position(id int64) (*position, error) {

@@ -66,14 +66,15 @@ func (s *state) keyIsBusy(partitionID int64, key uint64) bool {
 	return p != nil && p.chains[key] != nil
 }
 
-// readyPartition returns a partition with a message that can be delivered, or 0.
-func (s *state) readyPartition() int64 {
+// readyPartitions returns up to limit partitions with a message that can be delivered. One may be listed twice.
+func (s *state) readyPartitions(limit int) []int64 {
+	var ids []int64
 	for class := range classes {
-		if turn := s.ready[class].Front(); turn != nil {
-			return turn.Value.(*partition).id
+		for turn := s.ready[class].Front(); turn != nil && len(ids) < limit; turn = turn.Next() {
+			ids = append(ids, turn.Value.(*partition).id)
 		}
 	}
-	return 0
+	return ids
 }
 
 // nextDue returns when the next lease or retry delay ends, or 0.

@@ -17,6 +17,8 @@ import (
 type Tx struct {
 	group *Group
 	lock  store.Lock
+	// openBefore is the number of open messages that this broker last knew of.
+	openBefore int
 
 	// The rest is set by Begin.
 	rules  *rules
@@ -33,7 +35,12 @@ func (g *Group) NewTx() *Tx {
 	g.stateMu.Lock()
 	defer g.stateMu.Unlock()
 
-	t := &Tx{group: g, lock: store.Lock{Group: g.ID, QueueVersion: g.queueVersion}}
+	if g.invalid.Swap(false) {
+		g.dropState()
+		g.queueVersion = 0
+	}
+
+	t := &Tx{group: g, openBefore: int(g.open.Load()), lock: store.Lock{Group: g.ID, QueueVersion: g.queueVersion}}
 	if g.state != nil {
 		t.lock.Since = &store.Since{Version: g.head.Version, LastID: g.state.lastID}
 	}
@@ -85,6 +92,10 @@ func (t *Tx) catchUp() bool {
 	g := t.group
 	if g.state == nil || t.lock.Since == nil || g.generation != t.lock.Locked.Generation {
 		return false
+	}
+
+	if t.lock.Since.Version > g.head.Version || t.lock.Since.LastID > g.state.lastID {
+		return false // the state was loaded again after the group had been reset
 	}
 
 	later, continues := changesAfter(g.head, t.lock.Changes)
@@ -149,18 +160,14 @@ func (t *Tx) load(ctx context.Context, tx pg.Tx) error {
 func (t *Tx) Ack(acks []Ack) ([]Acked, error) { return t.rules.ack(acks) }
 
 // Write queues the changes for the commit. It reports false if there are none.
-func (t *Tx) Write(tx *pg.BundleTx) (bool, error) {
+func (t *Tx) Write(tx *pg.BundleTx) bool {
 	g := t.group
 	t.change = g.state.flush()
 	if t.change.empty() {
-		return false, nil
+		return false
 	}
 
-	for _, l := range t.rules.letters {
-		letter, err := g.engine.config.Letter(g.GroupRef, l)
-		if err != nil {
-			return false, err
-		}
+	for _, letter := range t.reader.letters {
 		tx.Bury(letter)
 	}
 
@@ -170,7 +177,7 @@ func (t *Tx) Write(tx *pg.BundleTx) (bool, error) {
 	if t.rules.rate.taken {
 		store.QueueRate(tx, g.ID, t.rules.rate.tokens, t.rules.now)
 	}
-	return true, nil
+	return true
 }
 
 // End keeps the changes to the cached state if the transaction committed, and undoes them otherwise.
@@ -208,12 +215,17 @@ func (t *Tx) end(committed bool) *Event {
 	return t.event(committed && !t.change.empty())
 }
 
+// maxReadyListed is the number of ready partitions from which an Event concerns all pops.
+const maxReadyListed = 64
+
 // Event tells the broker what a transaction found and did.
 type Event struct {
 	// Group is the group of the transaction.
 	Group *Group
-	// Available says that waiting pops should try again.
+	// Available says that all waiting pops should try again.
 	Available bool
+	// Ready are partitions whose waiting pops should try again, if Available is false.
+	Ready []int64
 	// Wake, if positive, is the time after which they should try in any case.
 	Wake time.Duration
 	// Announce, if not 0, is a partition that peer brokers should be told about.
@@ -237,9 +249,12 @@ func (t *Tx) event(wrote bool) *Event {
 	}
 
 	// At a limit, settling one message lets another be read.
-	limited := r.maxInFlight > 0 || r.open+len(t.change.replaced)*rowSpan >= MaxReadAhead
-	ready := r.readyPartition()
-	event.Available = (r.freed || t.caughtUp) && (ready != 0 || limited)
+	limited := r.maxInFlight > 0 || max(r.open, t.openBefore) >= MaxReadAhead
+	ready := r.readyPartitions(maxReadyListed)
+	if r.freed || t.caughtUp {
+		event.Available = limited || len(ready) == maxReadyListed
+		event.Ready = ready
+	}
 	if !wrote {
 		return event
 	}
@@ -250,8 +265,8 @@ func (t *Tx) event(wrote bool) *Event {
 	}
 	switch {
 	case !r.freed:
-	case ready != 0 && r.allowed() > 0:
-		event.Announce = ready
+	case len(ready) > 0 && r.allowed() > 0:
+		event.Announce = ready[0]
 	case limited && r.allowed() > 0, r.counts.Delayed > 0:
 		event.Announce = event.Partitions[0]
 	}
