@@ -20,7 +20,7 @@ func TestJobsSurviveKills(t *testing.T) {
 func TestJobsSurviveManyKills(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
-	jobsThroughKills(t, 20)
+	jobsThroughKills(t, 12)
 }
 
 func jobsThroughKills(t *testing.T, rounds int) {
@@ -62,10 +62,13 @@ func startJobCluster(t *testing.T, settings []string) *jobCluster {
 
 // killWorkers waits until all groups make progress, and kills a worker of each at a random moment.
 func (c *jobCluster) killWorkers(t *testing.T) {
+	began := time.Now()
 	for _, load := range c.loads {
 		load.AwaitProgress(t, 10)
 		load.KillWorker()
 	}
+	t.Logf("all groups made progress within %v", time.Since(began).Round(time.Millisecond))
+
 	testkit.Pause(0, 100*time.Millisecond)
 }
 

@@ -208,7 +208,13 @@ func randomAcks(leased []leasedJob) []client.Ack {
 }
 
 // noteResults takes no results if the request has failed.
-func (j *Jobs) noteResults(lease *jobLease, request span, leased []leasedJob, acks []client.Ack, results []client.AckResult) {
+func (j *Jobs) noteResults(
+	lease *jobLease,
+	request span,
+	leased []leasedJob,
+	acks []client.Ack,
+	results []client.AckResult,
+) {
 	for i := range leased {
 		noted := jobAck{span: request, job: leased[i].job, status: acks[i].Status}
 		if len(results) > 0 {

@@ -22,7 +22,7 @@ const (
 	// openMessagesStep is the migration that key and message delivery need.
 	openMessagesStep = 16
 	// modePollInterval separates the attempts to change a mode.
-	modePollInterval = 250 * time.Millisecond
+	modePollInterval = 500 * time.Millisecond
 	// finalizePollInterval is shorter than a pause, so that the brokers' first pauses overlap.
 	finalizePollInterval = time.Second
 )

@@ -75,6 +75,7 @@ func TestAFailingKeyDelaysNoOtherAndKeepsItsAttempts(t *testing.T) {
 	for attempt := 1; attempt < 3; attempt++ {
 		testkit.AwaitSQL(t, conn, fmt.Sprintf(`count(*) filter (where leased) = 0 and
 			bool_or(attempts = %d and due_at > now() + interval '50 minutes') from waggle.open_message`, attempt))
+		testkit.AwaitSQL(t, conn, "bool_or(position('503' in last_error) > 0) from waggle.open_message")
 		status, err := c.Connectors(t.Context())
 		require.NoError(t, err)
 		require.Contains(t, status.Connectors[0].LastError, "503")
