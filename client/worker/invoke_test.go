@@ -103,14 +103,15 @@ func TestAnAbandonedHandlerKeepsItsSlot(t *testing.T) {
 
 func TestHandlerTimeoutWithPartitionDelivery(t *testing.T) {
 	t.Parallel()
+	const continues = "handle 1, failed 1, handle 3, completed 3, handle 4, completed 4"
 	for name, row := range map[string]struct {
 		// ignores is how long the first handler continues after its timeout.
 		ignores time.Duration
 		want    string
 	}{
-		"a timeout fails":               {0, "handle 1, failed 1, handle 3, completed 3, handle 4, completed 4"},
+		"a timeout fails":               {0, continues},
 		"an abandoned slot is occupied": {2 * time.Hour, "handle 1, failed 1"},
-		"an abandoned slot is freed":    {time.Minute, "handle 1, failed 1, handle 3, completed 3, handle 4, completed 4"},
+		"an abandoned slot is freed":    {time.Minute, continues},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
