@@ -96,7 +96,7 @@ func TestStatisticsNoticeMessagesSettledBehindAStuckOne(t *testing.T) {
 	b := setup(t)
 	queue := b.queue("q")
 	partition := b.partition(queue, "p")
-	b.segment(partition, 0, 10, 10, past)
+	b.segment(partition, 0, 10, 10, time.Now().Add(-time.Hour))
 	b.exec(`insert into waggle.consumer_group (id, queue_id, name) overriding system value values (-1, $1, 'g')`, queue)
 	b.exec(`insert into waggle.cursor (partition_id, group_id, committed, attempt_offset, attempt)
 		values ($1, -1, -1, 3, 1)`, partition)
