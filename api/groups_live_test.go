@@ -137,11 +137,14 @@ func TestGroupsAreListedWithTheirLag(t *testing.T) {
 	const settings = `,"settings":{"delivery":"partition","maxInFlight":0,"ratePerSecond":0,"paused":false}`
 	require.Regexp(t, `^\[`+
 		`{"name":"__QUEUE_MODE__","topics":\["bills"\],"queueName":"bills","members":2,"partitionCursors":2,"partitionsWithLag":0,"totalLag":0,"maxTimeLag":0,`+
-		`"state":"Stable","storage":"segments","subscriptionMode":"all","subscriptionTimestamp":null,"subscriptionCreatedAt":`+moment+`,"conflation":false`+settings+`},`+
+		`"state":"Stable","storage":"segments","subscriptionMode":"all","subscriptionTimestamp":null,`+
+		`"subscriptionCreatedAt":`+moment+`,"conflation":false`+settings+`},`+
 		`{"name":"ledger","topics":\["bills"\],"queueName":"bills","members":1,"partitionCursors":1,"partitionsWithLag":2,"totalLag":4,"maxTimeLag":720\d,`+
-		`"state":"Lagging","storage":"segments","subscriptionMode":"all","subscriptionTimestamp":null,"subscriptionCreatedAt":`+moment+`,"conflation":false`+settings+`},`+
+		`"state":"Lagging","storage":"segments","subscriptionMode":"all","subscriptionTimestamp":null,`+
+		`"subscriptionCreatedAt":`+moment+`,"conflation":false`+settings+`},`+
 		`{"name":"ledger","topics":\["orders"\],"queueName":"orders","members":0,"partitionCursors":0,"partitionsWithLag":0,"totalLag":0,"maxTimeLag":0,`+
-		`"state":"Dead","storage":"segments","subscriptionMode":"new","subscriptionTimestamp":`+moment+`,"subscriptionCreatedAt":`+moment+`,"conflation":false`+settings+`}`+
+		`"state":"Dead","storage":"segments","subscriptionMode":"new","subscriptionTimestamp":`+moment+`,`+
+		`"subscriptionCreatedAt":`+moment+`,"conflation":false`+settings+`}`+
 		`\]$`, text)
 
 	code, text = l.send("GET", "/api/v1/consumer-groups/lagging", "")
@@ -156,7 +159,8 @@ func TestGroupsAreListedWithTheirLag(t *testing.T) {
 	require.Equal(t, http.StatusOK, code)
 	require.Regexp(t, `^{"bills":{"conflation":false,"partitions":\[`+
 		`{"partition":"a","workerId":null,"lastConsumedAt":null,"totalConsumed":1,"offsetLag":2,"timeLagSeconds":720\d,"leaseActive":true},`+
-		`{"partition":"b","workerId":null,"lastConsumedAt":null,"totalConsumed":0,"offsetLag":2,"timeLagSeconds":720\d,"leaseActive":false}\]`+settings+`},`+
+		`{"partition":"b","workerId":null,"lastConsumedAt":null,"totalConsumed":0,"offsetLag":2,`+
+		`"timeLagSeconds":720\d,"leaseActive":false}\]`+settings+`},`+
 		`"orders":{"conflation":false,"partitions":\[\]`+settings+`}}$`, text)
 	for _, name := range []string{"unknown", "%00"} {
 		code, text = l.send("GET", "/api/v1/consumer-groups/"+name, "")

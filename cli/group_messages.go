@@ -55,7 +55,8 @@ func (c *GroupMessagesCmd) Run(ctx context.Context, s *Session) error {
 func (c *GroupMessagesCmd) printPage(w io.Writer, page *client.OpenMessagePage) {
 	if page.Delivery == client.PerPartition {
 		printf(w, "%s uses partition delivery, which has no open messages; "+
-			"run `waggle why %s --group %s` to see its leases\n", whose(c.Group), shellWord(c.Queue), shellWord(c.Group))
+			"run `waggle why %s --group %s` to see its leases\n",
+			whose(c.Group), shellWord(c.Queue), shellWord(c.Group))
 		return
 	}
 
@@ -74,7 +75,7 @@ func (c *GroupMessagesCmd) printPage(w io.Writer, page *client.OpenMessagePage) 
 			number(int64(m.Attempt)), waitsUntil(m), orDash(shortError(m.LastError)),
 		})
 	}
-	fmt.Fprintln(w)
+	printf(w, "\n")
 	table(w, rows)
 
 	if page.NextAfter != "" {

@@ -23,7 +23,8 @@ func noting(t *testing.T, body string) (f *fake, asked *[]string) {
 
 func TestGroupCommands(t *testing.T) {
 	t.Parallel()
-	f, asked := noting(t, `[{"name":"g","queueName":"bills","members":3,"partitionsWithLag":1,"totalLag":7,"maxTimeLag":61,"state":"Stable","subscriptionMode":"new","subscriptionTimestamp":null,`+
+	f, asked := noting(t, `[{"name":"g","queueName":"bills","members":3,"partitionsWithLag":1,"totalLag":7,`+
+		`"maxTimeLag":61,"state":"Stable","subscriptionMode":"new","subscriptionTimestamp":null,`+
 		`"settings":{"delivery":"key","maxInFlight":5,"ratePerSecond":0.5,"paused":true}},`+
 		`{"name":"h","queueName":"other","members":1,"state":"Dead","subscriptionMode":""}]`)
 	got := run(t, "", "group", "list", "bills", "--url", f.URL)

@@ -122,7 +122,7 @@ func (f *deliveryFacts) openLimit() Reason {
 		r.Remedy = "Reading resumes as they are settled. Acknowledge them, or pop smaller batches."
 	default:
 		r.Text += fmt.Sprintf(" The cause is %d messages that wait for their next delivery.", most)
-		r.Remedy = "Reading resumes as they are settled. Check that consumers are running and acknowledge their messages."
+		r.Remedy = "Reading resumes as they are settled. Check that consumers are running and send acks."
 	}
 	return r
 }

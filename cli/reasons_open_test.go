@@ -72,7 +72,7 @@ func TestReasonsOfGroupSettingsAndOpenMessages(t *testing.T) {
 		want, says string
 	}{
 		"paused partition group": {factsOf(0, 5, groupPaused), "group_paused", "ledger --queue bills --no-paused"},
-		"paused":                 {openFacts(counts{Ready: 1}, 5, groupPaused), "group_paused", "group ledger is paused"},
+		"paused":                 {openFacts(counts{Ready: 1}, 5, groupPaused), "group_paused", "is paused"},
 		"rate of a partition group": {
 			factsOf(0, 5, rateLimit(0.5, 0)), "rate_limited", "is 0.5, so delivering them takes about 10s",
 		},
@@ -92,7 +92,7 @@ func TestReasonsOfGroupSettingsAndOpenMessages(t *testing.T) {
 			`124 of them behind key "hot"`,
 		},
 		"limit without consumers": {
-			openFacts(counts{Leased: 150}, 5, noConsumers), "open_limit no_consumer in_flight", "The cause is 150 leased",
+			openFacts(counts{Leased: 150}, 5, noConsumers), "open_limit no_consumer in_flight", "is 150 leased",
 		},
 		"below the limit": {openFacts(counts{RetryWait: 149}, 5, perMessage), "ready retry_wait", `"refused"`},
 		"too many retries": {

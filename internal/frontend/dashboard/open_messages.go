@@ -26,7 +26,8 @@ func (v *visit) openMessages(queue, group string) {
 		return
 	}
 
-	s := v.section("Open messages", "Partition", "#Offset", "Key", "State", "#Attempt", "Until", "Last error", "Actions").
+	s := v.section("Open messages",
+		"Partition", "#Offset", "Key", "State", "#Attempt", "Until", "Last error", "Actions").
 		orElse("None. A message is open from when the group reads it until it is completed or dead-lettered.", "")
 	v.stateLinks(s, page.Counts)
 	v.nextAfter(s, page.NextAfter != "", page.NextAfter)
