@@ -53,7 +53,7 @@ func startJobCluster(t *testing.T, settings []string) *jobCluster {
 	for _, group := range []ledger.JobGroup{
 		{Queue: "keys", Delivery: client.PerKey},
 		{Queue: "limited-keys", Delivery: client.PerKey, MaxInFlight: 16},
-		{Queue: "limited-messages", Delivery: client.PerMessage, MaxInFlight: 16, RatePerSecond: 80},
+		{Queue: "limited-messages", Delivery: client.PerMessage, MaxInFlight: 16, RatePerSecond: 40},
 	} {
 		c.loads = append(c.loads, ledger.StartJobs(t, group, c.brokers.URLs()))
 	}

@@ -24,7 +24,7 @@ const (
 	jobWorkers   = 4
 	jobKeys      = 24
 	// jobBacklog is the number of unsettled jobs at which the producer waits.
-	jobBacklog = 120
+	jobBacklog = 80
 )
 
 // JobGroup describes a group with key or message delivery, and its queue.
