@@ -36,6 +36,8 @@ type jobStub struct {
 	// failAcks, if set, can fail an ack request. refuse, if set, can reject a single ack.
 	failAcks func() error
 	refuse   func(client.Ack) bool
+	// noop, if set, selects the acks whose messages are reported as settled before.
+	noop func(client.Ack) bool
 
 	mu sync.Mutex // guards what follows
 	// open holds the unsettled messages of each queue.
@@ -175,6 +177,9 @@ func (b *jobStub) applied(status client.AckStatus) (acks []stubAck) {
 
 func (b *jobStub) Pop(_ context.Context, r client.PopRequest) (*client.PopAnswer, error) {
 	time.Sleep(stubLatency + b.popDelay)
+	if r.PerKey > 10_000 {
+		return nil, client.ErrInvalid
+	}
 	timeout := time.After(r.Timeout)
 
 	for {
@@ -237,6 +242,7 @@ func (b *jobStub) Ack(_ context.Context, _ string, acks []client.Ack) ([]client.
 	results := make([]client.AckResult, len(acks))
 	for i, ack := range acks {
 		results[i].Success = (b.refuse == nil || !b.refuse(ack)) && b.apply(ack)
+		results[i].Noop = b.noop != nil && b.noop(ack)
 	}
 	b.announce()
 	return results, nil

@@ -94,8 +94,10 @@ func (s *source) finishAcks(work context.Context, e *exchange) {
 			again, cause = append(again, a), err
 			continue
 		}
-		if err != nil {
+		if err != nil || e.results[i].Noop {
 			a.run.refused.Store(true)
+		}
+		if err != nil {
 			dropped, cause = dropped+1, err
 		}
 		done = append(done, a)

@@ -18,7 +18,8 @@ type run struct {
 	mixed bool
 	// singly is set for the parts of a batch that has failed.
 	singly bool
-	// refused is set if an ack failed. The message will be delivered again, so its key must not move on.
+	// refused is set if an ack failed, or its message was already settled, for example by an operator. The lease may
+	// no longer hold the key, which therefore must not move on.
 	refused atomic.Bool
 	// abandoned, if not nil, is closed when a handler that ignored its context returns.
 	abandoned <-chan struct{}

@@ -97,7 +97,7 @@ func (s *source) preparePop(e *exchange) {
 		e.pop.Batch = e.size
 	}
 	if s.Delivery == PerKey {
-		e.pop.PerKey = min(perKey, e.pop.Batch)
+		e.pop.PerKey = min(perKey, e.pop.Batch, maxPerKey)
 	}
 
 	s.pops++

@@ -18,6 +18,8 @@ const (
 	// maxUnsentAcks stops the pops of a source whose acks do not keep up.
 	maxUnsentAcks = 2 * maxAcksPerRequest
 	checkTimeout  = 5 * time.Second
+	// maxPerKey is the highest PerKey that a broker accepts.
+	maxPerKey = 10_000
 )
 
 // source consumes one queue with key or message delivery. Its senders exchange acks for messages, and the scheduler

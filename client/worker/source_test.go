@@ -194,6 +194,33 @@ func TestAKeyStopsAfterARefusedAck(t *testing.T) {
 	})
 }
 
+// An operator who dead-letters a running message also returns the rest of its key, which another worker may take.
+func TestAKeyStopsAfterSomeoneElseSettledItsMessage(t *testing.T) {
+	withJobStub(t, func(t *testing.T, b *jobStub) {
+		b.push("q", slices.Repeat([]string{"k"}, 100)...)
+		b.noop = func(ack client.Ack) bool { return *ack.Offset == 40 }
+		b.start(b.config("q", worker.PerKey, 1), sleeping(3*time.Millisecond))
+
+		time.Sleep(time.Second)
+		handedBack := b.applied(client.Retry)
+		require.Len(t, handedBack, 1)
+		require.EqualValues(t, 42, *handedBack[0].Offset, "one message starts while the ack is on its way")
+		b.requireCounts("q", 0, 0)
+	})
+}
+
+func TestALargeBatchStaysWithinTheLimitOfPerKey(t *testing.T) {
+	withJobStub(t, func(t *testing.T, b *jobStub) {
+		b.push("q", "k", "k")
+		config := b.config("q", worker.PerKey, 1)
+		config.Batch = 20_000
+		b.start(config, worker.HandleBatch(func(context.Context, []message) error { return nil }))
+
+		time.Sleep(time.Second)
+		b.requireCounts("q", 0, 0)
+	})
+}
+
 func TestAcksOutlastAShortOutage(t *testing.T) {
 	withJobStub(t, func(t *testing.T, b *jobStub) {
 		b.push("q", keyless(10)...)
