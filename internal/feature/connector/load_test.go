@@ -76,7 +76,6 @@ func TestSettingsThatCannotWorkAreRejected(t *testing.T) {
 		`sources: {s: {type: http, queue: q, auth: {type: bearer, token: a,hunter2}}}`:                     "quote values",
 		`sources: {s: {type: http, queue: q, auth: {type: api-key, key: k, headerName: a b}}}`:             "headerName",
 		`destinations: {d: {type: kafka, queue: q, topic: t, bootstrapServers: k, saslPassword: hunter2}}`: "securityProtocol",
-		`destinations: {d: {type: inbox, queue: q, delivery: keys}}`:                                       "one of partition, key, message",
 		`outboxes: {a: {}, b: {table: public.outbox}}`:                                                     "same table as a",
 		`outboxes: {a: {routes: [{topicPattern: t, queues: [""]}]}}`:                                       "must not be empty",
 	} {
@@ -84,4 +83,10 @@ func TestSettingsThatCannotWorkAreRejected(t *testing.T) {
 		require.ErrorContains(t, errors.Join(errs...), want)
 		require.NotContains(t, fmt.Sprint(errs), "hunter2")
 	}
+}
+
+func TestAnUnknownDeliveryModeIsRejected(t *testing.T) {
+	t.Parallel()
+	_, errs := parse([]byte(`destinations: {d: {type: inbox, queue: q, delivery: keys}}`), noVariables)
+	require.EqualError(t, errors.Join(errs...), "destinations.d.delivery: must be one of partition, key, message")
 }

@@ -14,7 +14,7 @@ const (
 	backoffSteps = 10
 	// maxRetryErrors bounds the messages whose errors a destination keeps for its status.
 	maxRetryErrors = 256
-	// retryErrorMargin is how long a message that is due may take to reach a handler before its error leaves the status.
+	// retryErrorMargin is how long a due message may wait for a handler before its error leaves the status.
 	retryErrorMargin = 5 * time.Second
 )
 

@@ -41,8 +41,10 @@ const (
 
 var (
 	backoff        = retry.Policy{Initial: 250 * time.Millisecond, Max: time.Minute, Jitter: 0.2}
-	reservedHeader = regexp.MustCompile(`(?i)^((content|webhook|waggle|proxy|nats|x-forwarded|x-message|x-http-method)-.*|host|connection|keep-alive|te|trailer|` +
-		`transfer-encoding|upgrade|expect|forwarded|user-agent|accept-encoding|cc|bcc|x-topic|x-attempt|x-idempotency-key)$`)
+	reservedHeader = regexp.MustCompile(`(?i)^(` +
+		`(content|webhook|waggle|proxy|nats|x-forwarded|x-message|x-http-method)-.*|` +
+		`host|connection|keep-alive|te|trailer|transfer-encoding|upgrade|expect|forwarded|user-agent|` +
+		`accept-encoding|cc|bcc|x-topic|x-attempt|x-idempotency-key)$`)
 )
 
 type destination struct {
@@ -218,7 +220,10 @@ func (d *destination) attempt(ctx context.Context, m *client.Message, attempt in
 			Header: d.header(m, topic, attempt),
 		})
 	}
-	row := tables.Received{Source: d.name, Key: m.ID, Aggregate: storable(m.Key), EventType: storable(topic), Payload: m.Data, Headers: map[string]string{}}
+	row := tables.Received{
+		Source: d.name, Key: m.ID, Aggregate: storable(m.Key), EventType: storable(topic),
+		Payload: m.Data, Headers: map[string]string{},
+	}
 	maps.Copy(row.Headers, m.Headers)
 	_, err := d.inbox.Receive(ctx, row)
 	return err
