@@ -76,7 +76,7 @@ func (g *groupCopy) run(ctx context.Context) error {
 	switch {
 	case g.target.leasesMessages():
 		err = g.eachCopiedPartition(ctx, g.completeSettled)
-	case !settingsDiffer || g.group.Conflation:
+	case g.source.settings.MaxInFlight == 0: // otherwise it has yet to choose a mode, and register would choose one
 		err = g.register(ctx)
 	}
 	if err != nil || !settingsDiffer {
@@ -199,7 +199,7 @@ func (g *groupCopy) complete(ctx context.Context, acks []client.Ack) error {
 	return nil
 }
 
-// copySettings also registers the group, if it is not yet.
+// copySettings also registers a group that is new or gets key or message delivery, but no other that a seek created.
 func (g *groupCopy) copySettings(ctx context.Context) error {
 	settings := g.source.settings
 	request := client.ConfigureGroupRequest{

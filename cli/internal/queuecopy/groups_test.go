@@ -25,6 +25,7 @@ func TestCopyOfGroups(t *testing.T) {
 	for name, test := range map[string]func(pair){
 		"settings":    settingsAreCopied,
 		"undecided":   theFirstPopStillChoosesTheMode,
+		"limited":     aLimitedGroupKeepsItsSubscription,
 		"open":        onlyUnsettledMessagesAreDelivered,
 		"repeated":    aRepeatedCopyKeepsWhatEitherSideSettled,
 		"interrupted": anInterruptedCopyIsCompleted,
@@ -148,6 +149,15 @@ func settingsAreCopied(p pair) {
 		require.Equal(p, p.settings(p.source), p.settings(p.target))
 	}
 	require.Equal(p, []int{0, 1}, p.work(p.target, among()))
+}
+
+func aLimitedGroupKeepsItsSubscription(p pair) {
+	p.configureGroup(p.source, client.ConfigureGroupRequest{Mode: "new", RatePerSecond: new(1000.0)})
+	p.pushNumbers(p.source, "p", 0, 2, noKey)
+	p.complete(p.newCopy())
+
+	p.pushNumbers(p.target, "later", 2, 3, noKey)
+	require.ElementsMatch(p, []int{0, 1, 2}, p.work(p.target, among()))
 }
 
 func theFirstPopStillChoosesTheMode(p pair) {
