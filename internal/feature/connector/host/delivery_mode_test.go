@@ -285,6 +285,22 @@ func TestAPauseWaitsForRunningAttempts(t *testing.T) {
 	})
 }
 
+func TestAPauseDoesNotWaitForQueuedAttempts(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := newDestination(slowSender{})
+		d.sending = make(chan struct{}, 2)
+		for range 10 {
+			go func() { _ = d.deliver(t.Context(), delivered("1", "k", 1)) }()
+		}
+		synctest.Wait()
+
+		d.suspendAttempts(t.Context())
+		synctest.Wait()
+		require.EqualValues(t, 2, d.describe(t.Context(), 0).Messages)
+	})
+}
+
 // slowSender takes longer than a stopping worker waits.
 type slowSender struct{}
 

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/net/http/httpguts"
@@ -56,6 +57,8 @@ type destination struct {
 	sending chan struct{} // a semaphore for attempts
 	pauses  pauseSchedule
 	retries retryErrors
+	// suspended is set from the start of a pause until its workers have stopped.
+	suspended atomic.Bool
 }
 
 // run consumes the queue, and the retry queue that receives this destination's replayed dead letters.
@@ -123,8 +126,11 @@ func (d *destination) runWorkers(ctx context.Context, plan deliveryPlan, logger 
 	return workers.Wait()
 }
 
-// suspendAttempts waits for the running attempts, and admits no others until resume is called.
+// suspendAttempts waits for the running attempts, and admits no others until resume is called. Those wait until their
+// context ends, so the caller must stop the workers.
 func (d *destination) suspendAttempts(ctx context.Context) (resume func()) {
+	d.suspended.Store(true)
+
 	taken := 0
 	for taken < cap(d.sending) && ctx.Err() == nil {
 		select {
@@ -135,6 +141,7 @@ func (d *destination) suspendAttempts(ctx context.Context) (resume func()) {
 	}
 
 	return func() {
+		d.suspended.Store(false)
 		for range taken {
 			<-d.sending
 		}
@@ -201,13 +208,29 @@ func requestedDelay(err error) time.Duration {
 	return min(failure.RetryAfter, time.Hour)
 }
 
-func (d *destination) attempt(ctx context.Context, m *client.Message, attempt int) error {
+// takeSlot waits for a slot in d.sending. During a pause it passes the slot on, or the pause would wait for all queued
+// attempts once for each slot.
+func (d *destination) takeSlot(ctx context.Context) error {
 	select {
 	case d.sending <- struct{}{}:
-		defer func() { <-d.sending }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	if !d.suspended.Load() {
+		return nil
+	}
+
+	<-d.sending
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func (d *destination) attempt(ctx context.Context, m *client.Message, attempt int) error {
+	if err := d.takeSlot(ctx); err != nil {
+		return err
+	}
+	defer func() { <-d.sending }()
+
 	if err := d.limiter.Wait(ctx); err != nil {
 		return err
 	}
