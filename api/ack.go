@@ -20,7 +20,7 @@ func (s *Server) ack(x *exchange) {
 	defer b.release()
 	var scanner jsonwire.Scanner
 	scanner.Reset(b.data)
-	item, group := x.scanAck(&scanner)
+	item, group := x.scanAck(&scanner, &broker.AckItem{})
 	if err := scanner.End(); err != nil {
 		x.fail(http.StatusBadRequest, badBody(err).Error(), "")
 		return
@@ -76,12 +76,14 @@ func (x *exchange) scanAckBatch(data []byte) (batch ackBatch, err error) {
 		case "acknowledgments":
 			found = true
 			batch.items = batch.items[:0]
+			var item broker.AckItem
 			scanner.BeginArray()
 			for scanner.NextElement() {
 				if len(batch.items) == maxItems {
 					return batch, tooMany("acknowledgments", maxItems)
 				}
-				item, named := x.scanAck(&scanner)
+				var named string
+				item, named = x.scanAck(&scanner, &item)
 				batch.items, itemGroup = append(batch.items, item), cmp.Or(itemGroup, named)
 			}
 		case "pop":
@@ -107,17 +109,18 @@ func (x *exchange) scanAckBatch(data []byte) (batch ackBatch, err error) {
 	return batch, nil
 }
 
-// scanAck reads one acknowledgement. A syntax error is left in the scanner.
-func (x *exchange) scanAck(scanner *jsonwire.Scanner) (item broker.AckItem, group string) {
+// scanAck reads one acknowledgement, sharing the IDs that it repeats from the previous one. A syntax error is left in
+// the scanner.
+func (x *exchange) scanAck(scanner *jsonwire.Scanner, previous *broker.AckItem) (item broker.AckItem, group string) {
 	scanner.BeginObject()
 	for key, ok := scanner.NextKey(); ok; key, ok = scanner.NextKey() {
 		switch string(key) {
 		case "transactionId":
 			item.TransactionID = scanText(scanner)
 		case "partitionId":
-			item.PartitionID = scanText(scanner)
+			item.PartitionID = scanRepeated(scanner, previous.PartitionID)
 		case "leaseId":
-			item.Lease = scanText(scanner)
+			item.Lease = scanRepeated(scanner, previous.Lease)
 		case "error":
 			item.Error = scanText(scanner)
 		case "consumerGroup":
@@ -160,6 +163,19 @@ func readAckOffset(raw []byte) (*int64, error) {
 		return nil, errors.New("offset must be an integer of 0 or more")
 	}
 	return &offset, nil
+}
+
+// scanRepeated is scanText for a value that is likely to equal the previous one.
+func scanRepeated(scanner *jsonwire.Scanner, previous string) string {
+	if scanner.Null() {
+		return ""
+	}
+
+	text, _ := scanner.String()
+	if string(text) == previous {
+		return previous
+	}
+	return string(text)
 }
 
 // scanText reads a string or a null, which counts as absent.

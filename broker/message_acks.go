@@ -73,7 +73,12 @@ func (b *Broker) ackMessages(ctx context.Context, id int64, name string, sets []
 	results []AckResult,
 ) {
 	group, err := b.delivery.Find(ctx, id)
-	var pending []messageAck
+	count := 0
+	for _, s := range sets {
+		count += len(s.indexes)
+	}
+
+	pending := make([]messageAck, 0, count)
 	for _, s := range sets {
 		switch {
 		case err != nil:

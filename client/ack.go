@@ -145,7 +145,6 @@ func (c *Client) ack(ctx context.Context, path, group string, acks []Ack, body a
 	if err != nil {
 		return nil, fmt.Errorf("encode ack: %w", err)
 	}
-	var results []AckResult
 	k := call{
 		method:   http.MethodPost,
 		path:     path,
@@ -155,9 +154,13 @@ func (c *Client) ack(ctx context.Context, path, group string, acks []Ack, body a
 		messages: true,
 		alive:    hurry,
 	}
-	got, err := c.doJSON(ctx, k, &results)
+	got, err := c.do(ctx, k)
 	if err != nil {
 		return nil, err
+	}
+	results, err := readAckResults(got.body)
+	if err != nil {
+		return nil, fmt.Errorf("decode response to %s %s: %w", k.method, k.path, err)
 	}
 	return checkAckResults(results, want, got)
 }

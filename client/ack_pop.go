@@ -190,7 +190,8 @@ func decodeAckPop(from *answer) (*ackPopResponse, error) {
 			return nil, err
 		}
 		response.pop = pop
-		return response, json.Unmarshal(results, &response.results)
+		response.results, err = readAckResults(results)
+		return response, err
 	case bytes.HasPrefix(bytes.TrimSpace(from.body), []byte("[")):
 		response.popIgnored = true
 		return response, json.Unmarshal(from.body, &response.results)
@@ -206,7 +207,7 @@ func (a *ackPopResponse) readJSON(r popReader) error {
 
 		switch string(name) {
 		case `"results"`:
-			return r.other(&a.results)
+			return r.ackResults(&a.results)
 		case `"pop"`:
 			a.pop = new(PopAnswer)
 			return r.answer(a.pop)
