@@ -136,9 +136,10 @@ func (b *Broker) configureGroupOnce(ctx context.Context, req *ConfigureGroupRequ
 	}
 
 	first := PopRequest{Group: req.Group, SubscriptionMode: req.SubscriptionMode, SubscriptionFrom: req.SubscriptionFrom}
+	subscribes := req.SubscriptionMode != "" || req.SubscriptionFrom != ""
 	var group pg.Group
 	err = b.inTurn(ctx, q.activity, func() (err error) {
-		group, err = b.db.ConfigureGroup(ctx, q.id, req.Group, b.start(first, false), req.merge)
+		group, err = b.db.ConfigureGroup(ctx, q.id, req.Group, b.start(first, false), subscribes, req.merge)
 		return err
 	})
 
@@ -298,5 +299,5 @@ func (b *Broker) chooseMode(ctx context.Context, q *queue, req PopRequest, start
 		}
 		return settings, nil
 	}
-	return b.db.ConfigureGroup(ctx, q.id, req.Group, start, choose)
+	return b.db.ConfigureGroup(ctx, q.id, req.Group, start, false, choose)
 }

@@ -199,3 +199,14 @@ func TestRateLimitedPopIsNotEmptyWhileTokensAreLeft(t *testing.T) {
 		j.take(0, 10, i)
 	}
 }
+
+func TestSettingsSubscribeAGroupThatASeekCreated(t *testing.T) {
+	t.Parallel()
+	j := &jobs{testBundle: newBundleIn(t, pgtest.New(t, pgtest.Finalized()), 1), mode: PerMessage}
+	j.send("--")
+	j.seek(j.brokers[0], SeekRequest{Tenant: DefaultTenant, Queue: "jobs", Group: "workers", Offset: new(int64(1))})
+	j.configure(ConfigureGroupRequest{MaxInFlight: new(5), SubscriptionMode: "all"})
+
+	j.sendTo("later", "-")
+	require.ElementsMatch(t, numbered(1, 2), payloads(j.pop(j.brokers[0], j.request(10))))
+}

@@ -37,10 +37,10 @@ type GroupSettings struct {
 // it changes between those and partition delivery, so a cached ID never selects the wrong protocol.
 func TracksMessages(group int64) bool { return group < 0 }
 
-// ConfigureGroup stores what change makes of the group's settings. A new group is registered with start. A group that
-// only pops single partitions stays unregistered while it has partition delivery: each pop chooses its own start.
-// ConfigureGroup needs schema step 16.
-func (d *DB) ConfigureGroup(ctx context.Context, queue int64, name string, start Start,
+// ConfigureGroup stores what change makes of the group's settings. It registers the group with start if it is new,
+// gets key or message delivery, or subscribes. Any other group that only pops single partitions stays unregistered,
+// because each of its pops chooses its own start. ConfigureGroup needs schema step 16.
+func (d *DB) ConfigureGroup(ctx context.Context, queue int64, name string, start Start, subscribes bool,
 	change func(GroupSettings) (GroupSettings, error),
 ) (g Group, err error) {
 	err = d.write(ctx, func(tx pgx.Tx) error {
@@ -53,8 +53,12 @@ func (d *DB) ConfigureGroup(ctx context.Context, queue int64, name string, start
 			return err
 		}
 
-		if !before.Registered && (created || settings.tracksMessages()) {
-			if err := registerConfigured(ctx, tx, queue, name, before, start); err != nil {
+		if !before.Registered && (created || subscribes || settings.tracksMessages()) {
+			from := start
+			if before.Settings.Delivery != DeliveryUnset && !subscribes {
+				from = Start{Mode: StartAll} // it has been consuming, and must skip nothing
+			}
+			if err := registerConfigured(ctx, tx, queue, name, before.ID, from); err != nil {
 				return err
 			}
 		}
@@ -98,16 +102,12 @@ func holdConfigured(ctx context.Context, tx pgx.Tx, queue int64, name string) (g
 	return g, inserted.RowsAffected() > 0, nil
 }
 
-// registerConfigured gives the group a cursor in every partition. One that has been consuming skips nothing.
-func registerConfigured(ctx context.Context, tx pgx.Tx, queue int64, name string, g Group, start Start) error {
-	if g.Settings.Delivery != DeliveryUnset {
-		start = Start{Mode: StartAll}
-	}
-
+// registerConfigured gives the group a cursor in every partition.
+func registerConfigured(ctx context.Context, tx pgx.Tx, queue int64, name string, id int64, start Start) error {
 	if _, err := tx.Exec(ctx, statement("register_group"), queue, name, start.Mode, timeOrNull(start)); err != nil {
 		return fmt.Errorf("register group: %w", err)
 	}
-	if _, err := tx.Exec(ctx, statement("seed_all_cursors"), queue, g.ID, start.Mode, timeOrNull(start)); err != nil {
+	if _, err := tx.Exec(ctx, statement("seed_all_cursors"), queue, id, start.Mode, timeOrNull(start)); err != nil {
 		return fmt.Errorf("create cursors: %w", err)
 	}
 	return nil
