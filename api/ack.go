@@ -48,7 +48,8 @@ type ackBatch struct {
 	pop query
 }
 
-// readAckBatch responds and returns false if the body is invalid. It releases the body, which a long poll must not hold.
+// readAckBatch responds and returns false if the body is invalid. It releases the body, which a long poll must not
+// hold.
 func (x *exchange) readAckBatch() (ackBatch, bool) {
 	b := x.readBody()
 	if b == nil {

@@ -151,7 +151,11 @@ func TestPartitionDeliveryIsEchoedOnlyOnRequest(t *testing.T) {
 	f.pops(oneMessage(), nil)
 
 	require.NotContains(t, f.do("GET", "/api/v1/pop/queue/q", "").Body.String(), `"delivery"`)
-	require.Contains(t, f.do("GET", "/api/v1/pop/queue/q?delivery=partition", "").Body.String(), `"delivery":"partition"`)
+	require.Contains(
+		t,
+		f.do("GET", "/api/v1/pop/queue/q?delivery=partition", "").Body.String(),
+		`"delivery":"partition"`,
+	)
 }
 
 func TestEveryAckRouteTakesAnOffset(t *testing.T) {

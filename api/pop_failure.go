@@ -37,7 +37,8 @@ func (x *exchange) popFailure(err error) popFailure {
 		cause.Detail = "" // it repeats the text
 		return popFailure{status: http.StatusConflict, text: err.Error(), code: cause.Reason, cause: cause}
 	}
-	return popFailure{status: http.StatusInternalServerError, text: x.brokerFailureText("pop failed", err), cause: cause}
+	text := x.brokerFailureText("pop failed", err)
+	return popFailure{status: http.StatusInternalServerError, text: text, cause: cause}
 }
 
 func (f *popFailure) appendFields(dst []byte) []byte {

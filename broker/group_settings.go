@@ -135,7 +135,11 @@ func (b *Broker) configureGroupOnce(ctx context.Context, req *ConfigureGroupRequ
 		return pg.Group{}, err
 	}
 
-	first := PopRequest{Group: req.Group, SubscriptionMode: req.SubscriptionMode, SubscriptionFrom: req.SubscriptionFrom}
+	first := PopRequest{
+		Group:            req.Group,
+		SubscriptionMode: req.SubscriptionMode,
+		SubscriptionFrom: req.SubscriptionFrom,
+	}
 	subscribes := req.SubscriptionMode != "" || req.SubscriptionFrom != ""
 	var group pg.Group
 	err = b.inTurn(ctx, q.activity, func() (err error) {
@@ -192,7 +196,10 @@ func (r *ConfigureGroupRequest) merge(settings pg.GroupSettings) (pg.GroupSettin
 
 var (
 	errInvalidDelivery   = invalidSetting("delivery", "must be partition, key or message")
-	errPartitionInFlight = invalidSetting("maxInFlight", "needs key or message delivery: set it to 0, or change delivery")
+	errPartitionInFlight = invalidSetting(
+		"maxInFlight",
+		"needs key or message delivery: set it to 0, or change delivery",
+	)
 )
 
 func invalidSetting(name, problem string) error {

@@ -176,7 +176,12 @@ func (b *Broker) failMessageAcks(acks []messageAck, results []AckResult, err err
 	case isSealed:
 		result = AckResult{Error: sealed.ClientText(), Cause: CauseOf(sealed)}
 	default:
-		b.log.Error("ack failed", zap.String("code", "WG0421"), zap.Error(err), zap.String("queue", acks[0].set.queue.name))
+		b.log.Error(
+			"ack failed",
+			zap.String("code", "WG0421"),
+			zap.Error(err),
+			zap.String("queue", acks[0].set.queue.name),
+		)
 	}
 
 	for _, m := range acks {

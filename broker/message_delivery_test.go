@@ -305,7 +305,10 @@ func TestSeekPurgeAndDeletionHandleOpenMessages(t *testing.T) {
 	first := j.take(1, 10, 0, 2)
 	j.ack(1, first, 2, AckCompleted)
 
-	_, err := b.Seek(t.Context(), SeekRequest{Tenant: DefaultTenant, Queue: "jobs", Group: "workers", Offset: new(int64(0))})
+	_, err := b.Seek(
+		t.Context(),
+		SeekRequest{Tenant: DefaultTenant, Queue: "jobs", Group: "workers", Offset: new(int64(0))},
+	)
 	require.NoError(t, err)
 	require.Equal(t, errLease, j.submit(1, j.ackOf(first, 0, AckCompleted))[0].Error)
 	second := j.take(1, 10, 0, 2)

@@ -21,7 +21,10 @@ func writesOpenMessages(sql string) bool {
 
 func TestRoundsSurviveAConnectionLostInTheCommit(t *testing.T) {
 	t.Parallel()
-	moments := map[string]pgtest.Moment{"before the server": pgtest.BeforeServer, "before the answer": pgtest.BeforeAnswer}
+	moments := map[string]pgtest.Moment{
+		"before the server": pgtest.BeforeServer,
+		"before the answer": pgtest.BeforeAnswer,
+	}
 	for name, moment := range moments {
 		t.Run(name, func(t *testing.T) {
 			j := newJobs(t, PerKey, 1)
@@ -146,7 +149,8 @@ func TestRetentionKeepsOpenMessagesAndSettledOnesStaySettled(t *testing.T) {
 		}
 	}
 	j.number(`with aged as (
-		update waggle.segment set created_at = created_at - case when base_offset < 2 then interval '3h' else '1h' end) select 0`)
+		update waggle.segment
+		set created_at = created_at - case when base_offset < 2 then interval '3h' else '1h' end) select 0`)
 
 	retain(map[string]any{"retentionEnabled": true, "completedRetentionSeconds": 60})
 	require.Equal(t, 1, j.number("select live_offset from waggle.log_start"), "the open message holds retention back")

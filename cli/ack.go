@@ -29,7 +29,7 @@ type AckCmd struct {
 	Error          string   `env:"-" help:"Failure reason, stored with the dead letter."`
 
 	// Offset has one element for each transaction ID, or none.
-	Offset []int64 `env:"-" help:"With key or message delivery: offsets of the messages given as arguments, in the same order. Required if a transaction ID is ambiguous."`
+	Offset []int64 `env:"-" help:"With key or message delivery: offsets of the given messages, in order."`
 
 	Delay   *time.Duration `env:"-" help:"With status failed or retry: how long to wait before redelivery, at most 24h."`
 	MaxLine int            `default:"1048576" help:"Maximum payload length in bytes of a line on standard input."`
@@ -82,12 +82,9 @@ func (c *AckCmd) Run(ctx context.Context, s *Session) error {
 	if err := c.print(s.Stdout, got, func(w io.Writer) {
 		fmt.Fprintf(w, "acknowledged %d, refused %d, dead-lettered %d\n", got.Acknowledged, got.Refused, got.DeadLettered)
 		if got.Again > 0 {
-			fmt.Fprintf(
-				w,
-				"%d will be redelivered: rejecting a %s's first message also releases the messages after it\n",
-				got.Again,
-				sender.releasedWith,
-			)
+			const format = "%d will be redelivered: " +
+				"rejecting a %s's first message also releases the messages after it\n"
+			_, _ = fmt.Fprintf(w, format, got.Again, sender.releasedWith)
 		}
 	}); err != nil {
 		return err

@@ -18,7 +18,7 @@ import (
 type BenchCmd struct {
 	Push        BenchWorkload `cmd:"" help:"Measure push throughput (push1, push1wide, push100)."`
 	Drain       BenchWorkload `cmd:"" help:"Measure draining a backlog (drain100)."`
-	Live        BenchWorkload `cmd:"" help:"Measure concurrent producers and consumers (live100, live1, live1ackpop, live1client, through1)."`
+	Live        BenchWorkload `cmd:"" help:"Measure live traffic (live100, live1, live1ackpop, live1client, through1)."`
 	Wake        BenchWorkload `cmd:"" help:"Measure long-poll wake-up latency (wake, wake50)."`
 	Autopilot   BenchWorkload `cmd:"" help:"Measure pops sized by the broker (autopilot64, autopilot1, autopilot16)."`
 	Transaction BenchWorkload `cmd:"" help:"Measure push-and-ack transactions (move100)."`

@@ -32,8 +32,8 @@ type copyCmd struct {
 	bar            *progress
 }
 
-const leftBehind = "not copied: dead letters, timers, schedules, key-value pairs, stream state, traces, leases, retry counts and delays; " +
-	"message IDs, creation times and producers are new"
+const leftBehind = "not copied: dead letters, timers, schedules, key-value pairs, stream state, traces, " +
+	"leases, retry counts and delays; message IDs, creation times and producers are new"
 
 // Run implements the command.
 func (c *copyCmd) Run(ctx context.Context, s *Session) (err error) {

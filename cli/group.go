@@ -16,7 +16,7 @@ import (
 type GroupCmd struct {
 	List     GroupListCmd     `cmd:"" help:"List consumer groups and their lag."`
 	Lagging  GroupLaggingCmd  `cmd:"" help:"List partitions with old unconsumed messages."`
-	Describe GroupDescribeCmd `cmd:"" aliases:"show" help:"Show a group's position in each partition, and its settings."`
+	Describe GroupDescribeCmd `cmd:"" aliases:"show" help:"Show a group's settings and position in each partition."`
 	Delete   GroupDeleteCmd   `cmd:"" help:"Delete a group's cursors and its registered start position."`
 
 	Configure  groupConfigureCmd  `cmd:"" help:"Show or change a group's delivery mode, limits and pause."`
@@ -156,7 +156,7 @@ func (c *GroupDescribeCmd) writeSettings(w io.Writer, queues map[string]client.G
 	}
 
 	if len(settings) > 0 {
-		fmt.Fprintln(w)
+		_, _ = fmt.Fprintln(w)
 		writeGroupSettings(w, c.Group, settings)
 	}
 }

@@ -23,19 +23,22 @@ const maxRate = 1_000_000_000
 type groupConfigureCmd struct {
 	Connection
 	Output
-	Group       string   `arg:"" optional:"" help:"Group name. Omit for queue mode."`
-	Queue       string   `env:"-" required:"" help:"Queue name."`
-	Delivery    *string  `env:"-" enum:"partition,key,message" placeholder:"MODE" help:"What a lease holds and what stays in order: partition, key or message."`
-	MaxInFlight *int     `env:"-" placeholder:"N" help:"Maximum number of leased messages over all consumers; 0 means no limit. Needs key or message delivery."`
-	Rate        *float64 `env:"-" help:"Maximum deliveries per second over all consumers, such as 100 or 0.5; 0 means no limit."`
+	Group string `arg:"" optional:"" help:"Group name. Omit for queue mode."`
+	Queue string `env:"-" required:"" help:"Queue name."`
+	From  string `env:"-" help:"Start of a new group: beginning, end, a date such as 2031-04-05, or an age such as 2h."`
+
+	// The settings are nil unless they are given.
+	Delivery *string `env:"-" enum:"partition,key,message" placeholder:"MODE" help:"One of partition, key or message."`
+
+	MaxInFlight *int     `env:"-" placeholder:"N" help:"Limit on leased messages, except by partition; 0 for none."`
+	Rate        *float64 `env:"-" help:"Limit on deliveries per second, such as 100 or 0.5; 0 for none."`
 	Paused      *bool    `env:"-" negatable:"" help:"Pause or resume this group. Other groups of the queue continue."`
-	From        string   `env:"-" help:"Start position of a new group: beginning, end, a date such as 2031-04-05, or an age such as 2h or 7d."`
 }
 
 // Help implements kong.HelpProvider.
 func (c *groupConfigureCmd) Help() string {
-	return `Without a setting, the command shows the current ones. Otherwise it changes those that you give, and creates the
-queue and the group if needed. Changes apply to the next pop on every broker.
+	return `Without a setting, the command shows the current ones. Otherwise it changes those that you give, and
+creates the queue and the group if needed. Changes apply to the next pop on every broker. Limits count all consumers.
 
     waggle group configure mailer --queue orders --delivery key --from beginning
     waggle group configure mailer --queue orders --max-in-flight 50 --rate 100`

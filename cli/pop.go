@@ -67,7 +67,7 @@ type PopCmd struct {
 	Verbose    bool          `short:"v" env:"-" help:"Report failed requests on standard error, including those that succeed on retry."`
 
 	// Delivery is the group's mode. The group's first pop sets it.
-	Delivery string `enum:"partition,key,message" default:"partition" help:"The group's delivery mode: partition, key or message. A new group takes it."`
+	Delivery string `enum:"partition,key,message" default:"partition" help:"Delivery mode: partition, key or message."`
 	// PerKey is zero for the broker's default.
 	PerKey int `help:"With --delivery key: maximum number of messages of one key per request. Defaults to 1."`
 }

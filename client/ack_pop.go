@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// AckAndPop is AckBatch followed by Pop, in one request. group is that of the acks, and r.Group that of the pop. The pop
-// runs even if some acks are rejected. A broker up to 0.3.0 takes two requests.
+// AckAndPop is AckBatch followed by Pop, in one request. group is that of the acks, and r.Group that of the pop. The
+// pop runs even if some acks are rejected. A broker up to 0.3.0 takes two requests.
 //
 // If the acks were answered, the results are returned even when the pop fails. An error without results applies to the
 // whole request: after ErrInvalid no ack was applied, and otherwise the acks can be sent again.

@@ -11,7 +11,7 @@ import (
 )
 
 func ackResultText(index, id, success, released string) string {
-	const format = `{"index":%s,"transactionId":"%s","success":%s,"error":null,"leaseReleased":%s,"dlq":false,"noop":false}`
+	const format = `{"index":%s,"transactionId":"%s","success":%s,"error":null,"leaseReleased":%s` + plainAckEnd
 	return fmt.Sprintf(format, index, id, success, released)
 }
 

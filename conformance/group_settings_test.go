@@ -109,7 +109,12 @@ func TestRatePerSecondHoldsOverAllBrokers(t *testing.T) {
 		popsNothingAnywhere(t, s, q, inMode(mode))
 
 		configureGroup(t, s, q, object{"ratePerSecond": nil})
-		require.Equal(t, []string{"2"}, transactions(t, s.get(t, popPath(q, inMode(mode))).is(t, 200, poppedForm)), mode)
+		require.Equal(
+			t,
+			[]string{"2"},
+			transactions(t, s.get(t, popPath(q, inMode(mode))).is(t, 200, poppedForm)),
+			mode,
+		)
 	}
 }
 

@@ -26,6 +26,9 @@ func TestJobsSurviveManyKills(t *testing.T) {
 func jobsThroughKills(t *testing.T, rounds int) {
 	for name, settings := range map[string][]string{"with the mesh": nil, "without the mesh": {"WAGGLE_MESH=off"}} {
 		t.Run(name, func(t *testing.T) {
+			if settings != nil {
+				longtest.Require(t)
+			}
 			t.Parallel()
 			c := startJobCluster(t, settings)
 			for round := range rounds {

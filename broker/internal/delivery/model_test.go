@@ -107,7 +107,10 @@ func (m *model) pushSome() {
 	partition := int64(1 + m.random.IntN(3))
 	for range m.oneOf(1, 2, 5, 30) {
 		key := []string{"", "a", "a", "b", "c", "d"}[m.random.IntN(6)]
-		m.messages = append(m.messages, modelMessage{partition: partition, offset: int64(len(m.keys[partition])), key: key})
+		m.messages = append(
+			m.messages,
+			modelMessage{partition: partition, offset: int64(len(m.keys[partition])), key: key},
+		)
 		m.push(partition, key)
 	}
 }
@@ -264,6 +267,10 @@ func (m *model) checkNothingLeft(claim *Claim, suspectLeased bool) {
 	}
 }
 
+var likelyVerdicts = []Verdict{
+	Completed, Completed, Completed, Completed, Completed, Failed, Failed, Retry, DeadLetter, NotStarted,
+}
+
 // checkAcks acknowledges some messages of the lease in random order, and sometimes one that it does not hold.
 func (m *model) checkAcks(r *rules, lease uuid.UUID) {
 	holds := func(x *modelMessage) bool { return x.leased() && x.lease == lease }
@@ -278,7 +285,7 @@ func (m *model) checkAcks(r *rules, lease uuid.UUID) {
 		acks[i] = Ack{
 			Partition: x.partition, Offset: int64(m.oneOf(-1, int(x.offset))), Lease: lease,
 			TransactionID: strconv.FormatInt(x.offset, 10),
-			Verdict:       Verdict(m.oneOf(0, 0, 0, 0, 0, int(Failed), int(Failed), int(Retry), int(DeadLetter), int(NotStarted))),
+			Verdict:       likelyVerdicts[m.random.IntN(len(likelyVerdicts))],
 		}
 		if m.random.IntN(5) == 0 {
 			acks[i].Delay = new(3 * time.Second)

@@ -45,7 +45,10 @@ func newSim(t *testing.T, keyed bool, brokers int) *sim {
 			LeaseTime: time.Minute, RetryLimit: 2, KeepsLetters: true,
 			Backoff: func(failures int) time.Duration { return time.Duration(failures-1) * time.Second },
 		},
-		keys: map[int64][]string{}, start: map[int64]int64{}, cursors: map[int64]store.Cursor{}, rows: map[int64]store.Row{},
+		keys:    map[int64][]string{},
+		start:   map[int64]int64{},
+		cursors: map[int64]store.Cursor{},
+		rows:    map[int64]store.Row{},
 	}
 	for range brokers {
 		s.brokers = append(s.brokers, &simBroker{feed: NewFeed()})
@@ -104,7 +107,10 @@ func (s *sim) catchUp(b *simBroker) {
 	for _, c := range s.changes[b.version:] {
 		deleted = append(deleted, c.Deleted...)
 	}
-	inserted := slices.DeleteFunc(slices.Collect(maps.Values(s.rows)), func(r store.Row) bool { return r.ID <= b.state.lastID })
+	inserted := slices.DeleteFunc(
+		slices.Collect(maps.Values(s.rows)),
+		func(r store.Row) bool { return r.ID <= b.state.lastID },
+	)
 	slices.SortFunc(inserted, func(a, b store.Row) int { return int(a.ID - b.ID) })
 	require.NoError(s.t, b.state.apply(deleted, inserted))
 
@@ -191,7 +197,11 @@ func (l *simLog) deadLetter(letter Letter) error {
 
 func (l *simLog) position(id int64) (*position, error) {
 	if l.positions[id] == nil {
-		l.positions[id] = &position{next: max(l.lastRead(id)+1, l.start[id]), start: l.start[id], end: int64(len(l.keys[id]))}
+		l.positions[id] = &position{
+			next:  max(l.lastRead(id)+1, l.start[id]),
+			start: l.start[id],
+			end:   int64(len(l.keys[id])),
+		}
 	}
 	return l.positions[id], nil
 }

@@ -214,7 +214,7 @@ func anInterruptedCopyIsCompleted(p pair) {
 	q := p.copyThrough(func(w http.ResponseWriter, r *http.Request) bool {
 		isAck := strings.HasSuffix(r.URL.Path, "/ack/batch")
 		if isAck {
-			fmt.Fprint(w, `[{"success":true},{"success":false,"error":"no database"}]`)
+			_, _ = fmt.Fprint(w, `[{"success":true},{"success":false,"error":"no database"}]`)
 		}
 		return isAck
 	})
@@ -246,7 +246,7 @@ func aTargetWithoutSettingsIsRefused(p pair) {
 	}
 	unfinalized := openEngineOn(p.T, pgtest.New(p.T)).Client()
 	released := p.copyThrough(func(w http.ResponseWriter, _ *http.Request) bool {
-		fmt.Fprint(w, "{}") // how 0.3.0 describes the group that it takes the path for
+		_, _ = fmt.Fprint(w, "{}") // how 0.3.0 describes the group that it takes the path for
 		return true
 	}).To
 

@@ -18,6 +18,9 @@ const (
 	// maxFetchBytes bounds the compressed bytes buffered from each Kafka broker. One larger batch still passes.
 	maxFetchBytes  = 8 << 20
 	requestTimeout = 30 * time.Second
+	// sessionTimeout is how long the group waits for a member that could not leave, as after a crash or a commit that
+	// failed in a Kafka outage. Its partitions are not read meanwhile. The library's default is 45 s.
+	sessionTimeout = 15 * time.Second
 )
 
 // consumer is one membership in a source's group.
@@ -52,6 +55,7 @@ func (c *consumer) run(ctx context.Context) error {
 	options := append([]kgo.Opt{
 		kgo.ConsumerGroup(c.source.GroupID),
 		kgo.ConsumeTopics(c.source.Topics...),
+		kgo.SessionTimeout(sessionTimeout),
 		kgo.DisableAutoCommit(),
 		kgo.BlockRebalanceOnPoll(),
 		kgo.FetchMaxBytes(maxFetchBytes),
