@@ -76,7 +76,7 @@ func (x *exchange) scanAckBatch(data []byte) (batch ackBatch, err error) {
 			batch.group = scanText(&scanner)
 		case "acknowledgments":
 			found = true
-			batch.items = batch.items[:0]
+			batch.items = make([]broker.AckItem, 0, min(1+len(data)/typicalAckBytes, maxItems))
 			var item broker.AckItem
 			scanner.BeginArray()
 			for scanner.NextElement() {
@@ -109,6 +109,9 @@ func (x *exchange) scanAckBatch(data []byte) (batch ackBatch, err error) {
 	}
 	return batch, nil
 }
+
+// typicalAckBytes is the size of an ack with its three IDs.
+const typicalAckBytes = 160
 
 // scanAck reads one acknowledgement, sharing the IDs that it repeats from the previous one. A syntax error is left in
 // the scanner.

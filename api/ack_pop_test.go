@@ -63,7 +63,8 @@ func TestAckAndPopRespondsWithBothParts(t *testing.T) {
 	f.requireJSON(f.do("POST", ackBatchPath, oneAckAnd(`null`)), http.StatusOK, oneAckResult)
 	require.Empty(t, f.popped)
 
-	for _, answer := range []*broker.PopAnswer{nil, oneMessage(), {Conflation: true}, {Conflation: true, Paused: true}} {
+	answers := []*broker.PopAnswer{nil, oneMessage(), {Conflation: true}, {Conflation: true, Paused: true}}
+	for _, answer := range answers {
 		f.pops(answer, nil)
 		alone := f.do("GET", "/api/v1/pop/queue/q", "").Body.String()
 		if answer == nil {

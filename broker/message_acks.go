@@ -1,10 +1,8 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"time"
 
@@ -25,9 +23,6 @@ const (
 
 // errTracksMessages rolls back a partition ack on a group with key or message delivery.
 var errTracksMessages = errors.New("the group uses key or message delivery")
-
-// ErrMessageLeased refuses to retry an open message while a consumer holds it.
-var ErrMessageLeased = errors.New("the message is leased: wait for its ack or for the lease to expire")
 
 // messageAck is an item of a request on its way to a round.
 type messageAck struct {
@@ -261,69 +256,4 @@ func (b *Broker) extendMessages(ctx context.Context, tenant uuid.UUID, id int64,
 		return ExtendResult{}, nil
 	}
 	return ExtendResult{Renewed: extended.Messages, ExpiresAt: extended.ExpiresAt}, unreachable(err)
-}
-
-// OpenMessageRef names an open message of a group with key or message delivery.
-type OpenMessageRef struct {
-	// Tenant owns the queue.
-	Tenant uuid.UUID
-	// Queue and Partition are names. Group is empty for queue mode.
-	Queue, Partition, Group string
-	// Offset is the message's position in the partition.
-	Offset int64
-}
-
-// RetryOpenMessage ends the message's retry delay. It returns ErrNotFound if the message is not open, and
-// ErrMessageLeased while a consumer holds it.
-func (b *Broker) RetryOpenMessage(ctx context.Context, ref OpenMessageRef) error {
-	return b.ackOpenMessage(ctx, ref, delivery.Ack{Verdict: delivery.Retry, OnlyWaiting: true})
-}
-
-// DeadLetterOpenMessage dead-letters the message, even if it is leased. It returns ErrNotFound if it is not open.
-func (b *Broker) DeadLetterOpenMessage(ctx context.Context, ref OpenMessageRef) error {
-	return b.ackOpenMessage(ctx, ref, delivery.Ack{Verdict: delivery.DeadLetter})
-}
-
-func (b *Broker) ackOpenMessage(ctx context.Context, ref OpenMessageRef, ack delivery.Ack) error {
-	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
-	defer cancel()
-
-	name := cmp.Or(ref.Group, QueueMode)
-	queue, group, err := b.findGroup(ctx, ref.Tenant, ref.Queue, name)
-	if err != nil {
-		return err
-	}
-	if !pg.TracksMessages(group.ID) || ref.Offset < 0 || !storableName(ref.Partition) {
-		return ErrNotFound
-	}
-	partitions, err := b.db.FindPartitions(ctx, []pg.PartitionName{{Queue: queue, Name: ref.Partition}})
-	if err != nil {
-		return unavailable(err)
-	}
-	if len(partitions) == 0 {
-		return ErrNotFound
-	}
-
-	ack.Partition = partitions[0].ID
-	ack.Offset = ref.Offset
-	results, err := b.delivery.Group(delivery.GroupRef{ID: group.ID, Queue: queue, Name: name}).Ack([]delivery.Ack{ack})
-	if errors.Is(err, pg.ErrNoGroup) {
-		return ErrNotFound
-	}
-	if err != nil {
-		return unreachable(sealedError(ref.Queue, err))
-	}
-
-	switch results[0].Outcome {
-	case delivery.Applied:
-		return nil
-	case delivery.StillLeased:
-		return ErrMessageLeased
-	case delivery.Unreadable:
-		return sealedError(ref.Queue, results[0].Err)
-	case delivery.Deferred:
-		return fmt.Errorf("%w: the group is busy", errContention)
-	default:
-		return ErrNotFound
-	}
 }

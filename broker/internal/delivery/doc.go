@@ -13,7 +13,7 @@
 //	lock the group's row -> read the changes since the cached version -> apply the rules -> write -> commit
 //
 // The row lock serializes the rounds of all brokers, which makes key order, maxInFlight and the rate limit exact. Each
-// broker caches the group's open messages in a State. The cache is brought up to date under the lock before any
+// broker caches the group's open messages in a state. The cache is brought up to date under the lock before any
 // decision, so it can be evicted at any time. A transaction that does not commit undoes its changes to the cache.
 //
 // A push-and-ack transaction takes part through a Tx, which runs the same steps inside it.
@@ -26,11 +26,14 @@
 // # Files
 //
 //	message.go state.go heap.go   open messages and their indexes
-//	rows.go                       conversion between a State and stored rows
-//	claim.go ack.go expire.go     the delivery rules, which do no I/O except through a Log
+//	rows.go                       conversion between a state and stored rows
+//	rules.go                      the delivery rules, which do no I/O except through a messageLog:
+//	  claim.go claim_unread.go    choosing messages
+//	  ack.go lease.go expire.go   acks, extensions, expiry and retention
 //	rate.go                       the rate limit
 //	feed.go                       partitions that may have unread messages
 //	log.go reader.go              access to the log within a transaction
 //	tx.go round.go engine.go      transactions, group commit and the cache of groups
+//	event.go                      what the broker learns from a transaction
 //	store/                        SQL
 package delivery

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -213,62 +212,4 @@ func (t *Tx) end(committed bool) *Event {
 	}
 	g.open.Store(int64(g.state.open))
 	return t.event(committed && !t.change.empty())
-}
-
-// maxReadyListed is the number of ready partitions from which an Event concerns all pops.
-const maxReadyListed = 64
-
-// Event tells the broker what a transaction found and did.
-type Event struct {
-	// Group is the group of the transaction.
-	Group *Group
-	// Available says that all waiting pops should try again.
-	Available bool
-	// Ready are partitions whose waiting pops should try again, if Available is false.
-	Ready []int64
-	// Wake, if positive, is the time after which they should try in any case.
-	Wake time.Duration
-	// Announce, if not 0, is a partition that peer brokers should be told about.
-	Announce int64
-	// Partitions are those whose cursors were written.
-	Partitions []int64
-	// Postponed are partitions that left the feed, with the time until their next message is visible.
-	Postponed map[int64]time.Duration
-	// Counts are zero unless the transaction committed.
-	Counts Counts
-}
-
-func (t *Tx) event(wrote bool) *Event {
-	r := t.rules
-	event := &Event{Group: t.group, Wake: r.rate.wait(), Postponed: r.postponed}
-	if due := r.nextDue(); due != 0 {
-		wait := max(time.UnixMicro(due).Sub(r.now), time.Millisecond)
-		if event.Wake == 0 || wait < event.Wake {
-			event.Wake = wait
-		}
-	}
-
-	// At a limit, settling one message lets another be read.
-	limited := r.maxInFlight > 0 || max(r.open, t.openBefore) >= MaxReadAhead
-	ready := r.readyPartitions(maxReadyListed)
-	if r.freed || t.caughtUp {
-		event.Available = limited || len(ready) == maxReadyListed
-		event.Ready = ready
-	}
-	if !wrote {
-		return event
-	}
-
-	event.Counts = r.counts
-	for i := range t.change.Cursors {
-		event.Partitions = append(event.Partitions, t.change.Cursors[i].Partition)
-	}
-	switch {
-	case !r.freed:
-	case len(ready) > 0 && r.allowed() > 0:
-		event.Announce = ready[0]
-	case limited && r.allowed() > 0, r.counts.Delayed > 0:
-		event.Announce = event.Partitions[0]
-	}
-	return event
 }

@@ -2,7 +2,7 @@
 //
 // A number is a uvarint, a field is its length as a number followed by its bytes, and an ID is 16 bytes.
 //
-//	push:    for each item: status (field), message ID
+//	push:    for each item: status (field), message ID, and the timer key (field) if the status is "scheduled"
 //	pop:     lease ID, group (field), number of messages, and then parts until the end
 //	part:    queue (field), partition (field), partition ID, number of messages, messages
 //	message: ID, transaction ID, trace ID and producer (fields), creation time in Unix microseconds, delivery attempt, schema version,

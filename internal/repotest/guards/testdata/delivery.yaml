@@ -62,14 +62,14 @@
   test: TestOnlyTheMessageThatKeepsExpiringIsDeadLettered
 
 - name: a busy key is read ahead without limit
-  file: broker/internal/delivery/claim.go
+  file: broker/internal/delivery/claim_unread.go
   old: "c.open >= MaxReadAhead"
   new: "c.open >= MaxOpen"
   package: broker/internal/delivery
   test: TestBusyKeyIsReadAheadOnlyUpToTheLimit
 
 - name: open messages are not limited
-  file: broker/internal/delivery/claim.go
+  file: broker/internal/delivery/claim_unread.go
   old: "c.open < MaxOpen && "
   new: ""
   package: broker/internal/delivery
@@ -151,3 +151,10 @@
   new: "b.take(0)"
   package: broker
   test: TestPauseAndRateApplyToTheNextPopInEveryMode
+
+- name: a pop that has left still claims
+  file: broker/internal/delivery/claim.go
+  old: "if claim.abandoned() {"
+  new: "if claim.abandoned() && false {"
+  package: broker
+  test: TestPopThatHasLeftClaimsNothing

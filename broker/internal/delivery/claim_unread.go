@@ -1,0 +1,134 @@
+package delivery
+
+import (
+	"time"
+)
+
+// takeUnread reads the log, a partition at a time.
+func (c *claimer) takeUnread() error {
+	feed := c.claim.Feed
+	feed.resume(c.state)
+	if c.claim.Partition != 0 {
+		if feed.unread[c.claim.Partition] == nil || c.done() {
+			return nil
+		}
+		return c.visit(want{partition: c.claim.Partition, messages: c.room})
+	}
+
+	// Every visit removes its partition from the feed or moves it to the back.
+	// The batches grow, in case most partitions turn out to be empty.
+	for left, least := feed.order.Len(), 1; left > 0 && c.canRead(); least = min(4*least, partitionsPerQuery) {
+		batch := feed.next(c.room, least)
+		batch = batch[:min(len(batch), left)]
+		left -= len(batch)
+		if err := c.log.expectPartitions(batch); err != nil {
+			return err
+		}
+
+		for _, w := range batch {
+			if !c.canRead() || !c.accepts(w.partition) {
+				return nil
+			}
+			if err := c.visit(w); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c *claimer) canRead() bool { return c.open < MaxOpen && !c.done() }
+
+// visit reads one partition of the feed, and decides whether it stays there.
+func (c *claimer) visit(w want) error {
+	feed := c.claim.Feed
+	if err := c.log.expectPartitions([]want{w}); err != nil {
+		return err
+	}
+	at, err := c.locate(w.partition)
+	if err != nil {
+		return err
+	}
+
+	if at.noCursor && !at.gone {
+		feed.remove(w.partition)
+		c.needCursors = append(c.needCursors, w.partition)
+		c.scanned += partitionCost
+		return nil
+	}
+
+	first := at.next
+	taken := len(c.taken)
+	err = c.read(w.partition, at)
+	if at.next > first {
+		c.markRead(w.partition, at.next-1)
+	}
+	if len(c.taken) == taken && err == nil {
+		c.scanned += partitionCost
+	}
+
+	if at.next >= at.end {
+		feed.remove(w.partition)
+	} else if feed.unread[w.partition] != nil {
+		feed.rotate(w.partition, at.end-at.next)
+	}
+	return c.skipUnreadable(err)
+}
+
+// read opens messages in offset order. It leases those whose key is free, and leaves the others waiting.
+func (c *claimer) read(partitionID int64, at *position) error {
+	for at.next < at.end && c.canRead() {
+		record, err := c.log.unread(partitionID)
+		if err != nil || record == nil {
+			return err
+		}
+		if wait := c.untilVisible(record, at); wait > 0 {
+			c.postpone(partitionID, wait)
+			return nil
+		}
+
+		switch {
+		case !c.keyAllows(record) && c.open >= MaxReadAhead:
+			c.claim.Feed.stall(partitionID, record.key)
+			return nil
+		case !c.keyAllows(record):
+			c.admit(record, status{})
+			c.scanned++
+		case !c.fits(record):
+			return nil
+		default:
+			c.deliver(c.admit(record, c.leasedStatus(status{})), record)
+		}
+		at.next = record.Offset + 1
+	}
+	return nil
+}
+
+// keyAllows reports whether a message that was just read may be leased.
+func (c *claimer) keyAllows(record *Record) bool {
+	if !c.keyIsBusy(record.Partition, record.key) {
+		return true
+	}
+	chain := c.partitions[record.Partition].chains[record.key]
+	return c.extendsKey(messageOf(chain.messages.Back()))
+}
+
+// untilVisible applies the queue's delayedProcessing and windowBuffer.
+func (r *rules) untilVisible(record *Record, at *position) time.Duration {
+	var wait time.Duration
+	if r.policy.Delay > 0 {
+		wait = record.CreatedAt.Add(r.policy.Delay).Sub(r.now)
+	}
+	if r.policy.Quiet > 0 {
+		wait = max(wait, at.appendedAt.Add(r.policy.Quiet).Sub(r.now))
+	}
+	return wait
+}
+
+func (c *claimer) postpone(partitionID int64, wait time.Duration) {
+	c.claim.Feed.remove(partitionID)
+	if c.postponed == nil {
+		c.postponed = map[int64]time.Duration{}
+	}
+	c.postponed[partitionID] = wait
+}

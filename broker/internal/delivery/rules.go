@@ -1,0 +1,72 @@
+package delivery
+
+import (
+	"time"
+)
+
+// Policy is the queue options that the rules use.
+type Policy struct {
+	// LeaseTime applies to claims that name none.
+	LeaseTime time.Duration
+	// RetryLimit is how many failures of a message are retried.
+	RetryLimit int
+	// Backoff returns the delay after a message's nth failure.
+	Backoff func(failures int) time.Duration
+	// KeepsLetters says that a message without retries is dead-lettered instead of dropped.
+	KeepsLetters bool
+	// SealsLetters says that dead letters are encrypted.
+	SealsLetters bool
+	// DeliveryLimit is the number of expiries after which a message is dead-lettered, or 0.
+	DeliveryLimit int
+	// Delay is the age from which a message is delivered.
+	Delay time.Duration
+	// Quiet is how long a partition must have had no append before it is read.
+	Quiet time.Duration
+	// Paused says that the whole queue is paused.
+	Paused bool
+}
+
+// rules applies requests to a state at one moment.
+type rules struct {
+	*state
+	log    messageLog
+	policy *Policy
+	now    time.Time
+
+	paused      bool
+	maxInFlight int
+	rate        bucket
+
+	// The rest accumulates the effects of the transaction.
+	counts Counts
+	// freed says that a message may have become deliverable, now or after a retry delay.
+	freed bool
+	// scanned counts the partitions visited and the records read without being delivered.
+	scanned int
+	// needCursors and postponed are partitions that left the feed and must be offered again.
+	needCursors []int64
+	postponed   map[int64]time.Duration
+}
+
+// Counts are events for metrics.
+type Counts struct {
+	// DeadLetters includes Poisoned.
+	DeadLetters int
+	// Poisoned messages reached the delivery limit.
+	Poisoned int
+	// Isolated messages were leased alone after expiries.
+	Isolated int
+	// Delayed messages began a retry delay.
+	Delayed int
+}
+
+// Letter is a message to dead-letter.
+type Letter struct {
+	*Record
+	// Cause is the error text.
+	Cause string
+	// Failures is the number of failures that were retried.
+	Failures int
+	// Sealed says that the dead letter must be encrypted.
+	Sealed bool
+}
