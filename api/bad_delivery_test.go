@@ -49,6 +49,17 @@ func addBadDeliveryInputs(inputs map[string][]BadInput) {
 	)
 	add("GET", groupSettingsPattern, names...)
 	add("PUT", groupSettingsPattern, slices.Concat(names, badGroupSettings())...)
+
+	const open = groupSettingsPattern + "/messages"
+	add("GET", open, badNames(open, "queue", "queue")...)
+	add("GET", open, BadInput{Target: named(open) + "?state=done", Says: "state must be leased"})
+	for _, pattern := range []string{open + "/retry", open + "/dead-letter"} {
+		add("POST", pattern, bodies(named(pattern), map[string]string{
+			`{`:                 notJSON,
+			`{"offset":1}`:      "partition",
+			`{"partition":"p"}`: "offset is required",
+		})...)
+	}
 }
 
 func badGroupSettings() []BadInput {

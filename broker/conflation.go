@@ -30,7 +30,7 @@ var errRegistering = Unavailable(errors.New("the group is still being registered
 // again; all who come meanwhile wait for the same.
 func (b *Broker) register(ctx context.Context, q *queue, req PopRequest) (pg.Group, error) {
 	start, conflates := b.start(req, req.Pinned), req.conflates()
-	done := b.registering.DoChan(fmt.Sprint(q.id, conflates, req.Delivery, ":", req.Group), func() (any, error) {
+	done := b.registering.DoChan(fmt.Sprint(q.id, conflates, req.mode(), ":", req.Group), func() (any, error) {
 		ctx, cancel := context.WithTimeout(b.ctx, registerTimeout)
 		defer cancel()
 		asked, at, known := time.Now(), time.UnixMicro(b.clock.micros()), b.clock.reading.Load() != nil
@@ -40,7 +40,7 @@ func (b *Broker) register(ctx context.Context, q *queue, req PopRequest) (pg.Gro
 				start = pg.Start{Mode: pg.StartFrom, At: at}
 			}
 			switch {
-			case req.Delivery != PerPartition:
+			case req.mode() != PerPartition:
 				group, err = b.chooseMode(ctx, q, req, start)
 			case conflates:
 				group, err = b.db.RegisterConflating(ctx, q.id, req.Group, start)

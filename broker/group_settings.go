@@ -256,13 +256,14 @@ func settingsOf(group pg.Group) GroupSettings {
 	return settings
 }
 
-// checkDelivery fills in the pop's mode and refuses one that cannot be served.
+func (r *PopRequest) mode() Delivery { return cmp.Or(r.Delivery, PerPartition) }
+
+// checkDelivery refuses a mode that cannot be served.
 func (b *Broker) checkDelivery(ctx context.Context, req *PopRequest) error {
-	req.Delivery = cmp.Or(req.Delivery, PerPartition)
 	switch {
-	case req.Delivery == PerPartition:
+	case req.mode() == PerPartition:
 		return nil
-	case !req.Delivery.valid():
+	case !req.mode().valid():
 		return errInvalidDelivery
 	case req.conflates():
 		return invalidSetting("conflation", "needs partition delivery")
@@ -287,8 +288,8 @@ func (b *Broker) matchMode(ctx context.Context, q *queue, req PopRequest, group 
 		}
 	}
 
-	if stored := Delivery(group.Settings.Delivery); stored != req.Delivery {
-		return group, &DeliveryMismatchError{Queue: q.name, Group: req.Group, Stored: stored, Requested: req.Delivery}
+	if stored := Delivery(group.Settings.Delivery); stored != req.mode() {
+		return group, &DeliveryMismatchError{Queue: q.name, Group: req.Group, Stored: stored, Requested: req.mode()}
 	}
 	return group, nil
 }
@@ -300,8 +301,8 @@ func (b *Broker) chooseMode(ctx context.Context, q *queue, req PopRequest, start
 			return settings, nil
 		}
 
-		settings.Delivery = string(req.Delivery)
-		if req.Delivery == PerPartition {
+		settings.Delivery = string(req.mode())
+		if req.mode() == PerPartition {
 			settings.MaxInFlight = 0
 		}
 		return settings, nil

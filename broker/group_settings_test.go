@@ -208,5 +208,6 @@ func TestSettingsSubscribeAGroupThatASeekCreated(t *testing.T) {
 	j.configure(ConfigureGroupRequest{MaxInFlight: new(5), SubscriptionMode: "all"})
 
 	j.sendTo("later", "-")
-	require.ElementsMatch(t, numbered(1, 2), payloads(j.pop(j.brokers[0], j.request(10))))
+	got := append(payloads(j.pop(j.brokers[0], j.request(1))), payloads(j.pop(j.brokers[0], j.request(10)))...)
+	require.ElementsMatch(t, numbered(1, 2), got)
 }

@@ -168,7 +168,7 @@ func (b *Broker) popOnce(ctx context.Context, req *PopRequest, arrived, deadline
 func (b *Broker) openQueue(ctx context.Context, req PopRequest) ([]*readySet, error) {
 	key := queueKey{req.Tenant, req.Queue}
 	if q := b.catalog.cached(key); q != nil {
-		if s := b.watch.findRegistered(q, req.Group); s.serves(req.Delivery) {
+		if s := b.watch.findRegistered(q, req.Group); s.serves(req.mode()) {
 			return []*readySet{s}, nil
 		}
 	}
@@ -190,7 +190,7 @@ func (b *Broker) openQueue(ctx context.Context, req PopRequest) ([]*readySet, er
 }
 
 func (b *Broker) openGroup(ctx context.Context, q *queue, req PopRequest) (*readySet, error) {
-	if s := b.watch.findRegistered(q, req.Group); s.serves(req.Delivery) {
+	if s := b.watch.findRegistered(q, req.Group); s.serves(req.mode()) {
 		return s, nil
 	}
 	group, found, err := b.db.FindGroup(ctx, q.id, req.Group)
@@ -263,7 +263,7 @@ func (b *Broker) startBefore(req *PopRequest) {
 // pinnedSet is the set of a group that pops a single partition, which registers the group only with conflation,
 // or with key or message delivery.
 func (b *Broker) pinnedSet(ctx context.Context, q *queue, req PopRequest) (*readySet, error) {
-	if req.conflates() || req.Delivery != PerPartition {
+	if req.conflates() || req.mode() != PerPartition {
 		return b.openGroup(ctx, q, req)
 	}
 	if set := b.watch.find(q, req.Group); set.serves(PerPartition) {
