@@ -240,7 +240,10 @@ func TestEveryKindIsNamedOnceAndProvoked(t *testing.T) {
 	demand := regexp.MustCompile(`(?m)requireFinding\(t, .*?"([a-z-]+)"\)|saying\(t, .*?"([a-z-]+)", |settled\(t, .*?"([a-z-]+)", true\)|` +
 		`require\.True\(t, .*?\.Has\("([a-z-]+)"\)|^\t\t"([a-z-]+)": +\{\[\]string\{|^\t\t"([a-z-]+)": \{$`)
 	var provoked []string
-	for _, file := range []string{"database_test.go", "managed_test.go", "cluster_test.go", "pretence_test.go", "tokens_test.go", "spool_test.go", "connectors_test.go"} {
+	for _, file := range []string{
+		"database_test.go", "managed_test.go", "cluster_test.go", "pretence_test.go", "tokens_test.go", "spool_test.go",
+		"connectors_test.go", "open_messages_test.go",
+	} {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
 		for _, found := range demand.FindAllStringSubmatch(string(text), -1) {

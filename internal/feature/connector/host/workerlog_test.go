@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker"
 	"waggle/client"
 	"waggle/internal/feature/connector"
 )
@@ -39,7 +41,12 @@ func TestADestinationThatCannotPopSaysSo(t *testing.T) {
 		d := destination{entry: newEntry(), config: &connector.Destination{Type: "http", Queue: "q"}}
 		d.host.file.Destinations = map[string]*connector.Destination{d.name: d.config}
 		d.host.client = func(uuid.UUID) *client.Client { return c }
-		go func() { _ = d.run(t.Context()) }()
+		plan := deliveryPlan{modes: map[string]broker.Delivery{}, awaitEnd: func(ctx context.Context) { <-ctx.Done() }}
+		for _, config := range d.workerConfigs() {
+			plan.modes[config.Queue] = broker.PerPartition
+		}
+		logger := slog.New(workerLog{d.newFailure()})
+		go func() { _ = d.runWorkers(t.Context(), plan, logger) }()
 		requireErrorFor(t, d.entry, "pop failed; retrying: no key", 2*errorTTL)
 
 		close(plane.repaired)
