@@ -32,6 +32,8 @@ type live struct {
 	servers []*api.Server
 	brokers []*broker.Broker
 	turn    int
+
+	finalize func()
 }
 
 func newLive(t *testing.T, brokers int) *live {
@@ -40,6 +42,7 @@ func newLive(t *testing.T, brokers int) *live {
 	ids, err := wireid.NewCodec([]byte("test"))
 	require.NoError(t, err)
 	l := &live{T: t, ids: ids}
+	l.finalize = func() { database.Finalize(t) }
 	for range brokers {
 		db, err := pg.Open(context.Background(), pg.Config{
 			URL: database.URL, ApplicationName: "api test", MaxConns: 10, Knows: pg.Knows{System: 1, Record: 1},

@@ -159,6 +159,17 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	plain(200, "POST", "/auth/logout", "")
 	check(200, "DELETE", "/api/v1/resources/queues/{queue}", "/api/v1/resources/queues/bills", "")
 
+	l.finalize()
+	const settings, jobs = "/api/v1/consumer-groups/{group}/queues/{queue}", "/api/v1/consumer-groups/g/queues/jobs"
+	check(200, "PUT", settings, jobs, `{"delivery":"key","maxInFlight":5}`)
+	plain(201, "POST", "/api/v1/push", `{"items":[{"queue":"jobs","partition":"p","key":"k","payload":1}]}`)
+	check(200, "GET", "/api/v1/pop/queue/{queue}", "/api/v1/pop/queue/jobs?consumerGroup=g&delivery=key", "")
+	check(200, "GET", settings+"/messages", jobs+"/messages", "")
+	const first = `{"partition":"p","offset":0}`
+	check(409, "POST", settings+"/messages/retry", jobs+"/messages/retry", first)
+	check(200, "POST", settings+"/messages/dead-letter", jobs+"/messages/dead-letter", first)
+	check(404, "POST", settings+"/messages/retry", jobs+"/messages/retry", first)
+
 	// Nothing is described that was not asked for here, but what is no JSON.
 	for path, methods := range l.object(http.StatusOK, "GET", "/api/v1/openapi.json", "")["paths"].(map[string]any) {
 		for method := range methods.(map[string]any) {
