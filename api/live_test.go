@@ -45,7 +45,10 @@ func newLive(t *testing.T, brokers int) *live {
 	l.finalize = func() { database.Finalize(t) }
 	for range brokers {
 		db, err := pg.Open(context.Background(), pg.Config{
-			URL: database.URL, ApplicationName: "api test", MaxConns: 10, Knows: pg.Knows{System: 1, Record: 1},
+			URL:             database.URL,
+			ApplicationName: "api test",
+			MaxConns:        10,
+			Knows:           pg.Knows{System: schema.BuildKnows, Record: schema.RecordKnows},
 		})
 		require.NoError(t, err)
 		registry := prometheus.NewRegistry()
