@@ -210,7 +210,10 @@ func TestTransactionsAckSingleMessages(t *testing.T) {
 	j.take(1, 10) // the first ack was undone, so its key is still busy
 
 	require.NoError(t, transact(nil, 1, j.ackOf(first, 0, AckCompleted)))
-	rejects(transact(nil, 2, j.ackOf(first, 0, AckCompleted)))
+	repeated := j.ackOf(first, 0, AckCompleted)
+	rejects(transact(nil, 2, repeated))
+	repeated.Offset = new(int64(0))
+	rejects(transact(nil, 2, repeated))
 	j.take(1, 10, 3)
 
 	stale.Lease = ""

@@ -225,7 +225,8 @@ func TestStuckMessageDoesNotGrowMemoryOrTables(t *testing.T) {
 
 func TestPopThatHasLeftClaimsNothing(t *testing.T) {
 	j := newJobs(t, PerMessage, 1, quiet)
-	j.take(0, 1)
+	j.send("--")
+	j.take(0, 1, 0)
 	holder, err := j.connect().Begin(t.Context())
 	require.NoError(t, err)
 	_, err = holder.Exec(t.Context(), "select from waggle.consumer_group for no key update")
@@ -243,12 +244,8 @@ func TestPopThatHasLeftClaimsNothing(t *testing.T) {
 	leave()
 	require.ErrorIs(t, <-left, context.Canceled)
 
-	// The cursor is created first, so that the waiting claim could take the message at once.
-	j.send("-")
-	j.number(`with seeded as (insert into waggle.cursor (partition_id, group_id, committed)
-		select p.id, g.id, -1 from waggle.partition p, waggle.consumer_group g) select 0`)
 	require.NoError(t, holder.Rollback(t.Context()))
-	j.take(0, 10, 0)
+	j.take(0, 10, 1)
 }
 
 func TestDeadLetterThatCannotBeEncryptedBlocksNothing(t *testing.T) {

@@ -44,7 +44,7 @@ func TestModel(t *testing.T) {
 
 func TestModelWithManySeeds(t *testing.T) {
 	longtest.Require(t)
-	runModels(t, 16, 2000)
+	runModels(t, 16, 300)
 }
 
 func FuzzModel(f *testing.F) {

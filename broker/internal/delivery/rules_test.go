@@ -204,3 +204,21 @@ func TestChangesMustContinueTheCachedHistory(t *testing.T) {
 		require.False(t, continues, name)
 	}
 }
+
+func TestKeyStaysBusyAfterAChangeFromMessageDelivery(t *testing.T) {
+	t.Parallel()
+	s := newSim(t, false, 1)
+	s.push(1, "a", "a")
+	firstLease, first := s.claim(1)
+	secondLease, second := s.claim(1)
+	s.ack(firstLease, Retry, first...)
+
+	s.keyed = true
+	s.brokers[0].state = nil
+	_, none := s.claim(10)
+	require.Empty(t, none)
+
+	s.ack(secondLease, Completed, second...)
+	_, retried := s.claim(10)
+	require.Equal(t, []int64{0}, offsetsOf(retried))
+}

@@ -1,9 +1,9 @@
-- name: a key is leased while an earlier message of it is leased
+- name: a key is leased while a later message of it is leased
   file: broker/internal/delivery/state.go
   old: "m.chain.first() == m && m.chain.leased == 0"
   new: "m.chain.first() == m"
   package: broker/internal/delivery
-  test: TestModel
+  test: TestKeyStaysBusyAfterAChangeFromMessageDelivery
 
 - name: a key is delivered out of order
   file: broker/internal/delivery/state.go
