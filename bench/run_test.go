@@ -492,7 +492,7 @@ func TestAPushWithoutAnswerIsRepeatedAndCountsFromItsPlan(t *testing.T) {
 	}
 }
 
-// pushWithLostAnswers checks a load of the given length. It returns false if too little was stored to judge it.
+// pushWithLostAnswers checks a load of the given length. It returns false if too little was measured to judge it.
 func pushWithLostAnswers(t *testing.T, length time.Duration) bool {
 	stored, again := map[string]bool{}, 0
 	server := httptest.NewServer(forgetfulWire(stored, &again))
@@ -504,7 +504,8 @@ func pushWithLostAnswers(t *testing.T, length time.Duration) bool {
 	}
 	begin := time.Now()
 	got := load.run(t.Context(), span{begin, begin.Add(length)})()
-	if len(stored) <= 50 {
+	// Only requests that end within the span are measured, and the third is the first that is sent again.
+	if len(stored) <= 50 || got.latencies.TotalCount() < 3 {
 		return false
 	}
 
