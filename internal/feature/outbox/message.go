@@ -6,20 +6,19 @@ import (
 	"math"
 	"regexp"
 	"slices"
-	"strings"
 
 	"waggle/broker"
 	"waggle/client"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/outbox/store"
 	"waggle/internal/feature/pushitem"
+	"waggle/internal/lib/topicpattern"
 )
 
 // compile translates patterns in which * stands for text without dots, and ** for any text.
 func compile(routes []connector.Route) (patterns []*regexp.Regexp) {
 	for _, route := range routes {
-		glob := regexp.QuoteMeta(strings.ToValidUTF8(route.TopicPattern, ""))
-		patterns = append(patterns, regexp.MustCompile("^"+strings.NewReplacer(`\*\*`, `.*`, `\*`, `[^.]*`).Replace(glob)+"$"))
+		patterns = append(patterns, topicpattern.Compile(route.TopicPattern))
 	}
 	return patterns
 }
