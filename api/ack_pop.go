@@ -127,7 +127,7 @@ func (x *exchange) scanPop(scanner *jsonwire.Scanner) query {
 		kind, known := popFields[name]
 		switch {
 		case !known:
-			x.warn("pop field", name, "is unknown and ignored")
+			x.warnUnknownPopName("pop field", name)
 			scanner.Raw()
 		case scanner.Null():
 			delete(parameters, name)

@@ -206,7 +206,8 @@ func TestAPopObjectTakesEveryPopParameter(t *testing.T) {
 
 	w := f.do("POST", ackBatchPath, oneAckAnd(`{"queue":"q","group":"h","perKey":2}`))
 	require.Equal(t, []string{
-		`pop field "group" is unknown and ignored`, `parameter "perKey" is ignored without delivery=key`,
+		`pop field "group" is ignored; did you mean consumerGroup?`,
+		`parameter "perKey" is ignored without delivery=key`,
 	}, w.Header().Values(warningHeader))
 }
 

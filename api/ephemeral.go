@@ -106,7 +106,11 @@ func (e *ephemeralRequest) configure() error {
 		Queue   string            `json:"queue"`
 		Options ephemeral.Options `json:"options"`
 	}
-	options, err := ephemeral.ParseOptions(e.fields.object["options"])
+	parse := ephemeral.ParseOptions
+	if e.server.settings.StrictQueen {
+		parse = ephemeral.ParseQueenOptions
+	}
+	options, err := parse(e.fields.object["options"])
 	if e.fields.note(err); err != nil {
 		return e.invalid()
 	}

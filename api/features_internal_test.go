@@ -65,7 +65,7 @@ func FuzzFeatureOperations(f *testing.F) {
 		if _, err := readKVOperations(body, 4); err != nil {
 			require.ErrorAs(t, err, new(*feature.Error))
 		}
-		operations, err := readTimerOperations(body, 4)
+		operations, err := readTimerOperations(body, 4, false)
 		for i := 0; err == nil && i < len(operations); i++ {
 			o := operations[i]
 			require.LessOrEqual(t, o.Delay.Abs(), timerHorizon)

@@ -27,7 +27,12 @@ func (s *Server) push(x *exchange) {
 		x.failPushBody(err)
 		return
 	}
-	x.checkField(d.misspelled, pushFields)
+	for _, name := range d.unknownInBody {
+		x.warnUnknownPushField(name, pushBodyFields)
+	}
+	for _, name := range d.unknownInItems {
+		x.warnUnknownPushField(name, pushItemFields)
+	}
 	if len(items) == 0 {
 		s.pushNothing(x)
 		return

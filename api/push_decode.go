@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"fmt"
 	"hash/maphash"
 	"strings"
@@ -20,8 +19,8 @@ type pushDecoder struct {
 	metadata metadataDecoder
 	// delayed are those items of the last body that have a delay.
 	delayed delayedItems
-	// misspelled is an ignored field of the last body that resembles a known one.
-	misspelled []byte
+	// unknownInBody and unknownInItems are the ignored fields of the last body.
+	unknownInBody, unknownInItems unknownNames
 }
 
 var pushDecoders = sync.Pool{New: func() any { return &pushDecoder{names: internTable{seed: maphash.MakeSeed()}} }}
@@ -48,7 +47,7 @@ const maxItems = 200_000
 // decode reads a whole body. Its errors are texts for the client. Where a key is repeated, the last one counts.
 func (d *pushDecoder) decode(data []byte) ([]broker.PushItem, error) {
 	d.items = d.items[:0]
-	d.misspelled = nil
+	d.unknownInBody, d.unknownInItems = nil, nil
 	var ids strings.Builder
 	s := &d.scanner
 	s.Reset(data)
@@ -56,6 +55,7 @@ func (d *pushDecoder) decode(data []byte) ([]broker.PushItem, error) {
 	s.BeginObject()
 	for key, ok := s.NextKey(); ok; key, ok = s.NextKey() {
 		if string(key) != "items" {
+			d.unknownInBody.add(key)
 			s.Raw()
 			continue
 		}
@@ -134,10 +134,10 @@ func (d *pushDecoder) item(ids *strings.Builder) error {
 			delayMs = s.Raw()
 		case "deliverAt":
 			deliverAt = s.Raw()
+		case "traceId", "producerSub": // the contract accepts and ignores them
+			s.Raw()
 		default:
-			if d.misspelled == nil && misspelledField(key, pushFields) != "" {
-				d.misspelled = bytes.Clone(key)
-			}
+			d.unknownInItems.add(key)
 			s.Raw()
 		}
 	}

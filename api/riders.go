@@ -43,7 +43,7 @@ func (x *exchange) readRiders(body object, t *broker.Transaction) (r riders, err
 		t.Riders = append(t.Riders, r.kv)
 	}
 	if hasRider(body["timers"]) {
-		operations, err := readTimerOperations(body["timers"], maxRiderOperations)
+		operations, err := readTimerOperations(body["timers"], maxRiderOperations, x.server.settings.StrictQueen)
 		if err != nil {
 			return r, err
 		}

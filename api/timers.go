@@ -25,7 +25,7 @@ func (s *Server) timerRoutes() []*route {
 }
 
 func (s *Server) runTimers(x *exchange, body []byte) error {
-	operations, err := readTimerOperations(body, maxTimerOperations)
+	operations, err := readTimerOperations(body, maxTimerOperations, s.settings.StrictQueen)
 	if err != nil {
 		return err
 	}

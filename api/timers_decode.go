@@ -21,10 +21,11 @@ const (
 	timerHorizon       = 90 * 24 * time.Hour
 )
 
-func readTimerOperations(body []byte, limit int) (operations []timer.Operation, err error) {
+// readTimerOperations reports two errors under Queen's reasons if strictQueen is set.
+func readTimerOperations(body []byte, limit int, strictQueen bool) (operations []timer.Operation, err error) {
 	seen := map[[2]string]bool{}
 	err = timerFamily.eachOperation(body, limit, func(fields object) error {
-		o, err := readTimerOperation(fields)
+		o, err := readTimerOperation(fields, strictQueen)
 		id := [2]string{o.Message.Queue, o.Key}
 		if err == nil && seen[id] {
 			return timerFamily.invalidf(
@@ -38,7 +39,7 @@ func readTimerOperations(body []byte, limit int) (operations []timer.Operation, 
 	return operations, err
 }
 
-func readTimerOperation(fields object) (o timer.Operation, err error) {
+func readTimerOperation(fields object, strictQueen bool) (o timer.Operation, err error) {
 	for name := range fields {
 		if strings.Contains(name, "_") || name == "producerSub" || name == "messageId" {
 			return o, fmt.Errorf("remove the field %.64q: names are camelCase, and the broker sets producerSub and messageId", name)
@@ -55,13 +56,16 @@ func readTimerOperation(fields object) (o timer.Operation, err error) {
 		return o, r.err
 	}
 	o.Message.TransactionID = r.name("txn")
-	r.note(readTimerTime(&o, fields))
-	r.note(readTimerPayload(&o, fields["payload"]))
+	r.note(readTimerTime(&o, fields, strictQueen))
+	r.note(readTimerPayload(&o, fields["payload"], strictQueen))
 	return o, r.err
 }
 
-func readTimerTime(o *timer.Operation, fields object) (err error) {
+func readTimerTime(o *timer.Operation, fields object, strictQueen bool) (err error) {
 	o.Delay, o.At, err = readDeliveryTime(fields["delayMs"], fields["deliverAt"])
+	if strictQueen && isAbsent(fields["delayMs"]) && isAbsent(fields["deliverAt"]) {
+		return timerFamily.invalid("delay_required", err)
+	}
 	return err
 }
 
@@ -87,10 +91,14 @@ func readDeliveryTime(delayMs, deliverAt []byte) (delay time.Duration, at time.T
 	return time.Duration(math.Ceil(millis)) * time.Millisecond, at, nil
 }
 
-func readTimerPayload(o *timer.Operation, raw []byte) (err error) {
+func readTimerPayload(o *timer.Operation, raw []byte, strictQueen bool) (err error) {
 	text, ok := textOf(raw)
 	if o.Message.Payload, err = base64.RawStdEncoding.DecodeString(strings.TrimRight(text, "=\r\n")); err != nil || !ok {
-		return timerFamily.invalidf("bad_payload", "payload must be the base64 encoding of a JSON value")
+		reason := "bad_payload"
+		if strictQueen && !isAbsent(raw) {
+			reason = "payload_not_base64"
+		}
+		return timerFamily.invalidf(reason, "payload must be the base64 encoding of a JSON value")
 	}
 	plain, err := timer.Payload(o.Message.Payload, o.Zstd)
 	if o.Size = len(plain); err == nil {

@@ -135,6 +135,7 @@ func (x *exchange) readTransaction(body object) (t transactionRequest, err error
 	if len(operations) > maxOperations {
 		return t, tooMany("operations", maxOperations)
 	}
+	x.checkPushFields(body, transactionFields)
 	for _, rider := range []string{"kv", "timers"} {
 		if !x.server.hasRiders() && hasRider(body[rider]) {
 			return t, fmt.Errorf("%s is not supported by this server: the transaction was not applied", rider)
@@ -173,7 +174,6 @@ func (x *exchange) readOperation(raw json.RawMessage, t *transactionRequest) err
 	}
 	switch *kind {
 	case "push":
-		x.checkFields(fields, pushFields)
 		return x.readPushOperation(fields, t)
 	case "ack":
 		x.checkFields(fields, ackFields)
@@ -191,11 +191,13 @@ func (x *exchange) readOperation(raw json.RawMessage, t *transactionRequest) err
 func (x *exchange) readPushOperation(fields object, t *transactionRequest) error {
 	list := fields["items"]
 	if list == nil || string(list) == "null" {
+		x.checkPushFields(fields, flatPushFields)
 		if err := x.addPush(fields, t); err != nil {
 			return fmt.Errorf(".%w", err)
 		}
 		return nil
 	}
+	x.checkPushFields(fields, pushOperationFields)
 	items, ok := arrayOf(list, maxOperations)
 	if !ok {
 		return errors.New(".items must be an array")
@@ -205,7 +207,7 @@ func (x *exchange) readPushOperation(fields object, t *transactionRequest) error
 		if !ok {
 			return fmt.Errorf(".items[%d] must be an object", k)
 		}
-		x.checkFields(fields, pushFields)
+		x.checkPushFields(fields, transactionItemFields)
 		if err := x.addPush(fields, t); err != nil {
 			return fmt.Errorf(".items[%d].%w", k, err)
 		}

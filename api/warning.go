@@ -25,9 +25,13 @@ const (
 
 // warn adds a warning about a text from the request. The text is shortened and quoted in ASCII.
 func (x *exchange) warn(subject, text, consequence string) {
+	if x.hasAllWarnings() {
+		return
+	}
+
 	header := x.w.Header()
 	warning := fmt.Sprintf("%s %+.64q %s", subject, text, consequence)
-	if len(header[warningHeader]) == maxWarnings || slices.Contains(header[warningHeader], warning) {
+	if slices.Contains(header[warningHeader], warning) {
 		return
 	}
 	header.Add(warningHeader, warning)
@@ -36,6 +40,9 @@ func (x *exchange) warn(subject, text, consequence string) {
 			zap.String("client", x.r.RemoteAddr), zap.String("warning", warning))
 	}
 }
+
+// hasAllWarnings reports whether the response can take no more warnings.
+func (x *exchange) hasAllWarnings() bool { return len(x.w.Header()[warningHeader]) == maxWarnings }
 
 // warningLog rate-limits log lines by route.
 type warningLog struct {
@@ -88,7 +95,11 @@ func queryParameters(document []byte) (map[operation][]parameter, error) {
 	return all, nil
 }
 
-// checkQuery warns of near misses among the parameter names, and of values that are not of their parameter's type.
+// discoveryPopPattern is the route that lists every pop parameter. The other pop routes lie below it.
+const discoveryPopPattern = "/api/v1/pop"
+
+// checkQuery warns of near misses among the parameter names, of all unknown parameters of a pop, and of values that
+// are not of their parameter's type.
 func (x *exchange) checkQuery() {
 	if x.r.URL.RawQuery == "" {
 		return
@@ -96,10 +107,13 @@ func (x *exchange) checkQuery() {
 	known := x.server.parameters[operation{x.r.Method, x.pattern}]
 	for pair := range strings.SplitSeq(x.r.URL.RawQuery, "&") {
 		name, value, _ := strings.Cut(pair, "=")
+		name = percentDecode(name, true)
 		if i := slices.IndexFunc(known, func(p parameter) bool { return p.Name == name }); i >= 0 {
 			if kind := known[i].Schema.Type; value != "" && !isOfType(value, kind) {
 				x.warn(name, value, "is not a valid "+kind)
 			}
+		} else if strings.HasPrefix(x.pattern, discoveryPopPattern) {
+			x.checkPopParameter(name)
 		} else if meant := nearest(name, known); meant != "" {
 			x.warn("parameter", name, "is ignored; did you mean "+meant+"?")
 		}
@@ -138,11 +152,8 @@ func nearest(name string, known []parameter) (meant string) {
 	return meant
 }
 
-// Body fields whose absence silently changes the result.
-var (
-	ackFields  = []string{"consumerGroup", "status", "leaseId", "delayMs"}
-	pushFields = []string{"partition", "transactionId", "key", "headers", "schemaVersion", "delayMs", "deliverAt"}
-)
+// ackFields are the fields of an ack whose absence silently changes the result.
+var ackFields = []string{"consumerGroup", "status", "leaseId", "delayMs"}
 
 // misspelledField returns the known field that an unknown one is another spelling of, or nothing. It is stricter than nearest, because
 // clients send whole messages back as acks.

@@ -56,3 +56,33 @@ func TestStrictQueenChangesFourResponses(t *testing.T) {
 		require.Contains(t, testkit.Call(t, http.MethodGet, api+"/pop/queue/q?autoAck=true", "").Body, want.attempt)
 	}
 }
+
+func TestStrictQueenChangesTimerReasonsAndEphemeralZeros(t *testing.T) {
+	t.Parallel()
+	for strict, want := range map[bool]struct{ noDelay, notBase64, zeros string }{
+		false: {"timers_bad_op", "timers_bad_payload", "must be at least 1"},
+		true: {
+			"timers_delay_required", "timers_payload_not_base64",
+			`"maxBytes":16777216,"maxLength":10000,"policy":"reject","ttlSeconds":0,"leaseSeconds":30`,
+		},
+	} {
+		url := testkit.StartCluster(t, pgtest.New(t).URL, 1, fmt.Sprint("WAGGLE_STRICT_QUEEN=", strict))[0].URL
+		post := func(path, body string) string {
+			return testkit.Call(t, http.MethodPost, url+"/api/v1/"+path, body).Body
+		}
+
+		for fields, reason := range map[string]string{
+			`"payload":"e30="`:             want.noDelay,
+			`"payload":"{}","delayMs":1`:   want.notBase64,
+			`"payload":"ew==","delayMs":1`: "timers_bad_payload", // base64, but not of JSON
+		} {
+			timers := `[{"op":"schedule","queue":"q","timerKey":"k","txn":"t",` + fields + `}]`
+			require.Contains(t, post("timers", timers), reason)
+			require.Contains(t, post("transaction", `{"operations":[],"timers":`+timers+`}`), reason)
+		}
+
+		const zeros = `{"queue":"e","options":{"maxBytes":0,"maxLength":0,"leaseSeconds":0}}`
+		require.Contains(t, post("ephemeral/configure", zeros), want.zeros)
+		require.Contains(t, post("ephemeral/configure", `{"queue":"e","options":{"maxBytes":-1}}`), "at least 1")
+	}
+}

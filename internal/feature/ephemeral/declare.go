@@ -2,6 +2,7 @@ package ephemeral
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,17 +31,43 @@ var defaultOptions = Options{MaxBytes: 16 << 20, MaxLength: 10_000, Policy: "rej
 
 // ParseOptions reads a JSON object, which may be absent. Missing options get their defaults.
 func ParseOptions(text []byte) (Options, error) {
+	o, err := decodeOptions(text)
+	if err != nil {
+		return o, err
+	}
+	return o, o.check()
+}
+
+// ParseQueenOptions is like ParseOptions, but 0 selects the default of maxBytes, maxLength and leaseSeconds.
+func ParseQueenOptions(text []byte) (Options, error) {
+	o, err := decodeOptions(text)
+	if err != nil {
+		return o, err
+	}
+
+	o.MaxBytes = cmp.Or(o.MaxBytes, defaultOptions.MaxBytes)
+	o.MaxLength = cmp.Or(o.MaxLength, defaultOptions.MaxLength)
+	o.LeaseSeconds = cmp.Or(o.LeaseSeconds, defaultOptions.LeaseSeconds)
+	return o, o.check()
+}
+
+func decodeOptions(text []byte) (Options, error) {
 	o, decoder := defaultOptions, json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields()
-	switch err := decoder.Decode(&o); {
-	case err != nil && len(text) > 0:
+	if err := decoder.Decode(&o); err != nil && len(text) > 0 {
 		return o, fmt.Errorf("options takes policy, and maxBytes, maxLength, ttlSeconds, leaseSeconds, retryLimit and windowBuffer{ms,count} as integers of 0 or more: %.200s", err)
-	case o.Policy != "reject" && o.Policy != "dropOldest":
-		return o, errors.New("policy must be reject or dropOldest")
-	case o.MaxBytes < 1 || o.MaxLength < 1 || o.LeaseSeconds < 1:
-		return o, errors.New("maxBytes, maxLength and leaseSeconds must be at least 1")
 	}
 	return o, nil
+}
+
+func (o Options) check() error {
+	switch {
+	case o.Policy != "reject" && o.Policy != "dropOldest":
+		return errors.New("policy must be reject or dropOldest")
+	case o.MaxBytes < 1 || o.MaxLength < 1 || o.LeaseSeconds < 1:
+		return errors.New("maxBytes, maxLength and leaseSeconds must be at least 1")
+	}
+	return nil
 }
 
 // Declare stores a queue's options. They apply after Reload.
