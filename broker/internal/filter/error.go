@@ -1,6 +1,9 @@
 package filter
 
-import "fmt"
+import (
+	"fmt"
+	"unicode/utf8"
+)
 
 // Error describes an invalid topic pattern or expression.
 type Error struct {
@@ -15,4 +18,10 @@ type Error struct {
 // Error implements the error interface.
 func (e *Error) Error() string {
 	return fmt.Sprintf("invalid %s at position %d: %s", e.Setting, e.Position, e.Reason)
+}
+
+// errorAt returns an error for a byte offset of the expression.
+func errorAt(expression string, offset int, reason string) *Error {
+	before := expression[:min(max(offset, 0), len(expression))]
+	return &Error{Setting: "filter", Position: utf8.RuneCountInString(before) + 1, Reason: reason}
 }

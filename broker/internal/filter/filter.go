@@ -1,20 +1,32 @@
-// Package filter decides which messages a consumer group receives.
 package filter
 
 import (
-	"encoding/json"
-	"regexp"
-
-	"github.com/theory/jsonpath"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"waggle/broker/segment"
 	"waggle/internal/lib/topicpattern"
 )
 
+// Limits of the settings.
+const (
+	// MaxTopics is the highest number of topic patterns.
+	MaxTopics = 64
+	// MaxTopicBytes bounds all topic patterns together.
+	MaxTopicBytes = 4 << 10
+	// MaxExpressionBytes bounds the expression.
+	MaxExpressionBytes = 4 << 10
+)
+
+var topicHeader = []byte(topicpattern.Header)
+
 // Filter is a group's compiled topic patterns and expression.
 type Filter struct {
-	topics *regexp.Regexp
-	path   *jsonpath.Path
+	// Either can be nil, and then accepts every message.
+	topics    *topicpattern.Set
+	condition *condition
 }
 
 // Compile returns nil if there are neither topics nor an expression. Its errors are of type *Error.
@@ -25,14 +37,18 @@ func Compile(topics []string, expression string) (*Filter, error) {
 
 	f := &Filter{}
 	if len(topics) > 0 {
+		if err := checkTopics(topics); err != nil {
+			return nil, err
+		}
 		f.topics = topicpattern.Compile(topics...)
 	}
+
 	if expression != "" {
-		path, err := jsonpath.Parse("$[?" + expression + "]")
+		var err error
+		f.condition, err = parse(expression)
 		if err != nil {
-			return nil, &Error{Setting: "filter", Position: 1, Reason: err.Error()}
+			return nil, err
 		}
-		f.path = path
 	}
 	return f, nil
 }
@@ -42,29 +58,39 @@ func (f *Filter) Match(metadata segment.Metadata, payload []byte) bool {
 	if f == nil {
 		return true
 	}
-
-	headers := map[string]any{}
-	for name, value := range metadata.Headers() {
-		headers[string(name)] = string(value)
+	if f.topics != nil {
+		topic := header(metadata, topicHeader)
+		if topic.kind == kindNothing || !f.topics.Match(topic.text) {
+			return false
+		}
 	}
-	topic, present := headers[topicpattern.Header].(string)
-	if f.topics != nil && (!present || !f.topics.MatchString(topic)) {
-		return false
-	}
-	if f.path == nil {
+	if f.condition == nil {
 		return true
 	}
 
-	message := map[string]any{"headers": headers}
-	if key, present := metadata.Key(); present {
-		message["key"] = string(key)
+	e := newEvaluation(metadata, payload)
+	matches := e.test(f.condition, value{kind: kindMessage})
+	return matches || e.undecided()
+}
+
+func checkTopics(topics []string) error {
+	size := 0
+	for i, pattern := range topics {
+		size += len(pattern)
+
+		var reason string
+		switch {
+		case i >= MaxTopics || size > MaxTopicBytes:
+			reason = fmt.Sprintf("at most %d patterns and %d bytes are allowed; combine patterns with * or **",
+				MaxTopics, MaxTopicBytes)
+		case pattern == "":
+			reason = "a pattern must not be empty"
+		case !utf8.ValidString(pattern) || strings.ContainsFunc(pattern, unicode.IsControl):
+			reason = "a pattern must be UTF-8 without control characters"
+		default:
+			continue
+		}
+		return &Error{Setting: "topics", Position: i + 1, Reason: reason}
 	}
-	if version := metadata.SchemaVersion(); version > 0 {
-		message["schemaVersion"] = version
-	}
-	var decoded any
-	if json.Unmarshal(payload, &decoded) == nil {
-		message["payload"] = decoded
-	}
-	return len(f.path.Select([]any{message})) > 0
+	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"math"
-	"regexp"
 	"slices"
 
 	"waggle/broker"
@@ -16,7 +15,7 @@ import (
 )
 
 // compile translates patterns in which * stands for text without dots, and ** for any text.
-func compile(routes []connector.Route) (patterns []*regexp.Regexp) {
+func compile(routes []connector.Route) (patterns []*topicpattern.Set) {
 	for _, route := range routes {
 		patterns = append(patterns, topicpattern.Compile(route.TopicPattern))
 	}

@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"sync"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/outbox/store"
 	"waggle/internal/lib/retry"
+	"waggle/internal/lib/topicpattern"
 	"waggle/internal/lib/usertable/inspect"
 	tables "waggle/internal/lib/usertable/store"
 	"waggle/pg"
@@ -51,7 +51,7 @@ type Relay struct {
 type run struct {
 	*Relay
 	scan
-	patterns []*regexp.Regexp
+	patterns []*topicpattern.Set
 	// layout is that of an application's table.
 	layout *tables.Layout
 	// problem is the result of the last inspection.
