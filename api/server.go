@@ -18,6 +18,7 @@ import (
 
 	"waggle/api/auth"
 	"waggle/fault"
+	"waggle/internal/feature/compaction"
 	"waggle/internal/feature/cron"
 	"waggle/internal/feature/ephemeral"
 	"waggle/internal/feature/kv"
@@ -79,6 +80,7 @@ type Parts struct {
 	KV          *kv.Service
 	Timers      *timer.Service
 	Schedules   *cron.Service
+	Compaction  *compaction.Service
 	Connectors  Connectors
 	Activity    ActivityReader
 	DeadLetters DeadLetterStore

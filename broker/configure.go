@@ -65,6 +65,10 @@ func (b *Broker) Configure(ctx context.Context, req ConfigureRequest) (Configure
 // admitOptions refuses options that a live broker does not know. One that starts later is the operator's matter: the option
 // survives it, and finalize shuts it out.
 func (b *Broker) admitOptions(ctx context.Context, sent map[string]any) error {
+	if err := b.admitCompaction(ctx, sent); err != nil {
+		return err
+	}
+
 	options, step := youngest(sent)
 	if len(options) == 0 {
 		return nil

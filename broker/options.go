@@ -44,11 +44,19 @@ type Options struct {
 	DeliveryLimit int `json:"deliveryLimit"`
 	// Paused keeps all pops empty.
 	Paused bool `json:"paused"`
+	// Compaction removes a keyed message once its partition has a later one with that key.
+	Compaction bool `json:"compaction"`
+	// CompactionDelaySeconds is how long a superseded message is kept.
+	CompactionDelaySeconds int `json:"compactionDelaySeconds"`
+	// TombstoneSeconds is how long a null payload is kept after the older values of its key are gone.
+	TombstoneSeconds int `json:"tombstoneSeconds"`
 	// EverEncrypted says that the log may hold sealed segments whatever EncryptionEnabled says now. It is no option: it is
 	// written when encryption is first switched on, and never taken away.
 	EverEncrypted bool `json:"-"`
 	// keyed is set before the first message is routed by key.
 	keyed bool
+	// everCompacted says that stored segments may change, whatever Compaction says now.
+	everCompacted bool
 }
 
 // everEncrypted is where the stored document keeps EverEncrypted.
@@ -63,6 +71,7 @@ const maxKeyPartitions = 4096
 var defaultOptions = Options{
 	LeaseTime: 60, RetryLimit: 3, RetryDelay: 1000, TTL: 3600, DeadLetterQueue: true, DLQAfterMaxRetries: true,
 	DedupWindowSeconds: 3600, RetentionSinkHoldMaxSeconds: 604800, KeyPartitions: 16, RetryBackoffMaxMs: 300_000,
+	CompactionDelaySeconds: 60, TombstoneSeconds: 86400,
 }
 
 // configuredLeaseTime is what configure writes when the caller names none; a queue made by a push has 60.
@@ -76,9 +85,12 @@ func parseOptions(document []byte) (Options, error) {
 		Options
 		Ever  bool `json:"everEncrypted"`
 		Keyed bool `json:"keyed"`
+
+		Compacted bool `json:"everCompacted"`
 	}{Options: defaultOptions}
 	err := json.Unmarshal(document, &stored)
 	stored.EverEncrypted, stored.keyed = stored.Ever, stored.Keyed
+	stored.everCompacted = stored.Compacted
 	stored.KeyPartitions = min(max(stored.KeyPartitions, 1), maxKeyPartitions)
 	if err != nil {
 		return stored.Options, fmt.Errorf("read queue options: %w", err)
@@ -127,6 +139,9 @@ var optionRules = map[string]func(any) (any, bool){
 	"retryBackoffMaxMs":           wholeNumber(1, MaxRetryDelay.Milliseconds()),
 	"deliveryLimit":               wholeNumber(0, math.MaxInt32),
 	"paused":                      boolean,
+	"compaction":                  boolean,
+	"compactionDelaySeconds":      wholeNumber(0, math.MaxInt32),
+	"tombstoneSeconds":            wholeNumber(0, math.MaxInt32),
 }
 
 // optionSince says of options that came after the first release, and change what happens to data, which step of the schema
@@ -237,6 +252,9 @@ func mergeOptions(stored []byte, created, replace bool, sent map[string]any) (do
 	}
 	if wasEncrypted || merged["encryptionEnabled"] == true {
 		merged[everEncrypted] = true
+	}
+	if merged["compaction"] == true {
+		merged[everCompacted] = true
 	}
 	slices.Sort(ignored)
 	document, err = json.Marshal(merged)

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/internal/feature"
+	"waggle/internal/feature/compaction"
 	"waggle/internal/feature/connector/host"
 	"waggle/internal/feature/cron"
 	"waggle/internal/feature/kv"
@@ -43,6 +44,7 @@ type features struct {
 	kv         *kv.Service
 	timers     *timer.Service
 	schedules  *cron.Service
+	compaction *compaction.Service
 	connectors *host.Host
 	// loops are woken by an invalidation of their name under the nil tenant, which earlier releases take for an unknown queue.
 	loops   map[string]*feature.Loop
@@ -60,6 +62,7 @@ func (n *Node) startFeatures(ctx context.Context) (err error) {
 	limits, env := n.config.Features, n.featureEnv()
 	f := &features{kv: kv.New(env, cmp.Or(limits.KVKeys, 10_000_000)), timers: timer.New(env, cmp.Or(limits.Timers, 10_000_000))}
 	f.schedules = cron.New(env, f.timers, cmp.Or(limits.Schedules, 10_000))
+	f.compaction = compaction.New(env)
 	f.loops = map[string]*feature.Loop{"waggle:timers": f.timers.Loop, "waggle:schedules": f.schedules.Loop}
 	for name, loop := range f.loops {
 		if n.mesh != nil {

@@ -1,0 +1,37 @@
+package broker
+
+import (
+	"context"
+	"errors"
+
+	"waggle/pg"
+)
+
+const (
+	// CompactionStep is the migration that compaction needs.
+	CompactionStep = 17
+	// everCompacted is where the stored options keep the marker of that name.
+	everCompacted = "everCompacted"
+)
+
+// compactionNotFinalizedError is ErrNotFinalized for the option compaction.
+type compactionNotFinalizedError struct{}
+
+func (compactionNotFinalizedError) Error() string {
+	return "compaction needs a finalized database: run `waggle migrate finalize`"
+}
+
+func (compactionNotFinalizedError) Is(target error) bool { return target == ErrNotFinalized }
+
+// admitCompaction refuses to enable compaction before its migration. The other two options do nothing alone.
+func (b *Broker) admitCompaction(ctx context.Context, sent map[string]any) error {
+	if sent["compaction"] != true {
+		return nil
+	}
+
+	err := b.db.RequireStep(ctx, CompactionStep)
+	if errors.Is(err, pg.ErrNotFinalized) {
+		return compactionNotFinalizedError{}
+	}
+	return err
+}

@@ -1,0 +1,15 @@
+// Package compaction keeps only the latest message of each key in a partition, and reads that message by its key.
+//
+// The leader runs a Job. It follows the log of each compacted queue, and records in a key index where the latest record
+// of each key is. A record that loses its place in the index is noted for removal in the same transaction. Once the
+// queue's delay has passed, the job replaces the record with a placeholder, or drops the body of a segment without
+// survivors. After the deduplication window it also drops such a segment's ID hashes and merges it with its neighbours.
+//
+// Any broker serves Service.Latest, from the index and the segments that the index does not cover yet.
+//
+// All progress is in PostgreSQL. The job reads and encodes segments outside its transactions, and each transaction
+// checks that what was read is still current, so a step can be repeated, interrupted or run twice at once.
+//
+// A partition's rows stay contiguous from its log start to its head. A row with a body keeps its base, count, creation
+// time and ID hashes, and so does the newest row. A merged row has no body, no hashes and a count of any size.
+package compaction

@@ -1,0 +1,42 @@
+package schema
+
+import (
+	"context"
+	_ "embed"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+)
+
+const (
+	// compactionStep adds the key index of compacted queues.
+	compactionStep = 17
+	// maxCompactedQueues is how many queues a refusal names.
+	maxCompactedQueues = 20
+)
+
+//go:embed sql/compacted_queues.sql
+var compactedQueuesSQL string
+
+// checkCompaction returns a *RefusedError if going down to target would admit builds that cannot read a compacted log.
+func checkCompaction(ctx context.Context, q rowsQuerier, target int) error {
+	if target >= compactionStep {
+		return nil
+	}
+
+	rows, err := q.Query(ctx, compactedQueuesSQL, maxCompactedQueues)
+	if err != nil {
+		return fmt.Errorf("find compacted queues: %w", err)
+	}
+	names, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	if err != nil {
+		return fmt.Errorf("find compacted queues: %w", err)
+	}
+	if len(names) == 0 {
+		return nil
+	}
+
+	const format = "earlier releases cannot read the compacted queues %q, so nothing was changed; " +
+		"move what you need to a queue without compaction, then use `waggle queue delete`"
+	return &RefusedError{Text: fmt.Sprintf(format, names)}
+}
