@@ -30,7 +30,7 @@ func OpenExamination(ctx context.Context, url string) (*Examination, error) {
 	pgsettings.Configure(settings)
 	settings.DefaultQueryExecMode = pgx.QueryExecModeExec
 	settings.RuntimeParams["application_name"] = "waggle doctor"
-	conn, err := pgx.ConnectConfig(ctx, settings)
+	conn, err := pgconnect.Connect(ctx, settings)
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
 	}
@@ -165,7 +165,7 @@ func (e *Examination) UnstoppableRemedies(ctx context.Context) ([]string, error)
 // Encoding explains why the session cannot store all Unicode text. The reason is empty if it can.
 func (e *Examination) Encoding(ctx context.Context) (reason, remedy string, err error) {
 	problem, err := pgsettings.Check(ctx, e.conn)
-	return problem.Reason, problem.Remedy, err
+	return problem.Reason, pgconnect.SchemaOf(e.conn).SQL(problem.Remedy), err
 }
 
 // LockHolder is a session that holds the leader lock. Names of other roles' sessions may be hidden.

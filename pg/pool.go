@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"waggle/internal/lib/namespace"
 	"waggle/internal/lib/pgconnect"
 	"waggle/internal/lib/retry"
 	"waggle/pg/internal/pgsettings"
@@ -31,6 +32,8 @@ type Config struct {
 	ConnectionCap int
 	// URLSource, if set, replaces URL and DirectURL.
 	URLSource URLSource
+	// Schema is the PostgreSQL schema of the installation. The default is "waggle".
+	Schema string
 }
 
 // URLSource provides connection URLs that can change. It is called for every new connection, possibly concurrently.
@@ -43,6 +46,17 @@ func (c Config) urls() (url, directURL string) {
 		return c.URLSource.URLs()
 	}
 	return c.URL, c.DirectURL
+}
+
+// schemaName returns Schema, or else the schema that the URL carries.
+func (c Config) schemaName() (namespace.Name, error) {
+	name, err := namespace.Parse(c.Schema)
+	if err != nil {
+		return name, fmt.Errorf("schema %q %w", c.Schema, err)
+	}
+
+	url, _ := c.urls()
+	return pgconnect.SchemaIn(name.InURL(url))
 }
 
 // FlushConnsFor is how many connections a broker of so many lanes needs for its flushes.
@@ -71,6 +85,7 @@ type Knows struct {
 // everything else. It is safe for concurrent use.
 type DB struct {
 	config  Config
+	schema  namespace.Name
 	group   *pgconnect.Group
 	pool    *pgconnect.Pool
 	flushes *pgconnect.Pool
@@ -118,7 +133,11 @@ func Open(ctx context.Context, config Config) (*DB, error) {
 	if config.FlushConns == 0 {
 		config.FlushConns = 4
 	}
-	d := &DB{config: config, knows: config.Knows}
+	name, err := config.schemaName()
+	if err != nil {
+		return nil, err
+	}
+	d := &DB{config: config, schema: name, knows: config.Knows}
 	generalConns, bundleConns := config.shares()
 	general := d.poolConfig(generalConns, nil)
 	general.Keep = generalIdleConns
@@ -134,7 +153,7 @@ func Open(ctx context.Context, config Config) (*DB, error) {
 
 func (d *DB) poolConfig(conns int, prepare func(context.Context, *pgx.Conn) error) pgconnect.PoolConfig {
 	return pgconnect.PoolConfig{
-		Size: int32(conns), URL: d.URL, DirectURL: d.DirectURL, Tracer: counter{},
+		Size: int32(conns), URL: d.URL, DirectURL: d.DirectURL, Tracer: counter{}, Schema: d.schema,
 		Configure: func(settings *pgx.ConnConfig) {
 			schema.LimitConnect(&settings.Config)
 			pgsettings.Configure(settings)
@@ -286,16 +305,19 @@ func (d *DB) FlushConns() int { return d.config.FlushConns }
 // BundleConns is how many connections serve bundles.
 func (d *DB) BundleConns() int { return int(d.bundles.Config().MaxConns) }
 
-// URL is where the pools connect to.
+// Schema returns the PostgreSQL schema of the installation. Statements name it as waggle and are rewritten when sent.
+func (d *DB) Schema() namespace.Name { return d.schema }
+
+// URL is where the pools connect to. Like DirectURL, it carries the schema unless that is the default.
 func (d *DB) URL() string {
 	url, _ := d.config.urls()
-	return url
+	return d.schema.InURL(url)
 }
 
 // DirectURL reaches the server itself, past any pooler.
 func (d *DB) DirectURL() string {
 	url, direct := d.config.urls()
-	return cmp.Or(direct, url)
+	return d.schema.InURL(cmp.Or(direct, url))
 }
 
 // Close waits until every connection has been given back.
@@ -314,7 +336,7 @@ func Connect(ctx context.Context, url, applicationName string) (*pgx.Conn, error
 	pgsettings.Configure(settings)
 	settings.Tracer = counter{}
 	settings.RuntimeParams["application_name"] = applicationName
-	conn, err := pgx.ConnectConfig(ctx, settings)
+	conn, err := pgconnect.Connect(ctx, settings)
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
 	}

@@ -48,7 +48,7 @@ func OpenSession(ctx context.Context, config SessionConfig) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn, err := pgx.ConnectConfig(ctx, settings)
+	conn, err := pgconnect.Connect(ctx, settings)
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"waggle/pg/pgtest"
 )
 
 // Connections opens n database connections, and closes them when the test ends.
@@ -14,7 +16,7 @@ func Connections(t testing.TB, url string, n int) []*pgx.Conn {
 	conns := make([]*pgx.Conn, n)
 	for i := range conns {
 		var err error
-		conns[i], err = pgx.Connect(t.Context(), url)
+		conns[i], err = pgtest.Connect(t.Context(), url)
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = conns[i].Close(context.Background()) })
 	}
@@ -24,7 +26,7 @@ func Connections(t testing.TB, url string, n int) []*pgx.Conn {
 // ConnectTo opens one database connection, and closes it when the test ends.
 func ConnectTo(t testing.TB, url string) *pgx.Conn {
 	t.Helper()
-	conn, err := pgx.Connect(t.Context(), url)
+	conn, err := pgtest.Connect(t.Context(), url)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close(context.Background()) })
 	return conn

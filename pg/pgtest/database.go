@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/lib/namespace"
 	"waggle/pg/schema"
 )
 
@@ -41,6 +43,7 @@ type options struct {
 	finalized bool
 	deadlocks bool
 	server    *Server
+	schema    string
 }
 
 // Empty leaves the schema out.
@@ -58,10 +61,12 @@ func On(server *Server) Option { return func(o *options) { o.server = server } }
 // New creates a database whose schema is upgraded but not finalized. It is dropped, with its sessions, when the test ends.
 func New(t testing.TB, chosen ...Option) *Database {
 	t.Helper()
-	var o options
+	o := options{schema: os.Getenv(schemaVariable)}
 	for _, option := range chosen {
 		option(&o)
 	}
+	inSchema, err := namespace.Parse(o.schema)
+	require.NoError(t, err, "schema name")
 	adminURL := ""
 	if o.server != nil {
 		adminURL = o.server.SuperURL()
@@ -73,13 +78,13 @@ func New(t testing.TB, chosen ...Option) *Database {
 	require.NoError(t, ensureRole(t.Context(), admin), "create role")
 	template := "template0"
 	if !o.empty {
-		var err error
-		template, err = ensureTemplate(t.Context(), admin, adminURL, o.finalized)
+		template, err = ensureTemplate(t.Context(), admin, adminURL, o.finalized, inSchema)
 		require.NoError(t, err, "prepare template database")
 	}
 	name := databaseName(t.Name())
 	createDatabase(t, admin, name, template)
 	db := &Database{Name: name, SuperURL: withDatabase(adminURL, name), URL: asRole(withDatabase(adminURL, name))}
+	db.URL, db.SuperURL = inSchema.InURL(db.URL), inSchema.InURL(db.SuperURL)
 	t.Cleanup(func() { db.drop(t, adminURL, o) })
 	return db
 }
@@ -123,7 +128,7 @@ func (d *Database) drop(t testing.TB, adminURL string, o options) {
 
 func connect(t testing.TB, url string) *pgx.Conn {
 	t.Helper()
-	conn, err := pgx.Connect(t.Context(), url)
+	conn, err := Connect(t.Context(), url)
 	require.NoError(t, err, "connect to the test server")
 	return conn
 }
@@ -164,10 +169,12 @@ var templateMu sync.Mutex // lets one test of this binary at a time look for the
 // ensureTemplate returns a database that holds the schema of this build. It is made under another name and renamed when it
 // is complete, by whichever binary is first; its name carries a hash of the steps, so that work trees with different steps
 // share a server.
-func ensureTemplate(ctx context.Context, admin *pgx.Conn, adminURL string, finalized bool) (string, error) {
+func ensureTemplate(
+	ctx context.Context, admin *pgx.Conn, adminURL string, finalized bool, inSchema namespace.Name,
+) (string, error) {
 	templateMu.Lock()
 	defer templateMu.Unlock()
-	name := "waggle_template_" + stepsHash()
+	name := "waggle_template_" + stepsHash(inSchema)
 	if finalized {
 		name += "_finalized"
 	}
@@ -185,7 +192,7 @@ func ensureTemplate(ctx context.Context, admin *pgx.Conn, adminURL string, final
 	if found, err := exists(); found || err != nil {
 		return name, err
 	}
-	return name, makeTemplate(ctx, admin, adminURL, name, finalized)
+	return name, makeTemplate(ctx, admin, inSchema.InURL(adminURL), name, finalized)
 }
 
 func makeTemplate(ctx context.Context, admin *pgx.Conn, adminURL, name string, finalized bool) error {
@@ -246,12 +253,12 @@ func finalize(ctx context.Context, url string) error {
 	return err
 }
 
-func stepsHash() string {
+func stepsHash(inSchema namespace.Name) string {
 	h := sha256.New()
 	for _, step := range schema.Steps() {
 		fmt.Fprintln(h, step.File, step.Scope, step.RaisesFloor)
 		for _, statement := range step.Statements {
-			fmt.Fprintln(h, statement.Text)
+			fmt.Fprintln(h, inSchema.SQL(statement.Text))
 		}
 	}
 	return hex.EncodeToString(h.Sum(nil)[:8])

@@ -5,7 +5,6 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"go.uber.org/zap"
 
+	"waggle/internal/lib/namespace"
 	"waggle/internal/lib/pgconnect"
 	"waggle/internal/lib/retry"
 	"waggle/pg/internal/pgsettings"
@@ -22,12 +22,8 @@ import (
 // Product is the first half of every two-integer advisory lock key that waggle takes ("wagg").
 const Product int32 = 0x77616767
 
-// LockKey is the second half for the apply.
-func LockKey() int32 {
-	h := fnv.New32a()
-	h.Write([]byte("waggle"))
-	return int32(h.Sum32())
-}
+// LockKey is the second half for the apply in the default schema.
+func LockKey() int32 { return namespace.Name{}.LockKey("") }
 
 // Options of an apply.
 type Options struct {
@@ -149,7 +145,7 @@ func connect(ctx context.Context, url string) (*pgx.Conn, error) {
 	LimitConnect(&config.Config)
 	pgsettings.Configure(config)
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec // plans kept from before a DDL would be stale
-	conn, err := pgx.ConnectConfig(ctx, config)
+	conn, err := pgconnect.Connect(ctx, config)
 	if err != nil {
 		return nil, fmt.Errorf("connect to apply the schema: %w", err)
 	}
@@ -162,6 +158,9 @@ type applier struct {
 	logger   *zap.Logger
 	deadline time.Time
 }
+
+// name returns the schema that is being migrated.
+func (a *applier) name() namespace.Name { return pgconnect.SchemaOf(a.conn) }
 
 func (a *applier) run(ctx context.Context) (Result, error) {
 	at, err := readPlace(ctx, a.conn, a.options.Steps)
@@ -272,7 +271,7 @@ func (a *applier) takeLock(ctx context.Context) error {
 		var got bool
 		// A query cut short would take the connection with it, and with that the name of the holder.
 		query, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockQueryPatience)
-		err := a.conn.QueryRow(query, tryLockSQL, Product, LockKey()).Scan(&got)
+		err := a.conn.QueryRow(query, tryLockSQL, Product, a.name().LockKey("")).Scan(&got)
 		cancel()
 		if err != nil {
 			return fmt.Errorf("try schema lock: %w", err)
@@ -300,7 +299,7 @@ func (a *applier) lockHolder(ctx context.Context) string {
 	defer cancel()
 	var pid int
 	var user, application, address string
-	err := a.conn.QueryRow(ctx, lockHolderSQL, Product, LockKey()).Scan(&pid, &user, &application, &address)
+	err := a.conn.QueryRow(ctx, lockHolderSQL, Product, a.name().LockKey("")).Scan(&pid, &user, &application, &address)
 	if err != nil {
 		return "a session not visible to this role"
 	}
@@ -312,7 +311,7 @@ func (a *applier) releaseLock(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 	defer cancel()
 	var released bool
-	err := a.conn.QueryRow(ctx, unlockSQL, Product, LockKey()).Scan(&released)
+	err := a.conn.QueryRow(ctx, unlockSQL, Product, a.name().LockKey("")).Scan(&released)
 	if err != nil || !released {
 		a.logger.Warn("the schema lock goes with its connection", zap.String("code", "WG0025"), zap.Error(err))
 	}

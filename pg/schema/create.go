@@ -7,6 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
+
+	"waggle/internal/lib/namespace"
 )
 
 // create applies steps to an empty database and finalizes it. The caller holds the migration lock.
@@ -20,7 +22,7 @@ func (a *applier) create(ctx context.Context, steps []Step) (Result, error) {
 	}
 	result := Result{Applied: steps}
 	err := pgx.BeginFunc(ctx, a.conn, func(tx pgx.Tx) error {
-		if err := createHistory(ctx, tx); err != nil {
+		if err := createHistory(ctx, tx, a.name()); err != nil {
 			return err
 		}
 		for _, step := range steps {
@@ -39,15 +41,15 @@ func (a *applier) create(ctx context.Context, steps []Step) (Result, error) {
 }
 
 // createHistory creates the migration history table, and the schema unless an administrator already has.
-func createHistory(ctx context.Context, tx pgx.Tx) error {
+func createHistory(ctx context.Context, tx pgx.Tx, name namespace.Name) error {
 	hasSchema, _, err := look(ctx, tx)
 	if err != nil {
 		return err
 	}
 	if !hasSchema {
 		if _, err := tx.Exec(ctx, createSchemaSQL); err != nil {
-			return fmt.Errorf("create schema waggle (grant CREATE on the database to this role, or create it beforehand: "+
-				"CREATE SCHEMA waggle AUTHORIZATION role): %w", err)
+			return fmt.Errorf("create schema %s (grant CREATE on the database to this role, or create it beforehand: "+
+				"CREATE SCHEMA %s AUTHORIZATION role): %w", name, name, err)
 		}
 	}
 	if _, err := tx.Exec(ctx, createTrailSQL); err != nil {

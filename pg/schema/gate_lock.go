@@ -48,11 +48,12 @@ func (m *Migration) underGateLock(ctx context.Context, a *applier, do func(pgx.T
 			return err
 		}
 		if waited := time.Since(began); waited > m.options.gatePatience {
-			return &LockedError{What: "waggle.gate", Waited: waited, Holders: inTheWay}
+			return &LockedError{What: a.name().Table("gate"), Waited: waited, Holders: inTheWay}
 		}
 		m.options.Logger.Warn("the gate is locked, trying again", zap.String("code", "WG0027"), zap.Strings("holders", inTheWay))
 		if delays.Wait(ctx) != nil {
-			return errors.Join(context.Cause(ctx), &LockedError{What: "waggle.gate", Waited: time.Since(began), Holders: inTheWay})
+			locked := &LockedError{What: a.name().Table("gate"), Waited: time.Since(began), Holders: inTheWay}
+			return errors.Join(context.Cause(ctx), locked)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"embed"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"io/fs"
 	"slices"
 	"strings"
@@ -13,6 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"go.uber.org/zap"
+
+	"waggle/internal/lib/pgconnect"
 )
 
 // Index is one that is built beside traffic, after brokers are ready. No build may need it for correctness: it may be missing for
@@ -98,13 +99,6 @@ func (e *RightsError) Error() string {
 
 func (e *RightsError) Unwrap() error { return e.Err }
 
-// indexLockKey is the second half of the advisory lock of whoever builds indexes.
-func indexLockKey() int32 {
-	h := fnv.New32a()
-	h.Write([]byte("waggle indexes"))
-	return int32(h.Sum32())
-}
-
 // BuildIndexes builds what is absent, one after the other, on a connection of its own to url, which must not lead through a
 // transaction pooler. Building takes as long as it takes and ends with the context. While another session builds it does
 // nothing: an index that is being built looks like one that was left behind. The error is a *RightsError where the role may not.
@@ -117,8 +111,9 @@ func BuildIndexes(ctx context.Context, url string, logger *zap.Logger) (built in
 	if err := ProvePrivate(ctx, conn); err != nil {
 		return 0, err
 	}
+	name := pgconnect.SchemaOf(conn)
 	var got bool
-	if err := conn.QueryRow(ctx, tryLockSQL, Product, indexLockKey()).Scan(&got); err != nil || !got {
+	if err := conn.QueryRow(ctx, tryLockSQL, Product, name.LockKey("indexes")).Scan(&got); err != nil || !got {
 		return 0, err
 	}
 	if _, err := conn.Exec(ctx, noTimeoutSQL); err != nil {
@@ -129,6 +124,7 @@ func BuildIndexes(ctx context.Context, url string, logger *zap.Logger) (built in
 		return 0, err
 	}
 	for _, index := range absent {
+		index.SQL = name.SQL(index.SQL) // errors quote it
 		if index.Invalid {
 			if _, err := conn.Exec(ctx, "drop index concurrently if exists waggle."+pgx.Identifier{index.Name}.Sanitize()); err != nil {
 				return built, index.failed(err)

@@ -163,7 +163,7 @@ func (a *applier) executeGroup(ctx context.Context, file string, group []Stateme
 }
 
 func (a *applier) gaveUp(relations, inTheWay []string, err error) error {
-	what := "waggle." + strings.Join(relations, ", waggle.")
+	what := a.name().SQL("waggle." + strings.Join(relations, ", waggle."))
 	return fmt.Errorf("%s %w (%w); terminate those sessions or retry after they finish; changes already applied are kept",
 		CodeStatementBlocked, &LockedError{What: what, Waited: a.options.StatementPatience, Holders: inTheWay}, err)
 }

@@ -5,6 +5,8 @@ import (
 	_ "embed"
 	"fmt"
 	"strings"
+
+	"waggle/internal/lib/pgconnect"
 )
 
 // createScript is a format string. Its arguments are the two lock keys, the statements and the resulting version.
@@ -34,6 +36,7 @@ func (m *Migration) Script(ctx context.Context, target int) (string, error) {
 	if len(steps) == 0 && at.hold == nil {
 		return "", nil
 	}
+	name := pgconnect.SchemaOf(m.conn)
 	var b script
 	fmt.Fprintf(&b, "-- Pending migrations of waggle %s. The database is at step %d.\n", m.options.Build, at.current)
 	b.WriteString(`-- Run it with psql as a role that may create the schema. It is safe to run again.
@@ -46,14 +49,14 @@ set lock_timeout = '150ms';
 set statement_timeout = 0;
 `)
 	if at.empty {
-		b.create(steps, m.options.Build, hasSchema)
-		return b.String(), nil
+		b.create(steps, m.options.Build, hasSchema, name.LockKey(""))
+		return name.Commands(name.SQL(b.String())), nil
 	}
 	if at.hold != nil {
 		b.statement("delete from waggle.setting where name = 'schema_hold'")
 	}
 	b.upgrade(steps, m.options.Build)
-	return b.String(), nil
+	return name.Commands(name.SQL(b.String())), nil
 }
 
 // script builds input for psql.
@@ -62,7 +65,7 @@ type script struct{ strings.Builder }
 func (b *script) statement(text string) { b.WriteString("\n" + text + ";\n") }
 
 // create writes the equivalent of applier.create.
-func (b *script) create(steps []Step, build string, hasSchema bool) {
+func (b *script) create(steps []Step, build string, hasSchema bool, lockKey int32) {
 	var body script
 	if !hasSchema {
 		body.statement("create schema if not exists waggle")
@@ -78,7 +81,7 @@ func (b *script) create(steps []Step, build string, hasSchema bool) {
 		}
 		body.record(step, build)
 	}
-	fmt.Fprintf(b, createScript, Product, LockKey(), body.String(), steps[len(steps)-1].Version)
+	fmt.Fprintf(b, createScript, Product, lockKey, body.String(), steps[len(steps)-1].Version)
 }
 
 // upgrade writes the steps as short transactions that can run beside traffic.

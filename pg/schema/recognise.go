@@ -16,6 +16,8 @@ const (
 	CodeHalfApplied = "WG0056"
 )
 
+const strangerRemedy = "use another database, or rename that schema, or choose another with --schema"
+
 //go:embed sql/recognise.sql
 var recogniseSQL string
 
@@ -35,14 +37,23 @@ func Recognise(ctx context.Context, q Querier, steps []Step) error {
 	if err := q.QueryRow(ctx, recogniseSQL).Scan(&relations, &ours); err != nil {
 		return fmt.Errorf("inspect schema: %w", err)
 	}
+	if len(relations) == 0 {
+		return nil
+	}
+
+	name, err := nameOf(ctx, q)
+	if err != nil {
+		return err
+	}
+
 	trail := slices.Contains(relations, "schema_step")
 	switch {
-	case len(relations) == 0:
-		return nil
 	case !trail:
-		return &StrangerError{CodeStranger, fmt.Sprintf("schema waggle belongs to another application: it contains %s and no schema_step table; use another database, or rename that schema", some(relations))}
+		return &StrangerError{CodeStranger, fmt.Sprintf("schema %s belongs to another application: "+
+			"it contains %s and no schema_step table; %s", name, some(relations), strangerRemedy)}
 	case !ours:
-		return &StrangerError{CodeStranger, "schema waggle belongs to another application: its schema_step table has unexpected columns; use another database, or rename that schema"}
+		return &StrangerError{CodeStranger, fmt.Sprintf("schema %s belongs to another application: "+
+			"its schema_step table has unexpected columns; %s", name, strangerRemedy)}
 	}
 	var versions []int
 	if err := q.QueryRow(ctx, readTrailSQL).Scan(&versions); err != nil {
@@ -56,7 +67,8 @@ func Recognise(ctx context.Context, q Querier, steps []Step) error {
 	}
 	if i := slices.IndexFunc(versions, func(v int) bool { return v > current && v <= known }); i >= 0 {
 		return &StrangerError{CodeHalfApplied, fmt.Sprintf("the schema is partially applied: step %d is recorded but the earlier step %d is not; "+
-			"waggle.schema_step was modified or only some tables were restored; restore the whole database", versions[i], current+1)}
+			"%s was modified or only some tables were restored; restore the whole database",
+			versions[i], current+1, name.Table("schema_step"))}
 	}
 	if current > 1 && len(relations) == 1 {
 		return &StrangerError{CodeHalfApplied, fmt.Sprintf("the schema is partially applied: steps up to %d are recorded but their tables are missing; "+

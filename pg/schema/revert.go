@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/namespace"
 )
 
 //go:embed sql/table_attachments.sql
@@ -50,14 +52,14 @@ func (a *applier) revert(ctx context.Context, step Step, result *Result) error {
 	if err != nil {
 		return err
 	}
-	result.Dropped = append(result.Dropped, dropped(before, after)...)
+	result.Dropped = append(result.Dropped, dropped(a.name(), before, after)...)
 
 	for _, table := range tables {
 		if after[table] == nil {
 			continue
 		}
 
-		kept := KeptTable{Name: "waggle." + table, Reason: "it has rows"}
+		kept := KeptTable{Name: a.name().Table(table), Reason: "it has rows"}
 		if attachments[table] != "" {
 			kept.Reason = "it has " + attachments[table]
 		} else if keepsAll {
@@ -100,17 +102,17 @@ func (a *applier) readAttachments(ctx context.Context, tables []string) (map[str
 }
 
 // dropped names the tables and columns that only the first shape has.
-func dropped(before, after Shape) []string {
+func dropped(name namespace.Name, before, after Shape) []string {
 	var names []string
 	for _, table := range slices.Sorted(maps.Keys(before)) {
 		if after[table] == nil {
-			names = append(names, "table waggle."+table)
+			names = append(names, "table "+name.Table(table))
 			continue
 		}
 
 		for _, column := range slices.Sorted(maps.Keys(before[table].Columns)) {
 			if _, remains := after[table].Columns[column]; !remains {
-				names = append(names, "column waggle."+table+"."+column)
+				names = append(names, "column "+name.Table(table)+"."+column)
 			}
 		}
 	}

@@ -167,8 +167,17 @@ func CheckShape(ctx context.Context, q interface {
 	if err != nil {
 		return nil, err
 	}
+	name, err := nameOf(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	want.rename(name)
+
 	var harmful []Difference
 	for _, d := range compare(found, want, Steps(), current) {
+		for i, statement := range d.Mend {
+			d.Mend[i] = name.SQL(statement)
+		}
 		if d.Harmless {
 			harmless = append(harmless, d)
 		} else {

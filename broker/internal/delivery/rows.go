@@ -18,7 +18,7 @@ const (
 	hashBytes = 16
 )
 
-var errCorruptRow = errors.New("a row of waggle.open_message is corrupt: seek the group to reset its open messages")
+var errCorruptRow = errors.New("a row of open_message is corrupt: seek the group to reset its open messages")
 
 // row is a stored row and its messages.
 type row struct {

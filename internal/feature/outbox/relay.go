@@ -167,7 +167,8 @@ func (r *Relay) listen(ctx context.Context, wake func()) {
 		if err != nil {
 			continue
 		}
-		for _, err = conn.Exec(ctx, "listen waggle_outbox"); err == nil; _, err = conn.WaitForNotification(ctx) {
+		listen := "listen " + r.Table.DB.Schema().OutboxChannel()
+		for _, err = conn.Exec(ctx, listen); err == nil; _, err = conn.WaitForNotification(ctx) {
 			wake()
 		}
 		_ = conn.Close(ctx)

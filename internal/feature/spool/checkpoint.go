@@ -24,7 +24,7 @@ func parseCheckpoint(text string) (c checkpoint, err error) {
 		c.bitmap, err = base64.StdEncoding.DecodeString(bitmap)
 	}
 	if err != nil || c.full < 0 || c.full > maxFileMessages || c.String() != text {
-		return checkpoint{}, fmt.Errorf("checkpoint %.40q in waggle.setting is malformed", text)
+		return checkpoint{}, fmt.Errorf("checkpoint %.40q in the setting table is malformed", text)
 	}
 	return c, nil
 }

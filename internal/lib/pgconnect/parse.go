@@ -12,6 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"waggle/internal/lib/namespace"
 )
 
 // Parse reads a URL or a keyword/value string, and the password, service and certificate files it refers to.
@@ -25,12 +27,18 @@ func Parse(url string) (*pgx.ConnConfig, error) {
 }
 
 func parsePool(url string) (*pgxpool.Config, error) {
+	pool, _, err := parseWithSchema(url)
+	return pool, err
+}
+
+// parseWithSchema keeps the schema's keyword from the server, because a pooler would refuse it.
+func parseWithSchema(url string) (*pgxpool.Config, namespace.Name, error) {
 	pool, err := pgxpool.ParseConfig(url)
 	if err != nil {
 		if invalid, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
 			invalid.ConnString = "the url" // pgx cannot always find the password in a malformed string
 		}
-		return nil, err
+		return nil, namespace.Name{}, err
 	}
 	findPassword(&pool.ConnConfig.Config, url)
 	o := options{config: &pool.ConnConfig.Config}
@@ -42,7 +50,12 @@ func parsePool(url string) (*pgxpool.Config, error) {
 	if name := o.take("fallback_application_name"); name != "" && o.config.RuntimeParams["application_name"] == "" {
 		o.config.RuntimeParams["application_name"] = name
 	}
-	return pool, errors.Join(o.errs...)
+
+	schema, err := namespace.Parse(o.take(namespace.Keyword))
+	if err != nil {
+		o.refuse(namespace.Keyword, err.Error())
+	}
+	return pool, schema, errors.Join(o.errs...)
 }
 
 // options consumes the libpq keywords that pgx does not know and would send to the server as settings.

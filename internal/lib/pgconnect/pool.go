@@ -10,6 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"waggle/internal/lib/namespace"
 )
 
 const (
@@ -41,6 +43,8 @@ type PoolConfig struct {
 	Tracer       Tracer
 	// DirectURL, if set, reaches the server past a pooler. It is used to tell a frozen server from a busy pooler.
 	DirectURL func() string
+	// Schema is what statements are rewritten for, whatever the URL names. The zero value rewrites nothing.
+	Schema namespace.Name
 }
 
 // Pool is a pgx pool whose requests wait at a connection limit instead of failing.
@@ -76,6 +80,7 @@ func (p *Pool) configure(settings *pgx.ConnConfig) {
 	p.config.Configure(settings)
 	settings.Tracer = hooks{p.config.Tracer, p}
 	settings.DialFunc = p.group.watchdog.watch(settings.DialFunc)
+	useSchema(settings, p.config.Schema)
 }
 
 func (p *Pool) afterConnect(ctx context.Context, conn *pgx.Conn) error {

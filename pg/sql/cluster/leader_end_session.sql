@@ -1,6 +1,7 @@
 -- DB.EndLeaderSession: ends the backend ($1 pid, $2 backend_start) of the leader of epoch $3 and start id $4, if this role may
 -- terminate it, it is in this database, the row still names it, and its leader has not stamped itself for $5 ms. A pid alone
--- could by now be somebody else's. Locks nothing.
+-- could by now be somebody else's. The row of a copied schema names the leader of another installation, which the
+-- session's name shows. Locks nothing.
 select pg_terminate_backend(a.pid)
 from waggle.leader l
 join waggle.leader_seen s on s.epoch = l.epoch
@@ -9,4 +10,5 @@ where a.pid = $1::int and a.backend_start = $2::timestamptz and l.epoch = $3::bi
   and (pg_has_role(a.usesysid, 'usage') or pg_has_role('pg_signal_backend', 'usage'))
   and (current_setting('is_superuser')::bool or not (select r.rolsuper from pg_roles r where r.oid = a.usesysid))
   and a.datname = current_database()
+  and (starts_with(a.application_name, 'waggle ') or a.application_name !~ '^waggle[ /]')
   and s.seen_at < clock_timestamp() - make_interval(secs => $5::float8 / 1000)

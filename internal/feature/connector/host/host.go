@@ -43,7 +43,9 @@ type Host struct {
 // may use a connection for notifications.
 func New(ctx context.Context, env feature.Env, file *connector.File, listen bool) (*Host, error) {
 	h := &Host{env: env, file: cmp.Or(file, &connector.File{}), relays: map[string]*outbox.Relay{}, sources: map[string]*source{}}
-	if builtIn := h.addRelay(h.add(connector.BuiltIn, "outbox", "built-in", "waggle.outbox"), connector.Outbox{}, nil); listen {
+	builtInEntry := h.add(connector.BuiltIn, "outbox", "built-in", env.DB.Schema().Table("outbox"))
+	builtIn := h.addRelay(builtInEntry, connector.Outbox{}, nil)
+	if listen {
 		builtIn.ListenURL = env.DB.DirectURL
 	}
 	var errs []error

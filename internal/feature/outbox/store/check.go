@@ -11,10 +11,11 @@ import (
 	"waggle/pg"
 )
 
-const builtInName = "waggle.outbox"
+// builtInName is for parameters, which are not rewritten for the schema as statements are.
+func (t Table) builtInName() string { return t.DB.Schema().Table("outbox") }
 
 // ErrNotMigrated means that applications can insert into waggle.outbox, but the schema version does not allow relaying.
-var ErrNotMigrated = errors.New("waggle.outbox has rows that are not relayed at this schema version; " +
+var ErrNotMigrated = errors.New("has rows that are not relayed at this schema version; " +
 	"run `waggle migrate up` and `waggle migrate finalize`")
 
 // Check returns an error if the table's definition or settings can hide, hold up or reorder rows. deletes says whether
@@ -39,10 +40,10 @@ func (t Table) checkBuiltIn(ctx context.Context) error {
 		return pg.ReadValue[string](ctx, t.DB, statement, args...)
 	}
 
-	if err := inspect.Access(ctx, read, builtInName, inspect.Select, inspect.Update, inspect.Delete); err != nil {
+	if err := inspect.Access(ctx, read, t.builtInName(), inspect.Select, inspect.Update, inspect.Delete); err != nil {
 		return err
 	}
-	return inspect.Sequence(ctx, read, builtInName, "sequence")
+	return inspect.Sequence(ctx, read, t.builtInName(), "sequence")
 }
 
 // checkStates finds an application that calls its new rows something other than pending.
@@ -68,5 +69,5 @@ func (t Table) CheckUnmigrated(ctx context.Context) error {
 	if err != nil || last == 0 {
 		return err
 	}
-	return ErrNotMigrated
+	return t.DB.Schema().Explain(fmt.Errorf("%s %w", t.builtInName(), ErrNotMigrated))
 }

@@ -118,7 +118,7 @@ func (t Table) LastPending(ctx context.Context) (int64, error) {
 // Writers returns the open transactions that have written to the table.
 func (t Table) Writers(ctx context.Context) ([]string, error) {
 	if t.Own == nil {
-		return query(ctx, t, pgx.RowTo[string], sql("writers"), builtInName)
+		return query(ctx, t, pgx.RowTo[string], sql("writers"), t.builtInName())
 	}
 	return query(ctx, t, pgx.RowTo[string], sql("writers"), t.Own.Name)
 }

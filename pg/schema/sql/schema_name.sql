@@ -1,0 +1,2 @@
+-- nameOf: the schema of this connection, which has replaced the literal. Locks nothing.
+select 'waggle'::text
