@@ -1,0 +1,87 @@
+package node
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/google/uuid"
+
+	"waggle/broker"
+	"waggle/internal/feature/alert"
+	"waggle/internal/feature/pushitem"
+	"waggle/internal/lib/health"
+	"waggle/leader"
+	"waggle/mesh"
+	"waggle/pg"
+)
+
+func (c *Config) checkAlerts(refuse func(flag string, value any, cause string)) {
+	if err := pushitem.CheckName("the queue name", c.AlertQueue); err != nil {
+		refuse("alert-queue", c.AlertQueue, err.Error())
+	}
+	if c.AlertAfter < 0 {
+		refuse("alert-after", c.AlertAfter, "must not be negative")
+	}
+}
+
+// startAlerts starts this broker's reports. It needs the spool and the connectors.
+func (n *Node) startAlerts() {
+	n.alerts = alert.New(n.featureEnv(), alert.Config{
+		Settings: alert.Settings{Queue: n.config.AlertQueue, After: n.config.AlertAfter},
+		StartID:  n.startID,
+		Local:    n.localHealth,
+		Mesh:     n.meshLiveness,
+	})
+
+	reports := n.parts.start("alert reports", n.alerts.Report)
+	n.parts.undo("alert reports", reports.stop)
+}
+
+// alertJob exists on every leader, because a leader without --alert-queue uses the settings of a peer.
+func (n *Node) alertJob(fenced *pg.Fenced) leader.Job {
+	job := n.alerts.Job(fenced)
+	return leader.Job{Name: "alerts", Every: n.alerts.JobInterval(), Timeout: alert.JobTimeout, Batch: job.Run}
+}
+
+// localHealth describes this broker's spool and connectors.
+func (n *Node) localHealth(ctx context.Context) alert.Local {
+	spool := n.spool.Status()
+	local := alert.Local{Spool: health.Spool{
+		Maintenance:     spool.Maintenance,
+		WriteFailed:     !spool.Healthy,
+		PendingMessages: spool.PendingMessages,
+		KeptFiles:       spool.KeptFiles,
+		FailedMessages:  spool.FailedMessages,
+		Bytes:           spool.Bytes,
+		LimitBytes:      spool.LimitBytes,
+	}}
+
+	for _, c := range n.features.Load().connectors.List(ctx).Connectors {
+		described := alert.Connector{Connector: health.Connector{
+			Kind: c.Kind, Name: c.Name, LastError: c.LastError, OldestSeconds: c.OldestSeconds, FailedRows: c.FailedRows,
+		}}
+		if c.Kind == "destination" {
+			destination := n.config.Connectors.Destinations[c.Name]
+			if cmp.Or(destination.Tenant, broker.DefaultTenant) == broker.DefaultTenant {
+				described.Queue = destination.Queue
+			}
+		}
+		local.Connectors = append(local.Connectors, described)
+	}
+	return local
+}
+
+// meshLiveness returns the brokers that the mesh holds to be alive (true) or dead (false).
+func (n *Node) meshLiveness() map[uuid.UUID]bool {
+	if n.mesh == nil {
+		return nil
+	}
+
+	liveness := map[uuid.UUID]bool{}
+	for _, m := range n.mesh.View().Members {
+		if m.State == mesh.StateAlive || m.State == mesh.StateDead {
+			liveness[m.StartID] = m.State == mesh.StateAlive
+		}
+	}
+	return liveness
+}
