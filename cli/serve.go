@@ -57,6 +57,9 @@ type ServeCmd struct {
 	SpoolDir   string `env:"FILE_BUFFER_DIR" help:"Directory for pushes that PostgreSQL cannot take; brokers may share it. Without it, such pushes fail."`
 	SpoolBytes int64  `default:"4294967296" help:"Maximum size of this broker's spool in bytes."`
 
+	AlertQueue string        `help:"Queue that receives a message when a problem begins or ends; see docs/alerts.md."`
+	AlertAfter time.Duration `default:"2m" help:"How long a problem must last before it is sent to the alert queue."`
+
 	NeverLead         bool          `help:"Never become the leader, which runs the maintenance jobs."`
 	DrainDelay        time.Duration `default:"5s" help:"How long to drain clients at shutdown before closing the listener."`
 	RetentionInterval string        `env:"RETENTION_INTERVAL" default:"5s" help:"Interval between retention runs, as a duration or in milliseconds."`
@@ -245,6 +248,7 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 	config.SafeFloor = duration("fetch-safe-floor", c.FetchSafeFloor)
 	config.SubscriptionMode, config.PopAutopilot = c.SubscriptionMode, c.PopAutopilot
 	config.SpoolDir, config.SpoolBytes = c.SpoolDir, c.SpoolBytes
+	config.AlertQueue, config.AlertAfter = c.AlertQueue, c.AlertAfter
 	config.Features = node.FeatureLimits{KVKeys: c.MaxKVKeys, Timers: c.MaxTimers, Schedules: c.MaxSchedules, Rate: c.FeatureRate, EphemeralBytes: c.EphemeralBytes}
 	for _, text := range c.FeatureTenants {
 		tenant, err := uuid.Parse(strings.TrimSpace(text))

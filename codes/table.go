@@ -578,4 +578,10 @@ var table = []Code{
 			"or reorders rows. Logged once a minute.",
 		Remedy: "Fix the error in the log entry. `waggle connector list` shows the current state.",
 	},
+	{
+		ID: "WG0820", Text: `cannot store this broker's state for alerts`,
+		Meaning: "The leader cannot see this broker's spool and connectors, so their alerts stay as they are. " +
+			"Logged once per outage.",
+		Remedy: "Fix the error in the log entry. It is usually the database connection.",
+	},
 }

@@ -13,6 +13,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -30,6 +31,10 @@ type Config struct {
 	Listen string
 	// MeshListen, such as ":6633", joins the mesh. Without it, pushes through other brokers are noticed within a second.
 	MeshListen string
+	// AlertQueue receives a message when a problem begins and when it ends; see docs/alerts.md. The default is none.
+	AlertQueue string
+	// AlertAfter is how long a problem must last before it is reported. The default is two minutes.
+	AlertAfter time.Duration
 	// Logger receives the broker's log. The default passes only warnings and errors to slog.Default().
 	Logger *slog.Logger
 	// Configure can change any setting that `waggle serve` has, such as NeverLead, ApplySchema, SpoolDir or EncryptionKey.
@@ -54,6 +59,7 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 	settings.Embedded, settings.DatabaseURL, settings.Listen, settings.DrainDelay = true, config.DatabaseURL, config.Listen, 0
 	settings.Name = cmp.Or(config.Name, "embedded-"+uuid.NewString()[:8])
 	settings.MeshOff, settings.MeshListen = config.MeshListen == "", cmp.Or(config.MeshListen, settings.MeshListen)
+	settings.AlertQueue, settings.AlertAfter = config.AlertQueue, cmp.Or(config.AlertAfter, settings.AlertAfter)
 	if config.Configure != nil {
 		config.Configure(&settings)
 	}

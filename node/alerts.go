@@ -9,7 +9,7 @@ import (
 	"waggle/broker"
 	"waggle/internal/feature/alert"
 	"waggle/internal/feature/pushitem"
-	"waggle/internal/lib/health"
+	checks "waggle/internal/lib/health"
 	"waggle/leader"
 	"waggle/mesh"
 	"waggle/pg"
@@ -46,7 +46,7 @@ func (n *Node) alertJob(fenced *pg.Fenced) leader.Job {
 // localHealth describes this broker's spool and connectors.
 func (n *Node) localHealth(ctx context.Context) alert.Local {
 	spool := n.spool.Status()
-	local := alert.Local{Spool: health.Spool{
+	local := alert.Local{Spool: checks.Spool{
 		Maintenance:     spool.Maintenance,
 		WriteFailed:     !spool.Healthy,
 		PendingMessages: spool.PendingMessages,
@@ -57,8 +57,9 @@ func (n *Node) localHealth(ctx context.Context) alert.Local {
 	}}
 
 	for _, c := range n.features.Load().connectors.List(ctx).Connectors {
-		described := alert.Connector{Connector: health.Connector{
-			Kind: c.Kind, Name: c.Name, LastError: c.LastError, OldestSeconds: c.OldestSeconds, FailedRows: c.FailedRows,
+		described := alert.Connector{Connector: checks.Connector{
+			Kind: c.Kind, Name: c.Name, LastError: c.LastError,
+			OldestSeconds: c.OldestSeconds, FailedRows: c.FailedRows,
 		}}
 		if c.Kind == "destination" {
 			destination := n.config.Connectors.Destinations[c.Name]

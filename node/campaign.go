@@ -64,6 +64,7 @@ func (n *Node) lead(ctx context.Context, term leader.Term) error {
 	loops, stop := context.WithCancel(ctx)
 	defer stop()
 	n.features.Load().lead(loops)
+	defer n.alerts.ResetGauges()
 	fenced := n.db.Fenced(pg.Reign{Timeline: term.Timeline, Epoch: term.Epoch, StartID: n.startID})
 	return n.runner.Run(ctx, fenced, n.jobs(fenced))
 }
@@ -111,6 +112,7 @@ func (n *Node) jobs(fenced *pg.Fenced) []leader.Job {
 		{Name: "indexes", Every: rarely, Timeout: time.Hour, Batch: n.indexes(fenced)},
 		{Name: "records", Every: time.Minute, Batch: records.Run},
 		n.rotationJob(fenced),
+		n.alertJob(fenced),
 		{Name: "partitions", Every: time.Hour, Batch: func(ctx context.Context) (int64, bool, error) {
 			if n.config.PartitionIdle == 0 {
 				return 0, false, nil // a job that is left out looks overdue where an earlier leader had it

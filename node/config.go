@@ -19,6 +19,7 @@ import (
 	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/broker/seal"
+	"waggle/internal/feature/alert"
 	"waggle/internal/feature/connector"
 	"waggle/internal/lib/browser"
 	"waggle/internal/lib/pgconnect"
@@ -80,6 +81,11 @@ type Config struct {
 	// SpoolDir enables the spool. SpoolBytes limits its size; 0 selects 4 GiB.
 	SpoolDir   string
 	SpoolBytes int64
+
+	// AlertQueue is the default tenant's queue that receives alerts as messages; empty for none. See docs/alerts.md.
+	AlertQueue string
+	// AlertAfter is how long a problem must last before it is reported. DefaultConfig sets two minutes.
+	AlertAfter time.Duration
 
 	NeverLead  bool
 	DrainDelay time.Duration
@@ -161,6 +167,7 @@ func DefaultConfig(version string) Config {
 		StatsInterval: 10 * time.Second, MetricsFlush: time.Minute, MetricsRetention: 90 * 24 * time.Hour,
 		TraceRetention: 30 * 24 * time.Hour, PartitionIdle: 30 * 24 * time.Hour,
 		SpoolBytes:   defaultSpoolBytes,
+		AlertAfter:   alert.DefaultAfter,
 		MaxBodyBytes: 64 << 20, Limits: broker.DefaultLimits, PopTimeout: 30 * time.Second, SafeFloor: 30 * time.Second, SubscriptionMode: "new", PopAutopilot: "on",
 		JWT: auth.DefaultSettings(),
 	}
@@ -199,6 +206,7 @@ func (c *Config) Validate() error {
 	c.checkAddresses(refuse)
 	c.checkCertificate(refuse)
 	c.Features.check(refuse)
+	c.checkAlerts(refuse)
 	if _, err := broker.ParseQueueDefaults(c.DefaultQueueOptions); err != nil {
 		refuse("default-queue-options", c.DefaultQueueOptions, err.Error())
 	}

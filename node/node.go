@@ -21,6 +21,7 @@ import (
 	"waggle/broker"
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
+	"waggle/internal/feature/alert"
 	"waggle/internal/feature/ephemeral"
 	"waggle/internal/feature/spool"
 	"waggle/internal/lib/retry"
@@ -53,6 +54,7 @@ type Node struct {
 	spool        *spool.Spool // nil without a spool
 	ephemeral    *ephemeral.Service
 	features     atomic.Pointer[features]
+	alerts       *alert.Service
 	elector      *leader.Elector
 	runner       *leader.Runner
 	campaign     *part
@@ -154,6 +156,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	if err := n.startEphemeral(ctx); err != nil {
 		return err
 	}
+	n.startAlerts()
 	if err := n.startCampaign(); err != nil {
 		return err
 	}

@@ -74,6 +74,19 @@ func (f *Fenced) Do(ctx context.Context, run func(context.Context, pgx.Tx) error
 func (f *Fenced) enter(ctx context.Context, tx pgx.Tx, watch string) error {
 	batch := &pgx.Batch{}
 	batch.Queue(statement("leader_job_settings"), watch, false)
+	return f.sendFence(ctx, tx, batch)
+}
+
+// Join puts a bundle under the fence, for a job that appends messages. It returns a *FencedError when another reign has
+// begun. The next leader waits for the bundle from then on, so call it shortly before the commit.
+func (f *Fenced) Join(ctx context.Context, tx *BundleTx) error {
+	batch := &pgx.Batch{}
+	batch.Queue(statement("leader_join_settings"))
+	return f.sendFence(ctx, tx.conn, batch)
+}
+
+// sendFence adds the fence to the batch, and sends it.
+func (f *Fenced) sendFence(ctx context.Context, tx Tx, batch *pgx.Batch) error {
 	var found Reign
 	var startID *uuid.UUID
 	fence := statementName("leader_fence")

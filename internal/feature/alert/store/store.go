@@ -78,9 +78,9 @@ type Broker struct {
 	StartID   uuid.UUID
 	Name, URL string
 	// Left is true after a clean shutdown.
-	Left              bool
+	Left      bool
 	StartedAt time.Time
-	SeenAgo           time.Duration
+	SeenAgo   time.Duration
 	// Report is nil if the broker has written none.
 	Report    []byte
 	ReportAge time.Duration
