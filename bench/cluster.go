@@ -22,6 +22,8 @@ import (
 type Cluster struct {
 	Postgres string   `json:"postgres"`
 	Brokers  []Broker `json:"brokers"`
+	// Schema is the PostgreSQL schema of the brokers. Empty means the default.
+	Schema string `json:"schema,omitempty"`
 	// Token and Tenant are sent with each request where they are not empty.
 	Token  string `json:"-"`
 	Tenant string `json:"-"`

@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/client"
+	"waggle/internal/lib/namespace"
 )
 
 // Config says what to measure and for how long.
@@ -154,8 +155,11 @@ func (r *runner) open(ctx context.Context) error {
 		r.note("no database URL: database baselines and counters are skipped")
 		return nil
 	}
-	var err error
-	if r.db, err = openDatabase(ctx, r.cluster.Postgres); err != nil {
+	schema, err := namespace.Parse(r.cluster.Schema)
+	if err != nil {
+		return fmt.Errorf("schema %q %w", r.cluster.Schema, err)
+	}
+	if r.db, err = openDatabase(ctx, schema.InURL(r.cluster.Postgres)); err != nil {
 		return err
 	}
 	if !r.config.Profile {

@@ -38,6 +38,7 @@ type BenchCmd struct {
 // BenchWorkload measures some rows of the budget. Which ones follows from the command's name.
 type BenchWorkload struct {
 	Output
+	Installation
 	HTML        string        `type:"path" help:"Also write the report to this file as HTML."`
 	Profile     bool          `help:"Profile the first broker and PostgreSQL during the last round of each measurement."`
 	Brokers     []string      `sep:"," env:"-" help:"Broker URLs of a running cluster. Without this or --cluster, bench starts its own dev cluster."`
@@ -167,7 +168,7 @@ func (c *BenchWorkload) cluster(ctx context.Context, s *Session, program string)
 		got.Token, got.Tenant = c.Token, c.Tenant
 		return got, func() {}, err
 	case len(c.Brokers) > 0:
-		got := bench.Cluster{Postgres: c.DatabaseURL, Token: c.Token, Tenant: c.Tenant}
+		got := bench.Cluster{Postgres: c.DatabaseURL, Schema: c.Schema.String(), Token: c.Token, Tenant: c.Tenant}
 		for _, url := range c.Brokers {
 			got.Brokers = append(got.Brokers, bench.Broker{HTTP: url})
 		}
@@ -187,7 +188,7 @@ func (c *BenchWorkload) cluster(ctx context.Context, s *Session, program string)
 
 // start starts a dev cluster, which can be profiled if that was asked for.
 func (c *BenchWorkload) start(ctx context.Context, program string, brokers int) (*bench.OwnCluster, error) {
-	var flags []string
+	flags := []string{"--schema", c.Schema.String()}
 	if c.Profile {
 		flags = append(flags, "--admin")
 	}

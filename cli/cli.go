@@ -102,7 +102,7 @@ func Run(ctx context.Context, s *Session) int {
 		return code
 	}
 	command.BindTo(ctx, (*context.Context)(nil))
-	return report(s.Stderr, command.Run(s))
+	return report(s.Stderr, withSchema(command, command.Run(s)))
 }
 
 // exited is thrown by kong's exit hook, which help calls in the middle of parsing.

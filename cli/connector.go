@@ -84,7 +84,7 @@ func (c *ddlCmd) Run(s *Session, command *kong.Context) error {
 
 type outboxFailedCmd struct {
 	Remote
-	Name string `arg:"" default:"waggle" help:"Outbox name. The default is the table waggle.outbox."`
+	Name string `arg:"" default:"waggle" help:"Outbox name. The default is the built-in table."`
 }
 
 // Run implements the command.

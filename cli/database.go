@@ -12,6 +12,7 @@ import (
 // Database are the flags of every command that talks to PostgreSQL itself. The env tags hold the names that the compatible
 // broker and common platforms use for the same settings.
 type Database struct {
+	Installation
 	DatabaseURL string `name:"database-url" env:"DATABASE_URL" secret:"" help:"PostgreSQL connection URL. Defaults to the libpq PG* variables."`
 	DirectURL   string `name:"direct-url" secret:"" help:"PostgreSQL URL that bypasses any connection pooler, for the leader session and migrations. Defaults to the database URL."`
 	PGHost      string `name:"pg-host" env:"PG_HOST" hidden:""`
@@ -41,13 +42,13 @@ func (d *Database) url() string {
 	}).String()
 }
 
-// direct is the URL for what must not pass a transaction pooler.
+// direct is the URL for what must not pass a transaction pooler. It carries the schema.
 func (d *Database) direct() (string, error) {
 	address, err := node.DirectURL(d.url(), d.DirectURL)
 	if err != nil {
 		return "", Fail(ExitUsage, err)
 	}
-	return address, nil
+	return d.Schema.name.InURL(address), nil
 }
 
 // databaseError gives what a command met at the database its exit code.

@@ -17,6 +17,7 @@ const forcedEndPatience = 15 * time.Second
 
 // DevCmd runs a cluster for one person: a private PostgreSQL and some brokers.
 type DevCmd struct {
+	Installation
 	Brokers int    `env:"-" default:"3" help:"Number of brokers."`
 	Data    string `env:"-" default:".waggle" type:"path" help:"Directory for data, logs and cluster.json."`
 	Port    int    `env:"-" default:"6632" help:"Port of the first broker; the others use consecutive ports. 0 picks free ports."`
@@ -59,6 +60,7 @@ func (c *DevCmd) Run(ctx context.Context, s *Session) error {
 	config := node.DevConfig{
 		Brokers: c.Brokers, Dir: c.Data, Port: c.Port, Respawn: c.Respawn, Admin: c.Admin, Program: program, Environ: s.Environ,
 		Say: escapingWriter{s.Stdout}, Logger: newLogger(s.Stderr, "warn"), Hurry: hurry, Restart: restart,
+		Schema: c.Schema.String(),
 	}
 	if c.Demo {
 		config.Traffic, config.Environ = demo.Run, append([]string{"METRICS_FLUSH_MS=5s"}, s.Environ...)

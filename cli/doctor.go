@@ -10,6 +10,7 @@ import (
 
 	"waggle/bench"
 	"waggle/doctor"
+	"waggle/node"
 )
 
 // DoctorCmd examines a deployment and changes nothing.
@@ -50,7 +51,7 @@ func (c *DoctorCmd) Run(ctx context.Context, s *Session) error {
 func (c *DoctorCmd) config(s *Session) (doctor.Config, error) {
 	config := doctor.Config{
 		Limits: doctor.Limits{Pool: c.Pool, Lanes: cmp.Or(c.Lanes, chosenLanes), Lag: c.Lag, Snapshot: oldSnapshot},
-		URLs:   c.URL, Token: c.Token, Build: s.Version,
+		URLs:   c.URL, Token: c.Token, Build: s.Version, Schema: c.Schema.String(),
 	}
 	if c.Cluster != "" {
 		cluster, err := bench.LoadCluster(c.Cluster)
@@ -58,6 +59,7 @@ func (c *DoctorCmd) config(s *Session) (doctor.Config, error) {
 			return config, Fail(ExitUsage, err)
 		}
 		config.URLs, config.LookAtDatabase, config.DirectURL = nil, true, cluster.Postgres
+		config.Schema = cluster.Schema
 		for _, b := range cluster.Brokers {
 			config.URLs = append(config.URLs, b.HTTP)
 		}
@@ -69,8 +71,11 @@ func (c *DoctorCmd) config(s *Session) (doctor.Config, error) {
 	}
 	var err error
 	config.LookAtDatabase = true
-	config.DirectURL, err = c.direct()
-	return config, err
+	config.DirectURL, err = node.DirectURL(c.url(), c.DirectURL)
+	if err != nil {
+		return config, Fail(ExitUsage, err)
+	}
+	return config, nil
 }
 
 // diagnosis is the exit code: the worst finding's, where the table of exit codes has one for it.

@@ -221,8 +221,7 @@ type reverted struct {
 	Kept    []schema.KeptTable `json:"kept"`
 }
 
-func (r reverted) writeChanges(w io.Writer) {
-	const outbox = "waggle.outbox"
+func (r reverted) writeChanges(w io.Writer, outbox string) {
 	for _, dropped := range r.Dropped {
 		printf(w, "dropped %s\n", dropped)
 		if dropped == "table "+outbox {
@@ -269,7 +268,7 @@ func (c *MigrateDownCmd) Run(ctx context.Context, s *Session) error {
 	}
 	return c.print(s.Stdout, answer, func(w io.Writer) {
 		fmt.Fprintf(w, "the database is held at version %d until `waggle migrate up` (previously %d)\n", result.After, result.Before)
-		answer.writeChanges(w)
+		answer.writeChanges(w, c.Schema.name.Table("outbox"))
 		if floor := status.Database.RecordFloor; floor > schema.RecordNeeds {
 			fmt.Fprintf(w, "builds that cannot read record format %d are still locked out: see `waggle migrate queue status`\n", floor)
 		}

@@ -222,6 +222,7 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 		return d
 	}
 	config.Name, config.DatabaseURL, config.DirectURL = c.Name, c.Database.url(), c.DirectURL
+	config.Schema = c.Schema.String()
 	if len(c.secretFiles) > 0 {
 		config.URLSource = &databaseFiles{paths: c.secretFiles, current: c.Database}
 	}

@@ -197,6 +197,15 @@ var table = []Code{
 		Remedy:  `No action needed. Remove the other exporters to silence the warning.`,
 	},
 	{
+		ID: "WG0090", Text: `brokers of this cluster have different connectors`,
+		Meaning: "A live broker with the same database and schema has other connectors. Outboxes run only on the " +
+			"leader, so one that the leader lacks is not relayed. Logged once per peer.",
+		Remedy: "Give all brokers of the cluster the same connectors file. If the brokers belong to separate " +
+			"services, give each service its own `--schema`. No action needed while a new file is rolled out.",
+		Look: `select b.name, s.value as connectors from waggle.broker b ` +
+			`join waggle.setting s on s.name = 'connectors:' || b.start_id where b.left_at is null order by 1`,
+	},
+	{
 		ID: "WG0101", Text: `registry row was gone, registering again`,
 		Meaning: `Another broker or an operator deleted this broker's registry row.`,
 		Remedy:  `No action needed for a single occurrence. If it recurs, find out what deletes the rows.`,

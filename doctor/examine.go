@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/lib/namespace"
 	"waggle/pg"
 	"waggle/pg/schema"
 )
@@ -27,6 +28,8 @@ type Config struct {
 	DirectURL      string
 	// Build is the version of this program.
 	Build string
+	// Schema is the PostgreSQL schema of the brokers. The default is "waggle".
+	Schema string
 }
 
 const (
@@ -41,8 +44,17 @@ const (
 )
 
 // Examine looks at everything that the configuration leads to. It fails only for a broker's URL that is none: what cannot be
-// reached is a finding.
+// reached is a finding. An invalid schema name is an error too.
 func Examine(ctx context.Context, config Config) (*Report, error) {
+	name, err := namespace.Parse(config.Schema)
+	if err != nil {
+		return nil, fmt.Errorf("schema %q %w", config.Schema, err)
+	}
+	if config.DatabaseURL != "" {
+		config.DatabaseURL = name.InURL(config.DatabaseURL)
+	}
+	config.DirectURL = name.InURL(config.DirectURL)
+
 	facts := &Facts{Limits: config.Limits}
 	if err := facts.askBrokers(ctx, &config); err != nil {
 		return nil, err

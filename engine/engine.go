@@ -25,6 +25,9 @@ import (
 // Config configures an engine. Only DatabaseURL is required.
 type Config struct {
 	DatabaseURL string
+	// Schema is the PostgreSQL schema of the installation. Engines and brokers with the same database and schema form
+	// one cluster, so give each service that should be separate its own. The default is "waggle".
+	Schema string
 	// Name identifies the broker. The default is "embedded-" and a random suffix.
 	Name string
 	// Listen, such as ":6632", serves HTTP.
@@ -60,6 +63,7 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 	settings.Name = cmp.Or(config.Name, "embedded-"+uuid.NewString()[:8])
 	settings.MeshOff, settings.MeshListen = config.MeshListen == "", cmp.Or(config.MeshListen, settings.MeshListen)
 	settings.AlertQueue, settings.AlertAfter = config.AlertQueue, cmp.Or(config.AlertAfter, settings.AlertAfter)
+	settings.Schema = config.Schema
 	if config.Configure != nil {
 		config.Configure(&settings)
 	}

@@ -36,6 +36,9 @@ type Config struct {
 
 	DatabaseURL string
 	DirectURL   string
+	// Schema is the PostgreSQL schema of the installation. Brokers with the same database and schema form a cluster.
+	// The default is "waggle".
+	Schema string
 	// URLSource, if set, provides the current value of both URLs for each new connection.
 	URLSource pg.URLSource
 	// MaxConnections is a hard limit on all connections of the broker; zero for none.
@@ -201,6 +204,7 @@ func (c *Config) Validate() error {
 		refuse("name", c.Name, "must be 1 to 64 characters from A-Z, a-z, 0-9, dot, underscore and dash")
 	}
 	c.checkDatabase(refuse)
+	c.checkSchema(refuse)
 	c.readEncryptionKeys(refuse)
 	c.readMeshKeys(refuse)
 	c.checkAddresses(refuse)

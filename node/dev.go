@@ -32,6 +32,8 @@ type DevConfig struct {
 	// Port is that of the first broker; the others follow. 0 lets the kernel choose all of them.
 	Port    int
 	Respawn bool
+	// Schema is the PostgreSQL schema of the brokers. The default is "waggle".
+	Schema string
 	// Admin gives each broker an admin listener and has PostgreSQL count statements, where its packages allow that.
 	Admin bool
 	// Program is the waggle executable; Environ is what the brokers inherit.
@@ -76,6 +78,8 @@ type exit struct {
 type clusterInfo struct {
 	Postgres string          `json:"postgres"`
 	Brokers  []clusterBroker `json:"brokers"`
+	// Schema is left out for the default.
+	Schema string `json:"schema,omitempty"`
 }
 
 type clusterBroker struct {
@@ -138,7 +142,10 @@ func (d *Dev) start(ctx context.Context) (err error) {
 	if err := d.removeFile(); err != nil {
 		return err
 	}
-	if d.db, err = pg.Open(ctx, pg.Config{URL: d.postgres.URL(), ApplicationName: "waggle dev", MaxConns: 4, FlushConns: 1}); err != nil {
+	d.db, err = pg.Open(ctx, pg.Config{
+		URL: d.postgres.URL(), Schema: d.config.Schema, ApplicationName: "waggle dev", MaxConns: 4, FlushConns: 1,
+	})
+	if err != nil {
 		return &DatabaseError{err}
 	}
 	ports, err := devPorts(d.config.Port, d.config.Brokers)
@@ -241,6 +248,7 @@ func (d *Dev) launch(b *brokerProcess) error {
 		"WAGGLE_LISTEN=127.0.0.1:"+strconv.Itoa(b.port),
 		"WAGGLE_DATABASE_URL="+d.postgres.URL(),
 		"WAGGLE_DIRECT_URL="+d.postgres.URL(),
+		"WAGGLE_SCHEMA="+d.db.Schema().String(),
 		"WAGGLE_MESH_LISTEN=127.0.0.1:0",
 		devAllowedHosts(d.config.Environ),
 	)
@@ -392,6 +400,9 @@ func (d *Dev) writeFile(ctx context.Context) error {
 		}
 		info.Brokers = append(info.Brokers, one)
 	}
+	if !d.db.Schema().IsDefault() {
+		info.Schema = d.db.Schema().String()
+	}
 	content, err := json.MarshalIndent(info, "", "  ")
 	if err != nil {
 		return err
@@ -401,6 +412,9 @@ func (d *Dev) writeFile(ctx context.Context) error {
 		urls[i] = b.url()
 	}
 	variables := fmt.Sprintf("export WAGGLE_DATABASE_URL='%s'\nexport WAGGLE_URL='%s'\n", info.Postgres, strings.Join(urls, ","))
+	if info.Schema != "" {
+		variables += "export WAGGLE_SCHEMA=" + info.Schema + "\n"
+	}
 	// Whoever waits for the cluster waits for the last one.
 	return errors.Join(d.replaceFile(envFile, []byte(variables)), d.replaceFile(clusterFile, append(content, '\n')))
 }

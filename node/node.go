@@ -160,6 +160,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	if err := n.startCampaign(); err != nil {
 		return err
 	}
+	n.announce()
 	n.startReplay(ctx)
 	if err := n.serve(); err != nil {
 		return err
@@ -189,7 +190,7 @@ func (n *Node) openDatabase(ctx context.Context) error {
 	db, err := pg.Open(ctx, pg.Config{
 		URL: n.config.DatabaseURL, DirectURL: n.config.DirectURL, ApplicationName: "waggle " + n.config.Name,
 		MaxConns: n.config.Pool, FlushConns: pg.FlushConnsFor(n.config.Lanes), ConnectionCap: n.config.MaxConnections, URLSource: n.config.URLSource,
-		Knows: pg.Knows{System: n.build.Knows, Record: n.build.RecordKnows},
+		Knows: pg.Knows{System: n.build.Knows, Record: n.build.RecordKnows}, Schema: n.config.Schema,
 	})
 	if err != nil {
 		return &DatabaseError{err}

@@ -73,7 +73,7 @@ func (n *Node) closeSpoolOnStop() {
 	n.parts.undo("spool", func(context.Context) error { current.Close(); return nil })
 }
 
-// databaseAddress identifies the database without its credentials. It is empty if the URL is invalid.
+// databaseAddress identifies the database and schema without its credentials. It is empty if the URL is invalid.
 func (n *Node) databaseAddress() string {
 	config, err := pgconnect.Parse(n.db.URL())
 	if err != nil {
@@ -85,7 +85,12 @@ func (n *Node) databaseAddress() string {
 		hosts = append(hosts, net.JoinHostPort(fallback.Host, strconv.Itoa(int(fallback.Port))))
 	}
 	slices.Sort(hosts) // load_balance_hosts shuffles them
-	return strings.Join(slices.Compact(hosts), ",") + "/" + cmp.Or(config.Database, config.User)
+	address := strings.Join(slices.Compact(hosts), ",") + "/" + cmp.Or(config.Database, config.User)
+
+	if schema := n.db.Schema(); !schema.IsDefault() {
+		address += "\x00" + schema.String() // no database name has this byte
+	}
+	return address
 }
 
 // startReplay gives leftover files a head start on new requests.

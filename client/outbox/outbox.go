@@ -2,6 +2,8 @@
 //
 //	orders := outbox.NewStream[Order]("orders")
 //	err := orders.Send(ctx, tx, order, client.WithKey(order.Customer))
+//
+// For brokers that run with --schema, see [Stream.InSchema].
 package outbox
 
 import (
@@ -15,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/client"
+	"waggle/internal/lib/namespace"
 )
 
 const insert = `insert into waggle.outbox (id, topic, key, payload, headers, schema_version)
@@ -22,18 +25,35 @@ values ($1::text::uuid, $2, nullif($3, ''), $4::text::json, nullif($5, 'null')::
 
 // Stream sends values of type T to one queue. It takes the options of client.Stream, except WithPartition,
 // WithDelay and WithDeliverAt. A transaction ID must be a UUID.
-type Stream[T any] struct{ encoder *client.Stream[T] }
+type Stream[T any] struct {
+	encoder *client.Stream[T]
+	schema  namespace.Name
+	// badSchema is why InSchema refused its name.
+	badSchema error
+}
 
 // NewStream returns a stream. The options apply to all its messages.
 func NewStream[T any](queue string, options ...client.SendOption) Stream[T] {
-	return Stream[T]{client.NewStream[T](nil, queue, options...)}
+	return Stream[T]{encoder: client.NewStream[T](nil, queue, options...)}
+}
+
+// InSchema returns a stream that inserts into the outbox of the installation in a PostgreSQL schema. The default is
+// "waggle". If the name is invalid, every send fails with client.ErrInvalid.
+func (s Stream[T]) InSchema(schema string) Stream[T] {
+	name, err := namespace.Parse(schema)
+	if err != nil {
+		err = fmt.Errorf("%w: schema %q %w", client.ErrInvalid, schema, err)
+	}
+
+	s.schema, s.badSchema = name, err
+	return s
 }
 
 // Send inserts a message, which is delivered if the transaction commits.
 func (s Stream[T]) Send(ctx context.Context, tx pgx.Tx, value T, options ...client.SendOption) error {
 	args, err := s.arguments(ctx, value, options)
 	if err == nil {
-		_, err = tx.Exec(ctx, insert, args...)
+		_, err = tx.Exec(ctx, s.schema.SQL(insert), args...)
 	}
 	return err
 }
@@ -42,12 +62,16 @@ func (s Stream[T]) Send(ctx context.Context, tx pgx.Tx, value T, options ...clie
 func (s Stream[T]) SendSQL(ctx context.Context, tx *sql.Tx, value T, options ...client.SendOption) error {
 	args, err := s.arguments(ctx, value, options)
 	if err == nil {
-		_, err = tx.ExecContext(ctx, insert, args...)
+		_, err = tx.ExecContext(ctx, s.schema.SQL(insert), args...)
 	}
 	return err
 }
 
 func (s Stream[T]) arguments(ctx context.Context, value T, options []client.SendOption) ([]any, error) {
+	if s.badSchema != nil {
+		return nil, s.badSchema
+	}
+
 	item, err := s.encoder.Item(ctx, value, options...)
 	id := cmp.Or(item.TransactionID, uuid.NewString())
 	if item.Partition != "" || uuid.Validate(id) != nil {

@@ -35,7 +35,7 @@ func Parse(text string) (Name, error) {
 	case strings.HasPrefix(text, "pg_") || text == "information_schema":
 		return Name{}, errors.New("is reserved for PostgreSQL; choose another name")
 	case text == "public":
-		return Name{}, errors.New("is shared with applications, and waggle needs a schema of its own; choose another name")
+		return Name{}, errors.New("is shared with applications; choose a schema for waggle alone")
 	case text == "waggle_bench":
 		return Name{}, errors.New("is the scratch schema that `waggle bench` drops; choose another name")
 	case slices.Contains(keywords, text):

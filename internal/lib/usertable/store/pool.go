@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/multitracer"
 
+	"waggle/internal/lib/namespace"
 	"waggle/internal/lib/pgconnect"
 )
 
@@ -21,10 +22,16 @@ type Pool struct {
 }
 
 func openPool(url func() string) (*Pool, error) {
+	// The schema only names the sessions. Statements on users' tables are never rewritten for it.
+	schema, err := pgconnect.SchemaIn(url())
+	if err != nil {
+		return nil, err
+	}
+
 	group, err := pgconnect.NewGroup(context.Background(), 0, pgconnect.PoolConfig{
 		Size:         2,
 		URL:          url,
-		Configure:    configure,
+		Configure:    func(conn *pgx.ConnConfig) { configure(conn, schema) },
 		AfterConnect: refuseStandby,
 		Tracer:       multitracer.New(),
 	})
@@ -37,9 +44,9 @@ func openPool(url func() string) (*Pool, error) {
 // Close waits until every connection has been released.
 func (p *Pool) Close() { p.group.Close() }
 
-func configure(conn *pgx.ConnConfig) {
+func configure(conn *pgx.ConnConfig, schema namespace.Name) {
 	conn.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
-	conn.RuntimeParams["application_name"] = "waggle connector"
+	conn.RuntimeParams["application_name"] = schema.Application("waggle connector")
 }
 
 // refuseStandby keeps the pool from staying on a standby after its address has moved to the primary.
