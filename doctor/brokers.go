@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/lib/health"
 	"waggle/pg"
 )
 
@@ -76,24 +77,20 @@ func lost(f *Facts, live []liveBroker) []Finding {
 	for _, b := range live {
 		present[b.name] = true
 	}
-	miss := func(name, address, when string) {
-		if !present[name] {
-			present[name] = true // once is enough
-			out = append(out, found("broker-lost", "%s (%s) disappeared without a clean shutdown%s", name, address, when))
+	check := func(b health.Broker) {
+		if finding := b.Check(); finding != nil && !present[b.Name] {
+			present[b.Name] = true // once is enough
+			out = append(out, shared(finding))
 		}
 	}
 	if f.Database != nil {
 		for _, b := range f.Database.Registry {
-			if b.SeenAgo > pg.LiveWithin && !f.hears(b) {
-				miss(b.Name, b.HTTP, fmt.Sprintf(" %v ago", b.SeenAgo.Round(time.Second)))
-			}
+			check(health.Broker{Name: b.Name, Address: b.HTTP, SeenAgo: b.SeenAgo, Responds: f.hears(b)})
 		}
 	}
 	for _, b := range f.Brokers {
 		for _, m := range b.Members {
-			if m.State == "dead" {
-				miss(m.Name, m.Address, "")
-			}
+			check(health.Broker{Name: m.Name, Address: m.Address, Dead: m.State == "dead"})
 		}
 	}
 	return out

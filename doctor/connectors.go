@@ -1,6 +1,10 @@
 package doctor
 
-import "cmp"
+import (
+	"cmp"
+
+	"waggle/internal/lib/health"
+)
 
 // connectors finds stuck outboxes, failing connectors and brokers with different files.
 func connectors(f *Facts) (out []Finding) {
@@ -13,10 +17,13 @@ func connectors(f *Facts) (out []Finding) {
 			out = append(out, found("connectors-differ", "%s and %s have different connectors files", first.URL, b.URL))
 		}
 		for _, c := range b.Connectors.Connectors {
-			if c.LastError != "" {
-				out = append(out, found("connector-stuck", "%s %s fails on %s: %s", c.Kind, c.Name, b.URL, c.LastError))
-			} else if first == &b && (c.OldestSeconds > 60 || c.FailedRows > 0) {
-				out = append(out, found("connector-stuck", "outbox %s has %d failed rows, and its oldest due row has waited %.0f s", c.Name, c.FailedRows, c.OldestSeconds))
+			state := health.Connector{
+				Kind: c.Kind, Name: c.Name, LastError: c.LastError,
+				OldestSeconds: c.OldestSeconds, FailedRows: c.FailedRows,
+			}
+			// All brokers see the same outbox rows, so only the first one reports them.
+			if finding := state.Check(b.URL); finding != nil && (c.LastError != "" || first == &b) {
+				out = append(out, shared(finding))
 			}
 		}
 	}

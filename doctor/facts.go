@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/lib/health"
 	"waggle/pg"
 	"waggle/pg/schema"
 )
@@ -128,7 +129,7 @@ type liveBroker struct {
 }
 
 // stillBeating is the time between heartbeats and a bit: the registry lists a broker that was killed for half a minute.
-const stillBeating = 10 * time.Second
+const stillBeating = health.RecentHeartbeat
 
 // live lists the brokers that live by the registry, or by what the brokers see when the database was not looked at.
 func (f *Facts) live() []liveBroker {

@@ -10,6 +10,8 @@ import (
 	"waggle/pg/pgtest"
 )
 
+const defaultTenant = "00000000-0000-0000-0000-000000000001"
+
 func TestAGroupNearTheOpenMessageLimit(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, [2]int{broker.MaxReadAhead, broker.MaxOpenMessages}, [2]int{readAheadLimit, openMessageLimit})

@@ -1,5 +1,7 @@
 package doctor
 
+import "waggle/internal/lib/health"
+
 // spools finds acknowledged messages that are not in the database yet.
 func spools(f *Facts) []Finding {
 	var out []Finding
@@ -8,23 +10,19 @@ func spools(f *Facts) []Finding {
 		for _, o := range b.OrphanedSpools {
 			if !reported[o.ID] {
 				reported[o.ID] = true
-				out = append(out, found("spool-orphaned", "%s has stopped and may have left messages in %q", o.Broker, o.Path))
+				out = append(out, shared(health.OrphanedSpool(o.Broker, o.Path)))
 			}
 		}
 		if b.Cluster == nil || b.Cluster.Spool == nil {
 			continue
 		}
 		s := b.Cluster.Spool
-		if s.Maintenance {
-			out = append(out, found("spool-pending", "%s is in push maintenance and has %d spooled messages", b.URL, s.PendingMessages))
-		} else if s.PendingMessages > 0 {
-			out = append(out, found("spool-pending", "%s has %d spooled messages waiting for replay", b.URL, s.PendingMessages))
+		state := health.Spool{
+			Maintenance: s.Maintenance, WriteFailed: !s.Healthy, PendingMessages: s.PendingMessages,
+			KeptFiles: s.KeptFiles, FailedMessages: s.FailedMessages, Bytes: s.Bytes, LimitBytes: s.LimitBytes,
 		}
-		if s.KeptFiles > 0 {
-			out = append(out, found("spool-kept", "%s could not replay %d spool files with at least %d messages", b.URL, s.KeptFiles, s.FailedMessages))
-		}
-		if !s.Healthy {
-			out = append(out, found("spool-full", "%s cannot write to its spool, which holds %d of %d bytes", b.URL, s.Bytes, s.LimitBytes))
+		for _, finding := range state.Check(b.URL) {
+			out = append(out, shared(finding))
 		}
 	}
 	return out

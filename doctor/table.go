@@ -1,5 +1,7 @@
 package doctor
 
+import "waggle/internal/lib/health"
+
 // table holds every kind of finding. A name keeps its meaning over versions; texts may change.
 var table = []Kind{
 	{
@@ -16,7 +18,7 @@ var table = []Kind{
 	},
 	{
 		"broker-lost", Warning, "A broker disappeared without a clean shutdown in the last ten minutes and has not returned.",
-		"Restart it unless it was removed on purpose. Check its log for why it exited.",
+		health.BrokerLostRemedy,
 	},
 	{
 		"jwt-claims-unchecked", Warning, "A broker uses a [JWKS URL](authentication.md#jwks) without checking the token's issuer or audience.",
@@ -24,12 +26,23 @@ var table = []Kind{
 	},
 	{
 		"spool-pending", Warning, "A broker has [spooled](spool.md) messages that consumers cannot see yet, or is in push maintenance.",
-		"Restore the database or run `waggle spool maintenance off`. Keep the spool directory until replay has finished.",
+		health.SpoolPendingRemedy,
 	},
-	{"spool-orphaned", Warning, "A broker stopped before its spool was known to be empty, and no broker has adopted the directory.", "Start a broker on that volume. If the volume is gone, run `waggle spool forget`."},
-	{"spool-kept", Problem, "Spool files are damaged, were refused, or belong to another installation.", "Run `waggle spool status`, fix the cause, then run `waggle spool replay`."},
-	{"spool-full", Problem, "A recent write to the spool failed.", "Raise --spool-bytes or free disk space. WG0441 in the broker log has the error."},
-	{"connector-stuck", Warning, "A [connector](connectors.md) is failing, or an outbox has failed rows or a row older than a minute.", "Run `waggle connector list` and `waggle outbox failed`, and check that there is a leader."},
+	{
+		"spool-orphaned", Warning,
+		"A broker stopped before its spool was known to be empty, and no broker has adopted the directory.",
+		health.SpoolOrphanedRemedy,
+	},
+	{
+		"spool-kept", Problem, "Spool files are damaged, were refused, or belong to another installation.",
+		health.SpoolKeptRemedy,
+	},
+	{"spool-full", Problem, "A recent write to the spool failed.", health.SpoolFullRemedy},
+	{
+		"connector-stuck", Warning,
+		"A [connector](connectors.md) is failing, or an outbox has failed rows or a row older than a minute.",
+		health.ConnectorRemedy,
+	},
 	{"connectors-differ", Warning, "Brokers have different connectors files. Only the leader's outboxes are relayed.", "Start all brokers with the same --connectors file."},
 	{"database-unreachable", Problem, "The database does not respond or rejects the login.", "Start it, or check the URL, user and password."},
 	{
@@ -167,8 +180,7 @@ var table = []Kind{
 	},
 	{
 		"group-behind", Warning, "A consumer group's lag exceeds `--lag`.",
-		"Run `waggle why`, or add consumers; with partition delivery, up to one per partition. " +
-			"If the group is no longer used, run `waggle group delete`.",
+		health.LagRemedy,
 	},
 	{
 		"open-message-limit", Warning,

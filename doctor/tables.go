@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"waggle/internal/lib/health"
 	"waggle/pg"
 )
 
@@ -150,25 +151,17 @@ func queues(f *Facts) []Finding {
 	}
 	lags := slices.SortedFunc(slices.Values(f.Database.Lag), func(a, b pg.GroupLag) int { return cmp.Compare(b.Seconds, a.Seconds) })
 	for _, l := range lags[:min(shown, len(lags))] {
-		waits := time.Duration(l.Seconds * float64(time.Second)).Round(time.Second)
+		group := health.Group{Tenant: l.Tenant.String(), Queue: l.Queue, Name: l.Group}
+		finding := health.Lag{Group: group, Messages: l.Records, Seconds: l.Seconds}.Check(f.Lag)
 		unread := slices.ContainsFunc(f.Database.Unread, func(q pg.UnreadQueue) bool { return q.Name == l.Queue && q.Tenant == l.Tenant.String() })
-		if l.Records > 0 && waits >= f.Lag && !unread {
-			out = append(out, found("group-behind", "group %s of queue %s%s has %d messages to consume; the oldest has waited %v",
-				l.Group, l.Queue, tenant(l.Tenant.String()), l.Records, waits))
+		if finding != nil && !unread {
+			out = append(out, shared(finding))
 		}
 	}
 	return out
 }
 
-// defaultTenant owns the queues of calls that name no tenant.
-const defaultTenant = "00000000-0000-0000-0000-000000000001"
-
-func tenant(id string) string {
-	if id == defaultTenant {
-		return ""
-	}
-	return " of tenant " + id
-}
+func tenant(id string) string { return health.OfTenant(id) }
 
 // missed says what no rule could judge.
 func missed(f *Facts) []Finding {

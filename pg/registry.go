@@ -8,12 +8,13 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/lib/health"
 	"waggle/internal/lib/switches"
 	"waggle/pg/schema"
 )
 
 // LiveWithin is how old, by the server's clock, the last heartbeat of a live broker may be.
-const LiveWithin = 30 * time.Second
+const LiveWithin = health.LostAfter
 
 // Registration is what a broker tells all others when it starts.
 type Registration struct {

@@ -1,9 +1,16 @@
 package dashboard
 
-import "waggle/client"
+import (
+	"waggle/client"
+	"waggle/internal/lib/health"
+)
 
-func isStuck(c client.Connector) bool {
-	return c.LastError != "" || c.FailedRows > 0 || c.OldestSeconds > attentionSeconds
+// checkConnector returns nil if the connector works.
+func checkConnector(c client.Connector) *health.Finding {
+	state := health.Connector{
+		Kind: c.Kind, Name: c.Name, LastError: c.LastError, OldestSeconds: c.OldestSeconds, FailedRows: c.FailedRows,
+	}
+	return state.Check("this broker")
 }
 
 func (v *visit) connectors() {
@@ -14,7 +21,7 @@ func (v *visit) connectors() {
 		"Name", "Type", "Queue or table", "State", "#Messages", "#Duplicates", "Last error").
 		orElse("None is configured. List them in a file:", "waggle serve --connectors connectors.yml")
 	for _, c := range list.Connectors {
-		state := choose(isStuck(c), badge("needs attention", "bad"), badge("ok", "good"))
+		state := choose(checkConnector(c) != nil, badge("needs attention", "bad"), badge("ok", "good"))
 		if c.Kind != "outbox" {
 			duplicates := choose(c.Kind == "source", number(c.Duplicates), text(""))
 			others.add(text(c.Name), text(c.Type+" "+c.Kind), text(c.Target), state,

@@ -31,7 +31,7 @@ func TestDashboardManagesTimersSchedulesAndKeys(t *testing.T) {
 		`update waggle.timer set deliver_at = now(), due_at = null, last_error = 'no room'`,
 	)
 	b.open("")
-	b.click("1 could not be fired")
+	b.click("1 timer could not be fired")
 	b.click("1")
 	b.click("stuck")
 	b.shows(`(?s)"n": 1.*dead.*no room`)

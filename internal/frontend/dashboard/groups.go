@@ -37,7 +37,10 @@ func (v *visit) groupTable(title string, groups []client.GroupSummary) {
 	s := v.section(title+v.lagNote, "Group", "Queue", "Delivery", "State", "#Lag", "#Oldest").
 		orElse("No groups found. A pop creates its group:", "waggle pop orders --group billing")
 	for _, g := range paged(v, s, groups) {
-		state := choose(g.MaxTimeLag >= attentionSeconds, badge("behind", "warn"), choose(g.MaxTimeLag >= 5, badge("backlog", ""), badge("keeping up", "good")))
+		state := choose(g.MaxTimeLag >= 5, badge("backlog", ""), badge("keeping up", "good"))
+		if checkLag(g) != nil {
+			state = badge("behind", "warn")
+		}
 		if g.Settings.Paused {
 			state = badge("paused", "warn")
 		}

@@ -1,12 +1,11 @@
 package dashboard
 
 import (
-	"fmt"
-
 	"waggle/client"
+	"waggle/internal/lib/health"
 )
 
-// attentionSeconds is the lag or age that the overview reports.
+// attentionSeconds is the age of the counts that the overview reports.
 const attentionSeconds = 60
 
 type totals struct {
@@ -29,20 +28,41 @@ func (v *visit) overview() {
 	if all.StatsAge > attentionSeconds {
 		s.add(badge("Stale", "warn"), link("The counts are "+seconds(all.StatsAge).Text+" old; check the leader's jobs", href("cluster")))
 	}
-	if all.Messages.DeadLetter > 0 {
-		s.add(badge("Dead letters", "bad"), link(number(all.Messages.DeadLetter).Text+" to replay or delete", href("dead-letters")))
-	}
-	if timers, _ := v.client.TimerQueues(v.ctx, "", 1); timers.Dead > 0 { // fails where the feature is unavailable
-		s.add(badge("Timers", "bad"), link(capped(timers.Dead, timers.MaxCount).Text+" could not be fired", href("timers")))
-	}
+	addFinding(s, badge("Dead letters", "bad"), health.DeadLetters(nil, all.Messages.DeadLetter), href("dead-letters"))
+	timers, _ := v.client.TimerQueues(v.ctx, "", 1) // fails where the feature is unavailable
+	dead := health.DeadTimers{Count: timers.Dead, MaxCount: timers.MaxCount}
+	addFinding(s, badge("Timers", "bad"), dead.Check(), href("timers"))
 	groups := v.groupsByLag()
 	for _, g := range groups[:min(len(groups), 5)] {
-		if g.MaxTimeLag >= attentionSeconds {
-			s.add(badge("Lag", "warn"), link(fmt.Sprintf("%s is %s behind on %s", groupName(g.Name), seconds(g.MaxTimeLag).Text, g.Queue), groupLink(g.Queue, g.Name).Href))
-		}
+		addFinding(s, badge("Lag", "warn"), checkLag(g), groupLink(g.Queue, g.Name).Href)
 	}
 	v.charts("")
 	v.groupTable("Groups furthest behind", groups[:min(len(groups), 5)])
+}
+
+// addFinding adds a row that links to the target, unless the finding is nil.
+func addFinding(s *section, area cell, finding *health.Finding, target string) {
+	if finding != nil {
+		s.add(area, link(finding.Summary, target))
+	}
+}
+
+// checkLag returns nil if the group keeps up.
+func checkLag(g client.GroupSummary) *health.Finding {
+	group := health.Group{Queue: g.Queue, Name: groupName(g.Name)}
+	return health.Lag{Group: group, Messages: g.TotalLag, Seconds: g.MaxTimeLag}.Check(health.MaxWait)
+}
+
+// checkSpool returns the problems of a broker's spool, which may be nil.
+func checkSpool(broker string, s *client.SpoolStatus) []*health.Finding {
+	if s == nil {
+		return nil
+	}
+	state := health.Spool{
+		Maintenance: s.Maintenance, WriteFailed: !s.Healthy, PendingMessages: s.PendingMessages,
+		KeptFiles: s.KeptFiles, FailedMessages: s.FailedMessages, Bytes: s.Bytes, LimitBytes: s.LimitBytes,
+	}
+	return state.Check(broker)
 }
 
 func countStats(c client.Counts) []stat {
@@ -64,7 +84,10 @@ func (v *visit) clusterFindings(s *section) {
 	report(v.permitted(err) && modes.PopMaintenanceMode, "All pops are paused")
 	report(modes.MaintenanceMode || cluster.Spool != nil && cluster.Spool.Maintenance, "All pushes go to the spools")
 	orphans, err := v.client.OrphanedSpools(v.ctx)
-	report(v.ok(err) && len(orphans) > 0, "A stopped broker may have left spooled messages; run waggle spool status")
+	v.ok(err)
+	for _, o := range orphans[:min(len(orphans), 5)] {
+		addFinding(s, badge("Cluster", "bad"), health.OrphanedSpool(o.Broker, o.Path), href("cluster"))
+	}
 	leader, err := v.client.Leader(v.ctx)
 	v.ok(err)
 	for _, j := range leader.Jobs {
@@ -72,14 +95,14 @@ func (v *visit) clusterFindings(s *section) {
 	}
 	views := v.memberViews(cluster)
 	for i, m := range cluster.Members {
-		report(views[i].Spool != nil && views[i].Spool.Bytes > 0, m.Name+" has spooled messages")
+		for _, finding := range checkSpool(m.Name, views[i].Spool) {
+			addFinding(s, badge("Cluster", "bad"), finding, href("cluster"))
+		}
 		report(m.State == "suspect" || m.State == "dead", m.Name+" is "+m.State)
 	}
 	list, err := v.client.Connectors(v.ctx)
 	v.permitted(err)
 	for _, c := range list.Connectors {
-		if isStuck(c) {
-			s.add(badge("Connector", "bad"), link("The "+c.Kind+" "+c.Name+" is failing or delayed", href("connectors")))
-		}
+		addFinding(s, badge("Connector", "bad"), checkConnector(c), href("connectors"))
 	}
 }
