@@ -87,11 +87,11 @@ func (j *Job) checkDeadLetters(ctx context.Context, settings Settings, s *state)
 	}
 
 	for range letterPages {
-		page, err := store.DeadLetters(ctx, j.service.env.DB, scan.afterID, letterPage)
+		page, err := store.DeadLetters(ctx, j.service.env.DB, scan.afterID, j.letterPage)
 		if err != nil {
 			return nil, err
 		}
-		if scan.add(page, settings, s.Alerts[kindDeadLetters]) == letterPage {
+		if scan.add(page, settings, s.Alerts[kindDeadLetters]) == int64(j.letterPage) {
 			continue
 		}
 

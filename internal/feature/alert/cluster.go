@@ -142,8 +142,8 @@ func observeSpools(members []*member) *observation {
 	seen := newObservation()
 	for _, m := range members {
 		subject := subjectOf(m.Name)
-		if m.lost != nil {
-			continue // its spool is orphaned, or has been adopted
+		if m.lost != nil && m.SeenAgo > health.LostAfter {
+			continue // by now its spool is listed as orphaned, or has been adopted
 		}
 		if !m.current() {
 			seen.unknown[subject] = true

@@ -34,8 +34,9 @@ type Job struct {
 	checks   []*check
 	trackers map[string]*tracker
 	letters  letterScan
-	// restFactor is a field so that tests can run the checks at will.
+	// restFactor and letterPage hold the constants of those names, except in tests.
 	restFactor time.Duration
+	letterPage int
 	// connectedAt is when the job began, or last failed to read from the database.
 	connectedAt time.Time
 	cleanedAt   time.Time
@@ -53,7 +54,7 @@ type check struct {
 
 // Job returns the job of a leadership term.
 func (s *Service) Job(fenced *pg.Fenced) *Job {
-	j := &Job{service: s, fenced: fenced, restFactor: restFactor, connectedAt: time.Now()}
+	j := &Job{service: s, fenced: fenced, restFactor: restFactor, letterPage: letterPage, connectedAt: time.Now()}
 	j.checks = []*check{
 		{kinds: []string{kindBrokerLost, kindSpool, kindConnector, kindOutbox}, run: j.checkCluster},
 		{kinds: []string{kindDeadLetters}, run: j.checkDeadLetters},
