@@ -29,8 +29,11 @@ var (
 // The three kinds of server that the contract speaks of. Each is started when a test first asks for it.
 var (
 	plainServer  = &lazyServer{urls: urls}
-	tenantServer = &lazyServer{urls: tenantURLs, settings: []string{"QUEEN_TENANCY_HEADER=true", "QUEEN_KV_TRUSTED_PROXY=1"}}
-	jwtServer    = &lazyServer{urls: jwtURLs, settings: []string{"JWT_ENABLED=true"}}
+	tenantServer = &lazyServer{urls: tenantURLs, settings: []string{
+		"QUEEN_TENANCY_HEADER=true", "QUEEN_KV_TRUSTED_PROXY=1",
+		"WAGGLE_SCHEMA=tenants", // so that every run covers a database without the default schema
+	}}
+	jwtServer = &lazyServer{urls: jwtURLs, settings: []string{"JWT_ENABLED=true"}}
 )
 
 func TestMain(m *testing.M) {
@@ -149,13 +152,22 @@ var program = sync.OnceValues(func() (string, error) {
 
 // startBrokers runs three brokers on one database. They have default settings except for those that the retention tests need.
 func startBrokers(settings []string) (*server, error) {
+	databaseURL, directURL := newDatabase()
+	addresses, err := startBrokersOn(databaseURL, directURL, 3, settings)
+	if err != nil {
+		return nil, err
+	}
+	return newServer(addresses), nil
+}
+
+// startBrokersOn returns the URLs of the brokers once they are healthy.
+func startBrokersOn(databaseURL, directURL string, count int, settings []string) ([]string, error) {
 	path, err := program()
 	if err != nil {
 		return nil, err
 	}
-	databaseURL, directURL := newDatabase()
 	var addresses []string
-	for i := range 3 {
+	for i := range count {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			return nil, fmt.Errorf("find a port: %w", err)
@@ -189,7 +201,7 @@ func startBrokers(settings []string) (*server, error) {
 			return nil, err
 		}
 	}
-	return newServer(addresses), nil
+	return addresses, nil
 }
 
 func stopBroker(command *exec.Cmd, closeStdin func() error, log *os.File) {

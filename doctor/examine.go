@@ -11,6 +11,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/lib/namespace"
+	"waggle/internal/lib/pgconnect"
 	"waggle/pg"
 	"waggle/pg/schema"
 )
@@ -54,8 +55,11 @@ func Examine(ctx context.Context, config Config) (*Report, error) {
 		config.DatabaseURL = name.InURL(config.DatabaseURL)
 	}
 	config.DirectURL = name.InURL(config.DirectURL)
+	if carried, err := pgconnect.SchemaIn(config.DirectURL); err == nil { // a bad URL becomes a finding
+		name = carried
+	}
 
-	facts := &Facts{Limits: config.Limits}
+	facts := &Facts{Limits: config.Limits, schema: name}
 	if err := facts.askBrokers(ctx, &config); err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/lib/health"
+	"waggle/internal/lib/namespace"
 	"waggle/pg"
 	"waggle/pg/schema"
 )
@@ -28,6 +29,9 @@ type Facts struct {
 	Pooled []string
 	// Missed is what could not be looked at, and why.
 	Missed []string
+
+	// schema is that of the examined installation.
+	schema namespace.Name
 }
 
 // Limits are the settings that findings depend on.
@@ -109,7 +113,7 @@ type DatabaseFacts struct {
 
 // rules are all of them, what explains others first.
 var rules = []func(*Facts) []Finding{
-	reach, server, access, termination, gate, poolers, locks, leadership, jobs, mesh,
+	reach, installation, server, access, termination, gate, poolers, locks, leadership, jobs, mesh,
 	connectors, spools, tokens, versions, clocks, connections, speed, holders, slots, tables,
 	openMessages, queues, missed,
 }
@@ -119,6 +123,9 @@ func judge(f *Facts) []Finding {
 	findings := []Finding{}
 	for _, rule := range rules {
 		findings = append(findings, rule(f)...)
+	}
+	for i := range findings {
+		findings[i].Remedy = f.schema.Commands(findings[i].Remedy)
 	}
 	return sorted(findings)
 }

@@ -26,7 +26,10 @@ func leadership(f *Facts) []Finding {
 	if l.Leads && l.SeenAgo < leaderSilence {
 		return nil
 	}
-	stranger := slices.IndexFunc(l.Holders, func(h pg.LockHolder) bool { return !strings.HasPrefix(h.Application, sessionOfOurs) })
+	ours := f.schema.Application(sessionOfOurs)
+	stranger := slices.IndexFunc(l.Holders, func(h pg.LockHolder) bool {
+		return !strings.HasPrefix(h.Application, ours)
+	})
 	if stranger >= 0 {
 		h := l.Holders[stranger]
 		return []Finding{found("foreign-lock-holder", "no broker can become leader: session %d (user %s, application %q) holds the leader lock",

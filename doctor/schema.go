@@ -22,8 +22,9 @@ func gate(f *Facts) []Finding {
 	}
 	switch {
 	case d.Current == 0:
-		return []Finding{found("gate-closed", "%s the database has no waggle schema", schema.CodeDatabaseOlder).
-			with("Start a broker on it or run `waggle migrate up`. If the schema should already exist, check the database name.")}
+		return []Finding{found("gate-closed", "%s the database has no %s schema", schema.CodeDatabaseOlder, f.schema).
+			with("Start a broker on it or run `waggle migrate up`. " +
+				"If the schema should already exist, check the database name and --schema.")}
 	case b.Verdict == schema.Older:
 		out = append(out, found("gate-closed", "%s the database is at migration %d but waggle %s requires migration %d", b.Verdict, d.Current, b.Version, b.Needs).
 			with("`waggle migrate up`"))

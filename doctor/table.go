@@ -83,6 +83,11 @@ var table = []Kind{
 		"gate-closed", Problem, "The database schema is incompatible with this build.",
 		"Run a build that supports the schema version and record format; see `waggle migrate status`.",
 	},
+	{
+		"other-installation", Problem,
+		"A broker belongs to another database or [schema](installations.md), so the findings mix two installations.",
+		"Give doctor the same --database-url and --schema as that broker.",
+	},
 	{"tables-differ", Problem, "waggle's tables were altered outside its migrations.", "`waggle migrate check` prints the SQL to repair them."},
 	{
 		"schema-held", Remark, "The schema was rolled back and is held at that version.",

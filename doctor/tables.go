@@ -125,15 +125,17 @@ func tables(f *Facts) []Finding {
 	for _, t := range f.Database.Tables {
 		if t.Unvacuumed {
 			out = append(out, found("autovacuum-off", "autovacuum is off for %s: dead rows accumulate and performance degrades", t.Name).
-				with("alter table waggle.%s reset (autovacuum_enabled);", t.Name))
+				with("alter table %s reset (autovacuum_enabled);", f.schema.Table(t.Name)))
 		}
 		if t.Dead >= manyDead && t.Dead > t.Live {
 			out = append(out, found("dead-rows", "%s has %d dead rows and %d live rows", t.Name, t.Dead, t.Live).
-				with("End the transaction or slot that holds back vacuum (see old-snapshot, if listed), then run: vacuum waggle.%s;", t.Name))
+				with("End the transaction or slot that holds back vacuum (see old-snapshot, if listed), "+
+					"then run: vacuum %s;", f.schema.Table(t.Name)))
 		}
 		if t.Updates >= enoughUpdates && float64(t.HOT) < leastHOT[t.Name]*float64(t.Updates) {
 			out = append(out, found("costly-updates", "%d%% of %d updates of %s were not HOT and wrote to every index", 100-100*t.HOT/t.Updates, t.Updates, t.Name).
-				with("The usual cause is an old snapshot. Once it is released, run: vacuum waggle.%s;", t.Name))
+				with("The usual cause is an old snapshot. Once it is released, run: vacuum %s;",
+					f.schema.Table(t.Name)))
 		}
 	}
 	return out

@@ -182,6 +182,8 @@ type LeaderState struct {
 	Leads   bool
 	SeenAgo time.Duration
 	Holders []LockHolder
+	// ClusterID is that of the installation, or zero before a broker has started on it.
+	ClusterID uuid.UUID
 }
 
 // Leader compares the leader's row with its lock.
@@ -196,6 +198,7 @@ func (e *Examination) Leader(ctx context.Context) (LeaderState, error) {
 	if err != nil {
 		return state, err
 	}
+	state.ClusterID = clusterID
 	_, instance := LeaderLockKey(clusterID)
 	state.Holders, err = collect(ctx, e.conn, "leader_holder", pgx.RowToStructByPos[LockHolder], unsigned(leaderLockClass), unsigned(instance))
 	return state, err

@@ -3,7 +3,9 @@ package pg_test
 import (
 	"context"
 	"testing"
+	"time"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -137,4 +139,56 @@ func TestCopiedSchemaGetsItsOwnIdentity(t *testing.T) {
 	again, err := other.EnsureInstallation(t.Context())
 	require.NoError(t, err)
 	assert.Equal(t, copied.ClusterID, again.ClusterID)
+}
+
+// Both installations have a dead broker with the same name.
+func TestStuckSessionsOfAnotherInstallationAreSpared(t *testing.T) {
+	t.Parallel()
+	database := pgtest.New(t, pgtest.InSchema(""))
+	urls := map[string]string{"waggle": database.URL, "other": database.URLIn(t, "other")}
+	_, err := schema.Apply(t.Context(), urls["other"], schema.Options{Build: "test"})
+	require.NoError(t, err)
+
+	startID := uuid.New()
+	stuck := map[string]uint32{}
+	for name, url := range urls {
+		conn, err := pg.Connect(t.Context(), url, "waggle b")
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = conn.Close(context.Background()) })
+
+		_, err = conn.Exec(t.Context(), `insert into waggle.broker (start_id, name, version, http, mesh,
+			system_needs, system_knows, record_knows, frame_min, frame_max, seen_at)
+			values ($1, 'b', '', '', '', 1, 1, 1, 1, 2, now() - interval '1 hour')`, startID)
+		require.NoError(t, err)
+		_, err = conn.Exec(t.Context(), "begin")
+		require.NoError(t, err)
+		stuck[name] = conn.PgConn().PID()
+	}
+
+	for name, url := range urls {
+		db := openIn(t, url, "")
+		var ended []pg.StuckSession
+		require.Eventually(t, func() bool {
+			ended, err = db.EndStuckSessions(t.Context(), []uuid.UUID{startID}, 0)
+			return err != nil || len(ended) > 0
+		}, time.Minute, 10*time.Millisecond)
+
+		require.NoError(t, err)
+		require.Len(t, ended, 1, name)
+		assert.EqualValues(t, stuck[name], ended[0].PID, name)
+	}
+}
+
+func TestCopiedLeaderRowDoesNotEndTheOriginalLeader(t *testing.T) {
+	t.Parallel()
+	b := newLinger(t)
+	b.silence()
+	b.exec(`create schema copy;
+		create table copy.leader as table waggle.leader;
+		create table copy.leader_seen as table waggle.leader_seen`)
+
+	ended, err := openIn(t, b.url, "copy").EndLeaderSession(t.Context(), b.backend(), time.Second)
+	require.NoError(t, err)
+	assert.False(t, ended)
+	assert.True(t, b.end(b.backend()), "its own installation can end it")
 }

@@ -20,3 +20,11 @@ func TestOptionsThatTheTableCannotHoldAreRejected(t *testing.T) {
 		require.ErrorIs(t, stream.SendSQL(t.Context(), nil, 1, option), client.ErrInvalid)
 	}
 }
+
+func TestInvalidSchemaIsRejected(t *testing.T) {
+	t.Parallel()
+	stream := outbox.NewStream[int]("q").InSchema("a; drop table b")
+
+	require.ErrorIs(t, stream.Send(t.Context(), nil, 1), client.ErrInvalid)
+	require.ErrorIs(t, stream.SendSQL(t.Context(), nil, 1), client.ErrInvalid)
+}

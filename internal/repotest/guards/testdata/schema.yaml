@@ -1,0 +1,55 @@
+- name: a copied schema keeps the identity of the original
+  file: pg/sql/cluster/installation_read.sql
+  old: nullif('/' || 'waggle', '/waggle')
+  new: "''"
+  package: pg
+  test: TestCopiedSchemaGetsItsOwnIdentity
+
+- name: a copied leader row ends the session of the original leader
+  file: pg/sql/cluster/leader_end_session.sql
+  old: starts_with(a.application_name, 'waggle ')
+  new: 'true'
+  package: pg
+  test: TestCopiedLeaderRowDoesNotEndTheOriginalLeader
+
+- name: sessions of two installations have the same name
+  file: internal/lib/pgconnect/schema.go
+  old: name.Application(application)
+  new: application
+  package: pg
+  test: TestStuckSessionsOfAnotherInstallationAreSpared
+
+- name: values are rewritten in the simple protocol
+  file: internal/lib/pgconnect/schema.go
+  old: settings.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
+  new: ''
+  package: pg
+  test: TestStatementsAreRewrittenAndValuesAreNot
+
+- name: an unprepared batch reaches the default schema
+  file: internal/lib/pgconnect/schema.go
+  old: query.SQL = b.name.SQL(query.SQL)
+  new: _ = query
+  package: pg
+  test: TestStatementsAreRewrittenAndValuesAreNot
+
+- name: installations share their advisory locks
+  file: internal/lib/namespace/name.go
+  old: n.String() + " " + purpose
+  new: Default + " " + purpose
+  package: internal/lib/namespace
+  test: TestOtherSchemaSharesNoName
+
+- name: a schema name may hold SQL
+  file: internal/lib/namespace/name.go
+  old: '!wellFormed.MatchString(text)'
+  new: 'false'
+  package: internal/lib/namespace
+  test: TestParse
+
+- name: a broker that starts during an outage takes the identity of another schema
+  file: node/spool.go
+  old: '!schema.IsDefault()'
+  new: 'false'
+  package: node
+  test: TestSpoolOfOneSchemaIsNotReplayedIntoAnother
