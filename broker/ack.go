@@ -225,6 +225,8 @@ var (
 	errOptions = errors.New("queue options changed")
 	// errMoved rolls back an ack whose cursor is not as it was when its offsets were looked up.
 	errMoved = errors.New("cursor moved")
+	// errRecordRemoved says that compaction has removed a record that was to be dead-lettered.
+	errRecordRemoved = errors.New("record removed")
 )
 
 // maxAckTries is how often offsets are looked up before the lock is taken; then they are looked up under it.
@@ -244,9 +246,10 @@ func (b *Broker) ackSlowly(ctx context.Context, s *ackSet, group string, items [
 			}
 		}
 		if try > maxAckTries {
-			d, cursor, err = b.ackUnderLock(ctx, s, group, func(tx *pg.AckTx, state cursorState) ([]resolved, error) {
+			resolve := func(tx *pg.AckTx, state cursorState) ([]resolved, error) {
 				return resolveInLog(ctx, tx, s, items, state)
-			})
+			}
+			d, cursor, err = b.ackUnderLock(ctx, s, group, items, resolve)
 			continue
 		}
 		d, cursor, err = b.ackLookedUp(ctx, s, group, items)
@@ -318,7 +321,7 @@ func (b *Broker) ackLookedUp(ctx context.Context, s *ackSet, group string, items
 	if err != nil {
 		return decision{}, seen, err
 	}
-	return b.ackUnderLock(ctx, s, group, func(tx *pg.AckTx, _ cursorState) ([]resolved, error) {
+	return b.ackUnderLock(ctx, s, group, items, func(tx *pg.AckTx, _ cursorState) ([]resolved, error) {
 		if !sameHold(tx.Cursor, seen) {
 			return nil, errMoved
 		}
@@ -346,7 +349,7 @@ func (b *Broker) lockCursor(ctx context.Context, q *queue, p *partition, group s
 }
 
 // ackUnderLock holds the cursor's row while the rules decide.
-func (b *Broker) ackUnderLock(ctx context.Context, s *ackSet, group string,
+func (b *Broker) ackUnderLock(ctx context.Context, s *ackSet, group string, items []AckItem,
 	resolve func(*pg.AckTx, cursorState) ([]resolved, error),
 ) (d decision, cursor pg.Cursor, err error) {
 	err = b.lockCursor(ctx, s.queue, s.partition, group, func(tx *pg.AckTx) error {
@@ -365,6 +368,10 @@ func (b *Broker) ackUnderLock(ctx context.Context, s *ackSet, group string,
 		if err != nil {
 			return err
 		}
+		if cursor.HoldsReplay() {
+			d, err = ackReplay(tx, s, group, items, list)
+			return err
+		}
 		d = s.queue.options.decide(state, list)
 		if d.bury >= 0 {
 			if err := b.bury(ctx, tx, s, group, &d); err != nil {
@@ -376,7 +383,7 @@ func (b *Broker) ackUnderLock(ctx context.Context, s *ackSet, group string,
 		}
 		failure := tx.Write(d.committed, d.release, d.retry)
 		if failure == nil && d.recount {
-			failure = tx.Recount()
+			failure = tx.RecountAt(d.signal)
 		}
 		if failure != nil || d.delay == 0 {
 			return failure
@@ -405,6 +412,10 @@ func (b *Broker) bury(ctx context.Context, tx *pg.AckTx, s *ackSet, group string
 		return nil
 	}
 	letter, err := b.letterOf(s, group, d, tx.Cursor.Retry, &stored)
+	if errors.Is(err, errRecordRemoved) {
+		d.keepNothing()
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -416,6 +427,9 @@ func (b *Broker) letterOf(s *ackSet, group string, d *decision, retry int, store
 	decoded, err := b.openOne(s.queue.id, s.partition.id, stored, int(d.bury-stored.Base))
 	if err != nil {
 		return nil, b.unreadable(s.queue, err)
+	}
+	if decoded.Removed(0) {
+		return nil, errRecordRemoved
 	}
 	m, err := messageAt(decoded, 0, stored.CreatedAt, d.bury, s.partition.id)
 	if err != nil {

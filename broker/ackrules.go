@@ -55,7 +55,11 @@ type decision struct {
 	backOff bool
 	// recount resets the delivery attempts of the messages that were not started.
 	recount bool
-	results []AckResult
+	// signal is the offset of the message to recount.
+	signal int64
+	// replayBuried says that a replay has become a dead letter again.
+	replayBuried bool
+	results      []AckResult
 }
 
 // decideAck applies a set of acks to a cursor. deadLetters says that the queue keeps what runs out of retries.

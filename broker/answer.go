@@ -24,7 +24,9 @@ type handedOut struct {
 	parts []heldPart
 	// group is set instead of parts with key or message delivery.
 	group delivery.GroupRef
-	taken atomic.Bool
+	// replay says that parts has the one partition whose replay is leased.
+	replay bool
+	taken  atomic.Bool
 }
 
 // Release says that the answer has been written or will not be: its bytes make room for other pops. It may be called
@@ -35,12 +37,22 @@ func (a *PopAnswer) Release() {
 	}
 }
 
-// answer turns what was claimed into messages: from memory where it is there, else from the claim's own rows. It is
-// nil when retention had emptied everything that was claimed.
+// answer turns what was claimed into messages: from memory where it is there, else from the claim's own rows. It
+// returns errOnlySkipped when all of it was filtered or has been removed.
 func (b *Broker) answer(ctx context.Context, outcome popOutcome) (*PopAnswer, error) {
 	job := outcome.job
 	if job.messages != nil {
 		return b.answerMessages(ctx, job)
+	}
+	if replay, err := b.replayInstead(ctx, job, outcome.claims); replay != nil || err != nil {
+		return replay, err
+	}
+	parts, err := b.claimedParts(ctx, outcome)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.skipRecords(ctx, job, outcome.claims, parts); err != nil {
+		return nil, err
 	}
 	if err := b.limitDeliveries(ctx, job, outcome.claims); err != nil {
 		return nil, err
@@ -52,7 +64,7 @@ func (b *Broker) answer(ctx context.Context, outcome popOutcome) (*PopAnswer, er
 	if job.leased {
 		out.Lease = job.claims[0].Lease
 	}
-	var held, emptied, closed []heldPart
+	var held, closed []heldPart
 	var refusal *SealedError
 	size := int64(0)
 	for i := range outcome.claims {
@@ -61,32 +73,18 @@ func (b *Broker) answer(ctx context.Context, outcome popOutcome) (*PopAnswer, er
 			continue
 		}
 		p := job.entries[i].partition
-		var segments []*tail.Entry
-		var err error
-		if outcome.recalled != nil {
-			segments = outcome.recalled[i].segments
-			b.tail.CountHits(len(segments))
-		} else {
-			segments, err = b.segmentsOf(ctx, p, c)
-		}
-		if err != nil {
-			if err = b.unreadable(job.queue, err); !errors.As(err, &refusal) || !job.leased {
-				return nil, err
-			}
+		if parts[i].unreadable != nil {
+			refusal = parts[i].unreadable
 			closed = append(closed, job.holds(i, c))
 			continue
 		}
 		part := PopPart{Queue: job.queue.name, Partition: p.name, PartitionID: p.wire, Attempt: c.Attempt}
-		part.Messages = make([]Message, 0, c.Last-c.First+1)
 		hold := job.holds(i, c)
-		for _, s := range segments {
-			if err := part.take(s, c, &hold, p.id); err != nil {
-				return nil, err
-			}
+		if err := part.fill(&parts[i], c, &hold); err != nil {
+			return nil, err
 		}
 		b.touched.add(p.id)
-		if len(part.Messages) == 0 {
-			emptied = append(emptied, hold)
+		if len(part.Messages) == 0 { // only without a lease
 			continue
 		}
 		held = append(held, hold)
@@ -101,9 +99,6 @@ func (b *Broker) answer(ctx context.Context, outcome popOutcome) (*PopAnswer, er
 	}
 	if len(closed) > 0 { // what can be read does not wait for what cannot
 		b.giveBack(out.Lease, closed)
-	}
-	if len(emptied) > 0 && job.leased { // nobody can ack them
-		b.skipEmptied(ctx, emptied, out.Lease)
 	}
 	if len(out.Parts) == 0 {
 		return nil, nil
@@ -122,6 +117,32 @@ func (b *Broker) answer(ctx context.Context, outcome popOutcome) (*PopAnswer, er
 	return out, nil
 }
 
+// claimedParts reads the segments of each claim.
+func (b *Broker) claimedParts(ctx context.Context, outcome popOutcome) ([]claimedPart, error) {
+	job := outcome.job
+	parts := make([]claimedPart, len(outcome.claims))
+	for i := range outcome.claims {
+		c := &outcome.claims[i]
+		if c.Outcome != pg.Claimed {
+			continue
+		}
+		if outcome.recalled != nil {
+			parts[i].segments = outcome.recalled[i].segments
+			b.tail.CountHits(len(parts[i].segments))
+			continue
+		}
+
+		var err error
+		if parts[i].segments, err = b.segmentsOf(ctx, job.entries[i].partition, c); err == nil {
+			continue
+		}
+		if err = b.unreadable(job.queue, err); !job.leased || !errors.As(err, &parts[i].unreadable) {
+			return nil, err
+		}
+	}
+	return parts, nil
+}
+
 // holds is what the job's lease holds of its i-th entry.
 func (j *claimJob) holds(i int, c *pg.Claiming) heldPart {
 	return heldPart{
@@ -138,11 +159,28 @@ func (part *PopPart) size() int64 {
 	return n
 }
 
-// take adds the claimed records of one segment.
-func (part *PopPart) take(s *tail.Entry, c *pg.Claiming, hold *heldPart, partition int64) error {
+// fill adds the records to deliver.
+func (part *PopPart) fill(from *claimedPart, c *pg.Claiming, hold *heldPart) error {
+	count := c.Last - c.First + 1
+	if from.selected != nil {
+		count = int64(len(from.selected))
+	}
+	part.Messages = make([]Message, 0, count)
+
+	for _, s := range from.segments {
+		if err := part.take(s, from.selected, c, hold, hold.partition.id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// take adds the claimed records of one segment: those in selected, or all if that is nil.
+func (part *PopPart) take(s *tail.Entry, selected []int64, c *pg.Claiming, hold *heldPart, partition int64) error {
 	for at := max(s.Base, c.First); at < s.End() && at <= c.Last; at++ {
 		i := int(at - s.Base)
-		if s.Segment.Removed(i) {
+		next := len(part.Messages)
+		if s.Segment.Removed(i) || selected != nil && (next == len(selected) || selected[next] != at) {
 			continue
 		}
 		m, err := messageAt(s.Segment, i, s.CreatedAt, at, partition)
@@ -153,30 +191,13 @@ func (part *PopPart) take(s *tail.Entry, c *pg.Claiming, hold *heldPart, partiti
 		if at <= c.Repeated {
 			part.Repeated++
 		}
-		for int64(len(hold.ids)/segment.HashSize) < at-c.First {
-			// Records that retention took away between two that it left have nothing to resolve.
-			hold.ids = append(hold.ids, make([]byte, segment.HashSize)...)
+		// Skipped records between two that are delivered have nothing to resolve.
+		if gap := int(at-c.First)*segment.HashSize - len(hold.ids); gap > 0 {
+			hold.ids = append(hold.ids, make([]byte, gap)...)
 		}
 		hold.ids = append(hold.ids, s.IDs[i*segment.HashSize:(i+1)*segment.HashSize]...)
 	}
 	return nil
-}
-
-// skipEmptied moves past records whose bodies retention took between the claim and the read.
-func (b *Broker) skipEmptied(ctx context.Context, held []heldPart, lease uuid.UUID) {
-	for _, h := range held {
-		err := b.lockCursor(ctx, h.queue, h.partition, h.groupName, func(tx *pg.AckTx) error {
-			if !tx.Cursor.Live || tx.Cursor.Lease != lease {
-				return nil
-			}
-			return tx.Write(h.last, true, tx.Cursor.Retry)
-		})
-		if err != nil {
-			b.log.Warn("emptied records not skipped, their lease will expire", zap.String("code", "WG0408"), zap.Error(err))
-		}
-		b.leases.end(lease, h.cursor)
-		b.watch.released(h.queue, h.partition, h.group, h.generation, h.last, true)
-	}
 }
 
 // segmentsOf returns the segments of a claim, decoded, in order; those that retention emptied are left out.
@@ -249,6 +270,8 @@ func (b *Broker) GiveBack(answer *PopAnswer) {
 	case h == nil || answer.Lease == uuid.Nil:
 	case answer.Delivery != "":
 		h.b.releaseLease(h.group, answer.Lease)
+	case h.replay:
+		h.b.giveBackReplay(answer.Lease, h.parts[0])
 	default:
 		h.b.giveBack(answer.Lease, h.parts) // what it holds means something to the broker that gave it
 	}

@@ -27,10 +27,24 @@ func (o *Options) decide(c cursorState, items []resolved) decision {
 	c.countsPerMessage = o.RetryBackoffMs > 0 || sequential
 	d := decideAck(c, items, o.RetryLimit, o.keepsLetters())
 	d.recount = sequential && d.signalled
+	if d.recount {
+		d.signal = firstSignal(c, items)
+	}
 	if d.backOff {
 		d.delay = o.retryDelay(d.retry, rand.Float64())
 	}
 	return d
+}
+
+// firstSignal returns the lowest offset after the cursor that has a negative ack.
+func firstSignal(c cursorState, items []resolved) int64 {
+	first := int64(math.MaxInt64)
+	for _, item := range items {
+		if item.status != AckCompleted && item.offset > c.committed {
+			first = min(first, item.offset)
+		}
+	}
+	return first
 }
 
 // scheduleRetry sets the delay before the record at offset is redelivered: the longest that its acks ask for, or else the queue's
@@ -50,7 +64,7 @@ func (d *decision) move(tx *pg.BundleTx, at int) {
 		tx.Move(at, d.committed, d.release, d.retry)
 	}
 	if d.recount {
-		tx.Recount(at)
+		tx.RecountAt(at, d.signal)
 	}
 	if d.delay > 0 {
 		tx.Withhold(at, d.delay)
@@ -59,7 +73,7 @@ func (d *decision) move(tx *pg.BundleTx, at int) {
 
 // countDecision updates the metrics for a committed decision.
 func (b *Broker) countDecision(q *queue, d *decision) {
-	if d.bury >= 0 {
+	if d.bury >= 0 || d.replayBuried {
 		b.metrics.deadLetters.Inc()
 		q.activity.letters.Add(1)
 	}

@@ -203,7 +203,18 @@ func (s *bundleSet) decide(ctx context.Context, u *bundle, tx *pg.BundleTx, at i
 			return err
 		}
 	}
+	if s.cursor.HoldsReplay() {
+		return s.decideReplay(tx.Set(at), u.acks, list)
+	}
 	s.decision = s.queue.options.decide(stateOf(s.cursor), list)
+	if err := s.checkResults(); err != nil {
+		return err
+	}
+	return s.write(ctx, u.b, tx, at)
+}
+
+// checkResults gives the bundle up unless the decision accepts every ack.
+func (s *bundleSet) checkResults() error {
 	for _, r := range s.decision.results {
 		switch {
 		case r.Success:
@@ -213,7 +224,7 @@ func (s *bundleSet) decide(ctx context.Context, u *bundle, tx *pg.BundleTx, at i
 			return rejected(r.Error)
 		}
 	}
-	return s.write(ctx, u.b, tx, at)
+	return nil
 }
 
 // write stores the decision.

@@ -33,7 +33,7 @@ type queue struct {
 	format    int16
 	made      time.Time
 	activity  *activity
-	// groupLimits has the partition-delivery groups that are paused or rate-limited, by ID.
+	// groupLimits has the partition-delivery groups that have settings or pending replays, by ID.
 	groupLimits map[int64]groupLimit
 }
 

@@ -27,6 +27,9 @@ type claimJob struct {
 	recalled []recalled
 	// leased says that the claims take leases: not with autoAck, but where records may turn out to be closed to us.
 	leased bool
+	// batch is the most messages to deliver. skips says that the claims may hold more records than that.
+	batch int
+	skips bool
 	// generation is the group's, as far as it was known when the claim was made.
 	generation int64
 	// messages replaces entries and claims with key or message delivery.
@@ -47,6 +50,9 @@ const (
 func (w *watch) dispatch(s *readySet) []*claimJob {
 	if s.messages != nil {
 		return w.dispatchMessages(s)
+	}
+	if s.replays.news {
+		w.offerReplays(s)
 	}
 	if s.gone || s.paused() || w.full() || s.ready.Len()+s.suspects.Len() == 0 {
 		return nil
@@ -184,7 +190,7 @@ func (w *watch) recall(s *readySet, c *popCall, entries []*readyEntry) (runs []r
 		s.distrust--
 		return nil
 	}
-	if s.group.Conflation || o.DelayedProcessing > 0 || o.WindowBuffer > 0 || c.batch() <= 1 {
+	if s.group.Conflation || o.DelayedProcessing > 0 || o.WindowBuffer > 0 || c.batch() <= 1 || s.skipsRecords() {
 		return nil
 	}
 	left := int64(c.batch())
@@ -228,11 +234,12 @@ func (w *watch) job(s *readySet, c *popCall, entries []*readyEntry, runs []recal
 	}
 	j := &claimJob{
 		call: c, set: s, queue: s.queue, newestOnly: s.group.Conflation, piloted: c.piloted, entries: entries, recalled: runs,
-		generation: s.group.Generation,
-		claims:     make([]pg.Claim, 0, len(entries)),
+		generation: s.group.Generation, batch: c.batch(), skips: s.skipsRecords(),
+		claims: make([]pg.Claim, 0, len(entries)),
 	}
 	o := s.queue.options
-	j.leased = !c.req.AutoAck || o.EncryptionEnabled || o.EverEncrypted || s.limit().RatePerSecond > 0
+	j.leased = !c.req.AutoAck || o.EncryptionEnabled || o.EverEncrypted || s.limit().RatePerSecond > 0 ||
+		j.skips || s.limit().Replays
 	seconds := c.req.LeaseSeconds
 	if seconds <= 0 {
 		seconds = o.LeaseTime
@@ -258,13 +265,14 @@ func (w *watch) job(s *readySet, c *popCall, entries []*readyEntry, runs []recal
 			Quiet: o.WindowBuffer, AutoAck: !j.leased, LeaseRow: cursor == 0,
 			NewestOnly: j.newestOnly, MaxBytes: c.maxBytes,
 		}
+		s.widen(&claim)
 		switch {
 		case runs != nil:
 			claim.Recalled = runs[i].Recalled
 		case j.newestOnly:
 			claim.CachedFrom, claim.CachedTo = w.b.tail.Run(e.partition.id, -1, c.batch())
 		default:
-			claim.CachedFrom, claim.CachedTo = w.b.tail.Run(e.partition.id, e.next, c.batch())
+			claim.CachedFrom, claim.CachedTo = w.b.tail.Run(e.partition.id, e.next, claim.Batch)
 		}
 		j.claims = append(j.claims, claim)
 	}
@@ -331,7 +339,7 @@ func (w *watch) passOn(acks []*ackJob) (jobs []*claimJob) {
 		}
 		e, o := s.entries[a.partition.id], s.queue.options
 		if e == nil || e.state != leased || e.holder == nil || e.holder.claims[0].Lease != a.ack.Lease || e.newest < e.next ||
-			s.group.Conflation || o.DelayedProcessing > 0 || o.WindowBuffer > 0 {
+			s.group.Conflation || o.DelayedProcessing > 0 || o.WindowBuffer > 0 || s.skipsRecords() {
 			continue
 		}
 		c := w.oldest(s, a.partition, int(e.newest-e.next+1))

@@ -26,6 +26,10 @@ var errOverRate = errors.New("the claim exceeded the group's rate limit")
 type groupLimit struct {
 	Paused        bool    `json:"paused"`
 	RatePerSecond float64 `json:"ratePerSecond"`
+	// Filter is a digest of the group's topics and filter, or empty if it has neither.
+	Filter string `json:"filter"`
+	// Replays says that the group may have pending replays.
+	Replays bool `json:"replays"`
 }
 
 func parseGroupLimits(options []byte) map[int64]groupLimit {

@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -11,6 +12,7 @@ import (
 
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/delivery/store"
+	"waggle/broker/internal/filter"
 	"waggle/pg"
 )
 
@@ -47,7 +49,14 @@ type GroupSettings struct {
 	RatePerSecond float64
 	// Paused keeps the group's pops empty.
 	Paused bool
+	// Topics are patterns for the waggle-topic header. A group without any receives all topics.
+	Topics []string
+	// Filter is an RFC 9535 logical expression that messages must satisfy, or empty.
+	Filter string
 }
+
+// InvalidFilterError refuses a group's topics or filter.
+type InvalidFilterError = filter.Error
 
 // ConfigureGroupRequest changes the settings that are not nil.
 type ConfigureGroupRequest struct {
@@ -70,6 +79,10 @@ type ConfigureGroupRequest struct {
 	RatePerSecond *float64
 	// Paused pauses or resumes the group.
 	Paused *bool
+	// Topics replaces the topic patterns. An empty list removes them.
+	Topics *[]string
+	// Filter replaces the filter expression. An empty one removes it.
+	Filter *string
 }
 
 // DeliveryMismatchError refuses a request that does not fit the group's delivery mode.
@@ -90,7 +103,7 @@ func (e *DeliveryMismatchError) Error() string {
 var ErrDeliveryChange = pg.ErrDeliveryChange
 
 // ConfigureGroup merges the settings and returns all of them. They apply to the next pop on every broker. Its errors
-// include *InvalidOptionError, ErrDeliveryChange, ErrLimit and pg.ErrNotFinalized.
+// include *InvalidOptionError, *InvalidFilterError, ErrDeliveryChange, ErrLimit and pg.ErrNotFinalized.
 func (b *Broker) ConfigureGroup(ctx context.Context, req ConfigureGroupRequest) (GroupSettings, error) {
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
@@ -110,6 +123,9 @@ func (b *Broker) ConfigureGroup(ctx context.Context, req ConfigureGroupRequest) 
 		}
 		if errors.Is(err, pg.ErrTooManyGroupLimits) {
 			err = &InvalidOptionError{Invalid: []string{"paused", "ratePerSecond"}, Reason: err.Error()}
+		}
+		if errors.Is(err, pg.ErrFilterConflates) {
+			err = &InvalidOptionError{Invalid: []string{"topics", "filter"}, Reason: err.Error()}
 		}
 		return settingsOf(group), unreachable(err)
 	}
@@ -170,6 +186,30 @@ func (r *ConfigureGroupRequest) check() error {
 	case r.Delivery != nil && *r.Delivery == PerPartition && r.MaxInFlight != nil && *r.MaxInFlight > 0:
 		return errPartitionInFlight
 	}
+	return r.checkFilter()
+}
+
+func (r *ConfigureGroupRequest) checkFilter() error {
+	var topics []string
+	if r.Topics != nil {
+		topics = *r.Topics
+	}
+	var expression string
+	if r.Filter != nil {
+		expression = *r.Filter
+	}
+
+	if _, err := filter.Compile(topics, expression); err != nil {
+		return err
+	}
+	for _, topic := range topics {
+		if storableText(topic) != topic {
+			return invalidSetting("topics", "must be valid UTF-8 without NUL characters")
+		}
+	}
+	if storableText(expression) != expression {
+		return invalidSetting("filter", "must be valid UTF-8 without NUL characters")
+	}
 	return nil
 }
 
@@ -186,6 +226,12 @@ func (r *ConfigureGroupRequest) merge(settings pg.GroupSettings) (pg.GroupSettin
 	}
 	if r.Paused != nil {
 		settings.Paused = *r.Paused
+	}
+	if r.Topics != nil {
+		settings.Topics = encodeTopics(*r.Topics)
+	}
+	if r.Filter != nil {
+		settings.Filter = *r.Filter
 	}
 
 	if Delivery(settings.Delivery) == PerPartition && settings.MaxInFlight > 0 {
@@ -249,11 +295,27 @@ func settingsOf(group pg.Group) GroupSettings {
 	settings := GroupSettings{
 		Delivery: Delivery(stored.Delivery), MaxInFlight: stored.MaxInFlight,
 		RatePerSecond: stored.RatePerSecond, Paused: stored.Paused,
+		Topics: decodeTopics(stored.Topics), Filter: stored.Filter,
 	}
 	if stored.Delivery == pg.DeliveryUnset {
 		settings.Delivery = PerPartition
 	}
 	return settings
+}
+
+func encodeTopics(topics []string) string {
+	if len(topics) == 0 {
+		return ""
+	}
+	encoded, _ := json.Marshal(topics) // strings always encode
+	return string(encoded)
+}
+
+func decodeTopics(stored string) (topics []string) {
+	if stored != "" {
+		_ = json.Unmarshal([]byte(stored), &topics) // PostgreSQL has made it from an array of text
+	}
+	return topics
 }
 
 func (r *PopRequest) mode() Delivery { return cmp.Or(r.Delivery, PerPartition) }

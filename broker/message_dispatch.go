@@ -294,6 +294,8 @@ func (w *watch) messageClaimEnded(j *claimJob, err error) (unwanted bool) {
 	case len(claimed.Messages) > 0:
 		unwanted = c.finished
 		w.finish(c, popOutcome{job: j})
+	case claimed.Incomplete && claimed.Skipping && c.concluding && time.Since(c.arrived) > maxScanTime:
+		w.finish(c, popOutcome{})
 	case !claimed.Incomplete:
 		state := s.messages.lists[c.listName()]
 		state.emptyAt = max(state.emptyAt, j.messages.seq)

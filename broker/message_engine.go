@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/tail"
 	"waggle/pg"
 )
@@ -20,7 +21,8 @@ const trimGroupsEvery = time.Second
 func newDeliveryEngine(b *Broker) *delivery.Engine {
 	return delivery.New(delivery.Config{
 		DB: b.db, Segments: b.tail, Run: b.runRound, Spawn: b.spawn, ErrClosed: errClosed,
-		Policy: b.deliveryPolicy, Decode: b.decode, Content: contentAt, Letter: b.messageLetter, Notify: b.roundEnded,
+		Policy: b.deliveryPolicy, Decode: b.decode, Content: contentAt, Replay: b.replayContent,
+		Letter: b.messageLetter, Notify: b.roundEnded,
 	})
 }
 
@@ -59,6 +61,16 @@ func contentAt(entry *tail.Entry, partition, offset int64) (delivery.Content, er
 	return delivery.Content(m), err
 }
 
+func (b *Broker) replayContent(group delivery.GroupRef, partition int64, stored *store.Replay,
+) (delivery.Content, error) {
+	place := letterPlace{queue: group.Queue, partition: partition, offset: stored.Offset, group: group.Name}
+	metadata, payload, err := b.openLetter(place, stored.Payload, stored.Sealed)
+	return delivery.Content{
+		ID: stored.MessageID, TransactionID: stored.TransactionID, ProducerSub: stored.ProducerSub,
+		CreatedAt: stored.PushedAt.UTC(), Payload: payload, Metadata: metadata,
+	}, err
+}
+
 func (b *Broker) messageLetter(group delivery.GroupRef, l delivery.Letter) (pg.DeadLetter, error) {
 	letter := pg.DeadLetter{
 		Queue: group.Queue, Partition: l.Partition, Group: group.Name, Offset: l.Offset, MessageID: l.ID,
@@ -77,6 +89,7 @@ func (b *Broker) roundEnded(event *delivery.Event) {
 	if counts := event.Counts; counts != (delivery.Counts{}) {
 		b.metrics.deadLetters.Add(float64(counts.DeadLetters))
 		b.metrics.poisoned.Add(float64(counts.Poisoned))
+		b.metrics.filtered.Add(float64(counts.Filtered))
 		b.metrics.isolated.Add(float64(counts.Isolated))
 		b.metrics.retryDelays.Add(float64(counts.Delayed))
 		b.activities.of(event.Group.Queue).letters.Add(int64(counts.DeadLetters))

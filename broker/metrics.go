@@ -30,6 +30,7 @@ type metrics struct {
 	retryDelays  prometheus.Counter
 	isolated     prometheus.Counter
 	poisoned     prometheus.Counter
+	filtered     prometheus.Counter
 	givenBack    prometheus.Counter
 	rechecks     prometheus.Counter
 	wakes        counters
@@ -86,6 +87,7 @@ func newMetrics(registerer prometheus.Registerer, b *Broker) *metrics {
 		deadLetters:  counter("dead_letters_total", "Messages dead-lettered."),
 		retryDelays:  counter("retry_delays_total", "Acks that withheld a partition for a retry delay."),
 		isolated:     counter("isolated_deliveries_total", "Messages redelivered alone after a lease expired."),
+		filtered:     counter("filtered_messages_total", "Messages completed by a group's topics or filter."),
 		poisoned:     counter("poison_messages_total", "Messages dead-lettered at the delivery limit."),
 		givenBack:    counter("leases_given_back_total", "Leases released because the client disconnected before the response started."),
 		rechecks:     counter("rechecks_total", "Database polls for waiting and empty pops."),

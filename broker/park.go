@@ -46,6 +46,8 @@ type popCall struct {
 	cutoff uint64
 	// gone mirrors finished for claims that wait for a round.
 	gone atomic.Bool
+	// triedReplays are the sets whose replays the call has looked for.
+	triedReplays []*readySet
 }
 
 type parkedAt struct {
@@ -299,6 +301,9 @@ func (w *watch) lastTry(c *popCall, sets []*readySet) (next <-chan struct{}, ove
 	switch {
 	case c.claiming:
 		return c.settled, false
+	case c.missedReplays(sets):
+		w.finish(c, popOutcome{err: errReplayDue})
+		return nil, true
 	case w.undecided(c, sets):
 		again := make(chan struct{})
 		time.AfterFunc(othersPause, func() { close(again) })

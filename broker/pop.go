@@ -48,9 +48,12 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, er
 		}
 		answer, err = b.popOnce(ctx, &req, arrived, deadline)
 		switch {
-		case errors.Is(err, errAppeared), errors.Is(err, errOnlyPoison), errors.Is(err, errOverRate):
+		case errors.Is(err, errAppeared), errors.Is(err, errOnlyPoison), errors.Is(err, errOverRate),
+			errors.Is(err, errReplayDue), errors.Is(err, errOnlySkipped) && b.keepsSkipping(&req, arrived):
 			beginnings--
 			continue
+		case errors.Is(err, errOnlySkipped):
+			answer, err = b.nothing(req, nil), nil
 		case errors.Is(err, errGone) && req.Discovery && req.Wait: // somebody deletes queues of the namespace
 			beginnings--
 			continue
@@ -139,6 +142,9 @@ func (b *Broker) popOnce(ctx context.Context, req *PopRequest, arrived, deadline
 	}
 	if len(sets) == 0 && !req.Discovery {
 		return b.nothing(*req, sets), nil
+	}
+	if replay, err := b.popReplay(ctx, call, sets); replay != nil || err != nil {
+		return replay, err
 	}
 	outcome, err := b.watch.serve(ctx, call, sets, deadline)
 	if errors.Is(err, errGone) {

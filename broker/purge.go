@@ -11,7 +11,8 @@ import (
 const purgeTimeout = 5 * time.Minute
 
 // PurgeQueue removes the messages that a queue holds and returns their number. Options, consumer groups, dead letters and the
-// deduplication window stay. It returns ErrNotFound if there is no such queue.
+// deduplication window stay. Pending replays become dead letters again.
+// It returns ErrNotFound if there is no such queue.
 func (b *Broker) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, purgeTimeout)
 	defer cancel()
@@ -30,6 +31,9 @@ func (b *Broker) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) 
 	removed, err := b.db.EmptyQueue(ctx, q.id, q.options.lookupWindow())
 	if err == nil {
 		err = b.dropRemoved(ctx, q.id)
+	}
+	if err == nil {
+		err = b.db.ReturnReplays(ctx, q.id)
 	}
 	b.watch.reconfigured(&tenant, name) // retry delays have ended with their messages
 	b.hints.Invalidate(tenant, name, q.version)

@@ -3,6 +3,7 @@ package broker
 import (
 	"container/list"
 	"iter"
+	"sync/atomic"
 	"time"
 
 	"waggle/pg"
@@ -50,6 +51,10 @@ type readySet struct {
 	// messages is nil unless the group uses key or message delivery.
 	messages *messageSet
 	throttle throttle
+	// stride is how many records a claim must read for each one that it delivers. It is at most 1 if none are skipped.
+	stride  float64
+	filter  atomic.Pointer[groupFilter]
+	replays replayState
 }
 
 type entryState uint8

@@ -312,6 +312,7 @@ func (w *watch) seen(generations map[int64]int64, asked map[int64]bool, doubt bo
 		if waiters > 0 {
 			s.used = now
 			s.reviveLeased(now)
+			s.replays.news = s.limit().Replays
 			jobs = append(jobs, w.dispatch(s)...)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/pg"
 )
@@ -21,6 +20,8 @@ type ReplayRequest struct {
 	TransactionID string
 	Queue         *string
 	Partition     *string
+	// Scope defaults to ScopeQueue. ScopeGroup allows neither Queue nor Partition.
+	Scope ReplayScope
 }
 
 // Replayed is a dead letter that is a message again. Duplicate says that an earlier replay had written it.
@@ -42,16 +43,23 @@ var ErrNoDeadLetter = errors.New("no such dead letter")
 // Replay moves a dead letter back into a log: it appends the message, for all groups, and removes the row in one
 // transaction. The new message's transaction id follows from the row, so that nothing is written twice. An encrypted
 // dead letter is stored encrypted in any queue.
+//
+// With ScopeGroup nothing is appended, and the result describes the original message. Its errors then include
+// ErrReplayRefused and pg.ErrNotFinalized.
 func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (Replayed, error) {
+	if err := r.check(); err != nil {
+		return Replayed{}, err
+	}
 	letter, err := b.findLetter(ctx, r)
 	if err != nil {
 		return Replayed{}, err
 	}
-	var opener segment.Opener
-	if letter.Sealed {
-		opener = b.config.Keys.DeadLetter(letter.QueueID, letter.PartitionID, letter.Offset, letter.Group)
+	if r.Scope == ScopeGroup {
+		return b.replayForGroup(ctx, r.Tenant, letter)
 	}
-	metadata, payload, err := segment.DecodeLetter(letter.Payload, opener)
+
+	place := letterPlace{letter.QueueID, letter.PartitionID, letter.Offset, letter.Group}
+	metadata, payload, err := b.openLetter(place, letter.Payload, letter.Sealed)
 	if err != nil {
 		return Replayed{}, sealedError(letter.Queue, err)
 	}

@@ -232,6 +232,9 @@ func (s *bundleSet) advance(ctx context.Context, tx *pg.BundleTx, c *Cycle, answ
 	if c.Ack.Lease == "" || !holds(cursor, c.Ack.Lease) {
 		return &Rollback{Reason: ReasonAckRejected, Text: errLease}
 	}
+	if cursor.HoldsReplay() {
+		return s.advanceReplay(tx.Set(0), c, answer)
+	}
 	d := decision{committed: cursor.Committed, release: true, retry: cursor.Retry, bury: -1}
 	switch {
 	case !c.Ack.OK:

@@ -108,6 +108,7 @@ func (s *readySet) use(q *queue) {
 func (s *readySet) configured(q *queue) {
 	s.queue = q
 	s.throttle.reset()
+	s.replays.news = s.limit().Replays
 	if s.messages != nil {
 		s.messages.stale = true
 	}
@@ -275,6 +276,10 @@ func (w *watch) released(q *queue, p *partition, group, generation, committed in
 			e.mark(-1)
 		} else {
 			e.released(committed, signalled)
+		}
+		if s.limit().Replays {
+			w.restartForReplay(s.parked)
+			w.restartForReplay(s.pinned[p.name])
 		}
 		jobs = w.dispatch(s)
 		left = e.state == ready

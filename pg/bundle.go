@@ -46,7 +46,7 @@ type BundleTx struct {
 	conn      Tx
 	moves     cursorMoves
 	withheld  []withholding
-	recounted []int64
+	recounted []recounting
 	batch     pgx.Batch
 }
 
@@ -130,8 +130,8 @@ func (b *Bundle) run(ctx context.Context, conn *pgx.Conn, knows Knows) (doubtful
 	for _, w := range tx.withheld {
 		tx.batch.Queue(statement("withhold"), w.cursor, w.delay.Milliseconds())
 	}
-	for _, cursor := range tx.recounted {
-		tx.batch.Queue(statement("recount"), cursor)
+	for _, r := range tx.recounted {
+		tx.batch.Queue(statement("recount"), r.cursor, r.offset)
 	}
 	tx.batch.Queue("commit")
 	if err := conn.SendBatch(ctx, &tx.batch).Close(); err != nil {

@@ -288,7 +288,7 @@ func (d *DB) DeleteQueue(ctx context.Context, name QueueName) (id int64, err err
 				return fmt.Errorf("%s: %w", step, err)
 			}
 		}
-		return nil
+		return deleteReplays(ctx, tx, id)
 	})
 	return id, err
 }

@@ -80,7 +80,10 @@ func (p *Partitions) take(ctx context.Context, batch []int64, idle time.Duration
 			return err
 		}
 		held, err := pgx.CollectRows(locked, pgx.RowTo[int64])
-		if err != nil || len(held) == 0 {
+		if err != nil {
+			return err
+		}
+		if held, err = withoutReplays(ctx, tx, held); err != nil || len(held) == 0 {
 			return err
 		}
 		if _, err := tx.Exec(ctx, statement("statistics_lock"), held); err != nil {

@@ -56,7 +56,8 @@ func findGroup(ctx context.Context, db interface {
 	var at *time.Time
 	err = db.QueryRow(ctx, statement("find_group"), queue, name).
 		Scan(&g.ID, &g.Registered, &g.Start.Mode, &at, &g.Generation, &g.Conflation,
-			&g.Settings.Delivery, &g.Settings.MaxInFlight, &g.Settings.RatePerSecond, &g.Settings.Paused)
+			&g.Settings.Delivery, &g.Settings.MaxInFlight, &g.Settings.RatePerSecond, &g.Settings.Paused,
+			&g.Settings.Topics, &g.Settings.Filter)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return g, false, nil
 	}

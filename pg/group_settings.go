@@ -1,6 +1,7 @@
 package pg
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,9 +17,10 @@ const maxGroupLimits = 1000
 
 // Errors of ConfigureGroup.
 var (
+	ErrFilterConflates    = errors.New("a group that uses conflation cannot have topics or a filter: use another group")
 	ErrDeliveryChange     = errors.New("the delivery mode cannot change now")
-	ErrTooManyGroupLimits = fmt.Errorf("at most %d groups of a queue with partition delivery can be paused or "+
-		"rate-limited: resume or delete another", maxGroupLimits)
+	ErrTooManyGroupLimits = fmt.Errorf("at most %d groups of a queue with partition delivery can be paused, "+
+		"rate-limited or filtered: reset or delete another", maxGroupLimits)
 )
 
 // GroupSettings are the stored settings of a consumer group.
@@ -31,6 +33,10 @@ type GroupSettings struct {
 	RatePerSecond float64
 	// Paused keeps the group's pops empty.
 	Paused bool
+	// Topics are the group's topic patterns as a JSON array, or empty.
+	Topics string
+	// Filter is the group's filter expression, or empty.
+	Filter string
 }
 
 // TracksMessages reports whether the group with this row ID uses key or message delivery. A group gets a new ID when
@@ -51,6 +57,9 @@ func (d *DB) ConfigureGroup(ctx context.Context, queue int64, name string, start
 		settings, err := change(before.Settings)
 		if err != nil {
 			return err
+		}
+		if before.Conflation && (settings.Topics != "" || settings.Filter != "") {
+			return ErrFilterConflates
 		}
 
 		if !before.Registered && (created || subscribes || settings.tracksMessages()) {
@@ -123,7 +132,8 @@ func writeSettings(ctx context.Context, tx pgx.Tx, queue int64, before Group, se
 	}
 
 	_, err := tx.Exec(ctx, statement("settings_write"),
-		id, settings.Delivery, settings.MaxInFlight, settings.RatePerSecond, settings.Paused)
+		id, settings.Delivery, settings.MaxInFlight, settings.RatePerSecond, settings.Paused,
+		cmp.Or(settings.Topics, "[]"), settings.Filter)
 	if err != nil {
 		return fmt.Errorf("write group settings: %w", err)
 	}
@@ -160,6 +170,15 @@ func convertGroup(ctx context.Context, tx pgx.Tx, queue int64, g Group) (id int6
 	if settledAhead > 0 {
 		return 0, fmt.Errorf("%w: in %d partitions, messages after an open one are already settled and would be "+
 			"delivered again; let the open messages finish, or dead-letter them", ErrDeliveryChange, settledAhead)
+	}
+
+	var replays int
+	if err := tx.QueryRow(ctx, statement("convert_replays"), queue, id).Scan(&replays); err != nil {
+		return 0, fmt.Errorf("count replays: %w", err)
+	}
+	if replays > 0 {
+		return 0, fmt.Errorf("%w: %d replayed dead letters are waiting for the group; let them finish",
+			ErrDeliveryChange, replays)
 	}
 
 	if !TracksMessages(g.ID) {

@@ -125,6 +125,9 @@ var errLettersHaveMetadata = errors.New("the queue has dead letters with metadat
 func (r *Records) checkLetters(ctx context.Context, tx pgx.Tx) error {
 	var found bool
 	err := tx.QueryRow(ctx, statement("records_letters"), r.queue).Scan(&found)
+	if err == nil && !found && r.format < metadataFormat {
+		found, err = replaysHaveMetadata(ctx, tx, r.queue)
+	}
 	if found && r.format < metadataFormat {
 		return errLettersHaveMetadata
 	}

@@ -67,10 +67,21 @@ func (d *DB) UndoClaims(ctx context.Context, lease uuid.UUID, claims []Claiming)
 }
 
 // Recount makes the next message's delivery attempts equal its failures, and those of later messages 0. Call it after Write.
-func (a *AckTx) Recount() error {
-	_, err := a.tx.Exec(a.ctx, statement("recount"), a.Cursor.ID)
+func (a *AckTx) Recount() error { return a.RecountAt(-1) }
+
+// RecountAt is Recount for a next message at the offset, which filtered or removed records may precede.
+func (a *AckTx) RecountAt(offset int64) error {
+	_, err := a.tx.Exec(a.ctx, statement("recount"), a.Cursor.ID, offset)
 	return err
 }
 
+// recounting is a RecountAt that a bundle runs after it has moved its cursors.
+type recounting struct{ cursor, offset int64 }
+
 // Recount is AckTx.Recount for the cursor at the index. It takes effect when the bundle commits.
-func (t *BundleTx) Recount(cursor int) { t.recounted = append(t.recounted, t.Cursors[cursor].ID) }
+func (t *BundleTx) Recount(cursor int) { t.RecountAt(cursor, -1) }
+
+// RecountAt is AckTx.RecountAt for the cursor at the index. It takes effect when the bundle commits.
+func (t *BundleTx) RecountAt(cursor int, offset int64) {
+	t.recounted = append(t.recounted, recounting{t.Cursors[cursor].ID, offset})
+}

@@ -37,6 +37,8 @@ type ConfiguredGroup struct {
 	Paused bool `json:"paused"`
 	// RateLimited says that the group has a rate limit.
 	RateLimited bool `json:"rateLimited"`
+	// Filtered says that the group has topics or a filter.
+	Filtered bool `json:"filtered"`
 }
 
 // GroupSettingsError refuses a downgrade that would drop group settings. The database is unchanged. It wraps a
@@ -80,7 +82,8 @@ func checkGroupSettings(ctx context.Context, q rowsQuerier, current, target int)
 	refusal := &GroupSettingsError{Interrupted: current < groupSettingsStep}
 	refusal.Groups, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (ConfiguredGroup, error) {
 		var g ConfiguredGroup
-		err := row.Scan(&g.Tenant, &g.Queue, &g.Group, &g.LeasesMessages, &g.Paused, &g.RateLimited, &refusal.Total)
+		err := row.Scan(&g.Tenant, &g.Queue, &g.Group, &g.LeasesMessages, &g.Paused, &g.RateLimited, &g.Filtered,
+			&refusal.Total)
 		return g, err
 	})
 	if err != nil {

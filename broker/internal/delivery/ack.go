@@ -256,6 +256,11 @@ func (r *rules) readThrough(ack *Ack, at *position, result *Acked) error {
 		if err != nil {
 			return err
 		}
+		if record == nil && at.next <= ack.Offset {
+			r.markRead(ack.Partition, at.next-1)
+			result.Outcome = Deferred
+			return nil
+		}
 		if record == nil || record.Offset > ack.Offset {
 			result.Outcome = Settled // it has been removed from the log
 			return nil
@@ -265,7 +270,9 @@ func (r *rules) readThrough(ack *Ack, at *position, result *Acked) error {
 		if wait := r.untilVisible(record, at); wait > 0 {
 			waiting.due = r.now.Add(wait).UnixMicro()
 		}
-		r.admit(record, waiting)
+		if r.find(ack.Partition, record.Offset) == nil { // else it is being replayed
+			r.admit(record, waiting)
+		}
 		r.markRead(ack.Partition, record.Offset)
 		r.freed = true
 		at.next = record.Offset + 1

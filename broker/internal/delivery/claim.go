@@ -14,6 +14,8 @@ const (
 	// partitionCost records.
 	maxScanned    = 16 << 10
 	partitionCost = 8
+	// bytesPerScan is how many bytes of a filtered record count as one more record.
+	bytesPerScan = 1024
 	// partitionsPerQuery bounds how many partitions are read ahead of their turn.
 	partitionsPerQuery = 256
 )
@@ -59,6 +61,8 @@ type Claimed struct {
 	Messages []Delivered
 	// Incomplete says that the search stopped early, so an empty result proves nothing.
 	Incomplete bool
+	// Skipping says that the round has moved past filtered or removed messages.
+	Skipping bool
 	// Unreadable is set if a partition was skipped because it cannot be decoded.
 	Unreadable error
 }
@@ -117,6 +121,7 @@ func (r *rules) allowed() int {
 
 func (c *claimer) finish() {
 	c.result.Incomplete = c.result.Incomplete || len(c.needCursors) > 0
+	c.result.Skipping = c.skipped
 	c.rate.take(len(c.taken))
 	if c.claim.AutoAck {
 		for _, m := range c.taken {
@@ -296,9 +301,11 @@ func (c *claimer) takeKey(m *message) error {
 		if err != nil {
 			return err
 		}
-		if record == nil {
+		// The filter may have changed since the message was read.
+		if record == nil || !m.replayed && c.filtersOut(record) {
 			c.settle(m)
 			c.freed = true
+			c.skipped = true
 			c.scanned++
 			return nil
 		}

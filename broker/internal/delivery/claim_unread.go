@@ -78,9 +78,14 @@ func (c *claimer) visit(w want) error {
 // read opens messages in offset order. It leases those whose key is free, and leaves the others waiting.
 func (c *claimer) read(partitionID int64, at *position) error {
 	for at.next < at.end && c.canRead() {
+		first := at.next
 		record, err := c.log.unread(partitionID)
-		if err != nil || record == nil {
+		c.skipped = c.skipped || at.next > first
+		if err != nil {
 			return err
+		}
+		if record == nil {
+			continue // the rest has been removed, or the transaction has read enough
 		}
 		if wait := c.untilVisible(record, at); wait > 0 {
 			c.postpone(partitionID, wait)
@@ -88,6 +93,9 @@ func (c *claimer) read(partitionID int64, at *position) error {
 		}
 
 		switch {
+		case c.replays > 0 && c.find(partitionID, record.Offset) != nil:
+			c.scanned++ // after a seek, its replay stands for it
+		case c.filtersOut(record):
 		case !c.keyAllows(record) && c.open >= MaxReadAhead:
 			c.claim.Feed.stall(partitionID, record.key)
 			return nil
@@ -102,6 +110,18 @@ func (c *claimer) read(partitionID int64, at *position) error {
 		at.next = record.Offset + 1
 	}
 	return nil
+}
+
+// filtersOut reports whether the group's filter rejects the record, and counts it if so.
+func (c *claimer) filtersOut(record *Record) bool {
+	if c.filter.Match(record.Metadata, record.Payload) {
+		return false
+	}
+
+	c.counts.Filtered++
+	c.skipped = true
+	c.scanned += 1 + record.size()/bytesPerScan
+	return true
 }
 
 // keyAllows reports whether a message that was just read may be leased.

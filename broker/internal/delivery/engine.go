@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/delivery/store"
+	"waggle/broker/internal/filter"
 	"waggle/broker/internal/tail"
 	"waggle/pg"
 )
@@ -40,6 +41,8 @@ type Config struct {
 	Decode func(queue, partition int64, stored *pg.Segment) (*tail.Entry, error)
 	// Content reads one message of a segment.
 	Content func(entry *tail.Entry, partition, offset int64) (Content, error)
+	// Replay decodes the body of a replayed dead letter.
+	Replay func(group GroupRef, partition int64, stored *store.Replay) (Content, error)
 	// Letter makes a dead letter.
 	Letter func(GroupRef, Letter) (pg.DeadLetter, error)
 
@@ -86,6 +89,9 @@ type Group struct {
 	state      *state
 	head       store.Head
 	generation int64
+	// filter is that of this generation. filterErr is set instead if this build cannot compile it.
+	filter    *filter.Filter
+	filterErr error
 	// policy is from this version of the queue's options.
 	policy       Policy
 	queueVersion int64

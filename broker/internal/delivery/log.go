@@ -38,11 +38,10 @@ type Record struct {
 }
 
 func newRecord(partitionID, offset int64, content Content) *Record {
-	record := &Record{Content: content, Partition: partitionID, Offset: offset, id: hashID(content.TransactionID)}
-	if key, present := content.Metadata.Key(); present {
-		record.key = hashKey(key)
+	return &Record{
+		Content: content, Partition: partitionID, Offset: offset,
+		key: KeyHash(content.Metadata), id: hashID(content.TransactionID),
 	}
-	return record
 }
 
 func (r *Record) size() int { return len(r.Payload) + len(r.Metadata) }
@@ -72,9 +71,10 @@ func (e *UnreadableError) Unwrap() error { return e.Cause }
 type messageLog interface {
 	// position returns the same value for the whole transaction. The rules advance its next.
 	position(partitionID int64) (*position, error)
-	// unread returns the first message at or after next, or nil. It advances next past removed records.
+	// unread returns the first message at or after next, or nil. It advances next past removed records, and may stop
+	// among them once the log is exhausted.
 	unread(partitionID int64) (*Record, error)
-	// content returns nil if the message has been removed from the log.
+	// content returns nil if the message has been removed from the log, or its replay has been cancelled.
 	content(m *message) (*Record, error)
 	// deadLetter adds a dead letter to the transaction.
 	deadLetter(Letter) error

@@ -5,6 +5,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/google/uuid"
+
+	"waggle/broker/segment"
 )
 
 // Limits on a group's open messages.
@@ -29,6 +31,8 @@ const (
 type status struct {
 	leased   bool
 	rejected bool
+	// replayed says that the message is a replayed dead letter, whose body is not in the log.
+	replayed bool
 	attempts int32
 	failures int32
 	expiries int32
@@ -53,6 +57,7 @@ type message struct {
 	// row is nil until the message is stored.
 	row *row
 
+	// inPartition is nil for a replayed message.
 	inPartition *list.Element
 	chain       *keyChain
 	inChain     *list.Element
@@ -117,6 +122,15 @@ func insertInOrder(messages *list.List, m *message) *list.Element {
 		next = next.Prev()
 	}
 	return messages.InsertBefore(m, next)
+}
+
+// KeyHash returns the stored hash of a message's key, or 0 if it has none.
+func KeyHash(metadata segment.Metadata) uint64 {
+	key, present := metadata.Key()
+	if !present {
+		return 0
+	}
+	return hashKey(key)
 }
 
 // hashKey never returns 0. Hashes are stored, so the function must not change. Two keys with the same hash are

@@ -37,6 +37,8 @@ type reader struct {
 	pending []*listedSegment
 	used    map[*tail.Entry]struct{}
 	bytes   int
+	// replays are the bodies of replayed messages that have been read.
+	replays map[store.Place]*store.Replay
 }
 
 // readPartition is what the transaction knows of one partition.
@@ -138,7 +140,10 @@ func (r *reader) list(segments []store.Segment) []*listedSegment {
 
 func (r *reader) unread(partitionID int64) (*Record, error) {
 	p := r.partitions[partitionID]
-	for p.next < p.end {
+	for first := p.next; p.next < p.end; {
+		if p.next > first && r.exhausted() {
+			return nil, nil
+		}
 		if len(p.ahead) == 0 {
 			if err := r.listAhead(partitionID, p); err != nil {
 				return nil, err
@@ -186,6 +191,10 @@ func (r *reader) listAhead(partitionID int64, p *readPartition) error {
 }
 
 func (r *reader) content(m *message) (*Record, error) {
+	if m.replayed {
+		return r.replayContent(m)
+	}
+
 	at, err := r.position(m.partition.id)
 	if err != nil || at.gone || m.offset < at.start {
 		return nil, err
@@ -235,13 +244,20 @@ func (p *readPartition) holding(offset int64) *listedSegment {
 
 // expectMessages takes messages of one partition whose position has been read.
 func (r *reader) expectMessages(messages []*message) error {
-	var offsets []int64
+	var offsets, replayed []int64
 	for _, m := range messages {
-		if r.cached(r.partitions[m.partition.id], m) == nil {
+		if m.replayed {
+			replayed = append(replayed, m.offset)
+		} else if r.cached(r.partitions[m.partition.id], m) == nil {
 			offsets = append(offsets, m.offset)
 		}
 	}
 
+	if len(replayed) > 0 {
+		if err := r.readReplays(messages[0].partition.id, replayed); err != nil {
+			return err
+		}
+	}
 	if len(offsets) == 0 {
 		return nil
 	}

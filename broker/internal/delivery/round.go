@@ -3,6 +3,7 @@ package delivery
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -91,6 +92,10 @@ func (g *Group) Claim(claim *Claim, done func(Claimed, error)) {
 			result, refusal = Claimed{}, nil
 			if claim.Keyed != r.keyed {
 				refusal = ErrModeChanged
+				return nil
+			}
+			if g.filterErr != nil {
+				refusal = &UnreadableError{Cause: fmt.Errorf("stored filter of group %q: %w", g.Name, g.filterErr)}
 				return nil
 			}
 			result, err = r.claim(claim)

@@ -32,12 +32,15 @@ type edits struct {
 	rows    []*row
 	opened  []*message
 	cursors map[int64]*store.Cursor
+	// settledReplays are rows of waggle.replay to delete.
+	settledReplays []store.Place
 }
 
 // change is what one transaction writes. It keeps the replaced rows so that it can be undone.
 type change struct {
 	store.Change
-	replaced []store.Row
+	replaced       []store.Row
+	settledReplays []store.Place
 }
 
 func (c *change) empty() bool { return len(c.Cursors) == 0 }
@@ -60,6 +63,10 @@ func (s *state) update(m *message, next status) {
 func (s *state) settle(m *message) {
 	s.remove(m)
 	s.edit(m)
+	if m.replayed {
+		place := store.Place{Partition: m.partition.id, Offset: m.offset}
+		s.edits.settledReplays = append(s.edits.settledReplays, place)
+	}
 }
 
 // markRead records that the group has read the partition up to the offset.
@@ -93,7 +100,7 @@ func (s *state) cursor(partitionID int64) *store.Cursor {
 
 // flush replaces the edited rows and returns what must be written.
 func (s *state) flush() *change {
-	c := &change{}
+	c := &change{settledReplays: s.edits.settledReplays}
 	messages := s.edits.opened
 	for _, r := range s.edits.rows {
 		messages = append(messages, r.messages...)
@@ -116,8 +123,11 @@ func (s *state) flush() *change {
 // summarize adds the partition's counts to its cursor, and evicts a partition without open messages.
 func (s *state) summarize(cursor store.Cursor) store.Cursor {
 	p := s.partitions[cursor.Partition]
-	if p == nil || p.messages.Len() == 0 {
+	if p == nil || len(p.byOffset) == 0 {
 		delete(s.partitions, cursor.Partition)
+		return cursor
+	}
+	if p.messages.Len() == 0 {
 		return cursor
 	}
 
@@ -177,7 +187,7 @@ func (r *row) take(m *message) {
 func (m *message) storedRow(id, firstOffset int64) store.Row {
 	return store.Row{
 		ID: id, Partition: m.partition.id, FirstOffset: firstOffset,
-		Leased: m.leased, Rejected: m.rejected,
+		Leased: m.leased, Rejected: m.rejected, Replayed: m.replayed,
 		Attempts: m.attempts, Failures: m.failures, Expiries: m.expiries,
 		Due: m.due, FirstDelivered: m.firstDelivered,
 		Lease: m.lease, LastError: m.lastError,
@@ -186,7 +196,7 @@ func (m *message) storedRow(id, firstOffset int64) store.Row {
 
 func statusOf(stored *store.Row) status {
 	return status{
-		leased: stored.Leased, rejected: stored.Rejected,
+		leased: stored.Leased, rejected: stored.Rejected, replayed: stored.Replayed,
 		attempts: stored.Attempts, failures: stored.Failures, expiries: stored.Expiries,
 		due: stored.Due, firstDelivered: stored.FirstDelivered,
 		lease: stored.Lease, lastError: stored.LastError,
@@ -215,7 +225,7 @@ func (s *state) apply(deleted []int64, inserted []store.Row) error {
 				s.remove(m)
 			}
 		}
-		if p := s.partitions[r.stored.Partition]; p != nil && p.messages.Len() == 0 {
+		if p := s.partitions[r.stored.Partition]; p != nil && len(p.byOffset) == 0 {
 			delete(s.partitions, p.id)
 		}
 	}

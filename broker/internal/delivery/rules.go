@@ -2,6 +2,8 @@ package delivery
 
 import (
 	"time"
+
+	"waggle/broker/internal/filter"
 )
 
 // Policy is the queue options that the rules use.
@@ -36,6 +38,8 @@ type rules struct {
 	paused      bool
 	maxInFlight int
 	rate        bucket
+	// filter is nil for a group that receives everything.
+	filter *filter.Filter
 
 	// The rest accumulates the effects of the transaction.
 	counts Counts
@@ -43,6 +47,8 @@ type rules struct {
 	freed bool
 	// scanned counts the partitions visited and the records read without being delivered.
 	scanned int
+	// skipped says that filtered or removed messages were passed.
+	skipped bool
 	// needCursors and postponed are partitions that left the feed and must be offered again.
 	needCursors []int64
 	postponed   map[int64]time.Duration
@@ -58,6 +64,8 @@ type Counts struct {
 	Isolated int
 	// Delayed messages began a retry delay.
 	Delayed int
+	// Filtered messages were completed by the group's filter.
+	Filtered int
 }
 
 // Letter is a message to dead-letter.

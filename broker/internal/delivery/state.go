@@ -21,6 +21,8 @@ type state struct {
 	open           int
 	leased         int
 	leasedSuspects int
+	// replays counts the open messages that are replayed dead letters.
+	replays int
 	// claims counts the claims served, so that repeated messages go first in every other one.
 	claims int
 
@@ -32,9 +34,10 @@ type state struct {
 // partition is the open messages of one partition.
 type partition struct {
 	id       int64
-	messages list.List
 	byOffset map[int64]*message
 	chains   map[uint64]*keyChain
+	// messages and leased leave out replayed messages, which have no part in the cursor.
+	messages list.List
 	leased   int
 
 	ready [classes]messageHeap
@@ -107,7 +110,8 @@ func (s *state) partition(id int64) *partition {
 func (s *state) add(partitionID, offset int64, key, id uint64, initial status) *message {
 	p := s.partition(partitionID)
 	m := &message{partition: p, offset: offset, key: key, id: id}
-	m.inPartition = insertInOrder(&p.messages, m)
+	m.replayed = initial.replayed
+	s.enlist(m)
 	p.byOffset[offset] = m
 	s.open++
 
@@ -136,7 +140,7 @@ func (s *state) remove(m *message) {
 	m.settled = true
 
 	p := m.partition
-	p.messages.Remove(m.inPartition)
+	s.delist(m)
 	delete(p.byOffset, m.offset)
 	s.open--
 
@@ -151,10 +155,33 @@ func (s *state) remove(m *message) {
 	}
 }
 
+// enlist counts a message among the replays, or lists it among its partition's messages from the log.
+func (s *state) enlist(m *message) {
+	if m.replayed {
+		s.replays++
+		return
+	}
+	m.inPartition = insertInOrder(&m.partition.messages, m)
+}
+
+func (s *state) delist(m *message) {
+	if m.replayed {
+		s.replays--
+		return
+	}
+	m.partition.messages.Remove(m.inPartition)
+	m.inPartition = nil
+}
+
 func (s *state) setStatus(m *message, next status) {
 	s.countLease(m, -1)
 	s.unplace(m)
 
+	if m.replayed != next.replayed {
+		s.delist(m)
+		m.replayed = next.replayed
+		s.enlist(m)
+	}
 	m.status = next
 	m.delayed = !next.leased && next.due != 0
 
@@ -172,7 +199,9 @@ func (s *state) countLease(m *message, sign int) {
 	}
 
 	s.leased += sign
-	m.partition.leased += sign
+	if !m.replayed {
+		m.partition.leased += sign
+	}
 	if m.chain != nil {
 		m.chain.leased += sign
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/broker/internal/delivery/store"
+	"waggle/broker/internal/filter"
 	"waggle/pg"
 )
 
@@ -78,7 +79,10 @@ func (t *Tx) Begin(ctx context.Context, tx *pg.BundleTx) error {
 
 	t.rules = &rules{
 		state: g.state, log: t.reader, policy: &g.policy, now: locked.Now,
-		paused: locked.Paused, maxInFlight: locked.MaxInFlight, rate: newBucket(locked),
+		paused: locked.Paused, maxInFlight: locked.MaxInFlight, rate: newBucket(locked), filter: g.filter,
+	}
+	if err := t.openReplays(); err != nil {
+		return err
 	}
 	return t.rules.expire()
 }
@@ -147,7 +151,12 @@ func (t *Tx) load(ctx context.Context, tx pg.Tx) error {
 	if err := loaded.apply(nil, rows); err != nil {
 		return err
 	}
+	topics, expression, err := store.ReadFilter(ctx, tx, g.ID)
+	if err != nil {
+		return err
+	}
 
+	g.filter, g.filterErr = filter.Compile(topics, expression)
 	g.state = loaded
 	g.generation = t.lock.Locked.Generation
 	g.setHead(head)
@@ -168,6 +177,9 @@ func (t *Tx) Write(tx *pg.BundleTx) bool {
 
 	for _, letter := range t.reader.letters {
 		tx.Bury(letter)
+	}
+	if len(t.change.settledReplays) > 0 {
+		store.QueueSettledReplays(tx, g.Name, t.change.settledReplays)
 	}
 
 	t.change.Version = g.head.Version + 1

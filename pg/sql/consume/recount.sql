@@ -1,3 +1,3 @@
--- Recount, after the write that released the lease: only the next message counts as delivered, once for each of its failures.
--- The caller holds the cursor.
-update waggle.cursor set attempt_offset = committed + 1, attempt = retry where id = $1
+-- Recount, after the write that released the lease: only the next message counts as delivered, once for each of its failures. It is at
+-- offset $2 if filtered or removed records come before it. The caller holds the cursor.
+update waggle.cursor set attempt_offset = greatest(committed + 1, $2), attempt = retry where id = $1

@@ -33,6 +33,8 @@ type Locked struct {
 	QueueVersion int64
 	// Options is nil if the caller already has this version.
 	Options []byte
+	// NewReplays says that the group has replays which are not open messages yet.
+	NewReplays bool
 }
 
 // Since is what a cached state already contains.
@@ -116,6 +118,14 @@ func oneGroup(found []*Locked, err error) (*Locked, error) {
 		return nil, pg.ErrNoGroup
 	}
 	return found[0], nil
+}
+
+// ReadFilter returns the topic patterns and filter expression of a locked group.
+func ReadFilter(ctx context.Context, tx pg.Tx, group int64) (topics []string, expression string, err error) {
+	if err := tx.QueryRow(ctx, statements.Text("read_filter"), group).Scan(&topics, &expression); err != nil {
+		return nil, "", fmt.Errorf("read filter: %w", err)
+	}
+	return topics, expression, nil
 }
 
 // WriteRate stores the balance of a locked group's rate limit.

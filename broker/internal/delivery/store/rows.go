@@ -35,6 +35,8 @@ type Row struct {
 	Leased bool
 	// Rejected says that a delivery ended with a negative ack.
 	Rejected bool
+	// Replayed says that the members' bodies are in waggle.replay.
+	Replayed bool
 	// Attempts, Failures and Expiries count deliveries, failed acks and expired leases.
 	Attempts, Failures, Expiries int32
 	// Due is the end of the lease or of the retry delay.
@@ -97,7 +99,7 @@ func scanRow(row pgx.CollectableRow) (r Row, err error) {
 	var lease pgtype.UUID
 	var lastError []byte
 	err = row.Scan(&r.ID, &r.Partition, &r.FirstOffset, &r.Members, &r.Hashes, &r.Leased, &r.Rejected,
-		&r.Attempts, &r.Failures, &r.Expiries, &due, &firstDelivered, &lease, &lastError)
+		&r.Attempts, &r.Failures, &r.Expiries, &due, &firstDelivered, &lease, &lastError, &r.Replayed)
 
 	r.Due = micros(due)
 	r.FirstDelivered = micros(firstDelivered)
@@ -159,7 +161,7 @@ func (c *Change) queueCursors(tx *pg.BundleTx, group int64) {
 func rowArguments(group int64, rows []Row) []any {
 	var ids, partitions, firstOffsets, members []int64
 	var hashes, lastErrors [][]byte
-	var leased, rejected []bool
+	var leased, rejected, replayed []bool
 	var attempts, failures, expiries []int32
 	var due, firstDelivered []*time.Time
 	var leases []pgtype.UUID
@@ -172,6 +174,7 @@ func rowArguments(group int64, rows []Row) []any {
 		hashes = append(hashes, r.Hashes)
 		leased = append(leased, r.Leased)
 		rejected = append(rejected, r.Rejected)
+		replayed = append(replayed, r.Replayed)
 		attempts = append(attempts, r.Attempts)
 		failures = append(failures, r.Failures)
 		expiries = append(expiries, r.Expiries)
@@ -183,6 +186,6 @@ func rowArguments(group int64, rows []Row) []any {
 
 	return []any{
 		group, ids, partitions, firstOffsets, members, hashes, leased, rejected,
-		attempts, failures, expiries, due, firstDelivered, leases, lastErrors,
+		attempts, failures, expiries, due, firstDelivered, leases, lastErrors, replayed,
 	}
 }

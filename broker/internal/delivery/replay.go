@@ -1,0 +1,99 @@
+package delivery
+
+import (
+	"fmt"
+
+	"waggle/broker/internal/delivery/store"
+)
+
+// A replayed dead letter is an open message at its original offset. Its body is in waggle.replay, so retention and
+// compaction do not affect it, and the group's cursor ignores it.
+
+const (
+	// maxOpenReplays bounds the replays that are open messages at a time. The others wait in their table.
+	maxOpenReplays = 10_000
+	// replaysPerRound is how many replays one round opens.
+	replaysPerRound = 1000
+)
+
+// OpenReplays runs a round, which makes new replays open messages and wakes waiting pops. Any other round would too.
+func (g *Group) OpenReplays() error {
+	return g.await(&request{items: 1, apply: func(*rules) error { return nil }})
+}
+
+// openReplays must run before the transaction settles any message.
+func (t *Tx) openReplays() error {
+	room := min(maxOpenReplays-t.rules.replays, replaysPerRound)
+	if !t.lock.Locked.NewReplays || room <= 0 {
+		return nil
+	}
+
+	r := t.reader
+	replays, err := store.OpenReplays(r.ctx, r.tx, r.group.Queue, r.group.Name, room)
+	if err != nil {
+		return err
+	}
+	for _, replay := range replays {
+		t.rules.openReplay(replay)
+	}
+	return nil
+}
+
+func (r *rules) openReplay(replay store.NewReplay) {
+	r.freed = true
+
+	// After a seek, the message may have been read from the log again. One delivery then serves both.
+	if m := r.find(replay.Partition, replay.Offset); m != nil {
+		next := m.status
+		next.replayed = true
+		r.update(m, next)
+		return
+	}
+
+	record := &Record{
+		Partition: replay.Partition, Offset: replay.Offset,
+		key: uint64(replay.KeyHash), id: hashID(replay.TransactionID),
+	}
+	r.admit(record, status{replayed: true})
+}
+
+// replayContent returns nil if the replay no longer exists.
+func (r *reader) replayContent(m *message) (*Record, error) {
+	place := store.Place{Partition: m.partition.id, Offset: m.offset}
+	if r.replays[place] == nil {
+		if err := r.readReplays(place.Partition, []int64{place.Offset}); err != nil {
+			return nil, err
+		}
+	}
+	stored := r.replays[place]
+	if stored == nil {
+		return nil, nil
+	}
+
+	content, err := r.config.Replay(r.group, place.Partition, stored)
+	if err != nil {
+		cause := fmt.Errorf("replay of offset %d of partition %d: %w", place.Offset, place.Partition, err)
+		return nil, &UnreadableError{Cause: cause}
+	}
+	r.bytes += max(len(content.Payload)-len(stored.Payload), 0) // an encrypted payload is compressed
+	return newRecord(place.Partition, place.Offset, content), nil
+}
+
+func (r *reader) readReplays(partitionID int64, offsets []int64) error {
+	r.queries++
+	found, err := store.ReadReplays(r.ctx, r.tx, partitionID, r.group.Name, offsets, bytesPerQuery)
+	if err != nil {
+		return err
+	}
+
+	if r.replays == nil {
+		r.replays = map[store.Place]*store.Replay{}
+	}
+	for i := range found {
+		if replay := &found[i]; replay.Payload != nil {
+			r.replays[store.Place{Partition: partitionID, Offset: replay.Offset}] = replay
+			r.bytes += len(replay.Payload)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"waggle/pg"
+)
+
+// Place is where a message stands in the log.
+type Place struct {
+	// Partition is the partition's row ID.
+	Partition int64
+	// Offset is the position in the partition.
+	Offset int64
+}
+
+// NewReplay is a replay that becomes an open message.
+type NewReplay struct {
+	Place
+	// KeyHash is 0 for a message without a key.
+	KeyHash int64
+	// TransactionID is the original message's.
+	TransactionID string
+}
+
+// OpenReplays marks the oldest new replays of a locked group as open, and returns them.
+func OpenReplays(ctx context.Context, tx pg.Tx, queue int64, group string, limit int) ([]NewReplay, error) {
+	scan := pgx.RowToStructByPos[NewReplay]
+	replays, err := pg.Collect(ctx, tx, scan, statements.Text("open_replays"), queue, group, limit)
+	if err != nil {
+		return nil, fmt.Errorf("open replays: %w", err)
+	}
+	return replays, nil
+}
+
+// Replay is the stored message of a replay.
+type Replay struct {
+	// Offset is the original message's.
+	Offset int64
+	// MessageID is the original message's.
+	MessageID uuid.UUID
+	// TransactionID and ProducerSub are the original message's.
+	TransactionID, ProducerSub string
+	// PushedAt is when the original message was pushed.
+	PushedAt time.Time
+	// Sealed says that Payload is encrypted.
+	Sealed bool
+	// Payload is stored as in a dead letter. It is nil if it did not fit the query's size limit.
+	Payload []byte
+}
+
+// ReadReplays returns the replays that exist at the offsets. The first always has its payload.
+func ReadReplays(ctx context.Context, tx pg.Tx, partition int64, group string, offsets []int64, maxBytes int,
+) ([]Replay, error) {
+	scan := pgx.RowToStructByPos[Replay]
+	replays, err := pg.Collect(ctx, tx, scan, statements.Text("read_replays"), partition, group, offsets, maxBytes)
+	if err != nil {
+		return nil, fmt.Errorf("read replays: %w", err)
+	}
+	return replays, nil
+}
+
+// QueueSettledReplays deletes replays of a locked group when the bundle commits.
+func QueueSettledReplays(tx *pg.BundleTx, group string, places []Place) {
+	partitions := make([]int64, len(places))
+	offsets := make([]int64, len(places))
+	for i, place := range places {
+		partitions[i] = place.Partition
+		offsets[i] = place.Offset
+	}
+	tx.Queue(statements.Text("delete_replays"), group, partitions, offsets)
+}

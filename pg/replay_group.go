@@ -1,0 +1,185 @@
+package pg
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+)
+
+// LetterFilter selects dead letters of one queue.
+type LetterFilter struct {
+	// Queue is the queue's row ID.
+	Queue int64
+	// Group is nil for all groups.
+	Group *string
+	// ErrorContains is text that the error must contain.
+	ErrorContains string
+	// From and To, if not zero, bound the time of the failure. To is exclusive.
+	From, To time.Time
+}
+
+func (f *LetterFilter) arguments() []any {
+	optional := func(at time.Time) *time.Time {
+		if at.IsZero() {
+			return nil
+		}
+		return &at
+	}
+	return []any{f.Queue, f.Group, append([]byte{}, f.ErrorContains...), optional(f.From), optional(f.To)}
+}
+
+// CountReplayable counts the dead letters that match.
+func (d *DB) CountReplayable(ctx context.Context, filter LetterFilter) (int, error) {
+	counts, err := collect(ctx, patient{d, d.pool}, "replay_count", pgx.RowTo[int], filter.arguments()...)
+	if err != nil {
+		return 0, err
+	}
+	return counts[0], nil
+}
+
+// PickReplayable returns the IDs of the oldest dead letters that match. With ownGroup it leaves out those that their
+// own group cannot receive.
+func (d *DB) PickReplayable(ctx context.Context, filter LetterFilter, ownGroup bool, limit int) ([]int64, error) {
+	arguments := append(filter.arguments(), ownGroup, limit)
+	return collect(ctx, patient{d, d.pool}, "replay_pick", pgx.RowTo[int64], arguments...)
+}
+
+// ReplayLetter is a dead letter that is about to be replayed for its group.
+type ReplayLetter struct {
+	// ID is the dead letter's.
+	ID int64
+	// Partition is the partition's row ID.
+	Partition int64
+	// Group is the group's name.
+	Group string
+	// Offset is negative for a message that never entered the log.
+	Offset int64
+	// MessageID is the original message's.
+	MessageID uuid.UUID
+	// Sealed says that Payload is encrypted.
+	Sealed bool
+	// Payload is nil unless the message has metadata.
+	Payload []byte
+	// KeyHash is set by the caller, and is 0 for a message without a key.
+	KeyHash uint64 `db:"-"`
+}
+
+// ReplayLetters reads the queue's dead letters with the IDs, in that order. It leaves out those that are gone, and
+// stops once their payloads exceed maxBytes.
+func (d *DB) ReplayLetters(ctx context.Context, queue int64, ids []int64, maxBytes int) ([]ReplayLetter, error) {
+	scan := pgx.RowToStructByPos[ReplayLetter]
+	return collect(ctx, patient{d, d.pool}, "replay_letters", scan, queue, ids, maxBytes)
+}
+
+// GroupReplays is the result of ReplayForGroups.
+type GroupReplays struct {
+	// Replayed counts the dead letters that have become replays.
+	Replayed int
+	// Groups are the row IDs of the letters' groups, by name.
+	Groups map[string]int64
+	// Refused is the first letter that could not be replayed, or nil. Later ones were not tried.
+	Refused *ReplayLetter
+	// Full says that its group has too many replays. Otherwise the group has no cursor in its partition.
+	Full bool
+}
+
+// ReplayForGroups turns dead letters of one queue into replays for their own groups, in order and in one transaction.
+// A group gets no more than maxPending. It needs schema step 16.
+func (d *DB) ReplayForGroups(ctx context.Context, queue int64, letters []ReplayLetter, maxPending int,
+) (result GroupReplays, err error) {
+	err = d.write(ctx, func(tx pgx.Tx) error {
+		targets, err := lockReplayTargets(ctx, tx, queue, letters)
+		if err != nil {
+			return err
+		}
+
+		result = GroupReplays{Groups: targets.groups}
+		var ids, hashes []int64
+		for i := range letters {
+			l := &letters[i]
+			hasCursor := targets.cursors[replayTarget{l.Partition, l.Group}]
+			if !hasCursor || l.Offset < 0 || targets.pending[l.Group] >= maxPending {
+				result.Refused = l
+				result.Full = hasCursor && l.Offset >= 0
+				break
+			}
+			targets.pending[l.Group]++
+			ids = append(ids, l.ID)
+			hashes = append(hashes, int64(l.KeyHash))
+		}
+
+		if err := tx.QueryRow(ctx, statement("replay_move"), ids, hashes).Scan(&result.Replayed); err != nil {
+			return err
+		}
+		_, err = tx.Exec(ctx, statement("settings_publish"), queue)
+		return err
+	})
+	if err != nil {
+		return GroupReplays{}, fmt.Errorf("replay dead letters: %w", err)
+	}
+	return result, nil
+}
+
+// replayTarget names a cursor.
+type replayTarget struct {
+	Partition int64
+	Group     string
+}
+
+// replayTargets are the locked groups and cursors of some dead letters.
+type replayTargets struct {
+	groups  map[string]int64
+	cursors map[replayTarget]bool
+	// pending counts each group's replays.
+	pending map[string]int
+}
+
+func lockReplayTargets(ctx context.Context, tx pgx.Tx, queue int64, letters []ReplayLetter) (replayTargets, error) {
+	partitions := make([]int64, len(letters))
+	names := make([]string, len(letters))
+	for i := range letters {
+		partitions[i] = letters[i].Partition
+		names[i] = letters[i].Group
+	}
+
+	targets := replayTargets{groups: map[string]int64{}, cursors: map[replayTarget]bool{}, pending: map[string]int{}}
+	var name string
+	var number int64
+	each := func(use func()) func(pgx.Rows) error {
+		return func(rows pgx.Rows) error {
+			_, err := pgx.ForEachRow(rows, []any{&number, &name}, func() error {
+				use()
+				return nil
+			})
+			return err
+		}
+	}
+
+	batch := &pgx.Batch{}
+	batch.Queue(statement("settings_lock_queue"), queue)
+	batch.Queue(statement("lock_partitions"), partitions)
+	batch.Queue(statement("replay_lock_groups"), queue, names).Query(each(func() {
+		targets.groups[name] = number
+	}))
+	batch.Queue(statement("replay_lock_cursors"), queue, partitions, names).Query(each(func() {
+		targets.cursors[replayTarget{number, name}] = true
+	}))
+	batch.Queue(statement("replay_pending"), queue, names).Query(each(func() {
+		targets.pending[name] = int(number)
+	}))
+	return targets, tx.SendBatch(ctx, batch).Close()
+}
+
+// PublishGroupLimits brings the limits in the queue's options up to date after a group's last replay was settled.
+func (d *DB) PublishGroupLimits(ctx context.Context, queue int64) error {
+	return d.write(ctx, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, statement("settings_lock_queue"), queue); err != nil {
+			return err
+		}
+		_, err := tx.Exec(ctx, statement("settings_publish"), queue)
+		return err
+	})
+}

@@ -1,0 +1,152 @@
+package pg
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+)
+
+// maxDueReplays is how many partitions DueReplays returns.
+const maxDueReplays = 16
+
+// HoldsReplay reports whether the cursor's live lease is that of a replay. Only such a lease holds nothing of the log.
+func (c *Cursor) HoldsReplay() bool { return c.Live && c.BatchEnd <= c.Committed }
+
+// ReplayQuery asks for the due replays of a group with partition delivery.
+type ReplayQuery struct {
+	// Queue and Group are row IDs.
+	Queue, Group int64
+	// GroupName is the group's name.
+	GroupName string
+	// Partitions is nil for all partitions.
+	Partitions []int64
+	// Lease, if not zero, is a lease of the caller that a replay may replace.
+	Lease uuid.UUID
+}
+
+// DueReplays returns some partitions whose first replay can be leased, the longest waiting first. pending is false
+// if the group has no replays at all.
+func (d *DB) DueReplays(ctx context.Context, q ReplayQuery) (partitions []int64, pending bool, err error) {
+	type answer struct {
+		Pending    bool
+		Partitions []int64
+	}
+	answers, err := collect(ctx, patient{d, d.pool}, "replay_due", pgx.RowToStructByPos[answer],
+		q.Queue, q.GroupName, q.Group, q.Partitions, leaseOrNull(q.Lease), maxDueReplays)
+	if err != nil {
+		return nil, false, err
+	}
+	return answers[0].Partitions, answers[0].Pending, nil
+}
+
+// leaseOrNull keeps the zero UUID from matching the lease of a retry delay.
+func leaseOrNull(lease uuid.UUID) *[16]byte {
+	if lease == uuid.Nil {
+		return nil
+	}
+	return (*[16]byte)(&lease)
+}
+
+// Replay is a pending replay of a group with partition delivery.
+type Replay struct {
+	// ID is the replay's row ID.
+	ID int64
+	// Offset is the original message's.
+	Offset int64
+	// MessageID is the original message's.
+	MessageID uuid.UUID
+	// TransactionID and ProducerSub are the original message's.
+	TransactionID, ProducerSub string
+	// Payload is stored as in a dead letter. LeasedReplay leaves it nil.
+	Payload []byte
+	// Sealed says that Payload is encrypted.
+	Sealed bool
+	// PushedAt is when the original message was pushed.
+	PushedAt time.Time
+	// Lease is that of the last delivery, unless it was acknowledged.
+	Lease uuid.UUID
+	// Attempts, Failures and Expiries count deliveries, failed acks and expired leases.
+	Attempts, Failures, Expiries int
+	// Deliverable says that the replay is due and its partition is free.
+	Deliverable bool
+}
+
+// DeliverableReplay returns the first replay of the cursor's partition if it can be leased now, and otherwise nil. It
+// may replace the lease own, if that is not zero.
+func (a *AckTx) DeliverableReplay(partition int64, group string, own uuid.UUID) (*Replay, error) {
+	replay, err := a.firstReplay(partition, group, own, true)
+	if replay == nil || !replay.Deliverable {
+		return nil, err
+	}
+	return replay, nil
+}
+
+// LeasedReplay returns the replay that the cursor's lease holds, or nil.
+func (a *AckTx) LeasedReplay(partition int64, group string) (*Replay, error) {
+	replay, err := a.firstReplay(partition, group, uuid.Nil, false)
+	if replay == nil || replay.Lease == uuid.Nil || replay.Lease != a.Cursor.Lease {
+		return nil, err
+	}
+	return replay, nil
+}
+
+func (a *AckTx) firstReplay(partition int64, group string, own uuid.UUID, withPayload bool) (*Replay, error) {
+	rows, err := a.tx.Query(a.ctx, statement("replay_first"),
+		partition, group, a.Cursor.ID, leaseOrNull(own), withPayload)
+	if err != nil {
+		return nil, fmt.Errorf("read replay: %w", err)
+	}
+
+	replay, err := pgx.CollectOneRow(rows, pgx.RowToAddrOfStructByPos[Replay])
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil, nil
+	}
+	return replay, err
+}
+
+// LeaseReplay counts a delivery, and stores r.Lease and r.Expiries. leaseRow says that the lease ID does not name the
+// cursor.
+func (a *AckTx) LeaseReplay(r *Replay, seconds int, leaseRow bool) error {
+	_, err := a.tx.Exec(a.ctx, statement("replay_lease"),
+		r.ID, a.Cursor.ID, [16]byte(r.Lease), seconds, r.Expiries, leaseRow)
+	return err
+}
+
+// RetryReplay ends the replay's lease, stores r.Attempts and r.Failures, and makes it due after the delay.
+func (a *AckTx) RetryReplay(r *Replay, delay time.Duration) error {
+	_, err := a.tx.Exec(a.ctx, statement("replay_retry"), r.ID, r.Attempts, r.Failures, delay.Milliseconds())
+	if err != nil {
+		return err
+	}
+	return a.releaseReplay(r)
+}
+
+// SettleReplay deletes the replay and ends its lease. If cause is not empty, it becomes a dead letter again.
+func (a *AckTx) SettleReplay(r *Replay, cause string) error {
+	var text []byte
+	if cause != "" {
+		text = []byte(cause)
+	}
+
+	if _, err := a.tx.Exec(a.ctx, statement("replay_settle"), r.ID, text, r.Failures); err != nil {
+		return err
+	}
+	return a.releaseReplay(r)
+}
+
+func (a *AckTx) releaseReplay(r *Replay) error {
+	if r.Lease == uuid.Nil || r.Lease != a.Cursor.Lease {
+		return nil
+	}
+	return a.Write(a.Cursor.Committed, true, a.Cursor.Retry)
+}
+
+// UndoClaim is UndoClaims for the locked cursor.
+func (a *AckTx) UndoClaim(lease uuid.UUID, repeated int64) error {
+	_, err := a.tx.Exec(a.ctx, statement("undo_claims"), [16]byte(lease), []int64{a.Cursor.ID}, []int64{repeated})
+	return err
+}

@@ -1,0 +1,9 @@
+-- ReturnReplays, after the queue: locks the groups of queue $1 that have replays, in ID order, and returns their names. The new
+-- generation makes brokers reload their open messages.
+with held as materialized (
+  select g.id from waggle.consumer_group g
+  where g.queue_id = $1 and exists (select from waggle.replay r where r.queue_id = $1 and r.group_name = g.name)
+  order by g.id for no key update
+)
+update waggle.consumer_group g set generation = g.generation + 1 from held h where g.id = h.id
+returning g.name

@@ -1,0 +1,4 @@
+-- AckTx.RetryReplay, under the cursor's lock: replay $1 has had $2 deliveries and $3 failures, and is due in $4 ms.
+update waggle.replay
+set lease = null, attempts = $2, failures = $3, due_at = clock_timestamp() + $4::bigint * interval '1 millisecond'
+where id = $1
