@@ -79,7 +79,7 @@ func TestGoCodeNamesNoTableOfTheDefaultSchema(t *testing.T) {
 		}
 	}
 	require.Contains(t, tables, "outbox")
-	namesTable := regexp.MustCompile(`\bwaggle\.((` + strings.Join(tables, "|") + `)\b|%|"$)|waggle_outbox\b`)
+	namesTable := regexp.MustCompile(`(^|[^/\w])waggle\.((` + strings.Join(tables, "|") + `)\b|%|"$)|waggle_outbox\b`)
 
 	for name, text := range productFiles(t, ".go") {
 		if slices.Contains(rewritten, name) || !strings.Contains(text, "waggle") {
