@@ -258,7 +258,7 @@ func (b *Broker) decode(queue, partition int64, s *pg.Segment) (*tail.Entry, err
 	if len(s.IDs) != s.Count*segment.HashSize {
 		return nil, fmt.Errorf("segment %d of partition %d: %w: ids", s.Base, partition, segment.ErrCorrupt)
 	}
-	b.tail.Add(partition, s.Base, s.CreatedAt, decoded, s.IDs, 0)
+	b.tail.Add(queue, partition, s.Base, s.CreatedAt, decoded, s.IDs, 0)
 	return &tail.Entry{Base: s.Base, CreatedAt: s.CreatedAt, Segment: decoded, IDs: s.IDs}, nil
 }
 

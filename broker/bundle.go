@@ -380,7 +380,7 @@ func (u *bundle) refusedAppend(p *part, a *pg.Appending) error {
 		if m.CreatedAt.UnixMicro() < oldest {
 			continue
 		}
-		for i := range m.Count {
+		for i := range len(m.IDs) / segment.HashSize {
 			if h := segment.Hash(m.IDs[i*segment.HashSize:]); h != (segment.Hash{}) {
 				know.duplicates[h], _ = wireid.Message(m.CreatedAt, m.Base+int64(i), p.partition.id)
 			}
@@ -432,7 +432,7 @@ func (u *bundle) tell(p *part, a *pg.Appending) {
 	}
 	var segments []dedup.Segment
 	for _, m := range a.Missed {
-		segments = append(segments, dedup.Segment{Base: m.Base, Micros: m.CreatedAt.UnixMicro(), IDs: m.IDs})
+		segments = append(segments, dedup.SegmentOf(&m))
 	}
 	if a.Outcome == pg.Appended {
 		base := a.Base

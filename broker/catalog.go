@@ -191,6 +191,9 @@ func (c *catalog) store(row pg.Queue, generation uint64) *queue {
 		task: row.Task, options: options, version: row.Version, format: row.WriteFormat, made: row.Made, activity: c.b.activities.of(row.ID),
 		groupLimits: parseGroupLimits(row.Options),
 	}
+	if options.everCompacted {
+		c.b.tail.MarkCompacted(row.ID)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	slot := c.queues[q.queueKey]

@@ -162,6 +162,9 @@ func (b *Broker) fetchOnce(ctx context.Context, req FetchRequest) ([]Fetched, er
 	ids := make([]int64, len(found))
 	for i := range found {
 		ids[i] = found[i].Partition
+		if found[i].EverCompacted {
+			b.tail.MarkCompacted(found[i].Queue)
+		}
 	}
 	marks, err := b.db.FetchMarks(ctx, ids)
 	if err != nil {

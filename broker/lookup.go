@@ -365,7 +365,7 @@ func (l *lane) findAll(ctx context.Context, p *part, low, high int64, asked []id
 					}
 				}
 			}
-			after = s.Base + int64(s.Count()) - 1
+			after = s.End() - 1
 		}
 		if len(page) < nextPage {
 			break

@@ -173,7 +173,7 @@ func (p *part) stored(l *lane, a *pg.Appending, history pg.History) {
 func (p *part) publish(b *Broker, a *pg.Appending, history pg.History) {
 	offset, base := a.Base, a.Base
 	for _, s := range p.builders {
-		b.tail.Add(p.partition.id, base, a.CreatedAt, s.Segment(), s.IDs(), history)
+		b.tail.Add(p.queue.id, p.partition.id, base, a.CreatedAt, s.Segment(), s.IDs(), history)
 		base += int64(s.Len())
 	}
 	for _, r := range p.records {
@@ -262,7 +262,7 @@ func (b *Broker) derivedPlace(ctx context.Context, at wireid.Place) (*dedup.Plac
 			continue
 		}
 		i := int(at.Offset-s.Base) * segment.HashSize
-		if segment.Hash(s.IDs[i:i+segment.HashSize]) == (segment.Hash{}) {
+		if i < len(s.IDs) && segment.Hash(s.IDs[i:i+segment.HashSize]) == (segment.Hash{}) {
 			return &dedup.Place{Offset: at.Offset, Micros: s.CreatedAt.UnixMicro()}, nil
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/segment"
+	"waggle/internal/feature/compaction"
 	"waggle/leader"
 	"waggle/pg"
 	"waggle/pg/schema"
@@ -108,6 +109,7 @@ func (n *Node) jobs(fenced *pg.Fenced) []leader.Job {
 		{Name: "source_keys", Every: rarely, Timeout: rarely, Batch: func(ctx context.Context) (int64, bool, error) {
 			return n.features.Load().connectors.ExpireKeys(ctx, fenced)
 		}},
+		{Name: "compaction", Every: compaction.Every, Batch: n.features.Load().compaction.Job(fenced).Run},
 		{Name: "leases", Every: rarely, Batch: fenced.CleanLeases},
 		{Name: "indexes", Every: rarely, Timeout: time.Hour, Batch: n.indexes(fenced)},
 		{Name: "records", Every: time.Minute, Batch: records.Run},

@@ -13,6 +13,8 @@ import (
 type Resolved struct {
 	Queue     int64
 	Partition int64
+	// EverCompacted says that the queue's stored segments may lose records.
+	EverCompacted bool
 }
 
 // FetchResolve looks the names up, at the same index.
@@ -25,8 +27,9 @@ func (d *DB) FetchResolve(ctx context.Context, tenant uuid.UUID, queues, partiti
 	var i int
 	var queue int64
 	var partition *int64
-	_, err = pgx.ForEachRow(rows, []any{&i, &queue, &partition}, func() error {
-		out[i].Queue = queue
+	var compacted bool
+	_, err = pgx.ForEachRow(rows, []any{&i, &queue, &partition, &compacted}, func() error {
+		out[i].Queue, out[i].EverCompacted = queue, compacted
 		if partition != nil {
 			out[i].Partition = *partition
 		}

@@ -46,5 +46,9 @@ func (l *Loader) AddPage(page []pg.Hydrated, limit int, kept time.Duration) *Win
 
 // SegmentOf returns the part of a stored segment that a Window caches. The IDs are shared, not copied.
 func SegmentOf(s *pg.Segment) Segment {
-	return Segment{Base: s.Base, Micros: s.CreatedAt.UnixMicro(), IDs: s.IDs}
+	cached := Segment{Base: s.Base, Micros: s.CreatedAt.UnixMicro(), IDs: s.IDs}
+	if len(s.IDs) == 0 {
+		cached.Merged = s.Count
+	}
+	return cached
 }

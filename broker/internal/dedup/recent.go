@@ -25,10 +25,15 @@ type Segment struct {
 	Base   int64
 	Micros int64
 	IDs    []byte
+	// Merged is the number of offsets of a row whose hashes compaction has dropped, and otherwise 0.
+	Merged int
 }
 
 // Count returns the number of records.
 func (s *Segment) Count() int { return len(s.IDs) / segment.HashSize }
+
+// End returns the offset after the segment.
+func (s *Segment) End() int64 { return s.Base + int64(s.Count()+s.Merged) }
 
 type numbered struct {
 	Segment

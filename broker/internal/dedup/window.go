@@ -54,7 +54,7 @@ func (w *Window) Add(s Segment) bool {
 	if s.Base != w.Head {
 		return false
 	}
-	w.Head = s.Base + int64(s.Count())
+	w.Head = s.End()
 	w.Segments++
 	if !hasID(s.IDs) {
 		return true // ids that follow from their place need no entry

@@ -22,10 +22,13 @@ type Cache struct {
 	ticks          uint32
 	hits           uint64
 	misses         uint64
+	// compacted holds the queues whose entries expire.
+	compacted map[int64]bool
 }
 
 // Entry is a decoded segment. Entries returned by a Cache are shared and must not be modified.
 type Entry struct {
+	queue     int64
 	partition int64
 	Base      int64
 	CreatedAt time.Time
@@ -33,6 +36,8 @@ type Entry struct {
 	IDs       []byte
 	// writtenIn is the history of the database in which this broker wrote it, 0 if it was read.
 	writtenIn pg.History
+	// added is when the entry was cached.
+	added time.Time
 	// newer and older stand beside it in the order of use.
 	newer, older *Entry
 	used         uint32 // tick of the last use
@@ -80,8 +85,11 @@ func position(segments []*Entry, base int64) (int, bool) {
 }
 
 // Add caches a committed segment unless it exceeds a quarter of the budget. writtenIn is 0 for a segment that was read.
-func (c *Cache) Add(partition, base int64, createdAt time.Time, s segment.Segment, ids []byte, writtenIn pg.History) {
+func (c *Cache) Add(
+	queue, partition, base int64, createdAt time.Time, s segment.Segment, ids []byte, writtenIn pg.History,
+) {
 	entry := &Entry{partition: partition, Base: base, CreatedAt: createdAt, Segment: s, IDs: ids, writtenIn: writtenIn}
+	entry.queue, entry.added = queue, time.Now()
 	if entry.cost() > c.budget/4 {
 		return
 	}
@@ -159,7 +167,7 @@ func (c *Cache) Get(partition, base int64, createdAt time.Time) (*Entry, bool) {
 	defer c.mu.Unlock()
 	segments := c.logs[partition]
 	at, found := position(segments, base)
-	if !found || !segments[at].CreatedAt.Equal(createdAt) {
+	if !found || !segments[at].CreatedAt.Equal(createdAt) || c.outdated(segments[at]) {
 		c.misses++
 		return nil, false
 	}
@@ -179,7 +187,7 @@ func (c *Cache) Holding(partition, offset int64) *Entry {
 	if !found {
 		at--
 	}
-	if at < 0 || offset >= segments[at].End() {
+	if at < 0 || offset >= segments[at].End() || c.outdated(segments[at]) {
 		return nil
 	}
 
@@ -240,7 +248,7 @@ func (c *Cache) Recall(partition, first, last int64, bytes int) (run []*Entry) {
 		if s.Base > next || s.End() <= next || s.writtenIn == 0 || len(run) > 0 && s.writtenIn != run[0].writtenIn {
 			return nil
 		}
-		if bytes -= s.Segment.Size(); bytes < 0 {
+		if bytes -= s.Segment.Size(); bytes < 0 || c.outdated(s) {
 			return nil
 		}
 		run, next = append(run, s), s.End()

@@ -24,7 +24,7 @@ func TestTailCache(t *testing.T) {
 	stamp := time.UnixMicro(1)
 	add := func(c *Cache, base int64, records int) {
 		b := built(records)
-		c.Add(7, base, stamp, b.Segment(), b.IDs(), 1)
+		c.Add(1, 7, base, stamp, b.Segment(), b.IDs(), 1)
 	}
 
 	t.Run("a segment is found by place and time only", func(t *testing.T) {
@@ -85,9 +85,9 @@ func TestTailCache(t *testing.T) {
 			add(c, base, 5)
 		}
 		read, later := built(5), built(5)
-		c.Add(7, 25, stamp, read.Segment(), read.IDs(), 0)
-		c.Add(7, 30, stamp, later.Segment(), later.IDs(), 1)
-		c.Add(7, 35, stamp, later.Segment(), later.IDs(), 2)
+		c.Add(1, 7, 25, stamp, read.Segment(), read.IDs(), 0)
+		c.Add(1, 7, 30, stamp, later.Segment(), later.IDs(), 1)
+		c.Add(1, 7, 35, stamp, later.Segment(), later.IDs(), 2)
 		size := read.Segment().Size()
 		for _, r := range []struct {
 			first, last int64

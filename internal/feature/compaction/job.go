@@ -16,7 +16,7 @@ import (
 
 const (
 	// Every is the interval of the leader job. While a compacted queue exists, each run lasts that long.
-	Every = 5 * time.Second
+	Every = 10 * time.Second
 	// pollInterval is how often the job looks for new messages.
 	pollInterval = 500 * time.Millisecond
 	// restFactor is how many times longer than a step the job rests after it, which leaves the CPU to clients.
@@ -199,7 +199,7 @@ func (j *Job) dueSteps(q *queue) []step {
 
 func isBefore(at *time.Time, limit time.Time) bool { return at != nil && at.Before(limit) }
 
-// adapt shrinks the next steps after one that came near the limits of a fenced transaction, and otherwise lets them grow.
+// adapt shrinks the next steps after one that came near its time limit, and otherwise lets them grow.
 func (j *Job) adapt(err error, took time.Duration) {
 	switch {
 	case took >= time.Second:

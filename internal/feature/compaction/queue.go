@@ -31,7 +31,9 @@ type queue struct {
 }
 
 // removeBefore is the time before which a message must have been superseded to be removed.
-func (q *queue) removeBefore() time.Time { return q.Now.Add(-seconds(q.options.CompactionDelaySeconds)) }
+func (q *queue) removeBefore() time.Time {
+	return q.Now.Add(-seconds(q.options.CompactionDelaySeconds))
+}
 
 // expireBefore is the time before which a tombstone's older values must have gone for it to be removed. A reader that
 // got such a value from a cache must still find the tombstone.
@@ -56,7 +58,9 @@ func (q *queue) needsNewIndex(keys *seal.Keyring) bool {
 	return err != nil
 }
 
-func isEncrypted(options broker.Options) bool { return options.EncryptionEnabled || options.EverEncrypted }
+func isEncrypted(options broker.Options) bool {
+	return options.EncryptionEnabled || options.EverEncrypted
+}
 
 func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
 
@@ -66,7 +70,9 @@ type budget struct {
 	used           bool
 }
 
-func (j *Job) newBudget() budget { return budget{records: j.limit(maxRecords), bytes: j.limit(maxBytes)} }
+func (j *Job) newBudget() budget {
+	return budget{records: j.limit(maxRecords), bytes: j.limit(maxBytes)}
+}
 
 // take reports whether a segment's records and bytes fit, and deducts them. The first segment always fits.
 func (b *budget) take(records, bytes int) bool {

@@ -48,7 +48,7 @@ letters as (
 ),
 counted as (
   select l.*, coalesce(d.letters, 0) as letters, coalesce(s.committed, -1) + 1 as consumed,
-         greatest(l.next - greatest(coalesce(s.settled, -1) + 1, l.first), 0) as outstanding,
+         least(greatest(l.next - greatest(coalesce(s.settled, -1) + 1, l.first), 0), l.messages) as outstanding,
          greatest((select sum(upper(r) - lower(r))
                    from unnest(s.leased * int8multirange(int8range(l.first, l.next))) r), s.in_flight, 0) as processing
   from logs l

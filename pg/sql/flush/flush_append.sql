@@ -39,7 +39,7 @@ with head as materialized (
     where $12::boolean and (i.part in (select m.ord::int from missed m)) is true
     union all
     select m.ord, substr(m.ids, g * 16 + 1, 16), false
-    from missed m cross join lateral generate_series(0, m.count - 1) g
+    from missed m cross join lateral generate_series(0, octet_length(m.ids) / 16 - 1) g
     where $12
   ) c
   where c.hash <> '\x00000000000000000000000000000000'

@@ -4,7 +4,7 @@ select i.ord::int - 1, found.record_offset, found.created_at
 from unnest($1::bigint[], $2::bigint[], $3::bigint[], $4::bytea[]) with ordinality as i (partition_id, low, high, hash, ord)
 cross join lateral (
   select s.base_offset + g as record_offset, s.created_at
-  from waggle.segment s cross join lateral generate_series(0, s.count - 1) g
+  from waggle.segment s cross join lateral generate_series(0, octet_length(s.ids) / 16 - 1) g
   where s.partition_id = i.partition_id and s.base_offset <= i.high
     and s.base_offset >= coalesce((select max(b.base_offset) from waggle.segment b
                                    where b.partition_id = i.partition_id and b.base_offset <= i.low), 0)

@@ -5,7 +5,7 @@
 -- Rows older than $6 s are deleted, except the partition's last one; of the others only the body goes: their ids are
 -- still needed. Then raises log_start, and moves cursors that have fallen behind it and have no live lease.
 -- What the counters of the partition include of it is noted there, under the lock that retention_counters took.
--- Locks segment rows, which only the job records writes besides, log_start, then cursors in (partition, group) order; a cursor that
+-- Locks segment rows, which only the jobs records and compaction write besides, log_start, then cursors in (partition, group) order; a cursor that
 -- somebody holds is skipped: claims go past log_start by themselves. Answers a row for each partition that was locked.
 with clock as materialized (
   select clock_timestamp() as now
@@ -45,7 +45,8 @@ with clock as materialized (
          sum(f.bytes) over (order by f.turn, p.partition_id) - f.bytes < $9::bigint as fits
   from part p
   cross join lateral (
-    select s.base_offset, s.base_offset + s.count - 1 as last, s.count as messages, s.created_at,
+    select s.base_offset, s.base_offset + s.count - 1 as last, s.created_at,
+           case when s.body is null then 0 else s.count end as messages, -- compaction has accounted for those without a body
            coalesce(octet_length(s.body), 0)::bigint as bytes, row_number() over (order by s.base_offset) as turn
     from waggle.segment s
     where s.partition_id = p.partition_id and s.base_offset >= p.live
@@ -75,7 +76,7 @@ with clock as materialized (
   set gone_segments = s.gone_segments + c.segments, gone_messages = s.gone_messages + c.messages,
       gone_bytes = s.gone_bytes + c.bytes, start = greatest(s.start, c.upto)
   from (
-    select t.partition_id, t.live, count(*) filter (where t.base_offset < t.counted) as segments,
+    select t.partition_id, t.live, count(*) filter (where t.base_offset < t.counted and t.messages > 0) as segments,
            coalesce(sum(t.messages) filter (where t.base_offset < t.counted), 0)::bigint as messages,
            coalesce(sum(t.bytes) filter (where t.base_offset < t.counted), 0)::bigint as bytes, max(t.last) + 1 as upto
     from taken t group by t.partition_id, t.live

@@ -15,7 +15,7 @@ with held as materialized (
 ),
 tails as materialized (
   select h.*, t.new_segments, t.new_messages, t.new_bytes,
-         greatest(coalesce(t.last, 0), case when h.known then h.next else h.live end) as new_next,
+         greatest(coalesce(t.last, 0), case when h.known then h.next end, h.live) as new_next,
          coalesce(t.stamp, h.newest) as new_newest, t.new_segments = $2::int as cut
   from held h
   cross join lateral (
@@ -41,7 +41,7 @@ marks as (
          case when c.lease_expires_at > clock_timestamp() then c.batch_end end as leased_to,
          greatest(c.committed, case when g.id < 0 then c.attempt_offset - c.attempt end, -1) as settled,
          case when g.id < 0 and c.lease_expires_at > clock_timestamp()
-              then least(c.retry, least(c.attempt_offset + 1, l.new_next) - (l.new_next - l.all_messages)) end as in_flight
+              then least(c.retry, least(c.attempt_offset + 1, l.new_next) - l.live) end as in_flight
   from logs l
   join waggle.consumer_group g on g.queue_id = l.queue_id
   left join lateral (
@@ -64,7 +64,7 @@ counted as materialized (
   select l.*, coalesce(s.committed, -1) as committed,
          greatest(l.new_next - greatest(coalesce(s.settled, -1) + 1, l.new_next - l.all_messages), 0) as outstanding,
          greatest((select sum(upper(r) - lower(r))
-                   from unnest(s.leased * int8multirange(int8range(l.new_next - l.all_messages, l.new_next))) r), s.in_flight, 0)::bigint as leased
+                   from unnest(s.leased * int8multirange(int8range(l.live, l.new_next))) r), s.in_flight, 0)::bigint as leased
   from logs l left join states s on s.partition_id = l.partition_id
 ),
 written as (
@@ -75,7 +75,7 @@ written as (
       newest = c.new_newest, counted_at = clock_timestamp(),
       waiting_since = case when c.outstanding > 0 then (
         select n.created_at from waggle.segment n
-        where n.partition_id = c.partition_id and n.base_offset <= greatest(c.committed + 1, c.new_next - c.all_messages)
+        where n.partition_id = c.partition_id and n.base_offset <= greatest(c.committed + 1, c.live)
         order by n.base_offset desc limit 1) end
   from counted c where s.partition_id = c.partition_id and c.lives
 ),

@@ -43,7 +43,8 @@ type Unindexed struct {
 func UnindexedSegments(ctx context.Context, db *pg.DB, index int64, limit int) ([]Unindexed, error) {
 	scan := func(row pgx.CollectableRow) (Unindexed, error) {
 		var u Unindexed
-		err := row.Scan(&u.Partition, &u.Indexed, &u.Base, &u.CreatedAt, &u.Count, &u.Size, &u.Format, &u.Bytes, &u.HasIDs)
+		err := row.Scan(&u.Partition, &u.Indexed, &u.Base,
+			&u.CreatedAt, &u.Count, &u.Size, &u.Format, &u.Bytes, &u.HasIDs)
 		return u, err
 	}
 	return pg.ReadIndexed(ctx, db, scan, sql("unindexed_segments"), index, limit)

@@ -1,5 +1,5 @@
--- Merge, after Mergeable: each run of bodiless segments becomes its first row at ($1, $2), with the count $3, the time $4
--- and no ID hashes. Locks the segment rows.
+-- Merge, after lock_runs.sql: each run of bodiless segments becomes its first row at ($1, $2), with the count $3, the time $4
+-- and no ID hashes.
 with runs as materialized (
   select * from unnest($1::bigint[], $2::bigint[], $3::int[], $4::timestamptz[]) as i (partition_id, base_offset, count, created_at)
 ), absorbed as (

@@ -85,10 +85,13 @@ func Mergeable(ctx context.Context, tx pg.Tx, index int64, places []Place, windo
 
 // Merge replaces the segments of each run with one row. The runs must consist of what Mergeable has returned.
 func Merge(ctx context.Context, tx pg.Tx, runs []Run) error {
-	_, err := tx.Exec(ctx, sql("merge"),
-		column(runs, func(r *Run) int64 { return r.Partition }),
-		column(runs, func(r *Run) int64 { return r.Base }),
-		column(runs, func(r *Run) int { return r.Count }),
-		column(runs, func(r *Run) time.Time { return r.CreatedAt }))
-	return err
+	partitions := column(runs, func(r *Run) int64 { return r.Partition })
+	bases := column(runs, func(r *Run) int64 { return r.Base })
+	counts := column(runs, func(r *Run) int { return r.Count })
+	times := column(runs, func(r *Run) time.Time { return r.CreatedAt })
+
+	var batch pgx.Batch
+	batch.Queue(sql("lock_runs"), partitions, bases, counts)
+	batch.Queue(sql("merge"), partitions, bases, counts, times)
+	return tx.SendBatch(ctx, &batch).Close()
 }

@@ -1,0 +1,34 @@
+package compaction
+
+import (
+	"context"
+	"time"
+
+	"waggle/internal/feature/compaction/store"
+	"waggle/pg"
+)
+
+// UnpacedJob returns a job that never rests.
+func (s *Service) UnpacedJob(fenced *pg.Fenced) *Job {
+	job := s.Job(fenced)
+	job.paced = false
+	return job
+}
+
+// Round gives each index one step of each kind, and returns the number of changed rows.
+func (j *Job) Round(ctx context.Context) (int64, error) {
+	clear(j.failed)
+	for {
+		complete, err := j.advance(ctx, time.Now().Add(time.Hour))
+		if err != nil {
+			return 0, err
+		}
+		if complete {
+			changed, _ := j.finishRound()
+			return changed, j.failure()
+		}
+	}
+}
+
+// SetTailLimits replaces the limits of Latest.
+func (s *Service) SetTailLimits(limits store.TailLimits) { s.limits = limits }
