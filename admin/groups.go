@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/internal/lib/topicpattern"
 	"waggle/pg"
 )
 
@@ -52,6 +53,10 @@ type GroupSettings struct {
 	RatePerSecond float64 `json:"ratePerSecond"`
 	// Paused keeps the group's pops empty.
 	Paused bool `json:"paused"`
+	// Topics are the patterns of which a message's topic must match one, if there are any.
+	Topics topicpattern.List `json:"topics,omitzero"`
+	// Filter is the expression that a message must satisfy, or empty.
+	Filter string `json:"filter,omitempty"`
 }
 
 // Lagging is a partition in which a group has had something to consume for a while.

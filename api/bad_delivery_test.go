@@ -84,7 +84,7 @@ func badGroupSettings() []BadInput {
 		`{"ratePerSecond":"NaN"}`:    badRate,
 		`{"paused":"true"}`:          "paused must be true or false",
 		`{"subscriptionMode":1}`:     "subscriptionMode must be a string",
-		`{"topics":["orders.*"]}`:    "topics is not supported",
-		`{"filter":"@.key == 'a'"}`:  "filter is not supported",
+		`{"topics":"orders.*"}`:      "topics must be an array of strings",
+		`{"filter":["@.key"]}`:       "filter must be a string",
 	})
 }

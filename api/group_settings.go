@@ -15,6 +15,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/fault"
 )
@@ -38,6 +39,8 @@ type groupSettings struct {
 	MaxInFlight   int             `json:"maxInFlight"`
 	RatePerSecond float64         `json:"ratePerSecond"`
 	Paused        bool            `json:"paused"`
+	Topics        []string        `json:"topics"`
+	Filter        string          `json:"filter"`
 }
 
 // showGroupSettings is GET /api/v1/consumer-groups/:group/queues/:queue.
@@ -93,7 +96,7 @@ func (s *Server) configureGroup(x *exchange) {
 	s.logger.Info("consumer group configured", zap.Stringer("tenant", x.tenant), zap.String("group", x.names[0]),
 		zap.String("queue", request.Queue), zap.String("delivery", string(settings.Delivery)),
 		zap.Int("max_in_flight", settings.MaxInFlight), zap.Float64("rate_per_second", settings.RatePerSecond),
-		zap.Bool("paused", settings.Paused))
+		zap.Bool("paused", settings.Paused), zap.Bool("filtered", len(settings.Topics) > 0 || settings.Filter != ""))
 	x.writeGroupSettings(settings)
 }
 
@@ -103,11 +106,16 @@ func (x *exchange) writeGroupSettings(settings broker.GroupSettings) {
 		MaxInFlight:   settings.MaxInFlight,
 		RatePerSecond: settings.RatePerSecond,
 		Paused:        settings.Paused,
+		Topics:        append([]string{}, settings.Topics...),
+		Filter:        settings.Filter,
 	}, nil)
 }
 
 func (s *Server) failConfigureGroup(x *exchange, err error) {
+	var invalidFilter *broker.InvalidFilterError
 	switch {
+	case errors.As(err, &invalidFilter):
+		x.failFilter(invalidFilter)
 	case errors.As(err, new(*broker.InvalidOptionError)):
 		s.failConfigure(x, err)
 	case errors.Is(err, broker.ErrDeliveryChange):
@@ -117,6 +125,15 @@ func (s *Server) failConfigureGroup(x *exchange, err error) {
 	default:
 		x.failBroker("configure group failed", err)
 	}
+}
+
+func (x *exchange) failFilter(invalid *broker.InvalidFilterError) {
+	x.answer(http.StatusBadRequest, func(dst []byte) []byte {
+		dst = jsonwire.AppendString(append(dst, `{"error":`...), invalid.Error())
+		dst = appendStrings(append(dst, `,"code":"invalid_filter","invalid":`...), []string{invalid.Setting})
+		dst = appendCount(dst, `,"position":`, int64(invalid.Position))
+		return append(dst, '}')
+	})
 }
 
 // groupAndQueue returns the names in the path. The group is empty for queue mode.
@@ -182,14 +199,20 @@ func (x *exchange) readGroupSetting(fields object, name string, request *broker.
 		paused, err := fields.flag(name, false)
 		request.Paused = &paused
 		return err
-	case "topics", "filter":
-		// Ignoring a filter would deliver messages that the caller does not want.
-		if raw := fields[name]; !isAbsent(raw) && string(raw) != `""` && !emptyArray(string(raw)) {
-			return fmt.Errorf("%s is not supported by this broker: remove it, and filter in the consumer", name)
+	case "topics":
+		request.Topics = new([]string)
+		if json.Unmarshal(fields[name], request.Topics) != nil {
+			return errors.New(`topics must be an array of strings, such as ["order.*"]`)
+		}
+	case "filter":
+		request.Filter = new(string)
+		if json.Unmarshal(fields[name], request.Filter) != nil {
+			return errors.New(`filter must be a string, such as "@.payload.amount > 100"`)
 		}
 	case "subscriptionMode", "subscriptionFrom":
 	default:
-		x.warn("field", name, "is ignored; the settings are delivery, maxInFlight, ratePerSecond and paused")
+		x.warn("field", name,
+			"is ignored; the settings are delivery, maxInFlight, ratePerSecond, paused, topics and filter")
 	}
 	return nil
 }

@@ -52,9 +52,10 @@ const settingsPath = "/api/v1/consumer-groups/g/queues/q"
 func TestGroupSettingsReachTheBroker(t *testing.T) {
 	t.Parallel()
 	for body, want := range map[string]broker.ConfigureGroupRequest{
-		`{}`:                            {},
-		`{"topics":[],"filter":""}`:     {},
-		`{"topics":null,"filter":null}`: {},
+		`{}`:                                  {},
+		`{"topics":["a.*"],"filter":"@.key"}`: {Topics: &[]string{"a.*"}, Filter: new("@.key")},
+		`{"topics":[],"filter":""}`:           {Topics: &[]string{}, Filter: new("")},
+		`{"topics":null,"filter":null}`:       {Topics: new([]string), Filter: new("")},
 		`{"delivery":"Key","maxInFlight":7,"ratePerSecond":2.5e-1,"paused":true}`: {
 			Delivery: new(broker.PerKey), MaxInFlight: new(7), RatePerSecond: new(0.25), Paused: new(true),
 		},
@@ -67,7 +68,8 @@ func TestGroupSettingsReachTheBroker(t *testing.T) {
 		recorder := recordGroups(f)
 
 		w := f.do("PUT", settingsPath, body)
-		f.requireJSON(w, http.StatusOK, `{"delivery":"key","maxInFlight":5,"ratePerSecond":0.5,"paused":false}`)
+		f.requireJSON(w, http.StatusOK,
+			`{"delivery":"key","maxInFlight":5,"ratePerSecond":0.5,"paused":false,"topics":[],"filter":""}`)
 		require.Empty(t, w.Header().Values(warningHeader), body)
 
 		want.Tenant, want.Group, want.Queue = broker.DefaultTenant, "g", "q"
@@ -107,6 +109,7 @@ func TestGroupSettingsFailures(t *testing.T) {
 	}{
 		{"GET", broker.ErrNotFound, 404, `"code":"group_not_found"`},
 		{"PUT", &broker.InvalidOptionError{Invalid: []string{"maxInFlight"}}, 400, `"invalid":["maxInFlight"]`},
+		{"PUT", &broker.InvalidFilterError{Setting: "filter", Position: 7}, 400, `"invalid":["filter"],"position":7`},
 		{"PUT", fmt.Errorf("%w: open messages", broker.ErrDeliveryChange), 409, `"code":"delivery_change"`},
 		{"PUT", pg.ErrNotFinalized, 409, "`waggle migrate finalize`\",\"code\":\"migration_required\""},
 		{"PUT", broker.ErrLimit, 500, `"reason":"tenant_limit"`},

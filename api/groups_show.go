@@ -64,6 +64,12 @@ func appendListedSettings(dst []byte, settings admin.GroupSettings) []byte {
 	dst = appendCount(dst, `,"maxInFlight":`, int64(settings.MaxInFlight))
 	dst = strconv.AppendFloat(append(dst, `,"ratePerSecond":`...), settings.RatePerSecond, 'f', -1, 64)
 	dst = strconv.AppendBool(append(dst, `,"paused":`...), settings.Paused)
+	if !settings.Topics.IsZero() {
+		dst = appendStrings(append(dst, `,"topics":`...), settings.Topics.Patterns())
+	}
+	if settings.Filter != "" {
+		dst = jsonwire.AppendString(append(dst, `,"filter":`...), settings.Filter)
+	}
 	return append(dst, '}')
 }
 

@@ -38,12 +38,16 @@ const (
 	sideAckPop      = "live1ackpop"
 	sideClient      = "live1client"
 	sideClientApart = "live1client-apart"
+
+	sideFilterHeader  = "filterheader"
+	sideFilterPayload = "filterpayload"
 )
 
 // sideOrder is the order within a round: a yardstick stands right before what it measures.
 var sideOrder = []string{
 	sideNoStore, sidePush1, sidePush1Wide, sideLive1, sideAckPop, sideClientApart, sideClient, sideThrough1,
-	sideBlobs, sidePush100, sideDrain100, sideLive100, sideCluster, sideUpdate, sideWake, sideWake50,
+	sideBlobs, sidePush100, sideDrain100, sideFilterHeader, sideFilterPayload,
+	sideLive100, sideCluster, sideUpdate, sideWake, sideWake50,
 	sideFixed64, sidePilot64, sideFixed1, sidePilot1, sideFixed16, sidePilot16, sideMoveApart, sideMove, sidePipeApart, sidePipeline,
 	sideOneGroup, sideFanOut, sideMixedOne, sideMixed, sideSpool, sideReplay, sideUnheld, sideHeld,
 	// These leave many partitions behind, which statistics and vacuum then look at.
@@ -126,6 +130,14 @@ var budget = []rowSpec{
 		side: sideMove, yardstick: sideMoveApart, against: "the same with a push and an ack instead of the transaction", budget: 0.8,
 	},
 	{
+		name: "filterheader", work: "drain100 with a header filter that matches 1%; counts scanned messages",
+		side: sideFilterHeader, yardstick: sideDrain100, against: "drain100", budget: 1,
+	},
+	{
+		name: "filterpayload", work: "drain100 with a payload filter that matches 1%; counts scanned messages",
+		side: sideFilterPayload, yardstick: sideDrain100, against: "drain100", budget: 0.25,
+	},
+	{
 		name: "sparse", work: "batch 100 with 16 consumers keeping up, 1,000 active partitions among --idle-partitions others",
 		side: sideSparse, yardstick: sideDense, against: "the same 1,000 alone", budget: 0.8,
 	},
@@ -193,6 +205,7 @@ var Workloads = map[string][]string{
 	"mixed":       {"mixed"},
 	"autopilot":   {"autopilot64", "autopilot1", "autopilot16"},
 	"transaction": {"move100"},
+	"filter":      {"filterheader", "filterpayload"},
 	"sparse":      {"sparse"},
 }
 

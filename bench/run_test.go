@@ -249,7 +249,8 @@ func TestEveryRowIsMeasured(t *testing.T) {
 	cluster.Postgres = database.URL
 	// The others need groups, a spool or the metrics of a real broker.
 	names := slices.DeleteFunc(RowNames(), func(name string) bool {
-		return slices.Contains([]string{"fan-out", "mixed", "idle", "memory", "spool100", "replay100"}, name)
+		return slices.Contains([]string{"fan-out", "mixed", "idle", "memory", "spool100", "replay100"}, name) ||
+			slices.Contains(Workloads["filter"], name)
 	})
 	config := shortConfig(t, names...)
 	config.Rounds, config.Side = 1, time.Second

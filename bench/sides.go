@@ -29,6 +29,8 @@ func (r *runner) side(ctx context.Context, side string) (*sample, error) {
 		return r.timed(ctx, load.run, r.cluster.pids())
 	case sideDrain100:
 		return r.drainWithin(ctx, drainPatience)
+	case sideFilterHeader, sideFilterPayload:
+		return r.filterSide(ctx, side)
 	case sideLive100:
 		return r.liveSide(ctx, side, live100Shape())
 	case sideLive1:

@@ -22,6 +22,7 @@ type BenchCmd struct {
 	Wake        BenchWorkload `cmd:"" help:"Measure long-poll wake-up latency (wake, wake50)."`
 	Autopilot   BenchWorkload `cmd:"" help:"Measure pops sized by the broker (autopilot64, autopilot1, autopilot16)."`
 	Transaction BenchWorkload `cmd:"" help:"Measure push-and-ack transactions (move100)."`
+	Filter      BenchWorkload `cmd:"" help:"Measure group filters that match 1% (filterheader, filterpayload)."`
 	Spool       BenchWorkload `cmd:"" help:"Measure spooling and replay (spool100, replay100). Puts the whole cluster into push maintenance."`
 	Sparse      BenchWorkload `cmd:"" help:"Measure throughput with many idle partitions (sparse)."`
 	Held        BenchWorkload `cmd:"" help:"Measure throughput while a database snapshot is held (held)."`

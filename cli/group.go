@@ -19,7 +19,7 @@ type GroupCmd struct {
 	Describe GroupDescribeCmd `cmd:"" aliases:"show" help:"Show a group's settings and position in each partition."`
 	Delete   GroupDeleteCmd   `cmd:"" help:"Delete a group's cursors and its registered start position."`
 
-	Configure  groupConfigureCmd  `cmd:"" help:"Show or change a group's delivery mode, limits and pause."`
+	Configure  groupConfigureCmd  `cmd:"" help:"Show or change a group's delivery mode, limits, filter and pause."`
 	Messages   GroupMessagesCmd   `cmd:"" help:"List the open messages of a group with key or message delivery."`
 	Retry      GroupRetryCmd      `cmd:"" help:"End the retry delay of an open message."`
 	DeadLetter GroupDeadLetterCmd `cmd:"" help:"Dead-letter an open message, which frees its key."`
@@ -69,6 +69,9 @@ func summarizeSettings(settings client.GroupSettings) string {
 	}
 	if settings.RatePerSecond > 0 {
 		text += ", " + strconv.FormatFloat(settings.RatePerSecond, 'f', -1, 64) + "/s"
+	}
+	if settings.Filters() {
+		text += ", filtered"
 	}
 	if settings.Paused {
 		text += ", paused"

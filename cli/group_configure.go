@@ -33,6 +33,9 @@ type groupConfigureCmd struct {
 	MaxInFlight *int     `env:"-" placeholder:"N" help:"Limit on leased messages, except by partition; 0 for none."`
 	Rate        *float64 `env:"-" help:"Limit on deliveries per second, such as 100 or 0.5; 0 for none."`
 	Paused      *bool    `env:"-" negatable:"" help:"Pause or resume this group. Other groups of the queue continue."`
+
+	Topics *string `env:"-" placeholder:"PATTERNS" help:"Deliver only these topics, such as 'order.*,user.**'."`
+	Filter *string `env:"-" placeholder:"EXPR" help:"Deliver only messages for which this JSONPath test holds."`
 }
 
 // Help implements kong.HelpProvider.
@@ -41,7 +44,10 @@ func (c *groupConfigureCmd) Help() string {
 creates the queue and the group if needed. Changes apply to the next pop on every broker. Limits count all consumers.
 
     waggle group configure mailer --queue orders --delivery key --from beginning
-    waggle group configure mailer --queue orders --max-in-flight 50 --rate 100`
+    waggle group configure mailer --queue orders --max-in-flight 50 --rate 100
+    waggle group configure review --queue orders --topics 'order.*' --filter '@.payload.amount > 1000'
+
+The group skips messages that fail --topics or --filter. An empty value, as in --filter '', removes the setting.`
 }
 
 // Run implements the command.
@@ -85,7 +91,8 @@ func (c *groupConfigureCmd) check() error {
 }
 
 func (c *groupConfigureCmd) changesSettings() bool {
-	return c.Delivery != nil || c.MaxInFlight != nil || c.Rate != nil || c.Paused != nil || c.From != ""
+	return c.Delivery != nil || c.MaxInFlight != nil || c.Rate != nil || c.Paused != nil || c.From != "" ||
+		c.Topics != nil || c.Filter != nil
 }
 
 func (c *groupConfigureCmd) read(ctx context.Context, cl *client.Client) (client.GroupSettings, error) {
@@ -107,6 +114,10 @@ func (c *groupConfigureCmd) change(
 ) (client.GroupSettings, error) {
 	request := client.ConfigureGroupRequest{
 		Group: c.Group, Queue: c.Queue, MaxInFlight: c.MaxInFlight, RatePerSecond: c.Rate, Paused: c.Paused,
+		Filter: c.Filter,
+	}
+	if c.Topics != nil {
+		request.Topics = new(splitTopics(*c.Topics))
 	}
 	if c.Delivery != nil {
 		request.Delivery = client.DeliveryMode(*c.Delivery)
@@ -189,6 +200,12 @@ func writeGroupSettings(w io.Writer, group string, byQueue map[string]client.Gro
 		rows = append(rows, []string{group, queue, string(settings.Delivery), inFlight, rate, paused})
 	}
 	table(w, rows)
+
+	for _, queue := range slices.Sorted(maps.Keys(byQueue)) {
+		if settings := byQueue[queue]; settings.Filters() {
+			printf(w, "On %s, the group receives only messages that match %s\n", queue, describeFilter(settings))
+		}
+	}
 }
 
 // configureCommand returns a `group configure` command line with the given flags.

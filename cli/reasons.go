@@ -107,7 +107,7 @@ func reasonsOf(f *deliveryFacts) []Reason {
 		}
 		reasons = append(reasons, f.late()...)
 	}
-	return reasons
+	return f.withFilter(reasons)
 }
 
 func (f *deliveryFacts) missingName() Reason {

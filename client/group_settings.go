@@ -7,9 +7,18 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+
+	"waggle/internal/lib/topicpattern"
 )
 
-var errNoGroupSettings = fmt.Errorf("group settings are %w: upgrade all brokers", ErrUnsupported)
+var (
+	errNoGroupSettings = fmt.Errorf("group settings are %w: upgrade all brokers", ErrUnsupported)
+	errNoFilters       = fmt.Errorf("group filters are %w: upgrade all brokers", ErrUnsupported)
+)
+
+// TopicList is a group's topic patterns in a form that keeps GroupSettings comparable. Its method Patterns returns them
+// as a slice, and IsZero reports whether there are none.
+type TopicList = topicpattern.List
 
 // GroupSettings are the settings of one consumer group on one queue.
 type GroupSettings struct {
@@ -21,7 +30,14 @@ type GroupSettings struct {
 	RatePerSecond float64 `json:"ratePerSecond"`
 	// Paused keeps the group's pops empty.
 	Paused bool `json:"paused"`
+	// Topics are the patterns of which the waggle-topic header must match one. Without any, the topic does not matter.
+	Topics TopicList `json:"topics,omitzero"`
+	// Filter is the JSONPath expression that a message must satisfy, or empty.
+	Filter string `json:"filter,omitempty"`
 }
+
+// Filters reports whether the group skips messages, by Topics or by Filter.
+func (s GroupSettings) Filters() bool { return !s.Topics.IsZero() || s.Filter != "" }
 
 // ConfigureGroupRequest changes the settings that it names, and keeps the others.
 type ConfigureGroupRequest struct {
@@ -42,14 +58,32 @@ type ConfigureGroupRequest struct {
 	RatePerSecond *float64 `json:"ratePerSecond,omitempty"`
 	// Paused pauses or resumes the group.
 	Paused *bool `json:"paused,omitempty"`
+	// Topics are patterns for the waggle-topic header, in which * stands for text without dots and ** for any text. An
+	// empty list removes them.
+	Topics *[]string `json:"topics,omitempty"`
+	// Filter is an RFC 9535 logical expression over @.key, @.headers, @.schemaVersion and @.payload, such as
+	// "@.payload.amount > 100". An empty text removes it. A message that fails Topics or Filter is completed for this
+	// group without being delivered.
+	Filter *string `json:"filter,omitempty"`
 }
 
 // ConfigureGroup merges the settings and returns all of them. They apply to the next pop on every broker.
 //
 // The error matches ErrConflict if a change of mode would skip or repeat a message, and ErrUnsupported if the broker is
-// too old or the database upgrade is not finalized.
+// too old or the database upgrade is not finalized. It matches ErrInvalid, and names the position, if a topic pattern
+// or the filter is invalid.
 func (c *Client) ConfigureGroup(ctx context.Context, r ConfigureGroupRequest) (GroupSettings, error) {
-	return c.callGroupSettings(ctx, http.MethodPut, r.Group, r.Queue, r)
+	settings, err := c.callGroupSettings(ctx, http.MethodPut, r.Group, r.Queue, r)
+	if err != nil {
+		return settings, err
+	}
+
+	topicsIgnored := r.Topics != nil && len(*r.Topics) > 0 && settings.Topics.IsZero()
+	filterIgnored := r.Filter != nil && *r.Filter != "" && settings.Filter == ""
+	if topicsIgnored || filterIgnored {
+		return GroupSettings{}, errNoFilters
+	}
+	return settings, nil
 }
 
 // GroupSettings returns a group's settings on a queue; group is empty for queue mode. The error matches ErrNotFound if

@@ -6,7 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const groupSettingsForm = "{delivery:=partition|=key|=message,maxInFlight:int,ratePerSecond:any,paused:bool}"
+const groupSettingsForm = "{delivery:=partition|=key|=message,maxInFlight:int,ratePerSecond:any,paused:bool," +
+	"topics:any,filter:string}"
 
 func groupSettingsPath(queue string) string { return "/api/v1/consumer-groups/g/queues/" + queue }
 
@@ -26,18 +27,18 @@ func TestGroupSettingsAreMerged(t *testing.T) {
 		change object
 		want   string
 	}{
-		{object{}, `{"delivery":"partition","maxInFlight":0,"ratePerSecond":0,"paused":false}`},
+		{object{}, `{"delivery":"partition","maxInFlight":0,"ratePerSecond":0,"paused":false,"topics":[],"filter":""}`},
 		{
 			object{"delivery": "key", "maxInFlight": 5},
-			`{"delivery":"key","maxInFlight":5,"ratePerSecond":0,"paused":false}`,
+			`{"delivery":"key","maxInFlight":5,"ratePerSecond":0,"paused":false,"topics":[],"filter":""}`,
 		},
 		{
 			object{"ratePerSecond": 0.25, "paused": true},
-			`{"delivery":"key","maxInFlight":5,"ratePerSecond":0.25,"paused":true}`,
+			`{"delivery":"key","maxInFlight":5,"ratePerSecond":0.25,"paused":true,"topics":[],"filter":""}`,
 		},
 		{
 			object{"maxInFlight": nil, "paused": nil},
-			`{"delivery":"key","maxInFlight":0,"ratePerSecond":0.25,"paused":false}`,
+			`{"delivery":"key","maxInFlight":0,"ratePerSecond":0.25,"paused":false,"topics":[],"filter":""}`,
 		},
 	} {
 		require.JSONEq(t, step.want, string(configureGroup(t, s, q, step.change).body))

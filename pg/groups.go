@@ -6,6 +6,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/topicpattern"
 )
 
 // ListedGroup is a group in one queue, and how far it is behind there.
@@ -34,6 +36,9 @@ type ListedSettings struct {
 	RatePerSecond float64
 	// Paused keeps the group's pops empty.
 	Paused bool
+	// Topics and Filter select the group's messages. DescribeGroup sets them only in the first row of each queue.
+	Topics topicpattern.List
+	Filter string
 }
 
 // ListGroups returns the groups of a tenant by name and queue, of all queues or of the one with the name.

@@ -68,6 +68,12 @@ func RunPool(ctx context.Context, c *client.Client, config PoolConfig, queues ..
 		if err := s.checkBroker(ctx); err != nil {
 			return err
 		}
+		if err := s.declareFilter(ctx); err != nil {
+			return err
+		}
+	}
+	if ctx.Err() != nil {
+		return nil
 	}
 
 	ctx, stop := context.WithCancel(ctx)
@@ -78,7 +84,11 @@ func RunPool(ctx context.Context, c *client.Client, config PoolConfig, queues ..
 
 	var sources errgroup.Group
 	for _, s := range pool.sources {
-		sources.Go(func() error { return s.serve(ctx, stop) })
+		sources.Go(func() error {
+			stopWatching := s.watchFilter(ctx)
+			defer stopWatching()
+			return s.serve(ctx, stop)
+		})
 	}
 	return sources.Wait()
 }

@@ -44,6 +44,16 @@ type Config struct {
 	// Delivery is the group's mode: a new group takes it, and an existing group must have it. The default is
 	// PerPartition. With PerKey and PerMessage, a slow or failing message delays no other key.
 	Delivery client.DeliveryMode
+	// Topics, if not empty, are patterns of which a message's waggle-topic header must match one. In a pattern,
+	// * stands for text without dots and ** for any text.
+	Topics []string
+	// Filter, if not empty, is an RFC 9535 logical expression that a message must satisfy, such as
+	// "@.payload.amount > 100".
+	//
+	// If Topics or Filter is set, the worker stores both in the group before its first pop. They then apply to all the
+	// group's consumers, and other messages are completed without being delivered. If neither is set, the group keeps
+	// what it has.
+	Filter string
 	// Concurrency is the number of handlers that may run at once. The default is 16.
 	Concurrency int
 	// Batch is the maximum number of messages per pop. The default is 500.
@@ -146,6 +156,8 @@ func newWorker(c *client.Client, config Config, handlers []Handler) (w *worker, 
 //
 // With PerKey and PerMessage, the error matches client.ErrDeliveryMismatch if the group has another mode,
 // client.ErrDeliveryUnsupported if a broker is too old, and client.ErrUnsupported if the upgrade is not finalized.
+// With Topics or Filter, it matches client.ErrInvalid if one is invalid, and client.ErrUnsupported if the broker
+// or the database cannot filter.
 func Run(ctx context.Context, c *client.Client, config Config, handlers ...Handler) error {
 	if config.leasesMessages() {
 		return RunPool(ctx, c, PoolConfig{Concurrency: config.Concurrency}, Serve(config, handlers...))
@@ -155,6 +167,12 @@ func Run(ctx context.Context, c *client.Client, config Config, handlers ...Handl
 	if err != nil {
 		return err
 	}
+	if err := w.declareFilter(ctx); err != nil {
+		return err
+	}
+	stopWatching := w.watchFilter(ctx)
+	defer stopWatching()
+
 	consumers, ctx := errgroup.WithContext(ctx)
 	work, abort := w.workContext(ctx)
 	defer abort()

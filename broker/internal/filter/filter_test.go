@@ -15,7 +15,8 @@ const order = ` {"id": 9007199254740993, "amount": 120.50, "paid": true, "note":
 	"tags": ["a", "b"], "items": [{"sku": "x", "n": 1}, {"sku": "y", "n": 3}], "tw\u0069ce": 1, "twice": 2} `
 
 func orderMetadata() segment.Metadata {
-	return withTopic("order.paid").WithKey([]byte("c-7")).WithHeader([]byte("region"), []byte("eu")).WithSchemaVersion(2)
+	keyed := withTopic("order.paid").WithKey([]byte("c-7"))
+	return keyed.WithHeader([]byte("region"), []byte("eu")).WithSchemaVersion(2)
 }
 
 func withTopic(topic string) segment.Metadata {

@@ -205,6 +205,7 @@ func (g *groupCopy) copySettings(ctx context.Context) error {
 	request := client.ConfigureGroupRequest{
 		Group: g.group.Name, Queue: g.queue.Name,
 		MaxInFlight: &settings.MaxInFlight, RatePerSecond: &settings.RatePerSecond, Paused: &settings.Paused,
+		Topics: new(settings.Topics.Patterns()), Filter: &settings.Filter,
 	}
 	request.Mode, request.From = g.subscription()
 

@@ -142,6 +142,8 @@ func settingsAreCopied(p pair) {
 	for _, request := range []client.ConfigureGroupRequest{
 		{Mode: "all", Paused: new(true), RatePerSecond: new(0.5)},
 		{Delivery: client.PerMessage, MaxInFlight: new(7)},
+		{Topics: &[]string{"a.*", "b"}, Filter: new("@.key")},
+		{Topics: &[]string{}, Filter: new("")},
 		{Delivery: client.PerPartition, MaxInFlight: new(0), Paused: new(false), RatePerSecond: new(0.0)},
 	} {
 		p.configureGroup(p.source, request)

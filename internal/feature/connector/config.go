@@ -140,6 +140,12 @@ type Destination struct {
 
 	// Delivery is the mode of the destination's consumer group. Empty means partition.
 	Delivery string `yaml:"delivery" enum:"partition key message"`
+	// StartFrom is where a new destination begins: at the oldest message, or with the next one. Empty means all.
+	StartFrom string `yaml:"startFrom" enum:"all new"`
+	// Topics are patterns of which a message's waggle-topic header must match one. Empty means all messages.
+	Topics []string `yaml:"topics"`
+	// Filter is a JSONPath expression that a message must satisfy. Empty means all messages.
+	Filter string `yaml:"filter"`
 }
 
 // Timeout bounds one attempt.

@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/net/http/httpguts"
 
+	"waggle/broker"
 	"waggle/internal/lib/pgconnect"
 	"waggle/internal/lib/textfile"
 	"waggle/internal/lib/usertable"
@@ -157,5 +158,9 @@ func (d *decoder) checkDestination(path string, c *Destination) {
 	d.require(c.Path == "" || c.Path[0] == '/' && err == nil, path+".path", "must be a URL path that begins with /")
 	for name, value := range c.Headers {
 		d.require(httpguts.ValidHeaderFieldName(name) && httpguts.ValidHeaderFieldValue(string(value)), path+".headers."+name, "is not a valid header")
+	}
+
+	if _, err := broker.CompileFilter(c.Topics, c.Filter); err != nil {
+		d.fail(path, "%v", err)
 	}
 }

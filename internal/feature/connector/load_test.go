@@ -90,3 +90,20 @@ func TestAnUnknownDeliveryModeIsRejected(t *testing.T) {
 	_, errs := parse([]byte(`destinations: {d: {type: inbox, queue: q, delivery: keys}}`), noVariables)
 	require.EqualError(t, errors.Join(errs...), "destinations.d.delivery: must be one of partition, key, message")
 }
+
+func TestADestinationsFilterIsChecked(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("../../../docs/filters.md")
+	require.NoError(t, err)
+	example := regexp.MustCompile("(?s)```yaml(.*?)```").FindSubmatch(text)[1]
+
+	f, errs := parse(example, noVariables)
+	require.Empty(t, errs)
+	require.Equal(t, []string{"order.*"}, f.Destinations["review"].Topics)
+	require.Equal(t, "new", f.Destinations["review"].StartFrom)
+
+	const faulty = `destinations: {d: {type: inbox, queue: q, filter: "@.key = 1", startFrom: now}}`
+	_, errs = parse([]byte(faulty), noVariables)
+	require.ErrorContains(t, errors.Join(errs...), "destinations.d: invalid filter at position 7")
+	require.ErrorContains(t, errors.Join(errs...), "destinations.d.startFrom: must be one of all, new")
+}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"waggle/client"
 )
@@ -30,6 +31,21 @@ func (v *visit) showSettings(d *client.Delivery) {
 		text(choose(settings.MaxInFlight > 0, "At most "+number(settings.MaxInFlight).Text, "No limit")),
 		text(choose(settings.RatePerSecond > 0, "At most "+formatRate(settings.RatePerSecond), "No limit")),
 	)
+
+	if settings.Filters() {
+		v.showFilter(settings)
+	}
+}
+
+// showFilter adds the settings by which a group skips messages.
+func (v *visit) showFilter(settings client.GroupSettings) {
+	s := v.section("Filter", "Setting", "The group skips messages that do not match")
+	if !settings.Topics.IsZero() {
+		s.add(text("topics"), cell{Text: strings.Join(settings.Topics.Patterns(), ", "), Class: "mono"})
+	}
+	if settings.Filter != "" {
+		s.add(text("filter"), cell{Text: settings.Filter, Class: "mono"})
+	}
 }
 
 func (v *visit) groupSettings() (client.GroupSettings, error) {

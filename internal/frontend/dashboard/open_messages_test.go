@@ -57,6 +57,14 @@ func TestDashboardManagesOpenMessagesAndGroupSettings(t *testing.T) {
 	want := client.GroupSettings{Delivery: client.PerKey, MaxInFlight: 7, RatePerSecond: 0.5, Paused: true}
 	require.Equal(t, want, settings)
 
+	filter := client.ConfigureGroupRequest{
+		Queue: markup, Group: markup, Topics: &[]string{markup}, Filter: new("@.key"),
+	}
+	_, err = c.ConfigureGroup(ctx, filter)
+	require.NoError(t, err)
+	b.open("group?queue=" + url.QueryEscape(markup) + "&group=" + url.QueryEscape(markup))
+	b.shows(`(?s)Filter.*topics.*<i class=injected>.*filter.*@\.key`)
+
 	b.click("Resume")
 	_, err = c.DeleteGroup(ctx, markup, markup, true)
 	require.NoError(t, err)

@@ -5,6 +5,7 @@ select q.id, q.options, clock_timestamp(), g.id is not null, g.registered_at is 
        g.start_at, coalesce(g.conflation, false), a.bucket, coalesce(g.id, 0),
        coalesce(nullif(j.fields ->> 'delivery', 'unset'), 'partition'), coalesce((j.fields ->> 'max_in_flight')::int, 0),
        coalesce((j.fields ->> 'rate_per_second')::float8, 0), coalesce((j.fields ->> 'paused')::boolean, false),
+       j.fields ->> 'topics', coalesce(j.fields ->> 'filter', ''),
        coalesce((j.fields ->> 'rate_tokens')::float8, 0), (j.fields ->> 'rate_at')::timestamptz
 from waggle.queue q
 left join waggle.consumer_group g on g.queue_id = q.id and g.name = $3

@@ -1,12 +1,14 @@
 -- DescribeGroup: where the group $2 of tenant $1 stands in each partition of its queues, by queue and partition, at
 -- most $3 rows. A queue without partitions is a row without one. Two index probes a partition; locks nothing.
 -- Key and message delivery are counted as in measure_lag.sql, and the settings are read as in list_groups.sql.
+-- The topics and the filter can be long, so only the first row of a queue has them.
 with groups as materialized (
   select g.id, g.queue_id, q.name as queue_name, g.conflation, g.registered_at,
          coalesce(nullif(j.fields ->> 'delivery', 'unset'), 'partition') as delivery,
          coalesce((j.fields ->> 'max_in_flight')::int, 0) as max_in_flight,
          coalesce((j.fields ->> 'rate_per_second')::float8, 0) as rate,
-         coalesce((j.fields ->> 'paused')::boolean, false) as paused
+         coalesce((j.fields ->> 'paused')::boolean, false) as paused,
+         j.fields ->> 'topics' as topics, coalesce(j.fields ->> 'filter', '') as filter
   from waggle.queue q
   join waggle.consumer_group g on g.queue_id = q.id and g.name = $2
   cross join lateral (select to_jsonb(g) as fields offset 0) j
@@ -17,7 +19,9 @@ select g.queue_name, g.conflation, p.name, coalesce(c.committed, -1) + 1,
        case when coalesce(n.next, 0) > a.first then greatest(extract(epoch from clock_timestamp() - o.created_at), 0) else 0 end::float8,
        coalesce(case when g.id < 0 then c.retry > 0 else c.lease <> '00000000-0000-0000-0000-000000000000' end
                 and c.lease_expires_at > clock_timestamp(), false),
-       g.delivery, g.max_in_flight, g.rate, g.paused
+       g.delivery, g.max_in_flight, g.rate, g.paused,
+       case when lag(g.id) over listing is distinct from g.id then g.topics end,
+       case when lag(g.id) over listing is distinct from g.id then g.filter else '' end
 from groups g
 left join (waggle.partition p left join waggle.log_start f on f.partition_id = p.id) on p.queue_id = g.queue_id
 left join waggle.cursor c on c.partition_id = p.id and c.group_id = g.id
@@ -28,5 +32,6 @@ left join lateral (select s.created_at from waggle.segment s
                    where s.partition_id = p.id and s.base_offset <= a.first
                    order by s.base_offset desc limit 1) o on true
 where p.id is null or c.id is not null or g.registered_at is not null
+window listing as (order by g.queue_name, p.name)
 order by g.queue_name, p.name
 limit $3

@@ -77,9 +77,13 @@ type noHTTP struct{}
 func (noHTTP) RoundTrip(*http.Request) (*http.Response, error) { return nil, errors.New("no HTTP API") }
 
 func (r *rollout) start(delivery string, leads bool) *rolloutBroker {
+	return r.startWith(&connector.Destination{Delivery: delivery}, leads)
+}
+
+func (r *rollout) startWith(config *connector.Destination, leads bool) *rolloutBroker {
 	env := featuretest.Open(r.t, r.database.URL, nil).Env
 	open := func(*connector.Destination) (connector.Sender, error) { return r, nil }
-	config := &connector.Destination{Type: "nats", Tenant: r.tenant, Queue: "q", Delivery: delivery}
+	config.Type, config.Tenant, config.Queue = "nats", r.tenant, "q"
 	h := &Host{env: env, file: &connector.File{
 		Destinations: map[string]*connector.Destination{"d": config},
 		Drivers:      map[string]connector.Driver{"nats": {Open: open}},

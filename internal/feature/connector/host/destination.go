@@ -57,12 +57,19 @@ type destination struct {
 	sending chan struct{} // a semaphore for attempts
 	pauses  pauseSchedule
 	retries retryErrors
+	// filter is the file's, or nil.
+	filter *broker.CompiledFilter
 	// suspended is set from the start of a pause until its workers have stopped.
 	suspended atomic.Bool
 }
 
 // run consumes the queue, and the retry queue that receives this destination's replayed dead letters.
 func (d *destination) run(ctx context.Context) (err error) {
+	d.filter, err = broker.CompileFilter(d.config.Topics, d.config.Filter)
+	if err != nil {
+		return err
+	}
+
 	if open := webhook.Open; d.inbox == nil {
 		if d.config.Type != "http" {
 			open = d.host.file.Drivers[d.config.Type].Open
@@ -80,6 +87,10 @@ func (d *destination) run(ctx context.Context) (err error) {
 	defer wrongMode.clear()
 
 	for {
+		if err := d.awaitFilter(ctx); err != nil {
+			return err
+		}
+
 		plan, err := d.choosePlan(ctx, wrongMode)
 		if err != nil {
 			return err
@@ -111,10 +122,20 @@ func (d *destination) runWorkers(ctx context.Context, plan deliveryPlan, logger 
 			config.Concurrency = cap(d.sending) // a message in back-off holds no handler
 			deliver = d.deliverOnce
 		}
+		if config.Queue == d.config.Queue {
+			deliver = d.unlessExcluded(deliver)
+		}
 
 		workers.Go(func() error {
 			defer endPlan()
 			return worker.Run(running, d.host.client(d.config.Tenant), config, worker.Handle(deliver).OtherVersions())
+		})
+	}
+	if d.filter != nil {
+		workers.Go(func() error {
+			defer endPlan()
+			d.watchFilter(running)
+			return nil
 		})
 	}
 	plan.awaitEnd(planned)
@@ -163,6 +184,8 @@ func (d *destination) workerConfigs() []worker.Config {
 	replays := main
 	replays.Queue = main.RetryQueue()
 	replays.MaxBytes = share / 4
+
+	main.SkipExisting = d.config.StartFrom == "new"
 	return []worker.Config{main, replays}
 }
 

@@ -1,0 +1,125 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"waggle/broker"
+	"waggle/broker/segment"
+	"waggle/client"
+	"waggle/client/worker"
+	"waggle/internal/lib/retry"
+	"waggle/pg"
+)
+
+// A destination's filter is stored in its group, and only the leader changes it, as with the delivery mode. But a
+// broker whose file differs does not consume at all: the stored filter would skip messages that its file asks for.
+
+const (
+	// filterPollInterval separates the attempts to agree with the stored filter.
+	filterPollInterval = 500 * time.Millisecond
+	// filterWatchInterval separates the checks of a running destination that has a filter.
+	filterWatchInterval = 5 * time.Second
+)
+
+var errFilterDiffers = errors.New("not delivering: the group has other topics or another filter than this broker's " +
+	"file, and only the leader changes them: give every broker the same file")
+
+// awaitFilter returns when the group has the file's filter. Until then, the status shows the reason.
+func (d *destination) awaitFilter(ctx context.Context) error {
+	waiting := d.newFailure()
+	defer waiting.clear()
+
+	for began := time.Now(); ; {
+		err := d.alignFilter(ctx)
+		if !errors.Is(err, errFilterDiffers) && !errors.Is(err, pg.ErrNotFinalized) {
+			return err
+		}
+
+		// A broker that has just started may be about to become the leader.
+		if time.Since(began) > d.pauses.length {
+			waiting.set(err)
+		}
+		if err := retry.Sleep(ctx, filterPollInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// alignFilter gives the group the file's filter if the group is new or this broker is the leader.
+func (d *destination) alignFilter(ctx context.Context) error {
+	request := broker.ConfigureGroupRequest{
+		Tenant: cmp.Or(d.config.Tenant, broker.DefaultTenant),
+		Queue:  d.config.Queue, Group: broker.DestinationGroup + d.name,
+		SubscriptionMode: cmp.Or(d.config.StartFrom, "all"),
+		Topics:           &d.config.Topics, Filter: &d.config.Filter,
+	}
+
+	stored, err := d.host.env.Broker.GroupSettings(ctx, request.Tenant, request.Queue, request.Group)
+	isNew := errors.Is(err, broker.ErrNotFound)
+	switch {
+	case err != nil && !isNew:
+		return fmt.Errorf("read the filter: %w", err)
+	case slices.Equal(stored.Topics, d.config.Topics) && stored.Filter == d.config.Filter:
+		return nil
+	case isNew:
+		request.Delivery = new(d.configuredMode())
+	case d.host.terms.Load() == 0:
+		return errFilterDiffers
+	}
+
+	if _, err := d.host.env.Broker.ConfigureGroup(ctx, request); err != nil {
+		return fmt.Errorf("not delivering: set the filter: %w", err)
+	}
+	return nil
+}
+
+// watchFilter returns when the context ends, or the group has another filter that this broker cannot change. The leader
+// restores the filter of a group that was deleted, and then created again by a pop.
+func (d *destination) watchFilter(ctx context.Context) {
+	for retry.Sleep(ctx, filterWatchInterval) == nil {
+		if errors.Is(d.alignFilter(ctx), errFilterDiffers) {
+			return
+		}
+	}
+}
+
+// deliverFunc is a destination's handler.
+type deliverFunc = func(context.Context, worker.Message[json.RawMessage]) error
+
+// unlessExcluded returns a handler that completes excluded messages without sending them.
+func (d *destination) unlessExcluded(deliver deliverFunc) deliverFunc {
+	return func(ctx context.Context, m worker.Message[json.RawMessage]) error {
+		if d.excludes(&m.Message) {
+			return nil
+		}
+		return deliver(ctx, m)
+	}
+}
+
+// excludes reports whether the file's filter rejects a message that the group has delivered. That happens only until
+// watchFilter notices a difference, but the receiver must not get such a message.
+func (d *destination) excludes(m *client.Message) bool {
+	if d.filter == nil {
+		return false
+	}
+
+	var metadata segment.Metadata
+	for name, value := range m.Headers {
+		metadata = metadata.WithHeader([]byte(name), []byte(value))
+	}
+	if m.SchemaVersion > 0 {
+		metadata = metadata.WithSchemaVersion(m.SchemaVersion)
+	}
+
+	// A client cannot tell an empty key from none, so either may match.
+	if m.Key == "" && d.filter.Match(metadata, m.Data) {
+		return false
+	}
+	return !d.filter.Match(metadata.WithKey([]byte(m.Key)), m.Data)
+}
