@@ -415,7 +415,7 @@ var unexpectedStatus = regexp.MustCompile(`(?m)^HTTP (000|40[0-8]|4[1-9]\d|5\d\d
 // themselves or a container engine, run other tests, or start one more broker, are only parsed.
 var executed = []string{
 	"README.md", "docs/http-api.md", "docs/mesh.md", "docs/leader.md", "docs/upgrades.md", "docs/operations.md",
-	"docs/consumers.md", "docs/jobs.md",
+	"docs/consumers.md", "docs/jobs.md", "docs/filters.md",
 }
 
 var notExecuted = regexp.MustCompile(`(?m)^(make|go test|docker|bin/waggle (serve|bench)) `)
@@ -447,6 +447,8 @@ func TestTheDocumentsRunAsWritten(t *testing.T) {
 		require.Contains(t, api, expected)
 	}
 	require.Contains(t, outputs["docs/jobs.md"], `"template":"welcome"`)
+	require.Contains(t, outputs["docs/filters.md"], `"amount":2500`)
+	require.NotContains(t, outputs["docs/filters.md"], `"amount":40`)
 	requireMetricsAreDocumented(t, c)
 	requireExpressionsHaveMetrics(t, c)
 }
