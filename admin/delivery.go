@@ -51,6 +51,8 @@ type Delivery struct {
 	RateBalance *float64 `json:"rateBalance,omitempty"`
 	// Open is nil with partition delivery, and in a brief response.
 	Open *DeliveryOpen `json:"open,omitempty"`
+	// PendingReplays counts the replayed dead letters among Pending, or those of the message that was asked for.
+	PendingReplays int64 `json:"pendingReplays,omitempty"`
 }
 
 // Subscription is how a group began.
@@ -199,6 +201,9 @@ func (r *Reader) Delivery(ctx context.Context, tenant uuid.UUID, q DeliveryQuest
 	}
 	for i := range partitions {
 		d.add(r.ids, &partitions[i])
+	}
+	if err := r.addDeliveryReplays(ctx, tenant, q, d); err != nil {
+		return nil, err
 	}
 	if err := r.tryToOpen(ctx, d, row, partitions); err != nil {
 		return nil, failed("read messages", err)

@@ -45,7 +45,7 @@ func (r *Reader) addOpen(
 	examples := map[**OpenMessage]*openEntry{}
 	lister, err := r.viewOpen(ctx, tenant, group, func(all openEntries) openEntries {
 		selected := all.within(group.Partition)
-		d.Open.Total, d.Open.InFlight, d.Open.Counts = int64(len(all)), all.count().Leased, selected.count()
+		d.Open.Total, d.Open.InFlight, d.Open.Counts = all.stored(), all.count().Leased, selected.count()
 
 		examples[&d.Open.NextExpiry] = selected.soonest(OpenLeased)
 		examples[&d.Open.NextRetry] = selected.soonest(OpenRetryWait)

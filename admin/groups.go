@@ -125,7 +125,7 @@ func (r *Reader) Groups(ctx context.Context, tenant uuid.UUID) ([]Group, error) 
 	for i := range rows {
 		groups[i] = groupOf(&rows[i])
 	}
-	return groups, nil
+	return groups, r.addGroupReplays(ctx, tenant, groups)
 }
 
 // startModes are the words for where a registered group began.
@@ -193,7 +193,7 @@ func (r *Reader) Group(ctx context.Context, tenant uuid.UUID, name string) ([]Gr
 			Partition: *row.Partition, Consumed: row.Consumed, Lag: row.Records, TimeLag: seconds(row.Seconds), LeaseActive: row.Leased,
 		})
 	}
-	return queues, nil
+	return queues, r.addPartitionReplays(ctx, tenant, storable(name), queues)
 }
 
 // Depth measures what the group has before it, or returns nil when the tenant has no such queue. The sums are over all
@@ -220,5 +220,5 @@ func (r *Reader) Depth(ctx context.Context, tenant uuid.UUID, queue, group strin
 			})
 		}
 	}
-	return depth, nil
+	return depth, r.addDepthReplays(ctx, tenant, queue, storable(group), depth)
 }

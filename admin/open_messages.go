@@ -49,6 +49,8 @@ type OpenMessage struct {
 	BehindOffset *int64 `json:"behindOffset,omitempty"`
 	// Blocks counts the messages that wait behind this one.
 	Blocks int64 `json:"blocks"`
+	// Replayed marks a dead letter that was replayed for this group.
+	Replayed bool `json:"replayed,omitempty"`
 }
 
 // OpenMessageQuery selects a page of open messages.
@@ -67,7 +69,7 @@ type OpenMessageQuery struct {
 
 // OpenMessagePage lists open messages by partition, in order of creation, and offset.
 type OpenMessagePage struct {
-	// Delivery is the group's mode. A group with partition delivery has no open messages.
+	// Delivery is the group's mode. With partition delivery, only pending replays are listed.
 	Delivery string `json:"delivery"`
 	// At is the database's time.
 	At Moment `json:"at"`
@@ -117,8 +119,8 @@ func (r *Reader) openMessages(
 	}
 
 	page := &OpenMessagePage{Delivery: group.Delivery, At: Moment(group.Now), Messages: []OpenMessage{}}
-	if group.ID > 0 {
-		return page, nil
+	if exists, err := r.db.HasReplayTable(ctx); !exists {
+		return page, failedOrNil("read the schema version", err)
 	}
 
 	var chosen openEntries
@@ -185,6 +187,7 @@ func parseAfter(after string) (at pg.OffsetPlace, err error) {
 type openLister struct {
 	reader *Reader
 	queue  int64
+	group  int64
 	places map[int64]*place
 	errors map[int64][]byte
 
@@ -200,7 +203,7 @@ type openLister struct {
 func (r *Reader) viewOpen(
 	ctx context.Context, tenant uuid.UUID, group *pg.ViewedGroup, choose func(openEntries) openEntries,
 ) (*openLister, error) {
-	lister := &openLister{reader: r, queue: group.Queue}
+	lister := &openLister{reader: r, queue: group.Queue, group: group.ID}
 	var partitions []pg.SegmentRef
 
 	err := r.db.ViewOpenMessages(ctx, group.ID, func(view pg.OpenView) error {
@@ -251,6 +254,11 @@ func (l *openLister) describe(ctx context.Context, entry *openEntry) (*OpenMessa
 	}
 	if at := l.places[row.Partition]; at != nil {
 		m.Partition = at.Partition
+	}
+
+	if row.Replayed {
+		m.Replayed = true
+		return m, l.describeReplay(ctx, entry.position(), m)
 	}
 
 	if err := l.load(ctx, entry.position()); err != nil {

@@ -99,7 +99,7 @@ func (all openEntries) appendRow(row *pg.ViewedRow, now time.Time) openEntries {
 			entry.key = binary.BigEndian.Uint64(hashes)
 			hashes = hashes[memberHashBytes:]
 		}
-		if offset >= row.Start || state == OpenLeased {
+		if offset >= row.Start || row.Replayed || state == OpenLeased {
 			all = append(all, entry)
 		}
 	}
@@ -166,6 +166,16 @@ func (all openEntries) find(at pg.OffsetPlace) *openEntry {
 		return nil
 	}
 	return rest[0]
+}
+
+// stored counts the entries that the limit on open messages applies to.
+func (all openEntries) stored() (n int64) {
+	for _, entry := range all {
+		if entry.row.ID >= 0 {
+			n++
+		}
+	}
+	return n
 }
 
 func (all openEntries) count() (counts OpenCounts) {

@@ -88,6 +88,7 @@ func BadInputs() map[string][]BadInput {
 		inputs[name] = rows
 	}
 	addBadDeliveryInputs(inputs)
+	addBadReplayInputs(inputs)
 	return inputs
 }
 

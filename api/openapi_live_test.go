@@ -79,6 +79,8 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	check(404, "GET", message, "/api/v1/messages/"+partition+"/nobody", "")
 	letters := plain(200, "GET", "/api/v1/dlq", "").(map[string]any)["messages"].([]any)
 	letter := letters[0].(map[string]any)["id"].(string)
+	plain(200, "POST", "/api/v1/dlq/replay", `{"queue":"bills","scope":"queue","dryRun":true}`)
+	check(409, "POST", "/api/v1/dlq/{id}/replay/group", "/api/v1/dlq/"+letter+"/replay/group", "")
 	check(200, "POST", "/api/v1/dlq/{id}/replay", "/api/v1/dlq/"+letter+"/replay", "")
 	check(404, "POST", "/api/v1/dlq/{id}/replay", "/api/v1/dlq/"+letter+"/replay", "")
 	check(404, "POST", message+"/retry", "/api/v1/messages/"+partition+"/t-1/retry", "")

@@ -10,13 +10,30 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
+	"waggle/fault"
 )
 
 // retryMessage is POST /api/v1/messages/:partitionId/:transactionId/retry: the newest dead letter of the message becomes a
-// message again. The body means nothing.
+// message again. Only the scope of the body is read; earlier releases accept any body.
 func (s *Server) retryMessage(x *exchange) {
+	b := x.readBody()
+	if b == nil {
+		return
+	}
+	var fields object
+	if checkJSON(b.data) == nil {
+		fields, _ = objectOf(b.data)
+	}
+	scope, err := readScope(fields, "")
+	b.release()
+	if err != nil {
+		x.fail(http.StatusBadRequest, err.Error(), "")
+		return
+	}
+
 	id, transaction := x.messageNames()
-	s.replay(x, broker.ReplayRequest{PartitionID: id, TransactionID: transaction}, func(dst []byte) []byte {
+	request := broker.ReplayRequest{PartitionID: id, TransactionID: transaction, Scope: scope}
+	s.replay(x, request, func(dst []byte) []byte {
 		dst = append(dst, `{"success":false,"partitionId":`...)
 		dst = jsonwire.AppendString(dst, id)
 		dst = append(dst, `,"transactionId":`...)
@@ -25,13 +42,20 @@ func (s *Server) retryMessage(x *exchange) {
 	})
 }
 
-// replayDeadLetter is POST /api/v1/dlq/:id/replay; its body may name another queue and partition.
-func (s *Server) replayDeadLetter(x *exchange) {
+// replayDeadLetter is POST /api/v1/dlq/:id/replay; its body may name a scope, or another queue and partition.
+func (s *Server) replayDeadLetter(x *exchange) { s.replayByID(x, "") }
+
+// replayForGroup is POST /api/v1/dlq/:id/replay/group. Brokers up to 0.3.0 ignore the field scope and would replay to
+// every group, but they refuse this route.
+func (s *Server) replayForGroup(x *exchange) { s.replayByID(x, broker.ScopeGroup) }
+
+// replayByID takes an empty scope if the body chooses it.
+func (s *Server) replayByID(x *exchange, scope broker.ReplayScope) {
 	b := x.readBody()
 	if b == nil {
 		return
 	}
-	request, err := readReplay(b.data)
+	request, err := readReplay(b.data, scope)
 	b.release()
 	if err != nil {
 		x.fail(http.StatusBadRequest, err.Error(), "")
@@ -46,7 +70,8 @@ func (s *Server) replayDeadLetter(x *exchange) {
 }
 
 // readReplay takes an empty body for an empty object.
-func readReplay(data []byte) (request broker.ReplayRequest, err error) {
+func readReplay(data []byte, scope broker.ReplayScope) (request broker.ReplayRequest, err error) {
+	request.Scope = scope
 	if len(data) == 0 {
 		return request, nil
 	}
@@ -70,7 +95,30 @@ func readReplay(data []byte) (request broker.ReplayRequest, err error) {
 			}
 		}
 	}
+
+	request.Scope, err = readScope(fields, scope)
+	switch {
+	case err != nil:
+		return request, err
+	case scope != "" && request.Scope != scope:
+		return request, fmt.Errorf("scope must be %s on this route", scope)
+	case request.Scope == broker.ScopeGroup && (request.Queue != nil || request.Partition != nil):
+		return request, errors.New("queue and partition cannot be combined with the scope group: remove them")
+	}
 	return request, nil
+}
+
+func readScope(fields object, otherwise broker.ReplayScope) (broker.ReplayScope, error) {
+	text, err := fields.text("scope", false)
+	if text == nil {
+		return otherwise, err
+	}
+
+	scope := broker.ReplayScope(keyword(*text))
+	if scope != broker.ScopeGroup && scope != broker.ScopeQueue {
+		return "", errors.New("scope must be group or queue")
+	}
+	return scope, nil
 }
 
 func (s *Server) replay(x *exchange, request broker.ReplayRequest, gone func([]byte) []byte) {
@@ -89,13 +137,27 @@ func (s *Server) replay(x *exchange, request broker.ReplayRequest, gone func([]b
 			return append(dst, `,"dlqRowRemoved":false}`...)
 		})
 	case err != nil:
-		x.failBroker("replay failed", err)
+		s.failReplay(x, err)
 	default:
-		x.answer(http.StatusOK, func(dst []byte) []byte { return appendReplayed(dst, &r) })
+		x.answer(http.StatusOK, func(dst []byte) []byte { return appendReplayed(dst, &r, request.Scope) })
 	}
 }
 
-func appendReplayed(dst []byte, r *broker.Replayed) []byte {
+func (s *Server) failReplay(x *exchange, err error) {
+	switch {
+	case errors.As(err, new(*broker.InvalidOptionError)):
+		s.failConfigure(x, err)
+	case errors.Is(err, broker.ErrReplayRefused):
+		x.fail(http.StatusConflict, err.Error(), "replay_refused")
+	case broker.CauseOf(err).Reason == fault.MigrationRequired:
+		x.failPop(err)
+	default:
+		x.failBroker("replay failed", err)
+	}
+}
+
+// appendReplayed echoes the scope if the request had one.
+func appendReplayed(dst []byte, r *broker.Replayed, scope broker.ReplayScope) []byte {
 	result := "moved"
 	if r.Duplicate {
 		result = "duplicate"
@@ -124,5 +186,6 @@ func appendReplayed(dst []byte, r *broker.Replayed) []byte {
 	} else {
 		dst = strconv.AppendInt(dst, r.Offset, 10)
 	}
-	return append(dst, `},"dlqRowRemoved":true}`...)
+	dst = append(dst, `},"dlqRowRemoved":true`...)
+	return append(appendNonEmpty(dst, `,"scope":`, string(scope)), '}')
 }

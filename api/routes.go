@@ -96,7 +96,9 @@ func (s *Server) routes() []*route {
 		{pattern: "/api/v1/messages/:partitionId/:transactionId/retry", scoped: true, methods: post(s.retryMessage)},
 		{pattern: "/api/v1/messages/:partitionId/:transactionId", scoped: true, methods: message},
 
+		{pattern: "/api/v1/dlq/replay", scoped: true, methods: post(s.replayMany)},
 		{pattern: "/api/v1/dlq/:id/replay", scoped: true, methods: post(s.replayDeadLetter)},
+		{pattern: "/api/v1/dlq/:id/replay/group", scoped: true, methods: post(s.replayForGroup)},
 
 		{pattern: "/streams/v1/queries", scoped: true, methods: post(s.registerStream)},
 		{pattern: "/streams/v1/state/get", scoped: true, methods: post(s.readState)},

@@ -11,7 +11,7 @@ import (
 // DLQCmd groups the commands about dead letters.
 type DLQCmd struct {
 	List   DLQListCmd   `cmd:"" help:"List dead letters, newest failure first."`
-	Replay DLQReplayCmd `cmd:"" help:"Move dead letters back to their original queue or to another queue."`
+	Replay DLQReplayCmd `cmd:"" help:"Deliver dead letters again, to the group that failed them or to all."`
 	Delete DLQDeleteCmd `cmd:"" help:"Delete the dead letters of a queue."`
 }
 
@@ -48,44 +48,6 @@ func (c *DLQListCmd) Run(ctx context.Context, s *Session) error {
 		}
 		table(w, rows)
 	})
-}
-
-// DLQReplayCmd moves dead letters.
-type DLQReplayCmd struct {
-	Connection
-	Output
-	IDs       []string `arg:"" name:"id" help:"Dead letter IDs, as shown by dlq list."`
-	Queue     string   `env:"-" help:"Destination queue. Defaults to the original queue."`
-	Partition string   `env:"-" help:"Destination partition. Defaults to the original partition."`
-}
-
-// Run implements the command. It goes on after a dead letter that cannot be moved, and fails in the end.
-func (c *DLQReplayCmd) Run(ctx context.Context, s *Session) error {
-	cl, err := c.connect()
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	moved := []client.Replayed{}
-	failed := 0
-	for _, id := range c.IDs {
-		got, err := cl.ReplayDeadLetter(ctx, client.Replay{ID: id, Queue: c.Queue, Partition: c.Partition})
-		if err != nil {
-			failed++
-			printf(s.Stderr, "waggle: %s was not replayed: %s\n", id, err)
-			continue
-		}
-		moved = append(moved, got)
-	}
-	err = c.print(s.Stdout, moved, func(w io.Writer) {
-		for _, m := range moved {
-			printf(w, "%s %s to %s/%s as %s\n", m.DeadLetter, m.Result, m.Queue, m.Partition, m.ReplayedAs.MessageID)
-		}
-	})
-	if err == nil && failed > 0 {
-		return Fail(ExitFailed, nil)
-	}
-	return err
 }
 
 // DLQDeleteCmd deletes dead letters.

@@ -53,7 +53,7 @@ func (c *GroupMessagesCmd) Run(ctx context.Context, s *Session) error {
 }
 
 func (c *GroupMessagesCmd) printPage(w io.Writer, page *client.OpenMessagePage) {
-	if page.Delivery == client.PerPartition {
+	if page.Delivery == client.PerPartition && page.Counts == (client.OpenCounts{}) {
 		printf(w, "%s uses partition delivery, which has no open messages; "+
 			"run `waggle why %s --group %s` to see its leases\n",
 			whose(c.Group), shellWord(c.Queue), shellWord(c.Group))
@@ -70,8 +70,13 @@ func (c *GroupMessagesCmd) printPage(w io.Writer, page *client.OpenMessagePage) 
 	rows := [][]string{{"PARTITION", "OFFSET", "TRANSACTION", "KEY", "STATE", "ATTEMPT", "UNTIL", "ERROR"}}
 	for i := range page.Messages {
 		m := &page.Messages[i]
+		state := string(m.State)
+		if m.Replayed {
+			state += " (replayed)"
+		}
+
 		rows = append(rows, []string{
-			m.Partition, number(m.Offset), orDash(m.TransactionID), orDash(m.Key), string(m.State),
+			m.Partition, number(m.Offset), orDash(m.TransactionID), orDash(m.Key), state,
 			number(int64(m.Attempt)), waitsUntil(m), orDash(shortError(m.LastError)),
 		})
 	}

@@ -90,7 +90,12 @@ func reasonsOf(f *deliveryFacts) []Reason {
 		reasons = append(reasons, f.groupPaused())
 	}
 	waits := d.Pending > 0
+	if d.PendingReplays > 0 {
+		reasons = append(reasons, f.replayed())
+	}
 	switch {
+	case f.asked.TransactionID != "" && d.PendingReplays > 0:
+		return reasons
 	case f.asked.TransactionID != "":
 		var fate []Reason
 		fate, waits = f.message()
@@ -254,7 +259,9 @@ func (f *deliveryFacts) deadLettered() Reason {
 		Name: "dead_lettered", Messages: d.DeadLetters.Count, Partition: newest.Partition,
 		Text: fmt.Sprintf("%s dead-lettered %s, most recently %s in partition %s at %s after %d retries: %s", whose(d.Group),
 			messages(d.DeadLetters.Count), newest.TransactionID, newest.Partition, moment(newest.FailedAt), newest.RetryCount, orDash(newest.Error)),
-		Remedy: "Run `waggle dlq list " + shellWord(d.Queue) + f.groupFlag() + "` to list them and `waggle dlq replay` to replay them.",
+		Remedy: "Run `waggle dlq list " + shellWord(d.Queue) + f.groupFlag() + "` to list them. " +
+			"Once the cause is fixed, `waggle dlq replay --queue " + shellWord(d.Queue) + " --group " +
+			shellWord(d.Group) + " --scope group` delivers them again to this group only.",
 	}
 }
 
@@ -459,6 +466,10 @@ func (f *deliveryFacts) describe(name string, h *hold) Reason {
 	case "leased":
 		r.Text = fmt.Sprintf("%s: %s holds the first %d in %s until %s, with lease %s; later messages in that partition are blocked.",
 			waiting, f.consumerOf(p.Lease), p.Lease.To-p.Next, p.Partition, ends, p.Lease.ID)
+		if p.Lease.To <= p.Next {
+			r.Text = fmt.Sprintf("%s: %s holds a replayed dead letter in %s until %s, which blocks that partition.",
+				waiting, f.consumerOf(p.Lease), p.Partition, ends)
+		}
 		r.Remedy = fmt.Sprintf("Acknowledging all leased messages unblocks the partition immediately; otherwise they are redelivered when the lease expires. leaseTime is %d s.", f.option("leaseTime"))
 	case "retry_backoff":
 		r.Text = fmt.Sprintf("%s: a consumer failed or postponed the next message; back-off withholds %s until %s.", waiting, p.Partition, ends)

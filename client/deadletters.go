@@ -25,6 +25,8 @@ type Replay struct {
 	ID        string
 	Queue     string
 	Partition string
+	// Scope defaults to ScopeQueue. ScopeGroup cannot be combined with Queue or Partition.
+	Scope ReplayScope
 }
 
 // Replayed is a dead letter that became a message again. Result is moved, or duplicate when an earlier replay had
@@ -38,10 +40,22 @@ type Replayed struct {
 		MessageID     string `json:"message_id"`
 		TransactionID string `json:"transaction_id"`
 	} `json:"replayedAs"`
+	// Group is the group that failed the message.
+	Group string `json:"consumerGroup,omitempty"`
+	// Scope is ScopeGroup, or empty if every group receives the message.
+	Scope ReplayScope `json:"scope,omitempty"`
 }
 
 // ReplayDeadLetter moves a dead letter back into a queue. Repeating it is safe.
+//
+// With ScopeGroup, the error matches ErrUnsupported if the broker is too old or the database upgrade is not finalized,
+// and ErrConflict if the group has been deleted or has too many pending replays. The dead letter is then kept.
 func (c *Client) ReplayDeadLetter(ctx context.Context, r Replay) (Replayed, error) {
+	path, err := replayPath(r)
+	if err != nil {
+		return Replayed{}, err
+	}
+
 	fields := map[string]string{}
 	if r.Queue != "" {
 		fields["queue"] = r.Queue
@@ -54,10 +68,13 @@ func (c *Client) ReplayDeadLetter(ctx context.Context, r Replay) (Replayed, erro
 		return Replayed{}, fmt.Errorf("encode replay: %w", err)
 	}
 	var got Replayed
-	_, err = c.doJSON(ctx, call{method: http.MethodPost, path: "/api/v1/dlq/" + url.PathEscape(r.ID) + "/replay", body: body}, &got)
+	_, err = c.doJSON(ctx, call{method: http.MethodPost, path: path, body: body}, &got)
 	var refused *Error
 	if errors.As(err, &refused) && refused.Status == http.StatusNotFound && refused.Again {
 		return got, &LostAnswerError{URL: refused.URL, Err: err} // it is gone, probably because that call has moved it
+	}
+	if r.Scope == ScopeGroup {
+		err = explainMissingRoute("replay for one group", err)
 	}
 	return got, err
 }

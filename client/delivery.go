@@ -52,6 +52,8 @@ type Delivery struct {
 	RateBalance *float64 `json:"rateBalance,omitempty"`
 	// Open is nil unless the group uses key or message delivery.
 	Open *DeliveryOpen `json:"open,omitempty"`
+	// PendingReplays counts the replayed dead letters among Pending, or those of the message that was asked for.
+	PendingReplays int64 `json:"pendingReplays,omitempty"`
 }
 
 // Subscription is how a group began. Mode is all, new or timestamp, or empty for one that only popped single partitions.

@@ -62,6 +62,8 @@ type OpenMessage struct {
 	BehindOffset *int64 `json:"behindOffset,omitempty"`
 	// Blocks counts the messages that wait behind this one.
 	Blocks int64 `json:"blocks"`
+	// Replayed marks a dead letter that was replayed for this group.
+	Replayed bool `json:"replayed,omitempty"`
 }
 
 // OpenCounts are numbers of open messages by state.
@@ -94,7 +96,7 @@ type OpenMessageQuery struct {
 
 // OpenMessagePage lists open messages by partition and offset.
 type OpenMessagePage struct {
-	// Delivery is the group's mode. A group with partition delivery has no open messages.
+	// Delivery is the group's mode. With partition delivery, only pending replays are listed.
 	Delivery DeliveryMode `json:"delivery"`
 	// At is the database's time.
 	At time.Time `json:"at"`

@@ -120,7 +120,11 @@ type GroupLag struct {
 
 // MeasureLag returns the groups that are furthest behind, at most limit, and how many groups there are.
 func (d *DB) MeasureLag(ctx context.Context, limit int) (lags []GroupLag, groups int, err error) {
-	return measureLag(ctx, d.pool, limit)
+	lags, groups, err = measureLag(ctx, d.pool, limit)
+	if err != nil {
+		return nil, 0, err
+	}
+	return lags, groups, d.addReplayLag(ctx, lags)
 }
 
 func measureLag(ctx context.Context, db querier, limit int) (lags []GroupLag, groups int, err error) {

@@ -46,7 +46,7 @@ func (d *DB) ViewOpenMessages(ctx context.Context, group int64, read func(OpenVi
 
 // ViewedRow is up to 64 open messages in the same state. Schema step 16 describes the columns.
 type ViewedRow struct {
-	// ID identifies the row within its group.
+	// ID identifies the row within its group. It is negative for a replay that has no row among the open messages.
 	ID int64
 	// Bit n of Members stands for the offset First + n of the Partition.
 	Partition, First, Members int64
@@ -62,13 +62,15 @@ type ViewedRow struct {
 	Lease *uuid.UUID
 	// Hashes has 16 bytes for each member. The first 8 are the hash of its key, or 0.
 	Hashes []byte
+	// Replayed says that the members are replayed dead letters, which retention does not remove.
+	Replayed bool
 }
 
 // Rows returns all rows of the group, in no particular order.
 func (v OpenView) Rows(ctx context.Context) ([]ViewedRow, error) {
 	return collect(ctx, v.tx, "open_view_rows", func(row pgx.CollectableRow) (r ViewedRow, err error) {
 		err = row.Scan(&r.ID, &r.Partition, &r.First, &r.Members, &r.Start, &r.Leased,
-			&r.Attempts, &r.Failures, &r.Expiries, &r.Due, &r.Lease, &r.Hashes)
+			&r.Attempts, &r.Failures, &r.Expiries, &r.Due, &r.Lease, &r.Hashes, &r.Replayed)
 		return r, err
 	}, v.group)
 }

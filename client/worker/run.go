@@ -151,12 +151,15 @@ func (s *source) fail(r *run, n int, err error) {
 
 // rejectFirst applies the verdict to the keys of a mixed run's first n messages, and hands the other keys back.
 func (s *source) rejectFirst(r *run, n int, v verdict) {
-	last := r.messages[n-1].Offset
+	failed := make(map[int64]bool, n) // replayed messages are not in offset order
+	for i := range n {
+		failed[r.messages[i].Offset] = true
+	}
 	parts := s.splitByKey(r.lease, r.messages)
 	r.messages = nil
 
 	for i := range parts {
-		if parts[i].messages[0].Offset <= last {
+		if failed[parts[i].messages[0].Offset] {
 			s.reject(&parts[i], v)
 		} else {
 			s.handBack(&parts[i])

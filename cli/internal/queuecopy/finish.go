@@ -46,6 +46,9 @@ func (q *Queue) Finish(ctx context.Context) (Report, error) {
 		report.Verified += result.verified
 	}
 	report.Checksum = fmt.Sprintf("%x", sum.Sum(nil))
+	if err := q.checkReplays(ctx); err != nil {
+		return report, err
+	}
 	if report.Groups, err = q.copyGroups(ctx, ranges, checkpoints); err != nil {
 		return report, err
 	}

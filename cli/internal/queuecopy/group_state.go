@@ -102,8 +102,10 @@ func (r groupReader) listOpen(ctx context.Context, partition string) (map[string
 		}
 
 		for i := range page.Messages {
-			m := &page.Messages[i]
-			open[m.Partition] = append(open[m.Partition], m.Offset)
+			// A replay is not a position in the log. At the target, the copy would complete it.
+			if m := &page.Messages[i]; !m.Replayed {
+				open[m.Partition] = append(open[m.Partition], m.Offset)
+			}
 		}
 		if page.NextAfter == "" {
 			return open, nil

@@ -64,8 +64,12 @@ var actions = map[string]action{
 		run: func(v *visit) error { return v.actOnMessage(v.client.DeadLetterOpenMessage) },
 	},
 	"replay": {
-		label: "Replay", note: "Each dead letter is appended for all groups of its queue, oldest first, so select a message that failed in several groups only once. A destination's go only to that destination.", done: "The dead letters were replayed.",
-		fields: (*visit).showSelected, run: (*visit).replayLetters,
+		label: "Replay", note: replayNote, done: "The dead letters were replayed.",
+		fields: (*visit).replayFields, run: (*visit).replayLetters,
+	},
+	"replay-all": {
+		label: "Replay in bulk", note: replayNote, done: "The dead letters were replayed.",
+		fields: (*visit).replayAllFields, run: (*visit).replayAll,
 	},
 	"delete-letters": {
 		label: "Delete dead letters", note: "This permanently deletes the selected dead letters.", done: "The dead letters were deleted.", destructive: true,

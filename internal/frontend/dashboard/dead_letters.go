@@ -40,7 +40,10 @@ func (v *visit) deadLetters() {
 		return
 	}
 	if query.Queue != "" {
-		v.Buttons = []cell{v.button("delete-all-letters", "queue", query.Queue, "group", query.Group)}
+		v.Buttons = []cell{
+			v.button("replay-all", "queue", query.Queue, "group", query.Group),
+			v.button("delete-all-letters", "queue", query.Queue, "group", query.Group),
+		}
 	}
 	byError := map[string][]client.DeadLetterMessage{}
 	for _, l := range letters {
@@ -140,10 +143,6 @@ func (v *visit) eachLetter(do func(id string) error) error {
 		}
 	}
 	return result
-}
-
-func (v *visit) replayLetters() error {
-	return v.eachLetter(func(id string) error { return errorOf(v.client.ReplayDeadLetter(v.ctx, client.Replay{ID: id})) })
 }
 
 func (v *visit) deleteLetters() error {

@@ -66,7 +66,7 @@ func (v *visit) group() {
 		if d.Subscription != nil {
 			v.showSettings(d)
 		}
-		if leasesMessages(d.Settings) {
+		if leasesMessages(d.Settings) || d.PendingReplays > 0 {
 			v.openMessages(queue, group)
 		}
 		v.partitionTable(d)

@@ -43,8 +43,17 @@ func (v *visit) openMessages(queue, group string) {
 			until = text("after offset " + number(*m.BehindOffset).Text)
 		}
 
-		s.add(text(m.Partition), offset, text(shorten(m.Key, 200)), openBadges[m.State], number(m.Attempt), until,
-			text(shorten(m.LastError, 200)), v.openActions(queue, group, m))
+		state := openBadges[m.State]
+		if m.Replayed {
+			state.Text += " (replayed)"
+		}
+		var actions cell
+		if page.Delivery != client.PerPartition {
+			actions = v.openActions(queue, group, m)
+		}
+
+		s.add(text(m.Partition), offset, text(shorten(m.Key, 200)), state, number(m.Attempt), until,
+			text(shorten(m.LastError, 200)), actions)
 	}
 }
 

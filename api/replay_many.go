@@ -1,0 +1,164 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"waggle/admin"
+	"waggle/broker"
+)
+
+// maxErrorContains bounds the text that a bulk replay searches for, in bytes.
+const maxErrorContains = 4096
+
+var bulkReplayFields = []string{"queue", "consumerGroup", "errorContains", "from", "to", "limit", "scope", "dryRun"}
+
+// bulkReplayer is the optional part of a Broker that replays in bulk. Without it, the route returns 404.
+type bulkReplayer interface {
+	ReplayMany(ctx context.Context, request broker.ReplayManyRequest) (broker.ReplayCounts, error)
+}
+
+// bulkReplayResult is the response of a bulk replay.
+type bulkReplayResult struct {
+	Replayed  int                `json:"replayed"`
+	Remaining int                `json:"remaining"`
+	Scope     broker.ReplayScope `json:"scope"`
+	// To is the bound that was applied. A client repeats it, so that a message that fails again is not selected again.
+	To time.Time `json:"to"`
+}
+
+// replayMany is POST /api/v1/dlq/replay.
+func (s *Server) replayMany(x *exchange) {
+	b := x.readBody()
+	if b == nil {
+		return
+	}
+	request, err := readReplayMany(x.r.URL.RawQuery, b.data)
+	b.release()
+	if err != nil {
+		x.fail(http.StatusBadRequest, err.Error(), "")
+		return
+	}
+	replayer, ok := s.parts.Broker.(bulkReplayer)
+	if !ok {
+		noSuchRoute(x)
+		return
+	}
+
+	request.Tenant = x.tenant
+	result, err := s.replayBatch(x.r.Context(), replayer, request)
+	switch {
+	case errors.Is(err, broker.ErrNotFound):
+		x.fail(http.StatusNotFound, "Queue not found", "queue_not_found")
+	case err != nil:
+		s.failReplay(x, err)
+	default:
+		x.marshal(result, nil)
+	}
+}
+
+// replayBatch replays dead letters that had failed when the request began, by the database's clock.
+func (s *Server) replayBatch(
+	ctx context.Context, replayer bulkReplayer, request broker.ReplayManyRequest,
+) (bulkReplayResult, error) {
+	question := admin.DeliveryQuestion{Queue: request.Queue, Group: broker.QueueMode, Brief: true}
+	queue, err := s.parts.Reads.Delivery(ctx, request.Tenant, question)
+	if err != nil {
+		return bulkReplayResult{}, err
+	}
+	if queue == nil {
+		return bulkReplayResult{}, broker.ErrNotFound
+	}
+	if now := time.Time(queue.At); request.To.IsZero() || request.To.After(now) {
+		request.To = now
+	}
+
+	counts, err := replayer.ReplayMany(ctx, request)
+	if counts.Replayed > 0 {
+		s.logger.Info("dead letters replayed", zap.Stringer("tenant", request.Tenant),
+			zap.String("queue", request.Queue), zap.Stringp("group", request.Group),
+			zap.String("scope", string(request.Scope)), zap.Int("replayed", counts.Replayed))
+	}
+
+	// Report the progress. A later request reaches the dead letter that caused the error, and reports that.
+	if err != nil && counts.Replayed > 0 {
+		request.DryRun = true
+		var rest broker.ReplayCounts
+		rest, err = replayer.ReplayMany(ctx, request)
+		counts.Remaining = rest.Remaining
+	}
+	return bulkReplayResult{
+		Replayed: counts.Replayed, Remaining: counts.Remaining, Scope: request.Scope, To: request.To.UTC(),
+	}, err
+}
+
+// readReplayMany refuses what it does not know: an ignored filter or dryRun would replay more than the caller meant.
+func readReplayMany(query string, data []byte) (request broker.ReplayManyRequest, err error) {
+	if query != "" {
+		return request, errors.New("this route takes no query parameters: send them as fields of the JSON body")
+	}
+	if err := checkJSON(data); err != nil {
+		return request, badBody(err)
+	}
+	fields, ok := objectOf(data)
+	if !ok {
+		return request, errors.New("bad body: expected an object")
+	}
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if !slices.Contains(bulkReplayFields, name) {
+			known := strings.Join(bulkReplayFields, ", ")
+			return request, fmt.Errorf("unknown field %+.64q: the fields are %s", name, known)
+		}
+	}
+
+	r := fieldReader{object: fields}
+	request.Queue = r.name("queue")
+	request.DryRun = r.flag("dryRun")
+	request.From = r.timeBound("from")
+	request.To = r.timeBound("to")
+	if !request.To.IsZero() && request.From.After(request.To) {
+		r.note(errors.New("from must not be after to"))
+	}
+
+	if group := r.text("consumerGroup", ""); group != "" {
+		r.note(checkGroup(group))
+		request.Group = new(groupName(group))
+	}
+
+	request.ErrorContains = r.text("errorContains", "")
+	if len(request.ErrorContains) > maxErrorContains {
+		r.note(fmt.Errorf("errorContains is longer than %d bytes", maxErrorContains))
+	}
+
+	limit, err := fields.number("limit", broker.MaxReplayBatch, 1, math.MaxInt32)
+	r.note(err)
+	request.Limit = int(limit)
+
+	request.Scope, err = readScope(fields, broker.ScopeGroup)
+	r.note(err)
+	return request, r.err
+}
+
+// timeBound reads an optional time. It refuses the zero time, which would remove the bound.
+func (r *fieldReader) timeBound(name string) time.Time {
+	text, err := r.object.text(name, false)
+	r.note(err)
+	if text == nil {
+		return time.Time{}
+	}
+
+	at, err := time.Parse(time.RFC3339, *text)
+	if err != nil || at.Unix() < 0 {
+		r.note(fmt.Errorf("%s must be an RFC 3339 time from 1970 on, such as 2031-04-05T06:07:08Z", name))
+	}
+	return at
+}

@@ -1,0 +1,287 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"waggle/client"
+)
+
+const (
+	// destinationGroup begins the name of a destination's group. Its replays reach no other group in either scope.
+	destinationGroup = "destination:"
+	// shownGroups is how many groups a warning names.
+	shownGroups = 10
+)
+
+// DLQReplayCmd replays dead letters, by ID or in bulk.
+type DLQReplayCmd struct {
+	Connection
+	Output
+	IDs       []string `arg:"" optional:"" name:"id" help:"Dead letter IDs from dlq list. Omit for a bulk replay."`
+	Queue     string   `env:"-" help:"Without IDs, the queue to replay. With IDs, another queue to append them to."`
+	Partition string   `env:"-" help:"With IDs, another partition to append them to."`
+
+	Scope string `env:"-" help:"Who receives a message: queue (all groups; the default) or group (the failed one)."`
+
+	All           bool   `env:"-" help:"Replay all dead letters of --queue."`
+	Group         string `env:"-" help:"Select the dead letters of this consumer group."`
+	ErrorContains string `env:"-" help:"Select dead letters whose error contains this text. Case matters."`
+	From          string `env:"-" help:"Select failures from this date, or this age such as 2h."`
+	To            string `env:"-" help:"Select failures before this date or age. Defaults to now."`
+	Limit         *int   `env:"-" help:"Replay at most this many, oldest failure first."`
+	DryRun        bool   `env:"-" help:"Show what would be replayed, and change nothing."`
+}
+
+// Run implements the command.
+func (c *DLQReplayCmd) Run(ctx context.Context, s *Session) error {
+	if err := c.check(); err != nil {
+		return err
+	}
+
+	cl, err := c.connect()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+
+	audience := &replayAudience{client: cl, stderr: s.Stderr, scope: c.scope(), warned: map[[2]string]bool{}}
+	switch {
+	case len(c.IDs) == 0:
+		return c.replaySelected(ctx, s, cl, audience)
+	case c.DryRun:
+		return c.showIDs(ctx, s, cl, audience)
+	}
+	return c.replayIDs(ctx, s, cl, audience)
+}
+
+func (c *DLQReplayCmd) scope() client.ReplayScope {
+	return cmp.Or(client.ReplayScope(c.Scope), client.ScopeQueue)
+}
+
+// check does not let --queue alone select anything: a script whose list of IDs is empty must not replay a whole queue.
+func (c *DLQReplayCmd) check() error {
+	byID := len(c.IDs) > 0
+	selects := c.All || c.Limit != nil || cmp.Or(c.Group, c.ErrorContains, c.From, c.To) != ""
+
+	switch {
+	case c.scope() != client.ScopeQueue && c.scope() != client.ScopeGroup:
+		return usageError("--scope %q: must be group or queue", c.Scope)
+	case byID && selects:
+		return usageError("IDs cannot be combined with --all, --group, --error-contains, --from, --to or --limit")
+	case byID && c.scope() == client.ScopeGroup && cmp.Or(c.Queue, c.Partition) != "":
+		return usageError("--scope group keeps a message in its queue and partition: remove --queue and --partition")
+	case byID:
+		return nil
+	case c.Queue == "" || !selects && !c.DryRun:
+		return usageError("give dead letter IDs, or --queue with --all or a filter such as --group")
+	case c.Partition != "":
+		return usageError("--partition needs dead letter IDs: a bulk replay keeps each message in its partition")
+	case c.Limit != nil && *c.Limit < 1:
+		return usageError("--limit must be at least 1")
+	}
+	return nil
+}
+
+// replayIDs continues after a dead letter that cannot be replayed, and fails in the end.
+func (c *DLQReplayCmd) replayIDs(ctx context.Context, s *Session, cl *client.Client, audience *replayAudience) error {
+	moved := []client.Replayed{}
+	for _, id := range c.IDs {
+		got, err := cl.ReplayDeadLetter(ctx, client.Replay{
+			ID: id, Queue: c.Queue, Partition: c.Partition, Scope: c.scope(),
+		})
+		if err != nil {
+			printf(s.Stderr, "waggle: %s was not replayed: %s\n", id, err)
+			continue
+		}
+
+		moved = append(moved, got)
+		if got.Group != "" && c.Queue == "" {
+			audience.warn(ctx, got.Queue, got.Group)
+		}
+	}
+
+	err := c.print(s.Stdout, moved, func(w io.Writer) {
+		for _, m := range moved {
+			if m.Scope == client.ScopeGroup {
+				printf(w, "%s replayed in %s/%s for %s only\n", m.DeadLetter, m.Queue, m.Partition, whose(m.Group))
+				continue
+			}
+			printf(w, "%s %s to %s/%s as %s\n", m.DeadLetter, m.Result, m.Queue, m.Partition, m.ReplayedAs.MessageID)
+		}
+	})
+	if err == nil && len(moved) < len(c.IDs) {
+		return Fail(ExitFailed, nil)
+	}
+	return err
+}
+
+// showIDs is the dry run of replayIDs.
+func (c *DLQReplayCmd) showIDs(ctx context.Context, s *Session, cl *client.Client, audience *replayAudience) error {
+	letters := []client.DeadLetterMessage{}
+	for _, id := range c.IDs {
+		letter, err := cl.DeadLetter(ctx, id)
+		if err != nil {
+			printf(s.Stderr, "waggle: %s cannot be replayed: %s\n", id, err)
+			continue
+		}
+
+		letters = append(letters, letter)
+		if c.Queue == "" {
+			audience.warn(ctx, letter.Queue, letter.Group)
+		}
+	}
+
+	err := c.print(s.Stdout, letters, func(w io.Writer) {
+		for i := range letters {
+			l := &letters[i]
+			printf(w, "%s of %s would be replayed in %s/%s with scope %s\n",
+				l.ID, whose(l.Group), cmp.Or(c.Queue, l.Queue), cmp.Or(c.Partition, l.Partition), string(c.scope()))
+		}
+	})
+	if err == nil && len(letters) < len(c.IDs) {
+		return Fail(ExitFailed, nil)
+	}
+	return err
+}
+
+func (c *DLQReplayCmd) replaySelected(
+	ctx context.Context, s *Session, cl *client.Client, audience *replayAudience,
+) error {
+	request, err := c.selection(ctx, cl)
+	if err != nil {
+		return err
+	}
+	audience.warn(ctx, c.Queue, c.Group)
+
+	bar := newProgress(s.Stderr, -1)
+	request.Progress = func(counts client.ReplayCounts) { showReplayProgress(bar, counts, request.Limit) }
+	counts, err := cl.ReplayDeadLetters(ctx, request)
+	bar.finish()
+	if err != nil {
+		return fmt.Errorf("replay dead letters (%d were replayed): %w", counts.Replayed, err)
+	}
+
+	return c.print(s.Stdout, counts, func(w io.Writer) {
+		if c.DryRun {
+			printf(w, "would replay %d of %d matching dead letters of %s with scope %s\n",
+				replayTotal(counts, request.Limit), counts.Remaining, c.Queue, string(counts.Scope))
+			return
+		}
+		printf(w, "replayed %d dead letters of %s with scope %s; %d remaining\n",
+			counts.Replayed, c.Queue, string(counts.Scope), counts.Remaining)
+	})
+}
+
+func (c *DLQReplayCmd) selection(ctx context.Context, cl *client.Client) (r client.ReplayManyRequest, err error) {
+	r = client.ReplayManyRequest{
+		Queue: c.Queue, Group: c.Group, ErrorContains: c.ErrorContains, Scope: c.scope(), DryRun: c.DryRun,
+	}
+	if c.Limit != nil {
+		r.Limit = *c.Limit
+	}
+
+	if r.From, err = failureTime(ctx, cl, "--from", c.From); err != nil {
+		return r, err
+	}
+	r.To, err = failureTime(ctx, cl, "--to", c.To)
+	return r, err
+}
+
+// failureTime reads a date or an age. It returns the zero time for an empty text.
+func failureTime(ctx context.Context, cl *client.Client, flag, text string) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+
+	position, err := parsePosition(flag, text)
+	if err != nil || position.age == 0 && position.at.IsZero() {
+		return time.Time{}, usageError(
+			"%s %q: must be a date such as 2031-04-05 or 2031-04-05T06:07:08Z, or an age such as 2h or 7d", flag, text,
+		)
+	}
+
+	at, err := position.resolve(ctx, cl, nil)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return *at, nil
+}
+
+// replayTotal returns how many dead letters a run replays in all.
+func replayTotal(counts client.ReplayCounts, limit int) int {
+	total := counts.Replayed + counts.Remaining
+	return min(total, cmp.Or(limit, total))
+}
+
+// showReplayProgress draws a bar on a terminal, and otherwise prints a line for each batch but the last.
+func showReplayProgress(bar *progress, counts client.ReplayCounts, limit int) {
+	total := replayTotal(counts, limit)
+	switch {
+	case counts.Replayed == 0 || counts.Replayed == total:
+	case bar.drawn:
+		bar.show("replaying", int64(counts.Replayed), int64(total))
+	default:
+		bar.notice(fmt.Sprintf("replayed %d of %d", counts.Replayed, total))
+	}
+}
+
+// replayAudience warns about the groups that receive a replayed message although they did not fail it.
+type replayAudience struct {
+	client *client.Client
+	stderr io.Writer
+	scope  client.ReplayScope
+	// groups are the tenant's. They are listed once, because that is an expensive read.
+	groups []client.GroupSummary
+	// warned holds pairs of queue and failed group.
+	warned map[[2]string]bool
+}
+
+// warn takes an empty group for the dead letters of all groups.
+func (a *replayAudience) warn(ctx context.Context, queue, failed string) {
+	pair := [2]string{queue, failed}
+	if a.scope == client.ScopeGroup || strings.HasPrefix(failed, destinationGroup) || a.warned[pair] {
+		return
+	}
+	a.warned[pair] = true
+
+	const remedy = "--scope group replays only for the group that failed"
+	names, err := a.groupsOf(ctx, queue)
+	if err != nil {
+		if !errors.Is(err, client.ErrUnavailable) { // the replay reports an outage
+			printf(a.stderr, "waggle: warning: every group of %s will receive replayed messages; %s\n", queue, remedy)
+		}
+		return
+	}
+
+	names = slices.DeleteFunc(names, func(name string) bool { return name == whose(failed) })
+	if len(names) == 0 || failed == "" && len(names) == 1 {
+		return
+	}
+	if len(names) > shownGroups {
+		names = append(names[:shownGroups], fmt.Sprintf("%d more", len(names)-shownGroups))
+	}
+	printf(a.stderr, "waggle: warning: in %s, groups that did not fail a message will receive it again (%s); %s\n",
+		queue, strings.Join(names, ", "), remedy)
+}
+
+func (a *replayAudience) groupsOf(ctx context.Context, queue string) (names []string, err error) {
+	if a.groups == nil {
+		if a.groups, err = a.client.Groups(ctx); err != nil {
+			return nil, err
+		}
+	}
+
+	for i := range a.groups {
+		if g := &a.groups[i]; g.Queue == queue {
+			names = append(names, whose(g.Name))
+		}
+	}
+	return names, nil
+}

@@ -1,0 +1,65 @@
+package cli_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"waggle/client"
+	"waggle/internal/testkit"
+)
+
+func TestReplayCommandReplaysForOneGroupOrWarns(t *testing.T) {
+	s := testkit.NewShell(t)
+	c := testkit.NewClient(t, s.URL)
+	settle := func(group string, status client.AckStatus) (n int) {
+		for ; ; n++ {
+			got, err := c.Pop(t.Context(), client.PopRequest{Queue: "orders", Group: group, Mode: "all", Batch: 1})
+			require.NoError(t, err)
+			if got == nil {
+				return n
+			}
+
+			ack := got.Ack(got.Messages[0])
+			ack.Status, ack.Error = status, "smtp is down"
+			_, err = c.Ack(t.Context(), group, ack)
+			require.NoError(t, err)
+		}
+	}
+
+	item := client.Item{Queue: "orders", Partition: "p", Payload: []byte("1")}
+	_, err := c.Push(t.Context(), []client.Item{item, item, item, item, item})
+	require.NoError(t, err)
+	require.Equal(t, 5, settle("billing", client.Completed))
+	require.Equal(t, 5, settle("mailer", client.DeadLetter))
+
+	for arguments, says := range map[string]string{
+		"":                               "give dead letter IDs",
+		"--queue orders":                 "give dead letter IDs",
+		"1 --group mailer":               "IDs cannot be combined",
+		"1 --scope all":                  "must be group or queue",
+		"1 --scope group --queue other":  "remove --queue",
+		"--queue orders --limit 0":       "at least 1",
+		"--queue orders --from tomorrow": "must be a date",
+	} {
+		require.Contains(t, s.Run(2, "", "dlq replay "+arguments), says)
+	}
+
+	const warning = "will receive it again (group billing)"
+	require.Contains(t, s.Run(0, "", "dlq replay 1 --dry-run"), warning)
+	out := s.Run(0, "", "dlq replay --queue orders --group mailer --from 1h --limit 2 --dry-run")
+	require.Contains(t, out, warning)
+	require.Contains(t, out, "would replay 2 of 5")
+
+	require.Equal(t, "1 replayed in orders/p for group mailer only\n", s.Run(0, "", "dlq replay 1 --scope group"))
+	require.Equal(t, "replayed 2 dead letters of orders with scope group; 2 remaining\n",
+		s.Run(0, "", "dlq replay --queue orders --error-contains smtp --limit 2 --scope group"))
+	require.Contains(t, s.Run(0, "", "why orders --group mailer"), "3 replayed dead letters")
+	require.Contains(t, s.Run(0, "", "group messages mailer --queue orders"), "ready (replayed)")
+	require.Equal(t, 3, settle("mailer", client.Completed))
+	require.Zero(t, settle("billing", client.Completed))
+
+	require.Contains(t, s.Run(0, "", "dlq replay 4"), warning)
+	require.Contains(t, s.Run(0, "", "dlq replay --queue orders --all"), "replayed 1 dead letters")
+	require.Equal(t, 2, settle("billing", client.Completed))
+}

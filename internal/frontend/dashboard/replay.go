@@ -1,0 +1,83 @@
+package dashboard
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	"waggle/client"
+	"waggle/fault"
+)
+
+// The choices of the field "scope".
+const (
+	failedGroupOnly = "only the group that failed it"
+	everyGroup      = "every group of the queue"
+)
+
+const replayNote = "By default each message is delivered again only to the group that failed it, oldest first, " +
+	"with its original IDs. Other groups and their webhooks see nothing."
+
+var scopeField = field{
+	Name: "scope", Label: "Deliver to", Value: failedGroupOnly, Choices: []string{failedGroupOnly, everyGroup},
+	Help: "For every group, a copy is appended under a new transaction ID, and groups that completed the message " +
+		"process it again. A destination's dead letters still go only to that destination.",
+}
+
+// replayScope reaches other groups only if the form says so.
+func (v *visit) replayScope() client.ReplayScope {
+	return choose(v.param("scope") == everyGroup, client.ScopeQueue, client.ScopeGroup)
+}
+
+func (v *visit) replayFields() []field {
+	v.showSelected()
+	return []field{scopeField}
+}
+
+func (v *visit) replayLetters() error {
+	err := v.eachLetter(func(id string) error {
+		return errorOf(v.client.ReplayDeadLetter(v.ctx, client.Replay{ID: id, Scope: v.replayScope()}))
+	})
+	return explainReplay(err)
+}
+
+func (v *visit) bulkReplay() client.ReplayManyRequest {
+	return client.ReplayManyRequest{
+		Queue: v.param("queue"), Group: v.param("group"), ErrorContains: v.param("contains"), Scope: v.replayScope(),
+	}
+}
+
+func (v *visit) replayAllFields() []field {
+	// Counting is the same in both scopes, but only this one works before the upgrade is finalized.
+	request := v.bulkReplay()
+	request.DryRun, request.Scope, request.ErrorContains = true, client.ScopeQueue, ""
+	if counts, err := v.client.ReplayDeadLetters(v.ctx, request); v.permitted(err) {
+		v.Stats = []stat{{"Dead letters", number(counts.Remaining).Text}}
+	}
+
+	return []field{
+		{Name: "contains", Label: "Error contains (optional)", Help: "Replays only these. Case matters."},
+		scopeField,
+	}
+}
+
+func (v *visit) replayAll() error {
+	counts, err := v.client.ReplayDeadLetters(v.ctx, v.bulkReplay())
+	switch {
+	case err != nil && counts.Replayed > 0:
+		v.Done = fmt.Sprintf("%d dead letters were replayed. Submit the form again for the rest.", counts.Replayed)
+	case err == nil && counts.Replayed == 0:
+		return refuse(http.StatusNotFound, "No dead letter matches. They may have been replayed or deleted.")
+	}
+	return explainReplay(err)
+}
+
+// explainReplay names both remedies for a database that is not finalized. The dashboard never changes the scope itself.
+func explainReplay(err error) error {
+	refused, ok := errors.AsType[*client.Error](err)
+	if !ok || refused.Reason != fault.MigrationRequired {
+		return err
+	}
+	return refuse(http.StatusConflict, "Nothing was replayed: replay for one group needs a finalized upgrade. "+
+		"Run `waggle migrate finalize`, or deliver to "+everyGroup+".")
+}

@@ -1,0 +1,7 @@
+-- FindReplay: the replay of group $1 at offset $3 of partition $2. The payload comes only if it begins with metadata. Needs schema
+-- step 16. Locks nothing.
+select r.group_name, r.message_id, r.transaction_id, r.sealed, case when substring(r.payload for 1) = '\x00'::bytea then r.payload end,
+       substring(r.error for 1024)
+from waggle.consumer_group g
+join waggle.replay r on r.partition_id = $2 and r.group_name = g.name and r.record_offset = $3
+where g.id = $1

@@ -1,0 +1,35 @@
+-- PendingReplays: counts the replays of tenant $1, queue $2, group $3 and partition $4 with the transaction or message ID $5; null
+-- selects all. One row for each group, or with $6 for each group and partition. An idle partition is one in which the group has nothing
+-- unfinished in the log. Leases of key and message delivery are counted whatever $5 is. Needs schema step 16. Locks nothing.
+with replays as materialized (
+  select q.tenant, q.name as queue, g.id as group_id, g.name as group_name, r.partition_id, count(*) as count,
+         array_agg(r.lease) filter (where r.lease is not null) as leases
+  from waggle.queue q
+  join waggle.consumer_group g on g.queue_id = q.id
+  join waggle.replay r on r.queue_id = q.id and r.group_name = g.name
+  where ($1::uuid is null or q.tenant = $1) and ($2::text is null or q.name = $2) and ($3::text is null or g.name = $3)
+    and ($5::text is null or r.transaction_id = $5 or r.message_id::text = $5)
+  group by q.id, g.id, r.partition_id
+), opened as materialized (
+  select o.group_id, o.partition_id, sum(bit_count(o.members::bit(64))) as leased
+  from waggle.open_message o
+  where o.group_id in (select group_id from replays) and o.replayed and o.leased and o.due_at > clock_timestamp()
+  group by o.group_id, o.partition_id
+), places as (
+  select r.tenant, r.queue, r.group_name, p.name as partition, r.count,
+         least(r.count, case when c.lease = any (r.leases) and c.lease_expires_at > clock_timestamp() then 1
+                             else coalesce(o.leased, 0) end) as leased,
+         greatest(c.committed + 1, f.live_offset, 0) >= coalesce(n.next, 0) as idle
+  from replays r
+  join waggle.partition p on p.id = r.partition_id
+  left join opened o on o.group_id = r.group_id and o.partition_id = r.partition_id
+  left join waggle.cursor c on c.partition_id = p.id and c.group_id = r.group_id
+  left join waggle.log_start f on f.partition_id = p.id
+  left join lateral (select s.base_offset + s.count as next from waggle.segment s
+                     where s.partition_id = p.id order by s.base_offset desc limit 1) n on true
+  where $4::text is null or p.name = $4
+)
+select tenant, queue, group_name, case when $6::boolean then partition else '' end, sum(count)::bigint, sum(leased)::bigint,
+       count(*) filter (where idle), count(*) filter (where idle and count > leased)
+from places
+group by 1, 2, 3, 4
