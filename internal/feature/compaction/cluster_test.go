@@ -50,7 +50,7 @@ func pushUntilStored(ctx context.Context, c *client.Client, w *writer) error {
 
 // consumeOver applies one leased batch to a state and acknowledges it. It returns the number of messages.
 func consumeOver(ctx context.Context, c *client.Client, group string, into state) (int, error) {
-	request := client.PopRequest{Queue: queueName, Group: group, SubscriptionMode: "all", Batch: 500, Partitions: 4}
+	request := client.PopRequest{Queue: queueName, Group: group, Mode: "all", Batch: 500, Partitions: 4}
 	got, err := c.Pop(ctx, request)
 	if err != nil || got == nil {
 		return 0, err
