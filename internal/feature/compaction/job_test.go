@@ -367,3 +367,18 @@ func TestCompactionNeedsAFinalizedDatabase(t *testing.T) {
 	_, _, err = f.job.Run(t.Context())
 	require.NoError(t, err)
 }
+
+func TestKeyPartitionsStayFixedBehindAnEmptyNewestRow(t *testing.T) {
+	f := newFixture(t, nil, map[string]any{"keyPartitions": 1})
+	routed := item("", "a=1")
+	routed.ByKey = true
+	f.plane.Env.Broker.Push(t.Context(), f.tenant, "", []broker.PushItem{routed})
+	f.push("0", "b=null")
+	f.settle()
+	f.elapse(48 * time.Hour)
+	require.Equal(t, []string{"0+1 ids body", "1+1 ids"}, f.rows())
+
+	request := broker.ConfigureRequest{Tenant: f.tenant, Queue: queueName, Options: map[string]any{"keyPartitions": 2}}
+	_, err := f.plane.Env.Broker.Configure(t.Context(), request)
+	require.ErrorIs(t, err, broker.ErrKeyedMessages)
+}
