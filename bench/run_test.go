@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
@@ -302,7 +301,7 @@ func TestEveryRowIsMeasured(t *testing.T) {
 	require.NotEmpty(t, report.Run.Postgres)
 	require.Empty(t, plane.partitions, "queues are deleted")
 
-	conn, err := pgx.Connect(t.Context(), database.URL)
+	conn, err := pgtest.Connect(t.Context(), database.URL)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, conn.Close(context.Background())) }()
 	var left int

@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/testkit/longtest"
+	"waggle/pg/pgtest"
 )
 
 func TestLateWritersUpdate(t *testing.T) {
@@ -30,7 +30,7 @@ func TestLateWriterIsDeliveredAfterPollsPassedIt(t *testing.T) {
 		tb.ackAll(running, "", tb.pop(running, request(queue)))
 	}
 	_, url := tb.database.NewLogin(t)
-	conn, err := pgx.Connect(t.Context(), url)
+	conn, err := pgtest.Connect(t.Context(), url)
 	require.NoError(t, err)
 	defer conn.Close(context.Background())
 	tx, err := conn.Begin(t.Context())

@@ -18,7 +18,7 @@ import (
 // connect opens a plain connection to the bundle's database, for a neighbour that holds locks or counts rows.
 func (tb *testBundle) connect() *pgx.Conn {
 	tb.t.Helper()
-	conn, err := pgx.Connect(tb.t.Context(), tb.database.SuperURL)
+	conn, err := pgtest.Connect(tb.t.Context(), tb.database.SuperURL)
 	require.NoError(tb.t, err)
 	tb.t.Cleanup(func() { conn.Close(context.Background()) })
 	return conn

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
@@ -44,7 +43,7 @@ func TestALateCommitIsFound(t *testing.T) {
 	tb.push(b, "q", "p", 0, 1)
 	tb.ackAll(b, "", tb.pop(b, request("q")))
 	// A neighbour of the same role appends, and its commit takes its time.
-	conn, err := pgx.Connect(t.Context(), tb.database.URL)
+	conn, err := pgtest.Connect(t.Context(), tb.database.URL)
 	require.NoError(t, err)
 	defer conn.Close(context.Background())
 	tx, err := conn.Begin(t.Context())
@@ -70,7 +69,7 @@ func TestSafePoint(t *testing.T) {
 	db := tb.brokers[0].db
 	free, err := db.SafePoint(t.Context())
 	require.NoError(t, err)
-	conn, err := pgx.Connect(t.Context(), tb.database.URL)
+	conn, err := pgtest.Connect(t.Context(), tb.database.URL)
 	require.NoError(t, err)
 	defer conn.Close(context.Background())
 	tx, err := conn.Begin(t.Context())

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/wireid"
@@ -202,7 +201,7 @@ func TestNothingIsADuplicateBeforeItsStandbysHaveIt(t *testing.T) {
 	server := pgtest.NewServer(t, nil)
 	tb := newBundleOn(t, 1, server)
 	b := tb.brokers[0]
-	admin, err := pgx.Connect(t.Context(), server.SuperURL())
+	admin, err := pgtest.Connect(t.Context(), server.SuperURL())
 	require.NoError(t, err)
 	t.Cleanup(func() { admin.Close(context.Background()) })
 	demand := func(standbys string) {

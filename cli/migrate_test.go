@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
@@ -68,7 +67,7 @@ func TestMigrateLooksAndMoves(t *testing.T) {
 
 	got = migrate(ExitRefused, "down", "--target-version", "1")
 	require.Contains(t, got.stderr, "cannot be undone")
-	conn, err := pgx.Connect(t.Context(), db.URL)
+	conn, err := pgtest.Connect(t.Context(), db.URL)
 	require.NoError(t, err)
 	defer conn.Close(t.Context())
 	_, err = conn.Exec(t.Context(), registerBroker)
@@ -85,7 +84,7 @@ func TestMigrateLooksAndMoves(t *testing.T) {
 func TestMigrateStatusListsAllQueues(t *testing.T) {
 	t.Parallel()
 	db := pgtest.New(t)
-	conn, err := pgx.Connect(t.Context(), db.URL)
+	conn, err := pgtest.Connect(t.Context(), db.URL)
 	require.NoError(t, err)
 	defer conn.Close(t.Context())
 	type queue struct {
@@ -144,7 +143,7 @@ func TestMigrateMakesAPhysicalCopyAnotherInstallation(t *testing.T) {
 	defer database.Close()
 	original, err := database.EnsureInstallation(t.Context())
 	require.NoError(t, err)
-	conn, err := pgx.Connect(t.Context(), db.URL)
+	conn, err := pgtest.Connect(t.Context(), db.URL)
 	require.NoError(t, err)
 	defer conn.Close(t.Context())
 	_, err = conn.Exec(t.Context(), registerBroker)

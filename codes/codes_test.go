@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/codes"
@@ -62,7 +61,7 @@ func TestFindUnderstandsShortForms(t *testing.T) {
 // Every query of the table runs on the schema of this build, as an ordinary role.
 func TestQueriesRun(t *testing.T) {
 	t.Parallel()
-	conn, err := pgx.Connect(t.Context(), pgtest.New(t).URL)
+	conn, err := pgtest.Connect(t.Context(), pgtest.New(t).URL)
 	require.NoError(t, err)
 	defer conn.Close(t.Context())
 	for _, c := range codes.All() {

@@ -44,7 +44,7 @@ func requireFinding(t *testing.T, report *Report, name string) Finding {
 
 func connect(t *testing.T, address string) *pgx.Conn {
 	t.Helper()
-	conn, err := pgx.Connect(t.Context(), address)
+	conn, err := pgtest.Connect(t.Context(), address)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close(context.Background()) })
 	return conn
@@ -240,7 +240,7 @@ func TestWhatIsWrongWithAServer(t *testing.T) {
 	}
 	require.True(t, examine(t, Config{DirectURL: db.SuperURL}).Has("connections-nearly-used-up"))
 	for {
-		conn, err := pgx.Connect(t.Context(), db.URL)
+		conn, err := pgtest.Connect(t.Context(), db.URL)
 		if err != nil {
 			break
 		}

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg/pgtest"
@@ -41,7 +40,7 @@ func newArena(t *testing.T, options ...pgtest.Option) *arena {
 
 func (a *arena) exec(url, sql string, arguments ...any) {
 	a.Helper()
-	conn, err := pgx.Connect(context.Background(), url)
+	conn, err := pgtest.Connect(context.Background(), url)
 	require.NoError(a, err)
 	defer conn.Close(context.Background())
 	_, err = conn.Exec(context.Background(), sql, arguments...)
@@ -50,7 +49,7 @@ func (a *arena) exec(url, sql string, arguments ...any) {
 
 func (a *arena) count(url, sql string, arguments ...any) (n int) {
 	a.Helper()
-	conn, err := pgx.Connect(context.Background(), url)
+	conn, err := pgtest.Connect(context.Background(), url)
 	require.NoError(a, err)
 	defer conn.Close(context.Background())
 	require.NoError(a, conn.QueryRow(context.Background(), "select count(*) "+sql, arguments...).Scan(&n))

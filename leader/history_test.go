@@ -9,6 +9,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"waggle/pg/pgtest"
 )
 
 // makeHistory has the server write down, in one order, who was given leadership and what was written under which reign.
@@ -96,7 +98,7 @@ func violations(history []entry) (found []string) {
 
 func readHistory(t testing.TB, url string) []entry {
 	t.Helper()
-	conn, err := pgx.Connect(t.Context(), url)
+	conn, err := pgtest.Connect(t.Context(), url)
 	require.NoError(t, err)
 	defer conn.Close(context.Background())
 	rows, err := conn.Query(t.Context(), `select moment, kind, timeline, epoch, coalesce(start_id, '00000000-0000-0000-0000-000000000000'), server

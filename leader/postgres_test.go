@@ -128,7 +128,7 @@ func (c *cluster) lost(b *broker) *leader.LostError {
 
 func (c *cluster) exec(sql string, args ...any) {
 	c.Helper()
-	conn, err := pgx.Connect(context.Background(), c.url)
+	conn, err := pgtest.Connect(context.Background(), c.url)
 	require.NoError(c, err)
 	defer conn.Close(context.Background())
 	_, err = conn.Exec(context.Background(), sql, args...)
@@ -137,7 +137,7 @@ func (c *cluster) exec(sql string, args ...any) {
 
 func (c *cluster) number(sql string) (n int64) {
 	c.Helper()
-	conn, err := pgx.Connect(context.Background(), c.url)
+	conn, err := pgtest.Connect(context.Background(), c.url)
 	require.NoError(c, err)
 	defer conn.Close(context.Background())
 	require.NoError(c, conn.QueryRow(context.Background(), sql).Scan(&n))

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg/pgtest"
@@ -88,7 +87,7 @@ func TestLeadersInALongBadTime(t *testing.T) {
 // leading is the place whose candidate leads, or -1.
 func (a *arena) leading() (place int) {
 	a.Helper()
-	conn, err := pgx.Connect(context.Background(), a.db.URL)
+	conn, err := pgtest.Connect(context.Background(), a.db.URL)
 	require.NoError(a, err)
 	defer conn.Close(context.Background())
 	require.NoError(a, conn.QueryRow(context.Background(), `select coalesce(substring(name from '^place-(\d+)')::int, -1) from waggle.leader`).

@@ -18,6 +18,7 @@ import (
 	"waggle/client"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/ledger"
+	"waggle/pg/pgtest"
 )
 
 // event is the payload of every message in the queue "events".
@@ -42,7 +43,7 @@ func outboxSeries(t *testing.T, url string) *ledger.Series {
 	return &ledger.Series{Name: "outbox", Ordered: true, Write: func(ctx context.Context, number int) bool {
 		var err error
 		if conn == nil || conn.IsClosed() {
-			conn, err = pgx.Connect(ctx, url)
+			conn, err = pgtest.Connect(ctx, url)
 		}
 		if err == nil {
 			const insert = `insert into waggle.outbox (topic, key, payload) values ('events', 'outbox', $1)`

@@ -21,7 +21,7 @@ func TestDeadLettersOfAMessageAreFoundByIndex(t *testing.T) {
 	database := pgtest.New(t)
 	_, err := schema.BuildIndexes(t.Context(), database.URL, zap.NewNop())
 	require.NoError(t, err)
-	conn, err := pgx.Connect(t.Context(), database.URL)
+	conn, err := pgtest.Connect(t.Context(), database.URL)
 	require.NoError(t, err)
 	defer conn.Close(t.Context())
 	_, err = conn.Exec(t.Context(), `insert into waggle.dead_letter (queue_id, partition_id, group_name, record_offset, message_id, transaction_id, payload, error, retry_count)

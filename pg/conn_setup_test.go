@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg/pgtest"
@@ -73,7 +72,7 @@ func TestAppendsKeepTheirSettingsWhenPgBouncerReconnects(t *testing.T) {
 	pgtest.RequirePreparedStatements(t)
 	database := pgtest.New(t)
 	database.SetOddSettings(t)
-	admin, err := pgx.Connect(t.Context(), database.SuperURL)
+	admin, err := pgtest.Connect(t.Context(), database.SuperURL)
 	require.NoError(t, err)
 	defer admin.Close(context.Background())
 	_, err = admin.Exec(t.Context(), `alter table waggle.segment add backend int default pg_backend_pid(),

@@ -62,7 +62,7 @@ func (b *flushBundle) flush(f pg.Flush) *pg.Flushed {
 
 func (b *flushBundle) connect() *pgx.Conn {
 	b.t.Helper()
-	conn, err := pgx.Connect(b.t.Context(), b.url)
+	conn, err := pgtest.Connect(b.t.Context(), b.url)
 	require.NoError(b.t, err)
 	b.t.Cleanup(func() { conn.Close(context.Background()) })
 	return conn

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
@@ -102,7 +101,7 @@ func TestRealCopyIsNoticed(t *testing.T) {
 	before := ensure(t, first)
 	first.Close()
 
-	super, err := pgx.Connect(t.Context(), pgtest.New(t, pgtest.Empty()).SuperURL)
+	super, err := pgtest.Connect(t.Context(), pgtest.New(t, pgtest.Empty()).SuperURL)
 	require.NoError(t, err)
 	defer super.Close(context.Background())
 	_, err = super.Exec(t.Context(), "alter database "+original.Name+" rename to "+original.Name+"_origin")
@@ -110,7 +109,7 @@ func TestRealCopyIsNoticed(t *testing.T) {
 	_, err = super.Exec(t.Context(), "create database "+original.Name+" template "+original.Name+"_origin owner "+pgtest.Role)
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		super, err := pgx.Connect(context.Background(), original.SuperURL)
+		super, err := pgtest.Connect(context.Background(), original.SuperURL)
 		require.NoError(t, err)
 		defer super.Close(context.Background())
 		_, err = super.Exec(context.Background(), "drop database "+original.Name+"_origin with (force)")

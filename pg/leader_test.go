@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
@@ -53,7 +52,7 @@ func (b *lockBundle) lead(name string, lease time.Duration) (*pg.LeaderSession, 
 
 func (b *lockBundle) exec(sql string, args ...any) {
 	b.Helper()
-	conn, err := pgx.Connect(b.ctx, b.url)
+	conn, err := pgtest.Connect(b.ctx, b.url)
 	require.NoError(b, err)
 	defer conn.Close(b.ctx)
 	_, err = conn.Exec(b.ctx, sql, args...)
@@ -201,7 +200,7 @@ func TestLeaderSession(t *testing.T) {
 	t.Run("bump waits for a job of the last leader, and keeps the lock meanwhile", func(t *testing.T) {
 		t.Parallel()
 		b := newLock(t)
-		conn, err := pgx.Connect(b.ctx, b.url)
+		conn, err := pgtest.Connect(b.ctx, b.url)
 		require.NoError(t, err)
 		defer conn.Close(b.ctx)
 		tx, err := conn.Begin(b.ctx)
@@ -274,7 +273,7 @@ func TestHeartbeatFindsOut(t *testing.T) {
 		t.Parallel()
 		b := newLock(t)
 		first, _ := b.lead("first", lease)
-		conn, err := pgx.Connect(b.ctx, b.url)
+		conn, err := pgtest.Connect(b.ctx, b.url)
 		require.NoError(t, err)
 		defer conn.Close(b.ctx)
 		tx, err := conn.Begin(b.ctx)
@@ -301,7 +300,7 @@ func TestSessionIsEndedWhenSilentForALease(t *testing.T) {
 func TestSessionNeedsAServerThatTakesWrites(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t)
-	conn, err := pgx.Connect(t.Context(), database.SuperURL)
+	conn, err := pgtest.Connect(t.Context(), database.SuperURL)
 	require.NoError(t, err)
 	defer conn.Close(t.Context())
 	_, err = conn.Exec(t.Context(), "alter role "+pgtest.Role+" in database "+database.Name+" set default_transaction_read_only = on")

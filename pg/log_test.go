@@ -5,18 +5,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
+	"waggle/pg/pgtest"
 )
 
 func TestReadsOfMessagesOutliveTheirConnections(t *testing.T) {
 	t.Parallel()
 	b := newLog(t, "{}")
 	base := b.segment(0)
-	admin, err := pgx.Connect(b.ctx, b.url)
+	admin, err := pgtest.Connect(b.ctx, b.url)
 	require.NoError(t, err)
 	defer admin.Close(context.Background())
 	places := []pg.Place{{Partition: b.partition, Base: base}}

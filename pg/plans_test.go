@@ -18,7 +18,7 @@ import (
 func TestIndexesAreProbedWhateverIsKnownOfTheTables(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t)
-	conn, err := pgx.Connect(t.Context(), database.URL)
+	conn, err := pgtest.Connect(t.Context(), database.URL)
 	require.NoError(t, err)
 	defer conn.Close(t.Context())
 	exec := func(sql string) {
@@ -71,7 +71,7 @@ func TestIndexesAreProbedWhateverIsKnownOfTheTables(t *testing.T) {
 // Messages without ids leave no known head to search from.
 func TestWhatALostCommitWroteIsSoughtAmongTheNewestOnly(t *testing.T) {
 	t.Parallel()
-	conn, err := pgx.Connect(t.Context(), pgtest.New(t).URL)
+	conn, err := pgtest.Connect(t.Context(), pgtest.New(t).URL)
 	require.NoError(t, err)
 	defer conn.Close(t.Context())
 	exec := func(sql string) {
@@ -120,7 +120,7 @@ func TestPlannerLearnsOfTablesThatHaveGrown(t *testing.T) {
 	db, err := Open(t.Context(), Config{URL: database.URL, Knows: Knows{System: 1, Record: 1}})
 	require.NoError(t, err)
 	defer db.Close()
-	conn, err := pgx.Connect(t.Context(), database.URL)
+	conn, err := pgtest.Connect(t.Context(), database.URL)
 	require.NoError(t, err)
 	defer conn.Close(t.Context())
 	for _, sql := range []string{
@@ -146,7 +146,7 @@ func TestPlannerLearnsOfTablesThatHaveGrown(t *testing.T) {
 // A partition may have any number of keys of streams, and a batch of the purge must not look at all of them.
 func TestPurgeReadsNoMoreStateThanItDeletes(t *testing.T) {
 	t.Parallel()
-	conn, err := pgx.Connect(t.Context(), pgtest.New(t).URL)
+	conn, err := pgtest.Connect(t.Context(), pgtest.New(t).URL)
 	require.NoError(t, err)
 	defer conn.Close(t.Context())
 	for _, sql := range []string{

@@ -22,7 +22,7 @@ func TestACrashIsToldFromWhatElseChangesALife(t *testing.T) {
 		t.Helper()
 		require.Eventually(t, func() (there bool) {
 			var err error
-			conn, err = pgx.Connect(t.Context(), url)
+			conn, err = pgtest.Connect(t.Context(), url)
 			return err == nil
 		}, time.Minute, 10*time.Millisecond)
 		t.Cleanup(func() { conn.Close(context.Background()) })
@@ -130,7 +130,7 @@ func TestALostCommitIsNoneBeforeItsStandbysHaveIt(t *testing.T) {
 	db, err := Open(t.Context(), Config{URL: pgtest.New(t, pgtest.On(server)).URL, MaxConns: 4})
 	require.NoError(t, err)
 	t.Cleanup(db.Close)
-	admin, err := pgx.Connect(t.Context(), server.SuperURL())
+	admin, err := pgtest.Connect(t.Context(), server.SuperURL())
 	require.NoError(t, err)
 	t.Cleanup(func() { admin.Close(context.Background()) })
 	demand := func(standbys string) {

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
+	"waggle/pg/pgtest"
 )
 
 func (b *logBundle) refresh() {
@@ -288,7 +288,7 @@ func (b *logBundle) touchedBuffers() (n int) {
 	b.Helper()
 	last := -1
 	require.Eventually(b, func() bool {
-		conn, err := pgx.Connect(b.ctx, b.url)
+		conn, err := pgtest.Connect(b.ctx, b.url)
 		require.NoError(b, err)
 		defer func() { _ = conn.Close(b.ctx) }()
 		require.NoError(b, conn.QueryRow(b.ctx, `select sum(coalesce(heap_blks_read, 0) + coalesce(heap_blks_hit, 0) + coalesce(idx_blks_read, 0)

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
@@ -337,7 +336,7 @@ func TestAFileStaysUntilItsReplayIsReplicated(t *testing.T) {
 	s := f.open()
 	f.spool(s, "1")
 	path, _ := f.onlyFile()
-	conn, err := pgx.Connect(t.Context(), database.SuperURL)
+	conn, err := pgtest.Connect(t.Context(), database.SuperURL)
 	require.NoError(t, err)
 	defer conn.Close(context.Background())
 	setStandbys := func(names string) {
