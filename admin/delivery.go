@@ -147,6 +147,8 @@ type DeliveryMessage struct {
 	Offset   int64  `json:"offset"`
 	PushedAt Moment `json:"pushedAt"`
 	Removed  bool   `json:"removed"`
+	// Compacted says that compaction has removed it. Removed is then set too.
+	Compacted bool `json:"compacted,omitempty"`
 	// Open is nil unless it is one of the group's open messages.
 	Open *OpenMessage `json:"open,omitempty"`
 	// Blocker is the earliest open message of its key, if it waits behind that.
@@ -220,6 +222,9 @@ func (r *Reader) Delivery(ctx context.Context, tenant uuid.UUID, q DeliveryQuest
 	}
 	if q.Partition != nil && q.TransactionID != nil && len(partitions) == 1 {
 		if d.Message, err = r.locate(ctx, &partitions[0], *q.TransactionID); err != nil {
+			return nil, failed("find message", err)
+		}
+		if err := r.markCompacted(ctx, row.ID, partitions[0].ID, d.Message); err != nil {
 			return nil, failed("find message", err)
 		}
 	}

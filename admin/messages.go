@@ -96,7 +96,7 @@ type picks struct {
 }
 
 // Messages lists the messages of a tenant that are retained, newest first. A page ends early where its payloads would
-// exceed 16 MiB. No body is read but those of the page.
+// exceed 16 MiB. No body is read but those of the page, and in a compacted queue those before it.
 func (r *Reader) Messages(ctx context.Context, tenant uuid.UUID, filter MessageFilter) (MessagePage, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
@@ -151,11 +151,19 @@ func (r *Reader) choose(ctx context.Context, window pg.SegmentWindow, filter Mes
 				return out, err
 			}
 		}
-		for _, s := range page {
+		removals, err := r.newRemovals(ctx, window.Filter.Tenant, page)
+		if err != nil {
+			return out, err
+		}
+		for i, s := range page {
 			if len(out.messages) == filter.Limit {
 				break
 			}
-			skip = out.take(s, filter, skip, known[s.Partition])
+			removed, err := removals.of(ctx, i)
+			if err != nil {
+				return out, err
+			}
+			skip = out.take(s, filter, skip, known[s.Partition], removed)
 		}
 		if len(page) < window.Limit {
 			break
@@ -169,13 +177,17 @@ func (r *Reader) choose(ctx context.Context, window pg.SegmentWindow, filter Mes
 	return out, nil
 }
 
-// take adds what the page shows of a segment, and returns how many messages are still to be skipped.
-func (p *picks) take(s pg.SegmentRef, filter MessageFilter, skip int, at *standing) int {
-	if filter.Status == "" && skip >= s.Count {
+// take adds what the page shows of a segment, and returns how many messages are still to be skipped. removed is nil
+// if the segment has no removed records.
+func (p *picks) take(s pg.SegmentRef, filter MessageFilter, skip int, at *standing, removed []bool) int {
+	if filter.Status == "" && removed == nil && skip >= s.Count {
 		return skip - s.Count
 	}
 	taken := false
 	for i := s.Count - 1; i >= 0 && len(p.messages) < filter.Limit; i-- {
+		if i < len(removed) && removed[i] {
+			continue
+		}
 		offset := s.Base + int64(i)
 		if filter.Status != "" && at.judge(offset).status != filter.Status {
 			continue
@@ -276,6 +288,9 @@ func (r *Reader) showSegment(at *place, s *pg.Segment, known *standing, messages
 	out := make([]ListedMessage, 0, len(messages))
 	for _, p := range messages {
 		i := int(p.offset - s.Base)
+		if err == nil && i < opened.Len() && opened.Removed(i) { // after it was chosen
+			continue
+		}
 		judged := known.judge(p.offset)
 		m := ListedMessage{
 			MessageOrigin: at.origin(), Status: judged.status, QueueStatus: judged.queueStatus, QueuePriority: at.config.Priority,

@@ -24,6 +24,9 @@ func (s *Server) features() map[string][]*route {
 	if s.parts.Schedules != nil {
 		present["schedules"] = s.scheduleRoutes()
 	}
+	if s.parts.Compaction != nil {
+		present["keys"] = s.keyRoutes()
+	}
 	if s.parts.Connectors != nil {
 		present["connectors"] = s.connectorRoutes()
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/feature"
+	"waggle/internal/feature/compaction"
 	"waggle/internal/feature/cron"
 	"waggle/internal/feature/ephemeral"
 	"waggle/internal/feature/kv"
@@ -20,7 +21,10 @@ import (
 
 // withAllFeatures returns a server that lists every route but cannot serve any, and its OpenAPI document.
 func withAllFeatures() (*Server, []byte, error) {
-	s := &Server{parts: Parts{KV: new(kv.Service), Timers: new(timer.Service), Schedules: new(cron.Service), Ephemeral: new(ephemeral.Service)}}
+	s := &Server{parts: Parts{
+		KV: new(kv.Service), Timers: new(timer.Service), Schedules: new(cron.Service),
+		Ephemeral: new(ephemeral.Service), Compaction: new(compaction.Service),
+	}}
 	document, err := openAPI("test", slices.Collect(maps.Keys(s.features()))...)
 	return s, document, err
 }

@@ -78,6 +78,15 @@ func (s *Server) appendFetched(dst []byte, entry *broker.FetchEntry, answer *bro
 	}
 	dst = appendCount(dst, `],"highWatermark":`, answer.High)
 	dst = appendCount(dst, `,"logStartOffset":`, answer.Start)
+
+	// Without this field, a reader continues after the last record, or repeats its offset.
+	implied := entry.Offset
+	if n := len(answer.Records); n > 0 {
+		implied = answer.Records[n-1].Offset + 1
+	}
+	if answer.Next > implied {
+		dst = appendCount(dst, `,"nextOffset":`, answer.Next)
+	}
 	return appendProblem(dst, answer.Problem)
 }
 

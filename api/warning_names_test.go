@@ -80,7 +80,8 @@ func TestTheNamesThatClientsSendGetNoWarning(t *testing.T) {
 		pushWith(item),
 		transactionWith(`"items":[{"queue":"q","payload":1,` + item + `}]`),
 		transactionWith(`"queue":"q","data":1,` + item),
-		`POST /api/v1/transaction {"operations":[{"type":"push","queue":"q"}],"requiredLeases":[],"kv":null,"timers":null}`,
+		`POST /api/v1/transaction {"operations":[{"type":"push","queue":"q"}],` +
+			`"requiredLeases":[],"kv":null,"timers":null}`,
 	} {
 		require.Empty(t, warningsOf(t, request), request)
 	}

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -44,6 +45,8 @@ type Fetched struct {
 	High    int64
 	Start   int64
 	Problem FetchProblem
+	// Next is the offset at which to continue: after the last record, and after any removed records that were passed.
+	Next int64
 }
 
 // FetchedRecord is a message and its place.
@@ -61,6 +64,8 @@ const (
 	fetchSegments = 1024
 	// fetchPage is how many segments are read in one round trip.
 	fetchPage = 64
+	// fetchRounds bounds how often one poll reads on because it found only removed records.
+	fetchRounds = 8
 	// A waiting fetch that no hint reaches looks again after firstFetchPause, then more and more rarely.
 	firstFetchPause = 100 * time.Millisecond
 	lastFetchPause  = 2 * time.Second
@@ -68,9 +73,10 @@ const (
 	newsPause = 25 * time.Millisecond
 )
 
-// Fetch answers every entry. Records are in offset order without gaps, but for what retention took. The memory of the
-// answer is shared with other readers; release must be called once it has been written.
+// Fetch answers every entry. Records are in offset order without gaps, but for what retention or compaction
+// took. The memory of the answer is shared with other readers; release must be called once it has been written.
 func (b *Broker) Fetch(ctx context.Context, req FetchRequest) (answers []Fetched, release func(), err error) {
+	req.Entries = slices.Clone(req.Entries) // their offsets move past removed records
 	wanted := int64(0)
 	queues := make([]string, len(req.Entries))
 	for i := range req.Entries {
@@ -101,7 +107,7 @@ func (b *Broker) Fetch(ctx context.Context, req FetchRequest) (answers []Fetched
 		}
 		looked = time.Now()
 		read, cancel := context.WithTimeout(ctx, dbTimeout)
-		answers, err = b.fetchOnce(read, req)
+		answers, err = b.fetchPastRemoved(read, req)
 		cancel()
 		if err != nil {
 			release()
@@ -135,7 +141,7 @@ func enough(answers []Fetched, bytes int) bool {
 		if answers[i].Problem != "" {
 			return true
 		}
-		if n := len(answers[i].Records); n > 0 && answers[i].Records[n-1].Offset+1 < answers[i].High {
+		if len(answers[i].Records) > 0 && answers[i].Next < answers[i].High {
 			return true
 		}
 		for k := range answers[i].Records {
@@ -143,6 +149,31 @@ func enough(answers []Fetched, bytes int) bool {
 		}
 	}
 	return bytes <= 0
+}
+
+// fetchPastRemoved reads on while it finds nothing but removed records, because a client that ignores Next would ask
+// for the same offset forever. It moves the offsets of empty entries, so that a long poll passes such records once.
+func (b *Broker) fetchPastRemoved(ctx context.Context, req FetchRequest) ([]Fetched, error) {
+	for round := 1; ; round++ {
+		answers, err := b.fetchOnce(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+
+		found, more := false, false
+		for i := range answers {
+			entry, answer := &req.Entries[i], &answers[i]
+			if len(answer.Records) > 0 {
+				found = true
+			} else if answer.Problem == "" {
+				entry.Offset = answer.Next
+				more = more || answer.Next < answer.High
+			}
+		}
+		if found || !more || round == fetchRounds {
+			return answers, nil
+		}
+	}
 }
 
 // fetchOnce looks names up in the database and not in memory: a deleted queue must not look like an empty one.
@@ -174,7 +205,7 @@ func (b *Broker) fetchOnce(ctx context.Context, req FetchRequest) ([]Fetched, er
 	var partitions, offsets, bytes []int64
 	for i := range answers {
 		entry, answer := &req.Entries[i], &answers[i]
-		answer.High, answer.Start = marks[i].High, marks[i].Start
+		answer.High, answer.Start, answer.Next = marks[i].High, marks[i].Start, entry.Offset
 		switch {
 		case found[i].Queue == 0:
 			answer.Problem = UnknownTopic
@@ -222,6 +253,11 @@ func (b *Broker) fetchOnce(ctx context.Context, req FetchRequest) ([]Fetched, er
 // fetchPartition reads segments until the entry has what it may have. What comes before one that cannot be opened is in the
 // answer.
 func (b *Broker) fetchPartition(ctx context.Context, p *partition, segments []pg.Segment, entry *FetchEntry, answer *Fetched, left *int) error {
+	if len(segments) == 0 { // no row from the offset on has a body
+		answer.Next = answer.High
+		return nil
+	}
+
 	room := min(entry.MaxBytes, *left)
 	taken, page := 0, fetchPage
 	for len(segments) > 0 {
@@ -234,10 +270,19 @@ func (b *Broker) fetchPartition(ctx context.Context, p *partition, segments []pg
 		if err != nil {
 			return err
 		}
+		listed := segments[:n]
 		segments = segments[n:]
-		for _, s := range read {
+		for k := range listed {
+			answer.Next = max(answer.Next, listed[k].Base)
+			if k == len(read) || read[k].Base != listed[k].Base {
+				return nil // it was emptied or rewritten after the listing; the next fetch lists again
+			}
+
+			s := read[k]
+			answer.High = max(answer.High, s.End())
 			for at := max(s.Base, entry.Offset); at < s.End(); at++ {
 				if s.Segment.Removed(int(at - s.Base)) {
+					answer.Next = at + 1
 					continue
 				}
 				m, err := messageAt(s.Segment, int(at-s.Base), s.CreatedAt, at, p.id)
@@ -247,12 +292,13 @@ func (b *Broker) fetchPartition(ctx context.Context, p *partition, segments []pg
 				if n := len(answer.Records); n == fetchRecords || n > 0 && taken+m.size() > room {
 					return nil
 				}
-				if answer.High = max(answer.High, at+1); entry.MaxBytes < segment.MaxBytes {
+				if entry.MaxBytes < segment.MaxBytes {
 					m.detach() // a few records would keep all of the segment in memory
 				}
 				taken += m.size()
 				*left -= m.size()
 				answer.Records = append(answer.Records, FetchedRecord{Offset: at, Message: m})
+				answer.Next = at + 1
 			}
 		}
 	}

@@ -243,10 +243,11 @@ func (s *bundleSet) advance(ctx context.Context, tx *pg.BundleTx, c *Cycle, answ
 		d.committed, d.retry = max(cursor.BatchEnd, cursor.Committed), 0
 	default:
 		if c.Ack.Count > 0 {
-			if err := s.refuseDone(ctx, tx.Set(0), c.Ack.TransactionID); err != nil {
+			last, err := s.lastAcked(ctx, tx.Set(0), c.Ack, handed)
+			if err != nil {
 				return err
 			}
-			d.committed = min(handed+c.Ack.Count, cursor.BatchEnd)
+			d.committed = min(last, cursor.BatchEnd)
 		}
 		// When nothing is left there is nothing that the lease could hold back.
 		if d.release = d.committed == cursor.BatchEnd; d.release {
@@ -255,22 +256,43 @@ func (s *bundleSet) advance(ctx context.Context, tx *pg.BundleTx, c *Cycle, answ
 	}
 	s.decision = d
 	answer.Count, answer.LeaseReleased = max(d.committed-handed, 0), d.release
+	if c.Ack.OK && c.Ack.Count > 0 && s.mayHaveGaps() {
+		answer.Count = min(answer.Count, c.Ack.Count)
+	}
 	tx.Move(0, d.committed, d.release, d.retry)
 	return nil
 }
 
-// refuseDone rolls back when the group has consumed the message already.
-func (s *bundleSet) refuseDone(ctx context.Context, tx *pg.AckTx, transactionID string) error {
-	if transactionID == "" {
-		return nil
+// lastAcked returns the offset of the last message of a partial ack. It rolls back if the group has consumed that
+// message already.
+func (s *bundleSet) lastAcked(ctx context.Context, tx *pg.AckTx, ack *CycleAck, handed int64) (int64, error) {
+	named := int64(-1)
+	if ack.TransactionID != "" {
+		one := s.ackSet
+		one.indexes = []int{0}
+		found, err := resolveInLog(ctx, tx, &one, []AckItem{{TransactionID: ack.TransactionID}}, stateOf(s.cursor))
+		if err != nil {
+			return 0, err
+		}
+		named = found[0].offset
 	}
-	one := s.ackSet
-	one.indexes = []int{0}
-	found, err := resolveInLog(ctx, tx, &one, []AckItem{{TransactionID: transactionID}}, stateOf(s.cursor))
-	if err == nil && found[0].offset >= 0 && found[0].offset <= s.cursor.Committed {
-		err = &Rollback{Reason: ReasonAckRejected, Text: errBelow}
+
+	switch {
+	case named >= 0 && named <= s.cursor.Committed:
+		return 0, &Rollback{Reason: ReasonAckRejected, Text: errBelow}
+	case !s.mayHaveGaps():
+		return handed + ack.Count, nil
+	case named < 0:
+		return 0, &Rollback{Reason: ReasonAckRejected, Text: errPartialAckUnnamed}
 	}
-	return err
+	return max(named, handed+ack.Count), nil
+}
+
+const errPartialAckUnnamed = "the batch may skip offsets, so a partial ack needs the transactionId of its last message"
+
+// mayHaveGaps reports whether a lease can cover offsets that were not delivered, so that a count gives no offset.
+func (s *bundleSet) mayHaveGaps() bool {
+	return s.queue.options.everCompacted || s.queue.groupLimits[s.cursor.Group].Filter != ""
 }
 
 // countCycle notes what a committed cycle said of the messages that were handed out: how many are done, or that all come again.

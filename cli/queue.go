@@ -20,6 +20,8 @@ type QueueCmd struct {
 	Configure QueueConfigureCmd `cmd:"" help:"Create a queue or change its options."`
 	Pause     queuePauseCmd     `cmd:"" help:"Stop deliveries from a queue. Pushes and acks continue."`
 	Resume    queueResumeCmd    `cmd:"" help:"Resume deliveries from a paused queue."`
+	Get       queueGetCmd       `cmd:"" help:"Print the latest message of a key in a compacted queue."`
+	Tombstone queueTombstoneCmd `cmd:"" help:"Delete a key from a compacted queue by pushing a null payload."`
 	Versions  queueVersionsCmd  `cmd:"" help:"Count unconsumed messages and dead letters by schema version."`
 	Purge     queuePurgeCmd     `cmd:"" help:"Remove all messages of a queue. Options, groups and dead letters stay."`
 	Delete    QueueDeleteCmd    `cmd:"" help:"Delete a queue and all its data."`

@@ -176,6 +176,8 @@ func (f *deliveryFacts) message() (reasons []Reason, waits bool) {
 	}
 	at, subscription := &d.Partitions[0], d.Subscription
 	switch {
+	case m.Compacted:
+		return append(reasons, f.compacted(name, m.PushedAt)), false
 	case m.Removed:
 		return append(reasons, f.removed(fmt.Sprintf("retention or a purge deleted %s, which was pushed at %s.", name, moment(m.PushedAt)))), false
 	case subscription == nil:
@@ -270,6 +272,17 @@ func (f *deliveryFacts) removed(text string) Reason {
 		Name: "removed", Text: text,
 		Remedy: fmt.Sprintf("retentionSeconds is %d, completedRetentionSeconds %d, maxWaitTimeSeconds %d; change them with `waggle queue configure %s`.",
 			f.option("retentionSeconds"), f.option("completedRetentionSeconds"), f.option("maxWaitTimeSeconds"), shellWord(f.delivery.Queue)),
+	}
+}
+
+func (f *deliveryFacts) compacted(name string, pushedAt time.Time) Reason {
+	return Reason{
+		Name: "compacted",
+		Text: fmt.Sprintf("compaction removed %s, which was pushed at %s: a later message had its key, "+
+			"or it was an expired tombstone.", name, moment(pushedAt)),
+		Remedy: fmt.Sprintf("Read the key's latest message with `waggle queue get %s KEY`. "+
+			"compactionDelaySeconds is %d; raise it to give consumers more time.",
+			shellWord(f.delivery.Queue), f.option("compactionDelaySeconds")),
 	}
 }
 

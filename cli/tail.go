@@ -89,13 +89,11 @@ func (t *tailer) printRecent(ctx context.Context) error {
 		if t.Lines == 0 || len(recent) == t.Lines && !p.WrittenAt.Truncate(time.Millisecond).After(recent[0].CreatedAt) {
 			continue
 		}
-		err := t.read(ctx, p, p.Last+1-int64(t.Lines), func(line tailLine) error {
-			recent = append(recent, line)
-			return nil
-		})
+		lines, err := t.readLast(ctx, p)
 		if err != nil {
 			return err
 		}
+		recent = append(recent, lines...)
 		slices.SortStableFunc(recent, func(a, b tailLine) int { return a.CreatedAt.Compare(b.CreatedAt) })
 		recent = slices.Delete(recent, 0, max(len(recent)-t.Lines, 0))
 	}
@@ -105,6 +103,26 @@ func (t *tailer) printRecent(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// readLast returns the partition's newest messages. It reads further back while compaction has left too few.
+func (t *tailer) readLast(ctx context.Context, p client.PartitionRange) ([]tailLine, error) {
+	for span := int64(t.Lines); ; span *= 2 {
+		var lines []tailLine
+		keepLast := func(line tailLine) error {
+			lines = append(lines, line)
+			lines = lines[max(len(lines)-t.Lines, 0):]
+			return nil
+		}
+
+		from := p.Last + 1 - span
+		if err := t.read(ctx, p, from, keepLast); err != nil {
+			return nil, err
+		}
+		if len(lines) == t.Lines || from <= p.Start {
+			return lines, nil
+		}
+	}
 }
 
 // follow prints new messages and retries through outages.
@@ -150,17 +168,17 @@ func (t *tailer) read(ctx context.Context, p client.PartitionRange, from int64, 
 		if err != nil {
 			return err
 		}
-		if len(page.Records) == 0 && page.Start <= from {
+		next := max(page.Next, page.Start)
+		if next <= from {
 			break
 		}
-		from = page.Start
 		for _, record := range page.Records {
 			if err := each(tailLine{t.Queue, p.Name, record}); err != nil {
 				return err
 			}
-			from = record.Offset + 1
-			t.next[p.Name] = from
+			t.next[p.Name] = record.Offset + 1
 		}
+		from = next
 	}
 	t.next[p.Name] = from
 	return nil

@@ -126,6 +126,8 @@ type DeliveryMessage struct {
 	Offset   int64     `json:"offset"`
 	PushedAt time.Time `json:"pushedAt"`
 	Removed  bool      `json:"removed"`
+	// Compacted says that compaction has removed it. Removed is then set too.
+	Compacted bool `json:"compacted,omitempty"`
 	// Open is nil unless it is one of the group's open messages.
 	Open *OpenMessage `json:"open,omitempty"`
 	// Blocker is the earliest open message of its key, if it waits behind that.

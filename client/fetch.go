@@ -23,6 +23,9 @@ type Record struct {
 type Fetched struct {
 	Records    []Record
 	Start, End int64
+	// Next is the offset for the following fetch. It is also past the messages that compaction has removed, so a page
+	// without records can advance it.
+	Next int64
 }
 
 // Fetch reads about a megabyte of a partition from an offset on, without consuming it. An offset outside the retained range, or an
@@ -41,12 +44,14 @@ func (c *Client) Fetch(ctx context.Context, queue, partition string, offset int6
 		} `json:"records"`
 		Start int64 `json:"logStartOffset"`
 		End   int64 `json:"highWatermark"`
+		Next  int64 `json:"nextOffset"`
 	}
 	got, _, err := postEntry[response](ctx, c, "/api/v1/fetch", queue, request{queue, partition, offset})
-	page := Fetched{Start: got.Start, End: got.End}
+	page := Fetched{Start: got.Start, End: got.End, Next: max(offset, got.Next)}
 	for _, r := range got.Records {
 		r.Data, r.CreatedAt = r.Payload, time.Time(r.Time)
 		page.Records = append(page.Records, r.Record)
+		page.Next = max(page.Next, r.Offset+1)
 	}
 	return page, err
 }

@@ -21,7 +21,7 @@ func (f *Flush) clashes(appendings []Appending) bool {
 		}
 		missed := 0
 		for _, s := range a.Missed {
-			missed += s.Count
+			missed += len(s.IDs) / len(recordID{})
 		}
 		theirs := make(map[recordID]struct{}, missed)
 		for _, s := range a.Missed {

@@ -13,6 +13,7 @@ func TestLevelOfFeatureRoutes(t *testing.T) {
 		"POST /api/v1/purge":                Admin,
 		"POST /api/v1/system/spool/replay":  Admin,
 		"POST /api/v1/system/spool/forget":  Admin,
+		"GET /api/v1/resources/keys":        ReadOnly,
 		"GET /api/v1/schedules":             ReadOnly,
 		"PUT /api/v1/schedules/s":           ReadWrite,
 		"DELETE /api/v1/schedules/s":        ReadWrite,

@@ -5,16 +5,27 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"slices"
+	"sort"
 
 	"waggle/client"
 )
 
 const namespace = "waggle-copy"
 
+// runsPerPage keeps a stored value well below the key-value store's limit of 64 KiB.
+const runsPerPage = 500
+
 // checkpoint maps a partition's source offsets to target offsets.
 type checkpoint struct {
-	// Runs has more than one element if the source deleted messages between two passes.
-	Runs    []run `json:"runs"`
+	// Runs has more than one element if the source is compacted, or deleted messages between two passes. It holds only
+	// the newest ones until loadPages is called.
+	Runs []run `json:"runs"`
+	// Pages is the number of further values that hold the older runs. They never change.
+	Pages int `json:"pages,omitempty"`
+	// Compacted counts the offsets between the runs that compaction had removed at the source.
+	Compacted int64 `json:"compacted,omitempty"`
+
 	key     string
 	version int64
 }
@@ -35,6 +46,31 @@ func (q *Queue) load(ctx context.Context, partition string) (*checkpoint, error)
 	}
 	c.version = results[0].Version
 	return c, json.Unmarshal(results[0].Value, c)
+}
+
+func (c *checkpoint) pageKey(page int) string { return fmt.Sprintf("%s/%d", c.key, page) }
+
+// loadPages completes Runs. The checkpoint must not be written afterwards.
+func (q *Queue) loadPages(ctx context.Context, c *checkpoint) error {
+	var older []run
+	for page := range c.Pages {
+		results, err := q.To.KV(ctx, client.KVGet(namespace, c.pageKey(page)))
+		if err != nil {
+			return err
+		}
+		if !results[0].Found {
+			return fmt.Errorf("checkpoint %s is missing; delete the target queue and copy again", c.pageKey(page))
+		}
+
+		var runs []run
+		if err := json.Unmarshal(results[0].Value, &runs); err != nil {
+			return fmt.Errorf("read checkpoint %s: %w", c.pageKey(page), err)
+		}
+		older = append(older, runs...)
+	}
+
+	c.Runs = slices.Concat(older, c.Runs)
+	return nil
 }
 
 // loadChecked also requires that the checkpoint accounts for all of the target partition.
@@ -62,15 +98,36 @@ func (c *checkpoint) add(offset int64) {
 	c.Runs[len(c.Runs)-1].Count++
 }
 
-// translate returns the target offset of the first copied message at or after a source offset.
-func (c *checkpoint) translate(offset int64) (target int64) {
-	for _, r := range c.Runs {
-		target += min(max(offset-r.Source, 0), r.Count)
+// noteCompacted counts the gap before a source offset that is about to be added, as far as the source retains it.
+func (c *checkpoint) noteCompacted(offset, sourceStart int64) {
+	if next, _ := c.ends(); len(c.Runs) > 0 {
+		c.Compacted += max(offset-max(next, sourceStart), 0)
 	}
-	return target
 }
 
-func (c *checkpoint) write() client.KVOp {
+// translate returns the target offset of the first copied message at or after a source offset.
+func (c *checkpoint) translate(offset int64) int64 {
+	before := sort.Search(len(c.Runs), func(i int) bool { return c.Runs[i].Source >= offset })
+	if before == 0 {
+		return 0
+	}
+
+	r := c.Runs[before-1]
+	return r.Target + min(offset-r.Source, r.Count)
+}
+
+// write moves older runs into pages, and returns the operations that store the checkpoint and those pages, in that
+// order. If they fail, the checkpoint must be loaded again.
+func (c *checkpoint) write() []client.KVOp {
+	var pages []client.KVOp
+	for len(c.Runs) > runsPerPage {
+		value, _ := json.Marshal(c.Runs[:runsPerPage]) // only numbers
+		pages = append(pages, client.KVPut(namespace, c.pageKey(c.Pages), value))
+		c.Runs = c.Runs[runsPerPage:]
+		c.Pages++
+	}
+
 	value, _ := json.Marshal(c) // only numbers
-	return client.KVPut(namespace, c.key, value).IfVersion(c.version).OrRollback()
+	head := client.KVPut(namespace, c.key, value).IfVersion(c.version).OrRollback()
+	return append([]client.KVOp{head}, pages...)
 }

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,8 @@ import (
 )
 
 const concurrency = 4
+
+const compactionOption = "compaction"
 
 // Queue is the copy of one queue. Its methods must not be called concurrently.
 type Queue struct {
@@ -72,7 +75,13 @@ func (q *Queue) prepare(ctx context.Context) (err error) {
 }
 
 func (q *Queue) configure(ctx context.Context, options map[string]any) error {
-	_, err := q.To.Configure(ctx, client.Configuration{Queue: q.Name, Namespace: &q.source.Namespace, Task: &q.source.Task, Options: options})
+	got, err := q.To.Configure(ctx, client.Configuration{
+		Queue: q.Name, Namespace: &q.source.Namespace, Task: &q.source.Task, Options: options,
+	})
+	if err == nil && options[compactionOption] == true && slices.Contains(got.Ignored, compactionOption) {
+		return errors.New("the source queue is compacted and the target cannot compact; upgrade the target and run " +
+			"`waggle migrate finalize` there, or set compaction=false at the source")
+	}
 	return err
 }
 

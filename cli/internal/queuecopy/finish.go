@@ -64,11 +64,37 @@ func (q *Queue) Finish(ctx context.Context) (Report, error) {
 	for _, r := range ranges {
 		c := cmp.Or(checkpoints[r.Name], &checkpoint{})
 		next, copied := c.ends()
-		if report.Behind += r.Last + 1 - max(next, r.Start); copied > 0 {
-			report.Expired += max(next, r.Start) - c.Runs[0].Source - copied
+		next = max(next, r.Start)
+		if copied > 0 {
+			report.Expired += next - c.Runs[0].Source - copied - c.Compacted
 		}
+
+		behind, err := q.countBehind(ctx, r, next)
+		if err != nil {
+			return report, fmt.Errorf("partition %q: %w", r.Name, err)
+		}
+		report.Behind += behind
 	}
 	return report, err
+}
+
+// countBehind counts the offsets from the first message at or after next to the end of the range.
+func (q *Queue) countBehind(ctx context.Context, r client.PartitionRange, next int64) (int64, error) {
+	for next <= r.Last {
+		page, err := q.From.Fetch(ctx, q.Name, r.Name, next)
+		if err != nil {
+			return 0, err
+		}
+		if len(page.Records) > 0 {
+			next = page.Records[0].Offset
+			break
+		}
+		if page.Next == next {
+			break
+		}
+		next = page.Next
+	}
+	return max(r.Last+1-next, 0), nil
 }
 
 // comparison reads one partition from both sides.
@@ -82,6 +108,9 @@ func (c *comparison) run(ctx context.Context, q *Queue, r client.PartitionRange)
 	if c.checkpoint, err = q.load(ctx, r.Name); err != nil {
 		return err
 	}
+	if err := q.loadPages(ctx, c.checkpoint); err != nil {
+		return err
+	}
 	source, target := reader{client: q.From, queue: q.Name, partition: r.Name}, reader{client: q.To, queue: q.Name, partition: r.Name}
 	sum := sha256.New()
 	for _, run := range c.checkpoint.Runs {
@@ -92,6 +121,7 @@ func (c *comparison) run(ctx context.Context, q *Queue, r client.PartitionRange)
 			case err != nil:
 				return err
 			case original == nil:
+			case copied == nil && run.Target+i >= target.page.Start: // the target has compacted it first
 			case copied == nil:
 				return fmt.Errorf("source offset %d has been deleted at the target; delete the target queue and copy again", run.Source+i)
 			case !bytes.Equal(original, copied):
@@ -113,24 +143,27 @@ type reader struct {
 	page             client.Fetched
 }
 
-// record returns nil for a message that retention has deleted.
+// record returns nil for a message that retention or compaction has removed.
 func (r *reader) record(ctx context.Context, offset int64) (_ *client.Record, err error) {
 	for len(r.page.Records) > 0 && r.page.Records[0].Offset < offset {
 		r.page.Records = r.page.Records[1:]
 	}
-	if len(r.page.Records) == 0 && offset >= r.page.Start {
+	if offset >= max(r.page.Next, r.page.Start) {
 		r.page, err = r.client.Fetch(ctx, r.queue, r.partition, offset)
 	}
 	if err != nil || offset < r.page.Start {
 		return nil, err
 	}
-	if len(r.page.Records) == 0 {
+	if offset >= r.page.Next {
 		return nil, fmt.Errorf("offset %d is missing at %s; delete the target queue and copy again", offset, r.client.URLs()[0])
+	}
+	if len(r.page.Records) == 0 || r.page.Records[0].Offset > offset {
+		return nil, nil
 	}
 	return &r.page.Records[0], nil
 }
 
-// checksum returns nil for a message that retention has deleted.
+// checksum returns nil for a message that retention or compaction has removed.
 func (r *reader) checksum(ctx context.Context, offset int64) ([]byte, error) {
 	m, err := r.record(ctx, offset)
 	if m == nil {

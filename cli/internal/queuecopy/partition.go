@@ -55,20 +55,16 @@ func (q *Queue) resume(ctx context.Context, r client.PartitionRange, reached fun
 		if err != nil {
 			return err
 		}
-		if len(page.Records) == 0 && page.Start <= next {
+		if len(page.Records) == 0 && max(page.Start, page.Next) <= next {
 			return fmt.Errorf("the source returned no message at offset %d; check its log for unreadable data", next)
 		}
 		checked := q.dropUnchecked(page.Records, r)
-		if len(checked) == 0 && len(page.Records) > 0 { // the rest of the range has been deleted
-			return nil
-		}
 		for rest := checked; len(rest) > 0; {
-			if rest, err = q.push(ctx, r.Name, c, rest); err != nil {
+			if rest, err = q.push(ctx, r.Name, c, rest, page.Start); err != nil {
 				return err
 			}
 		}
-		next, _ = c.ends()
-		next = max(next, page.Start)
+		next = max(page.Next, page.Start) // beyond the range if records were dropped
 	}
 }
 
@@ -81,17 +77,20 @@ func transactionID(r *client.Record) string {
 }
 
 // push stores a batch and returns the remaining records. A batch ends before a repeated ID, which a transaction would drop.
-func (q *Queue) push(ctx context.Context, partition string, c *checkpoint, records []client.Record) ([]client.Record, error) {
+func (q *Queue) push(
+	ctx context.Context, partition string, c *checkpoint, records []client.Record, sourceStart int64,
+) ([]client.Record, error) {
 	var t client.Transaction
 	for seen := map[string]bool{}; len(records) > 0 && len(seen) < maxBatch && !seen[transactionID(&records[0])]; records = records[1:] {
 		r := &records[0]
 		seen[transactionID(r)] = true
+		c.noteCompacted(r.Offset, sourceStart)
 		c.add(r.Offset)
 		t.Push = append(t.Push, client.Item{
 			Queue: q.Name, Partition: partition, TransactionID: transactionID(r), Payload: r.Data, Key: r.Key, Headers: r.Headers, SchemaVersion: r.SchemaVersion,
 		})
 	}
-	t.KV = []client.KVOp{c.write()}
+	t.KV = c.write()
 	result, err := q.To.Transact(ctx, t)
 	if errors.Is(err, client.ErrDuplicate) {
 		result, err = q.pushDuplicates(ctx, t)

@@ -54,6 +54,7 @@ var routes = []route{
 	{"", "Overview", "", (*visit).overview},
 	{"queues", "Queues", "", (*visit).queues},
 	{"queue", "Queue", "queues", (*visit).queue},
+	{"latest", "Latest value of a key", "queues", (*visit).latest},
 	{"messages", "Messages", "", (*visit).messages},
 	{"message", "Message", "messages", (*visit).message},
 	{"groups", "Consumer groups", "", (*visit).groups},

@@ -42,6 +42,11 @@ var optionGroups = []struct {
 		{"dedupWindowSeconds", "How long a repeated transaction ID is dropped. 0 is off"},
 		{"encryptionEnabled", "Encrypt new messages. The brokers need a key"},
 	}},
+	{"Compaction", []option{
+		{"compaction", "Remove a keyed message once its partition has a later one with that key"},
+		{"compactionDelaySeconds", "Keep messages younger than this"},
+		{"tombstoneSeconds", "Remove a null payload, which deletes its key, at this age"},
+	}},
 }
 
 func (v *visit) options() (map[string]any, error) {

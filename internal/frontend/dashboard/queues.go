@@ -84,6 +84,9 @@ func (v *visit) queue() {
 		v.Buttons = append(v.Buttons, v.button(action, "queue", name))
 	}
 	v.Buttons = append(v.Buttons, v.button("delete-queue", "queue", name, "back", href("queues")))
+	if d.Options["compaction"] == true {
+		v.Buttons = slices.Insert(v.Buttons, 1, link("Look up a key", href("latest", "queue", name)))
+	}
 	v.charts(name)
 	v.groupTable("Consumer groups", groups)
 	if measured {

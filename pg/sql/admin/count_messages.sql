@@ -8,6 +8,8 @@
 --
 -- Key and message delivery are counted as in measure_lag.sql. Cursors do not say which messages are open, so where such a
 -- group shares a partition with others, the counts are those of the group with the most.
+--
+-- Compaction leaves rows without a body between the others. They are no messages, so no count exceeds messages.
 with logs as (
   select p.id, p.queue_id,
          count(s.body) as segments,
@@ -49,8 +51,9 @@ letters as (
 counted as (
   select l.*, coalesce(d.letters, 0) as letters, coalesce(s.committed, -1) + 1 as consumed,
          least(greatest(l.next - greatest(coalesce(s.settled, -1) + 1, l.first), 0), l.messages) as outstanding,
-         greatest((select sum(upper(r) - lower(r))
-                   from unnest(s.leased * int8multirange(int8range(l.first, l.next))) r), s.in_flight, 0) as processing
+         least(greatest((select sum(upper(r) - lower(r))
+                         from unnest(s.leased * int8multirange(int8range(l.first, l.next))) r), s.in_flight, 0),
+               l.messages) as processing
   from logs l
   left join states s on s.id = l.id
   left join letters d on d.partition_id = l.id

@@ -1,0 +1,105 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"waggle/api/jsonwire"
+	"waggle/broker"
+	"waggle/fault"
+	"waggle/internal/feature"
+	"waggle/internal/feature/compaction"
+)
+
+func (s *Server) keyRoutes() []*route {
+	methods := map[string]handler{http.MethodGet: s.showLatest, http.MethodHead: s.showLatest}
+	return []*route{{pattern: "/api/v1/resources/keys", scoped: true, methods: methods}}
+}
+
+// keyQuery selects a key of a compacted queue. A nil partition means any.
+type keyQuery struct {
+	queue     string
+	key       string
+	partition *string
+}
+
+// showLatest is GET /api/v1/resources/keys: the latest message of a key in a compacted queue.
+func (s *Server) showLatest(x *exchange) {
+	q, err := readKeyQuery(x.r.URL.RawQuery)
+	if err != nil {
+		x.fail(http.StatusBadRequest, err.Error(), "")
+		return
+	}
+
+	value, err := s.parts.Compaction.Latest(x.r.Context(), x.tenant, q.queue, []byte(q.key), q.partition)
+	if err != nil {
+		x.failLatest(err)
+		return
+	}
+	x.answer(http.StatusOK, func(dst []byte) []byte { return appendLatest(dst, q.queue, value) })
+}
+
+// readKeyQuery returns errors that are texts for the client.
+func readKeyQuery(raw string) (keyQuery, error) {
+	parameters := typed{query: parseQuery(raw)}
+	q := keyQuery{queue: parameters.text("queue"), partition: parameters.optional("partition")}
+	_, hasKey := parameters.one("key")
+	if hasKey {
+		q.key = rawParameter(raw, "key")
+	}
+
+	switch {
+	case parameters.err != nil:
+		return q, parameters.err
+	case q.queue == "":
+		return q, errors.New("queue is required")
+	case q.key == "":
+		return q, errors.New("key is required")
+	case len(q.key) > maxKeyBytes:
+		return q, fmt.Errorf("key is longer than %d bytes", maxKeyBytes)
+	}
+	return q, errors.Join(checkName("queue", q.queue), checkOptional("partition", q.partition))
+}
+
+// rawParameter returns the bytes of a query parameter. parseQuery would replace those that are not UTF-8, and so make
+// different keys equal.
+func rawParameter(raw, name string) string {
+	for pair := range strings.SplitSeq(raw, "&") {
+		found, value, _ := strings.Cut(pair, "=")
+		if percentDecode(found, true) == name {
+			return percentDecode(value, true)
+		}
+	}
+	return ""
+}
+
+func (x *exchange) failLatest(err error) {
+	if refusal, ok := errors.AsType[*feature.Error](err); ok {
+		x.suggestRetry(refusal.Status)
+		x.fail(refusal.Status, refusal.Detail, refusal.Code)
+		return
+	}
+
+	if broker.CauseOf(err).Reason == fault.MigrationRequired {
+		const text = "reading by key needs a finalized database: run `waggle migrate finalize`"
+		x.fail(http.StatusConflict, text, fault.MigrationRequired)
+		return
+	}
+	x.failBroker("key not read", broker.Unavailable(err))
+}
+
+func appendLatest(dst []byte, queue string, value *compaction.Value) []byte {
+	dst = appendField(dst, `{"queue":`, queue)
+	dst = appendField(dst, `,"partition":`, value.Partition)
+	dst = appendCount(dst, `,"offset":`, value.Offset)
+	dst = jsonwire.AppendUUID(append(dst, `,"id":`...), value.ID)
+	dst = appendField(dst, `,"transactionId":`, value.TransactionID)
+	dst = appendNonEmpty(dst, `,"producerSub":`, value.ProducerSub)
+	dst = jsonwire.AppendMicros(append(dst, `,"createdAt":`...), value.CreatedAt)
+	dst = appendMetadata(dst, value.Metadata)
+	dst = append(dst, `,"data":`...)
+	dst = append(dst, value.Payload...)
+	return append(dst, '}')
+}
