@@ -12,8 +12,9 @@ const MaxWait = time.Minute
 
 // The remedies of the findings.
 const (
-	DeadLettersRemedy = "Run `waggle dlq list` to see the errors, then `waggle dlq replay` or `waggle dlq delete`."
-	DeadTimersRemedy  = "Run `waggle timer list QUEUE` to see the errors, then `waggle timer retry` or " +
+	DeadLettersRemedy = "Run `waggle dlq list` to see the errors, " +
+		"then `waggle dlq replay --scope group` or `waggle dlq delete`."
+	DeadTimersRemedy = "Run `waggle timer list QUEUE` to see the errors, then `waggle timer retry` or " +
 		"`waggle timer cancel`."
 	LagRemedy = "Run `waggle why`, or add consumers; with partition delivery, up to one per partition. " +
 		"If the group is no longer used, run `waggle group delete`."
