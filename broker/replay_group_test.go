@@ -190,6 +190,23 @@ func TestAReplayWaitsForALiveLease(t *testing.T) {
 	}
 }
 
+func TestALeaseThatBeginsAfterTheSearchKeepsAReplayWaiting(t *testing.T) {
+	j := newJobs(t, PerPartition, 1)
+	j.send("aa")
+	j.deadLetter(0)
+	j.take(0, 1, 1)
+	j.replay(1)
+
+	queue := int64(j.number("select id from waggle.queue"))
+	partition := int64(j.number("select id from waggle.partition"))
+	err := j.brokers[0].db.AckSet(t.Context(), queue, partition, "workers", func(tx *pg.AckTx) error {
+		replay, err := tx.DeliverableReplay(partition, "workers", uuid.Nil)
+		require.Nil(t, replay)
+		return err
+	})
+	require.NoError(t, err)
+}
+
 func TestReplaysKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []Delivery{PerPartition, PerKey} {
@@ -389,6 +406,12 @@ func TestBulkReplaySelectsAndCounts(t *testing.T) {
 		ack.Error = cause
 		j.submit(0, ack)
 	}
+
+	const foreign = `
+		insert into waggle.dead_letter (queue_id, partition_id, group_name, record_offset, message_id, transaction_id,
+		                                payload, error, retry_count, pushed_at)
+		values (-1, -1, 'workers', 0, gen_random_uuid(), 'of another queue', '{}', 'timeout', 0, now()) returning 1`
+	j.number(foreign)
 
 	for want, req := range map[int]ReplayManyRequest{
 		0: {Group: new("other")},

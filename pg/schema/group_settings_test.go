@@ -113,3 +113,27 @@ func TestDownKeepsSettingsThatArriveAfterItsCheck(t *testing.T) {
 	m.requireVersion(last, lastFloor)
 	require.True(t, one[bool](t, conn, "select paused from waggle.consumer_group"))
 }
+
+func TestDownRefusesFiltersAndKeepsPendingReplays(t *testing.T) {
+	t.Parallel()
+	db, m := openFinalized(t)
+	conn := open(t, db.URL)
+	execute(t, conn, addGroup)
+	execute(t, conn, `
+		insert into waggle.replay (queue_id, partition_id, group_name, record_offset, message_id, transaction_id,
+		                           payload, sealed, pushed_at, error, retry_count, key_hash)
+		select id, 1, 'g', 7, gen_random_uuid(), 'order-7', '{}', false, now(), 'timeout', 3, 0 from waggle.queue`)
+
+	for _, setting := range []string{"topics = '{a.*}'", "topics = '{}', filter = '@.key'"} {
+		execute(t, conn, "update waggle.consumer_group set "+setting)
+		_, err := m.Down(t.Context(), lastStepOf030)
+		var refusal *schema.GroupSettingsError
+		require.ErrorAs(t, err, &refusal)
+		require.True(t, refusal.Groups[0].Filtered)
+	}
+
+	execute(t, conn, "update waggle.consumer_group set filter = ''")
+	_, err := m.Down(t.Context(), lastStepOf030)
+	require.NoError(t, err)
+	require.Equal(t, "order-7", one[string](t, conn, "select transaction_id from waggle.dead_letter"))
+}
