@@ -372,7 +372,12 @@ func (b *Broker) ackUnderLock(ctx context.Context, s *ackSet, group string, item
 			d, err = ackReplay(tx, s, group, items, list)
 			return err
 		}
+		ofReplay, err := ackExpiredReplay(tx, s, group, items, list)
+		if err != nil {
+			return err
+		}
 		d = s.queue.options.decide(state, list)
+		d.accept(ofReplay)
 		if d.bury >= 0 {
 			if err := b.bury(ctx, tx, s, group, &d); err != nil {
 				return err

@@ -112,7 +112,7 @@ func (b *Broker) peekSets(ctx context.Context, group string, sets []*ackSet, ite
 	var where, low, high []int64
 	for i, s := range sets {
 		c := cursors[i]
-		if out[i].cursor = c; !c.Live || !s.mayAck(c) {
+		if out[i].cursor = c; !c.Live || !s.mayAck(c) || c.HoldsReplay() {
 			continue
 		}
 		held = append(held, i)

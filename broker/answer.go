@@ -148,6 +148,7 @@ func (j *claimJob) holds(i int, c *pg.Claiming) heldPart {
 	return heldPart{
 		partition: j.entries[i].partition, queue: j.queue, group: j.set.key.group, generation: j.generation, groupName: j.set.name,
 		conflates: j.newestOnly, cursor: c.Cursor, first: c.First, last: c.Last, low: c.First - 1,
+		widened: j.skips, repeated: c.Repeated,
 	}
 }
 
@@ -324,11 +325,19 @@ func (b *Broker) insist(of *activity, end func(context.Context) error) error {
 func (b *Broker) giveBack(lease uuid.UUID, parts []heldPart) {
 	b.metrics.givenBack.Inc()
 	cursors := make([]int64, len(parts))
+	claims := make([]pg.Claiming, len(parts))
 	for i, p := range parts {
 		cursors[i] = p.cursor
+		claims[i] = pg.Claiming{Cursor: p.cursor, Repeated: p.repeated}
+	}
+	end := func(ctx context.Context) error {
+		if parts[0].widened { // or many later batches would count as redeliveries
+			return b.db.UndoClaims(ctx, lease, claims)
+		}
+		return b.db.GiveBack(ctx, lease, cursors)
 	}
 	b.spawn(func() { // all are of the queue that the claim was for
-		if err := b.insist(parts[0].queue.activity, func(ctx context.Context) error { return b.db.GiveBack(ctx, lease, cursors) }); err != nil {
+		if err := b.insist(parts[0].queue.activity, end); err != nil {
 			b.log.Warn("lease not given back, it will expire", zap.String("code", "WG0409"), zap.Error(err))
 			return
 		}

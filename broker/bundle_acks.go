@@ -206,7 +206,12 @@ func (s *bundleSet) decide(ctx context.Context, u *bundle, tx *pg.BundleTx, at i
 	if s.cursor.HoldsReplay() {
 		return s.decideReplay(tx.Set(at), u.acks, list)
 	}
+	ofReplay, err := ackExpiredReplay(tx.Set(at), &s.ackSet, s.group, u.acks, list)
+	if err != nil {
+		return err
+	}
 	s.decision = s.queue.options.decide(stateOf(s.cursor), list)
+	s.decision.accept(ofReplay)
 	if err := s.checkResults(); err != nil {
 		return err
 	}

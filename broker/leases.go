@@ -39,6 +39,9 @@ type heldPart struct {
 	last       int64
 	low        int64
 	ids        []byte
+	// widened says that the claim may exceed its batch. repeated is the highest offset that was delivered before it.
+	widened  bool
+	repeated int64
 }
 
 func newLeaseMemory(budget int) *leaseMemory {

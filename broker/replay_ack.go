@@ -51,6 +51,39 @@ func ackReplay(tx *pg.AckTx, s *ackSet, group string, items []AckItem, inLog []r
 	return d, err
 }
 
+// ackExpiredReplay serves acks without a lease that name a replay whose lease has ended. A completed one settles it,
+// and no ack of it applies to the log. It returns the items' places in the set, and removes their offsets from inLog.
+func ackExpiredReplay(tx *pg.AckTx, s *ackSet, group string, items []AckItem, inLog []resolved) ([]int, error) {
+	if tx.Cursor.Live || !s.queue.groupLimits[tx.Cursor.Group].Replays {
+		return nil, nil
+	}
+	replay, err := tx.FirstReplay(s.partition.id, group)
+	if replay == nil || replay.Attempts == 0 {
+		return nil, err
+	}
+
+	var places []int
+	completed := false
+	for k, i := range s.indexes {
+		if storableText(items[i].TransactionID) == replay.TransactionID {
+			places = append(places, k)
+			inLog[k].offset = -1
+			completed = completed || items[i].Status == AckCompleted
+		}
+	}
+	if completed {
+		err = tx.SettleReplay(replay, "")
+	}
+	return places, err
+}
+
+// accept reports success for the items at the places.
+func (d *decision) accept(places []int) {
+	for _, k := range places {
+		d.results[k] = AckResult{Success: true}
+	}
+}
+
 func leasedReplay(tx *pg.AckTx, s *ackSet, group string) (*pg.Replay, error) {
 	replay, err := tx.LeasedReplay(s.partition.id, group)
 	if err == nil && replay == nil {

@@ -69,7 +69,7 @@ func TestReplaysSurviveAConnectionLostInTheCommit(t *testing.T) {
 			j.send("a")
 			j.deadLetter(0)
 
-			fired := proxy.CutOnSync(moment, func(sql string) bool { return sql == "commit" })
+			fired := proxy.CutOnCommit(moment)
 			_, err := peer.ReplayMany(t.Context(), ReplayManyRequest{Tenant: DefaultTenant, Queue: "jobs"})
 			<-fired
 			require.NoError(t, err)

@@ -38,7 +38,7 @@ const (
 )
 
 const (
-	// replayBytes bounds the payloads that are read at a time to find their keys.
+	// replayBytes bounds the payloads that are read at a time, to check them and find their keys.
 	replayBytes = 8 << 20
 	// replayTime is the time after which ReplayMany begins no further transaction.
 	replayTime = 3 * time.Second
@@ -235,7 +235,7 @@ func (b *Broker) makeReplays(ctx context.Context, key queueKey, queue int64, let
 		place := letterPlace{queue: queue, partition: l.Partition, offset: l.Offset, group: l.Group}
 		metadata, _, err := b.openLetter(place, l.Payload, l.Sealed)
 		if err != nil {
-			return 0, sealedError(key.name, err)
+			return 0, fmt.Errorf("dead letter %d: %w", l.ID, sealedError(key.name, err))
 		}
 		l.KeyHash = delivery.KeyHash(metadata)
 	}
@@ -273,7 +273,7 @@ func replayRefusal(result *pg.GroupReplays) error {
 	}
 }
 
-// announceReplays wakes waiting pops. If it fails, the next pop of each group finds the replays.
+// announceReplays wakes waiting pops. If it fails, the next poll finds the replays.
 func (b *Broker) announceReplays(ctx context.Context, key queueKey, queue int64, groups map[string]int64) {
 	for name, id := range groups {
 		if !pg.TracksMessages(id) {

@@ -466,3 +466,77 @@ func TestAGroupReplayNeedsAFinalizedDatabase(t *testing.T) {
 	_, err := b.ReplayMany(t.Context(), ReplayManyRequest{Tenant: DefaultTenant, Queue: "jobs"})
 	require.ErrorIs(t, err, pg.ErrNotFinalized)
 }
+
+func TestAnAckWithoutALeaseSettlesAnExpiredReplayAndNothingElse(t *testing.T) {
+	j := newJobs(t, PerPartition, 1)
+	j.send("ab")
+	j.ack(0, j.take(0, 1, 0), 0, AckCompleted)
+	j.deadLetter(1)
+	_, err := j.brokers[0].Seek(t.Context(), SeekRequest{Tenant: DefaultTenant, Queue: "jobs", Group: "workers"})
+	require.NoError(t, err)
+	j.replay(1)
+
+	ack := j.ackOf(j.take(0, 10, 1), 1, AckCompleted)
+	ack.Lease = ""
+	j.age(time.Hour)
+	require.Equal(t, AckResult{Success: true}, j.submit(0, ack)[0])
+	require.Zero(t, j.replays())
+	j.take(0, 10, 0, 1)
+}
+
+func TestReplaysOfAGroupThatBeginsToConflate(t *testing.T) {
+	j := newJobs(t, PerPartition, 1)
+	b := j.brokers[0]
+	req := PopRequest{Tenant: DefaultTenant, Queue: "jobs", Group: "newest", SubscriptionMode: "all", Pinned: true}
+	for _, req.Partition = range []string{"p", "q"} {
+		j.sendTo(req.Partition, "a")
+		require.True(t, b.Ack(t.Context(), DefaultTenant, "newest", acksOf(j.pop(b, req), AckDLQ))[0].DLQ)
+	}
+	j.replay(2)
+
+	req.Pinned, req.Conflation = false, new(true)
+	acks := append(acksOf(j.takeWith(0, req, 0), AckCompleted), acksOf(j.takeWith(0, req, 1), AckCompleted)...)
+	b.Ack(t.Context(), DefaultTenant, "newest", acks)
+	require.Zero(t, j.replays())
+}
+
+func TestAPollFindsAReplayThatNoBrokerAnnounced(t *testing.T) {
+	inEveryMode(t, func(t *testing.T, j *jobs) {
+		j.send("a")
+		j.deadLetter(0)
+		j.take(1, 1)
+		waiting := j.await(1)
+
+		db := j.brokers[0].db
+		queue := int64(j.number("select id from waggle.queue"))
+		letters, err := db.ReplayLetters(t.Context(), queue, []int64{1}, replayBytes)
+		require.NoError(t, err)
+		_, err = db.ReplayForGroups(t.Context(), queue, letters, 1)
+		require.NoError(t, err)
+		waiting(0)
+	})
+}
+
+func TestAStreamCycleSettlesAReplay(t *testing.T) {
+	j := newJobs(t, PerPartition, 1)
+	j.send("ab")
+	j.deadLetter(0)
+	j.replay(1)
+
+	require.True(t, j.cycle(j.take(0, 10, 0), CycleAck{}).LeaseReleased)
+	require.EqualValues(t, 1, j.cycle(j.take(0, 10, 0), CycleAck{OK: true, Count: 1}).Count)
+	require.Zero(t, j.replays())
+	j.take(0, 10, 1)
+}
+
+// cycle acknowledges a response through a stream cycle.
+func (j *jobs) cycle(answer *PopAnswer, ack CycleAck) CycleAnswer {
+	j.t.Helper()
+	ack.Lease = answer.Lease.String()
+	done, err := j.brokers[0].Cycle(j.t.Context(), Cycle{
+		Tenant: DefaultTenant, QueryID: j.register(j.brokers[0], "query"), Group: "workers",
+		PartitionID: answer.Parts[0].PartitionID.String(), Ack: &ack,
+	})
+	require.NoError(j.t, err)
+	return done
+}

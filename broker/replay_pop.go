@@ -27,28 +27,53 @@ var errReplayDue = errors.New("a replay may be due")
 
 // replayState is what a ready set knows of its group's replays. It is guarded by watch.mu.
 type replayState struct {
-	// news asks the next dispatch to let waiting pops look for replays.
-	news bool
+	// news asks the next dispatch to look for replays on behalf of waiting pops. probing says that this is under way.
+	news, probing bool
 	// yield lets the next pop claim first, so that a replay which keeps failing does not starve other partitions.
 	yield bool
 	// clearing says that the flag is being removed from the queue's options.
 	clearing bool
 }
 
-// offerReplays is called with mu held.
+// offerReplays looks for due replays in the background, and restarts long polls that can take them. It is called with
+// mu held.
 func (w *watch) offerReplays(s *readySet) {
-	s.replays.news = false
-	w.restartForReplay(s.parked)
-	for _, calls := range values(s.pinned) {
-		w.restartForReplay(calls)
-	}
-}
-
-// restartForReplay restarts the oldest long poll of the list, which may be nil. It is called with mu held.
-func (w *watch) restartForReplay(calls *list.List) {
-	if calls == nil {
+	if s.replays.probing {
 		return
 	}
+	s.replays.news = false
+	if s.waiters() == 0 || s.paused() {
+		return
+	}
+
+	attempt := &replayClaim{set: s, queue: s.queue}
+	if s.parked.Len() == 0 {
+		attempt.partitions = []int64{}
+		for name := range s.pinned {
+			if p := w.b.catalog.cachedPartition(partitionKey{s.key.queue, name}); p != nil {
+				attempt.partitions = append(attempt.partitions, p.id)
+			}
+		}
+	}
+	s.replays.probing = w.b.spawn(func() { w.probeReplays(attempt) })
+}
+
+func (w *watch) probeReplays(attempt *replayClaim) {
+	ctx, cancel := context.WithTimeout(w.b.ctx, dbTimeout)
+	defer cancel()
+	due, _ := w.b.dueReplays(ctx, attempt) // after an error, the next poll tries again
+
+	s := attempt.set
+	w.mu.Lock()
+	s.replays.probing = false
+	for _, p := range due {
+		w.restartForReplay(cmp.Or(s.pinned[p.name], s.parked))
+	}
+	w.serveAndUnlock(s)
+}
+
+// restartForReplay restarts the oldest long poll of the list. It is called with mu held.
+func (w *watch) restartForReplay(calls *list.List) {
 	for at := calls.Front(); at != nil; at = at.Next() {
 		if c := at.Value.(*popCall); c.req.Wait && !c.claiming && !c.concluding && !c.leaving {
 			w.finish(c, popOutcome{err: errReplayDue})
@@ -143,8 +168,26 @@ func (b *Broker) leaseReplay(ctx context.Context, attempt *replayClaim) (*PopAns
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dbTimeout)
 	defer cancel()
 
+	due, err := b.dueReplays(ctx, attempt)
+	if len(due) == 0 {
+		return nil, err
+	}
+	if allowed, err := b.chargeReplay(ctx, attempt); err != nil || !allowed {
+		return nil, err
+	}
+
+	for _, p := range due {
+		if answer, err := b.leaseReplayIn(ctx, attempt, p); answer != nil || err != nil {
+			return answer, err
+		}
+	}
+	return nil, nil
+}
+
+// dueReplays returns some partitions whose first replay can be leased.
+func (b *Broker) dueReplays(ctx context.Context, attempt *replayClaim) ([]*partition, error) {
 	s := attempt.set
-	due, pending, err := b.db.DueReplays(ctx, pg.ReplayQuery{
+	ids, pending, err := b.db.DueReplays(ctx, pg.ReplayQuery{
 		Queue: s.key.queue, Group: s.key.group, GroupName: s.name, Partitions: attempt.partitions, Lease: attempt.lease,
 	})
 	if err != nil {
@@ -153,26 +196,18 @@ func (b *Broker) leaseReplay(ctx context.Context, attempt *replayClaim) (*PopAns
 	if !pending {
 		b.clearReplayFlag(s, attempt.queue)
 	}
-	if len(due) == 0 {
-		return nil, nil
-	}
 
-	partitions, err := b.catalog.partitionsByID(ctx, due)
+	partitions, err := b.catalog.partitionsByID(ctx, ids)
 	if err != nil {
 		return nil, unavailable(err)
 	}
-	if allowed, err := b.chargeReplay(ctx, attempt); err != nil || !allowed {
-		return nil, err
-	}
-
-	for _, id := range due {
+	var due []*partition
+	for _, id := range ids {
 		if p := partitions[id]; p != nil {
-			if answer, err := b.leaseReplayIn(ctx, attempt, p); answer != nil || err != nil {
-				return answer, err
-			}
+			due = append(due, p)
 		}
 	}
-	return nil, nil
+	return due, nil
 }
 
 // chargeReplay takes one message from the group's rate limit, if it has one.
@@ -324,8 +359,8 @@ func (b *Broker) replayAnswer(attempt *replayClaim, p *partition, taken *takenRe
 	// Other partitions may have replays for other waiting pops.
 	b.watch.mu.Lock()
 	s.replays.yield = part.Attempt > 1
-	b.watch.restartForReplay(s.parked)
-	b.watch.mu.Unlock()
+	s.replays.news = true
+	b.watch.serveAndUnlock(s)
 	return out
 }
 

@@ -217,3 +217,56 @@ func TestClaimsGrowWithTheShareOfSkippedRecordsUpToALimit(t *testing.T) {
 	}
 	require.Equal(t, pg.Claim{Batch: 10}, widened(10))
 }
+
+func TestAWidenedClaimThatIsGivenBackCountsNoDelivery(t *testing.T) {
+	j := newJobs(t, PerPartition, 1)
+	b := j.brokers[0]
+	j.onlyWanted()
+	j.sendWanted("p", strings.Repeat("-", 50))
+	j.take(0, 1)
+	j.sendWanted("p", "xxx")
+
+	req := j.request(1)
+	sets, err := b.openQueue(t.Context(), req)
+	require.NoError(t, err)
+	outcome, err := b.watch.serve(t.Context(), newPopCall(req, time.Now()), sets, time.Now())
+	require.NoError(t, err)
+	b.giveBackClaims(outcome.job, outcome.claims)
+	j.testBundle.await("the lease to end", func() bool {
+		return j.number("select count(*) from waggle.cursor where lease is null") == 1
+	})
+
+	for n := 50; n < 53; n++ {
+		answer := j.take(0, 1, n)
+		require.Equal(t, 1, answer.Parts[0].AttemptOf(0))
+		j.ack(0, answer, n, AckCompleted)
+	}
+}
+
+func TestAFilteredGroupDoesNotBeginToConflate(t *testing.T) {
+	j := newJobs(t, PerPartition, 1)
+	j.send("a")
+	req := PopRequest{
+		Tenant: DefaultTenant, Queue: "jobs", Group: "pinned", SubscriptionMode: "all", Pinned: true, Partition: "p",
+		AutoAck: true,
+	}
+	j.takeWith(0, req, 0)
+	filtered := ConfigureGroupRequest{Tenant: DefaultTenant, Queue: "jobs", Group: "pinned", Filter: new("@.key == 'a'")}
+	_, err := j.brokers[0].ConfigureGroup(t.Context(), filtered)
+	require.NoError(t, err)
+
+	j.send("ab")
+	req.Conflation = new(true)
+	require.True(t, j.takeWith(0, req, 1).ConflationConflict)
+}
+
+func TestAPartialStreamAckCountsOnlyDeliveredMessages(t *testing.T) {
+	j := newJobs(t, PerPartition, 1)
+	j.onlyWanted()
+	j.sendWanted("p", "x--x--x")
+	answer := j.take(0, 10, 0, 3, 6)
+
+	require.EqualValues(t, 2, j.cycle(answer, CycleAck{OK: true, Count: 2, TransactionID: "txn-3"}).Count)
+	require.Equal(t, 3, j.committed())
+	require.True(t, j.cycle(answer, CycleAck{OK: true, Count: 1, TransactionID: "txn-6"}).LeaseReleased)
+}

@@ -277,10 +277,7 @@ func (w *watch) released(q *queue, p *partition, group, generation, committed in
 		} else {
 			e.released(committed, signalled)
 		}
-		if s.limit().Replays {
-			w.restartForReplay(s.parked)
-			w.restartForReplay(s.pinned[p.name])
-		}
+		s.replays.news = s.limit().Replays
 		jobs = w.dispatch(s)
 		left = e.state == ready
 	}

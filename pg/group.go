@@ -106,6 +106,14 @@ func (d *DB) RegisterConflating(ctx context.Context, queue int64, name string, s
 			g = old
 			return err
 		}
+		if old.Settings.Topics != "" || old.Settings.Filter != "" {
+			g, err = registerFiltered(ctx, tx, queue, name, old.ID, start)
+			return err
+		}
+		publishes, err := lockLimits(ctx, tx, queue, found)
+		if err != nil {
+			return err
+		}
 		tag, err := tx.Exec(ctx, statement("register_conflating"), queue, name, start.Mode, timeOrNull(start))
 		if err != nil {
 			return err
@@ -115,6 +123,11 @@ func (d *DB) RegisterConflating(ctx context.Context, queue int64, name string, s
 		}
 		if found {
 			if _, err := tx.Exec(ctx, statement("move_cursors"), queue, old.ID, g.ID); err != nil {
+				return err
+			}
+		}
+		if publishes { // the limits name the group by its ID
+			if _, err := tx.Exec(ctx, statement("settings_publish"), queue); err != nil {
 				return err
 			}
 		}

@@ -122,6 +122,27 @@ func registerConfigured(ctx context.Context, tx pgx.Tx, queue int64, name string
 	return nil
 }
 
+// registerFiltered registers a group without conflation, which would discard messages that its filter selects.
+func registerFiltered(ctx context.Context, tx pgx.Tx, queue int64, name string, id int64, start Start) (Group, error) {
+	if err := registerConfigured(ctx, tx, queue, name, id, start); err != nil {
+		return Group{}, err
+	}
+	g, _, err := findGroup(ctx, tx, queue, name)
+	return g, err
+}
+
+// lockLimits locks the queue for settings_publish.sql, unless the group is new or the schema has no settings.
+func lockLimits(ctx context.Context, tx pgx.Tx, queue int64, groupExists bool) (locked bool, err error) {
+	if !groupExists {
+		return false, nil
+	}
+	if exists, err := replaysCanExist(ctx, tx); err != nil || !exists {
+		return false, err
+	}
+	_, err = tx.Exec(ctx, statement("settings_lock_queue"), queue)
+	return true, err
+}
+
 func writeSettings(ctx context.Context, tx pgx.Tx, queue int64, before Group, settings GroupSettings) error {
 	id := before.ID
 	if settings.tracksMessages() != TracksMessages(id) {

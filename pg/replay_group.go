@@ -61,7 +61,7 @@ type ReplayLetter struct {
 	MessageID uuid.UUID
 	// Sealed says that Payload is encrypted.
 	Sealed bool
-	// Payload is nil unless the message has metadata.
+	// Payload is nil unless the message has metadata or is encrypted.
 	Payload []byte
 	// KeyHash is set by the caller, and is 0 for a message without a key.
 	KeyHash uint64 `db:"-"`

@@ -61,7 +61,7 @@ type Replay struct {
 	MessageID uuid.UUID
 	// TransactionID and ProducerSub are the original message's.
 	TransactionID, ProducerSub string
-	// Payload is stored as in a dead letter. LeasedReplay leaves it nil.
+	// Payload is stored as in a dead letter. Only DeliverableReplay reads it.
 	Payload []byte
 	// Sealed says that Payload is encrypted.
 	Sealed bool
@@ -85,9 +85,14 @@ func (a *AckTx) DeliverableReplay(partition int64, group string, own uuid.UUID) 
 	return replay, nil
 }
 
+// FirstReplay returns the first replay of the cursor's partition, or nil.
+func (a *AckTx) FirstReplay(partition int64, group string) (*Replay, error) {
+	return a.firstReplay(partition, group, uuid.Nil, false)
+}
+
 // LeasedReplay returns the replay that the cursor's lease holds, or nil.
 func (a *AckTx) LeasedReplay(partition int64, group string) (*Replay, error) {
-	replay, err := a.firstReplay(partition, group, uuid.Nil, false)
+	replay, err := a.FirstReplay(partition, group)
 	if replay == nil || replay.Lease == uuid.Nil || replay.Lease != a.Cursor.Lease {
 		return nil, err
 	}
