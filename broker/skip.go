@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"go.uber.org/zap"
+
 	"waggle/broker/internal/filter"
 	"waggle/broker/internal/tail"
 	"waggle/pg"
@@ -267,6 +269,10 @@ func (b *Broker) narrowClaims(ctx context.Context, j *claimJob, claims []pg.Clai
 		return err
 	})
 	if err != nil {
+		if b.alarms.due(alarm{j.queue.queueKey, "WG0408"}, time.Now()) {
+			b.log.Warn("cursor not moved past skipped records", zap.String("code", "WG0408"),
+				zap.String("queue", j.queue.name), zap.Error(err))
+		}
 		return unreachable(err)
 	}
 

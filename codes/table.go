@@ -370,8 +370,8 @@ var table = []Code{
 		Remedy:  `No action needed: the broker clears its caches and reloads from the database.`,
 	},
 	{
-		ID: "WG0408", Text: `emptied records not skipped, their lease will expire`,
-		Meaning: `Retention removed messages that a pop had just claimed.`,
+		ID: "WG0408", Text: `cursor not moved past skipped records`,
+		Meaning: `A pop claimed messages that were filtered or removed, and could not record that. The pop failed.`,
 		Remedy:  `No action needed: the lease will expire.`,
 	},
 	{
