@@ -25,7 +25,8 @@ func TestALostCommitMayHaveWrittenAnySegmentOfACompactedQueue(t *testing.T) {
 		select id, 0, now(), 1, 3, '', 'x' from waggle.partition`)
 	require.NoError(t, err)
 
-	query := "select p.name from (" + statement("flush_written") + ") w join waggle.partition p on p.id = w.partition_id"
+	query := "select p.name from (" + statement("flush_written") + ") w " +
+		"join waggle.partition p on p.id = w.partition_id"
 	rows, err := conn.Query(t.Context(), query, 0, []int64{1, 2}, time.Now().Add(-time.Hour))
 	require.NoError(t, err)
 	doubtful, err := pgx.CollectRows(rows, pgx.RowTo[string])
