@@ -60,7 +60,10 @@ create table if not exists waggle.compaction_key (
   primary key (index_id, hash, partition_id)
 ) with (autovacuum_vacuum_scale_factor = 0.05, autovacuum_vacuum_cost_delay = 0, vacuum_truncate = off);
 
-create index if not exists compaction_key_latest on waggle.compaction_key (index_id, hash, created_at, partition_id);
+-- The condition is always true. It keeps the planner from using this index to look up one partition's row, which would read
+-- the key's rows of all partitions.
+create index if not exists compaction_key_latest on waggle.compaction_key (index_id, hash, created_at, partition_id)
+  where position >= 0;
 
 create index if not exists compaction_key_uncleared on waggle.compaction_key (index_id, created_at)
   where tombstone and cleared_at is null;

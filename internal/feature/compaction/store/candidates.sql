@@ -52,6 +52,7 @@ with state as materialized (
 ), indexed as (
   (select k.* from waggle.compaction_key k
    where $3 = 0 and k.index_id = (select index_id from state) and k.hash = $4::uuid
+     and k.position >= 0 -- selects compaction_key_latest
    order by k.created_at desc, k.partition_id desc limit 1)
   union all
   select k.* from waggle.compaction_key k

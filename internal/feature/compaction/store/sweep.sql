@@ -26,6 +26,7 @@ with index as materialized (
     select k.place from outdated k
     where case
       when (select n.partition_id from waggle.compaction_key n where n.index_id = $1 and n.hash = k.hash
+              and n.position >= 0 -- selects compaction_key_latest
             order by n.created_at desc, n.partition_id desc limit 1) <> k.partition_id then true
       else k.created_at < (select until from complete) and not exists (
         select from waggle.compaction_key v
