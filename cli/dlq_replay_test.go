@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -62,4 +63,33 @@ func TestReplayCommandReplaysForOneGroupOrWarns(t *testing.T) {
 	require.Contains(t, s.Run(0, "", "dlq replay 4"), warning)
 	require.Contains(t, s.Run(0, "", "dlq replay --queue orders --all"), "replayed 1 dead letters")
 	require.Equal(t, 2, settle("billing", client.Completed))
+}
+
+func TestReplayCommandReportsProgressOverSeveralRequests(t *testing.T) {
+	s := testkit.NewShell(t)
+	c := testkit.NewClient(t, s.URL)
+	const count = 1100
+	_, err := c.Push(t.Context(), slices.Repeat([]client.Item{{Queue: "orders", Payload: []byte("1")}}, count))
+	require.NoError(t, err)
+
+	pop := client.PopRequest{Queue: "orders", Group: "mailer", Mode: "all", Batch: count, Delivery: client.PerMessage}
+	for failed := 0; failed < count; {
+		got, err := c.Pop(t.Context(), pop)
+		require.NoError(t, err)
+		require.NotNil(t, got)
+
+		var acks []client.Ack
+		for _, m := range got.Messages {
+			ack := got.Ack(m)
+			ack.Status = client.DeadLetter
+			acks = append(acks, ack)
+		}
+		_, err = c.AckBatch(t.Context(), pop.Group, acks)
+		require.NoError(t, err)
+		failed += len(acks)
+	}
+
+	out := s.Run(0, "", "dlq replay --queue orders --all --scope group")
+	require.Regexp(t, `waggle: replayed \d+ of 1100\n`, out)
+	require.Contains(t, out, "replayed 1100 dead letters of orders with scope group; 0 remaining")
 }
