@@ -13,7 +13,7 @@ import (
 // A rewritten segment has the job's transaction ID, so it cannot be told from one that the lost commit wrote.
 func TestALostCommitMayHaveWrittenAnySegmentOfACompactedQueue(t *testing.T) {
 	t.Parallel()
-	conn, err := pgx.Connect(t.Context(), pgtest.New(t).URL)
+	conn, err := pgtest.Connect(t.Context(), pgtest.New(t).URL)
 	require.NoError(t, err)
 	defer conn.Close(t.Context())
 

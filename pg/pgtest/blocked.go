@@ -18,7 +18,7 @@ func AwaitBlocked(t testing.TB, url string, holder uint32) (pid uint32) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	conn, err := pgx.Connect(ctx, url)
+	conn, err := Connect(ctx, url)
 	require.NoError(t, err)
 	defer conn.Close(ctx)
 	delays := retry.Policy{Initial: time.Millisecond, Max: 20 * time.Millisecond}.Start()

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 )
 
@@ -16,7 +15,7 @@ import (
 func (d *Database) Administer(t testing.TB, sql string) {
 	t.Helper()
 	ctx := context.WithoutCancel(t.Context()) // also runs in cleanups
-	conn, err := pgx.Connect(ctx, d.SuperURL)
+	conn, err := Connect(ctx, d.SuperURL)
 	require.NoError(t, err)
 	defer conn.Close(ctx)
 	_, err = conn.Exec(ctx, sql)

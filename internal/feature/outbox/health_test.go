@@ -33,7 +33,8 @@ func TestRowLevelSecurityThatHidesRowsIsReported(t *testing.T) {
 		f.exec(`alter table $table enable row level security, force row level security`)
 
 		problem := f.status()
-		require.ErrorContains(t, problem, "row-level security on table "+f.table+" hides all rows")
+		table := f.relay.Table.DB.Schema().SQL(f.table)
+		require.ErrorContains(t, problem, "row-level security on table "+table+" hides all rows")
 		_, err := f.relay.Table.Age(t.Context())
 		require.EqualError(t, err, problem.Error(), "followers report it too")
 

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/segment"
+	"waggle/pg/pgtest"
 )
 
 // Log is one partition.
@@ -23,7 +24,7 @@ type Log struct {
 // Open finds a partition, and marks its queue as one that has been compacted.
 func Open(t testing.TB, url, queue, partition string) *Log {
 	t.Helper()
-	conn, err := pgx.Connect(t.Context(), url)
+	conn, err := pgtest.Connect(t.Context(), url)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close(context.Background()) })
 
