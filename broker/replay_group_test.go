@@ -70,7 +70,8 @@ func TestAReplayReachesOnlyItsGroup(t *testing.T) {
 		id := fmt.Sprint(j.number("select id from waggle.dead_letter"))
 		_, err := j.brokers[0].Replay(t.Context(), ReplayRequest{Tenant: uuid.New(), ID: id, Scope: ScopeGroup})
 		require.ErrorIs(t, err, ErrNoDeadLetter, "another tenant's")
-		replayed, err := j.brokers[0].Replay(t.Context(), ReplayRequest{Tenant: DefaultTenant, ID: id, Scope: ScopeGroup})
+		own := ReplayRequest{Tenant: DefaultTenant, ID: id, Scope: ScopeGroup}
+		replayed, err := j.brokers[0].Replay(t.Context(), own)
 		require.NoError(t, err)
 		require.Equal(t, original.Parts[0].Messages[0].ID, replayed.As.MessageID)
 		require.Zero(t, j.letters())
@@ -329,7 +330,8 @@ func TestDiscardedReplaysBecomeDeadLettersAgain(t *testing.T) {
 		j.deadLetter(0)
 		for _, discard := range []func() error{
 			func() error {
-				_, err := b.Seek(t.Context(), SeekRequest{Tenant: DefaultTenant, Queue: "jobs", Group: "workers", ToEnd: true})
+				toEnd := SeekRequest{Tenant: DefaultTenant, Queue: "jobs", Group: "workers", ToEnd: true}
+				_, err := b.Seek(t.Context(), toEnd)
 				return err
 			},
 			func() error {

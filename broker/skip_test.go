@@ -251,7 +251,8 @@ func TestAFilteredGroupDoesNotBeginToConflate(t *testing.T) {
 		AutoAck: true,
 	}
 	j.takeWith(0, req, 0)
-	filtered := ConfigureGroupRequest{Tenant: DefaultTenant, Queue: "jobs", Group: "pinned", Filter: new("@.key == 'a'")}
+	filtered := ConfigureGroupRequest{Tenant: DefaultTenant, Queue: "jobs", Group: "pinned"}
+	filtered.Filter = new("@.key == 'a'")
 	_, err := j.brokers[0].ConfigureGroup(t.Context(), filtered)
 	require.NoError(t, err)
 

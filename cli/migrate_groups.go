@@ -39,6 +39,9 @@ func resetCommand(group schema.ConfiguredGroup) string {
 	if group.RateLimited {
 		flags = append(flags, "--rate 0")
 	}
+	if group.Filtered {
+		flags = append(flags, "--topics '' --filter ''")
+	}
 	if group.Paused {
 		flags = append(flags, "--no-paused")
 	}

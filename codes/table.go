@@ -372,7 +372,7 @@ var table = []Code{
 	{
 		ID: "WG0408", Text: `cursor not moved past skipped records`,
 		Meaning: `A pop claimed messages that were filtered or removed, and could not record that. The pop failed.`,
-		Remedy:  `No action needed: the lease will expire.`,
+		Remedy:  `No action needed: the next pop skips them.`,
 	},
 	{
 		ID: "WG0409", Text: `lease not given back, it will expire`,
