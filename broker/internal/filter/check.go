@@ -134,29 +134,34 @@ func checkTypes(member, literal *operand) string {
 
 // compileRegexp returns the program for match(), which is anchored, or for search(), and its size.
 func compileRegexp(pattern string, anchored bool) (*regexp.Regexp, int, error) {
-	tree, err := syntax.Parse(excludeLineBreaks(pattern), syntax.Perl)
+	text := normalize(pattern)
+	tree, err := syntax.Parse(text, syntax.Perl)
 	if err != nil {
 		return nil, 0, err
 	}
 	if anchored {
 		parts := []*syntax.Regexp{{Op: syntax.OpBeginText}, tree, {Op: syntax.OpEndText}}
 		tree = &syntax.Regexp{Op: syntax.OpConcat, Sub: parts}
+		text = `\A(?:` + text + `)\z` // printing the tree instead would take milliseconds for each dot
 	}
 
 	program, err := syntax.Compile(tree.Simplify())
 	if err != nil {
 		return nil, 0, err
 	}
-	compiled, err := regexp.Compile(tree.String())
+	compiled, err := regexp.Compile(text)
 	return compiled, len(program.Inst), err
 }
 
-// excludeLineBreaks makes a dot match neither \n nor \r, as RFC 9485 requires. It works on the text, because a parsed
-// pattern does not tell a dot from an equivalent class.
-func excludeLineBreaks(pattern string) string {
+// normalize makes a dot match neither \n nor \r, as RFC 9485 requires. It works on the text, because a parsed pattern
+// does not tell a dot from an equivalent class. It also closes quoted text, so that the result can be put in a group.
+func normalize(pattern string) string {
 	return regexpAtom.ReplaceAllStringFunc(pattern, func(atom string) string {
 		if atom == "." {
 			return `[^\n\r]`
+		}
+		if strings.HasPrefix(atom, `\Q`) && !strings.HasSuffix(atom, `\E`) {
+			return atom + `\E`
 		}
 		return atom
 	})
