@@ -123,7 +123,7 @@ func (d *destination) runWorkers(ctx context.Context, plan deliveryPlan, logger 
 			deliver = d.deliverOnce
 		}
 		if config.Queue == d.config.Queue {
-			deliver = d.unlessExcluded(deliver)
+			deliver = d.unlessExcluded(deliver, endPlan)
 		}
 
 		workers.Go(func() error {
@@ -131,13 +131,11 @@ func (d *destination) runWorkers(ctx context.Context, plan deliveryPlan, logger 
 			return worker.Run(running, d.host.client(d.config.Tenant), config, worker.Handle(deliver).OtherVersions())
 		})
 	}
-	if d.filter != nil {
-		workers.Go(func() error {
-			defer endPlan()
-			d.watchFilter(running)
-			return nil
-		})
-	}
+	workers.Go(func() error {
+		defer endPlan()
+		d.watchFilter(running)
+		return nil
+	})
 	plan.awaitEnd(planned)
 
 	// A stopping worker cancels slow attempts, which the receiver would then get twice.

@@ -23,7 +23,7 @@ import (
 const (
 	// filterPollInterval separates the attempts to agree with the stored filter.
 	filterPollInterval = 500 * time.Millisecond
-	// filterWatchInterval separates the checks of a running destination that has a filter.
+	// filterWatchInterval separates the checks of a running destination.
 	filterWatchInterval = 5 * time.Second
 )
 
@@ -80,10 +80,11 @@ func (d *destination) alignFilter(ctx context.Context) error {
 }
 
 // watchFilter returns when the context ends, or the group has another filter that this broker cannot change. The leader
-// restores the filter of a group that was deleted, and then created again by a pop.
+// restores the filter of a group that was deleted, and then created again by a pop. A file without a filter needs
+// the watch too, because an earlier leader may have stored one.
 func (d *destination) watchFilter(ctx context.Context) {
 	for retry.Sleep(ctx, filterWatchInterval) == nil {
-		if errors.Is(d.alignFilter(ctx), errFilterDiffers) {
+		if d.host.env.DB.HasStep(openMessagesStep) && errors.Is(d.alignFilter(ctx), errFilterDiffers) {
 			return
 		}
 	}
@@ -92,13 +93,20 @@ func (d *destination) watchFilter(ctx context.Context) {
 // deliverFunc is a destination's handler.
 type deliverFunc = func(context.Context, worker.Message[json.RawMessage]) error
 
-// unlessExcluded returns a handler that completes excluded messages without sending them.
-func (d *destination) unlessExcluded(deliver deliverFunc) deliverFunc {
+// unlessExcluded returns a handler that does not send excluded messages. It completes one only if the group has the
+// file's filter. Otherwise the leader's file may ask for it, so the handler stops the workers, which return it.
+func (d *destination) unlessExcluded(deliver deliverFunc, stopWorkers func()) deliverFunc {
 	return func(ctx context.Context, m worker.Message[json.RawMessage]) error {
-		if d.excludes(&m.Message) {
+		if !d.excludes(&m.Message) {
+			return deliver(ctx, m)
+		}
+		if d.alignFilter(ctx) == nil {
 			return nil
 		}
-		return deliver(ctx, m)
+
+		stopWorkers()
+		<-ctx.Done()
+		return ctx.Err()
 	}
 }
 

@@ -64,6 +64,48 @@ func TestABrokerWithAnotherFilterWaitsForTheLeader(t *testing.T) {
 	wide.awaitHealthy(t)
 }
 
+// storeFilter acts as a leader with another file.
+func (r *rollout) storeFilter(filter string) {
+	_, err := r.operator.Env.Broker.ConfigureGroup(r.t.Context(), broker.ConfigureGroupRequest{
+		Tenant: r.tenant, Queue: "q", Group: "destination:d", Filter: &filter,
+	})
+	require.NoError(r.t, err)
+}
+
+func TestABrokerWithAnOlderFilterLeavesWhatTheNewOneSelects(t *testing.T) {
+	t.Parallel()
+	for _, delivery := range []string{"partition", "key"} {
+		t.Run(delivery, func(t *testing.T) {
+			t.Parallel()
+			r := newRollout(t, pgtest.Finalized())
+			r.push("a")
+			old := r.startWith(&connector.Destination{Delivery: delivery, Filter: "@.key == 'a'"}, false)
+			r.requireReceived("a")
+
+			r.storeFilter("@.key")
+			r.push("b", "b")
+			old.awaitStatus(t, errFilterDiffers.Error())
+			require.Empty(t, r.receivedOf("b"))
+
+			r.startWith(&connector.Destination{Delivery: delivery, Filter: "@.key"}, true)
+			r.requireReceived("b")
+		})
+	}
+}
+
+func TestALeaderWithoutAFilterRemovesOneThatWasStoredLater(t *testing.T) {
+	t.Parallel()
+	r := newRollout(t, pgtest.Finalized())
+	r.push("a")
+	r.startWith(&connector.Destination{}, true)
+	r.requireReceived("a")
+
+	r.storeFilter("@.key == 'a'")
+	r.awaitFilter("")
+	r.push("b")
+	r.requireReceived("b")
+}
+
 func TestADestinationWithAFilterWaitsForFinalize(t *testing.T) {
 	t.Parallel()
 	r := newRollout(t)

@@ -67,3 +67,17 @@
   new: "false"
   package: internal/feature/connector/host
   test: TestADestinationSendsWhatItsFilterMatches
+
+- name: a broker with an older file completes what the stored filter selects
+  file: internal/feature/connector/host/filter.go
+  old: "d.alignFilter(ctx) == nil"
+  new: "true"
+  package: internal/feature/connector/host
+  test: TestABrokerWithAnOlderFilterLeavesWhatTheNewOneSelects
+
+- name: a destination without a filter keeps one that was stored later
+  file: internal/feature/connector/host/filter.go
+  old: "d.host.env.DB.HasStep(openMessagesStep)"
+  new: "d.filter != nil"
+  package: internal/feature/connector/host
+  test: TestALeaderWithoutAFilterRemovesOneThatWasStoredLater
