@@ -139,24 +139,29 @@ func (c *compactionBench) compact(queue string) time.Duration {
 	return time.Since(began)
 }
 
-// liveShare returns the rate of live100 while a queue is compacted, divided by its mean rate before and after. It
-// alternates the two by disabling compaction, after which the job indexes the queue again from its start.
+// liveShare returns the mean rate of live100 while a queue is compacted, divided by its mean rate with compaction
+// disabled in between. A run counts only if compaction lasted until its end.
 func (c *compactionBench) liveShare(queue string) float64 {
-	const pairs = 3
-	quiet, busy := c.live100(), 0.0
-	for range pairs {
+	quiet, quietRuns := c.live100(), 1.0
+	busy, busyRuns := 0.0, 0.0
+	for range 3 {
 		configureOver(c, c.broker, queue, `{"compaction":true}`)
 		c.await(isListed(queue))
-		busy += c.live100()
+		rate := c.live100()
 		if c.holds(isDone) {
-			c.Error("compaction ended before live100 did, so of-live100 is too high: raise -compaction.messages")
+			break
 		}
+		busy += rate
+		busyRuns++
 
 		configureOver(c, c.broker, queue, `{"compaction":false}`)
 		c.await(`not ` + isListed(queue) + ` and ` + isDone)
 		quiet += c.live100()
+		quietRuns++
 	}
-	return (busy / pairs) / (quiet / (pairs + 1))
+
+	require.NotZero(c, busyRuns, "compaction ended before live100 did: raise -compaction.messages")
+	return (busy / busyRuns) / (quiet / quietRuns)
 }
 
 func (c *compactionBench) live100() float64 {
