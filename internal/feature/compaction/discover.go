@@ -97,11 +97,13 @@ func (j *Job) discover(ctx context.Context, safe time.Time) error {
 		return err
 	}
 
+	discovery := task{step: "discover"}
 	for range maxDiscoverPages {
 		began := time.Now()
+		j.shrink = j.shrunk[discovery]
 		err := j.transact(ctx, readPage)
+		j.adapt(discovery, err, time.Since(began))
 		if err != nil {
-			j.adapt(err, time.Since(began))
 			return err
 		}
 		if next == nil {

@@ -18,6 +18,11 @@ func (s *Service) UnpacedJob(fenced *pg.Fenced) *Job {
 // Round gives each index one step of each kind, and returns the number of changed rows.
 func (j *Job) Round(ctx context.Context) (int64, error) {
 	clear(j.failed)
+	return j.NextRound(ctx)
+}
+
+// NextRound is Round within the same run: what has failed is skipped.
+func (j *Job) NextRound(ctx context.Context) (int64, error) {
 	for {
 		complete, err := j.advance(ctx, time.Now().Add(time.Hour))
 		if err != nil {

@@ -40,15 +40,24 @@ type Job struct {
 	active bool
 	// discovered is when the job last looked for new messages.
 	discovered time.Time
-	// failed holds the indexes that are skipped for the rest of the run, and why.
-	failed map[int64]error
-	// shrink is how often the limits of a step are halved, after steps that ran out of time.
+	// failed holds the tasks that are skipped for the rest of the run, and why.
+	failed map[task]error
+	// shrunk holds how often the limits of a task are halved, for those that have run out of time.
+	shrunk map[task]int
+	// shrink is that number for the task that is running.
 	shrink int
+}
+
+// task is one kind of step on one index. Tasks fail and shrink separately, so that a slow or broken one neither stops
+// the others nor has its limits restored by their success.
+type task struct {
+	index int64
+	step  string
 }
 
 // Job returns the work of the leadership term that fenced belongs to.
 func (s *Service) Job(fenced *pg.Fenced) *Job {
-	return &Job{Service: s, fenced: fenced, paced: true, failed: map[int64]error{}}
+	return &Job{Service: s, fenced: fenced, paced: true, failed: map[task]error{}, shrunk: map[task]int{}}
 }
 
 // Run is the batch of the leader job. It follows the compacted queues for the time Every, or returns at once if there
@@ -90,7 +99,7 @@ func (j *Job) finishRound() (changed int64, active bool) {
 	return changed, active
 }
 
-// failure returns the error of one index that has failed in this run, or nil.
+// failure returns the error of one task that has failed in this run, or nil.
 func (j *Job) failure() error {
 	for _, err := range j.failed {
 		return err
@@ -118,16 +127,8 @@ func (j *Job) advance(ctx context.Context, end time.Time) (complete bool, err er
 
 		work := &page[i]
 		j.after, j.active = work.ID, true
-		if j.failed[work.ID] != nil {
-			continue
-		}
-
-		err := j.visit(ctx, work)
-		if endsRun(ctx, err) {
+		if err := j.visit(ctx, work); err != nil {
 			return false, err
-		}
-		if err != nil {
-			j.failed[work.ID] = fmt.Errorf("compact queue %q: %w", work.QueueName, err)
 		}
 	}
 	return len(page) < indexPage, nil
@@ -145,23 +146,37 @@ func endsRun(ctx context.Context, err error) bool {
 // contended reports whether a step only lost to another transaction. The next round repeats it.
 func contended(err error) bool { return errors.Is(err, store.ErrOvertaken) || pg.LockTimedOut(err) }
 
-// step is a bounded piece of work on one queue. It returns the number of rows that it changed.
-type step func(context.Context, *queue) (int64, error)
+// step is a bounded piece of work on one queue.
+type step struct {
+	name string
+	// run returns the number of rows that it changed.
+	run func(context.Context, *queue) (int64, error)
+}
 
-// visit runs the steps that are due for one index.
+// visit runs the steps that are due for one index. It notes their failures, and returns only errors that end the run.
 func (j *Job) visit(ctx context.Context, work *store.Work) error {
 	options, err := broker.ParseOptions(work.Options)
 	if err != nil {
-		return err
+		j.fail(task{index: work.ID}, work, err)
+		return nil
 	}
 
 	q := &queue{Work: work, options: options}
-	for _, run := range j.dueSteps(q) {
+	for _, due := range j.dueSteps(q) {
+		t := task{index: work.ID, step: due.name}
+		if j.failed[t] != nil {
+			continue
+		}
+
 		began := time.Now()
-		changed, err := run(ctx, q)
-		j.adapt(err, time.Since(began))
-		if err != nil && !contended(err) {
+		j.shrink = j.shrunk[t]
+		changed, err := due.run(ctx, q)
+		j.adapt(t, err, time.Since(began))
+		if endsRun(ctx, err) {
 			return err
+		}
+		if err != nil && !contended(err) {
+			j.fail(t, work, err)
 		}
 
 		j.changed += changed
@@ -172,40 +187,47 @@ func (j *Job) visit(ctx context.Context, work *store.Work) error {
 	return nil
 }
 
+func (j *Job) fail(t task, work *store.Work, err error) {
+	j.failed[t] = fmt.Errorf("compact queue %q: %w", work.QueueName, err)
+}
+
 // dueSteps returns the steps that have something to do for the queue.
 func (j *Job) dueSteps(q *queue) []step {
 	if q.Retired {
-		return []step{j.dropIndex}
+		return []step{{"drop", j.dropIndex}}
 	}
 	if !q.options.Compaction || q.needsNewIndex(j.env.Keys) {
-		return []step{j.retireIndex}
+		return []step{{"retire", j.retireIndex}}
 	}
 
 	var steps []step
-	add := func(due bool, run step) {
+	add := func(due bool, s step) {
 		if due {
-			steps = append(steps, run)
+			steps = append(steps, s)
 		}
 	}
-	add(!q.Listed, j.listPartitions)
-	add(q.Behind, j.indexSegments)
-	add(isBefore(q.RemovalSince, q.removeBefore()), j.removeRecords)
-	add(isBefore(q.UnclearedSince, q.removeBefore()), j.clearTombstones)
-	add(isBefore(q.ClearedSince, q.expireBefore()), j.expireTombstones)
-	add(isBefore(q.MergeAt, q.Now), j.mergeSegments)
-	add(q.Listed && (q.SweepAt.Before(q.Now) || q.SweepCredit >= maxRows), j.sweep)
+	add(!q.Listed, step{"list", j.listPartitions})
+	add(q.Behind, step{"index", j.indexSegments})
+	add(isBefore(q.RemovalSince, q.removeBefore()), step{"remove", j.removeRecords})
+	add(isBefore(q.UnclearedSince, q.removeBefore()), step{"clear", j.clearTombstones})
+	add(isBefore(q.ClearedSince, q.expireBefore()), step{"expire", j.expireTombstones})
+	add(isBefore(q.MergeAt, q.Now), step{"merge", j.mergeSegments})
+	add(q.Listed && (q.SweepAt.Before(q.Now) || q.SweepCredit >= maxRows), step{"sweep", j.sweep})
 	return steps
 }
 
 func isBefore(at *time.Time, limit time.Time) bool { return at != nil && at.Before(limit) }
 
-// adapt shrinks the next steps after one that came near its time limit, and otherwise lets them grow.
-func (j *Job) adapt(err error, took time.Duration) {
+// adapt shrinks a task's next steps after one that came near its time limit, and otherwise lets them grow.
+func (j *Job) adapt(t task, err error, took time.Duration) {
+	quick := err == nil && took < time.Second/4
 	switch {
 	case took >= time.Second:
-		j.shrink = min(j.shrink+1, maxShrink)
-	case err == nil && took < time.Second/4:
-		j.shrink = max(j.shrink-1, 0)
+		j.shrunk[t] = min(j.shrunk[t]+1, maxShrink)
+	case quick && j.shrunk[t] > 1:
+		j.shrunk[t]--
+	case quick:
+		delete(j.shrunk, t)
 	}
 }
 

@@ -179,3 +179,17 @@
   new: "(n.emptied or false and ("
   package: pg
   test: TestALostCommitMayHaveWrittenAnySegmentOfACompactedQueue
+
+- name: quick steps restore the limits of one that times out
+  file: internal/feature/compaction/job.go
+  old: "j.shrink = j.shrunk[t]"
+  new: "j.shrink = 0"
+  package: internal/feature/compaction
+  test: TestAStepThatTimesOutShrinksWhileOthersSucceed
+
+- name: a failed step stops the others of its queue
+  file: internal/feature/compaction/job.go
+  old: "t := task{index: work.ID, step: due.name}"
+  new: "t := task{index: work.ID}"
+  package: internal/feature/compaction
+  test: TestAFailedRemovalDoesNotStopIndexing
