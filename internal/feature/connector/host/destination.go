@@ -96,7 +96,7 @@ func (d *destination) run(ctx context.Context) (err error) {
 			return err
 		}
 
-		err = d.runWorkers(ctx, plan, slog.New(workerLog{logged}))
+		err = d.runWorkers(ctx, d.withFilterWatch(plan), slog.New(workerLog{logged}))
 		if err != nil && !errors.Is(err, client.ErrDeliveryMismatch) {
 			return err
 		}
@@ -131,11 +131,6 @@ func (d *destination) runWorkers(ctx context.Context, plan deliveryPlan, logger 
 			return worker.Run(running, d.host.client(d.config.Tenant), config, worker.Handle(deliver).OtherVersions())
 		})
 	}
-	workers.Go(func() error {
-		defer endPlan()
-		d.watchFilter(running)
-		return nil
-	})
 	plan.awaitEnd(planned)
 
 	// A stopping worker cancels slow attempts, which the receiver would then get twice.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"waggle/broker"
@@ -88,6 +89,24 @@ func (d *destination) watchFilter(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// withFilterWatch returns a plan that also ends when watchFilter returns.
+func (d *destination) withFilterWatch(plan deliveryPlan) deliveryPlan {
+	awaitEnd := plan.awaitEnd
+	plan.awaitEnd = func(ctx context.Context) {
+		ctx, end := context.WithCancel(ctx)
+		var watching sync.WaitGroup
+		watching.Go(func() {
+			defer end()
+			d.watchFilter(ctx)
+		})
+
+		awaitEnd(ctx)
+		end()
+		watching.Wait()
+	}
+	return plan
 }
 
 // deliverFunc is a destination's handler.
