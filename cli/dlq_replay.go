@@ -51,7 +51,9 @@ func (c *DLQReplayCmd) Run(ctx context.Context, s *Session) error {
 	}
 	defer cl.Close()
 
-	audience := &replayAudience{client: cl, stderr: s.Stderr, scope: c.scope(), warned: map[[2]string]bool{}}
+	audience := &replayAudience{
+		client: cl, stderr: s.Stderr, scope: c.scope(), warned: map[[2]string]bool{}, checked: map[string]bool{},
+	}
 	switch {
 	case len(c.IDs) == 0:
 		return c.replaySelected(ctx, s, cl, audience)
@@ -102,6 +104,7 @@ func (c *DLQReplayCmd) replayIDs(ctx context.Context, s *Session, cl *client.Cli
 		}
 
 		moved = append(moved, got)
+		audience.warnIfCompacted(ctx, got.Queue)
 		if got.Group != "" && c.Queue == "" {
 			audience.warn(ctx, got.Queue, got.Group)
 		}
@@ -133,6 +136,7 @@ func (c *DLQReplayCmd) showIDs(ctx context.Context, s *Session, cl *client.Clien
 		}
 
 		letters = append(letters, letter)
+		audience.warnIfCompacted(ctx, cmp.Or(c.Queue, letter.Queue))
 		if c.Queue == "" {
 			audience.warn(ctx, letter.Queue, letter.Group)
 		}
@@ -158,6 +162,7 @@ func (c *DLQReplayCmd) replaySelected(
 	if err != nil {
 		return err
 	}
+	audience.warnIfCompacted(ctx, c.Queue)
 	audience.warn(ctx, c.Queue, c.Group)
 
 	bar := newProgress(s.Stderr, -1)
@@ -241,6 +246,24 @@ type replayAudience struct {
 	groups []client.GroupSummary
 	// warned holds pairs of queue and failed group.
 	warned map[[2]string]bool
+	// checked holds the queues that warnIfCompacted has read.
+	checked map[string]bool
+}
+
+// warnIfCompacted warns that a copy appended to a compacted queue replaces the current value of its key.
+func (a *replayAudience) warnIfCompacted(ctx context.Context, queue string) {
+	if a.scope == client.ScopeGroup || a.checked[queue] {
+		return
+	}
+	a.checked[queue] = true
+
+	// The replay itself reports a missing queue or an outage.
+	detail, err := a.client.Queue(ctx, queue)
+	if err != nil || detail.Options["compaction"] != true {
+		return
+	}
+	printf(a.stderr, "waggle: warning: %s is compacted, so a replayed message replaces any newer value or tombstone "+
+		"of its key; --scope group appends nothing\n", queue)
 }
 
 // warn takes an empty group for the dead letters of all groups.

@@ -93,3 +93,27 @@ func TestReplayCommandReportsProgressOverSeveralRequests(t *testing.T) {
 	require.Regexp(t, `waggle: replayed \d+ of 1100\n`, out)
 	require.Contains(t, out, "replayed 1100 dead letters of orders with scope group; 0 remaining")
 }
+
+func TestReplayCommandWarnsOfACompactedQueue(t *testing.T) {
+	s := testkit.NewShell(t)
+	c := testkit.NewClient(t, s.URL)
+	s.Run(0, "40\n", "push prices --key apple")
+	got, err := c.Pop(t.Context(), client.PopRequest{Queue: "prices", Group: "mailer", Mode: "all", Batch: 1})
+	require.NoError(t, err)
+	require.NotNil(t, got)
+	ack := got.Ack(got.Messages[0])
+	ack.Status = client.DeadLetter
+	_, err = c.Ack(t.Context(), "mailer", ack)
+	require.NoError(t, err)
+
+	const warning = "prices is compacted"
+	require.NotContains(t, s.Run(0, "", "dlq replay 1 --dry-run"), warning)
+
+	s.Run(0, "", "queue configure prices compaction=true")
+	s.Run(0, "45\n", "push prices --key apple")
+	require.NotContains(t, s.Run(0, "", "dlq replay 1 --dry-run --scope group"), warning)
+	require.Contains(t, s.Run(0, "", "dlq replay 1 --dry-run"), warning)
+	require.Contains(t, s.Run(0, "", "dlq replay --queue prices --dry-run"), warning)
+	require.Contains(t, s.Run(0, "", "dlq replay 1"), warning)
+	require.Equal(t, "40\n", s.Run(0, "", "queue get prices apple"))
+}

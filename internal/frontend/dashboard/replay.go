@@ -21,7 +21,8 @@ const replayNote = "By default each message is delivered again only to the group
 var scopeField = field{
 	Name: "scope", Label: "Deliver to", Value: failedGroupOnly, Choices: []string{failedGroupOnly, everyGroup},
 	Help: "For every group, a copy is appended under a new transaction ID, and groups that completed the message " +
-		"process it again. A destination's dead letters still go only to that destination.",
+		"process it again. A destination's dead letters still go only to that destination. " +
+		"In a compacted queue, the copy replaces any newer value of its key.",
 }
 
 // replayScope reaches other groups only if the form says so.
