@@ -190,6 +190,7 @@ func TestWhatRetentionRemovedIsNeitherRetainedNorPending(t *testing.T) {
 	partition := b.partition(queue, "p")
 	b.segment(partition, 40, 10, 0, past) // emptied; what was before it is gone
 	b.segment(partition, 50, 10, 7, past)
+	b.exec(`insert into waggle.log_start (partition_id, live_offset) values ($1, 50)`, partition)
 	end := int64(54)
 	b.cursor(partition, b.group(queue, "g", true), 44, &end, 60) // the lease begins in what is gone
 	got := b.only("q")
