@@ -58,6 +58,6 @@ func (m *Migrator) print(out io.Writer, value any, write func(io.Writer)) error 
 	return m.Output.print(out, value, func(w io.Writer) {
 		var text bytes.Buffer
 		write(&text)
-		fmt.Fprint(w, m.Schema.name.Commands(text.String()))
+		_, _ = fmt.Fprint(w, m.Schema.name.Commands(text.String()))
 	})
 }

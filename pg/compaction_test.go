@@ -15,7 +15,7 @@ func TestALostCommitMayHaveWrittenAnySegmentOfACompactedQueue(t *testing.T) {
 	t.Parallel()
 	conn, err := pgtest.Connect(t.Context(), pgtest.New(t).URL)
 	require.NoError(t, err)
-	defer conn.Close(t.Context())
+	defer func() { _ = conn.Close(t.Context()) }()
 
 	_, err = conn.Exec(t.Context(), `
 		insert into waggle.queue (tenant, name, options)

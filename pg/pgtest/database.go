@@ -258,7 +258,7 @@ func stepsHash(inSchema namespace.Name) string {
 	for _, step := range schema.Steps() {
 		fmt.Fprintln(h, step.File, step.Scope, step.RaisesFloor)
 		for _, statement := range step.Statements {
-			fmt.Fprintln(h, inSchema.SQL(statement.Text))
+			_, _ = fmt.Fprintln(h, inSchema.SQL(statement.Text))
 		}
 	}
 	return hex.EncodeToString(h.Sum(nil)[:8])

@@ -81,7 +81,7 @@ func (b *script) create(steps []Step, build string, hasSchema bool, lockKey int3
 		}
 		body.record(step, build)
 	}
-	fmt.Fprintf(b, createScript, Product, lockKey, body.String(), steps[len(steps)-1].Version)
+	_, _ = fmt.Fprintf(b, createScript, Product, lockKey, body.String(), steps[len(steps)-1].Version)
 }
 
 // upgrade writes the steps as short transactions that can run beside traffic.

@@ -77,7 +77,8 @@ func (q *Queue) loadPages(ctx context.Context, c *checkpoint) error {
 func (q *Queue) loadChecked(ctx context.Context, partition string, targetEnd int64) (*checkpoint, error) {
 	c, err := q.load(ctx, partition)
 	if _, copied := c.ends(); err == nil && targetEnd > copied {
-		err = fmt.Errorf("the target has %d messages that this copy did not write; copy into a queue without producers", targetEnd-copied)
+		const format = "the target has %d messages that this copy did not write; copy into a queue without producers"
+		err = fmt.Errorf(format, targetEnd-copied)
 	}
 	return c, err
 }

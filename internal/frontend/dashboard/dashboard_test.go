@@ -104,7 +104,7 @@ func TestDashboardManagesAQueue(t *testing.T) {
 	b.click("Seek")
 	b.fill("to", "beginning")
 	b.click("Seek")
-	require.Len(t, pop().Messages, 2)
+	require.Len(t, pop().Messages, 1, "a replay for one group appends nothing")
 
 	b.open("timers?queue=" + name)
 	confirm("Cancel timer")
