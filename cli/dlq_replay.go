@@ -252,7 +252,7 @@ type replayAudience struct {
 
 // warnIfCompacted warns that a copy appended to a compacted queue replaces the current value of its key.
 func (a *replayAudience) warnIfCompacted(ctx context.Context, queue string) {
-	if a.scope == client.ScopeGroup || a.checked[queue] {
+	if a.scope == client.ScopeGroup || queue == "" || a.checked[queue] {
 		return
 	}
 	a.checked[queue] = true

@@ -108,7 +108,11 @@ func TestReplayAndDeleteDeadLetters(t *testing.T) {
 	got := run(t, "", "dlq", "replay", "7", "8", "--queue", "again", "--url", f.URL)
 	requireCode(t, ExitDone, got)
 	require.Contains(t, got.stdout, "7 moved to bills/p as m\n")
-	require.Equal(t, []string{`POST /api/v1/dlq/7/replay {"queue":"again"}`, `POST /api/v1/dlq/8/replay {"queue":"again"}`}, *asked)
+	require.Equal(t, []string{
+		`POST /api/v1/dlq/7/replay {"queue":"again"}`,
+		"GET /api/v1/resources/queues/bills ", // whether it is compacted
+		`POST /api/v1/dlq/8/replay {"queue":"again"}`,
+	}, *asked)
 
 	f = answering(t, http.StatusNotFound, `{"success":false,"result":"gone","dlqId":"9","error":"Message not found"}`)
 	got = run(t, "", "dlq", "replay", "9", "--url", f.URL)
