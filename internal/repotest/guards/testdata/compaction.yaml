@@ -61,13 +61,6 @@
   package: internal/feature/compaction
   test: TestHashesLastForTheWindowAndThenRowsMerge
 
-- name: a deduplication window ends at a merged row
-  file: broker/internal/dedup/loader.go
-  old: "cached.Merged = s.Count"
-  new: "cached.Merged = 0"
-  package: internal/feature/compaction
-  test: TestHashesLastForTheWindowAndThenRowsMerge
-
 - name: the newest row is merged
   file: internal/feature/compaction/store/mergeable.sql
   old: "n.partition_id = i.partition_id) = i.base_offset"

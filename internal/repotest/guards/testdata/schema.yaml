@@ -26,13 +26,6 @@
   package: pg
   test: TestStatementsAreRewrittenAndValuesAreNot
 
-- name: an unprepared batch reaches the default schema
-  file: internal/lib/pgconnect/schema.go
-  old: query.SQL = b.name.SQL(query.SQL)
-  new: _ = query
-  package: pg
-  test: TestStatementsAreRewrittenAndValuesAreNot
-
 - name: installations share their advisory locks
   file: internal/lib/namespace/name.go
   old: n.String() + " " + purpose

@@ -77,8 +77,8 @@
 
 - name: a widened claim exceeds the batch
   file: broker/skip.go
-  old: "room: j.batch}"
-  new: "room: math.MaxInt32}"
+  old: "s.room--; s.room == 0"
+  new: "s.room--; s.room == math.MinInt32"
   package: broker
   test: TestFilteredPopsDeliverExactlyTheMatches
 
