@@ -185,8 +185,8 @@ func TestThroughputIsThatOfTheBenchmarks(t *testing.T) {
 			require.NoError(t, err)
 			return n
 		}
-		require.InEpsilon(t, number(7), published[i].commits, 0.5, "commits of %s", row)
-		require.InEpsilon(t, number(5)+number(6), float64(published[i].cpu)/1000, 0.5, "processor time of %s", row)
+		require.InEpsilon(t, number(6), published[i].commits, 0.5, "commits of %s", row)
+		require.InEpsilon(t, number(4)+number(5), float64(published[i].cpu)/1000, 0.5, "processor time of %s", row)
 	}
 }
 
