@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -84,7 +83,7 @@ func (b *Broker) groupAccepted(ctx context.Context, messages []Accepted, results
 		m := messages[i]
 		key := queueKey{m.Tenant, m.Queue}
 		if len(m.Metadata) > 0 {
-			q, err := b.metadataQueue(ctx, key, m.ByKey)
+			q, err := b.metadataQueue(ctx, key, m.Metadata.Format(), m.ByKey)
 			if err != nil {
 				return nil, err
 			}
@@ -96,7 +95,7 @@ func (b *Broker) groupAccepted(ctx context.Context, messages []Accepted, results
 			byTarget[target{key, m.Partition}], byTenant[m.Tenant] = g, append(byTenant[m.Tenant], g)
 		}
 		if len(m.Metadata) > 0 {
-			g.requires = requirements{metadata: true, keyPartitions: cmp.Or(g.requires.keyPartitions, m.keyPartitions)}
+			g.requires.add(&m.PushItem)
 		}
 		if !m.HasTransactionID { // the ID does not encode a position, so acks find the record by its hash
 			m.TransactionID, m.HasTransactionID = m.ID.String(), true
@@ -136,8 +135,8 @@ func (b *Broker) Precheck(tenant uuid.UUID, item *PushItem) error {
 	if !storableName(item.Queue) || !storableName(item.Partition) {
 		return errPushName
 	}
-	if len(item.Metadata) > 0 && b.db.LacksMetadata() {
-		return errNotFinalized
+	if format := item.Metadata.Format(); b.db.LacksFormat(format) {
+		return notFinalized(format)
 	}
 	if q := b.catalog.cached(queueKey{tenant, item.Queue}); q != nil && b.refusesClearText(q) {
 		return errPushNoKey

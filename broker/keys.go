@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -27,22 +28,42 @@ var (
 		Reason: fault.MigrationRequired,
 		Detail: "key, headers and schemaVersion need a finalized database: upgrade all brokers, then run `waggle migrate finalize`",
 	}
+	errBinaryNotFinalized = fault.Cause{
+		Reason: fault.MigrationRequired,
+		Detail: "binary payloads need a finalized database: upgrade all brokers, then run `waggle migrate finalize`",
+	}
 	errDowngrading = fault.Cause{
 		Reason: fault.MigrationRequired,
-		Detail: "the queue is being downgraded to a record format without metadata: run `waggle migrate queue up` for it",
+		Detail: "the queue is being downgraded to a record format that cannot hold this message: " +
+			"run `waggle migrate queue up` for it",
 	}
 )
 
+// notFinalized returns the refusal of a record format that older brokers cannot read.
+func notFinalized(format int16) fault.Cause {
+	if format >= segment.WithBinary {
+		return errBinaryNotFinalized
+	}
+	return errNotFinalized
+}
+
 // requirements is what a group of records needs of its queue.
 type requirements struct {
-	metadata bool
+	// format is the lowest record format that holds the records.
+	format int16
 	// keyPartitions is the number that the keys were hashed with, or 0 if no record was routed by key.
 	keyPartitions int
 }
 
 func (r requirements) metBy(q *queue) bool {
-	return (!r.metadata || q.format >= segment.WithMetadata) &&
+	return q.format >= r.format &&
 		(r.keyPartitions == 0 || q.options.keyed && q.options.KeyPartitions == r.keyPartitions)
+}
+
+// add includes what a routed item needs.
+func (r *requirements) add(item *PushItem) {
+	r.format = max(r.format, item.Metadata.Format())
+	r.keyPartitions = cmp.Or(r.keyPartitions, item.keyPartitions)
 }
 
 func hasMetadata(items []PushItem) bool {
@@ -63,9 +84,10 @@ func (b *Broker) route(ctx context.Context, tenant uuid.UUID, items []PushItem) 
 		if len(item.Metadata) == 0 || refused[item.Queue] != nil {
 			continue
 		}
-		if q == nil || q.name != item.Queue || !q.takesMetadata(item.ByKey) {
+		format := item.Metadata.Format()
+		if q == nil || q.name != item.Queue || !q.takesMetadata(format, item.ByKey) {
 			var err error
-			if q, err = b.metadataQueue(ctx, queueKey{tenant, item.Queue}, item.ByKey); err != nil {
+			if q, err = b.metadataQueue(ctx, queueKey{tenant, item.Queue}, format, item.ByKey); err != nil {
 				refused[item.Queue] = err
 				continue
 			}
@@ -76,19 +98,19 @@ func (b *Broker) route(ctx context.Context, tenant uuid.UUID, items []PushItem) 
 }
 
 func (item *PushItem) routeByKey(q *queue) {
-	if key, _ := item.Metadata.Key(); item.ByKey {
+	if key, _ := item.Metadata.RawKey(); item.ByKey {
 		item.keyPartitions = q.options.KeyPartitions
 		item.Partition = strconv.Itoa(keyhash.Partition(key, item.keyPartitions))
 	}
 }
 
-func (q *queue) takesMetadata(byKey bool) bool {
-	return q.format >= segment.WithMetadata && (q.options.keyed || !byKey)
+func (q *queue) takesMetadata(format int16, byKey bool) bool {
+	return q.format >= format && (q.options.keyed || !byKey)
 }
 
 // metadataQueue finds or creates the queue and prepares it for its first message with metadata, or its first keyed one.
-func (b *Broker) metadataQueue(ctx context.Context, key queueKey, byKey bool) (*queue, error) {
-	if q := b.catalog.cached(key); q != nil && q.takesMetadata(byKey) {
+func (b *Broker) metadataQueue(ctx context.Context, key queueKey, format int16, byKey bool) (*queue, error) {
+	if q := b.catalog.cached(key); q != nil && q.takesMetadata(format, byKey) {
 		return q, nil
 	}
 	if !storableName(key.name) {
@@ -107,17 +129,17 @@ func (b *Broker) metadataQueue(ctx context.Context, key queueKey, byKey bool) (*
 			return nil, err
 		case q == nil:
 			continue
-		case q.takesMetadata(byKey):
+		case q.takesMetadata(format, byKey):
 			return q, nil
 		}
-		err = b.inTurn(ctx, q.activity, func() error { return b.db.EnableMetadata(ctx, q.id, []byte(marker)) })
+		err = b.inTurn(ctx, q.activity, func() error { return b.db.EnableFormat(ctx, q.id, format, []byte(marker)) })
 		if errors.Is(err, pg.ErrNotFinalized) {
-			return nil, errNotFinalized
+			return nil, notFinalized(format)
 		}
 		if err != nil {
 			return nil, err
 		}
-		if enabled == q.id && q.format < segment.WithMetadata {
+		if enabled == q.id && q.format < format {
 			return nil, errDowngrading
 		}
 		enabled = q.id

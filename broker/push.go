@@ -299,7 +299,7 @@ func (g *namedGroup) add(e *encoding, items []PushItem, result *PushResult) {
 	}
 	r := e.next(item, hash, result)
 	if len(item.Metadata) > 0 {
-		g.requires = requirements{metadata: true, keyPartitions: cmp.Or(g.requires.keyPartitions, item.keyPartitions)}
+		g.requires.add(item)
 	}
 	if item.HasTransactionID && (len(items) > 1 || g.leaders != nil) {
 		if g.leaders == nil {

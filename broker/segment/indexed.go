@@ -12,7 +12,7 @@ const (
 	// Indexed is the format whose compressed bodies are cut into blocks, so that one record is read without unpacking all.
 	Indexed int16 = 2
 	// MaxFormat is the highest format that this build reads and writes.
-	MaxFormat = WithMetadata
+	MaxFormat = WithBinary
 
 	encodingBlocks byte = 3
 

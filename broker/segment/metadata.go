@@ -23,6 +23,10 @@ const (
 	tagKey = 1 + iota
 	tagHeader
 	tagSchemaVersion
+	tagEncoding
+	tagWireKey
+	tagWireHeaders
+	tagTimestamp
 )
 
 // WithKey adds the message key.

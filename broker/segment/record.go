@@ -55,7 +55,9 @@ const (
 	flagTransaction
 	flagMetadata
 	flagRemoved
-	knownFlags = flagID | flagTrace | flagSub | flagTransaction | flagMetadata | flagRemoved
+	// flagBinary repeats outside the encryption that the metadata has an encoding, so that a downgrade needs no key.
+	flagBinary
+	knownFlags = flagID | flagTrace | flagSub | flagTransaction | flagMetadata | flagRemoved | flagBinary
 )
 
 // AppendRecord appends the stored form of r to dst.
@@ -75,6 +77,9 @@ func AppendRecord(dst []byte, r *Record) []byte {
 	}
 	if len(r.Metadata) > 0 {
 		flags |= flagMetadata
+	}
+	if r.Metadata.Format() >= WithBinary {
+		flags |= flagBinary
 	}
 	if r.Removed {
 		flags |= flagRemoved

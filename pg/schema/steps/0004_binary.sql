@@ -1,0 +1,3 @@
+-- scope: queue
+-- kind: floor
+-- Record format 4: a payload can be any bytes.
