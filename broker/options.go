@@ -57,6 +57,8 @@ type Options struct {
 	keyed bool
 	// everCompacted says that stored segments may change, whatever Compaction says now.
 	everCompacted bool
+	// topic is set when the queue is first used through the Kafka protocol.
+	topic bool
 }
 
 // everEncrypted is where the stored document keeps EverEncrypted.
@@ -87,10 +89,12 @@ func parseOptions(document []byte) (Options, error) {
 		Keyed bool `json:"keyed"`
 
 		Compacted bool `json:"everCompacted"`
+		Topic     bool `json:"kafka"`
 	}{Options: defaultOptions}
 	err := json.Unmarshal(document, &stored)
 	stored.EverEncrypted, stored.keyed = stored.Ever, stored.Keyed
 	stored.everCompacted = stored.Compacted
+	stored.topic = stored.Topic
 	stored.KeyPartitions = min(max(stored.KeyPartitions, 1), maxKeyPartitions)
 	if err != nil {
 		return stored.Options, fmt.Errorf("read queue options: %w", err)

@@ -16,7 +16,18 @@ const (
 	// Every build that knows schema version metadataStep reads record format metadataFormat.
 	metadataStep   = 12
 	metadataFormat = 3
+	// Every build that knows schema version binaryStep reads record format binaryRecords.
+	binaryStep    = 16
+	binaryRecords = 4
 )
+
+// formatStep returns the schema version whose builds all read a record format of 3 or more.
+func formatStep(format int16) int {
+	if format >= binaryRecords {
+		return binaryStep
+	}
+	return metadataStep
+}
 
 // SchemaVersion returns the last applied migration.
 func (d *DB) SchemaVersion(ctx context.Context) (int, error) {
@@ -28,23 +39,42 @@ func (d *DB) SchemaVersion(ctx context.Context) (int, error) {
 }
 
 // LacksMetadata reports whether the last heartbeat or SchemaVersion found a schema that cannot hold message metadata.
-func (d *DB) LacksMetadata() bool {
-	version := d.version.Load()
-	return version != 0 && version < metadataStep
+func (d *DB) LacksMetadata() bool { return d.LacksFormat(metadataFormat) }
+
+// LacksFormat reports whether the last heartbeat or SchemaVersion found a schema that EnableFormat would refuse.
+func (d *DB) LacksFormat(format int16) bool {
+	version := int(d.version.Load())
+	return format >= metadataFormat && version != 0 && version < formatStep(format)
 }
 
 // EnableMetadata moves a queue to the record format with metadata and merges a JSON object into its options. It leaves a queue alone
 // while that is being downgraded. It returns ErrNotFinalized while builds that cannot read the format are admitted.
 func (d *DB) EnableMetadata(ctx context.Context, queue int64, options []byte) error {
+	return d.EnableFormat(ctx, queue, metadataFormat, options)
+}
+
+// EnableFormat is EnableMetadata for any record format of 3 or more.
+func (d *DB) EnableFormat(ctx context.Context, queue int64, format int16, options []byte) error {
 	return d.write(ctx, func(tx pgx.Tx) error {
-		raised, err := tx.Exec(ctx, statement("metadata_gate"), metadataStep, metadataFormat)
+		raised, err := tx.Exec(ctx, statement("metadata_gate"), formatStep(format), format)
 		if err != nil {
 			return err
 		}
 		if raised.RowsAffected() == 0 {
 			return ErrNotFinalized
 		}
-		_, err = tx.Exec(ctx, statement("metadata_queue"), queue, metadataFormat, options)
+		_, err = tx.Exec(ctx, statement("metadata_queue"), queue, format, options)
+		return err
+	})
+}
+
+// MarkQueue merges a JSON object into a queue's options. For a format of 3 or more, it is EnableFormat.
+func (d *DB) MarkQueue(ctx context.Context, queue int64, format int16, options []byte) error {
+	if format >= metadataFormat {
+		return d.EnableFormat(ctx, queue, format, options)
+	}
+	return d.write(ctx, func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, statement("mark_queue"), queue, options)
 		return err
 	})
 }

@@ -1,0 +1,25 @@
+package kafka
+
+import (
+	"github.com/google/uuid"
+
+	"waggle/api/auth"
+)
+
+// call describes the sender of one request.
+type call struct {
+	// tenant owns everything that the request names.
+	tenant uuid.UUID
+	// subject is that of the token, or empty without authentication.
+	subject string
+	// roles has every role without authentication.
+	roles auth.Roles
+	// clientID and host are untrusted text, for group descriptions and logs.
+	clientID string
+	host     string
+	// conn holds what lasts as long as the connection.
+	conn *conn
+}
+
+// may reports whether the sender has a role of that level.
+func (c *call) may(level auth.Level) bool { return c.roles.May(level) }

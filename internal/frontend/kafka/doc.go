@@ -1,0 +1,8 @@
+// Package kafka serves the Kafka protocol from ordinary queues. docs/kafka.md describes it for users.
+//
+// Any broker answers any request, and correctness depends only on PostgreSQL. The partition leaders and group
+// coordinators that Metadata names only keep caches warm.
+//
+// A connection reads ahead and responds in order. Produce requests start as soon as they are read, so that they share
+// commits. Every other request runs once the responses before it have been written.
+package kafka

@@ -1,0 +1,6 @@
+-- scope: system
+-- kind: additive
+-- The state of the Kafka protocol: idempotent producers and consumer groups.
+
+-- The batches of idempotent producers that begin in a segment, or null if there are none. See pg.ProducerBatch.
+alter table waggle.segment add column if not exists producers bytea;

@@ -1,0 +1,1 @@
+alter table waggle.segment drop column if exists producers;
