@@ -63,6 +63,8 @@ type Client struct {
 	owned   *http.Transport
 	servers []*server
 	token   *tokenSource
+	// finalized is set once a broker has reported that the database upgrade is finalized.
+	finalized atomic.Bool
 }
 
 // server is one broker's address and the moment until which it is passed over.

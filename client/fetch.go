@@ -17,6 +17,8 @@ type Record struct {
 	Headers       map[string]string `json:"headers,omitempty"`
 	SchemaVersion uint32            `json:"schemaVersion,omitempty"`
 	Data          json.RawMessage   `json:"data"`
+	// Wire is set if the payload is not JSON, or the message has other parts that text cannot show.
+	Wire *Wire `json:"wire,omitempty"`
 }
 
 // Fetched is a page of a partition, which retains the offsets from Start up to but excluding End.

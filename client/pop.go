@@ -51,6 +51,9 @@ type PopRequest struct {
 	Conflation bool
 	// Compact asks for the binary encoding, which is faster to decode. The payloads then share one allocation. It is ignored with AutoAck.
 	Compact bool
+	// RawOnly, with Compact, allows a nil Data for a payload that is not JSON, which saves encoding it. Read such
+	// messages with Message.Bytes.
+	RawOnly bool
 	// Delivery must be the group's mode, and sets it on the group's first pop. The default is PerPartition. With PerKey
 	// and PerMessage, a zero Partitions means no cap, and Autopilot does not apply.
 	Delivery DeliveryMode
@@ -95,6 +98,10 @@ type Message struct {
 	Key           string            `json:"key,omitempty"`
 	Headers       map[string]string `json:"headers,omitempty"`
 	SchemaVersion uint32            `json:"schemaVersion,omitempty"`
+	// Wire is set if the payload is not JSON, or the message has other parts that text cannot show.
+	Wire *Wire `json:"wire,omitempty"`
+	// Raw is a payload that is not JSON, if the response carried it as it is. Use Bytes, which works in every case.
+	Raw []byte `json:"-"`
 
 	// Delivery is that of the PopAnswer.
 	Delivery DeliveryMode `json:"delivery,omitempty"`

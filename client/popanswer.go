@@ -138,6 +138,8 @@ func (r popReader) message(m *Message) error {
 			return r.text(&m.Key)
 		case `"headers"`:
 			return r.other(&m.Headers)
+		case `"wire"`:
+			return r.other(&m.Wire)
 		case `"schemaVersion"`:
 			return r.other(&m.SchemaVersion)
 		case `"offset"`:

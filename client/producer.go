@@ -49,6 +49,7 @@ type send struct {
 func sizeOf(items []Item) (n int) {
 	for i := range items {
 		n += 128 + len(items[i].Payload) + len(items[i].Key)
+		n += len(items[i].Bytes) + items[i].Wire.Size()
 		for name, value := range items[i].Headers {
 			n += len(name) + len(value)
 		}

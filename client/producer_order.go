@@ -75,6 +75,7 @@ func (s *spooled) note(from origin, items []Item, results []PushResult) {
 		case Buffered:
 			item := items[i]
 			item.Payload, item.Headers = bytes.Clone(item.Payload), maps.Clone(item.Headers)
+			item.Bytes, item.Wire = bytes.Clone(item.Bytes), item.Wire.Clone()
 			buffered = append(buffered, item)
 		case Queued, Duplicate: // the broker has replayed the queue
 			*s = spooled{}
@@ -113,6 +114,9 @@ func (p *producer) move() error {
 // pushTo fills in only the status, cause and timer key of each result.
 func (p *producer) pushTo(to origin, items []Item) ([]PushResult, origin, error) {
 	body, err := appendPush(nil, items)
+	if err == nil && needsWire(items) {
+		err = p.client.requireWire(context.Background())
+	}
 	if err != nil {
 		return nil, to, err
 	}

@@ -24,6 +24,11 @@ type Item struct {
 	TransactionID string
 	// Payload is any JSON value; nil stands for null.
 	Payload json.RawMessage
+	// Bytes, unless nil, is a payload of any bytes and replaces Payload. JSON readers see it as {"base64":"..."}.
+	// Bytes and Wire need a finalized database of release 0.4.0 or later; otherwise the error is ErrUnsupported.
+	Bytes []byte
+	// Wire restores a received message; see Message.Item. With an Encoding, Payload is the message's Data.
+	Wire *Wire
 	// Key chooses the partition if Partition is empty: messages with the same key stay in order. Key, Headers and SchemaVersion are
 	// omitted when zero. Brokers before 0.3.0 ignore them.
 	Key           string
@@ -132,6 +137,9 @@ func notStored(results []PushResult) error {
 // push makes one call, and also returns the broker that answered.
 func (c *Client) push(ctx context.Context, items []Item) ([]PushResult, *server, error) {
 	body, err := appendPush(nil, items)
+	if err == nil && needsWire(items) {
+		err = c.requireWire(ctx)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -226,18 +234,36 @@ func appendPush(dst []byte, items []Item) ([]byte, error) {
 			return nil, fmt.Errorf("encode item %d: %w", i, err)
 		}
 		dst = appendDelay(dst, &items[i])
-		dst = append(dst, `,"payload":`...)
-		switch {
-		case item.Payload == nil:
-			dst = append(dst, "null"...)
-		case !jsontext.Value(item.Payload).IsValid(jsontext.AllowDuplicateNames(true)):
-			return nil, &InvalidPayloadError{Index: i}
-		default:
-			dst = append(dst, item.Payload...)
+		if dst, err = appendPayload(dst, &items[i], i); err != nil {
+			return nil, err
 		}
 		dst = append(dst, '}')
 	}
 	return append(dst, `]}`...), nil
+}
+
+// appendPayload appends the payload and the wire object of the item at an index.
+func appendPayload(dst []byte, item *Item, index int) ([]byte, error) {
+	data, wire, err := item.jsonForm()
+	if err != nil {
+		return nil, fmt.Errorf("%w: item %d: %w", ErrInvalid, index, err)
+	}
+	if item.Payload != nil && !jsontext.Value(data).IsValid(jsontext.AllowDuplicateNames(true)) {
+		return nil, &InvalidPayloadError{Index: index}
+	}
+
+	dst = append(dst, `,"payload":`...)
+	dst = append(dst, data...)
+	if wire == nil {
+		return dst, nil
+	}
+
+	encoded, err := json.Marshal(wire)
+	if err != nil {
+		return nil, fmt.Errorf("encode wire of item %d: %w", index, err)
+	}
+	dst = append(dst, `,"wire":`...)
+	return append(dst, encoded...), nil
 }
 
 // appendField refuses text that is no UTF-8: replaced bytes would silently name something else.

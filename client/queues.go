@@ -184,6 +184,8 @@ type DeadLetterMessage struct {
 	Key           string            `json:"key,omitempty"`
 	Headers       map[string]string `json:"headers,omitempty"`
 	SchemaVersion uint32            `json:"schemaVersion,omitempty"`
+	// Wire is set if the payload is not JSON, or the message has other parts that text cannot show.
+	Wire *Wire `json:"wire,omitempty"`
 }
 
 // DeadLetters lists dead letters, newest failure first.

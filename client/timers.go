@@ -24,6 +24,8 @@ type TimerMessage struct {
 	Key           string            `json:"key,omitempty"`
 	Headers       map[string]string `json:"headers,omitempty"`
 	SchemaVersion uint32            `json:"schemaVersion,omitempty"`
+	// Wire is that of the message. With an Encoding, Payload is the JSON that shows the bytes.
+	Wire *Wire `json:"wire,omitempty"`
 }
 
 // TimerOp schedules or cancels a timer. TimerAfter, TimerAt and TimerCancel build one.
@@ -32,18 +34,23 @@ type TimerOp struct {
 	TimerMessage
 	DelayMs   *int64    `json:"delayMs,omitempty"`
 	DeliverAt time.Time `json:"deliverAt,omitzero"`
+
+	// invalid is why the item of TimerAt cannot be sent.
+	invalid error
 }
 
 // TimerAt delivers the item at a time, at most 90 days ahead. It replaces the queue's timer with the same key. An empty key selects the
 // item's transaction ID, which is generated if it is empty too. The item's own Delay and DeliverAt are not used.
 func TimerAt(timerKey string, at time.Time, item Item) TimerOp {
 	id := cmp.Or(item.TransactionID, uuid.NewString())
-	return TimerOp{Op: "schedule", DeliverAt: at, TimerMessage: TimerMessage{
+	data, wire, err := item.jsonForm()
+	return TimerOp{Op: "schedule", DeliverAt: at, invalid: err, TimerMessage: TimerMessage{
 		Queue:         item.Queue,
 		TimerKey:      cmp.Or(timerKey, id),
 		Partition:     item.partition(),
 		TransactionID: id,
-		Payload:       orNull(item.Payload),
+		Payload:       data,
+		Wire:          wire,
 		Key:           item.Key,
 		Headers:       item.Headers,
 		SchemaVersion: item.SchemaVersion,
@@ -79,12 +86,32 @@ func (c *Client) Timers(ctx context.Context, operations ...TimerOp) ([]TimerResu
 	if len(operations) == 0 {
 		return nil, nil
 	}
+	if err := c.checkTimers(ctx, operations); err != nil {
+		return nil, err
+	}
+
 	var response struct{ Results []TimerResult }
 	err := c.sendJSON(ctx, call{method: http.MethodPost, path: "/api/v1/timers", key: operations[0].Queue, once: true, alive: hurry}, operations, &response)
 	if err == nil && len(response.Results) != len(operations) {
 		return nil, fmt.Errorf("%d timer operations returned %d results", len(operations), len(response.Results))
 	}
 	return response.Results, err
+}
+
+// checkTimers refuses operations that a broker would store as something else.
+func (c *Client) checkTimers(ctx context.Context, operations []TimerOp) error {
+	for i := range operations {
+		if err := operations[i].invalid; err != nil {
+			return fmt.Errorf("%w: timer operation %d: %w", ErrInvalid, i, err)
+		}
+		if operations[i].Wire == nil {
+			continue
+		}
+		if err := c.requireWire(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Timer is a timer that has not fired.

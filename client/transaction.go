@@ -35,6 +35,12 @@ type TransactionResult struct {
 func (c *Client) Transact(ctx context.Context, t Transaction) (TransactionResult, error) {
 	t.Push = withPartitions(t.Push)
 	body, err := t.encode()
+	if err == nil && needsWire(t.Push) {
+		err = c.requireWire(ctx)
+	}
+	if err == nil {
+		err = c.checkTimers(ctx, t.Timers)
+	}
 	if err != nil {
 		return TransactionResult{}, err
 	}
