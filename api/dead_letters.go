@@ -66,7 +66,7 @@ func appendDeadLetter(dst []byte, letter *admin.DeadLetter) []byte {
 	dst = jsonwire.AppendString(dst, letter.Error)
 	dst = appendCount(dst, `,"retryCount":`, int64(letter.RetryCount))
 	dst = append(dst, `,"data":`...)
-	dst = append(dst, letter.Payload...)
+	dst = appendData(dst, letter.Metadata, letter.Payload)
 	dst = appendMetadata(dst, letter.Metadata)
 	dst = append(dst, `,"producerSub":`...)
 	dst = appendOptional(dst, letter.ProducerSub)

@@ -6,7 +6,8 @@
 //
 //   - Routes match the request target as sent, without normalization or redirects. Names may contain slashes, dots,
 //     quotes, backslashes and any UTF-8, raw or percent-encoded.
-//   - Payloads are returned byte for byte. They are validated once, on push, and never decoded.
+//   - JSON payloads are returned byte for byte. They are validated once, on push, and never decoded. Any other payload
+//     is shown through appendData.
 //   - Requests and responses use pooled buffers. The total size of request bodies in memory is bounded.
 //   - A panic in a handler returns 500 for that request and affects no other.
 //   - Metrics are labelled by route pattern, so their cardinality does not grow with traffic.

@@ -42,6 +42,9 @@ func (e *ephemeralRequest) elements(field string, read func(*fieldReader)) {
 func (e *ephemeralRequest) push() error {
 	var payloads [][]byte
 	e.elements("messages", func(m *fieldReader) {
+		if !isAbsent(m.object["payloadBase64"]) || !isAbsent(m.object["wire"]) {
+			m.note(errors.New("an ephemeral queue holds only JSON: remove payloadBase64 and wire, or use a durable queue"))
+		}
 		if payloads = append(payloads, m.object["payload"]); m.object["payload"] == nil {
 			m.note(errors.New("payload is required"))
 		}

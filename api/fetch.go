@@ -67,7 +67,7 @@ func (s *Server) appendFetched(dst []byte, entry *broker.FetchEntry, answer *bro
 		dst = append(dst, `,"transactionId":`...)
 		dst = jsonwire.AppendString(dst, record.TransactionID)
 		dst = append(dst, `,"payload":`...)
-		dst = append(dst, record.Payload...)
+		dst = appendData(dst, record.Metadata, record.Payload)
 		dst = appendMetadata(dst, record.Metadata)
 		if s.settings.StrictQueen {
 			dst = jsonwire.AppendMicros(append(dst, `,"ts":`...), record.CreatedAt)

@@ -42,7 +42,7 @@ func (r *fieldReader) flag(name string) bool {
 func (r *fieldReader) destination() broker.PushItem {
 	m := broker.PushItem{Queue: r.name("queue"), Partition: r.text("partition", broker.DefaultPartition)}
 	r.note(checkName("partition", m.Partition))
-	metadata := rawMetadata{r.object["key"], r.object["headers"], r.object["schemaVersion"]}
+	metadata := metadataOf(r.object)
 	r.note(new(metadataDecoder).decode(&metadata, !isAbsent(r.object["partition"]), &m))
 	return m
 }

@@ -100,6 +100,6 @@ func appendLatest(dst []byte, queue string, value *compaction.Value) []byte {
 	dst = jsonwire.AppendMicros(append(dst, `,"createdAt":`...), value.CreatedAt)
 	dst = appendMetadata(dst, value.Metadata)
 	dst = append(dst, `,"data":`...)
-	dst = append(dst, value.Payload...)
+	dst = appendData(dst, value.Metadata, value.Payload)
 	return append(dst, '}')
 }

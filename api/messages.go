@@ -11,6 +11,7 @@ import (
 
 	"waggle/admin"
 	"waggle/api/jsonwire"
+	"waggle/broker/segment"
 	"waggle/fault"
 )
 
@@ -119,7 +120,7 @@ func appendListedMessage(dst []byte, m *admin.ListedMessage) []byte {
 	dst = jsonwire.AppendMillis(dst, m.CreatedAt)
 	dst = append(dst, `,"leaseExpiresAt":`...)
 	dst = appendInstant(dst, m.LeaseExpiresAt)
-	dst = appendPayload(dst, m.Payload)
+	dst = appendPayload(dst, m.Metadata, m.Payload)
 	dst = appendMetadata(dst, m.Metadata)
 	dst = append(dst, `,"isEncrypted":`...)
 	return append(strconv.AppendBool(dst, m.Encrypted), '}')
@@ -131,14 +132,14 @@ func appendQueuePath(dst []byte, origin *admin.MessageOrigin) []byte {
 }
 
 // appendPayload appends the payload under both of its names.
-func appendPayload(dst, payload []byte) []byte {
+func appendPayload(dst []byte, metadata segment.Metadata, payload []byte) []byte {
 	if payload == nil {
 		return append(dst, `,"data":null,"payload":null`...)
 	}
 	dst = append(dst, `,"data":`...)
-	dst = append(dst, payload...)
+	dst = appendData(dst, metadata, payload)
 	dst = append(dst, `,"payload":`...)
-	return append(dst, payload...)
+	return appendData(dst, metadata, payload)
 }
 
 func appendMode(dst []byte, mode admin.Mode) []byte {
@@ -193,7 +194,7 @@ func appendMessageDetail(dst []byte, m *admin.Message) []byte {
 	dst = jsonwire.AppendUUID(dst, m.ID)
 	dst = append(dst, `,"transactionId":`...)
 	dst = jsonwire.AppendString(dst, m.TransactionID)
-	dst = appendPayload(dst, m.Payload)
+	dst = appendPayload(dst, m.Metadata, m.Payload)
 	dst = appendMetadata(dst, m.Metadata)
 	dst = append(dst, `,"traceId":`...)
 	dst = appendOptionalUUID(dst, m.TraceID)

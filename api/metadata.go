@@ -13,6 +13,7 @@ import (
 	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/internal/feature/pushitem"
+	"waggle/internal/lib/payload"
 )
 
 const (
@@ -22,7 +23,33 @@ const (
 )
 
 // rawMetadata holds the metadata fields of a push item as valid JSON values. Absent fields are nil.
-type rawMetadata struct{ key, headers, schemaVersion []byte }
+type rawMetadata struct{ key, headers, schemaVersion, wire, payloadBase64 []byte }
+
+// metadataOf returns the metadata fields of an object.
+func metadataOf(fields object) rawMetadata {
+	return rawMetadata{
+		key: fields["key"], headers: fields["headers"], schemaVersion: fields["schemaVersion"],
+		wire: fields["wire"], payloadBase64: fields["payloadBase64"],
+	}
+}
+
+// readWire returns the wire object, with the encoding that payloadBase64 implies.
+func (raw *rawMetadata) readWire() (wireInput, error) {
+	wire, err := readWire(raw.wire)
+	switch {
+	case err != nil:
+		return wire, err
+	case wire.key != nil && !isAbsent(raw.key):
+		return wire, errors.New("key and wire.key are both set; send only one of them")
+	case isAbsent(raw.payloadBase64):
+		return wire, nil
+	case wire.encoding != payload.Plain && wire.encoding != payload.Base64:
+		return wire, errors.New(`payloadBase64 is always stored as "base64"; remove wire.encoding, or send payload`)
+	}
+
+	wire.encoding = payload.Base64
+	return wire, nil
+}
 
 func isAbsent(raw []byte) bool { return raw == nil || string(raw) == "null" }
 
@@ -34,9 +61,14 @@ type metadataDecoder struct {
 
 // decode sets the item's metadata. Each error begins with the name of a field.
 func (d *metadataDecoder) decode(raw *rawMetadata, hasPartition bool, item *broker.PushItem) error {
-	if raw.key == nil && raw.headers == nil && raw.schemaVersion == nil {
+	if raw.key == nil && raw.headers == nil && raw.schemaVersion == nil && raw.wire == nil && raw.payloadBase64 == nil {
 		return nil
 	}
+	wire, err := raw.readWire()
+	if err != nil {
+		return err
+	}
+
 	if len(d.arena) > maxArena {
 		d.arena = nil // growing it further would copy what earlier items already point to
 	}
@@ -49,10 +81,11 @@ func (d *metadataDecoder) decode(raw *rawMetadata, hasPartition bool, item *brok
 		}
 		d.arena, item.ByKey = d.arena.WithKey(key), !hasPartition
 	}
-	if !isAbsent(raw.headers) {
-		if err := d.headers(raw.headers); err != nil {
-			return err
-		}
+	if wire.key != nil {
+		d.arena, item.ByKey = d.arena.WithRawKey(wire.key), !hasPartition
+	}
+	if err := d.allHeaders(raw.headers, wire.headers); err != nil {
+		return err
 	}
 	if !isAbsent(raw.schemaVersion) {
 		version, err := strconv.ParseUint(string(raw.schemaVersion), 10, 32)
@@ -61,7 +94,30 @@ func (d *metadataDecoder) decode(raw *rawMetadata, hasPartition bool, item *brok
 		}
 		d.arena = d.arena.WithSchemaVersion(uint32(version))
 	}
+	d.arena = d.arena.WithEncoding(wire.encoding)
+	if wire.hasTimestamp {
+		d.arena = d.arena.WithTimestamp(wire.timestamp)
+	}
 	item.Metadata = slices.Clip(d.arena[start:])
+	return nil
+}
+
+// allHeaders adds the text headers and the exact list. Without text headers, it derives them from the list.
+func (d *metadataDecoder) allHeaders(raw []byte, exact []segment.Header) error {
+	start := len(d.arena)
+	if !isAbsent(raw) {
+		if err := d.headers(raw); err != nil {
+			return err
+		}
+	}
+
+	switch {
+	case len(exact) == 0:
+	case len(d.arena) == start:
+		d.arena = d.arena.WithRawHeaders(exact)
+	default:
+		d.arena = d.arena.WithWireHeaders(exact)
+	}
 	return nil
 }
 
@@ -108,7 +164,7 @@ func appendMetadata(dst []byte, m segment.Metadata) []byte {
 	if version := m.SchemaVersion(); version > 0 {
 		dst = appendCount(dst, `,"schemaVersion":`, int64(version))
 	}
-	return dst
+	return appendWire(dst, m)
 }
 
 // readDelay reads the delayMs of an ack. It returns nil if there is none.

@@ -17,7 +17,7 @@ const popPiece = 512 << 10
 // pausedPop is what a conflating pop gets while pops are paused.
 const pausedPop = `{"messages":[],"paused":true,"conflation":true}`
 
-// writePop answers with messages. Payloads are copied as they are. ackResults is the JSON array of the request's ack
+// writePop answers with messages. JSON payloads are copied as is. ackResults is the JSON array of the request's ack
 // results, or nil for a plain pop.
 func (x *exchange) writePop(request *broker.PopRequest, answer *broker.PopAnswer, ackResults []byte) {
 	b := takeBuffer()
@@ -36,7 +36,7 @@ func (x *exchange) writePop(request *broker.PopRequest, answer *broker.PopAnswer
 		place = append(place, tail...)
 		for j := range part.Messages {
 			message := &part.Messages[j]
-			if len(dst)+len(message.Payload) > popPiece && !first {
+			if len(dst)+len(message.Payload)+len(message.Metadata) > popPiece && !first {
 				if !begun {
 					x.begin(http.StatusOK, contentJSON, -1)
 					begun = true
@@ -141,7 +141,7 @@ func appendMessage(dst []byte, message *broker.Message) []byte {
 		dst = jsonwire.AppendUUID(dst, message.TraceID)
 	}
 	dst = append(dst, `,"data":`...)
-	dst = append(dst, message.Payload...)
+	dst = appendData(dst, message.Metadata, message.Payload)
 	dst = appendMetadata(dst, message.Metadata)
 	dst = append(dst, `,"producerSub":`...)
 	dst = appendOptional(dst, message.ProducerSub)

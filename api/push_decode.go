@@ -124,6 +124,10 @@ func (d *pushDecoder) item(ids *strings.Builder) error {
 			}
 		case "payload":
 			item.Payload = s.Raw()
+		case "payloadBase64":
+			metadata.payloadBase64 = s.Raw()
+		case "wire":
+			metadata.wire = s.Raw()
 		case "key":
 			metadata.key = s.Raw()
 		case "headers":
@@ -146,11 +150,18 @@ func (d *pushDecoder) item(ids *strings.Builder) error {
 		return nil
 	case !hasQueue:
 		return badBody(fmt.Errorf("items[%d]: missing field %q", at, "queue"))
-	case item.Payload == nil:
+	case item.Payload == nil && isAbsent(metadata.payloadBase64):
 		return badBody(fmt.Errorf("items[%d]: missing field %q", at, "payload"))
 	}
 	if err := d.metadata.decode(&metadata, hasPartition, &item); err != nil {
 		return fmt.Errorf("items[%d]: %w", at, err)
+	}
+	if metadata.wire != nil || metadata.payloadBase64 != nil {
+		stored, err := storedPayload(item.Metadata, item.Payload, metadata.payloadBase64)
+		if err != nil {
+			return fmt.Errorf("items[%d]: %w", at, err)
+		}
+		item.Payload = stored
 	}
 	if delayMs != nil || deliverAt != nil {
 		if err := d.delayed.add(at, &item, delayMs, deliverAt); err != nil {

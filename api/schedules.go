@@ -20,7 +20,7 @@ const (
 // scheduleFields includes the read-only fields, so that a response can be sent back.
 var scheduleFields = []string{
 	"cron", "timezone", "queue", "partition", "payload", "catchUp", "paused", "key", "headers", "schemaVersion",
-	"name", "nextAt", "lastAt", "failedTicks", "lastError",
+	"payloadBase64", "wire", "name", "nextAt", "lastAt", "failedTicks", "lastError",
 }
 
 func (s *Server) scheduleRoutes() []*route {
@@ -56,8 +56,9 @@ func (s *Server) putSchedule(x *exchange, body []byte) error {
 	if r.err != nil {
 		return scheduleFamily.invalid("bad_body", r.err)
 	}
-	if d.Message.Payload = fields["payload"]; d.Message.Payload == nil {
-		d.Message.Payload = emptyPayload
+	d.Message.Payload, err = optionalPayload(d.Message.Metadata, fields["payload"], fields["payloadBase64"])
+	if err != nil {
+		return scheduleFamily.invalid("bad_body", err)
 	}
 	schedule, err := s.parts.Schedules.Put(x.r.Context(), x.tenant, x.producerSub, d)
 	if err != nil {
@@ -77,7 +78,8 @@ func (s *Server) showSchedule(x *exchange, _ []byte) error {
 func (x *exchange) answerSchedule(schedule *cron.Schedule, message broker.PushItem) error {
 	return x.ok(func(dst []byte) []byte {
 		dst = appendMetadata(appendSchedule(append(dst, '{'), schedule), message.Metadata)
-		return append(append(append(dst, `,"payload":`...), message.Payload...), '}')
+		dst = appendData(append(dst, `,"payload":`...), message.Metadata, message.Payload)
+		return append(dst, '}')
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"waggle/broker"
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer"
+	"waggle/internal/lib/payload"
 )
 
 const maxTimerPrefix, maxTimerQueues = 128, 100
@@ -111,7 +112,8 @@ func (s *Server) showTimer(x *exchange, _ []byte) error {
 	}
 	return x.ok(func(dst []byte) []byte {
 		dst = appendMetadata(appendTimer(append(dst, `{"found":true,`...), t), message.Metadata)
-		return append(base64.StdEncoding.AppendEncode(append(dst, `,"payload":"`...), message.Payload), `"}`...)
+		data := payload.JSON(message.Metadata.Encoding(), message.Payload)
+		return append(base64.StdEncoding.AppendEncode(append(dst, `,"payload":"`...), data), `"}`...)
 	})
 }
 

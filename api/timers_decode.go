@@ -12,6 +12,7 @@ import (
 
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer"
+	"waggle/internal/lib/payload"
 )
 
 const (
@@ -57,8 +58,40 @@ func readTimerOperation(fields object, strictQueen bool) (o timer.Operation, err
 	}
 	o.Message.TransactionID = r.name("txn")
 	r.note(readTimerTime(&o, fields, strictQueen))
-	r.note(readTimerPayload(&o, fields["payload"], strictQueen))
+	if o.Message.Metadata.Encoding() == payload.Plain {
+		r.note(readTimerPayload(&o, fields["payload"], strictQueen))
+	} else {
+		r.note(readBinaryTimerPayload(&o, fields, strictQueen))
+	}
 	return o, r.err
+}
+
+// readBinaryTimerPayload reads the payload of a timer that has payloadBase64 or wire.encoding. It is stored without
+// the client's compression.
+func readBinaryTimerPayload(o *timer.Operation, fields object, strictQueen bool) (err error) {
+	var data []byte
+	switch {
+	case !isAbsent(fields["payload"]):
+		if err := readTimerPayload(o, fields["payload"], strictQueen); err != nil {
+			return err
+		}
+		if data, err = timer.Payload(o.Message.Payload, o.Zstd); err != nil {
+			return err
+		}
+	case o.Zstd:
+		return timerFamily.invalidf("bad_payload", "payloadZstd applies only to payload; remove it")
+	}
+
+	stored, err := storedPayload(o.Message.Metadata, data, fields["payloadBase64"])
+	if err != nil {
+		return timerFamily.invalid("bad_payload", err)
+	}
+	if len(stored) > timer.MaxPayloadBytes {
+		return feature.TooLarge("payload", timer.MaxPayloadBytes)
+	}
+
+	o.Message.Payload, o.Size, o.Zstd = stored, len(stored), false
+	return nil
 }
 
 func readTimerTime(o *timer.Operation, fields object, strictQueen bool) (err error) {

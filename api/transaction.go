@@ -10,6 +10,7 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
+	"waggle/broker/segment"
 	"waggle/internal/feature"
 	"waggle/internal/feature/pushitem"
 )
@@ -223,7 +224,7 @@ func readBundleItem(fields object) (*broker.PushItem, error) {
 	if err != nil {
 		return nil, err
 	}
-	item := &broker.PushItem{Queue: *queue, Partition: broker.DefaultPartition, Payload: emptyPayload}
+	item := &broker.PushItem{Queue: *queue, Partition: broker.DefaultPartition}
 	partition, err := fields.text("partition", false)
 	if err != nil {
 		return nil, err
@@ -261,8 +262,22 @@ func readBundleItem(fields object) (*broker.PushItem, error) {
 			return nil, errors.New("traceId must be a UUID")
 		}
 	}
-	metadata := rawMetadata{fields["key"], fields["headers"], fields["schemaVersion"]}
-	return item, new(metadataDecoder).decode(&metadata, partition != nil, item)
+	metadata := metadataOf(fields)
+	if err := new(metadataDecoder).decode(&metadata, partition != nil, item); err != nil {
+		return nil, err
+	}
+
+	item.Payload, err = optionalPayload(item.Metadata, item.Payload, metadata.payloadBase64)
+	return item, err
+}
+
+// optionalPayload is storedPayload for the routes on which a missing payload is an empty object.
+func optionalPayload(metadata segment.Metadata, data, encoded []byte) ([]byte, error) {
+	stored, err := storedPayload(metadata, data, encoded)
+	if stored == nil {
+		stored = emptyPayload
+	}
+	return stored, err
 }
 
 func (x *exchange) readAckOperation(fields object) (o broker.Operation, err error) {

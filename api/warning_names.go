@@ -14,7 +14,7 @@ var (
 	pushBodyFields = []string{"items"}
 	pushItemFields = []string{
 		"queue", "partition", "payload", "transactionId", "key", "headers", "schemaVersion", "delayMs", "deliverAt",
-		"traceId", "producerSub",
+		"traceId", "producerSub", "payloadBase64", "wire",
 	}
 	transactionFields     = []string{"operations", "requiredLeases", "kv", "timers"}
 	transactionItemFields = slices.Concat(pushItemFields, []string{"data"})

@@ -9,7 +9,9 @@ import (
 	"unicode/utf8"
 
 	"waggle/broker"
+	"waggle/broker/segment"
 	"waggle/internal/lib/jsonscan"
+	"waggle/internal/lib/payload"
 )
 
 const (
@@ -23,9 +25,23 @@ const (
 	MaxHeaders = 64
 	// MaxHeaderBytes limits the names and values of a message's headers together.
 	MaxHeaderBytes = 16 << 10
+	// MaxWireKey is the length limit of a key in its wire form, in bytes.
+	MaxWireKey = 16 << 20
+	// MaxWireHeaders is the number of headers that a message may have in their wire form.
+	MaxWireHeaders = 1 << 16
+	// MaxWireHeaderBytes limits the names and values of those headers together.
+	MaxWireHeaderBytes = 16 << 20
 )
 
-// Check returns an error that names the first rule the item breaks. An invalid payload is a *jsonscan.Error.
+var (
+	// ErrWireKey is the refusal of a key above MaxWireKey.
+	ErrWireKey = fmt.Errorf("wire.key must be at most %d bytes; use a shorter key", MaxWireKey)
+	// ErrWireHeaders is the refusal of headers above MaxWireHeaders or MaxWireHeaderBytes.
+	ErrWireHeaders = fmt.Errorf("wire.headers must have at most %d entries and %d bytes of names and values",
+		MaxWireHeaders, MaxWireHeaderBytes)
+)
+
+// Check returns an error that names the first rule the item breaks. Invalid JSON is a *jsonscan.Error.
 func Check(item *broker.PushItem) error {
 	key, _ := item.Metadata.Key()
 	valid := utf8.Valid(key) && utf8.ValidString(item.TransactionID)
@@ -54,7 +70,49 @@ func Check(item *broker.PushItem) error {
 	if err := CheckName("partition", item.Partition); err != nil {
 		return err
 	}
-	return jsonscan.Check(item.Payload)
+	if err := CheckWire(item.Metadata); err != nil {
+		return err
+	}
+	return checkPayload(item.Metadata.Encoding(), item.Payload)
+}
+
+// CheckWire applies the limits of a key and headers in their wire form.
+func CheckWire(metadata segment.Metadata) error {
+	key, hasWireKey := metadata.WireKey()
+	if len(key) > MaxWireKey {
+		return ErrWireKey
+	}
+	if _, hasKey := metadata.Key(); hasKey && hasWireKey {
+		return errors.New("key and wire.key are both set; send only one of them")
+	}
+
+	headers, present := metadata.WireHeaders()
+	if !present {
+		return nil
+	}
+
+	count, size := 0, 0
+	for name, value := range headers {
+		count++
+		size += len(name) + len(value)
+	}
+	if count > MaxWireHeaders || size > MaxWireHeaderBytes {
+		return ErrWireHeaders
+	}
+	return nil
+}
+
+// checkPayload makes sure that the JSON form of a payload restores its bytes.
+func checkPayload(encoding payload.Encoding, stored []byte) error {
+	switch {
+	case encoding == payload.Plain:
+		return jsonscan.Check(stored)
+	case encoding == payload.Text && !payload.IsText(stored):
+		return errors.New(`the encoding "text" needs UTF-8 without control characters; use "base64"`)
+	case encoding == payload.Null && len(stored) > 0:
+		return errors.New(`the encoding "null" allows no payload bytes; use "base64"`)
+	}
+	return nil
 }
 
 // CheckName validates a queue or partition name, and calls it field in the error. The empty name is valid, because the
