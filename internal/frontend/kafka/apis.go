@@ -47,6 +47,7 @@ func (s *Server) register(ctx context.Context) {
 	s.add(handle(kmsg.ApiVersions, 0, 3, s.apiVersions))
 
 	// Topics.
+	s.add(s.topicAPIs()...)
 
 	// Produce.
 

@@ -1,0 +1,156 @@
+package broker
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/google/uuid"
+
+	"waggle/pg"
+)
+
+// MaxTopicPartitions is the highest keyPartitions.
+const MaxTopicPartitions = maxKeyPartitions
+
+// ErrTopicExists refuses to create a topic whose name a queue already has.
+var ErrTopicExists = errors.New("topic already exists")
+
+// errValidated rolls back a request that only validates.
+var errValidated = errors.New("validated")
+
+// TopicRequest creates or changes a topic.
+type TopicRequest struct {
+	// Tenant owns the topic.
+	Tenant uuid.UUID
+	// Name is the queue's name.
+	Name string
+	// Change returns the options to set, given the current ones. It runs under the queue's lock, perhaps several times,
+	// and its error is returned unchanged. Nil sets none.
+	Change func(current Options) (map[string]any, error)
+	// ValidateOnly makes every check, and stores nothing.
+	ValidateOnly bool
+}
+
+// TopicDefaults returns the options that a new topic starts with.
+func (b *Broker) TopicDefaults() (Options, error) {
+	document, err := b.newTopicDocument()
+	if err != nil {
+		return Options{}, err
+	}
+	return parseOptions(document)
+}
+
+// CreateTopic creates a marked queue. Of racing calls, all but one return ErrTopicExists.
+func (b *Broker) CreateTopic(ctx context.Context, req TopicRequest) (TopicDetails, error) {
+	if !storableName(req.Name) {
+		return TopicDetails{}, errName
+	}
+
+	existing, err := b.catalog.refresh(ctx, queueKey{req.Tenant, req.Name})
+	if err != nil {
+		return TopicDetails{}, unreachable(err)
+	}
+	if existing != nil {
+		return TopicDetails{}, ErrTopicExists
+	}
+	if err := b.limits.admit(ctx, req.Tenant, pg.TenantCounts{Queues: 1}); err != nil {
+		return TopicDetails{}, unreachable(err)
+	}
+
+	return b.writeTopic(ctx, req, func(_ []byte, created bool) ([]byte, error) {
+		if !created {
+			return nil, ErrTopicExists
+		}
+		return b.newTopicDocument()
+	})
+}
+
+// AlterTopic changes the options of a queue and marks it. It returns ErrUnknownTopic rather than create the queue.
+func (b *Broker) AlterTopic(ctx context.Context, req TopicRequest) (TopicDetails, error) {
+	if !storableName(req.Name) {
+		return TopicDetails{}, ErrUnknownTopic
+	}
+
+	return b.writeTopic(ctx, req, func(stored []byte, created bool) ([]byte, error) {
+		if created {
+			return nil, ErrUnknownTopic
+		}
+		return stored, nil
+	})
+}
+
+// writeTopic applies a request to the options document that base returns, in one transaction.
+func (b *Broker) writeTopic(ctx context.Context, req TopicRequest,
+	base func(stored []byte, created bool) ([]byte, error),
+) (TopicDetails, error) {
+	var validated pg.Queue
+	merge := func(tx pg.ConfigureTx, row pg.Queue, created bool) (pg.Queue, error) {
+		before, err := base(row.Options, created)
+		if err != nil {
+			return row, err
+		}
+		row.Options, err = req.apply(before)
+		if err != nil {
+			return row, err
+		}
+		if err := checkKeyPartitions(ctx, tx, before, row.Options); err != nil {
+			return row, err
+		}
+
+		if req.ValidateOnly {
+			validated = row
+			return row, errValidated
+		}
+		return row, nil
+	}
+
+	key := queueKey{req.Tenant, req.Name}
+	row, err := b.db.ConfigureWith(ctx, newQueue(key), merge)
+	if errors.Is(err, errValidated) {
+		return b.topicDetails(validated), nil
+	}
+	if err != nil {
+		return TopicDetails{}, unreachable(err)
+	}
+
+	b.catalog.invalidate(key)
+	b.watch.reconfigured(&req.Tenant, req.Name)
+	b.hints.Invalidate(req.Tenant, req.Name, row.Version)
+	return b.topicDetails(row), nil
+}
+
+// apply returns the options document with the request's change and the marker.
+func (req TopicRequest) apply(document []byte) ([]byte, error) {
+	var changes map[string]any
+	if req.Change != nil {
+		current, err := parseOptions(document)
+		if err != nil {
+			return nil, err
+		}
+		changes, err = req.Change(current)
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	document, _, err := mergeOptions(document, false, false, changes)
+	if err != nil {
+		return nil, err
+	}
+
+	var members map[string]json.RawMessage
+	if err := json.Unmarshal(document, &members); err != nil {
+		return nil, fmt.Errorf("read queue options: %w", err)
+	}
+	members[topicMarker] = json.RawMessage("true")
+	return json.Marshal(members)
+}
+
+// newTopicDocument returns the operator's defaults, with a default partition that Kafka clients can see.
+func (b *Broker) newTopicDocument() ([]byte, error) {
+	options := b.config.QueueDefaults.under(map[string]any{"defaultPartition": "0"})
+	document, _, err := mergeOptions([]byte("{}"), false, false, options)
+	return document, err
+}

@@ -1,0 +1,235 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+
+	"waggle/api/auth"
+	"waggle/broker"
+)
+
+const (
+	// metadataTimeout is below the request timeouts of clients, so that they see the error of an outage.
+	metadataTimeout = 5 * time.Second
+	// metadataMaxTopics bounds the topics of a request and of a response. It is the default quota of a tenant.
+	metadataMaxTopics = 100_000
+	// metadataMaxPartitions bounds the partitions of a response. Further topics are listed without theirs.
+	metadataMaxPartitions = 200_000
+)
+
+var errMetadataTooLarge = errors.New("too many topics for one Metadata response")
+
+// metadataTopic is a topic of a response, or the reason why it cannot be described.
+type metadataTopic struct {
+	broker.TopicSummary
+	refusal *kerr.Error
+	// unnamed is set if the request gave an ID that was not resolved.
+	unnamed bool
+}
+
+// metadataAPI declares Metadata. Up to version 12 a response cannot fail as a whole, and clients take a topic that is
+// missing from it for deleted. So if the topics cannot be named, the connection closes, and clients keep what they know.
+func (s *Server) metadataAPI() api {
+	start := func(ctx context.Context, c *call, request kmsg.Request) pending {
+		return func() reply {
+			response, err := s.metadata(ctx, c, request.(*kmsg.MetadataRequest))
+			if err != nil {
+				s.log.Debug("kafka metadata request failed", zap.Error(err))
+				return reply{closes: true}
+			}
+			return reply{response: response}
+		}
+	}
+	return api{key: kmsg.Metadata, min: 0, max: 12, start: start}
+}
+
+func (s *Server) metadata(ctx context.Context, c *call, request *kmsg.MetadataRequest) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
+	defer cancel()
+
+	topics, err := s.metadataTopics(ctx, c, request)
+	if err != nil {
+		return nil, err
+	}
+
+	brokers := s.brokers()
+	response := request.ResponseKind().(*kmsg.MetadataResponse)
+	response.ClusterID = kmsg.StringPtr(s.config.ClusterID)
+	// Any broker can act as the controller. All name the same one, because some tools compare their responses.
+	response.ControllerID = brokers[0].ID
+	for _, b := range brokers {
+		entry := kmsg.NewMetadataResponseBroker()
+		entry.NodeID, entry.Host, entry.Port = b.ID, b.Host, b.Port
+		response.Brokers = append(response.Brokers, entry)
+	}
+
+	response.Topics = metadataEntries(brokers, topics, request.Version)
+	return response, nil
+}
+
+// metadataTopics returns the topics that a request asks for.
+func (s *Server) metadataTopics(ctx context.Context, c *call, request *kmsg.MetadataRequest) ([]metadataTopic, error) {
+	// Version 0 has no null array, and asks for all topics with an empty one.
+	if request.Topics == nil || request.Version == 0 && len(request.Topics) == 0 {
+		return s.metadataOfAll(ctx, c)
+	}
+	if len(request.Topics) > metadataMaxTopics {
+		return nil, errMetadataTooLarge
+	}
+
+	var names []string
+	var ids []uuid.UUID
+	for _, topic := range request.Topics {
+		// The Java client sends an empty name with an ID.
+		if topic.Topic == nil || *topic.Topic == "" && topic.TopicID != uuid.Nil {
+			ids = append(ids, topic.TopicID)
+		} else {
+			names = append(names, *topic.Topic)
+		}
+	}
+
+	asksToCreate := request.Version < 4 || request.AllowAutoTopicCreation
+	creates := asksToCreate && s.config.AutoCreate && c.may(auth.WriteOnly)
+	byName := s.metadataByName(ctx, c, topicsDistinct(names), creates)
+	return slices.Concat(byName, s.metadataByID(ctx, c, topicsDistinct(ids))), nil
+}
+
+func (s *Server) metadataOfAll(ctx context.Context, c *call) ([]metadataTopic, error) {
+	if !c.hasAnyRole() {
+		return nil, nil
+	}
+
+	listed, err := s.env.Broker.ListTopics(ctx, c.tenant, metadataMaxTopics+1)
+	if err != nil {
+		return nil, err
+	}
+	if len(listed) > metadataMaxTopics {
+		// Only queues that no Kafka client has used may be left out. They come last.
+		if listed[metadataMaxTopics].Marked {
+			return nil, errMetadataTooLarge
+		}
+		listed = listed[:metadataMaxTopics]
+	}
+
+	topics := make([]metadataTopic, len(listed))
+	for i, summary := range listed {
+		topics[i].TopicSummary = summary
+	}
+	return topics, nil
+}
+
+func (s *Server) metadataByName(ctx context.Context, c *call, names []string, creates bool) []metadataTopic {
+	found, err := s.env.Broker.FindTopics(ctx, c.tenant, names)
+
+	topics := make([]metadataTopic, len(names))
+	for i, name := range names {
+		topic := &topics[i]
+		topic.Name = name
+		details, exists := found[name]
+
+		switch {
+		case !c.hasAnyRole():
+			topic.refusal = kerr.TopicAuthorizationFailed
+		case !validTopic(name):
+			topic.refusal = kerr.InvalidTopicException
+		case err != nil:
+			topic.refusal = kerr.LeaderNotAvailable
+		case exists:
+			topic.TopicSummary = details.TopicSummary
+		case creates:
+			*topic = s.metadataCreate(ctx, c, name)
+		default:
+			topic.refusal = kerr.UnknownTopicOrPartition
+		}
+	}
+	return topics
+}
+
+// metadataCreate creates a topic with default settings, or finds the one that a racing request has created.
+func (s *Server) metadataCreate(ctx context.Context, c *call, name string) metadataTopic {
+	details, err := s.env.Broker.CreateTopic(ctx, broker.TopicRequest{Tenant: c.tenant, Name: name})
+	if errors.Is(err, broker.ErrTopicExists) {
+		return s.metadataByName(ctx, c, []string{name}, false)[0]
+	}
+	if err == nil {
+		return metadataTopic{TopicSummary: details.TopicSummary}
+	}
+
+	topic := metadataTopic{refusal: kerr.LeaderNotAvailable}
+	topic.Name = name
+	if errors.Is(err, broker.ErrLimit) {
+		topic.refusal = kerr.PolicyViolation
+	}
+	return topic
+}
+
+func (s *Server) metadataByID(ctx context.Context, c *call, ids []uuid.UUID) []metadataTopic {
+	found, err := s.env.Broker.FindTopicsByID(ctx, c.tenant, ids)
+
+	topics := make([]metadataTopic, len(ids))
+	for i, id := range ids {
+		topic := &topics[i]
+		topic.ID = id
+		details, exists := found[id]
+
+		switch {
+		case !c.hasAnyRole():
+			topic.refusal = kerr.TopicAuthorizationFailed
+		case err != nil:
+			topic.refusal = kerr.LeaderNotAvailable
+		case exists && validTopic(details.Name):
+			topic.TopicSummary = details.TopicSummary
+		default:
+			topic.refusal = kerr.UnknownTopicID
+		}
+		topic.unnamed = topic.refusal != nil
+	}
+	return topics
+}
+
+// metadataEntries encodes the topics. Each partition has one replica, which is its leader.
+func metadataEntries(brokers []Broker, topics []metadataTopic, version int16) []kmsg.MetadataResponseTopic {
+	replicas := make(map[int32][]int32, len(brokers))
+	for _, b := range brokers {
+		replicas[b.ID] = []int32{b.ID}
+	}
+
+	room := metadataMaxPartitions
+	entries := make([]kmsg.MetadataResponseTopic, len(topics))
+	for i, topic := range topics {
+		entry := &entries[i]
+		entry.Default()
+		entry.TopicID = topic.ID
+		// The name may be null from version 12.
+		if !topic.unnamed || version < 12 {
+			entry.Topic = kmsg.StringPtr(topic.Name)
+		}
+
+		if topic.refusal == nil && topic.Partitions > room {
+			topic.refusal = kerr.LeaderNotAvailable
+		}
+		if topic.refusal != nil {
+			entry.ErrorCode = topic.refusal.Code
+			continue
+		}
+
+		room -= topic.Partitions
+		entry.Partitions = make([]kmsg.MetadataResponseTopicPartition, topic.Partitions)
+		for number := range entry.Partitions {
+			partition := &entry.Partitions[number]
+			partition.Default() // sets the leader epoch to -1
+			partition.Partition = int32(number)
+			partition.Leader = owner(brokers, topic.Name, partition.Partition).ID
+			partition.Replicas = replicas[partition.Leader]
+			partition.ISR = partition.Replicas
+		}
+	}
+	return entries
+}

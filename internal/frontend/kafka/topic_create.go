@@ -1,0 +1,120 @@
+package kafka
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"waggle/api/auth"
+	"waggle/broker"
+	"waggle/internal/frontend/kafka/topicconfig"
+)
+
+func (s *Server) createTopics(ctx context.Context, c *call, request *kmsg.CreateTopicsRequest) kmsg.Response {
+	ctx, cancel := topicContext(ctx, request.TimeoutMillis)
+	defer cancel()
+
+	response := request.ResponseKind().(*kmsg.CreateTopicsResponse)
+	name := func(topic kmsg.CreateTopicsRequestTopic) string { return topic.Topic }
+	for _, entry := range topicEntries(request.Topics, name) {
+		result := kmsg.NewCreateTopicsResponseTopic()
+		result.Topic = entry.request.Topic
+
+		err := entry.refusal
+		if err == nil {
+			err = s.createTopic(ctx, c, entry.request, request.ValidateOnly, &result)
+		}
+		result.ErrorCode, result.ErrorMessage = s.topicOutcome(err)
+		response.Topics = append(response.Topics, result)
+	}
+	return response
+}
+
+// createTopic creates one topic and describes it in result.
+func (s *Server) createTopic(ctx context.Context, c *call, topic kmsg.CreateTopicsRequestTopic, validateOnly bool,
+	result *kmsg.CreateTopicsResponseTopic,
+) error {
+	if !c.may(auth.ReadWrite) {
+		return errTopicRole
+	}
+	if !validTopic(topic.Topic) {
+		return refuseTopic(kerr.InvalidTopicException,
+			"a topic name has 1 to %d letters, digits, '.', '_' or '-', and is not '.' or '..'", maxTopicName)
+	}
+	partitions, err := topicPartitionCount(topic)
+	if err != nil {
+		return err
+	}
+	defaults, err := s.env.Broker.TopicDefaults()
+	if err != nil {
+		return err
+	}
+
+	var edits []topicconfig.Edit
+	for _, config := range topic.Configs {
+		edits = append(edits, topicconfig.Edit{Name: config.Name, Value: config.Value})
+	}
+	options, err := topicconfig.Apply(defaults, defaults, edits)
+	if err != nil {
+		return err
+	}
+	if partitions > 0 {
+		options["keyPartitions"] = partitions
+	}
+
+	created, err := s.env.Broker.CreateTopic(ctx, broker.TopicRequest{
+		Tenant:       c.tenant,
+		Name:         topic.Topic,
+		Change:       func(broker.Options) (map[string]any, error) { return options, nil },
+		ValidateOnly: validateOnly,
+	})
+	if err != nil {
+		return err
+	}
+
+	if !validateOnly {
+		result.TopicID = created.ID
+	}
+	result.NumPartitions = int32(created.Partitions)
+	result.ReplicationFactor = 1
+	for _, setting := range topicconfig.Describe(created.Options, defaults) {
+		config := kmsg.NewCreateTopicsResponseTopicConfig()
+		config.Name = setting.Name
+		config.Value = kmsg.StringPtr(setting.Value)
+		config.ReadOnly = setting.ReadOnly
+		config.Source = int8(setting.Source)
+		result.Configs = append(result.Configs, config)
+	}
+	return nil
+}
+
+// topicPartitionCount returns the number of partitions that a new topic asks for, or -1 for the default. Replicas are
+// checked for form only, since PostgreSQL does the replication.
+func topicPartitionCount(topic kmsg.CreateTopicsRequestTopic) (int, error) {
+	count := int(topic.NumPartitions)
+	if len(topic.ReplicaAssignment) > 0 {
+		if topic.NumPartitions != -1 || topic.ReplicationFactor != -1 {
+			return 0, refuseTopic(kerr.InvalidRequest,
+				"with a replica assignment, the number of partitions and the replication factor must be -1")
+		}
+		count = len(topic.ReplicaAssignment)
+	}
+
+	if count != -1 && (count < 1 || count > broker.MaxTopicPartitions) {
+		return 0, refuseTopic(kerr.InvalidPartitions,
+			"a topic has 1 to %d partitions, or -1 for the default", broker.MaxTopicPartitions)
+	}
+	if topic.ReplicationFactor != -1 && topic.ReplicationFactor < 1 {
+		return 0, refuseTopic(kerr.InvalidReplicationFactor, "the replication factor must be positive, or -1")
+	}
+
+	assigned := map[int32]bool{}
+	for _, assignment := range topic.ReplicaAssignment {
+		if assignment.Partition < 0 || int(assignment.Partition) >= count || assigned[assignment.Partition] {
+			return 0, refuseTopic(kerr.InvalidReplicaAssignment, "assign each partition from 0 to %d once", count-1)
+		}
+		assigned[assignment.Partition] = true
+	}
+	return count, nil
+}
