@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"waggle/internal/frontend/kafka"
 	"waggle/node"
 	"waggle/pg/schema"
 )
@@ -41,6 +42,10 @@ type ServeCmd struct {
 
 	AllowedOrigins []string `sep:"," help:"Web origins that may call the API from a browser (CORS), such as https://app.example.com. Default: none."`
 	AllowedHosts   []string `sep:"," help:"Host names accepted in requests, to prevent DNS rebinding. IP addresses and health probes are exempt. Default: all."`
+
+	KafkaListen     string `help:"Listen address for Kafka clients, such as :9092. Disabled by default."`
+	KafkaAdvertise  string `help:"host:port for Kafka clients. Default: the advertised HTTP host and the Kafka port."`
+	KafkaAutoCreate bool   `default:"true" negatable:"" help:"Let Kafka Metadata requests create topics."`
 
 	Mesh          string   `default:"on" enum:"on,off" help:"Gossip with peer brokers: on or off."`
 	MeshListen    string   `default:":6633" help:"Gossip listen address (TCP and UDP)."`
@@ -259,6 +264,10 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 	}
 	if c.Dashboard == "on" {
 		config.Dashboard = withDashboard
+	}
+	config.Kafka = node.KafkaConfig{
+		Listen: c.KafkaListen, Advertise: c.KafkaAdvertise,
+		Start: kafka.Frontend(c.KafkaAutoCreate), NodeID: kafka.NodeID,
 	}
 	if c.Connectors != "" {
 		file, invalid := loadConnectors(c.Connectors)

@@ -593,4 +593,35 @@ var table = []Code{
 			"Logged once per outage.",
 		Remedy: "Fix the error in the log entry. It is usually the database connection.",
 	},
+	{
+		ID: "WG0900", Text: "the Kafka listener stays closed until `waggle migrate finalize` has run",
+		Meaning: "Brokers of earlier releases may still run, and they would not protect Kafka offsets.",
+		Remedy:  "Upgrade all brokers, then run `waggle migrate finalize`. The listener opens without a restart.",
+	},
+	{
+		ID: "WG0901", Text: `cannot open the Kafka listener; retrying`,
+		Meaning: "The schema was finalized, but the address is in use or its node ID collides. HTTP is unaffected.",
+		Remedy:  "Fix the error in the log entry, or change `--kafka-listen` or `--kafka-advertise`.",
+	},
+	{
+		ID: "WG0902", Text: `kafka connection closed`,
+		Meaning: "A request was malformed, oversized, unsupported or too slow, or a limit was reached; see `reason`. " +
+			"Logged at most once in 10 s per reason.",
+		Remedy: "Check that the client at `host` speaks Kafka, with the TLS and SASL settings of the broker.",
+	},
+	{
+		ID: "WG0903", Text: `kafka authentication failed`,
+		Meaning: "A client sent an unsupported mechanism or a token that was refused. Logged at most once in 10 s.",
+		Remedy:  "Use SASL OAUTHBEARER, or PLAIN with a valid token as the password.",
+	},
+	{
+		ID: "WG0904", Text: `kafka request failed unexpectedly`,
+		Meaning: "A bug in the broker ended one connection. Other connections are unaffected.",
+		Remedy:  "Report the log entry with its stack.",
+	},
+	{
+		ID: "WG0905", Text: `cannot accept Kafka connections; retrying`,
+		Meaning: "The operating system refused a connection, usually because no file descriptors are left.",
+		Remedy:  "Raise the limit on open files (`ulimit -n`), or reduce the number of clients.",
+	},
 }

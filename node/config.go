@@ -80,6 +80,8 @@ type Config struct {
 	Connectors *connector.File
 	// Dashboard, if set, puts the web dashboard in front of the API.
 	Dashboard func(api http.Handler, peers http.RoundTripper, logger *zap.Logger) http.Handler
+	// Kafka configures the Kafka listener, which is off by default.
+	Kafka KafkaConfig
 
 	// SpoolDir enables the spool. SpoolBytes limits its size; 0 selects 4 GiB.
 	SpoolDir   string
@@ -211,6 +213,7 @@ func (c *Config) Validate() error {
 	c.checkCertificate(refuse)
 	c.Features.check(refuse)
 	c.checkAlerts(refuse)
+	c.checkKafka(refuse)
 	if _, err := broker.ParseQueueDefaults(c.DefaultQueueOptions); err != nil {
 		refuse("default-queue-options", c.DefaultQueueOptions, err.Error())
 	}

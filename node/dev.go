@@ -36,6 +36,8 @@ type DevConfig struct {
 	Schema string
 	// Admin gives each broker an admin listener and has PostgreSQL count statements, where its packages allow that.
 	Admin bool
+	// Kafka gives each broker a Kafka listener, from port 9092 upwards. If Port is 0, the kernel chooses these too.
+	Kafka bool
 	// Program is the waggle executable; Environ is what the brokers inherit.
 	Program string
 	Environ []string
@@ -89,6 +91,8 @@ type clusterBroker struct {
 	PID  int    `json:"pid"`
 	// Admin is the URL of the admin listener, if there is one.
 	Admin string `json:"admin,omitempty"`
+	// Kafka is the host and port of the Kafka listener, if there is one.
+	Kafka string `json:"kafka,omitempty"`
 }
 
 // RunDev starts the cluster, says when it is ready, and stops brokers first and PostgreSQL last when the context ends.
@@ -103,6 +107,9 @@ func RunDev(ctx context.Context, config DevConfig) (err error) {
 	}
 	// Asked before anything is started: a mistyped port should not cost the making of a database.
 	if _, err := devPorts(config.Port, config.Brokers); err != nil {
+		return err
+	}
+	if _, err := d.kafkaAddresses(); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, d.stop()) }()
@@ -152,11 +159,18 @@ func (d *Dev) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	kafka, err := d.kafkaAddresses()
+	if err != nil {
+		return err
+	}
 	for i, port := range ports {
 		b := &brokerProcess{
 			name: "broker-" + strconv.Itoa(i+1), port: port, log: filepath.Join(d.config.Dir, fmt.Sprintf("broker-%d.log", i+1)),
 			tls:     slices.ContainsFunc(d.config.Environ, servesTLS),
 			backoff: retry.Policy{Initial: minRespawnPause, Max: maxRespawnPause}.Start(),
+		}
+		if d.config.Kafka {
+			b.kafka = kafka[i]
 		}
 		if d.config.Admin {
 			admin, err := devPorts(0, 1)
@@ -184,6 +198,9 @@ func (d *Dev) start(ctx context.Context) (err error) {
 		time.Since(started).Seconds(), d.brokers[0].url(), d.brokers[len(d.brokers)-1].url(), d.postgres.Port(), d.config.Dir)
 	if !slices.Contains(d.config.Environ, "WAGGLE_DASHBOARD=off") {
 		d.say("dashboard: %s/ui/", d.brokers[0].url())
+	}
+	if d.config.Kafka {
+		d.say("kafka: %s", strings.Join(kafka, ","))
 	}
 	return nil
 }
@@ -257,6 +274,9 @@ func (d *Dev) launch(b *brokerProcess) error {
 	}
 	if b.admin != "" {
 		environ = append(environ, "WAGGLE_ADMIN_LISTEN="+b.admin)
+	}
+	if b.kafka != "" {
+		environ = append(environ, "WAGGLE_KAFKA_LISTEN="+b.kafka, "WAGGLE_KAFKA_ADVERTISE="+b.kafka)
 	}
 	if os.Getenv("WAGGLE_DRAIN_DELAY") == "" {
 		environ = append(environ, "WAGGLE_DRAIN_DELAY=0s")
@@ -394,7 +414,7 @@ func (d *Dev) writeFile(ctx context.Context) error {
 	}
 	info := clusterInfo{Postgres: d.postgres.URL()}
 	for _, b := range d.brokers {
-		one := clusterBroker{Name: b.name, HTTP: b.url(), Mesh: meshes[b.name], PID: b.pid()}
+		one := clusterBroker{Name: b.name, HTTP: b.url(), Mesh: meshes[b.name], PID: b.pid(), Kafka: b.kafka}
 		if b.admin != "" {
 			one.Admin = "http://" + b.admin
 		}

@@ -65,7 +65,7 @@ func (n *Node) listen() error {
 }
 
 // serve begins to answer all requests.
-func (n *Node) serve() error {
+func (n *Node) serve(ctx context.Context) error {
 	lag := admin.NewLagCollector(n.db.MeasureLag, n.logger)
 	n.parts.undo("lag", func(context.Context) error { lag.Close(); return nil })
 	if err := n.registry.Register(lag); err != nil {
@@ -95,6 +95,10 @@ func (n *Node) serve() error {
 	}
 	n.api = handler
 	n.parts.undo("connectors", n.parts.start("connectors", features.connectors.Start(n.clientOf)).stop)
+
+	if err := n.startKafka(ctx); err != nil {
+		return err
+	}
 
 	var routes http.Handler = handler
 	if n.config.Dashboard != nil {

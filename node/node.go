@@ -61,6 +61,7 @@ type Node struct {
 	server       *http.Server
 	startup      *api.Startup
 	api          *api.Server
+	kafka        *kafkaListener // nil without --kafka-listen
 	// spoolOnly is nil unless the broker started during an outage.
 	spoolOnly *spoolOnlyHandler
 	// verifier is set before the first request is served; nil without tokens.
@@ -162,7 +163,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	}
 	n.announce()
 	n.startReplay(ctx)
-	if err := n.serve(); err != nil {
+	if err := n.serve(ctx); err != nil {
 		return err
 	}
 	n.setReadiness(true, "", "")

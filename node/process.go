@@ -23,6 +23,8 @@ type brokerProcess struct {
 	log string
 	// admin is the address of its admin listener; empty for none.
 	admin string
+	// kafka is the address of its Kafka listener; empty for none.
+	kafka string
 	// backoff delays restarts. It is reset once the broker is healthy.
 	backoff retry.Backoff
 

@@ -60,6 +60,8 @@ type Broker struct {
 	StartedAt time.Time
 	// SeenAgo is the age of its last heartbeat by the server's clock.
 	SeenAgo time.Duration
+	// Kafka is the advertised address of its Kafka listener; empty unless one is open.
+	Kafka string
 }
 
 // Admit runs the gate and enters the broker into the registry, in one transaction: a floor cannot be raised in between. A
@@ -128,6 +130,17 @@ func (d *DB) Heartbeat(ctx context.Context, startID uuid.UUID, build schema.Buil
 	return beat, schema.Check(build, state)
 }
 
+// KafkaStep is the migration that the Kafka listener needs.
+const KafkaStep = 18
+
+// PublishKafkaAddress records the advertised address of a broker's Kafka listener. It needs KafkaStep.
+func (d *DB) PublishKafkaAddress(ctx context.Context, startID uuid.UUID, address string) error {
+	if _, err := d.pool.Exec(ctx, statement("registry_kafka"), startID, address); err != nil {
+		return fmt.Errorf("publish Kafka address: %w", err)
+	}
+	return nil
+}
+
 // Leave marks the broker as gone on purpose. Its row stays until the registry is cleaned.
 func (d *DB) Leave(ctx context.Context, startID uuid.UUID) error {
 	if _, err := d.pool.Exec(ctx, statement("registry_leave"), startID); err != nil {
@@ -158,7 +171,8 @@ func brokersWithin(ctx context.Context, q querier, age time.Duration) ([]Broker,
 		var source, fingerprint *string
 		var ring *int64
 		err = row.Scan(&b.StartID, &b.Name, &b.Build.Version, &b.HTTP, &b.Mesh, &b.Build.Needs, &b.Build.Knows,
-			&b.Build.RecordKnows, &b.FrameMin, &b.FrameMax, &b.Draining, &b.StartedAt, &seenAgo, &source, &fingerprint, &ring)
+			&b.Build.RecordKnows, &b.FrameMin, &b.FrameMax, &b.Draining, &b.StartedAt, &seenAgo,
+			&source, &fingerprint, &ring, &b.Kafka)
 		b.Keys = HeldKeys{Source: KeySource(orZero(source)), Fingerprint: orZero(fingerprint), Ring: orZero(ring)}
 		b.SeenAgo = time.Duration(seenAgo * float64(time.Second))
 		return b, err

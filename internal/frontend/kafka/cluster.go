@@ -20,7 +20,7 @@ type Broker struct {
 	Port int32
 }
 
-// NewBroker returns the broker at an address. Its ID is a 30-bit hash, so it needs no coordination and survives restarts.
+// NewBroker returns the broker at an address. Its ID is a 30-bit hash, which survives restarts.
 func NewBroker(host string, port int) Broker {
 	hash := xxhash.Sum64String(net.JoinHostPort(host, strconv.Itoa(port)))
 	return Broker{ID: int32(hash >> 34), Host: host, Port: int32(port)}

@@ -2,11 +2,13 @@ package kafka
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"sync"
 
 	"go.uber.org/zap"
 
+	"waggle/api/auth"
 	"waggle/internal/feature"
 )
 
@@ -26,6 +28,12 @@ type Config struct {
 	Peers func() []Broker
 	// AutoCreate lets Metadata requests create topics.
 	AutoCreate bool
+	// TLS, unless nil, is required of every connection.
+	TLS *tls.Config
+	// Verifier, unless nil, makes SASL mandatory and checks its tokens.
+	Verifier *auth.Verifier
+	// TenantClaim makes tokens select the tenant. Otherwise all clients use the default tenant.
+	TenantClaim bool
 }
 
 // Server is the Kafka listener of one broker.
@@ -49,6 +57,15 @@ func Start(config Config, listener net.Listener) *Server {
 	context.AfterFunc(ctx, func() { _ = listener.Close() })
 	s.running.Go(func() { s.accept(ctx, listener) })
 	return s
+}
+
+// Drain stops accepting connections and requests. It does not wait.
+func (s *Server) Drain() { s.stop() }
+
+// Shutdown drains and waits for started requests.
+func (s *Server) Shutdown(context.Context) error {
+	s.Close()
+	return nil
 }
 
 // Close closes the listener and its connections, and waits for their requests.

@@ -1,0 +1,42 @@
+package kafka
+
+import (
+	"net"
+	"strconv"
+
+	"waggle/internal/frontend"
+)
+
+// Frontend returns the function with which a node starts the listener. autoCreate is Config.AutoCreate.
+func Frontend(autoCreate bool) frontend.Start {
+	return func(host frontend.Host, listener net.Listener) frontend.Server {
+		return Start(Config{
+			Env:         host.Env,
+			ClusterID:   host.ClusterID,
+			Self:        brokerAt(host.Address),
+			Peers:       func() []Broker { return brokersAt(host.Peers()) },
+			AutoCreate:  autoCreate,
+			TLS:         host.TLS,
+			Verifier:    host.Verifier,
+			TenantClaim: host.TenantClaim,
+		}, listener)
+	}
+}
+
+// NodeID returns the ID of the broker at an advertised host and port.
+func NodeID(address string) int32 { return brokerAt(address).ID }
+
+// brokerAt takes an address that the node which advertises it has validated.
+func brokerAt(address string) Broker {
+	host, port, _ := net.SplitHostPort(address)
+	number, _ := strconv.Atoi(port)
+	return NewBroker(host, number)
+}
+
+func brokersAt(addresses []string) []Broker {
+	brokers := make([]Broker, len(addresses))
+	for i, address := range addresses {
+		brokers[i] = brokerAt(address)
+	}
+	return brokers
+}

@@ -1,0 +1,53 @@
+package testkit
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+const kafkaListen = "WAGGLE_KAFKA_LISTEN="
+
+// StartKafkaCluster is StartCluster for brokers that each have a Kafka listener.
+func StartKafkaCluster(t testing.TB, database string, count int, settings ...string) Cluster {
+	t.Helper()
+	c := make(Cluster, count)
+	for i := range c {
+		c[i] = NewMember(t, fmt.Sprintf("broker-%d", i+1), database, settings...)
+		c[i].EnableKafka(t)
+		c[i].Launch(t)
+	}
+
+	for _, m := range c {
+		m.AwaitListening(t)
+	}
+	return c
+}
+
+// EnableKafka gives the broker a Kafka listener from its next start on. The address survives restarts.
+func (m *Member) EnableKafka(t testing.TB) {
+	t.Helper()
+	m.Environ = append(m.Environ, kafkaListen+FreeAddress(t))
+}
+
+// KafkaAddress returns the host and port of the broker's Kafka listener, or an empty string if it has none.
+func (m *Member) KafkaAddress() string {
+	var address string
+	for _, setting := range m.Environ {
+		if value, found := strings.CutPrefix(setting, kafkaListen); found {
+			address = value
+		}
+	}
+	return address
+}
+
+// KafkaAddresses returns the addresses of the brokers that have a Kafka listener.
+func (c Cluster) KafkaAddresses() []string {
+	var addresses []string
+	for _, m := range c {
+		if address := m.KafkaAddress(); address != "" {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses
+}
