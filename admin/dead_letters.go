@@ -29,7 +29,8 @@ type DeadLetter struct {
 	Group         string
 	Error         string
 	RetryCount    int
-	// Payload is JSON as it was pushed; null where it is encrypted and cannot be opened here.
+	// Payload is as it was pushed: JSON, unless Metadata has an encoding.
+	// It is null where it is encrypted and cannot be opened here.
 	Payload     []byte
 	Metadata    segment.Metadata
 	IsEncrypted bool

@@ -56,7 +56,7 @@ type MessageHead struct {
 	TraceID       uuid.UUID
 	ProducerSub   string
 	CreatedAt     time.Time
-	// Payload is JSON as it was pushed, nil where it cannot be read.
+	// Payload is as it was pushed: JSON, unless Metadata has an encoding. It is nil where it cannot be read.
 	Payload   []byte
 	Encrypted bool
 	Metadata  segment.Metadata

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"strings"
@@ -25,8 +26,10 @@ type OpenMessage struct {
 	ID string `json:"id"`
 	// TransactionID is the one that was pushed, or else the message ID.
 	TransactionID string `json:"transactionId"`
-	// Key is empty for a message without one.
+	// Key is empty for a message without one, or with one that is not text.
 	Key string `json:"key"`
+	// KeyBase64 holds the first 1,024 bytes of a key that Key cannot show.
+	KeyBase64 string `json:"keyBase64,omitempty"`
 	// Encrypted says that the message is stored encrypted.
 	Encrypted bool `json:"isEncrypted,omitempty"`
 	// State is what the message is waiting for.
@@ -51,6 +54,17 @@ type OpenMessage struct {
 	Blocks int64 `json:"blocks"`
 	// Replayed marks a dead letter that was replayed for this group.
 	Replayed bool `json:"replayed,omitempty"`
+}
+
+// maxShownKey bounds KeyBase64, because a key in its wire form can have megabytes.
+const maxShownKey = 1024
+
+func (m *OpenMessage) setKey(metadata segment.Metadata) {
+	key, _ := metadata.Key()
+	m.Key = string(key)
+
+	wireKey, _ := metadata.WireKey()
+	m.KeyBase64 = base64.StdEncoding.EncodeToString(wireKey[:min(len(wireKey), maxShownKey)])
 }
 
 // OpenMessageQuery selects a page of open messages.
@@ -269,8 +283,8 @@ func (l *openLister) describe(ctx context.Context, entry *openEntry) (*OpenMessa
 	index := int(entry.offset - l.stored.Base)
 	if l.opened != nil && index < l.opened.Len() {
 		head := headOf(l.opened.Record(index), &l.stored, entry.offset, row.Partition)
-		key, _ := head.Metadata.Key()
-		m.ID, m.TransactionID, m.Key = head.ID.String(), strings.Clone(head.TransactionID), string(key)
+		m.ID, m.TransactionID = head.ID.String(), strings.Clone(head.TransactionID)
+		m.setKey(head.Metadata)
 	}
 	return m, nil
 }

@@ -143,8 +143,7 @@ func (l *openLister) describeReplay(ctx context.Context, at pg.OffsetPlace, m *O
 		QueueID: l.queue, PartitionID: at.Partition, Offset: at.Offset, Group: replay.Group,
 	})
 	if err == nil {
-		key, _ := metadata.Key()
-		m.Key = string(key)
+		m.setKey(metadata)
 	}
 	return nil
 }

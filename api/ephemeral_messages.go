@@ -43,7 +43,7 @@ func (e *ephemeralRequest) push() error {
 	var payloads [][]byte
 	e.elements("messages", func(m *fieldReader) {
 		if !isAbsent(m.object["payloadBase64"]) || !isAbsent(m.object["wire"]) {
-			m.note(errors.New("an ephemeral queue holds only JSON: remove payloadBase64 and wire, or use a durable queue"))
+			m.note(errors.New("ephemeral queues hold only JSON: use a durable queue for payloadBase64 and wire"))
 		}
 		if payloads = append(payloads, m.object["payload"]); m.object["payload"] == nil {
 			m.note(errors.New("payload is required"))

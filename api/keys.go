@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
@@ -49,12 +50,22 @@ func readKeyQuery(raw string) (keyQuery, error) {
 	if hasKey {
 		q.key = rawParameter(raw, "key")
 	}
+	encoded, hasEncoded := parameters.one("keyBase64")
 
 	switch {
 	case parameters.err != nil:
 		return q, parameters.err
 	case q.queue == "":
 		return q, errors.New("queue is required")
+	case hasKey && hasEncoded:
+		return q, errors.New("key and keyBase64 are both set; send only one of them")
+	case hasEncoded:
+		// An unescaped plus sign arrives as a space.
+		key, err := base64.StdEncoding.DecodeString(strings.ReplaceAll(encoded, " ", "+"))
+		if err != nil {
+			return q, errors.New("keyBase64 must be standard base64 with padding")
+		}
+		q.key = string(key)
 	case q.key == "":
 		return q, errors.New("key is required")
 	case len(q.key) > maxKeyBytes:

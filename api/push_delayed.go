@@ -45,6 +45,8 @@ func (d *delayedItems) add(index int, item *broker.PushItem, delayMs, deliverAt 
 		return fmt.Errorf("transactionId must be at most %d bytes if the item has a delay", maxName)
 	case len(item.Payload) > timer.MaxPayloadBytes:
 		return feature.TooLarge("payload of a delayed item", timer.MaxPayloadBytes)
+	case len(item.Metadata) > timer.MaxMetadataBytes:
+		return feature.TooLarge("wire of a delayed item", timer.MaxMetadataBytes)
 	}
 
 	delay, at, err := readDeliveryTime(delayMs, deliverAt)

@@ -68,7 +68,7 @@ func (w *wireInput) readMember(name string, raw []byte) (err error) {
 		}
 		w.hasTimestamp = true
 	default:
-		return fmt.Errorf("wire has the unknown member %.64q; the members are encoding, key, headers and timestamp", name)
+		return fmt.Errorf("wire has the unknown member %.64q; use encoding, key, headers and timestamp", name)
 	}
 	return err
 }

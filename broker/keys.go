@@ -97,6 +97,12 @@ func (b *Broker) route(ctx context.Context, tenant uuid.UUID, items []PushItem) 
 	return routed, refused
 }
 
+// NeedsWire reports whether a release that ignores the wire members would misread or misroute the item.
+func (item *PushItem) NeedsWire() bool {
+	_, hasWireKey := item.Metadata.WireKey()
+	return item.Metadata.Format() >= segment.WithBinary || item.ByKey && hasWireKey
+}
+
 func (item *PushItem) routeByKey(q *queue) {
 	if key, _ := item.Metadata.RawKey(); item.ByKey {
 		item.keyPartitions = q.options.KeyPartitions

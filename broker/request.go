@@ -21,7 +21,8 @@ const (
 	DefaultPartition = "Default"
 )
 
-// PushItem is one message of a push. Payload is validated JSON and is copied before Push returns.
+// PushItem is one message of a push. Payload is copied before Push returns. It is validated JSON, unless Metadata has
+// an encoding.
 type PushItem struct {
 	Queue         string
 	Partition     string

@@ -393,7 +393,8 @@ type MigrateQueueDownCmd struct {
 func (c *MigrateQueueDownCmd) Run(ctx context.Context, s *Session) error {
 	return c.move(ctx, s, &c.Chosen, c.Format, (*schema.Migration).RecordsDown,
 		"now write record format %d; the leader rewrites stored records; run `waggle migrate queue status` to check progress\n"+
-			"metadata is never dropped: a queue that holds any keeps older builds locked out, and `waggle leader status` shows why\n")
+			"metadata is never dropped, nor are binary payloads: a queue that holds any keeps older builds "+
+			"locked out, and `waggle leader status` shows why\n")
 }
 
 func (m *Migrator) move(ctx context.Context, s *Session, chosen *Chosen, format int,

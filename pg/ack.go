@@ -40,7 +40,7 @@ type DeadLetter struct {
 	MessageID     uuid.UUID
 	TransactionID string
 	ProducerSub   string
-	// Payload is JSON, or encrypted with Sealed.
+	// Payload is what segment.EncodeLetter returns. It is encrypted if Sealed is set.
 	Payload    []byte
 	Sealed     bool
 	Error      string

@@ -86,7 +86,7 @@ func (r *Records) Run(ctx context.Context) (rows int64, more bool, err error) {
 	}
 	if err := r.lower(ctx, r.queue); LockTimedOut(err) {
 		return rows, true, nil // another leader is at it; the next call does this only
-	} else if errors.Is(err, errLettersHaveMetadata) {
+	} else if errors.Is(err, errLettersHaveMetadata) || errors.Is(err, errLettersAreBinary) {
 		r.failed, r.failure = append(r.failed, r.queue), err
 	} else if err != nil {
 		return rows, false, err
@@ -102,6 +102,9 @@ func (r *Records) lower(ctx context.Context, queue int64) error {
 			return err
 		}
 		if queue != 0 {
+			if err := r.checkBinaryLetters(ctx, tx); err != nil {
+				return err
+			}
 			if err := r.checkLetters(ctx, tx); err != nil {
 				return err
 			}
@@ -120,6 +123,34 @@ func (r *Records) lower(ctx context.Context, queue int64) error {
 
 var errLettersHaveMetadata = errors.New("the queue has dead letters with metadata, which needs record format 3: " +
 	"delete them, or cancel the downgrade with `waggle migrate queue up`")
+
+var errLettersAreBinary = errors.New("the queue has dead letters with binary payloads, which need record format 4: " +
+	"delete them, or cancel the downgrade with `waggle migrate queue up`")
+
+// checkBinaryLetters is checkLetters for a downgrade from record format 4. It includes pending replays.
+func (r *Records) checkBinaryLetters(ctx context.Context, tx pgx.Tx) error {
+	if r.format >= binaryRecords {
+		return nil
+	}
+
+	hasReplays, err := replaysCanExist(ctx, tx)
+	if err != nil {
+		return err
+	}
+	query := statement("records_binary_letters")
+	if hasReplays {
+		query = statement("replay_has_binary")
+	}
+
+	var found bool
+	if err := tx.QueryRow(ctx, query, r.queue).Scan(&found); err != nil {
+		return err
+	}
+	if found {
+		return errLettersAreBinary
+	}
+	return nil
+}
 
 // checkLetters keeps builds that cannot decode the queue's dead letters locked out.
 func (r *Records) checkLetters(ctx context.Context, tx pgx.Tx) error {

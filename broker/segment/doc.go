@@ -35,4 +35,17 @@
 //	value         = tag 1: key | tag 2: uvarint n, header name · header value | tag 3: uvarint schema version
 //
 // A dead letter with metadata is a zero byte followed by that payload field, sealed or not.
+//
+// Four more tags keep what other protocols allow and HTTP does not. Together they are a message's wire object:
+//
+//	value  = tag 4: encoding byte (1 text, 2 base64, 3 null) | tag 5: key of any bytes, instead of tag 1
+//	       | tag 6: the exact list of headers | tag 7: varint producer timestamp, in Unix milliseconds
+//	header = uvarint n, name · uvarint n+1, value; or 0 for a null value
+//
+// Tags 5 to 7 fit format 3, whose readers skip them. Tag 4 says that the payload is not JSON, and needs format 4. That
+// format adds one record flag, which repeats the presence of tag 4 outside the encryption: Reformat checks it without a
+// key, and earlier builds refuse the record. Readers that need JSON convert such a payload with package payload.
+//
+// A dead letter with tag 4 has the bytes ff ff ff ff 7f after its zero byte, for the same two purposes. Timers and
+// schedules store their messages as dead letters do.
 package segment

@@ -15,8 +15,9 @@ const WithMetadata int16 = 3
 var ErrMetadataLoss = errors.New("segment holds message metadata, which needs record format 3: " +
 	"wait for retention, run `waggle queue purge`, or cancel the downgrade with `waggle migrate queue up`")
 
-// Metadata is a message's key, headers and schema version in stored form: a list of tagged fields. Fields with an unknown tag
-// are skipped when reading and kept when copying. The zero value is empty. The With methods extend it as append does.
+// Metadata is a message's key, headers, schema version and wire members in stored form: a list of tagged fields. Fields
+// with an unknown tag are skipped when reading and kept when copying. The zero value is empty. The With methods extend
+// it as append does.
 type Metadata []byte
 
 const (
@@ -116,8 +117,11 @@ func checkContent(head, content []byte) (err error) {
 
 // checkFits reports whether the records, sealed or not, can be stored in the format.
 func checkFits(format int16, records []byte) (err error) {
-	for format < WithMetadata && len(records) > 0 && err == nil {
-		if records[0]&(flagMetadata|flagRemoved) != 0 {
+	for format < WithBinary && len(records) > 0 && err == nil {
+		if records[0]&flagBinary != 0 {
+			return ErrBinaryLoss
+		}
+		if format < WithMetadata && records[0]&(flagMetadata|flagRemoved) != 0 {
 			return ErrMetadataLoss
 		}
 		_, _, records, err = splitRecord(records)
@@ -129,6 +133,10 @@ func checkFits(format int16, records []byte) (err error) {
 // encryption, so that a downgrade finds these dead letters without a key.
 const letterMark = "\x00"
 
+// binaryLetterMark replaces letterMark if the payload has an encoding. Release 0.3.0 reads its last five bytes as an
+// impossible metadata length, so it reports corruption instead of taking the payload for JSON. SQL looks for it too.
+const binaryLetterMark = letterMark + "\xff\xff\xff\xff\x7f"
+
 // EncodeLetter returns the stored form of a dead letter's content. A nil sealer leaves it unencrypted.
 func EncodeLetter(metadata Metadata, payload []byte, sealer Sealer) (stored []byte, err error) {
 	if stored = payload; len(metadata) > 0 {
@@ -139,15 +147,21 @@ func EncodeLetter(metadata Metadata, payload []byte, sealer Sealer) (stored []by
 			return nil, err
 		}
 	}
-	if len(metadata) > 0 {
+	switch metadata.Format() {
+	case WithMetadata:
 		stored = append([]byte(letterMark), stored...)
+	case WithBinary:
+		stored = append([]byte(binaryLetterMark), stored...)
 	}
 	return stored, nil
 }
 
 // DecodeLetter reverses EncodeLetter. The opener is nil for an unencrypted dead letter.
 func DecodeLetter(stored []byte, opener Opener) (metadata Metadata, payload []byte, err error) {
-	payload, marked := bytes.CutPrefix(stored, []byte(letterMark))
+	payload, marked := bytes.CutPrefix(stored, []byte(binaryLetterMark))
+	if !marked {
+		payload, marked = bytes.CutPrefix(stored, []byte(letterMark))
+	}
 	if opener != nil {
 		payload, err = OpenPayload(payload, opener)
 	}

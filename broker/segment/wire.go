@@ -3,6 +3,7 @@ package segment
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"iter"
 	"slices"
 	"unicode/utf8"
@@ -12,6 +13,10 @@ import (
 
 // WithBinary is the first format whose payloads need not be JSON.
 const WithBinary int16 = 4
+
+// ErrBinaryLoss is returned by Reformat for a body with binary payloads, if the target format cannot hold them.
+var ErrBinaryLoss = errors.New("segment holds binary payloads, which need record format 4: " +
+	"wait for retention, run `waggle queue purge`, or cancel the downgrade with `waggle migrate queue up`")
 
 // The limits of keys and headers that HTTP shows as text. Others are kept in their wire form.
 const (

@@ -451,6 +451,9 @@ func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 		if err := checkCompaction(ctx, tx, target); err != nil {
 			return err
 		}
+		if err := checkBinary(ctx, tx, at.current, target); err != nil {
+			return err
+		}
 		if err := checkGroupSettings(ctx, tx, at.current, target); err != nil {
 			return err
 		}

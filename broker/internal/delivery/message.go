@@ -126,7 +126,7 @@ func insertInOrder(messages *list.List, m *message) *list.Element {
 
 // KeyHash returns the stored hash of a message's key, or 0 if it has none.
 func KeyHash(metadata segment.Metadata) uint64 {
-	key, present := metadata.Key()
+	key, present := metadata.RawKey()
 	if !present {
 		return 0
 	}

@@ -8,6 +8,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/internal/lib/jsonscan"
+	"waggle/internal/lib/payload"
 )
 
 // kind is the type of a value.
@@ -176,16 +177,17 @@ func (e *evaluation) messageMember(name []byte) value {
 	return value{}
 }
 
-// payloadValue validates the payload on first use. Everything else relies on that.
+// payloadValue validates the payload on first use. Everything else relies on that. A binary payload has its JSON form.
 func (e *evaluation) payloadValue() value {
 	if e.root.kind != kindNothing || e.undecided() {
 		return e.root
 	}
-	if jsonscan.Check(e.payload) != nil {
+	data := payload.JSON(e.metadata.Encoding(), e.payload)
+	if jsonscan.Check(data) != nil {
 		e.giveUp()
 		return value{}
 	}
 
-	e.root = valueOf(bytes.Trim(e.payload, blanks))
+	e.root = valueOf(bytes.Trim(data, blanks))
 	return e.root
 }

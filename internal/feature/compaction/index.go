@@ -112,7 +112,7 @@ func (k *keyScan) read(h *store.Header, records segment.Segment) {
 	k.records += records.Len()
 	for i := range records.Len() {
 		record := records.Record(i)
-		key, hasKey := record.Metadata.Key()
+		key, hasKey := record.Metadata.RawKey()
 		if record.Removed || !hasKey {
 			continue
 		}

@@ -8,6 +8,7 @@ import (
 	"waggle/broker/seal"
 	"waggle/broker/segment"
 	"waggle/internal/feature/compaction/store"
+	"waggle/internal/lib/payload"
 )
 
 // hasher hashes the message keys of one index. It is not safe for concurrent use.
@@ -38,4 +39,6 @@ func (h *hasher) hash(key []byte) store.Hash {
 }
 
 // isTombstone reports whether a keyed record deletes its key.
-func isTombstone(record *segment.Record) bool { return string(record.Payload) == "null" }
+func isTombstone(record *segment.Record) bool {
+	return payload.IsNull(record.Metadata.Encoding(), record.Payload)
+}

@@ -178,7 +178,7 @@ func (s *Service) search(queue int64, c *store.Candidate, key []byte) (*Value, e
 
 	for i := records.Len() - 1; i >= 0; i-- {
 		record := records.Record(i)
-		found, hasKey := record.Metadata.Key()
+		found, hasKey := record.Metadata.RawKey()
 		if record.Removed || !hasKey || !bytes.Equal(found, key) {
 			continue
 		}

@@ -78,6 +78,9 @@ func (d *Definition) check() (expression, error) {
 	if len(d.Message.Payload) > maxPayloadBytes {
 		return e, feature.TooLarge("payload", maxPayloadBytes)
 	}
+	if len(d.Message.Metadata) > maxPayloadBytes {
+		return e, feature.TooLarge("wire", maxPayloadBytes)
+	}
 	return e, nil
 }
 

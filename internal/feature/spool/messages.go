@@ -18,6 +18,9 @@ import (
 const (
 	flagTransactionID = 1 << iota
 	flagByKey
+	// flagWire marks a message that release 0.3.0 would store wrongly. It refuses the frame and keeps the file.
+	flagWire
+	knownFlags = flagTransactionID | flagByKey | flagWire
 
 	minMessageBytes = 1 + 16 + 5
 )
@@ -48,6 +51,9 @@ func encodeFrame(messages []broker.Accepted, cipher *seal.Cipher) (data []byte, 
 		}
 		if m.ByKey {
 			flags |= flagByKey
+		}
+		if m.NeedsWire() {
+			flags |= flagWire
 		}
 		data = append(append(data, flags), m.ID[:]...)
 		data = appendField(appendField(appendField(data, m.Queue), m.Partition), m.TransactionID)
@@ -82,7 +88,7 @@ func decodeFrame(dst []broker.Accepted, f frame, cipher *seal.Cipher) ([]broker.
 	m.ProducerSub = string(d.field())
 	for range f.count {
 		fixed := d.take(1 + len(uuid.Nil))
-		if d.failed || fixed[0]&^(flagTransactionID|flagByKey) != 0 {
+		if d.failed || fixed[0]&^knownFlags != 0 {
 			return nil, errMalformed
 		}
 		m.HasTransactionID, m.ByKey, m.ID = fixed[0]&flagTransactionID != 0, fixed[0]&flagByKey != 0, uuid.UUID(fixed[1:])

@@ -132,7 +132,7 @@ func (s *Spool) buffer(
 		}
 		if item.HasTransactionID {
 			same := identity{target: targetOf(tenant, item), transactionID: item.TransactionID}
-			if key, _ := item.Metadata.Key(); item.ByKey {
+			if key, _ := item.Metadata.RawKey(); item.ByKey {
 				same.key = string(key)
 			}
 			if original, repeated := first[same]; repeated {

@@ -62,7 +62,7 @@ type PushResult struct {
 func pushKey(item *broker.PushItem) string {
 	target := []byte(item.Partition)
 	if item.ByKey {
-		target, _ = item.Metadata.Key()
+		target, _ = item.Metadata.RawKey()
 	}
 
 	sum := sha256.Sum256(fmt.Appendf(nil, "%t %d %s%s", item.ByKey, len(target), target, item.TransactionID))

@@ -84,10 +84,10 @@ func (s *Service) Prepare(ctx context.Context, tenant uuid.UUID, producerSub str
 	checked, schedules := map[string]bool{}, 0
 	for i := range operations {
 		o, t := &operations[i], &r.Results[i].Timer
-		if r.bytes += 1024 + len(o.Message.Payload); o.Cancel {
+		if r.bytes += 1024 + len(o.Message.Payload) + len(o.Message.Metadata); o.Cancel {
 			continue
 		}
-		if schedules++; !checked[o.Message.Queue] {
+		if schedules++; !checked[o.Message.Queue] || o.Message.Metadata.HasWire() {
 			checked[o.Message.Queue] = true
 			if err := s.Check(ctx, tenant, &o.Message); err != nil {
 				return nil, err
@@ -105,6 +105,9 @@ func (s *Service) Prepare(ctx context.Context, tenant uuid.UUID, producerSub str
 
 // Check returns an error if the message cannot be scheduled.
 func (s *Service) Check(ctx context.Context, tenant uuid.UUID, message *broker.PushItem) error {
+	if err := s.checkWire(ctx, message); err != nil {
+		return err
+	}
 	if s.env.Switches.Current().Has(switches.TimerSchedulingDisabled) {
 		return ErrDisabled
 	}

@@ -1,0 +1,36 @@
+package schema
+
+import (
+	"context"
+	_ "embed"
+	"fmt"
+	"strings"
+)
+
+const (
+	// binaryStep is the first step whose builds all read binary payloads.
+	binaryStep = 16
+	// maxBinaryHolders bounds the list in a refusal.
+	maxBinaryHolders = 10
+)
+
+//go:embed sql/binary_holders.sql
+var binaryHoldersSQL string
+
+// checkBinary returns a *RefusedError if a downgrade would admit builds that cannot read the stored binary payloads.
+func checkBinary(ctx context.Context, q rowsQuerier, current, target int) error {
+	if current < binaryStep || target >= binaryStep {
+		return nil
+	}
+
+	holders, err := collectText(q.Query(ctx, binaryHoldersSQL, maxBinaryHolders))
+	if err != nil {
+		return fmt.Errorf("find binary payloads: %w", err)
+	}
+	if len(holders) == 0 {
+		return nil
+	}
+
+	const text = "earlier releases cannot read binary payloads, so nothing was changed; "
+	return &RefusedError{Text: text + strings.Join(holders, "; ")}
+}
