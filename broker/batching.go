@@ -36,7 +36,7 @@ func newBatching(registerer prometheus.Registerer) *batching {
 // carried is how much of each kind a flight holds: messages, pops, acknowledgements.
 func (f *flight) carried() (n [len(batchOps)]int) {
 	for _, p := range f.parts {
-		n[0] += len(p.records)
+		n[0] += p.count()
 	}
 	n[1], n[2] = len(f.claims), len(f.acks)
 	return n

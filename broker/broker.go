@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/producer"
 	"waggle/broker/internal/tail"
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
@@ -100,6 +101,8 @@ type Broker struct {
 	watch  *watch
 	tail   *tail.Cache
 	leases *leaseMemory
+	// producers caches the last batches of idempotent producers.
+	producers *producer.Cache
 	// delivery serves the groups with key or message delivery.
 	delivery *delivery.Engine
 	room     *room
@@ -185,6 +188,7 @@ func New(config Config) *Broker {
 		locking: turns(conns - 1), enrolling: turns(conns - 2), bundling: turns(bundles), joint: turns(bundles - 1),
 		hydrating: turns(1), building: turns(2),
 	}
+	b.producers = producer.NewCache(producerCacheBytes)
 	b.spans = newSpans(config.Tracer)
 	b.ctx, b.cancel = context.WithCancelCause(context.Background())
 	b.catalog = newCatalog(b)

@@ -26,6 +26,7 @@ func (b *Broker) cool() {
 			return
 		case <-ticker.C:
 			b.tail.Tick(idleTicks, coolAtOnce)
+			b.producers.Trim(time.Now(), coolAtOnce)
 			for _, l := range b.lanes {
 				if l.bytes.Load() > 0 {
 					l.cooling.Store(true)

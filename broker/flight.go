@@ -82,7 +82,9 @@ func (f *flight) prepare() {
 		}
 		p.partition.fresh = false
 		p.answerChecks(f.l)
-		if p.dropMisrouted(); len(p.groups) == 0 {
+		p.dropMisrouted()
+		p.checkProducers()
+		if len(p.groups) == 0 {
 			continue
 		}
 		if !p.build(f.l) {
@@ -155,10 +157,11 @@ func (f *flight) assemble() {
 			f.flush.Appends = append(f.flush.Appends, pg.Append{
 				Partition: p.partition.id, Queue: p.queue.id, Version: p.queue.version, Format: p.queue.format,
 				Known: p.known, Count: b.Len(), Size: b.Size(), IDs: b.IDs(), Body: p.body(i),
+				Producers: p.producers.of(i), ProducersKnown: p.producers.known,
 			})
 		}
 		if !f.apart {
-			f.claims = append(f.claims, f.l.b.watch.handOff(p.queue, p.partition, len(p.records))...)
+			f.claims = append(f.claims, f.l.b.watch.handOff(p.queue, p.partition, p.count())...)
 		}
 	}
 	if !f.apart {
@@ -252,6 +255,11 @@ func (f *flight) answerAppends(answers []pg.Appending) {
 		a := byPartition[p.partition.id]
 		if a == nil {
 			a = &pg.Appending{Outcome: pg.Gone}
+		}
+		if a.Outcome == pg.Skipped && a.Producers != nil && a.Producers.Conflict {
+			f.l.b.metrics.appended(pg.Clash)
+			again = append(again, p.conflicted()...)
+			continue
 		}
 		f.l.b.metrics.appended(a.Outcome)
 		switch a.Outcome {

@@ -253,7 +253,7 @@ func (l *lane) take() (f *flight, stopped bool) {
 			p.waiting = append(p.waiting, g)
 			continue
 		}
-		bytes, records = bytes+g.bytes, records+len(g.records)
+		bytes, records = bytes+g.bytes, records+g.count()
 		f.groups = append(f.groups, g)
 	}
 	l.acks = f.takeAcks(l.acks)

@@ -30,6 +30,7 @@ type part struct {
 	gone bool
 	// keptSealed makes a bundle encrypt the part although its queue does not require that.
 	keptSealed bool
+	producers  partProducers
 
 	// known is the head up to which the ids were compared, -1 without a comparison. epoch is that of the window, for a bundle: it
 	// stands outside the lane.
@@ -73,6 +74,9 @@ func (p *part) build(l *lane) bool {
 	}
 	bytes := 0
 	for _, g := range p.groups {
+		if g.produced != nil {
+			continue
+		}
 		bytes += g.bytes
 		before := len(p.records)
 		for _, r := range g.records {
@@ -96,11 +100,11 @@ func (p *part) build(l *lane) bool {
 			g.ahead = nil // it holds a record that is not appended
 		}
 	}
-	if len(p.records) == 0 {
-		return false
+	if len(p.records) > 0 {
+		p.pack(bytes)
 	}
-	p.pack(bytes)
-	return true
+	p.packProduced()
+	return len(p.builders) > 0
 }
 
 // pack fills segments with the records, which take about so many bytes.
@@ -165,6 +169,7 @@ func (p *part) stands(w *dedup.Window, g *pushGroup, r *pushRecord, oldest int64
 // stored answers the part's groups.
 func (p *part) stored(l *lane, a *pg.Appending, history pg.History) {
 	p.partition.skips = 0
+	p.storedProduced(a)
 	p.publish(l.b, a, history)
 	p.done()
 }
@@ -188,7 +193,7 @@ func (p *part) publish(b *Broker, a *pg.Appending, history pg.History) {
 		r.duplicate(r.leader.result.MessageID)
 	}
 	traced := b.spans.stored(p, a.Base)
-	b.watch.written(p.queue, p.partition, offset-1)
+	b.watch.written(p.queue, p.partition, base-1)
 	if traced != nil && b.config.WakeTraced != nil {
 		b.config.WakeTraced(p.queue.tenant, p.queue.name, p.partition.name, *traced)
 		return
@@ -309,7 +314,9 @@ const maxPlacings = 50
 func (b *Broker) placeAllAgain(ctx context.Context, groups []*pushGroup) {
 	byTenant := map[uuid.UUID][]*pushGroup{}
 	for _, g := range groups {
-		byTenant[g.queue.tenant] = append(byTenant[g.queue.tenant], g)
+		if g.produced == nil {
+			byTenant[g.queue.tenant] = append(byTenant[g.queue.tenant], g)
+		}
 	}
 	for tenant, theirs := range byTenant {
 		keys := make([]queueKey, len(theirs))
@@ -335,6 +342,10 @@ func (b *Broker) placeAllAgain(ctx context.Context, groups []*pushGroup) {
 
 // placeAgain finds or makes the group's queue and partition once more and sends it there.
 func (b *Broker) placeAgain(ctx context.Context, g *pushGroup, name string) {
+	if g.produced != nil { // its queue must not be created again
+		g.fail(errReroute)
+		return
+	}
 	g.forgetLooks()
 	if g.placed++; g.placed > maxPlacings {
 		b.log.Error("push failed: its queue keeps changing", zap.String("code", "WG0413"), zap.String("queue", g.queue.name))

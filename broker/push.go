@@ -47,6 +47,8 @@ type pushGroup struct {
 	requires requirements
 	// independent is set if the records come from several requests and may repeat a transaction ID.
 	independent bool
+	// produced takes the place of records in a group that comes from Produce.
+	produced *producedGroup
 }
 
 // pushRecord is one message on its way into the log. Followers are further items with the same transaction id.

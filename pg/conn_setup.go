@@ -64,7 +64,7 @@ func prepareFlush(ctx context.Context, conn *pgx.Conn) error {
 	if err := pgsettings.Add(ctx, conn.PgConn(), flushTimeouts); err != nil {
 		return fmt.Errorf("set flush timeout: %w", err)
 	}
-	prepared := make(map[statementName]*pgconn.StatementDescription, len(flushStatements))
+	prepared := make(preparedSet, len(flushStatements))
 	for _, name := range flushStatements {
 		description, err := conn.PgConn().Prepare(ctx, string(name), statement(name), nil)
 		if err != nil {
@@ -83,6 +83,9 @@ func planLikeFlush(ctx context.Context, conn *pgx.Conn) error {
 	}
 	return nil
 }
+
+// preparedSet holds the descriptions of a connection's prepared statements.
+type preparedSet = map[statementName]*pgconn.StatementDescription
 
 // preparedKey is where a connection keeps the descriptions of its flush statements.
 const preparedKey = "prepared"

@@ -36,6 +36,10 @@ type Append struct {
 	Size int
 	IDs  []byte
 	Body []byte
+	// Producers lists the batches of idempotent producers that begin in the segment. Only a Flush stores them.
+	Producers ProducerBatches
+	// ProducersKnown is the offset below which the broker has checked the partition's Producers.
+	ProducersKnown int64
 }
 
 // AppendOutcome is what became of a partition's segments.
@@ -59,6 +63,8 @@ type Appending struct {
 	CreatedAt time.Time
 	// Missed are the segments, without bodies, at or after the known head.
 	Missed []Segment
+	// Producers is nil if the flush had no idempotent batch, or if its connection broke.
+	Producers *ProducerCheck
 }
 
 // Ack completes everything up to Upto under Lease.
@@ -258,9 +264,12 @@ func (d *DB) Flush(ctx context.Context, f *Flush) (*Flushed, error) {
 
 // run returns the xid only while the outcome may be in doubt, from sending the commit on; of the result, then only the clock counts.
 func (f *Flush) run(ctx context.Context, conn *pgconn.PgConn, knows Knows) (*Flushed, int64, error) {
+	prepared, err := f.preparedFor(ctx, conn)
+	if err != nil {
+		return nil, 0, err
+	}
 	pipeline := conn.StartPipeline(ctx)
 	// Everything up to the Sync is one implicit transaction: an error rolls it back without a further trip.
-	prepared, _ := conn.CustomData()[preparedKey].(map[statementName]*pgconn.StatementDescription)
 	send := func(name preparedName, params ...[]byte) {
 		// With its description at hand the server need not describe the statement again each time.
 		pipeline.SendQueryStatement(prepared[statementName(name)], params, binaryFormat, binaryFormat)
@@ -366,12 +375,15 @@ func (f *Flush) sendAppends(send func(preparedName, ...[]byte)) {
 	} else {
 		send("flush_lock", ids)
 	}
+	if f.hasProducers() {
+		f.sendProducerCheck(send, parts)
+	}
 	if f.alone(parts) {
 		f.sendAppendsAlone(send, ids)
 		return
 	}
 	number, before := f.layout(parts)
-	send("flush_append", ids,
+	send("flush_append", f.withProducers(ids,
 		int8s(parts, func(p *appendPart) int64 { return p.Queue }),
 		int8s(parts, func(p *appendPart) int64 { return p.Version }),
 		int2s(parts, func(p *appendPart) int16 { return p.Format }),
@@ -382,7 +394,7 @@ func (f *Flush) sendAppends(send func(preparedName, ...[]byte)) {
 		int4s(f.Appends, func(a *Append) int { return a.Size }),
 		byteas(f.Appends, func(a *Append) []byte { return a.IDs }),
 		byteas(f.Appends, func(a *Append) []byte { return a.Body }),
-		boolParam(f.Company != Shared))
+		boolParam(f.Company != Shared))...)
 }
 
 // alone tells whether the cheap statement may write the partitions.
@@ -391,7 +403,7 @@ func (f *Flush) alone(parts []appendPart) bool {
 }
 
 func (f *Flush) sendAppendsAlone(send func(preparedName, ...[]byte), ids []byte) {
-	send("flush_append_alone", ids,
+	send("flush_append_alone", f.withProducers(ids,
 		int8s(f.Appends, func(a *Append) int64 { return a.Queue }),
 		int8s(f.Appends, func(a *Append) int64 { return a.Version }),
 		int2s(f.Appends, func(a *Append) int16 { return a.Format }),
@@ -399,7 +411,7 @@ func (f *Flush) sendAppendsAlone(send func(preparedName, ...[]byte), ids []byte)
 		int4s(f.Appends, func(a *Append) int { return a.Count }),
 		int4s(f.Appends, func(a *Append) int { return a.Size }),
 		byteas(f.Appends, func(a *Append) []byte { return a.IDs }),
-		byteas(f.Appends, func(a *Append) []byte { return a.Body }))
+		byteas(f.Appends, func(a *Append) []byte { return a.Body }))...)
 }
 
 // splitClaims are indexes into Flush.Claims, by the statement that serves them.
@@ -538,6 +550,11 @@ func (f *Flush) readAppendings(pipeline *pgconn.Pipeline, result *Flushed) error
 	result.Appendings = make([]Appending, len(parts))
 	for i, p := range parts {
 		result.Appendings[i].Partition = p.Partition
+	}
+	if f.hasProducers() {
+		if err := readProducerCheck(pipeline, result.Appendings); err != nil {
+			return err
+		}
 	}
 	if f.alone(parts) {
 		return readAppendingsAlone(pipeline, result.Appendings)

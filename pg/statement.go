@@ -15,7 +15,7 @@ var statements = sqlfs.MustLoad(statementFiles)
 // check them all.
 type statementName string
 
-// preparedName is the name of a statement in flushStatements, which every flush connection prepares.
+// preparedName is the name of a statement in flushStatements or producerStatements, which flush connections prepare.
 type preparedName statementName
 
 // statement returns the text of sql/<area>/<name>.sql.

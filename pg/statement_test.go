@@ -28,6 +28,7 @@ func TestStatementNames(t *testing.T) {
 	plain, prepared := pkg.Scope().Lookup("statementName").Type(), pkg.Scope().Lookup("preparedName").Type()
 	isName := func(e ast.Expr) bool { return info.TypeOf(e) == plain || info.TypeOf(e) == prepared }
 
+	sendable := slices.Concat(flushStatements, producerStatements)
 	used := map[string]bool{}
 	for expr, typed := range info.Types {
 		if typed.Value == nil || !isName(expr) {
@@ -37,7 +38,7 @@ func TestStatementNames(t *testing.T) {
 		used[name] = true
 		if _, found := statements[name]; !found {
 			t.Errorf("%s: no SQL file named %s.sql", at, name)
-		} else if typed.Type == prepared && !slices.Contains(flushStatements, statementName(name)) {
+		} else if typed.Type == prepared && !slices.Contains(sendable, statementName(name)) {
 			t.Errorf("%s: %s is sent in a flush but missing from flushStatements", at, name)
 		}
 	}

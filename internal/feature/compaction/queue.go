@@ -41,8 +41,10 @@ func (q *queue) expireBefore() time.Time {
 	return q.Now.Add(-max(seconds(q.options.TombstoneSeconds), cacheGrace))
 }
 
-// hashWindow is how long after its creation a segment needs its ID hashes for deduplication.
-func (q *queue) hashWindow() time.Duration { return seconds(q.options.DedupWindowSeconds) + clockSlack }
+// hashWindow is how long after its creation a segment needs its ID hashes and producer batches for deduplication.
+func (q *queue) hashWindow() time.Duration {
+	return max(seconds(q.options.DedupWindowSeconds), q.options.ProducerWindow()) + clockSlack
+}
 
 // needsNewIndex reports whether the queue was encrypted after its index was made, or the index's key was withdrawn. A
 // leader without any key leaves the index alone, because it could not build a better one.

@@ -1,0 +1,247 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/internal/producer"
+	"waggle/broker/segment"
+)
+
+// The refusals of a single batch.
+var (
+	// ErrOutOfOrder means that a batch does not continue its producer's sequence.
+	ErrOutOfOrder = errors.New("the batch does not continue the producer's sequence")
+	// ErrProducerEpoch means that a batch's producer has already written with a higher epoch.
+	ErrProducerEpoch = errors.New("the producer has written with a higher epoch")
+)
+
+// ProduceRequest holds batches for one numbered partition of an existing queue.
+type ProduceRequest struct {
+	// Tenant owns the queue.
+	Tenant uuid.UUID
+	// Queue is never created.
+	Queue string
+	// Partition must be below the queue's keyPartitions.
+	Partition int
+	// Batches are appended in this order.
+	Batches []ProduceBatch
+}
+
+// ProduceBatch is some records that get consecutive offsets.
+type ProduceBatch struct {
+	// Segments hold at least one record each, without transaction IDs. They belong to the broker from then on.
+	Segments []*segment.Builder
+	// Format is the lowest record format that holds the records.
+	Format int16
+	// Producer is the ID of an idempotent producer, or negative for none.
+	Producer int64
+	// Epoch rises when the producer starts its sequence again.
+	Epoch int16
+	// Sequence is the producer's number of the first record.
+	Sequence int32
+}
+
+// Produced is the result of one batch.
+type Produced struct {
+	// Offset is that of the first record. For a repeated batch, it is that of the original.
+	Offset int64
+	// Err is ErrOutOfOrder or ErrProducerEpoch if the batch was refused.
+	Err error
+}
+
+// Produce appends batches in one transaction, and returns their results at the same indexes. It marks the queue as
+// UseTopic does. Calls are stored in order only if each waits for the one before it.
+//
+// An error applies to all batches. It is ErrUnknownTopic, or is classified by CauseOf. Nothing has been stored unless
+// the outcome is unknown. ctx bounds the waits before the commit.
+func (b *Broker) Produce(ctx context.Context, request ProduceRequest) ([]Produced, error) {
+	call := newProduceCall(b, request)
+	leave, admitted := b.room.enter(ctx, call.bytes)
+	if !admitted {
+		return nil, errOverloaded
+	}
+	defer leave()
+
+	for range maxPlacings {
+		results, err := call.attempt(ctx)
+		if !errors.Is(err, errReroute) {
+			call.count(err)
+			return results, err
+		}
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	call.count(errContention)
+	return nil, errContention
+}
+
+// produceCall is one call of Produce. Each attempt decides about the batches again.
+type produceCall struct {
+	b *Broker
+	ProduceRequest
+	// sequences and verdicts have the indexes of Batches.
+	sequences []producer.Batch
+	verdicts  []producer.Verdict
+	format    int16
+	bytes     int
+	// attempts counts those that have begun.
+	attempts int
+	packed   bool
+
+	// The rest is set by each attempt. state is nil if no batch is idempotent.
+	epoch     int64
+	queue     *queue
+	partition *partition
+	state     *producer.State
+}
+
+func newProduceCall(b *Broker, request ProduceRequest) *produceCall {
+	call := &produceCall{b: b, ProduceRequest: request, sequences: make([]producer.Batch, len(request.Batches))}
+	for i, batch := range request.Batches {
+		call.sequences[i] = producer.Batch{Producer: batch.Producer, Epoch: batch.Epoch, Sequence: batch.Sequence}
+		call.format = max(call.format, batch.Format)
+		for _, records := range batch.Segments {
+			call.sequences[i].Count += int32(records.Len())
+			call.bytes += records.Size() + len(records.IDs())
+		}
+	}
+	return call
+}
+
+// attempt returns errReroute if it has stored nothing because what it knew was out of date.
+func (c *produceCall) attempt(ctx context.Context) ([]Produced, error) {
+	c.attempts++
+	if err := c.resolve(ctx); err != nil {
+		return nil, err
+	}
+	if err := c.decide(ctx); err != nil {
+		return nil, err
+	}
+
+	offsets, err := c.store()
+	if err != nil {
+		return nil, err
+	}
+	return c.results(offsets), nil
+}
+
+// resolve finds the queue, and finds or creates the partition.
+func (c *produceCall) resolve(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	defer cancel()
+
+	catalog := c.b.catalog
+	c.epoch = catalog.epoch.Load()
+	c.queue, err = c.b.topicQueue(ctx, queueKey{c.Tenant, c.Queue}, c.Partition, c.format)
+	if err != nil {
+		return err
+	}
+	if c.b.refusesClearText(c.queue) {
+		catalog.outdated(c.queue) // no flush would notice that encryption has been switched off
+		return errPushNoKey
+	}
+
+	key := partitionKey{c.queue.id, strconv.Itoa(c.Partition)}
+	c.partition = catalog.cachedPartition(key)
+	if c.partition != nil {
+		return nil
+	}
+
+	partitions, err := catalog.ensurePartitions(ctx, c.Tenant, []partitionKey{key})
+	if err != nil {
+		return err
+	}
+	c.partition = partitions[key]
+	if c.partition == nil {
+		catalog.outdated(c.queue)
+		return errReroute
+	}
+	return nil
+}
+
+// store appends the new batches, and returns their offsets in order.
+func (c *produceCall) store() ([]int64, error) {
+	c.pack()
+	done := make(chan struct{})
+	produced := &producedGroup{state: c.state}
+	g := &pushGroup{
+		queue:     c.queue,
+		partition: c.partition,
+		epoch:     c.epoch,
+		requires:  requirements{format: c.format},
+		produced:  produced,
+		done:      func() { close(done) },
+	}
+	for i, verdict := range c.verdicts {
+		if verdict.Outcome == producer.New {
+			g.bytes += produced.add(c.sequences[i], c.Batches[i].Segments)
+		}
+	}
+	if produced.records == 0 {
+		return nil, nil
+	}
+
+	c.partition.lane.push(g)
+	<-done
+	if g.cause.Reason != "" {
+		return nil, g.cause
+	}
+	c.queue.activity.pushed(produced.records)
+	return produced.offsets, nil
+}
+
+// pack compresses large batches here, because a lane does one thing at a time.
+func (c *produceCall) pack() {
+	if c.packed || c.queue.options.EncryptionEnabled {
+		return
+	}
+
+	c.packed = true
+	for _, batch := range c.Batches {
+		for _, records := range batch.Segments {
+			if records.Size() >= packedAhead {
+				c.partition.packer.Pack(records, c.queue.format)
+			}
+		}
+	}
+}
+
+func (c *produceCall) results(offsets []int64) []Produced {
+	results := make([]Produced, len(c.verdicts))
+	for i, verdict := range c.verdicts {
+		switch verdict.Outcome {
+		case producer.New:
+			results[i].Offset = offsets[0]
+			offsets = offsets[1:]
+		case producer.Stored:
+			results[i].Offset = verdict.At
+		case producer.Repeated:
+			results[i] = results[verdict.At]
+		case producer.OutOfOrder:
+			results[i].Err = ErrOutOfOrder
+		case producer.OldEpoch:
+			results[i].Err = ErrProducerEpoch
+		}
+	}
+	return results
+}
+
+// count adds the records to the metrics of pushes.
+func (c *produceCall) count(err error) {
+	for i, batch := range c.sequences {
+		status := Failed
+		if err == nil && c.verdicts[i].Outcome == producer.New {
+			status = Queued
+		}
+		if err == nil && slices.Contains([]producer.Outcome{producer.Stored, producer.Repeated}, c.verdicts[i].Outcome) {
+			status = Duplicate
+		}
+		c.b.metrics.pushes[string(status)].Add(float64(batch.Count))
+	}
+}

@@ -1,0 +1,125 @@
+package kafka
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"waggle/api/auth"
+	"waggle/internal/frontend/kafka/produce"
+)
+
+// firstBatchVersion is the first version of Produce with record batches. Earlier ones are advertised but refused,
+// because librdkafka 2.0 does not compress otherwise.
+const firstBatchVersion = 3
+
+// produceAPIs returns Produce and InitProducerId. Appends wait until ctx ends, whatever happens to their connection.
+func (s *Server) produceAPIs(ctx context.Context) []api {
+	service := produce.NewService(s.env.Broker)
+	start := func(_ context.Context, c *call, request kmsg.Request) pending {
+		return startProduce(ctx, service, c, request.(*kmsg.ProduceRequest))
+	}
+	return []api{
+		{key: kmsg.Produce, min: 0, max: 9, start: start},
+		handle(kmsg.InitProducerID, 0, 4, initProducerID),
+	}
+}
+
+func startProduce(ctx context.Context, service *produce.Service, c *call, request *kmsg.ProduceRequest) pending {
+	refusal := refuseProduce(c, request)
+	var batches []produce.Batch
+	for _, topic := range request.Topics {
+		failure := refusal
+		if failure == nil && !validTopic(topic.Topic) {
+			failure = produce.Refuse(kerr.InvalidTopicException, "the topic name is not valid")
+		}
+
+		for _, partition := range topic.Partitions {
+			batches = append(batches, produce.Batch{
+				Target:  produce.Target{Tenant: c.tenant, Topic: topic.Topic, Partition: partition.Partition},
+				Subject: c.subject,
+				Records: partition.Records,
+				Failure: failure,
+			})
+		}
+	}
+
+	started := c.conn.produced.Start(ctx, service, batches)
+	return func() reply {
+		closes := started.Wait()
+		if request.Acks != 0 {
+			return reply{response: produceResponse(request, batches), closes: closes}
+		}
+
+		// Without a response, closing is the only way to report a failure.
+		for i := range batches {
+			closes = closes || batches[i].Failure != nil
+		}
+		return reply{closes: closes}
+	}
+}
+
+// refuseProduce returns what is wrong with the whole request, or nil.
+func refuseProduce(c *call, request *kmsg.ProduceRequest) *produce.Failure {
+	switch {
+	case request.Version < firstBatchVersion:
+		return produce.Refuse(kerr.UnsupportedForMessageFormat, "use the record format of Kafka 0.11 and later")
+	case request.TransactionID != nil && *request.TransactionID != "":
+		return produce.ErrTransactions
+	case !c.may(auth.WriteOnly):
+		return produce.Refuse(kerr.TopicAuthorizationFailed, "producing needs a role that may write")
+	case request.Acks < -1 || request.Acks > 1:
+		return produce.Refuse(kerr.InvalidRequiredAcks, "acks must be 0, 1 or all")
+	}
+	return nil
+}
+
+func produceResponse(request *kmsg.ProduceRequest, batches []produce.Batch) *kmsg.ProduceResponse {
+	response := request.ResponseKind().(*kmsg.ProduceResponse)
+	for _, asked := range request.Topics {
+		topic := kmsg.NewProduceResponseTopic()
+		topic.Topic = asked.Topic
+		topic.Partitions = make([]kmsg.ProduceResponseTopicPartition, len(asked.Partitions))
+		for i := range asked.Partitions {
+			topic.Partitions[i] = produceResult(&batches[i])
+		}
+		batches = batches[len(asked.Partitions):]
+		response.Topics = append(response.Topics, topic)
+	}
+	return response
+}
+
+func produceResult(batch *produce.Batch) kmsg.ProduceResponseTopicPartition {
+	result := kmsg.NewProduceResponseTopicPartition()
+	result.Partition = batch.Partition
+	result.BaseOffset = batch.Offset
+	if batch.Failure != nil {
+		result.BaseOffset = -1
+		result.ErrorCode = batch.Failure.Kind.Code
+		result.ErrorMessage = &batch.Failure.Text
+	}
+	return result
+}
+
+// initProducerID returns a random ID, so it needs no database, and a restored database cannot issue one twice.
+func initProducerID(_ context.Context, c *call, request *kmsg.InitProducerIDRequest) kmsg.Response {
+	response := request.ResponseKind().(*kmsg.InitProducerIDResponse)
+	response.ProducerID = -1
+	response.ProducerEpoch = -1
+
+	switch {
+	case request.TransactionalID != nil && *request.TransactionalID != "":
+		response.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
+	case !c.may(auth.WriteOnly):
+		response.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+	default:
+		var random [8]byte
+		_, _ = rand.Read(random[:]) // never fails
+		response.ProducerID = int64(binary.BigEndian.Uint64(random[:]) >> 1)
+		response.ProducerEpoch = 0
+	}
+	return response
+}

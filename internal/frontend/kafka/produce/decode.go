@@ -1,0 +1,253 @@
+package produce
+
+import (
+	"errors"
+	"hash/crc32"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"waggle/broker"
+	"waggle/broker/segment"
+	"waggle/internal/lib/payload"
+)
+
+// The limits of one batch.
+const (
+	// MaxBatchBytes limits the batch as it was sent.
+	MaxBatchBytes = 8 << 20
+	// MaxPlainBytes limits its records after decompression.
+	MaxPlainBytes = 64 << 20
+	// MaxStoredBytes limits its records in stored form, where each has the subject of the producer's token.
+	MaxStoredBytes = 96 << 20
+	// MaxRecords limits their number.
+	MaxRecords = 1 << 20
+	// MaxHeaders limits the headers of each record.
+	MaxHeaders = 1 << 16
+)
+
+// Positions and bits in a batch, from Kafka's description of the record batch format.
+const (
+	magicAt     = 16
+	checksumEnd = 21
+	// lengthEnd is where the bytes begin that the length field counts.
+	lengthEnd = 12
+
+	codecBits        = 0b111
+	transactionalBit = 1 << 4
+	controlBit       = 1 << 5
+
+	// minRecordBytes is the size of a record without key, value and headers.
+	minRecordBytes = 7
+)
+
+const (
+	// recordOverhead is about what the stored form adds to a Kafka record.
+	recordOverhead = 12
+	// maxKeptBuffer is the size up to which a decoder's buffers are used again.
+	maxKeptBuffer = 2 << 20
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Decode checks one record batch and converts it. The result shares no memory with raw. subject is stored with each
+// record.
+func Decode(raw []byte, subject string) (broker.ProduceBatch, *Failure) {
+	header, failure := readHeader(raw)
+	if failure != nil {
+		return broker.ProduceBatch{}, failure
+	}
+
+	d := decoders.Get().(*decoder)
+	defer d.recycle()
+	records, failure := d.plainRecords(&header)
+	if failure != nil {
+		return broker.ProduceBatch{}, failure
+	}
+
+	d.subject = subject
+	d.batch = broker.ProduceBatch{
+		Producer: header.ProducerID,
+		Epoch:    header.ProducerEpoch,
+		Sequence: header.FirstSequence,
+	}
+	if failure := d.convert(&header, records); failure != nil {
+		return broker.ProduceBatch{}, failure
+	}
+	return d.batch, nil
+}
+
+func readHeader(raw []byte) (header kmsg.RecordBatch, failure *Failure) {
+	switch {
+	case len(raw) > MaxBatchBytes:
+		return header, Refuse(kerr.MessageTooLarge, "a batch may have %d bytes; send smaller ones", MaxBatchBytes)
+	case len(raw) > magicAt && raw[magicAt] != 2:
+		return header, Refuse(kerr.UnsupportedForMessageFormat, "use the record format of Kafka 0.11 and later")
+	case header.UnsafeReadFrom(raw) != nil:
+		return header, Refuse(kerr.CorruptMessage, "the batch is truncated")
+	case lengthEnd+int(header.Length) != len(raw):
+		return header, Refuse(kerr.InvalidRecord, "send exactly one batch for each partition of a request")
+	case crc32.Checksum(raw[checksumEnd:], castagnoli) != uint32(header.CRC):
+		return header, Refuse(kerr.CorruptMessage, "the checksum of the batch is wrong")
+	case header.Attributes&transactionalBit != 0:
+		return header, ErrTransactions
+	case header.Attributes&controlBit != 0:
+		return header, Refuse(kerr.InvalidRecord, "clients cannot write control batches")
+	case header.NumRecords > MaxRecords:
+		return header, Refuse(kerr.MessageTooLarge, "a batch may have %d records; send smaller ones", MaxRecords)
+	case header.NumRecords < 1 || header.LastOffsetDelta != header.NumRecords-1:
+		return header, Refuse(kerr.InvalidRecord, "the batch is empty, or its offsets do not match its records")
+	case header.ProducerID >= 0 && (header.ProducerEpoch < 0 || header.FirstSequence < 0):
+		return header, Refuse(kerr.InvalidRecord, "a batch with a producer ID needs an epoch and a sequence number")
+	}
+	return header, nil
+}
+
+// ErrTransactions refuses anything that is part of a Kafka transaction.
+var ErrTransactions = Refuse(kerr.TransactionalIDAuthorizationFailed,
+	"transactions are not supported; remove transactional.id and use an idempotent producer")
+
+// decoder converts one batch at a time.
+type decoder struct {
+	subject string
+	batch   broker.ProduceBatch
+	stored  int
+
+	// These buffers outlive the batch.
+	plain    []byte
+	encoded  []byte
+	metadata segment.Metadata
+	headers  []segment.Header
+}
+
+var decoders = sync.Pool{New: func() any { return new(decoder) }}
+
+func (d *decoder) recycle() {
+	if max(cap(d.plain), cap(d.encoded), cap(d.metadata)) > maxKeptBuffer {
+		return
+	}
+
+	*d = decoder{plain: d.plain, encoded: d.encoded, metadata: d.metadata}
+	decoders.Put(d)
+}
+
+func (d *decoder) plainRecords(header *kmsg.RecordBatch) ([]byte, *Failure) {
+	codec := int(header.Attributes & codecBits)
+	if codec == codecNone {
+		return header.Records, nil
+	}
+	if codec > codecZstd {
+		return nil, Refuse(kerr.UnsupportedCompressionType, "use gzip, snappy, lz4, zstd or no compression")
+	}
+
+	plain, err := decompress(codec, header.Records, d.plain)
+	if errors.Is(err, errTooLarge) {
+		const format = "a batch may have %d bytes after decompression; send smaller ones"
+		return nil, Refuse(kerr.MessageTooLarge, format, MaxPlainBytes)
+	}
+	if err != nil {
+		return nil, Refuse(kerr.CorruptMessage, "decompress the batch: %v", err)
+	}
+	d.plain = plain
+	return plain, nil
+}
+
+var errBadRecord = Refuse(kerr.InvalidRecord, "the records of the batch are malformed")
+
+func (d *decoder) convert(header *kmsg.RecordBatch, records []byte) *Failure {
+	count := int(header.NumRecords)
+	if count > len(records)/minRecordBytes {
+		return errBadRecord
+	}
+
+	reader := kbin.Reader{Src: records}
+	for i := range count {
+		left := len(reader.Src)
+		record, failure := d.readRecord(reader.Span(int(reader.Varint())), header.FirstTimestamp, i)
+		if failure != nil {
+			return failure
+		}
+
+		d.encoded = segment.AppendRecord(d.encoded[:0], &record)
+		d.stored += len(d.encoded)
+		if d.stored > MaxStoredBytes {
+			const format = "a batch may have %d bytes in stored form; send smaller ones"
+			return Refuse(kerr.MessageTooLarge, format, MaxStoredBytes)
+		}
+		d.batch.Format = max(d.batch.Format, record.Metadata.Format())
+		d.segment(count-i, left).AppendEncoded(d.encoded, segment.Hash{})
+	}
+
+	if len(reader.Src) > 0 {
+		return errBadRecord
+	}
+	return nil
+}
+
+// segment returns a builder with room for the encoded record. The numbers include that record and those after it.
+func (d *decoder) segment(records, bytes int) *segment.Builder {
+	n := len(d.batch.Segments)
+	if n > 0 && d.batch.Segments[n-1].Fits(1, len(d.encoded)) {
+		return d.batch.Segments[n-1]
+	}
+
+	// Records of the average size fill the builder. It grows if they are larger.
+	average := bytes/records + 1 + recordOverhead + len(d.subject)
+	records = min(records, segment.MaxRecords, segment.MaxBytes/average+1)
+	builder := &segment.Builder{}
+	builder.Grow(records, max(len(d.encoded), min(records*average, segment.MaxBytes)))
+	d.batch.Segments = append(d.batch.Segments, builder)
+	return builder
+}
+
+// readRecord returns a record that is valid until the next call. kmsg.Record would allocate for each one's headers.
+func (d *decoder) readRecord(raw []byte, firstTimestamp int64, index int) (segment.Record, *Failure) {
+	reader := kbin.Reader{Src: raw}
+	reader.Int8() // attributes, which are unused
+	timestamp := firstTimestamp + reader.Varlong()
+	offset := reader.Varint()
+	key := reader.VarintBytes()
+	value := reader.VarintBytes()
+
+	if failure := d.readHeaders(&reader); failure != nil {
+		return segment.Record{}, failure
+	}
+	if !reader.Ok() || len(reader.Src) > 0 || int(offset) != index {
+		return segment.Record{}, errBadRecord
+	}
+
+	metadata := d.metadata[:0].WithEncoding(payload.Classify(value))
+	if key != nil {
+		metadata = metadata.WithRawKey(key)
+	}
+	if len(d.headers) > 0 {
+		metadata = metadata.WithRawHeaders(d.headers)
+	}
+	if timestamp >= 0 {
+		metadata = metadata.WithTimestamp(timestamp)
+	}
+	d.metadata = metadata
+	return segment.Record{ProducerSub: d.subject, Payload: value, Metadata: metadata}, nil
+}
+
+func (d *decoder) readHeaders(reader *kbin.Reader) *Failure {
+	count := reader.Varint()
+	if count < 0 {
+		return errBadRecord
+	}
+	if count > MaxHeaders {
+		return Refuse(kerr.MessageTooLarge, "a record may have %d headers", MaxHeaders)
+	}
+
+	d.headers = d.headers[:0]
+	for range count {
+		header := segment.Header{Name: reader.VarintBytes(), Value: reader.VarintBytes()}
+		if header.Name == nil {
+			return errBadRecord
+		}
+		d.headers = append(d.headers, header)
+	}
+	return nil
+}

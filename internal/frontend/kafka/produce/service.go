@@ -1,0 +1,134 @@
+package produce
+
+import (
+	"context"
+	"runtime"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"waggle/broker"
+)
+
+const (
+	// appendBytes is the stored size at which an append takes no further batch.
+	appendBytes = 8 << 20
+	// maxDecoding bounds the appends that are being decoded, whose size is not known yet.
+	maxDecoding = 4
+	// memoryBytes bounds the decoded batches of all connections.
+	memoryBytes = 256 << 20
+	// admissionTimeout is how long an append waits for its turn to decode and for memory.
+	admissionTimeout = 5 * time.Second
+)
+
+// Log stores batches. *broker.Broker implements it.
+type Log interface {
+	// Produce appends the batches in one transaction.
+	Produce(context.Context, broker.ProduceRequest) ([]broker.Produced, error)
+}
+
+// Service holds what the sessions of one listener share.
+type Service struct {
+	log      Log
+	decoding *semaphore.Weighted
+	memory   *semaphore.Weighted
+}
+
+// NewService returns a service that appends to log.
+func NewService(log Log) *Service {
+	return &Service{
+		log:      log,
+		decoding: semaphore.NewWeighted(int64(min(runtime.GOMAXPROCS(0), maxDecoding))),
+		memory:   semaphore.NewWeighted(memoryBytes),
+	}
+}
+
+// store appends the first of the batches, which are for one partition, and sets their results. It returns how many it
+// has dealt with, at least one. It stops at a retriable failure.
+func (s *Service) store(ctx context.Context, batches []*Batch) int {
+	work, failure := s.admit(ctx, batches)
+	if failure != nil {
+		batches[0].Failure = failure
+		return 1
+	}
+	defer s.memory.Release(work.bytes)
+	if len(work.valid) == 0 {
+		return work.taken
+	}
+
+	first := batches[0]
+	results, err := s.log.Produce(ctx, broker.ProduceRequest{
+		Tenant:    first.Tenant,
+		Queue:     first.Topic,
+		Partition: int(first.Partition),
+		Batches:   work.decoded,
+	})
+	for i, batch := range work.valid {
+		switch {
+		case err != nil:
+			batch.Failure = failureOf(err)
+		case results[i].Err != nil:
+			batch.Failure = failureOf(results[i].Err)
+		default:
+			batch.Offset = results[i].Offset
+		}
+	}
+	return work.taken
+}
+
+// appendWork is the content of one append.
+type appendWork struct {
+	// taken counts the valid batches and those that Decode refused.
+	taken int
+	// valid and decoded have the same indexes.
+	valid   []*Batch
+	decoded []broker.ProduceBatch
+	bytes   int64
+}
+
+// admit decodes batches and reserves their memory. It keeps its turn until then, which bounds what is not reserved.
+func (s *Service) admit(ctx context.Context, batches []*Batch) (appendWork, *Failure) {
+	if !acquire(ctx, s.decoding, 1) {
+		return appendWork{}, errOverloaded
+	}
+	defer s.decoding.Release(1)
+
+	var work appendWork
+	for _, batch := range batches {
+		work.add(batch)
+		if batch.Failure != nil || work.bytes >= appendBytes {
+			break
+		}
+	}
+
+	work.bytes = min(work.bytes, memoryBytes)
+	if !acquire(ctx, s.memory, work.bytes) {
+		return appendWork{}, errOverloaded
+	}
+	return work, nil
+}
+
+func (w *appendWork) add(batch *Batch) {
+	w.taken++
+	decoded, failure := Decode(batch.Records, batch.Subject)
+	if failure != nil {
+		batch.Failure = failure
+		return
+	}
+
+	w.valid = append(w.valid, batch)
+	w.decoded = append(w.decoded, decoded)
+	for _, records := range decoded.Segments {
+		w.bytes += int64(records.Segment().Size() + cap(records.IDs()))
+	}
+}
+
+func acquire(ctx context.Context, pool *semaphore.Weighted, n int64) bool {
+	if pool.TryAcquire(n) {
+		return true
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, admissionTimeout)
+	defer cancel()
+	return pool.Acquire(ctx, n) == nil
+}

@@ -1,0 +1,171 @@
+package produce
+
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+	"sync"
+
+	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Target names a partition.
+type Target struct {
+	// Tenant owns the topic.
+	Tenant uuid.UUID
+	// Topic is the name of the queue.
+	Topic string
+	// Partition is its number.
+	Partition int32
+}
+
+// Batch is one partition's part of a request.
+type Batch struct {
+	Target
+	// Subject is stored with each record.
+	Subject string
+	// Records is the record batch as it was sent. It must stay unchanged until Request.Wait has returned.
+	Records []byte
+
+	// Offset is that of the first record, unless there is a Failure.
+	Offset int64
+	// Failure is nil if the batch is stored. The caller may set it beforehand, to refuse the batch.
+	Failure *Failure
+
+	request *Request
+}
+
+// Request is some batches that were started together.
+type Request struct {
+	session *Session
+	number  int64
+	open    sync.WaitGroup
+}
+
+// Session orders the batches of one connection. The zero value is ready to use.
+type Session struct {
+	mu sync.Mutex // guards everything below
+	// waiting has an entry for each partition with an append in flight.
+	waiting map[Target]*backlog
+	// started counts the requests.
+	started int64
+	// last is 0 until the first retriable failure. Then it is the number of the last request that had been started.
+	last int64
+	// panicked is what an append has panicked with.
+	panicked error
+}
+
+// backlog is the batches of a partition that are in flight or wait for the next append.
+type backlog struct {
+	batches []*Batch
+}
+
+// Start begins to store the batches, behind those of earlier calls. It does not wait. ctx should outlast the
+// connection, because a producer without acknowledgements may leave at once.
+func (s *Session) Start(ctx context.Context, service *Service, batches []Batch) *Request {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.waiting == nil {
+		s.waiting = map[Target]*backlog{}
+	}
+
+	s.started++
+	request := &Request{session: s, number: s.started}
+	for i := range batches {
+		batch := &batches[i]
+		if batch.Failure != nil {
+			continue
+		}
+		if s.last > 0 {
+			batch.Failure = errDiscarded
+			continue
+		}
+
+		batch.request = request
+		request.open.Add(1)
+		s.enqueue(ctx, service, batch)
+	}
+	return request
+}
+
+// enqueue is called with mu held.
+func (s *Session) enqueue(ctx context.Context, service *Service, batch *Batch) {
+	queue := s.waiting[batch.Target]
+	if queue == nil {
+		queue = &backlog{}
+		s.waiting[batch.Target] = queue
+		go s.drain(ctx, service, batch.Target, queue)
+	}
+	queue.batches = append(queue.batches, batch)
+}
+
+// drain appends a partition's batches until none is waiting. Each request that has one of them waits for it.
+func (s *Session) drain(ctx context.Context, service *Service, target Target, queue *backlog) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for len(queue.batches) > 0 {
+		batches := queue.batches
+		s.mu.Unlock()
+		n, panicked := storeSafely(ctx, service, batches)
+		s.mu.Lock()
+
+		if panicked != nil {
+			s.panicked = panicked
+		}
+		s.finish(queue, n)
+	}
+	delete(s.waiting, target)
+}
+
+// storeSafely keeps a panic, which a malformed batch might cause in a decompressor, from ending the process.
+func storeSafely(ctx context.Context, service *Service, batches []*Batch) (n int, panicked error) {
+	defer func() {
+		if value := recover(); value != nil {
+			batches[0].Failure = Refuse(kerr.RequestTimedOut, "internal error")
+			n, panicked = 1, fmt.Errorf("%v\n%s", value, debug.Stack())
+		}
+	}()
+	return service.store(ctx, batches), nil
+}
+
+// finish completes the first n batches. After a retriable failure, it discards the others. It is called with mu held.
+func (s *Session) finish(queue *backlog, n int) {
+	retriable := false
+	for _, batch := range queue.batches[:n] {
+		retriable = retriable || batch.Failure != nil && batch.Failure.Kind.Retriable
+	}
+
+	if retriable {
+		for _, batch := range queue.batches[n:] {
+			batch.Failure = errDiscarded
+		}
+		n = len(queue.batches)
+		if s.last == 0 {
+			s.last = s.started
+		}
+	}
+
+	for _, batch := range queue.batches[:n] {
+		batch.request.open.Done()
+	}
+	clear(queue.batches[:n])
+	queue.batches = queue.batches[n:]
+}
+
+// Wait returns once each batch has its result. If closes is true, the connection must end after this response. That
+// is put off until the last request that may have stored something, so that its producer does not send that again.
+//
+// If an append has panicked, so does Wait.
+func (r *Request) Wait() (closes bool) {
+	r.open.Wait()
+
+	s := r.session
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.panicked != nil {
+		panic(s.panicked)
+	}
+	return s.last > 0 && r.number >= s.last
+}
