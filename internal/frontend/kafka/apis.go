@@ -50,6 +50,7 @@ func (s *Server) register(ctx context.Context) {
 	s.add(s.topicAPIs()...)
 
 	// Produce.
+	s.add(s.produceAPIs(ctx)...)
 
 	// Fetch.
 

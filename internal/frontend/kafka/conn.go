@@ -15,6 +15,7 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/frontend/kafka/produce"
 )
 
 const (
@@ -27,6 +28,8 @@ const (
 type conn struct {
 	server *Server
 	socket net.Conn
+	// produced keeps the batches of each partition in order.
+	produced produce.Session
 }
 
 // started is a request that waits for its turn to respond.
