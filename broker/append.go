@@ -48,17 +48,25 @@ func (b *Broker) Append(ctx context.Context, request AppendRequest) error {
 
 // resolveAccepted groups the messages by partition, and finds or creates the partitions.
 func (b *Broker) resolveAccepted(ctx context.Context, messages []Accepted, results []PushResult) ([]*pushGroup, error) {
+	clear(results)
 	byTenant, err := b.groupAccepted(ctx, messages, results)
 	if err != nil {
 		return nil, err
 	}
 	var all []*pushGroup
+	var rerouted bool
 	for tenant, groups := range byTenant {
 		ready := b.resolveGroups(ctx, tenant, slices.Clone(groups))
 		if len(ready) != len(groups) {
-			return nil, firstCause(groups)
+			if cause := firstCause(groups); cause != errReroute {
+				return nil, cause
+			}
+			rerouted = true // go on, so that the next attempt knows the queues of all tenants
 		}
 		all = append(all, ready...)
+	}
+	if rerouted {
+		return nil, errAgain
 	}
 	for _, g := range all {
 		g.independent = true
@@ -82,6 +90,7 @@ func (b *Broker) groupAccepted(ctx context.Context, messages []Accepted, results
 	for i := range messages {
 		m := messages[i]
 		key := queueKey{m.Tenant, m.Queue}
+		b.routeDefault(m.Tenant, &m.PushItem)
 		if len(m.Metadata) > 0 {
 			q, err := b.metadataQueue(ctx, key, m.Metadata.Format(), m.ByKey)
 			if err != nil {
@@ -94,9 +103,7 @@ func (b *Broker) groupAccepted(ctx context.Context, messages []Accepted, results
 			g = &namedGroup{queue: m.Queue, partition: m.Partition}
 			byTarget[target{key, m.Partition}], byTenant[m.Tenant] = g, append(byTenant[m.Tenant], g)
 		}
-		if len(m.Metadata) > 0 {
-			g.requires.add(&m.PushItem)
-		}
+		g.requires.add(&m.PushItem)
 		if !m.HasTransactionID { // the ID does not encode a position, so acks find the record by its hash
 			m.TransactionID, m.HasTransactionID = m.ID.String(), true
 		}

@@ -225,6 +225,9 @@ func (u *bundle) resolvePushes(ctx context.Context) ([]*pushGroup, error) {
 	ready := u.b.resolveGroups(ctx, u.tenant, slices.Clone(u.pushes))
 	if len(ready) != len(u.pushes) {
 		cause := firstCause(u.pushes)
+		if cause == errReroute {
+			return nil, errAgain
+		}
 		return nil, &Rollback{Reason: ReasonDatabase, Text: "cannot push to a queue or partition: " + cause.Error(), Cause: cause}
 	}
 	return ready, nil

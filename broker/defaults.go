@@ -50,8 +50,10 @@ func (d *QueueDefaults) optionsFor(req *ConfigureRequest, created bool) map[stri
 		return req.Options
 	}
 	merged := d.under(req.Options)
-	if _, sent := req.Options["keyPartitions"]; !sent && !created {
-		delete(merged, "keyPartitions")
+	for _, option := range routingOptions {
+		if _, sent := req.Options[option]; !sent && !created {
+			delete(merged, option)
+		}
 	}
 	return merged
 }

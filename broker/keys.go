@@ -53,15 +53,24 @@ type requirements struct {
 	format int16
 	// keyPartitions is the number that the keys were hashed with, or 0 if no record was routed by key.
 	keyPartitions int
+	// defaultPartition is where records for the default partition went, or empty if there are none.
+	defaultPartition string
 }
 
 func (r requirements) metBy(q *queue) bool {
-	return q.format >= r.format &&
+	return q.format >= r.format && r.defaultMetBy(q) &&
 		(r.keyPartitions == 0 || q.options.keyed && q.options.KeyPartitions == r.keyPartitions)
 }
 
 // add includes what a routed item needs.
 func (r *requirements) add(item *PushItem) {
+	if item.defaulted || item.wantsDefault() {
+		r.defaultPartition = item.Partition
+	}
+	if len(item.Metadata) == 0 {
+		return
+	}
+
 	r.format = max(r.format, item.Metadata.Format())
 	r.keyPartitions = cmp.Or(r.keyPartitions, item.keyPartitions)
 }
@@ -81,6 +90,7 @@ func (b *Broker) route(ctx context.Context, tenant uuid.UUID, items []PushItem) 
 	var q *queue
 	for i := range routed {
 		item := &routed[i]
+		b.routeDefault(tenant, item)
 		if len(item.Metadata) == 0 || refused[item.Queue] != nil {
 			continue
 		}
@@ -165,10 +175,17 @@ func (b *Broker) pushRouted(ctx context.Context, tenant uuid.UUID, producerSub s
 		}
 		return refused[g.queue] != nil
 	}))
+	b.pushRerouted(ctx, tenant, producerSub, items, results, tries)
+}
+
+// pushRerouted stores the items that failed because they were routed with outdated options.
+func (b *Broker) pushRerouted(ctx context.Context, tenant uuid.UUID, producerSub string, items []PushItem,
+	results []PushResult, tries int,
+) {
 	var again []PushItem
 	var indexes []int
 	for i := range results {
-		if results[i].Cause == errReroute {
+		if results[i].Status == Failed && results[i].Cause == errReroute {
 			again, indexes = append(again, items[i]), append(indexes, i)
 		}
 	}
@@ -193,9 +210,9 @@ func (p *part) dropMisrouted() {
 	})
 }
 
-// push adds the items to the bundle. Items with metadata are routed again for each attempt.
+// push adds the items to the bundle. Items that depend on their queue's options are routed again for each attempt.
 func (u *bundle) push(items []PushItem, results []PushResult, producerSub string) {
-	if !hasMetadata(items) {
+	if !hasMetadata(items) && !anyWantsDefault(items) {
 		u.pushes = groupItems(items, results, producerSub)
 		return
 	}
@@ -204,15 +221,22 @@ func (u *bundle) push(items []PushItem, results []PushResult, producerSub string
 		for _, err := range refused {
 			return nil, err
 		}
+		clear(results)
 		u.pushes = groupItems(routed, results, producerSub)
 		return u.resolvePushes(ctx)
 	}
 }
 
-// checkKeyPartitions refuses a new options document that would move retained keys to other partitions.
+// checkKeyPartitions refuses a new options document that would move retained keys to other partitions, or hide
+// partitions from Kafka clients.
 func checkKeyPartitions(ctx context.Context, tx pg.ConfigureTx, before, after []byte) error {
 	old, _ := parseOptions(before) // unreadable options count as defaults, as in the catalog
 	changed, _ := parseOptions(after)
+	if old.topic && changed.KeyPartitions < old.KeyPartitions {
+		reason := "keyPartitions cannot go below " + strconv.Itoa(old.KeyPartitions) +
+			", because Kafka clients use the queue: use a new queue for fewer partitions"
+		return &InvalidOptionError{Invalid: []string{"keyPartitions"}, Reason: reason}
+	}
 	if !old.keyed || old.KeyPartitions == changed.KeyPartitions {
 		return nil
 	}

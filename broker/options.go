@@ -37,6 +37,8 @@ type Options struct {
 	DeadLetterRetentionSeconds int `json:"deadLetterRetentionSeconds,omitempty"`
 	// KeyPartitions is the number of partitions that message keys are hashed to.
 	KeyPartitions int `json:"keyPartitions"`
+	// DefaultPartition receives the pushes that have no key and name no partition, or name "Default".
+	DefaultPartition string `json:"defaultPartition"`
 	// RetryBackoffMs is the delay after a message's first failure, 0 for none. It doubles up to RetryBackoffMaxMs.
 	RetryBackoffMs    int `json:"retryBackoffMs"`
 	RetryBackoffMaxMs int `json:"retryBackoffMaxMs"`
@@ -73,7 +75,7 @@ const maxKeyPartitions = 4096
 var defaultOptions = Options{
 	LeaseTime: 60, RetryLimit: 3, RetryDelay: 1000, TTL: 3600, DeadLetterQueue: true, DLQAfterMaxRetries: true,
 	DedupWindowSeconds: 3600, RetentionSinkHoldMaxSeconds: 604800, KeyPartitions: 16, RetryBackoffMaxMs: 300_000,
-	CompactionDelaySeconds: 60, TombstoneSeconds: 86400,
+	CompactionDelaySeconds: 60, TombstoneSeconds: 86400, DefaultPartition: DefaultPartition,
 }
 
 // configuredLeaseTime is what configure writes when the caller names none; a queue made by a push has 60.
@@ -139,6 +141,7 @@ var optionRules = map[string]func(any) (any, bool){
 	"retentionSinkHoldMaxSeconds": wholeNumber(60, 31536000),
 	"deadLetterRetentionSeconds":  wholeNumber(0, math.MaxInt32),
 	"keyPartitions":               wholeNumber(1, maxKeyPartitions),
+	defaultPartitionOption:        partitionName,
 	"retryBackoffMs":              wholeNumber(0, MaxRetryDelay.Milliseconds()),
 	"retryBackoffMaxMs":           wholeNumber(1, MaxRetryDelay.Milliseconds()),
 	"deliveryLimit":               wholeNumber(0, math.MaxInt32),
@@ -155,13 +158,22 @@ var optionSince = map[string]int{
 	"retryBackoffMs":             12,
 	"deliveryLimit":              12,
 	"paused":                     12,
+	defaultPartitionOption:       16,
 }
+
+// routingOptions decide which partition a message goes to. They survive replace.
+var routingOptions = []string{"keyPartitions", defaultPartitionOption}
 
 // youngest returns those of the sent options that not every release knows, and the step that their builds know.
 func youngest(sent map[string]any) (options []string, step int) {
 	for key, value := range sent {
 		since := optionSince[key]
-		if n, isNumber := integer(value); since == 0 || value == nil || value == false || isNumber && n == 0 {
+		n, isNumber := integer(value)
+		isDefault := value == false || isNumber && n == 0
+		if key == defaultPartitionOption {
+			isDefault = value == DefaultPartition
+		}
+		if since == 0 || value == nil || isDefault {
 			continue // back to what builds do that do not know it
 		}
 		options, step = append(options, key), max(step, since)
@@ -224,7 +236,9 @@ func mergeOptions(stored []byte, created, replace bool, sent map[string]any) (do
 	}
 	wasEncrypted := merged["encryptionEnabled"] == true
 	if replace {
-		maps.DeleteFunc(merged, func(key string, _ any) bool { return optionRules[key] != nil && key != "keyPartitions" })
+		maps.DeleteFunc(merged, func(key string, _ any) bool {
+			return optionRules[key] != nil && !slices.Contains(routingOptions, key)
+		})
 	}
 	if created || replace {
 		merged["leaseTime"] = configuredLeaseTime

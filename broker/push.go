@@ -124,10 +124,11 @@ func (b *Broker) Push(ctx context.Context, tenant uuid.UUID, producerSub string,
 		return results
 	}
 	defer leave()
-	if hasMetadata(items) {
+	if hasMetadata(items) || b.redirects(tenant, items) {
 		b.pushRouted(ctx, tenant, producerSub, items, results, maxPlacings)
 	} else {
 		b.store(ctx, tenant, groupItems(items, results, producerSub))
+		b.pushRerouted(ctx, tenant, producerSub, items, results, maxPlacings)
 	}
 	b.metrics.pushed(results)
 	return results
@@ -300,9 +301,7 @@ func (g *namedGroup) add(e *encoding, items []PushItem, result *PushResult) {
 		}
 	}
 	r := e.next(item, hash, result)
-	if len(item.Metadata) > 0 {
-		g.requires.add(item)
-	}
+	g.requires.add(item)
 	if item.HasTransactionID && (len(items) > 1 || g.leaders != nil) {
 		if g.leaders == nil {
 			g.leaders = make(map[segment.Hash]*pushRecord, cap(g.records))
@@ -364,9 +363,10 @@ func (b *Broker) resolveGroups(ctx context.Context, tenant uuid.UUID, groups []*
 			failGroups(groups, err)
 			return nil
 		}
+		groups = failMisdirected(tenant, groups, queues)
 		names := make([]partitionKey, 0, len(groups))
-		for i, g := range groups {
-			if q := queues[keys[i]]; q != nil {
+		for _, g := range groups {
+			if q := queues[queueKey{tenant, g.queue}]; q != nil {
 				g.pushGroup.queue = q
 				names = append(names, partitionKey{q.id, g.partition})
 			}

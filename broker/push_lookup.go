@@ -64,6 +64,9 @@ func (b *Broker) StartLookup(ctx context.Context, tenant uuid.UUID, items []Push
 
 	named := groupItems(routed, results, "")
 	l.groups = b.resolveGroups(ctx, tenant, slices.Clone(named))
+	if firstCause(named) == errReroute {
+		return nil, ErrLookupOutdated
+	}
 	if len(l.groups) != len(named) {
 		return nil, firstCause(named)
 	}

@@ -94,8 +94,9 @@ func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (Replayed, error) 
 	u.countPushes()
 	b.metrics.pushed(pushed)
 	out := Replayed{
-		ID: letter.ID, Queue: item.Queue, Partition: item.Partition, Group: letter.Group, TransactionID: letter.TransactionID,
-		As: pushed[0], Offset: -1, Duplicate: pushed[0].Status == Duplicate,
+		ID: letter.ID, Queue: item.Queue, Partition: u.pushes[0].partition, Group: letter.Group,
+		TransactionID: letter.TransactionID,
+		As:            pushed[0], Offset: -1, Duplicate: pushed[0].Status == Duplicate,
 	}
 	if at, ok := wireid.ParseMessage(out.As.MessageID); ok {
 		out.Offset = at.Offset

@@ -17,7 +17,7 @@ var DefaultTenant = uuid.MustParse("00000000-0000-0000-0000-000000000001")
 const (
 	// QueueMode is the consumer group of pops that name none.
 	QueueMode = "__QUEUE_MODE__"
-	// DefaultPartition takes the pushes that name no partition.
+	// DefaultPartition takes the pushes that name no partition, unless their queue's defaultPartition replaces it.
 	DefaultPartition = "Default"
 )
 
@@ -41,6 +41,8 @@ type PushItem struct {
 
 	// keyPartitions is set by route.
 	keyPartitions int
+	// defaulted is set by routeDefault.
+	defaulted bool
 }
 
 // PushStatus is what became of one item.

@@ -150,7 +150,7 @@ func (req TopicRequest) apply(document []byte) ([]byte, error) {
 
 // newTopicDocument returns the operator's defaults, with a default partition that Kafka clients can see.
 func (b *Broker) newTopicDocument() ([]byte, error) {
-	options := b.config.QueueDefaults.under(map[string]any{"defaultPartition": "0"})
+	options := b.config.QueueDefaults.under(map[string]any{defaultPartitionOption: "0"})
 	document, _, err := mergeOptions([]byte("{}"), false, false, options)
 	return document, err
 }

@@ -19,7 +19,8 @@ select array(
            select s.base_offset + s.count as next, s.created_at from waggle.segment s
            where s.partition_id = p.id order by s.base_offset desc limit 1
          ) n on true
-         where p.created_at < clock_timestamp() - make_interval(secs => $3::float8)
+         where not q.options @> '{"kafka": true}'
+           and p.created_at < clock_timestamp() - make_interval(secs => $3::float8)
            and (n.next is null or n.next <= l.live_offset and n.created_at < clock_timestamp() - make_interval(secs => w.seconds))
          order by p.id
        ), coalesce((select max(p.id) from page p), 0), (select count(*) from page)
