@@ -34,7 +34,7 @@ func optionValue(name, text string) (json.RawMessage, error) {
 			return nil, fmt.Errorf("%s must be a multiple of %s", text, unit)
 		}
 		return json.Marshal(int64(d / unit))
-	case name == "retentionSinkHold": // holds a name, which may be TRUE
+	case name == "retentionSinkHold", name == "defaultPartition": // holds a name, which may be TRUE
 	case strings.EqualFold(text, "true"), strings.EqualFold(text, "false"):
 		return json.Marshal(strings.EqualFold(text, "true"))
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"waggle/client"
+	"waggle/api/jsonwire"
 )
 
 type option struct{ name, help string }
@@ -23,6 +24,7 @@ var optionGroups = []struct {
 		{"windowBuffer", "Seconds without a push before a partition is delivered"},
 		{"minPopWaitTime", "Milliseconds that a long poll waits to fill its batch"},
 		{"keyPartitions", "Partitions for keyed messages, 1 to 4,096"},
+		{"defaultPartition", "Partition for messages without key or partition"},
 		{"paused", "Pops return nothing"},
 	}},
 	{"Retries", []option{
@@ -74,6 +76,8 @@ func (v *visit) optionFields() (fields []field) {
 				f.Choices, f.Value = []string{"true", "false"}, strconv.FormatBool(value)
 			case float64:
 				f.Type, f.Value = "number", strconv.FormatFloat(value, 'f', -1, 64)
+			case string:
+				f.Value = value
 			}
 			fields = append(fields, f, field{Name: "old." + o.name, Type: "hidden", Value: f.Value})
 		}
@@ -87,6 +91,8 @@ func (v *visit) saveOptions() error {
 		for _, o := range group.options {
 			switch value := v.r.PostForm.Get("new." + o.name); {
 			case value == v.r.PostForm.Get("old."+o.name):
+			case o.name == "defaultPartition":
+				changed[o.name] = json.RawMessage(jsonwire.AppendString(nil, value))
 			case json.Valid([]byte(value)):
 				changed[o.name] = json.RawMessage(value)
 			default:

@@ -35,7 +35,7 @@ type metadataTopic struct {
 }
 
 // metadataAPI declares Metadata. Up to version 12 a response cannot fail as a whole, and clients take a topic that is
-// missing from it for deleted. So if the topics cannot be named, the connection closes, and clients keep what they know.
+// missing from it for deleted. If the topics cannot be named, the connection closes: clients then keep what they know.
 func (s *Server) metadataAPI() api {
 	start := func(ctx context.Context, c *call, request kmsg.Request) pending {
 		return func() reply {
