@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/logwatch"
 	"waggle/broker/internal/producer"
 	"waggle/broker/internal/tail"
 	"waggle/broker/seal"
@@ -136,6 +137,8 @@ type Broker struct {
 	failures, bundled atomic.Int64
 	// fetching bounds the memory of reads by offset.
 	fetching *semaphore.Weighted
+	// logWatch wakes the Kafka fetches that wait.
+	logWatch *logwatch.Watcher
 
 	ctx    context.Context // ends with Close: for work that no caller waits for
 	cancel context.CancelCauseFunc
@@ -193,6 +196,7 @@ func New(config Config) *Broker {
 	b.ctx, b.cancel = context.WithCancelCause(context.Background())
 	b.catalog = newCatalog(b)
 	b.watch = newWatch(b)
+	b.logWatch = logwatch.New()
 	b.delivery = newDeliveryEngine(b)
 	b.metrics = newMetrics(config.Registerer, b)
 	for i := range config.Lanes {
@@ -206,6 +210,7 @@ func New(config Config) *Broker {
 	b.spawn(b.watch.run)
 	b.spawn(b.tellTouched)
 	b.spawn(b.cool)
+	b.spawn(b.pollLogs)
 	b.spawn(b.trimGroups)
 	config.DB.OnMoved(b.forget)
 	return b

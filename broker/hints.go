@@ -11,6 +11,7 @@ import (
 func (b *Broker) HandleWake(tenant *uuid.UUID, queue, partition string) {
 	w := b.watch
 	b.tidings.tell(queue)
+	b.logWatch.Hint(tenant, queue, partition)
 	w.mu.Lock()
 	for key := range w.missing.hinted(tenant, queue) {
 		if tenant != nil {
@@ -94,6 +95,7 @@ func (b *Broker) HandleInvalidation(tenant *uuid.UUID, queue string) {
 		b.catalog.invalidate(queueKey{*tenant, queue})
 	}
 	b.watch.reconfigured(tenant, queue)
+	b.logWatch.Hint(tenant, queue, "")
 }
 
 // reconfigured lets delayed messages be tried again, which finds out whether the delay was shortened, and looks whether cursors were moved.
@@ -118,6 +120,7 @@ func (w *watch) reconfigured(tenant *uuid.UUID, queue string) {
 
 // Repair makes up for hints that may have been lost.
 func (b *Broker) Repair() {
+	b.logWatch.PollSoon()
 	b.watch.mu.Lock()
 	defer b.watch.mu.Unlock()
 	b.watch.lookSoon()

@@ -25,6 +25,9 @@ func (b *Broker) EachInterest(yield func(tenant uuid.UUID, queue string)) {
 	for _, key := range keys {
 		yield(key.tenant, key.name)
 	}
+	for _, name := range b.logWatch.Queues() {
+		yield(name.Tenant, name.Queue)
+	}
 }
 
 // interested says that wakes of the queue do something here from now on.
@@ -38,6 +41,7 @@ func (b *Broker) interested(key queueKey) {
 // interested: a look finds what was pushed, and the leases in young sets are tried, which may have ended. Whoever is
 // about to wait at a young set needs the look as well.
 func (b *Broker) InterestAnnounced() {
+	b.logWatch.PollSoon()
 	w := b.watch
 	var jobs []*claimJob
 	w.mu.Lock()

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/logwatch"
 	"waggle/broker/wireid"
 	"waggle/pg"
 )
@@ -35,7 +36,10 @@ func newCrowd(t testing.TB, tenants, names int) *crowd {
 	t.Helper()
 	ids, err := wireid.NewCodec([]byte("test"))
 	require.NoError(t, err)
-	b := &Broker{ids: ids, log: zap.NewNop(), tidings: newTidings(), activities: newActivities(1), unknown: make(chan struct{})}
+	b := &Broker{
+		ids: ids, log: zap.NewNop(), tidings: newTidings(), logWatch: logwatch.New(),
+		activities: newActivities(1), unknown: make(chan struct{}),
+	}
 	b.catalog = newCatalog(b)
 	b.watch = newWatch(b)
 	b.metrics = newMetrics(nil, b)

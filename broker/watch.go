@@ -234,6 +234,7 @@ func (w *watch) queueGone(id int64) {
 // written notes an append of this broker.
 func (w *watch) written(q *queue, p *partition, newest int64) {
 	w.b.tidings.tell(q.name)
+	w.b.logWatch.Hint(&q.tenant, q.name, p.name)
 	w.mu.Lock()
 	var jobs []*claimJob
 	for _, s := range w.byQueue[q.id] {

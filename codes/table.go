@@ -624,4 +624,9 @@ var table = []Code{
 		Meaning: "The operating system refused a connection, usually because no file descriptors are left.",
 		Remedy:  "Raise the limit on open files (`ulimit -n`), or reduce the number of clients.",
 	},
+	{
+		ID: "WG0915", Text: `fetch cannot decode a segment`,
+		Meaning: `A stored segment is corrupt or has an unknown format. Kafka consumers stop before it.`,
+		Remedy:  `Upgrade the broker if the format is unknown. Otherwise restore the database, or seek past it.`,
+	},
 }

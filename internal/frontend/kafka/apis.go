@@ -53,6 +53,7 @@ func (s *Server) register(ctx context.Context) {
 	s.add(s.produceAPIs(ctx)...)
 
 	// Fetch.
+	s.add(s.fetchAPI(), handle(kmsg.ListOffsets, 0, 6, s.listOffsets))
 
 	// Groups.
 	_ = ctx

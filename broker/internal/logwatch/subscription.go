@@ -1,0 +1,85 @@
+package logwatch
+
+import (
+	"time"
+
+	"waggle/pg"
+)
+
+// Subscription is one reader's interest in some logs. Its methods index them in the order of Subscribe.
+type Subscription struct {
+	watcher *Watcher
+	logs    []*log
+	changed chan struct{}
+}
+
+// Observation is the last known state of a log.
+type Observation struct {
+	pg.LogState
+	// ReadAt is when the statement that returned the state began. It is zero if the log has not been read.
+	ReadAt time.Time
+	// Current says that the log has been read, and that no hint has arrived since.
+	Current bool
+}
+
+// Subscribe watches the logs until Close.
+func (w *Watcher) Subscribe(names []pg.LogName) *Subscription {
+	s := &Subscription{watcher: w, logs: make([]*log, len(names)), changed: make(chan struct{}, 1)}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for i, name := range names {
+		if w.queues[name.Queue] == nil {
+			w.queues[name.Queue] = map[pg.LogName]*log{}
+		}
+		l := w.queues[name.Queue][name]
+		if l == nil {
+			l = &log{name: name, subscribers: map[*Subscription]struct{}{}}
+			w.queues[name.Queue][name] = l
+		}
+		l.subscribers[s] = struct{}{}
+		s.logs[i] = l
+	}
+	return s
+}
+
+// Changed receives a value when a log may have changed.
+func (s *Subscription) Changed() <-chan struct{} { return s.changed }
+
+// Observe returns what is known of each log, and takes back a pending signal.
+func (s *Subscription) Observe() []Observation {
+	observations := make([]Observation, len(s.logs))
+
+	s.watcher.mu.Lock()
+	defer s.watcher.mu.Unlock()
+	for i, l := range s.logs {
+		observations[i] = Observation{LogState: l.state, ReadAt: l.readAt, Current: l.readAt.After(l.hintedAt)}
+	}
+	select {
+	case <-s.changed:
+	default:
+	}
+	return observations
+}
+
+// Record shares the result of the subscriber's own statement, which began at the given time.
+func (s *Subscription) Record(pages []pg.LogPage, began time.Time) {
+	s.watcher.mu.Lock()
+	defer s.watcher.mu.Unlock()
+
+	for i, l := range s.logs {
+		l.record(pages[i].LogState, began, s)
+	}
+}
+
+// Close ends the subscription.
+func (s *Subscription) Close() {
+	now := time.Now()
+
+	s.watcher.mu.Lock()
+	defer s.watcher.mu.Unlock()
+	for _, l := range s.logs {
+		delete(l.subscribers, s)
+		l.leftAt = now
+	}
+}

@@ -1,0 +1,176 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+
+	"waggle/api/auth"
+	"waggle/broker"
+	"waggle/internal/frontend/kafka/fetchbatch"
+)
+
+const (
+	// maxReadPartitions bounds the partitions of one Fetch, ListOffsets or DeleteRecords request.
+	maxReadPartitions = 32768
+	// fetchStorageErrorFrom is the first Fetch version that knows KAFKA_STORAGE_ERROR.
+	fetchStorageErrorFrom = 6
+	fetchReadCommitted    = 1
+)
+
+var fetchEncoders = sync.Pool{New: func() any { return new(fetchbatch.Encoder) }}
+
+// fetchAPI declares Fetch, whose memory is held until its response has been written.
+func (s *Server) fetchAPI() api {
+	start := func(ctx context.Context, c *call, request kmsg.Request) pending {
+		return func() reply { return s.fetch(ctx, c, request.(*kmsg.FetchRequest)) }
+	}
+	return api{key: kmsg.Fetch, min: 4, max: 12, start: start}
+}
+
+// fetchSlot pairs a partition of the request with its place in the response.
+type fetchSlot struct {
+	entry  broker.TopicFetchEntry
+	answer *kmsg.FetchResponseTopicPartition
+}
+
+func (s *Server) fetch(ctx context.Context, c *call, request *kmsg.FetchRequest) reply {
+	response := request.ResponseKind().(*kmsg.FetchResponse)
+	if request.Version >= 7 && request.SessionEpoch > 0 {
+		// An incremental fetch. Session ID 0 in every response tells clients not to send one.
+		response.ErrorCode = kerr.FetchSessionIDNotFound.Code
+		return reply{response: response}
+	}
+
+	slots := fetchSlots(request, response)
+	refuse := func(code int16) reply {
+		for _, slot := range slots {
+			slot.answer.ErrorCode = code
+		}
+		return reply{response: response}
+	}
+	if !c.may(auth.ReadOnly) {
+		return refuse(kerr.TopicAuthorizationFailed.Code)
+	}
+	if len(slots) > maxReadPartitions {
+		return refuse(kerr.InvalidRequest.Code)
+	}
+
+	// Partitions are served in order until the response is full. A new order for each request starves none.
+	rand.Shuffle(len(slots), func(i, j int) { slots[i], slots[j] = slots[j], slots[i] })
+	read := broker.TopicFetch{
+		Tenant:   c.tenant,
+		Entries:  make([]broker.TopicFetchEntry, len(slots)),
+		MaxBytes: min(int(request.MaxBytes), broker.MaxTopicFetchBytes),
+		MinBytes: int(request.MinBytes),
+		MaxWait:  time.Duration(request.MaxWaitMillis) * time.Millisecond,
+	}
+	for i, slot := range slots {
+		read.Entries[i] = slot.entry
+	}
+	logs, release, err := s.env.Broker.FetchTopics(ctx, read)
+	if err != nil {
+		s.log.Debug("kafka fetch failed", zap.Error(err))
+		return refuse(kerr.NotLeaderForPartition.Code)
+	}
+
+	encoder := fetchEncoders.Get().(*fetchbatch.Encoder)
+	for i, slot := range slots {
+		slot.fill(&logs[i], encoder, read.MaxBytes, request.Version)
+	}
+	return reply{response: response, release: func() {
+		if encoder.Len() <= broker.MaxTopicFetchBytes {
+			encoder.Reset()
+			fetchEncoders.Put(encoder)
+		}
+		release()
+	}}
+}
+
+// fetchSlots lays out the response in the order of the request. A repeated partition is answered once.
+func fetchSlots(request *kmsg.FetchRequest, response *kmsg.FetchResponse) []fetchSlot {
+	var slots []fetchSlot
+	seen := map[broker.TopicPartition]bool{}
+	for _, topic := range request.Topics {
+		answers := kmsg.NewFetchResponseTopic()
+		answers.Topic = topic.Topic
+		answers.Partitions = make([]kmsg.FetchResponseTopicPartition, 0, len(topic.Partitions))
+
+		for _, partition := range topic.Partitions {
+			name := broker.TopicPartition{Topic: topic.Topic, Partition: int(partition.Partition)}
+			if seen[name] {
+				continue
+			}
+			seen[name] = true
+
+			answer := kmsg.NewFetchResponseTopicPartition()
+			answer.Partition = partition.Partition
+			answer.HighWatermark = -1
+			answer.RecordBatches = []byte{}
+			if request.IsolationLevel == fetchReadCommitted {
+				answer.AbortedTransactions = []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
+			}
+			answers.Partitions = append(answers.Partitions, answer)
+
+			slot := fetchSlot{answer: &answers.Partitions[len(answers.Partitions)-1]}
+			slot.entry.TopicPartition = readablePartition(topic.Topic, partition.Partition)
+			slot.entry.Offset = partition.FetchOffset
+			slot.entry.MaxBytes = int(partition.PartitionMaxBytes)
+			slots = append(slots, slot)
+		}
+		if len(answers.Partitions) > 0 {
+			response.Topics = append(response.Topics, answers)
+		}
+	}
+	return slots
+}
+
+// fill answers one partition. The response's first record is sent even if it exceeds the limits.
+func (slot fetchSlot) fill(log *broker.TopicLog, encoder *fetchbatch.Encoder, maxBytes int, version int16) {
+	answer := slot.answer
+	answer.ErrorCode = readErrorCode(log.Err)
+	if errors.Is(log.Err, broker.ErrUnreadable) && version >= fetchStorageErrorFrom {
+		answer.ErrorCode = kerr.KafkaStorageError.Code
+	}
+	if log.Err != nil {
+		return
+	}
+
+	answer.HighWatermark = log.High
+	answer.LastStableOffset = log.High
+	answer.LogStartOffset = log.Start
+	if len(log.Runs) > 0 {
+		limit := min(slot.entry.MaxBytes, maxBytes-encoder.Len())
+		answer.RecordBatches = encoder.Records(log, limit)
+	} else if log.Next > slot.entry.Offset {
+		answer.RecordBatches = encoder.Gap(slot.entry.Offset, log.Next, version)
+	}
+}
+
+// readablePartition names a partition for the broker. A queue that is hidden from Kafka gets one that never exists.
+func readablePartition(topic string, partition int32) broker.TopicPartition {
+	if !validTopic(topic) {
+		return broker.TopicPartition{Partition: -1}
+	}
+	return broker.TopicPartition{Topic: topic, Partition: int(partition)}
+}
+
+// readErrorCode returns the code for a partition's error. Clients retry whatever is not known to be permanent.
+func readErrorCode(err error) int16 {
+	switch {
+	case err == nil:
+		return 0
+	case errors.Is(err, broker.ErrUnknownTopic):
+		return kerr.UnknownTopicOrPartition.Code
+	case errors.Is(err, broker.ErrOffsetOutOfRange):
+		return kerr.OffsetOutOfRange.Code
+	default:
+		return kerr.NotLeaderForPartition.Code
+	}
+}
