@@ -14,6 +14,7 @@ type api struct {
 	key      kmsg.Key
 	min, max int16
 	// start runs when the request has been read, in the order of arrival, and must not wait for the database.
+	// ctx ends when a reply closes the connection or the server stops. See longPolls for the requests that end sooner.
 	start func(ctx context.Context, c *call, request kmsg.Request) pending
 }
 
@@ -31,7 +32,7 @@ type reply struct {
 	closes bool
 }
 
-// handle declares a request type whose handler runs after the responses before it. ctx ends with the connection.
+// handle declares a request type whose handler runs after the responses before it.
 func handle[R kmsg.Request](key kmsg.Key, minVersion, maxVersion int16,
 	handler func(ctx context.Context, c *call, request R) kmsg.Response,
 ) api {
@@ -45,6 +46,7 @@ func handle[R kmsg.Request](key kmsg.Key, minVersion, maxVersion int16,
 func (s *Server) register(ctx context.Context) {
 	s.apis = map[int16]api{}
 	s.add(handle(kmsg.ApiVersions, 0, 3, s.apiVersions))
+	s.add(saslAPIs()...)
 
 	// Topics.
 	s.add(s.topicAPIs()...)

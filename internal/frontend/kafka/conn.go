@@ -3,130 +3,150 @@ package kafka
 import (
 	"bufio"
 	"context"
-	"encoding/binary"
-	"errors"
-	"fmt"
-	"io"
+	"crypto/tls"
 	"net"
+	"sync"
+	"sync/atomic"
+	"time"
 
-	"github.com/twmb/franz-go/pkg/kbin"
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/zap"
-
-	"waggle/api/auth"
-	"waggle/broker"
+	"waggle/internal/frontend/kafka/memory"
 	"waggle/internal/frontend/kafka/produce"
 )
 
-const (
-	maxRequestBytes = 100 << 20
-	// readAhead is how many requests of a connection may wait for their responses.
-	readAhead = 32
-)
+// readBufferBytes holds several small requests. Larger ones are read past the buffer.
+const readBufferBytes = 4 << 10
 
-// conn is one client connection.
+// conn is one client connection. One goroutine reads and starts requests, and another finishes them and responds.
 type conn struct {
 	server *Server
+	// socket is the TCP connection, and stream is the same or its TLS layer.
 	socket net.Conn
+	stream net.Conn
+	host   string
+	// account holds the memory of the requests.
+	account *memory.Account
+
+	// These belong to the reader.
+	reader  *bufio.Reader
+	session session
 	// produced keeps the batches of each partition in order.
 	produced produce.Session
+	// setupDeadline is zero once a request has arrived on an authenticated connection.
+	setupDeadline time.Time
+
+	// reading ends when no more requests will be read, and is the context of long polls. Its cause is a *closeError.
+	reading    context.Context
+	endReading context.CancelCauseFunc
+	deadlineMu sync.Mutex // orders changes of the read deadline with the end of reading
+
+	// unfinished counts the requests that have started. finished is signalled whenever it falls.
+	unfinished atomic.Int32
+	finished   chan struct{}
+	// respondedAt is when the last request finished, or nil before the first.
+	respondedAt atomic.Pointer[time.Time]
 }
 
 // started is a request that waits for its turn to respond.
 type started struct {
 	correlation int32
 	finish      pending
+	// bare marks a SASL token that is sent without a header.
+	bare bool
+
+	metrics  *apiMetrics
+	received time.Time
+
+	hold memory.Hold
+	// buffer is nil unless the frame is recycled.
+	buffer *memory.Buffer
 }
 
 // serve runs a connection until it ends.
 func (s *Server) serve(ctx context.Context, socket net.Conn) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	context.AfterFunc(ctx, func() { _ = socket.Close() })
+	c := &conn{
+		server:        s,
+		socket:        socket,
+		stream:        socket,
+		host:          remoteHost(socket),
+		account:       s.budget.NewAccount(),
+		session:       s.newSession(),
+		setupDeadline: time.Now().Add(s.limits.Setup),
+		finished:      make(chan struct{}, 1),
+	}
+	if s.config.TLS != nil {
+		c.stream = tls.Server(socket, s.config.TLS)
+	}
+	c.reader = bufio.NewReaderSize(c.stream, readBufferBytes)
+	c.reading, c.endReading = context.WithCancelCause(context.Background())
 
-	c := &conn{server: s, socket: socket}
-	queue := make(chan started, readAhead)
+	ignoreDrain := context.AfterFunc(s.accepting, func() { c.stopReading(&closeError{reason: closedShutdown}) })
+	defer ignoreDrain()
+	ignoreStop := context.AfterFunc(ctx, func() { _ = socket.Close() })
+	defer ignoreStop()
+
+	c.run(ctx)
+	s.reportClose(c.host, context.Cause(c.reading))
+	c.linger()
+	_ = socket.Close()
+}
+
+// run returns when every request that was started has finished.
+func (c *conn) run(ctx context.Context) {
+	ctx, abandon := context.WithCancel(ctx)
+	defer abandon()
+
+	queue := make(chan *started, readAhead)
 	go func() {
 		defer close(queue)
-		defer cancel()
-		err := c.read(ctx, queue)
-		s.log.Debug("kafka connection ended", zap.Error(err))
+		c.stopReading(c.read(ctx, queue))
 	}()
 
+	writes := true
 	for request := range queue {
-		if !c.respond(request) {
-			cancel()
+		err := c.respond(request, writes)
+		c.release(request)
+		if err == nil {
+			continue
+		}
+
+		// A client that has gone may have sent Produce requests that need no response. The reader finds their end.
+		writes = false
+		if !clientIsGone(err) {
+			c.stopReading(err)
+			abandon()
 		}
 	}
 }
 
-func (c *conn) read(ctx context.Context, queue chan<- started) error {
-	reader := bufio.NewReader(c.socket)
-	for {
-		var size uint32
-		if err := binary.Read(reader, binary.BigEndian, &size); err != nil {
-			return err
-		}
-		if size > maxRequestBytes {
-			return errors.New("request is too large")
-		}
-		frame := make([]byte, size)
-		if _, err := io.ReadFull(reader, frame); err != nil {
-			return err
-		}
+// release frees what a request held, and lets the reader continue.
+func (c *conn) release(request *started) {
+	request.buffer.Recycle()
+	request.hold.Release()
 
-		request, err := c.start(ctx, frame)
-		if err != nil {
-			return err
-		}
-		queue <- request
+	now := time.Now()
+	c.respondedAt.Store(&now)
+	request.metrics.duration.Observe(now.Sub(request.received).Seconds())
+
+	c.unfinished.Add(-1)
+	select {
+	case c.finished <- struct{}{}:
+	default:
 	}
 }
 
-func (c *conn) start(ctx context.Context, frame []byte) (started, error) {
-	reader := kbin.Reader{Src: frame}
-	key, version, correlation := reader.Int16(), reader.Int16(), reader.Int32()
-	a, known := c.server.apis[key]
-	if key == kmsg.ApiVersions.Int16() && version > a.max {
-		return started{correlation, func() reply { return reply{response: c.server.unsupportedVersions()} }}, nil
+// lastResponse returns the zero time before the first response.
+func (c *conn) lastResponse() time.Time {
+	if at := c.respondedAt.Load(); at != nil {
+		return *at
 	}
-	if !known || version < a.min || version > a.max {
-		return started{}, fmt.Errorf("version %d of request type %d is not supported", version, key)
-	}
-
-	sender := &call{tenant: broker.DefaultTenant, roles: auth.RoleAdmin, conn: c}
-	sender.host, _, _ = net.SplitHostPort(c.socket.RemoteAddr().String())
-	if clientID := reader.NullableString(); clientID != nil {
-		sender.clientID = *clientID
-	}
-	request := kmsg.RequestForKey(key)
-	request.SetVersion(version)
-	if request.IsFlexible() {
-		kmsg.SkipTags(&reader)
-	}
-	if err := errors.Join(reader.Complete(), request.ReadFrom(reader.Src)); err != nil {
-		return started{}, err
-	}
-	return started{correlation, a.start(ctx, sender, request)}, nil
+	return time.Time{}
 }
 
-// respond finishes a request, and reports whether the connection stays open.
-func (c *conn) respond(request started) bool {
-	outcome := request.finish()
-	if outcome.release != nil {
-		defer outcome.release()
+func remoteHost(socket net.Conn) string {
+	address := socket.RemoteAddr().String()
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return address
 	}
-	if outcome.response == nil {
-		return !outcome.closes
-	}
-
-	frame := kbin.AppendInt32(make([]byte, 4, 512), request.correlation)
-	if outcome.response.IsFlexible() && outcome.response.Key() != kmsg.ApiVersions.Int16() {
-		frame = append(frame, 0)
-	}
-	frame = outcome.response.AppendTo(frame)
-	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
-
-	_, err := c.socket.Write(frame)
-	return err == nil && !outcome.closes
+	return host
 }

@@ -1,0 +1,136 @@
+// Package memory bounds the bytes that Kafka connections hold for their requests, and recycles their buffers.
+//
+// A connection's first Allowance bytes are its own, so small requests never wait for other connections. The rest comes
+// from a shared Budget. A large request pays for its bytes as they arrive, so announcing one costs other clients
+// nothing. Half-read requests could then exhaust the budget and wait for each other. To prevent that, one request at a
+// time may overdraw it.
+//
+// The total is at most the budget, one request, and an allowance for each connection.
+package memory
+
+import (
+	"context"
+	"sync"
+)
+
+// Allowance is the number of bytes that each Account may hold without using the budget.
+const Allowance = 64 << 10
+
+// Budget is the memory that all connections share. It is safe for concurrent use.
+type Budget struct {
+	limit int
+	// overdraft is a semaphore with one slot. Waiting requests get it in order of arrival.
+	overdraft chan struct{}
+
+	mu   sync.Mutex // guards what follows, and the counters of accounts and holds
+	used int
+	// freed is closed when bytes are returned. It is nil while no request waits.
+	freed chan struct{}
+}
+
+// NewBudget returns a budget of limit bytes.
+func NewBudget(limit int) *Budget {
+	return &Budget{limit: limit, overdraft: make(chan struct{}, 1)}
+}
+
+// Used returns the bytes that accounts hold beyond their allowances.
+func (b *Budget) Used() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.used
+}
+
+// NewAccount returns the account of a new connection.
+func (b *Budget) NewAccount() *Account { return &Account{budget: b} }
+
+// Account is the memory of one connection.
+type Account struct {
+	budget *Budget
+	held   int
+}
+
+// Held returns the bytes of all holds of the account.
+func (a *Account) Held() int {
+	a.budget.mu.Lock()
+	defer a.budget.mu.Unlock()
+	return a.held
+}
+
+// NewHold returns an empty hold for a request. The caller must release it.
+func (a *Account) NewHold() Hold { return Hold{account: a} }
+
+// Hold is the memory of one request. One goroutine at a time may use it.
+type Hold struct {
+	account   *Account
+	size      int
+	overdrawn bool
+}
+
+// Reserve sets the size of the hold for bytes that may never arrive. It does not wait, and it fails if more than half
+// of the budget would be in use.
+func (h *Hold) Reserve(size int) bool {
+	budget := h.account.budget
+	budget.mu.Lock()
+	defer budget.mu.Unlock()
+	return h.resizeWithin(size, budget.limit/2)
+}
+
+// Resize sets the size of the hold. Growing may wait for memory until ctx ends.
+func (h *Hold) Resize(ctx context.Context, size int) error {
+	for {
+		freed := h.tryResize(size)
+		if freed == nil {
+			return nil
+		}
+
+		select {
+		case <-freed:
+		case h.account.budget.overdraft <- struct{}{}:
+			h.overdrawn = true
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// Release returns all bytes of the hold.
+func (h *Hold) Release() { h.tryResize(0) }
+
+// tryResize returns nil on success, and otherwise a channel that closes when another attempt may succeed.
+func (h *Hold) tryResize(size int) <-chan struct{} {
+	budget := h.account.budget
+	budget.mu.Lock()
+	defer budget.mu.Unlock()
+
+	if h.resizeWithin(size, budget.limit) {
+		return nil
+	}
+	if budget.freed == nil {
+		budget.freed = make(chan struct{})
+	}
+	return budget.freed
+}
+
+// resizeWithin fails if the hold would grow the budget's use beyond limit. The budget must be locked.
+func (h *Hold) resizeWithin(size, limit int) bool {
+	account, budget := h.account, h.account.budget
+	held := account.held + size - h.size
+	growth := max(held-Allowance, 0) - max(account.held-Allowance, 0)
+	if growth > 0 && budget.used+growth > limit && !h.overdrawn {
+		return false
+	}
+
+	h.size = size
+	account.held = held
+	budget.used += growth
+
+	if h.overdrawn && (size == 0 || budget.used <= budget.limit) {
+		h.overdrawn = false
+		<-budget.overdraft
+	}
+	if growth < 0 && budget.freed != nil {
+		close(budget.freed)
+		budget.freed = nil
+	}
+	return true
+}
