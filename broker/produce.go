@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"slices"
 	"strconv"
 
 	"github.com/google/uuid"
@@ -232,15 +231,20 @@ func (c *produceCall) results(offsets []int64) []Produced {
 	return results
 }
 
+var pushStatuses = map[producer.Outcome]PushStatus{
+	producer.New:        Queued,
+	producer.Stored:     Duplicate,
+	producer.Repeated:   Duplicate,
+	producer.OutOfOrder: Failed,
+	producer.OldEpoch:   Failed,
+}
+
 // count adds the records to the metrics of pushes.
 func (c *produceCall) count(err error) {
 	for i, batch := range c.sequences {
 		status := Failed
-		if err == nil && c.verdicts[i].Outcome == producer.New {
-			status = Queued
-		}
-		if err == nil && slices.Contains([]producer.Outcome{producer.Stored, producer.Repeated}, c.verdicts[i].Outcome) {
-			status = Duplicate
+		if err == nil {
+			status = pushStatuses[c.verdicts[i].Outcome]
 		}
 		c.b.metrics.pushes[string(status)].Add(float64(batch.Count))
 	}

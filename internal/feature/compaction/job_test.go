@@ -134,6 +134,23 @@ func TestHashesLastForTheWindowAndThenRowsMerge(t *testing.T) {
 	require.Equal(t, "duplicate", behind.pushWithID("t5", "b=5"))
 }
 
+func TestRowsOfAKafkaTopicLastForItsProducers(t *testing.T) {
+	f := newFixture(t, nil, map[string]any{"dedupWindowSeconds": 0})
+	_, err := f.plane.Env.Broker.UseTopic(t.Context(), f.tenant, queueName, 0)
+	require.NoError(t, err)
+	f.push("p", "a=1")
+	f.push("p", "a=2")
+	f.settle()
+	f.age(10 * time.Minute)
+	f.elapse(time.Hour)
+	f.elapse(time.Hour)
+	require.Equal(t, []string{"0+1 ids", "1+1 ids body"}, f.rows())
+
+	f.age(10 * time.Minute)
+	f.elapse(time.Hour)
+	require.Equal(t, []string{"0+1", "1+1 ids body"}, f.rows())
+}
+
 func TestTheNewestRowAndLeasedRowsAreNotMerged(t *testing.T) {
 	f := newFixture(t, nil, map[string]any{"dedupWindowSeconds": 0, "leaseTime": 3600})
 	f.pushWithID("leased", "a=1")

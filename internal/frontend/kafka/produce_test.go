@@ -99,9 +99,11 @@ func TestProduceAcceptsEveryCodec(t *testing.T) {
 	p := newProducers(t, 1)
 	var want []string
 	for _, codec := range []kgo.CompressionCodec{
-		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
+		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(),
+		kgo.Lz4Compression(), kgo.ZstdCompression(),
 	} {
-		client := p.cluster.Client(t, kgo.ProducerBatchCompression(codec), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		manual := kgo.RecordPartitioner(kgo.ManualPartitioner())
+		client := p.cluster.Client(t, kgo.ProducerBatchCompression(codec), manual)
 		var records []*kgo.Record
 		for range 1500 {
 			want = append(want, fmt.Sprint(len(want), strings.Repeat(" compressible", 5)))
@@ -186,7 +188,8 @@ func TestPipelinedBatchesKeepTheirOrderAndTheirOffsets(t *testing.T) {
 
 func TestCopiesThatRaceAreStoredOnce(t *testing.T) {
 	p := newProducers(t, 2)
-	conns := append(p.conns, kafkatest.Dial(t, p.cluster.Brokers[0].Address), kafkatest.Dial(t, p.cluster.Brokers[0].Address))
+	address := p.cluster.Brokers[0].Address
+	conns := []*kafkatest.Conn{p.conns[0], p.conns[1], kafkatest.Dial(t, address), kafkatest.Dial(t, address)}
 	pushed := []broker.PushItem{{Queue: "t", Partition: "0", Payload: []byte(`"http"`), HasTransactionID: true}}
 	offsets := make([]int, 60)
 	for i := range offsets {
@@ -239,13 +242,14 @@ func TestInitProducerIDIssuesNewIDsAndRefusesTransactions(t *testing.T) {
 
 func TestBadProduceRequestsStoreNothing(t *testing.T) {
 	p := newProducers(t, 1)
+	only := func(r *kmsg.ProduceRequest) *kmsg.ProduceRequestTopicPartition { return &r.Topics[0].Partitions[0] }
 	for want, change := range map[string]func(*kmsg.ProduceRequest){
 		"UNSUPPORTED_FOR_MESSAGE_FORMAT":        func(r *kmsg.ProduceRequest) { r.Version = 2 },
 		"TRANSACTIONAL_ID_AUTHORIZATION_FAILED": func(r *kmsg.ProduceRequest) { r.TransactionID = new("tx") },
 		"INVALID_REQUIRED_ACKS":                 func(r *kmsg.ProduceRequest) { r.Acks = 2 },
 		"INVALID_TOPIC_EXCEPTION":               func(r *kmsg.ProduceRequest) { r.Topics[0].Topic = "a b" },
-		"UNKNOWN_TOPIC_OR_PARTITION":            func(r *kmsg.ProduceRequest) { r.Topics[0].Partitions[0].Partition = 2 },
-		"CORRUPT_MESSAGE":                       func(r *kmsg.ProduceRequest) { r.Topics[0].Partitions[0].Records = nil },
+		"UNKNOWN_TOPIC_OR_PARTITION":            func(r *kmsg.ProduceRequest) { only(r).Partition = 2 },
+		"CORRUPT_MESSAGE":                       func(r *kmsg.ProduceRequest) { only(r).Records = nil },
 	} {
 		request := unsequenced("a")
 		change(request)
