@@ -9,7 +9,9 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker"
+	"waggle/internal/feature/pushitem"
 	"waggle/internal/lib/compact"
+	"waggle/internal/lib/payload"
 )
 
 var (
@@ -26,7 +28,23 @@ func (x *exchange) acceptsCompactPop(answer *broker.PopAnswer, ackResults []byte
 	if !x.acceptsCompact() {
 		return false
 	}
-	return !needsCompactV2(answer, ackResults) || strings.Contains(x.r.Header.Get("Accept"), compact.MediaTypeV2)
+	return !needsCompactV2(answer, ackResults) || x.acceptsCompactV2()
+}
+
+func (x *exchange) acceptsCompactV2() bool {
+	return strings.Contains(x.r.Header.Get("Accept"), compact.MediaTypeV2)
+}
+
+func hasWire(answer *broker.PopAnswer) bool {
+	for i := range answer.Parts {
+		messages := answer.Parts[i].Messages
+		for k := range messages {
+			if messages[k].Metadata.HasWire() {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func needsCompactV2(answer *broker.PopAnswer, ackResults []byte) bool {
@@ -69,7 +87,8 @@ func (x *exchange) writeCompactPop(answer *broker.PopAnswer, ackResults []byte) 
 	}
 
 	dst, content := b.data, contentCompact
-	if needsCompactV2(answer, ackResults) {
+	isV2 := needsCompactV2(answer, ackResults) || x.acceptsCompactV2() && hasWire(answer)
+	if isV2 {
 		content = contentCompactV2
 		dst = compact.AppendField(dst, ackResults)
 		dst = compact.AppendField(dst, string(answer.Delivery))
@@ -97,6 +116,7 @@ func (x *exchange) writeCompactPop(answer *broker.PopAnswer, ackResults []byte) 
 				dst = compact.AppendNumber(dst, part.Offsets[k])
 			}
 			dst = appendCompactMessage(dst, &part.Messages[k], part.AttemptOf(k))
+			dst = appendCompactPayload(dst, &part.Messages[k], isV2)
 		}
 	}
 	_ = flush(len(dst))
@@ -114,5 +134,16 @@ func appendCompactMessage(dst []byte, m *broker.Message, attempt int) []byte {
 	for name, value := range m.Metadata.Headers() {
 		dst = compact.AppendField(compact.AppendField(append(dst, 1), name), value)
 	}
-	return compact.AppendField(append(dst, 0), m.Payload)
+	return append(dst, 0)
+}
+
+// appendCompactPayload gives version 1, whose readers expect JSON, the JSON form of the payload.
+func appendCompactPayload(dst []byte, m *broker.Message, isV2 bool) []byte {
+	if !isV2 {
+		return compact.AppendField(dst, payload.JSON(m.Metadata.Encoding(), m.Payload))
+	}
+
+	wire := pushitem.WireOf(m.Metadata)
+	dst = compact.AppendWire(dst, &wire)
+	return compact.AppendField(dst, m.Payload)
 }

@@ -8,10 +8,12 @@ import (
 	"waggle/broker"
 	"waggle/broker/wireid"
 	"waggle/fault"
+	"waggle/internal/lib/compact"
 )
 
 // push is POST /api/v1/push.
 func (s *Server) push(x *exchange) {
+	x.w.Header()[compact.PushHeader] = compactPushOffer
 	b := x.readBody()
 	if b == nil {
 		return
@@ -22,7 +24,11 @@ func (s *Server) push(x *exchange) {
 	}
 	d := takePushDecoder()
 	defer d.release()
-	items, err := d.decode(b.data)
+	decode := d.decode
+	if x.isCompactPush() {
+		decode = d.decodeCompact
+	}
+	items, err := decode(b.data)
 	if err != nil {
 		x.failPushBody(err)
 		return

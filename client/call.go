@@ -44,6 +44,8 @@ type call struct {
 	// path begins with a slash, is escaped, and carries the query.
 	path string
 	body []byte
+	// compactBody is set if body is a compact push request instead of JSON.
+	compactBody bool
 	// key chooses the preferred broker, unless first names its base URL.
 	key   string
 	first string
@@ -77,6 +79,8 @@ type answer struct {
 	date string
 	// takesDelay is set if the broker says that it takes delayed pushes.
 	takesDelay bool
+	// takesCompactPush is set if the broker says that it reads compact push requests.
+	takesCompactPush bool
 	// again says that an earlier try may have taken effect.
 	again bool
 }
@@ -208,7 +212,9 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("build request: %w", err)
 	}
-	if k.body != nil {
+	if k.compactBody {
+		req.Header.Set("Content-Type", compact.PushMediaType)
+	} else if k.body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
 	req.Header.Set("User-Agent", "waggle-go") // with the default, brokers report failed push items in the 0.2.0 format
@@ -241,6 +247,7 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read response: %w", err)
 	}
+	takesCompactPush := resp.Header.Get(compact.PushHeader) != ""
 	if resp.StatusCode/100 == 2 {
 		mediaType := resp.Header.Get("Content-Type")
 		isV2 := mediaType == compact.MediaTypeV2
@@ -248,11 +255,12 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 			status: resp.StatusCode, body: content, from: s, date: resp.Header.Get("Date"),
 			compact: mediaType == compact.MediaType || isV2, compactV2: isV2,
 			instance:   resp.Header.Get(compact.BrokerHeader),
-			takesDelay: resp.Header.Get("Waggle-Delayed-Push") == "true",
+			takesDelay: resp.Header.Get("Waggle-Delayed-Push") == "true", takesCompactPush: takesCompactPush,
 		}, nil
 	}
 
 	refused := refusal(req, resp.StatusCode, content)
+	refused.takesCompactPush = takesCompactPush
 	if k.messages {
 		c.classify(refused, content)
 	}

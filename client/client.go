@@ -65,6 +65,7 @@ type Client struct {
 	token   *tokenSource
 	// finalized is set once a broker has reported that the database upgrade is finalized.
 	finalized atomic.Bool
+	pushes    pushNegotiation
 }
 
 // server is one broker's address and the moment until which it is passed over.

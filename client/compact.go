@@ -13,7 +13,7 @@ const minCompactMessage = 25
 
 // readCompactPop decodes a pop response. The payloads share the body's memory.
 func readCompactPop(body []byte) (*PopAnswer, error) {
-	return readCompactLease(&compact.Reader{Rest: body}, "")
+	return readCompactLease(&compact.Reader{Rest: body}, "", false)
 }
 
 // readCompactPopV2 does the same for version 2. ackResults is a JSON array, or empty after a plain pop.
@@ -22,12 +22,12 @@ func readCompactPopV2(body []byte) (got *PopAnswer, ackResults []byte, err error
 	ackResults = r.Field()
 	delivery := DeliveryMode(r.Field())
 
-	got, err = readCompactLease(&r, delivery)
+	got, err = readCompactLease(&r, delivery, true)
 	return got, ackResults, err
 }
 
 // readCompactLease reads the part that the versions share.
-func readCompactLease(r *compact.Reader, delivery DeliveryMode) (*PopAnswer, error) {
+func readCompactLease(r *compact.Reader, delivery DeliveryMode, isV2 bool) (*PopAnswer, error) {
 	got := &PopAnswer{LeaseID: uuid.UUID(r.ID()).String(), Group: string(r.Field()), Delivery: delivery}
 	got.Messages = make([]Message, 0, min(r.Number(), uint64(len(r.Rest)/minCompactMessage)))
 	for ; len(r.Rest) > 0; got.PartitionsClaimed++ {
@@ -49,7 +49,11 @@ func readCompactLease(r *compact.Reader, delivery DeliveryMode) (*PopAnswer, err
 				name := string(r.Field())
 				m.Headers[name] = string(r.Field())
 			}
-			m.Data = r.Field()
+			if isV2 {
+				readCompactWire(r, &m)
+			} else {
+				m.Data = r.Field()
+			}
 			got.Messages = append(got.Messages, m)
 		}
 	}

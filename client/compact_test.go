@@ -45,6 +45,7 @@ func compactPopV2(results string, delivery DeliveryMode, offset int64) []byte {
 	const firstMessage = 40 // where it starts in compactPop("a", 1)
 
 	lease := compactPop("a", 1)
+	lease = slices.Insert(lease, len(lease)-2, 0) // an empty wire block before the payload
 	if delivery != "" {
 		lease = slices.Insert(lease, firstMessage, compact.AppendNumber(nil, offset)...)
 	}

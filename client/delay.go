@@ -50,14 +50,19 @@ func hasDelay(items []Item) bool {
 	return false
 }
 
+// delayMillis rounds up, so that a message is never early.
+func (i *Item) delayMillis() int64 {
+	millis := i.Delay.Milliseconds()
+	if i.Delay%time.Millisecond > 0 {
+		millis++
+	}
+	return millis
+}
+
 // appendDelay appends the item's time fields. The broker refuses an item that has both.
 func appendDelay(dst []byte, item *Item) []byte {
 	if item.Delay != 0 {
-		millis := item.Delay.Milliseconds()
-		if item.Delay%time.Millisecond > 0 {
-			millis++
-		}
-		dst = strconv.AppendInt(append(dst, `,"delayMs":`...), millis, 10)
+		dst = strconv.AppendInt(append(dst, `,"delayMs":`...), item.delayMillis(), 10)
 	}
 
 	if !item.DeliverAt.IsZero() {

@@ -34,6 +34,9 @@ func (c *Client) acceptPop(ctx context.Context, r PopRequest, got *PopAnswer) (*
 	if got == nil || len(got.Messages) == 0 {
 		return nil, nil
 	}
+	if !r.RawOnly {
+		fillData(got.Messages)
+	}
 
 	if got.Delivery.leasesMessages() {
 		for i := range got.Messages {

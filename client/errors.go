@@ -26,6 +26,8 @@ type Error struct {
 
 	// foreign is set if the response is not a broker's. temporary makes the error match ErrUnavailable as well.
 	foreign, temporary bool
+	// takesCompactPush is set if the response is from a push handler that reads the compact encoding.
+	takesCompactPush bool
 }
 
 func (e *Error) Error() string {

@@ -29,3 +29,26 @@ func ExampleClient_Transact() {
 	// sent: true sent before: false
 	// sent: false sent before: true
 }
+
+func ExampleNewStreamWithCodec() {
+	ctx := context.Background()
+	broker, err := enginetest.Start(ctx) // in production: client.New or engine.Open
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer broker.Stop()
+
+	images := client.NewStreamWithCodec(broker.Client(), "images", client.BytesCodec{})
+	if err := images.Send(ctx, []byte{0xff, 0xd8, 0xff}); err != nil {
+		log.Fatal(err)
+	}
+
+	got, err := broker.Client().Pop(ctx, client.PopRequest{Queue: "images", Wait: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	m := got.Messages[0]
+	fmt.Printf("%x %s %s\n", m.Bytes(), m.Wire.Encoding, m.Data)
+	// Output:
+	// ffd8ff base64 {"base64":"/9j/"}
+}

@@ -50,3 +50,6 @@ func (m *TimerMessage) Item(queue string) Item {
 		Queue: queue, Payload: m.Payload, Key: m.Key, Headers: m.Headers, SchemaVersion: m.SchemaVersion, Wire: m.Wire,
 	}
 }
+
+// Bytes returns the payload as its producer sent it; see Message.Bytes.
+func (s *Schedule) Bytes() []byte { return s.Wire.decode(s.Payload) }

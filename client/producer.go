@@ -87,7 +87,7 @@ func (p *producer) flush() {
 		partition := strconv.Itoa(rand.IntN(spreadPartitions))
 		for _, s := range batch {
 			for i := range s.items {
-				if item := &s.items[i]; item.Key == "" && item.Partition == "" {
+				if item := &s.items[i]; !item.hasKey() && item.Partition == "" {
 					item.Partition = partition
 				}
 			}

@@ -113,18 +113,10 @@ func (p *producer) move() error {
 
 // pushTo fills in only the status, cause and timer key of each result.
 func (p *producer) pushTo(to origin, items []Item) ([]PushResult, origin, error) {
-	body, err := appendPush(nil, items)
-	if err == nil && needsWire(items) {
-		err = p.client.requireWire(context.Background())
-	}
-	if err != nil {
-		return nil, to, err
-	}
-	k := call{method: http.MethodPost, path: "/api/v1/push", body: body, key: p.queue, first: to.base, ifBroker: to.instance, compact: true, alive: hurry}
-	k.messages = true
-	got, err := p.client.do(context.Background(), k)
+	k := call{key: p.queue, first: to.base, ifBroker: to.instance, compact: true}
+	got, err := p.client.sendPush(context.Background(), k, items)
 	for try := 1; try < brokerTries && isOtherBroker(err); try++ {
-		got, err = p.client.do(context.Background(), k)
+		got, err = p.client.sendPush(context.Background(), k, items)
 	}
 	if err != nil {
 		return nil, to, err

@@ -5,13 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/google/uuid"
 
 	"waggle/fault"
+	"waggle/internal/lib/jsonscan"
 )
 
 // Item is one message to push.
@@ -136,19 +136,11 @@ func notStored(results []PushResult) error {
 
 // push makes one call, and also returns the broker that answered.
 func (c *Client) push(ctx context.Context, items []Item) ([]PushResult, *server, error) {
-	body, err := appendPush(nil, items)
-	if err == nil && needsWire(items) {
-		err = c.requireWire(ctx)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
 	key := ""
 	if len(items) > 0 {
 		key = items[0].Queue + "\x00" + items[0].Partition
 	}
-	k := call{method: http.MethodPost, path: "/api/v1/push", body: body, key: key, messages: true, alive: hurry}
-	got, err := c.do(ctx, k)
+	got, err := c.sendPush(ctx, call{key: key}, items)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -248,7 +240,7 @@ func appendPayload(dst []byte, item *Item, index int) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: item %d: %w", ErrInvalid, index, err)
 	}
-	if item.Payload != nil && !jsontext.Value(data).IsValid(jsontext.AllowDuplicateNames(true)) {
+	if item.Payload != nil && !isValidJSON(data) {
 		return nil, &InvalidPayloadError{Index: index}
 	}
 
@@ -264,6 +256,11 @@ func appendPayload(dst []byte, item *Item, index int) ([]byte, error) {
 	}
 	dst = append(dst, `,"wire":`...)
 	return append(dst, encoded...), nil
+}
+
+// isValidJSON tries the faster check first. It also limits the depth, which is for the broker to refuse.
+func isValidJSON(data []byte) bool {
+	return jsonscan.Check(data) == nil || jsontext.Value(data).IsValid(jsontext.AllowDuplicateNames(true))
 }
 
 // appendField refuses text that is no UTF-8: replaced bytes would silently name something else.

@@ -24,6 +24,8 @@ type Schedule struct {
 	Key           string            `json:"key,omitempty"`
 	Headers       map[string]string `json:"headers,omitempty"`
 	SchemaVersion uint32            `json:"schemaVersion,omitempty"`
+	// Wire is that of the message. With an Encoding, Payload is the JSON that shows the bytes.
+	Wire *Wire `json:"wire,omitempty"`
 
 	// NextAt and LastAt are set by the broker.
 	NextAt time.Time `json:"nextAt,omitzero"`

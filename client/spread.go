@@ -12,8 +12,10 @@ const spreadPartitions = 16
 
 // needsSpreading reports whether the item comes from a Stream and has only its transaction ID to select a partition.
 func (i *Item) needsSpreading() bool {
-	return i.fromStream && i.TransactionID != "" && i.Key == "" && i.Partition == ""
+	return i.fromStream && i.TransactionID != "" && !i.hasKey() && i.Partition == ""
 }
+
+func (i *Item) hasKey() bool { return i.Key != "" || i.Wire != nil && i.Wire.Key != nil }
 
 // partition returns the partition that a request names for the item. Deduplication is per partition, so every way of
 // sending uses this, and the result must stay the same in every release.

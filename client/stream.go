@@ -9,17 +9,11 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
-	jsonv1 "github.com/go-json-experiment/json/v1"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 )
 
-// encoding is that of encoding/json, without the escapes for HTML.
-var encoding = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsontext.EscapeForHTML(false), jsontext.EscapeForJS(false))
-
-// Stream sends values of type T to one queue as JSON. It is safe for concurrent use and needs no closing. Share one Stream per queue:
+// Stream sends values of type T to one queue, as JSON by default. It is safe for concurrent use and needs no closing. Share one Stream per queue:
 // concurrent sends share requests.
 //
 // Messages with the same key or partition are stored in the order in which their sends returned. Others are spread over 16 partitions.
@@ -27,7 +21,10 @@ var encoding = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsontext.EscapeForHTM
 // Retries rely on the queue's deduplication window, which is on by default.
 type Stream[T any] struct {
 	defaults Item
-	producer producer
+	codec    Codec[T]
+	// writesJSON is set if the codec is a JSONWriter.
+	writesJSON bool
+	producer   producer
 	// delayed sends the messages with a delay. They cannot be spooled, and must not hold up the others in an outage.
 	delayed  producer
 	idPrefix string
@@ -36,8 +33,16 @@ type Stream[T any] struct {
 
 // NewStream returns a stream. The options apply to all its messages.
 func NewStream[T any](c *Client, queue string, options ...SendOption) *Stream[T] {
+	return NewStreamWithCodec(c, queue, JSONCodec[T]{}, options...)
+}
+
+// NewStreamWithCodec is NewStream for payloads that the codec encodes. Unless the codec is a JSONWriter, sending needs
+// a finalized database of release 0.4.0 or later, and otherwise fails with ErrUnsupported.
+func NewStreamWithCodec[T any](c *Client, queue string, codec Codec[T], options ...SendOption) *Stream[T] {
 	s := &Stream[T]{defaults: withOptions(Item{Queue: queue}, options), producer: producer{client: c, queue: queue}, idPrefix: rand.Text()[:16]}
 	s.delayed = producer{client: c, queue: queue, delayed: true}
+	s.codec = codec
+	_, s.writesJSON = codec.(JSONWriter)
 	s.defaults.TransactionID = ""
 	s.defaults.fromStream = true
 	return s
@@ -87,8 +92,17 @@ func (s *Stream[T]) Item(ctx context.Context, value T, options ...SendOption) (i
 	if len(options) > 0 {
 		item = withOptions(item, options)
 	}
-	if item.Payload, err = json.Marshal(&value, encoding); err != nil {
+
+	encoded, err := s.codec.Encode(value)
+	switch {
+	case err != nil:
 		return item, fmt.Errorf("%w: %w", ErrInvalid, err)
+	case s.writesJSON:
+		item.Payload = encoded
+	case encoded == nil:
+		item.Bytes = []byte{}
+	default:
+		item.Bytes = encoded
 	}
 	return item, nil
 }

@@ -119,6 +119,9 @@ func (i *Item) stored() ([]byte, payload.Encoding, error) {
 	}
 	if i.Bytes == nil {
 		stored, err := payload.FromJSON(encoding, orNull(i.Payload))
+		if stored == nil && err == nil {
+			stored = []byte{}
+		}
 		return stored, encoding, err
 	}
 

@@ -80,6 +80,10 @@ func (s Stream[T]) arguments(ctx context.Context, value T, options []client.Send
 	if item.Delay != 0 || !item.DeliverAt.IsZero() {
 		return nil, fmt.Errorf("%w: an outbox message cannot have a delay; use a client.Stream", client.ErrInvalid)
 	}
+	if item.Bytes != nil || item.Wire != nil {
+		return nil, fmt.Errorf("%w: an outbox message is JSON, without Bytes or Wire; use a client.Stream",
+			client.ErrInvalid)
+	}
 	headers, _ := json.Marshal(item.Headers) // only strings
 	return []any{id, item.Queue, item.Key, string(item.Payload), string(headers), int64(item.SchemaVersion)}, err
 }

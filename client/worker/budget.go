@@ -88,6 +88,9 @@ func (b *budget) charge(messages []client.Message) (release func()) {
 
 func messageSize(m *client.Message) int {
 	size := messageOverhead + len(m.Data) + len(m.TransactionID) + len(m.Key) + len(m.ProducerSub)
+	if m.Wire != nil {
+		size += len(m.Raw) + m.Wire.Size() + headerOverhead*len(m.Wire.Headers)
+	}
 	for name, value := range m.Headers {
 		size += headerOverhead + len(name) + len(value)
 	}
@@ -123,13 +126,14 @@ func trim(answer *client.PopAnswer, allowance int) (kept int) {
 	// Copies let the garbage collector free the response.
 	answer.Messages = make([]client.Message, 0, kept+1)
 	for _, m := range all[:kept] {
-		m.Data = bytes.Clone(m.Data)
+		m.Data, m.Raw, m.Wire = bytes.Clone(m.Data), bytes.Clone(m.Raw), m.Wire.Clone()
 		answer.Messages = append(answer.Messages, m)
 	}
 	for i := kept; i < len(all); i++ {
 		if i == kept || all[i].PartitionID != all[i-1].PartitionID {
 			placeholder := all[i]
 			placeholder.Data, placeholder.Key, placeholder.Headers = nil, "", nil
+			placeholder.Raw, placeholder.Wire = nil, nil
 			answer.Messages = append(answer.Messages, placeholder)
 		}
 	}

@@ -12,12 +12,12 @@ import (
 func TestADecodingErrorDoesNotQuoteThePayload(t *testing.T) {
 	t.Parallel()
 	for _, payload := range []string{`{"At":"4711"}`, `{"Count":4711}`, `{"Cards":{"4711":true}}`, `{"4711":x}`} {
-		var value struct {
+		type order struct {
 			At    time.Time
 			Count int8
 			Cards map[string]string
 		}
-		err := decode(&client.Message{Data: []byte(payload)}, &value)
+		err := newDecoder(client.JSONCodec[order]{}).decode(&client.Message{Data: []byte(payload)}, new(order))
 		require.ErrorContains(t, err, "decode payload: ", payload)
 		require.NotContains(t, err.Error(), "4711", payload)
 	}

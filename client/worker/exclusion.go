@@ -22,6 +22,14 @@ type subject struct {
 	offset                         int64
 }
 
+// keyOf returns the key that orders a message, which need not be text.
+func keyOf(m *client.Message) string {
+	if m.Wire != nil && m.Wire.Key != nil {
+		return string(m.Wire.Key)
+	}
+	return m.Key
+}
+
 func (w *worker) appendSubjects(subjects []subject, messages []client.Message) []subject {
 	for i := range messages {
 		m := &messages[i]
@@ -30,8 +38,8 @@ func (w *worker) appendSubjects(subjects []subject, messages []client.Message) [
 		switch {
 		case !w.leasesMessages():
 			return append(subjects, s)
-		case w.Delivery == PerKey && m.Key != "":
-			s.key = m.Key
+		case w.Delivery == PerKey && keyOf(m) != "":
+			s.key = keyOf(m)
 		default:
 			s.offset = m.Offset
 		}

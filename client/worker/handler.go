@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/go-json-experiment/json"
-	jsonv1 "github.com/go-json-experiment/json/v1"
 	"go.opentelemetry.io/otel/propagation"
 
 	"waggle/client"
@@ -33,6 +31,8 @@ type Handler struct {
 	call     Func
 	batch    bool
 	versions []int64
+	// readsBytes is set if the handler does not need Data.
+	readsBytes bool
 }
 
 // otherVersions is the key of the fallback handler.
@@ -58,13 +58,7 @@ func (h Handler) Versions(versions ...uint32) Handler {
 //
 // The context carries the producer's trace. It is cancelled with the cause client.ErrLeaseLost if the lease is lost.
 func Handle[T any](handle func(context.Context, Message[T]) error) Handler {
-	return Handler{versions: []int64{0, 1}, call: func(ctx context.Context, messages []client.Message) error {
-		var value T
-		if err := decode(&messages[0], &value); err != nil {
-			return err
-		}
-		return handle(ctx, Message[T]{messages[0], value})
-	}}
+	return HandleWithCodec(client.JSONCodec[T]{}, handle)
 }
 
 // HandleBatch calls handle with consecutive messages of one partition and version. If that fails, it calls it with each message alone,
@@ -73,42 +67,8 @@ func Handle[T any](handle func(context.Context, Message[T]) error) Handler {
 // With PerKey and PerMessage, a batch has messages of one partition with any keys, and Snooze and RetryAfter apply to
 // all of them. If the worker also has a handler from Handle, a batch has consecutive messages of one key.
 func HandleBatch[T any](handle func(context.Context, []Message[T]) error) Handler {
-	return Handler{versions: []int64{0, 1}, batch: true, call: func(ctx context.Context, messages []client.Message) error {
-		batch := make([]Message[T], len(messages))
-		for i := range messages {
-			batch[i].Message = messages[i]
-			if err := decode(&messages[i], &batch[i].Value); err != nil {
-				return err
-			}
-		}
-		return handle(ctx, batch)
-	}}
+	return HandleBatchWithCodec(client.JSONCodec[T]{}, handle)
 }
-
-// decoding is that of encoding/json, without its separate validation pass.
-var decoding = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsonv1.ReportErrorsWithLegacySemantics(false))
-
-func decode[T any](m *client.Message, value *T) error {
-	if err := json.Unmarshal(m.Data, value, decoding); err != nil {
-		return DeadLetter(decodeError{err})
-	}
-	return nil
-}
-
-// decodeError describes a decoding error without quoting the payload: its text is logged, and is stored in clear with
-// the dead letter even if the queue is encrypted.
-type decodeError struct{ cause error }
-
-func (e decodeError) Error() string {
-	semantic, ok := errors.AsType[*json.SemanticError](e.cause)
-	if !ok {
-		return "decode payload: invalid JSON"
-	}
-	return fmt.Sprintf("decode payload: cannot unmarshal the value near byte %d into Go type %v",
-		semantic.ByteOffset, semantic.GoType)
-}
-
-func (e decodeError) Unwrap() error { return e.cause }
 
 func byVersion(handlers []Handler, middleware []Middleware) (map[int64]Handler, error) {
 	all := map[int64]Handler{}

@@ -172,7 +172,8 @@ func (p *partition) failures(m *client.Message) int {
 // setAside completes the message and schedules a copy in one transaction.
 func (p *partition) setAside(ctx context.Context, delay time.Duration) bool {
 	m := &p.messages[p.done]
-	retry := client.Item{Queue: p.RetryQueue(), Partition: m.Partition, TransactionID: m.TransactionID, Payload: m.Data, Key: m.Key, Headers: m.Headers, SchemaVersion: m.SchemaVersion}
+	retry := m.Item(p.RetryQueue())
+	retry.Partition, retry.TransactionID = m.Partition, m.TransactionID
 	client.WithHeader(failuresHeader, strconv.Itoa(p.failures(m)+1))(&retry)
 	_, err := p.client.Transact(ctx, client.Transaction{
 		Group: p.Group, Ack: p.acksFor(p.done+1, client.Ack{Status: client.Completed}), Timers: []client.TimerOp{client.TimerAfter(uuid.NewString(), delay, retry)},

@@ -54,8 +54,8 @@ func (s *source) splitByKey(l *messageLease, messages []client.Message) []run {
 	runs := make([]run, 0, len(messages))
 	for i := range messages {
 		m := &messages[i]
-		if index != nil && m.Key != "" {
-			key := partitionKey{m.PartitionID, m.Key}
+		if index != nil && keyOf(m) != "" {
+			key := partitionKey{m.PartitionID, keyOf(m)}
 			if at, seen := index[key]; seen {
 				runs[at].messages = append(runs[at].messages, *m)
 				continue

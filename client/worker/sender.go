@@ -81,7 +81,7 @@ func (s *source) preparePop(e *exchange) {
 	e.pop = &client.PopRequest{
 		Queue: s.Queue, Group: s.Group, Mode: "all", Delivery: s.Delivery, Lease: s.Lease, Compact: true,
 		Batch: min(max(allowance/s.averageSize, 1), s.Batch), MaxBytes: allowance,
-		Wait: s.idle, Timeout: pollTimeout,
+		Wait: s.idle, Timeout: pollTimeout, RawOnly: s.readsOnlyBytes(),
 	}
 	if s.SkipExisting {
 		e.pop.Mode = "new"

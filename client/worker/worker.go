@@ -178,6 +178,7 @@ func Run(ctx context.Context, c *client.Client, config Config, handlers ...Handl
 	defer abort()
 	w.stopping = ctx.Done()
 	pop := client.PopRequest{Queue: w.RetryQueue(), Group: w.Group, Batch: w.Batch, Lease: w.Lease, Mode: "all", Wait: true, Timeout: pollTimeout, Compact: true}
+	pop.RawOnly = w.readsOnlyBytes()
 	if retries := pop; w.SetAside > 0 {
 		consumers.Go(func() error { return w.consume(ctx, work, retries) })
 	}

@@ -51,14 +51,19 @@ func TestSDK(t *testing.T) {
 	for transport, c := range map[string]*client.Client{"http": remote, "embedded": b.Client()} {
 		for name, test := range cases {
 			running.Go(func() {
-				t.Run(transport+"/"+name, func(t *testing.T) {
-					config := worker.Config{Queue: t.Name(), Group: "g", Backoff: func(int) time.Duration { return time.Millisecond }, Logger: slog.New(slog.DiscardHandler)}
-					test(&fixture{t, c, client.NewStream[int](c, t.Name(), client.WithKey("k")), config, make(chan string, 1000)})
-				})
+				t.Run(transport+"/"+name, func(t *testing.T) { test(newFixture(t, c)) })
 			})
 		}
 	}
 	running.Wait()
+}
+
+func newFixture(t *testing.T, c *client.Client) *fixture {
+	config := worker.Config{
+		Queue: t.Name(), Group: "g", Logger: slog.New(slog.DiscardHandler),
+		Backoff: func(int) time.Duration { return time.Millisecond },
+	}
+	return &fixture{t, c, client.NewStream[int](c, t.Name(), client.WithKey("k")), config, make(chan string, 1000)}
 }
 
 func (f *fixture) send(values ...int) {

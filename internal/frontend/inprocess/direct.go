@@ -45,7 +45,7 @@ func failure(operation string, status int, err error) error {
 func (d Direct) Push(ctx context.Context, items []client.Item, withIDs bool) ([]client.PushResult, error) {
 	size := int64(0)
 	for i := range items {
-		size += int64(len(items[i].Payload))
+		size += int64(len(items[i].Payload) + len(items[i].Bytes) + items[i].Wire.Size())
 	}
 	if size > d.MaxBytes {
 		return nil, failure("push", http.StatusRequestEntityTooLarge, fmt.Errorf("the payloads exceed %d bytes; split the push or raise MaxBodyBytes", d.MaxBytes))
@@ -158,12 +158,25 @@ func convertAnswer(answer *broker.PopAnswer) *client.PopAnswer {
 				CreatedAt: m.CreatedAt, PartitionID: partitionID, Partition: part.Partition, LeaseID: got.LeaseID, Group: got.Group,
 				DeliveryAttempt: part.AttemptOf(i), Key: string(key), Headers: headersOf(m.Metadata), SchemaVersion: m.Metadata.SchemaVersion(),
 			})
+			setWire(&got.Messages[len(got.Messages)-1], m.Metadata)
 			if part.Offsets != nil {
 				got.Messages[len(got.Messages)-1].Offset = part.Offsets[i]
 			}
 		}
 	}
 	return got
+}
+
+// setWire moves a payload that is not JSON from Data to Raw. The client derives Data from that if it is wanted.
+func setWire(m *client.Message, metadata segment.Metadata) {
+	m.Wire = pushitem.ClientWire(metadata)
+	switch {
+	case m.Wire == nil || m.Wire.Encoding == "":
+	case m.Wire.Encoding == client.EncodingNull:
+		m.Data = []byte("null")
+	default:
+		m.Data, m.Raw = nil, m.Data
+	}
 }
 
 func headersOf(metadata segment.Metadata) (headers map[string]string) {

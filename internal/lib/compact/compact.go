@@ -1,19 +1,7 @@
-// Package compact holds the primitives of the binary push and pop responses, which clients request through Accept.
+// Package compact holds the primitives of the binary push request and the binary push and pop responses.
 //
-// A number is a uvarint, a field is its length as a number followed by its bytes, and an ID is 16 bytes.
-//
-//	push:    for each item: status (field), message ID, and the timer key (field) if the status is "scheduled"
-//	pop:     lease ID, group (field), number of messages, and then parts until the end
-//	part:    queue (field), partition (field), partition ID, number of messages, messages
-//	message: ID, transaction ID, trace ID and producer (fields), creation time in Unix microseconds, delivery attempt, schema version,
-//	         key (field), for each header the number 1 and its name and value (fields), the number 0, payload (field)
-//
-// Version 2 is for the pop responses that version 1 cannot express: those with key or message delivery, and those that
-// follow acks in the same request.
-//
-//	pop:     the JSON array of ack results (field, empty without acks), delivery mode (field, empty for partition
-//	         delivery), and then as in version 1
-//	message: its offset if the delivery mode is not empty, and then as in version 1
+// A number is a uvarint, a signed number is a zigzag varint, a field is its length as a number followed by its bytes,
+// and an ID is 16 bytes. docs/compact.md specifies the messages that are built from them.
 package compact
 
 import (
@@ -31,12 +19,15 @@ const (
 	IfBrokerHeader = "Waggle-If-Broker"
 )
 
-var errTruncated = errors.New("compact response is truncated")
+var errTruncated = errors.New("compact encoding is truncated")
 
 // AppendNumber appends a number of 0 or more.
 func AppendNumber[T int | int64 | uint32](dst []byte, n T) []byte {
 	return binary.AppendUvarint(dst, uint64(n))
 }
+
+// AppendSigned appends a number that may be negative.
+func AppendSigned(dst []byte, n int64) []byte { return binary.AppendVarint(dst, n) }
 
 // AppendField appends a field.
 func AppendField[T string | []byte](dst []byte, field T) []byte {
@@ -49,9 +40,17 @@ type Reader struct {
 	Err  error
 }
 
+// fail keeps the first error.
+func (r *Reader) fail(err error) {
+	r.Rest = nil
+	if r.Err == nil {
+		r.Err = err
+	}
+}
+
 func (r *Reader) take(n uint64) (taken []byte) {
 	if n > uint64(len(r.Rest)) {
-		r.Rest, r.Err = nil, errTruncated
+		r.fail(errTruncated)
 		return nil
 	}
 	taken, r.Rest = r.Rest[:n:n], r.Rest[n:]
@@ -62,11 +61,17 @@ func (r *Reader) take(n uint64) (taken []byte) {
 func (r *Reader) Number() uint64 {
 	n, width := binary.Uvarint(r.Rest)
 	if width <= 0 {
-		r.Rest, r.Err = nil, errTruncated
+		r.fail(errTruncated)
 		return 0
 	}
 	r.Rest = r.Rest[width:]
 	return n
+}
+
+// Signed reads a number that may be negative.
+func (r *Reader) Signed() int64 {
+	zigzag := r.Number()
+	return int64(zigzag>>1) ^ -int64(zigzag&1)
 }
 
 // Field reads a field without copying it.

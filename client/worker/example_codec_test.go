@@ -1,0 +1,45 @@
+package worker_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"net/netip"
+
+	"waggle/client"
+	"waggle/client/worker"
+	"waggle/engine/enginetest"
+)
+
+// addressCodec stores an IP address in 4 or 16 bytes.
+type addressCodec struct{}
+
+func (addressCodec) Encode(address netip.Addr) ([]byte, error) { return address.MarshalBinary() }
+
+func (addressCodec) Decode(data []byte, address *netip.Addr) error {
+	return address.UnmarshalBinary(data)
+}
+
+func ExampleHandleWithCodec() {
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	broker, err := enginetest.Start(ctx) // in production: client.New or engine.Open
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer broker.Stop()
+
+	visitors := client.NewStreamWithCodec(broker.Client(), "visitors", addressCodec{})
+	fmt.Println(visitors.Send(ctx, netip.MustParseAddr("192.0.2.1")))
+
+	fmt.Println(worker.Run(ctx, broker.Client(), worker.Config{Queue: "visitors"},
+		worker.HandleWithCodec(addressCodec{}, func(ctx context.Context, m worker.Message[netip.Addr]) error {
+			fmt.Println(m.Value, "was stored as", m.Bytes())
+			stop()
+			return nil
+		})))
+	// Output:
+	// <nil>
+	// 192.0.2.1 was stored as [192 0 2 1]
+	// <nil>
+}
