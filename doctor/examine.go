@@ -321,6 +321,10 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 		d.Crowded, err = e.CrowdedGroups(ctx, manyOpen, shown)
 		return err
 	})
+	look("Kafka topics", func(ctx context.Context) (err error) {
+		d.HiddenPartitions, err = e.HiddenPartitions(ctx, maxHiddenPartitions, shown)
+		return err
+	})
 }
 
 func (d *DatabaseFacts) readSchema(ctx context.Context, config *Config) error {

@@ -105,6 +105,8 @@ type DatabaseFacts struct {
 	Unread   []pg.UnreadQueue
 	// Crowded are the groups at or near the limit on open messages.
 	Crowded []pg.CrowdedGroup
+	// HiddenPartitions are the topics with messages that Kafka clients cannot see.
+	HiddenPartitions []pg.HiddenPartitions
 	// Unstoppable lists what must change before the role can terminate the sessions of a frozen broker.
 	Unstoppable []string
 	// EncodingProblem is empty if the database can store all Unicode text.
@@ -115,7 +117,7 @@ type DatabaseFacts struct {
 var rules = []func(*Facts) []Finding{
 	reach, installation, server, access, termination, gate, poolers, locks, leadership, jobs, mesh,
 	connectors, spools, tokens, versions, clocks, connections, speed, holders, slots, tables,
-	openMessages, queues, missed,
+	openMessages, hiddenPartitions, kafkaAddresses, queues, missed,
 }
 
 // judge runs the rules.

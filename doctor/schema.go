@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"waggle/pg"
 	"waggle/pg/schema"
 )
 
@@ -48,6 +49,9 @@ func gate(f *Facts) []Finding {
 		finding := found("upgrade-not-finalized", "migration %s can be applied now: no older build is running", steps)
 		if slices.ContainsFunc(f.Database.Schema.Brokers, func(m schema.Member) bool { return m.Blocks }) {
 			finding = found("upgrade-not-finalized", "migration %s is pending until older builds are no longer needed", steps)
+		}
+		if slices.Contains(b.PendingFinalize, pg.KafkaStep) {
+			finding.Text += "; a Kafka listener stays closed until `waggle migrate finalize` has run"
 		}
 		out = append(out, finding)
 	}

@@ -180,7 +180,9 @@ var table = []Kind{
 		"The usual cause is an old snapshot. Once it is released, vacuum the table.",
 	},
 	{
-		"queue-without-consumer", Warning, "A queue received pushes for 15 minutes, but no message was popped. Reads by offset (`fetch`) do not count.",
+		"queue-without-consumer", Warning,
+		"A queue received pushes for 15 minutes, but no message was popped. " +
+			"Reads by offset (`fetch`) do not count, and Kafka topics are not checked.",
 		"Start its consumers or stop the producers. Retention can delete unwanted messages.",
 	},
 	{
@@ -191,6 +193,18 @@ var table = []Kind{
 		"open-message-limit", Warning,
 		"A group with key or message delivery has at least 100,000 open messages. At the limit, new messages wait.",
 		"Run `waggle why` to find the key or the retries that cause it, and `waggle group messages` to list them.",
+	},
+	{
+		"kafka-hidden-partitions", Warning,
+		"A queue that Kafka clients use has messages outside partitions 0 to `keyPartitions` − 1. " +
+			"Only HTTP consumers receive them.",
+		"Push with a key or a visible partition, and set `defaultPartition=0` for pushes with neither. " +
+			"Raising `keyPartitions` reveals numbered partitions.",
+	},
+	{
+		"kafka-loopback-address", Warning,
+		"Brokers run on several hosts, and one advertises a loopback address to Kafka clients.",
+		"Set `--kafka-advertise` to an address at which clients reach that broker.",
 	},
 	{
 		"not-looked-at", Remark, "A check was skipped or could not be completed, so its result is unknown.",

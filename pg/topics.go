@@ -23,3 +23,20 @@ type ListedTopic struct {
 func (d *DB) ListTopics(ctx context.Context, tenant uuid.UUID, limit int) ([]ListedTopic, error) {
 	return Read(ctx, d, pgx.RowToStructByPos[ListedTopic], statement("list_topics"), [16]byte(tenant), limit)
 }
+
+// HiddenPartitions describes a queue that Kafka clients use, and that retains messages which they cannot see.
+type HiddenPartitions struct {
+	// Tenant and Queue name the queue.
+	Tenant, Queue string
+	// Visible is its keyPartitions.
+	Visible int
+	// Count is the number of other partitions that retain messages, up to the limit of the query.
+	Count int
+	// Example is the name of one of them.
+	Example string
+}
+
+// HiddenPartitions returns up to limit such queues, and counts up to maxCount partitions of each.
+func (e *Examination) HiddenPartitions(ctx context.Context, maxCount, limit int) ([]HiddenPartitions, error) {
+	return collect(ctx, e.conn, "examine_topics", pgx.RowToStructByPos[HiddenPartitions], maxCount, limit)
+}

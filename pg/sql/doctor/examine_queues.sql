@@ -3,6 +3,7 @@
 select q.tenant::text, q.name, sum(m.push_messages)::bigint, coalesce(max(s.pending), 0)::bigint
 from waggle.queue_metric m join waggle.queue q on q.id = m.queue_id left join waggle.queue_stat s on s.queue_id = q.id
 where m.minutes = 1 and m.bucket > clock_timestamp() - make_interval(secs => $1::float8 + 300)
+  and not q.options @> '{"kafka": true}' -- Kafka consumers do not pop
 group by q.id
 having sum(m.pop_requests) = 0 and max(m.parked) = 0
   and min(m.bucket) filter (where m.push_messages > 0) < clock_timestamp() - make_interval(secs => $1::float8)
