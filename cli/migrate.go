@@ -219,6 +219,7 @@ type reverted struct {
 	moved
 	Dropped []string           `json:"dropped"`
 	Kept    []schema.KeptTable `json:"kept"`
+	Topics  []string           `json:"topics,omitempty"`
 }
 
 func (r reverted) writeChanges(w io.Writer, outbox string) {
@@ -234,6 +235,13 @@ func (r reverted) writeChanges(w io.Writer, outbox string) {
 		if kept.Name == outbox {
 			printf(w, "rows in %s are not relayed until the next upgrade is finalized\n", outbox)
 		}
+	}
+
+	if len(r.Topics) > 0 {
+		printf(w, "warning: earlier releases do not know Kafka topics or defaultPartition, "+
+			"which queues such as %q use: they push to the partition Default, "+
+			"and reset offsets by deleting idle partitions\n"+
+			"start them with --partition-cleanup-days=0 if Kafka clients will return\n", r.Topics)
 	}
 }
 
@@ -265,6 +273,7 @@ func (c *MigrateDownCmd) Run(ctx context.Context, s *Session) error {
 		moved:   movedBy(result),
 		Dropped: append([]string{}, result.Dropped...),
 		Kept:    append([]schema.KeptTable{}, result.Kept...),
+		Topics:  result.Topics,
 	}
 	return c.print(s.Stdout, answer, func(w io.Writer) {
 		fmt.Fprintf(w, "the database is held at version %d until `waggle migrate up` (previously %d)\n", result.After, result.Before)

@@ -67,6 +67,8 @@ type Result struct {
 	Dropped []string
 	// Kept lists the tables of reverted steps that Down has left in place.
 	Kept []KeptTable
+	// Topics names up to 20 queues whose Kafka marker or defaultPartition the builds that Down admits would ignore.
+	Topics []string
 }
 
 // BusyError says that another session holds the apply's lock.

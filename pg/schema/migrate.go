@@ -457,6 +457,11 @@ func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 		if err := checkGroupSettings(ctx, tx, at.current, target); err != nil {
 			return err
 		}
+		topics, err := findTopics(ctx, tx, target)
+		if err != nil {
+			return err
+		}
+		result.Topics = topics
 		if _, err := tx.Exec(ctx, holdWriteSQL, target); err != nil {
 			return fmt.Errorf("record hold: %w", err)
 		}

@@ -1,0 +1,37 @@
+package schema
+
+import (
+	"context"
+	_ "embed"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+)
+
+const (
+	// topicsStep is the first migration whose builds all know the marker of Kafka topics, and defaultPartition.
+	topicsStep = 16
+	// maxReportedTopics is how many queues Down names.
+	maxReportedTopics = 20
+)
+
+//go:embed sql/kafka_topics.sql
+var kafkaTopicsSQL string
+
+// findTopics names queues that builds which know only the target version treat differently. They lose no message there,
+// so Down reports them and does not refuse: a marker cannot be removed, and a refusal would force their deletion.
+func findTopics(ctx context.Context, q rowsQuerier, target int) ([]string, error) {
+	if target >= topicsStep {
+		return nil, nil
+	}
+
+	rows, err := q.Query(ctx, kafkaTopicsSQL, maxReportedTopics)
+	if err != nil {
+		return nil, fmt.Errorf("find Kafka topics: %w", err)
+	}
+	names, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	if err != nil {
+		return nil, fmt.Errorf("find Kafka topics: %w", err)
+	}
+	return names, nil
+}
