@@ -10,8 +10,8 @@ import (
 )
 
 // In a push, the partition name DefaultPartition stands for the queue's option defaultPartition. It makes no difference
-// whether the producer wrote that name or none: released clients send it for none, and timers, schedules and spool files
-// store it. Reads take every name literally, so messages from before a change of the option stay reachable.
+// whether the producer wrote that name or none: released clients send it for none, and timers, schedules and spool
+// files store it. Reads take every name literally, so messages from before a change of the option stay reachable.
 //
 // Like keyed items, these items are routed with the cached queue, and again if that turns out to be outdated.
 

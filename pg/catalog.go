@@ -258,6 +258,11 @@ var errQueueVanished = errors.New("queue was deleted concurrently")
 // DeleteQueue removes the queue with its partitions, cursors, groups and dead letters; the leader purges its
 // segments. It reports the row id, or 0 when there was none.
 func (d *DB) DeleteQueue(ctx context.Context, name QueueName) (id int64, err error) {
+	return d.DeleteQueueRow(ctx, name, 0)
+}
+
+// DeleteQueueRow is DeleteQueue, but spares a queue whose row id is not only. With 0, any id matches.
+func (d *DB) DeleteQueueRow(ctx context.Context, name QueueName, only int64) (id int64, err error) {
 	err = d.write(ctx, func(tx pgx.Tx) error {
 		id = 0
 		err := tx.QueryRow(ctx, statement("delete_queue_lock"), [16]byte(name.Tenant), name.Name).Scan(&id)
@@ -266,6 +271,10 @@ func (d *DB) DeleteQueue(ctx context.Context, name QueueName) (id int64, err err
 		}
 		if err != nil {
 			return err
+		}
+		if only != 0 && id != only {
+			id = 0
+			return nil
 		}
 		if err := d.rememberIfEncrypted(ctx, tx, id); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
+	"golang.org/x/sync/semaphore"
 
 	"waggle/api/auth"
 	"waggle/broker"
@@ -22,6 +23,10 @@ const (
 	metadataMaxTopics = 100_000
 	// metadataMaxPartitions bounds the partitions of a response. Further topics are listed without theirs.
 	metadataMaxPartitions = 200_000
+	// metadataMemory bounds the topics and partitions of all unwritten responses, at about 200 bytes each. Responses of
+	// up to metadataSmall are not counted, so that they never wait behind large ones.
+	metadataMemory = 2 * (metadataMaxTopics + metadataMaxPartitions)
+	metadataSmall  = 512
 )
 
 var errMetadataTooLarge = errors.New("too many topics for one Metadata response")
@@ -37,28 +42,58 @@ type metadataTopic struct {
 // metadataAPI declares Metadata. Up to version 12 a response cannot fail as a whole, and clients take a topic that is
 // missing from it for deleted. If the topics cannot be named, the connection closes: clients then keep what they know.
 func (s *Server) metadataAPI() api {
+	memory := semaphore.NewWeighted(metadataMemory)
 	start := func(ctx context.Context, c *call, request kmsg.Request) pending {
 		return func() reply {
-			response, err := s.metadata(ctx, c, request.(*kmsg.MetadataRequest))
+			outcome, err := s.metadata(ctx, c, request.(*kmsg.MetadataRequest), memory)
 			if err != nil {
 				s.log.Debug("kafka metadata request failed", zap.Error(err))
 				return reply{closes: true}
 			}
-			return reply{response: response}
+			return outcome
 		}
 	}
 	return api{key: kmsg.Metadata, min: 0, max: 12, start: start}
 }
 
-func (s *Server) metadata(ctx context.Context, c *call, request *kmsg.MetadataRequest) (kmsg.Response, error) {
+func (s *Server) metadata(ctx context.Context, c *call, request *kmsg.MetadataRequest, memory *semaphore.Weighted,
+) (reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
 
 	topics, err := s.metadataTopics(ctx, c, request)
 	if err != nil {
-		return nil, err
+		return reply{}, err
 	}
 
+	var outcome reply
+	if size := limitPartitions(topics); size > metadataSmall {
+		if err := memory.Acquire(ctx, size); err != nil {
+			return reply{}, err
+		}
+		outcome.release = func() { memory.Release(size) }
+	}
+	outcome.response = s.metadataResponse(request, topics)
+	return outcome, nil
+}
+
+// limitPartitions refuses the topics whose partitions exceed the limit of a response. It returns the number of topics
+// and partitions that the response will have.
+func limitPartitions(topics []metadataTopic) int64 {
+	var partitions int
+	for i := range topics {
+		topic := &topics[i]
+		if partitions+topic.Partitions > metadataMaxPartitions {
+			topic.refusal = kerr.LeaderNotAvailable
+		}
+		if topic.refusal == nil {
+			partitions += topic.Partitions
+		}
+	}
+	return int64(len(topics) + partitions)
+}
+
+func (s *Server) metadataResponse(request *kmsg.MetadataRequest, topics []metadataTopic) kmsg.Response {
 	brokers := s.brokers()
 	response := request.ResponseKind().(*kmsg.MetadataResponse)
 	response.ClusterID = kmsg.StringPtr(s.config.ClusterID)
@@ -71,7 +106,7 @@ func (s *Server) metadata(ctx context.Context, c *call, request *kmsg.MetadataRe
 	}
 
 	response.Topics = metadataEntries(brokers, topics, request.Version)
-	return response, nil
+	return response
 }
 
 // metadataTopics returns the topics that a request asks for.
@@ -201,7 +236,6 @@ func metadataEntries(brokers []Broker, topics []metadataTopic, version int16) []
 		replicas[b.ID] = []int32{b.ID}
 	}
 
-	room := metadataMaxPartitions
 	entries := make([]kmsg.MetadataResponseTopic, len(topics))
 	for i, topic := range topics {
 		entry := &entries[i]
@@ -212,15 +246,11 @@ func metadataEntries(brokers []Broker, topics []metadataTopic, version int16) []
 			entry.Topic = kmsg.StringPtr(topic.Name)
 		}
 
-		if topic.refusal == nil && topic.Partitions > room {
-			topic.refusal = kerr.LeaderNotAvailable
-		}
 		if topic.refusal != nil {
 			entry.ErrorCode = topic.refusal.Code
 			continue
 		}
 
-		room -= topic.Partitions
 		entry.Partitions = make([]kmsg.MetadataResponseTopicPartition, topic.Partitions)
 		for number := range entry.Partitions {
 			partition := &entry.Partitions[number]

@@ -21,6 +21,8 @@ const (
 	// with the request.
 	topicMinTimeout = 5 * time.Second
 	topicMaxTimeout = time.Minute
+	// topicConfigTimeout is for the requests about settings, which carry no timeout.
+	topicConfigTimeout = 10 * time.Second
 	// topicMaxEntries bounds the topics or resources of one administrative request.
 	topicMaxEntries = 10_000
 )
@@ -48,6 +50,10 @@ func (s *Server) topicAPIs() []api {
 	return []api{
 		s.metadataAPI(),
 		handle(kmsg.CreateTopics, 0, 7, s.createTopics),
+		handle(kmsg.DeleteTopics, 0, 6, s.deleteTopics),
+		handle(kmsg.CreatePartitions, 0, 3, s.createPartitions),
+		handle(kmsg.DescribeConfigs, 0, 4, s.describeConfigs),
+		handle(kmsg.IncrementalAlterConfigs, 0, 1, s.alterConfigs),
 	}
 }
 

@@ -7,10 +7,9 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-// MaxBatchBytes is the value of max.message.bytes: the largest batch that Produce accepts.
-const MaxBatchBytes = 8 << 20
+	"waggle/internal/frontend/kafka/produce"
+)
 
 // noLimit is how Kafka writes an unlimited duration.
 var noLimit = strconv.FormatInt(math.MaxInt64, 10)
@@ -42,7 +41,7 @@ var definitions = map[string]definition{
 		"producers may use any codec, and consumers receive uncompressed batches", "producer", "uncompressed"),
 	"max.compaction.lag.ms": fixed(kmsg.ConfigTypeLong, "compaction runs continuously, without a deadline", noLimit),
 	"max.message.bytes": fixed(kmsg.ConfigTypeInt,
-		"every topic accepts batches of up to 8 MiB", strconv.Itoa(MaxBatchBytes)),
+		"every topic accepts batches of up to 8 MiB", strconv.Itoa(produce.MaxBatchBytes)),
 	"message.timestamp.after.max.ms":      fixed(kmsg.ConfigTypeLong, "timestamps are not checked", noLimit),
 	"message.timestamp.before.max.ms":     fixed(kmsg.ConfigTypeLong, "timestamps are not checked", noLimit),
 	"message.timestamp.difference.max.ms": fixed(kmsg.ConfigTypeLong, "timestamps are not checked", noLimit),
