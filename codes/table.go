@@ -629,4 +629,15 @@ var table = []Code{
 		Meaning: `A stored segment is corrupt or has an unknown format. Kafka consumers stop before it.`,
 		Remedy:  `Upgrade the broker if the format is unknown. Otherwise restore the database, or seek past it.`,
 	},
+	{
+		ID: "WG0920", Text: `refused a request of a Kafka group`,
+		Meaning: "The group uses key or message delivery, or a limit was reached; see `cause`. " +
+			"Logged at most once in 10 s.",
+		Remedy: "Use another group ID, or delete groups that are no longer needed.",
+	},
+	{
+		ID: "WG0921", Text: `a request of a Kafka group failed`,
+		Meaning: "The database did not answer. Clients retry. Logged at most once a minute.",
+		Remedy:  "Check the database if this continues.",
+	},
 }

@@ -110,7 +110,14 @@ func (n *Node) jobs(fenced *pg.Fenced) []leader.Job {
 			return n.features.Load().connectors.ExpireKeys(ctx, fenced)
 		}},
 		{Name: "compaction", Every: compaction.Every, Batch: n.features.Load().compaction.Job(fenced).Run},
-		{Name: "leases", Every: rarely, Batch: fenced.CleanLeases},
+		{Name: "leases", Every: rarely, Batch: func(ctx context.Context) (int64, bool, error) {
+			leases, more, err := fenced.CleanLeases(ctx)
+			if err != nil || more {
+				return leases, more, err
+			}
+			groups, more, err := fenced.CleanKafkaGroups(ctx) // a job of its own would add to the idle load
+			return leases + groups, more, err
+		}},
 		{Name: "indexes", Every: rarely, Timeout: time.Hour, Batch: n.indexes(fenced)},
 		{Name: "records", Every: time.Minute, Batch: records.Run},
 		n.rotationJob(fenced),

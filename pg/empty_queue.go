@@ -33,6 +33,9 @@ func (d *DB) EmptyQueue(ctx context.Context, queue int64, keepIDs time.Duration)
 		}
 		var takings []taking
 		err = d.write(ctx, func(tx pgx.Tx) (err error) {
+			if err := evictKafkaConsumers(ctx, tx, queue); err != nil {
+				return err
+			}
 			takings, err = removeSegments(ctx, tx, "flush_lock_wait", due, emptySegments)
 			return err
 		})

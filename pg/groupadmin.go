@@ -69,6 +69,10 @@ func (d *DB) SeekGroup(ctx context.Context, seek Seek, size int) (moved Moved, e
 
 func seekPage(ctx context.Context, tx pgx.Tx, seek Seek, after string, first bool, size int) (moved Moved, partitions int, last string, err error) {
 	last = after
+	hasKafka, err := evictKafkaGroup(ctx, tx, seek.Queue.Tenant, seek.Group)
+	if err != nil {
+		return moved, 0, last, err
+	}
 	if moved.Queue, err = holdNamed(ctx, tx, seek.Queue); err != nil {
 		return moved, 0, last, err
 	}
@@ -81,6 +85,9 @@ func seekPage(ctx context.Context, tx pgx.Tx, seek Seek, after string, first boo
 		Scan(&moved.Cursors, &partitions, &name)
 	if err == nil && partitions > 0 {
 		last = name
+	}
+	if err == nil && partitions > 0 && hasKafka {
+		_, err = tx.Exec(ctx, statement("kafka_forget_offsets"), moved.Queue, group, after, first, last)
 	}
 	if err == nil && partitions > 0 && TracksMessages(group) {
 		_, err = tx.Exec(ctx, statement("seek_open_messages"), group, after, first, last)
@@ -108,6 +115,9 @@ func (d *DB) GroupsNamed(ctx context.Context, tenant uuid.UUID, group string) ([
 // raised. ErrNoQueue or ErrNoGroup when there is nothing to delete.
 func (d *DB) DeleteGroup(ctx context.Context, queue QueueName, group string, row bool) (moved Moved, err error) {
 	err = d.write(ctx, func(tx pgx.Tx) (err error) {
+		if _, err := evictKafkaGroup(ctx, tx, queue.Tenant, group); err != nil {
+			return err
+		}
 		if moved.Queue, err = holdNamed(ctx, tx, queue); err != nil {
 			return err
 		}

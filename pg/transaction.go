@@ -23,9 +23,14 @@ var contendedRetry = retry.Policy{Initial: 15 * time.Millisecond, Max: 50 * time
 // write runs one writing transaction behind the fence, again when it lost a fight for a lock. The function must have
 // no effects outside the transaction.
 func (d *DB) write(ctx context.Context, run func(pgx.Tx) error) error {
+	return d.retryWrite(ctx, func() (bool, error) { return d.writeOnce(ctx, run) })
+}
+
+// retryWrite repeats a transaction as write promises. once has the results of writeOnce.
+func (d *DB) retryWrite(ctx context.Context, once func() (broken bool, err error)) error {
 	reconnect, contended := reconnectRetry.Start(), contendedRetry.Start()
 	for try, away := 1, 0; ; try++ {
-		broken, err := d.writeOnce(ctx, run)
+		broken, err := once()
 		switch {
 		case err == nil:
 			return nil

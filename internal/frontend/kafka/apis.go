@@ -58,7 +58,7 @@ func (s *Server) register(ctx context.Context) {
 	s.add(s.fetchAPI(), handle(kmsg.ListOffsets, 0, 6, s.listOffsets))
 
 	// Groups.
-	_ = ctx
+	s.add(s.groupAPIs(ctx)...)
 }
 
 func (s *Server) add(apis ...api) {

@@ -1,20 +1,9 @@
 package kafka
 
+import "waggle/internal/frontend/kafka/topicname"
+
 // maxTopicName is Kafka's limit, in bytes.
-const maxTopicName = 249
+const maxTopicName = topicname.Max
 
 // validTopic reports whether Kafka allows the name. Other queues are hidden from Kafka clients.
-func validTopic(name string) bool {
-	if name == "" || name == "." || name == ".." || len(name) > maxTopicName {
-		return false
-	}
-
-	for _, c := range []byte(name) {
-		letter := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
-		digit := c >= '0' && c <= '9'
-		if !letter && !digit && c != '.' && c != '_' && c != '-' {
-			return false
-		}
-	}
-	return true
-}
+func validTopic(name string) bool { return topicname.Valid(name) }

@@ -1,0 +1,174 @@
+package group
+
+import (
+	"context"
+
+	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"waggle/broker"
+	"waggle/internal/frontend/kafka/group/state"
+	"waggle/internal/frontend/kafka/group/store"
+)
+
+const (
+	// maxListed is the default number of consumer groups that a tenant may have.
+	maxListed = 100_000
+	// maxListChecks is how many groups with overdue deadlines one List brings up to date.
+	maxListChecks = 100
+)
+
+// Description is a group as administrators see it.
+type Description struct {
+	// Phase is Dead if the group does not exist.
+	Phase state.Phase
+	// ProtocolType is empty if the group does not exist, and Protocol unless it is stable.
+	ProtocolType, Protocol string
+	// Members have metadata and assignments only while the group is stable.
+	Members []store.Member
+}
+
+// Describe returns a group's state and members. A group that only has offsets is empty.
+func (c *Coordinator) Describe(ctx context.Context, key Key) (Description, error) {
+	if err := CheckID(key.Name); err != nil {
+		return Description{}, err
+	}
+
+	snapshot, err := c.current(ctx, key)
+	if err != nil {
+		return Description{}, err
+	}
+	if snapshot.ProtocolType == "" {
+		topics, err := store.Topics(ctx, c.db, key)
+		if len(topics) == 0 {
+			return Description{Phase: state.Dead}, err
+		}
+		return Description{Phase: state.Empty, ProtocolType: consumerProtocol}, nil
+	}
+
+	description := Description{Phase: snapshot.Phase, ProtocolType: snapshot.ProtocolType}
+	if snapshot.Phase == state.Stable {
+		description.Protocol = snapshot.Protocol
+	}
+	description.Members, err = store.Members(ctx, c.db, key, description.Protocol, snapshot.Phase == state.Stable)
+	return description, err
+}
+
+// List returns a tenant's groups by name.
+func (c *Coordinator) List(ctx context.Context, tenant uuid.UUID) ([]store.Listed, error) {
+	groups, err := store.List(ctx, c.db, tenant, broker.QueueMode, maxListed)
+	if err != nil {
+		return nil, err
+	}
+
+	checks := 0
+	for i, group := range groups {
+		if !group.Due || checks == maxListChecks {
+			continue
+		}
+		checks++
+
+		snapshot, err := c.advance(ctx, Key{Tenant: tenant, Name: group.Name})
+		if err != nil {
+			return nil, err
+		}
+		groups[i].Phase = snapshot.Phase
+	}
+	return groups, nil
+}
+
+// Delete removes an empty group and its cursors in all topics. Queues that Kafka clients have never used keep theirs.
+// A member that joins meanwhile is evicted.
+func (c *Coordinator) Delete(ctx context.Context, key Key) error {
+	if err := CheckID(key.Name); err != nil {
+		return err
+	}
+	topics, err := store.Topics(ctx, c.db, key)
+	if err != nil {
+		return err
+	}
+
+	_, err = c.transition(ctx, key, func(ctx context.Context, tx *store.Tx) error {
+		if tx.Phase != state.Empty {
+			return kerr.NonEmptyGroup
+		}
+		if tx.ProtocolType == "" && len(topics) == 0 {
+			return kerr.GroupIDNotFound
+		}
+		return tx.Delete(ctx)
+	})
+	if err != nil {
+		return err
+	}
+
+	for _, topic := range topics {
+		if _, err := c.broker.DeleteGroup(ctx, key.Tenant, key.Name, &topic, true); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// DeleteOffsets deletes cursors in topics that no member subscribes to. It returns the refusal of each partition that
+// has one.
+func (c *Coordinator) DeleteOffsets(ctx context.Context, key Key, partitions []Partition) (map[Partition]error, error) {
+	if err := CheckID(key.Name); err != nil {
+		return nil, err
+	}
+	topics, err := store.Topics(ctx, c.db, key)
+	if err != nil {
+		return nil, err
+	}
+	queues, unknown, err := c.findQueues(ctx, key, partitions)
+	if err != nil {
+		return nil, err
+	}
+
+	var refusals map[Partition]error
+	_, err = c.transition(ctx, key, func(ctx context.Context, tx *store.Tx) error {
+		if tx.ProtocolType == "" && len(topics) == 0 {
+			return kerr.GroupIDNotFound
+		}
+		subscribed, err := subscriptions(ctx, tx)
+		if err != nil {
+			return err
+		}
+
+		refusals = map[Partition]error{}
+		for _, partition := range unknown {
+			refusals[partition] = kerr.UnknownTopicOrPartition
+		}
+
+		var cursors []store.Cursor
+		for _, partition := range partitions {
+			switch {
+			case refusals[partition] != nil:
+			case subscribed[partition.Topic]:
+				refusals[partition] = kerr.GroupSubscribedToTopic
+			default:
+				cursors = append(cursors, store.Cursor{QueueID: queues[partition.Topic], Partition: partition.Number})
+			}
+		}
+		return tx.DeleteOffsets(ctx, cursors)
+	})
+	return refusals, err
+}
+
+// subscriptions returns the topics that members subscribe to, or a refusal if their protocol does not say.
+func subscriptions(ctx context.Context, tx *store.Tx) (map[string]bool, error) {
+	subscribed := map[string]bool{}
+	if tx.Phase == state.Empty {
+		return subscribed, nil
+	}
+	if tx.ProtocolType != consumerProtocol {
+		return nil, kerr.NonEmptyGroup
+	}
+
+	members, err := tx.Metadata(ctx)
+	for _, metadata := range members {
+		for _, topic := range subscribedTopics(metadata) {
+			subscribed[topic] = true
+		}
+	}
+	return subscribed, err
+}

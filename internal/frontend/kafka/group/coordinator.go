@@ -1,0 +1,233 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unicode/utf8"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
+	"waggle/broker"
+	"waggle/internal/feature"
+	"waggle/internal/frontend/kafka/group/state"
+	"waggle/internal/frontend/kafka/group/store"
+	"waggle/pg"
+)
+
+const (
+	// maxGroupID is the limit of every consumer group's name, in bytes.
+	maxGroupID = 1024
+	// maxName bounds member IDs, instance IDs and the names of protocols, in bytes.
+	maxName = 255
+	// Timeout bounds the database work of one request, apart from its wait for other members.
+	Timeout = 20 * time.Second
+)
+
+// Key identifies a group.
+type Key = store.Key
+
+// Coordinator answers the group requests that reach one broker. It is safe for concurrent use.
+type Coordinator struct {
+	db     *pg.DB
+	broker *broker.Broker
+	log    *zap.Logger
+
+	heartbeats *batcher[*heartbeat]
+	waiters    *batcher[*waiter]
+	// changed ends the pause between two polls.
+	changed chan struct{}
+	// outage is when this broker last saw the database fail, or nil.
+	outage atomic.Pointer[time.Time]
+	// warnings limits the log's lines about refusals that clients repeat.
+	warnings rate.Sometimes
+
+	rebalances, expired prometheus.Counter
+	commits             *prometheus.CounterVec
+}
+
+// New returns a coordinator. It answers requests while Run is running.
+func New(env feature.Env) *Coordinator {
+	metrics := promauto.With(env.Registerer)
+	c := &Coordinator{
+		db:         env.DB,
+		broker:     env.Broker,
+		log:        env.Logger,
+		heartbeats: newBatcher[*heartbeat](),
+		waiters:    newBatcher[*waiter](),
+		changed:    make(chan struct{}, 1),
+		warnings:   rate.Sometimes{Interval: 10 * time.Second},
+		rebalances: metrics.NewCounter(prometheus.CounterOpts{
+			Name: "waggle_kafka_rebalances_total",
+			Help: "Rebalances of Kafka groups that this broker completed.",
+		}),
+		expired: metrics.NewCounter(prometheus.CounterOpts{
+			Name: "waggle_kafka_members_expired_total",
+			Help: "Members of Kafka groups that this broker removed after a session or rebalance timeout.",
+		}),
+		commits: metrics.NewCounterVec(prometheus.CounterOpts{
+			Name: "waggle_kafka_commits_total",
+			Help: "OffsetCommit requests by result: ok, refused or failed.",
+		}, []string{"result"}),
+	}
+
+	for _, result := range []string{"ok", "refused", "failed"} {
+		c.commits.WithLabelValues(result)
+	}
+	return c
+}
+
+// Run records heartbeats and polls for waiting requests until ctx ends. It sends nothing while there are none.
+func (c *Coordinator) Run(ctx context.Context) {
+	var loops sync.WaitGroup
+	loops.Go(func() { c.recordHeartbeats(ctx) })
+	loops.Go(func() { c.poll(ctx) })
+	loops.Wait()
+}
+
+// CheckID refuses a group ID that cannot be the name of a consumer group.
+func CheckID(id string) error {
+	if id == "" || id == broker.QueueMode || !storable(id, maxGroupID) {
+		return kerr.InvalidGroupID
+	}
+	return nil
+}
+
+// checkSender refuses names that the database cannot hold.
+func checkSender(key Key, who state.Identity) error {
+	if err := CheckID(key.Name); err != nil {
+		return err
+	}
+	if !storable(who.MemberID, maxName) {
+		return kerr.UnknownMemberID
+	}
+	if !storable(who.InstanceID, maxName) {
+		return kerr.InvalidRequest
+	}
+	return nil
+}
+
+func storable(text string, limit int) bool {
+	return len(text) <= limit && utf8.ValidString(text) && !strings.Contains(text, "\x00")
+}
+
+// shorten makes any text storable.
+func shorten(text string, limit int) string {
+	text = text[:min(len(text), limit)]
+	return strings.ToValidUTF8(strings.ReplaceAll(text, "\x00", ""), "")
+}
+
+func isRefusal(err error) bool {
+	_, refused := errors.AsType[*kerr.Error](err)
+	return refused
+}
+
+// transition applies a group's overdue deadlines and then a request, and returns the result. What has changed is also
+// stored if apply returns a refusal. apply may be called several times.
+func (c *Coordinator) transition(ctx context.Context, key Key,
+	apply func(context.Context, *store.Tx) error,
+) (*store.Snapshot, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+
+	var after *store.Snapshot
+	var before store.Snapshot
+	var generation int32
+	var expired int
+	var refusal error
+	err := store.Update(ctx, c.db, key, func(tx *store.Tx) error {
+		before = *tx.Snapshot
+		generation = tx.Generation
+		expired = tx.Advance(c.clock(tx.Now))
+
+		refusal = apply(ctx, tx)
+		if refusal != nil && !isRefusal(refusal) {
+			return refusal
+		}
+
+		after = tx.Snapshot
+		return tx.Save(ctx, tx.NextCheck(c.clock(tx.Now)))
+	})
+	if err != nil {
+		c.noteFailure(err)
+		return nil, err
+	}
+
+	c.expired.Add(float64(expired))
+	if after.Generation != generation && after.Phase != state.Empty {
+		c.rebalances.Inc()
+	}
+	if after.Token != before.Token {
+		signal(c.changed)
+	}
+	return after, refusal
+}
+
+// advance applies a group's overdue deadlines.
+func (c *Coordinator) advance(ctx context.Context, key Key) (*store.Snapshot, error) {
+	return c.transition(ctx, key, func(context.Context, *store.Tx) error { return nil })
+}
+
+// current returns a group without overdue deadlines. It takes no lock unless there are some.
+func (c *Coordinator) current(ctx context.Context, key Key) (*store.Snapshot, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+
+	snapshot, err := store.Load(ctx, c.db, key)
+	if err != nil {
+		c.noteFailure(err)
+		return nil, err
+	}
+	if snapshot.Due() {
+		return c.advance(ctx, key)
+	}
+	return snapshot, nil
+}
+
+// clock translates the end of the last outage to the database's time.
+func (c *Coordinator) clock(now time.Time) state.Clock {
+	clock := state.Clock{Now: now}
+	if outage := c.outage.Load(); outage != nil {
+		clock.Recovered = now.Add(-time.Since(*outage))
+	}
+	return clock
+}
+
+func (c *Coordinator) noteFailure(err error) {
+	if pg.Unreachable(err) {
+		c.noteOutage()
+	}
+}
+
+func (c *Coordinator) noteOutage() { c.outage.Store(new(time.Now())) }
+
+// warn logs the cause of a refusal, for responses that have no room for one.
+func (c *Coordinator) warn(key Key, cause string) {
+	c.warnings.Do(func() {
+		c.log.Warn("refused a request of a Kafka group", zap.String("code", "WG0920"),
+			zap.Stringer("tenant", key.Tenant), zap.String("group", key.Name), zap.String("cause", cause))
+	})
+}
+
+// explain turns errors that retrying does not cure into refusals.
+func (c *Coordinator) explain(key Key, err error) error {
+	switch {
+	case errors.Is(err, broker.ErrUnknownTopic):
+		return kerr.UnknownTopicOrPartition
+	case errors.Is(err, broker.ErrMessageDelivery):
+		c.warn(key, err.Error())
+		return kerr.InconsistentGroupProtocol
+	case errors.Is(err, broker.ErrLimit), errors.Is(err, store.ErrTooManyGroups),
+		errors.Is(err, store.ErrTooManyOffsets):
+		c.warn(key, err.Error())
+		return kerr.PolicyViolation
+	}
+	return err
+}

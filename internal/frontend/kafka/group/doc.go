@@ -1,0 +1,24 @@
+// Package group coordinates Kafka consumer groups. All of its state is in PostgreSQL, so any broker answers any request.
+//
+// # Membership
+//
+// Package state holds the rules. A transition locks the group's row, applies the deadlines that have passed by the
+// database's clock, applies the request and stores the difference. No timer runs: the row says when the next deadline
+// can pass, and the first request that finds that time past makes a transition.
+//
+// Heartbeats make none. Those that arrive together share one statement, which renews their sessions and reads their
+// groups. A join or sync that has to wait holds no database connection. One statement per broker polls the groups that
+// have waiters, at once after a local transition and otherwise every 100 ms. A waiter sends heartbeats for its member.
+//
+// After a broker has seen the database fail, it counts sessions from the end of that outage.
+//
+// # Offsets
+//
+// An offset is the cursor of the consumer group with the same name. A commit share-locks the group's row, checks its
+// sender and writes the cursors in one transaction, so it precedes a rebalance or a seek, or is refused. It only updates
+// cursors. The leader's sync creates them, and so does a commit that finds one missing, before it tries again.
+//
+// # Errors
+//
+// Refusals are errors of the kerr package. Any other error means that the database did not answer.
+package group

@@ -1,0 +1,252 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"waggle/broker"
+	"waggle/internal/frontend/kafka/group/state"
+	"waggle/internal/frontend/kafka/group/store"
+	"waggle/internal/frontend/kafka/topicname"
+)
+
+const (
+	// MaxOffsetMetadata is Kafka's default limit for the metadata of an offset, in bytes.
+	MaxOffsetMetadata = 4096
+	// MaxResponseBytes bounds the offsets or the members in one response.
+	MaxResponseBytes = 64 << 20
+	// commitAttempts bounds the transactions of a commit. Cursors may be deleted again after it has created them.
+	commitAttempts = 4
+)
+
+// errUnsettled makes the client try again.
+var errUnsettled = errors.New("the group or its cursors keep changing")
+
+// Partition is a partition of a topic.
+type Partition struct {
+	// Topic and Number are as the client sent them.
+	Topic  string
+	Number int32
+}
+
+// Offset is what a client commits.
+type Offset struct {
+	// Offset is the next record to consume.
+	Offset int64
+	// Metadata may hold any bytes.
+	Metadata string
+}
+
+// commit is an OffsetCommit request in progress.
+type commit struct {
+	key        Key
+	who        state.Identity
+	generation int32
+	// left has the offsets that are neither written nor refused.
+	left map[Partition]Offset
+	// queues has the queue ID of each topic in left.
+	queues map[string]int64
+	// results has the refusals and failures.
+	results map[Partition]error
+}
+
+// Commit stores offsets if their sender may. It returns the error of each partition that has one.
+func (c *Coordinator) Commit(ctx context.Context, key Key, who state.Identity, generation int32,
+	offsets map[Partition]Offset,
+) map[Partition]error {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+
+	request := &commit{key: key, who: who, generation: generation}
+	request.left = map[Partition]Offset{}
+	request.results = map[Partition]error{}
+	for partition, offset := range offsets {
+		if len(offset.Metadata) > MaxOffsetMetadata {
+			request.results[partition] = kerr.OffsetMetadataTooLarge
+		} else {
+			request.left[partition] = offset
+		}
+	}
+
+	err := c.commit(ctx, request)
+	for partition := range request.left {
+		request.results[partition] = err
+	}
+
+	switch {
+	case err != nil && !isRefusal(err):
+		c.commits.WithLabelValues("failed").Inc()
+	case len(request.results) > 0:
+		c.commits.WithLabelValues("refused").Inc()
+	default:
+		c.commits.WithLabelValues("ok").Inc()
+	}
+	return request.results
+}
+
+// commit returns the error of the offsets that are left.
+func (c *Coordinator) commit(ctx context.Context, request *commit) error {
+	if err := checkSender(request.key, request.who); err != nil {
+		return err
+	}
+
+	queues, unknown, err := c.findQueues(ctx, request.key, request.partitions())
+	if err != nil {
+		return err
+	}
+	request.queues = queues
+	for _, partition := range unknown {
+		request.refuse(partition, kerr.UnknownTopicOrPartition)
+	}
+
+	for attempt := 0; len(request.left) > 0; attempt++ {
+		if attempt == commitAttempts {
+			return errUnsettled
+		}
+
+		allowed, err := c.writeOffsets(ctx, request)
+		if err != nil {
+			return err
+		}
+
+		if allowed {
+			err = c.seedLeft(ctx, request)
+		} else {
+			err = c.checkCommit(ctx, request)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeOffsets writes the offsets whose cursors exist, if the sender may commit.
+func (c *Coordinator) writeOffsets(ctx context.Context, request *commit) (allowed bool, err error) {
+	partitions := request.partitions()
+	cursors := make([]store.Cursor, len(partitions))
+	for i, partition := range partitions {
+		offset := request.left[partition]
+		cursors[i] = store.Cursor{
+			QueueID:   request.queues[partition.Topic],
+			Partition: partition.Number,
+			Offset:    offset.Offset,
+			Metadata:  offset.Metadata,
+		}
+	}
+
+	written, err := store.Commit(ctx, c.db, request.key, request.who.MemberID, cursors, func(g *state.Group) bool {
+		return g.CheckCommit(request.who, request.generation) == nil
+	})
+	if err != nil || written == nil {
+		return false, err
+	}
+
+	for i, id := range written {
+		if id != 0 {
+			delete(request.left, partitions[i])
+		}
+	}
+	c.broker.TouchPartitions(slices.DeleteFunc(written, func(id int64) bool { return id == 0 }))
+	return true, nil
+}
+
+// checkCommit finds the reason for a refusal in the whole group. There may be none once expired members are removed.
+func (c *Coordinator) checkCommit(ctx context.Context, request *commit) error {
+	snapshot, err := c.current(ctx, request.key)
+	if err != nil {
+		return err
+	}
+	return snapshot.CheckCommit(request.who, request.generation)
+}
+
+// seedLeft creates the cursors of the offsets that are left, or refuses those offsets.
+func (c *Coordinator) seedLeft(ctx context.Context, request *commit) error {
+	for name, numbers := range byTopic(request.partitions()) {
+		topic, err := c.seed(ctx, request.key, name, slices.Clone(numbers))
+		err = c.explain(request.key, err)
+		if err != nil && !isRefusal(err) {
+			return err
+		}
+
+		request.queues[name] = topic.QueueID
+		for _, number := range numbers {
+			if err != nil {
+				request.refuse(Partition{name, number}, err)
+			} else if int(number) >= topic.Partitions {
+				request.refuse(Partition{name, number}, kerr.UnknownTopicOrPartition)
+			}
+		}
+	}
+	return nil
+}
+
+func (r *commit) partitions() []Partition {
+	partitions := make([]Partition, 0, len(r.left))
+	for partition := range r.left {
+		partitions = append(partitions, partition)
+	}
+	return partitions
+}
+
+func (r *commit) refuse(partition Partition, err error) {
+	r.results[partition] = err
+	delete(r.left, partition)
+}
+
+// findQueues returns the queue ID of each topic that exists, perhaps from the cache, and the partitions that do not.
+func (c *Coordinator) findQueues(ctx context.Context, key Key, partitions []Partition,
+) (queues map[string]int64, unknown []Partition, err error) {
+	queues = map[string]int64{}
+	for name, numbers := range byTopic(partitions) {
+		topic, err := c.findTopic(ctx, key, name, slices.Max(numbers))
+		if err != nil && !errors.Is(err, broker.ErrUnknownTopic) {
+			return nil, nil, err
+		}
+
+		queues[name] = topic.QueueID
+		for _, number := range numbers {
+			if number < 0 || int(number) >= topic.Partitions {
+				unknown = append(unknown, Partition{name, number})
+			}
+		}
+	}
+	return queues, unknown, nil
+}
+
+// findTopic reads the topic again if the cached one lacks the highest partition that is wanted.
+func (c *Coordinator) findTopic(ctx context.Context, key Key, name string, highest int32) (broker.Topic, error) {
+	if !topicname.Valid(name) {
+		return broker.Topic{}, broker.ErrUnknownTopic
+	}
+
+	topic, err := c.broker.UseTopic(ctx, key.Tenant, name, int(highest))
+	if errors.Is(err, broker.ErrUnknownTopic) && highest != 0 {
+		return c.broker.UseTopic(ctx, key.Tenant, name, 0)
+	}
+	return topic, err
+}
+
+func byTopic(partitions []Partition) map[string][]int32 {
+	numbers := map[string][]int32{}
+	for _, partition := range partitions {
+		numbers[partition.Topic] = append(numbers[partition.Topic], partition.Number)
+	}
+	return numbers
+}
+
+// Offsets returns the group's cursors in the topics, or in all topics if that is nil, by topic and partition.
+func (c *Coordinator) Offsets(ctx context.Context, key Key, topics []string) ([]store.Offset, error) {
+	if err := CheckID(key.Name); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+
+	topics = slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return !topicname.Valid(name) })
+	offsets, err := store.Offsets(ctx, c.db, key, topics, broker.DefaultTopicPartitions(), MaxResponseBytes)
+	return offsets, c.explain(key, err)
+}

@@ -1,0 +1,221 @@
+// Package state holds the rules of Kafka's classic group protocol, as functions without I/O.
+//
+//	Empty -> PreparingRebalance -> CompletingRebalance -> Stable
+//
+// Members join while a rebalance is being prepared. When all have joined, or the rebalance times out, a new generation
+// begins. The group is stable once its leader has sent the assignments. A change of members starts the next rebalance.
+//
+// Refusals are errors of the kerr package.
+package state
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Limits of a group.
+const (
+	// MaxMembers includes pending members.
+	MaxMembers = 1000
+	// MinSession and MaxSession bound the session timeout that a member may ask for.
+	MinSession, MaxSession = 6 * time.Second, 30 * time.Minute
+	// MaxRebalance replaces longer rebalance timeouts.
+	MaxRebalance = time.Hour
+	// MaxProtocols is the number of assignment strategies that a member may offer.
+	MaxProtocols = 16
+	// MaxMemberBytes bounds a member's metadata, and also its assignment.
+	MaxMemberBytes = 1 << 20
+	// MaxGroupBytes bounds the metadata of all members, and also their assignments.
+	MaxGroupBytes = 32 << 20
+	// InitialDelay is how long the first rebalance of an empty group waits for one more member.
+	InitialDelay = 500 * time.Millisecond
+)
+
+// Phase is the state of a group, under the name that Kafka gives it.
+type Phase string
+
+// The phases. Dead describes a group that does not exist, and is never stored.
+const (
+	Empty      Phase = "Empty"
+	Preparing  Phase = "PreparingRebalance"
+	Completing Phase = "CompletingRebalance"
+	Stable     Phase = "Stable"
+	Dead       Phase = "Dead"
+)
+
+// Group is the membership of one consumer group.
+type Group struct {
+	// Phase is Empty exactly if all members are pending.
+	Phase Phase
+	// Generation rises with each completed join phase.
+	Generation int32
+	// ProtocolType is the same for all members. It is "consumer" for consumers.
+	ProtocolType string
+	// Protocol is the assignment strategy of the generation, and Leader the ID of the member that applies it.
+	Protocol, Leader string
+	// Assigned says that the leader has sent the generation's assignments.
+	Assigned bool
+	// Deadline is when the members that have not joined, or later not synced, are removed. It is zero if none is awaited.
+	Deadline time.Time
+	// NotBefore is the end of the initial delay, or zero.
+	NotBefore time.Time
+	// Members are in order of arrival.
+	Members []*Member
+}
+
+// Member is one client of a group.
+type Member struct {
+	// ID is chosen by the broker, and never reused.
+	ID string
+	// InstanceID is empty unless the member is static.
+	InstanceID string
+	// ClientID and Host describe the client.
+	ClientID, Host string
+	// Session and Rebalance are the member's timeouts.
+	Session, Rebalance time.Duration
+	// Protocols are the member's assignment strategies, the preferred one first.
+	Protocols []string
+	// Digest and Size stand for the protocols and their metadata.
+	Digest []byte
+	Size   int
+	// Pending says that the client has been given its ID, and has not joined with it yet.
+	Pending bool
+	// Joined says that the member has joined the rebalance that is being prepared.
+	Joined bool
+	// Synced says that the member has asked for its assignment in this generation.
+	Synced bool
+	// SeenAt is the time of the last heartbeat.
+	SeenAt time.Time
+
+	// The remaining fields are results of a transition, to be stored. They are never loaded.
+
+	// Metadata, unless nil, is the new metadata of each protocol.
+	Metadata [][]byte
+	// Assignment, unless nil, is the new assignment.
+	Assignment []byte
+	// Replaces is the previous ID of a static member that has restarted.
+	Replaces string
+}
+
+// Identity is how a request names its sender.
+type Identity struct {
+	// MemberID is empty for a client that is not a member.
+	MemberID string
+	// InstanceID is empty unless the member is static.
+	InstanceID string
+}
+
+// Clone returns a copy that transitions of g do not change.
+func (g *Group) Clone() *Group {
+	clone := *g
+	clone.Members = make([]*Member, len(g.Members))
+	for i, m := range g.Members {
+		copied := *m
+		clone.Members[i] = &copied
+	}
+	return &clone
+}
+
+// Member returns the member with that ID, which may be pending, or nil.
+func (g *Group) Member(id string) *Member {
+	return g.find(func(m *Member) bool { return m.ID == id })
+}
+
+// CheckHeartbeat returns the response to a heartbeat.
+func (g *Group) CheckHeartbeat(who Identity, generation int32) error {
+	if _, err := g.current(who, generation); err != nil {
+		return err
+	}
+	if g.Phase == Preparing {
+		return kerr.RebalanceInProgress
+	}
+	return nil
+}
+
+// CheckCommit returns nil if the sender may commit offsets. Members may do so while a rebalance is being prepared,
+// because their partitions have no other owner before the next generation.
+func (g *Group) CheckCommit(who Identity, generation int32) error {
+	if who.MemberID == "" && generation < 0 {
+		if g.Phase != Empty {
+			return kerr.UnknownMemberID
+		}
+		return nil
+	}
+
+	if _, err := g.current(who, generation); err != nil {
+		return err
+	}
+	if g.Phase == Completing {
+		return kerr.RebalanceInProgress
+	}
+	return nil
+}
+
+// Leave removes a member. An administrator may name a static member by its instance ID alone.
+func (g *Group) Leave(who Identity, now time.Time) error {
+	if static := g.static(who.InstanceID); static != nil && who.MemberID == "" {
+		who.MemberID = static.ID
+	}
+
+	leaving, err := g.identify(who)
+	if err != nil {
+		return err
+	}
+
+	g.remove(now, func(m *Member) bool { return m == leaving })
+	g.completeJoin(now)
+	return nil
+}
+
+// identify returns the sender, which may be pending.
+func (g *Group) identify(who Identity) (*Member, error) {
+	m := g.Member(who.MemberID)
+	if who.InstanceID != "" {
+		m = g.static(who.InstanceID)
+	}
+
+	if m == nil {
+		return nil, kerr.UnknownMemberID
+	}
+	if m.ID != who.MemberID {
+		return nil, kerr.FencedInstanceID
+	}
+	return m, nil
+}
+
+// current returns the sender if it is a member and knows the current generation.
+func (g *Group) current(who Identity, generation int32) (*Member, error) {
+	m, err := g.identify(who)
+	if err != nil {
+		return nil, err
+	}
+	if m.Pending {
+		return nil, kerr.UnknownMemberID
+	}
+	if generation != g.Generation {
+		return nil, kerr.IllegalGeneration
+	}
+	return m, nil
+}
+
+func (g *Group) static(instanceID string) *Member {
+	if instanceID == "" {
+		return nil
+	}
+	return g.find(func(m *Member) bool { return m.InstanceID == instanceID })
+}
+
+func (g *Group) find(matches func(*Member) bool) *Member {
+	i := slices.IndexFunc(g.Members, matches)
+	if i < 0 {
+		return nil
+	}
+	return g.Members[i]
+}
+
+// active returns the members that are not pending.
+func (g *Group) active() []*Member {
+	return slices.DeleteFunc(slices.Clone(g.Members), func(m *Member) bool { return m.Pending })
+}

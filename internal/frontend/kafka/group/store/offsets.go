@@ -1,0 +1,157 @@
+package store
+
+import (
+	"context"
+	"errors"
+
+	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/frontend/kafka/group/state"
+	"waggle/pg"
+)
+
+// ErrTooManyOffsets means that the offsets of a group exceed the size that was allowed.
+var ErrTooManyOffsets = errors.New("the group's offsets are too large for one response")
+
+// Cursor is a group's offset in a partition.
+type Cursor struct {
+	// QueueID is the row of a queue of the group's tenant.
+	QueueID int64
+	// Partition is the partition's number.
+	Partition int32
+	// Offset is the next record to consume.
+	Offset int64
+	// Metadata is the client's, and may hold any bytes.
+	Metadata string
+}
+
+// Commit writes offsets, each for a different partition, in a transaction of two round trips. It commits if allowed
+// accepts the group, which has only its phase, its generation and the named member, if there is one.
+//
+// It returns the partition ID for each offset that was written, and zero where the group has no cursor or does not use
+// partition delivery. It returns nil if the commit was not allowed.
+func Commit(ctx context.Context, db *pg.DB, key Key, member string, cursors []Cursor,
+	allowed func(*state.Group) bool,
+) ([]int64, error) {
+	var queues, offsets []int64
+	var numbers []int32
+	var metadata [][]byte
+	for _, cursor := range cursors {
+		queues = append(queues, cursor.QueueID)
+		numbers = append(numbers, cursor.Partition)
+		offsets = append(offsets, cursor.Offset)
+		metadata = append(metadata, []byte(cursor.Metadata))
+	}
+
+	var group *state.Group
+	var written []int64
+	queue := func(batch *pgx.Batch) {
+		group = queueFence(batch, key, member)
+		written = make([]int64, len(cursors))
+		batch.Queue(sql("commit_rewind"), key.Name, queues, numbers, offsets)
+		batch.Queue(sql("commit_cursors"), key.Name, queues, numbers, offsets, metadata).Query(scanWritten(written))
+	}
+
+	err := db.WriteBatch(ctx, queue, func() bool { return allowed(group) })
+	if err != nil || !allowed(group) {
+		return nil, err
+	}
+	return written, nil
+}
+
+// queueFence share-locks a group. The result is filled in when the batch is sent.
+func queueFence(batch *pgx.Batch, key Key, memberID string) *state.Group {
+	group := &state.Group{Phase: state.Empty}
+	pg.AwaitKafkaTurn(batch, key.Tenant, key.Name, true)
+
+	batch.Queue(sql("commit_fence"), key.Tenant, key.Name).Query(func(rows pgx.Rows) error {
+		_, err := pgx.ForEachRow(rows, []any{&group.Phase, &group.Generation}, func() error { return nil })
+		return err
+	})
+
+	batch.Queue(sql("commit_member"), key.Tenant, key.Name, memberID).Query(func(rows pgx.Rows) error {
+		member := &state.Member{}
+		_, err := pgx.ForEachRow(rows, []any{&member.ID, &member.InstanceID, &member.Pending}, func() error {
+			group.Members = append(group.Members, member)
+			return nil
+		})
+		return err
+	})
+	return group
+}
+
+func scanWritten(written []int64) func(pgx.Rows) error {
+	return func(rows pgx.Rows) error {
+		var i, partition int64
+		_, err := pgx.ForEachRow(rows, []any{&i, &partition}, func() error {
+			written[i] = partition
+			return nil
+		})
+		return err
+	}
+}
+
+// Seed creates a group's missing cursors in some partitions of a queue, and returns the IDs of those partitions.
+func Seed(ctx context.Context, db *pg.DB, group string, queueID int64, numbers []int32) (seeded []int64, err error) {
+	queue := func(batch *pgx.Batch) {
+		batch.Queue(sql("seed_queue"), queueID)
+		batch.Queue(sql("seed_cursors"), queueID, group, numbers).Query(func(rows pgx.Rows) (err error) {
+			seeded, err = pgx.CollectRows(rows, pgx.RowTo[int64])
+			return err
+		})
+	}
+
+	err = db.WriteBatch(ctx, queue, func() bool { return len(seeded) > 0 })
+	return seeded, err
+}
+
+// Offset is a committed offset.
+type Offset struct {
+	// Topic and Partition say where.
+	Topic     string
+	Partition int32
+	// Offset is -1 before the first commit.
+	Offset int64
+	// Metadata is the client's.
+	Metadata []byte
+	// Total is the size of this offset and those before it, in bytes.
+	Total int64
+}
+
+// Offsets returns a group's offsets by topic and partition. If topics is nil, it returns those of all topics.
+// defaultPartitions is the size of a topic whose options do not give one.
+func Offsets(ctx context.Context, db *pg.DB, key Key, topics []string, defaultPartitions int,
+	maxBytes int64,
+) ([]Offset, error) {
+	found, err := pg.Read(ctx, db, pgx.RowToStructByPos[Offset], sql("read_offsets"),
+		key.Tenant, key.Name, topics, defaultPartitions, maxBytes)
+	if len(found) > 0 && found[len(found)-1].Total > maxBytes {
+		return nil, ErrTooManyOffsets
+	}
+	return found, err
+}
+
+// DeleteOffsets deletes the group's cursors in the partitions.
+func (t *Tx) DeleteOffsets(ctx context.Context, cursors []Cursor) error {
+	var queues []int64
+	var numbers []int32
+	for _, cursor := range cursors {
+		queues = append(queues, cursor.QueueID)
+		numbers = append(numbers, cursor.Partition)
+	}
+
+	batch := &pgx.Batch{}
+	batch.Queue(sql("delete_offsets_queues"), t.key.Name, queues)
+	batch.Queue(sql("delete_offsets"), t.key.Name, queues, numbers)
+	return t.tx.SendBatch(ctx, batch).Close()
+}
+
+// Topics returns the topics in which a group has a row, with partition delivery.
+func Topics(ctx context.Context, db *pg.DB, key Key) ([]string, error) {
+	return pg.Read(ctx, db, pgx.RowTo[string], sql("group_topics"), key.Tenant, key.Name)
+}
+
+// MessageDelivery returns those of the queues in which the group uses key or message delivery.
+func MessageDelivery(ctx context.Context, db *pg.DB, key Key, queues []string) ([]string, error) {
+	return pg.Read(ctx, db, pgx.RowTo[string], sql("message_delivery"), key.Tenant, key.Name, queues)
+}

@@ -1,0 +1,197 @@
+// Package store holds the queries of Kafka consumer groups: their members, and their offsets, which are cursors.
+package store
+
+import (
+	"context"
+	"embed"
+	"errors"
+	"math/rand/v2"
+	"reflect"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype/zeronull"
+
+	"waggle/internal/frontend/kafka/group/state"
+	"waggle/internal/lib/sqlfs"
+	"waggle/pg"
+)
+
+//go:embed *.sql
+var files embed.FS
+
+var sql = sqlfs.MustLoad(files).Text
+
+// MaxGroups is the number of groups that a tenant may have in waggle.kafka_group.
+const MaxGroups = 10_000
+
+// ErrTooManyGroups refuses a group beyond MaxGroups.
+var ErrTooManyGroups = errors.New("the tenant has too many Kafka groups")
+
+// Key identifies a group.
+type Key struct {
+	// Tenant owns the group.
+	Tenant uuid.UUID
+	// Name is the group ID.
+	Name string
+}
+
+// Snapshot is a group as it was read. A group without a row is empty.
+type Snapshot struct {
+	*state.Group
+	// Token changes whenever the group does. It is zero if there is no row.
+	Token int64
+	// Now is the database's time of the read, and CheckAt the earliest time at which a deadline can pass.
+	Now, CheckAt time.Time
+}
+
+// Due reports whether a deadline may have passed.
+func (s *Snapshot) Due() bool { return s.Token != 0 && !s.Now.Before(s.CheckAt) }
+
+// Load reads a group without a lock.
+func Load(ctx context.Context, db *pg.DB, key Key) (*Snapshot, error) {
+	rows, err := pg.Read(ctx, db, scanGroupRow, sql("read_group"), key.Tenant, key.Name)
+	if err != nil {
+		return nil, err
+	}
+	return snapshotOf(rows), nil
+}
+
+// Tx is a transaction that has locked a group.
+type Tx struct {
+	*Snapshot
+	tx  pg.Tx
+	key Key
+	// stored is the group as it is in the database.
+	stored *state.Group
+}
+
+// Update runs a transaction under the group's lock. run may be called several times.
+func Update(ctx context.Context, db *pg.DB, key Key, run func(*Tx) error) error {
+	return db.Write(ctx, func(tx pg.Tx) error {
+		t := &Tx{tx: tx, key: key}
+		batch := &pgx.Batch{}
+		pg.AwaitKafkaTurn(batch, key.Tenant, key.Name, false)
+		batch.Queue(sql("lock_group"), key.Tenant, key.Name)
+		if err := t.read(ctx, batch); err != nil {
+			return err
+		}
+		return run(t)
+	})
+}
+
+// Create gives the group a row, unless it has one.
+func (t *Tx) Create(ctx context.Context) error {
+	if t.Token != 0 {
+		return nil
+	}
+
+	batch := &pgx.Batch{}
+	batch.Queue(sql("create_group"), t.key.Tenant, t.key.Name, MaxGroups)
+	if err := t.read(ctx, batch); err != nil {
+		return err
+	}
+	if t.Token == 0 {
+		return ErrTooManyGroups
+	}
+	return nil
+}
+
+// Save writes what has changed in the group, and the time of its next check.
+func (t *Tx) Save(ctx context.Context, checkAt time.Time) error {
+	if t.Token == 0 || !t.Due() && reflect.DeepEqual(t.Group.Clone(), t.stored) {
+		return nil
+	}
+
+	t.Token = rand.Int64() | 1
+	t.CheckAt = checkAt
+	batch := &pgx.Batch{}
+	batch.Queue(sql("write_group"), t.key.Tenant, t.key.Name, t.Token, t.CheckAt,
+		t.Phase, t.Generation, t.ProtocolType, t.Protocol, t.Leader, t.Assigned,
+		zeronull.Timestamptz(t.Deadline), zeronull.Timestamptz(t.NotBefore))
+	t.queueMembers(batch)
+	return t.tx.SendBatch(ctx, batch).Close()
+}
+
+// Delete removes the group's row and its members.
+func (t *Tx) Delete(ctx context.Context) error {
+	t.Token = 0
+	_, err := t.tx.Exec(ctx, sql("delete_group"), t.key.Tenant, t.key.Name)
+	return err
+}
+
+// Metadata returns the stored metadata of each member for its preferred protocol.
+func (t *Tx) Metadata(ctx context.Context) ([][]byte, error) {
+	return pg.Collect(ctx, t.tx, pgx.RowTo[[]byte], sql("read_metadata"), t.key.Tenant, t.key.Name)
+}
+
+// read sends the batch, and reads the group after it.
+func (t *Tx) read(ctx context.Context, batch *pgx.Batch) error {
+	batch.Queue(sql("read_group"), t.key.Tenant, t.key.Name).Query(func(rows pgx.Rows) error {
+		found, err := pgx.CollectRows(rows, scanGroupRow)
+		t.Snapshot = snapshotOf(found)
+		t.stored = t.Group.Clone()
+		return err
+	})
+	return t.tx.SendBatch(ctx, batch).Close()
+}
+
+// queueMembers adds the statements that turn the stored members into the current ones.
+func (t *Tx) queueMembers(batch *pgx.Batch) {
+	left := make(map[string]*state.Member, len(t.stored.Members))
+	for _, m := range t.stored.Members {
+		left[m.ID] = m
+	}
+
+	for _, m := range t.Members {
+		if m.Replaces != "" {
+			batch.Queue(sql("rename_member"), t.key.Tenant, t.key.Name, m.Replaces, m.ID)
+		}
+		if !reflect.DeepEqual(m, left[m.ID]) {
+			batch.Queue(sql("write_member"), t.key.Tenant, t.key.Name, m.ID, m.InstanceID, m.ClientID, m.Host,
+				m.Session, m.Rebalance, m.Protocols, m.Digest, m.Size, m.Pending, m.Joined, m.Synced, m.SeenAt,
+				m.Metadata, m.Assignment)
+		}
+		delete(left, m.ID)
+	}
+
+	var gone []string
+	for id := range left {
+		gone = append(gone, id)
+	}
+	if len(gone) > 0 {
+		batch.Queue(sql("delete_members"), t.key.Tenant, t.key.Name, gone)
+	}
+}
+
+// groupRow is a row of read_group.sql.
+type groupRow struct {
+	snapshot Snapshot
+	member   state.Member
+}
+
+func scanGroupRow(row pgx.CollectableRow) (*groupRow, error) {
+	r := &groupRow{snapshot: Snapshot{Group: &state.Group{}}}
+	g, m := &r.snapshot, &r.member
+	err := row.Scan(&g.Now, &g.Token, &g.CheckAt,
+		&g.Phase, &g.Generation, &g.ProtocolType, &g.Protocol, &g.Leader, &g.Assigned,
+		(*zeronull.Timestamptz)(&g.Deadline), (*zeronull.Timestamptz)(&g.NotBefore),
+		&m.ID, &m.InstanceID, &m.ClientID, &m.Host, &m.Session, &m.Rebalance, &m.Protocols, &m.Digest, &m.Size,
+		&m.Pending, &m.Joined, &m.Synced, (*zeronull.Timestamptz)(&m.SeenAt))
+	return r, err
+}
+
+func snapshotOf(rows []*groupRow) *Snapshot {
+	if len(rows) == 0 {
+		return &Snapshot{Group: &state.Group{Phase: state.Empty}}
+	}
+
+	snapshot := &rows[0].snapshot
+	for _, row := range rows {
+		if row.member.ID != "" {
+			snapshot.Members = append(snapshot.Members, &row.member)
+		}
+	}
+	return snapshot
+}

@@ -1,0 +1,124 @@
+package kafka
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"waggle/api/auth"
+	"waggle/internal/frontend/kafka/group"
+	"waggle/internal/frontend/kafka/group/state"
+)
+
+func (h *groupHandlers) describe(ctx context.Context, c *call, request *kmsg.DescribeGroupsRequest) kmsg.Response {
+	ctx, cancel := context.WithTimeout(ctx, group.Timeout)
+	defer cancel()
+	room := group.MaxResponseBytes
+
+	response := request.ResponseKind().(*kmsg.DescribeGroupsResponse)
+	for _, name := range request.Groups {
+		var description group.Description
+		key, err := c.groupKey(name, auth.ReadWrite)
+		if err == nil && room < 0 {
+			err = kerr.PolicyViolation
+		}
+		if err == nil {
+			description, err = h.coordinator.Describe(ctx, key)
+		}
+
+		entry := kmsg.NewDescribeGroupsResponseGroup()
+		entry.Group = name
+		entry.ErrorCode = h.code(err)
+		if err == nil {
+			room -= groupDescribe(&entry, description)
+		}
+		if err == nil && request.IncludeAuthorizedOperations {
+			entry.AuthorizedOperations = groupOperations(c)
+		}
+		response.Groups = append(response.Groups, entry)
+	}
+	return response
+}
+
+// groupDescribe fills in an entry, and returns the size of its members.
+func groupDescribe(entry *kmsg.DescribeGroupsResponseGroup, description group.Description) (size int) {
+	entry.State = string(description.Phase)
+	entry.ProtocolType = description.ProtocolType
+	entry.Protocol = description.Protocol
+
+	for _, m := range description.Members {
+		member := kmsg.NewDescribeGroupsResponseGroupMember()
+		member.MemberID = m.ID
+		member.InstanceID = groupNullable(m.InstanceID)
+		member.ClientID = m.ClientID
+		member.ClientHost = m.Host
+		member.ProtocolMetadata = m.Metadata
+		member.MemberAssignment = m.Assignment
+		entry.Members = append(entry.Members, member)
+		size += groupEntryBytes + len(m.ID) + len(m.InstanceID) + len(m.ClientID) + len(m.Metadata) + len(m.Assignment)
+	}
+	return size
+}
+
+// groupOperations returns what a sender with the read-write role may do, as a bit for each ACL operation.
+func groupOperations(c *call) int32 {
+	operations := int32(1<<kmsg.ACLOperationRead | 1<<kmsg.ACLOperationDescribe)
+	if c.may(auth.Admin) {
+		operations |= 1 << kmsg.ACLOperationDelete
+	}
+	return operations
+}
+
+func (h *groupHandlers) list(ctx context.Context, c *call, request *kmsg.ListGroupsRequest) kmsg.Response {
+	ctx, cancel := context.WithTimeout(ctx, group.Timeout)
+	defer cancel()
+
+	response := request.ResponseKind().(*kmsg.ListGroupsResponse)
+	if !c.may(auth.ReadWrite) {
+		response.ErrorCode = kerr.GroupAuthorizationFailed.Code
+		return response
+	}
+
+	wanted := map[state.Phase]bool{}
+	for _, phase := range []state.Phase{state.Empty, state.Preparing, state.Completing, state.Stable} {
+		names := func(filter string) bool { return strings.EqualFold(filter, string(phase)) }
+		wanted[phase] = len(request.StatesFilter) == 0 || slices.ContainsFunc(request.StatesFilter, names)
+	}
+
+	groups, err := h.coordinator.List(ctx, c.tenant)
+	response.ErrorCode = h.code(err)
+	for _, listed := range groups {
+		if !wanted[listed.Phase] {
+			continue
+		}
+
+		entry := kmsg.NewListGroupsResponseGroup()
+		entry.Group = listed.Name
+		entry.ProtocolType = listed.ProtocolType
+		entry.GroupState = string(listed.Phase)
+		response.Groups = append(response.Groups, entry)
+	}
+	return response
+}
+
+func (h *groupHandlers) delete(ctx context.Context, c *call, request *kmsg.DeleteGroupsRequest) kmsg.Response {
+	ctx, cancel := context.WithTimeout(ctx, group.Timeout)
+	defer cancel()
+
+	response := request.ResponseKind().(*kmsg.DeleteGroupsResponse)
+	for _, name := range request.Groups {
+		key, err := c.groupKey(name, auth.Admin)
+		if err == nil {
+			err = h.coordinator.Delete(ctx, key)
+		}
+
+		entry := kmsg.NewDeleteGroupsResponseGroup()
+		entry.Group = name
+		entry.ErrorCode = h.code(err)
+		response.Groups = append(response.Groups, entry)
+	}
+	return response
+}

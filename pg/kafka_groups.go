@@ -1,0 +1,84 @@
+package pg
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+)
+
+const (
+	// kafkaGroupStep is the migration that creates the tables of Kafka groups.
+	kafkaGroupStep = 18
+	// kafkaAbandonedAfter is twice the longest session timeout. Any request of a member restarts it.
+	kafkaAbandonedAfter = time.Hour
+)
+
+// AwaitKafkaTurn adds the statement that precedes the lock on a Kafka group's row. It makes transactions wait in order
+// of arrival, also for a group that has no row yet. Shared turns overlap.
+func AwaitKafkaTurn(batch *pgx.Batch, tenant uuid.UUID, group string, shared bool) {
+	batch.Queue(statement("kafka_turn"), [16]byte(tenant), []string{group}, shared)
+}
+
+// CleanKafkaGroups deletes a batch of Kafka groups that nobody has used for an hour, with their members. Their offsets
+// stay. If there is none, it sends one read.
+func (f *Fenced) CleanKafkaGroups(ctx context.Context) (rows int64, more bool, err error) {
+	if !f.db.HasStep(kafkaGroupStep) {
+		return 0, false, nil
+	}
+
+	abandoned, err := ReadValue[bool](ctx, f.db, statement("kafka_any_abandoned"), kafkaAbandonedAfter.Seconds())
+	if err != nil || !abandoned {
+		return 0, false, err
+	}
+	return f.clean(ctx, "kafka_delete_abandoned", kafkaAbandonedAfter)
+}
+
+// kafkaGroupsExist reports whether the schema has Kafka groups. A cached schema version could be out of date.
+func kafkaGroupsExist(ctx context.Context, tx pgx.Tx) (exist bool, err error) {
+	err = tx.QueryRow(ctx, statement("kafka_tables_exist")).Scan(&exist)
+	return exist, err
+}
+
+// evictKafkaGroup removes the members of a Kafka group, so that none can commit over cursors that the transaction
+// moves. It must come before any other lock. It reports whether the schema has Kafka groups.
+func evictKafkaGroup(ctx context.Context, tx pgx.Tx, tenant uuid.UUID, group string) (exist bool, err error) {
+	exist, err = kafkaGroupsExist(ctx, tx)
+	if err != nil || !exist {
+		return false, err
+	}
+	return true, evictKafkaMembers(ctx, tx, tenant, []string{group})
+}
+
+// evictKafkaConsumers is evictKafkaGroup for every group of a queue.
+func evictKafkaConsumers(ctx context.Context, tx pgx.Tx, queue int64) error {
+	exist, err := kafkaGroupsExist(ctx, tx)
+	if err != nil || !exist {
+		return err
+	}
+
+	var tenant [16]byte
+	var groups []string
+	rows, err := tx.Query(ctx, statement("kafka_groups_of_queue"), queue)
+	if err != nil {
+		return err
+	}
+	_, err = pgx.ForEachRow(rows, []any{&tenant, &groups}, func() error { return nil })
+	if err != nil || len(groups) == 0 {
+		return err
+	}
+	return evictKafkaMembers(ctx, tx, tenant, groups)
+}
+
+func evictKafkaMembers(ctx context.Context, tx pgx.Tx, tenant [16]byte, groups []string) error {
+	batch := &pgx.Batch{}
+	batch.Queue(statement("kafka_turn"), tenant, groups, false)
+	batch.Queue(statement("kafka_evict_groups"), tenant, groups)
+	batch.Queue(statement("kafka_evict_members"), tenant, groups)
+	if err := tx.SendBatch(ctx, batch).Close(); err != nil {
+		return fmt.Errorf("evict Kafka members: %w", err)
+	}
+	return nil
+}

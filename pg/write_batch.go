@@ -1,0 +1,56 @@
+package pg
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+)
+
+// WriteBatch is Write in two round trips. The first begins the transaction, checks the version gate and sends the
+// statements that queue adds. The second commits if keep returns true, and otherwise rolls back. Both functions may be
+// called several times.
+func (d *DB) WriteBatch(ctx context.Context, queue func(*pgx.Batch), keep func() bool) error {
+	return d.retryWrite(ctx, func() (bool, error) { return d.writeBatchOnce(ctx, queue, keep) })
+}
+
+// writeBatchOnce has the results of writeOnce.
+func (d *DB) writeBatchOnce(ctx context.Context, queue func(*pgx.Batch), keep func() bool) (broken bool, err error) {
+	conn, err := d.await(ctx, d.pool)
+	if err != nil {
+		return false, err
+	}
+	defer conn.Release()
+
+	lost := doubt{on: serverOf(conn.Conn())}
+	batch := &pgx.Batch{}
+	batch.Queue("begin")
+	batch.Queue(statement("flush_gate"), d.knows.System, d.knows.Record).QueryRow(func(row pgx.Row) error {
+		return row.Scan(&lost.xid, &lost.began, nil, nil)
+	})
+	queue(batch)
+
+	err = conn.SendBatch(ctx, batch).Close()
+	if err != nil || !keep() {
+		rollBackBatch(ctx, conn)
+		return conn.Conn().IsClosed(), err
+	}
+
+	_, err = conn.Exec(ctx, "commit")
+	if err == nil || !conn.Conn().IsClosed() {
+		return false, err
+	}
+
+	// The search for the outcome needs a connection, and the pool may have no other place.
+	conn.Release()
+	lost.cause = err
+	_, err = d.recover(&Flush{}, lost)
+	return false, err
+}
+
+// rollBackBatch ignores failures, because the pool discards a connection that is still in a transaction.
+func rollBackBatch(ctx context.Context, conn *pgxpool.Conn) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
+	defer cancel()
+	_, _ = conn.Exec(ctx, "rollback")
+}
