@@ -19,6 +19,10 @@ type Record struct {
 	Data          json.RawMessage   `json:"data"`
 	// Wire is set if the payload is not JSON, or the message has other parts that text cannot show.
 	Wire *Wire `json:"wire,omitempty"`
+
+	// hasEmptyKey and headerOrder are set only together with Wire; see ExactKey and ExactHeaders.
+	hasEmptyKey bool
+	headerOrder []string
 }
 
 // Fetched is a page of a partition, which retains the offsets from Start up to but excluding End.
@@ -43,6 +47,8 @@ func (c *Client) Fetch(ctx context.Context, queue, partition string, offset int6
 			Record
 			Payload json.RawMessage `json:"payload"`
 			Time    fetchTime       `json:"ts"`
+			Key     *string         `json:"key"`
+			Headers json.RawMessage `json:"headers"`
 		} `json:"records"`
 		Start int64 `json:"logStartOffset"`
 		End   int64 `json:"highWatermark"`
@@ -52,6 +58,9 @@ func (c *Client) Fetch(ctx context.Context, queue, partition string, offset int6
 	page := Fetched{Start: got.Start, End: got.End, Next: max(offset, got.Next)}
 	for _, r := range got.Records {
 		r.Data, r.CreatedAt = r.Payload, time.Time(r.Time)
+		if err := r.setKeyAndHeaders(r.Key, r.Headers); err != nil {
+			return Fetched{}, err
+		}
 		page.Records = append(page.Records, r.Record)
 		page.Next = max(page.Next, r.Offset+1)
 	}

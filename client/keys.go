@@ -2,10 +2,15 @@ package client
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"unicode/utf8"
 )
+
+// maxTextKeyBytes is the longest key that a broker takes as text.
+const maxTextKeyBytes = 1024
 
 // Tombstone returns an item that deletes a key from a compacted queue. Consumers receive it as a message whose payload
 // is null. If the key's messages were pushed with a partition, set the same Partition on the item.
@@ -17,7 +22,7 @@ func Tombstone(queue, key string) Item {
 type KeyQuery struct {
 	// Queue must have the option compaction.
 	Queue string
-	// Key is the Key of the pushed items.
+	// Key is the Key of the pushed items, or the bytes of their Wire.Key.
 	Key string
 	// Partition limits the search to one partition. By default, the latest message in any partition wins.
 	Partition string
@@ -40,6 +45,10 @@ type LatestMessage struct {
 // tombstone. It matches ErrUnsupported if the broker is too old, or its upgrade is not finalized.
 func (c *Client) Latest(ctx context.Context, q KeyQuery) (LatestMessage, error) {
 	query := url.Values{"queue": {q.Queue}, "key": {q.Key}}
+	if len(q.Key) > maxTextKeyBytes || !utf8.ValidString(q.Key) {
+		query.Del("key")
+		query.Set("keyBase64", base64.StdEncoding.EncodeToString([]byte(q.Key)))
+	}
 	if q.Partition != "" {
 		query.Set("partition", q.Partition)
 	}

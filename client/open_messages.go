@@ -40,8 +40,8 @@ type OpenMessage struct {
 	TransactionID string `json:"transactionId"`
 	// Key is empty for a message without one.
 	Key string `json:"key"`
-	// Wire is set if the payload is not JSON, or the message has other parts that text cannot show.
-	Wire *Wire `json:"wire,omitempty"`
+	// KeyBase64 holds the first 1,024 bytes of a key that Key cannot show; see Wire.Key.
+	KeyBase64 string `json:"keyBase64,omitempty"`
 	// Encrypted says that the message is stored encrypted.
 	Encrypted bool `json:"isEncrypted,omitempty"`
 	// State is what the message is waiting for.
