@@ -92,6 +92,9 @@ type Source struct {
 	Durable              string      `yaml:"durable" need:"nats"`
 	FilterSubject        string      `yaml:"filterSubject" for:"nats"`
 
+	// Payloads is json to refuse or dead-letter a message that is not JSON, or any to keep it. Empty means json.
+	Payloads string `yaml:"payloads" enum:"json any"`
+
 	// OnProblem shows an error in the source's status in place of the last one. Nil clears it. The host sets it.
 	OnProblem func(error)
 }

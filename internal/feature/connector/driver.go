@@ -1,14 +1,20 @@
 package connector
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"regexp"
 	"time"
+
+	"waggle/broker/segment"
 )
 
 // TopicHeader carries an outbox row's topic when a route has sent it to a queue of another name.
 const TopicHeader = "waggle-topic"
+
+// WireHeader carries a message's wire object, as JSON, in the headers of an inbox row.
+const WireHeader = "waggle-wire"
 
 // Message is a message as another system sees it. ID is stable over redeliveries, and empty if that system has none.
 type Message struct {
@@ -19,7 +25,27 @@ type Message struct {
 	Partition string
 	Header    http.Header
 	Body      []byte
+
+	// ContentType describes Body. It is empty if a received message has none, and if a sent one is JSON.
+	ContentType string
+	// Exact is set for a message received from Kafka, and for a sent message that has a wire object.
+	Exact *Exact
 }
+
+// Exact holds the parts of a message that text cannot represent.
+type Exact struct {
+	// Key is nil for a message without a key.
+	Key []byte
+	// Headers are in order, and may repeat a name. A sender adds them to Message.Header, with which they share no name.
+	Headers []segment.Header
+	// Null says that the message has no value. A sender that cannot express this sends Body, which is then JSON null.
+	Null bool
+	// Timestamp is the producer's time, or zero.
+	Timestamp time.Time
+}
+
+// MediaType returns the content type with which the message is sent.
+func (m *Message) MediaType() string { return cmp.Or(m.ContentType, "application/json") }
 
 // Store commits received messages in order. It retries while the database is unavailable, so it can block for minutes,
 // and fails only when its context ends. A driver keeps its deliveries from being redelivered in the meantime.

@@ -15,12 +15,13 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"waggle/internal/feature/connector"
+	"waggle/internal/lib/payload"
 )
 
 // messageOf converts a delivery. A null header is an absent one. So is one without a name, because the host looks up
 // the empty name for a setting that is not given.
 func messageOf(d amqp.Delivery) connector.Message {
-	m := connector.Message{ID: d.MessageId, Body: d.Body, Header: http.Header{}}
+	m := connector.Message{ID: d.MessageId, Body: d.Body, Header: http.Header{}, ContentType: d.ContentType}
 	// Names that differ only in case become one. Sorting picks the same value in every redelivery.
 	for _, name := range slices.Sorted(maps.Keys(d.Headers)) {
 		if value := d.Headers[name]; value != nil && name != "" {
@@ -28,6 +29,42 @@ func messageOf(d amqp.Delivery) connector.Message {
 		}
 	}
 	return m
+}
+
+// tableOf returns the headers of a message that is being sent. The values of a repeated name become an array.
+func tableOf(m connector.Message) amqp.Table {
+	table := amqp.Table{}
+	for name, values := range m.Header {
+		table[name] = values[0]
+	}
+	if m.Exact == nil {
+		return table
+	}
+
+	byName := map[string][]any{}
+	for _, header := range m.Exact.Headers {
+		name := string(header.Name)
+		byName[name] = append(byName[name], fieldValue(header.Value))
+	}
+	for name, values := range byName {
+		table[name] = values
+		if len(values) == 1 {
+			table[name] = values[0]
+		}
+	}
+	return table
+}
+
+// fieldValue returns a void value, a string or a byte array.
+func fieldValue(value []byte) any {
+	switch {
+	case value == nil:
+		return nil
+	case payload.IsText(value):
+		return string(value)
+	default:
+		return value
+	}
 }
 
 // headerText returns a field value as valid UTF-8 without NUL. A table or an array becomes JSON.

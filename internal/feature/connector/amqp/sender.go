@@ -96,12 +96,9 @@ func (s *session) publish(ctx context.Context, exchange, key string, m connector
 	p := amqp.Publishing{
 		MessageId:    m.ID,
 		Body:         m.Body,
-		ContentType:  "application/json",
+		ContentType:  m.MediaType(),
 		DeliveryMode: amqp.Persistent,
-		Headers:      amqp.Table{},
-	}
-	for name, values := range m.Header {
-		p.Headers[name] = values[0]
+		Headers:      tableOf(m),
 	}
 
 	confirmation, err := s.channel.PublishWithDeferredConfirmWithContext(ctx, exchange, key, true, false, p)

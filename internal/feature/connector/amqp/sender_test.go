@@ -14,6 +14,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/segment"
 	"waggle/internal/feature/connector"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/rabbittest"
@@ -84,6 +85,22 @@ func TestRabbitMQDestination(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, found)
 		require.Equal(t, []any{"m", "v", amqp.Persistent}, []any{d.MessageId, d.Headers["H"], d.DeliveryMode})
+	})
+
+	t.Run("bytes and exact headers arrive unchanged", func(t *testing.T) {
+		q := declare(t, server, "classic", nil)
+		exact := &connector.Exact{Headers: []segment.Header{
+			{Name: []byte("h"), Value: []byte("1")}, {Name: []byte("h"), Value: []byte{0xff}}, {Name: []byte("null")},
+		}}
+		m := connector.Message{Topic: t.Name(), Body: []byte{0, 0xff}, ContentType: "image/png", Exact: exact}
+		require.NoError(t, s.Send(t.Context(), m))
+
+		d, found, err := q.channel.Get(t.Name(), true)
+		require.NoError(t, err)
+		require.True(t, found)
+		require.Equal(t, m.Body, d.Body)
+		require.Equal(t, "image/png", messageOf(d).ContentType)
+		require.Equal(t, amqp.Table{"h": []any{"1", []byte{0xff}}, "null": nil}, d.Headers)
 	})
 
 	t.Run("each refusal names its cause", func(t *testing.T) {

@@ -254,17 +254,9 @@ func (d *destination) attempt(ctx context.Context, m *client.Message, attempt in
 	defer cancel()
 	topic := cmp.Or(m.Headers[connector.TopicHeader], d.config.Queue)
 	if d.inbox == nil {
-		return d.sender.Send(ctx, connector.Message{
-			ID: m.ID, Key: m.Key, Partition: m.Partition, Topic: topic, Body: m.Data,
-			Header: d.header(m, topic, attempt),
-		})
+		return d.sender.Send(ctx, d.outgoing(m, topic, attempt))
 	}
-	row := tables.Received{
-		Source: d.name, Key: m.ID, Aggregate: storable(m.Key), EventType: storable(topic),
-		Payload: m.Data, Headers: map[string]string{},
-	}
-	maps.Copy(row.Headers, m.Headers)
-	_, err := d.inbox.Receive(ctx, row)
+	_, err := d.inbox.Receive(ctx, d.row(m, topic))
 	return err
 }
 

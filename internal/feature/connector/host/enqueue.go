@@ -8,10 +8,7 @@ import (
 	"time"
 
 	"waggle/broker"
-	"waggle/client"
 	"waggle/internal/feature/connector/host/store"
-	"waggle/internal/feature/pushitem"
-	tables "waggle/internal/lib/usertable/store"
 	"waggle/pg"
 )
 
@@ -20,7 +17,7 @@ const defaultDedupWindowDays = 7
 var errSeen = errors.New("some idempotency keys have been seen")
 
 // enqueue appends the messages whose keys are new, in order, and returns their number. The keys commit with the messages.
-func (s *source) enqueue(ctx context.Context, received []tables.Received) (int, error) {
+func (s *source) enqueue(ctx context.Context, received []arrival) (int, error) {
 	env, tenant := s.host.env, cmp.Or(s.config.Tenant, broker.DefaultTenant)
 	window := time.Duration(cmp.Or(s.config.DedupWindowDays, defaultDedupWindowDays)) * 24 * time.Hour
 	if err := env.DB.RequireStep(ctx, store.Step); err != nil {
@@ -29,13 +26,13 @@ func (s *source) enqueue(ctx context.Context, received []tables.Received) (int, 
 	var digests []store.Digest
 	messages := map[store.Digest]broker.Accepted{}
 	for _, r := range received {
-		items, err := pushitem.Convert([]client.Item{s.item(r)})
+		item, err := s.pushItem(r)
 		if err != nil {
 			return 0, err
 		}
 		digest := store.DigestOf(tenant, s.name, r.Key)
 		if _, repeated := messages[digest]; !repeated {
-			digests, messages[digest] = append(digests, digest), broker.Accepted{PushItem: items[0], Tenant: tenant}
+			digests, messages[digest] = append(digests, digest), broker.Accepted{PushItem: item, Tenant: tenant}
 		}
 	}
 	for len(digests) > 0 {

@@ -14,6 +14,7 @@ import (
 	"waggle/broker/segment"
 	"waggle/client"
 	"waggle/client/worker"
+	"waggle/internal/lib/payload"
 	"waggle/internal/lib/retry"
 	"waggle/pg"
 )
@@ -144,9 +145,22 @@ func (d *destination) excludes(m *client.Message) bool {
 		metadata = metadata.WithSchemaVersion(m.SchemaVersion)
 	}
 
+	stored := m.Bytes()
+	if m.Wire != nil {
+		encoding, err := payload.ParseEncoding(string(m.Wire.Encoding))
+		if err != nil {
+			return false // only the group's filter can judge an encoding of a later release
+		}
+
+		metadata = metadata.WithEncoding(encoding)
+		if len(m.Wire.Key) > 0 {
+			return !d.filter.Match(metadata.WithRawKey(m.Wire.Key), stored)
+		}
+	}
+
 	// A client cannot tell an empty key from none, so either may match.
-	if m.Key == "" && d.filter.Match(metadata, m.Data) {
+	if m.Key == "" && d.filter.Match(metadata, stored) {
 		return false
 	}
-	return !d.filter.Match(metadata.WithKey([]byte(m.Key)), m.Data)
+	return !d.filter.Match(metadata.WithKey([]byte(m.Key)), stored)
 }

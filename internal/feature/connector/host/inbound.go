@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"waggle/broker"
+	"waggle/fault"
 	"waggle/internal/feature"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/webhook"
@@ -26,9 +27,9 @@ func (h *Host) Receive(ctx context.Context, name string, header http.Header, bod
 }
 
 // admit authenticates and validates a request to an HTTP source.
-func (h *Host) admit(name string, header http.Header, body []byte) (*source, tables.Received, error) {
-	refuse := func(status int, code, detail string) (*source, tables.Received, error) {
-		return nil, tables.Received{}, feature.Refuse(status, code, "%s", detail)
+func (h *Host) admit(name string, header http.Header, body []byte) (*source, arrival, error) {
+	refuse := func(status int, code, detail string) (*source, arrival, error) {
+		return nil, arrival{}, feature.Refuse(status, code, "%s", detail)
 	}
 
 	s := h.sources[name]
@@ -41,7 +42,8 @@ func (h *Host) admit(name string, header http.Header, body []byte) (*source, tab
 	}
 
 	id := cmp.Or(header.Get("Webhook-Id"), header.Get("X-GitHub-Delivery"), header.Get("Idempotency-Key"))
-	received := s.extract(connector.Message{ID: id, Header: header, Body: body})
+	message := connector.Message{ID: id, Header: header, Body: body, ContentType: header.Get(contentTypeHeader)}
+	received := s.extract(message)
 	if received.Error != "" {
 		return refuse(http.StatusBadRequest, "bad_message", received.Error)
 	}
@@ -57,6 +59,10 @@ func (s *source) conclude(stored bool, err error) (broker.PushStatus, error) {
 	switch {
 	case errors.Is(err, tables.ErrRejected):
 		return broker.Failed, feature.Refuse(http.StatusBadRequest, "bad_message", "%v", err)
+	case err != nil && broker.CauseOf(err).Reason == fault.MigrationRequired:
+		s.report(0, err)
+		detail := "the message was not stored: " + broker.CauseOf(err).Detail
+		return broker.Failed, feature.Refuse(http.StatusServiceUnavailable, "source_unavailable", "%s", detail)
 	case err != nil:
 		s.report(0, err)
 		const detail = "the message may not have been stored; send it again"

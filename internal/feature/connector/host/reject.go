@@ -13,7 +13,6 @@ import (
 	"waggle/client"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/pushitem"
-	tables "waggle/internal/lib/usertable/store"
 )
 
 // rejectedPayload is the payload of a source's dead letter or dead inbox row.
@@ -25,11 +24,12 @@ type rejectedPayload struct {
 }
 
 // reject stores a dead letter or a dead inbox row for a message that cannot be stored because of r.Error.
-func (s *source) reject(ctx context.Context, r tables.Received, m connector.Message) (err error) {
-	if m.Body == nil && m.Key != "" {
+func (s *source) reject(ctx context.Context, r arrival, m connector.Message) (err error) {
+	if m.Body == nil && m.Key != "" && !r.exact {
 		r.Error = "the message is a tombstone: it has a key and no body"
 	}
 
+	r = arrival{Received: r.Received} // the payload becomes JSON
 	r.Headers = s.storableHeaders(r)
 	payload := rejectedPayload{Body: m.Body}
 	if m.Key != r.Aggregate {
@@ -48,7 +48,7 @@ func (s *source) reject(ctx context.Context, r tables.Received, m connector.Mess
 }
 
 // storableHeaders returns the headers that are valid and fit a message.
-func (s *source) storableHeaders(r tables.Received) map[string]string {
+func (s *source) storableHeaders(r arrival) map[string]string {
 	all := r.Headers
 	kept := map[string]string{}
 	r.Payload = nil
@@ -65,7 +65,7 @@ func (s *source) storableHeaders(r tables.Received) map[string]string {
 }
 
 // storeDeadLetter puts the dead letter in the partition of its key, so that a replay joins that key's other messages.
-func (s *source) storeDeadLetter(ctx context.Context, r tables.Received) error {
+func (s *source) storeDeadLetter(ctx context.Context, r arrival) error {
 	items, err := pushitem.Convert([]client.Item{s.item(r)})
 	if err != nil {
 		return err

@@ -17,7 +17,6 @@ import (
 
 	"waggle/client"
 	"waggle/internal/feature/connector"
-	"waggle/internal/feature/pushitem"
 	"waggle/internal/lib/retry"
 	tables "waggle/internal/lib/usertable/store"
 )
@@ -45,31 +44,47 @@ func storable(text string) string {
 }
 
 // extract keeps only the listed headers, so that no credential is stored. Error is set for a message that no queue can take.
-func (s *source) extract(m connector.Message) tables.Received {
+func (s *source) extract(m connector.Message) arrival {
 	c, decoder := s.config, json.NewDecoder(bytes.NewReader(m.Body))
 	var document any
 	decoder.UseNumber()
 	_ = decoder.Decode(&document) // Convert validates the body
-	r := tables.Received{
+	r := arrival{Received: tables.Received{
 		Source: s.name, Payload: bytes.TrimSpace(m.Body), Headers: map[string]string{},
 		Key:       storable(cmp.Or(m.Header.Get(c.IdempotencyKeyHeader), c.IdempotencyKeyPath.Text(document), m.ID, m.Header.Get("X-Idempotency-Key"), m.Header.Get("X-Message-Id"), m.Position)),
 		Aggregate: storable(cmp.Or(c.AggregateIDPath.Text(document), m.Key, m.Header.Get("X-Message-Key"))),
 		EventType: storable(cmp.Or(m.Header.Get(c.EventTypeHeader), c.EventTypePath.Text(document))),
-	}
+	}}
 	for _, name := range append([]string{"traceparent", "tracestate"}, c.StoreHeaders...) {
 		if value := m.Header.Get(name); value != "" {
 			r.Headers[name] = value
 		}
 	}
-	if len(r.Payload) > maxMessageBytes {
-		r.Error = "the message exceeds 16 MiB"
-	} else if _, err := pushitem.Convert([]client.Item{s.item(r)}); err != nil || len(r.Payload) == 0 {
-		r.Error = fmt.Sprint("not a valid JSON message: ", cmp.Or(err, errors.New("the body is empty")))
+	if c.Payloads == "any" {
+		s.keepExactly(&r, m, c.AggregateIDPath.Text(document) != "")
 	}
+
+	r.Error = s.refusal(r)
 	return r
 }
 
-func (s *source) item(r tables.Received) client.Item {
+// refusal says why no queue can take a message, or is empty.
+func (s *source) refusal(r arrival) string {
+	if len(r.Payload) > maxMessageBytes {
+		return "the message exceeds 16 MiB"
+	}
+
+	_, err := s.pushItem(r)
+	switch {
+	case r.exact && err != nil:
+		return fmt.Sprint("not a valid message: ", err)
+	case !r.exact && (err != nil || len(r.Payload) == 0):
+		return fmt.Sprint("not a valid JSON message: ", cmp.Or(err, errors.New("the body is empty")))
+	}
+	return ""
+}
+
+func (s *source) item(r arrival) client.Item {
 	item := client.Item{Queue: s.config.Queue, TransactionID: s.name + ":" + r.Key, Key: r.Aggregate, Payload: r.Payload, Headers: r.Headers}
 	if r.EventType != "" {
 		client.WithHeader(connector.TopicHeader, r.EventType)(&item)
@@ -78,16 +93,16 @@ func (s *source) item(r tables.Received) client.Item {
 }
 
 // store commits a message and reports whether it is new.
-func (s *source) store(ctx context.Context, r tables.Received) (stored bool, err error) {
+func (s *source) store(ctx context.Context, r arrival) (stored bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	switch {
 	case s.inbox != nil:
-		return s.inbox.Receive(ctx, r)
+		return s.inbox.Receive(ctx, r.row())
 	case r.Error != "":
 		return true, s.storeDeadLetter(ctx, r)
 	}
-	n, err := s.enqueue(ctx, []tables.Received{r})
+	n, err := s.enqueue(ctx, []arrival{r})
 	return n > 0, err
 }
 
@@ -114,7 +129,7 @@ func (s *source) run(ctx context.Context) {
 
 // storeAll implements connector.Store. Valid messages for a queue share transactions.
 func (s *source) storeAll(ctx context.Context, messages []connector.Message) error {
-	var batch []tables.Received
+	var batch []arrival
 	size := 0
 	for _, m := range messages {
 		// A message without any ID gets a random one: its retries are duplicates, and no other message is.
@@ -139,7 +154,7 @@ func (s *source) storeAll(ctx context.Context, messages []connector.Message) err
 	return s.storeBatch(ctx, batch)
 }
 
-func (s *source) storeBatch(ctx context.Context, batch []tables.Received) error {
+func (s *source) storeBatch(ctx context.Context, batch []arrival) error {
 	if len(batch) == 0 {
 		return nil
 	}
@@ -156,7 +171,7 @@ func (s *source) storeBatch(ctx context.Context, batch []tables.Received) error 
 }
 
 // storeOrReject commits one message, or else its dead letter.
-func (s *source) storeOrReject(ctx context.Context, r tables.Received, m connector.Message) error {
+func (s *source) storeOrReject(ctx context.Context, r arrival, m connector.Message) error {
 	return s.persist(ctx, func(ctx context.Context) error {
 		if r.Error != "" {
 			return s.reject(ctx, r, m)

@@ -12,11 +12,10 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker"
-	"waggle/client"
+	"waggle/broker/segment"
 	"waggle/fault"
 	"waggle/internal/feature"
 	"waggle/internal/feature/connector"
-	"waggle/internal/feature/pushitem"
 	"waggle/internal/feature/spool"
 	tables "waggle/internal/lib/usertable/store"
 )
@@ -97,37 +96,44 @@ type envelope struct {
 	Aggregate string            `json:"aggregate,omitempty"`
 	EventType string            `json:"eventType,omitempty"`
 	Headers   map[string]string `json:"headers,omitempty"`
+	// Exact and Metadata are set by a source that takes any payload.
+	Exact    bool             `json:"exact,omitempty"`
+	Metadata segment.Metadata `json:"metadata,omitempty"`
 }
 
 // toSpooled returns the message as the spool stores it. It fails if the source's queue is known to refuse it.
-func (h Spooling) toSpooled(s *source, received tables.Received) (broker.Accepted, error) {
+func (h Spooling) toSpooled(s *source, received arrival) (broker.Accepted, error) {
 	if s.config.Consumption != "pull" {
-		items, err := pushitem.Convert([]client.Item{s.item(received)})
+		item, err := s.pushItem(received)
 		if err != nil {
 			return broker.Accepted{}, err
 		}
-		if err := h.Spool.Precheck(s.tenant(), &items[0]); err != nil {
+		if err := h.Spool.Precheck(s.tenant(), &item); err != nil {
 			return broker.Accepted{}, err
 		}
 	}
 
-	metadata, err := json.Marshal(envelope{received.Aggregate, received.EventType, received.Headers})
+	metadata, err := json.Marshal(envelope{
+		Aggregate: received.Aggregate, EventType: received.EventType, Headers: received.Headers,
+		Exact: received.exact, Metadata: received.metadata,
+	})
 	item := broker.PushItem{Queue: s.name, TransactionID: received.Key, Metadata: metadata, Payload: received.Payload}
 	return broker.Accepted{PushItem: item, Tenant: s.tenant()}, err
 }
 
-func fromSpooled(message broker.Accepted) (tables.Received, error) {
+func fromSpooled(message broker.Accepted) (arrival, error) {
 	fields := envelope{Headers: map[string]string{}}
 	err := json.Unmarshal(message.Metadata, &fields)
-	return tables.Received{
+	received := tables.Received{
 		Source: message.Queue, Key: message.TransactionID, Payload: message.Payload,
 		Aggregate: fields.Aggregate, EventType: fields.EventType, Headers: fields.Headers,
-	}, err
+	}
+	return arrival{Received: received, exact: fields.Exact, metadata: fields.Metadata}, err
 }
 
 // Replay stores spooled messages through their sources. It implements spool.Sink.
 func (h *Host) Replay(ctx context.Context, messages []broker.Accepted) error {
-	bySource := map[*source][]tables.Received{}
+	bySource := map[*source][]arrival{}
 	for _, message := range messages {
 		s, err := h.sourceOf(message.Tenant, message.Queue)
 		if err != nil {
@@ -159,7 +165,7 @@ func (h *Host) sourceOf(tenant uuid.UUID, name string) (*source, error) {
 	return s, nil
 }
 
-func (s *source) replay(ctx context.Context, messages []tables.Received) error {
+func (s *source) replay(ctx context.Context, messages []arrival) error {
 	if s.inbox != nil {
 		for _, received := range messages {
 			if err := s.replayToInbox(ctx, received); err != nil {
@@ -179,7 +185,7 @@ func (s *source) replay(ctx context.Context, messages []tables.Received) error {
 }
 
 // replayToInbox stores a message that the inbox cannot hold as a dead row, because its sender cannot be told any more.
-func (s *source) replayToInbox(ctx context.Context, received tables.Received) error {
+func (s *source) replayToInbox(ctx context.Context, received arrival) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 

@@ -97,31 +97,48 @@ func (s *sender) Close() {
 	s.single.Close()
 }
 
-// isRefusal reports whether Kafka objects to a batch's content: its size, or a missing key in a compacted topic.
+// isRefusal reports whether Kafka objects to a batch's content: its size, its timestamps, or a missing key in a
+// compacted topic.
 func isRefusal(err error) bool {
 	return errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge) ||
-		errors.Is(err, kerr.InvalidRecord)
+		errors.Is(err, kerr.InvalidRecord) || errors.Is(err, kerr.InvalidTimestamp)
 }
 
 func (s *sender) produce(ctx context.Context, producer *client, m connector.Message) error {
-	record := &kgo.Record{
-		Value:   m.Body,
-		Context: context.WithValue(ctx, orderingKey{}, cmp.Or(m.Key, m.Partition)),
-	}
-	if m.Key != "" {
-		record.Key = []byte(m.Key)
-	}
-	for name, values := range m.Header {
-		for _, value := range values {
-			record.Headers = append(record.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
-		}
-	}
+	record := recordOf(m)
+	record.Context = context.WithValue(ctx, orderingKey{}, cmp.Or(string(record.Key), m.Partition))
 
 	err := producer.ProduceSync(ctx, record).FirstErr()
 	if err != nil {
 		return s.diagnose(ctx, producer, err)
 	}
 	return nil
+}
+
+// recordOf puts a message's exact headers before the others.
+func recordOf(m connector.Message) *kgo.Record {
+	record := &kgo.Record{Value: m.Body}
+	if m.Key != "" {
+		record.Key = []byte(m.Key)
+	}
+
+	if exact := m.Exact; exact != nil {
+		record.Key = exact.Key
+		record.Timestamp = exact.Timestamp
+		if exact.Null {
+			record.Value = nil
+		}
+		for _, h := range exact.Headers {
+			record.Headers = append(record.Headers, kgo.RecordHeader{Key: string(h.Name), Value: h.Value})
+		}
+	}
+
+	for name, values := range m.Header {
+		for _, value := range values {
+			record.Headers = append(record.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
+		}
+	}
+	return record
 }
 
 // diagnose names the cause of a failure. The library returns only the timeout for what it was retrying.

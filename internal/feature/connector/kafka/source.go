@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"waggle/broker/segment"
 	"waggle/internal/feature/connector"
 )
 
@@ -222,9 +223,22 @@ func messages(records []*kgo.Record) []connector.Message {
 			Key:      string(r.Key),
 			Header:   header(r.Headers),
 			Body:     r.Value,
+			Exact:    exactOf(r),
 		}
 	}
 	return converted
+}
+
+func exactOf(r *kgo.Record) *connector.Exact {
+	exact := &connector.Exact{Key: r.Key, Null: r.Value == nil}
+	if r.Timestamp.UnixMilli() >= 0 { // Kafka writes -1 for a record without one
+		exact.Timestamp = r.Timestamp
+	}
+
+	for _, h := range r.Headers {
+		exact.Headers = append(exact.Headers, segment.Header{Name: []byte(h.Key), Value: h.Value})
+	}
+	return exact
 }
 
 // header keeps the last value of a repeated name, as Kafka's lastHeader does. A null value means that there is none.

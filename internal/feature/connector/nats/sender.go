@@ -42,6 +42,10 @@ func (s *sender) Send(ctx context.Context, m connector.Message) error {
 		return err
 	}
 
+	if m.ContentType != "" {
+		m.Header.Set("Content-Type", m.ContentType)
+	}
+
 	subject := s.config.Subject
 	message := &nats.Msg{Subject: subject, Data: m.Body, Header: nats.Header(m.Header)}
 	_, err = js.PublishMsg(ctx, message, jetstream.WithMsgID(subject+":"+m.ID))

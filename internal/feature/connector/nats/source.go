@@ -287,5 +287,7 @@ func message(delivery *nats.Msg, metadata *nats.MsgMetadata) connector.Message {
 		Position: fmt.Sprintf("%d/%d", metadata.Sequence.Stream, metadata.Timestamp.UnixNano()),
 		Header:   header,
 		Body:     delivery.Data,
+
+		ContentType: header.Get("Content-Type"),
 	}
 }

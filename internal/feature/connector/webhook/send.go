@@ -80,7 +80,7 @@ func (s *sender) Send(ctx context.Context, m connector.Message) error {
 		return err
 	}
 	request.Header = m.Header
-	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set("Content-Type", m.MediaType())
 	if err := errors.Join(s.sign(m), s.authenticate(request)); err != nil {
 		return err
 	}

@@ -1,0 +1,28 @@
+package host
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"waggle/client"
+	"waggle/internal/feature/connector"
+)
+
+func TestOnlyKafkaGetsLargeKeysAndHeaderLists(t *testing.T) {
+	t.Parallel()
+	m := &client.Message{Data: []byte("1"), Headers: map[string]string{"h": "v"}, Wire: &client.Wire{
+		Key:     bytes.Repeat([]byte{0xff}, maxHeaderKeyBytes+1),
+		Headers: slices.Repeat([]client.WireHeader{{Name: []byte("h"), Value: []byte("v")}}, 65),
+	}}
+
+	for kind, headers := range map[string]int{"kafka": 65, "rabbitmq": 1} {
+		d := destination{config: &connector.Destination{Type: kind}}
+		out := d.outgoing(m, "q", 1)
+		require.Len(t, out.Exact.Headers, headers, kind)
+		require.Equal(t, m.Wire.Key, out.Exact.Key, kind)
+		require.NotContains(t, out.Header, "X-Message-Key-Base64", kind)
+	}
+}
