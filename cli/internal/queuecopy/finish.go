@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -172,5 +173,10 @@ func (r *reader) checksum(ctx context.Context, offset int64) ([]byte, error) {
 
 	sum := sha256.New()
 	fmt.Fprintf(sum, "%q %q %q %d %s", transactionID(m), m.Key, m.Headers, m.SchemaVersion, m.Data)
+	if m.Wire != nil {
+		if err := json.NewEncoder(sum).Encode(itemOf(r.queue, m).Wire); err != nil {
+			return nil, err
+		}
+	}
 	return sum.Sum(nil), nil
 }

@@ -86,14 +86,18 @@ func (q *Queue) push(
 		seen[transactionID(r)] = true
 		c.noteCompacted(r.Offset, sourceStart)
 		c.add(r.Offset)
-		t.Push = append(t.Push, client.Item{
-			Queue: q.Name, Partition: partition, TransactionID: transactionID(r), Payload: r.Data, Key: r.Key, Headers: r.Headers, SchemaVersion: r.SchemaVersion,
-		})
+
+		item := itemOf(q.Name, r)
+		item.Partition, item.TransactionID = partition, transactionID(r)
+		t.Push = append(t.Push, item)
 	}
 	t.KV = c.write()
 	result, err := q.To.Transact(ctx, t)
 	if errors.Is(err, client.ErrDuplicate) {
 		result, err = q.pushDuplicates(ctx, t)
+	}
+	if errors.Is(err, client.ErrUnsupported) {
+		return nil, fmt.Errorf("the target cannot store these messages unchanged: %w", err)
 	}
 	if err != nil {
 		return nil, err
