@@ -147,7 +147,7 @@ func (c *AckCmd) lineOf(l *popLine, err error) *ackLine {
 	line.ack.Offset = l.Offset
 	line.alone = leasesMessages(l.Delivery)
 	if l.Delivery == client.PerKey {
-		line.key = l.Key
+		line.key = exactKey(l.Key, l.Wire)
 	}
 	return line
 }

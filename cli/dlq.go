@@ -11,6 +11,7 @@ import (
 // DLQCmd groups the commands about dead letters.
 type DLQCmd struct {
 	List   DLQListCmd   `cmd:"" help:"List dead letters, newest failure first."`
+	Get    dlqGetCmd    `cmd:"" help:"Print the payload of a dead letter."`
 	Replay DLQReplayCmd `cmd:"" help:"Deliver dead letters again, to the group that failed them or to all."`
 	Delete DLQDeleteCmd `cmd:"" help:"Delete the dead letters of a queue."`
 }
@@ -47,6 +48,26 @@ func (c *DLQListCmd) Run(ctx context.Context, s *Session) error {
 			})
 		}
 		table(w, rows)
+	})
+}
+
+type dlqGetCmd struct {
+	Remote
+	rawOutput
+	ID string `arg:"" help:"Dead letter ID from dlq list."`
+}
+
+// Run implements the command.
+func (c *dlqGetCmd) Run(ctx context.Context, s *Session) error {
+	read := func(cl *client.Client) (*client.DeadLetterMessage, error) {
+		letter, err := cl.DeadLetter(ctx, c.ID)
+		return &letter, err
+	}
+	if c.Raw {
+		return requestRaw(&c.Remote, s, read)
+	}
+	return request(&c.Remote, s, read, func(w io.Writer, letter *client.DeadLetterMessage) {
+		_ = writeJSON(w, letter.Data, "") // print reports write errors
 	})
 }
 

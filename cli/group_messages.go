@@ -76,7 +76,7 @@ func (c *GroupMessagesCmd) printPage(w io.Writer, page *client.OpenMessagePage) 
 		}
 
 		rows = append(rows, []string{
-			m.Partition, number(m.Offset), orDash(m.TransactionID), orDash(m.Key), state,
+			m.Partition, number(m.Offset), orDash(m.TransactionID), orDash(shownKey(m)), state,
 			number(int64(m.Attempt)), waitsUntil(m), orDash(shortError(m.LastError)),
 		})
 	}

@@ -63,7 +63,8 @@ type PopCmd struct {
 	Lease      time.Duration `help:"Lease duration in whole seconds. Defaults to the queue's lease time."`
 	From       string        `env:"-" help:"Start position of a new group: beginning, end, a date such as 2031-04-05 or 2031-04-05T06:07:08Z (UTC by default), or an age such as 2h or 7d."`
 	Limit      int           `help:"Keep consuming up to this total number of messages."`
-	DataOnly   bool          `help:"Print only the payloads."`
+	DataOnly   bool          `xor:"form" help:"Print only the payloads."`
+	Raw        bool          `env:"-" xor:"form" help:"Write the payloads' original bytes, without separators."`
 	Verbose    bool          `short:"v" env:"-" help:"Report failed requests on standard error, including those that succeed on retry."`
 
 	// Delivery is the group's mode. The group's first pop sets it.
@@ -91,6 +92,7 @@ type popLine struct {
 	Headers         map[string]string   `json:"headers,omitempty"`
 	SchemaVersion   uint32              `json:"schemaVersion,omitempty"`
 	Data            json.RawMessage     `json:"data"`
+	Wire            *client.Wire        `json:"wire,omitempty"`
 }
 
 // Help explains the output.
@@ -99,6 +101,9 @@ func (c *PopCmd) Help() string {
 deliveryAttempt, createdAt and data. "waggle ack" reads this format. By default, pop sends one request. With --limit it
 continues until it reaches the limit or no messages are available; with --follow, until interrupted. An empty result is
 not an error.
+
+A message that is not JSON, or has a binary key or headers, also has the field wire.
+"waggle push --messages" restores it.
 
 With --delivery key or message, a lease holds single messages, and each line also has the fields delivery and offset.`
 }
@@ -351,7 +356,9 @@ func (p *popper) write(got *client.PopAnswer, m client.Message) error {
 		data = json.RawMessage("null")
 	}
 	p.buffer.Reset()
-	if p.command.DataOnly {
+	if p.command.Raw {
+		p.buffer.Write(m.Bytes())
+	} else if p.command.DataOnly {
 		if err := json.Compact(&p.buffer, data); err != nil {
 			return err
 		}
@@ -361,6 +368,7 @@ func (p *popper) write(got *client.PopAnswer, m client.Message) error {
 		Group: m.Group, LeaseID: m.LeaseID, DeliveryAttempt: m.DeliveryAttempt,
 		CreatedAt: m.CreatedAt.UTC().Format(createdAtLayout), TraceID: m.TraceID, ProducerSub: m.ProducerSub, Data: data,
 		Key: m.Key, Headers: m.Headers, SchemaVersion: m.SchemaVersion, Delivery: m.Delivery, Offset: m.Ack().Offset,
+		Wire: m.Wire,
 	}, ""); err != nil {
 		return err
 	}

@@ -39,13 +39,17 @@ type PushCmd struct {
 	MaxLine     int           `default:"1048576" help:"Maximum line length in bytes; longer lines are refused."`
 	RetryFor    time.Duration `default:"30s" help:"How long to retry a failed batch after at least one line has been stored."`
 
-	Format        string   `env:"-" enum:"auto,jsonl,json,array,values,csv,tsv" default:"auto" help:"Input format: auto, jsonl, array, values (concatenated JSON), json (array or values), csv or tsv."`
+	Format string `env:"-" enum:"auto,jsonl,json,array,values,csv,tsv,raw" default:"auto" help:"Format: ${enum}."`
+
 	Encoding      string   `env:"-" help:"Input encoding, such as windows-1251. Detected by default."`
 	DryRun        bool     `env:"-" help:"Check the input and show its first messages without contacting a broker."`
 	Key           string   `env:"-" xor:"key" help:"Key for all messages."`
 	KeyBy         string   `env:"-" xor:"key" help:"Top-level field to use as each message's key. Messages with the same key stay in order."`
 	Header        []string `env:"-" sep:"none" placeholder:"NAME=VALUE" help:"Header for all messages. Can be repeated."`
 	SchemaVersion uint32   `env:"-" help:"Schema version of the payloads."`
+
+	KeyBase64 string `env:"-" xor:"key" name:"key-base64" help:"Key of any bytes for all messages, in base64."`
+	Messages  bool   `env:"-" help:"Read whole messages as pop and tail print them, instead of payloads."`
 
 	Delay time.Duration `env:"-" xor:"when" help:"Deliver the messages after this delay, such as 10m, using timers."`
 	At    string        `env:"-" xor:"when" help:"Deliver the messages at this time, using timers. UTC unless it has an offset."`
@@ -59,6 +63,10 @@ func (c *PushCmd) Help() string {
 	return `Each line of JSON Lines, element of a JSON array or row of a table becomes one message. Format, encoding and
 compression are detected; check the result with --dry-run. A line that is invalid JSON, is too
 long or lacks the --partition-by field is refused and reported by number. The other lines are stored, and the exit code is 1.
+
+The format values is concatenated JSON, and json is array or values. With raw, the whole input is one message of any
+bytes. With --messages, each record has its payload in data, payload or payloadBase64, and may have partition, key,
+headers, schemaVersion and wire. Flags take precedence.
 
 A line's transactionId is a hash of the source name, line number and text. Pushing the same source again within the
 queue's deduplication window creates no duplicates, so you can rerun an interrupted push or resume it with --from.
@@ -150,7 +158,7 @@ func (c *PushCmd) Run(ctx context.Context, s *Session) error {
 	refusals := 0
 	p := &pipeline{
 		client: cl, template: template, partitionBy: c.PartitionBy, keyBy: c.KeyBy, source: source,
-		delayBy: c.DelayBy, atBy: c.AtBy,
+		delayBy: c.DelayBy, atBy: c.AtBy, raw: records.Format == recordfile.Raw, messages: c.Messages,
 		batch: c.Batch, workers: c.Concurrency, retryFor: c.RetryFor,
 		retrying: func(cause fault.Cause) { bar.notice(fmt.Sprintf("push: %v, retrying", cause)) },
 		refuse: func(line int64, reason string) {
@@ -209,7 +217,7 @@ func (c *PushCmd) check() error {
 	case c.MaxLine < 1:
 		return usageError("--max-line %d: must be at least 1", c.MaxLine)
 	}
-	return nil
+	return c.checkRaw()
 }
 
 // open returns the input and its size, -1 when that is unknown.
@@ -276,10 +284,14 @@ func (c *PushCmd) resume(cl *client.Client, source string, stream bool, line int
 	flag("--delay-by", c.DelayBy, "")
 	flag("--at-by", c.AtBy, "")
 	flag("--key", c.Key, "")
+	flag("--key-base64", c.KeyBase64, "")
 	flag("--key-by", c.KeyBy, "")
 	flag("--schema-version", number(int64(c.SchemaVersion)), "0")
 	for _, header := range c.Header {
 		flag("--header", header, "")
+	}
+	if c.Messages {
+		words = append(words, "--messages")
 	}
 	if c.Source != "" || stream {
 		words = append(words, "--source", shellWord(source))

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -60,7 +59,13 @@ func (c *PushCmd) template() (client.Item, error) {
 		}
 		item.Headers[name] = value
 	}
-	return item, nil
+	if c.KeyBase64 == "" {
+		return item, nil
+	}
+
+	key, err := decodeKey("--key-base64", c.KeyBase64)
+	setKey(&item, key)
+	return item, err
 }
 
 // previewMessages is how many messages a dry run shows.
@@ -73,7 +78,7 @@ func (d *dryRun) Push(_ context.Context, items []client.Item) ([]client.PushResu
 	results := make([]client.PushResult, len(items))
 	for i, item := range items {
 		if results[i].Status = client.Queued; len(d.preview) < previewMessages {
-			d.preview = append(d.preview, fmt.Sprintf("%.500s", item.Payload))
+			d.preview = append(d.preview, previewOf(&item))
 		}
 	}
 	return results, nil

@@ -45,6 +45,8 @@ type pipeline struct {
 	batch       int
 	workers     int
 	retryFor    time.Duration
+	// raw says that a record is a payload of any bytes, and messages that it is a whole message.
+	raw, messages bool
 	// refuse is told of each line that is not stored for its own fault.
 	refuse func(line int64, reason string)
 	// retrying, if set, is called once for each cause of an outage.
@@ -147,7 +149,7 @@ func (p *pipeline) read(ctx context.Context, lines *recordfile.Reader, from int6
 }
 
 func (p *pipeline) dispatch(ctx context.Context, next scanned, queues []chan entry) {
-	if next.Refused == nil && len(next.Text) == 0 {
+	if next.Refused == nil && len(next.Text) == 0 && !p.raw {
 		p.done(next.Number)
 		return
 	}
@@ -160,8 +162,9 @@ func (p *pipeline) dispatch(ctx context.Context, next scanned, queues []chan ent
 		p.refuseLine(next.Number, err.Error())
 		return
 	}
+	worker := workerOf(cmp.Or(item.Partition, exactKey(item.Key, item.Wire)), len(queues))
 	select {
-	case queues[workerOf(cmp.Or(item.Partition, item.Key), len(queues))] <- entry{next.Number, item}:
+	case queues[worker] <- entry{next.Number, item}:
 	case <-ctx.Done():
 		p.fail(next.Number)
 	}
@@ -176,11 +179,20 @@ func workerOf(partition string, workers int) int {
 func (p *pipeline) item(text []byte, line int64) (item client.Item, err error) {
 	item = p.template
 	item.Payload, item.TransactionID = text, lineID(p.source, line, text)
-	if p.partitionBy != "" {
+	if p.raw {
+		setBytes(&item, text)
+	}
+	if p.messages {
+		err = readMessage(&item, text)
+	}
+	if p.partitionBy != "" && err == nil {
 		item.Partition, err = fieldOf(text, "partition", p.partitionBy)
 	}
 	if p.keyBy != "" && err == nil {
 		item.Key, err = fieldOf(text, "key", p.keyBy)
+		if item.Wire != nil {
+			item.Wire.Key = nil
+		}
 	}
 	if p.delayBy != "" && err == nil {
 		item.Delay, err = delayOf(text, p.delayBy)
@@ -212,7 +224,7 @@ func (p *pipeline) work(ctx context.Context, queue <-chan entry) error {
 
 func (p *pipeline) collect(first entry, queue <-chan entry) []entry {
 	batch := []entry{first}
-	size := len(first.item.Payload)
+	size := requestBytes(&first.item)
 	for len(batch) < p.batch && size < maxBatchBytes {
 		select {
 		case e, open := <-queue:
@@ -220,7 +232,7 @@ func (p *pipeline) collect(first entry, queue <-chan entry) []entry {
 				return batch
 			}
 			batch = append(batch, e)
-			size += len(e.item.Payload)
+			size += requestBytes(&e.item)
 		default:
 			return batch
 		}
@@ -342,7 +354,7 @@ func (p *pipeline) divide(ctx context.Context, batch []entry, refusal error) err
 // worthRetrying: an outage may end, a refusal does not. Before the first line is stored, a wrong URL is the likelier
 // reason, or a setting that the broker names, and nobody wants to wait for that.
 func (p *pipeline) worthRetrying(err error, started time.Time) bool {
-	if errors.Is(err, errTimersUnknown) {
+	if errors.Is(err, errTimersUnknown) || errors.Is(err, client.ErrUnsupported) {
 		return false
 	}
 	var refused *client.Error

@@ -202,7 +202,7 @@ func keyOf(m *client.OpenMessage) string {
 	if m.ID == "" {
 		return "a key that this broker cannot read"
 	}
-	return fmt.Sprintf("key %q", m.Key)
+	return fmt.Sprintf("key %q", shownKey(m))
 }
 
 func messagesAre(n int64) string {

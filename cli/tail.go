@@ -25,7 +25,8 @@ type tailCmd struct {
 	Lines     int    `short:"n" aliases:"limit" env:"-" default:"10" help:"Number of most recent messages to print, at most 10,000."`
 	All       bool   `env:"-" help:"Print all retained messages, partition by partition."`
 	Follow    bool   `short:"f" env:"-" help:"Keep printing new messages until interrupted."`
-	DataOnly  bool   `env:"-" help:"Print only the payloads."`
+	DataOnly  bool   `env:"-" xor:"form" help:"Print only the payloads."`
+	Raw       bool   `env:"-" xor:"form" help:"Write the payloads' original bytes, without separators."`
 }
 
 // Run implements the command.
@@ -185,6 +186,9 @@ func (t *tailer) read(ctx context.Context, p client.PartitionRange, from int64, 
 }
 
 func (t *tailer) print(line tailLine) error {
+	if t.Raw {
+		return writeRaw(t.out, line.Bytes())
+	}
 	if t.DataOnly {
 		return writeJSON(t.out, line.Data, "")
 	}

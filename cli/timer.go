@@ -69,8 +69,12 @@ type timerTarget struct {
 	TimerKey string `arg:"" help:"Timer key."`
 }
 
+type timerGetCmd struct {
+	timerTarget
+	rawOutput
+}
+
 type (
-	timerGetCmd    timerTarget
 	timerCancelCmd timerTarget
 	timerRetryCmd  timerTarget
 )
@@ -99,6 +103,15 @@ func writeTimerResult(w io.Writer, r client.TimerResult) { printf(w, "%s %s\n", 
 
 // Run implements the command.
 func (c *timerGetCmd) Run(ctx context.Context, s *Session) error {
+	if c.Raw {
+		return requestRaw(&c.Remote, s, func(cl *client.Client) (*client.Timer, error) {
+			t, err := findTimer(ctx, cl, c.Queue, c.TimerKey)
+			if err == nil && t.PayloadZstd {
+				printf(s.Stderr, "waggle: the payload is compressed; pipe it through `zstd -d`\n")
+			}
+			return t, err
+		})
+	}
 	return request(&c.Remote, s, func(cl *client.Client) (*client.Timer, error) {
 		return findTimer(ctx, cl, c.Queue, c.TimerKey)
 	}, func(w io.Writer, t *client.Timer) {

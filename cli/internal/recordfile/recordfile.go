@@ -24,6 +24,8 @@ const (
 	Values Format = "values"
 	CSV    Format = "csv"
 	TSV    Format = "tsv"
+	// Raw makes the whole input one record of any bytes. It is never detected.
+	Raw Format = "raw"
 )
 
 // Options describe the input. Only MaxRecord is required.
@@ -60,6 +62,9 @@ func (r *Reader) Next() (Record, error) { return r.next() }
 
 // Unit names what Record.Number counts.
 func (r *Reader) Unit() string {
+	if r.Format == Raw {
+		return "input"
+	}
 	if r.Format == Array || r.Format == Values {
 		return "value"
 	}
@@ -71,6 +76,10 @@ func Open(input io.Reader, o Options) (*Reader, error) {
 	if o.Note == nil {
 		o.Note = func(string) {}
 	}
+	if o.Format == Raw {
+		return &Reader{Format: Raw, next: (&rawReader{in: input, max: o.MaxRecord}).next}, nil
+	}
+
 	text, err := decode(input, o.Encoding)
 	if err != nil {
 		return nil, err
