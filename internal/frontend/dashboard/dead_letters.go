@@ -88,7 +88,8 @@ func (v *visit) letterTable(letters []client.DeadLetterMessage) {
 	for _, l := range paged(v, s, letters) {
 		at := moment(&l.FailedAt)
 		at.Href = href("dead-letter", "id", l.ID)
-		s.add(cell{Text: "Select " + l.ID, Check: l.ID}, at, queueLink(l.Queue), groupLink(l.Queue, l.Group), text(shorten(l.Error, 200)), preview(l.Data))
+		s.add(cell{Text: "Select " + l.ID, Check: l.ID}, at, queueLink(l.Queue), groupLink(l.Queue, l.Group),
+			text(shorten(l.Error, 200)), payloadPreview(l.Data, l.Wire))
 	}
 }
 
@@ -103,11 +104,17 @@ func (v *visit) deadLetter() {
 		v.Buttons = append(v.Buttons, v.button(action, "selected", l.ID, "back", href("dead-letters")))
 	}
 	v.section("Error").Code = cmp.Or(l.Error, "(no error text)")
-	v.section("Payload").Code = indented(l.Data)
+	v.showPayload(l.Data, l.Wire)
 	s := v.section("Metadata", "Field", "Value")
 	s.add(text("Queue"), queueLink(l.Queue))
 	s.add(text("Group"), groupLink(l.Queue, l.Group))
-	s.addFields(l.Headers, []stat{{"Failed", moment(&l.FailedAt).Text}, {"Retries", number(l.RetryCount).Text}, {"Partition", l.Partition}, {"Transaction ID", l.TransactionID}, {"Key", l.Key}})
+	fields := []stat{
+		{"Failed", moment(&l.FailedAt).Text},
+		{"Retries", number(l.RetryCount).Text},
+		{"Partition", l.Partition},
+		{"Transaction ID", l.TransactionID},
+	}
+	s.addMessageFields(fields, l.Key, l.Headers, l.Wire)
 }
 
 // selected returns the IDs of the selected dead letters, oldest first. One value can hold several, separated by spaces.
@@ -122,7 +129,8 @@ func (v *visit) showSelected() []field {
 	s := v.section(choose(len(ids) > 10, "The oldest 10", "Selected"), "ID", "Queue", "Group", "Error", "Payload").orElse("No existing dead letter is selected.", "")
 	for _, id := range ids[:min(len(ids), 10)] {
 		if l, err := get[client.DeadLetterMessage](v, "dlq/"+url.PathEscape(id)); !errors.Is(err, client.ErrNotFound) && v.ok(err) {
-			s.add(text(l.ID), text(l.Queue), text(groupName(l.Group)), text(shorten(l.Error, 200)), preview(l.Data))
+			s.add(text(l.ID), text(l.Queue), text(groupName(l.Group)), text(shorten(l.Error, 200)),
+				payloadPreview(l.Data, l.Wire))
 		}
 	}
 	return nil

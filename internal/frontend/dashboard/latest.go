@@ -1,6 +1,8 @@
 package dashboard
 
 import (
+	"encoding/base64"
+	"net/http"
 	"strconv"
 
 	"waggle/client"
@@ -14,6 +16,14 @@ func (v *visit) latest() {
 		Partition: v.filter("partition", "Partition (optional)"),
 	}
 	v.Subtitle = "Viewing consumes nothing"
+	if encoded := v.filter("keyBase64", "Or key in base64"); encoded != "" {
+		key, err := base64.StdEncoding.DecodeString(encoded)
+		if err != nil || query.Key != "" {
+			v.ok(refuse(http.StatusBadRequest, "Enter the key once: as text, or in base64 with padding."))
+			return
+		}
+		query.Key = string(key)
+	}
 	if query.Queue == "" || query.Key == "" {
 		v.section("Payload").orElse("Enter a compacted queue and a key, or run:", "waggle queue get QUEUE KEY")
 		return
@@ -34,8 +44,8 @@ func (v *visit) latest() {
 		fields = append(fields, stat{"Schema version", strconv.FormatUint(uint64(m.SchemaVersion), 10)})
 	}
 
-	v.section("Payload").Code = indented(m.Data)
+	v.showPayload(m.Data, m.Wire)
 	s := v.section("Metadata", "Field", "Value")
 	s.add(text("Queue"), queueLink(m.Queue))
-	s.addFields(m.Headers, fields)
+	s.addMessageFields(fields, m.Key, m.Headers, m.Wire)
 }

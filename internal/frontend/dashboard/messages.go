@@ -1,7 +1,6 @@
 package dashboard
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,6 +21,8 @@ type message struct {
 	Data                                                                                              json.RawMessage
 	Headers                                                                                           map[string]string
 	SchemaVersion                                                                                     json.Number
+
+	Wire *client.Wire
 }
 
 func (m *message) badge() cell {
@@ -57,7 +58,8 @@ func (v *visit) messages() {
 	for _, m := range list {
 		at := moment(&m.CreatedAt)
 		at.Href = href("message", "partitionId", m.PartitionID, "id", m.ID, "transactionId", m.TransactionID)
-		s.add(at, queueLink(m.Queue), text(m.Partition), text(m.Key), m.badge(), preview(m.Data))
+		s.add(at, queueLink(m.Queue), text(m.Partition), text(keyText(m.Key, m.Wire)), m.badge(),
+			payloadPreview(m.Data, m.Wire))
 	}
 }
 
@@ -103,7 +105,7 @@ func (v *visit) message() {
 	if !v.ok(err) {
 		return
 	}
-	v.section("Payload").Code = indented(m.Data)
+	v.showPayload(m.Data, m.Wire)
 	s := v.section("Metadata", "Field", "Value")
 	s.add(text("Queue"), queueLink(m.Queue))
 	s.add(text("Status"), m.badge())
@@ -113,12 +115,11 @@ func (v *visit) message() {
 		{"Message ID", m.ID},
 		{"Transaction ID", m.TransactionID},
 		{"Partition", m.Partition},
-		{"Key", m.Key},
 		{"Schema version", m.SchemaVersion.String()},
 		{"Producer", m.ProducerSub},
 		{"Trace ID", m.TraceID},
 	}
-	s.addFields(m.Headers, fields)
+	s.addMessageFields(fields, m.Key, m.Headers, m.Wire)
 	list, err := get[struct{ Traces []trace }](v, "traces/"+messagePath(m.PartitionID, m.TransactionID))
 	v.ok(err)
 	s = v.section("Traces", "Time", "Event", "Group", "Data").orElse("No trace events. Consumers record them with:", "POST /api/v1/traces")
@@ -130,7 +131,7 @@ func (v *visit) message() {
 // addFields adds a row for each field that has a value, and for each header.
 func (s *section) addFields(headers map[string]string, fields []stat) {
 	for _, name := range slices.Sorted(maps.Keys(headers)) {
-		fields = append(fields, stat{"Header " + name, cmp.Or(headers[name], "(empty)")})
+		fields = append(fields, stat{"Header " + bytesText([]byte(name)), headerValue([]byte(headers[name]))})
 	}
 	for _, f := range fields {
 		if f.Value != "" {

@@ -52,7 +52,7 @@ func (v *visit) openMessages(queue, group string) {
 			actions = v.openActions(queue, group, m)
 		}
 
-		s.add(text(m.Partition), offset, text(shorten(m.Key, 200)), state, number(m.Attempt), until,
+		s.add(text(m.Partition), offset, text(shorten(openKeyText(m), 200)), state, number(m.Attempt), until,
 			text(shorten(m.LastError, 200)), actions)
 	}
 }

@@ -74,18 +74,22 @@ func (v *visit) timer() {
 	for _, action := range choose(t.Dead, []string{"retry-timer", "cancel-timer"}, []string{"cancel-timer"}) {
 		v.Buttons = append(v.Buttons, v.button(action, "queue", t.Queue, "key", t.TimerKey, "back", href("timers", "queue", t.Queue)))
 	}
-	v.section("Payload").Code = choose(t.PayloadZstd, "(compressed; `waggle timer get --json` prints it as base64)", indented(t.Payload))
+	if t.PayloadZstd {
+		v.section("Payload").Code = "(compressed; `waggle timer get --json` prints it as base64)"
+	} else {
+		v.showPayload(t.Payload, t.Wire)
+	}
 	s := v.section("Metadata", "Field", "Value")
 	s.add(text("State"), timerState(t))
-	s.addFields(t.Headers, []stat{
+	fields := []stat{
 		{"Due", moment(&t.DeliverAt).Text},
 		{"Last error", t.LastError},
 		{"Failed attempts", strconv.Itoa(t.Attempts)},
 		{"Message ID", t.MessageID},
 		{"Transaction ID", t.TransactionID},
 		{"Partition", t.Partition},
-		{"Key", t.Key},
-	})
+	}
+	s.addMessageFields(fields, t.Key, t.Headers, t.Wire)
 }
 
 func (v *visit) cancelTimer() error {
