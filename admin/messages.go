@@ -180,11 +180,11 @@ func (r *Reader) choose(ctx context.Context, window pg.SegmentWindow, filter Mes
 // take adds what the page shows of a segment, and returns how many messages are still to be skipped. removed is nil
 // if the segment has no removed records.
 func (p *picks) take(s pg.SegmentRef, filter MessageFilter, skip int, at *standing, removed []bool) int {
-	if filter.Status == "" && removed == nil && skip >= s.Count {
-		return skip - s.Count
+	if filter.Status == "" && removed == nil && skip >= s.Count-s.Deleted {
+		return skip - (s.Count - s.Deleted)
 	}
 	taken := false
-	for i := s.Count - 1; i >= 0 && len(p.messages) < filter.Limit; i-- {
+	for i := s.Count - 1; i >= s.Deleted && len(p.messages) < filter.Limit; i-- {
 		if i < len(removed) && removed[i] {
 			continue
 		}

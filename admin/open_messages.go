@@ -291,7 +291,9 @@ func (l *openLister) describe(ctx context.Context, entry *openEntry) (*OpenMessa
 
 // load reads the segment that holds a position, unless that was read last.
 func (l *openLister) load(ctx context.Context, at pg.OffsetPlace) error {
-	if l.partition == at.Partition && at.Offset >= l.stored.Base && at.Offset < l.stored.Base+int64(l.stored.Count) {
+	// A segment comes without its body for an offset below the log start, which may be inside it.
+	loaded := l.partition == at.Partition && l.stored.Body != nil
+	if loaded && at.Offset >= l.stored.Base && at.Offset < l.stored.Base+int64(l.stored.Count) {
 		return nil
 	}
 

@@ -32,6 +32,8 @@ type SegmentRef struct {
 	Count     int
 	CreatedAt time.Time
 	Bytes     int
+	// Deleted is the number of its records that are below the start of the log.
+	Deleted int
 }
 
 // SegmentWindow is a page of segments created in [From, Before), newest first: those that follow After, if there is one.

@@ -182,7 +182,7 @@ func (s *Service) search(queue int64, c *store.Candidate, key []byte) (*Value, e
 		if record.Removed || !hasKey || !bytes.Equal(found, key) {
 			continue
 		}
-		if isTombstone(&record) {
+		if isTombstone(&record) || first+int64(i) < c.Start {
 			return nil, ErrNoKey
 		}
 		return valueOf(&record, c, first+int64(i))

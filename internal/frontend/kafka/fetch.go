@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxReadPartitions bounds the partitions of one Fetch, ListOffsets or DeleteRecords request.
+	// maxReadPartitions bounds the partitions of one Fetch or ListOffsets request.
 	maxReadPartitions = 32768
 	// fetchStorageErrorFrom is the first Fetch version that knows KAFKA_STORAGE_ERROR.
 	fetchStorageErrorFrom = 6

@@ -13,13 +13,14 @@
 with logs as (
   select p.id, p.queue_id,
          count(s.body) as segments,
-         coalesce(sum(s.count) filter (where s.body is not null), 0) as messages,
+         coalesce(sum(s.base_offset + s.count - greatest(s.base_offset, f.live_offset)) filter (where s.body is not null), 0) as messages,
          coalesce(sum(octet_length(s.body)), 0) as bytes,
-         coalesce(min(s.base_offset) filter (where s.body is not null), 0) as first,
+         coalesce(min(greatest(s.base_offset, f.live_offset)) filter (where s.body is not null), 0) as first,
          coalesce(max(s.base_offset + s.count) filter (where s.body is not null), 0) as next,
          min(s.created_at) filter (where s.body is not null) as oldest,
          max(s.created_at) filter (where s.body is not null) as newest
   from waggle.partition p
+  left join waggle.log_start f on f.partition_id = p.id
   left join waggle.segment s on s.partition_id = p.id
   where p.queue_id = any ($1::bigint[])
   group by p.id

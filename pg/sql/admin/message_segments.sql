@@ -29,11 +29,14 @@ with recursive ends as materialized (
   from ends e cross join bounds b
   left join (select id, kind, min(high) as high from halving group by id, kind) h on h.id = e.id and h.kind = b.kind
 ), ranges as (
-  select f.id, greatest(min(f.base) filter (where f.kind = 0), max(s.live_offset)) as low, min(f.base) filter (where f.kind = 1) as high
+  -- The log may start inside a segment, which has at most 1,024 records if it has a body.
+  select f.id, greatest(min(f.base) filter (where f.kind = 0), max(s.live_offset) - 1023) as low,
+         min(f.base) filter (where f.kind = 1) as high
   from found f left join waggle.log_start s on s.partition_id = f.id
   group by f.id
 )
-select s.partition_id, s.base_offset, s.count, s.created_at, octet_length(s.body)
+select s.partition_id, s.base_offset, s.count, s.created_at, octet_length(s.body),
+       greatest((select l.live_offset from waggle.log_start l where l.partition_id = s.partition_id) - s.base_offset, 0)
 from ranges r
 cross join lateral (
   select s.partition_id, s.base_offset, s.count, s.created_at, s.body from waggle.segment s

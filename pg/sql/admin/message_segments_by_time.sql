@@ -1,7 +1,8 @@
 -- MessageSegments, for many partitions: as message_segments.sql, found by the index on created_at. Filters as in
 -- message_partitions.sql, $7 to $11. What lies within the time and is not meant is passed over: a queue with few
 -- messages among many of others takes as long as those. Locks nothing.
-select s.partition_id, s.base_offset, s.count, s.created_at, octet_length(s.body)
+select s.partition_id, s.base_offset, s.count, s.created_at, octet_length(s.body),
+       greatest((select l.live_offset from waggle.log_start l where l.partition_id = s.partition_id) - s.base_offset, 0)
 from waggle.segment s
 join waggle.partition p on p.id = s.partition_id
 join waggle.queue q on q.id = p.queue_id

@@ -1,6 +1,6 @@
 -- Retention.Run: the partitions after $1, a page of $2, and those among them where a rule seems to apply. The rules
 -- stand in parallel arrays by queue ($3): seconds of retention ($4), completed ($5), maximum wait ($6), null = none.
--- Only a look at the first segment with a body decides, so an idle partition costs one index probe; the step decides
+-- Only a look at the first segment with a body decides, so an idle partition costs few index probes; the step decides
 -- again under the lock. Locks nothing.
 with page as materialized (
   select p.id, p.queue_id from waggle.partition p where p.id > $1::bigint order by p.id limit $2::int
@@ -13,11 +13,14 @@ with page as materialized (
   select p.id, p.queue_id
   from page p
   join rule r on r.queue_id = p.queue_id
+  left join lateral (select l.live_offset from waggle.log_start l where l.partition_id = p.id limit 1) l on true
   cross join lateral (
     select s.base_offset, s.base_offset + s.count - 1 as last, s.created_at
     from waggle.segment s
     where s.partition_id = p.id
-      and s.base_offset >= coalesce((select l.live_offset from waggle.log_start l where l.partition_id = p.id), 0)
+      and s.base_offset + s.count > coalesce(l.live_offset, 0)
+      and s.base_offset >= coalesce((select max(b.base_offset) from waggle.segment b
+                                     where b.partition_id = p.id and b.base_offset <= l.live_offset), 0)
     order by s.base_offset limit 1
   ) f
   where f.created_at < r.retention

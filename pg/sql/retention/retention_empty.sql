@@ -46,10 +46,13 @@ with clock as materialized (
   from part p
   cross join lateral (
     select s.base_offset, s.base_offset + s.count - 1 as last, s.created_at,
-           case when s.body is null then 0 else s.count end as messages, -- compaction has accounted for those without a body
+           -- Compaction has accounted for those without a body, and DeleteRecords for those below the start.
+           case when s.body is null then 0 else s.base_offset + s.count - greatest(s.base_offset, p.live) end as messages,
            coalesce(octet_length(s.body), 0)::bigint as bytes, row_number() over (order by s.base_offset) as turn
     from waggle.segment s
-    where s.partition_id = p.partition_id and s.base_offset >= p.live
+    where s.partition_id = p.partition_id and s.base_offset + s.count > p.live
+      and s.base_offset >= coalesce((select max(b.base_offset) from waggle.segment b
+                                     where b.partition_id = p.partition_id and b.base_offset <= p.live), 0)
     order by s.base_offset limit $8::int
   ) f
   where p.known and (f.created_at < p.retention or f.created_at < p.completed and f.last <= p.upto

@@ -10,7 +10,7 @@ using (
   join waggle.segment n on n.partition_id = $1::bigint and n.base_offset = f.base_offset
   where n.body is null and n.created_at < clock_timestamp() - make_interval(secs => $2::float8)
     and n.base_offset < (select max(h.base_offset) from waggle.segment h where h.partition_id = $1::bigint)
-    and n.base_offset < (select l.live_offset from waggle.log_start l where l.partition_id = $1::bigint)
+    and n.base_offset + n.count <= (select l.live_offset from waggle.log_start l where l.partition_id = $1::bigint)
   order by n.base_offset
   for update of n skip locked
 ) g

@@ -18,10 +18,10 @@ with page as materialized (
            then (q.options ->> 'completedRetentionSeconds')::float8 else 0 end)) as seconds
   ) w
   cross join lateral (
-    select s.base_offset, s.created_at, s.body is null as empty
+    select s.base_offset, s.count, s.created_at, s.body is null as empty
     from waggle.segment s where s.partition_id = g.partition_id order by s.base_offset limit 1
   ) f
-  where f.empty and f.base_offset < g.live_offset
+  where f.empty and f.base_offset + f.count <= g.live_offset
     and f.created_at < clock_timestamp() - make_interval(secs => w.seconds)
     and exists (select from waggle.segment n where n.partition_id = g.partition_id and n.base_offset > f.base_offset)
     and not exists (select from jsonb_object_keys(q.options) k where k like 'retention%' and k <> all ($3::text[]))

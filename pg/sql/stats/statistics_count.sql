@@ -19,13 +19,17 @@ tails as materialized (
          coalesce(t.stamp, h.newest) as new_newest, t.new_segments = $2::int as cut
   from held h
   cross join lateral (
-    select count(*) as new_segments, coalesce(sum(x.count), 0)::bigint as new_messages, coalesce(sum(x.bytes), 0)::bigint as new_bytes,
+    select count(*) as new_segments, coalesce(sum(x.base_offset + x.count - greatest(x.base_offset, h.live)), 0)::bigint as new_messages,
+           coalesce(sum(x.bytes), 0)::bigint as new_bytes,
            max(x.base_offset + x.count) as last, max(x.created_at) as stamp
     from (
       select n.base_offset, n.count, n.created_at, octet_length(n.body)::bigint as bytes
       from waggle.segment n
       where n.partition_id = h.partition_id and n.body is not null
-        and n.base_offset >= greatest(case when h.known then h.next else 0 end, h.live)
+        and n.base_offset + n.count > h.live
+        -- After DeleteRecords, the log may start inside a segment.
+        and n.base_offset >= case when h.known then greatest(h.next, h.live) else coalesce((
+          select max(b.base_offset) from waggle.segment b where b.partition_id = h.partition_id and b.base_offset <= h.live), 0) end
       order by n.base_offset limit $2::int
     ) x
   ) t

@@ -30,16 +30,17 @@ with state as materialized (
   union
   select r.partition_id from recent r
 ), tail as materialized (
-  select p.id as partition_id, p.name, s.*
+  select p.id as partition_id, p.name, coalesce(l.live_offset, 0) as start, s.*
   from searched i
   cross join lateral (select p.id, p.name, p.queue_id from waggle.partition p where p.id = i.id limit 1) p
+  left join lateral (select l.live_offset from waggle.log_start l where l.partition_id = p.id limit 1) l on true
   cross join lateral (
     select s.base_offset, s.created_at, s.count, s.size, s.format, s.body is not null and s.format >= 3 as may_have_keys
     from waggle.segment s
-    where s.partition_id = p.id and s.base_offset >= greatest(
+    where s.partition_id = p.id and s.base_offset + s.count > coalesce(l.live_offset, 0) and s.base_offset >= greatest(
       (select c.indexed from waggle.compaction_partition c
        where c.index_id = (select index_id from state) and c.partition_id = p.id),
-      (select l.live_offset from waggle.log_start l where l.partition_id = p.id), 0)
+      (select max(b.base_offset) from waggle.segment b where b.partition_id = p.id and b.base_offset <= l.live_offset), 0)
     order by s.base_offset limit $7 + 1
   ) s
   where p.queue_id = $1
@@ -58,11 +59,13 @@ with state as materialized (
   select k.* from waggle.compaction_key k
   where $3 <> 0 and k.index_id = (select index_id from state) and k.hash = $4 and k.partition_id = $3
 )
-select true, 0::bigint as partition_id, '', 0::bigint as base_offset, now() as created_at, 0, 0, 0::smallint, null::bytea
+select true, 0::bigint as partition_id, '', 0::bigint as base_offset, now() as created_at, 0, 0, 0::smallint, null::bytea,
+       0::bigint
 where (select overflow from verdict)
 union all
 select false, k.partition_id, coalesce((select p.name from waggle.partition p where p.id = k.partition_id), ''),
-       k.base_offset, k.created_at, k.position, coalesce(s.count, 0), coalesce(s.format, 0::smallint), s.body
+       k.base_offset, k.created_at, k.position, coalesce(s.count, 0), coalesce(s.format, 0::smallint), s.body,
+       coalesce((select l.live_offset from waggle.log_start l where l.partition_id = k.partition_id), 0)
 from indexed k
 left join lateral (
   select s.count, s.format, s.body from waggle.segment s
@@ -71,7 +74,7 @@ left join lateral (
 where not (select overflow from verdict)
 union all
 select false, t.partition_id, t.name, t.base_offset, t.created_at, -1, t.count, t.format,
-       (select s.body from waggle.segment s where s.partition_id = t.partition_id and s.base_offset = t.base_offset)
+       (select s.body from waggle.segment s where s.partition_id = t.partition_id and s.base_offset = t.base_offset), t.start
 from tail t
 where t.may_have_keys and not (select overflow from verdict)
 order by created_at desc, partition_id desc, base_offset desc

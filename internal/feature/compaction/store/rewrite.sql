@@ -35,8 +35,10 @@ with input as materialized (
       gone_bytes = s.gone_bytes + c.bytes
   from (
     select w.partition_id, count(*) filter (where w.emptied) as segments,
-           coalesce(sum(w.count) filter (where w.emptied), 0) as messages, sum(w.freed) as bytes
+           coalesce(sum(w.base_offset + w.count - greatest(w.base_offset, l.live_offset)) filter (where w.emptied), 0) as messages,
+           sum(w.freed) as bytes
     from written w
+    left join lateral (select l.live_offset from waggle.log_start l where l.partition_id = w.partition_id limit 1) l on true
     where w.base_offset < (select x.next from waggle.partition_stat x where x.partition_id = w.partition_id)
     group by w.partition_id
   ) c

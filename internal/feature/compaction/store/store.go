@@ -69,6 +69,8 @@ type Candidate struct {
 	Count  int
 	Format int16
 	Body   []byte
+	// Start is the lowest retained offset of the partition, which may be inside the segment.
+	Start int64
 }
 
 // TailLimits bound the part of a latest-value read that the index does not serve.

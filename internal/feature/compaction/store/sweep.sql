@@ -14,12 +14,13 @@ with index as materialized (
   select case when count(*) < $2 then least(min(b.created_at), (select discovered_until from waggle.compaction_state)) end as until
   from behind b
 ), keys as materialized (
-  select k.ctid as place, k.hash, k.partition_id, k.base_offset, k.created_at, k.expired from waggle.compaction_key k
+  select k.ctid as place, k.hash, k.partition_id, k.base_offset, k.position, k.created_at, k.expired
+  from waggle.compaction_key k
   where k.index_id = $1 and (k.hash, k.partition_id) > ((select sweep_hash from index), (select sweep_hash_in from index))
   order by k.hash, k.partition_id limit $2
 ), outdated as materialized (
   select k.* from keys k
-  where k.expired or k.base_offset < (select l.live_offset from waggle.log_start l where l.partition_id = k.partition_id)
+  where k.expired or k.base_offset + k.position < (select l.live_offset from waggle.log_start l where l.partition_id = k.partition_id)
      or (select true from waggle.partition p where p.id = k.partition_id) is null
 ), deleted_keys as (
   delete from waggle.compaction_key where ctid = any (array(
@@ -31,7 +32,8 @@ with index as materialized (
       else k.created_at < (select until from complete) and not exists (
         select from waggle.compaction_key v
         where v.index_id = $1 and v.hash = k.hash and not v.tombstone
-          and v.base_offset >= coalesce((select l.live_offset from waggle.log_start l where l.partition_id = v.partition_id), 0)
+          and v.base_offset + v.position
+              >= coalesce((select l.live_offset from waggle.log_start l where l.partition_id = v.partition_id), 0)
           and (select true from waggle.partition p where p.id = v.partition_id))
     end))
   returning 1

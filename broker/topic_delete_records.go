@@ -1,0 +1,65 @@
+package broker
+
+import (
+	"context"
+	"errors"
+
+	"github.com/google/uuid"
+
+	"waggle/pg"
+)
+
+// EndOfLog, as the offset of DeleteRecords, stands for the offset of the next record.
+const EndOfLog = -1
+
+// DeleteRecords removes the records of a partition below an offset, as retention would, and returns the new start of
+// its log. The start never moves backwards. It returns ErrUnknownTopic or ErrOffsetOutOfRange, or a temporary error
+// after which some of the records may be gone.
+func (b *Broker) DeleteRecords(ctx context.Context, tenant uuid.UUID, at TopicPartition, offset int64) (int64, error) {
+	history := b.db.History()
+	known, err := b.useTopics(ctx, tenant, []TopicPartition{at})
+	if err != nil {
+		return 0, unavailable(err)
+	}
+	if len(known.names) == 0 {
+		return 0, ErrUnknownTopic
+	}
+
+	states, err := b.db.LogEnds(ctx, known.names)
+	if err != nil {
+		return 0, unavailable(err)
+	}
+	log := states[0]
+	if err := b.checkTopic(known, 0, log); err != nil {
+		return 0, err
+	}
+
+	if offset == EndOfLog {
+		offset = log.High
+	}
+	if offset < 0 || offset > log.High {
+		return 0, ErrOffsetOutOfRange
+	}
+	if offset <= log.Start {
+		return log.Start, nil
+	}
+
+	var start int64
+	activity := b.activities.of(log.Queue)
+	err = b.inTurn(ctx, activity, func() (err error) {
+		start, err = b.db.DeleteRecords(ctx, history, log.Partition, offset)
+		return err
+	})
+	if errors.Is(err, pg.ErrPartitionGone) {
+		return 0, ErrUnknownTopic
+	}
+	if err != nil {
+		return 0, unavailable(err)
+	}
+
+	// A retry delay ends with its message, so later messages may be ready now.
+	b.dropRemovedSoon(log.Queue, activity)
+	b.HandleWake(&tenant, at.Topic, known.names[0].Partition)
+	b.hints.Wake(tenant, at.Topic, known.names[0].Partition)
+	return start, nil
+}
