@@ -79,6 +79,9 @@ func FuzzPush(f *testing.F) {
 			t.Fatalf("answered %d and pushed: %q", w.Code, body)
 		}
 		for _, item := range d.pushed {
+			if item.Metadata.HasWire() { // see FuzzWire
+				continue
+			}
 			if !bytes.Contains(body, item.Payload) || !json.Valid(item.Payload) || !utf8.ValidString(item.Queue+item.Partition+item.TransactionID) {
 				t.Fatalf("%q became %+v", body, item)
 			}
@@ -108,6 +111,9 @@ func FuzzTransaction(f *testing.F) {
 			t.Fatalf("answered %d and done: %q", w.Code, body)
 		}
 		for _, o := range d.transaction.Operations {
+			if o.Push != nil && o.Push.Metadata.HasWire() { // see FuzzWire
+				continue
+			}
 			if push := o.Push; push != nil && !json.Valid(push.Payload) || (push == nil) == (o.Ack == nil) {
 				t.Fatalf("%q became %+v", body, o)
 			}
