@@ -216,7 +216,7 @@ func TestAHalfCloseEndsOnlyLongPolls(t *testing.T) {
 
 func TestProduceWithoutAcksIsStoredAfterTheClientHasClosed(t *testing.T) {
 	t.Parallel()
-	p := newProducers(t, 1)
+	p := producersOn(t, kafkatest.New(t, 1))
 	const count = 100
 	conn := kafkatest.Dial(t, p.cluster.Brokers[0].Address)
 	for range count {
@@ -228,7 +228,7 @@ func TestProduceWithoutAcksIsStoredAfterTheClientHasClosed(t *testing.T) {
 
 	stored := 0
 	testkit.Eventually(t, "all are stored", func() bool {
-		stored += len(p.cluster.Brokers[0].Consume(t, broker.DefaultTenant, unsequenced("1").Topics[0].Topic))
+		stored += len(p.cluster.Brokers[0].Consume(t, broker.DefaultTenant, "t"))
 		return stored == count
 	})
 }
