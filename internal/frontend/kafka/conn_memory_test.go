@@ -44,7 +44,8 @@ func TestRequestsWaitForTheSharedBudget(t *testing.T) {
 	first := server.next()
 
 	// Both are too large for the allowance of a connection: one by its bytes, and one by what decoding may take.
-	for i, request := range []kmsg.Request{connProduce(70 << 10), &kmsg.HeartbeatRequest{Group: string(make([]byte, 1000))}} {
+	heartbeat := &kmsg.HeartbeatRequest{Group: string(make([]byte, 1000))}
+	for i, request := range []kmsg.Request{connProduce(70 << 10), heartbeat} {
 		server.dial().Send(request)
 		server.awaitClosed("memory", i+1)
 	}

@@ -168,7 +168,7 @@ func TestConnectionsAreLimited(t *testing.T) {
 	server.awaitClosed("too_many_connections", 1)
 
 	require.NoError(t, first.Close())
-	testkit.Eventually(t, "the first is gone", func() bool { return server.metric("waggle_kafka_connections", "") == 0 })
+	testkit.Eventually(t, "none is open", func() bool { return server.metric("waggle_kafka_connections", "") == 0 })
 	server.roundTrip(server.dial(), &kmsg.HeartbeatRequest{})
 }
 

@@ -45,10 +45,15 @@ func TestTheChargeCoversWhatKmsgAllocates(t *testing.T) {
 	const count = 5000
 	for _, request := range []kmsg.Request{
 		&kmsg.MetadataRequest{Version: 9, Topics: repeat(
-			kmsg.MetadataRequestTopic{Topic: new(string), UnknownTags: tagged()}, count)},
+			kmsg.MetadataRequestTopic{Topic: new(string), UnknownTags: tagged()}, count,
+		)},
 		&kmsg.FetchRequest{Version: 12, Topics: repeat(kmsg.FetchRequestTopic{UnknownTags: tagged()}, count)},
-		&kmsg.OffsetFetchRequest{Version: 8, Groups: repeat(kmsg.OffsetFetchRequestGroup{UnknownTags: tagged()}, count)},
-		&kmsg.LeaveGroupRequest{Version: 4, Members: repeat(kmsg.LeaveGroupRequestMember{UnknownTags: tagged()}, count)},
+		&kmsg.OffsetFetchRequest{Version: 8, Groups: repeat(
+			kmsg.OffsetFetchRequestGroup{UnknownTags: tagged()}, count,
+		)},
+		&kmsg.LeaveGroupRequest{Version: 4, Members: repeat(
+			kmsg.LeaveGroupRequestMember{UnknownTags: tagged()}, count,
+		)},
 		&kmsg.DescribeGroupsRequest{Version: 5, Groups: make([]string, count)},
 		&kmsg.ProduceRequest{Version: 9, Topics: repeat(kmsg.ProduceRequestTopic{UnknownTags: tagged()}, count)},
 		&kmsg.ProduceRequest{Version: 3, Topics: make([]kmsg.ProduceRequestTopic, count)},
