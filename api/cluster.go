@@ -55,6 +55,9 @@ func appendMember(dst []byte, m *Member) []byte {
 	dst = appendCount(dst, `,"needs":`, int64(m.SchemaNeeds))
 	dst = appendFlag(dst, `},"leader":`, m.Leader)
 	dst = appendFlag(dst, `,"draining":`, m.Draining)
+	if m.Kafka != "" {
+		dst = jsonwire.AppendString(append(dst, `,"kafka":`...), m.Kafka)
+	}
 	return append(dst, '}')
 }
 

@@ -114,6 +114,8 @@ type Member struct {
 	SchemaNeeds int
 	Leader      bool
 	Draining    bool
+	// Kafka is the advertised address of the Kafka listener; empty unless one is open.
+	Kafka string
 }
 
 // Leader is who does the background work.

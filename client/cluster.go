@@ -110,6 +110,8 @@ type Member struct {
 	} `json:"schema"`
 	Leader   bool `json:"leader"`
 	Draining bool `json:"draining"`
+	// Kafka is the advertised host and port of the Kafka listener; empty unless one is open.
+	Kafka string `json:"kafka,omitempty"`
 }
 
 // Leader is the broker that does the background work.

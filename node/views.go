@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/netip"
 
+	"github.com/google/uuid"
+
 	"waggle/admin"
 	"waggle/api"
 	"waggle/broker"
@@ -29,17 +31,21 @@ func (c *cluster) View() api.ClusterView {
 			view.Members = append(view.Members, api.Member{
 				Name: r.Name, StartID: id, State: string(mesh.StateAlive), Version: r.Build.Version, HTTP: r.HTTP,
 				FrameMin: r.FrameMin, FrameMax: r.FrameMax, SchemaKnows: r.Build.Knows, SchemaNeeds: r.Build.Needs,
-				Leader: leads(id), Draining: r.Draining,
+				Leader: leads(id), Draining: r.Draining, Kafka: r.Kafka,
 			})
 		}
 		return view
+	}
+	kafka := map[uuid.UUID]string{}
+	for _, r := range rows {
+		kafka[r.StartID] = r.Kafka
 	}
 	for _, m := range c.mesh.View().Members {
 		id := m.StartID.String()
 		view.Members = append(view.Members, api.Member{
 			Name: m.Name, StartID: id, State: string(m.State), Version: m.Build, HTTP: m.HTTP,
 			FrameMin: int(m.Frames.Min), FrameMax: int(m.Frames.Max), SchemaKnows: int(m.Schema.Knows),
-			SchemaNeeds: int(m.Schema.Needs), Leader: leads(id), Draining: m.Draining,
+			SchemaNeeds: int(m.Schema.Needs), Leader: leads(id), Draining: m.Draining, Kafka: kafka[m.StartID],
 		})
 	}
 	return view
