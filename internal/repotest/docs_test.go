@@ -337,7 +337,7 @@ func startDevCluster(t *testing.T) *devCluster {
 	script := fmt.Sprintf("#!/bin/sh\n%s=1 exec %q \"$@\"\n", asProgram, program)
 	require.NoError(t, os.WriteFile(filepath.Join(c.folder, "bin", "waggle"), []byte(script), 0o755))
 
-	dev := exec.Command(filepath.Join(c.folder, "bin", "waggle"), "dev", "--port", "0")
+	dev := exec.Command(filepath.Join(c.folder, "bin", "waggle"), "dev", "--port", "0", "--kafka")
 	dev.Dir = c.folder
 	dev.Env = cleanEnvironment()
 	var complaints bytes.Buffer
@@ -456,7 +456,7 @@ func TestTheDocumentsRunAsWritten(t *testing.T) {
 var (
 	metricHelp = regexp.MustCompile(`(?m)^# HELP (waggle_\w+) `)
 	metricName = regexp.MustCompile(`\bwaggle_(?:broker|mesh|leader|pg|http|admin|build|spool|kv|timer|schedule|` +
-		`ephemeral|connector|outbox|alerts?|compaction)_\w+\b`)
+		`ephemeral|connector|outbox|alerts?|compaction|kafka)_\w+\b`)
 )
 
 // The tables of metrics in the operations guide hold what brokers export, no more and no less.

@@ -5,4 +5,7 @@
 //
 // A connection reads ahead and responds in order. Produce requests start as soon as they are read, so that they share
 // commits. Every other request runs once the responses before it have been written.
+//
+// When a client closes or half-closes, or the server drains, reading stops and long polls end. All other requests that
+// have been read still finish. limits.go and the packages decode and memory bound what a connection may cost.
 package kafka
