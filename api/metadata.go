@@ -99,7 +99,10 @@ func (d *metadataDecoder) decode(raw *rawMetadata, hasPartition bool, item *brok
 		d.arena = d.arena.WithTimestamp(wire.timestamp)
 	}
 	item.Metadata = slices.Clip(d.arena[start:])
-	return nil
+	if raw.wire == nil {
+		return nil
+	}
+	return pushitem.CheckWire(item.Metadata)
 }
 
 // allHeaders adds the text headers and the exact list. Without text headers, it derives them from the list.

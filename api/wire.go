@@ -56,9 +56,6 @@ func (w *wireInput) readMember(name string, raw []byte) (err error) {
 		}
 	case "key":
 		w.key, err = readBase64("wire.key", raw)
-		if len(w.key) > pushitem.MaxWireKey {
-			return pushitem.ErrWireKey
-		}
 	case "headers":
 		w.headers, err = readWireHeaders(raw)
 	case "timestamp":
@@ -83,16 +80,10 @@ func readWireHeaders(raw []byte) ([]segment.Header, error) {
 	}
 
 	headers := make([]segment.Header, len(elements))
-	size := 0
 	for i, element := range elements {
 		header, err := readWireHeader(element)
 		if err != nil {
 			return nil, fmt.Errorf("wire.headers[%d]: %w", i, err)
-		}
-
-		size += len(header.Name) + len(header.Value)
-		if size > pushitem.MaxWireHeaderBytes {
-			return nil, pushitem.ErrWireHeaders
 		}
 		headers[i] = header
 	}

@@ -2,7 +2,6 @@ package api_test
 
 import (
 	"encoding/base64"
-	"fmt"
 	"strings"
 	"testing"
 
@@ -92,14 +91,8 @@ func TestInvalidWireIsRefused(t *testing.T) {
 	s := newFeatureServer(t, node.FeatureLimits{}, pgtest.Finalized())
 	const header = `{"name":"","value":null}`
 	manyHeaders := strings.Repeat(header+",", pushitem.MaxWireHeaders) + header
-	largeHeader := fmt.Sprintf(`{"name":"AA==","value":%q}`, zerosInBase64(pushitem.MaxWireHeaderBytes))
-	for members, problem := range map[string]string{
-		`"headers":[` + manyHeaders + `]`:                      "wire.headers must have at most",
-		`"headers":[` + largeHeader + `]`:                      "wire.headers must have at most",
-		`"key":"` + zerosInBase64(pushitem.MaxWireKey+1) + `"`: "wire.key must be at most",
-	} {
-		s.expect(`POST push {"items":[{"queue":"q","payload":1,"wire":{`+members+`}}]}`, `400 …items[0]: `+problem)
-	}
+	s.expect(`POST push {"items":[{"queue":"q","payload":1,"wire":{"headers":[`+manyHeaders+`]}}]}`,
+		`400 …items[0]: wire.headers must have at most`)
 
 	for _, fields := range []string{`"payloadBase64":"AA=="`, `"payload":"x","wire":{"encoding":"text"}`} {
 		s.expect(`POST ephemeral/push {"queue":"e","messages":[{`+fields+`}]}`, `400 …use a durable queue`)

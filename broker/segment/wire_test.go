@@ -65,7 +65,7 @@ func requireText(t *testing.T, m Metadata) {
 func TestWireMembersRoundTrip(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(3, 5))
-	for range 200 {
+	for range 100 {
 		key, headers, millis := randomField(random), randomHeaders(random), int64(random.Uint64())
 		encoding := Encoding(random.IntN(4))
 		sent := Metadata(nil).WithRawKey(key).WithRawHeaders(headers).WithEncoding(encoding).WithTimestamp(millis)

@@ -25,12 +25,13 @@ const (
 	MaxHeaders = 64
 	// MaxHeaderBytes limits the names and values of a message's headers together.
 	MaxHeaderBytes = 16 << 10
-	// MaxWireKey is the length limit of a key in its wire form, in bytes.
-	MaxWireKey = 16 << 20
+	// MaxWireKey is the length limit of a key in its wire form, in bytes. The wire limits admit every record that
+	// the Kafka listener stores.
+	MaxWireKey = 64 << 20
 	// MaxWireHeaders is the number of headers that a message may have in their wire form.
 	MaxWireHeaders = 1 << 16
 	// MaxWireHeaderBytes limits the names and values of those headers together.
-	MaxWireHeaderBytes = 16 << 20
+	MaxWireHeaderBytes = 64 << 20
 )
 
 var (

@@ -82,21 +82,14 @@
   package: internal/feature/compaction
   test: TestBinaryKeysAndNullValuesAreCompacted
 
-- name: a pushed wire key is unbounded
-  file: api/wire.go
-  old: "len(w.key) > pushitem.MaxWireKey"
-  new: "false"
-  package: api
-  test: TestInvalidWireIsRefused
+- name: a wire key is unbounded
+  file: internal/feature/pushitem/check.go
+  old: "len(key) > MaxWireKey"
+  new: "len(key) < 0"
+  package: internal/feature/pushitem
+  test: TestWireLimitsHoldAtTheirBoundaries
 
-- name: pushed wire headers are unbounded
-  file: api/wire.go
-  old: "size > pushitem.MaxWireHeaderBytes"
-  new: "size < 0"
-  package: api
-  test: TestInvalidWireIsRefused
-
-- name: wire headers from other callers are unbounded
+- name: wire headers are unbounded
   file: internal/feature/pushitem/check.go
   old: "count > MaxWireHeaders || size > MaxWireHeaderBytes"
   new: "count < 0 || size < 0"
