@@ -1,0 +1,59 @@
+// Command goclients is the driver for sarama and kafka-go: goclients CLIENT COMMAND. ../README.md describes the commands.
+// It is a module of its own, so that waggle does not depend on these clients.
+package main
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+)
+
+var (
+	brokers  = strings.Split(os.Getenv("BROKERS"), ",")
+	topic    = os.Getenv("TOPIC")
+	group    = os.Getenv("GROUP")
+	codec    = []byte(os.Getenv("CODEC"))
+	password = os.Getenv("PASSWORD")
+)
+
+var commands = map[string]func(context.Context) error{
+	"sarama produce":    saramaProduce,
+	"sarama consume":    saramaConsume,
+	"sarama transact":   saramaTransact,
+	"kafka-go produce":  kafkaGoProduce,
+	"kafka-go consume":  kafkaGoConsume,
+	"kafka-go transact": kafkaGoTransact,
+}
+
+func main() {
+	command := commands[strings.Join(os.Args[1:], " ")]
+	if command == nil || brokers[0] == "" {
+		log.Fatal("usage: BROKERS=HOST:PORT goclients sarama|kafka-go produce|consume|transact")
+	}
+
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	err := command(ctx)
+	stop()
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+// readRecords calls add for each line of standard input.
+func readRecords(add func(key, value []byte)) error {
+	lines := bufio.NewScanner(os.Stdin)
+	for lines.Scan() {
+		key, value, _ := strings.Cut(lines.Text(), " ")
+		add([]byte(key), []byte(value))
+	}
+	return lines.Err()
+}
+
+func printRecord(partition int, offset int64, key, value []byte) {
+	fmt.Printf("%d %d %s %s\n", partition, offset, key, value)
+}

@@ -1,0 +1,116 @@
+package e2e_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"waggle/internal/testkit"
+)
+
+// The addresses of `waggle dev --kafka`, which each snippet must name so that the test can replace them.
+const (
+	documentedKafka = "127.0.0.1:9092"
+	documentedHTTP  = "http://127.0.0.1:6632"
+)
+
+var snippetBlock = regexp.MustCompile("(?ms)^```(sh|python|js|go)\n(.*?)^```$")
+
+// goSnippet is the program around a Go snippet. It takes the client's import path and the snippet.
+const goSnippet = `package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+
+	%q
+)
+
+var ctx = context.Background()
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func main() {
+%s}
+`
+
+func TestTheDocumentedSnippetsRun(t *testing.T) {
+	requireRealClients(t)
+	page, err := os.ReadFile(testkit.Path(t, "docs/kafka.md"))
+	require.NoError(t, err)
+	c := startCluster(t, 3)
+
+	snippets := 0
+	for _, block := range snippetBlock.FindAllStringSubmatch(string(page), -1) {
+		language, code := block[1], block[2]
+		if strings.HasPrefix(code, "make ") {
+			continue
+		}
+
+		snippets++
+		name := fmt.Sprintf("%s-%d", language, snippets)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			require.Contains(t, code, documentedKafka)
+			code := strings.NewReplacer(documentedKafka, c.brokers[0].KafkaAddress(), documentedHTTP, c.brokers[1].URL,
+				"greetings", "greetings-"+name, "readers", "readers-"+name).Replace(code)
+			runSnippet(t, language, code)
+		})
+	}
+	require.Equal(t, 7, snippets)
+}
+
+// runSnippet waits until the snippet has printed the record that it produced.
+func runSnippet(t *testing.T, language, code string) {
+	var command []string
+	expected := "hello"
+	switch language {
+	case "sh":
+		command = []string{"sh", "-ec", code}
+		expected = `"data":"hello"`
+	case "python":
+		command = []string{debianPython, "-u", "-c", code}
+	case "js":
+		command = []string{"node", "--input-type=module", "-e", code}
+	case "go":
+		command = []string{buildSnippet(t, code)}
+	}
+
+	output := testkit.NewLog()
+	process := exec.CommandContext(t.Context(), command[0], command[1:]...)
+	process.Dir = testkit.Path(t, "bin/kafka")
+	process.Env = clientEnvironment(t)
+	process.Stdout = output
+	process.Stderr = t.Output()
+	require.NoError(t, process.Start())
+	t.Cleanup(func() { _ = process.Wait() }) // some snippets consume until they are killed
+
+	output.Await(t, expected)
+}
+
+// buildSnippet returns the path of a program, built in the module that has its client.
+func buildSnippet(t *testing.T, code string) string {
+	module, client := "deploy/test/kafka/goclients", "github.com/segmentio/kafka-go"
+	switch {
+	case strings.Contains(code, "kgo."):
+		module, client = ".", "github.com/twmb/franz-go/pkg/kgo"
+	case strings.Contains(code, "sarama."):
+		client = "github.com/IBM/sarama"
+	}
+
+	program := filepath.Join(t.TempDir(), "snippet")
+	require.NoError(t, os.WriteFile(program+".go", fmt.Appendf(nil, goSnippet, client, code), 0o600))
+	goCommand(t, testkit.Path(t, module), "build", "-buildvcs=false", "-o", program, program+".go")
+	return program
+}

@@ -1,0 +1,20 @@
+- name: a read-only token produces
+  file: internal/frontend/kafka/produce.go
+  old: "case !c.may(auth.WriteOnly):\n\t\treturn produce.Refuse("
+  new: "case false:\n\t\treturn produce.Refuse("
+  package: internal/frontend/kafka
+  test: TestProducingNeedsARoleThatMayWrite
+
+- name: a read-only token gets a producer ID
+  file: internal/frontend/kafka/produce.go
+  old: "case !c.may(auth.WriteOnly):\n\t\tresponse.ErrorCode"
+  new: "case false:\n\t\tresponse.ErrorCode"
+  package: internal/frontend/kafka
+  test: TestProducingNeedsARoleThatMayWrite
+
+- name: Produce ignores the connection's tenant
+  file: internal/frontend/kafka/produce.go
+  old: "Tenant: c.tenant, "
+  new: ""
+  package: internal/frontend/kafka
+  test: TestProducersStayInTheirTenant
