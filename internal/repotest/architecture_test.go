@@ -62,6 +62,7 @@ var mayImport = map[string][]string{
 	"internal/repotest": nil,
 	// These judge what is deployed, and are modules of their own.
 	"deploy/kubernetes":      nil,
+	"deploy/test/kafka":      nil,
 	"deploy/test/kubernetes": nil,
 }
 

@@ -134,7 +134,7 @@ func withoutRedirections(words []string) []string {
 }
 
 // plainCommands are those of the documents that this test only lets pass; a new one is added here with open eyes.
-var plainCommands = []string{".", "awk", "curl", "docker", "echo", "printf", "wc"}
+var plainCommands = []string{".", "awk", "curl", "docker", "echo", "kcat", "printf", "wc"}
 
 func TestCommandsInTheDocumentsAreWellFormed(t *testing.T) {
 	t.Parallel()
@@ -204,7 +204,7 @@ func findGoTest(t *testing.T, args []string) string {
 
 var (
 	declaredTest = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Benchmark)\w+)\(`)
-	namedTest    = regexp.MustCompile("`((?:[a-z]+/)*[a-z]+)\\.((?:Test|Fuzz|Benchmark)\\w+)(?:/([^`]+))?`")
+	namedTest    = regexp.MustCompile("`((?:[a-z]+/)*[a-z0-9]+)\\.((?:Test|Fuzz|Benchmark)\\w+)(?:/([^`]+))?`")
 	unplacedTest = regexp.MustCompile("`((?:Test|Fuzz|Benchmark)\\w{4,})`")
 )
 

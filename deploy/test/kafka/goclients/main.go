@@ -1,5 +1,5 @@
-// Command goclients is the driver for sarama and kafka-go: goclients CLIENT COMMAND. ../README.md describes the commands.
-// It is a module of its own, so that waggle does not depend on these clients.
+// Command goclients is the driver for sarama and kafka-go: goclients CLIENT COMMAND. ../README.md describes the
+// commands. It is a module of its own, so that waggle does not depend on these clients.
 package main
 
 import (

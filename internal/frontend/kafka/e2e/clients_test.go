@@ -39,7 +39,8 @@ func TestRealClients(t *testing.T) {
 			t.Parallel()
 			for _, scenario := range scenarios {
 				t.Run(scenario.name, func(t *testing.T) {
-					scenario.run(&session{T: t, driver: d, cluster: scenario.cluster, topic: d.name + "." + scenario.name})
+					topic := d.name + "." + scenario.name
+					scenario.run(&session{T: t, driver: d, cluster: scenario.cluster, topic: topic})
 				})
 			}
 		})
@@ -145,7 +146,8 @@ func (s *session) followsASeek() {
 	require.ElementsMatch(s, sent, member.next(len(sent)))
 	s.cluster.awaitCommitted(s.T, s.topic, len(sent))
 
-	_, err := s.cluster.http.Seek(s.Context(), client.SeekRequest{Group: s.topic, Queue: s.topic, To: new(time.Unix(1, 0))})
+	toStart := client.SeekRequest{Group: s.topic, Queue: s.topic, To: new(time.Unix(1, 0))}
+	_, err := s.cluster.http.Seek(s.Context(), toStart)
 	require.NoError(s, err)
 	require.ElementsMatch(s, sent, member.next(len(sent)))
 	s.cluster.awaitCommitted(s.T, s.topic, len(sent))
@@ -196,15 +198,15 @@ func (s *session) reportsRefusedTransactions() {
 	command := s.command("transact")
 	output, _ := command.CombinedOutput()
 	require.Equal(s, 1, command.ProcessState.ExitCode(), "%s", output)
-	require.Regexp(s, `(?i)transactional.?id.?authorization.?failed|transactions|transactional ID authorization`,
-		string(output))
+	require.Regexp(s, `(?i)transactional.id.authorization.failed|does not support transactions`, string(output))
 }
 
 func (s *session) authenticates() {
 	tenant := uuid.NewString()
 	s.password = signToken(s.T, "read-write", tenant)
 	http := testkit.NewClientOf(s, client.Config{URLs: s.cluster.brokers.URLs(), Token: s.password})
-	_, err := http.Configure(s.Context(), client.Configuration{Queue: s.topic, Options: map[string]any{"keyPartitions": 1}})
+	options := map[string]any{"keyPartitions": 1}
+	_, err := http.Configure(s.Context(), client.Configuration{Queue: s.topic, Options: options})
 	require.NoError(s, err)
 
 	s.produce("none", []string{"k 1"})

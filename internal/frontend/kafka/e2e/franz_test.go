@@ -19,7 +19,9 @@ import (
 
 // seedHelpers are the helpers through which franz-go's tests reach the brokers in KGO_SEEDS. Its other tests need no
 // broker, or dial addresses of their own, and are not run.
-var seedHelpers = []string{"adm", "newTestClient", "tmpGroup", "tmpTopic", "tmpTopicPartitions", "tmpNamedTopicPartitions"}
+var seedHelpers = []string{
+	"adm", "newTestClient", "tmpGroup", "tmpTopic", "tmpTopicPartitions", "tmpNamedTopicPartitions",
+}
 
 var testOutcome = regexp.MustCompile(`(?m)^\s*--- (PASS|SKIP|FAIL): (\S+)`)
 
