@@ -3,6 +3,7 @@
 // not depend on any of them.
 //
 // With -jobs, it instead compares waggle with River on handlers that take time or fail; see docs/benchmarks.md.
+// With -kafka-wake, it measures the idle latency from a produce on one broker to a fetch on another.
 package main
 
 import (
@@ -20,12 +21,13 @@ import (
 
 // options are those of the command line.
 type options struct {
-	waggle string
-	only   string
-	rounds int
-	side   time.Duration
-	json   bool
-	jobs   jobOptions
+	waggle    string
+	only      string
+	rounds    int
+	side      time.Duration
+	json      bool
+	kafkaWake bool
+	jobs      jobOptions
 }
 
 func main() {
@@ -35,6 +37,7 @@ func main() {
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds; each figure is the median")
 	flag.DurationVar(&o.side, "side", 4*time.Second, "duration of each measurement")
 	flag.BoolVar(&o.json, "json", false, "write JSON")
+	flag.BoolVar(&o.kafkaWake, "kafka-wake", false, "compare the idle latency of Kafka clients with the wake scenario")
 	o.jobs.register(flag.CommandLine)
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -48,6 +51,9 @@ func main() {
 func run(ctx context.Context, o options) error {
 	if o.jobs.scenarios != "" {
 		return runJobs(ctx, o)
+	}
+	if o.kafkaWake {
+		return runKafkaWake(ctx, o)
 	}
 
 	folder, err := os.MkdirTemp("", "waggle-peers-")
@@ -64,6 +70,7 @@ func run(ctx context.Context, o options) error {
 		&waggleSDK{waggle: waggle{program: o.waggle, postgres: server}}, &waggleSDK{waggle: waggle{postgres: server}, embedded: true},
 		&waggle{program: o.waggle, postgres: server}, &waggle{program: o.waggle, postgres: server, ownClient: true},
 		&waggle{program: o.waggle, postgres: server, hashed: true},
+		&waggleKafka{waggle: waggle{program: o.waggle, postgres: server}}, &fakeKafka{},
 		&river{postgres: server}, &skipLocked{postgres: server}, &skipLocked{postgres: server, lease: true},
 		&nats{syncAlways: true}, &nats{}, &rabbit{}, &redisStreams{},
 	}

@@ -27,7 +27,9 @@ type waggle struct {
 	// ownClient has the package client of waggle do what is otherwise written by hand.
 	ownClient bool
 	// hashed sends message keys and lets the broker hash them onto its default of 16 partitions.
-	hashed  bool
+	hashed bool
+	// flags are added to those of `waggle serve`.
+	flags   []string
 	command *exec.Cmd
 	client  *fasthttp.HostClient
 	topics  atomic.Int64
@@ -93,6 +95,7 @@ func (w *waggle) start(ctx context.Context, folder string) error {
 	}
 	address := fmt.Sprintf("127.0.0.1:%d", port)
 	w.command = exec.Command(program, "serve", "--listen", address, "--mesh", "off", "--retention-interval", "1s", "--database-url", w.postgres.url("waggle"))
+	w.command.Args = append(w.command.Args, w.flags...)
 	w.command.Dir = folder
 	if err := w.command.Start(); err != nil {
 		return err

@@ -155,7 +155,8 @@ func (e *Encoder) add(r *record, limit int) bool {
 
 	out := e.buffer
 	if b.count == 0 {
-		out = append(out, make([]byte, headerSize)...)
+		var header [headerSize]byte
+		out = append(out, header[:]...)
 	}
 	out = binary.AppendVarint(out, int64(size))
 	out = append(out, 0) // attributes
