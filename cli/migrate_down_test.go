@@ -56,3 +56,16 @@ func TestMigrateDownPrintsTheCommandsThatResetGroups(t *testing.T) {
 	requireCode(t, ExitRefused, got)
 	require.Contains(t, got.stdout, `"total": 22`)
 }
+
+func TestMigrateDownWarnsOfKafkaTopics(t *testing.T) {
+	t.Parallel()
+	db := pgtest.New(t, pgtest.Finalized())
+	db.Administer(t, `insert into waggle.queue (tenant, name, options) values
+		(gen_random_uuid(), 'marked', '{"kafka": true}'),
+		(gen_random_uuid(), 'plain', '{"defaultPartition": "Default"}'),
+		(gen_random_uuid(), 'redirected', '{"defaultPartition": "0"}')`)
+
+	got := run(t, "", "migrate", "down", "--target-version", "15", "--database-url", db.URL)
+	requireCode(t, ExitDone, got)
+	require.Contains(t, got.stdout, `queues such as ["marked" "redirected"] use`)
+}
