@@ -65,7 +65,7 @@ func TestKafkaMetadataFollowsTheRegistry(t *testing.T) {
 	// A row that has come back without its address gets it again.
 	conn := testkit.ConnectTo(t, database.URL)
 	testkit.RunSQL(t, conn, "update waggle.broker set kafka = null where name = 'broker-1'")
-	testkit.AwaitSQL(t, conn, "select kafka is not null from waggle.broker where name = 'broker-1'")
+	testkit.AwaitSQL(t, conn, "kafka is not null from waggle.broker where name = 'broker-1'")
 
 	// A waiting fetch does not delay a stop.
 	waiting := kafkatest.Dial(t, c[1].KafkaAddress())
@@ -177,4 +177,21 @@ func TestKafkaSettingsAreValidated(t *testing.T) {
 		header(c)
 		c.JWTEnabled, c.JWT.Secret, c.JWT.TenantClaim = true, tokenSecret, "tenant"
 	}))
+}
+
+func TestDevServesKafkaAlsoAfterARestart(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	dev := startDev(t, folder, "--kafka", "--brokers", "1", "--respawn")
+	first := readDev(t, folder).Brokers[0]
+	require.NotEmpty(t, first.Kafka)
+	dev.Log.Await(t, "kafka: "+first.Kafka)
+
+	require.NoError(t, syscall.Kill(first.PID, syscall.SIGKILL))
+	testkit.Eventually(t, "the broker is back", func() bool { return readDev(t, folder).Brokers[0].PID != first.PID })
+	require.Equal(t, first.Kafka, readDev(t, folder).Brokers[0].Kafka)
+
+	restarted := &testkit.Member{Name: first.Name, Environ: []string{"WAGGLE_KAFKA_LISTEN=" + first.Kafka}}
+	awaitKafkaBrokers(t, restarted, restarted)
+	stopDev(t, dev, folder)
 }

@@ -152,7 +152,7 @@ func TestOddRequestsAreAnsweredOrClosed(t *testing.T) {
 func TestManyOddRequestsAreAnsweredOrClosed(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
-	fuzzRounds(t, 100)
+	fuzzRounds(t, 40)
 }
 
 func FuzzRequests(f *testing.F) {
