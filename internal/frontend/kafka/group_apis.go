@@ -99,7 +99,8 @@ func (h *groupHandlers) findCoordinator(_ context.Context, c *call, request *kms
 	response := request.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	brokers := h.server.brokers()
 	for _, key := range request.CoordinatorKeys {
-		response.Coordinators = append(response.Coordinators, groupCoordinator(c, brokers, request.CoordinatorType, key))
+		found := groupCoordinator(c, brokers, request.CoordinatorType, key)
+		response.Coordinators = append(response.Coordinators, found)
 	}
 
 	// Versions before 4 ask for one key.

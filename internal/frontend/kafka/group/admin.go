@@ -119,7 +119,7 @@ func (c *Coordinator) DeleteOffsets(ctx context.Context, key Key, partitions []P
 	if err != nil {
 		return nil, err
 	}
-	queues, unknown, err := c.findQueues(ctx, key, partitions)
+	_, unknown, err := c.findQueues(ctx, key, partitions)
 	if err != nil {
 		return nil, err
 	}
@@ -139,17 +139,19 @@ func (c *Coordinator) DeleteOffsets(ctx context.Context, key Key, partitions []P
 			refusals[partition] = kerr.UnknownTopicOrPartition
 		}
 
-		var cursors []store.Cursor
+		var names []string
+		var numbers []int32
 		for _, partition := range partitions {
 			switch {
 			case refusals[partition] != nil:
 			case subscribed[partition.Topic]:
 				refusals[partition] = kerr.GroupSubscribedToTopic
 			default:
-				cursors = append(cursors, store.Cursor{QueueID: queues[partition.Topic], Partition: partition.Number})
+				names = append(names, partition.Topic)
+				numbers = append(numbers, partition.Number)
 			}
 		}
-		return tx.DeleteOffsets(ctx, cursors)
+		return tx.DeleteOffsets(ctx, names, numbers)
 	})
 	return refusals, err
 }

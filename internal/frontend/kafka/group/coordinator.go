@@ -40,6 +40,7 @@ type Coordinator struct {
 	broker *broker.Broker
 	log    *zap.Logger
 
+	turns      turns
 	heartbeats *batcher[*heartbeat]
 	waiters    *batcher[*waiter]
 	// changed ends the pause between two polls.
@@ -137,13 +138,19 @@ func (c *Coordinator) transition(ctx context.Context, key Key,
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 
+	leave, err := c.turns.enter(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+
 	var after *store.Snapshot
-	var before store.Snapshot
+	var token int64
 	var generation int32
 	var expired int
 	var refusal error
-	err := store.Update(ctx, c.db, key, func(tx *store.Tx) error {
-		before = *tx.Snapshot
+	err = store.Update(ctx, c.db, key, func(tx *store.Tx) error {
+		token = tx.Token
 		generation = tx.Generation
 		expired = tx.Advance(c.clock(tx.Now))
 
@@ -164,7 +171,7 @@ func (c *Coordinator) transition(ctx context.Context, key Key,
 	if after.Generation != generation && after.Phase != state.Empty {
 		c.rebalances.Inc()
 	}
-	if after.Token != before.Token {
+	if after.Token != token {
 		signal(c.changed)
 	}
 	return after, refusal

@@ -1,4 +1,4 @@
-// Package group coordinates Kafka consumer groups. All of its state is in PostgreSQL, so any broker answers any request.
+// Package group coordinates Kafka consumer groups. Its state is in PostgreSQL, so any broker answers any request.
 //
 // # Membership
 //
@@ -15,8 +15,8 @@
 // # Offsets
 //
 // An offset is the cursor of the consumer group with the same name. A commit share-locks the group's row, checks its
-// sender and writes the cursors in one transaction, so it precedes a rebalance or a seek, or is refused. It only updates
-// cursors. The leader's sync creates them, and so does a commit that finds one missing, before it tries again.
+// sender and writes the cursors in one transaction, so it precedes a rebalance or a seek, or is refused. It only
+// updates cursors. The leader's sync creates them, and so does a commit that finds one missing, before it tries again.
 //
 // # Errors
 //

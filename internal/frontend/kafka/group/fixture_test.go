@@ -225,9 +225,10 @@ func allPartitions() []byte {
 
 // syncRequest assigns all partitions to owner.
 func (m *member) syncRequest(owner *member) *kmsg.SyncGroupRequest {
+	assignment := kmsg.SyncGroupRequestGroupAssignment{MemberID: owner.id, MemberAssignment: allPartitions()}
 	return &kmsg.SyncGroupRequest{
 		Version: 5, Group: groupID, MemberID: m.id, InstanceID: m.instance, Generation: m.generation,
-		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: owner.id, MemberAssignment: allPartitions()}},
+		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{assignment},
 	}
 }
 

@@ -57,7 +57,7 @@ type Group struct {
 	Protocol, Leader string
 	// Assigned says that the leader has sent the generation's assignments.
 	Assigned bool
-	// Deadline is when the members that have not joined, or later not synced, are removed. It is zero if none is awaited.
+	// Deadline is when members that have not joined, or later not synced, are removed. It is zero if none is awaited.
 	Deadline time.Time
 	// NotBefore is the end of the initial delay, or zero.
 	NotBefore time.Time

@@ -1,9 +1,10 @@
--- Tx.DeleteOffsets, under lock_group.sql: raises the generation of group $1 in the queues $2. Locks those, then their groups, by ID.
+-- Tx.DeleteOffsets, under lock_group.sql: raises the generation of group $2 in tenant $1's queues $3. Locks those, then their
+-- groups, by ID.
 with queues as materialized (
-  select q.id from waggle.queue q where q.id = any ($2::bigint[]) order by q.id for key share
+  select q.id from waggle.queue q where q.tenant = $1 and q.name = any ($3::text[]) order by q.id for key share
 ), groups as materialized (
   select g.id from waggle.consumer_group g
-  where g.queue_id = any (array(select id from queues)) and g.name = $1 and g.id > 0
+  where g.queue_id = any (array(select id from queues)) and g.name = $2 and g.id > 0
   order by g.id for no key update
 )
 update waggle.consumer_group set generation = generation + 1 where id = any (array(select id from groups))

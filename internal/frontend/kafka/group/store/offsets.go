@@ -131,18 +131,11 @@ func Offsets(ctx context.Context, db *pg.DB, key Key, topics []string, defaultPa
 	return found, err
 }
 
-// DeleteOffsets deletes the group's cursors in the partitions.
-func (t *Tx) DeleteOffsets(ctx context.Context, cursors []Cursor) error {
-	var queues []int64
-	var numbers []int32
-	for _, cursor := range cursors {
-		queues = append(queues, cursor.QueueID)
-		numbers = append(numbers, cursor.Partition)
-	}
-
+// DeleteOffsets deletes the group's cursors in some partitions, each given by a topic and the number at its index.
+func (t *Tx) DeleteOffsets(ctx context.Context, topics []string, numbers []int32) error {
 	batch := &pgx.Batch{}
-	batch.Queue(sql("delete_offsets_queues"), t.key.Name, queues)
-	batch.Queue(sql("delete_offsets"), t.key.Name, queues, numbers)
+	batch.Queue(sql("delete_offsets_queues"), t.key.Tenant, t.key.Name, topics)
+	batch.Queue(sql("delete_offsets"), t.key.Tenant, t.key.Name, topics, numbers)
 	return t.tx.SendBatch(ctx, batch).Close()
 }
 
