@@ -15,7 +15,7 @@ import (
 // gzipStart is binary input that `push` would decompress in any format but raw.
 const gzipStart = "\x1f\x8b\x08\x00\xff\n"
 
-const exactMessages = `{"payloadBase64":"AP8=","partition":"p","headers":{"h":"2"},"schemaVersion":3,"wire":` +
+const exactMessages = `{"payloadBase64":" AP8= ","partition":"p","headers":{"h":"2"},"schemaVersion":3,"wire":` +
 	`{"key":"/w==","headers":[{"name":"aA==","value":null},{"name":"aA==","value":"Mg=="}],"timestamp":7}}
 {"payload":"a\n","partition":"p","key":"k","wire":{"encoding":"text"}}
 {"data":null,"partition":"p","wire":{"encoding":"null"}}

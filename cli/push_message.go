@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"waggle/cli/internal/recordfile"
 	"waggle/client"
@@ -90,7 +91,7 @@ func (r *messageRecord) setPayload(item *client.Item) error {
 	case r.Data == nil && r.Payload != nil && r.PayloadBase64 == nil:
 		item.Payload = r.Payload
 	case r.Data == nil && r.Payload == nil && r.PayloadBase64 != nil:
-		content, err := base64.StdEncoding.AppendDecode([]byte{}, []byte(*r.PayloadBase64))
+		content, err := base64.StdEncoding.AppendDecode([]byte{}, []byte(strings.TrimSpace(*r.PayloadBase64)))
 		if err != nil {
 			return fmt.Errorf("payloadBase64 must be standard base64 with padding: %w", err)
 		}

@@ -13,6 +13,7 @@ import (
 	"waggle/client"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/pushitem"
+	"waggle/internal/lib/jsonscan"
 	"waggle/internal/lib/payload"
 	tables "waggle/internal/lib/usertable/store"
 )
@@ -34,7 +35,7 @@ type arrival struct {
 
 // keepExactly replaces the JSON form of a message by its bytes. keyFromBody says that aggregateIdPath has matched.
 func (s *source) keepExactly(r *arrival, m connector.Message, keyFromBody bool) {
-	if m.Exact == nil && isJSONType(m.ContentType) && payload.Classify(r.Payload) == payload.Plain {
+	if m.Exact == nil && isJSONType(m.ContentType) && jsonscan.Check(r.Payload) == nil {
 		return // the sender says that white space around the value means nothing
 	}
 

@@ -39,6 +39,9 @@ sources:
 		{"", "", "", `""`, client.EncodingText},
 		{"", `{"a":1}`, `{"a":1}`, `{"a":1}`, ""},
 		{"application/json; charset=utf-8", "[1]\n", "[1]", "[1]", ""},
+		{"application/json", "null", "null", "null", ""},
+		{"application/json", "\"\xff\"", "\"\xff\"", `{"base64":"Iv8i"}`, client.EncodingBase64},
+		{"application/json", "", "", `""`, client.EncodingText},
 	}
 	for _, want := range []broker.PushStatus{broker.Queued, broker.Buffered} {
 		h.Spool.SetMaintenance(want == broker.Buffered)
