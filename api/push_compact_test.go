@@ -149,7 +149,7 @@ func TestACompactPushHasTheLimitsOfJSON(t *testing.T) {
 	limits := map[string]func(over int) client.Item{
 		"queue":         func(over int) client.Item { return client.Item{Queue: long(maxName + over)} },
 		"partition":     func(over int) client.Item { return client.Item{Partition: long(maxName + over)} },
-		"transactionId": func(over int) client.Item { return client.Item{TransactionID: long(maxTransactionID + over)} },
+		"transactionId": func(over int) client.Item { return client.Item{TransactionID: long(65535 + over)} },
 		"control":       func(over int) client.Item { return client.Item{Queue: string(rune(' ' - over))} },
 		"key":           func(over int) client.Item { return client.Item{Key: long(maxKeyBytes + over)} },
 		"64 entries":    func(over int) client.Item { return client.Item{Headers: headers(maxHeaders + over)} },

@@ -30,6 +30,7 @@ func readCompactPopV2(body []byte) (got *PopAnswer, ackResults []byte, err error
 func readCompactLease(r *compact.Reader, delivery DeliveryMode, isV2 bool) (*PopAnswer, error) {
 	got := &PopAnswer{LeaseID: uuid.UUID(r.ID()).String(), Group: string(r.Field()), Delivery: delivery}
 	got.Messages = make([]Message, 0, min(r.Number(), uint64(len(r.Rest)/minCompactMessage)))
+	var texts textArena
 	for ; len(r.Rest) > 0; got.PartitionsClaimed++ {
 		got.Queue = string(r.Field())
 		m := Message{Partition: string(r.Field()), PartitionID: uuid.UUID(r.ID()).String(), LeaseID: got.LeaseID, Group: got.Group}
@@ -40,9 +41,10 @@ func readCompactLease(r *compact.Reader, delivery DeliveryMode, isV2 bool) (*Pop
 			if delivery != "" {
 				m.Offset = int64(r.Number())
 			}
-			m.ID, m.TransactionID, m.TraceID, m.ProducerSub = uuid.UUID(r.ID()).String(), string(r.Field()), string(r.Field()), string(r.Field())
+			m.ID, m.TransactionID = texts.keepUUID(r.ID()), texts.keep(r.Field())
+			m.TraceID, m.ProducerSub = texts.keep(r.Field()), texts.keep(r.Field())
 			m.CreatedAt, m.DeliveryAttempt, m.SchemaVersion = time.UnixMicro(int64(r.Number())).UTC(), int(r.Number()), uint32(r.Number())
-			for m.Key, m.Headers = string(r.Field()), nil; r.Number() == 1; {
+			for m.Key, m.Headers = texts.keep(r.Field()), nil; r.Number() == 1; {
 				if m.Headers == nil {
 					m.Headers = map[string]string{}
 				}

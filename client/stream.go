@@ -13,8 +13,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// Stream sends values of type T to one queue, as JSON by default. It is safe for concurrent use and needs no closing. Share one Stream per queue:
-// concurrent sends share requests.
+// Stream sends values of type T to one queue, as JSON by default. It is safe for concurrent use and needs no closing.
+// Share one Stream per queue: concurrent sends share requests.
 //
 // Messages with the same key or partition are stored in the order in which their sends returned. Others are spread over 16 partitions.
 // A delayed message takes its place in that order when it is due.
@@ -121,13 +121,14 @@ func (s *Stream[T]) Send(ctx context.Context, value T, options ...SendOption) er
 func (s *Stream[T]) SendItems(ctx context.Context, items ...Item) error {
 	items = slices.Clone(items)
 	id := append(make([]byte, 0, 32), s.idPrefix...)
+	var ids textArena
 	for i := range items {
 		item := &items[i]
 		item.Queue = s.defaults.Queue
 		item.fromStream = true
 		item.Partition = item.partition()
 		if item.TransactionID == "" {
-			item.TransactionID = string(strconv.AppendUint(id, s.ids.Add(1), 36))
+			item.TransactionID = ids.keep(strconv.AppendUint(id, s.ids.Add(1), 36))
 		}
 	}
 	if !hasDelay(items) {
