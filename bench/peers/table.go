@@ -83,7 +83,7 @@ const reference = "waggle-sdk"
 
 // targets are how many times as many messages a processor second waggle is to do, by system and work.
 var targets = map[string]map[work]float64{
-	"skip-locked":     {{1, 0}: 3, {1, 1000}: 2, {100, 0}: 1.5, {100, 1000}: 1.2, {100, 1}: 1},
+	"skip-locked":     {{1, 0}: 3, {1, 1000}: 2, {100, 0}: 2, {100, 1000}: 1.6, {100, 1}: 1},
 	"river":           {{1, 0}: 3, {100, 0}: 10},
 	"rabbitmq-quorum": {{1, 0}: 1, {100, 0}: 1},
 	"nats-sync":       {{1, 0}: 1, {100, 0}: 1},

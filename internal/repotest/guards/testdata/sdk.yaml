@@ -1,48 +1,55 @@
-- name: a progress ack completes the whole batch
-  file: client/worker/partition.go
-  old: 'if !p.acknowledge(ctx, p.done-1,'
-  new: 'if p.acknowledge(ctx, len(p.messages),'
-  package: client/worker
-  test: TestProgressAcksCoverOnlyFinishedMessages
-
-- name: a partition continues after a refused ack
-  file: client/worker/partition.go
-  old: return err == nil
-  new: return true
-  package: client/worker
-  test: TestARefusedAckEndsThePartition
-
-- name: an unconfirmed lease never expires
-  file: client/worker/lease.go
-  old: func() { end(client.ErrLeaseLost) }
-  new: func() {}
-  package: client/worker
-  test: TestAHandlerDoesNotOutliveItsLease
-
-- name: a handler continues after a refused extension
-  file: client/worker/lease.go
-  old: else if err == nil {
-  new: else if err == nil && false {
-  package: client/worker
-  test: TestAHandlerDoesNotOutliveItsLease
-
-- name: a stream has several requests in flight
-  file: client/producer.go
-  old: '!p.flushing {'
-  new: true {
+- name: an older broker gets wire as JSON
+  file: client/wire_support.go
+  old: "if !finalized {"
+  new: "if false && !finalized {"
   package: client
-  test: TestAStreamRetriesAFailedSendBeforeLaterOnes
+  test: TestAnOlderBrokerNeverGetsWireAsJSON
 
-- name: a stream overtakes its spooled messages
-  file: client/producer_order.go
-  old: 'ifBroker: to.instance, '
-  new: ''
+- name: a lost response is forgotten when the encoding changes
+  file: client/push_negotiation.go
+  old: "case !refused.Again:"
+  new: "case true:"
   package: client
-  test: TestAStreamThatChangesBrokerResendsSpooledMessagesFirst
+  test: TestALostResponseIsNotForgottenWhenTheEncodingChanges
 
-- name: a stream loses its order silently
-  file: client/producer_order.go
-  old: return ErrOrderLost
-  new: return nil
+- name: every offer ends the pause after a refusal
+  file: client/push_negotiation.go
+  old: "if time.Now().UnixNano() < n.pausedUntil.Load() {"
+  new: "if false {"
   package: client
-  test: TestAStreamWithoutCopiesReportsThatItsOrderIsLost
+  test: TestARefusedCompactPushIsSentAsJSONWithTheSameIDs
+
+- name: a compact push skips the limits
+  file: api/push_compact.go
+  old: "pushitem.Check(&item); err != nil"
+  new: "pushitem.Check(&item); false && err != nil"
+  package: api
+  test: TestACompactPushHasTheLimitsOfJSON
+
+- name: a compact push has any number of items
+  file: api/push_compact.go
+  old: "if count > maxItems {"
+  new: "if false {"
+  package: api
+  test: TestAMalformedCompactPushIsRefused
+
+- name: a compact push has any number of headers
+  file: api/push_compact.go
+  old: "if count > maxHeaders {"
+  new: "if false {"
+  package: api
+  test: TestAMalformedCompactPushIsRefused
+
+- name: a client of version 1 gets raw bytes
+  file: api/compact.go
+  old: "payload.JSON(m.Metadata.Encoding(), m.Payload)"
+  new: "payload.JSON(payload.Plain, m.Payload)"
+  package: client/worker
+  test: TestBinaryPayloads
+
+- name: the worker ignores a wire key
+  file: client/worker/exclusion.go
+  old: "if m.Wire != nil && m.Wire.Key != nil {"
+  new: "if false {"
+  package: client/worker
+  test: TestMessagesWithOneWireKeyFormOneRun
