@@ -45,6 +45,7 @@ func TestCopyChecks(t *testing.T) {
 		"recreated":   aRecreatedTargetStartsAgain,
 		"retention":   retentionStaysOffUntilFinish,
 		"positions":   positionsMoveOnlyForward,
+		"default":     thePartitionDefaultIsCopiedToItself,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -220,6 +221,18 @@ func retentionStaysOffUntilFinish(p pair) {
 	require.Equal(p, false, retention())
 	p.complete(q)
 	require.Equal(p, true, retention())
+}
+
+func thePartitionDefaultIsCopiedToItself(p pair) {
+	_, err := p.source.Client().Push(p.Context(), []client.Item{{Queue: p.queue, Partition: "Default"}})
+	require.NoError(p, err)
+	p.configure(p.source, "defaultPartition", "0")
+
+	p.complete(p.newCopy())
+	detail, err := p.target.Client().Queue(p.Context(), p.queue)
+	require.NoError(p, err)
+	require.Equal(p, "0", detail.Options["defaultPartition"])
+	require.Equal(p, "Default", detail.Partitions[0].Name)
 }
 
 func positionsMoveOnlyForward(p pair) {
