@@ -139,6 +139,8 @@ type Broker struct {
 	fetching *semaphore.Weighted
 	// logWatch wakes the Kafka fetches that wait.
 	logWatch *logwatch.Watcher
+	// logReads is a semaphore for the statements of Kafka fetches.
+	logReads chan struct{}
 
 	ctx    context.Context // ends with Close: for work that no caller waits for
 	cancel context.CancelCauseFunc
@@ -197,6 +199,7 @@ func New(config Config) *Broker {
 	b.catalog = newCatalog(b)
 	b.watch = newWatch(b)
 	b.logWatch = logwatch.New()
+	b.logReads = turns(maxLogReads)
 	b.delivery = newDeliveryEngine(b)
 	b.metrics = newMetrics(config.Registerer, b)
 	for i := range config.Lanes {

@@ -213,6 +213,6 @@ func (b *Broker) pollLogs() {
 	b.logWatch.Run(b.ctx, interval, func(ctx context.Context, names []pg.LogName) ([]pg.LogState, error) {
 		ctx, cancel := context.WithTimeout(ctx, dbTimeout)
 		defer cancel()
-		return b.db.LogEnds(ctx, names)
+		return b.logEnds(ctx, names)
 	})
 }

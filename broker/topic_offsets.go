@@ -57,7 +57,7 @@ func (b *Broker) TopicOffsets(ctx context.Context, tenant uuid.UUID, queries []O
 	if err != nil {
 		return nil, unavailable(err)
 	}
-	states, err := b.db.LogEnds(ctx, known.names)
+	states, err := b.logEnds(ctx, known.names)
 	if err != nil {
 		return nil, unavailable(err)
 	}
@@ -90,6 +90,16 @@ func (b *Broker) TopicOffsets(ctx context.Context, tenant uuid.UUID, queries []O
 		timed[f.Index].Found, timed[f.Index].FoundAt = f.Offset, f.CreatedAt
 	}
 	return answers, nil
+}
+
+// logEnds reads the state of each log from the database.
+func (b *Broker) logEnds(ctx context.Context, names []pg.LogName) (states []pg.LogState, err error) {
+	read := func() error {
+		states, err = b.db.LogEnds(ctx, names)
+		return err
+	}
+	err = inTurns(ctx, read, b.logReads)
+	return states, err
 }
 
 // knownPartitions lists the partitions of a request that exist according to the catalog.

@@ -15,10 +15,15 @@ import (
 
 const (
 	// One statement lists about listedSegments segments, within these bounds for each partition.
-	listedSegments     = 16384
-	minListedSegments  = 16
-	maxListedSegments  = 256
+	listedSegments    = 16384
+	minListedSegments = 16
+	maxListedSegments = 256
+	// cachedRecordsAhead bounds the search for cached segments.
 	cachedRecordsAhead = 32768
+	// maxLogReads statements run at once, which leaves a connection of the probe pool to deduplication.
+	maxLogReads = 3
+
+	codeUnreadableSegment = "WG0915"
 )
 
 // ErrUnreadable means that a stored segment is corrupt, or that this broker lacks its key.
@@ -80,9 +85,14 @@ func (f *topicFetch) readOnce(ctx context.Context, observed []logwatch.Observati
 	}
 
 	limit := min(max(listedSegments/len(queries), minListedSegments), maxListedSegments)
-	began := time.Now()
-	pages, err := f.b.db.ReadLogs(ctx, f.request.Tenant, queries, limit, f.request.MaxBytes)
-	if err != nil {
+	var began time.Time
+	var pages []pg.LogPage
+	read := func() (err error) {
+		began = time.Now()
+		pages, err = f.b.db.ReadLogs(ctx, f.request.Tenant, queries, limit, f.request.MaxBytes)
+		return err
+	}
+	if err := inTurns(ctx, read, f.b.logReads); err != nil {
 		return readSummary{}, fmt.Errorf("read logs: %w", err)
 	}
 	f.subscription.Record(pages, began)
@@ -220,5 +230,3 @@ func (f *topicFetch) unreadable(k int, log *TopicLog, err error) {
 		log.Err = fmt.Errorf("%w: %w", ErrUnreadable, err)
 	}
 }
-
-const codeUnreadableSegment = "WG0915"

@@ -40,7 +40,7 @@ func (d *DB) LogEnds(ctx context.Context, names []LogName) ([]LogState, error) {
 		err = row.Scan(&f.index, &f.Queue, &f.Partition, &f.Start, &f.High)
 		return f, err
 	}
-	rows, err := collect(ctx, patient{d, d.pool}, "log_ends", scan, tenants, queues, partitions)
+	rows, err := collect(ctx, patient{d, d.probes}, "log_ends", scan, tenants, queues, partitions)
 	if err != nil {
 		return nil, err
 	}
@@ -77,6 +77,8 @@ type LogPage struct {
 
 // ReadLogs answers each query at the same index, from one snapshot. Each gets at most limit segments, and earlier
 // queries are served first until all together have the given bytes.
+//
+// Like LogEnds, it uses the probe pool, whose plans are made once: planning the statement costs more than running it.
 func (d *DB) ReadLogs(ctx context.Context, tenant uuid.UUID, queries []LogQuery, limit, bytes int) ([]LogPage, error) {
 	n := len(queries)
 	queues, partitions := make([]string, n), make([]string, n)
@@ -88,8 +90,8 @@ func (d *DB) ReadLogs(ctx context.Context, tenant uuid.UUID, queries []LogQuery,
 		cachedFrom[i], cachedTo[i] = query.CachedFrom, query.CachedTo
 	}
 
-	return readAgain(ctx, d.pool, func() ([]LogPage, error) {
-		rows, err := patient{d, d.pool}.Query(ctx, statement("read_logs"),
+	return readAgain(ctx, d.probes, func() ([]LogPage, error) {
+		rows, err := patient{d, d.probes}.Query(ctx, statement("read_logs"),
 			[16]byte(tenant), queues, partitions, offsets, sizes, cachedFrom, cachedTo, limit, bytes)
 		if err != nil {
 			return nil, err
