@@ -20,7 +20,8 @@ func TestPartitionsThatKafkaCannotSee(t *testing.T) {
 	push := func(queue string, partitions ...string) {
 		for _, partition := range partitions {
 			item := broker.PushItem{Queue: queue, Partition: partition, Payload: []byte("1")}
-			require.Equal(t, broker.Queued, b.Push(t.Context(), broker.DefaultTenant, "", []broker.PushItem{item})[0].Status)
+			results := b.Push(t.Context(), broker.DefaultTenant, "", []broker.PushItem{item})
+			require.Equal(t, broker.Queued, results[0].Status)
 		}
 	}
 	push("visible", "0", "15")
@@ -36,7 +37,8 @@ func TestPartitionsThatKafkaCannotSee(t *testing.T) {
 
 	report := examine(t, Config{LookAtDatabase: true, DirectURL: plane.URL})
 	require.Equal(t,
-		`Kafka clients see only partitions 0 to 15 of queue mixed, which has messages in 3 other partitions, such as "01"`,
+		`Kafka clients see only partitions 0 to 15 of queue mixed, `+
+			`which has messages in 3 other partitions, such as "01"`,
 		requireFinding(t, report, "kafka-hidden-partitions").Text)
 	require.NotRegexp(t, "queue (visible|plain|purged)", fmt.Sprint(report.Findings))
 }
