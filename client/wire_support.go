@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-var errWireUnsupported = fmt.Errorf("binary payloads and Wire are %w: nothing was sent; "+
+var errWireUnsupported = fmt.Errorf("binary payloads and Wire are %w: nothing was stored; "+
 	"upgrade all brokers, then run `waggle migrate finalize`", ErrUnsupported)
 
 // requireWire returns an error unless every broker of the cluster understands the wire object. Releases up to 0.3.0
