@@ -77,6 +77,8 @@ type GroupQueue struct {
 	Partitions []GroupPartition
 	// Settings are those of the group in this queue.
 	Settings GroupSettings
+	// Kafka is nil unless Kafka clients are members of the group and the queue is a topic.
+	Kafka *KafkaGroup
 }
 
 // GroupPartition is where a group stands in one partition.
@@ -192,6 +194,9 @@ func (r *Reader) Group(ctx context.Context, tenant uuid.UUID, name string) ([]Gr
 		q.Partitions = append(q.Partitions, GroupPartition{
 			Partition: *row.Partition, Consumed: row.Consumed, Lag: row.Records, TimeLag: seconds(row.Seconds), LeaseActive: row.Leased,
 		})
+	}
+	if err := r.addKafkaGroup(ctx, tenant, storable(name), queues); err != nil {
+		return nil, err
 	}
 	return queues, r.addPartitionReplays(ctx, tenant, storable(name), queues)
 }

@@ -138,6 +138,10 @@ func (s *Server) describeGroup(x *exchange) {
 				dst = appendGroupPartition(dst, &queues[i].Partitions[k])
 			}
 			dst = appendListedSettings(append(dst, ']'), queues[i].Settings)
+			if kafka := queues[i].Kafka; kafka != nil {
+				dst = jsonwire.AppendString(append(dst, `,"kafka":{"state":`...), kafka.State)
+				dst = append(appendCount(dst, `,"members":`, kafka.Members), '}')
+			}
 			dst = append(dst, '}')
 		}
 		return append(dst, '}')

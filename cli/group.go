@@ -146,7 +146,19 @@ func (c *GroupDescribeCmd) Run(ctx context.Context, s *Session) error {
 		}
 		table(w, rows)
 		c.writeSettings(w, queues)
+		writeKafkaGroup(w, queues)
 	})
+}
+
+// writeKafkaGroup prints the group's Kafka membership once, if it has one.
+func writeKafkaGroup(w io.Writer, queues map[string]client.GroupQueue) {
+	for _, queue := range queues {
+		if queue.Kafka != nil {
+			_, _ = fmt.Fprintln(w)
+			table(w, [][]string{{"KAFKA STATE", "MEMBERS"}, {queue.Kafka.State, number(queue.Kafka.Members)}})
+			return
+		}
+	}
 }
 
 // writeSettings prints nothing for a broker without group settings.

@@ -70,6 +70,16 @@ type GroupQueue struct {
 	Partitions []GroupPartition `json:"partitions"`
 	// Settings are zero from brokers up to 0.3.0.
 	Settings GroupSettings `json:"settings"`
+	// Kafka is nil unless Kafka clients are members of the group.
+	Kafka *KafkaGroup `json:"kafka,omitempty"`
+}
+
+// KafkaGroup is the membership of a group that Kafka clients use. It is the same in all of the group's topics.
+type KafkaGroup struct {
+	// State is PreparingRebalance, CompletingRebalance or Stable.
+	State string `json:"state"`
+	// Members counts the members whose sessions have not ended.
+	Members int64 `json:"members"`
 }
 
 // Group describes a consumer group, by queue; an unknown one has no queues.

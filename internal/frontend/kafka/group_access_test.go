@@ -149,6 +149,10 @@ func TestGroupsOfTenantsAreSeparate(t *testing.T) {
 		require.Equal(t, kerr.GroupIDNotFound.Code, b.code(other, request), "%T", request)
 	}
 
+	memberships, err := b.plane.Env.DB.KafkaMemberships(t.Context(), other.tenant, "g")
+	require.NoError(t, err)
+	require.Empty(t, memberships)
+
 	// The other tenant's group of the same name is in the same generation.
 	stranger := b.join(other)
 	require.Len(t, b.do(other, describe).(*kmsg.DescribeGroupsResponse).Groups[0].Members, 1)
@@ -157,7 +161,7 @@ func TestGroupsOfTenantsAreSeparate(t *testing.T) {
 	}
 
 	require.Zero(t, b.code(other, groupTestCommit(stranger, 1)))
-	_, err := b.plane.Env.Broker.Seek(t.Context(), broker.SeekRequest{Tenant: other.tenant, Queue: "t", Group: "g"})
+	_, err = b.plane.Env.Broker.Seek(t.Context(), broker.SeekRequest{Tenant: other.tenant, Queue: "t", Group: "g"})
 	require.NoError(t, err)
 	for _, request := range groupTestDeletions() {
 		require.Zero(t, b.code(other, request), "%T", request)

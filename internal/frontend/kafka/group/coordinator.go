@@ -135,14 +135,13 @@ func isRefusal(err error) bool {
 func (c *Coordinator) transition(ctx context.Context, key Key,
 	apply func(context.Context, *store.Tx) error,
 ) (*store.Snapshot, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-
 	leave, err := c.turns.enter(ctx, key)
 	if err != nil {
 		return nil, err
 	}
 	defer leave()
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
 
 	var after *store.Snapshot
 	var token int64

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"waggle/admin"
 	"waggle/broker"
 	"waggle/internal/frontend/kafka/group"
 	"waggle/internal/frontend/kafka/kafkatest"
@@ -192,12 +193,20 @@ func TestGroupAdministration(t *testing.T) {
 	m := f.stable(1)[0]
 	require.Zero(t, m.commit(0, 1))
 	require.Zero(t, m.commit(1, 1))
+	reader := admin.NewReader(f.Brokers[0].Env.DB, nil, nil)
+	queues, err := reader.Group(t.Context(), f.tenant, groupID)
+	require.NoError(t, err)
+	require.Nil(t, queues[0].Kafka, "the queue http")
+	require.Equal(t, &admin.KafkaGroup{State: "Stable", Members: 1}, queues[1].Kafka)
 	require.Len(t, list("stable"), 1)
 	require.Empty(t, list("Empty"))
 	requireCode(t, kerr.NonEmptyGroup, remove())
 	requireCode(t, kerr.GroupSubscribedToTopic, removeOffset(0).Topics[0].Partitions[0].ErrorCode)
 
 	f.pass(11 * time.Minute)
+	queues, err = reader.Group(t.Context(), f.tenant, groupID)
+	require.NoError(t, err)
+	require.Nil(t, queues[1].Kafka)
 	require.Len(t, list("Empty"), 1)
 	requireCode(t, kerr.UnknownTopicOrPartition, removeOffset(partitions).Topics[0].Partitions[0].ErrorCode)
 	require.Zero(t, removeOffset(0).Topics[0].Partitions[0].ErrorCode)

@@ -3,7 +3,11 @@ package group
 import (
 	"context"
 	"sync"
+	"time"
 )
+
+// maxTurnWait leaves time for the joins of the largest group.
+const maxTurnWait = time.Minute
 
 // turns lets one transition per group run on this broker. A thousand members that join at once would otherwise fill the
 // connection pool with transactions that wait for one lock.
@@ -20,6 +24,9 @@ type turn struct {
 
 // enter waits for the group's turn, and returns the function that ends it.
 func (t *turns) enter(ctx context.Context, key Key) (leave func(), err error) {
+	ctx, cancel := context.WithTimeout(ctx, maxTurnWait)
+	defer cancel()
+
 	current := t.use(key)
 	select {
 	case current.taken <- struct{}{}:

@@ -99,6 +99,17 @@ type Member struct {
 	Replaces string
 }
 
+// Unchanged reports whether a transition has left the member as it was, when before is its earlier copy or nil.
+func (m *Member) Unchanged(before *Member) bool {
+	if before == nil || m.Metadata != nil || m.Assignment != nil {
+		return false
+	}
+
+	// The other fields change only in a join, which also renews the session.
+	return m.SeenAt.Equal(before.SeenAt) &&
+		m.Pending == before.Pending && m.Joined == before.Joined && m.Synced == before.Synced
+}
+
 // Identity is how a request names its sender.
 type Identity struct {
 	// MemberID is empty for a client that is not a member.

@@ -6,7 +6,6 @@ import (
 	"embed"
 	"errors"
 	"math/rand/v2"
-	"reflect"
 	"time"
 
 	"github.com/google/uuid"
@@ -40,7 +39,8 @@ type Key struct {
 // Snapshot is a group as it was read. A group without a row is empty.
 type Snapshot struct {
 	*state.Group
-	// Token changes whenever the group does. It is zero if there is no row.
+	// Token changes with everything that can end a wait: the phase, the generation, and the loss of a member. It is
+	// zero if there is no row.
 	Token int64
 	// Now is the database's time of the read, and CheckAt the earliest time at which a deadline can pass.
 	Now, CheckAt time.Time
@@ -100,17 +100,23 @@ func (t *Tx) Create(ctx context.Context) error {
 
 // Save writes what has changed in the group, and the time of its next check.
 func (t *Tx) Save(ctx context.Context, checkAt time.Time) error {
-	if t.Token == 0 || !t.Due() && reflect.DeepEqual(t.Group.Clone(), t.stored) {
+	if t.Token == 0 {
 		return nil
 	}
 
-	t.Token = rand.Int64() | 1
-	t.CheckAt = checkAt
 	batch := &pgx.Batch{}
+	lostMembers := t.queueMembers(batch)
+	if batch.Len() == 0 && !t.Due() && t.Phase == t.stored.Phase && t.Deadline.Equal(t.stored.Deadline) {
+		return nil
+	}
+
+	if lostMembers || t.Phase != t.stored.Phase || t.Generation != t.stored.Generation {
+		t.Token = rand.Int64() | 1
+	}
+	t.CheckAt = checkAt
 	batch.Queue(sql("write_group"), t.key.Tenant, t.key.Name, t.Token, t.CheckAt,
 		t.Phase, t.Generation, t.ProtocolType, t.Protocol, t.Leader, t.Assigned,
 		zeronull.Timestamptz(t.Deadline), zeronull.Timestamptz(t.NotBefore))
-	t.queueMembers(batch)
 	return t.tx.SendBatch(ctx, batch).Close()
 }
 
@@ -137,8 +143,9 @@ func (t *Tx) read(ctx context.Context, batch *pgx.Batch) error {
 	return t.tx.SendBatch(ctx, batch).Close()
 }
 
-// queueMembers adds the statements that turn the stored members into the current ones.
-func (t *Tx) queueMembers(batch *pgx.Batch) {
+// queueMembers adds the statements that turn the stored members into the current ones. It reports whether a member
+// ID has gone.
+func (t *Tx) queueMembers(batch *pgx.Batch) (lost bool) {
 	left := make(map[string]*state.Member, len(t.stored.Members))
 	for _, m := range t.stored.Members {
 		left[m.ID] = m
@@ -148,7 +155,7 @@ func (t *Tx) queueMembers(batch *pgx.Batch) {
 		if m.Replaces != "" {
 			batch.Queue(sql("rename_member"), t.key.Tenant, t.key.Name, m.Replaces, m.ID)
 		}
-		if !reflect.DeepEqual(m, left[m.ID]) {
+		if !m.Unchanged(left[m.ID]) {
 			batch.Queue(sql("write_member"), t.key.Tenant, t.key.Name, m.ID, m.InstanceID, m.ClientID, m.Host,
 				m.Session, m.Rebalance, m.Protocols, m.Digest, m.Size, m.Pending, m.Joined, m.Synced, m.SeenAt,
 				m.Metadata, m.Assignment)
@@ -163,6 +170,7 @@ func (t *Tx) queueMembers(batch *pgx.Batch) {
 	if len(gone) > 0 {
 		batch.Queue(sql("delete_members"), t.key.Tenant, t.key.Name, gone)
 	}
+	return len(gone) > 0
 }
 
 // groupRow is a row of read_group.sql.
