@@ -39,9 +39,9 @@ create table if not exists waggle.kafka_member (
   primary key (tenant, group_name, id)
 ) with (fillfactor = 50, autovacuum_vacuum_scale_factor = 0.05, autovacuum_vacuum_threshold = 500, vacuum_truncate = off);
 
--- A Kafka group; see state.Group. Its offsets are the cursors of the consumer groups with the same name. token is random and
--- changes with every transition. No deadline of the group passes before check_at. Seeks take the presence of this table to mean
--- that the columns and the table above exist.
+-- A Kafka group; see state.Group. Its offsets are the cursors of the consumer groups with the same name. token is random, and
+-- changes with everything that can end a wait. No deadline of the group passes before check_at. Seeks take the presence of this
+-- table to mean that the columns and the table above exist.
 create table if not exists waggle.kafka_group (
   tenant        uuid not null,
   name          text collate "C" not null,
