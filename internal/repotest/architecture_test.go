@@ -30,7 +30,9 @@ var mayImport = map[string][]string{
 		[]string{"api", "api/auth", "admin", "mesh", "leader", "pg", "client", "internal/frontend", "internal/feature"},
 		dataPlane...,
 	),
-	"internal/frontend": append([]string{"api", "client", "internal/feature"}, dataPlane...),
+	// A front end checks tokens, and may keep the state of its protocol in a store package.
+	"internal/frontend": append([]string{"api", "api/auth", "client", "internal/feature", "pg"}, dataPlane...),
+	kafkaFixture:        {"internal/frontend", "internal/testkit"},
 	// api speaks HTTP and knows no SQL; of leader and mesh it gets what it needs through interfaces that it declares.
 	"api": {
 		"api/auth",
@@ -66,6 +68,8 @@ var mayImport = map[string][]string{
 	"deploy/test/kubernetes": nil,
 }
 
+const kafkaFixture = "internal/frontend/kafka/kafkatest"
+
 var dataPlane = []string{"broker", "broker/seal", "broker/segment", "broker/wireid"}
 
 // libraries may be imported by any package.
@@ -74,7 +78,7 @@ var libraries = []string{"internal/lib", "fault"}
 // onlyForTests reports whether a folder holds test helpers, which no program may contain.
 func onlyForTests(folder string) bool {
 	top, _ := room(folder)
-	return top == "internal/testkit" || folder == "pg/pgtest" || folder == "mesh/meshtest"
+	return top == "internal/testkit" || top == kafkaFixture || folder == "pg/pgtest" || folder == "mesh/meshtest"
 }
 
 // meaningless are names that say nothing of what a package holds.
