@@ -625,6 +625,11 @@ var table = []Code{
 		Remedy:  "Raise the limit on open files (`ulimit -n`), or reduce the number of clients.",
 	},
 	{
+		ID: "WG0910", Text: `kafka topic request failed`,
+		Meaning: "Creating, changing or deleting a topic failed unexpectedly. The client got `UNKNOWN_SERVER_ERROR`.",
+		Remedy:  "Fix the error in the log entry, or report it.",
+	},
+	{
 		ID: "WG0915", Text: `fetch cannot decode a segment`,
 		Meaning: `A stored segment is corrupt or has an unknown format. Kafka consumers stop before it.`,
 		Remedy:  `Upgrade the broker if the format is unknown. Otherwise restore the database, or seek past it.`,

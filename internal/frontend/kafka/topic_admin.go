@@ -96,7 +96,7 @@ func (s *Server) topicFailure(err error) (kind *kerr.Error, message string) {
 	cause := broker.CauseOf(err)
 	interrupted := errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 	if cause.Reason == fault.Internal && !interrupted {
-		s.log.Error("kafka topic request failed", zap.Error(err))
+		s.log.Error("kafka topic request failed", zap.String("code", "WG0910"), zap.Error(err))
 		return kerr.UnknownServerError, "internal error: see the broker's log"
 	}
 	// Administrative clients retry this code, and do not assume that nothing has changed.
