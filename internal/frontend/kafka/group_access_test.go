@@ -88,7 +88,8 @@ func groupTestJoin(memberID string) kmsg.Request {
 }
 
 func groupTestCommit(memberID string, generation int32) kmsg.Request {
-	topic := kmsg.OffsetCommitRequestTopic{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 5}}}
+	topic := kmsg.OffsetCommitRequestTopic{Topic: "t"}
+	topic.Partitions = []kmsg.OffsetCommitRequestTopicPartition{{Offset: 5}}
 	request := &kmsg.OffsetCommitRequest{Group: "g", MemberID: memberID, Generation: generation}
 	request.Topics = append(request.Topics, topic)
 	return request
