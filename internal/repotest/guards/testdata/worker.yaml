@@ -14,7 +14,7 @@
 
 - name: the messages of a key run concurrently
   file: client/worker/run.go
-  old: index != nil && m.Key != ""
+  old: index != nil && keyOf(m) != ""
   new: index != nil && false
   package: client/worker
   test: TestKeysStayInOrderThroughFailures
