@@ -72,6 +72,7 @@ func groupOperations(c *call) int32 {
 	return operations
 }
 
+// list returns the groups that this broker coordinates. Clients ask every broker, and some keep duplicates.
 func (h *groupHandlers) list(ctx context.Context, c *call, request *kmsg.ListGroupsRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(ctx, group.Timeout)
 	defer cancel()
@@ -88,10 +89,12 @@ func (h *groupHandlers) list(ctx context.Context, c *call, request *kmsg.ListGro
 		wanted[phase] = len(request.StatesFilter) == 0 || slices.ContainsFunc(request.StatesFilter, names)
 	}
 
+	brokers := h.server.brokers()
 	groups, err := h.coordinator.List(ctx, c.tenant)
 	response.ErrorCode = h.code(err)
 	for _, listed := range groups {
-		if !wanted[listed.Phase] {
+		coordinated := owner(brokers, listed.Name, -1).ID == h.server.config.Self.ID
+		if !coordinated || !wanted[listed.Phase] {
 			continue
 		}
 

@@ -105,7 +105,7 @@ func (r *crashRun) killBroker() {
 	broker.Restart(r)
 }
 
-// loseBroker leaves a broker down until the others have taken over all of its partitions.
+// loseBroker leaves a broker down until the load runs without it.
 func (r *crashRun) loseBroker() {
 	broker := r.anyBroker()
 	broker.Kill()

@@ -168,7 +168,12 @@ func TestGroupAdministration(t *testing.T) {
 	conn := f.dial()
 	list := func(states ...string) []kmsg.ListGroupsResponseGroup {
 		request := &kmsg.ListGroupsRequest{Version: 4, StatesFilter: states}
-		return kafkatest.Do[*kmsg.ListGroupsResponse](conn, request).Groups
+		var groups []kmsg.ListGroupsResponseGroup
+		for _, b := range f.Brokers {
+			response := kafkatest.Do[*kmsg.ListGroupsResponse](kafkatest.Dial(t, b.Address), request)
+			groups = append(groups, response.Groups...)
+		}
+		return groups
 	}
 	remove := func() int16 {
 		request := &kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{groupID}}

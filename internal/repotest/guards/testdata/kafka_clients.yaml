@@ -18,3 +18,10 @@
   new: ""
   package: internal/frontend/kafka
   test: TestProducersStayInTheirTenant
+
+- name: every broker lists every group
+  file: internal/frontend/kafka/group_admin.go
+  old: "if !coordinated || "
+  new: "if !coordinated && false || "
+  package: internal/frontend/kafka
+  test: TestEachGroupIsListedByOneBroker
