@@ -47,5 +47,5 @@
 // key, and earlier builds refuse the record. Readers that need JSON convert such a payload with package payload.
 //
 // A dead letter with tag 4 has the bytes ff ff ff ff 7f after its zero byte, for the same two purposes. Timers and
-// schedules store their messages as dead letters do.
+// schedules store their messages as dead letters do, and also have those bytes if tag 5 selects their partition.
 package segment

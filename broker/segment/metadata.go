@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 )
 
 // WithMetadata is the first format whose records can carry metadata or be marked as removed.
@@ -154,6 +155,15 @@ func EncodeLetter(metadata Metadata, payload []byte, sealer Sealer) (stored []by
 		stored = append([]byte(binaryLetterMark), stored...)
 	}
 	return stored, nil
+}
+
+// MarkWireLetter gives a result of EncodeLetter that has metadata the mark of a binary payload, so that releases which
+// ignore the wire members refuse it.
+func MarkWireLetter(stored []byte) []byte {
+	if bytes.HasPrefix(stored, []byte(binaryLetterMark)) {
+		return stored
+	}
+	return slices.Concat([]byte(binaryLetterMark), stored[len(letterMark):])
 }
 
 // DecodeLetter reverses EncodeLetter. The opener is nil for an unencrypted dead letter.

@@ -59,3 +59,28 @@ func TestBinaryTimersWaitUntilEarlierLeadersAreExcluded(t *testing.T) {
 	require.ErrorContains(t, schedule(none.WithRawKey([]byte{0xff})), "waggle migrate finalize")
 	require.NoError(t, schedule(none.WithKey([]byte("k")).WithTimestamp(1)))
 }
+
+func TestATimerRoutedByAWireKeyPreventsARollback(t *testing.T) {
+	t.Parallel()
+	const lastStepOf030 = 15
+	url := pgtest.New(t, pgtest.Finalized()).URL
+	service := timer.New(featuretest.Open(t, url, nil).Env, 5)
+
+	operation := after(time.Hour, "later", "1")
+	operation.Message.Metadata, operation.Message.ByKey = segment.Metadata(nil).WithRawKey([]byte{0xff}), true
+	_, err := service.Do(t.Context(), broker.DefaultTenant, "", []timer.Operation{operation})
+	require.NoError(t, err)
+
+	packed, err := service.Pack(broker.DefaultTenant, "", operation.Message)
+	require.NoError(t, err)
+	message, err := service.Unpack(&packed)
+	require.NoError(t, err)
+	require.Equal(t, operation.Message.Metadata, message.Metadata)
+	require.Equal(t, "1", string(message.Payload))
+
+	migration, err := schema.OpenMigration(t.Context(), url, schema.Options{Build: "test"})
+	require.NoError(t, err)
+	defer migration.Close(t.Context())
+	_, err = migration.Down(t.Context(), lastStepOf030)
+	require.ErrorContains(t, err, "timer 'later'")
+}

@@ -79,6 +79,9 @@ func (s *Service) Pack(tenant uuid.UUID, producerSub string, m broker.PushItem) 
 		sealer = s.env.Keys.Timer(tenant, m.Queue)
 	}
 	t.Content, err = segment.EncodeLetter(m.Metadata, m.Payload, sealer)
+	if err == nil && m.NeedsWire() {
+		t.Content = segment.MarkWireLetter(t.Content)
+	}
 	return t, err
 }
 

@@ -6,9 +6,9 @@ union all
 select 'new queues get record format 4: use `waggle migrate finalize --record-format 3`'
 from waggle.setting where name = 'record_format' and value >= '4'
 union all
-(select format('timer %L of queue %L has a binary payload: let it fire, or use `waggle timer cancel`', timer_key, queue)
+(select format('timer %L of queue %L has a binary payload or key: let it fire, or use `waggle timer cancel`', timer_key, queue)
  from waggle.timer where substring(content for 6) = '\x00ffffffff7f'::bytea limit $1::int)
 union all
-(select format('schedule %L has a binary payload: use `waggle schedule delete`', name)
+(select format('schedule %L has a binary payload or key: use `waggle schedule delete`', name)
  from waggle.schedule where substring(content for 6) = '\x00ffffffff7f'::bytea limit $1::int)
 limit $1::int
