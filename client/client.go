@@ -63,9 +63,9 @@ type Client struct {
 	owned   *http.Transport
 	servers []*server
 	token   *tokenSource
-	// finalized is set once a broker has reported that the database upgrade is finalized.
-	finalized atomic.Bool
-	pushes    pushNegotiation
+	// finalizedAt is when a broker last reported that the database upgrade is finalized, or nil.
+	finalizedAt atomic.Pointer[time.Time]
+	pushes      pushNegotiation
 }
 
 // server is one broker's address and the moment until which it is passed over.

@@ -104,7 +104,8 @@ func (r popReader) messages(all *[]Message) error {
 }
 
 func (r popReader) message(m *Message) error {
-	return r.object(func(name []byte) error {
+	hasKey := false
+	err := r.object(func(name []byte) error {
 		switch string(name) {
 		case `"id"`:
 			return r.text(&m.ID)
@@ -135,6 +136,7 @@ func (r popReader) message(m *Message) error {
 		case `"consumerGroup"`:
 			return r.text(&m.Group)
 		case `"key"`:
+			hasKey = true
 			return r.text(&m.Key)
 		case `"headers"`:
 			return r.other(&m.Headers)
@@ -149,6 +151,11 @@ func (r popReader) message(m *Message) error {
 		}
 		return r.decoder.SkipValue()
 	})
+
+	if hasKey && m.Key == "" && m.Wire != nil && m.Wire.Key == nil {
+		m.Wire.Key = []byte{}
+	}
+	return err
 }
 
 // text leaves into as it is for null.

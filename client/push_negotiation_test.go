@@ -136,6 +136,46 @@ func TestAnOlderBrokerNeverGetsWireAsJSON(t *testing.T) {
 	}
 }
 
+func TestABrokerThatWasRolledBackGetsNoWireAsJSON(t *testing.T) {
+	t.Parallel()
+	finalizedBroker := func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Waggle-Delayed-Push", "true")
+		currentBroker(w, r)
+	}
+	items := []Item{{Queue: "q", Bytes: []byte{0xff}}}
+
+	f, c := balancer(t, finalizedBroker, olderBroker)
+	require.NoError(t, c.requireWire(t.Context()))
+	_, err := c.Push(t.Context(), items)
+	require.ErrorIs(t, err, ErrUnsupported)
+
+	// A transaction is always JSON, so no refusal reveals the rollback.
+	other, c := balancer(t, finalizedBroker, olderBroker)
+	require.NoError(t, c.requireWire(t.Context()))
+	c.finalizedAt.Store(new(c.finalizedAt.Load().Add(-finalizedFor)))
+	_, err = c.Transact(t.Context(), Transaction{Push: items})
+	require.ErrorIs(t, err, ErrUnsupported)
+
+	for _, request := range append(f.got(), other.got()...) {
+		require.NotContains(t, request.Body, "payload")
+	}
+}
+
+func TestAnEmptyKeyOfAMessageWithWireIsKept(t *testing.T) {
+	t.Parallel()
+	_, c := balancer(t, func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"messages":[{"data":1,"key":"","wire":{"timestamp":1}},
+			{"data":1,"wire":{"timestamp":1}},{"data":1,"key":"k","wire":{"timestamp":1}},{"data":1,"key":""}]}`)
+	})
+
+	got, err := c.Pop(t.Context(), PopRequest{Queue: "q"})
+	require.NoError(t, err)
+	require.Equal(t, []byte{}, got.Messages[0].Item("q").Wire.Key)
+	require.Nil(t, got.Messages[1].Wire.Key)
+	require.Nil(t, got.Messages[2].Wire.Key)
+	require.Nil(t, got.Messages[3].Wire)
+}
+
 func TestAContradictoryItemIsNotSent(t *testing.T) {
 	t.Parallel()
 	f, c := balancer(t, currentBroker)

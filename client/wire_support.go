@@ -3,15 +3,20 @@ package client
 import (
 	"context"
 	"fmt"
+	"time"
 )
+
+// finalizedFor is how long a report of a finalized database is trusted. A rollback takes longer: it stops all brokers,
+// runs `waggle migrate down` and starts older ones.
+const finalizedFor = time.Second
 
 var errWireUnsupported = fmt.Errorf("binary payloads and Wire are %w: nothing was stored; "+
 	"upgrade all brokers, then run `waggle migrate finalize`", ErrUnsupported)
 
 // requireWire returns an error unless every broker of the cluster understands the wire object. Releases up to 0.3.0
-// would ignore it, and cannot run on a finalized database. Finalizing cannot be undone, so one check is enough.
+// would ignore it, and cannot run on a finalized database.
 func (c *Client) requireWire(ctx context.Context) error {
-	if c.finalized.Load() {
+	if at := c.finalizedAt.Load(); at != nil && time.Since(*at) < finalizedFor {
 		return nil
 	}
 
@@ -23,6 +28,6 @@ func (c *Client) requireWire(ctx context.Context) error {
 		return errWireUnsupported
 	}
 
-	c.finalized.Store(true)
+	c.finalizedAt.Store(new(time.Now()))
 	return nil
 }

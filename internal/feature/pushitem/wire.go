@@ -45,7 +45,8 @@ func hasHeaders(metadata segment.Metadata) bool {
 	return false
 }
 
-// WireOf returns the members of a stored message's wire object. They share the metadata's memory.
+// WireOf returns the members of a stored message's wire object. They share the metadata's memory. They include an empty
+// key, which the SDK's other fields cannot tell from none.
 func WireOf(metadata segment.Metadata) (wire compact.Wire) {
 	if !metadata.HasWire() {
 		return wire
@@ -54,6 +55,9 @@ func WireOf(metadata segment.Metadata) (wire compact.Wire) {
 	wire.Encoding = metadata.Encoding()
 	if key, present := metadata.WireKey(); present {
 		wire.Key = key
+	}
+	if key, present := metadata.Key(); present && len(key) == 0 {
+		wire.Key = []byte{}
 	}
 
 	headers, _ := metadata.WireHeaders()

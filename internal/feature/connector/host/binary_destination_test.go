@@ -36,6 +36,8 @@ func TestKafkaRecordsCrossAQueueByteForByte(t *testing.T) {
 	for _, value := range values {
 		in.produce(&kgo.Record{Key: key, Value: value, Headers: headers, Timestamp: at})
 	}
+	in.produce(&kgo.Record{Key: []byte{}, Value: []byte("empty key")})
+	in.produce(&kgo.Record{Value: []byte("no key")})
 
 	testkit.StartCluster(t, pgtest.New(t, pgtest.Finalized()).URL, 1, testkit.ConnectorsFile(t, `
 sources: {in: {type: kafka, queue: q, payloads: any, topics: [t], groupId: g, bootstrapServers: %q}}
@@ -47,12 +49,23 @@ destinations: {out: {type: kafka, queue: q, topic: t, bootstrapServers: %q}}`, i
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 
-	for _, value := range values {
+	// Only records with the same key keep their order.
+	var keyed []*kgo.Record
+	otherKeys := map[string][]byte{}
+	for range len(values) + 2 {
 		fetches := consumer.PollRecords(ctx, 1)
 		require.NoError(t, fetches.Err())
 
-		record := fetches.Records()[0]
-		require.Equal(t, value, record.Value)
+		if record := fetches.Records()[0]; len(record.Key) > 0 {
+			keyed = append(keyed, record)
+		} else {
+			otherKeys[string(record.Value)] = record.Key
+		}
+	}
+	require.Equal(t, map[string][]byte{"empty key": {}, "no key": nil}, otherKeys)
+
+	for i, record := range keyed {
+		require.Equal(t, values[i], record.Value)
 		require.Equal(t, key, record.Key)
 		require.Equal(t, headers, record.Headers[:len(headers)])
 		require.True(t, at.Equal(record.Timestamp))

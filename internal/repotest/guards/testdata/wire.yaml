@@ -95,3 +95,24 @@
   new: "count < 0 || size < 0"
   package: internal/feature/pushitem
   test: TestWireLimitsHoldAtTheirBoundaries
+
+- name: migrate down ignores a timer that is routed by a wire key
+  file: internal/feature/timer/content.go
+  old: "if err == nil && m.NeedsWire() {"
+  new: "if false {"
+  package: internal/feature/timer
+  test: TestATimerRoutedByAWireKeyPreventsARollback
+
+- name: the client trusts a finalized database for ever
+  file: client/wire_support.go
+  old: " && time.Since(*at) < finalizedFor"
+  new: ""
+  package: client
+  test: TestABrokerThatWasRolledBackGetsNoWireAsJSON
+
+- name: the client sends wire as JSON to a broker that has refused the compact encoding
+  file: client/push_negotiation.go
+  old: "c.finalizedAt.Store(nil)"
+  new: ""
+  package: client
+  test: TestABrokerThatWasRolledBackGetsNoWireAsJSON
