@@ -10,7 +10,8 @@
 // groups. A join or sync that has to wait holds no database connection. One statement per broker polls the groups that
 // have waiters, at once after a local transition and otherwise every 100 ms. A waiter sends heartbeats for its member.
 //
-// After a broker has seen the database fail, it counts sessions from the end of that outage.
+// After a broker has seen the database fail, it counts sessions from the end of that outage. All brokers
+// count them from a restart of the database.
 //
 // # Offsets
 //

@@ -209,3 +209,24 @@
   new: "clock_timestamp() + make"
   package: pg
   test: TestCleanKafkaGroups
+
+- name: a restart of the database ends sessions
+  file: internal/frontend/kafka/group/store/read_group.sql
+  old: "m.created_at < pg_postmaster_start_time()"
+  new: "false"
+  package: internal/frontend/kafka/group
+  test: TestRestartThatNoBrokerNoticedCausesNoRebalance
+
+- name: a seek gives an offset before the log's start
+  file: internal/frontend/kafka/group/store/read_offsets.sql
+  old: "where l.partition_id = p.id"
+  new: "where false"
+  package: internal/frontend/kafka/group
+  test: TestSeekToTheBeginningGivesTheStartOfTheLog
+
+- name: an assignment lets completed retention delete the backlog
+  file: internal/frontend/kafka/group/store/seed_cursors.sql
+  old: "or g.completes and"
+  new: "or false and"
+  package: internal/frontend/kafka/group
+  test: TestAssignmentDoesNotCompleteTheBacklog

@@ -1,9 +1,11 @@
 -- Offsets: those of group $2 of tenant $1 in the queues $3, or in all topics if $3 is null. The exact offset and its metadata
--- count until something else moves the cursor. Partitions that Kafka cannot see are left out: $4 is the default number.
+-- count until something else moves the cursor. A seek can put it before the log's start, where clients would reset their
+-- position, so the start is reported instead. Partitions that Kafka cannot see are left out: $4 is the default number.
 -- The last column sums the sizes so far, and rows end after the first one that exceeds $5. Locks nothing.
 with offsets as (
   select q.name as topic, n.number,
-         case when c.kafka_committed = c.committed then c.kafka_offset else c.committed + 1 end as next,
+         case when c.kafka_committed = c.committed then c.kafka_offset
+              else greatest(c.committed + 1, (select l.live_offset from waggle.log_start l where l.partition_id = p.id)) end as next,
          coalesce(case when c.kafka_committed = c.committed then c.kafka_metadata end, '') as metadata
   from waggle.queue q
   join waggle.consumer_group g on g.queue_id = q.id and g.name = $2
