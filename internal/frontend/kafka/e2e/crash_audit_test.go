@@ -3,7 +3,6 @@ package e2e_test
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"testing"
@@ -116,19 +115,13 @@ func (a *audit) refuse(err error) {
 	}
 }
 
-func (a *audit) acknowledgedRecords() map[position]string {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return maps.Clone(a.acknowledged)
-}
-
 // check requires that the log holds each acknowledged record once, in its producer's order and at its acknowledged
 // offset, and that the group has read all of it.
 func (a *audit) check(t *testing.T, log []*kgo.Record) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	require.Empty(t, a.conflicts)
-	require.Equal(t, len(a.acknowledged), len(log))
+	require.Equal(t, len(a.acknowledged), len(log), "acknowledged and stored records")
 
 	type stream struct{ partition, producer int32 }
 	next := map[stream]int{}

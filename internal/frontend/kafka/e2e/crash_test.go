@@ -56,7 +56,9 @@ type crashRun struct {
 }
 
 func startCrashRun(t *testing.T) *crashRun {
-	r := &crashRun{T: t, server: pgtest.NewServer(t, nil), audit: newAudit()}
+	// With slow commits, most kills hit an append whose producer has to retry it.
+	slowCommits := map[string]string{"commit_delay": "20000", "commit_siblings": "0", "fsync": "on"}
+	r := &crashRun{T: t, server: pgtest.NewServer(t, slowCommits), audit: newAudit()}
 	r.cluster = startClusterOn(t, pgtest.New(t, pgtest.On(r.server), pgtest.Finalized()).URL, 3)
 	r.cluster.createTopic(t, crashTopic, crashPartitions)
 
@@ -151,17 +153,16 @@ func (r *crashRun) verify() {
 	r.stopChurning()
 	r.producers.Wait()
 
-	acknowledged := r.audit.acknowledgedRecords()
-	r.cluster.awaitCommitted(r.T, crashGroup, len(acknowledged))
-	r.audit.check(r.T, r.cluster.read(r.T, crashTopic, len(acknowledged)))
-
-	// Nothing follows the acknowledged records.
-	var stored int64
+	var stored int
 	for partition := range crashPartitions {
-		fetched, err := r.cluster.http.Fetch(r.Context(), crashTopic, strconv.Itoa(partition), 0)
-		require.NoError(r, err)
-		stored += fetched.End
+		eventually(r.T, "the end of the log is known", func() bool {
+			fetched, err := r.cluster.http.Fetch(r.Context(), crashTopic, strconv.Itoa(partition), 0)
+			stored += int(fetched.End)
+			return err == nil
+		})
 	}
-	require.EqualValues(r, len(acknowledged), stored)
+
+	r.cluster.awaitCommitted(r.T, crashGroup, stored)
+	r.audit.check(r.T, r.cluster.read(r.T, crashTopic, stored))
 	r.Logf("%+v", r.audit.progress())
 }
