@@ -24,6 +24,8 @@ type Budget struct {
 
 	mu   sync.Mutex // guards what follows, and the counters of accounts and holds
 	used int
+	// overdrawn is the hold that has the overdraft, or nil.
+	overdrawn *Hold
 	// freed is closed when bytes are returned. It is nil while no request waits.
 	freed chan struct{}
 }
@@ -59,11 +61,10 @@ func (a *Account) Held() int {
 // NewHold returns an empty hold for a request. The caller must release it.
 func (a *Account) NewHold() Hold { return Hold{account: a} }
 
-// Hold is the memory of one request. One goroutine at a time may use it.
+// Hold is the memory of one request. One goroutine at a time may use it, and it must not be copied once in use.
 type Hold struct {
-	account   *Account
-	size      int
-	overdrawn bool
+	account *Account
+	size    int
 }
 
 // Reserve sets the size of the hold for bytes that may never arrive. It does not wait, and it fails if more than half
@@ -86,11 +87,22 @@ func (h *Hold) Resize(ctx context.Context, size int) error {
 		select {
 		case <-freed:
 		case h.account.budget.overdraft <- struct{}{}:
-			h.overdrawn = true
+			h.overdraw(size)
+			return nil
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
+}
+
+// overdraw grows the hold beyond the limit. The caller must have taken the overdraft.
+func (h *Hold) overdraw(size int) {
+	budget := h.account.budget
+	budget.mu.Lock()
+	defer budget.mu.Unlock()
+
+	budget.overdrawn = h
+	h.resizeWithin(size, budget.limit)
 }
 
 // Release returns all bytes of the hold.
@@ -116,7 +128,7 @@ func (h *Hold) resizeWithin(size, limit int) bool {
 	account, budget := h.account, h.account.budget
 	held := account.held + size - h.size
 	growth := max(held-Allowance, 0) - max(account.held-Allowance, 0)
-	if growth > 0 && budget.used+growth > limit && !h.overdrawn {
+	if growth > 0 && budget.used+growth > limit && budget.overdrawn != h {
 		return false
 	}
 
@@ -124,8 +136,9 @@ func (h *Hold) resizeWithin(size, limit int) bool {
 	account.held = held
 	budget.used += growth
 
-	if h.overdrawn && (size == 0 || budget.used <= budget.limit) {
-		h.overdrawn = false
+	// Any hold can end the overdraft, because the one that has it may be a long poll.
+	if budget.overdrawn != nil && (budget.overdrawn.size == 0 || budget.used <= budget.limit) {
+		budget.overdrawn = nil
 		<-budget.overdraft
 	}
 	if growth < 0 && budget.freed != nil {

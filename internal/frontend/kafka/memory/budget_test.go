@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -89,4 +90,21 @@ func TestBuffersHaveTheLengthAndCapacityThatWerePromised(t *testing.T) {
 		require.Equal(t, memory.Capacity(size), cap(buffer.Bytes))
 		buffer.Recycle()
 	}
+}
+
+func TestTheOverdraftEndsWhenOtherRequestsReturnTheirMemory(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		budget := memory.NewBudget(8 * megabyte)
+		burst, longPoll := budget.NewAccount().NewHold(), budget.NewAccount().NewHold()
+		require.NoError(t, burst.Resize(t.Context(), 8*megabyte))
+		require.NoError(t, longPoll.Resize(t.Context(), megabyte))
+		burst.Release()
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		large := budget.NewAccount().NewHold()
+		require.NoError(t, large.Resize(ctx, 8*megabyte), "the long poll is within the budget again")
+		require.Error(t, longPoll.Resize(ctx, 2*megabyte), "only one request overdraws")
+	})
 }

@@ -154,7 +154,7 @@
 
 - name: the budget has no limit
   file: internal/frontend/kafka/memory/budget.go
-  old: 'growth > 0 && budget.used+growth > limit && !h.overdrawn'
+  old: 'growth > 0 && budget.used+growth > limit && budget.overdrawn != h'
   new: 'false'
   package: internal/frontend/kafka/memory
   test: TestOnlyOneRequestOverdrawsTheBudget
