@@ -19,7 +19,8 @@ type api struct {
 }
 
 // pending finishes a request. It is called exactly once, after the responses before it, even if the connection is gone.
-// The request's bytes stay valid until it has returned.
+// The request's bytes stay valid until it has returned. If the token expires before then, it is called only for Produce
+// and SASL, so no other start may have an effect.
 type pending func() reply
 
 // reply is the outcome of a request.

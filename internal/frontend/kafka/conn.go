@@ -50,6 +50,8 @@ type conn struct {
 type started struct {
 	correlation int32
 	finish      pending
+	// recheck, unless nil, verifies the token again when it is the request's turn.
+	recheck func() error
 	// bare marks a SASL token that is sent without a header.
 	bare bool
 

@@ -157,6 +157,7 @@ func (c *conn) startRequest(ctx context.Context, request *started) (err error) {
 	if err := c.checkToken(ctx, a.key); err != nil {
 		return err
 	}
+	request.recheck = c.tokenRecheck(ctx, a.key)
 	if longPolls(a.key) {
 		ctx = c.reading
 	}

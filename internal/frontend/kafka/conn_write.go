@@ -16,6 +16,12 @@ const responseElementBytes = 64
 func (c *conn) respond(request *started, writes bool) (err error) {
 	defer c.recoverPanic(&err)
 
+	if request.recheck != nil {
+		if err := request.recheck(); err != nil {
+			return err
+		}
+	}
+
 	outcome := request.finish()
 	if outcome.release != nil {
 		defer outcome.release()

@@ -101,6 +101,24 @@ func (c *conn) checkToken(ctx context.Context, key kmsg.Key) error {
 	return &closeError{reason: closedAuthentication}
 }
 
+// tokenRecheck returns a second check for a request that must wait for its turn, or nil. Without it, a client could
+// queue long polls that are served for minutes after its token has expired. Produce is served on arrival.
+func (c *conn) tokenRecheck(ctx context.Context, key kmsg.Key) func() error {
+	token := c.session.token
+	if token == "" || c.unfinished.Load() == 0 || key == kmsg.Produce || isSASL(key) {
+		return nil
+	}
+
+	return func() error {
+		_, refusal := c.verify(ctx, token)
+		if refusal == nil {
+			return nil
+		}
+		c.reportRefusal(refusal)
+		return &closeError{reason: closedAuthentication}
+	}
+}
+
 // saslAPIs declares the SASL requests. They run in the reader, because they decide how the next frame is read.
 func saslAPIs() []api {
 	handshake := func(_ context.Context, c *call, request kmsg.Request) pending {
@@ -231,7 +249,10 @@ func (c *conn) verify(ctx context.Context, token string) (*auth.Identity, *saslR
 
 func (c *conn) failSession(refusal *saslRefusal) {
 	c.session.state = sessionFailed
+	c.reportRefusal(refusal)
+}
 
+func (c *conn) reportRefusal(refusal *saslRefusal) {
 	server := c.server
 	server.metrics.authFailures.WithLabelValues(refusal.reason).Inc()
 	server.logs.authentication.Do(func() {

@@ -1,0 +1,13 @@
+- name: a queued request is served after its token has expired
+  file: internal/frontend/kafka/conn_write.go
+  old: 'request.recheck != nil'
+  new: 'false'
+  package: internal/frontend/kafka
+  test: TestARequestIsNotServedIfItsTokenExpiresBeforeItsTurn
+
+- name: a long poll keeps the overdraft
+  file: internal/frontend/kafka/memory/budget.go
+  old: 'budget.overdrawn != nil &&'
+  new: 'budget.overdrawn == h &&'
+  package: internal/frontend/kafka/memory
+  test: TestTheOverdraftEndsWhenOtherRequestsReturnTheirMemory
