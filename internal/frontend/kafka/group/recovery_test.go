@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"waggle/internal/frontend/kafka/kafkatest"
 	"waggle/internal/testkit/featuretest"
@@ -31,4 +32,29 @@ func TestRestartThatNoBrokerNoticedCausesNoRebalance(t *testing.T) {
 		require.Zero(t, m.heartbeat())
 	}
 	require.EqualValues(t, 5, f.offset(0).Offset)
+}
+
+func TestWaitingMembersDoNotHoldUpAShutdown(t *testing.T) {
+	t.Parallel()
+	f := fixtureOn(t, kafkatest.New(t, 3))
+	leader := f.stable(1)[0]
+	leader.Conn = kafkatest.Dial(t, f.Brokers[0].Address)
+	follower := f.member()
+	follower.getID()
+
+	follower.Conn = kafkatest.Dial(t, f.Brokers[1].Address)
+	follower.Send(follower.joinRequest())
+	eventually(t, func() bool { return leader.heartbeat() == kerr.RebalanceInProgress.Code })
+	f.Brokers[1].Server.Drain()
+	requireCode(t, kerr.CoordinatorNotAvailable, follower.joined().ErrorCode)
+
+	// The member keeps its place, and goes on at another broker.
+	require.Len(t, leader.join().Members, 2)
+	follower.Conn = kafkatest.Dial(t, f.Brokers[2].Address)
+	require.Zero(t, follower.join().ErrorCode)
+
+	follower.Send(follower.syncRequest(leader))
+	eventually(t, func() bool { return f.number(`select count(*) from waggle.kafka_member where synced`) == 1 })
+	f.Brokers[2].Server.Drain()
+	requireCode(t, kerr.CoordinatorNotAvailable, follower.synced().ErrorCode)
 }
