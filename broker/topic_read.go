@@ -29,6 +29,12 @@ const (
 // ErrUnreadable means that a stored segment is corrupt, or that this broker lacks its key.
 var ErrUnreadable = errors.New("stored records cannot be read")
 
+// FetchMemoryScarce reports whether a fetch is waiting for the memory that other fetches hold.
+func (b *Broker) FetchMemoryScarce() bool {
+	// Even a request for nothing queues behind earlier ones.
+	return !b.fetching.TryAcquire(0)
+}
+
 // read fills in the answer from the database, and reports whether it need not wait. It takes one statement, unless it
 // finds only removed records before the end of a log, or the cache has lost a segment.
 func (f *topicFetch) read(ctx context.Context, observed []logwatch.Observation) (complete bool, err error) {

@@ -15,7 +15,9 @@ var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // appendBatch adds a segment with one batch at the head.
 func appendBatch(s *State, batch Batch, at time.Time) (offset int64) {
 	offset, _ = s.Head()
-	stored := pg.ProducerBatch{Producer: batch.Producer, Epoch: batch.Epoch, Sequence: batch.Sequence, Count: batch.Count}
+	stored := pg.ProducerBatch{
+		Producer: batch.Producer, Epoch: batch.Epoch, Sequence: batch.Sequence, Count: batch.Count,
+	}
 	segment := pg.ProducerSegment{Base: offset, CreatedAt: at, Batches: pg.ProducerBatches{}.With(stored)}
 	s.Add([]pg.ProducerSegment{segment}, offset+int64(batch.Count), at)
 	return offset
@@ -41,7 +43,8 @@ func TestAListIsJudgedLikeItsBatchesOneByOne(t *testing.T) {
 		for range 4 {
 			batches := make([]Batch, 1+random.IntN(12))
 			for i := range batches {
-				batches[i] = Batch{random.Int64N(3) - 1, int16(random.IntN(12) / 10), random.Int32N(4), 1 + random.Int32N(2)}
+				epoch := int16(random.IntN(12) / 10)
+				batches[i] = Batch{random.Int64N(3) - 1, epoch, random.Int32N(4), 1 + random.Int32N(2)}
 			}
 
 			together, _ := s.Check(batches)

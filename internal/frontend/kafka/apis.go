@@ -29,6 +29,8 @@ type reply struct {
 	response kmsg.Response
 	// release, unless nil, is called once the response has been written or dropped.
 	release func()
+	// scarce, unless nil, reports whether other requests wait for what release frees.
+	scarce func() bool
 	// closes ends the connection after the response.
 	closes bool
 }

@@ -60,12 +60,19 @@ func (c *conn) write(request *started, outcome reply) error {
 	}
 
 	_ = c.socket.SetWriteDeadline(server.limits.transferDeadline(len(frame))) // the write reports a closed socket
-	n, err := c.stream.Write(frame)
+	n, err := c.send(frame, outcome)
 	server.metrics.sent.Add(float64(n))
 	if err != nil {
 		return socketError(err, "the client to receive a response")
 	}
 	return nil
+}
+
+func (c *conn) send(frame []byte, outcome reply) (int, error) {
+	if outcome.scarce == nil || len(frame) <= memory.Allowance {
+		return c.stream.Write(frame)
+	}
+	return writeUnlessStalled(c.stream, frame, outcome.scarce)
 }
 
 func appendResponse(frame []byte, request *started, response kmsg.Response) []byte {

@@ -84,7 +84,7 @@ func (s *Server) fetch(ctx context.Context, c *call, request *kmsg.FetchRequest)
 	for i, slot := range slots {
 		slot.fill(&logs[i], encoder, read.MaxBytes, request.Version)
 	}
-	return reply{response: response, release: func() {
+	return reply{response: response, scarce: s.env.Broker.FetchMemoryScarce, release: func() {
 		if encoder.Len() <= broker.MaxTopicFetchBytes {
 			encoder.Reset()
 			fetchEncoders.Put(encoder)

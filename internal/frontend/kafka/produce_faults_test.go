@@ -106,7 +106,8 @@ func TestAProducerIsFoundBehindManySegments(t *testing.T) {
 	p := newProducers(t, 1)
 	p.expect("0", p.conns[0], sequenced(1, 0, 0, "a"))
 	p.exec(`insert into waggle.segment (partition_id, base_offset, created_at, count, size, format, ids, body)
-		select partition_id, g, created_at, count, size, format, ids, body from waggle.segment, generate_series(1, 5000) g`)
+		select partition_id, g, created_at, count, size, format, ids, body
+		from waggle.segment, generate_series(1, 5000) g`)
 	p.expect("5001", p.conns[0], sequenced(1, 0, 1, "b"))
 
 	cold := p.newBroker()

@@ -207,3 +207,10 @@
   new: ''
   package: node
   test: TestClientsAreSentOnlyToLiveKafkaListeners
+
+- name: a stalled consumer keeps scarce memory
+  file: internal/frontend/kafka/conn_stall.go
+  old: "if w.scarce() {"
+  new: "if false {"
+  package: internal/frontend/kafka
+  test: TestAStalledClientIsClosedOnlyWhileMemoryIsScarce
