@@ -70,7 +70,9 @@ type timerTarget struct {
 }
 
 type timerGetCmd struct {
-	timerTarget
+	Remote
+	Queue    string `arg:"" help:"Queue name."`
+	TimerKey string `arg:"" help:"Timer key."`
 	rawOutput
 }
 
