@@ -20,8 +20,7 @@ type Record struct {
 	// Wire is set if the payload is not JSON, or the message has other parts that text cannot show.
 	Wire *Wire `json:"wire,omitempty"`
 
-	// hasEmptyKey and headerOrder are set only together with Wire; see ExactKey and ExactHeaders.
-	hasEmptyKey bool
+	// headerOrder is set only together with Wire; see ExactHeaders.
 	headerOrder []string
 }
 

@@ -14,7 +14,7 @@ import (
 // from none.
 func (r *Record) ExactKey() []byte {
 	switch {
-	case r.Key != "" || r.hasEmptyKey:
+	case r.Key != "":
 		return []byte(r.Key)
 	case r.Wire != nil:
 		return r.Wire.Key
@@ -46,7 +46,9 @@ func (r *Record) ExactHeaders() []WireHeader {
 func (r *Record) setKeyAndHeaders(key *string, headers json.RawMessage) error {
 	if key != nil {
 		r.Key = *key
-		r.hasEmptyKey = *key == "" && r.Wire != nil
+		if r.Key == "" && r.Wire != nil {
+			r.Wire.Key = []byte{}
+		}
 	}
 	if headers == nil {
 		return nil

@@ -27,7 +27,7 @@ type Wire struct {
 	// Encoding is set if the payload is not JSON.
 	Encoding Encoding `json:"encoding,omitempty"`
 	// Key is a key that is not UTF-8 or is longer than 1,024 bytes. The message then has no other key. In a popped
-	// message, it is empty but not nil for an empty key.
+	// or fetched message, it is empty but not nil for an empty key.
 	Key []byte `json:"key,omitzero"`
 	// Headers is the exact list of headers, if the message's map of headers does not show all of it.
 	Headers []WireHeader `json:"headers,omitempty"`

@@ -77,6 +77,7 @@ func TestCopyOfBinaryMessages(t *testing.T) {
 		require.Empty(t, page.Records[0].Wire.Headers, "the map shows all of them")
 		require.Equal(t, wire.Headers, page.Records[0].ExactHeaders())
 		require.Equal(t, []byte{}, page.Records[0].ExactKey())
+		require.Equal(t, []byte{}, page.Records[0].Item("q").Wire.Key)
 	})
 
 	t.Run("a changed timestamp is found", func(t *testing.T) {

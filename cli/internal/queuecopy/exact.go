@@ -12,9 +12,6 @@ func itemOf(queue string, r *client.Record) client.Item {
 
 	wire := *r.Wire
 	item.Wire = &wire
-	if r.Key == "" {
-		wire.Key = r.ExactKey()
-	}
 	if len(wire.Headers) == 0 {
 		wire.Headers = r.ExactHeaders()
 		item.Headers = nil // the broker derives them from the list
