@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"strconv"
 
-	"waggle/client"
 	"waggle/api/jsonwire"
+	"waggle/client"
 )
 
 type option struct{ name, help string }
