@@ -9,7 +9,7 @@ import (
 	"waggle/pg"
 )
 
-// EndOfLog, as the offset of DeleteRecords, stands for the offset of the next record.
+// EndOfLog makes DeleteRecords delete everything below the offset of the next record.
 const EndOfLog = -1
 
 // DeleteRecords removes the records of a partition below an offset, as retention would, and returns the new start of

@@ -16,7 +16,7 @@ func ExampleClient_Transact() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer broker.Stop()
+	defer func() { _ = broker.Stop() }()
 
 	for range 2 {
 		_, err := broker.Client().Transact(ctx, client.Transaction{
@@ -36,7 +36,7 @@ func ExampleNewStreamWithCodec() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer broker.Stop()
+	defer func() { _ = broker.Stop() }()
 
 	images := client.NewStreamWithCodec(broker.Client(), "images", client.BytesCodec{})
 	if err := images.Send(ctx, []byte{0xff, 0xd8, 0xff}); err != nil {

@@ -85,7 +85,7 @@ func TestBinaryPayloads(t *testing.T) {
 		request.Close = true
 		response, err := http.DefaultClient.Do(request)
 		require.NoError(t, err)
-		defer response.Body.Close()
+		defer func() { _ = response.Body.Close() }()
 
 		body, err := io.ReadAll(response.Body)
 		require.NoError(t, err)

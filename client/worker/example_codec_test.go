@@ -27,14 +27,14 @@ func ExampleHandleWithCodec() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer broker.Stop()
+	defer func() { _ = broker.Stop() }()
 
 	visitors := client.NewStreamWithCodec(broker.Client(), "visitors", addressCodec{})
 	fmt.Println(visitors.Send(ctx, netip.MustParseAddr("192.0.2.1")))
 
 	fmt.Println(worker.Run(ctx, broker.Client(), worker.Config{Queue: "visitors"},
 		worker.HandleWithCodec(addressCodec{}, func(ctx context.Context, m worker.Message[netip.Addr]) error {
-			fmt.Println(m.Value, "was stored as", m.Bytes())
+			fmt.Printf("%v was stored as %d\n", m.Value, m.Bytes())
 			stop()
 			return nil
 		})))

@@ -22,12 +22,19 @@ type subject struct {
 	offset                         int64
 }
 
+// emptyKey stands for a key without bytes, which the broker orders like any other. It is not a valid text key.
+const emptyKey = "\xffempty"
+
 // keyOf returns the key that orders a message, which need not be text.
 func keyOf(m *client.Message) string {
-	if m.Wire != nil && m.Wire.Key != nil {
+	switch {
+	case m.Wire == nil || m.Wire.Key == nil:
+		return m.Key
+	case len(m.Wire.Key) == 0:
+		return emptyKey
+	default:
 		return string(m.Wire.Key)
 	}
-	return m.Key
 }
 
 func (w *worker) appendSubjects(subjects []subject, messages []client.Message) []subject {

@@ -43,15 +43,18 @@ func storable(text string) string {
 	return text
 }
 
-// extract keeps only the listed headers, so that no credential is stored. Error is set for a message that no queue can take.
+// extract keeps only the listed headers, so that no credential is stored. Error is set for a message that no
+// queue can take.
 func (s *source) extract(m connector.Message) arrival {
 	c, decoder := s.config, json.NewDecoder(bytes.NewReader(m.Body))
 	var document any
 	decoder.UseNumber()
 	_ = decoder.Decode(&document) // Convert validates the body
+	key := cmp.Or(m.Header.Get(c.IdempotencyKeyHeader), c.IdempotencyKeyPath.Text(document), m.ID,
+		m.Header.Get("X-Idempotency-Key"), m.Header.Get("X-Message-Id"), m.Position)
 	r := arrival{Received: tables.Received{
 		Source: s.name, Payload: bytes.TrimSpace(m.Body), Headers: map[string]string{},
-		Key:       storable(cmp.Or(m.Header.Get(c.IdempotencyKeyHeader), c.IdempotencyKeyPath.Text(document), m.ID, m.Header.Get("X-Idempotency-Key"), m.Header.Get("X-Message-Id"), m.Position)),
+		Key:       storable(key),
 		Aggregate: storable(cmp.Or(c.AggregateIDPath.Text(document), m.Key, m.Header.Get("X-Message-Key"))),
 		EventType: storable(cmp.Or(m.Header.Get(c.EventTypeHeader), c.EventTypePath.Text(document))),
 	}}
@@ -85,7 +88,10 @@ func (s *source) refusal(r arrival) string {
 }
 
 func (s *source) item(r arrival) client.Item {
-	item := client.Item{Queue: s.config.Queue, TransactionID: s.name + ":" + r.Key, Key: r.Aggregate, Payload: r.Payload, Headers: r.Headers}
+	item := client.Item{
+		Queue: s.config.Queue, TransactionID: s.name + ":" + r.Key,
+		Key: r.Aggregate, Payload: r.Payload, Headers: r.Headers,
+	}
 	if r.EventType != "" {
 		client.WithHeader(connector.TopicHeader, r.EventType)(&item)
 	}

@@ -35,7 +35,7 @@
 
 - name: keyless messages ignore their partition
   file: internal/feature/connector/kafka/sender.go
-  old: cmp.Or(m.Key, m.Partition)
-  new: cmp.Or(m.Key, string(m.Body))
+  old: cmp.Or(string(record.Key), m.Partition)
+  new: cmp.Or(string(record.Key), string(m.Body))
   package: internal/feature/connector/kafka
   test: TestKeylessMessagesOfAPartitionStayTogetherAndInOrder

@@ -19,8 +19,10 @@ import (
 const (
 	// MaxMembers includes pending members.
 	MaxMembers = 1000
-	// MinSession and MaxSession bound the session timeout that a member may ask for.
-	MinSession, MaxSession = 6 * time.Second, 30 * time.Minute
+	// MinSession is the shortest session timeout that a member may ask for.
+	MinSession = 6 * time.Second
+	// MaxSession is the longest.
+	MaxSession = 30 * time.Minute
 	// MaxRebalance replaces longer rebalance timeouts.
 	MaxRebalance = time.Hour
 	// MaxProtocols is the number of assignment strategies that a member may offer.

@@ -83,9 +83,9 @@ func (g *Group) remove(now time.Time, leaves func(*Member) bool) (removed int) {
 	g.Members = slices.DeleteFunc(g.Members, leaves)
 	after := len(g.active())
 
-	switch {
-	case after == before:
-	case after == 0:
+	switch after {
+	case before:
+	case 0:
 		*g = Group{Phase: Empty, Generation: g.nextGeneration(), ProtocolType: g.ProtocolType, Members: g.Members}
 	default:
 		g.prepareRebalance(now)

@@ -137,7 +137,7 @@ func (t *Tx) read(ctx context.Context, batch *pgx.Batch) error {
 	batch.Queue(sql("read_group"), t.key.Tenant, t.key.Name).Query(func(rows pgx.Rows) error {
 		found, err := pgx.CollectRows(rows, scanGroupRow)
 		t.Snapshot = snapshotOf(found)
-		t.stored = t.Group.Clone()
+		t.stored = t.Clone()
 		return err
 	})
 	return t.tx.SendBatch(ctx, batch).Close()
