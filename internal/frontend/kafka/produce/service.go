@@ -17,6 +17,10 @@ const (
 	maxDecoding = 4
 	// memoryBytes bounds the decoded batches of all connections.
 	memoryBytes = 256 << 20
+	// sessionWorkers bounds the appends that one connection has in flight. Each takes a goroutine.
+	sessionWorkers = 1024
+	// sharedWorkers bounds those of all connections, not counting the first of each.
+	sharedWorkers = 16 << 10
 	// admissionTimeout is how long an append waits for its turn to decode and for memory.
 	admissionTimeout = 5 * time.Second
 )
@@ -32,6 +36,7 @@ type Service struct {
 	log      Log
 	decoding *semaphore.Weighted
 	memory   *semaphore.Weighted
+	workers  *semaphore.Weighted
 }
 
 // NewService returns a service that appends to log.
@@ -40,6 +45,7 @@ func NewService(log Log) *Service {
 		log:      log,
 		decoding: semaphore.NewWeighted(int64(min(runtime.GOMAXPROCS(0), maxDecoding))),
 		memory:   semaphore.NewWeighted(memoryBytes),
+		workers:  semaphore.NewWeighted(sharedWorkers),
 	}
 }
 

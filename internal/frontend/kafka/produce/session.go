@@ -46,8 +46,11 @@ type Request struct {
 // Session orders the batches of one connection. The zero value is ready to use.
 type Session struct {
 	mu sync.Mutex // guards everything below
-	// waiting has an entry for each partition with an append in flight.
+	// waiting has an entry for each partition with unfinished batches.
 	waiting map[Target]*backlog
+	// workers counts the goroutines that append. ready has the backlogs that wait for one, oldest first.
+	workers int
+	ready   []*backlog
 	// started counts the requests.
 	started int64
 	// last is 0 until the first retriable failure. Then it is the number of the last request that had been started.
@@ -58,6 +61,7 @@ type Session struct {
 
 // backlog is the batches of a partition that are in flight or wait for the next append.
 type backlog struct {
+	target  Target
 	batches []*Batch
 }
 
@@ -93,19 +97,30 @@ func (s *Session) Start(ctx context.Context, service *Service, batches []Batch) 
 func (s *Session) enqueue(ctx context.Context, service *Service, batch *Batch) {
 	queue := s.waiting[batch.Target]
 	if queue == nil {
-		queue = &backlog{}
+		queue = &backlog{target: batch.Target}
 		s.waiting[batch.Target] = queue
-		go s.drain(ctx, service, batch.Target, queue)
+		s.schedule(ctx, service, queue)
 	}
 	queue.batches = append(queue.batches, batch)
 }
 
-// drain appends a partition's batches until none is waiting. Each request that has one of them waits for it.
-func (s *Session) drain(ctx context.Context, service *Service, target Target, queue *backlog) {
+// schedule starts a worker for a new backlog, or lets it wait for one. It is called with mu held.
+func (s *Session) schedule(ctx context.Context, service *Service, queue *backlog) {
+	if s.workers >= sessionWorkers || s.workers > 0 && !service.workers.TryAcquire(1) {
+		s.ready = append(s.ready, queue)
+		return
+	}
+
+	s.workers++
+	go s.work(ctx, service, queue)
+}
+
+// work appends batches until no backlog needs a worker. Each request that has one of the batches waits for it.
+func (s *Session) work(ctx context.Context, service *Service, queue *backlog) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	for len(queue.batches) > 0 {
+	for queue != nil {
 		batches := queue.batches
 		s.mu.Unlock()
 		n, panicked := storeSafely(ctx, service, batches)
@@ -115,8 +130,46 @@ func (s *Session) drain(ctx context.Context, service *Service, target Target, qu
 			s.panicked = panicked
 		}
 		s.finish(queue, n)
+		queue = s.after(queue)
 	}
-	delete(s.waiting, target)
+
+	s.workers--
+	if s.workers > 0 {
+		service.workers.Release(1)
+	}
+}
+
+// after returns the backlog that a worker serves after an append, or nil. It is called with mu held.
+func (s *Session) after(served *backlog) *backlog {
+	if s.last > 0 {
+		s.discardReady()
+	}
+	if len(served.batches) == 0 {
+		delete(s.waiting, served.target)
+	} else {
+		s.ready = append(s.ready, served)
+	}
+	if len(s.ready) == 0 {
+		return nil
+	}
+
+	next := s.ready[0]
+	s.ready[0] = nil
+	s.ready = s.ready[1:]
+	return next
+}
+
+// discardReady fails the backlogs without a worker, so that they do not wait out an outage one after another. It is
+// called with mu held.
+func (s *Session) discardReady() {
+	for _, queue := range s.ready {
+		for _, batch := range queue.batches {
+			batch.Failure = errDiscarded
+			batch.request.open.Done()
+		}
+		delete(s.waiting, queue.target)
+	}
+	s.ready = nil
 }
 
 // storeSafely keeps a panic, which a malformed batch might cause in a decompressor, from ending the process.

@@ -45,7 +45,7 @@ type sessionTest struct {
 func inSession(t *testing.T, run func(s *sessionTest)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		log := make(heldLog, 100)
+		log := make(heldLog, 2*sessionWorkers)
 		run(&sessionTest{T: t, log: log, service: NewService(log)})
 	})
 }
@@ -182,5 +182,75 @@ func TestAPanicReachesTheConnection(t *testing.T) {
 		request := s.send(0, EncodeValue("a"))
 		s.next(1).outcome <- errPanic
 		require.Panics(s, func() { request.Wait() })
+	})
+}
+
+// sendWide starts one request with a batch for each of n partitions.
+func (s *sessionTest) sendWide(n int) (*Request, []Batch) {
+	records := EncodeValue("a")
+	batches := make([]Batch, n)
+	for i := range batches {
+		batches[i] = Batch{Target: Target{Partition: int32(i)}, Records: records}
+	}
+	request := s.session.Start(s.Context(), s.service, batches)
+	synctest.Wait()
+	return request, batches
+}
+
+// finishAll gives every append the same outcome until none is in flight, and returns their number.
+func (s *sessionTest) finishAll(outcome error) (n int) {
+	for synctest.Wait(); len(s.log) > 0; synctest.Wait() {
+		for range len(s.log) {
+			(<-s.log).outcome <- outcome
+			n++
+		}
+	}
+	return n
+}
+
+func TestAConnectionHasABoundedNumberOfAppends(t *testing.T) {
+	inSession(t, func(s *sessionTest) {
+		request, batches := s.sendWide(sessionWorkers + 10)
+		inFlight := len(s.log)
+
+		require.Equal(s, len(batches), s.finishAll(nil))
+		require.Equal(s, sessionWorkers, inFlight)
+		require.False(s, request.Wait())
+		for i := range batches {
+			require.Nil(s, batches[i].Failure)
+		}
+		require.True(s, s.service.workers.TryAcquire(sharedWorkers), "all workers have been returned")
+	})
+}
+
+func TestPartitionsTakeTurnsWhenWorkersAreShort(t *testing.T) {
+	inSession(t, func(s *sessionTest) {
+		require.True(s, s.service.workers.TryAcquire(sharedWorkers))
+		s.send(0, EncodeValue("a"))
+		inFlight := s.next(1)
+		again := s.send(0, EncodeValue("b"))
+		s.send(1, EncodeValue("c"))
+		require.Empty(s, s.log)
+
+		for _, partition := range []int{1, 0} {
+			inFlight.outcome <- nil
+			inFlight = s.next(1)
+			require.Equal(s, partition, inFlight.Partition)
+		}
+		inFlight.outcome <- nil
+		s.expect(again, nil, false)
+	})
+}
+
+func TestPartitionsWithoutAWorkerDoNotEachWaitOutAnOutage(t *testing.T) {
+	inSession(t, func(s *sessionTest) {
+		require.True(s, s.service.workers.TryAcquire(sharedWorkers))
+		request, batches := s.sendWide(10)
+
+		require.Equal(s, 1, s.finishAll(fault.Cause{Reason: fault.DatabaseTimeout}))
+		require.True(s, request.Wait())
+		for i := range batches {
+			require.Equal(s, kerr.NotLeaderForPartition, batches[i].Failure.Kind)
+		}
 	})
 }
