@@ -28,7 +28,7 @@ func TestABatchIsStoredOnceWhenItsCommitIsCut(t *testing.T) {
 	t.Parallel()
 	proxy := pgtest.NewProxy(t, pgtest.New(t, pgtest.Finalized()).URL)
 	p := producersOn(t, kafkatest.On(t, []*featuretest.Plane{featuretest.Open(t, proxy.URL(), nil)}))
-	appending := func(sql string) bool { return strings.Contains(sql, "insert into waggle.segment") }
+	appending := func(sql string) bool { return strings.Contains(sql, ".segment (partition_id, base_offset,") }
 	conn := p.conns[0]
 	p.expect("0", conn, sequenced(1, 0, 0, "a"))
 
