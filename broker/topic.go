@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/segment"
+	"waggle/pg"
 )
 
 // topicMarker is where a queue's stored options say that it has been used through the Kafka protocol.
@@ -44,12 +45,13 @@ func (b *Broker) topicQueue(ctx context.Context, key queueKey, partition int, fo
 	usable := func(q *queue) bool {
 		return q.options.topic && q.format >= format && partition < q.options.KeyPartitions
 	}
-	if q := b.catalog.cached(key); q != nil && usable(q) {
-		return q, nil
-	}
 
 	var marked int64
 	for range maxPlacings {
+		if q := b.catalog.cached(key); q != nil && usable(q) {
+			return q, nil
+		}
+
 		q, err := b.catalog.refresh(ctx, key)
 		switch {
 		case err != nil:
@@ -62,8 +64,7 @@ func (b *Broker) topicQueue(ctx context.Context, key queueKey, partition int, fo
 			return nil, errDowngrading
 		}
 
-		mark := []byte(`{"` + topicMarker + `":true}`)
-		err = b.inTurn(ctx, q.activity, func() error { return b.db.MarkQueue(ctx, q.id, format, mark) })
+		err = b.inTurn(ctx, q.activity, func() error { return b.markTopic(ctx, q, format) })
 		if err != nil {
 			return nil, err
 		}
@@ -72,10 +73,36 @@ func (b *Broker) topicQueue(ctx context.Context, key queueKey, partition int, fo
 	return nil, errContention
 }
 
-// refresh reads the queue's row, whatever is cached. It returns nil if there is none.
-func (c *catalog) refresh(ctx context.Context, key queueKey) (*queue, error) {
-	if q := c.cached(key); q != nil {
-		c.outdated(q)
+// markTopic runs in the queue's turn. It caches the marked queue, so that the callers behind it need not write again.
+func (b *Broker) markTopic(ctx context.Context, q *queue, format int16) error {
+	if known := b.catalog.newest(q); known.options.topic && known.format >= format {
+		return nil
 	}
-	return c.find(ctx, key)
+
+	mark := []byte(`{"` + topicMarker + `":true}`)
+	if err := b.db.MarkQueue(ctx, q.id, format, mark); err != nil {
+		return err
+	}
+	_, err := b.catalog.refresh(ctx, q.queueKey)
+	return err
+}
+
+// refresh reads the queue's row, whatever is cached. It returns nil if there is none.
+//
+// It does not go through the cache, where a concurrent reader could put an older row, and evicts only a deleted queue.
+func (c *catalog) refresh(ctx context.Context, key queueKey) (*queue, error) {
+	before := c.cached(key)
+	generation := c.generation(key)
+	rows, err := c.b.db.FindQueues(ctx, []pg.QueueName{{Tenant: key.tenant, Name: key.name}})
+	if err != nil {
+		return nil, err
+	}
+	if len(rows) > 0 {
+		return c.store(rows[0], generation), nil
+	}
+
+	if before != nil {
+		c.outdated(before)
+	}
+	return nil, nil
 }
