@@ -24,6 +24,7 @@ type options struct {
 	waggle    string
 	only      string
 	rounds    int
+	batch     int
 	side      time.Duration
 	json      bool
 	kafkaWake bool
@@ -36,6 +37,7 @@ func main() {
 	flag.StringVar(&o.only, "systems", "", "comma-separated systems to run (default: all available on this machine)")
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds; each figure is the median")
 	flag.DurationVar(&o.side, "side", 4*time.Second, "duration of each measurement")
+	flag.IntVar(&o.batch, "batch", 0, "run only the cases with this batch size, 1 or 100 (default: both)")
 	flag.BoolVar(&o.json, "json", false, "write JSON")
 	flag.BoolVar(&o.kafkaWake, "kafka-wake", false, "compare the idle latency of Kafka clients with the wake scenario")
 	o.jobs.register(flag.CommandLine)
@@ -87,7 +89,7 @@ func run(ctx context.Context, o options) error {
 	var results []result
 	for range o.rounds {
 		for _, s := range slices.Clone(all) {
-			err := measureSystem(ctx, s, folder, o.side, &results)
+			err := measureSystem(ctx, s, folder, o, &results)
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
@@ -113,17 +115,17 @@ var cases = []work{
 }
 
 // measureSystem starts the system, has it do each of the cases once, and adds what it did to the results.
-func measureSystem(ctx context.Context, s system, folder string, side time.Duration, results *[]result) error {
+func measureSystem(ctx context.Context, s system, folder string, o options, results *[]result) error {
 	if err := s.start(ctx, folder); err != nil {
 		return err
 	}
 	defer s.stop()
 	fmt.Fprintln(os.Stderr, s.name())
 	for _, w := range cases {
-		if s.consumers(w) == 0 {
+		if s.consumers(w) == 0 || o.batch != 0 && w.batch != o.batch {
 			continue
 		}
-		one, err := measure(ctx, s, w, side)
+		one, err := measure(ctx, s, w, o.side)
 		if err != nil {
 			return fmt.Errorf("batch %d, %d keys: %w", w.batch, w.keys, err)
 		}

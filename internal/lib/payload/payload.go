@@ -6,6 +6,7 @@ package payload
 
 import (
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -81,12 +82,24 @@ func isStrictJSON(value []byte) bool {
 
 // IsText reports whether value is UTF-8 without ASCII control characters other than tab, line feed and carriage return.
 func IsText(value []byte) bool {
-	for _, c := range value {
+	rest := value
+	for len(rest) >= 8 && isPrintableASCII(binary.LittleEndian.Uint64(rest)) {
+		rest = rest[8:]
+	}
+
+	for _, c := range rest {
 		if c == 0x7f || c < ' ' && c != '\t' && c != '\n' && c != '\r' {
 			return false
 		}
 	}
-	return utf8.Valid(value)
+	return utf8.Valid(rest)
+}
+
+// isPrintableASCII reports whether all eight bytes are from 0x20 to 0x7e.
+func isPrintableASCII(word uint64) bool {
+	const ones, high = 0x0101010101010101, 0x8080808080808080
+	below, above := word-0x20*ones, word+ones
+	return (word|below|above)&high == 0
 }
 
 // IsNull reports whether stored bytes stand for an absent value, which is a tombstone in a compacted queue.

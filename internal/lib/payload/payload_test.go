@@ -37,6 +37,18 @@ func TestValuesAreClassifiedAndShown(t *testing.T) {
 	require.True(t, payload.IsNull(payload.Plain, []byte(" null ")))
 }
 
+func TestEachByteIsJudgedAlikeInEveryPosition(t *testing.T) {
+	t.Parallel()
+	for c := range 256 {
+		want := c >= ' ' && c < 0x7f || c == '\t' || c == '\n' || c == '\r'
+		for position := range 20 {
+			value := []byte("~ ~ ~ ~ ~ ~ ~ ~ ~ ~ ")
+			value[position] = byte(c)
+			require.Equal(t, want, payload.IsText(value), "%q", value)
+		}
+	}
+}
+
 func TestDataThatDoesNotFitItsEncodingIsRefused(t *testing.T) {
 	t.Parallel()
 	for encoding, values := range map[payload.Encoding][]string{

@@ -49,7 +49,7 @@
 
 - name: the worker ignores a wire key
   file: client/worker/exclusion.go
-  old: "if m.Wire != nil && m.Wire.Key != nil {"
-  new: "if false {"
+  old: "case m.Wire == nil || m.Wire.Key == nil:"
+  new: "case true:"
   package: client/worker
   test: TestMessagesWithOneWireKeyFormOneRun
