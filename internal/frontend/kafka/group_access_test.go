@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
@@ -37,7 +38,11 @@ func newGroupBench(t *testing.T, tenants ...uuid.UUID) *groupBench {
 }
 
 func (b *groupBench) do(c *call, request kmsg.Request) kmsg.Response {
-	return b.apis[request.Key()].start(b.t.Context(), c, request)().response
+	ctx, cancel := context.WithTimeout(b.t.Context(), time.Minute)
+	defer cancel()
+	response := b.apis[request.Key()].start(ctx, c, request)().response
+	require.NoError(b.t, ctx.Err(), "%T got no response", request)
+	return response
 }
 
 // code returns the first error code of the response.

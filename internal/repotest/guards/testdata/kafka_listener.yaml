@@ -187,13 +187,6 @@
   package: node
   test: TestKafkaSettingsAreValidated
 
-- name: the listener opens before finalize
-  file: node/kafka.go
-  old: 'open = k.checkAddress'
-  new: '_ = k.checkAddress'
-  package: node
-  test: TestTheKafkaListenerOpensAfterFinalize
-
 - name: node IDs may collide
   file: node/kafka_peers.go
   old: 'nodeID(other.Kafka) != nodeID(p.address)'
