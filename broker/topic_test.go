@@ -48,6 +48,7 @@ func TestConcurrentFirstUsesShareTheMarking(t *testing.T) {
 		create trigger counted after update on waggle.gate execute function public.count_marking()`)
 	require.NoError(t, err)
 
+	unmarked := b.catalog.cached(key)
 	var using sync.WaitGroup
 	for range 100 {
 		using.Go(func() {
@@ -56,6 +57,11 @@ func TestConcurrentFirstUsesShareTheMarking(t *testing.T) {
 		})
 	}
 	using.Wait()
+
+	// These callers read the queue before it was marked, and get their turn only now.
+	for range 20 {
+		require.NoError(t, b.markTopic(t.Context(), unmarked, segment.WithBinary))
+	}
 
 	var markings int
 	require.NoError(t, b.db.Pool().QueryRow(t.Context(), `select count(*) from public.markings`).Scan(&markings))
