@@ -28,7 +28,8 @@ func loadPage(b *testing.B, address string) time.Duration {
 	return time.Since(began)
 }
 
-// BenchmarkDashboardPages reports the median of three loads. Every partition has a pending message.
+// BenchmarkDashboardPages reports the median of three loads. Every partition has a pending message. Every queue has
+// the group of SQS consumers, whose messages its page counts.
 func BenchmarkDashboardPages(b *testing.B) {
 	for _, size := range [][2]int{{10_000, 1}, {1, 100_000}} {
 		b.Run(fmt.Sprintf("queues=%d,partitions=%d", size[0], size[1]), func(b *testing.B) {
@@ -48,6 +49,12 @@ func BenchmarkDashboardPages(b *testing.B) {
 			}
 			_, err := c.Pop(b.Context(), client.PopRequest{Queue: "q0"})
 			require.NoError(b, err)
+			for i := range size[0] {
+				_, err := c.ConfigureGroup(b.Context(), client.ConfigureGroupRequest{
+					Queue: fmt.Sprint("q", i), Group: "sqs", Mode: "all", Delivery: client.PerMessage,
+				})
+				require.NoError(b, err)
+			}
 			testkit.RunSQL(b, testkit.Connections(b, database, 1)[0], "vacuum analyze")
 			var slowest time.Duration
 			for b.Loop() {

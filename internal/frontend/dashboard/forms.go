@@ -67,5 +67,13 @@ func (v *visit) seek() error {
 		}
 		request.To = &at
 	}
+	return v.seekExistingGroup(request)
+}
+
+// seekExistingGroup refuses a group that was deleted after its page was opened. The API would create it again.
+func (v *visit) seekExistingGroup(request client.SeekRequest) error {
+	if _, err := v.groupSettings(); err != nil {
+		return err
+	}
 	return errorOf(v.client.Seek(v.ctx, request))
 }

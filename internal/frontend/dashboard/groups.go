@@ -70,12 +70,12 @@ func (v *visit) group() {
 	v.Buttons = []cell{
 		link("Queue", queueLink(queue).Href),
 		link("Dead letters", href("dead-letters", "queue", queue, "group", group)),
-		v.button("seek", "queue", queue, "group", group),
 	}
 	v.showReasons(state, reasons)
 
 	if d.Subscription != nil {
 		v.Buttons = append(v.Buttons,
+			v.button("seek", "queue", queue, "group", group),
 			v.button("delete-group", "queue", queue, "group", group, "back", queueLink(queue).Href))
 		v.showProtocols(queue, group)
 		v.showSettings(d)

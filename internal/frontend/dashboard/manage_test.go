@@ -221,6 +221,8 @@ func deletesOneGroup(o operator) {
 	o.submit(400, "delete-group&group=doomed")
 	o.submit(200, "delete-group&group=doomed&queue=left")
 	o.submit(404, "delete-group&group=doomed&queue=left")
+	o.submit(404, "seek&group=doomed&queue=left", "to", "end")
+	require.NotContains(o, o.read("group?group=doomed&queue=left"), "Seek")
 	require.Contains(o, o.read("groups?search=doomed"), "doomed kept")
 	require.NotContains(o, o.read("groups?search=doomed"), "doomed left")
 }

@@ -185,11 +185,8 @@ func (v *visit) seekToMessage() error {
 	if err != nil || v.param("partition") == "" {
 		return refuse(http.StatusBadRequest, "Select a group on the message's page.")
 	}
-	if _, err := v.groupSettings(); err != nil { // a seek would create a deleted group again
-		return err
-	}
 
-	return errorOf(v.client.Seek(v.ctx, client.SeekRequest{
+	return v.seekExistingGroup(client.SeekRequest{
 		Queue: v.param("queue"), Group: v.param("group"), Partition: v.param("partition"), Offset: &offset,
-	}))
+	})
 }

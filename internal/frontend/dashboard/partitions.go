@@ -23,7 +23,7 @@ func (v *visit) partitionTable(d *client.Delivery) {
 	}
 
 	columns = append([]string{"Partition", "#Backlog"}, columns...)
-	if d.Subscription != nil { // a seek would create the group
+	if d.Subscription != nil {
 		columns = append(columns, "Action")
 	}
 	s := v.section(title, columns...).orElse("A push creates its partition:", pushCommand)

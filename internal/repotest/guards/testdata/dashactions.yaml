@@ -46,3 +46,10 @@
   new: "false"
   package: admin
   test: TestAnAssignmentIsReadOnlyIfItIsComplete
+
+- name: a seek creates a deleted group again
+  file: internal/frontend/dashboard/forms.go
+  old: "if _, err := v.groupSettings(); err != nil {"
+  new: "if _, err := v.groupSettings(); false {"
+  package: internal/frontend/dashboard
+  test: TestDashboardManagesQueuesAndGroups
