@@ -49,7 +49,7 @@ test-long: postgres ## Run the packages that have long scenarios, with those sce
 		$$(grep -rl --include='*_test.go' 'longtest\.Require' . | xargs -n 1 dirname | sort -u)
 
 test-guards: postgres ## Remove guards one at a time and check that a test fails for each. ONLY=kv selects a table.
-	WAGGLE_TEST_GUARDS=1 $(GO) test -count=1 -timeout 90m -v -run '^TestEveryChangeIsCaught$$/$(ONLY)' ./internal/repotest/guards
+	WAGGLE_TEST_GUARDS=1 $(GO) test -count=1 -timeout 4h -v -run '^TestEveryChangeIsCaught$$/$(ONLY)' ./internal/repotest/guards $(ARGS)
 
 test-deploy: build ## Test the image, compose and its overlays under load. Requires Docker, or root to install it.
 	@deploy/test/deploy.sh

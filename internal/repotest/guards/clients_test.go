@@ -2,6 +2,7 @@ package guards_test
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,33 +29,24 @@ func TestEveryClientChangeIsCaught(t *testing.T) {
 		t.Skip("each change needs its own run: make test-client-guards")
 	}
 
-	passing := map[string]bool{}
-	forEachTable(t, func(t *testing.T, changes []change) {
-		for _, c := range changes {
-			if !c.isInClient() {
-				continue
+	var baselines results
+	forEachChange(t, change.isInClient, func(t *testing.T, c change) {
+		folder := c.copyClient(t)
+		err := baselines.once(c.Test, func() error {
+			if passed, output := c.runClientTest(t, folder); !passed {
+				return errors.New(output)
 			}
+			return nil
+		})
+		require.NoError(t, err, "the test must pass without the change")
 
-			t.Run(c.Name, func(t *testing.T) {
-				folder := c.copyClient(t)
-				if !passing[c.Test] {
-					passed, output := c.runClientTest(t, folder)
-					require.True(t, passed, "the test must pass without the change:\n%s", output)
-					passing[c.Test] = true
-				}
+		changed := filepath.Join(folder, strings.TrimPrefix(c.File, c.Package))
+		require.NoError(t, os.WriteFile(changed, []byte(c.apply(t)), 0o600))
+		c.buildClient(t, folder, changed)
 
-				changed := filepath.Join(folder, strings.TrimPrefix(c.File, c.Package))
-				require.NoError(t, os.WriteFile(changed, []byte(c.apply(t)), 0o600))
-				c.buildClient(t, folder, changed)
-
-				passed, output := c.runClientTest(t, folder)
-				require.False(t, passed, "%s must fail with the change:\n%s", c.Test, output)
-			})
-		}
+		passed, output := c.runClientTest(t, folder)
+		require.False(t, passed, "%s must fail with the change:\n%s", c.Test, output)
 	})
-	if !t.Failed() {
-		require.NotEmpty(t, passing, "no table or change has that name; see the files in testdata")
-	}
 }
 
 func (c change) isInClient() bool { return c.Package == typeScriptClient || c.Package == pythonClient }

@@ -15,7 +15,7 @@
 // `make test-guards` applies each change through the go command's -overlay flag, so the checkout is never modified. The
 // test must pass without the change and fail with it. A change that does not compile, or that makes a statement
 // invalid, proves nothing and is reported as an error. ONLY=kv selects one file, and ONLY=kv/scan the changes in it
-// whose names match.
+// whose names match. One table runs on each CPU; ARGS="-parallel 4" changes that.
 //
 // For the TypeScript and Python clients, package is the client's folder, and test has the form FILE::NAME.
 // `make test-client-guards` applies these changes to a copy of that folder.

@@ -2,20 +2,27 @@ package guards_test
 
 import (
 	"encoding/json"
+	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/testkit"
 )
 
+// quickBuild halves the time of a build, which is most of what a change costs. It leaves out optimization and debug
+// information, and lets the compiler and linker collect garbage less often.
+const quickBuild = `'-gcflags=waggle/...=-N -l -dwarf=false' '-ldflags=-s -w' '-toolexec=env GOGC=800'`
+
 // invalidChange matches the failures of a change that does not compile, or whose SQL is rejected before it runs.
-var invalidChange = regexp.MustCompile(`\[(build|setup) failed\]|build the program|` +
+var invalidChange = regexp.MustCompile(`build the program|` +
 	`SQLSTATE (42[6-9P]\w\w|22P02|08P01|0A000)|expected \d+ arguments|mismatched param and argument count`)
 
 func TestEveryChangeIsCaught(t *testing.T) {
@@ -23,29 +30,30 @@ func TestEveryChangeIsCaught(t *testing.T) {
 		t.Skip("each change needs its own build: make test-guards")
 	}
 
-	passing := map[string]bool{}
-	forEachTable(t, func(t *testing.T, changes []change) {
-		for _, c := range changes {
-			if c.isInClient() {
-				continue
+	folder := t.TempDir()
+	var builds, baselines results
+	inGo := func(c change) bool { return !c.isInClient() }
+
+	forEachChange(t, inGo, func(t *testing.T, c change) {
+		unchanged := filepath.Join(folder, c.Package, "unchanged.test")
+		require.NoError(t, builds.once(c.Package, func() error { return c.buildTests(t, unchanged, "") }))
+
+		err := baselines.once(c.Package+" "+c.Test, func() error {
+			if output := c.runTest(t, unchanged, ""); !c.ended(output, "PASS") {
+				return errors.New(output)
 			}
+			return nil
+		})
+		require.NoError(t, err, "the test must pass without the change")
 
-			t.Run(c.Name, func(t *testing.T) {
-				if !passing[c.Package+c.Test] {
-					output := c.runTest(t, "")
-					require.True(t, c.ended(output, "PASS"), "the test must pass without the change:\n%s", output)
-					passing[c.Package+c.Test] = true
-				}
+		overlay := "-overlay=" + c.writeOverlay(t)
+		changed := filepath.Join(t.TempDir(), "changed.test")
+		require.NoError(t, c.buildTests(t, changed, overlay), "the change is not valid")
 
-				output := c.runTest(t, "-overlay="+c.writeOverlay(t))
-				require.Empty(t, invalidChange.FindString(output), "the change is not valid:\n%s", output)
-				require.True(t, c.ended(output, "FAIL"), "%s must fail with the change:\n%s", c.Test, output)
-			})
-		}
+		output := c.runTest(t, changed, overlay)
+		require.Empty(t, invalidChange.FindString(output), "the change is not valid:\n%s", output)
+		require.True(t, c.ended(output, "FAIL"), "%s must fail with the change:\n%s", c.Test, output)
 	})
-	if !t.Failed() {
-		require.NotEmpty(t, passing, "no table or change has that name; see the files in testdata")
-	}
 }
 
 // writeOverlay returns the path of a file for the go command's -overlay flag.
@@ -63,13 +71,29 @@ func (c change) writeOverlay(t *testing.T) string {
 	return path
 }
 
-// runTest passes the flag in GOFLAGS, so that it also applies to the broker program that the test builds.
-func (c change) runTest(t *testing.T, flag string) string {
-	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(c.Test), "/", "$/^") + "$"
-	arguments := []string{"test", "-count=1", "-vet=off", "-v", "-timeout=5m", "-run", pattern, "./" + c.Package}
-	command := exec.CommandContext(t.Context(), "go", arguments...)
+// buildEnvironment passes the flags in GOFLAGS, so that they also apply to the broker program that a test builds.
+func buildEnvironment(flag string) []string {
+	return append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" "+quickBuild+" "+flag)
+}
+
+// buildTests writes the package's test binary.
+func (c change) buildTests(t *testing.T, binary, flag string) error {
+	command := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-o", binary, "./"+c.Package)
 	command.Dir = testkit.Path(t, ".")
-	command.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" "+flag)
+	command.Env = buildEnvironment(flag)
+
+	if output, err := command.CombinedOutput(); err != nil {
+		return fmt.Errorf("build the tests of %s: %w\n%s", c.Package, err, output)
+	}
+	return nil
+}
+
+func (c change) runTest(t *testing.T, binary, flag string) string {
+	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(c.Test), "/", "$/^") + "$"
+	command := exec.CommandContext(t.Context(), binary, "-test.v", "-test.timeout=5m", "-test.run", pattern)
+	command.Dir = testkit.Path(t, c.Package)
+	command.Env = buildEnvironment(flag)
+	command.WaitDelay = time.Second // a test that panics can leave a child process with its output open
 
 	output, _ := command.CombinedOutput() // callers read the result from the output
 	return string(output)
