@@ -210,7 +210,7 @@ func (r *runner) drainWithin(ctx context.Context, patience time.Duration) (*samp
 	resetPeaks(r.cluster.pids())
 	before := r.spent(ctx, r.cluster.pids())
 	finish := r.profileSide(ctx, sideDrain100, r.config.Side)
-	got := drain.run(ctx, span{begin, begin.Add(patience)}, 0)()
+	got := drain.run(ctx, span{begin, begin.Add(patience)}, min(patience, liveGrace))()
 	if err := finish(); err != nil {
 		r.note("%v", err)
 	}
@@ -222,6 +222,7 @@ func (r *runner) drainWithin(ctx context.Context, patience time.Duration) (*samp
 	} else if ctx.Err() == nil {
 		r.note("drain100: not all messages were consumed within %v", patience)
 	}
+	got.messages = drain.consumed.Load() // like the cost, this includes the time after the span
 	got.rate = float64(got.messages) / end.Sub(begin).Seconds()
 	tally := drain.audit.result()
 	got.tally = &tally
