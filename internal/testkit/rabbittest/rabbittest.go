@@ -49,6 +49,7 @@ func New(t testing.TB, settings ...string) *Server {
 		"PATH=" + filepath.Dir(script) + ":" + os.Getenv("PATH"),
 		"HOME=" + dir,
 		"LANG=C.UTF-8",
+		"ERL_FLAGS=+sbwt none +sbwtdcpu none +sbwtdio none", // busy waiting makes Erlang very slow on a loaded machine
 		"ERL_EPMD_ADDRESS=127.0.0.1",
 		"ERL_EPMD_PORT=" + freePort(t),
 		"RABBITMQ_MNESIA_BASE=" + dir,
