@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -53,44 +52,15 @@ const pollTimeout = 250 * time.Millisecond
 // emptyPatience is how long a queue is looked at that may have been emptied: longer than what nobody works on stays leased.
 const emptyPatience = hostileLease + 3*time.Second
 
-// maxOvertime bounds how long consumers that still make progress may work after the span and its grace period.
-const maxOvertime = 10 * time.Minute
-
-// run starts the consumers and returns a function that waits for them. The audit counts what they leave as lost, so
-// they continue after the span until everything is consumed, or a whole grace period passes without progress.
+// run starts the consumers. The function it returns waits until everything is consumed, or they stall after the span.
 func (l *drainLoad) run(ctx context.Context, s span, grace time.Duration) func() *sample {
 	work := l.work
 	if l.ackPopper != nil {
 		work = l.ackAndPop
 	}
 
-	ctx, stop := context.WithCancel(ctx)
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		l.awaitStall(ctx, s.end, grace)
-		stop()
-	})
-
-	deadline := s.end.Add(grace + maxOvertime)
-	wait := gather(l.consumers, func(_ int, c *counter) { work(ctx, s, deadline, c) })
-	return func() *sample {
-		got := wait()
-		stop()
-		watching.Wait()
-		return got
-	}
-}
-
-// awaitStall returns after the first period since from in which nothing was consumed, or when the context ends.
-func (l *drainLoad) awaitStall(ctx context.Context, from time.Time, period time.Duration) {
-	sleepUntil(ctx, from)
-	for ctx.Err() == nil {
-		before := l.consumed.Load()
-		sleepUntil(ctx, time.Now().Add(period))
-		if l.consumed.Load() == before {
-			return
-		}
-	}
+	watch := stallWatch{end: s.end, grace: grace, consumed: l.consumed.Load}
+	return watch.gather(ctx, l.consumers, func(ctx context.Context, c *counter) { work(ctx, s, watch.deadline(), c) })
 }
 
 // popRequest is a whole long-poll request; ask is its query.

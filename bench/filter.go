@@ -50,10 +50,9 @@ func (r *runner) filterSide(ctx context.Context, side string) (*sample, error) {
 	before := r.spent(ctx, r.cluster.pids())
 	finishProfile := r.profileSide(ctx, side, r.config.Side)
 
-	scanning, cancel := context.WithTimeout(ctx, drainPatience)
-	defer cancel()
 	begin := time.Now()
-	got := gather(consumers100, func(_ int, c *counter) { scan.consume(scanning, c) })()
+	watch := stallWatch{end: begin, grace: drainPatience, consumed: scan.delivered}
+	got := watch.gather(ctx, consumers100, scan.consume)()
 
 	if err := finishProfile(); err != nil {
 		r.note("%v", err)
@@ -107,6 +106,12 @@ func (r *runner) fillToScan(ctx context.Context, side string) (*filterScan, erro
 
 func (r *runner) clientOf(b Broker) (*client.Client, error) {
 	return client.New(client.Config{URLs: []string{b.HTTP}, Token: r.cluster.Token, Tenant: r.cluster.Tenant})
+}
+
+func (s *filterScan) delivered() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.tally.Delivered
 }
 
 func (s *filterScan) fill(ctx context.Context, producer *client.Client) error {

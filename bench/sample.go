@@ -35,7 +35,7 @@ func (s *sample) quantile(q float64) float64 {
 }
 
 // maxLatency bounds the histograms; slower requests count as this slow.
-const maxLatency = 60 * time.Second
+const maxLatency = maxOvertime
 
 func newHistogram() *hdrhistogram.Histogram {
 	return hdrhistogram.New(1, maxLatency.Microseconds(), 2)

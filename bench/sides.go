@@ -220,7 +220,7 @@ func (r *runner) drainWithin(ctx context.Context, patience time.Duration) (*samp
 	if at := drain.drained.Load(); at != 0 {
 		end = time.Unix(0, at)
 	} else if ctx.Err() == nil {
-		r.note("drain100: not all messages were consumed within %v", patience)
+		r.note("drain100: not all messages were consumed within %v", end.Sub(begin).Round(time.Second))
 	}
 	got.messages = drain.consumed.Load() // like the cost, this includes the time after the span
 	got.rate = float64(got.messages) / end.Sub(begin).Seconds()

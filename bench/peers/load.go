@@ -18,7 +18,7 @@ const (
 	// backlog is how much may be unconsumed: beyond it producers wait.
 	backlog = 20_000
 	warmUp  = time.Second
-	// patience is for what is left to consume at the end.
+	// patience is how long the consumers may make no progress on what is left at the end.
 	patience = 60 * time.Second
 )
 
@@ -110,9 +110,7 @@ func measure(ctx context.Context, s system, w work, side time.Duration) (got sin
 	got = l.watch(ctx, s.pids(), side)
 	stopPublishing()
 	published.Wait()
-	for deadline := time.Now().Add(patience); l.consumed.Load() < l.published.Load() && time.Now().Before(deadline) && len(failures) == 0; {
-		sleep(ctx, 10*time.Millisecond)
-	}
+	l.awaitBacklog(ctx, failures)
 	stopConsuming()
 	consumed.Wait()
 	select {
@@ -128,6 +126,22 @@ func measure(ctx context.Context, s system, w work, side time.Duration) (got sin
 	}
 	got.lost, got.doubled, got.disordered = l.published.Load()-l.consumed.Load(), l.doubled, l.disordered
 	return got, ctx.Err()
+}
+
+// awaitBacklog returns when everything is consumed, the consumers stall or fail, or the context ends.
+func (l *ledger) awaitBacklog(ctx context.Context, failures <-chan error) {
+	progressed := time.Now()
+	for ctx.Err() == nil && len(failures) == 0 && time.Since(progressed) < patience {
+		before := l.consumed.Load()
+		if before >= l.published.Load() {
+			return
+		}
+
+		sleep(ctx, 10*time.Millisecond)
+		if l.consumed.Load() > before {
+			progressed = time.Now()
+		}
+	}
 }
 
 // watch measures what happens from now on.

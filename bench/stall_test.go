@@ -53,3 +53,16 @@ func TestConsumersContinueWhileTheyMakeProgress(t *testing.T) {
 		})
 	}
 }
+
+func TestARequestWithoutAResponseCountsAsFailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		watch := stallWatch{end: time.Now(), grace: time.Minute, consumed: func() int64 { return 0 }}
+		hang := func(ctx context.Context, _ *counter) { <-ctx.Done() }
+		require.ErrorIs(t, watch.gather(t.Context(), 1, hang)().failure, errStalled)
+
+		interrupted, cancel := context.WithCancel(t.Context())
+		cancel()
+		require.Zero(t, watch.gather(interrupted, 1, hang)().failed)
+		require.Zero(t, watch.gather(t.Context(), 1, func(context.Context, *counter) {})().failed)
+	})
+}
