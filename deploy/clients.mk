@@ -22,7 +22,7 @@ test-clients: build postgres client-tools ## Test the TypeScript and Python clie
 
 test-client-guards: build postgres client-tools ## The same as test-guards for these clients. ONLY=python selects tables.
 	WAGGLE_TEST_GUARDS=1 $(WITH_BROKERS) $(GO) test -count=1 -timeout 90m -v \
-		-run '^TestEveryClientChangeIsCaught$$/$(ONLY)' ./internal/repotest/guards
+		-run '^TestEveryClientChangeIsCaught$$/$(ONLY)' ./internal/repotest/guards $(ARGS)
 
 FUZZSECONDS ?= 30
 

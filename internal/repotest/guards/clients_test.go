@@ -46,6 +46,7 @@ func TestEveryClientChangeIsCaught(t *testing.T) {
 
 		passed, output := c.runClientTest(t, folder)
 		require.False(t, passed, "%s must fail with the change:\n%s", c.Test, output)
+		logFailure(t, output)
 	})
 }
 

@@ -1,6 +1,7 @@
 package guards_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -53,7 +54,18 @@ func TestEveryChangeIsCaught(t *testing.T) {
 		output := c.runTest(t, changed, overlay)
 		require.Empty(t, invalidChange.FindString(output), "the change is not valid:\n%s", output)
 		require.True(t, c.ended(output, "FAIL"), "%s must fail with the change:\n%s", c.Test, output)
+		logFailure(t, output)
 	})
+}
+
+// failureLine matches the first line of a failure from testify, a panic, pytest or Node.js.
+var failureLine = regexp.MustCompile(`(?m)^\s*(Error Trace:|panic:|E  |error:).*`)
+
+// logFailure shows how a change was caught. On a loaded machine, a test may have failed for another reason.
+func logFailure(t *testing.T, output string) {
+	t.Helper()
+	line := strings.TrimSpace(failureLine.FindString(output))
+	t.Logf("caught: %.200s", cmp.Or(line, "a timeout, or a failure without an assertion"))
 }
 
 // writeOverlay returns the path of a file for the go command's -overlay flag.
