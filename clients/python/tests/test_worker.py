@@ -218,13 +218,20 @@ async def test_one_ack_request_is_in_flight_and_pops_wait_for_it(rig, monkeypatc
 
 @pytest.mark.parametrize("status", [204, 503])
 async def test_pops_that_end_at_once_are_paced(rig, status):
-    rig.intercept = lambda request: (status, "text/plain", b"") if request.pop else None
+    arrivals = []
 
-    began = time.monotonic()
+    def respond_at_once(request):
+        if not request.pop:
+            return None
+        arrivals.append(time.monotonic())
+        return status, "text/plain", b""
+
+    rig.intercept = respond_at_once
     async with rig.working(succeed):
-        await until(lambda: len(rig.pops()) >= 4)
+        await until(lambda: len(arrivals) >= 6)
 
-    assert time.monotonic() - began >= 0.2
+    shortest = {204: 0.3, 503: 2}[status]  # the delay after a failure doubles
+    assert arrivals[5] - arrivals[0] >= shortest
 
 
 class Unprintable(Exception):
