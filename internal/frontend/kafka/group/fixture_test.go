@@ -177,11 +177,18 @@ func (f *fixture) rebalance(members ...*member) {
 	})
 	f.exec(`update waggle.kafka_group set not_before = now(), check_at = now() where not_before is not null`)
 
+	var leader string
 	for _, m := range members {
-		require.Zero(f.t, m.joined().ErrorCode)
+		response := m.joined()
+		require.Zero(f.t, response.ErrorCode)
+		leader = response.LeaderID
 	}
 	for _, m := range members {
-		m.Send(m.syncRequest(members[0]))
+		request := m.syncRequest(members[0])
+		if m.id != leader {
+			request.GroupAssignment = nil // as with real clients; each request with assignments reads the whole group
+		}
+		m.Send(request)
 	}
 	for _, m := range members {
 		require.Zero(f.t, m.synced().ErrorCode)
