@@ -65,8 +65,8 @@ test-connectors: postgres ## Test the connectors against real servers and webhoo
 	@deploy/ensure-rabbitmq.sh
 	@deploy/ensure-seaweedfs.sh
 	@deploy/ensure-webhook-signers.sh
-	WAGGLE_TEST_CONNECTORS=1 $(GO) test -count=1 -timeout 20m -v \
-		-run '^(TestReal.*|TestConnectorsSurviveAPeerRestart|TestRabbitMQ.*)$$' ./internal/feature/connector/...
+	WAGGLE_TEST_CONNECTORS=1 WAGGLE_TEST_LONG=1 $(GO) test -count=1 -timeout 20m -v \
+		-run '^(TestReal.*|Test.*APeerRestart|TestRabbitMQ.*)$$' ./internal/feature/connector/...
 
 test-kafka: postgres ## Test real Kafka clients, the snippets of docs/kafka.md and franz-go's own suite. Installs the clients.
 	@deploy/ensure-kafka-clients.sh
