@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
@@ -51,8 +53,16 @@ func TestAStartThatIsStoppedAnswersThoseWhoWait(t *testing.T) {
 	core, _ := observer.New(zap.WarnLevel)
 	logger := zap.New(core, zap.Hooks(func(said zapcore.Entry) error {
 		if said.Message == "waiting for the database" {
+			// At shutdown, net/http drops a request that it has not read yet. Stop only once the handler has it.
+			var arrived atomic.Bool
+			startup := n.server.Handler
+			n.server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				arrived.Store(true)
+				startup.ServeHTTP(w, r)
+			})
 			waiting = ask("/status")
-			require.Equal(t, http.StatusOK, answer(ask("/health/live")).StatusCode) // connections are accepted in their order
+			require.Eventually(t, arrived.Load, time.Minute, time.Millisecond)
+			require.Equal(t, http.StatusOK, answer(ask("/health/live")).StatusCode)
 			stop()
 		}
 		return nil
