@@ -108,10 +108,15 @@ func Hostile(ctx context.Context, cluster Cluster, config Config, names []string
 	}
 	out := &HostileReport{Cases: []HostileCase{}}
 	r.round, r.current = r.config.Rounds-1, sideLive100 // there is one round
-	most, err := r.maximum(ctx)
+
+	// The cases push through all brokers, which costs more. Half of one broker's maximum would leave no headroom.
+	shape := live100Shape()
+	shape.spread = true
+	closedLoop, err := r.liveSide(ctx, sideLive100, shape)
 	if err != nil {
 		return nil, fmt.Errorf("measure maximum throughput: %w", err)
 	}
+	most := closedLoop.rate
 	r.say("maximum %.0f/s; offering half that rate", most)
 	for _, c := range hostileCases {
 		if !slices.Contains(names, c.name) {

@@ -46,6 +46,7 @@ const (
 
 var (
 	queuedMark    = []byte(`"queued"`)
+	bufferedMark  = []byte(`"buffered"`)
 	duplicateMark = []byte(`"duplicate"`)
 )
 
@@ -105,11 +106,13 @@ func (l *pushLoad) store(ctx context.Context, s span, wires []*wire, request []b
 		status, body, err := w.do(ctx, request)
 		if status == 0 {
 			w.failed = time.Now()
+			w.spooling = false
 		}
 		if err == nil {
 			err = checkPushed(status, body, l.batch, repeated)
 		}
 		if err == nil {
+			w.spooling = len(wires) > 1 && bytes.Contains(body, bufferedMark)
 			return true
 		}
 		if ctx.Err() == nil {
@@ -128,8 +131,15 @@ func (l *pushLoad) store(ctx context.Context, s span, wires []*wire, request []b
 // avoidFor is how long a broker that gave no answer is left alone, as a client with several of them does.
 const avoidFor = 5 * time.Second
 
-// pick takes any wire, but prefers those whose broker answers.
+// pick takes any wire, but prefers those whose broker answers. It stays with a broker that is spooling, because a push
+// through another would overtake the spooled messages.
 func pick(wires []*wire, random *rand.Rand) *wire {
+	for _, w := range wires {
+		if w.spooling {
+			return w
+		}
+	}
+
 	first := random.IntN(len(wires))
 	for i := range wires {
 		if w := wires[(first+i)%len(wires)]; time.Since(w.failed) > avoidFor {
@@ -146,7 +156,7 @@ func checkPushed(status int, body []byte, batch int, repeated bool) error {
 	}
 	n := bytes.Count(body, queuedMark)
 	if n < batch {
-		n += bytes.Count(body, []byte(`"buffered"`))
+		n += bytes.Count(body, bufferedMark)
 	}
 	if repeated {
 		n += bytes.Count(body, duplicateMark)

@@ -269,6 +269,8 @@ type liveShape struct {
 	lasting time.Duration
 	// onward consumers pass what they pop on to another queue, together with the acknowledgement or apart from it.
 	onward, together bool
+	// spread sends each push to a random broker instead of the first.
+	spread bool
 	// ackPopper is as in drainLoad.
 	ackPopper func(queue string, deadline time.Time) ackPopper
 }
@@ -326,6 +328,9 @@ func (r *runner) liveSide(ctx context.Context, side string, shape liveShape) (*s
 	push := &pushLoad{
 		targets: r.targets[:1], queue: queue, prefix: prefix, connections: shape.connections, batch: shape.batch,
 		partitions: shape.partitions, payload: shape.payload, stored: &stored, backlog: waits,
+	}
+	if shape.spread {
+		push.targets = r.targets
 	}
 	if shape.rate > 0 {
 		push.backlog = nil // an open loop waits for nobody

@@ -24,6 +24,8 @@ type wire struct {
 	request []byte
 	// failed is when a request last had no answer.
 	failed time.Time
+	// spooling is set while the broker's last accepted push went to its spool.
+	spooling bool
 	// grace is how long an answer is still awaited when the context has ended: a push that nobody waits for is stored all
 	// the same, and would make a queue anew that has been deleted in the meantime.
 	grace time.Duration

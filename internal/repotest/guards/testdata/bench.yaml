@@ -18,3 +18,17 @@
   new: "grace + 100*maxOvertime"
   package: bench
   test: TestConsumersContinueWhileTheyMakeProgress
+
+- name: a push overtakes its connection's spooled messages
+  file: bench/push.go
+  old: "if w.spooling {"
+  new: "if false {"
+  package: bench
+  test: TestAConnectionStaysWithASpoolingBroker
+
+- name: a connection stays with a dead spooling broker
+  file: bench/push.go
+  old: "w.spooling = false"
+  new: ""
+  package: bench
+  test: TestAConnectionLeavesASpoolingBrokerThatDoesNotRespond
