@@ -28,6 +28,9 @@ func (t Term) Elapse() {
 	t.state.checked, t.state.rescanned, t.state.passAt = time.Time{}, time.Time{}, time.Time{}
 }
 
+// PostponeRescan keeps the periodic rescan from becoming due.
+func (t Term) PostponeRescan() { t.state.rescanned = time.Now().Add(time.Hour) }
+
 // From returns the lower bound of the next poll.
 func (t Term) From() int64 { return t.state.from }
 

@@ -131,6 +131,10 @@ func TestSequenceNumbersThatAFailoverReusesAreRelayedInOrder(t *testing.T) {
 		require.Len(t, f.poll(), 1000)
 	}
 
+	// After a slow restart, the periodic rescan would find the reused number too.
+	require.Greater(t, f.term.From(), int64(1))
+	f.term.PostponeRescan()
+
 	db := f.plane.Env.DB
 	before := db.History()
 	server.StopImmediately()

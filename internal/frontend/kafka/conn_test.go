@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"io"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -247,7 +248,10 @@ func TestAClosingReplyIsNotLostToAReset(t *testing.T) {
 	join.finish(connLargeResponse(), true)
 
 	require.Len(t, conn.Receive(join.request).(*kmsg.JoinGroupResponse).Members, 1)
-	conn.RequireClosed()
+
+	// A fast client can read the whole reply before a reset arrives.
+	_, err := conn.Read(make([]byte, 1))
+	require.ErrorIs(t, err, io.EOF)
 	server.awaitClosed("request_failed", 1)
 }
 
