@@ -43,6 +43,29 @@ func NewStandby(t testing.TB, primary *Server) *Standby {
 	return s
 }
 
+// Synchronous makes commits on the primary wait for the standby, and returns once they do. After Lag they wait until
+// their sessions are cancelled or ended, which makes them visible on the primary. The promoted standby waits for no
+// other server.
+func (s *Standby) Synchronous() {
+	s.t.Helper()
+	conn := connect(s.t, s.primary.SuperURL())
+	defer conn.Close(context.Background())
+
+	for _, statement := range []string{"alter system set synchronous_standby_names = '*'", "select pg_reload_conf()"} {
+		_, err := conn.Exec(s.t.Context(), statement)
+		require.NoError(s.t, err)
+	}
+	require.Eventually(s.t, func() bool {
+		var state string
+		err := conn.QueryRow(s.t.Context(), "select sync_state from pg_stat_replication").Scan(&state)
+		return err == nil && state == "sync"
+	}, time.Minute, 10*time.Millisecond, "the standby did not become synchronous")
+
+	// Commits wait only after the checkpointer has read the setting, which it does before its next checkpoint.
+	_, err := conn.Exec(s.t.Context(), "checkpoint")
+	require.NoError(s.t, err)
+}
+
 // Lag keeps from the standby what the primary writes from now on.
 func (s *Standby) Lag() { s.stream.Blackhole(true) }
 
