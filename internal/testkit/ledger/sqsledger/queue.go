@@ -1,4 +1,4 @@
-package e2e_test
+package sqsledger
 
 import (
 	"context"
@@ -20,12 +20,12 @@ import (
 	"waggle/internal/testkit"
 )
 
-// crashGroups is the number of message groups of each FIFO producer.
-const crashGroups = 6
+// groupsPerProducer is the number of message groups of each FIFO producer.
+const groupsPerProducer = 6
 
-// crashQueue is a queue with its dead-letter queue, and the record of their use.
-type crashQueue struct {
-	run  *crashRun
+// queue is a queue with its dead-letter queue, and the record of their use.
+type queue struct {
+	load *Load
 	name string
 	// scope is the DeduplicationScope, and empty for a standard queue.
 	scope string
@@ -34,100 +34,106 @@ type crashQueue struct {
 	url, deadURL *string
 
 	mu        sync.Mutex // guards what follows, and everything that history points to
-	history   crashHistory
-	byBody    map[string]*crashMessage
+	history   history
+	byBody    map[string]*message
 	responses int
 	// events counts what has happened so far.
-	events map[crashEvent]int
+	events map[event]int
 }
 
-type crashEvent string
+type event string
 
 const (
-	crashSent       crashEvent = "sent"
-	crashResent     crashEvent = "sent again"
-	crashDelayed    crashEvent = "received after a delay"
-	crashRepeated   crashEvent = "received again"
-	crashExtended   crashEvent = "extended"
-	crashReleased   crashEvent = "released"
-	crashAbandoned  crashEvent = "abandoned"
-	crashDeleted    crashEvent = "deleted"
-	crashRedriven   crashEvent = "redriven"
-	crashUnanswered crashEvent = "unanswered"
+	eventSent       event = "sent"
+	eventResent     event = "sent again"
+	eventDelayed    event = "received after a delay"
+	eventRepeated   event = "received again"
+	eventExtended   event = "extended"
+	eventReleased   event = "released"
+	eventAbandoned  event = "abandoned"
+	eventDeleted    event = "deleted"
+	eventRedriven   event = "redriven"
+	eventUnanswered event = "unanswered"
 )
 
-func (r *crashRun) createQueue(name, scope string, delay time.Duration) *crashQueue {
-	q := &crashQueue{
-		run: r, name: name, scope: scope, delay: delay,
-		history: crashHistory{fifo: scope != ""}, byBody: map[string]*crashMessage{}, events: map[crashEvent]int{},
+func (l *Load) createQueue(config Queue) *queue {
+	q := &queue{
+		load: l, name: config.Name, scope: config.Scope, delay: config.Delay,
+		history: history{fifo: config.Scope != ""}, byBody: map[string]*message{}, events: map[event]int{},
 	}
 	attributes := map[string]string{}
 	if q.history.fifo {
 		attributes["FifoQueue"] = "true"
-		attributes["DeduplicationScope"] = scope
+		attributes["DeduplicationScope"] = q.scope
 	}
 	create := func(name string) *string {
 		in := &sdk.CreateQueueInput{QueueName: &name, Attributes: attributes}
-		out, err := r.anyClient().CreateQueue(r.Context(), in)
-		require.NoError(r, err)
+		out, err := l.anyClient().CreateQueue(l.t.Context(), in)
+		require.NoError(l.t, err)
 		return out.QueueUrl
 	}
 
-	q.deadURL = create("dead-" + name)
-	attributes["DelaySeconds"] = fmt.Sprint(delay.Seconds())
+	q.deadURL = create("dead-" + q.name)
+	attributes["DelaySeconds"] = fmt.Sprint(q.delay.Seconds())
 	attributes["RedrivePolicy"] = fmt.Sprintf(
 		`{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:dead-%s","maxReceiveCount":%d}`,
-		name, crashMaxReceives,
+		q.name, maxReceives,
 	)
-	q.url = create(name)
+	q.url = create(q.name)
 	return q
 }
 
+func (q *queue) count(event event) int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.events[event]
+}
+
 // locked runs a function that uses the record.
-func (q *crashQueue) locked(use func()) {
+func (q *queue) locked(use func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	use()
 }
 
 // outcomeOf classifies the error of a request. It fails the test on a refusal that no fault explains.
-func (q *crashQueue) outcomeOf(err error) crashOutcome {
+func (q *queue) outcomeOf(err error) outcome {
 	if err == nil {
-		return crashSucceeded
+		return succeeded
 	}
 	if refusal, ok := errors.AsType[smithy.APIError](err); ok {
 		return q.outcomeOfCode(refusal.ErrorCode(), refusal.ErrorMessage())
 	}
 
-	q.locked(func() { q.events[crashUnanswered]++ })
-	return crashUnknown
+	q.locked(func() { q.events[eventUnanswered]++ })
+	return unknown
 }
 
-func (q *crashQueue) outcomeOfCode(code, message string) crashOutcome {
+func (q *queue) outcomeOfCode(code, message string) outcome {
 	switch code {
 	case "InvalidParameterValue", "MessageNotInflight", "AWS.SimpleQueueService.MessageNotInflight":
-		return crashRefused
+		return refused
 	case "ServiceUnavailable":
 	default:
-		q.run.Errorf("unexpected error on %s: %s: %s", q.name, code, message)
+		q.load.t.Errorf("unexpected error on %s: %s: %s", q.name, code, message)
 	}
-	return crashUnknown
+	return unknown
 }
 
 // produce sends messages until ctx ends. Only FIFO sends are retried, so every body may be stored only once.
-func (q *crashQueue) produce(ctx context.Context, producer int) {
+func (q *queue) produce(ctx context.Context, producer int) {
 	numbers := map[string]int{}
 	for ctx.Err() == nil {
 		entries := make([]types.SendMessageBatchRequestEntry, 1+rand.IntN(6))
 		for i := range entries {
-			stream := fmt.Sprintf("%d-%d", producer, rand.IntN(crashGroups))
+			stream := fmt.Sprintf("%d-%d", producer, rand.IntN(groupsPerProducer))
 			numbers[stream]++
 			entries[i] = q.newEntry(stream, numbers[stream])
 			entries[i].Id = new(strconv.Itoa(i))
 		}
 
-		for !q.send(entries) && q.scope != "" && q.run.Context().Err() == nil {
-			testkit.BackOff(q.run.Context())
+		for !q.send(entries) && q.scope != "" && q.load.t.Context().Err() == nil {
+			testkit.BackOff(q.load.t.Context())
 		}
 		if q.scope != "" && rand.IntN(4) == 0 {
 			q.sendAgain(entries)
@@ -137,10 +143,10 @@ func (q *crashQueue) produce(ctx context.Context, producer int) {
 }
 
 // newEntry records a new message. In a FIFO queue, the stream is its group.
-func (q *crashQueue) newEntry(stream string, number int) types.SendMessageBatchRequestEntry {
-	m := &crashMessage{body: fmt.Sprintf("%s/%d", stream, number), delay: q.delay, sent: crashNow()}
+func (q *queue) newEntry(stream string, number int) types.SendMessageBatchRequestEntry {
+	m := &message{body: fmt.Sprintf("%s/%d", stream, number), delay: q.delay, sent: now()}
 	if rand.IntN(20) == 0 {
-		m.body += crashPoison
+		m.body += poisonSuffix
 	}
 
 	entry := types.SendMessageBatchRequestEntry{MessageBody: &m.body}
@@ -163,46 +169,46 @@ func (q *crashQueue) newEntry(stream string, number int) types.SendMessageBatchR
 }
 
 // sendAgain repeats a send that has succeeded. If the scope is the queue, even another group must not store it.
-func (q *crashQueue) sendAgain(entries []types.SendMessageBatchRequestEntry) {
+func (q *queue) sendAgain(entries []types.SendMessageBatchRequestEntry) {
 	entries = slices.Clone(entries)
 	if q.scope == "queue" {
 		entries[0].MessageGroupId = new("another")
 	}
 	if q.send(entries) {
-		q.locked(func() { q.events[crashResent]++ })
+		q.locked(func() { q.events[eventResent]++ })
 	}
 }
 
 // send makes one request, and reports whether all entries have succeeded.
-func (q *crashQueue) send(entries []types.SendMessageBatchRequestEntry) bool {
+func (q *queue) send(entries []types.SendMessageBatchRequestEntry) bool {
 	out, err := q.sendRequest(entries)
-	assert.NotEqual(q.run, crashRefused, q.outcomeOf(err), "%v", err)
+	assert.NotEqual(q.load.t, refused, q.outcomeOf(err), "%v", err)
 	if err != nil {
 		return false
 	}
 	for _, failed := range out.Failed {
-		assert.Equal(q.run, "ServiceUnavailable", *failed.Code, aws.ToString(failed.Message))
+		assert.Equal(q.load.t, "ServiceUnavailable", *failed.Code, aws.ToString(failed.Message))
 	}
 
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, sent := range out.Successful {
-		m := q.byBody[*entries[q.run.number(*sent.Id)].MessageBody]
+		m := q.byBody[*entries[q.load.number(*sent.Id)].MessageBody]
 		m.ids = append(m.ids, *sent.MessageId)
-		q.events[crashSent]++
+		q.events[eventSent]++
 	}
 	return len(out.Successful) == len(entries)
 }
 
 // sendRequest uses SendMessage for a single entry.
-func (q *crashQueue) sendRequest(entries []types.SendMessageBatchRequestEntry) (*sdk.SendMessageBatchOutput, error) {
-	client := q.run.anyClient()
+func (q *queue) sendRequest(entries []types.SendMessageBatchRequestEntry) (*sdk.SendMessageBatchOutput, error) {
+	client := q.load.anyClient()
 	if len(entries) > 1 {
-		return client.SendMessageBatch(q.run.Context(), &sdk.SendMessageBatchInput{QueueUrl: q.url, Entries: entries})
+		return client.SendMessageBatch(q.load.t.Context(), &sdk.SendMessageBatchInput{QueueUrl: q.url, Entries: entries})
 	}
 
 	entry := entries[0]
-	out, err := client.SendMessage(q.run.Context(), &sdk.SendMessageInput{
+	out, err := client.SendMessage(q.load.t.Context(), &sdk.SendMessageInput{
 		QueueUrl: q.url, MessageBody: entry.MessageBody, DelaySeconds: entry.DelaySeconds,
 		MessageGroupId: entry.MessageGroupId, MessageDeduplicationId: entry.MessageDeduplicationId,
 	})

@@ -1,38 +1,38 @@
-package e2e_test
+package sqsledger
 
 import (
 	"math"
 	"time"
 )
 
-// crashNever is later than every event.
-const crashNever = time.Duration(math.MaxInt64)
+// never is later than every event.
+const never = time.Duration(math.MaxInt64)
 
-// crashNow returns the time since the Unix epoch. It reads the wall clock, as PostgreSQL on the same machine does.
-func crashNow() time.Duration { return time.Duration(time.Now().UnixMicro()) * time.Microsecond }
+// now returns the time since the Unix epoch. It reads the wall clock, as PostgreSQL on the same machine does.
+func now() time.Duration { return time.Duration(time.Now().UnixMicro()) * time.Microsecond }
 
-// crashSpan has the times before a request and after its response. A request that succeeds takes effect between them.
+// span has the times before a request and after its response. A request that succeeds takes effect between them.
 // One with an unknown outcome may take effect at any time after began, or never.
-type crashSpan struct{ began, ended time.Duration }
+type span struct{ began, ended time.Duration }
 
-type crashOutcome int
+type outcome int
 
 const (
-	crashUnknown crashOutcome = iota
-	crashSucceeded
-	// crashRefused says that the receipt handle was no longer valid.
-	crashRefused
+	unknown outcome = iota
+	succeeded
+	// refused says that the receipt handle was no longer valid.
+	refused
 )
 
-// crashHistory is what the clients of one queue and of its dead-letter queue did and were told.
-type crashHistory struct {
+// history is what the clients of one queue and of its dead-letter queue did and were told.
+type history struct {
 	fifo bool
 	// messages are in the order of their first send.
-	messages []*crashMessage
+	messages []*message
 }
 
-// crashMessage is identified by its body.
-type crashMessage struct {
+// message is identified by its body.
+type message struct {
 	body  string
 	group string
 	delay time.Duration
@@ -41,12 +41,12 @@ type crashMessage struct {
 	// ids has the ID from each send that succeeded.
 	ids []string
 	// deliveries are from the queue, and deadDeliveries from the dead-letter queue.
-	deliveries, deadDeliveries []*crashDelivery
+	deliveries, deadDeliveries []*delivery
 }
 
-// crashDelivery is one message in the response to a receive, and what its consumer then did.
-type crashDelivery struct {
-	crashSpan
+// delivery is one message in the response to a receive, and what its consumer then did.
+type delivery struct {
+	span
 	// response identifies the receive, and position is the index among its messages.
 	response, position int
 	id, group          string
@@ -54,22 +54,22 @@ type crashDelivery struct {
 	count              int
 	firstReceived      time.Duration
 	// changes were made one after the other. The deletes followed, each a retry of the one before.
-	changes, deletes []crashCall
+	changes, deletes []call
 }
 
-// crashCall is a visibility change or a delete.
-type crashCall struct {
-	crashSpan
-	outcome    crashOutcome
+// call is a visibility change or a delete.
+type call struct {
+	span
+	outcome    outcome
 	visibility time.Duration
 }
 
 // earliestExpiry returns the time before which the delivery's visibility timeout cannot have ended.
-func (d *crashDelivery) earliestExpiry() time.Duration {
+func (d *delivery) earliestExpiry() time.Duration {
 	confirmed := d.began + d.visibility
-	possible := crashNever
+	possible := never
 	for _, change := range d.changes {
-		if change.outcome == crashSucceeded {
+		if change.outcome == succeeded {
 			confirmed = change.began + change.visibility
 		} else {
 			possible = min(possible, change.began+change.visibility)
@@ -79,33 +79,33 @@ func (d *crashDelivery) earliestExpiry() time.Duration {
 }
 
 // earliestDelete returns the time before which the consumer cannot have deleted the message.
-func (d *crashDelivery) earliestDelete() time.Duration {
+func (d *delivery) earliestDelete() time.Duration {
 	if len(d.deletes) == 0 {
-		return crashNever
+		return never
 	}
 	return d.deletes[0].began
 }
 
 // heldUntil returns the time before which the consumer certainly still held the message.
-func (d *crashDelivery) heldUntil() time.Duration { return min(d.earliestExpiry(), d.earliestDelete()) }
+func (d *delivery) heldUntil() time.Duration { return min(d.earliestExpiry(), d.earliestDelete()) }
 
 // deleteConfirmed returns when the consumer was told that its delete had succeeded.
-func (d *crashDelivery) deleteConfirmed() time.Duration {
+func (d *delivery) deleteConfirmed() time.Duration {
 	for _, call := range d.deletes {
-		if call.outcome == crashSucceeded {
+		if call.outcome == succeeded {
 			return call.ended
 		}
 	}
-	return crashNever
+	return never
 }
 
 // certainlyDeleted reports whether a delete succeeded while the receipt handle was current. With an older handle, a
 // delete can succeed without effect.
-func (d *crashDelivery) certainlyDeleted() bool { return d.deleteConfirmed() < d.earliestExpiry() }
+func (d *delivery) certainlyDeleted() bool { return d.deleteConfirmed() < d.earliestExpiry() }
 
-// crashLast returns the delivery with the highest receive count, or nil.
-func crashLast(deliveries []*crashDelivery) *crashDelivery {
-	var last *crashDelivery
+// lastDelivery returns the delivery with the highest receive count, or nil.
+func lastDelivery(deliveries []*delivery) *delivery {
+	var last *delivery
 	for _, d := range deliveries {
 		if last == nil || d.count > last.count {
 			last = d
@@ -115,10 +115,10 @@ func crashLast(deliveries []*crashDelivery) *crashDelivery {
 }
 
 // lost reports whether the message was accepted, but neither deleted by its last consumer nor dead-lettered.
-func (m *crashMessage) lost() bool {
+func (m *message) lost() bool {
 	if len(m.ids) == 0 || len(m.deadDeliveries) > 0 {
 		return false
 	}
-	last := crashLast(m.deliveries)
-	return last == nil || last.deleteConfirmed() == crashNever
+	last := lastDelivery(m.deliveries)
+	return last == nil || last.deleteConfirmed() == never
 }

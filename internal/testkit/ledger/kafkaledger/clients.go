@@ -1,4 +1,4 @@
-package e2e_test
+package kafkaledger
 
 import (
 	"context"
@@ -17,53 +17,54 @@ import (
 const fencedMetadata = "from a fenced member"
 
 // produce sends numbered records to all partitions until ctx ends, and waits for their acknowledgements.
-func (r *crashRun) produce(ctx context.Context, id int, codec kgo.CompressionCodec) {
-	producer, err := kgo.NewClient(r.cluster.options(
-		kgo.AlwaysRetryEOF(),
+func (l *Load) produce(ctx context.Context, id int, codec kgo.CompressionCodec) {
+	producer, err := kgo.NewClient(l.options(
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(codec),
 		kgo.ProducerLinger(0),
 		// Otherwise franz-go hides a sequence error by starting a new epoch.
 		kgo.StopProducerOnDataLossDetected(),
 	)...)
-	if !assert.NoError(r, err) {
+	if !assert.NoError(l.t, err) {
 		return
 	}
 	defer producer.Close()
 
 	done := func(record *kgo.Record, err error) {
-		if r.Context().Err() == nil && assert.NoError(r, err) {
-			r.audit.acknowledge(record)
+		if err != nil {
+			l.audit.fail(record, err)
+			return
 		}
+		l.audit.acknowledge(record)
 	}
 	for sequence := 0; ctx.Err() == nil; sequence++ {
-		for partition := range int32(crashPartitions) {
+		for partition := range int32(partitions) {
 			value := fmt.Appendf(nil, "%d %d", id, sequence)
-			producer.Produce(r.Context(), &kgo.Record{Topic: crashTopic, Partition: partition, Value: value}, done)
+			record := &kgo.Record{Topic: l.config.Topic, Partition: partition, Value: value}
+			producer.Produce(l.t.Context(), record, done)
 		}
-		testkit.Pause(time.Millisecond, 10*time.Millisecond)
+		testkit.Pause(l.config.Interval/5, 2*l.config.Interval)
 	}
 
-	flushing, cancel := context.WithTimeout(r.Context(), testkit.Timeout)
+	flushing, cancel := context.WithTimeout(l.t.Context(), testkit.Timeout)
 	defer cancel()
-	assert.NoError(r, producer.Flush(flushing))
+	_ = producer.Flush(flushing) // closing the client fails the remaining records
 }
 
 // consume is one member of the group until ctx ends.
-func (r *crashRun) consume(ctx context.Context) {
-	member, err := kgo.NewClient(r.cluster.options(
-		kgo.AlwaysRetryEOF(),
-		kgo.ConsumerGroup(crashGroup),
-		kgo.ConsumeTopics(crashTopic),
+func (l *Load) consume(ctx context.Context) {
+	member, err := kgo.NewClient(l.options(
+		kgo.ConsumerGroup(l.config.Topic),
+		kgo.ConsumeTopics(l.config.Topic),
 		kgo.SessionTimeout(6*time.Second),
 		kgo.RebalanceTimeout(6*time.Second),
 		kgo.AutoCommitMarks(),
 		kgo.AutoCommitInterval(100*time.Millisecond),
 		kgo.OnPartitionsAssigned(func(_ context.Context, member *kgo.Client, _ map[string][]int32) {
-			r.audit.join(member.GroupMetadata())
+			l.audit.join(member.GroupMetadata())
 		}),
 	)...)
-	if !assert.NoError(r, err) {
+	if !assert.NoError(l.t, err) {
 		return
 	}
 	defer member.Close()
@@ -71,16 +72,16 @@ func (r *crashRun) consume(ctx context.Context) {
 	// The client retries every error that a poll reports.
 	for ctx.Err() == nil {
 		records := member.PollFetches(ctx).Records()
-		r.audit.consume(records)
+		l.audit.consume(records)
 		member.MarkCommitRecords(records...)
 	}
 }
 
 // churn keeps the group rebalancing, with members that stay for about a second.
-func (r *crashRun) churn(ctx context.Context) {
+func (l *Load) churn(ctx context.Context) {
 	for ctx.Err() == nil {
 		stay, cancel := context.WithTimeout(ctx, time.Second)
-		r.consume(stay)
+		l.consume(stay)
 		cancel()
 		testkit.Pause(100*time.Millisecond, 500*time.Millisecond)
 	}
@@ -88,34 +89,33 @@ func (r *crashRun) churn(ctx context.Context) {
 
 // commitAsFencedMember keeps trying to rewind the group in the name of a member of an earlier generation, as a
 // consumer that was paused during a rebalance would.
-func (r *crashRun) commitAsFencedMember(ctx context.Context) {
+func (l *Load) commitAsFencedMember(ctx context.Context) {
 	for ctx.Err() == nil {
 		testkit.Pause(20*time.Millisecond, 100*time.Millisecond)
-		stale, found := r.audit.staleMember()
+		stale, found := l.audit.staleMember()
 		if !found {
 			continue
 		}
 
-		response, err := rewind(stale).RequestWith(ctx, r.cluster.kafka)
+		response, err := l.rewind(stale).RequestWith(ctx, l.admin)
 		if err == nil {
 			refusal := kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode)
-			assert.Error(r, refusal, "%+v could commit", stale)
-			r.audit.refuse(refusal)
+			assert.Error(l.t, refusal, "%+v could commit", stale)
+			l.audit.refuse(refusal)
 		}
 
 		// A commit without a response must have no effect either.
-		commits, _ := r.cluster.committed(ctx, crashGroup)
-		for _, commit := range commits {
-			assert.NotEqual(r, fencedMetadata, commit.metadata)
+		for _, commit := range l.committed(ctx) {
+			assert.NotEqual(l.t, new(fencedMetadata), commit.Metadata)
 		}
 	}
 }
 
 // rewind returns a commit of offset 0 for every partition.
-func rewind(sender membership) *kmsg.OffsetCommitRequest {
+func (l *Load) rewind(sender membership) *kmsg.OffsetCommitRequest {
 	topic := kmsg.NewOffsetCommitRequestTopic()
-	topic.Topic = crashTopic
-	for number := range int32(crashPartitions) {
+	topic.Topic = l.config.Topic
+	for number := range int32(partitions) {
 		partition := kmsg.NewOffsetCommitRequestTopicPartition()
 		partition.Partition = number
 		partition.Metadata = new(fencedMetadata)
@@ -123,7 +123,7 @@ func rewind(sender membership) *kmsg.OffsetCommitRequest {
 	}
 
 	request := kmsg.NewPtrOffsetCommitRequest()
-	request.Group = crashGroup
+	request.Group = l.config.Topic
 	request.MemberID = sender.id
 	request.Generation = sender.generation
 	request.Topics = append(request.Topics, topic)
