@@ -56,6 +56,7 @@ func (b *Broker) deliveryPolicy(group delivery.GroupRef, document []byte) delive
 		Delay:         time.Duration(options.DelayedProcessing) * time.Second,
 		Quiet:         time.Duration(options.WindowBuffer) * time.Second,
 		Paused:        options.Paused,
+		SplitsKeys:    group.Name == SQSGroup, // each message of a FIFO group has its own visibility
 	}
 }
 

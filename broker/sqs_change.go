@@ -14,11 +14,12 @@ import (
 // of a delivery allows the full 12 hours.
 const maxSQSLease = 12*time.Hour + time.Second
 
-// SQSHandleChange deletes a received message, or changes when it becomes visible again.
+// SQSHandleChange deletes a received message, or changes when it becomes visible again. With PerMessage delivery, both
+// also work after the lease has expired, until the message is received again.
 type SQSHandleChange struct {
 	// Handle is from an SQSMessage.
 	Handle string
-	// Delete settles the message. With PerMessage delivery, that also works after the lease has expired.
+	// Delete settles the message.
 	Delete bool
 	// Visibility counts from now, and may be zero.
 	Visibility time.Duration
@@ -31,7 +32,8 @@ type SQSOutcome uint8
 const (
 	// SQSChanged: the message was deleted, or has its new deadline.
 	SQSChanged = SQSOutcome(delivery.Changed)
-	// SQSExpired: the message is visible again, and has not been received since.
+	// SQSExpired: the message is visible again, and has not been received since. With PerMessage delivery, this means
+	// that the group may lease no more messages.
 	SQSExpired = SQSOutcome(delivery.Expired)
 	// SQSSuperseded: the message has been received again.
 	SQSSuperseded = SQSOutcome(delivery.Superseded)

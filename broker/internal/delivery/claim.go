@@ -322,7 +322,7 @@ func (c *claimer) takeReadyIn(partitionID int64, class class) error {
 
 // takeKey leases a deliverable message and the messages of its key that may go with it.
 func (c *claimer) takeKey(m *message) error {
-	for {
+	for held := 1; ; held++ {
 		record, err := c.log.content(m)
 		if err != nil {
 			return err
@@ -342,18 +342,18 @@ func (c *claimer) takeKey(m *message) error {
 		c.update(m, c.leasedStatus(m.status))
 		c.deliver(m, record)
 
-		if m.chain == nil || !c.extendsKey(m) || c.done() {
+		if m.chain == nil || !c.extendsKey(m, held) || c.done() {
 			return nil
 		}
 		m = messageOf(m.inChain.Next())
-		if m == nil || m.delayed || m.class() == suspect && c.policy.DeliveryLimit > 0 {
+		if m == nil || m.leased || m.delayed || m.class() == suspect && c.policy.DeliveryLimit > 0 {
 			return nil
 		}
 	}
 }
 
-// extendsKey reports whether the message after last in its key may join the lease. After a negative ack, the later
-// messages wait until the failed one is settled.
-func (c *claimer) extendsKey(last *message) bool {
-	return last.leased && last.lease == c.claim.Lease && !last.rejected && last.chain.leased < c.claim.PerKey
+// extendsKey reports whether the message after last in its key may join the lease, which holds the given number of
+// that key. After a negative ack, the later messages wait until the failed one is settled.
+func (c *claimer) extendsKey(last *message, held int) bool {
+	return last.leased && last.lease == c.claim.Lease && !last.rejected && held < c.claim.PerKey
 }

@@ -130,7 +130,7 @@ func (c *claimer) keyAllows(record *Record) bool {
 		return true
 	}
 	chain := c.partitions[record.Partition].chains[record.key]
-	return c.extendsKey(messageOf(chain.messages.Back()))
+	return c.extendsKey(messageOf(chain.messages.Back()), chain.leased) // a claim that holds the last holds them all
 }
 
 // untilVisible applies the queue's delayedProcessing and windowBuffer.

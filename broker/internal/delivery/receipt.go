@@ -6,7 +6,8 @@ import (
 	"github.com/google/uuid"
 )
 
-// Change settles one delivery of a message, or moves its deadline. Unlike an Ack, it can name a lease that has expired.
+// Change settles one delivery of a message, or moves its deadline. Without key order, it can name a lease that has
+// expired, until the message is delivered again.
 type Change struct {
 	// Partition is the partition's row ID.
 	Partition int64
@@ -14,7 +15,7 @@ type Change struct {
 	Offset int64
 	// Lease is the lease of the delivery.
 	Lease uuid.UUID
-	// Settle completes the message. Without key order, that also works after the lease has expired.
+	// Settle completes the message.
 	Settle bool
 	// Remaining is the time from now after which the lease on this message ends, unless Settle is set.
 	Remaining time.Duration
@@ -29,7 +30,8 @@ type Standing uint8
 const (
 	// Changed: the message was settled, or has its new deadline.
 	Changed Standing = iota
-	// Expired: the lease has ended, and the message has not been delivered since.
+	// Expired: the lease has ended, and the message has not been delivered since. Without key order, this means that
+	// leasing it again would exceed the group's limit.
 	Expired
 	// Superseded: the message has been delivered again.
 	Superseded
@@ -66,12 +68,14 @@ func (r *rules) changeOne(change *Change) Standing {
 		return NotOpen
 	case m.lease != change.Lease && !m.wasGivenBack():
 		return Superseded
-	case !m.leased && (r.keyed || !change.Settle):
+	case !m.leased && r.keyed:
 		return Expired
 	case change.Settle:
 		r.settle(m)
 		r.freed = true
 		return Changed
+	case !m.leased && change.Remaining > 0 && r.atLimit():
+		return Expired
 	}
 
 	deadline := r.now.Add(change.Remaining)
@@ -80,6 +84,8 @@ func (r *rules) changeOne(change *Change) Standing {
 	}
 
 	next := m.status
+	next.leased = true
+	next.lease = change.Lease
 	next.due = deadline.UnixMicro()
 	r.hastened = r.hastened || next.due < m.due
 	r.update(m, next)

@@ -1,9 +1,12 @@
 package delivery
 
 import (
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 )
 
@@ -108,4 +111,59 @@ func TestALeaseThatWasGivenBackSupersedesNothing(t *testing.T) {
 	require.Equal(t, Changed, standing)
 	_, messages := s.claim(1)
 	require.Empty(t, messages)
+}
+
+// TestASplitKeyIsDeliveredUpToItsFirstLease compares random claims, deadlines and deletes with a list of one key.
+func TestASplitKeyIsDeliveredUpToItsFirstLease(t *testing.T) {
+	t.Parallel()
+	type listed struct {
+		offset   int64
+		lease    uuid.UUID
+		deadline time.Time
+	}
+	s := newSim(t, true, 3)
+	s.policy.SplitsKeys = true
+	random := rand.New(rand.NewPCG(1, 1))
+
+	var key []*listed
+	for range 3000 {
+		s.now = s.now.Add(time.Duration(random.IntN(10)) * time.Second)
+		if len(key) < 8 {
+			key = append(key, &listed{offset: int64(len(s.keys[1]))})
+			s.push(1, "k")
+		}
+
+		if m := key[random.IntN(len(key))]; m.deadline.After(s.now) {
+			change := Change{Partition: 1, Offset: m.offset, Lease: m.lease, Latest: s.now.Add(time.Hour)}
+			change.Settle = random.IntN(4) == 0
+			change.Remaining = time.Duration(random.IntN(2)) * time.Minute
+			standing, _ := s.change(change)
+			require.Equal(t, Changed, standing)
+
+			m.deadline = s.now.Add(change.Remaining)
+			key = slices.DeleteFunc(key, func(other *listed) bool { return other == m && change.Settle })
+		}
+
+		broker := random.IntN(len(s.brokers))
+		claim := s.newClaim(broker, 10)
+		claim.PerKey = 1 + random.IntN(6)
+		var want, got []int64
+		for _, m := range key[:min(len(key), claim.PerKey)] {
+			if m.deadline.After(s.now) {
+				break
+			}
+			m.lease, m.deadline = claim.Lease, s.now.Add(s.policy.LeaseTime)
+			want = append(want, m.offset)
+		}
+
+		s.round(broker, func(r *rules) bool {
+			result, err := r.claim(claim)
+			require.NoError(t, err)
+			for _, m := range result.Messages {
+				got = append(got, m.Offset)
+			}
+			return true
+		})
+		require.Equal(t, want, got)
+	}
 }

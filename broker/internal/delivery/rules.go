@@ -26,6 +26,9 @@ type Policy struct {
 	Quiet time.Duration
 	// Paused says that the whole queue is paused.
 	Paused bool
+	// SplitsKeys lets the first messages of a key be delivered again while an earlier lease still holds later ones. It
+	// never changes for a group.
+	SplitsKeys bool
 }
 
 // rules applies requests to a state at one moment.

@@ -97,6 +97,7 @@ func (s *sim) round(broker int, work func(*rules) bool) {
 func (s *sim) catchUp(b *simBroker) {
 	if b.state == nil {
 		b.state = newState(s.keyed)
+		b.state.splitsKeys = s.policy.SplitsKeys
 		b.version = 0
 	}
 	if b.version == len(s.changes) {

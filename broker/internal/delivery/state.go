@@ -10,6 +10,8 @@ import (
 type state struct {
 	// keyed says that keys are delivered in order.
 	keyed bool
+	// splitsKeys is Policy.SplitsKeys.
+	splitsKeys bool
 
 	partitions map[int64]*partition
 	leases     map[uuid.UUID]map[*message]struct{}
@@ -228,7 +230,7 @@ func (s *state) place(m *message) {
 	switch {
 	case m.leased || m.delayed:
 		target = &s.timers
-	case m.chain == nil || m.chain.first() == m && m.chain.leased == 0:
+	case m.chain == nil || m.chain.first() == m && (m.chain.leased == 0 || s.splitsKeys):
 		target = &m.partition.ready[m.class()]
 	}
 	if target == m.heap {

@@ -148,6 +148,7 @@ func (t *Tx) load(ctx context.Context, tx pg.Tx) error {
 		return err
 	}
 	loaded := newState(t.lock.Locked.Keyed)
+	loaded.splitsKeys = g.policy.SplitsKeys
 	if err := loaded.apply(nil, rows); err != nil {
 		return err
 	}

@@ -33,12 +33,13 @@ func checkBatch(ids []string) error {
 }
 
 // forEntries decides count entries of one queue, and returns the error of each. attempt gets the indexes that are
-// undecided and sets their errors. Those that it sets to broker.ErrQueueChanged are attempted again.
+// undecided and sets their errors. Those that it sets to broker.ErrQueueChanged are attempted again. If it returns
+// an error instead, that is the error of all of them, and of the request if there are no others.
 //
-// The second result refuses the whole request. It is set only if no entry has succeeded, and one has failed through no
-// fault of its own: SDKs retry requests, but not entries.
+// The second result refuses the whole request. It is set only if no entry has succeeded, and attempt has returned an
+// error or an entry has failed through no fault of its own: SDKs retry requests, but not entries.
 func (s *Service) forEntries(ctx context.Context, caller *Caller, target protocol.Target, count int,
-	attempt func(q *queue, pending []int, errs []error),
+	attempt func(q *queue, pending []int, errs []error) error,
 ) ([]*protocol.Error, error) {
 	errs := make([]error, count)
 	pending := make([]int, count)
@@ -47,7 +48,10 @@ func (s *Service) forEntries(ctx context.Context, caller *Caller, target protoco
 	}
 
 	queueErr := s.withQueue(ctx, caller, target, func(q *queue) error {
-		attempt(q, pending, errs)
+		if err := attempt(q, pending, errs); err != nil {
+			return err
+		}
+
 		pending = slices.DeleteFunc(pending, func(i int) bool { return !errors.Is(errs[i], broker.ErrQueueChanged) })
 		if len(pending) > 0 {
 			return broker.ErrQueueChanged

@@ -99,7 +99,7 @@ func (s *Service) changeBatch(ctx context.Context, caller *Caller, target protoc
 // change has the results of forEntries.
 func (s *Service) change(ctx context.Context, caller *Caller, target protocol.Target, changes []change,
 ) ([]*protocol.Error, error) {
-	return s.forEntries(ctx, caller, target, len(changes), func(q *queue, pending []int, errs []error) {
+	return s.forEntries(ctx, caller, target, len(changes), func(q *queue, pending []int, errs []error) error {
 		var valid []int
 		var requests []broker.SQSHandleChange
 		for _, i := range pending {
@@ -117,6 +117,7 @@ func (s *Service) change(ctx context.Context, caller *Caller, target protocol.Ta
 				errs[i] = changeError(q, &changes[i], outcomes[k])
 			}
 		}
+		return nil
 	})
 }
 
@@ -134,12 +135,13 @@ func changeError(q *queue, c *change, outcome broker.SQSOutcome) error {
 	case outcome == broker.SQSTooLate:
 		return protocol.InvalidParameterValue.Errorf("the VisibilityTimeout would end more than 12 hours after " +
 			"the message was received; use a shorter one")
-	case deleted && c.Delete, outcome == broker.SQSSuperseded && c.Delete && !q.fifo():
+	case deleted && c.Delete, outcome == broker.SQSSuperseded && !q.fifo():
 		return nil
 	case deleted:
 		return protocol.InvalidParameterValue.Errorf("the receipt handle is invalid: its message has been deleted")
-	case outcome == broker.SQSExpired && !c.Delete:
-		return protocol.MessageNotInflight.Errorf("the message's visibility timeout has ended; receive it again")
+	case outcome == broker.SQSExpired && !q.fifo():
+		return protocol.MessageNotInflight.Errorf("the message's visibility timeout has ended, and too many " +
+			"messages are in flight to hide it again; receive it again")
 	default:
 		return protocol.InvalidParameterValue.Errorf("The receipt handle has expired. Receive the message again, " +
 			"and use a longer visibility timeout.")

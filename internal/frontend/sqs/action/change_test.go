@@ -19,13 +19,15 @@ func TestHandlesOfAStandardQueue(t *testing.T) {
 
 	superseded := a.receiveOne("q", 0)
 	current := b.receiveOne("q", 600)
-	require.Equal(t, "InvalidParameterValue", a.hide("q", superseded, 0))
+	require.Empty(t, a.hide("q", superseded, 0))
 	require.Empty(t, a.remove("q", superseded))
 	require.Empty(t, a.receive("q", 600))
 	require.Empty(t, a.hide("q", current, 0), "the superseded handle has deleted nothing")
 
 	expired := a.receiveOne("q", 0)
-	require.Equal(t, "MessageNotInflight", a.hide("q", expired, 600))
+	require.Empty(t, a.hide("q", expired, 600))
+	require.Empty(t, b.receive("q", 0))
+	require.Empty(t, a.hide("q", expired, 0))
 	b.receive("q", 0) // the expiry is stored
 	expired = a.receiveOne("q", 600)
 	require.Empty(t, a.hide("q", expired, 0))
@@ -44,7 +46,7 @@ func TestHandlesOfAFIFOQueue(t *testing.T) {
 
 	old := a.receiveOne("q.fifo", 0)
 	require.Equal(t, "InvalidParameterValue", b.remove("q.fifo", old))
-	require.Equal(t, "MessageNotInflight", b.hide("q.fifo", old, 600))
+	require.Equal(t, "InvalidParameterValue", b.hide("q.fifo", old, 600))
 
 	current := b.receiveOne("q.fifo", 600)
 	require.Equal(t, "InvalidParameterValue", a.remove("q.fifo", old))

@@ -37,6 +37,7 @@ func (s *Service) sendMessageBatch(ctx context.Context, caller *Caller, in *prot
 	}
 
 	call := s.newSend(caller, messages)
+	call.isBatch = true
 	refusals, err := call.run(ctx, in.Target)
 	if err != nil {
 		return nil, err
@@ -57,6 +58,7 @@ func (s *Service) sendMessageBatch(ctx context.Context, caller *Caller, in *prot
 type send struct {
 	*Service
 	caller   *Caller
+	isBatch  bool
 	messages []*protocol.Outgoing
 	parsed   []*incoming
 	sent     []protocol.Sent
@@ -70,9 +72,37 @@ func (s *Service) newSend(caller *Caller, messages []*protocol.Outgoing) *send {
 }
 
 func (c *send) run(ctx context.Context, target protocol.Target) ([]*protocol.Error, error) {
-	return c.forEntries(ctx, c.caller, target, len(c.messages), func(q *queue, pending []int, errs []error) {
+	return c.forEntries(ctx, c.caller, target, len(c.messages), func(q *queue, pending []int, errs []error) error {
+		err := c.checkFIFOBatch(q)
+		if err != nil && !q.fresh {
+			return broker.ErrQueueChanged // the refusal may rest on outdated settings
+		}
+		if err != nil {
+			return err
+		}
+
 		c.attempt(ctx, q, pending, errs)
+		return nil
 	})
+}
+
+// checkFIFOBatch finds the mistakes in an entry for which AWS refuses the whole batch. In a batch, a missing group is
+// no MissingParameter.
+func (c *send) checkFIFOBatch(q *queue) error {
+	if !c.isBatch || !q.fifo() {
+		return nil
+	}
+
+	for _, message := range c.messages {
+		if message.MessageDeduplicationID == "" && !q.settings.ContentBasedDeduplication {
+			return protocol.InvalidParameterValue.Errorf("every entry needs a MessageDeduplicationId, " +
+				"or the queue needs ContentBasedDeduplication")
+		}
+		if message.MessageGroupID == "" {
+			return protocol.InvalidParameterValue.Errorf("every entry must contain the parameter MessageGroupId")
+		}
+	}
+	return nil
 }
 
 func (c *send) attempt(ctx context.Context, q *queue, pending []int, errs []error) {

@@ -126,7 +126,7 @@ func TestContentBasedDeduplicationUsesTheBody(t *testing.T) {
 	require.Negative(t, first.Cmp(second))
 }
 
-func TestAGroupIsHeldUntilItsLastLeaseEnds(t *testing.T) {
+func TestAGroupIsHeldBehindAMessageInFlight(t *testing.T) {
 	t.Parallel()
 	a, b := twoActors(t)
 	a.create("q.fifo", "FifoQueue", "true")
@@ -138,9 +138,9 @@ func TestAGroupIsHeldUntilItsLastLeaseEnds(t *testing.T) {
 	require.Equal(t, "b5", b.receiveOne("q.fifo", 600).Body)
 
 	require.Empty(t, b.remove("q.fifo", batch[1]))
-	require.Empty(t, b.hide("q.fifo", batch[0], 0))
-	require.Empty(t, b.receive("q.fifo", 600), "a3 is still in flight")
+	require.Empty(t, b.hide("q.fifo", batch[2], 0))
+	require.Empty(t, b.receive("q.fifo", 600), "a1 is still in flight")
 
-	require.Empty(t, a.hide("q.fifo", batch[2], 0))
+	require.Empty(t, a.hide("q.fifo", batch[0], 0))
 	require.Equal(t, []string{"a1", "a3", "a4"}, messageBodies(b.receive("q.fifo", 600)))
 }

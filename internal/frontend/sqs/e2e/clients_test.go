@@ -265,17 +265,10 @@ func (s *clientsSession) releasesAndRedrives() {
 
 func (s *clientsSession) raisesExceptions() {
 	queue := s.create("exceptions", nil)
-	s.do("SendMessage", queue, clientsInput{"MessageBody": "a"})
-	release := clientsInput{"ReceiptHandle": s.collect(queue, 1)[0].ReceiptHandle, "VisibilityTimeout": 0}
-	s.do("ChangeMessageVisibility", queue, release)
-
-	result := s.try("ChangeMessageVisibility", queue, release)
-	s.requireException(result, "MessageNotInflight", clientsLegacy+"MessageNotInflight")
-
 	other := clientsInput{"QueueName": s.name("exceptions"), "Attributes": clientsInput{"VisibilityTimeout": "1"}}
 	s.requireException(s.try("CreateQueue", "", other), "QueueNameExists", "QueueAlreadyExists")
 
-	result = s.try("SendMessage", queue+"-missing", clientsInput{"MessageBody": "a"})
+	result := s.try("SendMessage", queue+"-missing", clientsInput{"MessageBody": "a"})
 	s.requireException(result, "QueueDoesNotExist", clientsLegacy+"NonExistentQueue")
 
 	result = s.try("SendMessage", queue, clientsInput{"MessageBody": "\x01"})

@@ -29,6 +29,7 @@ func TestALongPollEndsAtADeadlineSetOnAnotherBroker(t *testing.T) {
 
 			t.Run("a change to zero", func(t *testing.T) { crashWakeByChange(t, brokers, "zero", 0) })
 			t.Run("a shortened timeout", func(t *testing.T) { crashWakeByChange(t, brokers, "shortened", 1) })
+			t.Run("the first of a FIFO batch", func(t *testing.T) { crashWakeInGroup(t, brokers) })
 			t.Run("the timeout of a receive", func(t *testing.T) { crashWakeByExpiry(t, brokers) })
 		})
 	}
@@ -55,6 +56,33 @@ func crashWakeByChange(t *testing.T, brokers testkit.Cluster, name string, secon
 	require.GreaterOrEqual(t, time.Since(changed), time.Duration(seconds)*time.Second)
 	require.Equal(t, *first.MessageId, *second.MessageId)
 	require.Equal(t, "2", second.Attributes["ApproximateReceiveCount"])
+}
+
+// crashWakeInGroup releases the first of two messages of a group while a long poll waits on the second broker.
+func crashWakeInGroup(t *testing.T, brokers testkit.Cluster) {
+	client := sqstest.NewClient(t, brokers[0].SQSURL())
+	attributes := map[string]string{"FifoQueue": "true", "ContentBasedDeduplication": "true"}
+	create := &sdk.CreateQueueInput{QueueName: new("group.fifo"), Attributes: attributes}
+	queue, err := client.CreateQueue(t.Context(), create)
+	require.NoError(t, err)
+	for _, body := range []string{"1", "2"} {
+		input := &sdk.SendMessageInput{QueueUrl: queue.QueueUrl, MessageBody: &body, MessageGroupId: new("g")}
+		_, err = client.SendMessage(t.Context(), input)
+		require.NoError(t, err)
+	}
+	batch, err := client.ReceiveMessage(t.Context(), &sdk.ReceiveMessageInput{
+		QueueUrl: queue.QueueUrl, MaxNumberOfMessages: 2, VisibilityTimeout: 3600,
+	})
+	require.NoError(t, err)
+	require.Len(t, batch.Messages, 2)
+
+	await := crashStartPoll(t, brokers[1], queue.QueueUrl, 3600)
+	brokers[1].AwaitParked(t, 1)
+	_, err = client.ChangeMessageVisibility(t.Context(), &sdk.ChangeMessageVisibilityInput{
+		QueueUrl: queue.QueueUrl, ReceiptHandle: batch.Messages[0].ReceiptHandle, VisibilityTimeout: 0,
+	})
+	require.NoError(t, err)
+	require.Equal(t, "1", *await().Body)
 }
 
 // crashWakeByExpiry sends one message while a long poll waits on each broker. One poll gets it at once, and the other

@@ -22,7 +22,6 @@ const (
 	ruleNotRedriven    rule = "received more often than the redrive policy allows"
 	ruleWrongGroup     rule = "received in another group"
 	ruleOutOfOrder     rule = "overtook an earlier message of its group"
-	ruleGroupShared    rule = "its group was held by two consumers"
 )
 
 // maxReceives is the maxReceiveCount of every redrive policy.
@@ -185,16 +184,14 @@ func (a *audit) checkGroup(messages []*message) {
 	}
 }
 
-// checkPredecessors requires that each earlier message of the group precedes d in its response or has left the queue,
-// and that no other consumer held one of them together with d.
+// checkPredecessors requires that each earlier message of the group precedes d in its response or has left the queue.
+// It may be received again while d is held.
 func (a *audit) checkPredecessors(m *message, d *delivery, predecessors []stay) {
 	for _, predecessor := range predecessors {
 		inOrder := predecessor.earliestEnd <= d.ended
 		for _, other := range predecessor.deliveries {
 			if other.response == d.response {
 				inOrder = other.position < d.position
-			} else if other.heldUntil() > d.ended && d.heldUntil() > other.ended {
-				a.report(ruleGroupShared, m, d, other)
 			}
 		}
 

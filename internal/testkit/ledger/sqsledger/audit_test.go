@@ -96,6 +96,9 @@ var doctoredHistories = []struct {
 		s.a2.span = duringSecond(25)
 		s.a1.changes[0].outcome = unknown
 	}},
+	{"a superseded extension had no effect", false, "", func(s *sample) {
+		s.a1.changes = callAt(33, succeeded, 20)
+	}},
 	{"an unanswered release may have applied late", false, "", func(s *sample) {
 		s.a2.span = duringSecond(15)
 		s.a1.changes = append(callAt(11, unknown, 0), s.a1.changes...)
@@ -154,7 +157,11 @@ var doctoredHistories = []struct {
 		s.a2.visibility = time.Second
 		deliver(&s.a.deadDeliveries, "a", 60).deletes = callAt(62, succeeded, 0)
 	}},
-	{"redelivered while its successor was held", true, ruleGroupShared, func(s *sample) {
+	{"received while its predecessor was held", true, ruleOutOfOrder, func(s *sample) {
+		s.b1.deletes = nil
+		deliver(&s.b.deliveries, "b", 25).deletes = callAt(27, succeeded, 0)
+	}},
+	{"redelivered while its successor was held", true, "", func(s *sample) {
 		s.b1.visibility = time.Minute
 		s.b1.deletes = callAt(36, succeeded, 0)
 	}},

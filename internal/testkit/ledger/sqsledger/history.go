@@ -69,7 +69,8 @@ func (d *delivery) earliestExpiry() time.Duration {
 	confirmed := d.began + d.visibility
 	possible := never
 	for _, change := range d.changes {
-		if change.outcome == succeeded {
+		// After the timeout, a change in a standard queue also succeeds if the message has been received again.
+		if change.outcome == succeeded && change.ended < confirmed {
 			confirmed = change.began + change.visibility
 		} else {
 			possible = min(possible, change.began+change.visibility)
@@ -85,9 +86,6 @@ func (d *delivery) earliestDelete() time.Duration {
 	}
 	return d.deletes[0].began
 }
-
-// heldUntil returns the time before which the consumer certainly still held the message.
-func (d *delivery) heldUntil() time.Duration { return min(d.earliestExpiry(), d.earliestDelete()) }
 
 // deleteConfirmed returns when the consumer was told that its delete had succeeded.
 func (d *delivery) deleteConfirmed() time.Duration {
