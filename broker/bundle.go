@@ -378,7 +378,7 @@ func (u *bundle) refusedAppend(p *part, a *pg.Appending) error {
 	}
 	u.tell(p, a)
 	know := &learned{head: a.Base, duplicates: map[segment.Hash][16]byte{}}
-	oldest := p.oldest(p.partition.lane)
+	oldest := max(p.oldest(p.partition.lane), p.groups[0].dedupSince)
 	for _, m := range a.Missed {
 		if m.CreatedAt.UnixMicro() < oldest {
 			continue

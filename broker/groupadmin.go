@@ -46,11 +46,13 @@ func (b *Broker) Seek(ctx context.Context, req SeekRequest) (cursors int, err er
 	if err := b.admitSought(ctx, req); err != nil {
 		return 0, err
 	}
-	moved, err := b.db.SeekGroup(ctx, pg.Seek{
+	seek := pg.Seek{
 		Queue: pg.QueueName{Tenant: req.Tenant, Name: req.Queue}, Group: req.Group, Partition: req.Partition, ToEnd: req.ToEnd, At: req.At, Offset: req.Offset,
-	}, pg.SeekPageSize)
+	}
+	moved, err := b.db.SeekGroup(ctx, seek, pg.SeekPageSize)
 	if moved.Cursors > 0 { // some may have been moved before a failure
 		b.cursorsMoved(req.Tenant, req.Queue, req.Group, moved, false)
+		err = errors.Join(err, b.forgetSkippedSends(ctx, seek, moved.Queue))
 	}
 	if errors.Is(err, pg.ErrNoQueue) || errors.Is(err, pg.ErrNoPartition) {
 		return 0, ErrNoPartitions

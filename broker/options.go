@@ -63,6 +63,8 @@ type Options struct {
 	topic bool
 	// sqs is the JSON text of the settings that only the SQS protocol uses.
 	sqs string
+	// sqsDedupSince is the time of the last purge in Unix microseconds, or 0. An SQS send duplicates no older message.
+	sqsDedupSince int64
 }
 
 // everEncrypted is where the stored document keeps EverEncrypted.
@@ -95,13 +97,15 @@ func parseOptions(document []byte) (Options, error) {
 		Compacted bool `json:"everCompacted"`
 		Topic     bool `json:"kafka"`
 
-		SQS json.RawMessage `json:"sqs"`
+		SQS        json.RawMessage `json:"sqs"`
+		DedupSince int64           `json:"sqsDedupSince"`
 	}{Options: defaultOptions}
 	err := json.Unmarshal(document, &stored)
 	stored.EverEncrypted, stored.keyed = stored.Ever, stored.Keyed
 	stored.everCompacted = stored.Compacted
 	stored.topic = stored.Topic
 	stored.sqs = string(stored.SQS)
+	stored.sqsDedupSince = stored.DedupSince
 	stored.KeyPartitions = min(max(stored.KeyPartitions, 1), maxKeyPartitions)
 	if err != nil {
 		return stored.Options, fmt.Errorf("read queue options: %w", err)

@@ -158,7 +158,7 @@ func (p *part) stands(w *dedup.Window, g *pushGroup, r *pushRecord, oldest int64
 	default:
 		return id, false
 	}
-	if at.Micros < oldest {
+	if at.Micros < max(oldest, g.dedupSince) {
 		return id, false
 	}
 	// A place that has no id gets the zero id, as the contract has it for an original that cannot be read back.

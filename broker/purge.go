@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/google/uuid"
@@ -14,6 +15,7 @@ const purgeTimeout = 5 * time.Minute
 
 // PurgeQueue removes the messages that a queue holds and returns their number. Options, consumer groups, dead letters and the
 // deduplication window stay. Pending replays become dead letters again. Delayed SQS messages are removed too.
+// SQS sends can use the deduplication IDs of the removed messages again.
 // It returns ErrNotFound if there is no such queue.
 func (b *Broker) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, purgeTimeout)
@@ -38,6 +40,9 @@ func (b *Broker) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) 
 	}
 
 	removed, err := b.db.EmptyQueue(ctx, q.id, q.options.lookupWindow())
+	if err == nil || removed > 0 {
+		err = errors.Join(err, b.forgetSQSSends(ctx, key, q.id, nil))
+	}
 	if err == nil {
 		err = b.dropRemoved(ctx, q.id)
 	}

@@ -47,6 +47,8 @@ type pushGroup struct {
 	requires requirements
 	// independent is set if the records come from several requests and may repeat a transaction ID.
 	independent bool
+	// dedupSince shortens the deduplication window: what was stored before this Unix microsecond is no original.
+	dedupSince int64
 	// produced takes the place of records in a group that comes from Produce.
 	produced *producedGroup
 }

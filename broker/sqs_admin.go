@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -14,6 +16,9 @@ import (
 
 // sqsMember is where a queue's stored options keep the settings that only the SQS protocol uses.
 const sqsMember = "sqs"
+
+// sqsFIFOSuffix ends the names of the queues in which SQS sends are deduplicated.
+const sqsFIFOSuffix = ".fifo"
 
 // errSQSQueueExists rolls back the creation of a queue that another request has just created.
 var errSQSQueueExists = errors.New("queue already exists")
@@ -123,8 +128,9 @@ func (b *Broker) RegisterSQSGroup(ctx context.Context, q SQSQueue, mode Delivery
 	return b.chooseSQSMode(ctx, q.queue, mode)
 }
 
-// PurgeSQSQueue registers SQSGroup like RegisterSQSGroup, and moves it past all messages, including leased ones. It
-// returns ErrUnknownQueue if the queue has been deleted, even if a newer one has its name.
+// PurgeSQSQueue registers SQSGroup like RegisterSQSGroup, and moves it past all messages, including leased ones.
+// Their deduplication IDs can be used again. It returns ErrUnknownQueue if the queue has been deleted, even if a newer
+// one has its name.
 func (b *Broker) PurgeSQSQueue(ctx context.Context, q SQSQueue, mode Delivery) error {
 	if err := b.RegisterSQSGroup(ctx, q, mode); err != nil {
 		return err
@@ -141,6 +147,7 @@ func (b *Broker) seekSQSToEnd(ctx context.Context, q SQSQueue) error {
 	moved, err := b.db.SeekGroup(ctx, seek, pg.SeekPageSize)
 	if moved.Cursors > 0 { // some may have been moved before a failure
 		b.cursorsMoved(q.Tenant(), q.Name(), SQSGroup, moved, false)
+		err = errors.Join(err, b.forgetSkippedSends(ctx, seek, moved.Queue))
 	}
 
 	switch {
@@ -151,6 +158,46 @@ func (b *Broker) seekSQSToEnd(ctx context.Context, q SQSQueue) error {
 	default:
 		return unreachable(err)
 	}
+}
+
+// forgetSkippedSends runs forgetSQSSends for the messages that a seek of SQSGroup has passed. A seek to an offset
+// counts as deleting them instead: `waggle copy` passes settled messages that way.
+func (b *Broker) forgetSkippedSends(ctx context.Context, seek pg.Seek, queueID int64) error {
+	if seek.Group != SQSGroup || seek.Offset != nil {
+		return nil
+	}
+
+	var before *time.Time
+	if !seek.ToEnd {
+		before = &seek.At
+	}
+	return b.forgetSQSSends(ctx, queueKey{seek.Queue.Tenant, seek.Queue.Name}, queueID, before)
+}
+
+// forgetSQSSends frees the deduplication IDs of the messages that a FIFO queue stored before a time, or until now if
+// that is nil. Otherwise a send would be dropped in favour of an original that is never delivered. Pushes of other
+// protocols keep their deduplication window.
+//
+// Call it after discarding the messages, so that none is newer than the time, and also if only some were discarded.
+func (b *Broker) forgetSQSSends(ctx context.Context, key queueKey, queueID int64, before *time.Time) error {
+	if !strings.HasSuffix(key.name, sqsFIFOSuffix) {
+		return nil
+	}
+
+	// The messages are gone even if the caller has left.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dbTimeout)
+	defer cancel()
+	version, err := b.db.ForgetSQSSends(ctx, queueID, before)
+	if errors.Is(err, pg.ErrNoQueue) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	b.catalog.invalidate(key)
+	b.hints.Invalidate(key.tenant, key.name, version)
+	return nil
 }
 
 func (b *Broker) chooseSQSMode(ctx context.Context, q *queue, mode Delivery) error {

@@ -16,7 +16,8 @@ type SQSMove struct {
 	Target string
 	// Messages are from one receive, and keep their order. The caller may have replaced their metadata.
 	Messages []SQSMessage
-	// ByKey routes the messages that have a key by that key.
+	// ByKey is for FIFO queues. It routes the messages that have a key by that key, and gives each message its ID as
+	// its transaction ID. That of an SQS send also has a group, so no send to the target can count as a duplicate.
 	ByKey bool
 }
 
@@ -106,6 +107,11 @@ func (b *Broker) placeMoved(ctx context.Context, move *SQSMove, results []PushRe
 
 // item keeps the messages of one source partition together, unless their key decides.
 func (move *SQSMove) item(m *SQSMessage, target *queue) PushItem {
+	transactionID := m.TransactionID
+	if move.ByKey {
+		transactionID = m.ID.String()
+	}
+
 	_, hasKey := m.Metadata.RawKey()
 	return PushItem{
 		Queue:     target.name,
@@ -115,7 +121,7 @@ func (move *SQSMove) item(m *SQSMessage, target *queue) PushItem {
 		Metadata:  m.Metadata,
 		TraceID:   m.TraceID,
 
-		TransactionID:    m.TransactionID,
+		TransactionID:    transactionID,
 		HasTransactionID: true,
 	}
 }

@@ -151,6 +151,7 @@ func (b *Broker) placeWithin(ctx context.Context, q *queue, groups []*namedGroup
 		g := &groups[i].pushGroup
 		g.queue, g.partition, g.epoch = q, partitions[keys[i]], epoch
 		g.requires.version = q.version
+		g.dedupSince = q.options.sqsDedupSince
 		if g.partition == nil {
 			b.catalog.outdated(q)
 			return nil, ErrQueueChanged

@@ -40,8 +40,19 @@ func (b *Broker) DeleteRecords(ctx context.Context, tenant uuid.UUID, at TopicPa
 	if offset < 0 || offset > log.High {
 		return 0, ErrOffsetOutOfRange
 	}
+
+	// For SQS deduplication, emptying a partition is a purge. A retry that finds it empty completes that.
+	finish := func() error {
+		if offset < log.High || log.High == 0 {
+			return nil
+		}
+		if err := b.forgetSQSSends(ctx, queueKey{tenant, at.Topic}, log.Queue, nil); err != nil {
+			return unavailable(err)
+		}
+		return nil
+	}
 	if offset <= log.Start {
-		return log.Start, nil
+		return log.Start, finish()
 	}
 
 	var start int64
@@ -61,5 +72,5 @@ func (b *Broker) DeleteRecords(ctx context.Context, tenant uuid.UUID, at TopicPa
 	b.dropRemovedSoon(log.Queue, activity)
 	b.HandleWake(&tenant, at.Topic, known.names[0].Partition)
 	b.hints.Wake(tenant, at.Topic, known.names[0].Partition)
-	return start, nil
+	return start, finish()
 }

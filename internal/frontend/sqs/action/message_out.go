@@ -167,9 +167,21 @@ func (s *Service) systemAttributes(m *broker.SQSMessage, stored segment.Attribut
 	}
 	if q.fifo() {
 		add("SequenceNumber", sequenceNumber(m.ID))
-		add("MessageDeduplicationId", strings.TrimPrefix(m.TransactionID, string(key)+tokenSeparator))
+		add("MessageDeduplicationId", deduplicationIDOf(m, stored))
 	}
 	return attributes
+}
+
+// deduplicationIDOf returns the message ID for a dead letter, as AWS does. Its source queue still remembers the
+// original deduplication ID, and would drop the message if it were sent back under that. The transaction ID cannot
+// decide, because release 0.4.0 moves it unchanged.
+func deduplicationIDOf(m *broker.SQSMessage, stored segment.Attributes) string {
+	if stored.DeadLetterSource != "" {
+		return m.ID.String()
+	}
+
+	key, _ := m.Metadata.RawKey()
+	return strings.TrimPrefix(m.TransactionID, string(key)+tokenSeparator)
 }
 
 func textOrBase64(value string) string {

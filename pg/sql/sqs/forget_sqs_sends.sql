@@ -1,0 +1,9 @@
+-- ForgetSQSSends: raises sqsDedupSince in the options of queue $1 to the time $2, or to now if $2 is null or later. It is in Unix
+-- microseconds. The new version makes every broker read it before it answers another send. Locks the queue's row.
+update waggle.queue
+set options = options || jsonb_build_object('sqsDedupSince', greatest(
+      (options ->> 'sqsDedupSince')::bigint,
+      (extract(epoch from least($2::timestamptz, clock_timestamp())) * 1000000)::bigint)),
+    version = version + 1
+where id = $1
+returning version
