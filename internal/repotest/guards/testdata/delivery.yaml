@@ -1,14 +1,14 @@
 - name: a key is leased while a later message of it is leased
   file: broker/internal/delivery/state.go
-  old: "m.chain.first() == m && m.chain.leased == 0"
-  new: "m.chain.first() == m"
+  old: "(m.chain.leased == 0 || s.splitsKeys)"
+  new: "true"
   package: broker/internal/delivery
   test: TestKeyStaysBusyAfterAChangeFromMessageDelivery
 
 - name: a key is delivered out of order
   file: broker/internal/delivery/state.go
-  old: "m.chain.first() == m && m.chain.leased == 0"
-  new: "m.chain.leased == 0"
+  old: "m.chain.first() == m && (m.chain.leased"
+  new: "(m.chain.leased"
   package: broker/internal/delivery
   test: TestModel
 

@@ -49,17 +49,17 @@
 
 - name: an expired FIFO handle deletes
   file: broker/internal/delivery/receipt.go
-  old: "(r.keyed || !change.Settle)"
-  new: "!change.Settle"
+  old: "case !m.leased && r.keyed:"
+  new: "case !m.leased && r.keyed && !change.Settle:"
   package: internal/frontend/sqs/action
   test: TestHandlesOfAFIFOQueue
 
-- name: an expired handle changes the visibility
+- name: an expired FIFO handle changes the visibility
   file: broker/internal/delivery/receipt.go
-  old: "(r.keyed || !change.Settle)"
-  new: "r.keyed"
+  old: "case !m.leased && r.keyed:"
+  new: "case !m.leased && r.keyed && change.Settle:"
   package: internal/frontend/sqs/action
-  test: TestHandlesOfAStandardQueue
+  test: TestHandlesOfAFIFOQueue
 
 - name: visibility passes twelve hours
   file: broker/internal/delivery/receipt.go
@@ -108,14 +108,14 @@
   old: "request.Delivery = broker.PerKey"
   new: "request.Delivery = broker.PerMessage"
   package: internal/frontend/sqs/action
-  test: TestAGroupIsHeldUntilItsLastLeaseEnds
+  test: TestAGroupIsHeldBehindAMessageInFlight
 
 - name: a FIFO group is spread over partitions
   file: internal/frontend/sqs/action/message_in.go
   old: "item.ByKey = true"
   new: "item.ByKey = false"
   package: internal/frontend/sqs/action
-  test: TestAGroupIsHeldUntilItsLastLeaseEnds
+  test: TestAGroupIsHeldBehindAMessageInFlight
 
 - name: the queue scope records no digests
   file: internal/frontend/sqs/action/send.go
@@ -140,14 +140,14 @@
 
 - name: a digest never expires
   file: pg/sql/sqs/claim_sqs_digests.sql
-  old: "when d.expires_at <= now() then excluded.message_id"
+  old: "when holder.released then excluded.message_id"
   new: "when false then excluded.message_id"
   package: internal/frontend/sqs/action
   test: TestADeduplicationIDBelongsToOneQueueUntilItExpires
 
 - name: a reused digest keeps its old expiry
   file: pg/sql/sqs/claim_sqs_digests.sql
-  old: "when d.expires_at <= now() then excluded.expires_at"
+  old: "when holder.released then excluded.expires_at"
   new: "when false then excluded.expires_at"
   package: internal/frontend/sqs/action
   test: TestADeduplicationIDBelongsToOneQueueUntilItExpires
