@@ -104,7 +104,8 @@ func (e *GateError) Error() string {
 			e.Code, e.Build.Version, e.Build.Needs)
 	case e.Code == CodeDatabaseOlder:
 		return fmt.Sprintf("%s the database is older than this build needs: it is at step %d and waggle %s needs step %d; "+
-			"start one broker of this build with WAGGLE_APPLY_SCHEMA=1 (the default), or run an earlier build",
+			"start one broker of this build with WAGGLE_APPLY_SCHEMA=1 (the default), "+
+			"run `waggle migrate up` if the schema was rolled back, or run an earlier build",
 			e.Code, e.State.Current, e.Build.Version, e.Build.Needs)
 	case e.Scope == Queue:
 		return fmt.Sprintf("%s the database is newer than this build understands: "+

@@ -74,7 +74,10 @@ func TestCheckSaysWhatToDo(t *testing.T) {
 		"old": {
 			schema.State{Current: 2, SystemFloor: 1},
 			schema.CodeDatabaseOlder,
-			[]string{"older than this build needs", "at step 2", "0.3.0 needs step 3", "WAGGLE_APPLY_SCHEMA=1"},
+			[]string{
+				"older than this build needs", "at step 2", "0.3.0 needs step 3", "WAGGLE_APPLY_SCHEMA=1",
+				"waggle migrate up", // no broker applies migrations while a rollback holds the schema
+			},
 		},
 		"new": {
 			schema.State{Current: 7, SystemFloor: 6},
