@@ -47,7 +47,7 @@ var table = []Code{
 	{
 		ID: "WG0022", Text: `the database is older than this build needs`,
 		Meaning: "Required schema migrations have not been applied (`/health/ready`, exit code 3).",
-		Remedy:  "Start one broker with `--apply-schema` (the default).",
+		Remedy:  "Start one broker with `--apply-schema` (the default). After a rollback, run `waggle migrate up`.",
 		Look:    `waggle migrate status`,
 	},
 	{
@@ -87,7 +87,9 @@ var table = []Code{
 	{
 		ID: "WG0033", Text: `by route`,
 		Meaning: `Stored data cannot be decrypted with the key it references: it was modified or moved.`,
-		Remedy:  "Find out what else writes to the database. Use `waggle seek` to skip messages that cannot be decrypted.",
+		Remedy: "Check that the key ID still names the same key, and find out what else writes to the database. " +
+			"`waggle seek QUEUE --group GROUP --partition PARTITION --to 2031-04-05T06:07:08Z` skips the messages " +
+			"before a time. Cancel such timers, and put such schedules again.",
 	},
 	{
 		ID: "WG0034", Text: `dead letters listed without their payloads: they do not open`,
@@ -351,8 +353,10 @@ var table = []Code{
 	{
 		ID: "WG0404", Text: `push failed in part: a limit of the tenant is reached`,
 		Meaning: `The tenant has reached its queue, partition or consumer group limit.`,
-		Remedy:  "Delete unused ones, or raise `--max-queues`, `--max-partitions` or `--max-groups`.",
-		Look:    `select tenant, count(*) as queues from waggle.queue group by 1 order by 2 desc limit 20`,
+		Remedy: "Delete unused queues or groups, or raise `--max-queues`, `--max-partitions` or `--max-groups`. " +
+			"A purge frees no partition. Then retry kept spool files, failed outbox rows and dead timers; " +
+			"`waggle doctor` and `waggle timer list` show them.",
+		Look: `select tenant, count(*) as queues from waggle.queue group by 1 order by 2 desc limit 20`,
 	},
 	{
 		ID: "WG0405", Text: `push failed in part: queues or partitions not made`,
@@ -381,8 +385,8 @@ var table = []Code{
 	},
 	{
 		ID: "WG0410", Text: `queue options unreadable, defaults used`,
-		Meaning: `A queue's stored options cannot be parsed, so the defaults apply.`,
-		Remedy:  `Configure the queue again.`,
+		Meaning: `A stored option of a queue cannot be parsed, so its default applies.`,
+		Remedy:  "Set the option that the log entry names, as in `waggle queue configure QUEUE retryLimit=3`.",
 	},
 	{
 		ID: "WG0411", Text: `stored a message whose place has no id`,
@@ -574,12 +578,13 @@ var table = []Code{
 	{
 		ID: "WG0802", Text: `timers could not be fired`,
 		Meaning: "The timers are retried. Five permanent failures, except a missing key, leave them stored as dead.",
-		Remedy:  "Fix the error, then run `waggle timer list QUEUE` and `waggle timer retry` for dead timers.",
+		Remedy: "Fix the error, then run `waggle timer list QUEUE --dead`, " +
+			"and `waggle timer retry QUEUE KEY` for each.",
 	},
 	{
 		ID: "WG0803", Text: `schedule paused`,
 		Meaning: "The leader cannot parse a stored schedule, usually because it does not know the time zone.",
-		Remedy:  "Run the same release on all brokers, then run `waggle schedule resume`.",
+		Remedy:  "Run the same release on all brokers, then run `waggle schedule resume NAME`.",
 	},
 	{
 		ID: "WG0810", Text: `connector failed`,
@@ -603,14 +608,15 @@ var table = []Code{
 		ID: "WG0838", Text: `transform skipped`,
 		Meaning: "A transform with `onError: skip` failed, and the message was passed on unchanged. " +
 			"Logged once a minute.",
-		Remedy: "Correct the expression if it should handle such messages. `waggle connector test` tries a sample.",
+		Remedy: "Correct the expression if it should handle such messages. " +
+			"`waggle connector test NAME SAMPLE --connectors FILE` tries a sample.",
 	},
 	{
 		ID: "WG0841", Text: `messages were removed before they were archived`,
 		Meaning: "Retention, compaction or a purge removed messages that an `s3` destination had not confirmed. " +
 			"Those of an interrupted upload may still be in the bucket. Logged once a minute, with their number.",
-		Remedy: "Keep messages for longer than an outage lasts, or use `completedRetentionSeconds`, which waits " +
-			"for the archive.",
+		Remedy: "Keep messages for longer than an outage lasts, or replace `retentionSeconds` and " +
+			"`maxWaitTimeSeconds` with `completedRetentionSeconds`, which waits for the archive.",
 	},
 	{
 		ID: "WG0900", Text: "the Kafka listener stays closed until `waggle migrate finalize` has run",

@@ -201,14 +201,16 @@ var table = []Kind{
 	{
 		"open-message-limit", Warning,
 		"A group with key or message delivery has at least 100,000 open messages. At the limit, new messages wait.",
-		"Run `waggle why` to find the key or the retries that cause it, and `waggle group messages` to list them.",
+		"Run `waggle why QUEUE --group GROUP` to find the key or the retries that cause it, " +
+			"and `waggle group messages GROUP --queue QUEUE` to list them.",
 	},
 	{
 		"kafka-hidden-partitions", Warning,
 		"A queue that Kafka clients use has messages outside partitions 0 to `keyPartitions` − 1. " +
 			"Only HTTP consumers receive them.",
 		"Push with a key or a visible partition, and set `defaultPartition=0` for pushes with neither. " +
-			"Raising `keyPartitions` reveals numbered partitions.",
+			"Raising `keyPartitions` reveals numbered partitions, but is refused while the queue holds keyed " +
+			"messages. The others stay hidden, and are reported until retention removes them: consume them over HTTP.",
 	},
 	{
 		"kafka-loopback-address", Warning,

@@ -94,7 +94,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Group {{ $labels.group }} is not consuming the oldest message in {{ $labels.queue }}.
-          description: Lag is growing by one second per second. The group has no consumers or a partition is stuck; `waggle why QUEUE --group GROUP` shows which. Remove an unused group with `waggle group delete`.
+          description: Lag is growing by one second per second. The group has no consumers or a partition is stuck; `waggle why QUEUE --group GROUP` shows which. Remove an unused group with `waggle group delete GROUP --queue QUEUE`.
           runbook: docs/operations.md#consumers
       - alert: WaggleGroupFallsBehind
         expr: |
@@ -119,7 +119,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanize }} messages in {{ $labels.job }} were dead-lettered in 10 minutes."
-          description: "`waggle dlq list QUEUE` shows the messages and failure reasons. After you fix the cause, `waggle dlq replay` appends them to their partitions again, for all groups."
+          description: "`waggle dlq list QUEUE` shows the messages and failure reasons. After you fix the cause, `waggle dlq replay --queue QUEUE --all --scope group` delivers each again to the group that failed it."
           runbook: docs/http-api.md#routes
 
   - name: waggle-leader
@@ -271,7 +271,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Outbox {{ $labels.name }} has {{ $value }} failed rows.
-          description: Run `waggle outbox failed`, correct the rows and retry them.
+          description: Run `waggle outbox failed NAME`, correct the rows or the cause, then run `waggle outbox retry NAME`.
           runbook: docs/outbox.md#operation
       - alert: WaggleConnectorFailing
         expr: max by (job, kind, name) (waggle_connector_failing) > 0
@@ -286,5 +286,5 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Timers in cluster {{ $labels.job }} could not be fired.
-          description: Find them with `waggle timer list` and its `--dead` flag. Fix the cause, then run `waggle timer retry`.
+          description: Find them with `waggle timer list` and `waggle timer list QUEUE --dead`. Fix the cause, then run `waggle timer retry QUEUE KEY`.
           runbook: docs/timers.md#timers

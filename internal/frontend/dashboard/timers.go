@@ -75,7 +75,7 @@ func (v *visit) timer() {
 		v.Buttons = append(v.Buttons, v.button(action, "queue", t.Queue, "key", t.TimerKey, "back", href("timers", "queue", t.Queue)))
 	}
 	if t.PayloadZstd {
-		v.section("Payload").Code = "(compressed; `waggle timer get --json` prints it as base64)"
+		v.section("Payload").Code = "(compressed; `waggle timer get QUEUE KEY --json` prints it as base64)"
 	} else {
 		v.showPayload(t.Payload, t.Wire)
 	}

@@ -10,21 +10,23 @@ import (
 // MaxWait is how long a message or an outbox row may wait before it needs attention.
 const MaxWait = time.Minute
 
-// The remedies of the findings.
+// The remedies of the findings. The summary gives the names that stand for QUEUE, GROUP and NAME.
 const (
-	DeadLettersRemedy = "Run `waggle dlq list` to see the errors, " +
-		"then `waggle dlq replay --scope group` or `waggle dlq delete`."
-	DeadTimersRemedy = "Run `waggle timer list QUEUE` to see the errors, then `waggle timer retry` or " +
-		"`waggle timer cancel`."
-	LagRemedy = "Run `waggle why`, or add consumers; with partition delivery, up to one per partition. " +
-		"If the group is no longer used, run `waggle group delete`."
-	ConnectorRemedy    = "Run `waggle connector list` and `waggle outbox failed`, and check that there is a leader."
+	DeadLettersRemedy = "Run `waggle dlq list QUEUE --group GROUP` to see the errors, " +
+		"then `waggle dlq replay --queue QUEUE --group GROUP --scope group` or `waggle dlq delete QUEUE --group GROUP`."
+	DeadTimersRemedy = "Run `waggle timer list QUEUE --dead` to see the errors, " +
+		"then `waggle timer retry QUEUE KEY` or `waggle timer cancel QUEUE KEY`."
+	LagRemedy = "Run `waggle why QUEUE --group GROUP`, or add consumers; with partition delivery, up to one per " +
+		"partition. If the group is no longer used, run `waggle group delete GROUP --queue QUEUE`."
+	ConnectorRemedy = "Run `waggle connector list`, and fix the error. For an outbox, check that there is a leader; " +
+		"`waggle outbox failed NAME` lists its failed rows, which wait for `waggle outbox retry NAME`."
 	SpoolPendingRemedy = "Restore the database or run `waggle spool maintenance off`. " +
 		"Keep the spool directory until replay has finished."
 	SpoolKeptRemedy     = "Run `waggle spool status`, fix the cause, then run `waggle spool replay`."
 	SpoolFullRemedy     = "Raise --spool-bytes or free disk space. WG0441 in the broker log has the error."
-	SpoolOrphanedRemedy = "Start a broker on that volume. If the volume is gone, run `waggle spool forget`."
-	BrokerLostRemedy    = "Restart it unless it was removed on purpose. Check its log for why it exited."
+	SpoolOrphanedRemedy = "Start a broker on that volume. If the volume is gone, run " +
+		"`waggle spool forget ID` with the ID that `waggle spool status` shows."
+	BrokerLostRemedy = "Restart it unless it was removed on purpose. Check its log for why it exited."
 )
 
 // Finding is one problem.

@@ -1,6 +1,7 @@
 package health_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -48,6 +49,25 @@ func TestEachConditionHasItsThresholdAndSummary(t *testing.T) {
 			assert.NotEmpty(t, finding.Remedy)
 		}
 	}
+}
+
+func TestRemediesReachTheTenantAndTheOutbox(t *testing.T) {
+	t.Parallel()
+	for tenant, named := range map[string]bool{"00000000-0000-0000-0000-000000000001": false, "t": true} {
+		group := health.Group{Tenant: tenant, Queue: "q", Name: "g"}
+		for _, finding := range []*health.Finding{
+			health.Lag{Group: group, Messages: 1, Seconds: 60}.Check(health.MaxWait),
+			health.DeadLetters(&group, 1),
+			health.DeadTimers{Tenant: tenant, Queue: "q", Count: 1}.Check(),
+		} {
+			assert.Equal(t, named, strings.Contains(finding.Remedy, "--tenant "+tenant), finding.Remedy)
+		}
+	}
+
+	// Without a name, these commands use the built-in outbox. Failed rows wait for a retry.
+	remedy := health.Connector{Kind: "outbox", Name: "shop", FailedRows: 1}.Check("b").Remedy
+	assert.Contains(t, remedy, "`waggle outbox failed NAME`")
+	assert.Contains(t, remedy, "`waggle outbox retry NAME`")
 }
 
 func TestASpoolCanHaveSeveralProblems(t *testing.T) {

@@ -13,6 +13,14 @@ func OfTenant(id string) string {
 	return " of tenant " + id
 }
 
+// asTenant completes a remedy whose commands would otherwise act on the default tenant's queue of the same name.
+func asTenant(remedy, id string) string {
+	if OfTenant(id) == "" {
+		return remedy
+	}
+	return remedy + " Run the commands with --tenant " + id + ", or with that tenant's token."
+}
+
 // Group names a consumer group of a queue.
 type Group struct {
 	Tenant, Queue, Name string
@@ -37,8 +45,8 @@ func (l Lag) Check(limit time.Duration) *Finding {
 	if l.Messages == 0 || waited < limit {
 		return nil
 	}
-	return finding("group-behind", LagRemedy, "%s has %s to consume; the oldest has waited %v",
-		l.Group, counted(l.Messages, "message"), waited)
+	return finding("group-behind", asTenant(LagRemedy, l.Group.Tenant),
+		"%s has %s to consume; the oldest has waited %v", l.Group, counted(l.Messages, "message"), waited)
 }
 
 // DeadLetters returns a finding if there are any, and otherwise nil. A nil group stands for all groups.
@@ -51,7 +59,8 @@ func DeadLetters(group *Group, count int64) *Finding {
 	if group == nil {
 		return finding("dead-letters", DeadLettersRemedy, "%s to replay or delete", letters)
 	}
-	return finding("dead-letters", DeadLettersRemedy, "%s has %s to replay or delete", group, letters)
+	remedy := asTenant(DeadLettersRemedy, group.Tenant)
+	return finding("dead-letters", remedy, "%s has %s to replay or delete", group, letters)
 }
 
 // DeadTimers counts the timers that have used up their attempts.
@@ -75,5 +84,5 @@ func (d DeadTimers) Check() *Finding {
 	if d.Tenant != "" {
 		timers += " of queue " + d.Queue + OfTenant(d.Tenant)
 	}
-	return finding("dead-timers", DeadTimersRemedy, "%s could not be fired", timers)
+	return finding("dead-timers", asTenant(DeadTimersRemedy, d.Tenant), "%s could not be fired", timers)
 }
