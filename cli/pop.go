@@ -247,7 +247,7 @@ func (p *popper) explainStart(ctx context.Context, request client.PopRequest) {
 	} else if at, err := time.Parse(time.RFC3339, to); err == nil && d.Subscription != nil && d.Subscription.From != nil && d.Subscription.From.Equal(at) {
 		return // it began there, perhaps just now
 	}
-	facts := deliveryFacts{asked: asked, delivery: d}
+	facts := deliveryFacts{asked: asked, delivery: d, connection: c.words(p.client)}
 	printf(p.stderr, "waggle: group %s already exists and --from applies only to new groups; run `%s` to move it\n", c.Group, facts.seek(to))
 }
 

@@ -63,10 +63,15 @@ func TestAnInterruptedPopWritesWhatItHasGot(t *testing.T) {
 func TestPopSaysThatAGroupHasBegun(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ from, delivery, want string }{
-		"it has consumed":    {"all", `"partitions":[{"next":5,"end":5}]`, "`waggle seek q --group g --to beginning` to move it"},
+		"it has consumed": {
+			"all", `"partitions":[{"next":5,"end":5}]`, "`waggle seek q --group g --to beginning --url ",
+		},
 		"nothing is there":   {"all", `"partitions":[]`, ""},
 		"new is where it is": {"new", `"partitions":[{"next":5,"end":5}]`, ""},
-		"it began elsewhere": {"2031-04-05T06:07:08Z", `"partitions":[{"next":5,"end":5}]`, "`waggle seek q --group g --to 2031-04-05T06:07:08Z` to move it"},
+		"it began elsewhere": {
+			"2031-04-05T06:07:08Z", `"partitions":[{"next":5,"end":5}]`,
+			"`waggle seek q --group g --to 2031-04-05T06:07:08Z --url ",
+		},
 		"it began there": {
 			"2031-04-05T06:07:08Z", `"subscription":{"mode":"timestamp","from":"2031-04-05T06:07:08.000000Z"},"partitions":[{"next":5,"end":5}]`, "",
 		},

@@ -25,6 +25,8 @@ type Reason struct {
 // deliveryFacts is all that the reasons are made from.
 type deliveryFacts struct {
 	asked client.DeliveryQuery
+	// connection holds the flags that lead a suggested command to the same cluster and tenant.
+	connection []string
 	// missing says that there is no such queue or partition; delivery is nil then.
 	missing string
 	// away are the asked brokers that have lost their database, when none could say more; delivery is nil then.
@@ -63,7 +65,7 @@ func reasonsOf(f *deliveryFacts) []Reason {
 	if f.away != nil {
 		reasons = append(reasons, Reason{
 			Name: "database_away", Text: strings.Join(f.away, ", ") + " cannot reach the database, which stores all messages: nothing can be delivered until it is available again.",
-			Remedy: "Run `waggle doctor` to diagnose the database.",
+			Remedy: "Run `" + f.doctorCommand() + "` to diagnose the database.",
 		})
 	}
 	for _, h := range f.starting {
@@ -87,7 +89,7 @@ func reasonsOf(f *deliveryFacts) []Reason {
 	if f.queuePaused() {
 		reasons = append(reasons, Reason{
 			Name: "queue_paused", Messages: d.Pending, Text: "the queue is paused: pops return no messages.",
-			Remedy: "Run `waggle queue resume " + shellWord(d.Queue) + "`.",
+			Remedy: "Run `" + f.queueCommand("queue resume") + "`.",
 		})
 	}
 	if d.Settings.Paused {
@@ -120,13 +122,16 @@ func reasonsOf(f *deliveryFacts) []Reason {
 }
 
 func (f *deliveryFacts) missingName() Reason {
-	r := Reason{Name: "no_such_queue", Text: fmt.Sprintf("queue %q does not exist.", f.asked.Queue), Remedy: "Run `waggle queue list` to list the queues of a tenant."}
+	r := Reason{
+		Name: "no_such_queue", Text: fmt.Sprintf("queue %q does not exist.", f.asked.Queue),
+		Remedy: "Run `" + f.command("queue list", nil) + "` to list the queues of a tenant.",
+	}
 	name := f.asked.Queue
 	if f.missing == missingPartition {
 		name = f.asked.Partition
 		r = Reason{
 			Name: "no_such_partition", Text: fmt.Sprintf("queue %s has no partition %q: nothing has been pushed to it.", f.asked.Queue, name),
-			Remedy: "Run `waggle queue describe " + shellWord(f.asked.Queue) + "` to list the partitions.",
+			Remedy: "Run `" + f.queueCommand("queue describe") + "` to list the partitions.",
 		}
 	}
 	r.Text += nearIt(name, f.names)
@@ -148,7 +153,8 @@ func (f *deliveryFacts) unknownGroup() Reason {
 		Name: "no_such_group", Messages: d.Pending,
 		Text: fmt.Sprintf("%s has never popped from %s.", whose(d.Group), d.Queue),
 		Remedy: "A group's first pop sets its start position. With --default-subscription-mode new (the default), it skips all existing " +
-			"messages; use subscriptionMode=all or `waggle pop --from all` to include them.",
+			"messages; use subscriptionMode=all or `" +
+			f.command("pop", []string{d.Queue}, f.groupFlag(), "--from all") + "` to include them.",
 	}
 	others := slices.DeleteFunc(slices.Clone(f.names), func(name string) bool { return name == client.QueueModeGroup })
 	if d.Group != client.QueueModeGroup {
@@ -261,21 +267,22 @@ func (f *deliveryFacts) isEmpty() bool {
 func (f *deliveryFacts) deadLettered() Reason {
 	d := f.delivery
 	newest := d.DeadLetters.Newest
+	replay := f.command("dlq replay", nil, flagWith("--queue", d.Queue), flagWith("--group", d.Group), "--scope group")
 	return Reason{
 		Name: "dead_lettered", Messages: d.DeadLetters.Count, Partition: newest.Partition,
 		Text: fmt.Sprintf("%s dead-lettered %s, most recently %s in partition %s at %s after %d retries: %s", whose(d.Group),
 			messages(d.DeadLetters.Count), newest.TransactionID, newest.Partition, moment(newest.FailedAt), newest.RetryCount, orDash(newest.Error)),
-		Remedy: "Run `waggle dlq list " + shellWord(d.Queue) + f.groupFlag() + "` to list them. " +
-			"Once the cause is fixed, `waggle dlq replay --queue " + shellWord(d.Queue) + " --group " +
-			shellWord(d.Group) + " --scope group` delivers them again to this group only.",
+		Remedy: "Run `" + f.command("dlq list", []string{d.Queue}, f.groupFlag()) + "` to list them. " +
+			"Once the cause is fixed, `" + replay + "` delivers them again to this group only.",
 	}
 }
 
 func (f *deliveryFacts) removed(text string) Reason {
 	return Reason{
 		Name: "removed", Text: text,
-		Remedy: fmt.Sprintf("retentionSeconds is %d, completedRetentionSeconds %d, maxWaitTimeSeconds %d; change them with `waggle queue configure %s`.",
-			f.option("retentionSeconds"), f.option("completedRetentionSeconds"), f.option("maxWaitTimeSeconds"), shellWord(f.delivery.Queue)),
+		Remedy: fmt.Sprintf("retentionSeconds is %d, completedRetentionSeconds %d, maxWaitTimeSeconds %d; "+
+			"change them with `%s`.", f.option("retentionSeconds"), f.option("completedRetentionSeconds"),
+			f.option("maxWaitTimeSeconds"), f.queueCommand("queue configure")),
 	}
 }
 
@@ -284,9 +291,9 @@ func (f *deliveryFacts) compacted(name string, pushedAt time.Time) Reason {
 		Name: "compacted",
 		Text: fmt.Sprintf("compaction removed %s, which was pushed at %s: a later message had its key, "+
 			"or it was an expired tombstone.", name, moment(pushedAt)),
-		Remedy: fmt.Sprintf("Read the key's latest message with `waggle queue get %s KEY`. "+
+		Remedy: fmt.Sprintf("Read the key's latest message with `%s`. "+
 			"compactionDelaySeconds is %d; raise it to give consumers more time.",
-			shellWord(f.delivery.Queue), f.option("compactionDelaySeconds")),
+			f.queueCommand("queue get", "KEY"), f.option("compactionDelaySeconds")),
 	}
 }
 
@@ -318,17 +325,6 @@ func (f *deliveryFacts) consumed(text string) Reason {
 		Remedy: "An ack, a pop with autoAck or a seek advanced the cursor; which one is not recorded. `" + f.seek("10m") +
 			"` redelivers all messages from the last ten minutes.",
 	}
-}
-
-// seek is the command that moves the group in what was asked for.
-func (f *deliveryFacts) seek(to string) string { return f.seekIn(f.asked.Partition, to) }
-
-func (f *deliveryFacts) seekIn(partition, to string) string {
-	command := "waggle seek " + shellWord(f.delivery.Queue) + f.groupFlag()
-	if partition != "" {
-		command += " --partition " + shellWord(partition)
-	}
-	return command + " --to " + to
 }
 
 // hold is a reason with what it concerns, while partitions are added to it.
@@ -498,18 +494,26 @@ func (f *deliveryFacts) describe(name string, h *hold) Reason {
 		}
 		r.Remedy = "Acknowledging all leased messages unblocks the partition immediately; " +
 			"otherwise they are redelivered when the lease expires." + f.leaseLength(p.Lease)
+		if f.isDestination() {
+			r.Remedy = "A destination keeps its lease while it sends and retries. `" +
+				f.command("connector list", nil) + "` shows its last error on one broker."
+		}
 	case "retry_backoff":
 		r.Text = fmt.Sprintf("%s: a consumer failed or postponed the next message; back-off withholds %s until %s.", waiting, p.Partition, ends)
-		r.Remedy = "Check the consumer's errors. The delay comes from retryBackoffMs or the ack's delayMs, and later messages wait to keep their order."
+		r.Remedy = "Check the consumer's errors. The delay comes from retryBackoffMs or the ack's delayMs, and later " +
+			"messages wait to keep their order. A new value does not shorten a delay that has begun."
 	case "buffered":
 		r.Text = fmt.Sprintf("%s: a partition is delivered only after windowBuffer (%d s) passes without a push; %s becomes available at %s.", waiting, f.option("windowBuffer"), p.Partition, ends)
-		r.Remedy = "Each push restarts the window. `waggle queue configure " + shellWord(d.Queue) + " windowBuffer=0` disables buffering."
+		r.Remedy = "Each push restarts the window. `" + f.queueCommand("queue configure", "windowBuffer=0") +
+			"` disables buffering."
 	case "delayed":
 		r.Text = fmt.Sprintf("%s: delayedProcessing delays each message for %d s after its push; the next one in %s becomes available at %s.", waiting, f.option("delayedProcessing"), p.Partition, ends)
-		r.Remedy = "`waggle queue configure " + shellWord(d.Queue) + " delayedProcessing=0` disables the delay."
+		r.Remedy = "`" + f.queueCommand("queue configure", "delayedProcessing=0") + "` disables the delay."
 	case "no_key":
 		r.Text = fmt.Sprintf("%s: the responding broker cannot decrypt the next message in %s: %s.", waiting, p.Partition, p.Closed)
-		r.Remedy = "Give every broker the same --encryption-keys-file, including the old keys."
+		r.Remedy = "Give every broker the same --encryption-keys-file, including the old keys. " +
+			"If the key is lost or the message was modified, `" + f.seekIn(p.Partition, "TIME") +
+			"` skips all messages before that time."
 	case "no_consumer":
 		last := "no pop from the queue has been recorded in the last week"
 		if at := d.Consumers.LastPopAt; at != nil {
@@ -521,8 +525,9 @@ func (f *deliveryFacts) describe(name string, h *hold) Reason {
 				whose(d.Group), strings.Join(f.unasked, ", "), last)
 		}
 		r.Remedy = "Check that the consumers are running and use this queue, group and tenant."
-		if strings.HasPrefix(d.Group, destinationGroup) {
-			r.Remedy = "The group belongs to a destination: run `waggle connector list`. One of type s3 never pops."
+		if f.isDestination() {
+			r.Remedy = "The group belongs to a destination: run `" + f.command("connector list", nil) +
+				"`. One of type s3 never pops."
 		}
 	case "ready":
 		r.Text = fmt.Sprintf("%s: ready for delivery, and %s has popped in the last minute. Delivery continues with its next pop.", waiting, whose(d.Group))
@@ -547,7 +552,7 @@ func (f *deliveryFacts) late() (reasons []Reason) {
 			Name: "mesh_cut",
 			Text: "the mesh does not reach every broker: " + strings.Join(unheard, ", ") + ". Unless those brokers have just stopped, messages pushed to one " +
 				"broker reach long polls on another up to a second late.",
-			Remedy: "Run `waggle mesh members` for details.",
+			Remedy: "Run `" + f.command("mesh members", nil) + "` for details.",
 		})
 	}
 	if took := f.delivery.DatabaseMillis; took >= slowDatabase {
@@ -563,14 +568,6 @@ func (f *deliveryFacts) late() (reasons []Reason) {
 func (f *deliveryFacts) option(name string) int64 {
 	value, _ := f.delivery.Options[name].(float64)
 	return int64(value)
-}
-
-// groupFlag names the group to other commands.
-func (f *deliveryFacts) groupFlag() string {
-	if f.delivery.Group == client.QueueModeGroup {
-		return ""
-	}
-	return " --group " + shellWord(f.delivery.Group)
 }
 
 func whose(group string) string {

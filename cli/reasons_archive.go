@@ -40,8 +40,8 @@ func (f *deliveryFacts) heldForArchive() []Reason {
 		Name: "archiving", Messages: f.delivery.Pending,
 		Text: messages(f.delivery.Pending) + ": waiting for the s3 destination " + f.archive.Name +
 			", which uploads when a partition has objectBytes of messages, or after flushSeconds.",
-		Remedy: "Lower flushSeconds to archive sooner. If the backlog grows, raise concurrency, and run " +
-			"`waggle doctor` to see the errors of every broker.",
+		Remedy: "Lower flushSeconds to archive sooner. If the backlog grows, raise concurrency, and run `" +
+			f.doctorCommand() + "` to see the errors of every broker.",
 	}
 	if f.archive.LastError != "" {
 		r.Text = messages(f.delivery.Pending) + ": the s3 destination " + f.archive.Name + " is failing: " +

@@ -4,18 +4,8 @@ import (
 	"fmt"
 	"math"
 	"strconv"
-	"strings"
 	"time"
 )
-
-// groupCommand returns a `waggle group` command line for the asked group.
-func (f *deliveryFacts) groupCommand(name, flags string) string {
-	group, queue := f.delivery.Group, f.delivery.Queue
-	if strings.HasPrefix(group, "-") || strings.HasPrefix(queue, "-") {
-		return fmt.Sprintf("waggle group %s --queue=%s %s -- %s", name, shellWord(queue), flags, shellWord(group))
-	}
-	return fmt.Sprintf("waggle group %s %s --queue %s %s", name, shellWord(group), shellWord(queue), flags)
-}
 
 func (f *deliveryFacts) groupPaused() Reason {
 	d := f.delivery
@@ -86,13 +76,19 @@ func (f *deliveryFacts) idleConsumers() []Reason {
 		return nil
 	}
 
-	command := f.groupCommand("configure", "--delivery key")
+	// The mode cannot change under a lease, and this reason arises only while there is one.
+	change := "Run `" + f.groupCommand("configure", "--paused") + "`, wait until no message is leased, then run `" +
+		f.groupCommand("configure", "--delivery key --no-paused") + "`, and pop with delivery=key."
+	if f.isDestination() {
+		change = "Set `delivery: key` for the destination in the connectors file, and reload it."
+	}
+
 	return []Reason{{
 		Name: "idle_consumers", Messages: blocked,
 		Text: fmt.Sprintf("a partition serves one consumer at a time, so some consumers have no work "+
 			"(waiting long polls: %d, leased partitions: %d, messages behind those leases: %d).",
 			waiting, leases, blocked),
 		Remedy: "Key delivery keeps only each key in order, and message delivery keeps no order; both share " +
-			"a partition among all consumers. Run `" + command + "`, and pop with delivery=key.",
+			"a partition among all consumers. " + change,
 	}}
 }

@@ -116,7 +116,7 @@ func (f *deliveryFacts) openLimit() Reason {
 	case most == counts.RetryWait && open.NextRetry != nil:
 		r.Text += fmt.Sprintf(" The cause is %d messages that wait for a retry.", most)
 		r.Remedy = "Reading resumes as they are settled. Fix the consumer's errors, or shorten the delays: " +
-			"they come from retryBackoffMs or the ack's delayMs."
+			"they come from retryBackoffMs or the ack's delayMs. A new value does not shorten a delay that has begun."
 	case most == counts.Leased:
 		r.Text += fmt.Sprintf(" The cause is %d leased messages.", most)
 		r.Remedy = "Reading resumes as they are settled. Acknowledge them, or pop smaller batches."
@@ -156,7 +156,11 @@ func (f *deliveryFacts) inFlight(count int64, next *client.OpenMessage) Reason {
 		Remedy: "A message is delivered again if its lease expires without an ack. `" +
 			f.groupCommand("messages", "--state leased") + "` lists these messages.",
 	}
-	if next.Attempt > next.Failures+1 && f.option("deliveryLimit") == 0 {
+	expired := next.Attempt > next.Failures+1
+	switch {
+	case expired && f.delivery.Group == sqsGroup:
+		r.Remedy += " For SQS clients, this repeats until retention unless the queue has a RedrivePolicy."
+	case expired && f.option("deliveryLimit") == 0:
 		r.Remedy += " An expiry does not count as a retry, so this repeats indefinitely unless deliveryLimit is set."
 	}
 	return r

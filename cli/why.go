@@ -39,6 +39,8 @@ func (c *WhyCmd) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
+	facts.connection = c.words(cl)
+
 	answer := struct {
 		Queue   string           `json:"queue"`
 		Group   string           `json:"group"`
