@@ -36,6 +36,8 @@ type exchange struct {
 	written int
 	span    trace.Span // nil without tracing
 	looked  func()     // ends the turn of a request that reads much; nil for others
+	// settle waits for the standbys before the response; nil for requests that need not.
+	settle func() error
 }
 
 // statusClientGone counts requests whose client left before the answer. It is never sent.
@@ -117,6 +119,9 @@ func (x *exchange) write(data []byte) error {
 const smallAnswer = 16 << 10
 
 func (x *exchange) json(status int, data []byte) {
+	if !x.settled(status) {
+		return
+	}
 	x.begin(status, contentJSON, len(data))
 	_ = x.write(data)
 }

@@ -162,5 +162,8 @@ func (s *Server) routes() []*route {
 	for _, routes := range s.features() {
 		all = append(all, routes...)
 	}
+	for _, r := range all {
+		s.settleChanges(r)
+	}
 	return all
 }

@@ -71,6 +71,8 @@ type Parts struct {
 	// Purger and Versions may be nil: their routes then return 404.
 	Purger   Purger
 	Versions VersionCounter
+	// Settler may be nil: administrative responses then do not wait for synchronous standbys.
+	Settler Settler
 	// Spool is nil for a broker without a spool.
 	Spool Spool
 	// SpoolRegistry may be nil.

@@ -40,10 +40,12 @@ func (b *Broker) Ack(ctx context.Context, tenant uuid.UUID, group string, items 
 	if slow := b.ackFromMemory(ctx, group, byPartition, items, results); len(slow) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, dbTimeout)
 		defer cancel()
-		slow = b.ackFromPeek(ctx, group, slow, items, results)
-		for _, s := range b.ackTogether(ctx, group, slow, items, results) {
+		ctx, settle := b.db.SettleAfter(ctx)
+		rest := b.ackFromPeek(ctx, group, slow, items, results)
+		for _, s := range b.ackTogether(ctx, group, rest, items, results) {
 			b.ackSlowly(ctx, s, group, items, results)
 		}
+		settleEndedLeases(settle, slow, results)
 	}
 	for _, s := range sets {
 		accepted := s.accepted(results)
@@ -52,6 +54,26 @@ func (b *Broker) Ack(ctx context.Context, tenant uuid.UUID, group string, items 
 	}
 	b.metrics.acked(results)
 	return results
+}
+
+// settleEndedLeases waits for the synchronous standbys if a set was refused because its lease has ended. That is also
+// the answer to a repeated ack, and it may rest on a read without a lock.
+func settleEndedLeases(settle func() error, sets []*ackSet, results []AckResult) {
+	var ended []*ackSet
+	for _, s := range sets {
+		if results[s.indexes[0]].Error == errLease {
+			ended = append(ended, s)
+		}
+	}
+	if len(ended) == 0 {
+		return
+	}
+
+	if err := settle(); err != nil {
+		for _, s := range ended {
+			s.fail(results, errAckFlush, err)
+		}
+	}
 }
 
 // fail reports that the set could not be processed because of err.

@@ -203,7 +203,11 @@ func (b *Broker) openGroup(ctx context.Context, q *queue, req PopRequest) (*read
 	if s := b.watch.findRegistered(q, req.Group); s.serves(req.mode()) {
 		return s, nil
 	}
+	ctx, settle := b.db.SettleAfter(ctx)
 	group, found, err := b.db.FindGroup(ctx, q.id, req.Group)
+	if err == nil && group.Registered && group.Start.Mode == pg.StartNew {
+		err = settle() // if a failover lost the registration, the next one would start later
+	}
 	if err == nil && !found {
 		err = b.limits.admit(ctx, q.tenant, pg.TenantCounts{Groups: 1})
 	}

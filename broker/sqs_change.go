@@ -99,9 +99,13 @@ func (b *Broker) changeInGroup(ctx context.Context, q *queue, id int64, g *group
 	}
 
 	// A restored database may have given the ID to another queue's group.
+	ctx, settle := b.db.SettleAfter(ctx)
 	group, err := b.delivery.Find(ctx, id)
-	if err != nil || group == nil || group.Queue != q.id {
+	if err != nil {
 		return err
+	}
+	if group == nil || group.Queue != q.id {
+		return settle() // a delete then succeeds, so the group must stay deleted
 	}
 
 	standings, err := group.Change(g.changes)

@@ -40,10 +40,7 @@ func (b *Broker) sendUnique(ctx context.Context, send *SQSSend, items []PushItem
 
 	s.bundle = &bundle{b: b, tenant: q.tenant, dropDuplicates: true, resolve: s.resolve, also: s.claimDigests}
 	err := s.bundle.run(ctx)
-	if errors.Is(err, errAllDuplicates) {
-		err = b.db.Settle(ctx) // the originals may be of a commit that has not reached a standby
-	}
-	if err != nil {
+	if err != nil && !errors.Is(err, errAllDuplicates) {
 		return err
 	}
 

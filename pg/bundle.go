@@ -24,6 +24,9 @@ type Bundle struct {
 	Hasty bool
 	// Locks, if set, adds statements to the first trip, after the partitions are locked and before the cursors are.
 	Locks func(*pgx.Batch)
+	// Relaxed lets an error of Decide return without waiting for the synchronous standbys. It is for bundles whose
+	// rollback tells no client that its work is done already.
+	Relaxed bool
 }
 
 // CursorName says which cursor is meant.
@@ -88,12 +91,16 @@ func (d *DB) Bundle(ctx context.Context, b *Bundle) error {
 		return err
 	}
 	on := serverOf(conn.Conn())
-	xid, err := b.run(ctx, conn.Conn(), d.knows)
+	var gate gated
+	xid, err := b.run(ctx, conn.Conn(), d.knows, &gate)
 	if err != nil && conn.Conn().PgConn().TxStatus() != 'I' && !conn.Conn().IsClosed() {
 		// A connection that cannot even do this is thrown away by its pool.
 		rolling, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
 		_, _ = conn.Exec(rolling, "rollback")
 		cancel()
+		if xid == 0 && !b.Relaxed {
+			err = gate.settleRollback(ctx, conn, err)
+		}
 	}
 	broken := conn.Conn().IsClosed() && ctx.Err() == nil
 	conn.Release()
@@ -115,10 +122,9 @@ func (d *DB) Bundle(ctx context.Context, b *Bundle) error {
 }
 
 // run returns the xid only while the outcome may be in doubt: from sending the commit on.
-func (b *Bundle) run(ctx context.Context, conn *pgx.Conn, knows Knows) (doubtful int64, err error) {
+func (b *Bundle) run(ctx context.Context, conn *pgx.Conn, knows Knows, gate *gated) (doubtful int64, err error) {
 	tx := &BundleTx{ctx: ctx, conn: conn}
-	xid, err := b.first(ctx, conn, knows, tx)
-	if err != nil {
+	if err := b.first(ctx, conn, knows, gate, tx); err != nil {
 		return 0, err
 	}
 	if err := b.Decide(tx); err != nil {
@@ -133,20 +139,18 @@ func (b *Bundle) run(ctx context.Context, conn *pgx.Conn, knows Knows) (doubtful
 	for _, r := range tx.recounted {
 		tx.batch.Queue(statement("recount"), r.cursor, r.offset)
 	}
-	tx.batch.Queue("commit")
+	gate.queueCommit(&tx.batch)
 	if err := conn.SendBatch(ctx, &tx.batch).Close(); err != nil {
-		return xid, fmt.Errorf("commit bundle: %w", err)
+		return gate.xid, fmt.Errorf("commit bundle: %w", err)
 	}
 	return 0, nil
 }
 
 // first is the trip that locks, appends and reads.
-func (b *Bundle) first(ctx context.Context, conn *pgx.Conn, knows Knows, tx *BundleTx) (xid int64, err error) {
+func (b *Bundle) first(ctx context.Context, conn *pgx.Conn, knows Knows, gate *gated, tx *BundleTx) error {
 	batch := &pgx.Batch{}
 	batch.Queue("begin")
-	batch.Queue(statement("flush_gate"), knows.System, knows.Record).QueryRow(func(row pgx.Row) error {
-		return row.Scan(&xid, &tx.Clock.Server, new(*int32), new(*int32))
-	})
+	batch.Queue(statement("flush_gate"), knows.System, knows.Record).QueryRow(gate.scan)
 	if b.Hasty {
 		batch.Queue(statement("haste"))
 	} else {
@@ -162,7 +166,9 @@ func (b *Bundle) first(ctx context.Context, conn *pgx.Conn, knows Knows, tx *Bun
 		b.queueCursors(batch, tx)
 	}
 	tx.Clock.At = time.Now() // the answer waits for all locks
-	return xid, conn.SendBatch(ctx, batch).Close()
+	err := conn.SendBatch(ctx, batch).Close()
+	tx.Clock.Server = gate.began
+	return err
 }
 
 func (b *Bundle) queueAppends(batch *pgx.Batch, tx *BundleTx) {

@@ -15,10 +15,12 @@ var sent atomic.Int64
 func Statements() int64 { return sent.Load() }
 
 // counter counts what connections send through pgx; flushes, which speak the protocol themselves, count their own.
+// It also tells SettleAfter where statements run.
 type counter struct{}
 
 // TraceQueryStart implements pgx.QueryTracer.
-func (counter) TraceQueryStart(ctx context.Context, _ *pgx.Conn, data pgx.TraceQueryStartData) context.Context {
+func (counter) TraceQueryStart(ctx context.Context, conn *pgx.Conn, data pgx.TraceQueryStartData) context.Context {
+	noteHistory(ctx, conn)
 	if !isControl(data.SQL) {
 		sent.Add(1)
 	}
@@ -29,7 +31,8 @@ func (counter) TraceQueryStart(ctx context.Context, _ *pgx.Conn, data pgx.TraceQ
 func (counter) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
 // TraceBatchStart implements pgx.BatchTracer.
-func (counter) TraceBatchStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceBatchStartData) context.Context {
+func (counter) TraceBatchStart(ctx context.Context, conn *pgx.Conn, _ pgx.TraceBatchStartData) context.Context {
+	noteHistory(ctx, conn)
 	return ctx
 }
 

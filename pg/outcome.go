@@ -89,16 +89,6 @@ func (d *DB) askOutcome(ctx context.Context, f *Flush, in doubt) (*Flushed, erro
 	return result, nil
 }
 
-// Settle waits until all that can be read is also where a commit has to be: a failover would lose what the synchronous standbys lack.
-func (d *DB) Settle(ctx context.Context) error { return settle(ctx, patient{d, d.pool}) }
-
-func settle(ctx context.Context, db querier) error {
-	if _, err := collect(ctx, db, "settle", pgx.RowTo[string]); err != nil {
-		return err
-	}
-	return nil
-}
-
 // written finds what the transaction has appended, and tells whether there is anything.
 func (f *Flush) written(ctx context.Context, db querier, in doubt, result *Flushed) (wrote bool, err error) {
 	if len(f.Appends) == 0 {

@@ -57,27 +57,34 @@ func (d *DB) writeOnce(ctx context.Context, run func(pgx.Tx) error) (broken bool
 		return false, err
 	}
 	defer conn.Release()
-	var lost doubt
+	var gate gated
 	done := false
 	err = pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
-		gate := tx.QueryRow(ctx, statement("flush_gate"), d.knows.System, d.knows.Record)
-		if err := gate.Scan(&lost.xid, &lost.began, new(*int32), new(*int32)); err != nil {
+		if err := gate.scan(tx.QueryRow(ctx, statement("flush_gate"), d.knows.System, d.knows.Record)); err != nil {
 			return err
 		}
 		if err := run(tx); err != nil {
 			return err
 		}
+		if gate.standbys {
+			if err := settle(ctx, tx); err != nil {
+				return err
+			}
+		}
 		done = true
 		return nil
 	})
+	if err != nil && !done && !conn.Conn().IsClosed() {
+		err = gate.settleRollback(ctx, conn, err)
+	}
 	if err == nil || !conn.Conn().IsClosed() {
 		return false, err
 	}
 	if !done {
 		return true, err
 	}
-	lost.on, lost.cause = serverOf(conn.Conn()), err
-	_, err = d.recover(&Flush{}, lost)
+	gate.on, gate.cause = serverOf(conn.Conn()), err
+	_, err = d.recover(&Flush{}, gate.doubt)
 	return false, err
 }
 

@@ -22,29 +22,32 @@ func (d *DB) writeBatchOnce(ctx context.Context, queue func(*pgx.Batch), keep fu
 	}
 	defer conn.Release()
 
-	lost := doubt{on: serverOf(conn.Conn())}
+	var gate gated
 	batch := &pgx.Batch{}
 	batch.Queue("begin")
-	batch.Queue(statement("flush_gate"), d.knows.System, d.knows.Record).QueryRow(func(row pgx.Row) error {
-		return row.Scan(&lost.xid, &lost.began, nil, nil)
-	})
+	batch.Queue(statement("flush_gate"), d.knows.System, d.knows.Record).QueryRow(gate.scan)
 	queue(batch)
 
 	err = conn.SendBatch(ctx, batch).Close()
 	if err != nil || !keep() {
 		rollBackBatch(ctx, conn)
+		if err == nil {
+			err = gate.settleRollback(ctx, conn, nil)
+		}
 		return conn.Conn().IsClosed(), err
 	}
 
-	_, err = conn.Exec(ctx, "commit")
+	commit := &pgx.Batch{}
+	gate.queueCommit(commit)
+	err = conn.SendBatch(ctx, commit).Close()
 	if err == nil || !conn.Conn().IsClosed() {
 		return false, err
 	}
 
 	// The search for the outcome needs a connection, and the pool may have no other place.
+	gate.on, gate.cause = serverOf(conn.Conn()), err
 	conn.Release()
-	lost.cause = err
-	_, err = d.recover(&Flush{}, lost)
+	_, err = d.recover(&Flush{}, gate.doubt)
 	return false, err
 }
 

@@ -65,6 +65,8 @@ var mayImport = map[string][]string{
 	"internal/repotest": nil,
 	// Its Go program uses only the SDK, as an application does.
 	"internal/clienttest": {"client"},
+	// It has only tests, which use broker processes.
+	"internal/standbytest": nil,
 	// These judge what is deployed, and are modules of their own.
 	"deploy/kubernetes":      nil,
 	"deploy/test/kafka":      nil,

@@ -69,6 +69,9 @@ func (s *Standby) Synchronous() {
 // Lag keeps from the standby what the primary writes from now on.
 func (s *Standby) Lag() { s.stream.Blackhole(true) }
 
+// Resume ends a Lag: the standby receives what it has missed.
+func (s *Standby) Resume() { s.stream.Blackhole(false) }
+
 // CatchUp waits until the standby shows all that the primary has written.
 func (s *Standby) CatchUp() {
 	s.t.Helper()

@@ -210,6 +210,8 @@ func (g *Group) attempt(ctx context.Context, requests []*request, lockWasHeld bo
 	t.lock.Wanted = g.expect(requests)
 
 	work := &pg.Bundle{Locks: t.Lock, Decide: func(tx *pg.BundleTx) error { return t.decide(ctx, tx, requests) }}
+	// An empty pop promises nothing, but an ack that changes nothing reports that its message is settled.
+	work.Relaxed = !slices.ContainsFunc(requests, func(r *request) bool { return r.claim == nil })
 	err := g.engine.config.Run(ctx, work, lockWasHeld)
 	if errors.Is(err, errNoChange) {
 		err = nil

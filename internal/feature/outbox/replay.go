@@ -87,13 +87,17 @@ func (r *Relay) replayPart(
 		}
 	} else {
 		result.Matched, span, err = replay.Count(ctx)
-		if err != nil || result.Matched == 0 || request.DryRun {
+		if err != nil || request.DryRun {
 			return result, err
 		}
 	}
 
-	err = resetSpan(ctx, replay, span, limits, &result)
-	return result, err
+	if request.Cursor != "" || result.Matched > 0 {
+		if err := resetSpan(ctx, replay, span, limits, &result); err != nil {
+			return result, err
+		}
+	}
+	return result, replay.Settle(ctx)
 }
 
 // resetSpan replays the first rows of a span. It sets the result's counts, and its cursor unless the span is done.

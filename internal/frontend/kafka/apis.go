@@ -59,7 +59,7 @@ func (s *Server) register(ctx context.Context) {
 
 	// Fetch.
 	s.add(s.fetchAPI(), handle(kmsg.ListOffsets, 0, 6, s.listOffsets))
-	s.add(handle(kmsg.DeleteRecords, 0, 2, s.deleteRecords))
+	s.add(handle(kmsg.DeleteRecords, 0, 2, settled(s, s.deleteRecords)))
 
 	// Groups.
 	s.add(s.groupAPIs(ctx)...)

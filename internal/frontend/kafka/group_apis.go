@@ -42,10 +42,10 @@ func (s *Server) groupAPIs(ctx context.Context) []api {
 		handle(kmsg.LeaveGroup, 0, 5, h.leave),
 		handle(kmsg.OffsetCommit, 2, 8, h.commit),
 		handle(kmsg.OffsetFetch, 1, 8, h.fetchOffsets),
-		handle(kmsg.OffsetDelete, 0, 0, h.deleteOffsets),
+		handle(kmsg.OffsetDelete, 0, 0, settled(s, h.deleteOffsets)),
 		handle(kmsg.DescribeGroups, 0, 5, h.describe),
 		handle(kmsg.ListGroups, 0, 4, h.list),
-		handle(kmsg.DeleteGroups, 0, 2, h.delete),
+		handle(kmsg.DeleteGroups, 0, 2, settled(s, h.delete)),
 	}
 }
 

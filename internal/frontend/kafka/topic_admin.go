@@ -49,11 +49,11 @@ var (
 func (s *Server) topicAPIs() []api {
 	return []api{
 		s.metadataAPI(),
-		handle(kmsg.CreateTopics, 0, 7, s.createTopics),
-		handle(kmsg.DeleteTopics, 0, 6, s.deleteTopics),
-		handle(kmsg.CreatePartitions, 0, 3, s.createPartitions),
+		handle(kmsg.CreateTopics, 0, 7, settled(s, s.createTopics)),
+		handle(kmsg.DeleteTopics, 0, 6, settled(s, s.deleteTopics)),
+		handle(kmsg.CreatePartitions, 0, 3, settled(s, s.createPartitions)),
 		handle(kmsg.DescribeConfigs, 0, 4, s.describeConfigs),
-		handle(kmsg.IncrementalAlterConfigs, 0, 1, s.alterConfigs),
+		handle(kmsg.IncrementalAlterConfigs, 0, 1, settled(s, s.alterConfigs)),
 	}
 }
 

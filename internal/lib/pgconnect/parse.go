@@ -41,6 +41,7 @@ func parseWithSchema(url string) (*pgxpool.Config, namespace.Name, error) {
 		return nil, namespace.Name{}, err
 	}
 	findPassword(&pool.ConnConfig.Config, url)
+	pool.ConnConfig.OnNotice = failUnreplicatedCommit
 	o := options{config: &pool.ConnConfig.Config}
 	o.applyTCP()
 	o.applyTLSVersions()

@@ -51,7 +51,7 @@ func (s *source) enqueue(ctx context.Context, received []arrival) (int, error) {
 		}
 		digests = slices.DeleteFunc(digests, func(d store.Digest) bool { return !slices.Contains(fresh, d) })
 	}
-	return 0, env.DB.Settle(ctx) // the originals may not have reached the synchronous standbys
+	return 0, nil
 }
 
 // ExpireKeys is the leader job that removes the idempotency keys whose window has passed.

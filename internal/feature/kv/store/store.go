@@ -44,9 +44,9 @@ func idColumns(ids []ID) []any {
 	return []any{tenants, namespaces, keys}
 }
 
-// Read returns the rows that exist, including expired ones.
+// Read returns the rows that exist, including expired ones. The synchronous standbys have them too.
 func Read(ctx context.Context, db *pg.DB, ids []ID) ([]Row, error) {
-	return pg.Read(ctx, db, scanRow, sql("read"), idColumns(ids)...)
+	return pg.ReadSettled(ctx, db, scanRow, sql("read"), idColumns(ids)...)
 }
 
 // Lock locks distinct keys and returns their rows, and the time after the locks were granted. The caller must write every row that

@@ -117,6 +117,13 @@ func (r Replay) Reset(ctx context.Context, keys []RowKey) (reset, skipped int, e
 	return int(tag.RowsAffected()), len(rows) - len(ids), tx.Commit(ctx)
 }
 
+// Settle waits until the synchronous standbys have the rows that an earlier attempt of the replay has reset.
+func (r Replay) Settle(ctx context.Context) error {
+	batch := &pgx.Batch{}
+	pg.QueueSettle(batch)
+	return r.Table.Pool.SendBatch(ctx, batch).Close()
+}
+
 func (r Replay) lock(ctx context.Context, tx pgx.Tx, keys []RowKey) ([]sentRow, error) {
 	if _, err := tx.Exec(ctx, sql("replay_begin")); err != nil {
 		return nil, err

@@ -79,7 +79,7 @@ type Result struct {
 
 // Do carries out the action for an input from protocol.NewInput. ctx ends when the client disconnects.
 func (s *Service) Do(ctx context.Context, caller *Caller, input any) (Result, *protocol.Error) {
-	result, err := s.dispatch(ctx, caller, input)
+	result, err := s.dispatchSettled(ctx, caller, input)
 	if err != nil {
 		return Result{}, s.refusal(err)
 	}

@@ -1,0 +1,58 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// Settler makes responses wait for the database's synchronous standbys. *pg.DB implements it.
+type Settler interface {
+	// SettleAfter returns a context for a request's statements, and a function that waits until the standbys have
+	// what those statements saw.
+	SettleAfter(ctx context.Context) (context.Context, func() error)
+}
+
+// selfSettling has the prefixes of the tenant routes that settleChanges leaves alone, which saves them a round trip.
+var selfSettling = []string{
+	// These take every "already done" from a transaction or a settled read.
+	"/api/v1/push", "/api/v1/ack", "/api/v1/transaction", "/api/v1/lease/", "/streams/v1/cycle", "/api/v1/kv",
+	"/api/v1/timers", "/api/v1/traces", "/api/v1/ephemeral/",
+	// These only read, although their method is POST.
+	"/api/v1/fetch", "/api/v1/partitions/changed", "/streams/v1/state/get", "/api/v1/resources/kv/",
+}
+
+// settleChanges makes a tenant's requests for a change wait for the standbys before they are answered. Their handlers
+// may find from a plain read that nothing is left to do.
+func (s *Server) settleChanges(r *route) {
+	exempt := slices.ContainsFunc(selfSettling, func(prefix string) bool { return strings.HasPrefix(r.pattern, prefix) })
+	if s.parts.Settler == nil || !r.scoped || exempt {
+		return
+	}
+
+	for method, handle := range r.methods {
+		if method == http.MethodGet || method == http.MethodHead {
+			continue
+		}
+		r.methods[method] = func(x *exchange) {
+			ctx, settle := s.parts.Settler.SettleAfter(x.r.Context())
+			x.r, x.settle = x.r.WithContext(ctx), settle
+			handle(x)
+		}
+	}
+}
+
+// settled reports whether a response with the status may be sent. If not, it has responded with the failure.
+func (x *exchange) settled(status int) bool {
+	mayMeanDone := status < http.StatusMultipleChoices || status == http.StatusNotFound || status == http.StatusConflict
+	if x.settle == nil || !mayMeanDone {
+		return true
+	}
+
+	if err := x.settle(); err != nil {
+		x.failServer("the database did not confirm that the result is durable; retry the request", err)
+		return false
+	}
+	return true
+}

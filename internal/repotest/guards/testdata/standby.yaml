@@ -1,0 +1,72 @@
+- name: an empty write commits without the standby
+  file: pg/transaction.go
+  old: "if gate.standbys {"
+  new: "if false {"
+  package: pg
+  test: TestWhatWritesNothingWaitsForTheStandby
+- name: an empty bundle or batch commits without the standby
+  file: pg/standby.go
+  old: "if g.standbys {"
+  new: "if false {"
+  package: pg
+  test: TestWhatWritesNothingWaitsForTheStandby
+- name: a rollback returns without the standby
+  file: pg/standby.go
+  old: "if !g.standbys || refusedByServer {"
+  new: "if true || refusedByServer {"
+  package: pg
+  test: TestWhatWritesNothingWaitsForTheStandby
+- name: a cancelled wait counts as a commit
+  file: internal/lib/pgconnect/parse.go
+  old: pool.ConnConfig.OnNotice = failUnreplicatedCommit
+  new: _ = failUnreplicatedCommit
+  package: pg
+  test: TestWhatWritesNothingWaitsForTheStandby
+- name: a promoted standby confirms a read of the old primary
+  file: pg/standby.go
+  old: read != 0 && read != d.History()
+  new: read < 0
+  package: pg
+  test: TestAPromotedStandbyConfirmsNothingOfTheOldPrimary
+- name: a round with acks rolls back without the standby
+  file: broker/internal/delivery/round.go
+  old: return r.claim == nil })
+  new: return false })
+  package: internal/standbytest
+  test: TestRepeatedRequestsWaitForTheStandby
+- name: a repeated ack of a partition is refused without the standby
+  file: broker/ack.go
+  old: if len(ended) == 0 {
+  new: if len(ended) >= 0 {
+  package: internal/standbytest
+  test: TestRepeatedRequestsWaitForTheStandby
+- name: a pop trusts a registration that the standby lacks
+  file: broker/pop.go
+  old: err == nil && group.Registered && group.Start.Mode == pg.StartNew
+  new: "false"
+  package: internal/standbytest
+  test: TestRepeatedRequestsWaitForTheStandby
+- name: a key is read without the standby
+  file: internal/feature/kv/store/store.go
+  old: pg.ReadSettled(
+  new: pg.Read(
+  package: internal/standbytest
+  test: TestRepeatedRequestsWaitForTheStandby
+- name: HTTP administration responds without the standby
+  file: api/settle.go
+  old: x.settle == nil || !mayMeanDone
+  new: true || !mayMeanDone
+  package: internal/standbytest
+  test: TestRepeatedRequestsWaitForTheStandby
+- name: Kafka administration responds without the standby
+  file: internal/frontend/kafka/settle.go
+  old: len(done) == 0 ||
+  new: true ||
+  package: internal/standbytest
+  test: TestRepeatedRequestsWaitForTheStandby
+- name: SQS administration responds without the standby
+  file: internal/frontend/sqs/action/settle.go
+  old: if !changesQueue(input) {
+  new: if true {
+  package: internal/standbytest
+  test: TestRepeatedRequestsWaitForTheStandby
