@@ -3,6 +3,7 @@ package connector
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/url"
 	"regexp"
 	"slices"
@@ -49,7 +50,7 @@ type Archive struct {
 
 	// ObjectCompression is the format of new objects. Empty means gzip.
 	ObjectCompression string `yaml:"compression" for:"s3" enum:"gzip zstd"`
-	// ObjectBytes is the uncompressed size at which an object ends. Zero means 16 MiB.
+	// ObjectBytes is the largest uncompressed size of an object with several messages. Zero means 16 MiB.
 	ObjectBytes ByteSize `yaml:"objectBytes" for:"s3"`
 	// FlushSeconds is how long a message waits for others to fill its object. Zero means 30.
 	FlushSeconds float64 `yaml:"flushSeconds" for:"s3"`
@@ -85,11 +86,29 @@ type Object struct {
 	Body []byte
 	// KeepExisting leaves an object of that name unchanged, if the store can. That counts as success.
 	KeepExisting bool
+	// IfAbsent is like KeepExisting, but Put returns ErrObjectExists for an object that it has left unchanged.
+	IfAbsent bool
 }
+
+// ErrObjectExists is the result of an upload with IfAbsent whose name is taken.
+var ErrObjectExists = errors.New("the object exists")
+
+// RefusedError is the failure of an upload that certainly stored nothing. After any other failure, the object may
+// exist, or appear later.
+type RefusedError struct {
+	// Err describes the store's response.
+	Err error
+	// TooLarge says that the reason was the object's size. Err then names no remedy, which depends on the contents.
+	TooLarge bool
+}
+
+// Error implements error.
+func (e *RefusedError) Error() string { return e.Err.Error() }
 
 // Bucket stores the objects of one destination. It is safe for concurrent use.
 type Bucket interface {
 	// Put returns nil once the store has confirmed the object. An object is stored whole or not at all.
+	// Its errors include ErrObjectExists and *RefusedError.
 	Put(context.Context, Object) error
 	// Close releases the connections.
 	Close()

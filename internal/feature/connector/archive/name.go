@@ -24,14 +24,18 @@ const (
 // The partition's creation time sorts the objects of a recreated partition after the earlier ones. The random part
 // keeps a restored database, or another installation, from replacing an object that it did not plan.
 func (a *Archiver) objectName(p store.Partition, start, end int64) string {
+	random := uuid.New()
+	file := fmt.Sprintf("%s-%019d-%019d-%x%s",
+		p.CreatedAt.UTC().Format(createdLayout), start, end-1, random[10:], a.format.suffix)
+	return a.pathOf(p, file)
+}
+
+// pathOf returns the name of a partition's file below the destination's prefix.
+func (a *Archiver) pathOf(p store.Partition, file string) string {
 	tenant := "default"
 	if a.tenant != broker.DefaultTenant {
 		tenant = a.tenant.String()
 	}
-
-	random := uuid.New()
-	file := fmt.Sprintf("%s-%019d-%019d-%x%s",
-		p.CreatedAt.UTC().Format(createdLayout), start, end-1, random[10:], a.format.suffix)
 	return path.Join(a.Destination.Prefix, tenant, folderName(a.Destination.Queue), folderName(p.Name), file)
 }
 

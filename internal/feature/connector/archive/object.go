@@ -26,12 +26,14 @@ type object struct {
 	format *format
 	// next is the offset to read next, and end the one at which to stop.
 	next, end int64
-	// The object ends early once its lines reach maxLines bytes, or its body maxBody.
+	// The object ends early before its lines exceed maxLines bytes, or once its body reaches maxBody.
 	maxLines, maxBody int64
 
 	body     bytes.Buffer
 	messages int
 	lines    int64
+	// first is the offset of the first message.
+	first int64
 	// found also counts the messages that the filter excludes.
 	found int64
 	// offsets is a hash of the messages' offsets.
@@ -43,7 +45,8 @@ func (a *Archiver) read(ctx context.Context, p store.Partition, room int64) (*ob
 	o := &object{format: a.format, next: p.Start, end: p.End, maxLines: a.Destination.ObjectSize(), maxBody: room}
 	if p.Plan.Name != "" {
 		o = &object{format: formatOf(p.Plan.Name), next: p.Plan.Start, end: p.Plan.End}
-		o.maxLines, o.maxBody = math.MaxInt64, math.MaxInt64
+		o.maxLines = math.MaxInt64
+		o.maxBody = max(2*p.Plan.Bytes, a.MaxBytes-workingBytes) // only a wider filter reaches that
 	}
 	o.offsets = xxhash.New()
 	o.body.Grow(int(room + min(room, compressorLag)))
@@ -97,8 +100,8 @@ func (a *Archiver) readPage(ctx context.Context, o *object, encoder *lineEncoder
 			break
 		}
 
-		o.found++
 		if !a.Filter.Match(record.Metadata, record.Payload) {
+			o.found++
 			continue
 		}
 
@@ -115,10 +118,18 @@ func (a *Archiver) readPage(ctx context.Context, o *object, encoder *lineEncoder
 }
 
 func (o *object) add(writer compressor, offset int64, line []byte) error {
+	if o.messages == 0 {
+		o.first = offset
+	} else if o.lines+int64(len(line)) > o.maxLines {
+		o.end = offset
+		return nil
+	}
+
 	if _, err := writer.Write(line); err != nil {
 		return fmt.Errorf("compress: %w", err)
 	}
 
+	o.found++
 	o.messages++
 	o.lines += int64(len(line))
 	_, _ = o.offsets.Write(binary.BigEndian.AppendUint64(nil, uint64(offset))) // a hash never fails

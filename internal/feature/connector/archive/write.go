@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/archive/store"
 	"waggle/internal/lib/retry"
 )
@@ -20,9 +19,6 @@ const (
 	// objectsPerTurn bounds how long a partition with a backlog keeps others waiting.
 	objectsPerTurn = 16
 )
-
-// uploadError is a failure of the store, which other partitions would meet too.
-type uploadError struct{ error }
 
 // drain writes a partition's objects while they are due, for one turn. room is the memory for a compressed object.
 func (a *Archiver) drain(ctx context.Context, g store.Group, p store.Partition, room int64) {
@@ -51,7 +47,9 @@ func (a *Archiver) attempt(ctx context.Context, g store.Group, p store.Partition
 	}
 
 	var delay time.Duration
-	if ctx.Err() == nil {
+	if errors.Is(err, errCut) {
+		delay = a.Destination.Timeout() // uploads of the whole range end before the object is replaced
+	} else if ctx.Err() == nil {
 		delay = a.failed(p, err)
 	}
 
@@ -84,7 +82,10 @@ func (a *Archiver) write(ctx context.Context, lease *store.Lease, p store.Partit
 		return 0, fmt.Errorf("read messages: %w", err)
 	}
 
-	if o.messages > 0 {
+	if o.end < p.Plan.End {
+		return 0, a.cut(ctx, lease, p, o) // it does not fit in memory
+	}
+	if o.messages > 0 || p.IsCut() {
 		if err := a.upload(ctx, lease, p, o); err != nil {
 			return 0, err
 		}
@@ -97,28 +98,4 @@ func (a *Archiver) write(ctx context.Context, lease *store.Lease, p store.Partit
 	a.Archived(o.messages)
 	a.noteRemoved(p, o)
 	return o.end, nil
-}
-
-func (a *Archiver) upload(ctx context.Context, lease *store.Lease, p store.Partition, o *object) error {
-	plan := p.Plan
-	if plan.Name == "" {
-		plan = store.Plan{
-			Name: a.objectName(p, p.Start, o.end), Start: p.Start, End: o.end, Bytes: int64(o.body.Len()), Sum: o.sum(),
-		}
-	}
-	if err := lease.Plan(ctx, plan); err != nil {
-		return fmt.Errorf("record the object's range: %w", err)
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, a.Destination.Timeout())
-	defer cancel()
-	err := a.Bucket.Put(ctx, connector.Object{
-		Name: plan.Name, ContentType: o.format.contentType, Body: o.body.Bytes(), KeepExisting: o.sum() != plan.Sum,
-	})
-	if err != nil {
-		return uploadError{err}
-	}
-
-	a.uploaded()
-	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -32,6 +33,8 @@ type bucket struct {
 	client *minio.Core
 	// transport reaches the store, and roleTransport the issuer of credentials.
 	transport, roleTransport *http.Transport
+	// lacksConditions is set once the store has said that it does not implement If-None-Match.
+	lacksConditions atomic.Bool
 }
 
 func open(config *connector.Destination) (connector.Bucket, error) {
@@ -85,30 +88,62 @@ func lookupOf(pathStyle *bool) minio.BucketLookupType {
 
 // Put implements connector.Bucket.
 func (b *bucket) Put(ctx context.Context, object connector.Object) error {
-	err := b.put(ctx, object)
-	if object.KeepExisting {
-		switch minio.ToErrorResponse(err).StatusCode {
-		case http.StatusPreconditionFailed:
-			return nil
-		case http.StatusNotImplemented:
-			object.KeepExisting = false
-			err = b.put(ctx, object)
-		}
+	began := time.Now()
+	conditional := object.KeepExisting || object.IfAbsent && !b.lacksConditions.Load()
+	err := b.put(ctx, object, conditional)
+
+	response := minio.ToErrorResponse(err)
+	switch {
+	case !conditional:
+	case response.StatusCode == http.StatusPreconditionFailed && object.KeepExisting:
+		return nil
+	case response.StatusCode == http.StatusPreconditionFailed:
+		return connector.ErrObjectExists
+	case response.StatusCode == http.StatusNotImplemented || response.Code == "NotImplemented":
+		b.lacksConditions.Store(true)
+		err = b.put(ctx, object, false)
+	case object.IfAbsent && mayRejectCondition(response):
+		err = b.put(ctx, object, false)
+	}
+	if err == nil {
+		return nil
 	}
 
-	if err != nil {
-		return fmt.Errorf("upload to bucket %s: %w", b.config.Bucket, b.explain(err))
+	failure := fmt.Errorf("upload to bucket %s: %w", b.config.Bucket, b.explain(err, time.Since(began)))
+	if response := minio.ToErrorResponse(err); isRefusal(response) {
+		return &connector.RefusedError{Err: failure, TooLarge: isTooLarge(response)}
 	}
-	return nil
+	return failure
+}
+
+// mayRejectCondition reports whether a store may have refused If-None-Match without saying so.
+func mayRejectCondition(response minio.ErrorResponse) bool {
+	return response.Code == "NoSuchKey" || response.StatusCode == http.StatusBadRequest && !isTooLarge(response)
+}
+
+// isRefusal reports whether a response proves that nothing was stored. A proxy's timeout or a server error does not.
+func isRefusal(response minio.ErrorResponse) bool {
+	switch response.StatusCode {
+	case http.StatusMovedPermanently, http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden,
+		http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusRequestEntityTooLarge:
+		return true
+	default:
+		return false
+	}
+}
+
+// isTooLarge also recognizes the response of a proxy, which has no code.
+func isTooLarge(response minio.ErrorResponse) bool {
+	return response.Code == "EntityTooLarge" || response.StatusCode == http.StatusRequestEntityTooLarge
 }
 
 // put makes one request. Every store checks Content-MD5, and the signature covers the SHA-256.
-func (b *bucket) put(ctx context.Context, object connector.Object) error {
+func (b *bucket) put(ctx context.Context, object connector.Object, conditional bool) error {
 	options := minio.PutObjectOptions{
 		ContentType:          object.ContentType,
 		DisableContentSha256: true, // sign the body as a whole, because some stores lack chunked signatures
 	}
-	if object.KeepExisting {
+	if conditional {
 		options.SetMatchETagExcept("*")
 	}
 
@@ -123,8 +158,8 @@ func (b *bucket) put(ctx context.Context, object connector.Object) error {
 	return err
 }
 
-// explain adds the remedy to an error.
-func (b *bucket) explain(err error) error {
+// explain adds the remedy to the error of an upload that took so long.
+func (b *bucket) explain(err error, took time.Duration) error {
 	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
 		// Stores quote the access key or the signed request in messages about credentials.
 		message := fmt.Sprintf(" (%.200q)", response.Message)
@@ -140,7 +175,7 @@ func (b *bucket) explain(err error) error {
 		return err
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("no response within %s: check the store, raise timeoutMs or lower objectBytes",
-			b.config.Timeout())
+			took.Round(10*time.Millisecond))
 	case !ok:
 		return b.config.TLS.Explain(err)
 	}
@@ -152,6 +187,10 @@ func (b *bucket) explain(err error) error {
 }
 
 func remedyFor(response minio.ErrorResponse) string {
+	if isTooLarge(response) {
+		return "the object is too large for the store"
+	}
+
 	switch response.Code {
 	case "NoSuchBucket":
 		return "create the bucket, or correct bucket and pathStyle"
@@ -167,8 +206,6 @@ func remedyFor(response minio.ErrorResponse) string {
 		return "correct this host's clock"
 	case "AuthorizationHeaderMalformed", "PermanentRedirect", "InvalidRegion", "IllegalLocationConstraintException":
 		return "set region to the bucket's region"
-	case "EntityTooLarge":
-		return "raise the store's limit on uploads, and lower objectBytes"
 	case "BadDigest", "XAmzContentSHA256Mismatch":
 		return "the object was damaged on its way, and will be sent again"
 	}

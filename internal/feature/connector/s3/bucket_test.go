@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -12,6 +13,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -85,6 +87,63 @@ func TestAnExistingObjectIsKeptIfTheStoreCan(t *testing.T) {
 	})
 	require.NoError(t, openBucket(t, s3test.Keys(unconditional)).Put(t.Context(), retried))
 	require.Equal(t, retried.Body, fake.Objects()[testObject.Name])
+}
+
+func TestAnUploadIfAbsentWorksWithEveryStore(t *testing.T) {
+	t.Parallel()
+	fake := s3test.NewFake(t)
+	object := connector.Object{Name: "a", Body: []byte("body"), IfAbsent: true}
+	b := openBucket(t, s3test.Keys(fake.URL))
+	require.NoError(t, b.Put(t.Context(), object))
+	require.ErrorIs(t, b.Put(t.Context(), object), connector.ErrObjectExists)
+
+	for _, c := range []struct {
+		status, conditionalUploads int
+		code                       string
+	}{
+		{501, 1, "NotImplemented"},
+		{400, 1, "NotImplemented"},
+		{400, 2, "InvalidArgument"},
+		{404, 2, "NoSuchKey"},
+	} {
+		var conditional atomic.Int32
+		b := openBucket(t, s3test.Keys(serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("If-None-Match") != "" {
+				conditional.Add(1)
+				s3test.Refuse(w, c.status, c.code)
+				return
+			}
+			fake.ServeHTTP(w, r)
+		})))
+		require.NoError(t, b.Put(t.Context(), object))
+		require.NoError(t, b.Put(t.Context(), object))
+		require.EqualValues(t, c.conditionalUploads, conditional.Load(), c)
+	}
+}
+
+func TestOnlyADefiniteResponseIsARefusal(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		status            int
+		code              string
+		refused, tooLarge bool
+	}{
+		{400, "EntityTooLarge", true, true},
+		{413, "", true, true},
+		{403, "AccessDenied", true, false},
+		{408, "", false, false},
+		{409, "ConditionalRequestConflict", false, false},
+		{500, "InternalError", false, false},
+		{504, "", false, false},
+		{200, "AWebPage", false, false},
+	} {
+		endpoint := serve(t, func(w http.ResponseWriter, _ *http.Request) { s3test.Refuse(w, c.status, c.code) })
+		err := openBucket(t, s3test.Keys(endpoint)).Put(t.Context(), testObject)
+
+		refusal, refused := errors.AsType[*connector.RefusedError](err)
+		require.Equal(t, c.refused, refused, c)
+		require.Equal(t, c.tooLarge, refused && refusal.TooLarge, c)
+	}
 }
 
 func TestErrorsNameTheirRemedy(t *testing.T) {

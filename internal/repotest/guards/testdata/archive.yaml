@@ -6,7 +6,7 @@
   test: TestARetryRewritesTheSameObjectWhateverItsSettings
 
 - name: a retry chooses another name
-  file: internal/feature/connector/archive/write.go
+  file: internal/feature/connector/archive/upload.go
   old: "if plan.Name == \"\" {"
   new: "if true {"
   package: internal/feature/connector/archive
@@ -76,9 +76,9 @@
   test: TestARangeIsNotFilledFromARecreatedPartition
 
 - name: a retry drops expired messages
-  file: internal/feature/connector/archive/write.go
-  old: "KeepExisting: o.sum() != plan.Sum"
-  new: "KeepExisting: false"
+  file: internal/feature/connector/archive/upload.go
+  old: "KeepExisting = o.sum() != plan.Sum"
+  new: "KeepExisting = false"
   package: internal/feature/connector/archive
   test: TestARetryKeepsMessagesThatRetentionHasRemoved
 

@@ -26,7 +26,8 @@ type Lease struct {
 // Claim takes a partition if it is still as the scan saw it, and otherwise returns ErrLost.
 func Claim(ctx context.Context, env feature.Env, g Group, p Partition, length time.Duration) (*Lease, error) {
 	l := &Lease{env: env, group: g, partition: p.ID, holder: uuid.New()}
-	return l, l.write(ctx, "claim", p.ID, g.ID, l.holder, length.Seconds(), p.Archived, p.Plan.Name)
+	return l, l.write(ctx, "claim", p.ID, g.ID, l.holder, length.Seconds(), p.Archived, p.Plan.Name,
+		g.Name, p.CreatedAt, p.Start, p.End)
 }
 
 // Extend makes the lease end after length, which may be sooner than before.
@@ -37,6 +38,16 @@ func (l *Lease) Extend(ctx context.Context, length time.Duration) error {
 // Plan commits to an object. It must succeed after the messages were read and before every upload.
 func (l *Lease) Plan(ctx context.Context, p Plan) error {
 	return l.write(ctx, "plan", l.partition, l.group.Name, l.holder, p.Name, p.Start, p.End, p.Bytes, p.Sum)
+}
+
+// Drop forgets the plan. The caller must know that no upload of it has succeeded, or ever will.
+func (l *Lease) Drop(ctx context.Context) error {
+	return l.write(ctx, "drop", l.partition, l.group.Name, l.holder)
+}
+
+// Cut gives the plan an earlier end, and the size and sum that go with it. Its name stays.
+func (l *Lease) Cut(ctx context.Context, end, bytes, sum int64) error {
+	return l.write(ctx, "cut", l.partition, l.group.Name, l.holder, end, bytes, sum)
 }
 
 // Complete records that everything below end is archived, acknowledges it, and ends the lease.

@@ -13,7 +13,8 @@ with page as materialized (
 )
 select p.id, p.name, p.created_at, (select count(*) from page), w.due, c.committed is not null, coalesce(a.next_offset, 0),
        r.start, greatest(r.start, r.high), coalesce(s.bytes, 0), coalesce(a.object_name, ''), coalesce(a.object_start, 0),
-       coalesce(a.object_end, 0), coalesce(a.object_bytes, 0), coalesce(a.object_sum, 0), r.removed
+       coalesce(a.object_end, 0), coalesce(a.object_bytes, 0), coalesce(a.object_sum, 0), r.removed,
+       coalesce(c.committed + 1, 0)
 from page p
 left join lateral (select * from waggle.archive a where a.partition_id = p.id and a.group_name = $3 limit 1) a on true
 left join lateral (select c.committed from waggle.cursor c where c.partition_id = p.id and c.group_id = $2 limit 1) c on true

@@ -67,7 +67,9 @@ type Partition struct {
 	CreatedAt time.Time
 	// HasCursor is false until the group's start in this partition is fixed.
 	HasCursor bool
-	// Archived is the end of the last object. No offset below it is written again.
+	// Cursor is the group's next offset. A seek can put it beyond Archived.
+	Cursor int64
+	// Archived is the end of the last object, or of a planned one that has been cut. No new object begins below it.
 	Archived int64
 	// Start and End delimit the waiting messages, and Bytes estimates their size as lines.
 	Start, End, Bytes int64
@@ -76,6 +78,9 @@ type Partition struct {
 	// Plan must be carried out before any later message is archived.
 	Plan Plan
 }
+
+// IsCut reports whether the planned object was shortened, so that the store may hold a longer one under its name.
+func (p Partition) IsCut() bool { return p.Plan.Name != "" && p.Archived == p.Plan.End }
 
 // Query selects a page of partitions, by name.
 type Query struct {
@@ -102,7 +107,7 @@ func Scan(ctx context.Context, db pg.Tx, g Group, q Query) (due []Partition, nex
 	var isDue bool
 	columns := []any{
 		&p.ID, &p.Name, &p.CreatedAt, &scanned, &isDue, &p.HasCursor, &p.Archived, &p.Start, &p.End, &p.Bytes,
-		&p.Plan.Name, &p.Plan.Start, &p.Plan.End, &p.Plan.Bytes, &p.Plan.Sum, &p.Removed,
+		&p.Plan.Name, &p.Plan.Start, &p.Plan.End, &p.Plan.Bytes, &p.Plan.Sum, &p.Removed, &p.Cursor,
 	}
 	_, err = pgx.ForEachRow(rows, columns, func() error {
 		if isDue {
