@@ -19,6 +19,8 @@ const (
 	maxFetchWait      = 30_000
 	maxChangedEntries = 64
 	maxChangedLimit   = 1000
+	// maxFetchMillis is the end of the year 9999. It also refuses a time in microseconds.
+	maxFetchMillis = 253_402_300_799_999
 )
 
 // fetch is POST /api/v1/fetch: reads by offset, which move no cursor. Pop maintenance does not concern it.
@@ -84,8 +86,11 @@ func (s *Server) appendFetched(dst []byte, entry *broker.FetchEntry, answer *bro
 	if n := len(answer.Records); n > 0 {
 		implied = answer.Records[n-1].Offset + 1
 	}
-	if answer.Next > implied {
+	if answer.Next > implied || answer.Problem == broker.LogDiverged {
 		dst = appendCount(dst, `,"nextOffset":`, answer.Next)
+	}
+	if entry.Verify {
+		dst = appendCount(dst, `,"lastTs":`, answer.LastMillis)
 	}
 	return appendProblem(dst, answer.Problem)
 }
@@ -172,6 +177,12 @@ func readFetchEntry(fields object) (entry broker.FetchEntry, err error) {
 	if entry.Offset, err = fields.number("offset", 0, 0, math.MaxInt64); err != nil {
 		return entry, err
 	}
+	last, err := fields.number("lastTs", -1, 0, maxFetchMillis)
+	if err != nil {
+		return entry, err
+	}
+	entry.Verify, entry.LastMillis = last >= 0, max(last, 0)
+
 	bytes, err := fields.number("maxBytes", defaultFetchBytes, 0, math.MaxInt64)
 	entry.MaxBytes = int(min(max(bytes, 1), maxFetchBytes))
 	return entry, err

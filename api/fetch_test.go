@@ -34,6 +34,24 @@ func TestFetchRequestAndAnswer(t *testing.T) {
 	}
 }
 
+func TestFetchWithLastTs(t *testing.T) {
+	t.Parallel()
+	f := setup(t)
+	f.fetched = []broker.Fetched{{High: 9, Next: 2, LastMillis: 60, Problem: broker.LogDiverged}, {}}
+	w := f.do("POST", "/api/v1/fetch", `{"entries":[{"queue":"q","offset":5,"lastTs":70},{"queue":"r","lastTs":0}]}`)
+	f.requireJSON(w, http.StatusOK, `{"entries":[`+
+		`{"queue":"q","partition":"Default","records":[],"highWatermark":9,"logStartOffset":0,`+
+		`"nextOffset":2,"lastTs":60,"error":"LOG_DIVERGED"},`+
+		`{"queue":"r","partition":"Default","records":[],"highWatermark":0,"logStartOffset":0,"lastTs":0}]}`)
+	require.EqualValues(t, 70, f.fetches.Entries[0].LastMillis)
+
+	for _, value := range []string{"-1", `"now"`, "1900000000123456"} {
+		w := f.do("POST", "/api/v1/fetch", `{"entries":[{"queue":"q","lastTs":`+value+`}]}`)
+		require.Equal(t, http.StatusBadRequest, w.Code)
+		require.Contains(t, w.Body.String(), "entries[0].lastTs must be an integer")
+	}
+}
+
 func TestChangedRequestAndAnswer(t *testing.T) {
 	t.Parallel()
 	f := setup(t)

@@ -27,6 +27,10 @@ type FetchEntry struct {
 	Partition string
 	Offset    int64
 	MaxBytes  int
+	// Verify asks for LogDiverged if the records below Offset are no longer those that the reader has seen.
+	Verify bool
+	// LastMillis is the Fetched.LastMillis that came with Offset, or zero if the reader has none. It needs Verify.
+	LastMillis int64
 }
 
 // FetchProblem says why an entry brought nothing.
@@ -36,6 +40,9 @@ type FetchProblem string
 const (
 	UnknownTopic     FetchProblem = "UNKNOWN_TOPIC_OR_PARTITION"
 	OffsetOutOfRange FetchProblem = "OFFSET_OUT_OF_RANGE"
+	// LogDiverged means that the log has lost records that the reader has seen, and may have reused their offsets.
+	// Fetched.Next is where to read again.
+	LogDiverged FetchProblem = "LOG_DIVERGED"
 )
 
 // Fetched answers an entry at the same index. High is the offset that the next record will get, Start the lowest retained
@@ -47,6 +54,9 @@ type Fetched struct {
 	Problem FetchProblem
 	// Next is the offset at which to continue: after the last record, and after any removed records that were passed.
 	Next int64
+	// LastMillis is when the last record before Next was appended, in Unix milliseconds. It is set only for an entry
+	// with Verify, and is zero if it is unknown.
+	LastMillis int64
 }
 
 // FetchedRecord is a message and its place.
@@ -155,9 +165,13 @@ func enough(answers []Fetched, bytes int) bool {
 // for the same offset forever. It moves the offsets of empty entries, so that a long poll passes such records once.
 func (b *Broker) fetchPastRemoved(ctx context.Context, req FetchRequest) ([]Fetched, error) {
 	for round := 1; ; round++ {
+		history := b.db.History()
 		answers, err := b.fetchOnce(ctx, req)
 		if err != nil {
 			return nil, err
+		}
+		if history != b.db.History() { // IDs and offsets that one server has confirmed mean nothing on the next
+			continue
 		}
 
 		found, more := false, false
@@ -166,11 +180,11 @@ func (b *Broker) fetchPastRemoved(ctx context.Context, req FetchRequest) ([]Fetc
 			if len(answer.Records) > 0 {
 				found = true
 			} else if answer.Problem == "" {
-				entry.Offset = answer.Next
+				entry.Offset, entry.LastMillis = answer.Next, answer.LastMillis
 				more = more || answer.Next < answer.High
 			}
 		}
-		if found || !more || round == fetchRounds {
+		if found || !more || round >= fetchRounds {
 			return answers, nil
 		}
 	}
@@ -190,14 +204,17 @@ func (b *Broker) fetchOnce(ctx context.Context, req FetchRequest) ([]Fetched, er
 	if err != nil {
 		return nil, err
 	}
-	ids := make([]int64, len(found))
+	ids, verified := make([]int64, len(found)), make([]int64, len(found))
 	for i := range found {
 		ids[i] = found[i].Partition
+		if req.Entries[i].Verify {
+			verified[i] = req.Entries[i].Offset
+		}
 		if found[i].EverCompacted {
 			b.tail.MarkCompacted(found[i].Queue)
 		}
 	}
-	marks, err := b.db.FetchMarks(ctx, ids)
+	marks, err := b.db.FetchMarksAt(ctx, ids, verified)
 	if err != nil {
 		return nil, err
 	}
@@ -206,7 +223,14 @@ func (b *Broker) fetchOnce(ctx context.Context, req FetchRequest) ([]Fetched, er
 	for i := range answers {
 		entry, answer := &req.Entries[i], &answers[i]
 		answer.High, answer.Start, answer.Next = marks[i].High, marks[i].Start, entry.Offset
+		if entry.Verify && found[i].Queue != 0 {
+			if err := b.verifyPosition(ctx, ids[i], marks[i], entry, answer); err != nil {
+				return nil, err
+			}
+		}
+
 		switch {
+		case answer.Problem != "":
 		case found[i].Queue == 0:
 			answer.Problem = UnknownTopic
 		case entry.Offset < answer.Start || entry.Offset > answer.High:
@@ -250,6 +274,73 @@ func (b *Broker) fetchOnce(ctx context.Context, req FetchRequest) ([]Fetched, er
 	return answers, nil
 }
 
+// verifyPosition sets the answer's LastMillis, or LogDiverged and the offset to go back to.
+//
+// Append times do not fall within a partition. So a record below the reader's offset that is newer than the last one
+// that it read was appended after the log had lost its end.
+func (b *Broker) verifyPosition(
+	ctx context.Context, partition int64, marks pg.Marks, entry *FetchEntry, answer *Fetched,
+) error {
+	if entry.Offset <= marks.Start { // no retained record can be skipped
+		answer.LastMillis = entry.LastMillis
+		if entry.LastMillis == 0 && entry.Offset == marks.Start {
+			answer.LastMillis = unixMillis(marks.Before)
+		}
+		return nil
+	}
+
+	stored, isBeyond := unixMillis(marks.Before), entry.Offset > marks.High
+	if !isBeyond && (entry.LastMillis == 0 || entry.LastMillis == stored) {
+		answer.LastMillis = stored
+		return nil
+	}
+	if entry.LastMillis == 0 {
+		return nil // OffsetOutOfRange, because nothing tells how far to go back
+	}
+
+	// An older record in the place of the last one means that the new server's clock is behind, so times are no guide.
+	rewind := marks.Start
+	if isBeyond || stored > entry.LastMillis {
+		var err error
+		end, since := min(entry.Offset, marks.High), time.UnixMilli(entry.LastMillis+1)
+		rewind, err = b.db.FetchRewind(ctx, partition, marks.Start, end, since)
+		if err != nil {
+			return err
+		}
+	}
+
+	if rewind == entry.Offset { // only removed records are newer, as after a merge by compaction
+		answer.LastMillis = stored
+		return nil
+	}
+
+	answer.Problem, answer.Next = LogDiverged, rewind
+	if rewind > marks.Start {
+		there, err := b.db.FetchMarksAt(ctx, []int64{partition}, []int64{rewind})
+		if err != nil {
+			return err
+		}
+		answer.LastMillis = unixMillis(there[0].Before)
+	}
+	return nil
+}
+
+// unixMillis returns zero for the zero time.
+func unixMillis(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixMilli()
+}
+
+// pass moves an answer past the record at an offset.
+func (f *Fetched) pass(entry *FetchEntry, offset int64, createdAt time.Time) {
+	f.Next = offset + 1
+	if entry.Verify {
+		f.LastMillis = createdAt.UnixMilli()
+	}
+}
+
 // fetchPartition reads segments until the entry has what it may have. What comes before one that cannot be opened is in the
 // answer.
 func (b *Broker) fetchPartition(ctx context.Context, p *partition, segments []pg.Segment, entry *FetchEntry, answer *Fetched, left *int) error {
@@ -282,7 +373,7 @@ func (b *Broker) fetchPartition(ctx context.Context, p *partition, segments []pg
 			answer.High = max(answer.High, s.End())
 			for at := max(s.Base, entry.Offset); at < s.End(); at++ {
 				if s.Segment.Removed(int(at - s.Base)) {
-					answer.Next = at + 1
+					answer.pass(entry, at, s.CreatedAt)
 					continue
 				}
 				m, err := messageAt(s.Segment, int(at-s.Base), s.CreatedAt, at, p.id)
@@ -298,7 +389,7 @@ func (b *Broker) fetchPartition(ctx context.Context, p *partition, segments []pg
 				taken += m.size()
 				*left -= m.size()
 				answer.Records = append(answer.Records, FetchedRecord{Offset: at, Message: m})
-				answer.Next = at + 1
+				answer.pass(entry, at, s.CreatedAt)
 			}
 		}
 	}

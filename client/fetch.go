@@ -31,16 +31,74 @@ type Fetched struct {
 	// Next is the offset for the following fetch. It is also past the messages that compaction has removed, so a page
 	// without records can advance it.
 	Next int64
+	// Position is where the following FetchFrom continues. Fetch leaves it zero.
+	Position Position
+	// Rewound says that the log has lost records that were read before, as in a database failover. The page then has no
+	// records, and Position has moved back to the first offset that may hold another record now.
+	Rewound bool
+}
+
+// Position is a reader's place in a partition. Store both fields. To begin, set only Offset.
+type Position struct {
+	// Offset is the next offset to read.
+	Offset int64 `json:"offset"`
+	// LastMillis is when the record before Offset was appended, in Unix milliseconds, or zero if that is unknown.
+	LastMillis int64 `json:"lastTs"`
 }
 
 // Fetch reads about a megabyte of a partition from an offset on, without consuming it. An offset outside the retained range, or an
-// unknown partition, yields no records.
+// unknown partition, yields no records. A reader that keeps its place between calls should use FetchFrom.
 func (c *Client) Fetch(ctx context.Context, queue, partition string, offset int64) (Fetched, error) {
-	type request struct {
-		Queue     string `json:"queue"`
-		Partition string `json:"partition"`
-		Offset    int64  `json:"offset"`
+	page, _, err := c.fetch(ctx, fetchRequest{Queue: queue, Partition: partition, Offset: offset})
+	return page, err
+}
+
+// FetchFrom is Fetch for a reader that must not skip records when the log loses its end and reuses the offsets. Pass
+// each page's Position to the next call. It moves up to Start if retention has removed the records in between.
+//
+// A broker before 0.5.0 shows the loss only while the log ends below the position. The reader then returns to Start.
+func (c *Client) FetchFrom(ctx context.Context, queue, partition string, from Position) (Fetched, error) {
+	request := fetchRequest{Queue: queue, Partition: partition, Offset: from.Offset, LastMillis: &from.LastMillis}
+	page, verdict, err := c.fetch(ctx, request)
+	if err != nil {
+		return Fetched{}, err
 	}
+
+	page.Position = Position{Offset: page.Next}
+	last := len(page.Records) - 1
+	switch {
+	case verdict.Problem == "OFFSET_OUT_OF_RANGE":
+		page.Position, page.Rewound = Position{Offset: page.Start}, from.Offset > page.End
+	case verdict.Problem == "LOG_DIVERGED" && verdict.LastMillis != nil:
+		page.Position, page.Rewound = Position{Offset: verdict.Next, LastMillis: *verdict.LastMillis}, true
+	case verdict.Problem == "" && verdict.LastMillis != nil:
+		page.Position.LastMillis = *verdict.LastMillis
+	case page.Next == from.Offset:
+		page.Position = from
+	case last >= 0 && page.Next == page.Records[last].Offset+1:
+		page.Position.LastMillis = page.Records[last].CreatedAt.UnixMilli()
+	}
+
+	page.Next = page.Position.Offset
+	return page, nil
+}
+
+// fetchRequest is one entry of a fetch.
+type fetchRequest struct {
+	Queue      string `json:"queue"`
+	Partition  string `json:"partition"`
+	Offset     int64  `json:"offset"`
+	LastMillis *int64 `json:"lastTs,omitempty"`
+}
+
+// fetchVerdict is what a response says about the requested position.
+type fetchVerdict struct {
+	Problem    string `json:"error"`
+	Next       int64  `json:"nextOffset"`
+	LastMillis *int64 `json:"lastTs"`
+}
+
+func (c *Client) fetch(ctx context.Context, request fetchRequest) (Fetched, fetchVerdict, error) {
 	type response struct {
 		Records []struct {
 			Record
@@ -51,19 +109,19 @@ func (c *Client) Fetch(ctx context.Context, queue, partition string, offset int6
 		} `json:"records"`
 		Start int64 `json:"logStartOffset"`
 		End   int64 `json:"highWatermark"`
-		Next  int64 `json:"nextOffset"`
+		fetchVerdict
 	}
-	got, _, err := postEntry[response](ctx, c, "/api/v1/fetch", queue, request{queue, partition, offset})
-	page := Fetched{Start: got.Start, End: got.End, Next: max(offset, got.Next)}
+	got, _, err := postEntry[response](ctx, c, "/api/v1/fetch", request.Queue, request)
+	page := Fetched{Start: got.Start, End: got.End, Next: max(request.Offset, got.Next)}
 	for _, r := range got.Records {
 		r.Data, r.CreatedAt = r.Payload, time.Time(r.Time)
 		if err := r.setKeyAndHeaders(r.Key, r.Headers); err != nil {
-			return Fetched{}, err
+			return Fetched{}, fetchVerdict{}, err
 		}
 		page.Records = append(page.Records, r.Record)
 		page.Next = max(page.Next, r.Offset+1)
 	}
-	return page, err
+	return page, got.fetchVerdict, err
 }
 
 // fetchTime is Unix milliseconds, or an RFC 3339 string from a broker with --strict-queen.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 )
 
 // Resolved is what a queue's and a partition's name stand for; 0 where there is none.
@@ -45,21 +46,44 @@ func (d *DB) FetchResolve(ctx context.Context, tenant uuid.UUID, queues, partiti
 type Marks struct {
 	Start int64
 	High  int64
+	// Before is when the record before the offset given to FetchMarksAt was appended, or zero if that is unknown.
+	Before time.Time
 }
 
 // FetchMarks reads the ends of the partitions, at the same index; both are 0 where nothing was ever written.
 func (d *DB) FetchMarks(ctx context.Context, partitions []int64) ([]Marks, error) {
-	rows, err := d.pool.Query(ctx, statement("fetch_marks"), partitions)
+	return d.FetchMarksAt(ctx, partitions, nil)
+}
+
+// FetchMarksAt is FetchMarks that also sets Marks.Before for each partition that has a positive offset at its index.
+func (d *DB) FetchMarksAt(ctx context.Context, partitions, offsets []int64) ([]Marks, error) {
+	rows, err := d.pool.Query(ctx, statement("fetch_marks"), partitions, offsets)
 	if err != nil {
 		return nil, fmt.Errorf("read watermarks: %w", err)
 	}
 	out := make([]Marks, len(partitions))
 	var i int
 	var m Marks
-	if _, err = pgx.ForEachRow(rows, []any{&i, &m.Start, &m.High}, func() error { out[i] = m; return nil }); err != nil {
+	var before pgtype.Timestamptz
+	_, err = pgx.ForEachRow(rows, []any{&i, &m.Start, &m.High, &before}, func() error {
+		m.Before = before.Time
+		out[i] = m
+		return nil
+	})
+	if err != nil {
 		return nil, fmt.Errorf("read watermarks: %w", err)
 	}
 	return out, nil
+}
+
+// FetchRewind returns the first offset from start up to end whose segment has a body and was appended at or after
+// since. It returns end if there is none.
+func (d *DB) FetchRewind(ctx context.Context, partition, start, end int64, since time.Time) (int64, error) {
+	found, err := collect(ctx, d.pool, "fetch_rewind", pgx.RowTo[int64], partition, start, end, since)
+	if err != nil || len(found) == 0 {
+		return end, err
+	}
+	return found[0], nil
 }
 
 // FetchSegments returns, at the index of each partition, the segments from its offset on that hold about so many bytes of
