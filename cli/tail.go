@@ -39,7 +39,7 @@ func (c *tailCmd) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	defer cl.Close()
-	t := &tailer{tailCmd: c, client: cl, out: s.Stdout, log: s.Stderr, next: map[string]int64{}}
+	t := &tailer{tailCmd: c, client: cl, out: s.Stdout, log: s.Stderr, next: map[string]client.Position{}}
 	if writesToTerminal(s.Stdout) {
 		t.out = escapingWriter{s.Stdout}
 	}
@@ -67,8 +67,8 @@ type tailer struct {
 	*tailCmd
 	client   *client.Client
 	out, log io.Writer
-	// next is the first unread offset of each partition, and since the time from which changes are unread.
-	next  map[string]int64
+	// next is the first unread position of each partition, and since the time from which changes are unread.
+	next  map[string]client.Position
 	since time.Time
 }
 
@@ -86,7 +86,7 @@ func (t *tailer) printRecent(ctx context.Context) error {
 	slices.SortStableFunc(partitions, func(a, b client.PartitionRange) int { return b.WrittenAt.Compare(a.WrittenAt) })
 	var recent []tailLine
 	for _, p := range partitions {
-		t.next[p.Name] = p.Last + 1
+		t.next[p.Name] = endOf(p)
 		if t.Lines == 0 || len(recent) == t.Lines && !p.WrittenAt.Truncate(time.Millisecond).After(recent[0].CreatedAt) {
 			continue
 		}
@@ -117,7 +117,7 @@ func (t *tailer) readLast(ctx context.Context, p client.PartitionRange) ([]tailL
 		}
 
 		from := p.Last + 1 - span
-		if err := t.read(ctx, p, from, keepLast); err != nil {
+		if err := t.read(ctx, p, client.Position{Offset: from}, keepLast); err != nil {
 			return nil, err
 		}
 		if len(lines) == t.Lines || from <= p.Start {
@@ -149,11 +149,12 @@ func (t *tailer) printNew(ctx context.Context) error {
 	partitions, err := t.changed(ctx)
 	for _, p := range partitions {
 		from, seen := t.next[p.Name]
-		if from > p.Last+1 { // the partition was deleted and created again
-			from = 0
+		if from == endOf(p) {
+			continue
 		}
-		if seen && from < p.Start {
-			printf(t.log, "waggle: %d messages of partition %s were removed before they could be read\n", p.Start-from, p.Name)
+		if seen && from.Offset < p.Start {
+			const format = "waggle: %d messages of partition %s were removed before they could be read\n"
+			printf(t.log, format, p.Start-from.Offset, p.Name)
 		}
 		if err := t.read(ctx, p, from, t.print); err != nil {
 			return err
@@ -162,27 +163,42 @@ func (t *tailer) printNew(ctx context.Context) error {
 	return err
 }
 
-// read passes on the partition's retained messages from an offset on.
-func (t *tailer) read(ctx context.Context, p client.PartitionRange, from int64, each func(tailLine) error) error {
-	for from = max(from, p.Start); from <= p.Last; {
-		page, err := t.client.Fetch(ctx, t.Queue, p.Name, from)
+// endOf returns the position after a partition's newest message.
+func endOf(p client.PartitionRange) client.Position {
+	return client.Position{Offset: p.Last + 1, LastMillis: p.WrittenAt.UnixMilli()}
+}
+
+// read passes on the partition's retained messages from a position on. It fetches at least once, so that the broker
+// verifies a position at or beyond the end.
+func (t *tailer) read(
+	ctx context.Context, p client.PartitionRange, from client.Position, each func(tailLine) error,
+) error {
+	if from.Offset < p.Start {
+		from = client.Position{Offset: p.Start}
+	}
+
+	for {
+		page, err := t.client.FetchFrom(ctx, t.Queue, p.Name, from)
 		if err != nil {
 			return err
 		}
-		next := max(page.Next, page.Start)
-		if next <= from {
-			break
+		if page.Rewound {
+			const format = "waggle: partition %s went back from offset %d to %d: it was created again, or the " +
+				"database lost messages in a failover or restore\n"
+			printf(t.log, format, p.Name, from.Offset, page.Next)
 		}
+
 		for _, record := range page.Records {
 			if err := each(tailLine{t.Queue, p.Name, record}); err != nil {
 				return err
 			}
-			t.next[p.Name] = record.Offset + 1
 		}
-		from = next
+		t.next[p.Name] = page.Position
+		if page.Next == from.Offset || page.Next > p.Last {
+			return nil
+		}
+		from = page.Position
 	}
-	t.next[p.Name] = from
-	return nil
 }
 
 func (t *tailer) print(line tailLine) error {

@@ -25,6 +25,8 @@ type checkpoint struct {
 	Pages int `json:"pages,omitempty"`
 	// Compacted counts the offsets between the runs that compaction had removed at the source.
 	Compacted int64 `json:"compacted,omitempty"`
+	// Last is the source position after the last copied message. Releases before 0.5.0 drop it when they write.
+	Last client.Position `json:"last,omitzero"`
 
 	key     string
 	version int64
@@ -90,6 +92,14 @@ func (c *checkpoint) ends() (source, target int64) {
 	}
 	last := c.Runs[len(c.Runs)-1]
 	return last.Source + last.Count, last.Target + last.Count
+}
+
+// position returns the source position at which the copy continues.
+func (c *checkpoint) position() client.Position {
+	if next, _ := c.ends(); next != c.Last.Offset {
+		return client.Position{Offset: next}
+	}
+	return c.Last
 }
 
 func (c *checkpoint) add(offset int64) {

@@ -46,25 +46,43 @@ func (q *Queue) resume(ctx context.Context, r client.PartitionRange, reached fun
 	if err != nil {
 		return err
 	}
-	next, _ := c.ends()
-	for next = max(next, r.Start); ; {
-		if reached(next); next > r.Last {
-			return nil
-		}
-		page, err := q.From.Fetch(ctx, q.Name, r.Name, next)
+
+	from := c.position()
+	if from.Offset < r.Start {
+		from = client.Position{Offset: r.Start}
+	}
+	reached(from.Offset)
+	if from == (client.Position{Offset: r.Last + 1, LastMillis: r.WrittenAt.UnixMilli()}) {
+		return nil
+	}
+
+	for { // at least once, so that the source verifies a position at or beyond the end
+		page, err := q.From.FetchFrom(ctx, q.Name, r.Name, from)
 		if err != nil {
 			return err
 		}
-		if len(page.Records) == 0 && max(page.Start, page.Next) <= next {
-			return fmt.Errorf("the source returned no message at offset %d; check its log for unreadable data", next)
+		if copied, _ := c.ends(); page.Rewound && page.Next < copied {
+			const format = "the source has lost the copied messages from offset %d on, in a failover or restore or " +
+				"because the partition was created again; delete the target queue and copy again"
+			return fmt.Errorf(format, page.Next)
 		}
+		if page.Next == from.Offset && from.Offset <= r.Last {
+			const format = "the source returned no message at offset %d; check its log for unreadable data"
+			return fmt.Errorf(format, from.Offset)
+		}
+
 		checked := q.dropUnchecked(page.Records, r)
 		for rest := checked; len(rest) > 0; {
 			if rest, err = q.push(ctx, r.Name, c, rest, page.Start); err != nil {
 				return err
 			}
 		}
-		next = max(page.Next, page.Start) // beyond the range if records were dropped
+
+		from = page.Position // beyond the range if records were dropped
+		reached(from.Offset)
+		if from.Offset > r.Last {
+			return nil
+		}
 	}
 }
 
@@ -86,6 +104,7 @@ func (q *Queue) push(
 		seen[transactionID(r)] = true
 		c.noteCompacted(r.Offset, sourceStart)
 		c.add(r.Offset)
+		c.Last = client.Position{Offset: r.Offset + 1, LastMillis: r.CreatedAt.UnixMilli()}
 
 		item := itemOf(q.Name, r)
 		item.Partition, item.TransactionID = partition, transactionID(r)
