@@ -89,7 +89,8 @@ func (g *groupChanges) add(index int, change SQSHandleChange, receipt wireid.Rec
 	g.changes = append(g.changes, delivery.Change{
 		Partition: receipt.Partition, Offset: receipt.Offset, Lease: receipt.Lease,
 		Settle: change.Delete, Remaining: change.Visibility,
-		Latest: time.UnixMilli(receipt.ReceivedAt).Add(maxSQSLease),
+		Received: time.UnixMilli(receipt.ReceivedAt),
+		Latest:   time.UnixMilli(receipt.ReceivedAt).Add(maxSQSLease),
 	})
 }
 

@@ -15,6 +15,8 @@ type Change struct {
 	Offset int64
 	// Lease is the lease of the delivery.
 	Lease uuid.UUID
+	// Received is when the delivery was made, to the millisecond, or zero if that is unknown.
+	Received time.Time
 	// Settle completes the message.
 	Settle bool
 	// Remaining is the time from now after which the lease on this message ends, unless Settle is set.
@@ -66,6 +68,8 @@ func (r *rules) changeOne(change *Change) Standing {
 	switch {
 	case m == nil:
 		return NotOpen
+	case m.lease != change.Lease && change.predates(m):
+		return Superseded
 	case m.lease != change.Lease && !m.wasGivenBack():
 		return Superseded
 	case !m.leased && r.keyed:
@@ -90,6 +94,11 @@ func (r *rules) changeOne(change *Change) Standing {
 	r.hastened = r.hastened || next.due < m.due
 	r.update(m, next)
 	return Changed
+}
+
+// predates reports whether the delivery was of another message, whose offset m has taken after a failover.
+func (c *Change) predates(m *message) bool {
+	return !c.Received.IsZero() && c.Received.UnixMilli() < time.UnixMicro(m.firstDelivered).UnixMilli()
 }
 
 // wasGivenBack reports whether the latest lease was undone. The delivery before it is then the latest, but its lease is

@@ -167,3 +167,22 @@ func TestASplitKeyIsDeliveredUpToItsFirstLease(t *testing.T) {
 		require.Equal(t, want, got)
 	}
 }
+
+func TestAReceiptOfALostMessageDoesNotSettleItsSuccessor(t *testing.T) {
+	t.Parallel()
+	s := newSim(t, false, 2)
+	s.push(1, "")
+	received := s.now.Truncate(time.Millisecond)
+	expired, _ := s.claim(1)
+	s.now = s.now.Add(time.Minute)
+	unwanted, _ := s.claim(1)
+	s.round(0, func(r *rules) bool {
+		r.release(unwanted)
+		return true
+	})
+
+	standing, _ := s.change(Change{Partition: 1, Lease: uuid.New(), Received: received.Add(-time.Second), Settle: true})
+	require.Equal(t, Superseded, standing)
+	standing, _ = s.change(Change{Partition: 1, Lease: expired, Received: received, Settle: true})
+	require.Equal(t, Changed, standing)
+}
