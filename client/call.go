@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -62,6 +63,8 @@ type call struct {
 	alive time.Duration
 	// wrote, when set, counts how often it was sent to one broker.
 	wrote *atomic.Int32
+	// itemsLock, when set, guards the items of a push, and is held by its caller; see releaseItems.
+	itemsLock *sync.Mutex
 }
 
 // answer is a 2xx answer. Body is empty for 204.

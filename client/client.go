@@ -102,6 +102,7 @@ func New(config Config) (*Client, error) {
 		}
 		c.servers = append(c.servers, &server{base: base.String(), host: base.Hostname(), shown: base.Redacted()})
 	}
+	c.config.URLs = nil // the caller's slice
 	if c.http == nil {
 		c.owned = newTransport()
 		c.http = &http.Client{Transport: c.owned, CheckRedirect: refuseRedirect}

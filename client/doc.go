@@ -18,6 +18,8 @@
 //   - AckAndPop is retried like Pop.
 //   - Ack, AckBatch, Extend, Configure (without IfVersion), ConfigureGroup, DeleteQueue and all reads are retried.
 //
+// No call keeps or reads a caller's buffer, map or slice after it has returned, even after a timeout.
+//
 // A request rejected by a broker returns an *Error. If no broker is reachable, it returns an *UnreachableError.
 // Both work with errors.Is; see ErrUnavailable. Outside a Stream, payloads are raw JSON.
 package client

@@ -46,9 +46,9 @@ func KVGetMany(namespace string, keys ...string) KVOp {
 	return KVOp{Op: "getMany", Namespace: namespace, Keys: append([]string{}, keys...)}
 }
 
-// KVPut sets a key, which does not expire unless WithTTL is used.
+// KVPut sets a key, which does not expire unless WithTTL is used. It copies the value.
 func KVPut(namespace, key string, value json.RawMessage) KVOp {
-	return KVOp{Op: "put", Namespace: namespace, Key: key, Value: orNull(value), Forever: true}
+	return KVOp{Op: "put", Namespace: namespace, Key: key, Value: orNull(slices.Clone(value)), Forever: true}
 }
 
 // KVDelete removes a key.

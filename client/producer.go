@@ -26,9 +26,15 @@ type producer struct {
 	queue  string
 	// delayed is set if all items have a delay, and otherwise none has. Delayed items are never spooled.
 	delayed bool
-	// items and spooled belong to the flushing goroutine.
-	items   []Item
+	// spooled belongs to the flushing goroutine.
 	spooled spooled
+
+	// reading guards what follows, and the items of the sends that have been taken. The flushing goroutine holds it
+	// except while it waits for an HTTP response or a retry.
+	reading sync.Mutex
+	// attempted are the sends of the running attempt, and items are all their items.
+	attempted []*send
+	items     []Item
 
 	mu       sync.Mutex // guards what follows
 	waiting  []*send
@@ -61,6 +67,13 @@ func (p *producer) send(ctx context.Context, items []Item) error {
 	if len(items) == 0 || ctx.Err() != nil {
 		return ctx.Err()
 	}
+
+	// An embedded broker reads the items at any time during its push, so they cannot be replaced later.
+	isEmbedded := p.client.config.Direct != nil
+	if isEmbedded && ctx.Done() != nil {
+		detachAll(items)
+	}
+
 	s := &send{ctx: ctx, deadline: time.Now().Add(sendTimeout), items: items, done: make(chan error, 1)}
 	p.mu.Lock()
 	if p.waiting = append(p.waiting, s); !p.flushing {
@@ -73,17 +86,48 @@ func (p *producer) send(ctx context.Context, items []Item) error {
 		return err
 	case <-ctx.Done():
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if at := slices.Index(p.waiting, s); at >= 0 {
-		p.waiting = slices.Delete(p.waiting, at, at+1)
+
+	if p.withdraw(s) {
 		return ctx.Err()
+	}
+	if !isEmbedded {
+		p.abandon(s)
 	}
 	return fmt.Errorf("%w: %w", ErrOutcomeUnknown, ctx.Err())
 }
 
+// withdraw removes a send unless it has been taken, and reports whether it did.
+func (p *producer) withdraw(s *send) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	at := slices.Index(p.waiting, s)
+	if at < 0 {
+		return false
+	}
+	p.waiting = slices.Delete(p.waiting, at, at+1)
+	return true
+}
+
+// abandon lets the caller of a send that has been taken return. The items may still be encoded again, so they get
+// memory of their own. A send that runs to its end needs no such copy.
+func (p *producer) abandon(s *send) {
+	p.reading.Lock()
+	defer p.reading.Unlock()
+
+	detachAll(s.items)
+	offset := 0
+	for _, other := range p.attempted {
+		if other == s {
+			copy(p.items[offset:], s.items)
+		}
+		offset += len(other.items)
+	}
+}
+
 func (p *producer) flush() {
 	for batch := p.take(); len(batch) > 0; batch = p.take() {
+		p.reading.Lock()
 		partition := strconv.Itoa(rand.IntN(spreadPartitions))
 		for _, s := range batch {
 			for i := range s.items {
@@ -93,6 +137,7 @@ func (p *producer) flush() {
 			}
 		}
 		p.deliver(batch)
+		p.reading.Unlock()
 	}
 }
 
@@ -124,7 +169,10 @@ func (p *producer) deliver(batch []*send) {
 			}
 			return
 		}
+
+		p.reading.Unlock()
 		time.Sleep(backoff.Next())
+		p.reading.Lock()
 	}
 }
 
@@ -135,7 +183,10 @@ func (p *producer) attempt(batch []*send) error {
 		p.items = append(p.items, s.items...)
 	}
 	defer clear(p.items)
+
+	p.attempted = batch
 	results, err := p.pushInOrder(p.items)
+	p.attempted = nil
 	if err != nil {
 		return err
 	}

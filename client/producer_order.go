@@ -1,11 +1,9 @@
 package client
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"net/http"
 	"time"
 
@@ -74,8 +72,7 @@ func (s *spooled) note(from origin, items []Item, results []PushResult) {
 		switch results[i].Status {
 		case Buffered:
 			item := items[i]
-			item.Payload, item.Headers = bytes.Clone(item.Payload), maps.Clone(item.Headers)
-			item.Bytes, item.Wire = bytes.Clone(item.Bytes), item.Wire.Clone()
+			item.detach()
 			buffered = append(buffered, item)
 		case Queued, Duplicate: // the broker has replayed the queue
 			*s = spooled{}
@@ -113,7 +110,7 @@ func (p *producer) move() error {
 
 // pushTo fills in only the status, cause and timer key of each result.
 func (p *producer) pushTo(to origin, items []Item) ([]PushResult, origin, error) {
-	k := call{key: p.queue, first: to.base, ifBroker: to.instance, compact: true}
+	k := call{key: p.queue, first: to.base, ifBroker: to.instance, compact: true, itemsLock: &p.reading}
 	got, err := p.client.sendPush(context.Background(), k, items)
 	for try := 1; try < brokerTries && isOtherBroker(err); try++ {
 		got, err = p.client.sendPush(context.Background(), k, items)

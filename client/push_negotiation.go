@@ -74,6 +74,9 @@ func (c *Client) sendCompactPush(ctx context.Context, k call, items []Item) (got
 	if err != nil {
 		return nil, err
 	}
+
+	retake := k.releaseItems()
+	defer retake()
 	return c.do(ctx, k)
 }
 
@@ -82,7 +85,11 @@ func (c *Client) sendJSONPush(ctx context.Context, k call, items []Item) (got *a
 	if err != nil {
 		return nil, err
 	}
-	if needsWire(items) {
+	hasWire := needsWire(items)
+
+	retake := k.releaseItems()
+	defer retake()
+	if hasWire {
 		if err := c.requireWire(ctx); err != nil {
 			return nil, err
 		}

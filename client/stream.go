@@ -43,6 +43,7 @@ func NewStreamWithCodec[T any](c *Client, queue string, codec Codec[T], options 
 	s.delayed = producer{client: c, queue: queue, delayed: true}
 	s.codec = codec
 	_, s.writesJSON = codec.(JSONWriter)
+	s.defaults.detach()
 	s.defaults.TransactionID = ""
 	s.defaults.fromStream = true
 	return s
@@ -84,9 +85,11 @@ func WithHeader(name, value string) SendOption {
 // header.
 func (s *Stream[T]) Item(ctx context.Context, value T, options ...SendOption) (item Item, err error) {
 	item = s.defaults
+	item.detach()
 	if trace.SpanContextFromContext(ctx).IsValid() {
-		item.Headers = map[string]string{}
-		maps.Copy(item.Headers, s.defaults.Headers)
+		if item.Headers == nil {
+			item.Headers = map[string]string{}
+		}
 		propagation.TraceContext{}.Inject(ctx, propagation.MapCarrier(item.Headers))
 	}
 	if len(options) > 0 {
@@ -118,6 +121,7 @@ func (s *Stream[T]) Send(ctx context.Context, value T, options ...SendOption) er
 }
 
 // SendItems sends several results of Item in order. After an error, the items of some partitions may have been stored.
+// The caller may reuse the items' memory as soon as it returns, also after a timeout.
 func (s *Stream[T]) SendItems(ctx context.Context, items ...Item) error {
 	items = slices.Clone(items)
 	id := append(make([]byte, 0, 32), s.idPrefix...)

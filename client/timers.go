@@ -41,7 +41,9 @@ type TimerOp struct {
 
 // TimerAt delivers the item at a time, at most 90 days ahead. It replaces the queue's timer with the same key. An empty key selects the
 // item's transaction ID, which is generated if it is empty too. The item's own Delay and DeliverAt are not used.
+// The result shares no memory with the item.
 func TimerAt(timerKey string, at time.Time, item Item) TimerOp {
+	item.detach()
 	id := cmp.Or(item.TransactionID, uuid.NewString())
 	data, wire, err := item.jsonForm()
 	return TimerOp{Op: "schedule", DeliverAt: at, invalid: err, TimerMessage: TimerMessage{

@@ -86,6 +86,7 @@ type Node struct {
 
 // New checks the configuration. Nothing is started or opened.
 func New(config Config, logger *zap.Logger) (*Node, error) {
+	config.copyLists()
 	if err := config.Validate(); err != nil {
 		return nil, err
 	}

@@ -31,7 +31,9 @@ type Queue struct {
 // Serve describes a queue for RunPool, with priority 0 and weight 1. Its Delivery must be PerKey or PerMessage.
 // Its Concurrency, if set, is the most handlers of the pool that it may use. All other options apply to it alone.
 func Serve(config Config, handlers ...Handler) Queue {
-	return Queue{config: config, handlers: handlers, weight: 1}
+	config.Topics = slices.Clone(config.Topics)
+	config.Middleware = slices.Clone(config.Middleware)
+	return Queue{config: config, handlers: slices.Clone(handlers), weight: 1}
 }
 
 // WithPriority returns the queue with another priority. A free handler goes to a queue only if no queue with a higher
