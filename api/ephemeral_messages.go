@@ -40,11 +40,14 @@ func (e *ephemeralRequest) elements(field string, read func(*fieldReader)) {
 }
 
 func (e *ephemeralRequest) push() error {
+	e.fields.note(ephemeralPushFields.check(e.fields.object))
+
 	var payloads [][]byte
 	e.elements("messages", func(m *fieldReader) {
 		if !isAbsent(m.object["payloadBase64"]) || !isAbsent(m.object["wire"]) {
 			m.note(errors.New("ephemeral queues hold only JSON: use a durable queue for payloadBase64 and wire"))
 		}
+		m.note(ephemeralMessageFields.check(m.object))
 		if payloads = append(payloads, m.object["payload"]); m.object["payload"] == nil {
 			m.note(errors.New("payload is required"))
 		}

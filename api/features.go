@@ -121,6 +121,9 @@ func (f family) eachOperation(body []byte, limit int, read func(object) error) e
 		if err := f.refuseTenant(envelope); err != nil {
 			return err
 		}
+		if err := batchFields.check(envelope); err != nil {
+			return f.invalid("bad_body", err)
+		}
 		body = envelope["operations"]
 	}
 	list, ok := arrayOf(body, limit)

@@ -71,6 +71,9 @@ func readKVOperation(kind, namespace, key string, fields object) (o kv.Operation
 	default:
 		return o, kvFamily.invalidf("unknown_op", "op must be get, getMany, getPrefix, put, putIfAbsent, delete or incr")
 	}
+	if err == nil {
+		err = kvFields[kv.Kind(kind)].check(fields)
+	}
 	for _, key := range o.Keys {
 		err = cmp.Or(checkKVKey("key", key, 1), err)
 	}

@@ -101,15 +101,6 @@ func (s *Server) pushNothing(x *exchange) {
 	x.json(http.StatusCreated, []byte("[]"))
 }
 
-// warnOfDelay warns of the time fields in an item of a stream cycle.
-func (x *exchange) warnOfDelay(item object) {
-	for _, field := range []string{"delayMs", "deliverAt"} {
-		if !isAbsent(item[field]) {
-			x.warn("field", field, "is ignored in a stream cycle; use a transaction")
-		}
-	}
-}
-
 // pushDelayed serves a push that has delayed items. They go to the timers and so bypass the spool. The other items are
 // stored first, so that they neither wait for the timers nor fail with them.
 func (s *Server) pushDelayed(x *exchange, items []broker.PushItem, delayed *delayedItems) {

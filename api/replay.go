@@ -25,6 +25,9 @@ func (s *Server) retryMessage(x *exchange) {
 		fields, _ = objectOf(b.data)
 	}
 	scope, err := readScope(fields, "")
+	if err == nil {
+		err = messageReplayFields.check(fields)
+	}
 	b.release()
 	if err != nil {
 		x.fail(http.StatusBadRequest, err.Error(), "")
@@ -81,6 +84,9 @@ func readReplay(data []byte, scope broker.ReplayScope) (request broker.ReplayReq
 	fields, ok := objectOf(data)
 	if !ok {
 		return request, errors.New("bad body: expected an object")
+	}
+	if err := replayFields.check(fields); err != nil {
+		return request, err
 	}
 	for name, to := range map[string]**string{"queue": &request.Queue, "partition": &request.Partition} {
 		if *to, err = fields.text(name, false); err != nil {

@@ -265,6 +265,9 @@ func appendCycleAnswer(dst []byte, c *broker.Cycle, answer *broker.CycleAnswer) 
 }
 
 func (x *exchange) readCycle(fields object) (c broker.Cycle, err error) {
+	if err := cycleFields.check(fields); err != nil {
+		return c, err
+	}
 	if c.QueryID, err = fields.needText("query_id"); err != nil {
 		return c, err
 	}
@@ -293,10 +296,12 @@ func (x *exchange) readCycle(fields object) (c broker.Cycle, err error) {
 		return c, err
 	}
 	err = fields.each("push_items", maxOperations, func(item object) error {
+		if err := cycleItemFields.check(item); err != nil {
+			return err
+		}
 		if queue := string(item["queue"]); queue == "" || queue == "null" || queue == `""` {
 			return nil // the contract skips these
 		}
-		x.warnOfDelay(item)
 		read, err := readBundleItem(item)
 		if err == nil {
 			c.Pushes = append(c.Pushes, *read)
@@ -336,6 +341,9 @@ func (o object) each(name string, limit int, read func(object) error) error {
 }
 
 func readStateOp(fields object) (op broker.StateOp, err error) {
+	if err := stateOpFields.check(fields); err != nil {
+		return op, err
+	}
 	kind, err := fields.text("type", true)
 	if err != nil {
 		return op, err
@@ -366,6 +374,9 @@ func (x *exchange) readCycleAck(raw json.RawMessage) (*broker.CycleAck, error) {
 	fields, ok := objectOf(raw)
 	if !ok {
 		return nil, errors.New("ack must be an object or null")
+	}
+	if err := cycleAckFields.check(fields); err != nil {
+		return nil, fmt.Errorf("ack.%w", err)
 	}
 	ack := &broker.CycleAck{OK: true}
 	lease, err := fields.text("leaseId", false)

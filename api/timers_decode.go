@@ -51,6 +51,9 @@ func readTimerOperation(fields object, strictQueen bool) (o timer.Operation, err
 	if kind != "schedule" && kind != "reschedule" && kind != "cancel" {
 		return o, timerFamily.invalidf("unknown_op", "op must be schedule, reschedule or cancel")
 	}
+	if err := timerFields.check(fields); err != nil {
+		return o, err
+	}
 	o = timer.Operation{Cancel: kind == "cancel", Message: r.destination(), Key: r.name("timerKey"), Zstd: r.flag("payloadZstd"), Encrypted: r.flag("encrypted")}
 	if o.Cancel {
 		o.Message.TransactionID = r.text("txn", "")

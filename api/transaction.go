@@ -136,7 +136,9 @@ func (x *exchange) readTransaction(body object) (t transactionRequest, err error
 	if len(operations) > maxOperations {
 		return t, tooMany("operations", maxOperations)
 	}
-	x.checkPushFields(body, transactionFields)
+	if err := transactionFields.check(body); err != nil {
+		return t, err
+	}
 	for _, rider := range []string{"kv", "timers"} {
 		if !x.server.hasRiders() && hasRider(body[rider]) {
 			return t, fmt.Errorf("%s is not supported by this server: the transaction was not applied", rider)
@@ -177,7 +179,6 @@ func (x *exchange) readOperation(raw json.RawMessage, t *transactionRequest) err
 	case "push":
 		return x.readPushOperation(fields, t)
 	case "ack":
-		x.checkFields(fields, ackFields)
 		ack, err := x.readAckOperation(fields)
 		if err != nil {
 			return fmt.Errorf(".%w", err)
@@ -192,13 +193,17 @@ func (x *exchange) readOperation(raw json.RawMessage, t *transactionRequest) err
 func (x *exchange) readPushOperation(fields object, t *transactionRequest) error {
 	list := fields["items"]
 	if list == nil || string(list) == "null" {
-		x.checkPushFields(fields, flatPushFields)
+		if err := flatPushFields.check(fields); err != nil {
+			return fmt.Errorf(".%w", err)
+		}
 		if err := x.addPush(fields, t); err != nil {
 			return fmt.Errorf(".%w", err)
 		}
 		return nil
 	}
-	x.checkPushFields(fields, pushOperationFields)
+	if err := pushOperationFields.check(fields); err != nil {
+		return fmt.Errorf(".%w", err)
+	}
 	items, ok := arrayOf(list, maxOperations)
 	if !ok {
 		return errors.New(".items must be an array")
@@ -208,7 +213,9 @@ func (x *exchange) readPushOperation(fields object, t *transactionRequest) error
 		if !ok {
 			return fmt.Errorf(".items[%d] must be an object", k)
 		}
-		x.checkPushFields(fields, transactionItemFields)
+		if err := transactionItemFields.check(fields); err != nil {
+			return fmt.Errorf(".items[%d].%w", k, err)
+		}
 		if err := x.addPush(fields, t); err != nil {
 			return fmt.Errorf(".items[%d].%w", k, err)
 		}
@@ -281,6 +288,10 @@ func optionalPayload(metadata segment.Metadata, data, encoded []byte) ([]byte, e
 }
 
 func (x *exchange) readAckOperation(fields object) (o broker.Operation, err error) {
+	if err := ackOperationFields.check(fields); err != nil {
+		return o, err
+	}
+
 	o.Ack, o.Group = &broker.AckItem{Status: broker.AckCompleted}, broker.QueueMode
 	for _, field := range []struct {
 		name     string

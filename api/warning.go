@@ -176,12 +176,6 @@ func (x *exchange) checkField(name []byte, known []string) {
 	}
 }
 
-func (x *exchange) checkFields(fields object, known []string) {
-	for name := range fields {
-		x.checkField([]byte(name), known)
-	}
-}
-
 // checkSubscription warns of a start position that the contract replaces by a fallback.
 func (x *exchange) checkSubscription(request *broker.PopRequest) {
 	switch keyword(request.SubscriptionMode) {

@@ -6,20 +6,17 @@ import (
 )
 
 // Pops and pushes warn of every name that they ignore, because an ignored filter, group or delay changes which
-// messages are delivered. Other routes warn only of near misses.
+// messages are delivered. Atomic requests refuse such names (atomic_fields.go), and other routes warn only of near
+// misses.
 
-// The fields that each object of a push or transaction accepts. The contract accepts traceId and producerSub on every
-// item, although it ignores them in most places.
+// The fields that each object of a push accepts. The contract accepts traceId and producerSub on every item, although
+// it ignores them in most places.
 var (
 	pushBodyFields = []string{"items"}
 	pushItemFields = []string{
 		"queue", "partition", "payload", "transactionId", "key", "headers", "schemaVersion", "delayMs", "deliverAt",
 		"traceId", "producerSub", "payloadBase64", "wire",
 	}
-	transactionFields     = []string{"operations", "requiredLeases", "kv", "timers"}
-	transactionItemFields = slices.Concat(pushItemFields, []string{"data"})
-	pushOperationFields   = []string{"type", "items"}
-	flatPushFields        = slices.Concat(transactionItemFields, pushOperationFields)
 )
 
 const (
@@ -90,15 +87,6 @@ func (x *exchange) warnUnknownPopName(subject, name string) {
 		}
 	}
 	x.warnIgnored(subject, name, advice)
-}
-
-// checkPushFields warns of each field of an object that is not among the known ones.
-func (x *exchange) checkPushFields(fields object, known []string) {
-	for name := range fields {
-		if !slices.Contains(known, name) {
-			x.warnUnknownPushField(name, known)
-		}
-	}
 }
 
 func (x *exchange) warnUnknownPushField(name string, known []string) {

@@ -51,13 +51,6 @@ func TestUnknownNamesOfPopsAndPushesGetAWarning(t *testing.T) {
 		{pushWith(`"header":{}`), `field "header" is ignored; did you mean headers?`},
 		{`POST /api/v1/push {"items":[],"delayMs":5}`, `field "delayMs" is ignored here; set it in each item`},
 		{`POST /api/v1/push {"items":[],"atomic":true}`, `field "atomic" is unknown and ignored`},
-		{transactionWith(`"queue":"q","ttl":1`), `field "ttl" is unknown and ignored`},
-		{transactionWith(`"items":[{"queue":"q","delay":1}]`), `field "delay" is ignored; did you mean delayMs?`},
-		{transactionWith(`"items":[{"queue":"q"}],"key":"k"`), `field "key" is ignored here; set it in each item`},
-		{
-			`POST /api/v1/transaction {"operations":[{"type":"push","queue":"q"}],"timer":[]}`,
-			`field "timer" is ignored; did you mean timers?`,
-		},
 	} {
 		require.Equal(t, []string{c.want}, warningsOf(t, c.request), c.request)
 	}
@@ -98,7 +91,6 @@ func TestWarningsOfUnknownNamesAreBounded(t *testing.T) {
 
 	for _, request := range []string{
 		pushWith(strings.Join(fields, ",")),
-		transactionWith(`"queue":"q",` + strings.Join(fields, ",")),
 		"GET /api/v1/pop/queue/q?" + strings.Join(parameters, "&"),
 	} {
 		warnings := warningsOf(t, request)

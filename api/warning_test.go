@@ -6,16 +6,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"waggle/broker"
 )
 
 func TestWarnings(t *testing.T) {
 	t.Parallel()
 	f := setup(t)
-	f.transact = func(t broker.Transaction) ([]broker.OperationResult, error) {
-		return make([]broker.OperationResult, len(t.Operations)), nil
-	}
 	const pop = "GET /api/v1/pop/queue/q?"
 	for request, want := range map[string]string{
 		pop + "group=g":                       `parameter "group" is ignored; did you mean consumerGroup?`,
@@ -34,8 +29,6 @@ func TestWarnings(t *testing.T) {
 		`POST /api/v1/ack/batch {"acknowledgments":[{"consumerGroup":"g"}]}`: `consumerGroup "g" is ignored in an acknowledgment; set it at the top level`,
 
 		`POST /api/v1/ack/batch {"acknowledgments":[{"consumerGroup":"g"}],"consumerGroup":"g"}`: "",
-
-		`POST /api/v1/transaction {"operations":[{"type":"push","queue":"q","Partition":"p"}]}`: `field "Partition" is ignored; did you mean partition?`,
 	} {
 		words := strings.SplitN(request+" ", " ", 3)
 		got := f.do(words[0], words[1], words[2])
