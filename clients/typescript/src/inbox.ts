@@ -86,14 +86,14 @@ export class InboxWorker<T = unknown, C extends InboxClient = InboxClient> {
    * Processes rows until `stop()` is called or the signal aborts. Rejects if the table cannot be used at the start,
    * or if the pool is ended. Later failures of the database are logged and retried.
    */
-  async run(options: { signal?: AbortSignal | undefined } = {}): Promise<void> {
+  async run({ signal }: { signal?: AbortSignal | undefined } = {}): Promise<void> {
     if (this.#running) {
       throw new InvalidRequestError("an inbox worker runs once; create a new one");
     }
 
     const stop = (): void => void this.stop();
-    options.signal?.addEventListener("abort", stop);
-    if (options.signal?.aborted) {
+    signal?.addEventListener("abort", stop);
+    if (signal?.aborted) {
       stop();
     }
 
@@ -101,7 +101,7 @@ export class InboxWorker<T = unknown, C extends InboxClient = InboxClient> {
     try {
       await this.#running;
     } finally {
-      options.signal?.removeEventListener("abort", stop);
+      signal?.removeEventListener("abort", stop);
     }
   }
 

@@ -121,7 +121,7 @@ export class Kv<T = unknown> {
   }
 
   /** Returns the entries of those keys that exist, for up to 1,024 keys. Over 4 MiB take several snapshots. */
-  async getMany(keys: readonly string[], options: CallOptions = {}): Promise<Map<string, KvEntry<T>>> {
+  async getMany(keys: readonly string[], { signal }: CallOptions = {}): Promise<Map<string, KvEntry<T>>> {
     if (!Array.isArray(keys)) {
       throw new InvalidRequestError("the keys must be an array of strings");
     }
@@ -131,7 +131,7 @@ export class Kv<T = unknown> {
     while (unread.size > 0) {
       const operation = stringifyJson({ op: "getMany", ns: this.namespace, keys: [...unread] });
       const answered = (result: WireKvResult) => [...result.rows.map((row) => row.key), ...result.missing];
-      const result = await this.#run(operation, options, true, (r) => answered(r).some((key) => unread.has(key)));
+      const result = await this.#run(operation, { signal }, true, (r) => answered(r).some((key) => unread.has(key)));
 
       for (const row of result.rows) {
         entries.set(row.key, entryOf(row));

@@ -102,6 +102,7 @@ export class Queue<T = unknown> {
   /** Sends several messages in order. It is not atomic: if the error has `outcomeUnknown`, some may be stored. */
   async sendMany(items: Iterable<SendItem<T>>, options: CallOptions = {}): Promise<SendResult[]> {
     checkOptions(options, ["signal"]);
+    const { signal } = options;
     const messages = [...items].map((item) => {
       checkOptions(item, ITEM_FIELDS);
       return encodeMessage(this.name, item.data, item);
@@ -110,12 +111,12 @@ export class Queue<T = unknown> {
     const immediate = messages.filter((message) => !message.isDelayed);
     const delayed = messages.filter((message) => message.isDelayed);
     const parts = [immediate, delayed].filter((part) => part.length > 0);
-    const outcomes = await Promise.allSettled(parts.map(async (part) => this.#enqueue(part, options.signal)));
+    const outcomes = await Promise.allSettled(parts.map(async (part) => this.#enqueue(part, signal)));
 
     const results = new Map<Message | undefined, SendResult>();
     for (const [index, outcome] of outcomes.entries()) {
       if (outcome.status === "rejected") {
-        throw errorOfParts(outcome.reason, outcomes, options.signal);
+        throw errorOfParts(outcome.reason, outcomes, signal);
       }
       for (const [position, result] of outcome.value.entries()) {
         results.set(parts[index]?.[position], result);

@@ -111,6 +111,8 @@ class Client:
         timeout: Duration = 30.0,
         tls: ssl.SSLContext | None = None,
     ) -> None:
+        if urls and not isinstance(urls, str):
+            urls = tuple(urls)  # A forked child reads them again.
         self._loop = Loop(functools.partial(AsyncClient, urls, token=token, tenant=tenant, timeout=timeout, tls=tls))
 
         # A client that is dropped without close() must not leave its thread behind.

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Coroutine, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal
 
 from ._duration import Duration, parse_optional_time, parse_time, seconds
+from ._eager import eager
 from ._json import dumps
 from ._message import check_name
 from ._page import Page, read_page
@@ -102,10 +103,13 @@ class AsyncKV:
         entries = await self.get_many([key])
         return entries.get(key)
 
-    async def get_many(self, keys: Iterable[str]) -> dict[str, KVEntry]:
+    @eager
+    def get_many(self, keys: Iterable[str]) -> Coroutine[Any, Any, dict[str, KVEntry]]:
         """Return the entries of the keys that exist. Beyond 1,024 keys or 4 MiB, this takes several snapshots."""
+        return self._get_many(_distinct_keys(keys))
+
+    async def _get_many(self, unread: Sequence[str]) -> dict[str, KVEntry]:
         entries: dict[str, KVEntry] = {}
-        unread = _distinct_keys(keys)
         while unread:
             operation = dumps({"op": "getMany", "ns": self.namespace, "keys": unread[:_MAX_KEYS_PER_REQUEST]})
             response = await self._post("/api/v1/kv", f"[{operation}]", repeatable=True)
@@ -124,18 +128,20 @@ class AsyncKV:
         response = await self._post("/api/v1/resources/kv/list", body, repeatable=True)
         return response.read(_read_list)
 
-    async def put(
+    @eager
+    def put(
         self, key: str, value: Any, *, ttl: Duration | None = None, if_version: int | None = None
-    ) -> KVResult:
+    ) -> Coroutine[Any, Any, KVResult]:
         """Set a key to a JSON value of up to 64 KiB.
 
         The key expires after `ttl`, by default never. With `if_version`, it must have that version.
         """
-        return await self._write("put", key, value=value, expect=if_version, **expiry_fields(ttl))
+        return self._apply(_encode_put("put", self.namespace, key, value, ttl, if_version))
 
-    async def put_if_absent(self, key: str, value: Any, *, ttl: Duration | None = None) -> KVResult:
+    @eager
+    def put_if_absent(self, key: str, value: Any, *, ttl: Duration | None = None) -> Coroutine[Any, Any, KVResult]:
         """Set a key unless it exists."""
-        return await self._write("putIfAbsent", key, value=value, **expiry_fields(ttl))
+        return self._apply(_encode_put("putIfAbsent", self.namespace, key, value, ttl, None))
 
     async def increment(
         self,
@@ -157,7 +163,9 @@ class AsyncKV:
         return await self._write("delete", key, expect=if_version)
 
     async def _write(self, op: str, key: str, **fields: object) -> KVResult:
-        operation = encode_operation(op, self.namespace, key, **fields)
+        return await self._apply(encode_operation(op, self.namespace, key, **fields))
+
+    async def _apply(self, operation: str) -> KVResult:
         response = await self._post("/api/v1/kv", f"[{operation}]", repeatable=False)
         return response.read(lambda body: read_result(body["results"][0]))
 
@@ -189,13 +197,11 @@ class KV:
 
     def put(self, key: str, value: Any, *, ttl: Duration | None = None, if_version: int | None = None) -> KVResult:
         """Set a key. See AsyncKV.put."""
-        return self._client._call(
-            lambda client: client.kv(self.namespace).put(key, value, ttl=ttl, if_version=if_version)
-        )
+        return self._apply(_encode_put("put", self.namespace, key, value, ttl, if_version))
 
     def put_if_absent(self, key: str, value: Any, *, ttl: Duration | None = None) -> KVResult:
         """Set a key unless it exists."""
-        return self._client._call(lambda client: client.kv(self.namespace).put_if_absent(key, value, ttl=ttl))
+        return self._apply(_encode_put("putIfAbsent", self.namespace, key, value, ttl, None))
 
     def increment(
         self,
@@ -214,6 +220,14 @@ class KV:
     def delete(self, key: str, *, if_version: int | None = None) -> KVResult:
         """Remove a key. With `if_version`, it must have that version."""
         return self._client._call(lambda client: client.kv(self.namespace).delete(key, if_version=if_version))
+
+    def _apply(self, operation: str) -> KVResult:
+        """Take an encoded operation, because the loop's thread may run after an interrupted call has ended."""
+        return self._client._call(lambda client: client.kv(self.namespace)._apply(operation))
+
+
+def _encode_put(op: str, namespace: str, key: str, value: Any, ttl: Duration | None, if_version: int | None) -> str:
+    return encode_operation(op, namespace, key, value=value, expect=if_version, **expiry_fields(ttl))
 
 
 def _distinct_keys(keys: Iterable[str]) -> list[str]:

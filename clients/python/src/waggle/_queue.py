@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Coroutine, Iterable, Mapping
-from typing import TYPE_CHECKING, Any, Generic, NoReturn, TypedDict, cast
+from typing import TYPE_CHECKING, Any, Generic, TypedDict, cast
 
+from ._eager import eager
 from ._json import dumps
 from ._message import Item, Message, SendOptions, SendResult, T, check_name, encode_item
 from ._refusal import printable
-from .errors import InvalidRequestError, UnsupportedError, WaggleError
+from .errors import InvalidRequestError, UnsupportedError
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -75,25 +76,19 @@ class AsyncQueue(Generic[T]):
         self._client = client
         self.name = check_name(name, "the queue name")
 
+    @eager
     def send(self, data: T, **options: Unpack[SendOptions]) -> Coroutine[Any, Any, SendResult]:
         """Send a message, and return when it is durable. Message describes the options.
 
         The payload is encoded at the call, so later changes to it have no effect. Temporary failures are retried for
         up to a minute. A cancelled send may still be stored.
         """
-        try:
-            item = encode_item(self.name, Message(data, **options))
-        except WaggleError as error:
-            return _raise(error)
-        return self._send_one(item)
+        return self._send_one(encode_item(self.name, Message(data, **options)))
 
+    @eager
     def send_many(self, messages: Iterable[Message[T]]) -> Coroutine[Any, Any, list[SendResult]]:
         """Send messages in order. This is not atomic: after an error with `outcome_unknown`, some may be stored."""
-        try:
-            items = _encode_all(self.name, messages)
-        except WaggleError as error:
-            return _raise(error)
-        return self._client._producer.send(self.name, items)
+        return self._client._producer.send(self.name, _encode_all(self.name, messages))
 
     async def configure(self, **options: Unpack[QueueOptions]) -> QueueOptions:
         """Create the queue if needed, change the given options, and return all options."""
@@ -137,11 +132,6 @@ class Queue(Generic[T]):
     def configure(self, **options: Unpack[QueueOptions]) -> QueueOptions:
         """Create the queue if needed, change the given options, and return all options."""
         return self._client._call(lambda client: client.queue(self.name).configure(**options))
-
-
-async def _raise(error: WaggleError) -> NoReturn:
-    """Raise an error when the send is awaited, so that `asyncio.gather` still runs the other sends."""
-    raise error
 
 
 def _encode_all(queue: str, messages: Iterable[Message[Any]]) -> list[Item]:

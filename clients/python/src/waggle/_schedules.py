@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Coroutine, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal
 
 from ._duration import parse_optional_time
+from ._eager import eager
 from ._message import Message, Metadata, is_binary, metadata_fields, shown_payload, with_payload
 from ._page import Page, read_page
 from ._timers import TimerResult, read_result
@@ -75,30 +76,15 @@ class AsyncSchedules:
     def __init__(self, client: AsyncClient) -> None:
         self._transport = client._transport
 
-    async def put(self, name: str, *, cron: str, queue: str, **options: Unpack[ScheduleOptions]) -> Schedule:
+    @eager
+    def put(
+        self, name: str, *, cron: str, queue: str, **options: Unpack[ScheduleOptions]
+    ) -> Coroutine[Any, Any, Schedule]:
         """Create or replace a schedule. It is safe to call this at every start of an application."""
-        unknown = options.keys() - ScheduleOptions.__annotations__.keys()
-        if unknown:
-            raise InvalidRequestError(f"unknown schedule options {sorted(unknown)}; see waggle.ScheduleOptions")
+        return self._put(name, _encode(cron, queue, options), is_binary(options.get("data")))
 
-        message: Message[Any] = Message(
-            options.get("data", {}),
-            key=options.get("key"),
-            headers=options.get("headers"),
-            schema_version=options.get("schema_version"),
-            partition=options.get("partition"),
-        )
-        fields = {
-            "cron": cron,
-            "queue": queue,
-            "timezone": options.get("timezone", "UTC"),
-            "catchUp": options.get("catch_up", "last"),
-            "paused": options.get("paused", False),
-            **metadata_fields(message),
-        }
-        body = with_payload(fields, message.data)
-
-        if is_binary(message.data):
+    async def _put(self, name: str, body: str, binary: bool) -> Schedule:
+        if binary:
             await self._transport.require_finalized("binary payloads")
         response = await self._transport.request("PUT", _path(name), body=body, repeatable=True, limited=True)
         return response.read(_read_schedule)
@@ -139,7 +125,8 @@ class Schedules:
 
     def put(self, name: str, *, cron: str, queue: str, **options: Unpack[ScheduleOptions]) -> Schedule:
         """Create or replace a schedule. It is safe to call this at every start of an application."""
-        return self._client._call(lambda client: client.schedules.put(name, cron=cron, queue=queue, **options))
+        body = _encode(cron, queue, options)
+        return self._client._call(lambda client: client.schedules._put(name, body, is_binary(options.get("data"))))
 
     def get(self, name: str) -> Schedule | None:
         """Return a schedule, or None if it does not exist."""
@@ -156,6 +143,29 @@ class Schedules:
     def run(self, name: str) -> TimerResult:
         """Send the schedule's message once, in addition to its ticks. Raises NotFoundError for an unknown name."""
         return self._client._call(lambda client: client.schedules.run(name))
+
+
+def _encode(cron: str, queue: str, options: ScheduleOptions) -> str:
+    unknown = options.keys() - ScheduleOptions.__annotations__.keys()
+    if unknown:
+        raise InvalidRequestError(f"unknown schedule options {sorted(unknown)}; see waggle.ScheduleOptions")
+
+    message: Message[Any] = Message(
+        options.get("data", {}),
+        key=options.get("key"),
+        headers=options.get("headers"),
+        schema_version=options.get("schema_version"),
+        partition=options.get("partition"),
+    )
+    fields = {
+        "cron": cron,
+        "queue": queue,
+        "timezone": options.get("timezone", "UTC"),
+        "catchUp": options.get("catch_up", "last"),
+        "paused": options.get("paused", False),
+        **metadata_fields(message),
+    }
+    return with_payload(fields, message.data)
 
 
 def _path(name: str) -> str:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import base64
-from collections.abc import Mapping
+from collections.abc import Coroutine, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal
 
 from ._duration import parse_optional_time, parse_time
+from ._eager import eager
 from ._json import dumps, loads
 from ._message import (
     Message,
@@ -120,10 +121,14 @@ class AsyncTimers:
         self._transport = client._transport
         self.queue = check_name(queue, "the queue name")
 
-    async def schedule(self, timer_key: str, data: Any, **options: Unpack[SendOptions]) -> TimerResult:
+    @eager
+    def schedule(self, timer_key: str, data: Any, **options: Unpack[SendOptions]) -> Coroutine[Any, Any, TimerResult]:
         """Create or replace a timer. It takes the options of `send`, and needs `delay` or `deliver_at`."""
         operation = encode_schedule(self.queue, timer_key, Message(data, **options))
-        if is_binary(data):
+        return self._schedule(operation, is_binary(data))
+
+    async def _schedule(self, operation: str, binary: bool) -> TimerResult:
+        if binary:
             await self._transport.require_finalized("binary payloads")
         return await self._write(operation)
 
@@ -162,7 +167,8 @@ class Timers:
 
     def schedule(self, timer_key: str, data: Any, **options: Unpack[SendOptions]) -> TimerResult:
         """Create or replace a timer. It takes the options of `send`, and needs `delay` or `deliver_at`."""
-        return self._client._call(lambda client: client.timers(self.queue).schedule(timer_key, data, **options))
+        operation = encode_schedule(self.queue, timer_key, Message(data, **options))
+        return self._client._call(lambda client: client.timers(self.queue)._schedule(operation, is_binary(data)))
 
     def cancel(self, timer_key: str) -> bool:
         """Remove a timer. Return False if it has fired or never existed."""

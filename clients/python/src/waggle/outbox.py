@@ -2,13 +2,14 @@
 
 import re
 import uuid
-from collections.abc import Iterable, Mapping
+from collections.abc import Coroutine, Iterable, Mapping
 from dataclasses import KW_ONLY, dataclass
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from psycopg import AsyncConnection, AsyncRawCursor, Connection, RawCursor
 from psycopg.pq import TransactionStatus
 
+from ._eager import eager
 from ._json import dumps, utf8
 from .errors import InvalidRequestError, TooLargeError
 
@@ -124,7 +125,8 @@ class Outbox(_BaseOutbox[T]):
 class AsyncOutbox(_BaseOutbox[T]):
     """The asyncio form of `Outbox`."""
 
-    async def send(
+    @eager
+    def send(
         self,
         tx: AsyncConnection[Any],
         data: T,
@@ -133,17 +135,26 @@ class AsyncOutbox(_BaseOutbox[T]):
         headers: Mapping[str, str] | None = None,
         schema_version: int | None = None,
         transaction_id: str | uuid.UUID | None = None,
-    ) -> str:
+    ) -> Coroutine[Any, Any, str]:
         """Insert a message and return its transaction ID. `OutboxMessage` describes the options."""
         message = OutboxMessage(
             data, key=key, headers=headers, schema_version=schema_version, transaction_id=transaction_id
         )
-        return (await self.send_many(tx, [message]))[0]
+        return self._write_one(tx, self._columns([message]))
 
-    async def send_many(self, tx: AsyncConnection[Any], messages: Iterable[OutboxMessage[T]]) -> list[str]:
+    @eager
+    def send_many(
+        self, tx: AsyncConnection[Any], messages: Iterable[OutboxMessage[T]]
+    ) -> Coroutine[Any, Any, list[str]]:
         """Insert up to 64 MiB of messages in order, all or none. Return their transaction IDs."""
+        return self._write(tx, self._columns(messages))
+
+    async def _write_one(self, tx: AsyncConnection[Any], columns: list[list[str]]) -> str:
+        ids = await self._write(tx, columns)
+        return ids[0]
+
+    async def _write(self, tx: AsyncConnection[Any], columns: list[list[str]]) -> list[str]:
         _check_transaction(tx, AsyncConnection)
-        columns = self._columns(messages)
 
         async with AsyncRawCursor(tx) as cursor:
             await cursor.execute(self._insert, [self._queue, *columns], prepare=False)

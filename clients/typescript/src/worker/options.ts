@@ -94,7 +94,7 @@ export function settingsOf(queue: string, options: WorkerOptions): Settings {
   }
 
   validate(settings);
-  return settings;
+  return { ...settings, topics: [...settings.topics] };
 }
 
 function validate(settings: Settings): void {
