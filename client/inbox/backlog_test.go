@@ -90,3 +90,28 @@ func TestRowsOfTheSameAgeRunInTheOrderOfTheirIDs(t *testing.T) {
 
 	require.Equal(t, "1", claim(t, conn).key)
 }
+
+func TestAClaimDoesNotReadTheRowsThatAreDueLater(t *testing.T) {
+	t.Parallel()
+	conn := newInbox(t)
+	testkit.RunSQL(t, conn, `alter table inbox set (autovacuum_enabled = off);
+		insert into inbox (source, idempotency_key, aggregate_id, payload, scheduled_at)
+		select 's', n, 'a' || n, '0', now() + interval '30 days' from generate_series(1, 10000) n`)
+	requirePages := func(claims int) {
+		t.Helper()
+		facts := testkit.Explain(t, conn, statement(t, "claim"), "s", longLease)
+		require.EqualValues(t, claims, facts.Rows)
+		require.Less(t, facts.Pages(), 100)
+	}
+
+	requirePages(0)
+	testkit.RunSQL(t, conn, `analyze inbox`)
+	requirePages(0)
+
+	add(t, conn, "blocked", `'a1'`, 1)
+	requirePages(0)
+	add(t, conn, "free", `'x' || n`, 2)
+	testkit.RunSQL(t, conn, `update inbox set scheduled_at = now() - interval '1 day' where idempotency_key = 'free2'`)
+	requirePages(1)
+	require.Equal(t, "free1", claim(t, conn).key, "the oldest row, not the one that was due first")
+}

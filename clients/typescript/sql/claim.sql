@@ -5,6 +5,9 @@
 -- jumps from one aggregate to the next in the index, so it does not read the rows that wait. PostgreSQL evaluates each
 -- WITH query only as far as the last LIMIT needs it.
 --
+-- If the table has the optional index on the due time and fewer than 64 rows are due, they come from that index, so an
+-- idle worker does not read the rows that wait for a retry.
+--
 -- Two forms keep the plan on the indexes, whatever the statistics say. Aggregates are compared by range, because with =
 -- the planner reads the whole table when one aggregate has most of the rows. "limit (select null::int)" limits nothing,
 -- but keeps it from sorting a backlog that it takes to be small.
@@ -14,9 +17,25 @@ with recursive waggle_open as not materialized (
   from "inbox" m
   where m."source" = $1 and m."state" in ('pending', 'processing')
 ),
+waggle_by_time as materialized (
+  select id, aggregate, created from (
+    select * from waggle_open where due <= (select clock_timestamp()) order by due limit (select null::int)) r
+  where pulled limit 64
+),
+waggle_way as materialized (
+  select case
+    when exists (
+      select from pg_index
+      where indrelid = (select typrelid from pg_type where oid = pg_typeof(null::"inbox")) and indisvalid
+        and pg_get_expr(indexprs, indrelid) like '%CASE%WHEN%''pending''%')
+    then (select count(*) from waggle_by_time) < 64
+    else false end as by_time
+),
 waggle_oldest as (
-  select id, aggregate from (select * from waggle_open order by created, id limit (select null::int)) r
-  where pulled and due <= clock_timestamp() limit 64
+  (select id, aggregate from waggle_by_time where (select by_time from waggle_way) order by created, id)
+  union all
+  (select id, aggregate from (select * from waggle_open order by created, id limit (select null::int)) r
+   where not (select by_time from waggle_way) and pulled and due <= clock_timestamp() limit 64)
 ),
 -- The aggregates that have a due row.
 waggle_aggregates as (

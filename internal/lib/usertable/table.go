@@ -65,8 +65,11 @@ var indexes = map[Kind][]Index{
 
 // optionalIndexes are created with a new table. A table without them works, but reads more rows.
 var optionalIndexes = map[Kind]string{
-	Outbox: `create index on "outbox" ("sequence") where "state" = 'dead';`,
-	Inbox:  `create index on "inbox" ("source", "aggregate_id") where "state" = 'processing';`,
+	Outbox: `create index on "outbox" ("sequence") where "state" = 'dead';
+create index on "outbox" ("sequence") where "state" = 'processing';`,
+	Inbox: `create index on "inbox" ("source", "aggregate_id") where "state" = 'processing';
+create index on "inbox" ("source", (case when "state" = 'pending' then "scheduled_at" else "lease_expires_at" end))
+  where "state" in ('pending', 'processing');`,
 }
 
 // retentionIndex finds the rows of a new inbox that are old enough to be deleted.
