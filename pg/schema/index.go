@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -30,6 +31,8 @@ var (
 	//go:embed sql/index_look.sql
 	indexLookSQL string
 )
+
+var indexedTable = regexp.MustCompile(`\son waggle\.(\w+)`)
 
 // Indexes returns those of this build, in the order of their names.
 func Indexes() []Index {
@@ -67,10 +70,12 @@ func AbsentIndexes(ctx context.Context, q interface {
 ) (absent []Absent, err error) {
 	all := Indexes()
 	names := make([]string, len(all))
+	tables := make([]string, len(all))
 	for i, index := range all {
 		names[i] = index.Name
+		tables[i] = indexedTable.FindStringSubmatch(index.SQL)[1]
 	}
-	rows, err := q.Query(ctx, indexLookSQL, names)
+	rows, err := q.Query(ctx, indexLookSQL, names, tables)
 	if err != nil {
 		return nil, fmt.Errorf("list indexes: %w", err)
 	}

@@ -22,7 +22,7 @@ func absent(t *testing.T, conn *pgx.Conn) []schema.Absent {
 
 func TestIndexesAreBuiltBesideTrafficAndAnewWhereABuildWasCutOff(t *testing.T) {
 	t.Parallel()
-	db := pgtest.New(t)
+	db := pgtest.New(t, pgtest.Finalized())
 	conn := open(t, db.URL)
 	all := schema.Indexes()
 	require.NotEmpty(t, all)
@@ -58,7 +58,9 @@ func TestIndexesAreBuiltBesideTrafficAndAnewWhereABuildWasCutOff(t *testing.T) {
 		})
 	}
 	pgtest.AwaitBlocked(t, db.URL, old.PgConn().PID())
-	execute(t, conn, "insert into waggle.dead_letter (queue_id, partition_id, group_name, record_offset, message_id, transaction_id, payload, error, retry_count) values (1, 1, 'g', 1, gen_random_uuid(), '', '', '', 0)")
+	execute(t, conn, `insert into waggle.dead_letter (queue_id, partition_id, group_name, record_offset, message_id,
+		transaction_id, payload, error, retry_count, pushed_at)
+		values (1, 1, 'g', 1, gen_random_uuid(), '', '', '', 0, now())`)
 	execute(t, old, "commit")
 	building.Wait()
 	require.Equal(t, int64(len(all)), total)
@@ -76,4 +78,15 @@ func TestARoleThatMayNotBuildIndexesIsToldWhoMay(t *testing.T) {
 	var rights *schema.RightsError
 	require.ErrorAs(t, err, &rights)
 	require.ErrorContains(t, err, "run as the table owner: create index concurrently")
+}
+
+func TestIndexesOfATableThatAnOlderSchemaLacksAreLeftForLater(t *testing.T) {
+	t.Parallel()
+	db := pgtest.New(t)
+	conn := open(t, db.URL)
+	require.True(t, one[bool](t, conn, "select to_regclass('waggle.outbox') is null"))
+
+	_, err := schema.BuildIndexes(t.Context(), db.URL, zap.NewNop())
+	require.NoError(t, err)
+	require.Empty(t, absent(t, conn))
 }

@@ -68,7 +68,7 @@ func (s *scan) rescan(ctx context.Context, table store.Table) error {
 	s.from, s.rescanned = 0, time.Now()
 	s.locked, s.refusal, s.bulky = store.Skip{}, nil, nil
 
-	last, err := table.LastPending(ctx)
+	last, err := table.Last(ctx)
 	if err != nil || last-s.proven < proveEvery {
 		return err
 	}

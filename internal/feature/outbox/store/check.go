@@ -65,7 +65,7 @@ func (t Table) CheckUnmigrated(ctx context.Context) error {
 		return err
 	}
 
-	last, err := t.LastPending(ctx)
+	last, err := t.sequence(ctx, "last_pending")
 	if err != nil || last == 0 {
 		return err
 	}

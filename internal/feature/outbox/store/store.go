@@ -52,30 +52,56 @@ type Table struct {
 	Own *tables.Table
 }
 
-// statement returns a statement for this table.
-func (t Table) statement(name string) string {
+// statement returns a statement for this table. In it, "rows" stands for builtin_rows.sql or own_rows.sql.
+func (t Table) statement(name string) string { return t.statementBy(bySequence, name) }
+
+// statementBy also replaces "due" by the SQL of the way, and "bound" by bound.sql.
+func (t Table) statementBy(w way, name string) string {
+	statement := strings.ReplaceAll(sql(name), `"due" d`, sql(string(w))+" d")
+	statement = strings.ReplaceAll(statement, `"bound"`, sql("bound"))
+
 	rows := sql("builtin_rows")
 	if t.Own != nil {
 		rows = t.Own.SQL(sql("own_rows"))
 	}
-	return strings.ReplaceAll(sql(name), `"rows" r`, rows+" r")
+	return strings.ReplaceAll(statement, `"rows" r`, rows+" r")
 }
 
 func query[T any](ctx context.Context, t Table, scan pgx.RowToFunc[T], statement string, args ...any) ([]T, error) {
 	if t.Own == nil {
 		return pg.ReadIndexed(ctx, t.DB, scan, statement, args...)
 	}
-	return pg.Collect(ctx, t.Own.Pool, scan, statement, args...)
+
+	var found []T
+	batch := &pgx.Batch{} // one transaction
+	batch.Queue(sql("own_planner"))
+	batch.Queue(statement, args...).Query(func(rows pgx.Rows) (err error) {
+		found, err = pgx.CollectRows(rows, scan)
+		return err
+	})
+
+	conn, err := t.Own.Pool.Acquire(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Release()
+
+	err = conn.SendBatch(ctx, batch).Close()
+	return found, err
 }
 
 // Pending returns the next batch in sequence order. A from of 1 or less is no bound.
 func (t Table) Pending(ctx context.Context, from int64, since time.Time, skip Skip) ([]*Row, error) {
-	statement, err := t.PendingStatement(ctx)
+	if from <= 1 { // a sequence may start below 1
+		from = math.MinInt64
+	}
+	w, err := t.chooseWay(ctx, from, since)
 	if err != nil {
 		return nil, err
 	}
-	if from <= 1 { // a sequence may start below 1
-		from = math.MinInt64
+	statement, err := t.pendingStatement(ctx, w)
+	if err != nil {
+		return nil, err
 	}
 
 	// A nil slice would be sent as null, which matches no row.
@@ -85,8 +111,12 @@ func (t Table) Pending(ctx context.Context, from int64, since time.Time, skip Sk
 	return query(ctx, t, scanRow, statement, from, since, topics, keys, sequences)
 }
 
-// PendingStatement returns the SQL of Pending, which depends on the type of the payload column.
+// PendingStatement returns the usual SQL of Pending, which depends on the type of the payload column.
 func (t Table) PendingStatement(ctx context.Context) (string, error) {
+	return t.pendingStatement(ctx, bySequence)
+}
+
+func (t Table) pendingStatement(ctx context.Context, w way) (string, error) {
 	format := "text"
 	if t.Own != nil {
 		layout, err := t.Own.Layout(ctx)
@@ -97,7 +127,7 @@ func (t Table) PendingStatement(ctx context.Context) (string, error) {
 			format = "bytea"
 		}
 	}
-	return strings.ReplaceAll(t.statement("pending"), "{format}", format), nil
+	return strings.ReplaceAll(t.statementBy(w, "pending"), "{format}", format), nil
 }
 
 func scanRow(row pgx.CollectableRow) (*Row, error) {
@@ -107,9 +137,11 @@ func scanRow(row pgx.CollectableRow) (*Row, error) {
 	return r, err
 }
 
-// LastPending returns the highest sequence of a pending row, due or not, or zero.
-func (t Table) LastPending(ctx context.Context) (int64, error) {
-	last, err := query(ctx, t, pgx.RowTo[int64], t.statement("last_pending"))
+// Last returns the highest sequence among the rows that a poll may pass, due or not, or zero.
+func (t Table) Last(ctx context.Context) (int64, error) { return t.sequence(ctx, "last_walked") }
+
+func (t Table) sequence(ctx context.Context, name string) (int64, error) {
+	last, err := query(ctx, t, pgx.RowTo[int64], t.statement(name))
 	if err != nil {
 		return 0, err
 	}
@@ -127,7 +159,13 @@ func (t Table) Writers(ctx context.Context) ([]string, error) {
 // Age returns how many seconds the first due row has waited. If there seems to be none, it returns the error of Check,
 // so that no broker shows a table as empty whose rows it cannot see.
 func (t Table) Age(ctx context.Context) (float64, error) {
-	ages, err := query(ctx, t, pgx.RowTo[float64], t.statement("age"))
+	const from int64 = math.MinInt64
+	w, err := t.chooseWay(ctx, from, time.Time{})
+	if err != nil {
+		return 0, err
+	}
+
+	ages, err := query(ctx, t, pgx.RowTo[float64], t.statementBy(w, "age"), from, time.Time{})
 	if err != nil {
 		return 0, err
 	}
