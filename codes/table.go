@@ -671,6 +671,18 @@ var table = []Code{
 		Remedy:  "Check the database if this continues.",
 	},
 	{
+		ID: "WG0922", Text: `database history changed, Kafka group members evicted`,
+		Meaning: "A failover, restore or crash may have removed records that Kafka consumers had read. " +
+			"They rejoin at their committed offsets.",
+		Remedy: "Restart consumers that assign partitions themselves; see docs/kafka.md.",
+	},
+	{
+		ID: "WG0923", Text: `cannot check the database for a failover`,
+		Meaning: "The broker could not compare the server with the last Kafka epoch, or begin a new one. " +
+			"It tries again with each heartbeat, and accepts no Kafka offset commit until it succeeds.",
+		Remedy: "If this continues, correct the cause in `error`. `waggle doctor` lists missing privileges.",
+	},
+	{
 		ID: "WG0940", Text: `the SQS listener has stopped`,
 		Meaning: "Accepting connections failed permanently. HTTP is unaffected.",
 		Remedy:  "Fix the error in the log entry, and restart the broker.",

@@ -170,6 +170,7 @@ func (n *Node) beat(stop context.Context, failures *writeFailures) error {
 		return err
 	}
 	if err == nil {
+		n.confirmServer(ctx)
 		err = n.broker.CheckLanes(ctx)
 	} else if stop.Err() == nil && failures.count == 0 {
 		n.logger.Warn("registry heartbeat failed", zap.String("code", "WG0102"), zap.Error(err))
@@ -312,4 +313,11 @@ func tenantOf(tenant uuid.UUID, known bool) *uuid.UUID {
 		return nil
 	}
 	return &tenant
+}
+
+// confirmServer begins a Kafka epoch where new connections could not. The next heartbeat tries again.
+func (n *Node) confirmServer(ctx context.Context) {
+	if err := n.db.ConfirmServer(ctx); err != nil && ctx.Err() == nil {
+		n.logger.Warn("cannot check the database for a failover", zap.String("code", "WG0923"), zap.Error(err))
+	}
 }

@@ -196,6 +196,7 @@ func (n *Node) openDatabase(ctx context.Context) error {
 		URL: n.config.DatabaseURL, DirectURL: n.config.DirectURL, ApplicationName: "waggle " + n.config.Name,
 		MaxConns: n.config.Pool, FlushConns: pg.FlushConnsFor(n.config.Lanes), ConnectionCap: n.config.MaxConnections, URLSource: n.config.URLSource,
 		Knows: pg.Knows{System: n.build.Knows, Record: n.build.RecordKnows}, Schema: n.config.Schema,
+		Logger: n.logger,
 	})
 	if err != nil {
 		return &DatabaseError{err}
@@ -325,6 +326,7 @@ func (n *Node) startBroker(ctx context.Context) error {
 	if _, err := n.db.SchemaVersion(ctx); err != nil { // features and the spool need it before the first heartbeat
 		return &DatabaseError{err}
 	}
+	n.confirmServer(ctx)
 	if err := n.openSpool(ctx); err != nil {
 		return err
 	}

@@ -49,6 +49,9 @@ func (d *DB) ready(ctx context.Context, conn *pgx.Conn, prepare func(context.Con
 	if err := pgsettings.Add(ctx, conn.PgConn(), poolTimeouts); err != nil {
 		return fmt.Errorf("set pool settings: %w", err)
 	}
+	if err := d.enterEpoch(ctx, conn); err != nil {
+		return err
+	}
 	if prepare == nil {
 		return nil
 	}

@@ -90,6 +90,38 @@ func evictKafkaConsumers(ctx context.Context, tx pgx.Tx, queue int64) error {
 	return evictKafkaMembers(ctx, tx, tenant, groups)
 }
 
+// evictAllKafkaMembers sends every Kafka group back to its committed offsets, and returns how many had members. It
+// takes no turns, which could fill the server's lock table. Few commits compete with it: they wait for the new epoch.
+func evictAllKafkaMembers(ctx context.Context, tx pgx.Tx) (evicted int, err error) {
+	exist, err := kafkaGroupsExist(ctx, tx)
+	if err != nil || !exist {
+		return 0, err
+	}
+
+	type tenantGroups struct {
+		Tenant [16]byte
+		Groups []string
+	}
+	tenants, err := collect(ctx, tx, "kafka_groups_with_members", pgx.RowToStructByPos[tenantGroups])
+	if err != nil {
+		return 0, err
+	}
+
+	batch := &pgx.Batch{}
+	for _, t := range tenants {
+		batch.Queue(statement("kafka_evict_groups"), t.Tenant, t.Groups)
+		batch.Queue(statement("kafka_evict_members"), t.Tenant, t.Groups)
+		evicted += len(t.Groups)
+	}
+	for _, t := range tenants { // cursors follow all groups in the lock order
+		batch.Queue(statement("kafka_cap_offsets"), t.Tenant, t.Groups)
+	}
+	if err := tx.SendBatch(ctx, batch).Close(); err != nil {
+		return 0, fmt.Errorf("evict Kafka members: %w", err)
+	}
+	return evicted, nil
+}
+
 func evictKafkaMembers(ctx context.Context, tx pgx.Tx, tenant [16]byte, groups []string) error {
 	batch := &pgx.Batch{}
 	batch.Queue(statement("kafka_turn"), tenant, groups, false)

@@ -10,11 +10,14 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+	"go.uber.org/zap"
 
 	"waggle/internal/lib/namespace"
 	"waggle/internal/lib/pgconnect"
 	"waggle/internal/lib/retry"
+	"waggle/pg/internal/kafkaepoch"
 	"waggle/pg/internal/pgsettings"
 	"waggle/pg/schema"
 )
@@ -34,6 +37,8 @@ type Config struct {
 	URLSource URLSource
 	// Schema is the PostgreSQL schema of the installation. The default is "waggle".
 	Schema string
+	// Logger is told when Kafka group members are evicted after a failover. The default discards that.
+	Logger *zap.Logger
 }
 
 // URLSource provides connection URLs that can change. It is called for every new connection, possibly concurrently.
@@ -97,6 +102,9 @@ type DB struct {
 	moving  sync.Mutex // held while a new history is told of; guards newest
 	newest  server     // what the newest connection reached
 	history atomic.Int64
+	epochs  *kafkaepoch.Keeper
+	// behindPooler says that a connection can come to lead to another server.
+	behindPooler atomic.Bool
 
 	writers writerTracker
 
@@ -138,6 +146,12 @@ func Open(ctx context.Context, config Config) (*DB, error) {
 		return nil, err
 	}
 	d := &DB{config: config, schema: name, knows: config.Knows}
+	d.epochs = kafkaepoch.New(kafkaepoch.Config{
+		Gate:    d.passGate,
+		Evict:   evictAllKafkaMembers,
+		HasStep: d.HasStep,
+		Logger:  cmp.Or(config.Logger, zap.NewNop()),
+	})
 	generalConns, bundleConns := config.shares()
 	general := d.poolConfig(generalConns, nil)
 	general.Keep = generalIdleConns
@@ -198,6 +212,55 @@ func (d *DB) recognise(ctx context.Context, conn *pgx.Conn) error {
 	d.newest = reached
 	d.history.Store(int64(reached.history))
 	return nil
+}
+
+// enterEpoch precedes the use of a new connection. A connection that may not write is usable without an epoch: it is
+// needed to report the reason, and for reads. ConfirmServer makes up for that.
+func (d *DB) enterEpoch(ctx context.Context, conn *pgx.Conn) error {
+	if pgsettings.BehindPooler(conn.PgConn()) {
+		d.behindPooler.Store(true)
+	}
+
+	err := d.epochs.Enter(ctx, conn, serverOf(conn).epochIdentity())
+	if err == nil || mayNotWrite(err) {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", errUnprepared, err)
+}
+
+// ConfirmServer returns once Kafka groups have no members from before the last failover, restore or crash. New
+// connections see to that, so it usually sends nothing. It has work behind a pooler, which can change the server under
+// a connection, after the migration that adds epochs, and after the database has refused writes.
+func (d *DB) ConfirmServer(ctx context.Context) error {
+	d.moving.Lock()
+	newest := d.newest
+	d.moving.Unlock()
+	if !d.behindPooler.Load() && d.epochs.Entered(newest.epochIdentity()) {
+		return nil
+	}
+
+	conn, err := d.acquire(ctx, d.pool, 0)
+	if err != nil {
+		return err
+	}
+	defer conn.Release()
+
+	if err := d.recognise(ctx, conn.Conn()); err != nil {
+		return err
+	}
+	return d.epochs.Enter(ctx, conn.Conn(), serverOf(conn.Conn()).epochIdentity())
+}
+
+// passGate fails a transaction if this build is too old for the database.
+func (d *DB) passGate(ctx context.Context, tx pgx.Tx) error {
+	_, err := tx.Exec(ctx, statement("flush_gate"), pgx.QueryExecModeExec, d.knows.System, d.knows.Record)
+	return err
+}
+
+// mayNotWrite recognizes a read-only session, a build that is too old, a missing privilege and a damaged schema.
+func mayNotWrite(err error) bool {
+	refused, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && (refused.Code == "25006" || refused.Code[:2] == "42" || floorRaised(err))
 }
 
 // History is that of the server which the newest connection reached. What is cached after it was read belongs to it, or to a newer one;

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"waggle/pg/internal/kafkaepoch"
 	"waggle/pg/schema"
 )
 
@@ -31,6 +33,14 @@ type server struct {
 type life struct{ statistics, start string }
 
 func (l life) crashed(now life) bool { return l.statistics != now.statistics && l.start != now.start }
+
+// epochIdentity describes the server in the terms of Kafka epochs.
+func (s server) epochIdentity() kafkaepoch.Identity {
+	if strings.HasPrefix(s.Timeline, startTimeline) {
+		return kafkaepoch.Identity{System: s.System, Statistics: s.statistics, Start: s.Timeline}
+	}
+	return kafkaepoch.Identity{System: s.System, Timeline: s.Timeline, Statistics: s.statistics, Start: s.start}
+}
 
 // serverOf is what a pooled connection reached when it was opened.
 func serverOf(conn *pgx.Conn) server {

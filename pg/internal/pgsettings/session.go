@@ -106,6 +106,12 @@ func Add(ctx context.Context, conn *pgconn.PgConn, settings []Setting) error {
 	return nil
 }
 
+// BehindPooler reports whether the transactions of conn may run on different backends.
+func BehindPooler(conn *pgconn.PgConn) bool {
+	_, pooled := conn.CustomData()[sessionKey].(*session)
+	return pooled
+}
+
 // UseSession switches conn to session settings once it has proved to keep its backend, as behind a session pooler.
 // A preamble would override the caller's own session settings and prevent CREATE INDEX CONCURRENTLY.
 func UseSession(ctx context.Context, conn *pgconn.PgConn) error {

@@ -1,5 +1,5 @@
--- SeekGroup, DeleteGroup, EmptyQueue, after kafka_turn.sql: empties the Kafka groups $2 of tenant $1. Locks their rows in name
--- order, which waits for commits in progress.
+-- SeekGroup, DeleteGroup, EmptyQueue, after kafka_turn.sql, and evictAllKafkaMembers: empties the Kafka groups $2 of tenant $1.
+-- Locks their rows in name order, which waits for commits in progress.
 with held as materialized (
   select g.name from waggle.kafka_group g where g.tenant = $1 and g.name = any ($2::text[]) order by g.name for update
 )

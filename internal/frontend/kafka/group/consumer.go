@@ -38,6 +38,26 @@ func subscribedTopics(metadata []byte) []string {
 	return topics
 }
 
+// ownsPartitions reports whether a consumer's metadata lists partitions that it keeps during a rebalance.
+func ownsPartitions(metadata []byte) bool {
+	reader := kbin.Reader{Src: metadata}
+	if version := reader.Int16(); version < 1 {
+		return false
+	}
+	for range reader.ArrayLen() {
+		reader.UnsafeString() // a subscribed topic
+	}
+	reader.NullableBytes() // the assignor's own data
+
+	for range reader.ArrayLen() {
+		reader.UnsafeString()
+		if reader.ArrayLen() > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // addAssigned is subscribedTopics for an assignment. It adds the partitions to those of their topics.
 func addAssigned(partitions map[string][]int32, assignment []byte) {
 	reader := kbin.Reader{Src: assignment}

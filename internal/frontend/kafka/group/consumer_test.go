@@ -25,6 +25,8 @@ func checkConsumerBytes(t *testing.T, data []byte) {
 		require.True(t, topicname.Valid(topic))
 	}
 
+	ownsPartitions(data)
+
 	assigned := map[string][]int32{}
 	addAssigned(assigned, data)
 	for topic, numbers := range assigned {
@@ -40,6 +42,7 @@ func TestConsumerBytesYieldOnlyPossiblePartitions(t *testing.T) {
 	t.Parallel()
 	subscription, assignment := consumerSamples()
 	require.Equal(t, []string{"a", "b"}, subscribedTopics(subscription))
+	require.False(t, ownsPartitions(subscription))
 	assigned := map[string][]int32{}
 	addAssigned(assigned, assignment)
 	require.Equal(t, map[string][]int32{"a": {0, 2}}, assigned)

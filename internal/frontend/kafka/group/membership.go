@@ -3,6 +3,7 @@ package group
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/google/uuid"
@@ -23,8 +24,29 @@ type Joined struct {
 	Members []store.Member
 }
 
-// Join adds a member to the next generation, and waits for that to begin. It sets the request's NewID.
+// Join adds a member to the next generation, and waits for that to begin.
+//
+// A removed member that still claims partitions is told that it has joined, and its sync is refused, as if it had been
+// removed between the two. Clients then give up their partitions. If the join were refused, franz-go would keep its
+// positions under a new member ID, and so undo a seek or the eviction after a failover.
 func (c *Coordinator) Join(ctx context.Context, key Key, request state.Join) (Joined, error) {
+	joined, err := c.join(ctx, key, request)
+	if !errors.Is(err, kerr.UnknownMemberID) || request.MemberID == "" || request.ProtocolType != consumerProtocol {
+		return joined, err
+	}
+
+	claiming := slices.IndexFunc(request.Metadata, ownsPartitions)
+	if claiming < 0 {
+		return joined, err
+	}
+	return Joined{Joined: state.Joined{
+		MemberID:     request.MemberID,
+		ProtocolType: request.ProtocolType,
+		Protocol:     request.Protocols[claiming],
+	}}, nil
+}
+
+func (c *Coordinator) join(ctx context.Context, key Key, request state.Join) (Joined, error) {
 	if err := c.checkJoin(ctx, key, &request); err != nil {
 		return Joined{}, c.explain(key, err)
 	}

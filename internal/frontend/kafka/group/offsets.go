@@ -93,6 +93,11 @@ func (c *Coordinator) commit(ctx context.Context, request *commit) error {
 		return err
 	}
 
+	// A position from before a failover must not be stored, so its member has to be evicted first.
+	if err := c.db.ConfirmServer(ctx); err != nil {
+		return err
+	}
+
 	queues, unknown, err := c.findQueues(ctx, request.key, request.partitions())
 	if err != nil {
 		return err

@@ -1,0 +1,2 @@
+-- evictAllKafkaMembers: for each tenant, in order, the Kafka groups that have members. Locks nothing.
+select m.tenant, array_agg(distinct m.group_name) from waggle.kafka_member m group by m.tenant order by m.tenant
