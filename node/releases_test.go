@@ -70,8 +70,14 @@ func (r repository) find(wanted release) (string, error) {
 	return strings.TrimSpace(string(output)), nil
 }
 
-// build makes the program of a commit in folder and returns its path.
-func (r repository) build(commit, folder string) (string, error) {
+// build makes the program of a release in folder and returns its path. Compiling is much of the upgrade test's time,
+// so the release's own packages get no optimization or debug information. Its dependencies come from the build cache.
+func (r repository) build(wanted release, folder string) (string, error) {
+	commit, err := r.find(wanted)
+	if err != nil {
+		return "", err
+	}
+
 	source := filepath.Join(folder, commit)
 	if err := os.MkdirAll(source, 0o755); err != nil {
 		return "", err
@@ -82,7 +88,8 @@ func (r repository) build(commit, folder string) (string, error) {
 	}
 	for _, command := range []*exec.Cmd{
 		exec.Command("tar", "-xf", archive, "-C", source),
-		exec.Command("go", "build", "-buildvcs=false", "-o", filepath.Join(source, "waggle-release"), "."),
+		exec.Command("go", "build", "-buildvcs=false", "-gcflags=waggle/...=-N -l -dwarf=false", "-ldflags=-s -w",
+			"-o", filepath.Join(source, "waggle-release"), "."),
 	} {
 		command.Dir = source
 		if output, err := command.CombinedOutput(); err != nil {
@@ -136,12 +143,19 @@ func (u upgrade) finalizeRejectsOld() bool {
 
 func (u upgrade) hasNewRecordFormat() bool { return schema.RecordKnows > u.release.RecordKnows }
 
-// start runs brokers of the old release on an empty database.
+// hasProtocols reports whether the old release serves Kafka and SQS clients on its database.
+func (u upgrade) hasProtocols() bool { return u.step >= protocolStep }
+
+// start runs brokers of the old release on an empty database, with the listeners of all its protocols.
 func (u upgrade) start(t *testing.T, database string, count int, settings ...string) testkit.Cluster {
 	t.Helper()
 	c := make(testkit.Cluster, count)
 	for i := range c {
 		c[i] = testkit.NewMember(t, fmt.Sprintf("broker-%d", i+1), database, settings...)
+		if u.hasProtocols() {
+			c[i].EnableKafka(t)
+			c[i].EnableSQS(t)
+		}
 		c[i].Build = u.old
 		c[i].Launch(t)
 		c[i].AwaitListening(t)

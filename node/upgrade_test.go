@@ -39,27 +39,33 @@ func TestUpgrade(t *testing.T) {
 	require.NotEmpty(t, releases)
 	own, err := os.ReadFile("../version.txt")
 	require.NoError(t, err)
+
 	home, folder := repository{".."}, t.TempDir()
-	var starts []upgrade // the first starting point of each release
+	builds := map[release]func() (string, error){}
 	for _, r := range releases {
-		require.NotEqual(t, strings.TrimSpace(string(own)), r.version, "deploy/test/releases lists what was released before this build")
+		require.NotEqual(t, strings.TrimSpace(string(own)), r.version, "deploy/test/releases lists earlier releases")
+		builds[r] = sync.OnceValues(func() (string, error) { return home.build(r, folder) })
+	}
+	binaryOf := func(t *testing.T, r release) string {
+		binary, err := builds[r]()
+		require.NoError(t, err)
+		return binary
+	}
+
+	// The scenarios mostly wait, so those of one release can run while another release is compiled.
+	for _, r := range releases {
 		t.Run(r.version, func(t *testing.T) {
-			commit, err := home.find(r)
-			require.NoError(t, err)
-			binary, err := home.build(commit, folder)
-			require.NoError(t, err)
-			upgrades := upgradesFrom(t, r.version, binary)
-			starts = append(starts, upgrades[0])
-			for _, u := range upgrades {
+			t.Parallel()
+			for _, u := range upgradesFrom(t, r.version, binaryOf(t, r)) {
 				t.Run(fmt.Sprintf("schema %d", u.step), u.run)
 			}
 		})
 	}
-	if last := len(starts) - 1; last >= 1 {
-		t.Run("the last two releases and this build", func(t *testing.T) {
-			threeReleases(t, starts[last-1], starts[last].old)
-		})
-	}
+	t.Run("the last two releases and this build", func(t *testing.T) {
+		t.Parallel()
+		oldest, previous := releases[len(releases)-2], releases[len(releases)-1]
+		threeReleases(t, upgradesFrom(t, oldest.version, binaryOf(t, oldest))[0], binaryOf(t, previous))
+	})
 }
 
 // run runs the scenarios that apply to the differences between the old release and this build.
@@ -79,6 +85,10 @@ func (u upgrade) run(t *testing.T) {
 	}
 	if u.step >= featureStep && u.step < deliveryStep {
 		t.Run("change a group to key delivery", u.keyDelivery)
+	}
+	if u.hasProtocols() {
+		t.Run("roll with Kafka, SQS and key groups", u.protocols)
+		t.Run("stored data opens whole", u.storedData)
 	}
 	if u.finalized {
 		return // the remaining scenarios do not depend on the starting schema version
@@ -389,6 +399,9 @@ func (u upgrade) downAndUp(t *testing.T) {
 	orders.Finish(t, true)
 }
 
+// lastAlteringStep is the last migration at startup that alters a table, and so has to wait for a dump.
+const lastAlteringStep = 10
+
 // applyBesideTraffic checks that a migration does not hold up pushes, even while it waits behind a dump.
 func (u upgrade) applyBesideTraffic(t *testing.T) {
 	database := pgtest.New(t, pgtest.Empty())
@@ -401,8 +414,12 @@ func (u upgrade) applyBesideTraffic(t *testing.T) {
 	testkit.RunSQL(t, dump, `begin;
 		lock table waggle.dead_letter, waggle.segment, waggle.queue, waggle.job in access share mode`)
 	up := testkit.StartProcess(t, []string{"WAGGLE_DATABASE_URL=" + database.URL}, nil, "migrate", "up")
-	up.Log.Await(t, "WG0024") // the migration is waiting for those locks
-	load.longestGap()
+	if u.step < lastAlteringStep {
+		up.Log.Await(t, "WG0024") // the migration is waiting for those locks
+		load.longestGap()
+	} else {
+		require.Zero(t, up.ExitCode(t, testkit.Timeout), "a dump must not delay the migration: %s", up.Log)
+	}
 	load.awaitPushes(t, 400)
 	testkit.RunSQL(t, dump, "commit")
 	require.Zero(t, up.ExitCode(t, testkit.Timeout), up.Log)
