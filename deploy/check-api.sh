@@ -18,15 +18,9 @@ without_internal_moves() {
 	}'
 }
 
-release=$(sed 's/ *#.*//' deploy/test/releases | grep . | tail -n 1)
-version=${release% *}
-commit=$("$(dirname "$0")/test/find-release.sh" "$version" "${release#* }")
-
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-mkdir "$work/source"
-git archive --output "$work/source.tar" "$commit"
-tar -xf "$work/source.tar" -C "$work/source"
+version=$("$(dirname "$0")/test/extract-release.sh" "$work/source")
 (cd "$work/source" && apidiff -w "$work/released" waggle)
 
 # apidiff exits with 0 when it finds changes, and lists every internal package on standard error.

@@ -1,4 +1,4 @@
-# The TypeScript and Python clients. Included by the top-level Makefile. Only these targets and dist need Node.js and Python.
+# The TypeScript and Python clients. Included by the top-level Makefile. Only these targets, check-api and dist need Node.js and Python.
 
 PYTHON_TOOLS := $(CURDIR)/bin/clients/current/bin
 WITH_BROKERS := $(CURDIR)/deploy/test/with-brokers.sh

@@ -5,7 +5,7 @@ set -eu
 cd "$(dirname "$0")/.."
 
 libraries="httpx psycopg psycopg-pool pytest pytest-asyncio"
-tools="mypy ruff==0.16.9 hatchling pip"
+tools="mypy ruff==0.16.9 griffelib==2.0.0 hatchling pip"
 
 install_npm_packages() (
 	cd clients/typescript

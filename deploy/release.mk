@@ -13,9 +13,12 @@ install: ## Install waggle and its shell completions under PREFIX (/usr/local).
 dist: ## Write archives, Debian packages and the clients' packages to dist/. PLATFORMS=linux/amd64 selects platforms.
 	@GO="$(GO)" CLIENTS="$(CLIENTS)" deploy/dist.sh $(PLATFORMS)
 
-check-api: ## Check that the released Go API, commands, flags, variables and routes still exist.
+check-api: ## Check that the released names of the Go, TypeScript and Python APIs, commands, flags, variables and routes still exist.
 	GO="$(GO)" deploy/test/api-changes.sh
 	GO="$(GO)" deploy/check-api.sh
+	@deploy/ensure-clients.sh
+	deploy/test/client-api-changes.sh
+	deploy/check-client-api.sh
 	$(GO) test -count=1 -run '^TestCompatibility' ./internal/repotest
 
 test-install: build postgres client-tools ## Test make install, the archive, the Debian package, the clients' packages and use as a Go module.

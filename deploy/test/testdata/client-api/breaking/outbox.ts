@@ -1,0 +1,1 @@
+export function enqueue(queue: string, options?: { renamed?: string }): void {}

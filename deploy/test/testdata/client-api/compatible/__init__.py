@@ -1,0 +1,3 @@
+from ._client import Ackable, AsyncClient, Client, Failure, Job, QueueOptions
+
+__all__ = ["Ackable", "AsyncClient", "Client", "Failure", "Job", "QueueOptions"]

@@ -1,0 +1,1 @@
+export function enqueue(renamed: string, options?: { schema?: string } | { table: string }): void {}

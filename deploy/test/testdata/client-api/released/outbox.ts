@@ -1,0 +1,1 @@
+export function enqueue(queue: string, options?: { schema?: string }): void {}
