@@ -295,13 +295,13 @@
   test: "tests/test_features.py::test_an_old_cluster_gets_no_binary_payload"
 - name: an old cluster gets a binary timer
   file: clients/python/src/waggle/_timers.py
-  old: "if is_binary(data):"
+  old: "if binary:"
   new: "if False:"
   package: clients/python
   test: "tests/test_features.py::test_an_old_cluster_gets_no_binary_payload"
 - name: an old cluster gets a binary schedule
   file: clients/python/src/waggle/_schedules.py
-  old: "if is_binary(message.data):"
+  old: "if binary:"
   new: "if False:"
   package: clients/python
   test: "tests/test_features.py::test_an_old_cluster_gets_no_binary_payload"
