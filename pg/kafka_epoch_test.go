@@ -110,10 +110,13 @@ func TestBrokersThatFindANewHistoryTogetherEvictOnceBeforeAnyStatement(t *testin
 			assert.Zero(t, members)
 		})
 	}
-	for waiting := int64(0); waiting < brokers && !t.Failed(); {
-		waiting = f.number(`select count(*) from pg_stat_activity
-			where datname = current_database() and wait_event_type = 'Lock'`)
+	const allWait = `select case when count(*) < 3 then -1 else count(*) filter (where wait_event = 'relation') end
+		from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`
+	behindFirst := int64(-1)
+	for behindFirst < 0 && !t.Failed() {
+		behindFirst = f.number(allWait)
 	}
+	assert.EqualValues(t, brokers-1, behindFirst, "brokers that wait for the table")
 	require.NoError(t, commit.Commit(t.Context()))
 	reading.Wait()
 
