@@ -67,6 +67,8 @@ func TestDecompressedBytesCountAsBodyMemory(t *testing.T) {
 	require.True(t, f.server.bodyMemory.TryAcquire(f.server.settings.BodyMemory-firstBodyPiece))
 
 	require.Equal(t, 201, pushEncoded(f, "gzip", gzipped(t, plainPush)).Code)
-	response := pushEncoded(f, "gzip", gzipped(t, plainPush+strings.Repeat(" ", firstBodyPiece)))
+
+	// A smaller body could fit into a pooled buffer, and need no more memory.
+	response := pushEncoded(f, "gzip", gzipped(t, plainPush+strings.Repeat(" ", maxPooled)))
 	require.Contains(t, response.Body.String(), `"reason":"overloaded"`)
 }
