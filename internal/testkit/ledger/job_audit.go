@@ -24,6 +24,7 @@ func (h *jobHistory) audit() []string {
 	a.checkSettlements()
 	a.checkIdentities()
 	a.checkSettledStaysSettled()
+	a.checkAlreadySettled()
 	a.checkExclusive()
 	a.checkOrder()
 	a.checkInFlight()
@@ -142,6 +143,26 @@ func (a *jobAudit) checkSettledStaysSettled() {
 		}
 		if h.endedAfterStartOf(last) || h.lease.settled(h.job) {
 			a.report("delivered again: lease %s settled %v, which lease %s had too", last.lease.id, h.job, h.lease.id)
+		}
+	}
+}
+
+// checkAlreadySettled finds a job in a pop that began after an ack had been told that the job was settled.
+func (a *jobAudit) checkAlreadySettled() {
+	told := map[job]time.Duration{}
+	for _, lease := range a.leases {
+		for _, ack := range lease.acks {
+			earliest, found := told[ack.job]
+			if ack.alreadySettled && (!found || ack.answered < earliest) {
+				told[ack.job] = ack.answered
+			}
+		}
+	}
+
+	for _, h := range a.holds {
+		answered, found := told[h.job]
+		if found && h.lease.pop.sent > answered {
+			a.report("delivered again: lease %s got %v after an ack had found it settled", h.lease.id, h.job)
 		}
 	}
 }

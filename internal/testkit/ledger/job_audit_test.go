@@ -129,6 +129,10 @@ func TestJobAuditFindsRepeatedMessages(t *testing.T) {
 			h.popped(during(0, 1), a0).acked(5, a0, client.Completed, unknown)
 			h.popped(during(10, 11), a0).completed(15)
 		},
+		"after a retried ack had nothing to do => delivered again": func(h *jobHistory) {
+			h.popped(during(0, 1), a0).acked(5, a0, client.Completed, unknown).alreadySettled = true
+			h.popped(during(10, 11), a0).completed(15)
+		},
 		"an earlier lease whose response came last": func(h *jobHistory) {
 			h.popped(during(0, 3000), a0)
 			h.popped(during(1500, 1501), a0).completed(1505)

@@ -72,6 +72,8 @@ type jobAck struct {
 	inTransaction bool
 	// deadLettered is set if the response said so.
 	deadLettered bool
+	// alreadySettled is set if the response said that an earlier ack, of any lease, had settled the job.
+	alreadySettled bool
 }
 
 // settles reports whether the ack has certainly settled its job.

@@ -219,6 +219,7 @@ func (j *Jobs) noteResults(
 		noted := jobAck{span: request, job: leased[i].job, status: acks[i].Status}
 		if len(results) > 0 {
 			noted.outcome, noted.deadLettered = outcomeOf(results[i]), results[i].DLQ
+			noted.alreadySettled = results[i].Noop
 		}
 		j.noteAck(lease, noted)
 	}

@@ -20,6 +20,8 @@ type ledger struct {
 	mu      sync.Mutex // guards what follows
 	entries map[string]*entry
 	clock   int // numbers the deliveries in the order in which they were noted
+	// failover is when the primary was lost, or zero.
+	failover time.Time
 }
 
 // entry is the life of one message. Its transaction id is "PARTITION-NUMBER", and numbers rise in the order of pushes.
@@ -64,6 +66,21 @@ func (l *ledger) pushed(partition string, number int, id string) {
 	defer l.mu.Unlock()
 	e := l.entry(transactionOf(partition, number))
 	e.partition, e.number, e.id = partition, number, id
+
+	// A consumer may have read a copy that the standby lacked, and whose push had not been acknowledged. The copy that
+	// is acknowledged now must still be delivered.
+	ofLostCopy := func(d delivery) bool { return d.id != id && d.asked.Before(l.failover) }
+	if slices.ContainsFunc(e.deliveries, ofLostCopy) {
+		e.deliveries = slices.DeleteFunc(e.deliveries, ofLostCopy)
+		e.doubtful = len(e.deliveries) > 0 && e.doubtful
+	}
+}
+
+// NoteFailover says that the primary has just been lost. Call it before the standby is promoted.
+func (l *ledger) NoteFailover() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.failover = time.Now()
 }
 
 func (l *ledger) delivered(asked time.Time, got *client.PopAnswer) {
@@ -126,10 +143,6 @@ func (l *ledger) check(exclusive bool) (broken []string) {
 			if d.id != e.id {
 				report(transaction, "delivered as %s, stored as %s", d.id, e.id)
 			}
-			if i == 0 {
-				continue
-			}
-			before := e.deliveries[i-1]
 			if !e.acked.IsZero() && e.acked.Before(d.asked) {
 				report(
 					transaction,
@@ -137,6 +150,10 @@ func (l *ledger) check(exclusive bool) (broken []string) {
 					d.asked.Sub(e.acked),
 				)
 			}
+			if i == 0 {
+				continue
+			}
+			before := e.deliveries[i-1]
 			if gap := d.got.Sub(before.asked); exclusive && gap < l.lease {
 				report(transaction, "delivered again after %v, within its lease of %v", gap, l.lease)
 			}
@@ -158,6 +175,18 @@ func (l *ledger) check(exclusive bool) (broken []string) {
 		}
 	}
 	return broken
+}
+
+// completed returns the number of messages whose ack has succeeded.
+func (l *ledger) completed() (count int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, e := range l.entries {
+		if !e.acked.IsZero() {
+			count++
+		}
+	}
+	return count
 }
 
 func (l *ledger) counts() (stored, redelivered int) {

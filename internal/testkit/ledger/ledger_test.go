@@ -30,6 +30,12 @@ func TestTheLedgerSeesBrokenPromises(t *testing.T) {
 		}
 		l.acked(got, results, nil)
 	}
+	replacement := &client.PopAnswer{Messages: []client.Message{{ID: "new id", TransactionID: "p-2"}}}
+	replaceInFailover := func(l *ledger, got *client.PopAnswer) {
+		l.acked(got, nil, client.ErrUnavailable)
+		l.NoteFailover()
+		l.pushed("p", 2, "new id")
+	}
 	for name, row := range map[string]struct {
 		run    func(l *ledger)
 		broken string
@@ -60,6 +66,19 @@ func TestTheLedgerSeesBrokenPromises(t *testing.T) {
 			ack(l, deliver(l, 1, time.Now(), "p-0", "p-1"))
 			l.pushed("p", 1, "another id")
 		}, "p-1: delivered as id-p-1, stored as another id"},
+		"an unacknowledged copy is lost in a failover": {run: func(l *ledger) {
+			replaceInFailover(l, deliver(l, 1, time.Now().Add(-lease), "p-0", "p-1", "p-2"))
+			l.delivered(time.Now(), replacement)
+		}},
+		"only the lost copy is delivered": {func(l *ledger) {
+			replaceInFailover(l, deliver(l, 1, time.Now().Add(-lease), "p-0", "p-1", "p-2"))
+		}, "p-2: lost"},
+		"the ack of the lost copy had succeeded": {func(l *ledger) {
+			got := deliver(l, 1, time.Now().Add(-lease), "p-0", "p-1", "p-2")
+			ack(l, got)
+			replaceInFailover(l, got)
+			l.delivered(time.Now().Add(lease), replacement)
+		}, "p-2: delivered again to a pop that began"},
 		"never pushed": {func(l *ledger) { ack(l, deliver(l, 1, time.Now(), "p-0", "p-1", "q-0")) }, "q-0: delivered, and no push"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -167,6 +167,16 @@ func (w *Workload) mustPass(err error) {
 	w.failures = append(w.failures, err)
 }
 
+// AwaitProgress waits until more messages have been completed.
+func (w *Workload) AwaitProgress(t testing.TB) {
+	t.Helper()
+	before := w.completed()
+	testkit.Eventually(t, w.queue+" makes progress", func() bool {
+		testkit.BackOff(t.Context())
+		return w.completed() > before+100
+	})
+}
+
 // Finish stops the producers, waits for the consumers, and fails the test if a guarantee was broken. Pass false for
 // exclusive if leases may have ended early, as in a database crash.
 func (w *Workload) Finish(t testing.TB, exclusive bool) {

@@ -47,9 +47,11 @@ type membership struct {
 // progress counts events since the start of the run.
 type progress struct {
 	acknowledged [partitions]int
-	consumed     int
-	generation   int32
-	refusals     int
+	// read is the offset after the highest that the group has read.
+	read       [partitions]int
+	consumed   int
+	generation int32
+	refusals   int
 }
 
 // movedSince reports whether every partition has new records, and the group has read some.
@@ -60,6 +62,16 @@ func (p progress) movedSince(earlier progress) bool {
 		}
 	}
 	return p.consumed > earlier.consumed
+}
+
+// groupIsBehind reports whether every partition has more acknowledged records than the group has read.
+func (p progress) groupIsBehind() bool {
+	for partition, count := range p.acknowledged {
+		if count <= p.read[partition] {
+			return false
+		}
+	}
+	return true
 }
 
 // fencedSince reports whether the group has rebalanced, and a stale commit was refused.
@@ -89,6 +101,7 @@ func (a *audit) consume(records []*kgo.Record) {
 	defer a.mu.Unlock()
 	for _, record := range records {
 		a.consumed[entryOf(record)] = true
+		a.counts.read[record.Partition] = max(a.counts.read[record.Partition], int(record.Offset)+1)
 	}
 	a.counts.consumed += len(records)
 }

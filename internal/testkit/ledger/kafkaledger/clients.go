@@ -53,10 +53,15 @@ func (l *Load) produce(ctx context.Context, id int, codec kgo.CompressionCodec) 
 
 // consume is one member of the group until ctx ends.
 func (l *Load) consume(ctx context.Context) {
+	session := 6 * time.Second
+	if l.config.Steady {
+		session = 5 * time.Minute
+	}
+
 	member, err := kgo.NewClient(l.options(
 		kgo.ConsumerGroup(l.config.Topic),
 		kgo.ConsumeTopics(l.config.Topic),
-		kgo.SessionTimeout(6*time.Second),
+		kgo.SessionTimeout(session),
 		kgo.RebalanceTimeout(6*time.Second),
 		kgo.AutoCommitMarks(),
 		kgo.AutoCommitInterval(100*time.Millisecond),
@@ -68,6 +73,8 @@ func (l *Load) consume(ctx context.Context) {
 		return
 	}
 	defer member.Close()
+	l.members.Store(member, true)
+	defer l.members.Delete(member)
 
 	// The client retries every error that a poll reports.
 	for ctx.Err() == nil {

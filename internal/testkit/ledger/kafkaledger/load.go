@@ -40,7 +40,7 @@ type Config struct {
 	// Interval is about the time between a producer's records for one partition. The default is 5 ms.
 	Interval time.Duration
 	// Steady leaves out the member that keeps joining and leaving, and the commits of fenced members. The other members
-	// then keep their partitions, and their positions in them, until the brokers make them rejoin.
+	// have sessions that outlast an outage, so they keep their positions until the brokers make them rejoin.
 	Steady bool
 	// Failover says that the database will be replaced by a standby. The group may then have read records that were
 	// never acknowledged and that the standby lacks.
@@ -55,6 +55,8 @@ type Load struct {
 	seeds  []string
 	admin  *kgo.Client
 	audit  *audit
+	// members has the group's *kgo.Client values as keys.
+	members sync.Map
 
 	stopProducing, stopChurning, stopConsuming context.CancelFunc
 	producers, consumers                       sync.WaitGroup
@@ -110,6 +112,28 @@ func (l *Load) AwaitProgress(t testing.TB) {
 	})
 }
 
+// PauseGroup stops the fetches of a steady group. Its members keep their sessions and their positions.
+func (l *Load) PauseGroup() {
+	for member := range l.members.Range {
+		member.(*kgo.Client).PauseFetchTopics(l.config.Topic)
+	}
+}
+
+// ResumeGroup ends the pause once the log has grown beyond the members' positions. A position from before a failover
+// is then in range, so a fetch does not show that it is wrong.
+func (l *Load) ResumeGroup(t testing.TB) {
+	t.Helper()
+	defer func() {
+		for member := range l.members.Range {
+			member.(*kgo.Client).ResumeFetchTopics(l.config.Topic)
+		}
+	}()
+
+	testkit.Eventually(t, "the log grows beyond the group's positions", func() bool {
+		return l.audit.progress().groupIsBehind()
+	})
+}
+
 // Finish stops the producers, waits for the group, and fails the test if a guarantee was broken.
 func (l *Load) Finish(t testing.TB) {
 	t.Helper()
@@ -119,9 +143,10 @@ func (l *Load) Finish(t testing.TB) {
 
 	ends := l.logEnds(t)
 	deadline := time.Now().Add(testkit.Timeout)
-	for !l.hasCommitted(t.Context(), ends) {
+	for l.committedOffsets(t.Context()) != ends {
 		if time.Now().After(deadline) {
-			t.Errorf("%s: the group has not committed the ends of the log, %v", l.config.Topic, ends)
+			committed := l.committedOffsets(t.Context())
+			t.Errorf("%s: the group has committed %v, but the log ends at %v", l.config.Topic, committed, ends)
 			break
 		}
 		testkit.BackOff(t.Context())
@@ -209,12 +234,11 @@ func (l *Load) committed(ctx context.Context) []kmsg.OffsetFetchResponseTopicPar
 	return response.Topics[0].Partitions
 }
 
-func (l *Load) hasCommitted(ctx context.Context, ends [partitions]int64) bool {
-	var offsets [partitions]int64
+func (l *Load) committedOffsets(ctx context.Context) (offsets [partitions]int64) {
 	for _, commit := range l.committed(ctx) {
 		offsets[commit.Partition] = commit.Offset
 	}
-	return offsets == ends
+	return offsets
 }
 
 // readLog reads the topic without a group.
