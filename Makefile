@@ -78,9 +78,9 @@ test-sqs: postgres ## Test real SQS clients and the snippets of docs/sqs.md. Ins
 	WAGGLE_TEST_SQS=1 $(GO) test -count=1 -timeout 30m -parallel 6 -v \
 		-run '^(TestRealClients|TestSQSConsumer|TestCelery|TestTheDocumentedSnippetsRun)$$' ./internal/frontend/sqs/e2e
 
-test-failover: postgres ## Test a Patroni switchover and a killed primary under audited load.
+test-failover: postgres ## Test database failovers under audited load: a synchronous standby that is cut off, and Patroni.
 	@deploy/patroni/ensure.sh
-	WAGGLE_TEST_FAILOVER=1 $(GO) test -count=1 -timeout 10m -v -run '^TestPatroniFailover$$' ./node
+	WAGGLE_TEST_FAILOVER=1 $(GO) test -count=1 -timeout 30m -v -run '^(TestACutOffStandbyIsPromoted|TestPatroniFailover)$$' ./node
 
 test-postgres: ## Run the pg, broker and conformance tests on each installation in PG="/usr/lib/postgresql/17 ...". ARGS passes test flags.
 	@deploy/each-postgres.sh "$(PG)" $(GO) test -vet=off -count=1 -p 2 -timeout 20m $(PG_PACKAGES) $(ARGS)

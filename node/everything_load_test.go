@@ -31,8 +31,36 @@ func eventPayload(series string, number int) json.RawMessage {
 	return fmt.Appendf(nil, `{"series":%q,"number":%d}`, series, number)
 }
 
+// runSeries returns the function that ends the writes.
+func runSeries(t *testing.T, all ...*ledger.Series) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	for _, series := range all {
+		running.Go(func() { series.Run(ctx) })
+	}
+
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// awaitSeries waits until each series has had some more writes acknowledged.
+func awaitSeries(t *testing.T, all ...*ledger.Series) {
+	var before []int
+	for _, series := range all {
+		before = append(before, series.Acknowledged())
+	}
+	for i, series := range all {
+		testkit.Eventually(t, series.Name+" is acknowledged", func() bool {
+			return series.Acknowledged() > before[i]+3
+		})
+	}
+}
+
 // outboxSeries inserts rows as an application would, on a connection that it reopens after a failure.
-func outboxSeries(t *testing.T, url string) *ledger.Series {
+func outboxSeries(t *testing.T, url, table string) *ledger.Series {
 	var conn *pgx.Conn
 	t.Cleanup(func() {
 		if conn != nil {
@@ -40,14 +68,14 @@ func outboxSeries(t *testing.T, url string) *ledger.Series {
 		}
 	})
 
-	return &ledger.Series{Name: "outbox", Ordered: true, Write: func(ctx context.Context, number int) bool {
+	return &ledger.Series{Name: table, Ordered: true, Write: func(ctx context.Context, number int) bool {
 		var err error
 		if conn == nil || conn.IsClosed() {
 			conn, err = pgtest.Connect(ctx, url)
 		}
 		if err == nil {
-			const insert = `insert into waggle.outbox (topic, key, payload) values ('events', 'outbox', $1)`
-			_, err = conn.Exec(ctx, insert, string(eventPayload("outbox", number)))
+			insert := "insert into " + table + " (topic, key, payload) values ('events', $1, $2)"
+			_, err = conn.Exec(ctx, insert, table, string(eventPayload(table, number)))
 		}
 		return err == nil
 	}}

@@ -1,9 +1,7 @@
 package node_test
 
 import (
-	"context"
 	"slices"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -59,10 +57,10 @@ func everythingThroughFaults(t *testing.T, hold time.Duration) {
 
 	stop := e.startLoad(url)
 	for _, fault := range []func(){e.killLeader, e.freezeLeader, e.freezeDatabase, e.crashDatabase} {
-		e.awaitProgress(append(e.events, e.kv)...)
+		awaitSeries(e.T, append(e.events, e.kv)...)
 		fault()
 	}
-	e.awaitProgress(append(e.events, e.kv)...)
+	awaitSeries(e.T, append(e.events, e.kv)...)
 	stop()
 
 	c := testkit.NewClient(t, e.brokers.URLs()...)
@@ -93,35 +91,18 @@ func (e *everything) startLoad(url string) (stop func()) {
 		e.webhooks = append(e.webhooks, webhookSeries("webhook to "+m.Name, true, m))
 	}
 	repeated := webhookSeries("webhook to all", false, e.brokers...)
-	e.events = slices.Concat(e.webhooks, []*ledger.Series{repeated, outboxSeries(e.T, url), timerSeries(c)})
+	outbox := outboxSeries(e.T, url, "waggle.outbox")
+	e.events = slices.Concat(e.webhooks, []*ledger.Series{repeated, outbox, timerSeries(c)})
 	e.events = slices.Clip(e.events)
 	e.kv = kvSeries(c)
 
-	ctx, cancel := context.WithCancel(e.Context())
-	var running sync.WaitGroup
-	e.Cleanup(running.Wait)
-	for _, series := range append(e.events, e.kv) {
-		running.Go(func() { series.Run(ctx) })
-	}
+	stopSeries := runSeries(e.T, append(e.events, e.kv)...)
 
 	var stopProducers func()
 	e.producers, stopProducers = ledger.StartSpoolProducers(e.T, e.brokers)
 	return func() {
-		cancel()
+		stopSeries()
 		stopProducers()
-		running.Wait()
-	}
-}
-
-func (e *everything) awaitProgress(all ...*ledger.Series) {
-	var before []int
-	for _, series := range all {
-		before = append(before, series.Acknowledged())
-	}
-	for i, series := range all {
-		testkit.Eventually(e, series.Name+" is acknowledged", func() bool {
-			return series.Acknowledged() > before[i]+3
-		})
 	}
 }
 
@@ -131,7 +112,7 @@ func (e *everything) awaitSpooling() {
 		before := p.Buffered.Load()
 		testkit.Eventually(e, "pushes are spooled", func() bool { return p.Buffered.Load() > before })
 	}
-	e.awaitProgress(e.webhooks...)
+	awaitSeries(e.T, e.webhooks...)
 }
 
 func (e *everything) killLeader() {
