@@ -146,14 +146,6 @@ func (l *standbyLoad) auditJobs(t *testing.T, queue string, jobs *ledger.Jobs) {
 }
 
 func (l *standbyLoad) auditSpool(t *testing.T) {
-	own := testkit.NewClient(t, l.cluster.withSpool.URL)
-	testkit.Eventually(t, "the broker with the spool stores pushes again", func() bool {
-		testkit.BackOff(t.Context())
-		results, err := own.Push(t.Context(), []client.Item{{Queue: "q"}})
-		return err == nil && results[0].Status == client.Queued
-	})
-	l.stopSpool()
-
 	awaitReplay(t, testkit.Cluster{l.cluster.withSpool})
 	l.spool.Audit(t, l.http)
 }

@@ -156,10 +156,5 @@ func (r *retries) audit(t *testing.T, run *retryRun) {
 	t.Cleanup(func() { t.Log(run) })
 
 	testkit.Eventually(t, "the request is done", run.done.Load)
-	testkit.Eventually(t, "the broker uses the promoted standby", func() bool {
-		testkit.BackOff(t.Context())
-		_, err := r.brokers[0].http.Push(t.Context(), []client.Item{{Queue: "available"}})
-		return err == nil
-	})
 	run.verify(t)
 }

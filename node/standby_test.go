@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/client"
 	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
@@ -64,6 +65,9 @@ func promoteCutOffStandby(t *testing.T, interrupt string) {
 	retries.notePrimaryKilled()
 	c.standby.Promote()
 	c.spoolRoute.Redirect(t, c.standby.SuperURL())
+	awaitStoring(t, c.idle, c.withoutSpool[0], c.withoutSpool[1])
+	load.stopSpool()
+	awaitStoring(t, c.withSpool)
 
 	// Each audit waits for its own clients, so that one that is stuck hides no other result.
 	var audits sync.WaitGroup
@@ -130,6 +134,18 @@ func startReplicatedBroker(t *testing.T, name, database string, settings ...stri
 	m.Environ = append(m.Environ, settings...)
 	m.Restart(t)
 	return m
+}
+
+// awaitStoring waits until each broker commits pushes.
+func awaitStoring(t *testing.T, brokers ...*testkit.Member) {
+	for _, m := range brokers {
+		own := testkit.NewClient(t, m.URL)
+		testkit.Eventually(t, m.Name+" stores pushes", func() bool {
+			testkit.BackOff(t.Context())
+			results, err := own.Push(t.Context(), []client.Item{{Queue: "available"}})
+			return err == nil && results[0].Status == client.Queued
+		})
+	}
 }
 
 // withFallback returns a database URL that leads to whichever of two servers accepts writes.
