@@ -10,7 +10,7 @@
 //		require.Len(t, testkit.ReceiveMessages(t, c, "orders", 1), 1)
 //	}
 //
-// Every process ends with its test, and a panic in a broker's log fails the test. Package ledger adds an audited
-// workload. Package featuretest runs a data plane inside the test process, which is faster and covered by the race
-// detector.
+// Every process ends with its test, and a panic in a broker's log fails the test. Package ledger adds audited
+// workloads, and its subpackages those for Kafka and SQS. Package featuretest runs a data plane inside the test
+// process, which is faster and covered by the race detector.
 package testkit

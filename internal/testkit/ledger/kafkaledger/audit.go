@@ -54,14 +54,14 @@ type progress struct {
 	refusals   int
 }
 
-// movedSince reports whether every partition has new records, and the group has read some.
-func (p progress) movedSince(earlier progress) bool {
+// producedSince reports whether every partition has new records.
+func (p progress) producedSince(earlier progress) bool {
 	for partition, count := range p.acknowledged {
 		if count == earlier.acknowledged[partition] {
 			return false
 		}
 	}
-	return p.consumed > earlier.consumed
+	return true
 }
 
 // groupIsBehind reports whether every partition has more acknowledged records than the group has read.

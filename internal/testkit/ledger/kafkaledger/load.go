@@ -100,8 +100,11 @@ func Start(t testing.TB, config Config, seeds []string) *Load {
 func (l *Load) AwaitProgress(t testing.TB) {
 	t.Helper()
 	before := l.audit.progress()
-	testkit.Eventually(t, "records of "+l.config.Topic+" are produced and consumed", func() bool {
-		return l.audit.progress().movedSince(before)
+	testkit.Eventually(t, "records of "+l.config.Topic+" are produced", func() bool {
+		return l.audit.progress().producedSince(before)
+	})
+	testkit.Eventually(t, "records of "+l.config.Topic+" are consumed", func() bool {
+		return l.audit.progress().consumed > before.consumed
 	})
 	if l.config.Steady {
 		return
