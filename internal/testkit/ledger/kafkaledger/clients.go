@@ -53,9 +53,10 @@ func (l *Load) produce(ctx context.Context, id int, codec kgo.CompressionCodec) 
 
 // consume is one member of the group until ctx ends.
 func (l *Load) consume(ctx context.Context) {
-	session := 6 * time.Second
+	session, commitInterval := 6*time.Second, 100*time.Millisecond
 	if l.config.Steady {
-		session = 5 * time.Minute
+		// In an outage, franz-go queues one commit for each interval, and sends them all before it rejoins.
+		session, commitInterval = 5*time.Minute, 3*time.Second
 	}
 
 	member, err := kgo.NewClient(l.options(
@@ -64,7 +65,7 @@ func (l *Load) consume(ctx context.Context) {
 		kgo.SessionTimeout(session),
 		kgo.RebalanceTimeout(6*time.Second),
 		kgo.AutoCommitMarks(),
-		kgo.AutoCommitInterval(100*time.Millisecond),
+		kgo.AutoCommitInterval(commitInterval),
 		kgo.OnPartitionsAssigned(func(_ context.Context, member *kgo.Client, _ map[string][]int32) {
 			l.audit.join(member.GroupMetadata())
 		}),
