@@ -93,14 +93,14 @@ func (d *DB) Bundle(ctx context.Context, b *Bundle) error {
 	on := serverOf(conn.Conn())
 	var gate gated
 	xid, err := b.run(ctx, conn.Conn(), d.knows, &gate)
+	if err != nil && xid == 0 && !b.Relaxed {
+		err = gate.settleRollback(ctx, conn, err)
+	}
 	if err != nil && conn.Conn().PgConn().TxStatus() != 'I' && !conn.Conn().IsClosed() {
 		// A connection that cannot even do this is thrown away by its pool.
 		rolling, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
 		_, _ = conn.Exec(rolling, "rollback")
 		cancel()
-		if xid == 0 && !b.Relaxed {
-			err = gate.settleRollback(ctx, conn, err)
-		}
 	}
 	broken := conn.Conn().IsClosed() && ctx.Err() == nil
 	conn.Release()

@@ -19,8 +19,7 @@ func Statements() int64 { return sent.Load() }
 type counter struct{}
 
 // TraceQueryStart implements pgx.QueryTracer.
-func (counter) TraceQueryStart(ctx context.Context, conn *pgx.Conn, data pgx.TraceQueryStartData) context.Context {
-	noteHistory(ctx, conn)
+func (counter) TraceQueryStart(ctx context.Context, _ *pgx.Conn, data pgx.TraceQueryStartData) context.Context {
 	if !isControl(data.SQL) {
 		sent.Add(1)
 	}
@@ -28,11 +27,12 @@ func (counter) TraceQueryStart(ctx context.Context, conn *pgx.Conn, data pgx.Tra
 }
 
 // TraceQueryEnd implements pgx.QueryTracer.
-func (counter) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
+func (counter) TraceQueryEnd(ctx context.Context, conn *pgx.Conn, data pgx.TraceQueryEndData) {
+	noteHistory(ctx, conn, data.Err)
+}
 
 // TraceBatchStart implements pgx.BatchTracer.
-func (counter) TraceBatchStart(ctx context.Context, conn *pgx.Conn, _ pgx.TraceBatchStartData) context.Context {
-	noteHistory(ctx, conn)
+func (counter) TraceBatchStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceBatchStartData) context.Context {
 	return ctx
 }
 
@@ -44,7 +44,9 @@ func (counter) TraceBatchQuery(_ context.Context, _ *pgx.Conn, data pgx.TraceBat
 }
 
 // TraceBatchEnd implements pgx.BatchTracer.
-func (counter) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData) {}
+func (counter) TraceBatchEnd(ctx context.Context, conn *pgx.Conn, data pgx.TraceBatchEndData) {
+	noteHistory(ctx, conn, data.Err)
+}
 
 // isControl tells transaction control and settings from statements that do something.
 func isControl(sql string) bool {

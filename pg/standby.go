@@ -1,14 +1,13 @@
 package pg
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
@@ -17,24 +16,38 @@ import (
 // the standbys as a write does. This is called settling, and it happens in three ways:
 //
 //   - Write, WriteBatch and Bundle settle by themselves, whether they commit nothing or their caller rolls them back.
-//   - ReadSettled and QueueSettle settle in the round trip of a statement.
-//   - SettleAfter settles after any number of reads.
+//   - ReadSettled settles in the round trip of its query.
+//   - SettleAfter and SettleIn settle after any number of reads.
 
 // settleTimeout bounds a wait for the standbys that has no transaction of its own to bound it.
 const settleTimeout = 10 * time.Second
 
 // Settle waits until the synchronous standbys have everything that is visible on the current server. The caller must
 // check afterwards that History is still that of its reads; SettleAfter does both.
-func (d *DB) Settle(ctx context.Context) error { return settle(ctx, patient{d, d.pool}) }
+func (d *DB) Settle(ctx context.Context) error {
+	if err := settle(ctx, patient{d, d.pool}); err != nil {
+		return err
+	}
+	if d.behindPooler.Load() { // it may have led the statement to another server, on a connection that was open
+		return d.ConfirmServer(ctx)
+	}
+	return nil
+}
 
 func settle(ctx context.Context, db querier) error {
 	_, err := collect(ctx, db, "settle", pgx.RowTo[string])
 	return err
 }
 
-// QueueSettle makes the commit of the batch wait for the synchronous standbys, even if the batch changes nothing. It
-// works in any database.
-func QueueSettle(batch *pgx.Batch) { batch.Queue(statement("settle")) }
+// SettleIn is Settle for a pool on an application's database. It needs the privilege to execute
+// pg_logical_emit_message only if that database has synchronous standbys.
+func SettleIn(ctx context.Context, pool Tx) error {
+	var standbys bool
+	if err := pool.QueryRow(ctx, statement("has_standbys")).Scan(&standbys); err != nil || !standbys {
+		return err
+	}
+	return settle(ctx, pool)
+}
 
 // ReadSettled is Read for rows that a failover to a synchronous standby must not take back.
 func ReadSettled[T any](ctx context.Context, d *DB, scan pgx.RowToFunc[T], sql string, args ...any) ([]T, error) {
@@ -51,7 +64,7 @@ func ReadSettled[T any](ctx context.Context, d *DB, scan pgx.RowToFunc[T], sql s
 			found, err = pgx.CollectRows(rows, scan)
 			return err
 		})
-		QueueSettle(batch)
+		batch.Queue(statement("settle"))
 
 		ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 		defer cancel()
@@ -62,24 +75,23 @@ func ReadSettled[T any](ctx context.Context, d *DB, scan pgx.RowToFunc[T], sql s
 	})
 }
 
-// lastHistoryKey is the context key of an *atomic.Int64 that holds the History of the context's latest statement.
-type lastHistoryKey struct{}
+// firstHistoryKey is the context key of an *atomic.Int64 that holds the History of the first statement to succeed.
+type firstHistoryKey struct{}
 
-// noteHistory records where a statement runs, if its context is from SettleAfter.
-func noteHistory(ctx context.Context, conn *pgx.Conn) {
-	last, tracked := ctx.Value(lastHistoryKey{}).(*atomic.Int64)
-	history := serverOf(conn).history
-	if tracked && history != 0 {
-		last.Store(int64(history))
+// noteHistory records where a statement has succeeded, if its context is from SettleAfter.
+func noteHistory(ctx context.Context, conn *pgx.Conn, err error) {
+	first, tracked := ctx.Value(firstHistoryKey{}).(*atomic.Int64)
+	if tracked && err == nil {
+		first.CompareAndSwap(0, int64(serverOf(conn).history))
 	}
 }
 
 // SettleAfter returns a context for a request's statements, and a function to call before responding. That waits until
 // the synchronous standbys have what the statements saw. It fails with ErrUnknownOutcome if they do not confirm it, or
-// if the server has been replaced since the last statement.
+// if the server has been replaced since the first statement. A request that has only waited out a failover succeeds.
 func (d *DB) SettleAfter(ctx context.Context) (context.Context, func() error) {
-	last := new(atomic.Int64)
-	last.Store(int64(d.History()))
+	before := d.History()
+	first := new(atomic.Int64)
 
 	wait := func() error {
 		ctx, cancel := context.WithTimeout(ctx, settleTimeout)
@@ -88,13 +100,13 @@ func (d *DB) SettleAfter(ctx context.Context) (context.Context, func() error) {
 			return fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 		}
 
-		read := History(last.Load())
+		read := cmp.Or(History(first.Load()), before)
 		if read != 0 && read != d.History() {
 			return fmt.Errorf("%w: the database server or its timeline changed", ErrUnknownOutcome)
 		}
 		return nil
 	}
-	return context.WithValue(ctx, lastHistoryKey{}, last), wait
+	return context.WithValue(ctx, firstHistoryKey{}, first), wait
 }
 
 // gated is a transaction that has passed the version gate.
@@ -110,28 +122,34 @@ func (g *gated) scan(row pgx.Row) error { return row.Scan(&g.xid, &g.began, nil,
 // queueCommit adds a commit that waits for the standbys even if the transaction has written nothing.
 func (g *gated) queueCommit(batch *pgx.Batch) {
 	if g.standbys {
-		QueueSettle(batch)
+		batch.Queue(statement("settle"))
 	}
 	batch.Queue("commit")
 }
 
-// settleRollback settles after a rollback, because its reason may be that the work is done already. It uses the
-// transaction's own connection, so it cannot reach another server. It returns the reason, unless settling fails.
+// settleRollback precedes a rollback, whose reason may be that the work is done already. It discards the transaction's
+// work and locks, settles, and leaves an empty transaction to be rolled back. The connection is never outside a
+// transaction, so not even a pooler can lead it to another server. It returns the reason, unless settling fails.
 func (g *gated) settleRollback(ctx context.Context, conn *pgxpool.Conn, reason error) error {
-	_, refusedByServer := errors.AsType[*pgconn.PgError](reason)
-	if !g.standbys || refusedByServer {
+	failed := conn.Conn().IsClosed() || conn.Conn().PgConn().TxStatus() != 'T'
+	if !g.standbys || failed {
 		return reason
 	}
 
+	batch := &pgx.Batch{}
+	batch.Queue("rollback and chain")
+	batch.Queue(statement("settle"))
+	batch.Queue("commit and chain")
+
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
-	err := settle(ctx, conn)
+	err := conn.SendBatch(ctx, batch).Close()
 	switch {
 	case err == nil:
 		return reason
-	case ctx.Err() != nil:
-		return fmt.Errorf("wait for the synchronous standbys: %w", err)
-	default:
+	case ctx.Err() == nil && conn.Conn().IsClosed():
 		return fmt.Errorf("%w: %w", errRolledBack, err)
+	default:
+		return fmt.Errorf("wait for the synchronous standbys: %w", err)
 	}
 }

@@ -23,15 +23,21 @@ type replicated struct {
 	admin   *pgx.Conn
 }
 
-func newReplicated(t *testing.T) *replicated {
+func newReplicated(t *testing.T, behindPooler bool) *replicated {
 	r := &replicated{primary: pgtest.NewServer(t, nil)}
 	r.standby = pgtest.NewStandby(t, r.primary)
 	r.standby.Synchronous()
 	r.address = pgtest.NewProxy(t, pgtest.New(t, pgtest.On(r.primary)).URL)
 	t.Cleanup(r.standby.Resume)
 
+	url := r.address.URL()
+	if behindPooler {
+		// PgBouncer before 1.21 cannot pool named statements.
+		url = pgtest.NewPgBouncer(t, url) + "&default_query_exec_mode=exec"
+	}
+
 	var err error
-	r.DB, err = Open(t.Context(), Config{URL: r.address.URL(), MaxConns: 4, Knows: Knows{System: 1000, Record: 1000}})
+	r.DB, err = Open(t.Context(), Config{URL: url, MaxConns: 4, Knows: Knows{System: 1000, Record: 1000}})
 	require.NoError(t, err)
 	t.Cleanup(r.Close)
 
@@ -39,6 +45,13 @@ func newReplicated(t *testing.T) *replicated {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = r.admin.Close(context.Background()) })
 	return r
+}
+
+func (r *replicated) failOver(t *testing.T) {
+	r.primary.Kill()
+	r.address.Cut()
+	r.standby.Promote()
+	r.address.Redirect(t, r.standby.SuperURL())
 }
 
 func inBackground(run func() error) chan error {
@@ -64,7 +77,7 @@ func (r *replicated) awaitWaiter(t *testing.T, result chan error, otherThan int)
 
 func TestWhatWritesNothingWaitsForTheStandby(t *testing.T) {
 	t.Parallel()
-	r := newReplicated(t)
+	r := newReplicated(t, false)
 	ctx := t.Context()
 	write := func(reason error) func() error {
 		return func() error { return r.Write(ctx, func(Tx) error { return reason }) }
@@ -124,13 +137,14 @@ func TestWhatWritesNothingWaitsForTheStandby(t *testing.T) {
 
 func TestAPromotedStandbyConfirmsNothingOfTheOldPrimary(t *testing.T) {
 	t.Parallel()
-	r := newReplicated(t)
+	r := newReplicated(t, false)
 	read := func(ctx context.Context) {
 		_, err := ReadValue[int](ctx, r.DB, "select 1")
 		require.NoError(t, err)
 	}
 	before, settleBefore := r.SettleAfter(t.Context())
 	across, settleAcross := r.SettleAfter(t.Context())
+	after, settleAfter := r.SettleAfter(t.Context())
 	read(before)
 	read(across)
 
@@ -139,16 +153,41 @@ func TestAPromotedStandbyConfirmsNothingOfTheOldPrimary(t *testing.T) {
 		return r.Bundle(t.Context(), &Bundle{Decide: func(*BundleTx) error { return errAlreadyDone }})
 	})
 	r.awaitWaiter(t, rolledBack, 0)
-	r.primary.Kill()
-	r.address.Cut()
-	r.standby.Promote()
-	r.address.Redirect(t, r.standby.SuperURL())
+	r.failOver(t)
 
 	err := <-rolledBack
 	require.Error(t, err)
 	require.NotErrorIs(t, err, errAlreadyDone)
 
 	read(across)
-	require.NoError(t, settleAcross(), "its last read was on the new primary")
+	read(after)
 	require.ErrorIs(t, settleBefore(), ErrUnknownOutcome)
+	require.ErrorIs(t, settleAcross(), ErrUnknownOutcome)
+	require.NoError(t, settleAfter(), "it has read only the new primary")
+}
+
+// The connections to a pooler outlive a failover.
+func TestAPromotedStandbyConfirmsNothingBehindAPooler(t *testing.T) {
+	t.Parallel()
+	r := newReplicated(t, true)
+	ctx, settle := r.SettleAfter(t.Context())
+	err := r.Write(ctx, func(Tx) error { return errAlreadyDone })
+	require.ErrorIs(t, err, errAlreadyDone)
+
+	r.failOver(t)
+	err = settle()
+	require.ErrorIs(t, err, ErrUnknownOutcome)
+	require.ErrorContains(t, err, "server or its timeline changed")
+}
+
+func TestSettleInNeedsNoPrivilegeWithoutStandbys(t *testing.T) {
+	t.Parallel()
+	database := pgtest.New(t)
+	database.Revoke(t, "pg_logical_emit_message")
+	conn, err := pgtest.Connect(t.Context(), database.URL)
+	require.NoError(t, err)
+	defer func() { _ = conn.Close(t.Context()) }()
+
+	require.Error(t, settle(t.Context(), conn))
+	require.NoError(t, SettleIn(t.Context(), conn))
 }

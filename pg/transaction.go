@@ -64,7 +64,7 @@ func (d *DB) writeOnce(ctx context.Context, run func(pgx.Tx) error) (broken bool
 			return err
 		}
 		if err := run(tx); err != nil {
-			return err
+			return gate.settleRollback(ctx, conn, err)
 		}
 		if gate.standbys {
 			if err := settle(ctx, tx); err != nil {
@@ -74,9 +74,6 @@ func (d *DB) writeOnce(ctx context.Context, run func(pgx.Tx) error) (broken bool
 		done = true
 		return nil
 	})
-	if err != nil && !done && !conn.Conn().IsClosed() {
-		err = gate.settleRollback(ctx, conn, err)
-	}
 	if err == nil || !conn.Conn().IsClosed() {
 		return false, err
 	}

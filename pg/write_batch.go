@@ -30,10 +30,8 @@ func (d *DB) writeBatchOnce(ctx context.Context, queue func(*pgx.Batch), keep fu
 
 	err = conn.SendBatch(ctx, batch).Close()
 	if err != nil || !keep() {
+		err = gate.settleRollback(ctx, conn, err)
 		rollBackBatch(ctx, conn)
-		if err == nil {
-			err = gate.settleRollback(ctx, conn, nil)
-		}
 		return conn.Conn().IsClosed(), err
 	}
 

@@ -66,10 +66,7 @@ func (c *cluster) testUnconfirmed(t *testing.T, database *pgtest.Database) {
 	create := sqs("CreateQueue", "created", "")
 	require.Contains(t, create(t, c.first), "200 ")
 
-	database.Administer(t, `do $$ declare f regprocedure; begin
-		for f in select oid from pg_proc where proname = 'pg_logical_emit_message' loop
-			execute format('revoke execute on function %s from public', f);
-		end loop; end $$`)
+	database.Revoke(t, "pg_logical_emit_message")
 
 	for name, each := range map[string]struct {
 		send request

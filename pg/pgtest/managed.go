@@ -22,6 +22,15 @@ func (d *Database) Administer(t testing.TB, sql string) {
 	require.NoError(t, err, sql)
 }
 
+// Revoke takes the privilege to execute every function of that name from ordinary roles, in this database.
+func (d *Database) Revoke(t testing.TB, function string) {
+	t.Helper()
+	d.Administer(t, fmt.Sprintf(`do $$ declare f regprocedure; begin
+		for f in select oid from pg_proc where proname = '%s' loop
+			execute format('revoke execute on function %%s from public', f);
+		end loop; end $$`, function))
+}
+
 // NewLogin creates a member of Role with the given settings, each "name = value", and returns its name and URL.
 func (d *Database) NewLogin(t testing.TB, settings ...string) (name, address string) {
 	t.Helper()

@@ -118,11 +118,7 @@ func (r Replay) Reset(ctx context.Context, keys []RowKey) (reset, skipped int, e
 }
 
 // Settle waits until the synchronous standbys have the rows that an earlier attempt of the replay has reset.
-func (r Replay) Settle(ctx context.Context) error {
-	batch := &pgx.Batch{}
-	pg.QueueSettle(batch)
-	return r.Table.Pool.SendBatch(ctx, batch).Close()
-}
+func (r Replay) Settle(ctx context.Context) error { return pg.SettleIn(ctx, r.Table.Pool) }
 
 func (r Replay) lock(ctx context.Context, tx pgx.Tx, keys []RowKey) ([]sentRow, error) {
 	if _, err := tx.Exec(ctx, sql("replay_begin")); err != nil {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"waggle/client"
 	"waggle/internal/lib/sqlfs"
@@ -190,16 +189,11 @@ func (t Table) Retry(ctx context.Context, id string) (int64, error) {
 	if t.Own == nil {
 		return t.write(ctx, "builtin_retry", id)
 	}
-
-	var retried int64
-	batch := &pgx.Batch{}
-	batch.Queue(t.Own.SQL(sql("own_retry")), id).Exec(func(tag pgconn.CommandTag) error {
-		retried = tag.RowsAffected()
-		return nil
-	})
-	pg.QueueSettle(batch)
-	err := t.Own.Pool.SendBatch(ctx, batch).Close()
-	return retried, err
+	tag, err := t.Own.Pool.Exec(ctx, t.Own.SQL(sql("own_retry")), id)
+	if err == nil && tag.RowsAffected() == 0 { // an earlier attempt may have done it
+		err = pg.SettleIn(ctx, t.Own.Pool)
+	}
+	return tag.RowsAffected(), err
 }
 
 func (t Table) write(ctx context.Context, name string, args ...any) (rows int64, err error) {

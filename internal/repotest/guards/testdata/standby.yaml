@@ -12,8 +12,8 @@
   test: TestWhatWritesNothingWaitsForTheStandby
 - name: a rollback returns without the standby
   file: pg/standby.go
-  old: "if !g.standbys || refusedByServer {"
-  new: "if true || refusedByServer {"
+  old: "if !g.standbys || failed {"
+  new: "if true || failed {"
   package: pg
   test: TestWhatWritesNothingWaitsForTheStandby
 - name: a cancelled wait counts as a commit
@@ -28,6 +28,12 @@
   new: read < 0
   package: pg
   test: TestAPromotedStandbyConfirmsNothingOfTheOldPrimary
+- name: a pooler hides which server has confirmed a read
+  file: pg/standby.go
+  old: if d.behindPooler.Load() {
+  new: if false {
+  package: pg
+  test: TestAPromotedStandbyConfirmsNothingBehindAPooler
 - name: a round with acks rolls back without the standby
   file: broker/internal/delivery/round.go
   old: return r.claim == nil })
