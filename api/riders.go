@@ -68,6 +68,13 @@ func (r riders) refusal() error {
 	return nil
 }
 
+// rolledBack reports whether err is the rollback that a rider asked for. After a refusal the database can still fail,
+// as when the synchronous standbys do not confirm what the rider saw.
+func (r riders) rolledBack(err error) bool {
+	rollback, ok := errors.AsType[*broker.Rollback](err)
+	return ok && rollback.Reason != broker.ReasonDatabase && r.refusal() != nil
+}
+
 // failRiders responds to an error of readRiders or to a refusal.
 func (x *exchange) failRiders(call uuid.UUID, r riders, err error) {
 	var failed *kv.PreconditionError

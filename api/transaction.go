@@ -52,7 +52,7 @@ func (s *Server) transaction(x *exchange) {
 	results, err := s.transact(x, &t)
 	var rollback *broker.Rollback
 	switch {
-	case err != nil && riders.refusal() != nil:
+	case riders.rolledBack(err):
 		x.failRiders(call, riders, riders.refusal())
 	case errors.As(err, &rollback):
 		x.answerRollback(http.StatusOK, call, rollback)

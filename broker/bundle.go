@@ -47,6 +47,8 @@ type bundle struct {
 	history pg.History
 	// what the last attempt read and decided; it counts once that has committed.
 	appendings []pg.Appending
+	// lastError is what ended the previous attempt.
+	lastError error
 }
 
 type learned struct {
@@ -84,6 +86,7 @@ func (u *bundle) run(ctx context.Context) error {
 	backoff := bundleRetry.Start()
 	for try := 1; ; try++ {
 		err := u.once(ctx, held != nil)
+		u.lastError = err
 		if pg.LockTimedOut(err) {
 			if u.noWait {
 				return err

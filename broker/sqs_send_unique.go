@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"maps"
 
 	"github.com/google/uuid"
 
@@ -24,6 +25,8 @@ type uniqueSend struct {
 	digests     []uuid.UUID
 	// originals maps the digests that are known to be taken to their messages.
 	originals map[uuid.UUID]uuid.UUID
+	// found has those that the last attempt found taken.
+	found map[uuid.UUID]uuid.UUID
 
 	// attempted has the digests of the current attempt, and results their results at the same indexes.
 	attempted []uuid.UUID
@@ -51,6 +54,12 @@ func (b *Broker) sendUnique(ctx context.Context, send *SQSSend, items []PushItem
 
 // resolve returns the first item of each digest that is not known to be taken.
 func (s *uniqueSend) resolve(ctx context.Context) ([]*pushGroup, error) {
+	// Any other error means that the synchronous standbys may lack the originals.
+	if errors.Is(s.bundle.lastError, errAgain) {
+		maps.Copy(s.originals, s.found)
+	}
+	s.found = nil
+
 	var items []PushItem
 	s.attempted = nil
 	seen := map[uuid.UUID]bool{}
@@ -97,9 +106,7 @@ func (s *uniqueSend) claimDigests(_ context.Context, tx *pg.BundleTx) error {
 	if err != nil || len(taken) == 0 {
 		return err
 	}
-	for digest, id := range taken {
-		s.originals[digest] = id
-	}
+	s.found = taken
 	return errAgain
 }
 

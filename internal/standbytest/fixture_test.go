@@ -1,12 +1,15 @@
 package standbytest_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/testkit"
@@ -28,6 +31,7 @@ outboxes:
 // cluster is two brokers on a primary with a synchronous standby.
 type cluster struct {
 	standby       *pgtest.Standby
+	admin         *pgx.Conn
 	first, second *testkit.Member
 }
 
@@ -41,7 +45,7 @@ func TestRepeatedRequestsWaitForTheStandby(t *testing.T) {
 	testkit.RunSQL(t, testkit.ConnectTo(t, database.URL), ownOutbox)
 
 	settings := testkit.ConnectorsFile(t, connectors)
-	c := &cluster{standby: standby}
+	c := &cluster{standby: standby, admin: testkit.ConnectTo(t, primary.SuperURL())}
 	start := func(name string) *testkit.Member {
 		m := testkit.NewMember(t, name, database.URL, settings)
 		m.EnableKafka(t)
@@ -63,6 +67,9 @@ func TestRepeatedRequestsWaitForTheStandby(t *testing.T) {
 func (c *cluster) testUnconfirmed(t *testing.T, database *pgtest.Database) {
 	ack := call("POST /api/v1/ack", c.lease(t, "unconfirmed", "partition").ack("completed"))
 	require.Contains(t, ack(t, c.first), `"success":true`)
+	const marker = `{"op":"putIfAbsent","ns":"n","key":"once","value":1,"ttlSeconds":3600,"required":true}`
+	once := call("POST /api/v1/transaction", `{"operations":[{"type":"push","queue":"q","payload":1}],"kv":[`+marker+`]}`)
+	require.Contains(t, once(t, c.first), `"success":true`)
 	create := sqs("CreateQueue", "created", "")
 	require.Contains(t, create(t, c.first), "200 ")
 
@@ -73,12 +80,13 @@ func (c *cluster) testUnconfirmed(t *testing.T, database *pgtest.Database) {
 		want string
 	}{
 		"ack":          {ack, "outcome_unknown"},
-		"HTTP":         {call("DELETE /api/v1/consumer-groups/g/queues/missing", ""), "outcome_unknown"},
+		"transaction":  {once, "db_error"},
+		"HTTP":         {call("POST /api/v1/dlq/replay", `{"queue":"unconfirmed"}`), "outcome_unknown"},
 		"Kafka topics": {deleteTopic("missing"), "REQUEST_TIMED_OUT"},
 		"Kafka groups": {deleteGroup("missing"), "COORDINATOR_NOT_AVAILABLE"},
 		"SQS":          {create, "ServiceUnavailable"},
 	} {
-		require.Contains(t, each.send(t, c.second), each.want, name)
+		assert.Contains(t, each.send(t, c.second), each.want, name)
 	}
 }
 
@@ -95,8 +103,22 @@ func (c *cluster) repeat(t *testing.T, name string, send request, first, repeate
 	})
 }
 
-// whileCutOff sends the request to the second broker, and fails if that responds before the standby is back.
-func (c *cluster) whileCutOff(t *testing.T, send request) string {
+// cancelRollbackWait is an interruption. It cancels the wait for the standby that precedes a rollback.
+func (c *cluster) cancelRollbackWait() {
+	const cancel = `select pg_cancel_backend(pid) from pg_stat_activity
+		where wait_event = 'SyncRep' and query = 'commit and chain'`
+	for range 500 { // giving up only makes the case easier
+		tag, err := c.admin.Exec(context.Background(), cancel)
+		if err != nil || tag.RowsAffected() > 0 {
+			return
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// whileCutOff sends the request to the second broker, and fails if that responds before the standby is back. Each
+// interruption runs meanwhile, and extends the time.
+func (c *cluster) whileCutOff(t *testing.T, send request, interruptions ...func()) string {
 	t.Helper()
 	var back atomic.Bool
 	resumed := make(chan struct{})
@@ -104,6 +126,10 @@ func (c *cluster) whileCutOff(t *testing.T, send request) string {
 
 	c.standby.Lag()
 	time.AfterFunc(cutOffFor, func() {
+		for _, interrupt := range interruptions {
+			interrupt()
+			time.Sleep(cutOffFor)
+		}
 		back.Store(true)
 		c.standby.Resume()
 		close(resumed)

@@ -66,4 +66,11 @@ func (c *cluster) testSQS(t *testing.T) {
 		c.repeat(t, "SendMessage with the scope "+scope, sqs("SendMessage", fifo, message), ok, ok)
 		c.repeat(t, "DeleteMessage with the scope "+scope, sqs("DeleteMessage", fifo, c.receive(t, fifo)), ok, ok)
 	}
+
+	// The first attempt learns of the original from its digest, because that is in another partition.
+	t.Run("SendMessage whose wait is cancelled", func(t *testing.T) {
+		const message = `,"MessageBody":"a","MessageGroupId":"other","MessageDeduplicationId":"d"`
+		send := sqs("SendMessage", "queue.fifo", message)
+		require.Contains(t, c.whileCutOff(t, send, c.cancelRollbackWait), ok)
+	})
 }

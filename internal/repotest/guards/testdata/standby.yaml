@@ -52,6 +52,18 @@
   new: "false"
   package: internal/standbytest
   test: TestRepeatedRequestsWaitForTheStandby
+- name: a rider's refusal is reported although its wait failed
+  file: api/riders.go
+  old: ok && rollback.Reason != broker.ReasonDatabase &&
+  new: ok && rollback != nil &&
+  package: internal/standbytest
+  test: TestRepeatedRequestsWaitForTheStandby
+- name: a FIFO send trusts originals whose wait was cancelled
+  file: broker/sqs_send_unique.go
+  old: if errors.Is(s.bundle.lastError, errAgain) {
+  new: if true {
+  package: internal/standbytest
+  test: TestRepeatedRequestsWaitForTheStandby
 - name: a key is read without the standby
   file: internal/feature/kv/store/store.go
   old: pg.ReadSettled(
