@@ -33,7 +33,7 @@ type bucket struct {
 	client *minio.Core
 	// transport reaches the store, and roleTransport the issuer of credentials.
 	transport, roleTransport *http.Transport
-	// lacksConditions is set once the store has said that it does not implement If-None-Match.
+	// lacksConditions is set once the store has refused an upload with If-None-Match, and taken it without.
 	lacksConditions atomic.Bool
 }
 
@@ -99,11 +99,11 @@ func (b *bucket) Put(ctx context.Context, object connector.Object) error {
 		return nil
 	case response.StatusCode == http.StatusPreconditionFailed:
 		return connector.ErrObjectExists
-	case response.StatusCode == http.StatusNotImplemented || response.Code == "NotImplemented":
-		b.lacksConditions.Store(true)
+	case mayRejectCondition(response):
 		err = b.put(ctx, object, false)
-	case object.IfAbsent && mayRejectCondition(response):
-		err = b.put(ctx, object, false)
+		if err == nil {
+			b.lacksConditions.Store(true)
+		}
 	}
 	if err == nil {
 		return nil
@@ -116,9 +116,25 @@ func (b *bucket) Put(ctx context.Context, object connector.Object) error {
 	return failure
 }
 
-// mayRejectCondition reports whether a store may have refused If-None-Match without saying so.
+// mayRejectCondition reports whether a store may have refused If-None-Match. Stores have no common code for that, so
+// any status 400 counts unless it names another cause.
 func mayRejectCondition(response minio.ErrorResponse) bool {
-	return response.Code == "NoSuchKey" || response.StatusCode == http.StatusBadRequest && !isTooLarge(response)
+	if response.StatusCode == http.StatusBadRequest {
+		return !isTooLarge(response) && !isTransient(response)
+	}
+	return response.StatusCode == http.StatusNotImplemented || response.Code == "NotImplemented" ||
+		response.Code == "NoSuchKey"
+}
+
+// isTransient reports whether the same upload may succeed if it is sent again.
+func isTransient(response minio.ErrorResponse) bool {
+	switch response.Code {
+	case "RequestTimeout", "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch",
+		"ExpiredToken", "InvalidToken", "TokenRefreshRequired":
+		return true
+	default:
+		return strings.HasPrefix(response.Code, "KMS.") // the key service of an encrypted bucket
+	}
 }
 
 // isRefusal reports whether a response proves that nothing was stored. A proxy's timeout or a server error does not.

@@ -89,36 +89,76 @@ func TestAnExistingObjectIsKeptIfTheStoreCan(t *testing.T) {
 	require.Equal(t, retried.Body, fake.Objects()[testObject.Name])
 }
 
-func TestAnUploadIfAbsentWorksWithEveryStore(t *testing.T) {
+func TestAnUploadIfAbsentReportsAnExistingObject(t *testing.T) {
 	t.Parallel()
 	fake := s3test.NewFake(t)
 	object := connector.Object{Name: "a", Body: []byte("body"), IfAbsent: true}
 	b := openBucket(t, s3test.Keys(fake.URL))
 	require.NoError(t, b.Put(t.Context(), object))
 	require.ErrorIs(t, b.Put(t.Context(), object), connector.ErrObjectExists)
+}
 
+// refuseConditions returns a bucket whose store refuses uploads with If-None-Match, and the number of those.
+func refuseConditions(t *testing.T, status int, code string, others http.Handler) (*bucket, *atomic.Int32) {
+	refused := new(atomic.Int32)
+	endpoint := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("If-None-Match") == "" {
+			others.ServeHTTP(w, r)
+			return
+		}
+		refused.Add(1)
+		s3test.Refuse(w, status, code)
+	})
+	return openBucket(t, s3test.Keys(endpoint)), refused
+}
+
+func TestAStoreThatRejectsConditionsGetsUploadsWithoutThem(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
-		status, conditionalUploads int
-		code                       string
+		status int
+		code   string
 	}{
-		{501, 1, "NotImplemented"},
-		{400, 1, "NotImplemented"},
-		{400, 2, "InvalidArgument"},
-		{404, 2, "NoSuchKey"},
+		{501, "NotImplemented"},
+		{400, "NotImplemented"},
+		{400, "InvalidArgument"},
+		{400, ""},
+		{404, "NoSuchKey"},
 	} {
-		var conditional atomic.Int32
-		b := openBucket(t, s3test.Keys(serve(t, func(w http.ResponseWriter, r *http.Request) {
-			if r.Header.Get("If-None-Match") != "" {
-				conditional.Add(1)
-				s3test.Refuse(w, c.status, c.code)
-				return
+		t.Run(fmt.Sprint(c.status, c.code), func(t *testing.T) {
+			fake := s3test.NewFake(t)
+			b, _ := refuseConditions(t, c.status, c.code, fake)
+			require.NoError(t, b.Put(t.Context(), connector.Object{Name: "a", Body: []byte("a"), KeepExisting: true}))
+
+			b, refused := refuseConditions(t, c.status, c.code, fake)
+			for _, name := range []string{"b", "c"} {
+				require.NoError(t, b.Put(t.Context(), connector.Object{Name: name, Body: []byte(name), IfAbsent: true}))
 			}
-			fake.ServeHTTP(w, r)
-		})))
-		require.NoError(t, b.Put(t.Context(), object))
-		require.NoError(t, b.Put(t.Context(), object))
-		require.EqualValues(t, c.conditionalUploads, conditional.Load(), c)
+			require.EqualValues(t, 1, refused.Load(), "the rejection is remembered")
+			require.Equal(t, []string{"a", "b", "c"}, fake.Objects().Names())
+		})
 	}
+}
+
+func TestOtherFailuresKeepTheCondition(t *testing.T) {
+	t.Parallel()
+	object := connector.Object{Name: "a", Body: []byte("body"), IfAbsent: true}
+	fake := s3test.NewFake(t)
+	for _, code := range []string{
+		"RequestTimeout", "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch", "ExpiredToken", "InvalidToken",
+		"TokenRefreshRequired", "KMS.ThrottlingException", "EntityTooLarge",
+	} {
+		b, _ := refuseConditions(t, http.StatusBadRequest, code, fake)
+		require.ErrorContains(t, b.Put(t.Context(), object), code)
+		require.Empty(t, fake.Objects(), code)
+	}
+
+	refusesAll := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		s3test.Refuse(w, http.StatusBadRequest, "InvalidArgument")
+	})
+	b, refused := refuseConditions(t, http.StatusBadRequest, "InvalidArgument", refusesAll)
+	require.Error(t, b.Put(t.Context(), object))
+	require.Error(t, b.Put(t.Context(), object))
+	require.EqualValues(t, 2, refused.Load(), "the condition was not the cause")
 }
 
 func TestOnlyADefiniteResponseIsARefusal(t *testing.T) {
