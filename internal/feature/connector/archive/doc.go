@@ -14,8 +14,9 @@
 // A plan changes in two ways. If the store refuses its first upload, the object cannot exist, and the plan is dropped.
 // If an earlier upload may have succeeded, a plan that is too large is cut: it keeps its name and its first message,
 // and that object replaces whatever has the name. Only then do the other messages get new objects. Three things keep a
-// late upload of the whole range out: the store has refused that size, the replacement waits for the upload timeout,
-// and an upload asks the store to keep an existing object unless its broker has just confirmed the plan.
+// late upload of the whole range out. It asks the store to keep an existing object. The replacement waits for the
+// upload timeout. And an upload that has more time, or no condition, holds the lease until its deadline, so that no
+// other broker can cut the plan meanwhile.
 //
 // Retention and compaction can remove messages of a planned range. A broker that passes step 3 has read the range
 // before any successor, so its upload lacks nothing that theirs has. A successor that finds other messages than were

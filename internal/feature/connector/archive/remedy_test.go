@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -133,8 +134,8 @@ func TestAnObjectThatMayExistIsCutWithoutRepeats(t *testing.T) {
 	}
 }
 
-// Release 0.4.0 uploads without a condition, and knows nothing of cuts.
-func TestACutIsSafeAmongOlderBrokers(t *testing.T) {
+// The upload in flight has no condition, like those of release 0.4.0.
+func TestACutOutlastsAnUploadInFlightAndAnOutdatedScan(t *testing.T) {
 	b := newBundle(t)
 	s := b.strictStore(sizeLimit)
 	b.push("p", 300)
@@ -162,6 +163,67 @@ func TestACutIsSafeAmongOlderBrokers(t *testing.T) {
 	s.drain(smallObjects)
 	require.Equal(t, numbersFrom(1, 300), archivedBesides(b, inFlight.Name))
 	require.Less(t, len(b.objects()[inFlight.Name]), 50, "the cut object is replaced even by nothing")
+}
+
+// A broker may freeze during an upload, so its lease must last without being renewed.
+func TestAnUploadThatCouldUndoACutHoldsThePartitionUntilItsDeadline(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		settings func(*connector.Destination)
+		// held says of each upload whether the lease covers it. The first has a condition, and finds the object.
+		held []bool
+	}{
+		{"it has more time", smallObjects, []bool{true, true}},
+		{"it has no condition", func(d *connector.Destination) { d.TimeoutMs = 600_000 }, []bool{false, true}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			b := newBundle(t)
+			s := b.strictStore(1 << 20)
+			b.push("p", 300)
+			b.pass(b.archiver(s.putAndFail))
+
+			var held []bool
+			b.pass(b.archiver(func(ctx context.Context, o connector.Object) error {
+				deadline, _ := ctx.Deadline()
+				heldUntil := b.number("select ceil(extract(epoch from held_until) * 1000)::bigint from waggle.archive")
+				held = append(held, int64(heldUntil) >= deadline.UnixMilli())
+				return s.put(ctx, o)
+			}, c.settings))
+			require.Equal(t, c.held, held)
+			require.Equal(t, 300, b.number("select next_offset from waggle.archive"))
+		})
+	}
+}
+
+func TestARenewalDoesNotShortenALease(t *testing.T) {
+	b := newBundle(t)
+	b.push("p", 5)
+	g, p := b.due(b.archiver(b.put))
+	lease, err := store.Claim(t.Context(), b.env, g, p, time.Hour)
+	require.NoError(t, err)
+
+	require.NoError(t, lease.Hold(t.Context(), leaseLength))
+	require.Equal(t, 1, b.number("select count(*) from waggle.archive where held_until > now() + interval '50 min'"))
+}
+
+func TestAStaleHolderDoesNotReplaceACutObject(t *testing.T) {
+	b := newBundle(t)
+	s := b.strictStore(sizeLimit)
+	b.push("p", 300)
+	b.pass(b.archiver(storeIsDown))
+
+	overtaken := sync.OnceFunc(func() {
+		s.drain(smallObjects)
+		s.limit.Store(1 << 20)
+		b.problem = nil
+	})
+	b.pass(b.archiver(func(ctx context.Context, o connector.Object) error {
+		overtaken()
+		return s.put(context.WithoutCancel(ctx), o)
+	}))
+	b.stored = s.Objects()
+	b.requireAll()
+	require.NoError(t, b.problem, "a lost lease is no failure of the store")
 }
 
 // archivedBesides returns the payloads of all objects but one.

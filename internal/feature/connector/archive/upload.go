@@ -37,7 +37,7 @@ func (a *Archiver) upload(ctx context.Context, lease *store.Lease, p store.Parti
 		content.KeepExisting = o.sum() != plan.Sum
 		content.IfAbsent = !content.KeepExisting
 	}
-	err := a.put(ctx, p, o, content)
+	err := a.put(ctx, lease, p, o, content)
 
 	// The only upload of a new plan was refused, so the next attempt is free to use other settings.
 	if p.Plan.Name == "" && refusalOf(err) != nil {
@@ -48,12 +48,8 @@ func (a *Archiver) upload(ctx context.Context, lease *store.Lease, p store.Parti
 
 	// A database that was restored has forgotten any cut, so an existing object is not known to be complete.
 	if errors.Is(err, connector.ErrObjectExists) {
-		if err := lease.Plan(ctx, plan); err != nil {
-			return fmt.Errorf("confirm the object's range: %w", err)
-		}
-
 		content.IfAbsent = false
-		err = a.put(ctx, p, o, content)
+		err = a.put(ctx, lease, p, o, content)
 	}
 	if err != nil {
 		return a.resolveFailure(ctx, lease, p, o, err)
@@ -64,9 +60,19 @@ func (a *Archiver) upload(ctx context.Context, lease *store.Lease, p store.Parti
 }
 
 // put uploads under the planned name. If that is refused and the prefix has changed since, it uses the new prefix.
-func (a *Archiver) put(ctx context.Context, p store.Partition, o *object, content connector.Object) error {
-	ctx, cancel := context.WithTimeout(ctx, a.timeoutFor(p, o))
+func (a *Archiver) put(
+	ctx context.Context, lease *store.Lease, p store.Partition, o *object, content connector.Object,
+) error {
+	timeout := a.timeoutFor(p, o)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
+	// The deadline is set first, so it passes before the lease does, even if this broker freezes.
+	if !p.IsCut() && a.couldUndoCut(content, timeout) {
+		if err := lease.Hold(ctx, timeout); err != nil {
+			return fmt.Errorf("hold the partition during the upload: %w", err)
+		}
+	}
 
 	err := a.Bucket.Put(ctx, content)
 	moved := a.pathOf(p, path.Base(content.Name))
@@ -76,6 +82,12 @@ func (a *Archiver) put(ctx context.Context, p store.Partition, o *object, conten
 
 	content.Name = moved
 	return a.Bucket.Put(ctx, content)
+}
+
+// couldUndoCut reports whether an upload has no condition, or may outlast the wait that follows a cut.
+func (a *Archiver) couldUndoCut(content connector.Object, timeout time.Duration) bool {
+	conditional := content.IfAbsent || content.KeepExisting
+	return !conditional || timeout > a.Destination.Timeout()
 }
 
 // timeoutFor gives an interrupted object the timeout once for each objectBytes that it holds. An upload that timed out
@@ -95,13 +107,16 @@ func (a *Archiver) timeoutFor(p store.Partition, o *object) time.Duration {
 func (a *Archiver) resolveFailure(
 	ctx context.Context, lease *store.Lease, p store.Partition, o *object, failure error,
 ) error {
+	if errors.Is(failure, store.ErrLost) {
+		return failure
+	}
 	if refusal := refusalOf(failure); refusal == nil || !refusal.TooLarge {
 		return uploadError{failure}
 	}
 
 	switch {
 	case p.Cursor >= o.end && p.IsCut():
-		return a.putEmpty(ctx, p, o)
+		return a.putEmpty(ctx, lease, p, o)
 	case p.Cursor >= o.end:
 		o.messages = 0
 		return nil
@@ -132,7 +147,7 @@ func (a *Archiver) cut(ctx context.Context, lease *store.Lease, p store.Partitio
 }
 
 // putEmpty replaces a cut object whose message is skipped, because the store may still hold the whole range.
-func (a *Archiver) putEmpty(ctx context.Context, p store.Partition, o *object) error {
+func (a *Archiver) putEmpty(ctx context.Context, lease *store.Lease, p store.Partition, o *object) error {
 	p.Plan.End = p.Plan.Start
 	empty, err := a.read(ctx, p, 0)
 	if err != nil {
@@ -140,7 +155,7 @@ func (a *Archiver) putEmpty(ctx context.Context, p store.Partition, o *object) e
 	}
 
 	content := connector.Object{Name: p.Plan.Name, ContentType: o.format.contentType, Body: empty.body.Bytes()}
-	if err := a.put(ctx, p, empty, content); err != nil {
+	if err := a.put(ctx, lease, p, empty, content); err != nil {
 		return uploadError{err}
 	}
 	o.messages = 0

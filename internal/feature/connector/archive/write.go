@@ -68,7 +68,7 @@ func (a *Archiver) writeHeld(ctx context.Context, lease *store.Lease, p store.Pa
 
 	renewing.Go(func() {
 		for retry.Sleep(held, leaseLength/3) == nil {
-			if errors.Is(lease.Extend(held, leaseLength), store.ErrLost) {
+			if errors.Is(lease.Hold(held, leaseLength), store.ErrLost) {
 				return
 			}
 		}

@@ -21,7 +21,7 @@
 
 - name: an existing object counts as complete
   file: internal/feature/connector/archive/upload.go
-  old: "err = a.put(ctx, p, o, content)\n\t}"
+  old: "err = a.put(ctx, lease, p, o, content)\n\t}"
   new: "err = nil\n\t}"
   package: internal/feature/connector/archive
   test: TestARestoreThatForgetsACutLosesNothing
@@ -31,21 +31,56 @@
   old: "delay = a.Destination.Timeout()"
   new: "delay = 0"
   package: internal/feature/connector/archive
-  test: TestACutIsSafeAmongOlderBrokers
+  test: TestACutOutlastsAnUploadInFlightAndAnOutdatedScan
+
+- name: a hold misses an upload without a condition
+  file: internal/feature/connector/archive/upload.go
+  old: "!conditional || "
+  new: "!conditional && "
+  package: internal/feature/connector/archive
+  test: TestAnUploadThatCouldUndoACutHoldsThePartitionUntilItsDeadline
+
+- name: a hold misses a long upload
+  file: internal/feature/connector/archive/upload.go
+  old: " || timeout > a.Destination.Timeout()"
+  new: ""
+  package: internal/feature/connector/archive
+  test: TestAnUploadThatCouldUndoACutHoldsThePartitionUntilItsDeadline
+
+- name: a hold shortens the lease
+  file: internal/feature/connector/archive/store/hold.sql
+  old: "greatest(held_until, "
+  new: "greatest(null, "
+  package: internal/feature/connector/archive
+  test: TestARenewalDoesNotShortenALease
+
+- name: a hold is granted to a stale holder
+  file: internal/feature/connector/archive/store/hold.sql
+  old: "and holder = $3"
+  new: "and $3::uuid is not null"
+  package: internal/feature/connector/archive
+  test: TestAStaleHolderDoesNotReplaceACutObject
+
+- name: a transient failure drops the condition
+  file: internal/feature/connector/s3/bucket.go
+  old: " && !isTransient(response)"
+  new: ""
+  package: internal/feature/connector/s3
+  test: TestOtherFailuresKeepTheCondition
 
 - name: an outdated scan undoes a cut
   file: internal/feature/connector/archive/store/cut.sql
   old: "next_offset = $4, "
   new: ""
   package: internal/feature/connector/archive
-  test: TestACutIsSafeAmongOlderBrokers
+  test: TestACutOutlastsAnUploadInFlightAndAnOutdatedScan
 
 - name: a cut without messages leaves the whole object
   file: internal/feature/connector/archive/write.go
   old: " || p.IsCut()"
   new: ""
   package: internal/feature/connector/archive
-  test: TestACutIsSafeAmongOlderBrokers
+  test: TestACutOutlastsAnUploadInFlightAndAnOutdatedScan
 
 - name: a skipped cut leaves the whole object
   file: internal/feature/connector/archive/upload.go

@@ -35,6 +35,11 @@ func (l *Lease) Extend(ctx context.Context, length time.Duration) error {
 	return l.write(ctx, "extend", l.partition, l.group.Name, l.holder, length.Seconds())
 }
 
+// Hold makes the lease last for at least length. It never shortens it.
+func (l *Lease) Hold(ctx context.Context, length time.Duration) error {
+	return l.write(ctx, "hold", l.partition, l.group.Name, l.holder, length.Seconds())
+}
+
 // Plan commits to an object. It must succeed after the messages were read and before every upload.
 func (l *Lease) Plan(ctx context.Context, p Plan) error {
 	return l.write(ctx, "plan", l.partition, l.group.Name, l.holder, p.Name, p.Start, p.End, p.Bytes, p.Sum)

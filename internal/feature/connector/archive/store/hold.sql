@@ -1,0 +1,3 @@
+-- Hold: holder $3 keeps partition $1 of group $2 from other brokers for at least the next $4 seconds. Locks the row.
+update waggle.archive set held_until = greatest(held_until, clock_timestamp() + make_interval(secs => $4))
+where partition_id = $1 and group_name = $2 and holder = $3
