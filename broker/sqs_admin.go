@@ -160,10 +160,11 @@ func (b *Broker) seekSQSToEnd(ctx context.Context, q SQSQueue) error {
 	}
 }
 
-// forgetSkippedSends runs forgetSQSSends for the messages that a seek of SQSGroup has passed. A seek to an offset
-// counts as deleting them instead: `waggle copy` passes settled messages that way.
+// forgetSkippedSends runs forgetSQSSends for the messages that a seek of all of SQSGroup has passed. A seek of one
+// partition counts as deleting them instead, because the other partitions still hold their messages. So does a seek to
+// an offset: `waggle copy` passes settled messages that way.
 func (b *Broker) forgetSkippedSends(ctx context.Context, seek pg.Seek, queueID int64) error {
-	if seek.Group != SQSGroup || seek.Offset != nil {
+	if seek.Group != SQSGroup || seek.Partition != nil || seek.Offset != nil {
 		return nil
 	}
 

@@ -40,19 +40,8 @@ func (b *Broker) DeleteRecords(ctx context.Context, tenant uuid.UUID, at TopicPa
 	if offset < 0 || offset > log.High {
 		return 0, ErrOffsetOutOfRange
 	}
-
-	// For SQS deduplication, emptying a partition is a purge. A retry that finds it empty completes that.
-	finish := func() error {
-		if offset < log.High || log.High == 0 {
-			return nil
-		}
-		if err := b.forgetSQSSends(ctx, queueKey{tenant, at.Topic}, log.Queue, nil); err != nil {
-			return unavailable(err)
-		}
-		return nil
-	}
 	if offset <= log.Start {
-		return log.Start, finish()
+		return log.Start, nil
 	}
 
 	var start int64
@@ -72,5 +61,5 @@ func (b *Broker) DeleteRecords(ctx context.Context, tenant uuid.UUID, at TopicPa
 	b.dropRemovedSoon(log.Queue, activity)
 	b.HandleWake(&tenant, at.Topic, known.names[0].Partition)
 	b.hints.Wake(tenant, at.Topic, known.names[0].Partition)
-	return start, finish()
+	return start, nil
 }

@@ -107,11 +107,6 @@ var purges = map[string]func(r *queueRig, name, scope string){
 	"seek-to-time": func(r *queueRig, name, _ string) {
 		r.seek(broker.SeekRequest{Queue: name, Group: broker.SQSGroup, At: time.Now().Add(time.Hour)})
 	},
-	"DeleteRecords": func(r *queueRig, name, _ string) {
-		at := broker.TopicPartition{Topic: name}
-		_, err := r.first.Env.Broker.DeleteRecords(r.t.Context(), broker.DefaultTenant, at, broker.EndOfLog)
-		require.NoError(r.t, err)
-	},
 	"recreation": func(r *queueRig, name, scope string) {
 		require.NoError(r.t, r.tryDelete(name))
 		r.createFIFO(name, scope, "")
@@ -211,4 +206,42 @@ func TestDeduplicationOutlastsEverythingButAPurge(t *testing.T) {
 		purges["HTTP"](r, "http.fifo", "")
 		require.Equal(t, broker.Duplicate, push().Status)
 	})
+}
+
+func TestEmptyingOnePartitionKeepsDeduplication(t *testing.T) {
+	t.Parallel()
+	rig := newQueueRig(t)
+	seek := func(r *queueRig, name string, request broker.SeekRequest) {
+		request.Queue, request.Group, request.Partition = name, broker.SQSGroup, new("0")
+		r.seek(request)
+	}
+	routes := map[string]func(r *queueRig, name string){
+		"seek-to-end": func(r *queueRig, name string) { seek(r, name, broker.SeekRequest{ToEnd: true}) },
+		"seek-to-time": func(r *queueRig, name string) {
+			seek(r, name, broker.SeekRequest{At: time.Now().Add(time.Hour)})
+		},
+		"DeleteRecords": func(r *queueRig, name string) {
+			at := broker.TopicPartition{Topic: name}
+			_, err := r.first.Env.Broker.DeleteRecords(r.t.Context(), broker.DefaultTenant, at, broker.EndOfLog)
+			require.NoError(r.t, err)
+		},
+	}
+
+	for route, empty := range routes {
+		for _, scope := range deduplicationScopes {
+			t.Run(route+", "+scope, func(t *testing.T) {
+				r := rig.in(t)
+				name := route + "-" + scope + ".fifo"
+				a, b := r.createFIFO(name, scope, "")
+				r.push(name, "0", 1)
+				id := a.send("g", "1", "x")
+
+				for range 2 { // the second time, the partition is already empty
+					empty(r, name)
+					require.Equal(t, id, b.send("g", "1", "x"))
+				}
+				a.expect("x")
+			})
+		}
+	}
 }

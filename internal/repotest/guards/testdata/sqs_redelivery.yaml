@@ -68,6 +68,13 @@
   package: internal/frontend/sqs/action
   test: TestDeduplicationOutlastsEverythingButAPurge
 
+- name: a seek of one partition ends deduplication in all
+  file: broker/sqs_admin.go
+  old: "seek.Partition != nil || "
+  new: ""
+  package: internal/frontend/sqs/action
+  test: TestEmptyingOnePartitionKeepsDeduplication
+
 - name: a cached attribute refuses a batch
   file: internal/frontend/sqs/action/send.go
   old: "if err != nil && !q.fresh {"
