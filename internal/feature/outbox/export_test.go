@@ -31,6 +31,9 @@ func (t Term) Elapse() {
 // PostponeRescan keeps the periodic rescan from becoming due.
 func (t Term) PostponeRescan() { t.state.rescanned = time.Now().Add(time.Hour) }
 
+// ForgetTraffic puts the scan in the state that follows a long time without rows.
+func (t Term) ForgetTraffic() { t.state.recent, t.state.earlier = 0, 0 }
+
 // From returns the lower bound of the next poll.
 func (t Term) From() int64 { return t.state.from }
 

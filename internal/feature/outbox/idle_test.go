@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
+	"waggle/internal/testkit"
 	"waggle/pg/schema"
 )
 
@@ -120,4 +123,150 @@ func TestAClaimAmongWaitingRowsHoldsBackLaterRowsUntilItExpires(t *testing.T) {
 
 	f.exec(`update outbox set lease_expires_at = now() where payload = '1'`)
 	require.Equal(t, []string{"1", "2"}, f.poll())
+}
+
+// relayUnderASnapshot relays rows, whose index entries then stay for as long as the test runs.
+func (f *fixture) relayUnderASnapshot(rows int) {
+	f.exec(`alter table $table set (autovacuum_enabled = off)`)
+	f.buildIndexes()
+
+	// A table this small would be read whole to find the rows of a claim.
+	f.exec(`alter database ` + pgx.Identifier{f.conn.Config().Database}.Sanitize() + ` set enable_seqscan = off`)
+	testkit.RunSQL(f, testkit.ConnectTo(f.T, f.plane.URL), `begin isolation level repeatable read; select 1`)
+
+	f.exec(`insert into $table (topic, payload, scheduled_at)
+		select 'other', '0', now() from generate_series(1, $1::int)`, rows)
+	relayed, err := f.step(f.Context())
+	require.NoError(f, err)
+	require.Equal(f, rows, relayed)
+}
+
+// entriesPerRow returns how many entries a relayed row leaves in the index on sequence. A claim adds one.
+func (f *fixture) entriesPerRow() int {
+	if f.table == ownTable {
+		return 2
+	}
+	return 1
+}
+
+// The counts are totals, because entriesRead ends the snapshot. Each limit has room for the relaying and the rescans.
+func TestPollsUnderAnOldSnapshotDoNotReadTheRelayedRows(t *testing.T) {
+	t.Parallel()
+	const relayed, polls = 1000, 30
+	for _, load := range []string{"busy", "idle"} {
+		t.Run(load, func(t *testing.T) {
+			t.Parallel()
+			forEachTable(t, func(t *testing.T, f *fixture) {
+				f.relayUnderASnapshot(relayed)
+				f.term.Elapse()
+				require.Empty(t, f.poll())
+				if load == "idle" {
+					f.term.ForgetTraffic()
+				}
+				f.term.PostponeRescan()
+
+				f.addWaitingRows(40)
+				for range polls {
+					if load == "busy" {
+						f.insert("1")
+					}
+					_, err := f.step(t.Context())
+					require.NoError(t, err)
+				}
+				require.Less(t, f.entriesRead(), polls*relayed)
+			})
+		})
+	}
+}
+
+func TestABusyRelayUnderAnOldSnapshotReadsTheRelayedRowsOncePerRescan(t *testing.T) {
+	t.Parallel()
+	const relayed, rescans = 1000, 20
+	forEachTable(t, func(t *testing.T, f *fixture) {
+		f.relayUnderASnapshot(relayed)
+		f.addWaitingRows(40)
+		for range rescans {
+			f.exec(`insert into $table (topic, payload) select 'other', '0' from generate_series(1, 32)`)
+			f.term.Elapse()
+			require.Empty(t, f.poll())
+		}
+
+		const finallyRelayed = relayed + 32*rescans
+		require.Less(t, f.entriesRead(), f.entriesPerRow()*(rescans+5)*finallyRelayed)
+	})
+}
+
+func TestAnIdleRelayMovesItsBoundPastAFewRowsThatWait(t *testing.T) {
+	t.Parallel()
+	forEachTable(t, func(t *testing.T, f *fixture) {
+		f.addWaitingRows(40)
+		for range 2 {
+			f.term.Elapse()
+			require.Empty(t, f.poll())
+		}
+		require.Greater(t, f.term.From(), int64(40))
+	})
+}
+
+func TestATableWithoutTheIndexOfClaimsIsReadOnceAndTheLogNamesTheIndex(t *testing.T) {
+	t.Parallel()
+	const waiting = 3000
+	f := newFixture(t, ownTable)
+	core, logs := observer.New(zap.InfoLevel)
+	f.relay.Env.Logger = zap.New(core)
+	f.exec(`alter table outbox set (autovacuum_enabled = off); drop index outbox_sequence_idx2;
+		create index on outbox (lease_expires_at) where state = 'processing'`)
+	f.addWaitingRows(waiting)
+
+	for range 2 {
+		f.term.Elapse()
+		require.Empty(t, f.poll())
+	}
+	_, err := f.relay.Table.Age(t.Context())
+	require.NoError(t, err)
+	require.Less(t, f.entriesRead(), 4*waiting, "two rescans and the age")
+
+	advice := logs.FilterFieldKey("sql").All()
+	require.Len(t, advice, 1)
+	f.exec(advice[0].ContextMap()["sql"].(string))
+
+	f.useTable(ownTable, f.plane.URL) // entriesRead has ended the connections
+	statement, err := f.relay.Table.Own.MissingClaimIndex(t.Context())
+	require.NoError(t, err)
+	require.Empty(t, statement)
+}
+
+func TestTheAgeUnderAnOldSnapshotReadsTheRelayedRowsOnce(t *testing.T) {
+	t.Parallel()
+	const relayed, calls = 1000, 20
+	forEachTable(t, func(t *testing.T, f *fixture) {
+		f.relayUnderASnapshot(relayed)
+		f.addWaitingRows(40)
+		f.insert("1")
+		for range calls {
+			age, err := f.relay.Table.Age(t.Context())
+			require.NoError(t, err)
+			require.Positive(t, age)
+		}
+		require.Less(t, f.entriesRead(), f.entriesPerRow()*(calls+10)*relayed)
+	})
+}
+
+func TestTheAgeIsThatOfTheFirstDueRow(t *testing.T) {
+	t.Parallel()
+	forEachTable(t, func(t *testing.T, f *fixture) {
+		const insert = `insert into $table (topic, payload, created_at, scheduled_at)
+			select 'q', '0', $1::text::timestamptz, now() - $2::int * interval '1 day' from generate_series(1, $3::int)`
+		for _, rows := range []struct{ waiting, due int }{{1, 1}, {300, 1}, {300, 2100}} {
+			f.exec(`truncate $table`)
+			f.addWaitingRows(rows.waiting)
+			f.exec(insert, "-infinity", 3, 1)
+			f.exec(insert, "2000-01-01", 1, 1)
+			f.exec(insert, "2000-01-01", 2, rows.due)
+
+			age, err := f.relay.Table.Age(t.Context())
+			require.NoError(t, err)
+			require.InDelta(t, 24, age/3600, 2, "%+v", rows)
+		}
+	})
 }

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.uber.org/zap"
+
 	"waggle/internal/feature"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/outbox/store"
@@ -63,6 +65,8 @@ type run struct {
 	// problem is the result of the last inspection.
 	problem error
 	checked time.Time
+	// advised is set once the log has named a missing index.
+	advised bool
 }
 
 // Run relays until the context ends.
@@ -153,6 +157,22 @@ func (r *run) check(ctx context.Context) {
 		return
 	}
 	r.problem = r.Table.Check(ctx, r.Config.After == "delete" || r.Config.RetentionDays > 0)
+	r.adviseIndex(ctx)
+}
+
+// adviseIndex names an optional index that an application's table lacks, once per term.
+func (r *run) adviseIndex(ctx context.Context) {
+	if r.Table.Own == nil || r.advised {
+		return
+	}
+	statement, err := r.Table.Own.MissingClaimIndex(ctx)
+	if err != nil || statement == "" { // the poll reports the error
+		return
+	}
+
+	r.advised = true
+	r.Env.Logger.Info("the outbox table lacks an optional index; create it if many rows are scheduled for later",
+		zap.String("outbox", r.Name), zap.String("sql", statement))
 }
 
 // status returns the error to report after a poll that ended with err.

@@ -164,11 +164,11 @@ func (r *run) applyReplay(item *client.Item) {
 // pending reads the next batch. A replay makes rows pending below the scan's lower bound, and a poll may find a later
 // batch of it first. So a batch with a replayed row is read without the bound.
 func (s *scan) pending(ctx context.Context, table store.Table, skip store.Skip) ([]*store.Row, error) {
-	rows, err := table.Pending(ctx, s.from, s.since, skip)
+	rows, err := table.Pending(ctx, s.poll(s.from, skip))
 	if err != nil || s.from <= 1 || !hasReplayed(rows) {
 		return rows, err
 	}
-	return table.Pending(ctx, 0, s.since, skip)
+	return table.Pending(ctx, s.poll(0, skip))
 }
 
 func hasReplayed(rows []*store.Row) bool {

@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -14,6 +15,8 @@ const (
 	rescanEvery = 5 * time.Second
 	// proveEvery is the number of rows between two attempts to raise the bound.
 	proveEvery = 1000
+	// fewRows is the number of waiting rows that polls may keep passing, and of rows that make a relay busy.
+	fewRows = 32
 	// maxHeld bounds the keys and rows that are held back. Beyond it, locked rows delay their whole batch.
 	maxHeld = 2000
 )
@@ -26,6 +29,8 @@ type scan struct {
 	unproven                int
 	since, rescanned        time.Time
 	history                 pg.History
+	// recent counts the rows that were read since the last rescan, and earlier those of the period before.
+	recent, earlier int
 	// locked is reset together with from, so that no row passes a skipped one of its key.
 	locked store.Skip
 	// refusal is the error that keeps a locked topic from being stored, if there is one.
@@ -50,6 +55,7 @@ func (s *scan) next(ctx context.Context, table store.Table) ([]*store.Row, error
 		s.from = s.proven + 1
 		return nil, err
 	}
+	s.recent += len(rows)
 	s.from, s.since = min(rows[0].Sequence, s.proven+1), rows[0].ReadAt
 	if hasReplayed(rows) { // more are likely to follow, and would be read twice
 		s.from = 0
@@ -61,15 +67,32 @@ func (s *scan) next(ctx context.Context, table store.Table) ([]*store.Row, error
 	return rows, err
 }
 
+// poll describes a read from a sequence on. A search by due time cannot use the bound, so it crosses the dead entry of
+// every row that was relayed since the oldest snapshot. Only a relay with little traffic may search, and only instead
+// of a walk below the usual bound: in a rescan, or when a scheduled row has become due.
+func (s *scan) poll(from int64, skip store.Skip) store.Poll {
+	poll := store.Poll{From: from, Since: s.since, Skip: skip}
+	switch {
+	case s.recent+s.earlier >= fewRows:
+		poll.SearchUpTo = 0
+	case from <= 1:
+		poll.SearchUpTo = math.MaxInt64
+	default:
+		poll.SearchUpTo = s.proven
+	}
+	return poll
+}
+
 // rescan lets the next poll start at the first row. It also moves the bound for later polls past rows that are
 // scheduled
 // for the future, which no batch would do.
 func (s *scan) rescan(ctx context.Context, table store.Table) error {
 	s.from, s.rescanned = 0, time.Now()
 	s.locked, s.refusal, s.bulky = store.Skip{}, nil, nil
+	s.recent, s.earlier = 0, s.recent
 
 	last, err := table.Last(ctx)
-	if err != nil || last-s.proven < proveEvery {
+	if err != nil || last-s.proven < fewRows {
 		return err
 	}
 	return s.prove(ctx, table, last)

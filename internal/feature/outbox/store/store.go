@@ -45,6 +45,17 @@ type Skip struct {
 	Sequences    []int64
 }
 
+// Poll says which rows to read.
+type Poll struct {
+	// From is the first sequence. 1 or less is no bound.
+	From int64
+	// Since lowers the bound to the first row that has become due after that time.
+	Since time.Time
+	Skip  Skip
+	// SearchUpTo allows a search by due time if a walk would pass many rows up to this sequence. Zero forbids it.
+	SearchUpTo int64
+}
+
 // Table is an application's table if Own is set, and otherwise waggle.outbox.
 type Table struct {
 	DB  *pg.DB
@@ -89,12 +100,12 @@ func query[T any](ctx context.Context, t Table, scan pgx.RowToFunc[T], statement
 	return found, err
 }
 
-// Pending returns the next batch in sequence order. A from of 1 or less is no bound.
-func (t Table) Pending(ctx context.Context, from int64, since time.Time, skip Skip) ([]*Row, error) {
-	if from <= 1 { // a sequence may start below 1
-		from = math.MinInt64
+// Pending returns the next batch in sequence order.
+func (t Table) Pending(ctx context.Context, poll Poll) ([]*Row, error) {
+	if poll.From <= 1 { // a sequence may start below 1
+		poll.From = math.MinInt64
 	}
-	w, err := t.chooseWay(ctx, from, since)
+	w, err := t.chooseWay(ctx, poll)
 	if err != nil {
 		return nil, err
 	}
@@ -104,10 +115,10 @@ func (t Table) Pending(ctx context.Context, from int64, since time.Time, skip Sk
 	}
 
 	// A nil slice would be sent as null, which matches no row.
-	topics := append([]string{}, skip.Topics...)
-	keys := append([]string{}, skip.Keys...)
-	sequences := append([]int64{}, skip.Sequences...)
-	return query(ctx, t, scanRow, statement, from, since, topics, keys, sequences)
+	topics := append([]string{}, poll.Skip.Topics...)
+	keys := append([]string{}, poll.Skip.Keys...)
+	sequences := append([]int64{}, poll.Skip.Sequences...)
+	return query(ctx, t, scanRow, statement, poll.From, poll.Since, topics, keys, sequences)
 }
 
 // PendingStatement returns the usual SQL of Pending, which depends on the type of the payload column.
@@ -158,18 +169,9 @@ func (t Table) Writers(ctx context.Context) ([]string, error) {
 // Age returns how many seconds the first due row has waited. If there seems to be none, it returns the error of Check,
 // so that no broker shows a table as empty whose rows it cannot see.
 func (t Table) Age(ctx context.Context) (float64, error) {
-	const from int64 = math.MinInt64
-	w, err := t.chooseWay(ctx, from, time.Time{})
-	if err != nil {
-		return 0, err
-	}
-
-	ages, err := query(ctx, t, pgx.RowTo[float64], t.statementBy(w, "age"), from, time.Time{})
-	if err != nil {
-		return 0, err
-	}
-	if ages[0] > 0 {
-		return ages[0], nil
+	age, err := t.readAge(ctx)
+	if err != nil || age > 0 {
+		return age, err
 	}
 
 	err = t.Check(ctx, false)

@@ -25,6 +25,7 @@ select json_build_object(
       'columns', array(select attname from pg_attribute where attrelid = c.oid and attnum = any(indkey)),
       'uniqueOn', case when indisunique and indpred is null and indexprs is null then array(
         select attname from pg_attribute where attrelid = c.oid and attnum = any(indkey[0:indnkeyatts - 1])) end,
+      'predicate', pg_get_expr(indpred, indrelid),
       'deferrable', not indimmediate))
     from pg_index where indrelid = c.oid and indisvalid))
 from pg_class c

@@ -44,6 +44,8 @@ type index struct {
 	// UniqueOn is empty unless the index makes these columns unique in the whole table.
 	UniqueOn   []string `json:"uniqueOn"`
 	Deferrable bool     `json:"deferrable"`
+	// Predicate is the condition of a partial index, as PostgreSQL prints it.
+	Predicate string `json:"predicate"`
 }
 
 // The values of Layout.Kind that can be used.

@@ -41,3 +41,33 @@
   new: "from waggle_way))"
   package: client/inbox
   test: TestAClaimDoesNotReadTheRowsThatAreDueLater
+- name: every poll may search by time
+  file: internal/feature/outbox/scan.go
+  old: 'poll.SearchUpTo = s.proven'
+  new: 'poll.SearchUpTo = math.MaxInt64'
+  package: internal/feature/outbox
+  test: TestPollsUnderAnOldSnapshotDoNotReadTheRelayedRows
+- name: a busy relay searches by time
+  file: internal/feature/outbox/scan.go
+  old: 's.recent+s.earlier >= fewRows'
+  new: 'false'
+  package: internal/feature/outbox
+  test: TestABusyRelayUnderAnOldSnapshotReadsTheRelayedRowsOncePerRescan
+- name: the age is always searched by time
+  file: internal/feature/outbox/store/way.go
+  old: '"age_by_short_walk", '
+  new: ''
+  package: internal/feature/outbox
+  test: TestTheAgeUnderAnOldSnapshotReadsTheRelayedRowsOnce
+- name: a table without the index of claims is searched by time
+  file: internal/feature/outbox/store/way.go
+  old: 'missing == ""'
+  new: 'len(missing) >= 0'
+  package: internal/feature/outbox
+  test: TestATableWithoutTheIndexOfClaimsIsReadOnceAndTheLogNamesTheIndex
+- name: finishing a claim reads an index on a state
+  file: internal/feature/outbox/store/own_finish.sql
+  old: coalesce("state" = 'processing', false)
+  new: ("state" = 'processing')
+  package: internal/feature/outbox
+  test: TestABusyRelayUnderAnOldSnapshotReadsTheRelayedRowsOncePerRescan

@@ -14,7 +14,7 @@
 
 - name: a later batch of a replay overtakes
   file: internal/feature/outbox/replay.go
-  old: 'table.Pending(ctx, 0, s.since, skip)'
+  old: 'table.Pending(ctx, s.poll(0, skip))'
   new: 'rows, nil'
   package: internal/feature/outbox
   test: TestALaterBatchOfAReplayDoesNotOvertake
