@@ -69,8 +69,11 @@ func (c *cluster) testSQS(t *testing.T) {
 
 	// The first attempt learns of the original from its digest, because that is in another partition.
 	t.Run("SendMessage whose wait is cancelled", func(t *testing.T) {
-		const message = `,"MessageBody":"a","MessageGroupId":"other","MessageDeduplicationId":"d"`
-		send := sqs("SendMessage", "queue.fifo", message)
-		require.Contains(t, c.whileCutOff(t, send, c.cancelRollbackWait), ok)
+		const message = `,"MessageBody":"a","MessageGroupId":"other","MessageDeduplicationId":%q`
+		createPartition := sqs("SendMessage", "queue.fifo", fmt.Sprintf(message, "e"))
+		require.Contains(t, createPartition(t, c.second), ok)
+
+		duplicate := sqs("SendMessage", "queue.fifo", fmt.Sprintf(message, "d"))
+		require.Contains(t, c.whileCutOff(t, duplicate, c.cancelRollbackWait), ok)
 	})
 }
