@@ -171,7 +171,9 @@ func (r *failoverRun) verify() {
 	}
 	for group, member := range r.members {
 		eventually(r.T, "the group "+group+" has committed everything", func() bool {
-			member.PollFetches(nil) //nolint:staticcheck // franz-go then returns what it has, without waiting
+			brief, cancel := context.WithTimeout(r.Context(), 10*time.Millisecond)
+			defer cancel()
+			member.PollFetches(brief)
 			_ = member.CommitUncommittedOffsets(r.Context())
 			commits, _ := r.cluster.committed(r.Context(), group)
 			return commits[0].offset == logEnd()
