@@ -242,13 +242,13 @@ func TestTheAgeUnderAnOldSnapshotReadsTheRelayedRowsOnce(t *testing.T) {
 	forEachTable(t, func(t *testing.T, f *fixture) {
 		f.relayUnderASnapshot(relayed)
 		f.addWaitingRows(40)
-		f.insert("1")
+		f.exec(`insert into $table (topic, payload) select 'q', '0' from generate_series(1, 2100)`)
 		for range calls {
 			age, err := f.relay.Table.Age(t.Context())
 			require.NoError(t, err)
 			require.Positive(t, age)
 		}
-		require.Less(t, f.entriesRead(), f.entriesPerRow()*(calls+10)*relayed)
+		require.Less(t, f.entriesRead(), f.entriesPerRow()*(calls+20)*relayed)
 	})
 }
 
