@@ -26,8 +26,8 @@ var selfSettling = []string{
 // settleChanges makes a tenant's requests for a change wait for the standbys before they are answered. Their handlers
 // may find from a plain read that nothing is left to do.
 func (s *Server) settleChanges(r *route) {
-	exempt := slices.ContainsFunc(selfSettling, func(prefix string) bool { return strings.HasPrefix(r.pattern, prefix) })
-	if s.parts.Settler == nil || !r.scoped || exempt {
+	covers := func(prefix string) bool { return strings.HasPrefix(r.pattern, prefix) }
+	if s.parts.Settler == nil || !r.scoped || slices.ContainsFunc(selfSettling, covers) {
 		return
 	}
 

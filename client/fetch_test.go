@@ -20,9 +20,11 @@ func TestFetchFromWithBrokersOfAnyRelease(t *testing.T) {
 		offset, millis int64
 		rewound        bool
 	}{
-		"verified":        {record + `,"nextOffset":8,"lastTs":90`, 8, 90, false},
-		"diverged":        {`"highWatermark":9,"nextOffset":2,"lastTs":60,"error":"LOG_DIVERGED"`, 2, 60, true},
-		"expired":         {`"highWatermark":9,"logStartOffset":7,"lastTs":70,"error":"OFFSET_OUT_OF_RANGE"`, 7, 0, false},
+		"verified": {record + `,"nextOffset":8,"lastTs":90`, 8, 90, false},
+		"diverged": {`"highWatermark":9,"nextOffset":2,"lastTs":60,"error":"LOG_DIVERGED"`, 2, 60, true},
+		"expired": {
+			`"highWatermark":9,"logStartOffset":7,"lastTs":70,"error":"OFFSET_OUT_OF_RANGE"`, 7, 0, false,
+		},
 		"no queue":        {`"lastTs":0,"error":"UNKNOWN_TOPIC_OR_PARTITION"`, 5, 70, false},
 		"0.4.0":           {record, 6, 80, false},
 		"0.4.0, idle":     {`"highWatermark":5`, 5, 70, false},

@@ -49,7 +49,9 @@ func startStandbyLoad(t *testing.T, c *replicatedCluster) *standbyLoad {
 		"messages": ledger.StartJobs(t, ledger.JobGroup{Queue: "messages", Delivery: client.PerMessage}, urls),
 	}
 
-	kafka := kafkaledger.Config{Topic: standbyKafkaTopic, Interval: 100 * time.Millisecond, Steady: true, Failover: true}
+	kafka := kafkaledger.Config{
+		Topic: standbyKafkaTopic, Interval: 100 * time.Millisecond, Steady: true, Failover: true,
+	}
 	l.kafka = kafkaledger.Start(t, kafka, c.brokers.KafkaAddresses())
 	l.startSQS(t)
 

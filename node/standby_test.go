@@ -90,8 +90,8 @@ type replicatedCluster struct {
 	// withSpool reaches the database through spoolRoute, as through a service address.
 	withSpool  *testkit.Member
 	spoolRoute *pgtest.Proxy
-	// idle is a fourth broker, which gets no load. On the others, a retry mostly shares a commit with new writes, and so
-	// waits for the standby even if it would not alone.
+	// idle is a fourth broker, which gets no load. On the others, a retry mostly shares a commit with new writes, and
+	// so waits for the standby even if it would not alone.
 	idle *testkit.Member
 }
 

@@ -36,7 +36,7 @@ func (f epochFixture) number(sql string) (n int64) {
 	f.Helper()
 	conn, err := pgtest.Connect(f.Context(), f.db.SuperURL)
 	require.NoError(f, err)
-	defer conn.Close(context.Background())
+	defer func() { _ = conn.Close(context.Background()) }()
 	require.NoError(f, conn.QueryRow(f.Context(), sql).Scan(&n))
 	return n
 }
@@ -94,7 +94,7 @@ func TestBrokersThatFindANewHistoryTogetherEvictOnceBeforeAnyStatement(t *testin
 	f.failOver()
 	holder, err := pgtest.Connect(t.Context(), f.db.URL)
 	require.NoError(t, err)
-	defer holder.Close(context.Background())
+	defer func() { _ = holder.Close(context.Background()) }()
 	commit, err := holder.Begin(t.Context())
 	require.NoError(t, err)
 	_, err = commit.Exec(t.Context(), "select from waggle.kafka_group for share")

@@ -68,7 +68,8 @@ func (c *cluster) testUnconfirmed(t *testing.T, database *pgtest.Database) {
 	ack := call("POST /api/v1/ack", c.lease(t, "unconfirmed", "partition").ack("completed"))
 	require.Contains(t, ack(t, c.first), `"success":true`)
 	const marker = `{"op":"putIfAbsent","ns":"n","key":"once","value":1,"ttlSeconds":3600,"required":true}`
-	once := call("POST /api/v1/transaction", `{"operations":[{"type":"push","queue":"q","payload":1}],"kv":[`+marker+`]}`)
+	const pushOnce = `{"operations":[{"type":"push","queue":"q","payload":1}],"kv":[` + marker + `]}`
+	once := call("POST /api/v1/transaction", pushOnce)
 	require.Contains(t, once(t, c.first), `"success":true`)
 	create := sqs("CreateQueue", "created", "")
 	require.Contains(t, create(t, c.first), "200 ")

@@ -49,7 +49,7 @@ func NewStandby(t testing.TB, primary *Server) *Standby {
 func (s *Standby) Synchronous() {
 	s.t.Helper()
 	conn := connect(s.t, s.primary.SuperURL())
-	defer conn.Close(context.Background())
+	defer func() { _ = conn.Close(context.Background()) }()
 
 	for _, statement := range []string{"alter system set synchronous_standby_names = '*'", "select pg_reload_conf()"} {
 		_, err := conn.Exec(s.t.Context(), statement)

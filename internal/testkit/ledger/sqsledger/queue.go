@@ -204,7 +204,8 @@ func (q *queue) send(entries []types.SendMessageBatchRequestEntry) bool {
 func (q *queue) sendRequest(entries []types.SendMessageBatchRequestEntry) (*sdk.SendMessageBatchOutput, error) {
 	client := q.load.anyClient()
 	if len(entries) > 1 {
-		return client.SendMessageBatch(q.load.t.Context(), &sdk.SendMessageBatchInput{QueueUrl: q.url, Entries: entries})
+		input := &sdk.SendMessageBatchInput{QueueUrl: q.url, Entries: entries}
+		return client.SendMessageBatch(q.load.t.Context(), input)
 	}
 
 	entry := entries[0]
