@@ -34,6 +34,24 @@ export const BEGIN = "begin isolation level read committed";
 const READ_ONLY = "25006";
 const AS_TEXT = { getTypeParser: () => String };
 
+/** The event of a `pg.Pool` for a new connection. Another kind of pool need not emit it. */
+interface ConnectEvents {
+  on(event: "connect", listener: (client: InboxClient) => void): unknown;
+  off(event: "connect", listener: (client: InboxClient) => void): unknown;
+}
+
+function connectEvents(pool: unknown): ConnectEvents {
+  return pool as ConnectEvents;
+}
+
+/**
+ * A new connection can fail after the pool has removed its listener, and before `connect()` resolves. Without a
+ * listener, that ends the process. With this one, the connection's first statement fails instead.
+ */
+function guardNewClient(client: InboxClient): void {
+  client.on("error", ignore);
+}
+
 /** Returns the SQLSTATE of an error from PostgreSQL, or "" for any other error. */
 export function sqlState(error: unknown): string {
   return error instanceof Error && "severity" in error && "code" in error ? String(error.code) : "";
@@ -165,6 +183,7 @@ export class Sessions<C extends InboxClient> {
     this.#onIdleError = onIdleError;
     // Without a listener, the failure of an idle connection ends the process.
     pool.on("error", onIdleError);
+    connectEvents(pool).on("connect", guardNewClient);
   }
 
   /** Waits for a session, and for the reserved one. Resolves to undefined if the worker stops first. */
@@ -200,6 +219,7 @@ export class Sessions<C extends InboxClient> {
     this.#closed = true;
     this.#reserved?.destroy();
     this.#pool.off("error", this.#onIdleError);
+    connectEvents(this.#pool).off("connect", guardNewClient);
     workersOfPool.set(this.#pool, (workersOfPool.get(this.#pool) ?? 1) - 1);
   }
 

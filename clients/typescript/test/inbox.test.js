@@ -280,6 +280,16 @@ describe("inbox", { concurrency: 5, timeout: 120_000 }, () => {
     assert.deepEqual(await box.effects(), ["k"]);
   });
 
+  test("a worker outlasts a connection that fails before the pool has handed it over", async (t) => {
+    const box = await setUp(t);
+    await box.add("k");
+    box.pool.once("connect", (client) => queueMicrotask(() => client.connection.emit("error", new Error("ended"))));
+    box.start(write);
+
+    await box.until(PROCESSED);
+    assert.deepEqual(await box.effects(), ["k"]);
+  });
+
   test("a statement without a response times out and closes its connection", async (t) => {
     const session = new Session(await admin.connect(), 20);
     t.after(() => session.destroy());
