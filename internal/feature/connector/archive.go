@@ -35,7 +35,7 @@ type Archive struct {
 	Prefix string `yaml:"prefix" for:"s3"`
 	// Endpoint is the URL of the store. Empty means Amazon S3.
 	Endpoint string `yaml:"endpoint" for:"s3"`
-	// Region is required for Amazon S3. With an endpoint, empty means us-east-1.
+	// Region is required for Amazon S3. With an endpoint, SigningRegion gives the default.
 	Region string `yaml:"region" for:"s3"`
 	// PathStyle puts the bucket in the path instead of the host name. Nil lets the endpoint decide.
 	PathStyle *bool `yaml:"pathStyle" for:"s3"`

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"waggle/internal/feature/connector"
 )
@@ -35,10 +36,11 @@ type bucket struct {
 	transport, roleTransport *http.Transport
 	// lacksConditions is set once the store has refused an upload with If-None-Match, and taken it without.
 	lacksConditions atomic.Bool
+	// lacksMD5 is the same for Content-MD5.
+	lacksMD5 atomic.Bool
 }
 
 func open(config *connector.Destination) (connector.Bucket, error) {
-	// The library derives the regional host from the region.
 	endpoint, err := url.Parse(cmp.Or(config.Endpoint, "https://s3.amazonaws.com"))
 	if err != nil {
 		return nil, errors.New("endpoint is not a URL")
@@ -48,12 +50,18 @@ func open(config *connector.Destination) (connector.Bucket, error) {
 	b.transport.TLSClientConfig = config.TLS.Config()
 	b.roleTransport.TLSClientConfig = config.TLS.TokenEndpointConfig()
 
+	lookup := minio.BucketLookupDNS
+	if usesPathStyle(&config.Archive, *endpoint) {
+		lookup = minio.BucketLookupPath
+	}
+
+	keys := credentialsOf(&config.Archive, b.roleTransport)
 	b.client, err = minio.NewCore(endpoint.Host, &minio.Options{
-		Creds:        credentialsOf(&config.Archive, b.roleTransport),
+		Creds:        keys,
 		Secure:       endpoint.Scheme == "https",
-		Transport:    b.transport,
-		Region:       cmp.Or(config.Region, "us-east-1"),
-		BucketLookup: lookupOf(config.PathStyle),
+		Transport:    withAmazonHost(b.transport, &config.Archive, *endpoint, keys),
+		Region:       config.SigningRegion(),
+		BucketLookup: lookup,
 		MaxRetries:   1, // the archiver retries, without holding the object in memory
 	})
 	if err != nil {
@@ -75,38 +83,27 @@ func newTransport() *http.Transport {
 	}
 }
 
-func lookupOf(pathStyle *bool) minio.BucketLookupType {
-	switch {
-	case pathStyle == nil:
-		return minio.BucketLookupAuto
-	case *pathStyle:
-		return minio.BucketLookupPath
-	default:
-		return minio.BucketLookupDNS
+func usesPathStyle(config *connector.Archive, endpoint url.URL) bool {
+	if config.PathStyle != nil {
+		return *config.PathStyle
 	}
+	return !s3utils.IsVirtualHostSupported(endpoint, config.Bucket)
 }
 
 // Put implements connector.Bucket.
 func (b *bucket) Put(ctx context.Context, object connector.Object) error {
 	began := time.Now()
-	conditional := object.KeepExisting || object.IfAbsent && !b.lacksConditions.Load()
-	err := b.put(ctx, object, conditional)
+	withMD5 := !b.lacksMD5.Load()
+	err := b.putConditionally(ctx, object, withMD5)
 
-	response := minio.ToErrorResponse(err)
-	switch {
-	case !conditional:
-	case response.StatusCode == http.StatusPreconditionFailed && object.KeepExisting:
-		return nil
-	case response.StatusCode == http.StatusPreconditionFailed:
-		return connector.ErrObjectExists
-	case mayRejectCondition(response):
-		err = b.put(ctx, object, false)
-		if err == nil {
-			b.lacksConditions.Store(true)
+	if withMD5 && isNotImplemented(minio.ToErrorResponse(err)) {
+		err = b.putConditionally(ctx, object, false)
+		if err == nil || errors.Is(err, connector.ErrObjectExists) {
+			b.lacksMD5.Store(true)
 		}
 	}
-	if err == nil {
-		return nil
+	if err == nil || errors.Is(err, connector.ErrObjectExists) {
+		return err
 	}
 
 	failure := fmt.Errorf("upload to bucket %s: %w", b.config.Bucket, b.explain(err, time.Since(began)))
@@ -116,14 +113,40 @@ func (b *bucket) Put(ctx context.Context, object connector.Object) error {
 	return failure
 }
 
+// putConditionally uploads with the object's condition, and again without it if the store rejects that.
+func (b *bucket) putConditionally(ctx context.Context, object connector.Object, withMD5 bool) error {
+	conditional := object.KeepExisting || object.IfAbsent && !b.lacksConditions.Load()
+	err := b.put(ctx, object, conditional, withMD5)
+
+	response := minio.ToErrorResponse(err)
+	exists := response.StatusCode == http.StatusPreconditionFailed || response.StatusCode == http.StatusNotModified
+	switch {
+	case !conditional:
+	case exists && object.KeepExisting:
+		return nil
+	case exists:
+		return connector.ErrObjectExists
+	case mayRejectCondition(response):
+		err = b.put(ctx, object, false, withMD5)
+		if err == nil {
+			b.lacksConditions.Store(true)
+		}
+	}
+	return err
+}
+
+// isNotImplemented also recognizes the code with another status. Alibaba's store sends it with 400.
+func isNotImplemented(response minio.ErrorResponse) bool {
+	return response.StatusCode == http.StatusNotImplemented || response.Code == "NotImplemented"
+}
+
 // mayRejectCondition reports whether a store may have refused If-None-Match. Stores have no common code for that, so
 // any status 400 counts unless it names another cause.
 func mayRejectCondition(response minio.ErrorResponse) bool {
 	if response.StatusCode == http.StatusBadRequest {
 		return !isTooLarge(response) && !isTransient(response)
 	}
-	return response.StatusCode == http.StatusNotImplemented || response.Code == "NotImplemented" ||
-		response.Code == "NoSuchKey"
+	return isNotImplemented(response) || response.Code == "NoSuchKey"
 }
 
 // isTransient reports whether the same upload may succeed if it is sent again.
@@ -153,8 +176,8 @@ func isTooLarge(response minio.ErrorResponse) bool {
 	return response.Code == "EntityTooLarge" || response.StatusCode == http.StatusRequestEntityTooLarge
 }
 
-// put makes one request. Every store checks Content-MD5, and the signature covers the SHA-256.
-func (b *bucket) put(ctx context.Context, object connector.Object, conditional bool) error {
+// put makes one request. The signature covers the SHA-256, but more stores check Content-MD5.
+func (b *bucket) put(ctx context.Context, object connector.Object, conditional, withMD5 bool) error {
 	options := minio.PutObjectOptions{
 		ContentType:          object.ContentType,
 		DisableContentSha256: true, // sign the body as a whole, because some stores lack chunked signatures
@@ -163,10 +186,15 @@ func (b *bucket) put(ctx context.Context, object connector.Object, conditional b
 		options.SetMatchETagExcept("*")
 	}
 
-	md5Sum, sha256Sum := md5.Sum(object.Body), sha256.Sum256(object.Body)
+	md5Text := ""
+	if withMD5 {
+		md5Sum := md5.Sum(object.Body)
+		md5Text = base64.StdEncoding.EncodeToString(md5Sum[:])
+	}
+
+	sha256Sum := sha256.Sum256(object.Body)
 	info, err := b.client.PutObject(ctx, b.config.Bucket, object.Name,
-		bytes.NewReader(object.Body), int64(len(object.Body)),
-		base64.StdEncoding.EncodeToString(md5Sum[:]), hex.EncodeToString(sha256Sum[:]), options)
+		bytes.NewReader(object.Body), int64(len(object.Body)), md5Text, hex.EncodeToString(sha256Sum[:]), options)
 	if err == nil && info.ETag == "" {
 		return errors.New("the response has no ETag, so nothing may have been stored; " +
 			"check that endpoint is the store's S3 API")
@@ -199,12 +227,15 @@ func (b *bucket) explain(err error, took time.Duration) error {
 	if explained := b.config.TLS.Explain(request.Err); explained.Error() != request.Err.Error() {
 		return explained
 	}
-	return fmt.Errorf("%w: check endpoint, pathStyle and that the store is running", request.Err)
+	return fmt.Errorf("%w: check endpoint, region, pathStyle and that the store is running", request.Err)
 }
 
 func remedyFor(response minio.ErrorResponse) string {
 	if isTooLarge(response) {
 		return "the object is too large for the store"
+	}
+	if isNotImplemented(response) {
+		return "check that endpoint is the store's S3 API, and that it takes uploads with Signature Version 4"
 	}
 
 	switch response.Code {

@@ -60,7 +60,7 @@ func credentialsOf(config *connector.Archive, transport *http.Transport) *creden
 		Timeout:       roleTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	return credentials.New(&roleProvider{role: config.Role, region: config.Region, client: client})
+	return credentials.New(&roleProvider{role: config.Role, region: config.SigningRegion(), client: client})
 }
 
 // Retrieve implements credentials.Provider.
@@ -105,7 +105,7 @@ func (p *roleProvider) fromWebIdentity(ctx context.Context) (credentials.Value, 
 
 	sts := &credentials.STSWebIdentity{
 		Client:      p.client,
-		STSEndpoint: cmp.Or(p.role.Endpoint, stsEndpoint(p.region)),
+		STSEndpoint: cmp.Or(p.role.Endpoint, "https://sts."+p.region+"."+connector.AWSDomain(p.region)),
 		RoleARN:     p.role.ARN,
 		GetWebIDTokenExpiry: func() (*credentials.WebIdentityToken, error) {
 			return &credentials.WebIdentityToken{Token: token}, nil
@@ -116,14 +116,6 @@ func (p *roleProvider) fromWebIdentity(ctx context.Context) (credentials.Value, 
 		err = fmt.Errorf("STS refused with %.60q", refusal.STSError.Code) // its message may quote the token
 	}
 	return value, err
-}
-
-func stsEndpoint(region string) string {
-	host := "https://sts." + cmp.Or(region, "us-east-1") + ".amazonaws.com"
-	if strings.HasPrefix(region, "cn-") {
-		return host + ".cn"
-	}
-	return host
 }
 
 func (p *roleProvider) fromContainer(ctx context.Context) (credentials.Value, error) {
