@@ -173,6 +173,18 @@ var table = []Code{
 		Look:    `select indexrelid::regclass as index, indisvalid from pg_index where indrelid = 'waggle.dead_letter'::regclass`,
 	},
 	{
+		ID: "WG0061", Text: `sequences were behind the IDs in use and have been advanced`,
+		Meaning: `The rows were copied without their sequences, as by logical replication. New IDs skip a few million.`,
+		Remedy:  `No action needed. Advance the sequences of your own outbox and inbox tables if they were moved too.`,
+		Look:    `select sequencename, last_value from pg_sequences where schemaname = 'waggle'`,
+	},
+	{
+		ID: "WG0062", Text: `sequences not checked: this role may not read them`,
+		Meaning: `The broker cannot tell whether a move has left the sequences behind, which can lose messages.`,
+		Remedy:  "As the owner, run `grant usage on all sequences in schema waggle to ROLE`.",
+		Look:    `waggle doctor`,
+	},
+	{
 		ID: "WG0070", Text: `segment: format not known to this build`,
 		Meaning: `A stored segment uses a record format or format feature that this build does not support. Its messages are not delivered.`,
 		Remedy:  `Run the build that wrote the segment. The schema version check rejects incompatible builds unless the tables were modified manually.`,

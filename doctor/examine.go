@@ -288,6 +288,10 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 	if d.Schema == nil || d.Schema.Database.Current < schema.BuildNeeds {
 		return
 	}
+	look("sequences", func(ctx context.Context) (err error) {
+		d.SequencesBehind, d.SequencesRepair, err = e.SequencesBehind(ctx)
+		return err
+	})
 	look("table statistics", func(ctx context.Context) (err error) {
 		d.Tables, err = e.Tables(ctx)
 		return err

@@ -109,6 +109,9 @@ type DatabaseFacts struct {
 	HiddenPartitions []pg.HiddenPartitions
 	// Unstoppable lists what must change before the role can terminate the sessions of a frozen broker.
 	Unstoppable []string
+	// SequencesBehind would issue IDs that are in use, and SequencesRepair is the statement that advances them.
+	SequencesBehind []string
+	SequencesRepair string
 	// EncodingProblem is empty if the database can store all Unicode text.
 	EncodingProblem, EncodingRemedy string
 }
@@ -117,7 +120,7 @@ type DatabaseFacts struct {
 var rules = []func(*Facts) []Finding{
 	reach, installation, server, access, termination, gate, poolers, locks, leadership, jobs, mesh,
 	connectors, spools, tokens, versions, clocks, connections, speed, holders, slots, tables,
-	openMessages, hiddenPartitions, kafkaAddresses, queues, missed,
+	sequences, openMessages, hiddenPartitions, kafkaAddresses, queues, missed,
 }
 
 // judge runs the rules.

@@ -99,6 +99,10 @@ var table = []Kind{
 	},
 	{"tables-differ", Problem, "waggle's tables were altered outside its migrations.", "`waggle migrate check` prints the SQL to repair them."},
 	{
+		"sequences-behind", Problem, "Rows were copied without their sequences, so new rows would get IDs in use.",
+		"Run the printed statement, or start a broker whose role may update the sequences.",
+	},
+	{
 		"schema-held", Remark, "The schema was rolled back and is held at that version.",
 		"Run `waggle migrate up` once the older build is no longer needed.",
 	},

@@ -375,6 +375,9 @@ func oldColumns(question string, formats []int16) *pgproto3.RowDescription {
 	if strings.Contains(question, "kafka_epoch") {
 		types = []uint32{25, 20, 20, 16}
 	}
+	if strings.Contains(question, "pg_get_serial_sequence") {
+		types = []uint32{25}
+	}
 	description := &pgproto3.RowDescription{}
 	for i, oid := range types {
 		field := pgproto3.FieldDescription{Name: []byte("c"), DataTypeOID: oid, DataTypeSize: -1, TypeModifier: -1}
@@ -389,6 +392,9 @@ func oldColumns(question string, formats []int16) *pgproto3.RowDescription {
 func oldRow(question string, formats []int16) *pgproto3.DataRow {
 	if strings.Contains(question, "kafka_epoch") { // the table is missing
 		return &pgproto3.DataRow{Values: [][]byte{[]byte("1"), []byte("1"), []byte("0"), []byte("f")}}
+	}
+	if strings.Contains(question, "pg_get_serial_sequence") { // there are no tables
+		return &pgproto3.DataRow{Values: [][]byte{[]byte("{}")}}
 	}
 	if !strings.Contains(question, "server_version_num") {
 		return &pgproto3.DataRow{Values: [][]byte{[]byte("1"), []byte("00000001"), {}, {}, nil}}

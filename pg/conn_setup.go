@@ -2,12 +2,15 @@ package pg
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"waggle/pg/internal/pgsettings"
+	"waggle/pg/internal/sequences"
+	"waggle/pg/schema"
 )
 
 // poolTimeouts limit how long a stalled or unreachable broker keeps its locks. Behind a pooler, the TCP settings would apply to the
@@ -49,6 +52,9 @@ func (d *DB) ready(ctx context.Context, conn *pgx.Conn, prepare func(context.Con
 	if err := pgsettings.Add(ctx, conn.PgConn(), poolTimeouts); err != nil {
 		return fmt.Errorf("set pool settings: %w", err)
 	}
+	if err := d.checkSequences(ctx, conn); err != nil {
+		return err
+	}
 	if err := d.enterEpoch(ctx, conn); err != nil {
 		return err
 	}
@@ -56,6 +62,18 @@ func (d *DB) ready(ctx context.Context, conn *pgx.Conn, prepare func(context.Con
 		return nil
 	}
 	return prepare(ctx, conn)
+}
+
+// checkSequences keeps a connection from drawing IDs that are in use. Like enterEpoch, it passes one that may not write.
+func (d *DB) checkSequences(ctx context.Context, conn *pgx.Conn) error {
+	err := d.sequences.Check(ctx, conn, int64(serverOf(conn).history))
+	if err == nil || mayNotWrite(err) {
+		return nil
+	}
+	if behind, ok := errors.AsType[*sequences.BehindError](err); ok {
+		err = &schema.UnfitError{Reason: behind.Reason(), Remedy: behind.Remedy()}
+	}
+	return fmt.Errorf("%w: %w", errUnprepared, err)
 }
 
 // prepareFlush gives a connection the flush statements and a planner that takes the index whatever the statistics

@@ -12,6 +12,7 @@ import (
 
 	"waggle/internal/lib/pgconnect"
 	"waggle/pg/internal/pgsettings"
+	"waggle/pg/internal/sequences"
 	"waggle/pg/schema"
 )
 
@@ -54,6 +55,15 @@ func (e *Examination) Settle(ctx context.Context) error {
 	}
 	_, err := e.conn.Exec(ctx, statement("session_settings"), []string{"lock_timeout"}, []string{"1s"})
 	return err
+}
+
+// SequencesBehind names the sequences that would issue IDs in use, and returns the statement that advances them.
+func (e *Examination) SequencesBehind(ctx context.Context) (names []string, repair string, err error) {
+	state, err := sequences.Inspect(ctx, e.conn)
+	if err != nil || len(state.Behind()) == 0 {
+		return nil, "", err
+	}
+	return state.Behind(), state.Command(), nil
 }
 
 // ServerState is what a server is set to and how much of it is in use.

@@ -19,6 +19,7 @@ import (
 	"waggle/internal/lib/retry"
 	"waggle/pg/internal/kafkaepoch"
 	"waggle/pg/internal/pgsettings"
+	"waggle/pg/internal/sequences"
 	"waggle/pg/schema"
 )
 
@@ -106,6 +107,8 @@ type DB struct {
 	// behindPooler says that a connection can come to lead to another server.
 	behindPooler atomic.Bool
 
+	sequences *sequences.Keeper
+
 	writers writerTracker
 
 	// version is the schema version as last read, or 0.
@@ -152,6 +155,7 @@ func Open(ctx context.Context, config Config) (*DB, error) {
 		HasStep: d.HasStep,
 		Logger:  cmp.Or(config.Logger, zap.NewNop()),
 	})
+	d.sequences = sequences.NewKeeper(cmp.Or(config.Logger, zap.NewNop()))
 	generalConns, bundleConns := config.shares()
 	general := d.poolConfig(generalConns, nil)
 	general.Keep = generalIdleConns

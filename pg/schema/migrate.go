@@ -12,6 +12,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
+
+	"waggle/pg/internal/sequences"
 )
 
 // Migration is one connection on which an operator looks at the schema and moves it. It is not safe for concurrent use; any
@@ -443,6 +445,9 @@ func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 	}
 	if final != nil {
 		return result, final
+	}
+	if _, err := sequences.Advance(ctx, m.conn); err != nil { // pending replays become dead letters, which need IDs
+		return result, err
 	}
 	err = m.underGateLock(ctx, a, func(tx pgx.Tx) error {
 		if err := m.needMore(ctx, tx, target, nil); err != nil {

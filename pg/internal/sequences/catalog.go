@@ -1,0 +1,84 @@
+package sequences
+
+// sequence is an identity column, and the other columns that hold its values.
+type sequence struct {
+	table, column string
+	// baseline says that the first migration creates the table.
+	baseline bool
+	holders  []holder
+}
+
+// holder is a column that holds IDs. There are no foreign keys, so an ID can stay there after its row is gone.
+type holder struct {
+	table, column string
+	// statement finds the highest ID.
+	statement string
+	// indexed says that the statement reads only the ends of an index.
+	indexed bool
+}
+
+func indexed(table, column string) holder {
+	return holder{table: table, column: column, statement: "highest", indexed: true}
+}
+
+func scanned(table, column string) holder {
+	return holder{table: table, column: column, statement: "highest"}
+}
+
+// allHolders begins with the identity column itself.
+func (s sequence) allHolders() []holder {
+	return append([]holder{indexed(s.table, s.column)}, s.holders...)
+}
+
+// catalog lists every sequence of the schema. TestCatalogCoversTheSchema keeps it complete.
+var catalog = []sequence{
+	{table: "queue", column: "id", baseline: true, holders: []holder{
+		indexed("partition", "queue_id"),
+		indexed("consumer_group", "queue_id"),
+		indexed("dead_letter", "queue_id"),
+		indexed("replay", "queue_id"),
+		indexed("queue_stat", "queue_id"),
+		indexed("compaction_index", "queue_id"),
+		indexed("sqs_digest", "queue_id"),
+		scanned("partition_stat", "queue_id"),
+		scanned("queue_metric", "queue_id"),
+		{table: "timer", column: "timer_key", statement: "highest_in_timer_key"},
+	}},
+	{table: "partition", column: "id", baseline: true, holders: []holder{
+		indexed("purge", "partition_id"),
+		indexed("segment", "partition_id"),
+		indexed("log_start", "partition_id"),
+		indexed("cursor", "partition_id"),
+		indexed("dead_letter", "partition_id"),
+		indexed("replay", "partition_id"),
+		indexed("trace", "partition_id"),
+		indexed("stream_state", "partition_id"),
+		indexed("partition_stat", "partition_id"),
+		indexed("archive", "partition_id"),
+		scanned("trace_name", "partition_id"),
+		scanned("touched", "partition_id"),
+		scanned("open_message", "partition_id"),
+		scanned("compaction_partition", "partition_id"),
+		scanned("compaction_key", "partition_id"),
+		scanned("compaction_removal", "partition_id"),
+		scanned("compaction_empty", "partition_id"),
+	}},
+	{table: "consumer_group", column: "id", baseline: true, holders: []holder{
+		indexed("open_message", "group_id"),
+		indexed("open_message_change", "group_id"),
+		scanned("cursor", "group_id"),
+	}},
+	{table: "cursor", column: "id", baseline: true, holders: []holder{
+		{table: "lease", column: "cursor_ids", statement: "highest_in_array"},
+	}},
+	{table: "dead_letter", column: "id", baseline: true},
+	{table: "touched", column: "id"},
+	{table: "outbox", column: "sequence"},
+	{table: "replay", column: "id"},
+	{table: "compaction_index", column: "id", holders: []holder{
+		indexed("compaction_partition", "index_id"),
+		indexed("compaction_key", "index_id"),
+		indexed("compaction_removal", "index_id"),
+		indexed("compaction_empty", "index_id"),
+	}},
+}
