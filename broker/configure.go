@@ -111,19 +111,23 @@ func (b *Broker) admitConfigured(ctx context.Context, key queueKey) error {
 // DeleteQueue removes a queue with all it holds; its segments are purged later. Dead letters go first and in batches, because
 // what comes then locks the queue, its partitions and their cursors: a failure leaves the queue, with fewer of them.
 func (b *Broker) DeleteQueue(ctx context.Context, tenant uuid.UUID, name string) (existed bool, err error) {
-	return b.deleteQueue(ctx, tenant, name, 0)
+	if !storableName(name) {
+		return false, nil
+	}
+	row, err := b.currentRow(ctx, pg.QueueName{Tenant: tenant, Name: name})
+	if err != nil {
+		return false, err
+	}
+	return b.deleteQueue(ctx, tenant, name, row)
 }
 
-// deleteQueue spares a queue whose row ID is not only, unless that is 0.
+// deleteQueue spares a queue whose row ID is not only.
 func (b *Broker) deleteQueue(ctx context.Context, tenant uuid.UUID, name string, only int64) (existed bool, err error) {
-	if _, err := b.DeleteDeadLetters(ctx, tenant, name, nil); err != nil {
+	if _, err := b.deleteDeadLetters(ctx, pg.QueueName{Tenant: tenant, Name: name}, only, nil); err != nil {
 		return false, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if !storableName(name) {
-		return false, nil
-	}
 	id, err := b.db.DeleteQueueRow(ctx, pg.QueueName{Tenant: tenant, Name: name}, only)
 	if err != nil {
 		return false, unreachable(err)

@@ -34,8 +34,6 @@ func (b *Broker) DeleteMessage(ctx context.Context, tenant uuid.UUID, partitionI
 // DeleteDeadLetters removes the dead letters of a queue, of one group where it is given, and counts them. It is done in
 // batches: what a failure leaves is there for the next call.
 func (b *Broker) DeleteDeadLetters(ctx context.Context, tenant uuid.UUID, queue string, group *string) (letters int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, groupTimeout)
-	defer cancel()
 	if !storableName(queue) {
 		return 0, nil
 	}
@@ -43,8 +41,38 @@ func (b *Broker) DeleteDeadLetters(ctx context.Context, tenant uuid.UUID, queue 
 		text := storableText(*group)
 		group = &text
 	}
+
+	name := pg.QueueName{Tenant: tenant, Name: queue}
+	row, err := b.currentRow(ctx, name)
+	if err != nil {
+		return 0, err
+	}
+	return b.deleteDeadLetters(ctx, name, row, group)
+}
+
+// noRow matches no queue. A deletion of nothing still runs its transaction, which waits for synchronous standbys.
+const noRow = -1
+
+// currentRow returns the row ID that a queue has now, or noRow. Work that takes several transactions names that row,
+// because the queue may be deleted and created again between them.
+func (b *Broker) currentRow(ctx context.Context, name pg.QueueName) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, groupTimeout)
+	defer cancel()
+
+	rows, err := b.db.FindQueues(ctx, []pg.QueueName{name})
+	if err != nil || len(rows) == 0 {
+		return noRow, unreachable(err)
+	}
+	return rows[0].ID, nil
+}
+
+func (b *Broker) deleteDeadLetters(ctx context.Context, name pg.QueueName, row int64, group *string,
+) (letters int64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, groupTimeout)
+	defer cancel()
+
 	for {
-		n, err := b.db.DeleteDeadLetters(ctx, pg.QueueName{Tenant: tenant, Name: queue}, group, deadLetterBatch)
+		n, err := b.db.DeleteDeadLettersOfRow(ctx, name, row, group, deadLetterBatch)
 		letters += n
 		if err != nil || n < deadLetterBatch {
 			return letters, unreachable(err)

@@ -84,7 +84,7 @@ func (b *Broker) AlterTopic(ctx context.Context, req TopicRequest) (TopicDetails
 // DeleteTopic is DeleteQueue for a topic that has just been read. It spares a newer queue of the same name.
 func (b *Broker) DeleteTopic(ctx context.Context, tenant uuid.UUID, topic TopicSummary) (existed bool, err error) {
 	id, valid := b.ids.OpenQueue(topic.ID)
-	if !valid {
+	if !valid || !storableName(topic.Name) {
 		return false, nil
 	}
 	return b.deleteQueue(ctx, tenant, topic.Name, id)

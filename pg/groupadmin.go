@@ -61,6 +61,7 @@ func (d *DB) SeekGroup(ctx context.Context, seek Seek, size int) (moved Moved, e
 			return moved, fmt.Errorf("seek group: %w", err)
 		}
 		first = false
+		seek.QueueID = page.Queue // later pages spare a newer queue of the same name
 		moved.Queue, moved.Generation = page.Queue, page.Generation
 		moved.Cursors += page.Cursors
 		if partitions < size || seek.Partition != nil {

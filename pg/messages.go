@@ -179,8 +179,15 @@ func (d *DB) DeleteBuried(ctx context.Context, tenant uuid.UUID, partition int64
 
 // DeleteDeadLetters removes up to limit dead letters of a queue, of one group where it is given, and counts them.
 func (d *DB) DeleteDeadLetters(ctx context.Context, queue QueueName, group *string, limit int) (rows int64, err error) {
+	return d.DeleteDeadLettersOfRow(ctx, queue, 0, group, limit)
+}
+
+// DeleteDeadLettersOfRow is DeleteDeadLetters, but spares a queue whose row ID is not only. With 0, any ID matches.
+func (d *DB) DeleteDeadLettersOfRow(ctx context.Context, queue QueueName, only int64, group *string, limit int,
+) (rows int64, err error) {
 	err = d.write(ctx, func(tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, statement("delete_dead_letters"), [16]byte(queue.Tenant), queue.Name, group, limit)
+		tenant := [16]byte(queue.Tenant)
+		tag, err := tx.Exec(ctx, statement("delete_dead_letters"), tenant, queue.Name, group, limit, only)
 		rows = tag.RowsAffected()
 		return err
 	})

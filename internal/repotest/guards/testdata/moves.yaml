@@ -16,3 +16,15 @@
   new: pg_try_advisory_xact_lock(
   package: pg/internal/sequences
   test: TestAdvanceWaitsForAnotherBroker
+- name: a deletion takes the dead letters of a newer queue
+  file: pg/sql/admin/delete_dead_letters.sql
+  old: $5::bigint in (0, q.id)
+  new: $5::bigint is not null
+  package: broker
+  test: TestWorkOnADeletedQueueSparesItsSuccessor
+- name: a seek continues in a newer queue
+  file: pg/groupadmin.go
+  old: seek.QueueID = page.Queue
+  new: _ = page.Queue
+  package: broker
+  test: TestWorkOnADeletedQueueSparesItsSuccessor
