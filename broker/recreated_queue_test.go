@@ -32,7 +32,8 @@ func TestWorkOnADeletedQueueSparesItsSuccessor(t *testing.T) {
 	}
 	count := func(t *testing.T, table, name string) (rows int) {
 		t.Helper()
-		query := "select count(*) from waggle." + table + " t join waggle.queue q on q.id = t.queue_id where q.name = $1"
+		query := "select count(*) from waggle." + table +
+			" t join waggle.queue q on q.id = t.queue_id where q.name = $1"
 		require.NoError(t, b.db.Pool().QueryRow(t.Context(), query, name).Scan(&rows))
 		return rows
 	}

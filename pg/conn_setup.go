@@ -64,7 +64,8 @@ func (d *DB) ready(ctx context.Context, conn *pgx.Conn, prepare func(context.Con
 	return prepare(ctx, conn)
 }
 
-// checkSequences keeps a connection from drawing IDs that are in use. Like enterEpoch, it passes one that may not write.
+// checkSequences keeps a connection from drawing IDs that are in use. Like enterEpoch, it passes one that may not
+// write.
 func (d *DB) checkSequences(ctx context.Context, conn *pgx.Conn) error {
 	err := d.sequences.Check(ctx, conn, int64(serverOf(conn).history))
 	if err == nil || mayNotWrite(err) {

@@ -135,7 +135,8 @@ func TestKeeperChecksEachHistoryOnceItsRestoreHasEnded(t *testing.T) {
 	require.NoError(t, keeper.Check(t.Context(), conn, 1))
 	require.ErrorIs(t, keeper.Check(t.Context(), conn, 2), sequences.ErrRestoring)
 
-	run(t, conn, "insert into waggle.purge (partition_id) values (7); alter table waggle.partition add primary key (id)")
+	run(t, conn, "insert into waggle.purge (partition_id) values (7)")
+	run(t, conn, "alter table waggle.partition add primary key (id)")
 	require.NoError(t, keeper.Check(t.Context(), conn, 2))
 	require.Greater(t, next(t, conn, "partition"), int64(7))
 }
