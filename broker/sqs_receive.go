@@ -21,7 +21,7 @@ type SQSReceive struct {
 	Queue SQSQueue
 	// Delivery is PerKey or PerMessage.
 	Delivery Delivery
-	// Batch is the most messages to return. They may all have one key.
+	// Batch is the most messages to return. With PerKey, one key is exhausted before the next is taken.
 	Batch int
 	// Visibility is the time for which each message is leased. It may be zero.
 	Visibility time.Duration
@@ -123,4 +123,5 @@ func (r *SQSReceive) shape(claim *delivery.Claim) {
 	claim.QueueVersion = r.Queue.Version()
 	claim.LeaseTime = max(r.Visibility, time.Nanosecond) // zero would select the queue's
 	claim.MaxAttempts = r.MaxReceives
+	claim.FillsKeys = claim.Keyed && r.Batch > 1
 }

@@ -41,6 +41,9 @@ type Claim struct {
 	Partitions int
 	// PerKey is the most messages of one key to take.
 	PerKey int
+	// FillsKeys takes as many messages of one key as it can before it takes from the next, which leaves more keys to
+	// other claims. Otherwise unread messages are taken in offset order.
+	FillsKeys bool
 	// MaxBytes limits the size of the messages. The first is taken whatever its size.
 	MaxBytes int
 	// AutoAck settles the messages instead of leasing them.
@@ -91,6 +94,8 @@ type claimer struct {
 	bytes int
 	taken []*message
 	from  map[int64]struct{}
+	// bytesAhead is the size of the messages that were opened to fill keys.
+	bytesAhead int
 }
 
 // claim leases messages that are already open before it reads new ones.
@@ -106,9 +111,9 @@ func (r *rules) claim(claim *Claim) (Claimed, error) {
 
 	// Without alternating, a message that is retried for ever would starve the others, or be starved by them.
 	r.claims++
-	steps := []func() error{c.takeSuspect, c.takeOrdinary, c.takeUnread, c.takeRepeated}
+	steps := []func() error{c.takeSuspect, c.openNextPartition, c.takeOrdinary, c.takeUnread, c.takeRepeated}
 	if r.claims%2 == 0 {
-		steps = []func() error{c.takeSuspect, c.takeRepeated, c.takeOrdinary, c.takeUnread}
+		steps = []func() error{c.takeSuspect, c.takeRepeated, c.openNextPartition, c.takeOrdinary, c.takeUnread}
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -313,7 +318,11 @@ func (c *claimer) takeReadyIn(partitionID int64, class class) error {
 		return err
 	}
 	for ready.Len() > 0 && !c.done() {
-		if err := c.takeKey(ready.first()); err != nil {
+		first := ready.first()
+		if err := c.openWindow(first); err != nil || c.done() {
+			return err
+		}
+		if err := c.takeKey(first); err != nil {
 			return err
 		}
 	}
@@ -322,6 +331,10 @@ func (c *claimer) takeReadyIn(partitionID int64, class class) error {
 
 // takeKey leases a deliverable message and the messages of its key that may go with it.
 func (c *claimer) takeKey(m *message) error {
+	if err := c.expectKey(m); err != nil {
+		return err
+	}
+
 	for held := 1; ; held++ {
 		record, err := c.log.content(m)
 		if err != nil {
@@ -350,6 +363,20 @@ func (c *claimer) takeKey(m *message) error {
 			return nil
 		}
 	}
+}
+
+// expectKey announces the messages that may go with the first of a key, so that they share a query.
+func (c *claimer) expectKey(first *message) error {
+	if first.chain == nil {
+		return nil
+	}
+
+	var later []*message
+	limit := min(c.claim.PerKey, c.room) - 1
+	for next := first.inChain.Next(); next != nil && len(later) < limit; next = next.Next() {
+		later = append(later, messageOf(next))
+	}
+	return c.log.expectMessages(later)
 }
 
 // extendsKey reports whether the message after last in its key may join the lease, which holds the given number of

@@ -12,7 +12,7 @@ func (c *claimer) takeUnread() error {
 		if feed.unread[c.claim.Partition] == nil || c.done() {
 			return nil
 		}
-		return c.visit(want{partition: c.claim.Partition, messages: c.room})
+		return c.visit(want{partition: c.claim.Partition, messages: c.room}, c.read)
 	}
 
 	// Every visit removes its partition from the feed or moves it to the back.
@@ -29,7 +29,7 @@ func (c *claimer) takeUnread() error {
 			if !c.canRead() || !c.accepts(w.partition) {
 				return nil
 			}
-			if err := c.visit(w); err != nil {
+			if err := c.visit(w, c.read); err != nil {
 				return err
 			}
 		}
@@ -39,8 +39,8 @@ func (c *claimer) takeUnread() error {
 
 func (c *claimer) canRead() bool { return c.open < MaxOpen && !c.done() }
 
-// visit reads one partition of the feed, and decides whether it stays there.
-func (c *claimer) visit(w want) error {
+// visit reads one partition, and decides whether it stays in the feed.
+func (c *claimer) visit(w want, read func(partitionID int64, at *position) error) error {
 	feed := c.claim.Feed
 	if err := c.log.expectPartitions([]want{w}); err != nil {
 		return err
@@ -59,7 +59,7 @@ func (c *claimer) visit(w want) error {
 
 	first := at.next
 	taken := len(c.taken)
-	err = c.read(w.partition, at)
+	err = read(w.partition, at)
 	if at.next > first {
 		c.markRead(w.partition, at.next-1)
 	}
@@ -78,24 +78,13 @@ func (c *claimer) visit(w want) error {
 // read opens messages in offset order. It leases those whose key is free, and leaves the others waiting.
 func (c *claimer) read(partitionID int64, at *position) error {
 	for at.next < at.end && c.canRead() {
-		first := at.next
-		record, err := c.log.unread(partitionID)
-		c.skipped = c.skipped || at.next > first
-		if err != nil {
-			return err
-		}
+		record, err := c.nextUnread(partitionID, at)
 		if record == nil {
-			continue // the rest has been removed, or the transaction has read enough
-		}
-		if wait := c.untilVisible(record, at); wait > 0 {
-			c.postpone(partitionID, wait)
-			return nil
+			return err
 		}
 
 		switch {
-		case c.replays > 0 && c.find(partitionID, record.Offset) != nil:
-			c.scanned++ // after a seek, its replay stands for it
-		case c.filtersOut(record):
+		case c.passes(record):
 		case !c.keyAllows(record) && c.open >= MaxReadAhead:
 			c.claim.Feed.stall(partitionID, record.key)
 			return nil
@@ -104,12 +93,48 @@ func (c *claimer) read(partitionID int64, at *position) error {
 			c.scanned++
 		case !c.fits(record):
 			return nil
+		case c.claim.FillsKeys && !c.keyIsBusy(partitionID, record.key):
+			c.admit(record, status{})
+			at.next = record.Offset + 1
+			if err := c.takeReadyIn(partitionID, ordinary); err != nil {
+				return err
+			}
+			continue // filling the key has read on
 		default:
 			c.deliver(c.admit(record, c.leasedStatus(status{})), record)
 		}
 		at.next = record.Offset + 1
 	}
 	return nil
+}
+
+// nextUnread returns the partition's next message, or nil if this claim can read no more of it.
+func (c *claimer) nextUnread(partitionID int64, at *position) (*Record, error) {
+	first := at.next
+	record, err := c.log.unread(partitionID)
+	c.skipped = c.skipped || at.next > first
+	if err != nil {
+		return nil, err
+	}
+	if record == nil { // the rest has been removed, or the transaction has read enough
+		c.result.Incomplete = c.result.Incomplete || at.next < at.end
+		return nil, nil
+	}
+
+	if wait := c.untilVisible(record, at); wait > 0 {
+		c.postpone(partitionID, wait)
+		return nil, nil
+	}
+	return record, nil
+}
+
+// passes reports whether the group moves past the record without opening it.
+func (c *claimer) passes(record *Record) bool {
+	if c.replays > 0 && c.find(record.Partition, record.Offset) != nil {
+		c.scanned++ // after a seek, its replay stands for it
+		return true
+	}
+	return c.filtersOut(record)
 }
 
 // filtersOut reports whether the group's filter rejects the record, and counts it if so.

@@ -29,6 +29,7 @@
 //	rows.go                       conversion between a state and stored rows
 //	rules.go                      the delivery rules, which do no I/O except through a messageLog:
 //	  claim.go claim_unread.go    choosing messages
+//	  claim_fill.go               reading ahead to fill a claim from one key, for SQS
 //	  ack.go lease.go expire.go   acks, extensions, expiry and retention
 //	  receipt.go                  deletes and deadlines of single deliveries, for SQS
 //	replay.go                     replayed dead letters, which are open messages with their own body

@@ -152,6 +152,7 @@ func (m *model) request(broker int, r *rules) {
 	if kind < 4 || len(m.leases) == 0 {
 		claim := m.newClaim(broker, m.oneOf(1, 3, 10, 100))
 		claim.PerKey = m.oneOf(1, 1, 3)
+		claim.FillsKeys = m.keyed && m.random.IntN(3) == 0
 		claim.Partition = int64(m.oneOf(0, 0, 0, 0, 2))
 		claim.AutoAck = m.random.IntN(10) == 0
 		m.checkClaim(r, claim)

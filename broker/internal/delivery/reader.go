@@ -246,9 +246,10 @@ func (p *readPartition) holding(offset int64) *listedSegment {
 func (r *reader) expectMessages(messages []*message) error {
 	var offsets, replayed []int64
 	for _, m := range messages {
+		p := r.partitions[m.partition.id]
 		if m.replayed {
 			replayed = append(replayed, m.offset)
-		} else if r.cached(r.partitions[m.partition.id], m) == nil {
+		} else if r.cached(p, m) == nil && p.holding(m.offset) == nil {
 			offsets = append(offsets, m.offset)
 		}
 	}

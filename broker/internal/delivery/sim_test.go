@@ -22,6 +22,8 @@ type sim struct {
 	maxInFlight int
 	rate        store.Locked
 	now         time.Time
+	// payload replaces that of every message, unless it is nil.
+	payload []byte
 
 	keys    map[int64][]string // by partition and offset; "" for no key
 	start   map[int64]int64
@@ -158,10 +160,13 @@ func (s *sim) newClaim(broker, batch int) *Claim {
 
 // claim runs rounds until the claim has a final result.
 func (s *sim) claim(batch int) (uuid.UUID, []Delivered) {
-	claim := s.newClaim(0, batch)
+	return s.claimOn(0, s.newClaim(0, batch))
+}
+
+func (s *sim) claimOn(broker int, claim *Claim) (uuid.UUID, []Delivered) {
 	result := Claimed{Incomplete: true}
 	for result.Incomplete && len(result.Messages) == 0 {
-		s.round(0, func(r *rules) bool {
+		s.round(broker, func(r *rules) bool {
 			var err error
 			result, err = r.claim(claim)
 			require.NoError(s.t, err)
@@ -218,6 +223,9 @@ func (l *simLog) content(m *message) (*Record, error) {
 
 func (l *simLog) record(partition, offset int64) *Record {
 	content := Content{TransactionID: strconv.FormatInt(offset, 10), Payload: []byte("{}")}
+	if l.payload != nil {
+		content.Payload = l.payload
+	}
 	if key := l.keys[partition][offset]; key != "" {
 		content.Metadata = segment.Metadata(nil).WithKey([]byte(key))
 	}
