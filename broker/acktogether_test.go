@@ -24,6 +24,7 @@ func TestAcksOverManyPartitionsGoTogether(t *testing.T) {
 	near.Push(t.Context(), DefaultTenant, "", items)
 	proxy := pgtest.NewProxy(t, tb.database.URL)
 	far := tb.addAt(proxy.URL())
+	tb.stopPeriodicPolls(far)
 	req := request("q")
 	req.Partitions, req.Batch = partitions, 2*partitions
 	pop := func(by *Broker, messages int) (acks []AckItem) { // everything, in several answers

@@ -150,6 +150,7 @@ func TestAutopilotSharesAmongThoseWhoWait(t *testing.T) {
 		})
 	}
 	require.Eventually(t, func() bool { return b.Parked() == 4 }, 30*time.Second, time.Millisecond)
+	tb.stopPeriodicPolls(b) // a poll could find a part of them
 	other := tb.add()
 	var items []PushItem
 	for p := range 64 {
@@ -158,6 +159,7 @@ func TestAutopilotSharesAmongThoseWhoWait(t *testing.T) {
 	for _, r := range other.Push(t.Context(), DefaultTenant, "", items) {
 		require.Equal(t, Queued, r.Status)
 	}
+	b.Repair()
 	consumers.Wait()
 	require.Len(t, widths, 4, "nobody went without")
 	sum := 0

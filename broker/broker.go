@@ -141,6 +141,8 @@ type Broker struct {
 	logWatch *logwatch.Watcher
 	// logReads is a semaphore for the statements of Kafka fetches.
 	logReads chan struct{}
+	// scanTime is maxScanTime, unless a test has changed it before the first pop.
+	scanTime time.Duration
 
 	ctx    context.Context // ends with Close: for work that no caller waits for
 	cancel context.CancelCauseFunc
@@ -200,6 +202,7 @@ func New(config Config) *Broker {
 	b.watch = newWatch(b)
 	b.logWatch = logwatch.New()
 	b.logReads = turns(maxLogReads)
+	b.scanTime = maxScanTime
 	b.delivery = newDeliveryEngine(b)
 	b.metrics = newMetrics(config.Registerer, b)
 	for i := range config.Lanes {

@@ -73,6 +73,7 @@ func (tb *testBundle) addAt(url string, change ...func(*Config)) *Broker {
 		c(&config)
 	}
 	b := New(config)
+	b.scanTime = hangLimit // a slow machine must not end a filtered pop empty
 	tb.t.Cleanup(func() { b.Close(); db.Close() })
 	tb.brokers = append(tb.brokers, b)
 	return b

@@ -3,7 +3,7 @@ package broker
 import (
 	"strings"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
@@ -108,22 +108,21 @@ func TestLeaseMemory(t *testing.T) {
 
 func TestRoomForAnswers(t *testing.T) {
 	t.Parallel()
-	r := newRoom(100)
-	leave, ok := r.enter(t.Context(), 1000)
-	require.True(t, ok, "what is larger than the room passes alone")
-	entered := make(chan bool)
-	go func() {
-		other, ok := r.enter(t.Context(), 1)
-		if ok {
-			other()
-		}
-		entered <- ok
-	}()
-	select {
-	case <-entered:
-		t.Fatal("the room is full")
-	case <-time.After(20 * time.Millisecond):
-	}
-	leave()
-	require.True(t, <-entered)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoom(100)
+		leave, ok := r.enter(t.Context(), 1000)
+		require.True(t, ok, "what is larger than the room passes alone")
+		entered := make(chan bool, 1)
+		go func() {
+			other, ok := r.enter(t.Context(), 1)
+			if ok {
+				other()
+			}
+			entered <- ok
+		}()
+		synctest.Wait()
+		require.Empty(t, entered, "the room is full")
+		leave()
+		require.True(t, <-entered)
+	})
 }

@@ -87,6 +87,7 @@ func TestConflationIsAPropertyOfTheRegistration(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 2)
 	a, b := tb.brokers[0], tb.brokers[1]
+	tb.stopPeriodicPolls(a, b)
 	tb.push(a, "q", "p", 0, 3)
 	t.Run("a plain group stays plain", func(t *testing.T) {
 		req := newest("q", "plain")

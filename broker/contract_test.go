@@ -391,6 +391,7 @@ func TestContract9DeadLetters(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 2)
 	a, b := tb.brokers[0], tb.brokers[1]
+	tb.stopPeriodicPolls(b)
 	conn := tb.connect()
 	_, err := a.Configure(t.Context(), ConfigureRequest{Tenant: DefaultTenant, Queue: "q", Options: map[string]any{"retryLimit": 1}})
 	require.NoError(t, err)

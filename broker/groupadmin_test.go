@@ -107,6 +107,9 @@ func TestASeekIsSeenByPopsParkedElsewhere(t *testing.T) {
 				h.peers = nil
 				h.mu.Unlock()
 			})
+			if hinted {
+				tb.stopPeriodicPolls(b)
+			}
 			tb.push(a, "q", "p", 0, 2)
 			pinned := fromStart("q", "pinned")
 			pinned.Pinned, pinned.Partition = true, "p"
@@ -115,15 +118,9 @@ func TestASeekIsSeenByPopsParkedElsewhere(t *testing.T) {
 				tb.ackAll(b, "g", tb.pop(b, all))
 				tb.ackAll(b, "pinned", tb.pop(b, pinned))
 				parked, single := tb.park(b, all), tb.park(b, pinned)
-				if hinted {
-					postponePolls(b)
-				}
 				p := "p"
 				tb.seek(a, SeekRequest{Queue: "q", Group: "g", At: longAgo})
 				tb.seek(a, SeekRequest{Queue: "q", Group: "pinned", Partition: &p, At: longAgo})
-				if hinted {
-					tb.awaitHinted(b, parked, single)
-				}
 				first, second := <-parked, <-single
 				require.Equal(t, numbers(0, 2), payloads(first))
 				require.Equal(t, numbers(0, 2), payloads(second))
@@ -317,6 +314,7 @@ func TestALeaseIsExtendedAfterCursorsWereMadeAnew(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 2)
 	a, b := tb.brokers[0], tb.brokers[1]
+	tb.stopPeriodicPolls(b)
 	tb.push(a, "q", "p", 0, 3)
 	pop := fromStart("q", "g")
 	pop.Batch = 1
@@ -365,6 +363,7 @@ func TestAChangedSubscriptionCountsForNewPartitionsOnEveryBroker(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 2)
 	a, b := tb.brokers[0], tb.brokers[1]
+	tb.stopPeriodicPolls(a, b)
 	tb.push(a, "q", "old", 0, 1)
 	pop := fromStart("q", "g")
 	tb.ackAll(a, "g", tb.pop(a, pop))
@@ -464,6 +463,7 @@ func TestASeekIsSeenByAPopThatDoesNotWait(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 2)
 	a, b := tb.brokers[0], tb.brokers[1]
+	tb.stopPeriodicPolls(b)
 	tb.push(a, "q", "p", 0, 2)
 	// Old enough for looks at what was written not to find it.
 	_, err := a.db.Pool().Exec(t.Context(), "update waggle.segment set created_at = created_at - interval '1 hour'")

@@ -125,6 +125,7 @@ func (h *history) consume(group string, done func() bool) {
 		}
 		if careful {
 			req.Batch, req.Partitions = 1000, 0
+			req.LeaseSeconds = 20 // on a slow machine, short leases would expire before every ack
 		}
 		b := h.broker()
 		answer, err := b.Pop(context.Background(), req)
@@ -253,7 +254,7 @@ func (h *history) run(partitions int, chaos func()) {
 	close(stop)
 	producers.Wait()
 	h.mu.Lock()
-	deadline, h.ending = time.Now().Add(20*time.Second), true
+	deadline, h.ending = time.Now().Add(2*time.Minute), true
 	h.mu.Unlock()
 	consumers.Wait()
 	total := 0

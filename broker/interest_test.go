@@ -84,7 +84,7 @@ func idleBroker(t *testing.T) *Broker {
 	return b
 }
 
-// addSet makes a ready set of a group that is registered, as old as given.
+// addSet makes a ready set of a group that is registered, as old as given. A negative age keeps it young.
 func (w *watch) addSet(age time.Duration) *readySet {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -106,7 +106,7 @@ func TestAnAnnouncedInterestIsLookedAfterAtOnce(t *testing.T) {
 	require.NotNil(t, b.watch.pending)
 
 	b = idleBroker(t)
-	b.watch.addSet(0)
+	b.watch.addSet(-time.Hour)
 	b.InterestAnnounced()
 	require.NotNil(t, b.watch.pending, "somebody is about to wait")
 }
@@ -116,7 +116,7 @@ func TestLeasesReadBeforeAnAnnouncementAreDoubted(t *testing.T) {
 	t.Parallel()
 	for _, announced := range []bool{false, true} {
 		b := idleBroker(t)
-		s := b.watch.addSet(0)
+		s := b.watch.addSet(-time.Hour)
 		if announced {
 			b.InterestAnnounced()
 		}
@@ -135,6 +135,7 @@ func TestAnAnnouncedInterestTriesLeasesAgain(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 2)
 	a, b := tb.brokers[0], tb.brokers[1]
+	tb.stopPeriodicPolls(b)
 	tb.push(a, "q", "p", 0, 2)
 	first := request("q")
 	first.Batch = 1

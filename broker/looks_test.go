@@ -400,6 +400,7 @@ func TestAGroupWaitsFromOnePopToTheNext(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 2)
 	a, b := tb.brokers[0], tb.brokers[1]
+	b.watch.nextPop = longWait
 	namespace := "ns"
 	for queue, change := range map[string]func(*PopRequest){
 		"q":    func(r *PopRequest) { r.Pinned, r.Partition = true, "p" },
@@ -512,37 +513,13 @@ func (h *hintsTo) CursorsMoved(tenant uuid.UUID, queue, group string) {
 	}
 }
 
-// postponePolls stops the broker's periodic polls of the database until awaitHinted returns.
-func postponePolls(b *Broker) {
-	b.watch.mu.Lock()
-	defer b.watch.mu.Unlock()
-	b.watch.began = time.Now().Add(longWait)
-}
-
-// awaitHinted waits until the parked pops are answered. It lets the broker poll only after a hint has asked for that.
-func (tb *testBundle) awaitHinted(b *Broker, pops ...<-chan *PopAnswer) {
-	tb.t.Helper()
-	for i, pop := range pops {
-		tb.await("a hint to wake the pop", func() bool {
-			b.watch.mu.Lock()
-			defer b.watch.mu.Unlock()
-
-			answered := len(pop) > 0
-			if b.watch.soon || answered && i == len(pops)-1 {
-				b.watch.began = time.Now().Add(-quietRecheck)
-				b.watch.wake()
-			}
-			return answered
-		})
-	}
-}
-
 func TestHintsWakeAtOnce(t *testing.T) {
 	t.Parallel()
 	h := &hintsTo{}
 	tb := newBundle(t, 1, func(c *Config) { c.Hints = h })
 	tb.add()
 	a, b := tb.brokers[0], tb.brokers[1]
+	tb.stopPeriodicPolls(b)
 	h.mu.Lock()
 	h.peers = []*Broker{b}
 	h.mu.Unlock()
@@ -559,9 +536,7 @@ func TestHintsWakeAtOnce(t *testing.T) {
 		if i%2 == 1 {
 			partition = fmt.Sprint("new", i)
 		}
-		postponePolls(b)
 		tb.push(a, "q", partition, 1+i, 2+i)
-		tb.awaitHinted(b, got)
 		answer := <-got
 		require.Equal(t, numbers(1+i, 2+i), payloads(answer))
 		tb.ackAll(b, "", answer)
@@ -665,6 +640,7 @@ func TestTheFirstPopOfAGroupWaitsForAPage(t *testing.T) {
 	defer b.watch.mu.Unlock()
 	for _, known := range b.watch.sets {
 		s := newReadySet(known.queue, "new", known.group)
+		s.made = time.Now().Add(longWait) // the wait for the page does not run out
 		s.entry(&partition{id: 1, queue: known.queue.id, name: "p"}).mark(0)
 		b.watch.park(newPopCall(request("q"), time.Now()), []*readySet{s})
 		require.Empty(t, b.watch.dispatch(s))

@@ -297,7 +297,7 @@ func (w *watch) messageClaimEnded(j *claimJob, err error) (unwanted bool) {
 		w.finish(c, popOutcome{job: j})
 	case claimed.AtLimit && c.req.sqs != nil && !c.req.Wait:
 		w.finish(c, popOutcome{err: ErrInFlightLimit})
-	case claimed.Incomplete && claimed.Skipping && c.concluding && time.Since(c.arrived) > maxScanTime:
+	case claimed.Incomplete && claimed.Skipping && c.concluding && time.Since(c.arrived) > w.b.scanTime:
 		w.finish(c, popOutcome{})
 	case !claimed.Incomplete:
 		state := s.messages.lists[c.listName()]

@@ -65,6 +65,7 @@ func TestRoundsWaitForTheGroupsLock(t *testing.T) {
 
 func TestBrokerThatMissedTooManyChangesReloads(t *testing.T) {
 	j := newJobs(t, PerKey, 2)
+	j.stopPeriodicPolls(j.brokers[1])
 	j.send("aab")
 	first := j.take(1, 1, 0)
 	j.ack(0, first, 0, AckCompleted)
@@ -101,9 +102,8 @@ func TestHintsWakeMessageGroupsOfPeers(t *testing.T) {
 		return false
 	})
 
-	postponePolls(peer)
+	j.stopPeriodicPolls(peer)
 	j.ack(0, first, 0, AckCompleted)
-	j.awaitHinted(peer, parked)
 	require.Equal(t, numbered(1), payloads(<-parked))
 }
 

@@ -190,6 +190,7 @@ func TestAHintWithoutATenantAsksTheDatabaseOnce(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 2)
 	a, b := tb.brokers[0], tb.brokers[1]
+	tb.stopPeriodicPolls(b)
 	const tenants = 2 * maxUnknown
 	var keys []partitionKey
 	for i := range tenants {
@@ -205,8 +206,6 @@ func TestAHintWithoutATenantAsksTheDatabaseOnce(t *testing.T) {
 		b.unknown <- struct{}{} // other questions of this kind are on their way
 	}
 	b.HandleWake(nil, "shared", "new")
-	b.watch.mu.Lock() // no look finds them meanwhile
-	defer b.watch.mu.Unlock()
 	require.Eventually(t, func() bool {
 		for _, key := range keys {
 			if b.catalog.cachedPartition(key) == nil {

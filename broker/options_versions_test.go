@@ -23,11 +23,11 @@ func TestAnOptionIsTakenWhenEveryLiveBrokerKnowsIt(t *testing.T) {
 			values ($1, $2, '0.1.0', '', '', 1, $3, 1, 1, 2, clock_timestamp() - make_interval(secs => $4))`, uuid.New(), name, knows, ago.Seconds())
 		require.NoError(t, err)
 	}
-	register("new", 10, 0)
+	register("new", 10, -time.Hour)
 	register("dead", 9, time.Minute)
 	require.NoError(t, configure(map[string]any{"deadLetterRetentionSeconds": 60}))
-	register("old-1", 9, 0)
-	register("old-2", 1, 0)
+	register("old-1", 9, -time.Hour)
+	register("old-2", 1, -time.Hour)
 	var refused *OptionNotKnownError
 	require.ErrorAs(t, configure(map[string]any{"deadLetterRetentionSeconds": 61, "leaseTime": 7}), &refused)
 	require.Equal(t, []string{"deadLetterRetentionSeconds"}, refused.Options)

@@ -215,12 +215,15 @@ func TestNothingIsADuplicateBeforeItsStandbysHaveIt(t *testing.T) {
 	again := make(chan PushResult, 1)
 	require.Eventually(t, func() bool { // the server follows a little later
 		go func() { again <- b.Push(context.Background(), DefaultTenant, "", []PushItem{item("q", "p", 0)})[0] }()
-		select {
-		case <-again:
-			return false
-		case <-time.After(500 * time.Millisecond):
-			return true
+		const waiting = "select count(*) from pg_stat_activity where wait_event = 'SyncRep'"
+		for len(again) == 0 {
+			if tb.count(admin, waiting) > 0 {
+				return true
+			}
+			time.Sleep(time.Millisecond)
 		}
+		<-again
+		return false
 	}, 30*time.Second, 10*time.Millisecond)
 	demand("")
 	require.Equal(t, Duplicate, (<-again).Status)

@@ -16,6 +16,7 @@ func TestAnAckPassesItsPartitionOn(t *testing.T) {
 	tb := newBundle(t, 0)
 	proxy := pgtest.NewProxy(t, tb.database.URL)
 	b := tb.addAt(proxy.URL())
+	tb.stopPeriodicPolls(b) // a poll would try the leased partition, in a flush of its own
 	const messages = 6
 	tb.push(b, "q", "p", 0, messages)
 	one := request("q")

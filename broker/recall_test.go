@@ -31,6 +31,7 @@ func TestPopsFromMemoryFollowTheDatabase(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 2)
 	here, there := tb.brokers[0], tb.brokers[1]
+	tb.stopPeriodicPolls(here)
 	for n := 0; n < 10; n += 2 {
 		tb.push(here, "q", "p", n, n+2)
 	}
@@ -66,6 +67,7 @@ func popAfterOthersConsumed(t *testing.T, partitions int) {
 	tb := newBundle(t, 2)
 	here, there := tb.brokers[0], tb.brokers[1]
 	tb.warm(here, "q", partitions)
+	tb.stopPeriodicPolls(here)
 	var items []PushItem
 	for p := range partitions {
 		items = append(items, item("q", strconv.Itoa(p), 0), item("q", strconv.Itoa(p), 1))
@@ -109,6 +111,7 @@ func TestAPopOfAllThatIsInMemoryMissesNothing(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 2)
 	here, there := tb.brokers[0], tb.brokers[1]
+	tb.stopPeriodicPolls(here)
 	tb.warm(here, "q", manyRecalled)
 	push := func(b *Broker, n int) {
 		for p := range manyRecalled {

@@ -120,6 +120,8 @@ func (w *watch) untilDue() time.Duration {
 		return 0
 	case w.soon:
 		rhythm = soonEvery
+	case w.onDemand:
+		return quietRecheck
 	case w.waiting > 0 || !w.missing.isEmpty():
 		rhythm = recheckEvery
 	}

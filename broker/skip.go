@@ -303,5 +303,5 @@ func (b *Broker) narrowClaims(ctx context.Context, j *claimJob, claims []pg.Clai
 // keepsSkipping reports whether a pop that has only skipped records so far should claim again.
 func (b *Broker) keepsSkipping(req *PopRequest, arrived time.Time) bool {
 	elapsed := time.Since(arrived)
-	return elapsed < maxScanTime || req.Wait && elapsed < req.Timeout && !b.watch.isDraining()
+	return elapsed < b.scanTime || req.Wait && elapsed < req.Timeout && !b.watch.isDraining()
 }

@@ -63,6 +63,7 @@ func TestAFilterCompletesWhatItRejects(t *testing.T) {
 
 func TestAFilterChangeAppliesToTheNextPopOnEveryBroker(t *testing.T) {
 	inEveryMode(t, func(_ *testing.T, j *jobs) {
+		j.stopPeriodicPolls(j.brokers[1])
 		j.send("aabbcc")
 		j.only("a")
 		j.ack(1, j.take(1, 1, 0), 0, AckRetry)
@@ -181,12 +182,14 @@ func TestFilteredPopsDeliverExactlyTheMatches(t *testing.T) {
 func TestAPopStopsSkippingWhenItsTimeIsUp(t *testing.T) {
 	j := newJobs(t, PerPartition, 1)
 	b := j.brokers[0]
+	b.scanTime = maxScanTime
 	long := time.Now().Add(-2 * maxScanTime)
 	require.True(t, b.keepsSkipping(&PopRequest{}, time.Now().Add(time.Hour)))
 	require.False(t, b.keepsSkipping(&PopRequest{}, long))
 	require.False(t, b.keepsSkipping(&PopRequest{Wait: true, Timeout: maxScanTime}, long))
 	require.True(t, b.keepsSkipping(&PopRequest{Wait: true, Timeout: time.Hour}, long))
 
+	b.scanTime = hangLimit
 	j.onlyWanted()
 	j.sendWanted("p", "---x")
 	req := j.request(2)

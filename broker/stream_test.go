@@ -345,6 +345,7 @@ func TestACycleNeedsItsPartition(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 2, quiet)
 	a, b := tb.brokers[0], tb.brokers[1]
+	tb.stopPeriodicPolls(a)
 	query := tb.register(a, "totals")
 	tb.push(a, "in", "p", 0, 1)
 	partition := tb.pop(a, request("in")).Parts[0].PartitionID.String()

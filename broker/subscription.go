@@ -72,7 +72,7 @@ func (w *watch) expectNoMore(req *PopRequest, answer *PopAnswer) {
 		delete(w.expecting, c)
 	}
 	if req.Wait && answer.empty() {
-		time.AfterFunc(nextPop, forget)
+		time.AfterFunc(w.nextPop, forget)
 	} else {
 		forget()
 	}

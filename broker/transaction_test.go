@@ -342,6 +342,7 @@ func TestATransactionReadsNewOptionsOutsideOfItsLocks(t *testing.T) {
 	a, b := tb.brokers[0], tb.brokers[1]
 	tb.push(a, "q", "p", 0, 3)
 	answer := tb.pop(a, request("q"))
+	tb.stopPeriodicPolls(a) // a poll would load the new options before the transaction does
 	tb.configure(b, "q", map[string]any{"retryLimit": 7})
 	var taken []*pgxpool.Conn
 	release := sync.OnceFunc(func() {

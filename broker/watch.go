@@ -47,6 +47,10 @@ type watch struct {
 	began   time.Time // when the last look began
 	failing bool      // the last look failed
 	signal  chan struct{}
+	// onDemand turns the periodic polls off, and leaves those that a pop or a hint asks for. Only tests set it.
+	onDemand bool
+	// nextPop is the constant of that name, unless a test has changed it before the first pop.
+	nextPop time.Duration
 	// since bounds the next look at the log; zero until the first set.
 	since time.Time
 	late  lateWriters
@@ -63,6 +67,7 @@ func newWatch(b *Broker) *watch {
 		hintable: newNamedIndex[[]int64](), missing: newNamedIndex[[]chan struct{}](),
 		discoveries: map[*popCall]struct{}{}, expecting: map[*popCall]struct{}{},
 		drained: make(chan struct{}), pauseMoved: make(chan struct{}), signal: make(chan struct{}, 1),
+		nextPop: nextPop,
 	}
 }
 

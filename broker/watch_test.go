@@ -14,6 +14,7 @@ func TestWhatHappensDuringAClaimIsNotForgotten(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 1)
 	b := tb.brokers[0]
+	tb.stopPeriodicPolls(b) // a poll would remove the sets of a group that has no row
 	w := b.watch
 	q := &queue{id: 1000, options: defaultOptions}
 	p := &partition{id: 1000, queue: 1000, name: "p", lane: b.lanes[0]}
@@ -90,6 +91,7 @@ func TestConsumersAreKnownAfterAConfigure(t *testing.T) {
 func TestALateReleaseHidesNothing(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 1)
+	tb.stopPeriodicPolls(tb.brokers[0]) // a poll would remove the set of a group that has no row
 	w := tb.brokers[0].watch
 	q := &queue{id: 1000, options: defaultOptions}
 	p := &partition{id: 1000, queue: 1000, name: "p", lane: tb.brokers[0].lanes[0]}
