@@ -68,6 +68,7 @@ func targetOf(t *testing.T, url string) target {
 	t.Helper()
 	to, err := newTarget(Broker{HTTP: url}, "", "")
 	require.NoError(t, err)
+	to.dialTimeout = time.Minute // on a busy machine, a handshake can take longer than a benchmark would wait
 	return to
 }
 

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/url"
 	"strings"
+	"time"
 
 	"waggle/client"
 )
@@ -22,6 +23,8 @@ type target struct {
 	tls *tls.Config
 	// header takes the place of hostLine in each request; nil leaves that, which every broker by itself is content with.
 	header []byte
+	// dialTimeout bounds connecting and the TLS handshake together.
+	dialTimeout time.Duration
 }
 
 // hostLine is the Host header of prebuilt requests. An IP address passes any --allowed-hosts list.
@@ -41,6 +44,7 @@ func newTarget(b Broker, token, tenant string) (target, error) {
 		return target{}, errors.New("token and tenant must not contain line breaks")
 	}
 	t := target{address: net.JoinHostPort(parsed.Hostname(), cmp.Or(parsed.Port(), ports[parsed.Scheme]))}
+	t.dialTimeout = dialTimeout
 	if parsed.Scheme == "https" {
 		t.tls = &tls.Config{ServerName: parsed.Hostname(), MinVersion: tls.VersionTLS12}
 	}
@@ -58,7 +62,7 @@ func newTarget(b Broker, token, tenant string) (target, error) {
 }
 
 func (t target) dial(ctx context.Context) (net.Conn, error) {
-	dialer := net.Dialer{Timeout: dialTimeout}
+	dialer := net.Dialer{Timeout: t.dialTimeout}
 	if t.tls == nil {
 		return dialer.DialContext(ctx, "tcp", t.address)
 	}
