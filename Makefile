@@ -15,7 +15,7 @@ RACE := $(shell command -v "$$($(GO) env CC)" >/dev/null 2>&1 && echo -race -gcf
 export GORACE ?= atexit_sleep_ms=0
 
 .DEFAULT_GOAL := help
-.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-kafka test-kubernetes test-leader test-net test-postgres test-sqs test-upgrade check fuzz bench bench-peers clean postgres
+.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-kafka test-kubernetes test-leader test-net test-postgres test-sqs test-stress test-upgrade check fuzz bench bench-peers clean postgres
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name text; do \
@@ -47,6 +47,16 @@ test: postgres ## Run the tests on a private PostgreSQL, with the race detector 
 test-long: postgres ## Run the packages that have long scenarios, with those scenarios enabled.
 	WAGGLE_TEST_LONG=1 $(GO) tool gotestsum --format pkgname-and-test-fails -- $(RACE) -vet=off -p 1 -timeout 30m \
 		$$(grep -rl --include='*_test.go' 'longtest\.Require' . | xargs -n 1 dirname | sort -u)
+
+# The packages that test-stress runs (by default, those with real brokers), how often, and beside how many busy processes.
+PACKAGES ?= ./broker ./node ./api ./internal/frontend/... ./internal/feature/... ./client/... ./engine/... ./cli ./leader ./conformance ./bench
+COUNT    ?= 3
+LOAD     ?= $(shell getconf _NPROCESSORS_ONLN)
+
+test-stress: postgres ## Repeat tests beside CPU load, to find flaky ones: PACKAGES=./broker COUNT=3 LOAD=2. ARGS passes test flags.
+	@case '$(COUNT)' in ''|0*|*[!0-9]*) echo "COUNT is '$(COUNT)'; set it to a number of runs, 1 or more" >&2; exit 2;; esac
+	$(GO) test $(RACE) -vet=off -p 1 -shuffle=on -count=$(COUNT) -timeout $$(($(COUNT) * 60))m \
+		-exec "'$(CURDIR)/deploy/with-cpu-load.sh' '$(LOAD)'" $(PACKAGES) $(ARGS)
 
 test-guards: postgres ## Remove guards one at a time and check that a test fails for each. ONLY=kv selects a table.
 	WAGGLE_TEST_GUARDS=1 $(GO) test -count=1 -timeout 4h -v -run '^TestEveryChangeIsCaught$$/$(ONLY)' ./internal/repotest/guards $(ARGS)
