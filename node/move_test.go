@@ -95,7 +95,8 @@ func TestAMoveByLogicalReplication(t *testing.T) {
 	address, err := url.Parse(moved.SuperURL)
 	require.NoError(t, err)
 	address.Path = "/postgres"
-	testkit.RunSQL(t, testkit.ConnectTo(t, address.String()), "alter database "+moved.Name+" rename to "+old.Name)
+	admin := testkit.ConnectTo(t, address.String())
+	testkit.RunSQL(t, admin, "alter database "+moved.Name+" rename to "+old.Name)
 	proxy.Redirect(t, moved.URL)
 	m.Log.Await(t, "WG0061")
 
@@ -107,4 +108,10 @@ func TestAMoveByLogicalReplication(t *testing.T) {
 	for _, queue := range []string{"before", "during", "after", "restarted"} {
 		require.Len(t, testkit.ReceiveMessages(t, c, queue, 1), 1, queue)
 	}
+
+	// The fixture drops the database by its first name.
+	m.Kill()
+	const disconnect = "select pg_terminate_backend(pid, 5000) from pg_stat_activity where datname = $1"
+	testkit.RunSQL(t, admin, disconnect, old.Name)
+	testkit.RunSQL(t, admin, "alter database "+old.Name+" rename to "+moved.Name)
 }
