@@ -7,8 +7,10 @@ import (
 	"embed"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"waggle/internal/lib/sqlfs"
+	"waggle/internal/lib/usertable"
 )
 
 //go:embed store/*.sql
@@ -28,14 +30,17 @@ type Problem struct {
 
 func (p *Problem) Error() string { return p.Text }
 
+// sequenceSettings is a result of sequences.sql.
+type sequenceSettings struct {
+	Name      string `json:"name"`
+	Cache     int64  `json:"cache"`
+	Increment int64  `json:"increment"`
+}
+
 // Sequence returns a *Problem unless the column's sequence issues its numbers in the order of the inserts. The table's
 // name is quoted, and the column's is not.
 func Sequence(ctx context.Context, query Query, table, column string) error {
-	var sequences []struct {
-		Name      string `json:"name"`
-		Cache     int64  `json:"cache"`
-		Increment int64  `json:"increment"`
-	}
+	var sequences []sequenceSettings
 	if err := readJSON(ctx, query, &sequences, "sequences", table, column); err != nil {
 		return fmt.Errorf("inspect the sequence of table %s: %w", table, err)
 	}
@@ -53,6 +58,28 @@ func Sequence(ctx context.Context, query Query, table, column string) error {
 		}
 	}
 	return nil
+}
+
+// Behind returns a *Problem if the sequence of an integer column would issue a number below one of the rows that meet
+// an SQL condition. The table's name is quoted, and the column's is not.
+func Behind(ctx context.Context, query Query, table, column, condition string) error {
+	var sequences []sequenceSettings
+	if err := readJSON(ctx, query, &sequences, "sequences", table, column); err != nil {
+		return fmt.Errorf("inspect the sequence of table %s: %w", table, err)
+	}
+	if len(sequences) == 0 || sequences[0].Increment < 0 {
+		return nil
+	}
+
+	names := strings.NewReplacer("{table}", table, "{column}", usertable.Quote(column), "{condition}", condition)
+	repair, err := query(ctx, names.Replace(sql("sequence_behind")), sequences[0].Name)
+	if err != nil || repair == "" {
+		return err
+	}
+
+	const format = "sequence %s is behind the rows of table %s, as after a move by logical replication; " +
+		"stop the inserts and run: %s"
+	return &Problem{Text: fmt.Sprintf(format, sequences[0].Name, table, repair)}
 }
 
 func readJSON(ctx context.Context, query Query, into any, name string, args ...any) error {

@@ -145,6 +145,26 @@ func TestAnExhaustedIDSequenceIsNotBlamedOnTheMessage(t *testing.T) {
 	require.NotErrorIs(t, err, store.ErrRejected)
 }
 
+func TestASequenceThatIsBehindIsReported(t *testing.T) {
+	t.Parallel()
+	for kind, rows := range map[usertable.Kind]string{
+		usertable.Outbox: `insert into outbox (topic, payload, sequence) values ('q', '1', 7)`,
+		usertable.Inbox: `alter table inbox drop id, add id serial primary key;
+			insert into inbox (id, source, idempotency_key, payload) values (7, 's', 'k', '1')`,
+	} {
+		table := newTable(t, kind)
+		run(t, table, rows)
+
+		_, err := table.Check(t.Context())
+		require.ErrorContains(t, err, "is behind the rows")
+
+		_, repair, _ := strings.Cut(err.Error(), "run: ")
+		run(t, table, repair)
+		_, err = table.Check(t.Context())
+		require.NoError(t, err)
+	}
+}
+
 func TestAnInboxReportsWhatRefusesItsRows(t *testing.T) {
 	t.Parallel()
 	table := newTable(t, usertable.Inbox)

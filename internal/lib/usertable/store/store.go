@@ -51,10 +51,22 @@ func (t *Table) Check(ctx context.Context, commands ...string) (*Layout, error) 
 		return layout, err
 	}
 
+	if layout.Columns[t.Column("id")].isInteger() {
+		if err := inspect.Behind(ctx, t.queryText, t.Name, t.Column("id"), "true"); err != nil {
+			return layout, err
+		}
+	}
+
 	if t.Kind == usertable.Inbox {
 		return layout, t.checkInboxLimits(layout)
 	}
-	return layout, inspect.Sequence(ctx, t.queryText, t.Name, t.Column("sequence"))
+	if err := inspect.Sequence(ctx, t.queryText, t.Name, t.Column("sequence")); err != nil {
+		return layout, err
+	}
+
+	// Only these rows can be overtaken, and only they are in the index.
+	waiting := t.SQL(`"state" in ('pending', 'processing')`)
+	return layout, inspect.Behind(ctx, t.queryText, t.Name, t.Column("sequence"), waiting)
 }
 
 // Layout returns the last usable layout. It reads the catalog only if there has been none.
