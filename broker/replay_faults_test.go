@@ -69,6 +69,7 @@ func TestReplaysSurviveAConnectionLostInTheCommit(t *testing.T) {
 			j.send("a")
 			j.deadLetter(0)
 
+			require.NoError(t, peer.db.Pool().Ping(t.Context())) // the setup of the first connection commits too
 			fired := proxy.CutOnCommit(moment)
 			_, err := peer.ReplayMany(t.Context(), ReplayManyRequest{Tenant: DefaultTenant, Queue: "jobs"})
 			<-fired
