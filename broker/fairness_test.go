@@ -182,14 +182,26 @@ func TestARegistrationOutlivesItsPop(t *testing.T) {
 	require.NoError(t, err)
 	_, err = tx.Exec(t.Context(), "select from waggle.queue for update")
 	require.NoError(t, err)
-	for range 2 {
-		ctx, leave := context.WithTimeout(t.Context(), 100*time.Millisecond)
-		_, err = b.Pop(ctx, fromStart("q", "g"))
-		leave()
-		require.Error(t, err)
-	}
-	require.NoError(t, tx.Rollback(t.Context()))
 	conn := tb.connect()
+
+	// The first pop leaves once the registration has begun, and the second runs out of time.
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	popped := make(chan error, 1)
+	go func() {
+		_, err := b.Pop(ctx, fromStart("q", "g"))
+		popped <- err
+	}()
+	tb.awaitLockWaiters(conn, 1)
+	leave()
+	require.Error(t, <-popped)
+
+	brief, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	_, err = b.Pop(brief, fromStart("q", "g"))
+	require.Error(t, err)
+
+	require.NoError(t, tx.Rollback(t.Context()))
 	require.Eventually(t, func() bool { return tb.count(conn, "select count(*) from waggle.cursor") == 1 }, 20*time.Second, 10*time.Millisecond)
 	require.Equal(t, numbers(0, 1), payloads(tb.pop(b, fromStart("q", "g"))))
 }
