@@ -54,12 +54,14 @@ type AckTx struct {
 	Cursor Cursor
 	ctx    context.Context
 	tx     runner
+	// stamped says that the schema has stamps.Step.
+	stamped bool
 }
 
 // AckSet locks the group's cursor in the partition and lets decide say what to write. ErrNoCursor when there is none.
 func (d *DB) AckSet(ctx context.Context, queue, partition int64, group string, decide func(*AckTx) error) error {
 	return d.write(ctx, func(tx pgx.Tx) error {
-		a := &AckTx{ctx: ctx, tx: tx}
+		a := &AckTx{ctx: ctx, tx: tx, stamped: d.stamped()}
 		c := &a.Cursor
 		var lease *[16]byte
 		err := tx.QueryRow(ctx, statement("ack_cursor"), queue, partition, group).
@@ -194,7 +196,8 @@ func idsAfter(ctx context.Context, db querier, partition, low int64, limit int) 
 func (d *DB) ExtendLease(ctx context.Context, tenant, lease uuid.UUID, cursor int64, seconds int) (renewed int, expires time.Time, err error) {
 	var at *time.Time
 	err = d.write(ctx, func(tx pgx.Tx) error {
-		return tx.QueryRow(ctx, statement("extend_lease"), [16]byte(lease), cursor, [16]byte(tenant), seconds).Scan(&renewed, &at)
+		row := tx.QueryRow(ctx, extendLease.Text(d.stamped()), [16]byte(lease), cursor, [16]byte(tenant), seconds)
+		return row.Scan(&renewed, &at)
 	})
 	if err != nil {
 		return 0, expires, fmt.Errorf("extend lease: %w", err)

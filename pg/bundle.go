@@ -27,6 +27,8 @@ type Bundle struct {
 	// Relaxed lets an error of Decide return without waiting for the synchronous standbys. It is for bundles whose
 	// rollback tells no client that its work is done already.
 	Relaxed bool
+
+	stamped bool
 }
 
 // CursorName says which cursor is meant.
@@ -44,6 +46,8 @@ type BundleTx struct {
 	Cursors []Cursor
 	// Clock was read as the transaction began.
 	Clock Reading
+	// Stamped says that the schema stores stamps with deadlines (migration 22).
+	Stamped bool
 
 	ctx       context.Context
 	conn      Tx
@@ -72,7 +76,7 @@ func (t *BundleTx) Bury(l DeadLetter) { t.batch.Queue(statement("bury"), l.colum
 
 // Set gives the cursor at the index what a set of acks may do under its lock, at once and for one trip each.
 func (t *BundleTx) Set(cursor int) *AckTx {
-	return &AckTx{Cursor: t.Cursors[cursor], ctx: t.ctx, tx: t.conn}
+	return &AckTx{Cursor: t.Cursors[cursor], ctx: t.ctx, tx: t.conn, stamped: t.Stamped}
 }
 
 const (
@@ -86,6 +90,7 @@ const (
 func (d *DB) Bundle(ctx context.Context, b *Bundle) error {
 	ctx, cancel := context.WithTimeout(ctx, bundleTimeout)
 	defer cancel()
+	b.stamped = d.stamped()
 	conn, err := d.acquire(ctx, d.bundles, b.History)
 	if err != nil {
 		return err
@@ -123,7 +128,7 @@ func (d *DB) Bundle(ctx context.Context, b *Bundle) error {
 
 // run returns the xid only while the outcome may be in doubt: from sending the commit on.
 func (b *Bundle) run(ctx context.Context, conn *pgx.Conn, knows Knows, gate *gated) (doubtful int64, err error) {
-	tx := &BundleTx{ctx: ctx, conn: conn}
+	tx := &BundleTx{ctx: ctx, conn: conn, Stamped: b.stamped}
 	if err := b.first(ctx, conn, knows, gate, tx); err != nil {
 		return 0, err
 	}
@@ -134,7 +139,7 @@ func (b *Bundle) run(ctx context.Context, conn *pgx.Conn, knows Knows, gate *gat
 		tx.batch.Queue(statement("bundle_write"), m.ids, m.committed, m.release, m.retry)
 	}
 	for _, w := range tx.withheld {
-		tx.batch.Queue(statement("withhold"), w.cursor, w.delay.Milliseconds())
+		tx.batch.Queue(withhold.Text(tx.Stamped), w.cursor, w.delay.Milliseconds())
 	}
 	for _, r := range tx.recounted {
 		tx.batch.Queue(statement("recount"), r.cursor, r.offset)

@@ -106,6 +106,9 @@ type Claim struct {
 	LeaseRow bool
 	// NewestOnly claims everything up to the newest visible record, and gives that one.
 	NewestOnly bool
+	// DelayedEnd and QuietEnd override append times that lie in the future. Records below DelayedEnd have waited for
+	// Delay, and a log that ends at QuietEnd has been quiet. Zero overrides nothing.
+	DelayedEnd, QuietEnd int64
 	// Bodies of segments with a base in [CachedFrom, CachedTo) are not sent.
 	CachedFrom int64
 	CachedTo   int64
@@ -187,6 +190,9 @@ type Flush struct {
 	Relaxed bool
 	// History is that of the database which Known heads and duplicates were learned from.
 	History History
+
+	// stamped says that the schema has stamps.Step.
+	stamped bool
 }
 
 // Flushed holds an answer for each partition appended to, for each ack whose cursor was not skipped, and for each
@@ -226,6 +232,7 @@ var binaryFormat = []int16{1}
 func (d *DB) Flush(ctx context.Context, f *Flush) (*Flushed, error) {
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
+	f.stamped = d.stamped()
 	asked := time.Now()
 	conn, err := d.acquire(ctx, d.flushes, f.History)
 	if err != nil {
@@ -265,6 +272,9 @@ func (d *DB) Flush(ctx context.Context, f *Flush) (*Flushed, error) {
 // run returns the xid only while the outcome may be in doubt, from sending the commit on; of the result, then only the clock counts.
 func (f *Flush) run(ctx context.Context, conn *pgconn.PgConn, knows Knows) (*Flushed, int64, error) {
 	prepared, err := f.preparedFor(ctx, conn)
+	if err == nil {
+		prepared, err = f.withStamps(ctx, conn, prepared)
+	}
 	if err != nil {
 		return nil, 0, err
 	}
@@ -512,7 +522,9 @@ func (f *Flush) sendClaims(send func(preparedName, ...[]byte), which []int) {
 		ints((*Claim).flags),
 		of(func(c *Claim) int64 { return c.CachedFrom }),
 		of(func(c *Claim) int64 { return c.CachedTo }),
-		ints((*Claim).byteLimit), int8Param(claimBytes))
+		ints((*Claim).byteLimit), int8Param(claimBytes),
+		of(func(c *Claim) int64 { return c.DelayedEnd }),
+		of(func(c *Claim) int64 { return c.QuietEnd }))
 }
 
 func (c *Claim) byteLimit() int {

@@ -12,7 +12,7 @@ import (
 
 // Withhold keeps the partition from the group for the delay. Call it after Write has released the lease.
 func (a *AckTx) Withhold(delay time.Duration) error {
-	_, err := a.tx.Exec(a.ctx, statement("withhold"), a.Cursor.ID, delay.Milliseconds())
+	_, err := a.tx.Exec(a.ctx, withhold.Text(a.stamped), a.Cursor.ID, delay.Milliseconds())
 	return err
 }
 

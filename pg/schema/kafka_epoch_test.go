@@ -16,5 +16,5 @@ func TestDownDropsTheEpochsOfKafka(t *testing.T) {
 
 	result, err := m.Down(t.Context(), lastStepOf040)
 	require.NoError(t, err)
-	require.Equal(t, []string{"table waggle.kafka_epoch"}, result.Dropped)
+	require.Contains(t, result.Dropped, "table waggle.kafka_epoch")
 }

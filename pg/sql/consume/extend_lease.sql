@@ -1,5 +1,5 @@
 -- ExtendLease: renews every live cursor under lease $1: the one it names ($2, 0 for none) and those of its row. Locks
--- in (partition, group) order. Never shortens.
+-- in (partition, group) order. Never shortens. If the stamp is in the future, the old lease counts as granted now.
 with named as (
   select $2::bigint as id where $2 > 0
   union
@@ -13,7 +13,10 @@ with named as (
   for no key update of c
 ), renewed as (
   update waggle.cursor c
-  set lease_expires_at = greatest(c.lease_expires_at, clock_timestamp() + make_interval(secs => $4))
+  set /*stamp stamp = case when c.stamp <= clock_timestamp() and c.lease_expires_at > clock_timestamp() + make_interval(secs => $4)
+                           then c.stamp else clock_timestamp() end, stamp*/
+      lease_expires_at = greatest(c.lease_expires_at /*stamp - greatest(c.stamp - clock_timestamp(), '0') stamp*/,
+                                  clock_timestamp() + make_interval(secs => $4))
   from held h where c.id = h.id
   returning c.partition_id, c.group_id, c.lease_expires_at
 ), kept as (

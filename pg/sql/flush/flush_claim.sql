@@ -5,6 +5,7 @@
 -- 2 leased (remaining = ms until the lease ends), 3 locked, 4 no cursor row, 5 the queue's options differ or the
 -- queue is gone, 6 not yet visible (remaining = ms until it may be), 7 beyond what the pop or the flush may take.
 -- A retry delay (withhold.sql) is outcome 6. With outcome 0, remaining = -2 means that the previous lease expired.
+-- Whatever their times say, segments below delayed_end have waited for the delay, and a log that ends at quiet_end is quiet.
 -- A pop takes at most max_bytes of records (or one segment), a flush $16.
 -- Bodies and ids of segments with a base in [cached_from, cached_to) are left out.
 -- flags: 1 autoAck, 2 the lease needs a row, 4 conflation: only the newest visible record is given, and the lease holds
@@ -17,9 +18,10 @@
 -- within "is true": by itself a where would make a join of it.
 with input as materialized (
   select * from unnest($1::bigint[], $2::bigint[], $3::bigint[], $4::bigint[], $5::int[], $6::uuid[], $7::int[], $8::int[],
-                       $9::int[], $10::int[], $11::int[], $12::int[], $13::bigint[], $14::bigint[], $15::int[])
+                       $9::int[], $10::int[], $11::int[], $12::int[], $13::bigint[], $14::bigint[], $15::int[],
+                       $17::bigint[], $18::bigint[])
     with ordinality as i (partition_id, group_id, queue_id, version, pop, lease, lease_seconds, batch,
-                          partitions, delay, quiet, flags, cached_from, cached_to, max_bytes, ord)
+                          partitions, delay, quiet, flags, cached_from, cached_to, max_bytes, delayed_end, quiet_end, ord)
 ), locked as materialized (
   select i.*, c.*
   from (select * from input order by partition_id, group_id) i
@@ -44,7 +46,7 @@ with input as materialized (
                   and s.base_offset < case when l.flags & 4 <> 0 then 9223372036854775807 else a.start + l.batch end
                   and s.base_offset >= coalesce((select max(b.base_offset) from waggle.segment b
                                                  where b.partition_id = l.partition_id and b.base_offset <= a.start), 0)
-                  and s.created_at <= clock_timestamp() - make_interval(secs => l.delay)
+                  and (s.created_at <= clock_timestamp() - make_interval(secs => l.delay) or s.base_offset < l.delayed_end)
                 order by s.base_offset desc limit 1)
               else n.base_offset + n.count - 1 end as visible
   from locked l
@@ -55,7 +57,9 @@ with input as materialized (
     where s.partition_id = l.partition_id order by s.base_offset desc limit 1
   ) n on true
   cross join lateral (select greatest(l.committed + 1, coalesce(f.live_offset, 0)) as start) a
-  cross join lateral (select case when l.quiet > 0 then n.created_at + make_interval(secs => l.quiet) end as quiet_until) w
+  cross join lateral (
+    select case when l.quiet > 0 and n.base_offset + n.count > l.quiet_end
+                then n.created_at + make_interval(secs => l.quiet) end as quiet_until) w
 ), offered as materialized (
   select s.*,
          case when s.newest_only and s.visible > s.start then s.visible else s.start end as first,
@@ -106,6 +110,7 @@ with input as materialized (
       batch_end = case when g.flags & 1 <> 0 then null else g.last end,
       lease = case when g.flags & 1 <> 0 then null else g.lease end,
       lease_expires_at = case when g.flags & 1 <> 0 then null else clock_timestamp() + make_interval(secs => g.lease_seconds) end,
+      /*stamp stamp = clock_timestamp(), stamp*/
       attempt_offset = greatest(c.attempt_offset, g.last),
       attempt = g.new_attempt,
       retry = case when g.flags & 1 <> 0 then 0 else c.retry end

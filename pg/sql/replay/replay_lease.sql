@@ -4,6 +4,7 @@ with replay as (
   update waggle.replay set lease = $3, attempts = attempts + 1, expiries = $5, due_at = clock_timestamp() where id = $1
 ), leased as (
   update waggle.cursor set lease = $3, batch_end = committed, lease_expires_at = clock_timestamp() + make_interval(secs => $4)
+    /*stamp , stamp = clock_timestamp() stamp*/
   where id = $2
   returning id, lease_expires_at
 )

@@ -1,0 +1,27 @@
+// Package stamps selects the form of a statement that writes a deadline.
+//
+// A deadline that was computed from a duration is stored with a stamp: the server's time at that moment. Package
+// internal/feature/clock uses it to end the wait on time after the clock has been set back. Brokers also run on schemas
+// without the stamp columns, so statements name them in comments of the form /*stamp ... stamp*/.
+package stamps
+
+import "strings"
+
+// Step is the migration that adds the stamp columns.
+const Step = 22
+
+var uncomment = strings.NewReplacer("/*stamp", "", "stamp*/", "")
+
+// Statement holds both forms of a statement.
+type Statement struct{ plain, stamped string }
+
+// Parse takes a statement with marked comments.
+func Parse(text string) Statement { return Statement{plain: text, stamped: uncomment.Replace(text)} }
+
+// Text returns the form for a schema with or without Step.
+func (s Statement) Text(stamped bool) string {
+	if stamped {
+		return s.stamped
+	}
+	return s.plain
+}
