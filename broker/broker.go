@@ -230,6 +230,7 @@ func (b *Broker) forget() {
 	b.log.Warn("database history changed, caches emptied", zap.String("code", "WG0407"))
 	b.catalog.forget()
 	b.tail.Clear()
+	b.clock.forget()
 	b.leases.forget()
 	for _, l := range b.lanes {
 		l.forget()

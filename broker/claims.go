@@ -145,7 +145,7 @@ func (w *watch) entryAnswered(j *claimJob, e *readyEntry, a *pg.Claiming) bool {
 			e.become(leased)
 		}
 	case pg.NotVisible:
-		w.retryIn(e, delayed, max(a.Remaining, time.Millisecond))
+		w.retryIn(e, delayed, max(w.b.clock.untilVisible(e, a), time.Millisecond))
 	case pg.Locked:
 		if e.locked++; e.locked <= quickLocked {
 			e.become(ready)

@@ -75,3 +75,34 @@ func TestDeduplicationOutlivesAStepOfTheClock(t *testing.T) {
 	tb.push(b, "q", "p", 8, 9)
 	require.Eventually(t, func() bool { return push() == Queued }, 30*time.Second, 50*time.Millisecond, "it grows older than the window")
 }
+
+func TestAStepForwardIsStoredForTheLeader(t *testing.T) {
+	t.Parallel()
+	tb := newBundle(t, 1)
+	b, conn := tb.brokers[0], tb.connect()
+	b.setClock(-time.Hour)
+	tb.push(b, "q", "p", 0, 1)
+	tb.await("the time is stored", func() bool {
+		return tb.count(conn, "select count(*) from waggle.setting where name = 'clock:shown'") == 1
+	})
+}
+
+func TestAPollDoesNotReadEverySegmentOfTheFuture(t *testing.T) {
+	t.Parallel()
+	tb := newBundle(t, 1)
+	b, conn := tb.brokers[0], tb.connect()
+	tb.push(b, "q", "p", 0, 1)
+	queue := tb.count(conn, "select id from waggle.queue")
+
+	// A real log ends with its highest offset. Here a scan of all segments would find a higher one.
+	_, err := conn.Exec(t.Context(), `
+		insert into waggle.segment (partition_id, base_offset, created_at, count, format, ids)
+		select p.id, n, now() + interval '8 hours', case when n = 1 then 50000 else 1 end, 1, ''
+		from waggle.partition p, generate_series(1, 10000) n`)
+	require.NoError(t, err)
+
+	found, err := b.db.Recheck(t.Context(), []int64{queue}, nil, time.Now().Add(time.Minute))
+	require.NoError(t, err)
+	require.Len(t, found.Written, 1)
+	require.EqualValues(t, 10000, found.Written[0].Newest)
+}

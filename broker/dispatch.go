@@ -266,6 +266,7 @@ func (w *watch) job(s *readySet, c *popCall, entries []*readyEntry, runs []recal
 			NewestOnly: j.newestOnly, MaxBytes: c.maxBytes,
 		}
 		s.widen(&claim)
+		w.b.clock.release(&claim)
 		switch {
 		case runs != nil:
 			claim.Recalled = runs[i].Recalled

@@ -22,7 +22,7 @@ func newDeliveryEngine(b *Broker) *delivery.Engine {
 	return delivery.New(delivery.Config{
 		DB: b.db, Segments: b.tail, Run: b.runRound, Spawn: b.spawn, ErrClosed: errClosed,
 		Policy: b.deliveryPolicy, Decode: b.decode, Content: contentAt, Replay: b.replayContent,
-		Letter: b.messageLetter, Notify: b.roundEnded,
+		Letter: b.messageLetter, Notify: b.roundEnded, Holdback: &b.clock.holdback, Tick: b.tick,
 	})
 }
 

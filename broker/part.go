@@ -161,6 +161,9 @@ func (p *part) stands(w *dedup.Window, g *pushGroup, r *pushRecord, oldest int64
 	if at.Micros < max(oldest, g.dedupSince) {
 		return id, false
 	}
+	if p.partition.lane.b.clock.outlived(p, at, max(w.Head, at.Offset+1)) {
+		return id, false
+	}
 	// A place that has no id gets the zero id, as the contract has it for an original that cannot be read back.
 	id, _ = wireid.Message(time.UnixMicro(at.Micros), at.Offset, p.partition.id)
 	return id, true
@@ -181,6 +184,7 @@ func (p *part) publish(b *Broker, a *pg.Appending, history pg.History) {
 		b.tail.Add(p.queue.id, p.partition.id, base, a.CreatedAt, s.Segment(), s.IDs(), history)
 		base += int64(s.Len())
 	}
+	b.clock.appended(p, a.CreatedAt, base)
 	for _, r := range p.records {
 		id, err := wireid.Message(a.CreatedAt, offset, p.partition.id)
 		if err != nil {

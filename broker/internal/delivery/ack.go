@@ -268,7 +268,7 @@ func (r *rules) readThrough(ack *Ack, at *position, result *Acked) error {
 
 		var waiting status
 		if wait := r.untilVisible(record, at); wait > 0 {
-			waiting.due = r.now.Add(wait).UnixMicro()
+			r.setDue(&waiting, wait)
 		}
 		if r.find(ack.Partition, record.Offset) == nil { // else it is being replayed
 			r.admit(record, waiting)
@@ -374,7 +374,7 @@ func (r *rules) scheduleRetry(m *message, ack *Ack) {
 	next.rejected = next.rejected || m.leased || ack.Verdict == Failed
 	next.leased = false
 	next.lease = uuid.Nil
-	next.due = 0
+	next.due, next.stamp = 0, 0
 	if ack.Error != "" {
 		next.lastError = shorten(ack.Error)
 	}
@@ -397,7 +397,7 @@ func (a *Ack) delayOr(otherwise time.Duration) time.Duration {
 // delay stores the status of a message that may be delivered again after the delay.
 func (r *rules) delay(m *message, next status, delay time.Duration) {
 	if delay > 0 {
-		next.due = r.now.Add(delay).UnixMicro()
+		r.setDue(&next, delay)
 		r.counts.Delayed++
 	}
 	r.update(m, next)

@@ -200,7 +200,7 @@ func (c *claimer) leasedStatus(next status) status {
 
 	next.leased = true
 	next.lease = c.claim.Lease
-	next.due = c.now.Add(leaseTime).UnixMicro()
+	c.setDue(&next, leaseTime)
 	next.attempts++
 	if next.firstDelivered == 0 {
 		next.firstDelivered = c.now.UnixMicro()

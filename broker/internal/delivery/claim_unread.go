@@ -2,6 +2,8 @@ package delivery
 
 import (
 	"time"
+
+	"waggle/broker/internal/holdback"
 )
 
 // takeUnread reads the log, a partition at a time.
@@ -163,9 +165,16 @@ func (r *rules) untilVisible(record *Record, at *position) time.Duration {
 	var wait time.Duration
 	if r.policy.Delay > 0 {
 		wait = record.CreatedAt.Add(r.policy.Delay).Sub(r.now)
+		if wait > r.policy.Delay+holdback.Slack {
+			wait = r.holdback.Delay(record.Partition, record.Offset, at.end, r.policy.Delay)
+		}
 	}
 	if r.policy.Quiet > 0 {
-		wait = max(wait, at.appendedAt.Add(r.policy.Quiet).Sub(r.now))
+		quiet := at.appendedAt.Add(r.policy.Quiet).Sub(r.now)
+		if quiet > r.policy.Quiet+holdback.Slack {
+			quiet = r.holdback.Quiet(record.Partition, at.end, r.policy.Quiet)
+		}
+		wait = max(wait, quiet)
 	}
 	return wait
 }

@@ -11,6 +11,7 @@ import (
 
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/filter"
+	"waggle/broker/internal/holdback"
 	"waggle/broker/internal/tail"
 	"waggle/pg"
 )
@@ -28,6 +29,10 @@ type Config struct {
 	DB *pg.DB
 	// Segments is the broker's segment cache.
 	Segments *tail.Cache
+	// Holdback times the queue's delays where append times lie in the future.
+	Holdback *holdback.Notes
+	// Tick is told what the server's clock showed in each transaction.
+	Tick func(pg.Reading)
 	// Run runs a transaction. lockWasHeld says that an earlier attempt timed out on a lock.
 	Run func(ctx context.Context, work *pg.Bundle, lockWasHeld bool) error
 	// Spawn starts a goroutine that the broker waits for. It reports false once the broker is closed.

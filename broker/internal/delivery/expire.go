@@ -29,7 +29,7 @@ func (r *rules) expireLease(m *message) error {
 
 	next := m.status
 	next.leased = false
-	next.due = 0
+	next.due, next.stamp = 0, 0
 	if limit > 0 {
 		next.expiries++
 	}

@@ -11,7 +11,7 @@ func (r *rules) giveBack(m *message) {
 	next := m.status
 	next.leased = false
 	next.lease = uuid.Nil
-	next.due = 0
+	next.due, next.stamp = 0, 0
 	next.attempts--
 	if next.attempts == 0 {
 		next.firstDelivered = 0
@@ -44,14 +44,15 @@ type Extended struct {
 	ExpiresAt time.Time
 }
 
-// extend renews a lease. It never shortens one.
+// extend renews a lease. It never shortens one. If its stamp is in the future, the old lease counts as granted now.
 func (r *rules) extend(lease uuid.UUID, leaseTime time.Duration) Extended {
 	var result Extended
-	due := r.now.Add(leaseTime).UnixMicro()
+	now := r.now.UnixMicro()
 	for _, m := range r.held(lease) {
-		if m.due < due {
+		remaining := time.Duration(m.due-max(now, m.stamp)) * time.Microsecond
+		if remaining < leaseTime || m.stamp > now {
 			next := m.status
-			next.due = due
+			r.setDue(&next, max(remaining, leaseTime))
 			r.update(m, next)
 		}
 

@@ -37,7 +37,9 @@ type status struct {
 	failures int32
 	expiries int32
 	// due is the end of the lease while leased, and otherwise the end of the retry delay.
-	due            int64
+	due int64
+	// stamp is when due was set.
+	stamp          int64
 	firstDelivered int64
 	lease          uuid.UUID
 	lastError      string

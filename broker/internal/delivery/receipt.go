@@ -90,7 +90,7 @@ func (r *rules) changeOne(change *Change) Standing {
 	next := m.status
 	next.leased = true
 	next.lease = change.Lease
-	next.due = deadline.UnixMicro()
+	r.setDue(&next, change.Remaining)
 	r.hastened = r.hastened || next.due < m.due
 	r.update(m, next)
 	return Changed

@@ -189,7 +189,7 @@ func (m *message) storedRow(id, firstOffset int64) store.Row {
 		ID: id, Partition: m.partition.id, FirstOffset: firstOffset,
 		Leased: m.leased, Rejected: m.rejected, Replayed: m.replayed,
 		Attempts: m.attempts, Failures: m.failures, Expiries: m.expiries,
-		Due: m.due, FirstDelivered: m.firstDelivered,
+		Due: m.due, Stamp: m.stamp, FirstDelivered: m.firstDelivered,
 		Lease: m.lease, LastError: m.lastError,
 	}
 }
@@ -198,7 +198,7 @@ func statusOf(stored *store.Row) status {
 	return status{
 		leased: stored.Leased, rejected: stored.Rejected, replayed: stored.Replayed,
 		attempts: stored.Attempts, failures: stored.Failures, expiries: stored.Expiries,
-		due: stored.Due, firstDelivered: stored.FirstDelivered,
+		due: stored.Due, stamp: stored.Stamp, firstDelivered: stored.FirstDelivered,
 		lease: stored.Lease, lastError: stored.LastError,
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/filter"
+	"waggle/broker/internal/holdback"
 )
 
 // Policy is the queue options that the rules use.
@@ -37,6 +38,8 @@ type rules struct {
 	log    messageLog
 	policy *Policy
 	now    time.Time
+	// holdback is used only where append times lie in the future.
+	holdback *holdback.Notes
 
 	paused      bool
 	maxInFlight int
@@ -82,4 +85,10 @@ type Letter struct {
 	Failures int
 	// Sealed says that the dead letter must be encrypted.
 	Sealed bool
+}
+
+// setDue makes a status end after the duration.
+func (r *rules) setDue(s *status, after time.Duration) {
+	s.due = r.now.Add(after).UnixMicro()
+	s.stamp = r.now.UnixMicro()
 }

@@ -9,6 +9,7 @@ import (
 
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/filter"
+	"waggle/internal/lib/stamps"
 	"waggle/pg"
 )
 
@@ -41,6 +42,7 @@ func (g *Group) NewTx() *Tx {
 	}
 
 	t := &Tx{group: g, openBefore: int(g.open.Load()), lock: store.Lock{Group: g.ID, QueueVersion: g.queueVersion}}
+	t.lock.Stamped = g.engine.config.DB.HasStep(stamps.Step)
 	if g.state != nil {
 		t.lock.Since = &store.Since{Version: g.head.Version, LastID: g.state.lastID}
 	}
@@ -58,6 +60,8 @@ func (t *Tx) Begin(ctx context.Context, tx *pg.BundleTx) error {
 		return pg.ErrNoGroup
 	}
 
+	g.engine.config.Tick(tx.Clock)
+
 	g.stateMu.Lock()
 	t.holdsState = true
 	if locked.Options != nil {
@@ -72,13 +76,13 @@ func (t *Tx) Begin(ctx context.Context, tx *pg.BundleTx) error {
 	t.reader.keep(t.lock.Positions)
 	loaded := !t.catchUp()
 	if loaded {
-		if err := t.load(ctx, tx.Tx()); err != nil {
+		if err := t.load(ctx, tx); err != nil {
 			return err
 		}
 	}
 
 	t.rules = &rules{
-		state: g.state, log: t.reader, policy: &g.policy, now: locked.Now,
+		state: g.state, log: t.reader, policy: &g.policy, now: locked.Now, holdback: g.engine.config.Holdback,
 		paused: locked.Paused, maxInFlight: locked.MaxInFlight, rate: newBucket(locked), filter: g.filter,
 	}
 	if err := t.openReplays(); err != nil {
@@ -139,7 +143,7 @@ func changesAfter(head store.Head, changes []store.Logged) ([]store.Logged, bool
 	return nil, false
 }
 
-func (t *Tx) load(ctx context.Context, tx pg.Tx) error {
+func (t *Tx) load(ctx context.Context, tx *pg.BundleTx) error {
 	g := t.group
 	g.dropState()
 
@@ -152,7 +156,7 @@ func (t *Tx) load(ctx context.Context, tx pg.Tx) error {
 	if err := loaded.apply(nil, rows); err != nil {
 		return err
 	}
-	topics, expression, err := store.ReadFilter(ctx, tx, g.ID)
+	topics, expression, err := store.ReadFilter(ctx, tx.Tx(), g.ID)
 	if err != nil {
 		return err
 	}

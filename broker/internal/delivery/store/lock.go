@@ -55,6 +55,8 @@ type Lock struct {
 	Since *Since
 	// Wanted are partitions whose positions are read too.
 	Wanted []Wanted
+	// Stamped says that the schema has stamps.Step.
+	Stamped bool
 
 	// Locked is nil afterwards if the group does not exist.
 	Locked *Locked
@@ -82,7 +84,7 @@ func (l *Lock) Queue(batch *pgx.Batch) {
 			l.Changes, err = pgx.CollectRows(rows, scanLogged)
 			return err
 		})
-		batch.Queue(statements.Text("read_rows"), l.Group, l.Since.LastID).Query(func(rows pgx.Rows) (err error) {
+		batch.Queue(readRows.Text(l.Stamped), l.Group, l.Since.LastID).Query(func(rows pgx.Rows) (err error) {
 			l.Rows, err = pgx.CollectRows(rows, scanRow)
 			return err
 		})

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"waggle/internal/lib/stamps"
 	"waggle/pg"
 )
 
@@ -17,6 +18,11 @@ const (
 	keptChanges = 1024
 	// trimEvery is how many changes are deleted at a time.
 	trimEvery = 128
+)
+
+var (
+	insertRows = stamps.Parse(statements.Text("insert_rows"))
+	readRows   = stamps.Parse(statements.Text("read_rows"))
 )
 
 // Row is a row of waggle.open_message. Schema step 16 describes the columns. Times are Unix microseconds, or 0.
@@ -41,6 +47,8 @@ type Row struct {
 	Attempts, Failures, Expiries int32
 	// Due is the end of the lease or of the retry delay.
 	Due int64
+	// Stamp is when Due was set. It is 0 for a row of an earlier release.
+	Stamp int64
 	// FirstDelivered is the time of the first delivery.
 	FirstDelivered int64
 	// Lease is the current or the expired lease.
@@ -95,13 +103,14 @@ func scanLogged(row pgx.CollectableRow) (l Logged, err error) {
 }
 
 func scanRow(row pgx.CollectableRow) (r Row, err error) {
-	var due, firstDelivered *time.Time
+	var due, stamp, firstDelivered *time.Time
 	var lease pgtype.UUID
 	var lastError []byte
 	err = row.Scan(&r.ID, &r.Partition, &r.FirstOffset, &r.Members, &r.Hashes, &r.Leased, &r.Rejected,
-		&r.Attempts, &r.Failures, &r.Expiries, &due, &firstDelivered, &lease, &lastError, &r.Replayed)
+		&r.Attempts, &r.Failures, &r.Expiries, &due, &firstDelivered, &lease, &lastError, &r.Replayed, &stamp)
 
 	r.Due = micros(due)
+	r.Stamp = micros(stamp)
 	r.FirstDelivered = micros(firstDelivered)
 	r.Lease = lease.Bytes
 	r.LastError = string(lastError)
@@ -109,18 +118,18 @@ func scanRow(row pgx.CollectableRow) (r Row, err error) {
 }
 
 // Load reads all rows of a locked group, and its last change.
-func Load(ctx context.Context, tx pg.Tx, group int64) (head Head, rows []Row, err error) {
+func Load(ctx context.Context, tx *pg.BundleTx, group int64) (head Head, rows []Row, err error) {
 	batch := &pgx.Batch{}
 	batch.Queue(statements.Text("read_head"), group).Query(func(found pgx.Rows) error {
 		_, err := pgx.ForEachRow(found, []any{&head.Version, &head.Token, &head.LastID}, func() error { return nil })
 		return err
 	})
-	batch.Queue(statements.Text("read_rows"), group, 0).Query(func(found pgx.Rows) (err error) {
+	batch.Queue(readRows.Text(tx.Stamped), group, 0).Query(func(found pgx.Rows) (err error) {
 		rows, err = pgx.CollectRows(found, scanRow)
 		return err
 	})
 
-	if err := tx.SendBatch(ctx, batch).Close(); err != nil {
+	if err := tx.Tx().SendBatch(ctx, batch).Close(); err != nil {
 		return Head{}, nil, fmt.Errorf("load open messages: %w", err)
 	}
 	return head, rows, nil
@@ -131,7 +140,7 @@ func (c *Change) Queue(tx *pg.BundleTx, group int64) {
 	deleted := append([]int64{}, c.Deleted...) // nil would be sent as null
 	tx.Queue(statements.Text("write_change"), group, c.Version, c.Token, c.LastID, deleted)
 	if len(c.Inserted) > 0 {
-		tx.Queue(statements.Text("insert_rows"), rowArguments(group, c.Inserted)...)
+		tx.Queue(insertRows.Text(tx.Stamped), rowArguments(group, c.Inserted, tx.Stamped)...)
 	}
 	if c.Version%trimEvery == 0 && c.Version > keptChanges {
 		upTo := c.Version - keptChanges
@@ -158,12 +167,12 @@ func (c *Change) queueCursors(tx *pg.BundleTx, group int64) {
 	tx.Queue(statements.Text("write_cursors"), group, partitions, lastRead, lowestOpen, open, leased, leaseEnd)
 }
 
-func rowArguments(group int64, rows []Row) []any {
+func rowArguments(group int64, rows []Row, stamped bool) []any {
 	var ids, partitions, firstOffsets, members []int64
 	var hashes, lastErrors [][]byte
 	var leased, rejected, replayed []bool
 	var attempts, failures, expiries []int32
-	var due, firstDelivered []*time.Time
+	var due, stamp, firstDelivered []*time.Time
 	var leases []pgtype.UUID
 	for i := range rows {
 		r := &rows[i]
@@ -179,13 +188,18 @@ func rowArguments(group int64, rows []Row) []any {
 		failures = append(failures, r.Failures)
 		expiries = append(expiries, r.Expiries)
 		due = append(due, nullableTime(r.Due))
+		stamp = append(stamp, nullableTime(r.Stamp))
 		firstDelivered = append(firstDelivered, nullableTime(r.FirstDelivered))
 		leases = append(leases, pgtype.UUID{Bytes: r.Lease, Valid: r.Lease != uuid.Nil})
 		lastErrors = append(lastErrors, append([]byte{}, r.LastError...))
 	}
 
-	return []any{
+	arguments := []any{
 		group, ids, partitions, firstOffsets, members, hashes, leased, rejected,
 		attempts, failures, expiries, due, firstDelivered, leases, lastErrors, replayed,
 	}
+	if stamped {
+		arguments = append(arguments, stamp)
+	}
+	return arguments
 }
