@@ -138,7 +138,7 @@ func (s *Service) store(ctx context.Context, schedule *Schedule, e expression, d
 		case d.Paused:
 			schedule.NextAt = nil
 		case schedule.NextAt == nil, schedule.NextAt.After(from): // another release may have computed the stored tick
-			schedule.NextAt = orNil(e.next(from))
+			schedule.NextAt = orNil(e.resume(from, schedule.LastAt))
 		}
 		store.Advance(tx, schedule)
 		return nil

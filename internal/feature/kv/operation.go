@@ -84,7 +84,7 @@ func (o *Operation) write(current Row, now time.Time) (next Row, reason string) 
 	}
 	if o.Kind == Incr {
 		if exists {
-			next.ExpiresAt = current.ExpiresAt
+			next.ExpiresAt = keptExpiry(current, now)
 		}
 		next.Value, reason = o.add(current.Value)
 	}
@@ -117,4 +117,13 @@ func ParseNumber(text []byte) *big.Rat {
 	}
 	n, _ := new(big.Rat).SetString(string(text))
 	return n
+}
+
+// keptExpiry returns the expiry that an increment keeps. If the row was written before the clock was set back, what
+// then remained of its TTL counts from now, because the increment overwrites the evidence of that step.
+func keptExpiry(current Row, now time.Time) *time.Time {
+	if current.ExpiresAt == nil || current.UpdatedAt.Sub(now) <= time.Second {
+		return current.ExpiresAt
+	}
+	return new(now.Add(current.ExpiresAt.Sub(current.UpdatedAt)))
 }

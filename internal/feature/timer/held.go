@@ -158,7 +158,7 @@ func applyHolds(ctx context.Context, tx *pg.BundleTx, requests []*holdRequest) e
 		}
 
 		for i, t := range r.timers {
-			t.DeliverAt = tx.Clock.Server.Add(r.pushes[i].Delay)
+			t.Schedule(time.Time{}, r.pushes[i].Delay, tx.Clock.Server)
 		}
 		timers = append(timers, r.timers...)
 	}
@@ -168,7 +168,7 @@ func applyHolds(ctx context.Context, tx *pg.BundleTx, requests []*holdRequest) e
 
 	var batch pgx.Batch
 	var needsKey bool
-	store.QueueInsert(&batch, timers, map[uuid.UUID]bool{})
+	store.QueueInsert(&batch, tx.Stamped, timers, map[uuid.UUID]bool{})
 	queueEncryptionCheck(&batch, timers, &needsKey)
 	if err := tx.Tx().SendBatch(ctx, &batch).Close(); err != nil {
 		return err

@@ -108,7 +108,7 @@ func (s *Service) applyPushes(ctx context.Context, tx *pg.BundleTx, requests []*
 		lookups = append(lookups, r.lookup)
 	}
 
-	stored, err := insertPushes(ctx, tx.Tx(), timers)
+	stored, err := insertPushes(ctx, tx, timers)
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ type insertion struct {
 }
 
 // insertPushes stores the timers whose keys are free.
-func insertPushes(ctx context.Context, tx pg.Tx, timers []*Timer) (insertion, error) {
+func insertPushes(ctx context.Context, tx *pg.BundleTx, timers []*Timer) (insertion, error) {
 	stored := insertion{inserted: map[uuid.UUID]bool{}, pending: map[uuid.UUID]uuid.UUID{}}
 	if len(timers) == 0 {
 		return stored, nil
@@ -148,9 +148,9 @@ func insertPushes(ctx context.Context, tx pg.Tx, timers []*Timer) (insertion, er
 
 	var batch pgx.Batch
 	var needsKey bool
-	store.QueueInsert(&batch, timers, stored.inserted)
+	store.QueueInsert(&batch, tx.Stamped, timers, stored.inserted)
 	queueEncryptionCheck(&batch, timers, &needsKey)
-	if err := tx.SendBatch(ctx, &batch).Close(); err != nil {
+	if err := tx.Tx().SendBatch(ctx, &batch).Close(); err != nil {
 		return stored, err
 	}
 	if needsKey {
@@ -160,7 +160,7 @@ func insertPushes(ctx context.Context, tx pg.Tx, timers []*Timer) (insertion, er
 		return stored, nil
 	}
 
-	ids, err := store.MessageIDs(ctx, tx, timers)
+	ids, err := store.MessageIDs(ctx, tx.Tx(), timers)
 	for i, id := range ids {
 		stored.pending[timers[i].MessageID] = id
 	}
@@ -172,10 +172,7 @@ func (r *pushRequest) begin(now time.Time) []*Timer {
 	var timers []*Timer
 	for i := range r.timers {
 		t := &r.timers[i]
-		t.DeliverAt = r.pushes[i].At
-		if t.DeliverAt.IsZero() {
-			t.DeliverAt = now.Add(r.pushes[i].Delay)
-		}
+		t.Schedule(r.pushes[i].At, r.pushes[i].Delay, now)
 
 		if !r.lookup.Cached(i) {
 			timers = append(timers, t)

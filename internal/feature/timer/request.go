@@ -167,7 +167,7 @@ func apply(ctx context.Context, tx *pg.BundleTx, requests []*Request) error {
 	for i, t := range timers {
 		cancel := t.Content == nil
 		if cancel || i > 0 && t.ID == timers[i-1].ID {
-			store.QueueUpsert(&batch, timers[start:i], created)
+			store.QueueUpsert(&batch, tx.Stamped, timers[start:i], created)
 			start = i
 		}
 		if cancel {
@@ -175,7 +175,7 @@ func apply(ctx context.Context, tx *pg.BundleTx, requests []*Request) error {
 			start++
 		}
 	}
-	store.QueueUpsert(&batch, timers[start:], created)
+	store.QueueUpsert(&batch, tx.Stamped, timers[start:], created)
 
 	var needsKey bool
 	queueEncryptionCheck(&batch, timers, &needsKey)
@@ -209,9 +209,7 @@ func (r *Request) begin(timers []*Timer, now time.Time) []*Timer {
 			}
 			continue
 		}
-		if t.DeliverAt = o.At; o.At.IsZero() {
-			t.DeliverAt = now.Add(o.Delay)
-		}
+		t.Schedule(o.At, o.Delay, now)
 		r.soonest = min(r.soonest, t.DeliverAt.Sub(now))
 	}
 	return timers
@@ -242,9 +240,9 @@ func (r *Request) finish(created map[uuid.UUID]bool) error {
 	return nil
 }
 
-// Insert stores complete timers in another feature's transaction, without admission.
+// Insert stores complete timers in another feature's transaction, without admission. Their times count as named.
 func Insert(ctx context.Context, tx pg.Tx, timers []*Timer) error {
 	var batch pgx.Batch
-	store.QueueUpsert(&batch, timers, map[uuid.UUID]bool{})
+	store.QueueUpsert(&batch, false, timers, map[uuid.UUID]bool{})
 	return tx.SendBatch(ctx, &batch).Close()
 }

@@ -18,6 +18,7 @@ import (
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/archive/store"
 	"waggle/internal/lib/retry"
+	"waggle/internal/lib/stamps"
 	"waggle/pg"
 )
 
@@ -233,7 +234,7 @@ func (a *Archiver) prepareGroup(ctx context.Context) (store.Group, error) {
 
 func (a *Archiver) query(from string, limit int) store.Query {
 	return store.Query{
-		From: from, Inclusive: true, Limit: limit,
+		From: from, Inclusive: true, Limit: limit, Stamped: a.Env.DB.HasStep(stamps.Step),
 		Bytes: a.Destination.ObjectSize(), Age: time.Duration(a.flush.Load()),
 	}
 }

@@ -67,6 +67,11 @@ func Due(ctx context.Context, tx pg.Tx, now time.Time) ([]*Schedule, error) {
 	return pg.Collect(ctx, tx, scanSchedule, sql("due"), now)
 }
 
+// LockPage locks and returns the next schedules after the given one that are not paused, without content.
+func LockPage(ctx context.Context, tx pg.Tx, after *Schedule) ([]*Schedule, error) {
+	return pg.Collect(ctx, tx, scanSchedule, sql("lock_page"), after.Tenant, after.Name)
+}
+
 // Delete removes a schedule and its failed ticks, and reports whether it existed.
 func Delete(ctx context.Context, db *pg.DB, tenant uuid.UUID, name string) (existed bool, err error) {
 	err = db.Write(ctx, func(tx pg.Tx) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/lib/sqlfs"
+	"waggle/internal/lib/stamps"
 	"waggle/pg"
 )
 
@@ -45,7 +46,19 @@ type Timer struct {
 	CreatedAt, UpdatedAt    time.Time
 	// OwnOnly limits an upsert or cancel to a stored timer with the same ProducerSub. It is not stored.
 	OwnOnly bool `db:"-"`
+	// stamp is the time from which DeliverAt was computed, or nil if the user named it. It is stored, but not read.
+	stamp *time.Time `db:"-"`
 }
+
+// Schedule sets DeliverAt to the named time or, if that is zero, to the end of a delay that begins now.
+func (t *Timer) Schedule(at time.Time, delay time.Duration, now time.Time) {
+	t.DeliverAt, t.stamp = at, nil
+	if at.IsZero() {
+		t.DeliverAt, t.stamp = now.Add(delay), &now
+	}
+}
+
+var insert, upsert = stamps.Parse(sql("insert")), stamps.Parse(sql("upsert"))
 
 var scanTimer = pgx.RowToAddrOfStructByPos[Timer]
 
@@ -77,13 +90,14 @@ func contents(timers []*Timer) []any {
 		column(timers, func(t *Timer) bool { return t.Sealed }),
 		column(timers, func(t *Timer) bool { return t.Encrypted }),
 		column(timers, func(t *Timer) time.Time { return t.DeliverAt }),
+		column(timers, func(t *Timer) *time.Time { return t.stamp }),
 	)
 }
 
 // QueueInsert adds the storing of timers to a batch, and leaves those out whose keys are taken. inserted gets the
-// message IDs of the others.
-func QueueInsert(batch *pgx.Batch, timers []*Timer, inserted map[uuid.UUID]bool) {
-	batch.Queue(sql("insert"), contents(timers)...).Query(func(rows pgx.Rows) error {
+// message IDs of the others. stamped is pg.BundleTx.Stamped.
+func QueueInsert(batch *pgx.Batch, stamped bool, timers []*Timer, inserted map[uuid.UUID]bool) {
+	batch.Queue(insert.Text(stamped), contents(timers)...).Query(func(rows pgx.Rows) error {
 		var id [16]byte
 		_, err := pgx.ForEachRow(rows, []any{&id}, func() error { inserted[id] = true; return nil })
 		return err
@@ -97,7 +111,7 @@ func MessageIDs(ctx context.Context, tx pg.Tx, timers []*Timer) ([][16]byte, err
 
 // QueueUpsert adds the storing of distinct timers to a batch. created is filled by message ID. It gets no entry
 // for a timer that was not stored because of OwnOnly.
-func QueueUpsert(batch *pgx.Batch, timers []*Timer, created map[uuid.UUID]bool) {
+func QueueUpsert(batch *pgx.Batch, stamped bool, timers []*Timer, created map[uuid.UUID]bool) {
 	if len(timers) == 0 {
 		return
 	}
@@ -109,7 +123,7 @@ func QueueUpsert(batch *pgx.Batch, timers []*Timer, created map[uuid.UUID]bool) 
 		}
 	}
 
-	batch.Queue(sql("upsert"), append(contents(timers), ownOnly)...).Query(func(rows pgx.Rows) error {
+	batch.Queue(upsert.Text(stamped), append(contents(timers), ownOnly)...).Query(func(rows pgx.Rows) error {
 		var id [16]byte
 		var isNew bool
 		_, err := pgx.ForEachRow(rows, []any{&id, &isNew}, func() error { created[id] = isNew; return nil })

@@ -49,8 +49,8 @@
 
 - name: a hold shortens the lease
   file: internal/feature/connector/archive/store/hold.sql
-  old: "greatest(held_until, "
-  new: "greatest(null, "
+  old: "greatest(held_until /*stamp"
+  new: "greatest(null::timestamptz /*stamp"
   package: internal/feature/connector/archive
   test: TestARenewalDoesNotShortenALease
 

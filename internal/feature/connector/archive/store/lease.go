@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/internal/feature"
+	"waggle/internal/lib/stamps"
 	"waggle/pg"
 )
 
@@ -63,7 +64,7 @@ func (l *Lease) Complete(ctx context.Context, end int64) error {
 func (l *Lease) write(ctx context.Context, statement string, args ...any) error {
 	var held bool
 	err := l.env.Transact(ctx, func(ctx context.Context, tx *pg.BundleTx) error {
-		tag, err := tx.Tx().Exec(ctx, sql(statement), args...)
+		tag, err := tx.Tx().Exec(ctx, stamps.Parse(sql(statement)).Text(tx.Stamped), args...)
 		held = tag.RowsAffected() > 0
 		return err
 	})

@@ -2,7 +2,8 @@
 -- holds. The last partition of the page is always returned. Reads no bodies, and locks nothing.
 --
 -- Messages are due once they fill $7 bytes, or the oldest has waited $8 seconds. Their size as lines is estimated from the first 2,000
--- segments, with 200 bytes for the fields of each line.
+-- segments, with 200 bytes for the fields of each line. If the clock was set back, append times lie in the future, and the wait counts
+-- from the last upload.
 --
 -- Offsets that retention has removed are due too, so that they are reported. They are counted from the end of the last object or, in a
 -- partition that is newer than the group, from 0. Otherwise the cursor has followed retention, and its start is no longer known.
@@ -42,7 +43,10 @@ left join lateral (
 cross join lateral (
   select r.free and coalesce(
     a.object_name is not null or r.removed > 0 or c.committed + 1 < a.next_offset or c.committed is null and r.high > 0
-    or s.bytes >= $7::bigint or s.oldest <= clock_timestamp() - make_interval(secs => $8::float8), false) as due
+    or s.bytes >= $7::bigint or s.oldest <= clock_timestamp() - make_interval(secs => $8::float8)
+    /*stamp or s.oldest > clock_timestamp() + interval '1 second'
+       and (a.stamp between clock_timestamp() - make_interval(secs => $8) and clock_timestamp()) is not true stamp*/,
+    false) as due
 ) w
 where w.due or p.name = (select max(name) from page)
 order by p.name
