@@ -1,0 +1,18 @@
+-- EndWaits: makes the rows due that were inserted without a delay before the clock was set back, and ends claims that last
+-- longer than a relay's 10 s. Skips locked rows. Returns $1 if rows needed that, and otherwise null.
+with waggle_waiting as materialized (
+  select "id" as id, "sequence" as sequence from "outbox"
+  where "state" = 'pending' and "scheduled_at" > now() + interval '2 seconds'
+        and "scheduled_at" between "created_at" - interval '1 minute' and "created_at" + interval '100 milliseconds'
+        and "created_at" > now() + interval '2 seconds'
+     or "state" = 'processing' and "lease_expires_at" > clock_timestamp() + interval '11 seconds'
+  limit 10000 for update skip locked
+), waggle_ended as (
+  -- The relay looks for rows that have become due since its last poll, so the new time lies just ahead.
+  update "outbox" o
+  set "scheduled_at" = case when o."state" = 'pending' then now() + interval '1 second' else o."scheduled_at" end,
+      "lease_expires_at" = case when o."state" = 'pending' then o."lease_expires_at" else now() + interval '10 seconds' end
+  from waggle_waiting w where o."id" = w.id and o."sequence" is not distinct from w.sequence
+  returning 1
+)
+select min($1::timestamptz) from waggle_ended
