@@ -599,6 +599,12 @@ var table = []Code{
 		Remedy:  "Run the same release on all brokers, then run `waggle schedule resume NAME`.",
 	},
 	{
+		ID: "WG0804", Text: `database clock stepped`,
+		Meaning: "The database server's clock was set by more than 2 s. After a step back, the leader ends waits " +
+			"on time. After a step forward, they end early, and deletions by age are held for up to an hour.",
+		Remedy: "Check the server's time, and let NTP or chrony slew the clock. See docs/clock.md.",
+	},
+	{
 		ID: "WG0810", Text: `connector failed`,
 		Meaning: "An outbox, source or destination failed and will retry, or its table has a setting that hides " +
 			"or reorders rows. Logged once a minute.",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -67,7 +68,23 @@ func (n *Node) lead(ctx context.Context, term leader.Term) error {
 	n.features.Load().lead(loops)
 	defer n.alerts.ResetGauges()
 	fenced := n.db.Fenced(pg.Reign{Timeline: term.Timeline, Epoch: term.Epoch, StartID: n.startID})
-	return n.runner.Run(ctx, fenced, n.jobs(fenced))
+	return n.runner.Run(ctx, fenced, n.guarded(n.jobs(fenced)))
+}
+
+// deleteByAge names the jobs that would delete too much if the database's clock were ahead.
+var deleteByAge = []string{
+	"retention", "forget_ids", "registry", "metrics", "traces", "dead_letters", "kv_expiry", "source_keys",
+	"sqs_digests", "leases", "partitions",
+}
+
+// guarded makes those jobs wait after a step forward of that clock.
+func (n *Node) guarded(jobs []leader.Job) []leader.Job {
+	for i, job := range jobs {
+		if slices.Contains(deleteByAge, job.Name) {
+			jobs[i].Batch = n.features.Load().clock.Guard(job.Batch)
+		}
+	}
+	return jobs
 }
 
 // jobs are what the leader does. Each is safe when it runs twice at once.

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/internal/feature"
+	"waggle/internal/feature/clock"
 	"waggle/internal/feature/compaction"
 	"waggle/internal/feature/connector/host"
 	"waggle/internal/feature/cron"
@@ -45,6 +46,7 @@ type features struct {
 	timers     *timer.Service
 	schedules  *cron.Service
 	compaction *compaction.Service
+	clock      *clock.Monitor
 	connectors *host.Host
 	// loops are woken by an invalidation of their name under the nil tenant, which earlier releases take for an unknown queue.
 	loops   map[string]*feature.Loop
@@ -72,6 +74,7 @@ func (n *Node) startFeatures(ctx context.Context) (err error) {
 		}
 	}
 	f.connectors, err = host.New(ctx, env, n.reloads.file, n.config.MaxConnections == 0)
+	f.clock = clock.New(env, f.schedules.Rewind, f.connectors.EndWaits)
 	n.features.Store(f)
 	n.parts.undo("features", func(context.Context) error {
 		f.running.Wait()
@@ -91,6 +94,7 @@ func (f *features) wake(item *mesh.Invalidation) {
 // lead starts the leader's loops. They need no fencing, so only shutdown waits for them to end.
 func (f *features) lead(ctx context.Context) {
 	f.running.Go(func() { f.connectors.Lead(ctx) })
+	f.running.Go(func() { f.clock.Run(ctx) })
 	f.running.Go(func() { f.timers.Run(ctx) })
 	f.running.Go(func() { f.schedules.Run(ctx) })
 }

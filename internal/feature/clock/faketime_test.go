@@ -1,0 +1,52 @@
+package clock
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"waggle/pg/pgtest"
+)
+
+// fakedServer is a PostgreSQL server whose clock a test can set.
+type fakedServer struct {
+	*pgtest.Server
+	file string
+}
+
+// newFakedServer changes the environment, so its test cannot be parallel.
+func newFakedServer(t *testing.T) *fakedServer {
+	t.Helper()
+	libraries, err := filepath.Glob("/usr/lib/*/faketime/libfaketime.so.1")
+	require.NoError(t, err)
+	if len(libraries) == 0 {
+		t.Skip("*** LEFT OUT: steps of a real server's clock, which need the Debian package faketime")
+	}
+
+	// The server may run as another user, who cannot enter t.TempDir.
+	dir, err := os.MkdirTemp("", "waggle-faketime")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	require.NoError(t, os.Chmod(dir, 0o755))
+
+	s := &fakedServer{file: filepath.Join(dir, "offset")}
+	s.setClock(t, 0)
+	t.Setenv("FAKETIME_TIMESTAMP_FILE", s.file)
+	t.Setenv("FAKETIME_NO_CACHE", "1")
+	t.Setenv("FAKETIME_DONT_FAKE_MONOTONIC", "1")
+	t.Setenv("LD_PRELOAD", libraries[0])
+	s.Server = pgtest.NewServer(t, nil)
+	t.Setenv("LD_PRELOAD", "")
+	return s
+}
+
+// setClock makes the server's clock differ from this machine's by the offset.
+func (s *fakedServer) setClock(t *testing.T, offset time.Duration) {
+	t.Helper()
+	require.NoError(t, os.WriteFile(s.file+".new", fmt.Appendf(nil, "%+d\n", int(offset.Seconds())), 0o644))
+	require.NoError(t, os.Rename(s.file+".new", s.file))
+}

@@ -1,0 +1,9 @@
+package clock
+
+import (
+	"testing"
+
+	"waggle/internal/testkit"
+)
+
+func TestMain(m *testing.M) { testkit.Main(m) }

@@ -1,0 +1,11 @@
+-- Repair.Run: locks the groups in which cursors.sql has work after the step at $1, and makes every broker reload them.
+-- Skips locked groups.
+update waggle.consumer_group set generation = generation + 1
+where id = any (array(
+  select id from waggle.consumer_group
+  where id in (
+    select group_id from waggle.cursor
+    where stamp > now() and lease_expires_at > stamp and lease is not null
+      and $1::timestamptz + (lease_expires_at - stamp) <= now())
+  order by id limit 100 for no key update skip locked))
+returning id

@@ -1,0 +1,11 @@
+-- Repair: ends the TTLs of keys, and so of locks.
+with ended as (
+  update waggle.kv set expires_at = $1::timestamptz + (expires_at - updated_at)
+  where ctid = any (array(
+    select ctid from waggle.kv
+    where updated_at > now() and expires_at > updated_at
+      and $1::timestamptz + (expires_at - updated_at) <= now()
+    limit 20000 for no key update skip locked))
+)
+select min($1::timestamptz + (expires_at - updated_at)) from waggle.kv
+where updated_at > now() and expires_at > updated_at

@@ -1,0 +1,11 @@
+-- Repair.Run: locks the groups in which open_messages.sql has work after the step at $1, and makes every broker reload them.
+-- Skips locked groups.
+update waggle.consumer_group set generation = generation + 1
+where id = any (array(
+  select id from waggle.consumer_group
+  where id in (
+    select group_id from waggle.open_message
+    where stamp > now() and due_at > stamp
+      and $1::timestamptz + (due_at - stamp) <= now())
+  order by id limit 100 for no key update skip locked))
+returning id

@@ -1,0 +1,69 @@
+package store
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/stamps"
+	"waggle/pg"
+)
+
+// Repair is a statement that corrects one kind of time after a step back. It is safe to run at any time, and twice.
+//
+// The statement takes the time of the step as $1. It changes a bounded number of rows, skips locked ones, and returns
+// the earliest time at which a row needs it, as of its own start, or null.
+type Repair struct {
+	// Name is that of the statement's file.
+	Name string
+	// migration is the one that it needs.
+	migration int
+	// groups, if set, names a statement that first locks consumer groups and makes brokers reload them. Their IDs
+	// become $2.
+	groups string
+}
+
+// Repairs lists them all, those that hold up messages first.
+var Repairs = []Repair{
+	{Name: "cursors", migration: stamps.Step, groups: "cursor_groups"},
+	{Name: "open_messages", migration: stamps.Step, groups: "open_message_groups"},
+	{Name: "replays", migration: stamps.Step},
+	{Name: "rates", migration: 16},
+	{Name: "kafka_groups", migration: 18},
+	{Name: "timers", migration: stamps.Step},
+	{Name: "timer_retries", migration: 13},
+	{Name: "kv", migration: 13},
+	{Name: "archives", migration: stamps.Step},
+	{Name: "sqs_digests", migration: 19},
+	{Name: "progress"},
+}
+
+// Run runs the repair for a step at the given time. It returns when to run it again, or nil if nothing is left.
+func (r Repair) Run(ctx context.Context, db *pg.DB, stepAt time.Time) (next *time.Time, err error) {
+	if r.migration > 0 && !db.HasStep(r.migration) {
+		return nil, nil
+	}
+
+	err = db.Write(ctx, func(tx pg.Tx) error {
+		if r.migration == stamps.Step {
+			// An earlier release changes a deadline and keeps its stamp, so that the duration would be wrong.
+			var mixed bool
+			if err := tx.QueryRow(ctx, sql("earlier_release"), stamps.Step).Scan(&mixed); err != nil || mixed {
+				next = new(stepAt.AddDate(100, 0, 0))
+				return err
+			}
+		}
+
+		arguments := []any{stepAt}
+		if r.groups != "" {
+			groups, err := pg.Collect(ctx, tx, pgx.RowTo[int64], sql(r.groups), stepAt)
+			if err != nil {
+				return err
+			}
+			arguments = append(arguments, groups)
+		}
+		return tx.QueryRow(ctx, sql(r.Name), arguments...).Scan(&next)
+	})
+	return next, err
+}

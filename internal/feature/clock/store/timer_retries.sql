@@ -1,0 +1,11 @@
+-- Repair: ends the retry delays of timers that could not be fired. One that was tried early waits for its time again.
+with ended as (
+  update waggle.timer set due_at = greatest($1::timestamptz + (due_at - updated_at), deliver_at)
+  where ctid = any (array(
+    select ctid from waggle.timer
+    where updated_at > now() and due_at > updated_at and last_error is not null and due_at > deliver_at
+      and $1::timestamptz + (due_at - updated_at) <= now()
+    limit 20000 for no key update skip locked))
+)
+select min($1::timestamptz + (due_at - updated_at)) from waggle.timer
+where updated_at > now() and due_at > updated_at and last_error is not null and due_at > deliver_at

@@ -1,0 +1,11 @@
+-- Repair: makes timers with a delay due. Those for a named time have no stamp.
+with ended as (
+  update waggle.timer set deliver_at = $1::timestamptz + (deliver_at - stamp), due_at = $1::timestamptz + (deliver_at - stamp)
+  where ctid = any (array(
+    select ctid from waggle.timer
+    where stamp > now() and deliver_at > stamp and due_at = deliver_at
+      and $1::timestamptz + (deliver_at - stamp) <= now()
+    limit 20000 for no key update skip locked))
+)
+select min($1::timestamptz + (deliver_at - stamp)) from waggle.timer
+where stamp > now() and deliver_at > stamp and due_at = deliver_at
