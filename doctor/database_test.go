@@ -85,6 +85,10 @@ func TestWhatIsWrongInADatabase(t *testing.T) {
 			"alter table waggle.touched set (autovacuum_enabled = off)",
 			"insert into waggle.touched (partition_id) select generate_series(1, 50000)", "delete from waggle.touched",
 		}, "touched has 50000 dead rows"},
+		"clock-step": {[]string{
+			`insert into waggle.setting (name, value)
+			values ('clock:step', jsonb_build_object('at', now(), 'nanoseconds', -8 * 3600e9))`,
+		}, "stepped back by 8h0m0s"},
 		"costly-updates": {[]string{
 			"alter table waggle.cursor set (fillfactor = 100)",
 			"insert into waggle.cursor (partition_id, group_id, committed) select generate_series(1, 10000), 1, 0",

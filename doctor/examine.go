@@ -304,6 +304,10 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 		d.Unstoppable, err = e.UnstoppableRemedies(ctx)
 		return err
 	})
+	look("steps of the clock", func(ctx context.Context) (err error) {
+		d.clockStep, err = readClockStep(ctx, e)
+		return err
+	})
 	look("the leader", func(ctx context.Context) error {
 		leader, err := e.Leader(ctx)
 		if err == nil {

@@ -114,12 +114,14 @@ type DatabaseFacts struct {
 	SequencesRepair string
 	// EncodingProblem is empty if the database can store all Unicode text.
 	EncodingProblem, EncodingRemedy string
+
+	clockStep health.ClockStep
 }
 
 // rules are all of them, what explains others first.
 var rules = []func(*Facts) []Finding{
 	reach, installation, server, access, termination, gate, poolers, locks, leadership, jobs, mesh,
-	connectors, spools, tokens, versions, clocks, connections, speed, holders, slots, tables,
+	connectors, spools, tokens, versions, clocks, clockSteps, connections, speed, holders, slots, tables,
 	sequences, openMessages, hiddenPartitions, kafkaAddresses, queues, missed,
 }
 

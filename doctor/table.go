@@ -141,6 +141,12 @@ var table = []Kind{
 		"Synchronize the clocks with NTP or chrony.",
 	},
 	{
+		"clock-step", Warning,
+		"The database's clock was recently set by more than 2 s. After a step forward, leases, TTLs and timers " +
+			"end early.",
+		health.ClockStepRemedy,
+	},
+	{
 		"connections-used-up", Problem, "The database rejects new connections.",
 		"Raise max_connections (or the role or database connection limit, if the error names one), or close sessions: see Connections in docs/operations.md.",
 	},

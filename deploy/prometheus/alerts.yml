@@ -288,3 +288,10 @@ groups:
           summary: Timers in cluster {{ $labels.job }} could not be fired.
           description: Find them with `waggle timer list` and `waggle timer list QUEUE --dead`. Fix the cause, then run `waggle timer retry QUEUE KEY`.
           runbook: docs/timers.md#timers
+      - alert: WaggleDatabaseClockStepped
+        expr: sum by (job) (waggle_database_clock_step_seconds) != 0
+        labels: {severity: warning}
+        annotations:
+          summary: The database's clock of cluster {{ $labels.job }} stepped by {{ $value }} s.
+          description: Check the database server's time now. After a step forward, deletions by age wait for at most an hour. Let NTP or chrony slew the clock, and set it before PostgreSQL starts.
+          runbook: docs/clock.md#what-to-do

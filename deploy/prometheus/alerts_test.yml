@@ -21,6 +21,8 @@ tests:
         values: '0x200'
       - series: 'waggle_connector_failing{job="waggle", instance="a", kind="outbox", name="waggle"}'
         values: '0x720'
+      - series: 'waggle_database_clock_step_seconds{job="waggle", instance="a"}'
+        values: '0x720'
       - series: 'waggle_spool_pending_messages{job="waggle", instance="a"}'
         values: '0x720'
       - series: 'waggle_spool_bytes{job="waggle", instance="a"}'
@@ -621,3 +623,18 @@ tests:
       - expr: count by (alertname) (ALERTS{alertname="WaggleTimersDead", alertstate="firing"})
         eval_time: 10m
         exp_samples: [{labels: '{alertname="WaggleTimersDead"}', value: 1}]
+
+  - name: WaggleDatabaseClockStepped
+    interval: 10s
+    input_series:
+      - series: 'waggle_database_clock_step_seconds{job="waggle", instance="a"}'
+        values: '0x12 -28800x60'
+      - series: 'waggle_database_clock_step_seconds{job="waggle", instance="b"}'
+        values: '0x72'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleDatabaseClockStepped", alertstate="firing"})
+        eval_time: 1m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertname="WaggleDatabaseClockStepped", alertstate="firing"})
+        eval_time: 4m
+        exp_samples: [{labels: '{alertname="WaggleDatabaseClockStepped"}', value: 1}]

@@ -34,9 +34,12 @@ const (
 	kindSpool       = "spool"
 	kindDeadTimers  = "dead-timers"
 	kindBrokerLost  = "broker-lost"
+	kindClockStep   = "clock-step"
 )
 
-var kinds = []string{kindDeadLetters, kindLag, kindConnector, kindOutbox, kindSpool, kindDeadTimers, kindBrokerLost}
+var kinds = []string{
+	kindDeadLetters, kindLag, kindConnector, kindOutbox, kindSpool, kindDeadTimers, kindBrokerLost, kindClockStep,
+}
 
 const (
 	// minInterval and maxInterval bound the time between two runs of the checks, and between two reports.

@@ -8,6 +8,7 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/feature/alert/store"
+	clock "waggle/internal/feature/clock/store"
 	"waggle/internal/lib/health"
 	"waggle/internal/lib/retryqueue"
 )
@@ -66,6 +67,17 @@ func (j *Job) checkDeadTimers(ctx context.Context, _ Settings, _ *state) (map[st
 		seen.add(tenantSubject(c.Tenant, c.Queue), dead.Check())
 	}
 	return map[string]*observation{kindDeadTimers: seen}, nil
+}
+
+func (j *Job) checkClock(ctx context.Context, _ Settings, _ *state) (map[string]*observation, error) {
+	sample, err := clock.Read(ctx, j.service.env.DB)
+	if err != nil {
+		return nil, err
+	}
+
+	seen := newObservation()
+	seen.add("database", health.ClockStep{Size: sample.Step.Size, Ago: sample.Now.Sub(sample.Step.At)}.Check())
+	return map[string]*observation{kindClockStep: seen}, nil
 }
 
 // letterScan is a pass over all dead letters, which have no index by group. It may span several runs.

@@ -60,6 +60,7 @@ func (s *Service) Job(fenced *pg.Fenced) *Job {
 		{kinds: []string{kindDeadLetters}, run: j.checkDeadLetters},
 		{kinds: []string{kindDeadTimers}, run: j.checkDeadTimers},
 		{kinds: []string{kindLag}, run: j.checkLag},
+		{kinds: []string{kindClockStep}, run: j.checkClock},
 	}
 
 	j.trackers = map[string]*tracker{}

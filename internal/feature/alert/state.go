@@ -116,6 +116,10 @@ func (t *tracker) apply(s *state, seen *observation, settings Settings, now time
 
 	for _, subject := range slices.Sorted(maps.Keys(alerts)) {
 		a := alerts[subject]
+		if !a.Firing && a.Since.After(now) { // the clock was set back
+			a.Since = now
+		}
+
 		switch {
 		case problems[subject] != nil:
 			delete(t.absentSince, subject)
@@ -167,7 +171,7 @@ func (t *tracker) admit(alerts map[string]*alert, seen *observation) map[string]
 
 func (t *tracker) absentFor(subject string, now time.Time) time.Duration {
 	since, known := t.absentSince[subject]
-	if !known {
+	if !known || since.After(now) {
 		since = now
 		t.absentSince[subject] = now
 	}
