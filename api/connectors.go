@@ -127,7 +127,20 @@ func (s *Server) accept(x *exchange) (inbound.Reply, error) {
 	if err != nil {
 		return inbound.Reply{}, err
 	}
-	return sources.Accept(x.r.Context(), inbound.Request{Source: name, Header: x.r.Header, Body: body, Lease: lease})
+	request := inbound.Request{Source: name, Header: sentHeaders(x.r), Body: body, Lease: lease}
+	return sources.Accept(x.r.Context(), request)
+}
+
+// sentHeaders restores the headers that Go's server moves into fields, so that a source's settings can name them.
+func sentHeaders(r *http.Request) http.Header {
+	header := r.Header.Clone()
+	if r.Host != "" {
+		header.Set("Host", r.Host)
+	}
+	for _, coding := range r.TransferEncoding {
+		header.Add("Transfer-Encoding", coding)
+	}
+	return header
 }
 
 // readInbound returns the body as it was sent, or a refusal.

@@ -40,6 +40,16 @@ func loadConnectors(path string, options ...connector.Option) (*connector.File, 
 	return file, errs
 }
 
+// printWarnings lists the settings without effect. file may be nil.
+func printWarnings(w io.Writer, file *connector.File) {
+	if file == nil {
+		return
+	}
+	for _, warning := range file.Warnings {
+		printf(w, "warning: %v\n", warning)
+	}
+}
+
 type connectorCmd struct {
 	List connectorListCmd `cmd:"" help:"List a broker's outboxes, sources and destinations."`
 	Test connectorTestCmd `cmd:"" help:"Show what a connector makes of a sample, without storing or sending it."`

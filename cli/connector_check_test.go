@@ -38,3 +38,14 @@ func TestCheckPrintsEachErrorOfAConnectorsFileOnItsOwnLine(t *testing.T) {
 	require.NoError(t, os.Remove(path))
 	require.Contains(t, check()[0], "waggle: --connectors")
 }
+
+func TestCheckListsSettingsWithoutEffectAndPasses(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "connectors.yaml")
+	const text = "outboxes:\n  o: {after: delete, retentionDays: 7}\n"
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+
+	got := run(t, "", "serve", "--check", "--database-url", "postgres://localhost/unused", "--connectors", path)
+	requireCode(t, ExitDone, got)
+	require.Contains(t, got.stderr, "warning: "+path+":2: outboxes.o.retentionDays: keeps no row")
+}

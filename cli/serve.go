@@ -131,6 +131,7 @@ func (c *ServeCmd) Run(ctx context.Context, s *Session) error {
 	}
 	config.ConnectorReload = reload
 	if c.Check {
+		printWarnings(s.Stderr, config.Connectors)
 		fmt.Fprintln(s.Stdout, "configuration is valid")
 		return nil
 	}

@@ -623,6 +623,12 @@ var table = []Code{
 		Remedy: "Fix the errors in the log entry, and send SIGHUP again.",
 	},
 	{
+		ID: "WG0831", Text: `connector setting has no effect`,
+		Meaning: "The connectors file has a setting that cannot apply, or that another setting cancels. " +
+			"Logged at the start and after each reload.",
+		Remedy: "Change or remove the setting as the log entry says. `waggle serve --check` lists all of them.",
+	},
+	{
 		ID: "WG0838", Text: `transform skipped`,
 		Meaning: "A transform with `onError: skip` failed, and the message was passed on unchanged. " +
 			"Logged once a minute.",

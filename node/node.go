@@ -102,6 +102,7 @@ func New(config Config, logger *zap.Logger) (*Node, error) {
 	n.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	n.registry.MustRegister(newBuildInfo(config.Version))
 	n.setReadiness(false, "WG0001", "starting")
+	n.warnOfSettings(config.Connectors)
 	return n, nil
 }
 

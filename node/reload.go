@@ -67,9 +67,20 @@ func (n *Node) reloadConnectors(ctx context.Context, connectors *host.Host) {
 	}
 
 	n.reloads.file = connectors.File()
+	n.warnOfSettings(n.reloads.file)
 	n.logger.Info("connectors file reloaded", zap.String("fingerprint", n.reloads.file.Fingerprint),
 		zap.Strings("added", firstNames(changes.Added)), zap.Strings("changed", firstNames(changes.Changed)),
 		zap.Strings("removed", firstNames(changes.Removed)))
+}
+
+// warnOfSettings logs the settings of a connectors file that have no effect. file may be nil.
+func (n *Node) warnOfSettings(file *connector.File) {
+	if file == nil {
+		return
+	}
+	for _, warning := range file.Warnings {
+		n.logger.Warn("connector setting has no effect", zap.String("code", "WG0831"), zap.Error(warning))
+	}
 }
 
 func (n *Node) replaceConnectors(ctx context.Context, connectors *host.Host) (host.Changes, error) {

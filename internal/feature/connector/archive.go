@@ -129,6 +129,9 @@ func (d *decoder) checkArchive(path string, c *Destination) {
 	d.require(c.Endpoint != "" || c.Region != "", path+".region",
 		"is required for Amazon S3; for another store, set endpoint")
 	d.require(validRegion.MatchString(c.Region), path+".region", "must be a region's name, such as eu-west-1")
+	if named := c.endpointRegion(); named != "" && named != c.SigningRegion() {
+		d.warn(path+".endpoint", "names the region %s, but uploads use the one in region; correct one of them", named)
+	}
 	d.require(c.ObjectBytes <= maxObjectBytes, path+".objectBytes", "must be at most "+maxObjectBytes.String())
 	d.require(c.FlushSeconds <= maxFlushSeconds, path+".flushSeconds", "must be at most 86400")
 

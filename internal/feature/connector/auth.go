@@ -47,6 +47,9 @@ func (d *decoder) checkSourceAuth(path string, auth *SourceAuth) {
 func (d *decoder) checkSigningSecrets(path string, c *Destination) {
 	d.checkWebhookSecrets(path, c.SigningSecret)
 	c.SigningSecret = d.usableSecrets(path, c.SigningSecret)
+	if d.isGiven(path) && len(c.SigningSecret) == 0 {
+		d.warn(path, "is empty, so requests are not signed; set a secret or remove the key")
+	}
 }
 
 func (d *decoder) requireSecrets(path string, secrets Secrets) Secrets {

@@ -22,6 +22,8 @@ type File struct {
 	// Digests tell which connectors differ between two files, also by their variables and by the files that they name.
 	// The keys have the form sources.NAME.
 	Digests map[string]Digest
+	// Warnings are a *FileError for each setting that has no effect, sorted by line.
+	Warnings []error
 	// Drivers serve the types rabbitmq, kafka and nats.
 	Drivers map[string]Driver
 	secrets []string

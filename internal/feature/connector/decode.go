@@ -23,7 +23,8 @@ const (
 type decoder struct {
 	getenv  func(string) string
 	secrets []string
-	errs    []*FileError
+	// errs keep the file from being used, and warnings do not.
+	errs, warnings []*FileError
 	// values and keys count what has been read, again for each alias.
 	values, keys int
 	// resolved has a line for each value that has been read, with variables and files replaced by their contents.

@@ -43,8 +43,10 @@ func TestDocumentedFilesLoad(t *testing.T) {
 
 		for _, match := range documentedFile.FindAllStringSubmatch(string(text), -1) {
 			require.NoError(t, os.WriteFile(path, []byte(certificates.Replace(match[1])), 0o600))
-			_, errs := connector.Load(path, exampleVariable, connector.WithCompiler(engine.Compile))
-			assert.NoError(t, errors.Join(errs...), "%s:\n%s", page, match[1])
+			file, errs := connector.Load(path, exampleVariable, connector.WithCompiler(engine.Compile))
+			if assert.NoError(t, errors.Join(errs...), "%s:\n%s", page, match[1]) {
+				assert.Empty(t, file.Warnings, page)
+			}
 			examples[strings.TrimSuffix(filepath.Base(page), ".md")]++
 		}
 	}

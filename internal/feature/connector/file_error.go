@@ -66,13 +66,18 @@ func keyPath(path string) string { return strings.TrimPrefix(path, ".") }
 // parentOf returns the path of the mapping or list that holds a key. That of a top-level key is empty.
 func parentOf(path string) string { return path[:max(strings.LastIndexAny(path, ".["), 0)] }
 
-// fail reports an error at a key's line. If the file does not have the key, it takes the nearest key above it.
+// fail reports an error at a key's line.
 func (d *decoder) fail(path, format string, args ...any) {
+	d.failAt(d.lineOf(path), path, format, args...)
+}
+
+// lineOf returns a key's line. If the file does not have the key, it takes the nearest key above it.
+func (d *decoder) lineOf(path string) int {
 	located := keyPath(path)
 	for located != "" && d.lines[located] == 0 {
 		located = parentOf(located)
 	}
-	d.failAt(max(d.lines[located], 1), path, format, args...)
+	return max(d.lines[located], 1)
 }
 
 func (d *decoder) failAt(line int, path, format string, args ...any) {
@@ -113,17 +118,17 @@ func (d *decoder) followsFromDecoding(path string) bool {
 	return false
 }
 
-// sortedErrors returns the first errors by line.
-func (d *decoder) sortedErrors() []error {
-	slices.SortFunc(d.errs, func(a, b *FileError) int {
+// firstByLine returns the first errors or warnings by line. kind names them.
+func firstByLine(all []*FileError, kind string) []error {
+	slices.SortFunc(all, func(a, b *FileError) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Path, b.Path), cmp.Compare(a.Cause, b.Cause))
 	})
-	distinct := slices.CompactFunc(d.errs, func(a, b *FileError) bool { return *a == *b })
+	distinct := slices.CompactFunc(all, func(a, b *FileError) bool { return *a == *b })
 
 	var errs []error
 	for i, err := range distinct {
 		if i == maxErrors {
-			cause := fmt.Sprintf("too many errors; %d more from this line on are not shown", len(distinct)-i)
+			cause := fmt.Sprintf("too many %s; %d more from this line on are not shown", kind, len(distinct)-i)
 			return append(errs, &FileError{Line: err.Line, Cause: cause})
 		}
 		errs = append(errs, err)

@@ -35,6 +35,9 @@ func Load(path string, getenv func(string) string, options ...Option) (*File, []
 	}
 
 	file, errs := parse(text, getenv, options...)
+	if file != nil {
+		inFile(path, file.Warnings)
+	}
 	return file, inFile(path, errs)
 }
 
@@ -63,7 +66,8 @@ func parse(text []byte, getenv func(string) string, options ...Option) (*File, [
 	d.checkTransforms(f)
 	f.secrets, f.Digests = d.secrets, d.digests
 	d.errs = slices.DeleteFunc(d.errs, d.isIrrelevant)
-	return f, d.sortedErrors()
+	f.Warnings = firstByLine(d.warnings, "warnings")
+	return f, firstByLine(d.errs, "errors")
 }
 
 // Mask returns an error's text without the file's secrets.
@@ -97,6 +101,7 @@ func (d *decoder) checkCommon(path string, t Table, kind usertable.Kind) {
 	if _, err := (Table{ColumnMapping: t.ColumnMapping}).As(kind); err != nil {
 		d.fail(path+".columnMapping", "%v", err)
 	}
+	d.checkColumnMapping(path+".columnMapping", t.ColumnMapping)
 	d.checkDatabaseURL(path+".databaseUrl", t.DatabaseURL)
 }
 
@@ -118,6 +123,8 @@ func (d *decoder) checkOutbox(path string, o *Outbox) {
 		}
 	}
 	d.checkCommon(path, o.Table, usertable.Outbox)
+	d.checkTenant(path, o.Tenant, false)
+	d.checkCancelledOutboxKeys(path, o)
 }
 
 func (d *decoder) checkDistinctTables(outboxes map[string]*Outbox) {
@@ -148,6 +155,8 @@ func (d *decoder) checkSource(path string, s *Source) {
 	d.checkSourcePeer(path, s)
 	d.checkURL(path+".connectionUrl", string(s.ConnectionURL), "amqp")
 	d.checkIntake(path, s)
+	d.checkReceivedHeaders(path, s)
+	d.checkTenant(path, s.Tenant, s.Consumption == "pull")
 	d.require(s.DedupWindowDays <= 3650, path+".dedupWindowDays", "must be at most 3650")
 	auth := cmp.Or(s.Auth, &SourceAuth{})
 	d.checkCredentials(path, s.Connection, auth.HeaderName)
@@ -172,9 +181,10 @@ func (d *decoder) checkDestination(path string, c *Destination) {
 	d.checkSigningSecrets(path+".signingSecret", c)
 	_, err := url.ParseRequestURI(c.Path)
 	d.require(c.Path == "" || c.Path[0] == '/' && err == nil, path+".path", "must be a URL path that begins with /")
-	for name, value := range c.Headers {
-		d.require(httpguts.ValidHeaderFieldName(name) && httpguts.ValidHeaderFieldValue(string(value)), path+".headers."+name, "is not a valid header")
-	}
+	d.checkHeaders(path, c)
+	d.checkAuthHeader(path, c)
+	d.checkRequestURL(path, c)
+	d.checkTenant(path, c.Tenant, false)
 
 	d.checkAddress(path, c)
 	if _, err := broker.CompileFilter(c.Topics, ""); err != nil {

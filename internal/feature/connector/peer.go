@@ -2,6 +2,7 @@ package connector
 
 import (
 	"net/url"
+	"slices"
 	"strings"
 
 	"waggle/internal/lib/pgconnect"
@@ -9,6 +10,9 @@ import (
 
 // amqpTLSParameters are the query parameters of an AMQP URL that do the job of a tls block.
 var amqpTLSParameters = []string{"cacertfile", "certfile", "keyfile", "server_name_indication"}
+
+// amqpParameters are all query parameters that the driver applies.
+var amqpParameters = slices.Concat([]string{"heartbeat", "channel_max", "auth_mechanism"}, amqpTLSParameters)
 
 // checkSourcePeer checks how a source secures its connection.
 func (d *decoder) checkSourcePeer(path string, s *Source) {
@@ -46,12 +50,26 @@ func (d *decoder) checkAMQPURL(path string, t *TLS, key, address string) {
 	d.checkSecuredURL(path, t, key, address, "amqp")
 
 	u, err := url.Parse(address)
-	if t == nil || err != nil {
+	if err != nil {
 		return
 	}
+
+	query := u.Query()
 	for _, name := range amqpTLSParameters {
-		if u.Query().Has(name) {
+		switch {
+		case t != nil && query.Has(name):
 			d.fail(path+".tls", "cannot be combined with the parameter %s in %s; move it to tls", name, key)
+		case u.Scheme == "amqp" && query.Get(name) != "":
+			d.warn(path+"."+key, "its TLS parameters have no effect on a plaintext connection; begin it with amqps://")
+		}
+	}
+
+	if (query.Get("certfile") == "") != (query.Get("keyfile") == "") {
+		d.warn(path+"."+key, "presents no client certificate; give both of the parameters certfile and keyfile")
+	}
+	for name := range query {
+		if !slices.Contains(amqpParameters, name) { // not quoted, because it may be a part of a mistyped password
+			d.warn(path+"."+key, "has a parameter without effect; keep only %s", strings.Join(amqpParameters, ", "))
 		}
 	}
 }
@@ -59,6 +77,9 @@ func (d *decoder) checkAMQPURL(path string, t *TLS, key, address string) {
 func (d *decoder) checkKafka(path string, c *Connection) {
 	d.require(c.TLS == nil || strings.HasSuffix(c.SecurityProtocol, "SSL"), path+".tls",
 		"has no effect on a plaintext connection; set securityProtocol to SSL or SASL_SSL")
+	if c.SASLMechanism != "" && !strings.HasPrefix(c.SecurityProtocol, "SASL") {
+		d.warn(path+".saslMechanism", "has no effect without a login; set securityProtocol to SASL_SSL, or remove it")
+	}
 	d.checkKafkaOAuth(path, c)
 }
 
@@ -67,6 +88,29 @@ func (d *decoder) checkNATS(path string, c *Connection) {
 	first, _, _ := strings.Cut(string(c.Servers), ",")
 	d.checkSecuredURL(path, c.TLS, "servers", strings.TrimSpace(first), "ws")
 	d.checkNATSLogin(path, c)
+	if c.Password != "" && c.Username == "" {
+		d.warn(path+".password", "has no effect without username; add that, or use token")
+	}
+
+	for server := range strings.SplitSeq(string(c.Servers), ",") {
+		d.checkNATSServer(path, c, strings.TrimSpace(server))
+	}
+}
+
+// checkNATSServer warns about what the library ignores in, or because of, one URL of servers.
+func (d *decoder) checkNATSServer(path string, c *Connection, server string) {
+	scheme, _, hasScheme := strings.Cut(strings.ToLower(server), "://")
+	if hasScheme && !slices.Contains([]string{"nats", "tls", "ws", "wss"}, scheme) {
+		d.warn(path+".servers", "an unknown scheme counts as nats://, which does not require TLS; "+
+			"use nats://, tls://, ws:// or wss://")
+	}
+
+	replaced := map[string]Secret{"username": Secret(c.Username), "token": c.Token, "nkeySeed": c.NKeySeed}
+	for key, value := range replaced {
+		if value != "" && strings.Contains(server, "@") {
+			d.warn(path+"."+key, "is replaced by the credentials in the URL of servers; remove one of them")
+		}
+	}
 }
 
 // checkDatabaseURL does not quote the parser's error, which may hold a part of the URL.

@@ -57,6 +57,7 @@ func (s sender) Send(ctx context.Context, m connector.Message) error {
 	}
 
 	finish := context.AfterFunc(ctx, c.abort)
+	m.ContentType = s.config.ContentTypeOf(m)
 	err = c.publish(ctx, s.config.Exchange, key, m)
 	intact := finish()
 	if intact && errors.Is(err, errUnroutable) { // other routing keys can still use the session

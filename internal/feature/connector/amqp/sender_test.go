@@ -103,6 +103,22 @@ func TestRabbitMQDestination(t *testing.T) {
 		require.Equal(t, amqp.Table{"h": []any{"1", []byte{0xff}}, "null": nil}, d.Headers)
 	})
 
+	t.Run("a fixed Content-Type replaces the message's", func(t *testing.T) {
+		q := declare(t, server, "classic", nil)
+		fixed, err := Driver.Open(&connector.Destination{
+			URL: connector.Secret(server.URL), RoutingKey: "{topic}",
+			Headers: map[string]connector.Secret{"content-type": "text/csv"},
+		})
+		require.NoError(t, err)
+		defer fixed.Close()
+		require.NoError(t, fixed.Send(t.Context(), connector.Message{Topic: t.Name(), ContentType: "image/png"}))
+
+		d, found, err := q.channel.Get(t.Name(), true)
+		require.NoError(t, err)
+		require.True(t, found)
+		require.Equal(t, "text/csv", d.ContentType)
+	})
+
 	t.Run("each refusal names its cause", func(t *testing.T) {
 		declare(t, server, "classic", amqp.Table{"x-max-length": 1, "x-overflow": "reject-publish"})
 		m := connector.Message{Topic: t.Name()}

@@ -287,7 +287,7 @@ func (d *destination) header(m *client.Message, topic string, attempt int) http.
 			value = url.PathEscape(value)
 		}
 		switch {
-		case len(name) >= 256 || !httpguts.ValidHeaderFieldName(name) || value == "":
+		case len(name) > connector.MaxHeaderName || !httpguts.ValidHeaderFieldName(name) || value == "":
 		case d.config.Type == "http":
 			header.Set(name, value)
 		default: // other brokers have case-sensitive names

@@ -117,7 +117,7 @@ func (d *destination) passesHeader(name string) bool {
 	case reservedHeader.MatchString(name):
 		return isKafka && strings.HasPrefix(strings.ToLower(name), "content-") // Kafka gives these no meaning
 	default:
-		return isKafka || len(name) < 256 && httpguts.ValidHeaderFieldName(name)
+		return isKafka || len(name) <= connector.MaxHeaderName && httpguts.ValidHeaderFieldName(name)
 	}
 }
 

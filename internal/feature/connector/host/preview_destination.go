@@ -93,8 +93,11 @@ func (s Sample) queued(queue string) (*client.Message, error) {
 func withMaskedHeaders(config *connector.Destination) *connector.Destination {
 	shown := *config
 	shown.Headers = map[string]connector.Secret{}
-	for name := range config.Headers {
+	for name, value := range config.Headers {
 		shown.Headers[name] = masked
+		if value == "" {
+			shown.Headers[name] = "" // it is not sent
+		}
 	}
 	return &shown
 }
@@ -124,7 +127,7 @@ func (d *destination) firstAttempt(ctx context.Context, m *client.Message) (Resu
 
 	if d.config.Type == "http" {
 		result.Address = shownURL(d.config)
-		result.Headers[contentTypeHeader] = out.MediaType()
+		result.Headers[contentTypeHeader] = d.config.ContentTypeOf(out)
 		addMaskedCredentials(result.Headers, d.config)
 	}
 	return result, nil

@@ -45,7 +45,7 @@ func (s *sender) Send(ctx context.Context, m connector.Message) error {
 	}
 
 	if m.ContentType != "" {
-		m.Header.Set("Content-Type", m.ContentType)
+		m.Header.Set("Content-Type", s.config.ContentTypeOf(m))
 	}
 
 	subject := s.config.AddressOf(m)

@@ -78,18 +78,13 @@ func (s *sender) Close() {
 }
 
 func (s *sender) Send(ctx context.Context, m connector.Message) error {
-	address := string(s.config.BaseURL)
-	if s.config.Path != "" {
-		base, baseQuery, _ := strings.Cut(address, "?")
-		path, query, _ := strings.Cut(s.config.Path, "?")
-		address = strings.TrimSuffix(strings.TrimSuffix(base, "/")+path+"?"+strings.Trim(baseQuery+"&"+query, "&"), "?")
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(m.Body))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.address(), bytes.NewReader(m.Body))
 	if err != nil {
 		return err
 	}
 	request.Header = m.Header
-	request.Header.Set("Content-Type", m.MediaType())
+	request.Header.Set("Content-Type", s.config.ContentTypeOf(m))
+	s.applyHost(request)
 	if err := s.sign(m); err != nil {
 		return err
 	}
@@ -109,6 +104,40 @@ func (s *sender) Send(ctx context.Context, m connector.Message) error {
 		s.tokens.Refuse(token)
 	}
 	return s.classify(response)
+}
+
+// address joins the paths and the queries of baseUrl and path.
+func (s *sender) address() string {
+	if s.config.Path == "" {
+		return string(s.config.BaseURL)
+	}
+
+	base, baseQuery := splitQuery(string(s.config.BaseURL))
+	path, query := splitQuery(s.config.Path)
+	address := strings.TrimSuffix(base, "/") + path + "?" + strings.Trim(baseQuery+"&"+query, "&")
+	return strings.TrimSuffix(address, "?")
+}
+
+// splitQuery drops the fragment, which would swallow whatever is appended to it.
+func splitQuery(address string) (path, query string) {
+	address, _, _ = strings.Cut(address, "#")
+	path, query, _ = strings.Cut(address, "?")
+	return path, query
+}
+
+// applyHost makes a fixed Host header take effect. The connection and its certificate remain those of baseUrl.
+func (s *sender) applyHost(request *http.Request) {
+	host := request.Header.Get("Host")
+	if host == "" {
+		return
+	}
+	request.Host = host
+
+	// Without TLS, Go would ask an HTTP proxy for that host, and the message would go to another server.
+	proxy, err := s.client.Transport.(*http.Transport).Proxy(request)
+	if err == nil && proxy != nil && request.URL.Scheme == "http" && !strings.HasPrefix(proxy.Scheme, "socks") {
+		request.URL.Opaque = "//" + request.URL.Host + cmp.Or(request.URL.EscapedPath(), "/")
+	}
 }
 
 // authenticate returns the OAuth token that it has added, or nil.
