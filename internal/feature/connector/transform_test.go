@@ -77,3 +77,30 @@ func TestAnUnavailableEngineIsNoFailureOfTheMessage(t *testing.T) {
 	require.ErrorIs(t, err, ErrEngineUnavailable)
 	require.Zero(t, transform.Failures())
 }
+
+func TestTheLimitsOfEveryTransformReachTheEngine(t *testing.T) {
+	t.Parallel()
+	const file = `
+outboxes:
+  o: {routes: [{topicPattern: t, queues: [q], transform: &t {expression: a, timeoutMs: 5, maxDepth: 6,
+      maxOutputBytes: 7}}]}
+sources:
+  h: {type: http, queue: q, transform: *t}
+  k: {type: kafka, queue: q, bootstrapServers: k, topics: [t], groupId: g, transform: *t}
+  n: {type: nats, queue: q, servers: n, stream: s, durable: d, transform: *t}
+  r: {type: rabbitmq, queue: q, connectionUrl: "amqp://r", queueName: q, transform: *t}
+destinations:
+  h: {type: http, queue: q, baseUrl: "http://h", transform: *t}
+  k: {type: kafka, queue: q, bootstrapServers: k, topic: t, transform: *t}
+  n: {type: nats, queue: q, servers: n, subject: s, transform: *t}
+  r: {type: rabbitmq, queue: q, url: "amqp://r", transform: *t}
+  i: {type: inbox, queue: q, transform: *t}`
+
+	compiled := map[Limits]int{}
+	_, errs := parse([]byte(file), noVariables, WithCompiler(func(_ string, limits Limits) (Program, error) {
+		compiled[limits]++
+		return nil, nil
+	}))
+	require.Empty(t, errs)
+	require.Equal(t, map[Limits]int{{Time: 5 * time.Millisecond, Depth: 6, OutputBytes: 7}: 10}, compiled)
+}

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/feature/connector"
+	"waggle/internal/testkit/certtest"
 	"waggle/internal/testkit/s3test"
 )
 
@@ -225,6 +226,20 @@ func TestAStoreIsVerifiedWithTheCAFile(t *testing.T) {
 	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	keys += fmt.Sprintf(", tls: {caFile: %q}", writeFile(t, string(authority)))
 	require.NoError(t, openBucket(t, keys).Put(t.Context(), testObject))
+}
+
+func TestAStoreGetsTheClientCertificateUnderItsServerName(t *testing.T) {
+	t.Parallel()
+	authority := certtest.NewAuthority(t)
+	server := httptest.NewUnstartedServer(s3test.NewFake(t))
+	server.TLS = authority.MutualTLS(authority.Issue("store.test"))
+	server.StartTLS()
+	t.Cleanup(server.Close)
+
+	identity := authority.Issue("waggle")
+	block := fmt.Sprintf(", tls: {caFile: %q, certFile: %q, keyFile: %q, serverName: store.test}",
+		authority.CertFile, identity.CertFile, identity.KeyFile)
+	require.NoError(t, openBucket(t, s3test.Keys(server.URL)+block).Put(t.Context(), testObject))
 }
 
 func TestPathStyleDecidesWhereTheBucketIsNamed(t *testing.T) {
