@@ -655,8 +655,10 @@ var table = []Code{
 	{
 		ID: "WG0902", Text: `kafka connection closed`,
 		Meaning: "A request was malformed, oversized, unsupported or too slow, or a limit was reached; see `reason`. " +
-			"Logged at most once in 10 s per reason.",
-		Remedy: "Check that the client at `host` speaks Kafka, with the TLS and SASL settings of the broker.",
+			"Logged at most once in 10 s per reason. An unsupported request is logged once in 10 s per type, " +
+			"version and `client_id`, for up to 32 of those.",
+		Remedy: "Check that the client at `host` speaks Kafka, with the TLS and SASL settings of the broker and a " +
+			"request version that it supports.",
 	},
 	{
 		ID: "WG0903", Text: `kafka authentication failed`,

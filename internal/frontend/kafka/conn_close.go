@@ -42,6 +42,8 @@ type closeError struct {
 	reason closeReason
 	// detail is empty for an end that is normal or has been logged already.
 	detail string
+	// refused is set for closedUnsupported.
+	refused *refusal
 }
 
 func (e *closeError) Error() string { return string(e.reason) + ": " + e.detail }
@@ -123,10 +125,16 @@ func (s *Server) reportClose(host string, cause error) {
 	if closed.detail == "" {
 		return
 	}
-	s.logs.closes[closed.reason].Do(func() {
-		s.log.Warn("kafka connection closed", zap.String("code", "WG0902"), zap.String("host", host),
+
+	warn := func(client zap.Field) {
+		s.log.Warn("kafka connection closed", zap.String("code", "WG0902"), zap.String("host", host), client,
 			zap.String("reason", string(closed.reason)), zap.String("detail", logText(closed.detail)))
-	})
+	}
+	if closed.refused == nil {
+		s.logs.closes[closed.reason].Do(func() { warn(zap.Skip()) })
+	} else if s.logs.refusals.admit(*closed.refused, time.Now()) {
+		warn(zap.String("client_id", closed.refused.clientID))
+	}
 }
 
 func clientIsGone(err error) bool {

@@ -221,8 +221,7 @@ func (c *conn) peekAPI(size int) (a api, tooNew bool, err error) {
 	tooNew = known && a.key == kmsg.ApiVersions && version > a.max
 	switch {
 	case !known || version < a.min || version > a.max && !tooNew:
-		err = closeFor(closedUnsupported, "version %d of request type %d (%s) is not supported",
-			version, key, kmsg.NameForKey(key))
+		err = c.refuse(key, version, size)
 	case !c.session.allows(a.key):
 		err = closeFor(closedAuthentication, "%s was sent before authentication; configure SASL in the client",
 			a.key.Name())

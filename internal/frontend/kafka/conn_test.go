@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -62,6 +63,41 @@ func TestABadRequestClosesOnlyItsConnection(t *testing.T) {
 			require.Equal(t, 1, server.logs.Len(), "the log is rate-limited")
 			server.roundTrip(other, &kmsg.HeartbeatRequest{})
 		})
+	}
+}
+
+func TestEachRefusedVersionIsLoggedWithItsClientID(t *testing.T) {
+	t.Parallel()
+	server := newStubServer(t, kafka.Config{})
+	from := func(clientID string, request kmsg.Request) []byte {
+		return kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, request, 1)
+	}
+	fetch := &kmsg.FetchRequest{Version: 5}
+	elect := &kmsg.ElectLeadersRequest{Version: 2}
+	const noFetch = "version 5 of request type 1 (Fetch) is not supported; use versions 0 to 4"
+	const noElect = "version 2 of request type 43 (ElectLeaders) is not supported"
+
+	for i, c := range []struct {
+		frame            []byte
+		clientID, detail string
+	}{
+		{from("billing", fetch), "billing", noFetch},
+		{from("billing", elect), "billing", noElect},
+		{from("audit", fetch), "audit", noFetch},
+		{from("a\xffb", fetch), "a?b", noFetch},
+		{from(strings.Repeat("x", 30_000), fetch), strings.Repeat("x", 300), noFetch},
+		{kmsg.NewRequestFormatter().AppendRequest(nil, fetch, 1), "", noFetch},
+		{[]byte{0, 0, 0, 8, 0, 43, 0, 2, 0, 0, 0, 1}, "", noElect},
+		{[]byte{0, 0, 0, 11, 0, 43, 0, 2, 0, 0, 0, 1, 0, 9, 'c'}, "c", noElect},
+	} {
+		conn := server.dial()
+		connWrite(t, conn, c.frame)
+		conn.RequireClosed()
+
+		require.Equal(t, i+1, server.logs.Len())
+		fields := server.logs.All()[i].ContextMap()
+		require.Equal(t, c.clientID, fields["client_id"])
+		require.Equal(t, c.detail, fields["detail"])
 	}
 }
 

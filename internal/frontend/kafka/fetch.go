@@ -31,7 +31,7 @@ func (s *Server) fetchAPI() api {
 	start := func(ctx context.Context, c *call, request kmsg.Request) pending {
 		return func() reply { return s.fetch(ctx, c, request.(*kmsg.FetchRequest)) }
 	}
-	return api{key: kmsg.Fetch, min: 4, max: 12, start: start}
+	return api{key: kmsg.Fetch, min: 0, max: 12, start: start}
 }
 
 // fetchSlot pairs a partition of the request with its place in the response.
@@ -145,10 +145,14 @@ func (slot fetchSlot) fill(log *broker.TopicLog, encoder *fetchbatch.Encoder, ma
 	answer.HighWatermark = log.High
 	answer.LastStableOffset = log.High
 	answer.LogStartOffset = log.Start
-	if len(log.Runs) > 0 {
-		limit := min(slot.entry.MaxBytes, maxBytes-encoder.Len())
+
+	limit := min(slot.entry.MaxBytes, maxBytes-encoder.Len())
+	switch {
+	case version < fetchbatch.BatchesFrom:
+		answer.RecordBatches = encoder.Messages(log, limit, version)
+	case len(log.Runs) > 0:
 		answer.RecordBatches = encoder.Records(log, limit)
-	} else if log.Next > slot.entry.Offset {
+	case log.Next > slot.entry.Offset:
 		answer.RecordBatches = encoder.Gap(slot.entry.Offset, log.Next, version)
 	}
 }

@@ -16,6 +16,8 @@ import (
 // groupEntryBytes is what a partition or a member counts towards the size of a response, besides its texts.
 const groupEntryBytes = 64
 
+// commit ignores the timestamps and retention times of versions 1 to 4, because offsets never expire. Version 0 names
+// no member, so it commits from outside the group.
 func (h *groupHandlers) commit(ctx context.Context, c *call, request *kmsg.OffsetCommitRequest) kmsg.Response {
 	offsets := map[group.Partition]group.Offset{}
 	for _, topic := range request.Topics {
@@ -133,7 +135,7 @@ func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.Offs
 		entry := kmsg.NewOffsetFetchResponseGroupTopic()
 		entry.Topic = topic.Topic
 		for _, number := range topic.Partitions {
-			// Version 1 has no error for the group, and no failure may look like an absent commit.
+			// Versions 0 and 1 have no error for the group, and no failure may look like an absent commit.
 			partition := groupNoOffset(number, found.ErrorCode)
 			offset, exists := committed[group.Partition{Topic: topic.Topic, Number: number}]
 			*room -= groupEntryBytes + len(offset.Metadata)

@@ -133,6 +133,7 @@ const (
 // listenerLogs limit the rate of the log entries that clients can cause.
 type listenerLogs struct {
 	closes         map[closeReason]*rate.Sometimes
+	refusals       *recentRefusals
 	authentication *rate.Sometimes
 	panics         *rate.Sometimes
 	accepts        *rate.Sometimes
@@ -141,6 +142,7 @@ type listenerLogs struct {
 func newListenerLogs() listenerLogs {
 	logs := listenerLogs{
 		closes:         map[closeReason]*rate.Sometimes{},
+		refusals:       &recentRefusals{},
 		authentication: &rate.Sometimes{Interval: logEvery},
 		panics:         &rate.Sometimes{Interval: logEvery},
 		accepts:        &rate.Sometimes{Interval: logEvery},

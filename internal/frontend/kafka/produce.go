@@ -12,10 +12,6 @@ import (
 	"waggle/internal/frontend/kafka/produce"
 )
 
-// firstBatchVersion is the first version of Produce with record batches. Earlier ones are advertised but refused,
-// because librdkafka 2.0 does not compress otherwise.
-const firstBatchVersion = 3
-
 // produceAPIs returns Produce and InitProducerId. Appends wait until ctx ends, whatever happens to their connection.
 func (s *Server) produceAPIs(ctx context.Context) []api {
 	service := produce.NewService(s.env.Broker)
@@ -65,8 +61,6 @@ func startProduce(ctx context.Context, service *produce.Service, c *call, reques
 // refuseProduce returns what is wrong with the whole request, or nil.
 func refuseProduce(c *call, request *kmsg.ProduceRequest) *produce.Failure {
 	switch {
-	case request.Version < firstBatchVersion:
-		return produce.Refuse(kerr.UnsupportedForMessageFormat, "use the record format of Kafka 0.11 and later")
 	case request.TransactionID != nil && *request.TransactionID != "":
 		return produce.ErrTransactions
 	case !c.may(auth.WriteOnly):

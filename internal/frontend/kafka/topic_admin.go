@@ -53,6 +53,7 @@ func (s *Server) topicAPIs() []api {
 		handle(kmsg.DeleteTopics, 0, 6, settled(s, s.deleteTopics)),
 		handle(kmsg.CreatePartitions, 0, 3, settled(s, s.createPartitions)),
 		handle(kmsg.DescribeConfigs, 0, 4, s.describeConfigs),
+		handle(kmsg.AlterConfigs, 0, 2, s.replaceConfigs),
 		handle(kmsg.IncrementalAlterConfigs, 0, 1, settled(s, s.alterConfigs)),
 	}
 }

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -77,6 +78,39 @@ func (s *Server) alterConfigs(ctx context.Context, c *call, request *kmsg.Increm
 		response.Resources = append(response.Resources, result)
 	}
 	return response
+}
+
+// replaceConfigs serves AlterConfigs, which also resets the settings that it does not name.
+func (s *Server) replaceConfigs(ctx context.Context, c *call, request *kmsg.AlterConfigsRequest) kmsg.Response {
+	incremental := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: request.ValidateOnly}
+	for _, resource := range request.Resources {
+		incremental.Resources = append(incremental.Resources, configReplacement(resource))
+	}
+	altered := settled(s, s.alterConfigs)(ctx, c, incremental).(*kmsg.IncrementalAlterConfigsResponse)
+
+	response := request.ResponseKind().(*kmsg.AlterConfigsResponse)
+	for _, result := range altered.Resources {
+		response.Resources = append(response.Resources, kmsg.AlterConfigsResponseResource(result))
+	}
+	return response
+}
+
+// configReplacement returns the edits that leave a resource with exactly the given settings.
+func configReplacement(resource kmsg.AlterConfigsRequestResource) kmsg.IncrementalAlterConfigsRequestResource {
+	type edit = kmsg.IncrementalAlterConfigsRequestResourceConfig
+	edits := kmsg.NewIncrementalAlterConfigsRequestResource()
+	edits.ResourceType = resource.ResourceType
+	edits.ResourceName = resource.ResourceName
+
+	omitted := topicconfig.Alterable()
+	for _, config := range resource.Configs {
+		edits.Configs = append(edits.Configs, edit{Name: config.Name, Value: config.Value})
+		omitted = slices.DeleteFunc(omitted, func(name string) bool { return name == config.Name })
+	}
+	for _, name := range omitted {
+		edits.Configs = append(edits.Configs, edit{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
+	}
+	return edits
 }
 
 // alterResource applies all edits of one resource, or none.

@@ -55,3 +55,19 @@ func Produce(topic string, partition int32, batch []byte) *kmsg.ProduceRequest {
 	}}
 	return request
 }
+
+// MessageTime is the timestamp of a Message of format 1.
+const MessageTime = 1_500_000_000_000
+
+// Message returns a message of format 0 or 1, as clients sent before Kafka 0.11. A message set is several in a row.
+func Message(magic, codec int8, key, value []byte) []byte {
+	const lengthAt, checksumAt, magicAt = 8, 12, 16
+	raw := (&kmsg.MessageV0{Attributes: codec, Key: key, Value: value}).AppendTo(nil)
+	if magic == 1 {
+		message := kmsg.MessageV1{Magic: 1, Attributes: codec, Timestamp: MessageTime, Key: key, Value: value}
+		raw = message.AppendTo(nil)
+	}
+	binary.BigEndian.PutUint32(raw[lengthAt:], uint32(len(raw)-checksumAt))
+	binary.BigEndian.PutUint32(raw[checksumAt:], crc32.ChecksumIEEE(raw[magicAt:]))
+	return raw
+}

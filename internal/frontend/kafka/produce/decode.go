@@ -30,6 +30,7 @@ const (
 
 // Positions and bits in a batch, from Kafka's description of the record batch format.
 const (
+	batchMagic  = 2
 	magicAt     = 16
 	checksumEnd = 21
 	// lengthEnd is where the bytes begin that the length field counts.
@@ -52,39 +53,52 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Decode checks one record batch and converts it. The result shares no memory with raw. subject is stored with each
-// record.
+// Decode checks one record batch or message set, and converts it. The result shares no memory with raw. subject is
+// stored with each record.
 func Decode(raw []byte, subject string) (broker.ProduceBatch, *Failure) {
-	header, failure := readHeader(raw)
-	if failure != nil {
-		return broker.ProduceBatch{}, failure
-	}
-
 	d := decoders.Get().(*decoder)
 	defer d.recycle()
-	records, failure := d.plainRecords(&header)
-	if failure != nil {
-		return broker.ProduceBatch{}, failure
-	}
-
 	d.subject = subject
-	d.batch = broker.ProduceBatch{
-		Producer: header.ProducerID,
-		Epoch:    header.ProducerEpoch,
-		Sequence: header.FirstSequence,
+
+	var failure *Failure
+	switch {
+	case len(raw) > MaxBatchBytes:
+		failure = Refuse(kerr.MessageTooLarge, "a batch may have %d bytes; send smaller ones", MaxBatchBytes)
+	case len(raw) > magicAt && raw[magicAt] < batchMagic:
+		d.batch = broker.ProduceBatch{Producer: -1, Epoch: -1, Sequence: -1}
+		failure = d.convertSet(raw, false)
+	default:
+		failure = d.convertBatch(raw)
 	}
-	if failure := d.convert(&header, records); failure != nil {
+	if failure != nil {
 		return broker.ProduceBatch{}, failure
 	}
 	return d.batch, nil
 }
 
+func (d *decoder) convertBatch(raw []byte) *Failure {
+	header, failure := readHeader(raw)
+	if failure != nil {
+		return failure
+	}
+
+	records, failure := d.decompress(int(header.Attributes&codecBits), header.Records)
+	if failure != nil {
+		return failure
+	}
+
+	d.batch = broker.ProduceBatch{
+		Producer: header.ProducerID,
+		Epoch:    header.ProducerEpoch,
+		Sequence: header.FirstSequence,
+	}
+	return d.convert(&header, records)
+}
+
 func readHeader(raw []byte) (header kmsg.RecordBatch, failure *Failure) {
 	switch {
-	case len(raw) > MaxBatchBytes:
-		return header, Refuse(kerr.MessageTooLarge, "a batch may have %d bytes; send smaller ones", MaxBatchBytes)
-	case len(raw) > magicAt && raw[magicAt] != 2:
-		return header, Refuse(kerr.UnsupportedForMessageFormat, "use the record format of Kafka 0.11 and later")
+	case len(raw) > magicAt && raw[magicAt] > batchMagic:
+		return header, Refuse(kerr.UnsupportedForMessageFormat, "use record format 0, 1 or 2")
 	case header.UnsafeReadFrom(raw) != nil:
 		return header, Refuse(kerr.CorruptMessage, "the batch is truncated")
 	case lengthEnd+int(header.Length) != len(raw):
@@ -96,7 +110,7 @@ func readHeader(raw []byte) (header kmsg.RecordBatch, failure *Failure) {
 	case header.Attributes&controlBit != 0:
 		return header, Refuse(kerr.InvalidRecord, "clients cannot write control batches")
 	case header.NumRecords > MaxRecords:
-		return header, Refuse(kerr.MessageTooLarge, "a batch may have %d records; send smaller ones", MaxRecords)
+		return header, errTooManyRecords
 	case header.NumRecords < 1 || header.LastOffsetDelta != header.NumRecords-1:
 		return header, Refuse(kerr.InvalidRecord, "the batch is empty, or its offsets do not match its records")
 	case header.ProducerID >= 0 && (header.ProducerEpoch < 0 || header.FirstSequence < 0):
@@ -104,6 +118,8 @@ func readHeader(raw []byte) (header kmsg.RecordBatch, failure *Failure) {
 	}
 	return header, nil
 }
+
+var errTooManyRecords = Refuse(kerr.MessageTooLarge, "a batch may have %d records; send smaller ones", MaxRecords)
 
 // ErrTransactions refuses anything that is part of a Kafka transaction.
 var ErrTransactions = Refuse(kerr.TransactionalIDAuthorizationFailed,
@@ -114,6 +130,9 @@ type decoder struct {
 	subject string
 	batch   broker.ProduceBatch
 	stored  int
+	// A message set declares neither its number of messages nor its size after decompression.
+	messages     int
+	decompressed int
 
 	// These buffers outlive the batch.
 	plain    []byte
@@ -133,17 +152,18 @@ func (d *decoder) recycle() {
 	decoders.Put(d)
 }
 
-func (d *decoder) plainRecords(header *kmsg.RecordBatch) ([]byte, *Failure) {
-	codec := int(header.Attributes & codecBits)
+// decompress returns bytes that are valid until the next call.
+func (d *decoder) decompress(codec int, packed []byte) ([]byte, *Failure) {
 	if codec == codecNone {
-		return header.Records, nil
+		return packed, nil
 	}
 	if codec > codecZstd {
 		return nil, Refuse(kerr.UnsupportedCompressionType, "use gzip, snappy, lz4, zstd or no compression")
 	}
 
-	plain, err := decompress(codec, header.Records, d.plain)
-	if errors.Is(err, errTooLarge) {
+	plain, err := decompress(codec, packed, d.plain)
+	d.decompressed += len(plain)
+	if errors.Is(err, errTooLarge) || d.decompressed > MaxPlainBytes {
 		const format = "a batch may have %d bytes after decompression; send smaller ones"
 		return nil, Refuse(kerr.MessageTooLarge, format, MaxPlainBytes)
 	}
@@ -169,20 +189,28 @@ func (d *decoder) convert(header *kmsg.RecordBatch, records []byte) *Failure {
 		if failure != nil {
 			return failure
 		}
-
-		d.encoded = segment.AppendRecord(d.encoded[:0], &record)
-		d.stored += len(d.encoded)
-		if d.stored > MaxStoredBytes {
-			const format = "a batch may have %d bytes in stored form; send smaller ones"
-			return Refuse(kerr.MessageTooLarge, format, MaxStoredBytes)
+		if failure := d.add(record, count-i, left); failure != nil {
+			return failure
 		}
-		d.batch.Format = max(d.batch.Format, record.Metadata.Format())
-		d.segment(count-i, left).AppendEncoded(d.encoded, segment.Hash{})
 	}
 
 	if len(reader.Src) > 0 {
 		return errBadRecord
 	}
+	return nil
+}
+
+// add appends a record to the batch. The numbers are those of segment.
+func (d *decoder) add(record segment.Record, records, bytes int) *Failure {
+	d.encoded = segment.AppendRecord(d.encoded[:0], &record)
+	d.stored += len(d.encoded)
+	if d.stored > MaxStoredBytes {
+		const format = "a batch may have %d bytes in stored form; send smaller ones"
+		return Refuse(kerr.MessageTooLarge, format, MaxStoredBytes)
+	}
+
+	d.batch.Format = max(d.batch.Format, record.Metadata.Format())
+	d.segment(records, bytes).AppendEncoded(d.encoded, segment.Hash{})
 	return nil
 }
 
@@ -217,7 +245,11 @@ func (d *decoder) readRecord(raw []byte, firstTimestamp int64, index int) (segme
 	if !reader.Ok() || len(reader.Src) > 0 || int(offset) != index {
 		return segment.Record{}, errBadRecord
 	}
+	return d.storedForm(key, value, timestamp), nil
+}
 
+// storedForm returns a record with the headers that were read last. It is valid until the next call.
+func (d *decoder) storedForm(key, value []byte, timestamp int64) segment.Record {
 	metadata := d.metadata[:0].WithEncoding(payload.Classify(value))
 	if key != nil {
 		metadata = metadata.WithRawKey(key)
@@ -229,7 +261,7 @@ func (d *decoder) readRecord(raw []byte, firstTimestamp int64, index int) (segme
 		metadata = metadata.WithTimestamp(timestamp)
 	}
 	d.metadata = metadata
-	return segment.Record{ProducerSub: d.subject, Payload: value, Metadata: metadata}, nil
+	return segment.Record{ProducerSub: d.subject, Payload: value, Metadata: metadata}
 }
 
 func (d *decoder) readHeaders(reader *kbin.Reader) *Failure {

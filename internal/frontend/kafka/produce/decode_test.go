@@ -135,7 +135,7 @@ func TestMalformedBatchesAreRefused(t *testing.T) {
 			changed(func(b *kmsg.RecordBatch) { b.Attributes = 3 }),
 			changed(func(b *kmsg.RecordBatch) { b.Attributes = 4 }),
 		},
-		kerr.UnsupportedForMessageFormat:        {changed(func(b *kmsg.RecordBatch) { b.Magic = 1 })},
+		kerr.UnsupportedForMessageFormat:        {changed(func(b *kmsg.RecordBatch) { b.Magic = 3 })},
 		kerr.UnsupportedCompressionType:         {changed(func(b *kmsg.RecordBatch) { b.Attributes = 5 })},
 		kerr.TransactionalIDAuthorizationFailed: {changed(func(b *kmsg.RecordBatch) { b.Attributes = 16 })},
 		kerr.InvalidRecord: {
@@ -200,6 +200,7 @@ func FuzzDecode(f *testing.F) {
 	for _, codec := range codecs {
 		batch := compress(f, codec, kafkatest.Batch(record, record))
 		f.Add(batch.Attributes, batch.NumRecords, batch.Records)
+		f.Add(int16(0), int32(1), compressSet(f, codec, 0, kafkatest.Message(0, 0, nil, []byte("1"))))
 	}
 
 	f.Fuzz(func(t *testing.T, attributes int16, count int32, records []byte) {

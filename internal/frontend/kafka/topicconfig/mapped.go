@@ -1,6 +1,7 @@
 package topicconfig
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -22,6 +23,9 @@ const (
 	policyCompact = "compact"
 	policyDelete  = "delete"
 )
+
+// Alterable returns the names of the settings that have an effect.
+func Alterable() []string { return slices.Sorted(maps.Keys(mappedValues(broker.Options{}))) }
 
 // mappedValues returns the mapped settings that describe a queue's options.
 func mappedValues(options broker.Options) map[string]string {

@@ -87,7 +87,7 @@ func Apply(current, defaults broker.Options, edits []Edit) (map[string]any, erro
 		defined, known := definitions[edit.Name]
 		if !known {
 			return nil, refuse(edit.Name, "is not supported: the settings that have an effect are %s",
-				strings.Join(slices.Sorted(maps.Keys(values)), ", "))
+				strings.Join(Alterable(), ", "))
 		}
 		if edited[edit.Name] {
 			return nil, refuse(edit.Name, "is given more than once")
