@@ -28,12 +28,18 @@ var commands = map[string]func(context.Context) error{
 	"kafka-go produce":  kafkaGoProduce,
 	"kafka-go consume":  kafkaGoConsume,
 	"kafka-go transact": kafkaGoTransact,
+
+	"sarama-1.38 produce":        oldSaramaDefault.produce,
+	"sarama-1.38 consume":        oldSaramaDefault.consume,
+	"sarama-1.38 transact":       oldSaramaDefault.transact,
+	"sarama-1.38-legacy produce": oldSaramaLegacy.produce,
+	"sarama-1.38-legacy consume": oldSaramaLegacy.consume,
 }
 
 func main() {
 	command := commands[strings.Join(os.Args[1:], " ")]
 	if command == nil || brokers[0] == "" {
-		log.Fatal("usage: BROKERS=HOST:PORT goclients sarama|kafka-go produce|consume|transact")
+		log.Fatal("usage: BROKERS=HOST:PORT goclients sarama[-1.38[-legacy]]|kafka-go produce|consume|transact")
 	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)

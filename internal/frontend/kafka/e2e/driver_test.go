@@ -44,6 +44,13 @@ func drivers(t *testing.T) []driver {
 		},
 		{name: "kafkajs", command: []string{"node", filepath.Join(folder, "kafkajs.js")}, codecs: all[:2]},
 		{name: "sarama", command: []string{goClients, "sarama"}, codecs: all},
+		{name: "sarama-1.38", command: []string{goClients, "sarama-1.38"}, codecs: all[:4]},
+		{
+			name:           "sarama-1.38-legacy",
+			command:        []string{goClients, "sarama-1.38-legacy"},
+			codecs:         all[:4],
+			noTransactions: true,
+		},
 		{name: "kafka-go", command: []string{goClients, "kafka-go"}, codecs: all},
 	}
 }
