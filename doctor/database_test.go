@@ -91,6 +91,7 @@ func TestWhatIsWrongInADatabase(t *testing.T) {
 		}, "stepped back by 8h0m0s"},
 		"costly-updates": {[]string{
 			"alter table waggle.cursor set (fillfactor = 100)",
+			"select setval('waggle.partition_id_seq', 10000), setval('waggle.consumer_group_id_seq', 1)",
 			"insert into waggle.cursor (partition_id, group_id, committed) select generate_series(1, 10000), 1, 0",
 			"update waggle.cursor set committed = 1",
 		}, "of 10000 updates of cursor"},
