@@ -15,7 +15,7 @@ var sent atomic.Int64
 func Statements() int64 { return sent.Load() }
 
 // counter counts what connections send through pgx; flushes, which speak the protocol themselves, count their own.
-// It also tells SettleAfter where statements run.
+// It also binds a context from OneHistory to the history of its first statement.
 type counter struct{}
 
 // TraceQueryStart implements pgx.QueryTracer.

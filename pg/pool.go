@@ -104,8 +104,6 @@ type DB struct {
 	newest  server     // what the newest connection reached
 	history atomic.Int64
 	epochs  *kafkaepoch.Keeper
-	// behindPooler says that a connection can come to lead to another server.
-	behindPooler atomic.Bool
 
 	sequences *sequences.Keeper
 
@@ -171,10 +169,11 @@ func Open(ctx context.Context, config Config) (*DB, error) {
 
 func (d *DB) poolConfig(conns int, prepare func(context.Context, *pgx.Conn) error) pgconnect.PoolConfig {
 	return pgconnect.PoolConfig{
-		Size: int32(conns), URL: d.URL, DirectURL: d.DirectURL, Tracer: counter{}, Schema: d.schema,
+		Size: int32(conns), URL: d.URL, DirectURL: d.DirectURL, Tracer: counter{}, Schema: d.schema, Admit: d.admit,
 		Configure: func(settings *pgx.ConnConfig) {
 			schema.LimitConnect(&settings.Config)
 			pgsettings.Configure(settings)
+			d.watchFence(&settings.Config)
 			settings.RuntimeParams["application_name"] = d.config.ApplicationName
 		},
 		AfterConnect: func(ctx context.Context, conn *pgx.Conn) error {
@@ -187,42 +186,11 @@ func (d *DB) poolConfig(conns int, prepare func(context.Context, *pgx.Conn) erro
 	}
 }
 
-// History numbers the histories of the database that the pools have met: a failover, a restore and a crash each begin another one, which
-// may lack what was there before. Zero is none.
-type History int64
-
-// recognise notices another history: what was cached of the last one is worth nothing, and connections that lead there are dead, or worse.
-func (d *DB) recognise(ctx context.Context, conn *pgx.Conn) error {
-	reached, _, err := askServer(ctx, conn, doubt{})
-	if isStandby(err) {
-		return schema.ErrStandby
-	}
-	if err != nil {
-		return fmt.Errorf("read server identity: %w", err)
-	}
-	d.moving.Lock()
-	defer d.moving.Unlock()
-	reached.history = max(d.History(), 1)
-	if before := d.newest; before.history != 0 && (before.Identity != reached.Identity || before.crashed(reached.life)) {
-		reached.history++
-		for _, pool := range d.group.Pools() {
-			pool.Reset()
-		}
-		if moved := d.onMoved.Load(); moved != nil {
-			(*moved)()
-		}
-	}
-	conn.PgConn().CustomData()["server"] = reached
-	d.newest = reached
-	d.history.Store(int64(reached.history))
-	return nil
-}
-
 // enterEpoch precedes the use of a new connection. A connection that may not write is usable without an epoch: it is
 // needed to report the reason, and for reads. ConfirmServer makes up for that.
 func (d *DB) enterEpoch(ctx context.Context, conn *pgx.Conn) error {
-	if pgsettings.BehindPooler(conn.PgConn()) {
-		d.behindPooler.Store(true)
+	if !serverOf(conn).mark.Installed() {
+		return nil
 	}
 
 	err := d.epochs.Enter(ctx, conn, serverOf(conn).epochIdentity())
@@ -233,13 +201,10 @@ func (d *DB) enterEpoch(ctx context.Context, conn *pgx.Conn) error {
 }
 
 // ConfirmServer returns once Kafka groups have no members from before the last failover, restore or crash. New
-// connections see to that, so it usually sends nothing. It has work behind a pooler, which can change the server under
-// a connection, after the migration that adds epochs, and after the database has refused writes.
+// connections see to that, so it usually sends nothing. It has work after the migration that adds epochs, and after
+// the database has refused writes.
 func (d *DB) ConfirmServer(ctx context.Context) error {
-	d.moving.Lock()
-	newest := d.newest
-	d.moving.Unlock()
-	if !d.behindPooler.Load() && d.epochs.Entered(newest.epochIdentity()) {
+	if d.epochs.Entered(d.newestServer().epochIdentity()) {
 		return nil
 	}
 
@@ -249,9 +214,6 @@ func (d *DB) ConfirmServer(ctx context.Context) error {
 	}
 	defer conn.Release()
 
-	if err := d.recognise(ctx, conn.Conn()); err != nil {
-		return err
-	}
 	return d.epochs.Enter(ctx, conn.Conn(), serverOf(conn.Conn()).epochIdentity())
 }
 
@@ -267,10 +229,6 @@ func mayNotWrite(err error) bool {
 	return ok && (refused.Code == "25006" || refused.Code[:2] == "42" || floorRaised(err))
 }
 
-// History is that of the server which the newest connection reached. What is cached after it was read belongs to it, or to a newer one;
-// zero before the first connection.
-func (d *DB) History() History { return History(d.history.Load()) }
-
 // acquire takes a connection for a transaction that rests on what was learned from the given history, zero for any. One to another
 // history is an error of class Contended: by the next try, the caches are those of the server that is there now.
 func (d *DB) acquire(ctx context.Context, pool *pgconnect.Pool, history History) (*pgxpool.Conn, error) {
@@ -281,9 +239,6 @@ func (d *DB) acquire(ctx context.Context, pool *pgconnect.Pool, history History)
 	at := serverOf(conn.Conn()).history
 	if history == 0 || at == history {
 		return conn, nil
-	}
-	if at != d.History() { // the newer ones lead elsewhere
-		_ = conn.Conn().Close(ctx)
 	}
 	conn.Release()
 	return nil, fmt.Errorf("%w: the database server or its timeline changed", errRolledBack)
@@ -307,7 +262,8 @@ func (d *DB) await(ctx context.Context, pool *pgconnect.Pool) (*pgxpool.Conn, er
 // outlast waits for a moment after no connection could be had, and tells whether to try again: not when the server has been away for
 // longer than awayPatience, or when waiting would not help.
 func (d *DB) outlast(ctx context.Context, err error, delays *retry.Backoff) bool {
-	if ctx.Err() != nil || !MayPass(err) || errors.Is(err, pgconnect.ErrExhausted) {
+	if ctx.Err() != nil || !MayPass(err) || errors.Is(err, pgconnect.ErrExhausted) ||
+		errors.Is(err, ErrHistoryChanged) {
 		return false
 	}
 	d.noteAway()
@@ -336,9 +292,6 @@ func (p patient) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, 
 		}
 	}
 }
-
-// OnMoved registers what to do when a new connection reaches another history than the last one did.
-func (d *DB) OnMoved(moved func()) { d.onMoved.Store(&moved) }
 
 // Pool is the pool of everything that is not a flush.
 // At a connection limit its requests fail; those of General wait.

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"waggle/pg/internal/kafkaepoch"
+	"waggle/pg/internal/lineage"
 	"waggle/pg/schema"
 )
 
@@ -24,7 +25,9 @@ type Identity struct {
 type server struct {
 	Identity
 	life
-	history History // for pooled connections
+	// The rest is set for pooled connections.
+	mark    lineage.Mark
+	history History
 }
 
 // life changes in a crash, after which the timeline is the same, but ids of transactions that had left nothing on disk are given to
@@ -36,10 +39,13 @@ func (l life) crashed(now life) bool { return l.statistics != now.statistics && 
 
 // epochIdentity describes the server in the terms of Kafka epochs.
 func (s server) epochIdentity() kafkaepoch.Identity {
-	if strings.HasPrefix(s.Timeline, startTimeline) {
-		return kafkaepoch.Identity{System: s.System, Statistics: s.statistics, Start: s.Timeline}
+	identity := kafkaepoch.Identity{
+		System: s.System, Timeline: s.Timeline, Statistics: s.statistics, Start: s.start, Copy: s.mark.Copy,
 	}
-	return kafkaepoch.Identity{System: s.System, Timeline: s.Timeline, Statistics: s.statistics, Start: s.start}
+	if strings.HasPrefix(s.Timeline, startTimeline) {
+		identity.Timeline, identity.Start = "", s.Timeline
+	}
+	return identity
 }
 
 // serverOf is what a pooled connection reached when it was opened.

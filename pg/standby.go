@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -22,17 +21,9 @@ import (
 // settleTimeout bounds a wait for the standbys that has no transaction of its own to bound it.
 const settleTimeout = 10 * time.Second
 
-// Settle waits until the synchronous standbys have everything that is visible on the current server. The caller must
-// check afterwards that History is still that of its reads; SettleAfter does both.
-func (d *DB) Settle(ctx context.Context) error {
-	if err := settle(ctx, patient{d, d.pool}); err != nil {
-		return err
-	}
-	if d.behindPooler.Load() { // it may have led the statement to another server, on a connection that was open
-		return d.ConfirmServer(ctx)
-	}
-	return nil
-}
+// Settle waits until the synchronous standbys have everything that is visible on the current server. The context must
+// be bound to the history of the caller's reads, or the caller must check History afterwards. SettleAfter sees to that.
+func (d *DB) Settle(ctx context.Context) error { return settle(ctx, patient{d, d.pool}) }
 
 func settle(ctx context.Context, db querier) error {
 	_, err := collect(ctx, db, "settle", pgx.RowTo[string])
@@ -75,38 +66,23 @@ func ReadSettled[T any](ctx context.Context, d *DB, scan pgx.RowToFunc[T], sql s
 	})
 }
 
-// firstHistoryKey is the context key of an *atomic.Int64 that holds the History of the first statement to succeed.
-type firstHistoryKey struct{}
-
-// noteHistory records where a statement has succeeded, if its context is from SettleAfter.
-func noteHistory(ctx context.Context, conn *pgx.Conn, err error) {
-	first, tracked := ctx.Value(firstHistoryKey{}).(*atomic.Int64)
-	if tracked && err == nil {
-		first.CompareAndSwap(0, int64(serverOf(conn).history))
-	}
-}
-
 // SettleAfter returns a context for a request's statements, and a function to call before responding. That waits until
 // the synchronous standbys have what the statements saw. It fails with ErrUnknownOutcome if they do not confirm it, or
 // if the server has been replaced since the first statement. A request that has only waited out a failover succeeds.
 func (d *DB) SettleAfter(ctx context.Context) (context.Context, func() error) {
 	before := d.History()
-	first := new(atomic.Int64)
+	ctx = OneHistory(ctx)
 
 	wait := func() error {
-		ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+		read := cmp.Or(HistoryOf(ctx), before)
+		ctx, cancel := context.WithTimeout(InHistory(ctx, read), settleTimeout)
 		defer cancel()
 		if err := d.Settle(ctx); err != nil {
 			return fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 		}
-
-		read := cmp.Or(History(first.Load()), before)
-		if read != 0 && read != d.History() {
-			return fmt.Errorf("%w: the database server or its timeline changed", ErrUnknownOutcome)
-		}
 		return nil
 	}
-	return context.WithValue(ctx, firstHistoryKey{}, first), wait
+	return ctx, wait
 }
 
 // gated is a transaction that has passed the version gate.

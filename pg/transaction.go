@@ -12,6 +12,7 @@ import (
 
 	"waggle/internal/lib/pgconnect"
 	"waggle/internal/lib/retry"
+	"waggle/pg/internal/lineage"
 )
 
 // contendedTries bounds how often a transaction is run again after a deadlock or a lock timeout.
@@ -111,7 +112,7 @@ func readAgain[T any](ctx context.Context, pool interface{ Config() *pgxpool.Con
 func connectionLost(err error) bool {
 	var refused *pgconn.PgError
 	switch {
-	case Unreachable(err):
+	case Unreachable(err), errors.Is(err, ErrHistoryChanged):
 		return false
 	case errors.As(err, &refused):
 		return refused.Code == "57P01" || refused.Code == "57P02" || refused.Code[:2] == "08" // the last one is a pooler's
@@ -123,7 +124,8 @@ func connectionLost(err error) bool {
 // Unreachable tells that an error means: no connection could be made, so nothing was sent.
 func Unreachable(err error) bool {
 	var unreachable *pgconn.ConnectError
-	return errors.As(err, &unreachable) || errors.Is(err, errUnprepared) || errors.Is(err, pgconnect.ErrConfig)
+	return errors.As(err, &unreachable) || errors.Is(err, errUnprepared) || errors.Is(err, pgconnect.ErrConfig) ||
+		errors.Is(err, lineage.ErrRestoring)
 }
 
 // errUnprepared says that a new connection ended before it could be used, as happens with each one to a pooler whose server is away.

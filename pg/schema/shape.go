@@ -107,6 +107,13 @@ func shapes() map[int]Shape {
 	return all
 }
 
+// TableNames returns the names of the tables after this build's last migration.
+func TableNames() []string {
+	all := shapes()
+	last := slices.Max(slices.Collect(maps.Keys(all)))
+	return slices.Sorted(maps.Keys(all[last]))
+}
+
 // Difference is one thing that is not as this build needs it.
 type Difference struct {
 	What string `json:"what"`

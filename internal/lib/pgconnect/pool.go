@@ -41,6 +41,9 @@ type PoolConfig struct {
 	Configure    func(*pgx.ConnConfig)
 	AfterConnect func(context.Context, *pgx.Conn) error
 	Tracer       Tracer
+	// Admit, if set, is asked before a request gets a connection. False closes the connection, and an error fails the
+	// request. With false alone, the request gets another connection.
+	Admit func(context.Context, *pgx.Conn) (keep bool, err error)
 	// DirectURL, if set, reaches the server past a pooler. It is used to tell a frozen server from a busy pooler.
 	DirectURL func() string
 	// Schema is what statements are rewritten for, whatever the URL names. The zero value rewrites nothing.
@@ -69,7 +72,7 @@ func newPool(ctx context.Context, group *Group, config PoolConfig) (*Pool, error
 	p.configure(settings.ConnConfig)
 	settings.MaxConns, settings.MinConns, settings.MinIdleConns = config.Size, 0, 0
 	settings.HealthCheckPeriod = healthCheck
-	settings.BeforeConnect, settings.AfterConnect, settings.PrepareConn = p.beforeConnect, p.afterConnect, reusable
+	settings.BeforeConnect, settings.AfterConnect, settings.PrepareConn = p.beforeConnect, p.afterConnect, p.prepareConn
 	if p.Pool, err = pgxpool.NewWithConfig(ctx, settings); err != nil {
 		return nil, fmt.Errorf("open pool: %w", err)
 	}
@@ -106,22 +109,29 @@ func (p *Pool) beforeConnect(_ context.Context, settings *pgx.ConnConfig) error 
 	return nil
 }
 
+func (p *Pool) prepareConn(ctx context.Context, conn *pgx.Conn) (bool, error) {
+	if keep := reusable(conn); !keep || p.config.Admit == nil {
+		return keep, nil
+	}
+	return p.config.Admit(ctx, conn)
+}
+
 // reusable retires aborted connections and read-only sessions. A session keeps the defaults that its role and database
 // had when it started, so only a new one sees that writes are allowed again.
-func reusable(_ context.Context, conn *pgx.Conn) (bool, error) {
+func reusable(conn *pgx.Conn) bool {
 	if socketOf(conn).aborted.Load() {
-		return false, nil
+		return false
 	}
 
 	session := conn.PgConn()
 	if session.ParameterStatus("default_transaction_read_only") != "on" {
-		return true, nil
+		return true
 	}
 	since, seen := session.CustomData()[readOnlySinceKey].(time.Time)
 	if !seen {
 		session.CustomData()[readOnlySinceKey] = time.Now()
 	}
-	return !seen || time.Since(since) < readOnlyLifetime, nil
+	return !seen || time.Since(since) < readOnlyLifetime
 }
 
 // open counts established connections.

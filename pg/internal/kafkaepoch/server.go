@@ -1,6 +1,8 @@
 package kafkaepoch
 
-// Identity is what a connection reports about its server. The texts are only compared.
+import "waggle/pg/internal/lineage"
+
+// Identity is what a connection reports about its server. The values are only compared.
 type Identity struct {
 	// System is the system identifier, which a server shares with its standbys and physical backups.
 	System string `json:"system"`
@@ -10,6 +12,8 @@ type Identity struct {
 	Statistics string `json:"statistics"`
 	// Start changes with every restart and, if there is a Timeline, with every crash recovery.
 	Start string `json:"start"`
+	// Copy tells a restored dump from its original on the same server.
+	lineage.Copy
 }
 
 // Server is a copy of the installation on a running server, as the table stores it.
@@ -17,18 +21,11 @@ type Server struct {
 	Identity
 	// Postmaster is the start time of the server's main process.
 	Postmaster string `json:"postmaster"`
-	// Database and Table are the OIDs of the database and of waggle.kafka_epoch. They tell a restored dump from its
-	// original on the same server. Table is zero if it does not exist.
-	Database int64 `json:"database"`
-	Table    int64 `json:"table"`
 }
 
 // continues reports whether s is known to have everything that could be read from the earlier server.
 func (s Server) continues(earlier Server) bool {
-	if s.System != earlier.System || s.Database != earlier.Database {
-		return false
-	}
-	if s.Table != earlier.Table && s.Table != 0 && earlier.Table != 0 {
+	if s.System != earlier.System || s.Copy != earlier.Copy {
 		return false
 	}
 

@@ -10,7 +10,7 @@ func TestWhichServersContinueAHistory(t *testing.T) {
 	t.Parallel()
 	stored := Server{
 		Identity:   Identity{System: "1", Timeline: "1", Statistics: "1", Start: "1"},
-		Postmaster: "1", Database: 1, Table: 1,
+		Postmaster: "1",
 	}
 	restart := func(s *Server) { s.Start, s.Postmaster = "2", "2" }
 	reset := func(s *Server) { s.Statistics = "2" }
@@ -28,7 +28,7 @@ func TestWhichServersContinueAHistory(t *testing.T) {
 		"dump on another server":    {steps(func(s *Server) { s.System = "2" }), false},
 		"copy of the database":      {steps(func(s *Server) { s.Database = 2 }), false},
 		"dump in the same database": {steps(func(s *Server) { s.Table = 2 }), false},
-		"migration of the table":    {steps(func(s *Server) { s.Table = 0 }), true},
+		"dump into the same tables": {steps(func(s *Server) { s.Writer = 2 }), false},
 		"role without WAL":          {steps(withoutWAL), true},
 		"restart without WAL":       {steps(restart, withoutWAL), false},
 		"reset without WAL":         {steps(reset, withoutWAL), false},

@@ -33,8 +33,7 @@ type querier interface {
 // locate completes an identity, and finds out whether the table can be used.
 func locate(ctx context.Context, conn *pgx.Conn, identity Identity) (*visit, error) {
 	reached := &visit{Server: Server{Identity: identity}}
-	err := conn.QueryRow(ctx, sql("locate"), once).
-		Scan(&reached.Postmaster, &reached.Database, &reached.Table, &reached.recorded)
+	err := conn.QueryRow(ctx, sql("locate"), once).Scan(&reached.Postmaster, &reached.recorded)
 	return reached, err
 }
 

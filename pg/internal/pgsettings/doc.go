@@ -5,6 +5,8 @@
 // There, each transaction starts with a preamble that applies the settings locally. The preamble is sent in the same write as the
 // first statement and its response is removed, so it costs no round trip and callers do not see it.
 //
+// [Fence] adds a statement to that preamble. A direct connection then gets a preamble too, with only that statement.
+//
 // A pooler is recognized by the process ID it announces at login, which is not that of the backend.
 //
 // Three settings stay inherited on purpose:

@@ -28,10 +28,21 @@ var statements = sqlfs.MustLoad(statementFiles)
 // sessionKey locates the *session in a connection's custom data.
 const sessionKey = "pgsettings"
 
-// session is the state of a connection behind a pooler. Direct connections have none.
+// session is the state of a connection.
 type session struct {
-	stream   *stream
+	stream *stream
+	// pooled says that transactions may run on different backends. Only then are the other fields used.
+	pooled   bool
 	settings []Setting
+	fence    string
+}
+
+// sessionOf returns the zero session for a connection that was opened without Configure.
+func sessionOf(conn *pgconn.PgConn) *session {
+	if s, configured := conn.CustomData()[sessionKey].(*session); configured {
+		return s
+	}
+	return &session{}
 }
 
 // streams maps a weak.Pointer[pgproto3.Frontend] to its *stream during login. The frontend is all that BuildFrontend and
@@ -71,9 +82,8 @@ func start(ctx context.Context, conn *pgconn.PgConn) error {
 	if err != nil {
 		return fmt.Errorf("read backend process ID: %w", err)
 	}
-	if lastValue(results) != strconv.FormatUint(uint64(conn.PID()), 10) {
-		conn.CustomData()[sessionKey] = &session{stream: found.(*stream)}
-	}
+	pooled := lastValue(results) != strconv.FormatUint(uint64(conn.PID()), 10)
+	conn.CustomData()[sessionKey] = &session{stream: found.(*stream), pooled: pooled}
 	return Add(ctx, conn, baseline)
 }
 
@@ -89,8 +99,8 @@ func lastValue(results []*pgconn.Result) string {
 
 // Add applies settings to all later transactions of conn, overriding earlier values. The connection must be idle.
 func Add(ctx context.Context, conn *pgconn.PgConn, settings []Setting) error {
-	s, pooled := conn.CustomData()[sessionKey].(*session)
-	if !pooled {
+	s := sessionOf(conn)
+	if !s.pooled {
 		if err := conn.Exec(ctx, statements.Text("isolation")+";"+applySQL(settings, false)).Close(); err != nil {
 			return fmt.Errorf("apply session settings: %w", err)
 		}
@@ -98,7 +108,40 @@ func Add(ctx context.Context, conn *pgconn.PgConn, settings []Setting) error {
 	}
 	// Overridden values stay in the list: a running transaction_timeout timer restarts only after being set to zero.
 	s.settings = append(s.settings, settings...)
-	p, err := newPreamble(statements.Text("isolation"), applySQL(s.settings, true))
+	return s.usePreamble()
+}
+
+// usePreamble makes the transactions of a pooled session start with its settings and its fence.
+func (s *session) usePreamble() error {
+	queries := []string{applySQL(s.settings, true)}
+	if s.fence != "" {
+		queries = append(queries, s.fence)
+	}
+
+	p, err := newPreamble(statements.Text("isolation"), queries...)
+	if err != nil {
+		return err
+	}
+	s.stream.use(p)
+	return nil
+}
+
+// fenceName is the name of a direct connection's prepared fence.
+const fenceName = "transaction_fence"
+
+// Fence makes all later transactions of conn start with a statement, at no round trip. If that fails, the request
+// fails with its error and runs nothing. The connection must be idle, and opened with Configure.
+func Fence(ctx context.Context, conn *pgconn.PgConn, statement string) error {
+	s := sessionOf(conn)
+	if s.pooled {
+		s.fence = statement
+		return s.usePreamble()
+	}
+
+	if _, err := conn.Prepare(ctx, fenceName, statement, nil); err != nil {
+		return fmt.Errorf("prepare the transaction fence: %w", err)
+	}
+	p, err := preparedPreamble(fenceName)
 	if err != nil {
 		return err
 	}
@@ -107,19 +150,16 @@ func Add(ctx context.Context, conn *pgconn.PgConn, settings []Setting) error {
 }
 
 // BehindPooler reports whether the transactions of conn may run on different backends.
-func BehindPooler(conn *pgconn.PgConn) bool {
-	_, pooled := conn.CustomData()[sessionKey].(*session)
-	return pooled
-}
+func BehindPooler(conn *pgconn.PgConn) bool { return sessionOf(conn).pooled }
 
 // UseSession switches conn to session settings once it has proved to keep its backend, as behind a session pooler.
 // A preamble would override the caller's own session settings and prevent CREATE INDEX CONCURRENTLY.
 func UseSession(ctx context.Context, conn *pgconn.PgConn) error {
-	s, pooled := conn.CustomData()[sessionKey].(*session)
-	if !pooled {
+	s := sessionOf(conn)
+	if !s.pooled {
 		return nil
 	}
-	delete(conn.CustomData(), sessionKey)
+	s.pooled = false
 	s.stream.use(nil)
 	return Add(ctx, conn, s.settings)
 }

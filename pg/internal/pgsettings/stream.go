@@ -5,11 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 	"sync/atomic"
-
-	"github.com/jackc/pgx/v5/pgproto3"
 )
 
 // Message types, from "Message Formats" in the PostgreSQL manual.
@@ -34,41 +30,8 @@ const (
 	statusIdle = 'I'
 )
 
-// preamble is the statements that start a transaction, encoded for both query protocols.
-type preamble struct {
-	statements       int32
-	simple, extended []byte
-}
-
-func newPreamble(statements ...string) (*preamble, error) {
-	p := &preamble{statements: int32(len(statements)), simple: []byte(strings.Join(statements, ";") + ";")}
-	for _, sql := range statements {
-		for _, message := range []pgproto3.FrontendMessage{&pgproto3.Parse{Query: sql}, &pgproto3.Bind{}, &pgproto3.Execute{}} {
-			var err error
-			if p.extended, err = message.Encode(p.extended); err != nil {
-				return nil, fmt.Errorf("encode transaction settings: %w", err)
-			}
-		}
-	}
-	return p, nil
-}
-
-// prepend returns request with the preamble in the same implicit transaction, which a BEGIN in the request continues.
-// It returns nil for a request that starts no statement.
-func (p *preamble) prepend(request []byte) []byte {
-	if len(request) < headerSize {
-		return nil
-	}
-	switch request[0] {
-	case msgParse, msgBind:
-		return slices.Concat(p.extended, request)
-	case msgQuery:
-		joined := slices.Concat(request[:headerSize], p.simple, request[headerSize:])
-		binary.BigEndian.PutUint32(joined[1:], binary.BigEndian.Uint32(request[1:])+uint32(len(p.simple)))
-		return joined
-	}
-	return nil
-}
+// maxCopied is the size of the largest request that is copied to share a write with its preamble.
+const maxCopied = 32 << 10
 
 // stream sits between a pgx frontend and its socket, and passes bytes through until it is given a preamble.
 // A transaction gets the preamble only if the previous one's ReadyForQuery has been read, so a pipeline must hold one transaction.
@@ -76,6 +39,7 @@ type stream struct {
 	r        io.Reader
 	w        io.Writer
 	preamble *preamble
+	joined   []byte // reused for a preamble and its request
 
 	idle    atomic.Bool  // the next request starts a transaction
 	pending atomic.Int32 // preamble statements that have not completed
@@ -99,12 +63,21 @@ func (s *stream) Write(request []byte) (int, error) {
 	if s.preamble == nil || !s.idle.Swap(false) {
 		return s.w.Write(request)
 	}
-	joined := s.preamble.prepend(request)
-	if joined == nil {
+	head, rest, hidden := s.preamble.prepend(request)
+	if head == nil {
 		return s.w.Write(request)
 	}
-	s.pending.Store(s.preamble.statements)
-	n, err := s.w.Write(joined)
+	s.pending.Store(hidden)
+
+	if len(rest) > maxCopied {
+		if _, err := s.w.Write(head); err != nil {
+			return 0, err
+		}
+		return s.w.Write(rest)
+	}
+
+	s.joined = append(append(s.joined[:0], head...), rest...)
+	n, err := s.w.Write(s.joined)
 	return min(n, len(request)), err // pgx takes zero to mean that nothing was sent
 }
 
