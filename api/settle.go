@@ -10,7 +10,7 @@ import (
 // Settler makes responses wait for the database's synchronous standbys. *pg.DB implements it.
 type Settler interface {
 	// SettleAfter returns a context for a request's statements, and a function that waits until the standbys have
-	// what those statements saw.
+	// what those statements saw. The statements fail instead of running on both sides of a restore or a failover.
 	SettleAfter(ctx context.Context) (context.Context, func() error)
 }
 
@@ -24,7 +24,8 @@ var selfSettling = []string{
 }
 
 // settleChanges makes a tenant's requests for a change wait for the standbys before they are answered. Their handlers
-// may find from a plain read that nothing is left to do.
+// may find from a plain read that nothing is left to do. Reads get the context too, because they pass row IDs from one
+// statement to the next.
 func (s *Server) settleChanges(r *route) {
 	covers := func(prefix string) bool { return strings.HasPrefix(r.pattern, prefix) }
 	if s.parts.Settler == nil || !r.scoped || slices.ContainsFunc(selfSettling, covers) {
@@ -32,12 +33,16 @@ func (s *Server) settleChanges(r *route) {
 	}
 
 	for method, handle := range r.methods {
-		if method == http.MethodGet || method == http.MethodHead {
-			continue
+		changes := method != http.MethodGet && method != http.MethodHead
+		if !changes && strings.HasPrefix(r.pattern, "/api/v1/pop") {
+			continue // the broker sees to it
 		}
 		r.methods[method] = func(x *exchange) {
 			ctx, settle := s.parts.Settler.SettleAfter(x.r.Context())
-			x.r, x.settle = x.r.WithContext(ctx), settle
+			x.r = x.r.WithContext(ctx)
+			if changes {
+				x.settle = settle
+			}
 			handle(x)
 		}
 	}

@@ -32,9 +32,32 @@ type ackSet struct {
 
 // Ack says what became of messages, set by set: sets are independent, and each is one offset commit on its cursor.
 func (b *Broker) Ack(ctx context.Context, tenant uuid.UUID, group string, items []AckItem) []AckResult {
-	results := make([]AckResult, len(items))
 	ctx = context.WithoutCancel(ctx)
 	group = storableText(group)
+	results := b.ackInCurrentHistory(ctx, tenant, group, items)
+
+	// Nothing was sent for the items that met a new history of the database.
+	var again []AckItem
+	var indexes []int
+	for i := range results {
+		if results[i].Cause == pg.ErrHistoryChanged {
+			again = append(again, items[i])
+			indexes = append(indexes, i)
+		}
+	}
+	if len(again) > 0 {
+		for k, result := range b.ackInCurrentHistory(ctx, tenant, group, again) {
+			results[indexes[k]] = result
+		}
+	}
+
+	b.metrics.acked(results)
+	return results
+}
+
+func (b *Broker) ackInCurrentHistory(ctx context.Context, tenant uuid.UUID, group string, items []AckItem) []AckResult {
+	results := make([]AckResult, len(items))
+	ctx = pg.InHistory(ctx, b.db.CurrentHistory())
 	sets := b.ownedSets(ctx, tenant, items, results)
 	byPartition := b.ackMessageLeases(ctx, group, sets, items, results)
 	if slow := b.ackFromMemory(ctx, group, byPartition, items, results); len(slow) > 0 {
@@ -52,7 +75,6 @@ func (b *Broker) Ack(ctx context.Context, tenant uuid.UUID, group string, items 
 		s.queue.activity.acked(accepted, int64(len(s.indexes))-accepted)
 		b.touched.add(s.partitionID)
 	}
-	b.metrics.acked(results)
 	return results
 }
 
@@ -194,8 +216,11 @@ func (s *ackSet) parse(ids *wireid.Codec) string {
 
 // findOwners reads what is not remembered of the sets' partitions and queues, all of it at once.
 func (b *Broker) findOwners(ctx context.Context, sets []*ackSet) error {
-	if b.catalog.cachedOwners(sets) {
+	if len(sets) == 0 {
 		return nil
+	}
+	if b.catalog.cachedOwners(sets) {
+		return pg.Rely(ctx, sets[0].queue.history)
 	}
 	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
 	defer cancel()
@@ -480,7 +505,9 @@ func (b *Broker) Extend(ctx context.Context, tenant uuid.UUID, lease string, sec
 		return ExtendResult{}, nil
 	}
 	if group, ok := wireid.ParseGroupLease(id); ok {
-		return b.extendMessages(ctx, tenant, group, id, seconds)
+		return pg.Reloaded(ctx, b.db, func(ctx context.Context) (ExtendResult, error) {
+			return b.extendMessages(ctx, tenant, group, id, seconds)
+		})
 	}
 	cursor, ok := wireid.ParseLease(id)
 	if !ok {

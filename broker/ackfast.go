@@ -206,6 +206,7 @@ func (b *Broker) findOut(ctx context.Context, group string, lost []*fastAck, ite
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dbTimeout) // the commit may have taken all the time there was
 	defer cancel()
+	ctx = pg.InHistory(ctx, 0) // the server has confirmed the commit, so its rows are there even after a restart
 	queues, partitions := make([]int64, len(lost)), make([]int64, len(lost))
 	for i, j := range lost {
 		queues[i], partitions[i] = j.set.queue.id, j.set.partition.id

@@ -59,6 +59,13 @@ func newActivities(locking int) *activities {
 	return a
 }
 
+// forget drops the counts, which another history of the database might credit to other queues.
+func (a *activities) forget() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	clear(a.byQueue)
+}
+
 func (a *activities) of(queue int64) *activity {
 	a.mu.Lock()
 	defer a.mu.Unlock()

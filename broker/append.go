@@ -41,7 +41,7 @@ func (b *Broker) Append(ctx context.Context, request AppendRequest) error {
 	u.resolve = func(ctx context.Context) ([]*pushGroup, error) {
 		return b.resolveAccepted(ctx, request.Messages, results)
 	}
-	if err := u.run(ctx); err != nil {
+	if err := b.db.Reloading(ctx, u.run); err != nil {
 		return err
 	}
 	u.countPushes()
@@ -89,7 +89,6 @@ func (b *Broker) groupAccepted(ctx context.Context, messages []Accepted, results
 		partition string
 	}
 
-	epoch := b.catalog.epoch.Load()
 	pinned, err := b.pinnedQueues(ctx, messages)
 	if err != nil {
 		return nil, err
@@ -122,7 +121,7 @@ func (b *Broker) groupAccepted(ctx context.Context, messages []Accepted, results
 			byTarget[target{key, m.Partition}], byTenant[m.Tenant] = g, append(byTenant[m.Tenant], g)
 		}
 		if m.QueueID != 0 {
-			g.pushGroup.queue, g.epoch = pinned[key], epoch
+			g.pushGroup.queue = pinned[key]
 		}
 		g.requires.add(&m.PushItem)
 		if !m.HasTransactionID { // the ID does not encode a position, so acks find the record by its hash
@@ -151,7 +150,7 @@ func (p *part) dropRepeats() {
 // Check is Precheck with the queue's options loaded from the database.
 func (b *Broker) Check(ctx context.Context, tenant uuid.UUID, item *PushItem) error {
 	if storableName(item.Queue) && !b.config.Keys.CanSeal() {
-		if _, err := b.catalog.find(ctx, queueKey{tenant, item.Queue}); err != nil {
+		if _, err := b.catalog.find(pg.InHistory(ctx, 0), queueKey{tenant, item.Queue}); err != nil {
 			return err
 		}
 	}

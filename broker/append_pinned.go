@@ -150,9 +150,9 @@ func (b *Broker) ReservePartitions(ctx context.Context, q SQSQueue, names []stri
 		}
 	}
 
-	partitions, err := b.catalog.ensurePartitions(ctx, q.Tenant(), keys)
+	partitions, err := b.catalog.ensurePartitions(pg.InHistory(ctx, q.History()), q.Tenant(), keys)
 	if err != nil {
-		return err
+		return changedWithHistory(err)
 	}
 	if len(partitions) < len(keys) {
 		return ErrQueueChanged

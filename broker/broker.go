@@ -235,7 +235,7 @@ func (b *Broker) forget() {
 	for _, l := range b.lanes {
 		l.forget()
 	}
-	b.delivery.Invalidate()
+	b.activities.forget()
 	b.watch.forget()
 }
 

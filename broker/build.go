@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"go.uber.org/zap"
@@ -27,7 +28,6 @@ func (w *watch) build(s *readySet) {
 	}
 	for after, done := "", false; !done; {
 		asked := time.Now()
-		epoch := w.b.catalog.epoch.Load()
 		page, next, err := w.readPage(s, after)
 		if err != nil {
 			w.buildFailed(s, err)
@@ -35,7 +35,7 @@ func (w *watch) build(s *readySet) {
 		}
 		after = next
 		var again bool
-		if done, again = w.built(s, epoch, page, next == ""); again {
+		if done, again = w.built(s, page, next == ""); again {
 			after = ""
 		}
 		if !done {
@@ -52,7 +52,7 @@ func (w *watch) readPage(s *readySet, after string) ([]pg.Readiness, string, err
 	case <-w.b.ctx.Done():
 		return nil, "", context.Cause(w.b.ctx)
 	}
-	ctx, cancel := context.WithTimeout(w.b.ctx, pageTimeout)
+	ctx, cancel := w.contextOf(s, pageTimeout)
 	defer cancel()
 	return w.b.db.ReadyPage(ctx, s.key.queue, s.key.group, after, pg.ReadyPageSize)
 }
@@ -78,15 +78,16 @@ func (s *readySet) serving() bool {
 	return s.ready.Len()+len(s.claiming) > 0 || len(s.leased) > 0 && s.waiters() == 0
 }
 
-// built takes in a page that was read in the given epoch of the catalog. It reports whether the set is complete, or must be read again
-// from the beginning because cursors were moved meanwhile.
-func (w *watch) built(s *readySet, epoch int64, page []pg.Readiness, last bool) (done, again bool) {
+// built takes in a page. It reports whether the set is complete, or must be read again from the beginning because
+// cursors were moved meanwhile.
+func (w *watch) built(s *readySet, page []pg.Readiness, last bool) (done, again bool) {
 	w.mu.Lock()
 	for _, r := range page {
 		if s.gone {
 			break
 		}
-		e := s.entry(w.b.catalog.storePartition(epoch, pg.Partition{ID: r.Partition, Queue: s.key.queue, Name: r.Name}))
+		row := pg.Partition{ID: r.Partition, Queue: s.key.queue, Name: r.Name}
+		e := s.entry(w.b.catalog.storePartition(s.history, row))
 		switch {
 		case e.state != idle:
 		case r.LeaseRemaining > 0 && s.messages == nil:
@@ -114,10 +115,10 @@ func (w *watch) built(s *readySet, epoch int64, page []pg.Readiness, last bool) 
 func (w *watch) buildFailed(s *readySet, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.b.ctx.Err() == nil {
-		w.b.log.Warn("ready set not built", zap.String("code", "WG0418"), zap.String("queue", s.queue.name), zap.Error(err))
-	} else {
+	if w.b.ctx.Err() != nil {
 		err = errClosed
+	} else if !errors.Is(err, pg.ErrHistoryChanged) {
+		w.b.log.Warn("ready set not built", zap.String("code", "WG0418"), zap.String("queue", s.queue.name), zap.Error(err))
 	}
 	w.remove(s, unavailable(err))
 	s.closeBuilt()

@@ -78,7 +78,8 @@ const bundleTries = 12
 // bundleRetry spaces the attempts of a bundle under contention. The delays add up to about 370 ms.
 var bundleRetry = retry.Policy{Initial: 7 * time.Millisecond, Max: 40 * time.Millisecond, Jitter: 0.3}
 
-// run tries until the bundle is committed or given up, and publishes it.
+// run tries until the bundle is committed or given up, and publishes it. The context must be bound to a history. After
+// pg.ErrHistoryChanged, it may be called again in the new one.
 func (u *bundle) run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*dbTimeout)
 	defer cancel()
@@ -171,7 +172,7 @@ func (u *bundle) send(ctx context.Context, work *pg.Bundle, held bool) error {
 }
 
 func (u *bundle) once(ctx context.Context, held bool) error {
-	if now := u.b.db.History(); u.learned == nil || u.history != now {
+	if now := pg.HistoryOf(ctx); u.learned == nil || u.history != now {
 		u.learned, u.history = map[int64]*learned{}, now
 	}
 	if err := u.refresh(ctx); err != nil {
@@ -225,11 +226,18 @@ func (u *bundle) bodyOf(p *part, s *segment.Builder) ([]byte, error) {
 
 // resolvePushes finds or creates the queues and partitions of pushes.
 func (u *bundle) resolvePushes(ctx context.Context) ([]*pushGroup, error) {
+	for _, g := range u.pushes {
+		g.cause = fault.Cause{} // of an earlier attempt
+	}
+
 	ready := u.b.resolveGroups(ctx, u.tenant, slices.Clone(u.pushes))
 	if len(ready) != len(u.pushes) {
 		cause := firstCause(u.pushes)
 		if cause == errReroute {
 			return nil, errAgain
+		}
+		if cause == pg.ErrHistoryChanged {
+			return nil, cause
 		}
 		return nil, &Rollback{Reason: ReasonDatabase, Text: "cannot push to a queue or partition: " + cause.Error(), Cause: cause}
 	}
@@ -303,9 +311,6 @@ func (u *bundle) confirm(ctx context.Context) error {
 	versions, err := u.b.catalog.storedVersions(ctx, ids)
 	if err != nil {
 		return err
-	}
-	if u.b.db.History() != u.history {
-		return errAgain
 	}
 	for _, p := range u.parts {
 		if len(p.duplicates) == 0 {
@@ -461,6 +466,8 @@ func (u *bundle) failure(err error) error {
 		return &Rollback{Reason: ReasonDatabase, Text: closed.ClientText(), Cause: CauseOf(err)}
 	case CauseOf(err).Reason == fault.MigrationRequired:
 		return &Rollback{Reason: ReasonDatabase, Text: err.Error(), Cause: CauseOf(err)}
+	case errors.Is(err, pg.ErrHistoryChanged) && !errors.Is(err, pg.ErrUnknownOutcome):
+		return Unavailable(err)
 	case pg.Unreachable(err), errors.Is(err, errUnchecked), errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, pg.ErrUnknownOutcome):
 		return Unavailable(err)
 	}

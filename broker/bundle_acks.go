@@ -121,7 +121,7 @@ func (u *bundle) peek(ctx context.Context) error {
 			case s.seen.ID == 0:
 				return rejected(errNoConsumer)
 			case pg.TracksMessages(s.seen.Group):
-				s.messages = &delivery.GroupRef{ID: s.seen.Group, Queue: s.queue.id, Name: s.group}
+				s.messages = &delivery.GroupRef{ID: s.seen.Group, Queue: s.queue.id, Name: s.group, History: u.history}
 				continue
 			case found[i].offsets != nil:
 				s.offsets = s.resolved(u.acks, found[i].offsets)

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -24,6 +23,7 @@ type queueKey struct {
 // queue is one version of a queue row; it is never changed.
 type queue struct {
 	queueKey
+	history   pg.History // in which the row was read
 	id        int64
 	wire      uuid.UUID
 	namespace string
@@ -39,11 +39,12 @@ type queue struct {
 
 // partition is a partition row and, for its lane alone, what is known of its log.
 type partition struct {
-	id    int64
-	queue int64
-	name  string
-	wire  uuid.UUID
-	lane  *lane
+	history pg.History // in which the row was read
+	id      int64
+	queue   int64
+	name    string
+	wire    uuid.UUID
+	lane    *lane
 	// packer is used by whoever appends.
 	packer segment.Packer
 
@@ -63,11 +64,11 @@ type partitionKey struct {
 
 // catalog remembers queues and partitions. It never answers that something does not exist: that takes a look at the
 // database.
+//
+// It holds rows of the database's current history only, because another one may have given their IDs to others. Methods
+// that take a context return rows of the history that it is bound to, or pg.ErrHistoryChanged (see pg.Rely).
 type catalog struct {
 	b *Broker
-	// epoch counts the histories of the database. Another one may have given the ids of rows to others: what is learned of them belongs
-	// to the epoch that was read before.
-	epoch atomic.Int64
 
 	mu         sync.RWMutex // guards everything below
 	queues     map[queueKey]*queueSlot
@@ -97,7 +98,6 @@ func newCatalog(b *Broker) *catalog {
 func (c *catalog) forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.epoch.Add(1)
 	c.forgetQueues()
 	c.forgetPartitions()
 }
@@ -155,16 +155,21 @@ func (c *catalog) drop(key queueKey) {
 func (c *catalog) outdated(q *queue) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if slot := c.queues[q.queueKey]; slot != nil && slot.queue != nil && slot.queue.id == q.id && slot.queue.version <= q.version {
+	if known := c.byID[q.id]; q.sameRow(known) && known.version <= q.version {
 		c.drop(q.queueKey)
 	}
+}
+
+// sameRow reports whether other, which may be nil, is a version of the same row.
+func (q *queue) sameRow(other *queue) bool {
+	return other != nil && other.id == q.id && other.history == q.history
 }
 
 // newest is what is remembered of the queue now, at least what the caller knows of it.
 func (c *catalog) newest(q *queue) *queue {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if known := c.byID[q.id]; known != nil && known.version > q.version {
+	if known := c.byID[q.id]; q.sameRow(known) && known.version > q.version {
 		return known
 	}
 	return q
@@ -181,7 +186,8 @@ func (c *catalog) invalidateName(name string) {
 }
 
 // store keeps a row unless its slot was invalidated after the given generation was read, or holds something newer.
-func (c *catalog) store(row pg.Queue, generation uint64) *queue {
+// history is the one in which the row was read.
+func (c *catalog) store(history pg.History, row pg.Queue, generation uint64) *queue {
 	options, err := parseOptions(row.Options)
 	if err != nil {
 		c.b.log.Warn("queue options unreadable, defaults used", zap.String("code", "WG0410"), zap.String("queue", row.Name), zap.Error(err))
@@ -189,13 +195,16 @@ func (c *catalog) store(row pg.Queue, generation uint64) *queue {
 	q := &queue{
 		queueKey: queueKey{row.Tenant, row.Name}, id: row.ID, wire: c.b.ids.Queue(row.ID), namespace: row.Namespace,
 		task: row.Task, options: options, version: row.Version, format: row.WriteFormat, made: row.Made, activity: c.b.activities.of(row.ID),
-		groupLimits: parseGroupLimits(row.Options),
+		groupLimits: parseGroupLimits(row.Options), history: history,
 	}
 	if options.everCompacted {
 		c.b.tail.MarkCompacted(row.ID)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if !c.b.db.IsCurrent(history) {
+		return q
+	}
 	slot := c.queues[q.queueKey]
 	if slot == nil {
 		if len(c.queues) >= maxCatalog {
@@ -228,24 +237,29 @@ func (c *catalog) store(row pg.Queue, generation uint64) *queue {
 // find reads the queue's row unless it is remembered; nil when there is none.
 func (c *catalog) find(ctx context.Context, key queueKey) (*queue, error) {
 	if q := c.cached(key); q != nil {
-		return q, nil
+		return q, pg.Rely(ctx, q.history)
 	}
+	ctx = pg.OneHistory(ctx)
 	generation := c.generation(key)
 	rows, err := c.b.db.FindQueues(ctx, []pg.QueueName{{Tenant: key.tenant, Name: key.name}})
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
-	return c.store(rows[0], generation), nil
+	return c.store(pg.HistoryOf(ctx), rows[0], generation), nil
 }
 
 // ensure returns the queues of the keys, which are of one tenant, making those that are missing. With ErrLimit it
 // returns those that there are.
 func (c *catalog) ensure(ctx context.Context, keys []queueKey) (map[queueKey]*queue, error) {
+	ctx = pg.OneHistory(ctx)
 	out := make(map[queueKey]*queue, len(keys))
 	generations := map[queueKey]uint64{}
 	var names []pg.QueueName
 	for _, key := range keys {
 		if q := c.cached(key); q != nil {
+			if err := pg.Rely(ctx, q.history); err != nil {
+				return nil, err
+			}
 			out[key] = q
 		} else if _, asked := generations[key]; !asked {
 			generations[key] = c.generation(key)
@@ -258,7 +272,7 @@ func (c *catalog) ensure(ctx context.Context, keys []queueKey) (map[queueKey]*qu
 	keep := func(rows []pg.Queue) {
 		for _, row := range rows {
 			key := queueKey{row.Tenant, row.Name}
-			out[key] = c.store(row, generations[key])
+			out[key] = c.store(pg.HistoryOf(ctx), row, generations[key])
 		}
 	}
 	found, err := c.b.db.FindQueues(ctx, names)
@@ -314,6 +328,11 @@ func (c *catalog) queuesByID(ctx context.Context, ids []int64) (map[int64]*queue
 		}
 	}
 	c.mu.RUnlock()
+	for _, q := range out {
+		if err := pg.Rely(ctx, q.history); err != nil {
+			return nil, err
+		}
+	}
 	if len(missing) == 0 {
 		return out, nil
 	}
@@ -334,6 +353,7 @@ func (c *catalog) reload(ctx context.Context, id int64) (*queue, error) {
 }
 
 func (c *catalog) readByID(ctx context.Context, ids []int64) (map[int64]*queue, error) {
+	ctx = pg.OneHistory(ctx)
 	before := c.lastGeneration()
 	rows, err := c.b.db.QueuesByID(ctx, ids)
 	if err != nil {
@@ -341,7 +361,7 @@ func (c *catalog) readByID(ctx context.Context, ids []int64) (map[int64]*queue, 
 	}
 	out := make(map[int64]*queue, len(rows))
 	for _, row := range rows {
-		out[row.ID] = c.storeFound(row, before)
+		out[row.ID] = c.storeFound(pg.HistoryOf(ctx), row, before)
 	}
 	return out, nil
 }
@@ -354,12 +374,12 @@ func (c *catalog) lastGeneration() uint64 {
 }
 
 // storeFound is store for a row whose name was not known before the read: it is kept if its slot was not invalidated since.
-func (c *catalog) storeFound(row pg.Queue, before uint64) *queue {
+func (c *catalog) storeFound(history pg.History, row pg.Queue, before uint64) *queue {
 	generation := c.generation(queueKey{row.Tenant, row.Name})
 	if generation > before {
 		generation = 0
 	}
-	return c.store(row, generation)
+	return c.store(history, row, generation)
 }
 
 func (c *catalog) counts() (queues, partitions int) {

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"waggle/pg"
 )
 
 // ChangedEntry asks which partitions of a queue were written to at or after Since, by name, after the one named After.
@@ -40,7 +42,7 @@ type Changes struct {
 
 // Changed reads the safe point first, so that it bounds what the reads after it may have missed.
 func (b *Broker) Changed(ctx context.Context, tenant uuid.UUID, entries []ChangedEntry) (Changes, error) {
-	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), dbTimeout)
 	defer cancel()
 	safe, age, err := b.db.SafePointAge(ctx)
 	if err != nil {

@@ -226,7 +226,7 @@ func (w *watch) claimFailed(j *claimJob, err error) {
 
 // seed gives the group cursors in partitions that are newer than its registration, or that it pins.
 func (w *watch) seed(j *claimJob, entries []*readyEntry) {
-	ctx, cancel := context.WithTimeout(w.b.ctx, dbTimeout)
+	ctx, cancel := w.contextOf(j.set, dbTimeout)
 	defer cancel()
 	ids := make([]int64, len(entries))
 	for i, e := range entries {
@@ -286,7 +286,7 @@ func (w *watch) unblock(entries []*readyEntry, err error) {
 
 // refresh reads the set's queue again after a claim found that it had changed.
 func (w *watch) refresh(s *readySet) {
-	ctx, cancel := context.WithTimeout(w.b.ctx, dbTimeout)
+	ctx, cancel := w.contextOf(s, dbTimeout)
 	defer cancel()
 	q, err := w.b.catalog.reload(ctx, s.key.queue)
 	w.mu.Lock()

@@ -25,6 +25,7 @@ func (b *Broker) Configure(ctx context.Context, req ConfigureRequest) (Configure
 	if err := b.admitConfigured(ctx, key); err != nil {
 		return ConfigureAnswer{}, unreachable(err)
 	}
+	ctx = pg.OneHistory(ctx)
 	fresh := newQueue(key)
 	fresh.Namespace, fresh.Task = "", ""
 	var ignored []string
@@ -56,7 +57,7 @@ func (b *Broker) Configure(ctx context.Context, req ConfigureRequest) (Configure
 		return ConfigureAnswer{}, unreachable(err)
 	}
 	b.catalog.invalidate(key)
-	q := b.catalog.store(row, b.catalog.generation(key))
+	q := b.catalog.store(pg.HistoryOf(ctx), row, b.catalog.generation(key))
 	b.watch.reconfigured(&req.Tenant, req.Queue)
 	b.hints.Invalidate(req.Tenant, req.Queue, row.Version)
 	return ConfigureAnswer{
@@ -101,7 +102,7 @@ func (b *Broker) admitOptions(ctx context.Context, sent map[string]any) error {
 
 // admitConfigured counts a queue that a configure is about to make.
 func (b *Broker) admitConfigured(ctx context.Context, key queueKey) error {
-	q, err := b.catalog.find(ctx, key)
+	q, err := b.catalog.find(pg.InHistory(ctx, 0), key) // the caller does not rely on the row
 	if err != nil || q != nil {
 		return err
 	}
@@ -111,6 +112,7 @@ func (b *Broker) admitConfigured(ctx context.Context, key queueKey) error {
 // DeleteQueue removes a queue with all it holds; its segments are purged later. Dead letters go first and in batches, because
 // what comes then locks the queue, its partitions and their cursors: a failure leaves the queue, with fewer of them.
 func (b *Broker) DeleteQueue(ctx context.Context, tenant uuid.UUID, name string) (existed bool, err error) {
+	ctx = pg.OneHistory(ctx)
 	if !storableName(name) {
 		return false, nil
 	}

@@ -30,8 +30,9 @@ var errRegistering = Unavailable(errors.New("the group is still being registered
 // again; all who come meanwhile wait for the same.
 func (b *Broker) register(ctx context.Context, q *queue, req PopRequest) (pg.Group, error) {
 	start, conflates := b.start(req, req.Pinned), req.conflates()
-	done := b.registering.DoChan(fmt.Sprint(q.id, conflates, req.mode(), ":", req.Group), func() (any, error) {
-		ctx, cancel := context.WithTimeout(b.ctx, registerTimeout)
+	key := fmt.Sprint(q.history, q.id, conflates, req.mode(), ":", req.Group)
+	done := b.registering.DoChan(key, func() (any, error) {
+		ctx, cancel := context.WithTimeout(pg.InHistory(b.ctx, q.history), registerTimeout)
 		defer cancel()
 		asked, at, known := time.Now(), time.UnixMicro(b.clock.micros()), b.clock.reading.Load() != nil
 		var group pg.Group

@@ -34,6 +34,10 @@ func (b *Broker) replayQueue(ctx context.Context, tenant uuid.UUID, letter *pg.L
 
 // Reject stores a dead letter for a message that never entered the log. Repeating it with the same transaction ID stores no second one.
 func (b *Broker) Reject(ctx context.Context, tenant uuid.UUID, item PushItem, group, cause string) error {
+	return b.db.Reloading(ctx, func(ctx context.Context) error { return b.reject(ctx, tenant, item, group, cause) })
+}
+
+func (b *Broker) reject(ctx context.Context, tenant uuid.UUID, item PushItem, group, cause string) error {
 	// No append checks the queue's version here, so the cached options could miss that encryption has been enabled.
 	b.catalog.invalidate(queueKey{tenant, item.Queue})
 	groups, err := b.resolveAccepted(ctx, []Accepted{{PushItem: item, Tenant: tenant}}, make([]PushResult, 1))

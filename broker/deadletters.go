@@ -13,7 +13,7 @@ const deadLetterBatch = 10_000
 
 // DeleteMessage removes the dead letters of a message and counts them. What stands in the log cannot be removed.
 func (b *Broker) DeleteMessage(ctx context.Context, tenant uuid.UUID, partitionID, transactionID string) (letters int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), dbTimeout)
 	defer cancel()
 	wire, err := uuid.Parse(partitionID)
 	if err != nil {
@@ -34,6 +34,7 @@ func (b *Broker) DeleteMessage(ctx context.Context, tenant uuid.UUID, partitionI
 // DeleteDeadLetters removes the dead letters of a queue, of one group where it is given, and counts them. It is done in
 // batches: what a failure leaves is there for the next call.
 func (b *Broker) DeleteDeadLetters(ctx context.Context, tenant uuid.UUID, queue string, group *string) (letters int64, err error) {
+	ctx = pg.OneHistory(ctx)
 	if !storableName(queue) {
 		return 0, nil
 	}

@@ -48,7 +48,7 @@ func (b *Broker) discover(ctx context.Context, call *popCall) ([]*readySet, erro
 	var sets []*readySet
 	var slow func() (*readySet, error)
 	for _, row := range rows {
-		q, req := b.catalog.storeFound(row.Queue, before), call.req
+		q, req := b.catalog.storeFound(pg.HistoryOf(ctx), row.Queue, before), call.req
 		if q.made.After(call.arrived) {
 			b.startBefore(&req)
 		}

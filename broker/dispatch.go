@@ -300,7 +300,7 @@ func (w *watch) handOff(q *queue, p *partition, records int) []*claimJob {
 		return nil
 	}
 	var jobs []*claimJob
-	for _, s := range w.byQueue[q.id] {
+	for _, s := range w.setsOf(q.history, q.id) {
 		e := s.entry(p)
 		if e.state != idle && e.state != ready && e.state != suspect {
 			continue

@@ -131,11 +131,11 @@ func TestAPartitionMadeAnewKeepsItsName(t *testing.T) {
 	t.Parallel()
 	c := newBundle(t, 1).brokers[0].catalog
 	key := partitionKey{1, "u"}
-	old := c.storePartition(c.epoch.Load(), pg.Partition{ID: 7, Queue: 1, Name: "u"})
-	again := c.storePartition(c.epoch.Load(), pg.Partition{ID: 9, Queue: 1, Name: "u"})
+	old := c.storePartition(0, pg.Partition{ID: 7, Queue: 1, Name: "u"})
+	again := c.storePartition(0, pg.Partition{ID: 9, Queue: 1, Name: "u"})
 	c.dropPartition(old)
 	require.Same(t, again, c.cachedPartition(key))
-	require.Same(t, again, c.storePartition(c.epoch.Load(), pg.Partition{ID: 9, Queue: 1, Name: "u"}))
+	require.Same(t, again, c.storePartition(0, pg.Partition{ID: 9, Queue: 1, Name: "u"}))
 }
 
 func TestSetsForgetWhatLongStoodStill(t *testing.T) {

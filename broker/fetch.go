@@ -165,13 +165,12 @@ func enough(answers []Fetched, bytes int) bool {
 // for the same offset forever. It moves the offsets of empty entries, so that a long poll passes such records once.
 func (b *Broker) fetchPastRemoved(ctx context.Context, req FetchRequest) ([]Fetched, error) {
 	for round := 1; ; round++ {
-		history := b.db.History()
-		answers, err := b.fetchOnce(ctx, req)
+		answers, err := b.fetchOnce(pg.InHistory(ctx, 0), req)
+		if errors.Is(err, pg.ErrHistoryChanged) {
+			continue
+		}
 		if err != nil {
 			return nil, err
-		}
-		if history != b.db.History() { // IDs and offsets that one server has confirmed mean nothing on the next
-			continue
 		}
 
 		found, more := false, false

@@ -56,7 +56,7 @@ func (f *flight) takeAcks(waiting []*ackJob) []*ackJob {
 // prepare turns groups into segments and asks for claims that can ride along. Partitions whose ids must first be
 // looked up leave the flight.
 func (f *flight) prepare() {
-	f.flush.History = f.l.b.db.History() // before anything that was learned from it is looked at: it may be forgotten at any time
+	f.flush.History = f.l.b.db.CurrentHistory()
 	f.dropGone()
 	f.placeMoved()
 	f.l.hear()
@@ -127,10 +127,9 @@ func (f *flight) dropGone() {
 // placeMoved sends away groups that have waited since the database had another history, to find their queues and partitions again: the
 // ids of the rows that they know may be those of others now.
 func (f *flight) placeMoved() {
-	epoch := f.l.b.catalog.epoch.Load()
 	var moved []*pushGroup
 	f.groups = slices.DeleteFunc(f.groups, func(g *pushGroup) bool {
-		if g.epoch == epoch {
+		if g.queue.history == f.flush.History && g.partition.history == f.flush.History {
 			return false
 		}
 		g.partition.fresh = false // the window that was made for the group may go

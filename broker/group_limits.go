@@ -120,7 +120,7 @@ func (w *watch) admit(s *readySet, c *popCall) bool {
 }
 
 func (w *watch) readRate(s *readySet, gap time.Duration) {
-	ctx, cancel := context.WithTimeout(w.b.ctx, dbTimeout)
+	ctx, cancel := w.contextOf(s, dbTimeout)
 	defer cancel()
 	_ = retry.Sleep(ctx, gap) // the read reports a cancellation
 

@@ -105,7 +105,7 @@ var ErrDeliveryChange = pg.ErrDeliveryChange
 // ConfigureGroup merges the settings and returns all of them. They apply to the next pop on every broker. Its errors
 // include *InvalidOptionError, *InvalidFilterError, ErrDeliveryChange, ErrLimit and pg.ErrNotFinalized.
 func (b *Broker) ConfigureGroup(ctx context.Context, req ConfigureGroupRequest) (GroupSettings, error) {
-	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), registerTimeout)
 	defer cancel()
 
 	req.Group = cmp.Or(req.Group, QueueMode)
@@ -256,7 +256,7 @@ func (d Delivery) valid() bool { return d == PerPartition || d == PerKey || d ==
 
 // GroupSettings returns ErrNotFound if the queue or the group does not exist. The group is empty for queue mode.
 func (b *Broker) GroupSettings(ctx context.Context, tenant uuid.UUID, queue, group string) (GroupSettings, error) {
-	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), dbTimeout)
 	defer cancel()
 
 	_, found, err := b.findGroup(ctx, tenant, queue, cmp.Or(group, QueueMode))

@@ -35,7 +35,7 @@ const groupTimeout = time.Minute
 // from then on, because the cursor's row no longer has the lease. A group that never popped gets its cursors by this,
 // and keeps them when its first pop registers it.
 func (b *Broker) Seek(ctx context.Context, req SeekRequest) (cursors int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, groupTimeout)
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), groupTimeout)
 	defer cancel()
 	if req.Group == "" {
 		req.Group = QueueMode
@@ -89,7 +89,7 @@ type GroupDeletion struct {
 // DeleteGroup removes where the group stands, in one queue or in all of the tenant's, and with registration set also
 // what its first pop fixed. A group that there is not is no error. Each queue is a transaction of its own.
 func (b *Broker) DeleteGroup(ctx context.Context, tenant uuid.UUID, group string, queue *string, registration bool) (out GroupDeletion, err error) {
-	ctx, cancel := context.WithTimeout(ctx, groupTimeout)
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), groupTimeout)
 	defer cancel()
 	if !storableName(group) || queue != nil && !storableName(*queue) {
 		return out, nil
@@ -129,7 +129,7 @@ func (b *Broker) Resubscribe(ctx context.Context, tenant uuid.UUID, group string
 
 // unreachable marks an error that means: no connection to the database could be had.
 func unreachable(err error) error {
-	if pg.Unreachable(err) {
+	if pg.Unreachable(err) || errors.Is(err, pg.ErrHistoryChanged) && !errors.Is(err, pg.ErrUnknownOutcome) {
 		return Unavailable(err)
 	}
 	return err

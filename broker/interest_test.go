@@ -120,7 +120,7 @@ func TestLeasesReadBeforeAnAnnouncementAreDoubted(t *testing.T) {
 		if announced {
 			b.InterestAnnounced()
 		}
-		done, _ := b.watch.built(s, b.catalog.epoch.Load(), []pg.Readiness{{Partition: 1, Name: "p", LeaseRemaining: time.Hour}}, true)
+		done, _ := b.watch.built(s, []pg.Readiness{{Partition: 1, Name: "p", LeaseRemaining: time.Hour}}, true)
 		require.True(t, done)
 		state := leased
 		if announced {

@@ -99,7 +99,10 @@ func (b *Broker) route(ctx context.Context, tenant uuid.UUID, items []PushItem) 
 		format := item.Metadata.Format()
 		if q == nil || q.name != item.Queue || !q.takesMetadata(format, item.ByKey) {
 			var err error
-			if q, err = b.metadataQueue(ctx, queueKey{tenant, item.Queue}, format, item.ByKey); err != nil {
+			q, err = pg.Reloaded(ctx, b.db, func(ctx context.Context) (*queue, error) {
+				return b.metadataQueue(ctx, queueKey{tenant, item.Queue}, format, item.ByKey)
+			})
+			if err != nil {
 				refused[item.Queue] = err
 				continue
 			}

@@ -569,19 +569,19 @@ func TestAReadFromBeforeAnInvalidationIsNotKept(t *testing.T) {
 	row := pg.Queue{ID: 7, Tenant: key.tenant, Name: key.name, Options: []byte("{}"), Version: 1, WriteFormat: 1}
 	before := c.generation(key)
 	c.invalidate(key)
-	require.NotNil(t, c.store(row, before), "it still serves who read it")
+	require.NotNil(t, c.store(0, row, before), "it still serves who read it")
 	require.Nil(t, c.cached(key))
-	c.store(row, c.generation(key))
+	c.store(0, row, c.generation(key))
 	require.NotNil(t, c.cached(key))
 	before = c.generation(key)
 	c.invalidate(key)
-	c.store(row, before)
+	c.store(0, row, before)
 	require.Nil(t, c.cached(key))
 	row.Version = 5
-	c.store(row, c.generation(key))
+	c.store(0, row, c.generation(key))
 	older := row
 	older.Version = 4
-	c.store(older, c.generation(key))
+	c.store(0, older, c.generation(key))
 	require.Equal(t, int64(5), c.cached(key).version)
 	c.outdated(&queue{queueKey: key, id: 7, version: 4})
 	require.NotNil(t, c.cached(key), "what is remembered is newer")

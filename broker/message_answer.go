@@ -69,8 +69,14 @@ func messagePart(q *queue, p *partition, run []delivery.Delivered) PopPart {
 func (b *Broker) releaseLease(group delivery.GroupRef, lease uuid.UUID) {
 	b.metrics.givenBack.Inc()
 	b.spawn(func() {
-		err := b.insist(b.activities.of(group.Queue), func(context.Context) error {
-			err := b.delivery.Group(group).Release(lease)
+		err := b.insist(b.activities.of(group.Queue), func(ctx context.Context) error {
+			// In another history the ID may be another group's, but that cannot hold the lease.
+			current, err := b.delivery.Find(ctx, group.ID)
+			if current == nil {
+				return err
+			}
+
+			err = current.Release(lease)
 			if errors.Is(err, pg.ErrNoGroup) {
 				return nil
 			}

@@ -261,7 +261,8 @@ func (w *watch) messageJob(s *readySet, c *popCall, pinned *partition) *claimJob
 		claim.Partitions = c.req.Partitions
 	}
 
-	group := w.b.delivery.Group(delivery.GroupRef{ID: s.key.group, Queue: s.key.queue, Name: s.name})
+	ref := delivery.GroupRef{ID: s.key.group, Queue: s.key.queue, Name: s.name, History: s.history}
+	group := w.b.delivery.Group(ref)
 	return &claimJob{
 		call: c, set: s, queue: s.queue, leased: !c.req.AutoAck,
 		messages: &messageClaim{group: group, claim: claim, seq: w.seq},
@@ -354,7 +355,7 @@ func (w *watch) messageClaimFailed(j *claimJob, err error) {
 func (w *watch) roundEnded(event *delivery.Event) {
 	w.mu.Lock()
 	s := w.sets[setKey{event.Group.Queue, event.Group.ID}]
-	if s == nil {
+	if s == nil || s.history != event.Group.History {
 		w.mu.Unlock()
 		return
 	}

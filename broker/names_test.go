@@ -62,8 +62,8 @@ func newCrowd(t testing.TB, tenants, names int) *crowd {
 
 func (c *crowd) hold(key queueKey, id int64) {
 	row := pg.Queue{ID: id, Tenant: key.tenant, Name: key.name, Options: []byte("{}"), Version: 1, WriteFormat: 1}
-	q := c.catalog.store(row, c.catalog.generation(key))
-	c.catalog.storePartition(c.catalog.epoch.Load(), pg.Partition{ID: id, Queue: id, Name: "p"})
+	q := c.catalog.store(0, row, c.catalog.generation(key))
+	c.catalog.storePartition(0, pg.Partition{ID: id, Queue: id, Name: "p"})
 	c.watch.mu.Lock()
 	defer c.watch.mu.Unlock()
 	c.watch.add(q, QueueMode, pg.Group{ID: id})
@@ -90,7 +90,7 @@ func (c *crowd) forgotten() (count int) {
 		if c.catalog.cached(s.queue.queueKey) == nil {
 			count++
 			row := pg.Queue{ID: s.queue.id, Tenant: s.queue.tenant, Name: s.queue.name, Options: []byte("{}"), Version: 1, WriteFormat: 1}
-			c.catalog.store(row, c.catalog.generation(s.queue.queueKey))
+			c.catalog.store(0, row, c.catalog.generation(s.queue.queueKey))
 		}
 	}
 	return count

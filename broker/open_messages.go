@@ -37,7 +37,7 @@ func (b *Broker) DeadLetterOpenMessage(ctx context.Context, ref OpenMessageRef) 
 }
 
 func (b *Broker) ackOpenMessage(ctx context.Context, ref OpenMessageRef, ack delivery.Ack) error {
-	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), dbTimeout)
 	defer cancel()
 
 	name := cmp.Or(ref.Group, QueueMode)
@@ -58,7 +58,8 @@ func (b *Broker) ackOpenMessage(ctx context.Context, ref OpenMessageRef, ack del
 
 	ack.Partition = partitions[0].ID
 	ack.Offset = ref.Offset
-	results, err := b.delivery.Group(delivery.GroupRef{ID: group.ID, Queue: queue, Name: name}).Ack([]delivery.Ack{ack})
+	owner := delivery.GroupRef{ID: group.ID, Queue: queue, Name: name, History: pg.HistoryOf(ctx)}
+	results, err := b.delivery.Group(owner).Ack([]delivery.Ack{ack})
 	if errors.Is(err, pg.ErrNoGroup) {
 		return ErrNotFound
 	}

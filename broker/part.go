@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -224,7 +225,10 @@ func (l *lane) confirm(parts []*part) {
 	for i, p := range parts {
 		ids[i] = p.queue.id
 	}
-	versions, err := l.b.catalog.storedVersions(ctx, ids)
+	versions, err := l.b.catalog.storedVersions(pg.InHistory(ctx, parts[0].queue.history), ids)
+	if errors.Is(err, pg.ErrHistoryChanged) {
+		versions, err = nil, nil // as if the queues were gone
+	}
 	if err != nil {
 		l.b.log.Error("push failed: the queue of duplicates not read", zap.String("code", "WG0412"), zap.Error(err))
 	}
@@ -327,6 +331,7 @@ func (b *Broker) placeAllAgain(ctx context.Context, groups []*pushGroup) {
 		for i, g := range theirs {
 			keys[i] = g.queue.queueKey
 		}
+		ctx := pg.OneHistory(ctx)
 		queues, err := b.catalog.ensure(ctx, keys)
 		if err != nil {
 			continue
@@ -359,14 +364,17 @@ func (b *Broker) placeAgain(ctx context.Context, g *pushGroup, name string) {
 		g.fail(errContention)
 		return
 	}
-	g.epoch = b.catalog.epoch.Load()
-	queues, err := b.catalog.ensure(ctx, []queueKey{g.queue.queueKey})
-	if err == nil && queues[g.queue.queueKey] != nil {
+	err := b.db.Reloading(ctx, func(ctx context.Context) error {
+		queues, err := b.catalog.ensure(ctx, []queueKey{g.queue.queueKey})
+		if err != nil || queues[g.queue.queueKey] == nil {
+			return err
+		}
+
 		g.queue = queues[g.queue.queueKey]
-		var partitions map[partitionKey]*partition
-		partitions, err = b.catalog.ensurePartitions(ctx, g.queue.tenant, []partitionKey{{g.queue.id, name}})
+		partitions, err := b.catalog.ensurePartitions(ctx, g.queue.tenant, []partitionKey{{g.queue.id, name}})
 		g.partition = partitions[partitionKey{g.queue.id, name}]
-	}
+		return err
+	})
 	switch {
 	case err != nil:
 		b.log.Error("push failed: its queue was not resolved", zap.String("code", "WG0414"), zap.Error(err))

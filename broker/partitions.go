@@ -14,11 +14,11 @@ func (c *catalog) cachedPartition(key partitionKey) *partition {
 	return c.partitions[key]
 }
 
-// storePartition keeps a row that was read in the given epoch, unless that is over.
-func (c *catalog) storePartition(epoch int64, row pg.Partition) *partition {
+// storePartition keeps a row that was read in the given history, unless that is over.
+func (c *catalog) storePartition(history pg.History, row pg.Partition) *partition {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	key, current := partitionKey{row.Queue, row.Name}, c.epoch.Load() == epoch
+	key, current := partitionKey{row.Queue, row.Name}, c.b.db.IsCurrent(history)
 	if p := c.partByID[row.ID]; p != nil && current {
 		if c.partitions[key] == nil {
 			c.partitions[key] = p
@@ -30,7 +30,7 @@ func (c *catalog) storePartition(epoch int64, row pg.Partition) *partition {
 	}
 	p := &partition{
 		id: row.ID, queue: row.Queue, name: row.Name, wire: c.b.ids.Partition(row.ID),
-		lane: c.b.lanes[row.ID%int64(len(c.b.lanes))],
+		lane: c.b.lanes[row.ID%int64(len(c.b.lanes))], history: history,
 	}
 	if current {
 		c.partitions[key] = p
@@ -54,7 +54,7 @@ func (c *catalog) dropPartition(p *partition) {
 // ensurePartitions returns the partitions, making those that are missing; those of a queue that is gone are left out.
 // All queues are the tenant's. With ErrLimit it returns those that there are.
 func (c *catalog) ensurePartitions(ctx context.Context, tenant uuid.UUID, keys []partitionKey) (map[partitionKey]*partition, error) {
-	epoch := c.epoch.Load()
+	ctx = pg.OneHistory(ctx)
 	out, err := c.findPartitions(ctx, keys)
 	if err != nil || len(out) == len(keys) {
 		return out, err
@@ -83,7 +83,7 @@ func (c *catalog) ensurePartitions(ctx context.Context, tenant uuid.UUID, keys [
 	}
 	for _, row := range rows {
 		c.b.activities.of(row.Queue).partitions.Add(1)
-		out[partitionKey{row.Queue, row.Name}] = c.storePartition(epoch, row)
+		out[partitionKey{row.Queue, row.Name}] = c.storePartition(pg.HistoryOf(ctx), row)
 	}
 	return out, nil
 }
@@ -108,11 +108,14 @@ func (c *catalog) makeEach(ctx context.Context, byQueue map[int64][]pg.Partition
 
 // findPartitions returns those of the partitions that exist. The keys differ.
 func (c *catalog) findPartitions(ctx context.Context, keys []partitionKey) (map[partitionKey]*partition, error) {
-	epoch := c.epoch.Load()
+	ctx = pg.OneHistory(ctx)
 	out := make(map[partitionKey]*partition, len(keys))
 	var missing []pg.PartitionName
 	for _, key := range keys {
 		if p := c.cachedPartition(key); p != nil {
+			if err := pg.Rely(ctx, p.history); err != nil {
+				return nil, err
+			}
 			out[key] = p
 		} else {
 			missing = append(missing, pg.PartitionName{Queue: key.queue, Name: key.name})
@@ -126,14 +129,14 @@ func (c *catalog) findPartitions(ctx context.Context, keys []partitionKey) (map[
 		return nil, err
 	}
 	for _, row := range rows {
-		out[partitionKey{row.Queue, row.Name}] = c.storePartition(epoch, row)
+		out[partitionKey{row.Queue, row.Name}] = c.storePartition(pg.HistoryOf(ctx), row)
 	}
 	return out, nil
 }
 
 // partitionsByID returns those of the partitions that are remembered or exist.
 func (c *catalog) partitionsByID(ctx context.Context, ids []int64) (map[int64]*partition, error) {
-	epoch := c.epoch.Load()
+	ctx = pg.OneHistory(ctx)
 	out := make(map[int64]*partition, len(ids))
 	var missing []int64
 	c.mu.RLock()
@@ -145,6 +148,11 @@ func (c *catalog) partitionsByID(ctx context.Context, ids []int64) (map[int64]*p
 		}
 	}
 	c.mu.RUnlock()
+	for _, p := range out {
+		if err := pg.Rely(ctx, p.history); err != nil {
+			return nil, err
+		}
+	}
 	if len(missing) == 0 {
 		return out, nil
 	}
@@ -153,7 +161,7 @@ func (c *catalog) partitionsByID(ctx context.Context, ids []int64) (map[int64]*p
 		return nil, err
 	}
 	for _, row := range rows {
-		out[row.ID] = c.storePartition(epoch, row)
+		out[row.ID] = c.storePartition(pg.HistoryOf(ctx), row)
 	}
 	return out, nil
 }

@@ -46,7 +46,7 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, er
 			b.metrics.popped(nil, ctx.Err())
 			return b.paused(req), ctx.Err()
 		}
-		answer, err = b.popOnce(ctx, &req, arrived, deadline)
+		answer, err = b.popOnce(pg.InHistory(ctx, b.db.CurrentHistory()), &req, arrived, deadline)
 		switch {
 		case errors.Is(err, errAppeared), errors.Is(err, errOnlyPoison), errors.Is(err, errOverRate),
 			errors.Is(err, errReplayDue), errors.Is(err, errOnlySkipped) && b.keepsSkipping(&req, arrived):
@@ -59,7 +59,7 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, er
 		case errors.Is(err, errGone) && req.Discovery && req.Wait: // somebody deletes queues of the namespace
 			beginnings--
 			continue
-		case errors.Is(err, errGone) || errors.Is(err, errAgain):
+		case errors.Is(err, errGone) || errors.Is(err, errAgain) || errors.Is(err, pg.ErrHistoryChanged):
 			continue
 		case errors.Is(err, errRegistering) && req.Discovery && !req.Wait && time.Since(arrived) < dbTimeout-2*registerPatience:
 			beginnings-- // it has waited for a second
@@ -162,7 +162,10 @@ func (b *Broker) popOnce(ctx context.Context, req *PopRequest, arrived, deadline
 	case outcome.job == nil:
 		return b.nothing(*req, sets), nil
 	}
-	answer, err := b.answer(ctx, outcome)
+	answer, err := b.answer(pg.InHistory(ctx, outcome.job.queue.history), outcome)
+	if errors.Is(err, pg.ErrHistoryChanged) && !outcome.job.leased {
+		return nil, errAnswerLost // the messages are consumed, so the call must not look as if nothing had happened
+	}
 	if err != nil {
 		b.giveBackClaims(outcome.job, outcome.claims)
 		return nil, err
@@ -227,7 +230,7 @@ func (b *Broker) openGroup(ctx context.Context, q *queue, req PopRequest) (*read
 	if err != nil {
 		return nil, unavailable(err)
 	}
-	return b.watch.open(q, req.Group, group), nil
+	return b.watch.open(q, req.Group, group)
 }
 
 // pin finds the queue and the partition of a pinned pop, which makes neither; with Wait it waits for the queue. No
@@ -307,7 +310,10 @@ func (b *Broker) openPinned(ctx context.Context, q *queue, req PopRequest) (*rea
 	if err != nil {
 		return nil, unavailable(err)
 	}
-	set := b.watch.open(q, name, group)
+	set, err := b.watch.open(q, name, group)
+	if err != nil {
+		return nil, err
+	}
 	// The claim to come is the first read; looks must find what comes after it.
 	if err := b.watch.begin(ctx); err != nil {
 		return nil, unavailable(err)

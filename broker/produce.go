@@ -9,6 +9,7 @@ import (
 
 	"waggle/broker/internal/producer"
 	"waggle/broker/segment"
+	"waggle/pg"
 )
 
 // The refusals of a single batch.
@@ -67,7 +68,7 @@ func (b *Broker) Produce(ctx context.Context, request ProduceRequest) ([]Produce
 	defer leave()
 
 	for range maxPlacings {
-		results, err := call.attempt(ctx)
+		results, err := pg.Reloaded(ctx, b.db, call.attempt)
 		if !errors.Is(err, errReroute) {
 			call.count(err)
 			return results, err
@@ -94,7 +95,6 @@ type produceCall struct {
 	packed   bool
 
 	// The rest is set by each attempt. state is nil if no batch is idempotent.
-	epoch     int64
 	queue     *queue
 	partition *partition
 	state     *producer.State
@@ -136,7 +136,6 @@ func (c *produceCall) resolve(ctx context.Context) (err error) {
 	defer cancel()
 
 	catalog := c.b.catalog
-	c.epoch = catalog.epoch.Load()
 	c.queue, err = c.b.topicQueue(ctx, queueKey{c.Tenant, c.Queue}, c.Partition, c.format)
 	if err != nil {
 		return err
@@ -149,7 +148,7 @@ func (c *produceCall) resolve(ctx context.Context) (err error) {
 	key := partitionKey{c.queue.id, strconv.Itoa(c.Partition)}
 	c.partition = catalog.cachedPartition(key)
 	if c.partition != nil {
-		return nil
+		return pg.Rely(ctx, c.partition.history)
 	}
 
 	partitions, err := catalog.ensurePartitions(ctx, c.Tenant, []partitionKey{key})
@@ -172,7 +171,6 @@ func (c *produceCall) store() ([]int64, error) {
 	g := &pushGroup{
 		queue:     c.queue,
 		partition: c.partition,
-		epoch:     c.epoch,
 		requires:  requirements{format: c.format},
 		produced:  produced,
 		done:      func() { close(done) },

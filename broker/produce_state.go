@@ -35,7 +35,9 @@ func (c *produceCall) decide(ctx context.Context) error {
 	}
 
 	began := time.Now()
-	key := producer.Key{Epoch: c.epoch, Partition: c.partition.id, Window: c.queue.options.ProducerWindow()}
+	key := producer.Key{
+		Epoch: int64(c.partition.history), Partition: c.partition.id, Window: c.queue.options.ProducerWindow(),
+	}
 	c.state = c.b.producers.Get(key, began)
 
 	// An append reads what its state lacks while it holds the partition's lock, so that must be little.
@@ -70,7 +72,7 @@ func (c *produceCall) confirm(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if versions[c.queue.id] != c.queue.version || c.b.catalog.epoch.Load() != c.epoch {
+	if versions[c.queue.id] != c.queue.version {
 		c.b.catalog.outdated(c.queue)
 		return errReroute
 	}

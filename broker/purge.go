@@ -18,7 +18,7 @@ const purgeTimeout = 5 * time.Minute
 // SQS sends can use the deduplication IDs of the removed messages again.
 // It returns ErrNotFound if there is no such queue.
 func (b *Broker) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, purgeTimeout)
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), purgeTimeout)
 	defer cancel()
 	if !storableName(name) {
 		return 0, ErrNotFound

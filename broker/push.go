@@ -15,6 +15,7 @@ import (
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/fault"
+	"waggle/pg"
 )
 
 // pushGroup is what one request appends to one partition: the unit of commit. It belongs to the request until it is
@@ -22,7 +23,6 @@ import (
 type pushGroup struct {
 	queue     *queue
 	partition *partition
-	epoch     int64 // of the catalog, before it was asked for the two
 	records   []*pushRecord
 	bytes     int
 	tries     int
@@ -346,24 +346,60 @@ func (b *Broker) resolveGroups(ctx context.Context, tenant uuid.UUID, groups []*
 	if ready := b.resolveCached(tenant, groups); ready != nil {
 		return ready
 	}
-	epoch := b.catalog.epoch.Load()
 	groups = b.failUnstorable(groups)
-	keys := make([]queueKey, len(groups))
-	for i, g := range groups {
-		g.epoch = epoch
-		keys[i] = queueKey{tenant, g.queue}
-		if q := b.catalog.cached(keys[i]); q != nil && b.refusesClearText(q) {
+	for _, g := range groups {
+		if q := b.catalog.cached(queueKey{tenant, g.queue}); q != nil && b.refusesClearText(q) {
 			b.catalog.outdated(q) // another broker may have switched it off; no flush would tell, as none is sent
 		}
 	}
-	cause := errContention
+
+	var cause fault.Cause
+	err := b.db.Reloading(ctx, func(ctx context.Context) (err error) {
+		groups, cause, err = b.findPlaces(ctx, tenant, groups)
+		return err
+	})
+	if err != nil {
+		failGroups(groups, err)
+		return nil
+	}
+
+	var ready []*pushGroup
+	groups = slices.DeleteFunc(groups, func(g *namedGroup) bool {
+		switch {
+		case g.pushGroup.queue == nil || g.pushGroup.partition == nil:
+			return false
+		case b.refusesClearText(g.pushGroup.queue):
+			g.done = func() {}
+			g.fail(errPushNoKey)
+		default:
+			ready = append(ready, &g.pushGroup)
+		}
+		return true
+	})
+	if len(groups) > 0 {
+		b.log.Warn("push failed in part: queues or partitions not made", zap.String("code", "WG0405"), zap.Int("groups", len(groups)))
+	}
+	failGroups(groups, cause)
+	return ready
+}
+
+// findPlaces sets the queues and partitions of the groups. It returns the groups that it has not failed, and the reason
+// why some of those may have no place.
+func (b *Broker) findPlaces(ctx context.Context, tenant uuid.UUID, groups []*namedGroup,
+) (left []*namedGroup, cause fault.Cause, err error) {
+	keys := make([]queueKey, len(groups))
+	for i, g := range groups {
+		g.pushGroup.queue, g.pushGroup.partition = nil, nil
+		keys[i] = queueKey{tenant, g.queue}
+	}
+
+	cause = errContention
 	// A queue that vanishes between the two steps is made once more.
 	for range maxPlacings {
 		queues, err := b.catalog.ensure(ctx, keys)
 		if err != nil && !errors.Is(err, ErrLimit) {
-			b.log.Error("queues of a push not resolved", zap.String("code", "WG0402"), zap.Error(err))
-			failGroups(groups, err)
-			return nil
+			b.logUnplaced("queues of a push not resolved", zap.String("code", "WG0402"), err)
+			return groups, cause, err
 		}
 		groups = failMisdirected(tenant, groups, queues)
 		names := make([]partitionKey, 0, len(groups))
@@ -375,9 +411,8 @@ func (b *Broker) resolveGroups(ctx context.Context, tenant uuid.UUID, groups []*
 		}
 		partitions, err2 := b.catalog.ensurePartitions(ctx, tenant, names)
 		if err2 != nil && !errors.Is(err2, ErrLimit) {
-			b.log.Error("partitions of a push not resolved", zap.String("code", "WG0403"), zap.Error(err2))
-			failGroups(groups, err2)
-			return nil
+			b.logUnplaced("partitions of a push not resolved", zap.String("code", "WG0403"), err2)
+			return groups, cause, err2
 		}
 		complete := true
 		for _, g := range groups {
@@ -400,24 +435,14 @@ func (b *Broker) resolveGroups(ctx context.Context, tenant uuid.UUID, groups []*
 			break
 		}
 	}
-	var ready []*pushGroup
-	groups = slices.DeleteFunc(groups, func(g *namedGroup) bool {
-		switch {
-		case g.pushGroup.queue == nil || g.pushGroup.partition == nil:
-			return false
-		case b.refusesClearText(g.pushGroup.queue):
-			g.done = func() {}
-			g.fail(errPushNoKey)
-		default:
-			ready = append(ready, &g.pushGroup)
-		}
-		return true
-	})
-	if len(groups) > 0 {
-		b.log.Warn("push failed in part: queues or partitions not made", zap.String("code", "WG0405"), zap.Int("groups", len(groups)))
+	return groups, cause, nil
+}
+
+// logUnplaced logs why a push has no place, unless it is going to look again in the database's new history.
+func (b *Broker) logUnplaced(message string, code zap.Field, err error) {
+	if !errors.Is(err, pg.ErrHistoryChanged) {
+		b.log.Error(message, code, zap.Error(err))
 	}
-	failGroups(groups, cause)
-	return ready
 }
 
 // failUnstorable fails the groups whose names storage cannot hold, so that they do not spoil the statement of the rest.
@@ -437,7 +462,6 @@ func (b *Broker) failUnstorable(groups []*namedGroup) []*namedGroup {
 // resolveCached serves the usual case: every queue and partition is remembered and takes what this broker can store. Nil
 // otherwise.
 func (b *Broker) resolveCached(tenant uuid.UUID, groups []*namedGroup) []*pushGroup {
-	epoch := b.catalog.epoch.Load()
 	ready := make([]*pushGroup, len(groups))
 	for i, g := range groups {
 		q := b.catalog.cached(queueKey{tenant, g.queue})
@@ -448,7 +472,7 @@ func (b *Broker) resolveCached(tenant uuid.UUID, groups []*namedGroup) []*pushGr
 		if p == nil {
 			return nil
 		}
-		g.pushGroup.queue, g.pushGroup.partition, g.epoch = q, p, epoch
+		g.pushGroup.queue, g.pushGroup.partition = q, p
 		ready[i] = &g.pushGroup
 	}
 	return ready

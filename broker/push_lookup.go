@@ -48,7 +48,7 @@ func (l *IDLookup) Original(index int) Original { return l.originals[index] }
 
 // StartLookup begins a lookup. Like a push, it creates missing queues and partitions. Call it outside a transaction.
 func (b *Broker) StartLookup(ctx context.Context, tenant uuid.UUID, items []PushItem) (*IDLookup, error) {
-	l := &IDLookup{history: b.db.History(), indexes: map[*PushResult]int{}, cached: make([]Original, len(items))}
+	l := &IDLookup{history: b.db.CurrentHistory(), indexes: map[*PushResult]int{}, cached: make([]Original, len(items))}
 	results := make([]PushResult, len(items))
 	for i := range results {
 		l.indexes[&results[i]] = i

@@ -15,6 +15,9 @@ type setKey struct{ queue, group int64 }
 // readySet is what this broker knows of one group of one queue: which partitions may have something for it, and which
 // pops wait for that. All of it is guarded by watch.mu.
 type readySet struct {
+	// history is that of the row IDs in the set. Like key, it never changes.
+	history pg.History
+
 	key   setKey
 	queue *queue
 	name  string
@@ -96,7 +99,7 @@ type readyEntry struct {
 func newReadySet(q *queue, name string, group pg.Group) *readySet {
 	return &readySet{
 		key: setKey{q.id, group.ID}, queue: q, name: name, group: group, entries: map[int64]*readyEntry{},
-		ready: list.New(), suspects: list.New(), leased: map[*readyEntry]struct{}{},
+		ready: list.New(), suspects: list.New(), leased: map[*readyEntry]struct{}{}, history: q.history,
 		claiming: map[*readyEntry]struct{}{}, blocked: map[*readyEntry]struct{}{},
 		delayed: map[*readyEntry]struct{}{}, parked: list.New(),
 		pinned: map[string]*list.List{}, due: map[*readyEntry]struct{}{}, built: make(chan struct{}), hurry: make(chan struct{}), made: time.Now(), used: time.Now(), pruned: time.Now(),

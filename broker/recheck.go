@@ -137,7 +137,7 @@ func (w *watch) recheck(safe *safeRead) {
 	w.mu.Unlock()
 	ctx, cancel := context.WithTimeout(w.b.ctx, lookTimeout)
 	defer cancel()
-	err := w.lookAt(ctx, safe)
+	err := w.b.db.Reloading(ctx, func(ctx context.Context) error { return w.lookAt(ctx, safe) })
 	if err == nil {
 		err = w.pollOpenMessages(ctx)
 	}
@@ -254,7 +254,7 @@ func (w *watch) reconfigure(ctx context.Context, versions map[int64]int64) error
 		}
 		var jobs []*claimJob
 		w.mu.Lock()
-		for _, s := range w.byQueue[id] {
+		for _, s := range w.setsOf(q.history, id) {
 			if q.version > s.queue.version {
 				s.configured(q)
 				jobs = append(jobs, w.dispatch(s)...)
@@ -280,7 +280,7 @@ func (w *watch) mark(ctx context.Context, written []pg.Written) error {
 	defer w.mu.Unlock()
 	for _, p := range written {
 		if at := partitions[p.Partition]; at != nil {
-			for _, s := range w.byQueue[p.Queue] {
+			for _, s := range w.setsOf(at.history, p.Queue) {
 				s.entry(at).mark(p.Newest)
 			}
 		}

@@ -47,6 +47,7 @@ var ErrNoDeadLetter = errors.New("no such dead letter")
 // With ScopeGroup nothing is appended, and the result describes the original message. Its errors then include
 // ErrReplayRefused and pg.ErrNotFinalized.
 func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (Replayed, error) {
+	ctx = pg.OneHistory(ctx)
 	if err := r.check(); err != nil {
 		return Replayed{}, err
 	}

@@ -120,7 +120,7 @@ func (b *Broker) replayForGroup(ctx context.Context, tenant uuid.UUID, letter *p
 // After an error, Replayed counts those that were replayed before it. The errors include ErrNotFound for the queue,
 // ErrReplayRefused, *InvalidOptionError and pg.ErrNotFinalized.
 func (b *Broker) ReplayMany(ctx context.Context, r ReplayManyRequest) (counts ReplayCounts, err error) {
-	ctx, cancel := context.WithTimeout(ctx, groupTimeout)
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), groupTimeout)
 	defer cancel()
 
 	r.Scope = cmp.Or(r.Scope, ScopeGroup)
@@ -279,7 +279,8 @@ func (b *Broker) announceReplays(ctx context.Context, key queueKey, queue int64,
 		if !pg.TracksMessages(id) {
 			continue
 		}
-		if err := b.delivery.Group(delivery.GroupRef{ID: id, Queue: queue, Name: name}).OpenReplays(); err != nil {
+		group := delivery.GroupRef{ID: id, Queue: queue, Name: name, History: pg.HistoryOf(ctx)}
+		if err := b.delivery.Group(group).OpenReplays(); err != nil {
 			b.log.Debug("replays not opened", zap.String("queue", key.name), zap.String("group", name), zap.Error(err))
 		}
 	}

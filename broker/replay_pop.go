@@ -59,7 +59,7 @@ func (w *watch) offerReplays(s *readySet) {
 }
 
 func (w *watch) probeReplays(attempt *replayClaim) {
-	ctx, cancel := context.WithTimeout(w.b.ctx, dbTimeout)
+	ctx, cancel := w.contextOf(attempt.set, dbTimeout)
 	defer cancel()
 	due, _ := w.b.dueReplays(ctx, attempt) // after an error, the next poll tries again
 
@@ -401,7 +401,7 @@ func (b *Broker) clearReplayFlag(s *readySet, q *queue) {
 	}
 
 	s.replays.clearing = b.spawn(func() {
-		ctx, cancel := context.WithTimeout(b.ctx, dbTimeout)
+		ctx, cancel := b.watch.contextOf(s, dbTimeout)
 		defer cancel()
 		if err := b.inTurn(ctx, q.activity, func() error { return b.db.PublishGroupLimits(ctx, q.id) }); err == nil {
 			b.groupLimitsChanged(ctx, q.queueKey, q.id)

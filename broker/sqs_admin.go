@@ -109,7 +109,7 @@ func (b *Broker) AlterSQSQueue(ctx context.Context, tenant uuid.UUID, name strin
 
 // RegisterSQSGroup registers SQSGroup from the oldest message. A group that already has a mode keeps it.
 func (b *Broker) RegisterSQSGroup(ctx context.Context, q SQSQueue, mode Delivery) error {
-	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
+	ctx, cancel := context.WithTimeout(pg.InHistory(ctx, q.History()), registerTimeout)
 	defer cancel()
 
 	group, found, err := b.db.FindGroup(ctx, q.ID(), SQSGroup)
@@ -139,7 +139,7 @@ func (b *Broker) PurgeSQSQueue(ctx context.Context, q SQSQueue, mode Delivery) e
 }
 
 func (b *Broker) seekSQSToEnd(ctx context.Context, q SQSQueue) error {
-	ctx, cancel := context.WithTimeout(ctx, groupTimeout)
+	ctx, cancel := context.WithTimeout(pg.InHistory(ctx, q.History()), groupTimeout)
 	defer cancel()
 
 	name := pg.QueueName{Tenant: q.Tenant(), Name: q.Name()}
@@ -202,6 +202,7 @@ func (b *Broker) forgetSQSSends(ctx context.Context, key queueKey, queueID int64
 }
 
 func (b *Broker) chooseSQSMode(ctx context.Context, q *queue, mode Delivery) error {
+	ctx = pg.InHistory(ctx, q.history)
 	err := b.inTurn(ctx, q.activity, func() error {
 		_, err := b.chooseMode(ctx, q, PopRequest{Group: SQSGroup, Delivery: mode}, pg.Start{Mode: pg.StartAll})
 		return err
@@ -216,6 +217,7 @@ func (b *Broker) chooseSQSMode(ctx context.Context, q *queue, mode Delivery) err
 func (b *Broker) writeSQSQueue(ctx context.Context, key queueKey,
 	document func(row pg.Queue, created bool) ([]byte, error),
 ) (*queue, error) {
+	ctx = pg.OneHistory(ctx)
 	row, err := b.db.Configure(ctx, newQueue(key), func(row pg.Queue, created bool) (_ pg.Queue, err error) {
 		row.Options, err = document(row, created)
 		return row, err
@@ -225,7 +227,7 @@ func (b *Broker) writeSQSQueue(ctx context.Context, key queueKey,
 	}
 
 	b.catalog.invalidate(key)
-	q := b.catalog.store(row, b.catalog.generation(key))
+	q := b.catalog.store(pg.HistoryOf(ctx), row, b.catalog.generation(key))
 	b.watch.reconfigured(&key.tenant, key.name)
 	b.hints.Invalidate(key.tenant, key.name, row.Version)
 	return q, nil

@@ -48,9 +48,9 @@ const (
 )
 
 // ChangeSQS applies the changes in order, and returns their outcomes at the same indexes. It uses only the identity of
-// q, which need not be current.
+// q, which need not be current. It returns ErrQueueChanged if that identity is from a past history of the database.
 func (b *Broker) ChangeSQS(ctx context.Context, q SQSQueue, changes []SQSHandleChange) ([]SQSOutcome, error) {
-	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	ctx, cancel := context.WithTimeout(pg.InHistory(ctx, q.History()), dbTimeout)
 	defer cancel()
 
 	outcomes := make([]SQSOutcome, len(changes))
@@ -71,7 +71,7 @@ func (b *Broker) ChangeSQS(ctx context.Context, q SQSQueue, changes []SQSHandleC
 
 	for id, ofGroup := range byGroup {
 		if err := b.changeInGroup(ctx, q.queue, id, ofGroup, outcomes); err != nil {
-			return nil, unreachable(err)
+			return nil, unreachable(changedWithHistory(err))
 		}
 	}
 	b.countDeletes(q.queue, changes, outcomes)

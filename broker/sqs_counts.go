@@ -26,7 +26,7 @@ func (b *Broker) CountSQSMessages(ctx context.Context, tenant uuid.UUID, name st
 		return nil, err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	ctx, cancel := context.WithTimeout(pg.InHistory(ctx, q.History()), dbTimeout)
 	defer cancel()
 	_, found, err := b.db.FindGroup(ctx, q.ID(), SQSGroup)
 	if err != nil {

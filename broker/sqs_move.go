@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"waggle/broker/segment"
+	"waggle/pg"
 )
 
 // SQSMove moves received messages to a dead-letter queue.
@@ -25,6 +26,7 @@ type SQSMove struct {
 // and are not deduplicated. It reports false if their lease has ended, and returns ErrUnknownQueue without a target.
 func (b *Broker) MoveSQS(ctx context.Context, move SQSMove) (moved bool, err error) {
 	source := move.Source.queue
+	ctx = pg.InHistory(ctx, source.history)
 	acks := make([]AckItem, len(move.Messages))
 	groups := make([]string, len(move.Messages))
 	for i := range move.Messages {

@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"github.com/google/uuid"
+
+	"waggle/pg"
 )
 
 // SQSGroup is the consumer group of SQS consumers.
@@ -28,6 +30,9 @@ func (q SQSQueue) ID() int64 { return q.queue.id }
 
 // Version returns the version of the queue's options.
 func (q SQSQueue) Version() int64 { return q.queue.version }
+
+// History returns the history of the database in which the ID and the version were read.
+func (q SQSQueue) History() pg.History { return q.queue.history }
 
 // Tenant returns the queue's owner.
 func (q SQSQueue) Tenant() uuid.UUID { return q.queue.tenant }
@@ -71,8 +76,16 @@ func (c *catalog) stillCurrent(ctx context.Context, q *queue) error {
 	if err != nil {
 		return err
 	}
-	if known == nil || known.id != q.id || known.version != q.version {
+	if !q.sameRow(known) || known.version != q.version {
 		return ErrQueueChanged
 	}
 	return nil
+}
+
+// changedWithHistory turns the end of an SQSQueue's history into ErrQueueChanged, if nothing was done.
+func changedWithHistory(err error) error {
+	if errors.Is(err, pg.ErrHistoryChanged) && !errors.Is(err, pg.ErrUnknownOutcome) {
+		return ErrQueueChanged
+	}
+	return err
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/segment"
+	"waggle/pg"
 )
 
 // SQSSend holds messages for one version of a queue.
@@ -36,7 +37,8 @@ type SQSSent struct {
 // room.
 func (b *Broker) SendSQS(ctx context.Context, send SQSSend) []SQSSent {
 	results := make([]PushResult, len(send.Items))
-	err := b.sendSQS(ctx, &send, results)
+	ctx = pg.InHistory(ctx, send.Queue.History())
+	err := changedWithHistory(b.sendSQS(ctx, &send, results))
 
 	sent := make([]SQSSent, len(results))
 	for i := range results {
@@ -128,7 +130,6 @@ func (b *Broker) prepareWithin(ctx context.Context, q *queue, format int16, byKe
 
 // placeWithin finds or creates the partitions of the groups, and ties the groups to this version of the queue.
 func (b *Broker) placeWithin(ctx context.Context, q *queue, groups []*namedGroup) ([]*pushGroup, error) {
-	epoch := b.catalog.epoch.Load()
 	if err := b.catalog.stillCurrent(ctx, q); err != nil {
 		return nil, err
 	}
@@ -149,7 +150,7 @@ func (b *Broker) placeWithin(ctx context.Context, q *queue, groups []*namedGroup
 	placed := make([]*pushGroup, len(groups))
 	for i := range groups {
 		g := &groups[i].pushGroup
-		g.queue, g.partition, g.epoch = q, partitions[keys[i]], epoch
+		g.queue, g.partition = q, partitions[keys[i]]
 		g.requires.version = q.version
 		g.dedupSince = q.options.sqsDedupSince
 		if g.partition == nil {

@@ -74,6 +74,10 @@ type StateRequest struct {
 
 // StreamState returns the rows in the order of their keys' bytes. ErrNotFound when query or partition is not the tenant's.
 func (b *Broker) StreamState(ctx context.Context, r StateRequest) ([]StateRow, error) {
+	return pg.Reloaded(ctx, b.db, func(ctx context.Context) ([]StateRow, error) { return b.streamState(ctx, r) })
+}
+
+func (b *Broker) streamState(ctx context.Context, r StateRequest) ([]StateRow, error) {
 	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
 	defer cancel()
 	query, owner, err := b.streamPlace(ctx, r.Tenant, r.QueryID, r.PartitionID)
@@ -174,6 +178,10 @@ func (b *Broker) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 		return CycleAnswer{}, &Rollback{Reason: ReasonDatabase, Text: "too many bytes are waiting to be written to the database; nothing was applied, retry later", Cause: errOverloaded}
 	}
 	defer leave()
+	return pg.Reloaded(ctx, b.db, func(ctx context.Context) (CycleAnswer, error) { return b.cycle(ctx, c) })
+}
+
+func (b *Broker) cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 	query, owner, err := b.streamPlace(ctx, c.Tenant, c.QueryID, c.PartitionID)
 	if err != nil {
 		return CycleAnswer{}, err

@@ -22,7 +22,9 @@ var ErrUnknownTopic = errors.New("unknown topic or partition")
 // It never creates a queue. The answer may come from the cache, but is read again unless it has more than partition
 // partitions. It returns ErrUnknownTopic if there is no such queue or partition.
 func (b *Broker) UseTopic(ctx context.Context, tenant uuid.UUID, name string, partition int) (Topic, error) {
-	q, err := b.topicQueue(ctx, queueKey{tenant, name}, partition, segment.Format)
+	q, err := pg.Reloaded(ctx, b.db, func(ctx context.Context) (*queue, error) {
+		return b.topicQueue(ctx, queueKey{tenant, name}, partition, segment.Format)
+	})
 	if err != nil {
 		return Topic{}, err
 	}
@@ -49,7 +51,7 @@ func (b *Broker) topicQueue(ctx context.Context, key queueKey, partition int, fo
 	var marked int64
 	for range maxPlacings {
 		if q := b.catalog.cached(key); q != nil && usable(q) {
-			return q, nil
+			return q, pg.Rely(ctx, q.history)
 		}
 
 		q, err := b.catalog.refresh(ctx, key)
@@ -91,6 +93,7 @@ func (b *Broker) markTopic(ctx context.Context, q *queue, format int16) error {
 //
 // It does not go through the cache, where a concurrent reader could put an older row, and evicts only a deleted queue.
 func (c *catalog) refresh(ctx context.Context, key queueKey) (*queue, error) {
+	ctx = pg.OneHistory(ctx)
 	before := c.cached(key)
 	generation := c.generation(key)
 	rows, err := c.b.db.FindQueues(ctx, []pg.QueueName{{Tenant: key.tenant, Name: key.name}})
@@ -98,7 +101,7 @@ func (c *catalog) refresh(ctx context.Context, key queueKey) (*queue, error) {
 		return nil, err
 	}
 	if len(rows) > 0 {
-		return c.store(rows[0], generation), nil
+		return c.store(pg.HistoryOf(ctx), rows[0], generation), nil
 	}
 
 	if before != nil {

@@ -44,6 +44,7 @@ func (b *Broker) TopicDefaults() (Options, error) {
 
 // CreateTopic creates a marked queue. Of racing calls, all but one return ErrTopicExists.
 func (b *Broker) CreateTopic(ctx context.Context, req TopicRequest) (TopicDetails, error) {
+	ctx = pg.OneHistory(ctx)
 	if !storableName(req.Name) {
 		return TopicDetails{}, errName
 	}
@@ -69,6 +70,7 @@ func (b *Broker) CreateTopic(ctx context.Context, req TopicRequest) (TopicDetail
 
 // AlterTopic changes the options of a queue and marks it. It returns ErrUnknownTopic rather than create the queue.
 func (b *Broker) AlterTopic(ctx context.Context, req TopicRequest) (TopicDetails, error) {
+	ctx = pg.OneHistory(ctx)
 	if !storableName(req.Name) {
 		return TopicDetails{}, ErrUnknownTopic
 	}
@@ -83,6 +85,7 @@ func (b *Broker) AlterTopic(ctx context.Context, req TopicRequest) (TopicDetails
 
 // DeleteTopic is DeleteQueue for a topic that has just been read. It spares a newer queue of the same name.
 func (b *Broker) DeleteTopic(ctx context.Context, tenant uuid.UUID, topic TopicSummary) (existed bool, err error) {
+	ctx = pg.OneHistory(ctx)
 	id, valid := b.ids.OpenQueue(topic.ID)
 	if !valid || !storableName(topic.Name) {
 		return false, nil

@@ -16,7 +16,7 @@ const EndOfLog = -1
 // its log. The start never moves backwards. It returns ErrUnknownTopic or ErrOffsetOutOfRange, or a temporary error
 // after which some of the records may be gone.
 func (b *Broker) DeleteRecords(ctx context.Context, tenant uuid.UUID, at TopicPartition, offset int64) (int64, error) {
-	history := b.db.History()
+	ctx = pg.OneHistory(ctx)
 	known, err := b.useTopics(ctx, tenant, []TopicPartition{at})
 	if err != nil {
 		return 0, unavailable(err)
@@ -47,7 +47,7 @@ func (b *Broker) DeleteRecords(ctx context.Context, tenant uuid.UUID, at TopicPa
 	var start int64
 	activity := b.activities.of(log.Queue)
 	err = b.inTurn(ctx, activity, func() (err error) {
-		start, err = b.db.DeleteRecords(ctx, history, log.Partition, offset)
+		start, err = b.db.DeleteRecords(ctx, pg.HistoryOf(ctx), log.Partition, offset)
 		return err
 	})
 	if errors.Is(err, pg.ErrPartitionGone) {

@@ -24,6 +24,7 @@ func DefaultTopicPartitions() int { return defaultOptions.KeyPartitions }
 // It reads the queue again, and otherwise is like UseTopic. It may also return ErrLimit or ErrMessageDelivery.
 func (b *Broker) AddTopicGroup(ctx context.Context, tenant uuid.UUID, name, group string, numbers []int32,
 ) (Topic, error) {
+	ctx = pg.OneHistory(ctx)
 	key := queueKey{tenant, name}
 	if cached := b.catalog.cached(key); cached != nil {
 		b.catalog.outdated(cached)

@@ -49,6 +49,12 @@ func (b *Broker) TopicOffsets(ctx context.Context, tenant uuid.UUID, queries []O
 	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
 	defer cancel()
 
+	return pg.Reloaded(ctx, b.db, func(ctx context.Context) ([]TopicOffsets, error) {
+		return b.topicOffsets(ctx, tenant, queries)
+	})
+}
+
+func (b *Broker) topicOffsets(ctx context.Context, tenant uuid.UUID, queries []OffsetQuery) ([]TopicOffsets, error) {
 	partitions := make([]TopicPartition, len(queries))
 	for i := range queries {
 		partitions[i] = queries[i].TopicPartition

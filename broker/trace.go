@@ -28,7 +28,7 @@ var ErrNoMessage = errors.New("message not found")
 // Trace stores what a client says of a message, and returns the id of that. Only that the partition is the tenant's is
 // checked, not the message: it may be gone already.
 func (b *Broker) Trace(ctx context.Context, req TraceRequest) (uuid.UUID, error) {
-	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), dbTimeout)
 	defer cancel()
 	wire, err := uuid.Parse(req.PartitionID)
 	if err != nil {

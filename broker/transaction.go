@@ -59,10 +59,12 @@ func (b *Broker) Transact(ctx context.Context, t Transaction) ([]OperationResult
 		b: b, tenant: t.Tenant, acks: acks, sets: ackSets(acks, groups, required), required: required, also: t.applyRiders,
 	}
 	u.push(items, pushed, t.ProducerSub)
-	err := u.own(ctx)
-	if err == nil {
-		err = u.run(ctx)
-	}
+	err := b.db.Reloading(ctx, func(ctx context.Context) error {
+		if err := u.own(ctx); err != nil {
+			return err
+		}
+		return u.run(ctx)
+	})
 	if err != nil {
 		err = u.failure(err)
 		b.metrics.transacted(err)

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -83,7 +84,7 @@ func (w *watch) find(q *queue, group string) *readySet {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := w.named[namedSet{q.id, group}]
-	if s == nil {
+	if s == nil || !q.sameRow(s.queue) {
 		return nil
 	}
 	s.use(q)
@@ -95,7 +96,7 @@ func (w *watch) findRegistered(q *queue, group string) *readySet {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := w.named[namedSet{q.id, group}]
-	if s == nil || !s.group.Registered {
+	if s == nil || !q.sameRow(s.queue) || !s.group.Registered {
 		return nil
 	}
 	s.use(q)
@@ -123,8 +124,13 @@ func (s *readySet) configured(q *queue) {
 }
 
 // open returns the set of the queue's group, making it. A registered group's set is filled in the background.
-func (w *watch) open(q *queue, name string, group pg.Group) *readySet {
+// It returns errGone for a queue of a past history.
+func (w *watch) open(q *queue, name string, group pg.Group) (*readySet, error) {
 	w.mu.Lock()
+	if !w.b.db.IsCurrent(q.history) {
+		w.mu.Unlock()
+		return nil, errGone
+	}
 	s := w.sets[setKey{q.id, group.ID}]
 	fresh := s == nil || s.messages != nil && s.messages.mode != Delivery(group.Settings.Delivery)
 	switch {
@@ -147,7 +153,20 @@ func (w *watch) open(q *queue, name string, group pg.Group) *readySet {
 		})
 	}
 	w.wake()
-	return s
+	return s, nil
+}
+
+// setsOf returns the sets of a queue whose ID is from the given history. It is called with mu held.
+func (w *watch) setsOf(history pg.History, queue int64) []*readySet {
+	if !w.b.db.IsCurrent(history) {
+		return nil
+	}
+	return w.byQueue[queue]
+}
+
+// contextOf returns a context for background work with the row IDs of a set.
+func (w *watch) contextOf(s *readySet, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(pg.InHistory(w.b.ctx, s.history), timeout)
 }
 
 // add is called with mu held.
@@ -225,6 +244,7 @@ func (w *watch) forget() {
 	for _, s := range values(w.sets) {
 		w.remove(s, errGone)
 	}
+	w.newest = 0
 }
 
 // queueGone ends what waits on a deleted queue.
@@ -242,7 +262,7 @@ func (w *watch) written(q *queue, p *partition, newest int64) {
 	w.b.logWatch.Hint(&q.tenant, q.name, p.name)
 	w.mu.Lock()
 	var jobs []*claimJob
-	for _, s := range w.byQueue[q.id] {
+	for _, s := range w.setsOf(q.history, q.id) {
 		s.entry(p).mark(newest)
 		jobs = append(jobs, w.dispatch(s)...)
 	}
@@ -261,7 +281,7 @@ func (w *watch) written(q *queue, p *partition, newest int64) {
 func (w *watch) touched(p *partition) {
 	w.mu.Lock()
 	var jobs []*claimJob
-	for _, s := range w.byQueue[p.queue] {
+	for _, s := range w.setsOf(p.history, p.queue) {
 		s.entry(p).mark(-1)
 		jobs = append(jobs, w.dispatch(s)...)
 	}
@@ -276,7 +296,7 @@ func (w *watch) released(q *queue, p *partition, group, generation, committed in
 	w.mu.Lock()
 	left = true
 	var jobs []*claimJob
-	if s := w.sets[setKey{q.id, group}]; s != nil {
+	if s := w.sets[setKey{q.id, group}]; s != nil && s.history == q.history {
 		e := s.entry(p)
 		if generation < s.group.Generation {
 			e.mark(-1)

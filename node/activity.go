@@ -36,12 +36,15 @@ func (n *Node) flushActivity(ctx context.Context, meter *meter) {
 	ctx, cancel := context.WithTimeout(ctx, activityTimeout)
 	defer cancel()
 	_ = n.broker.FlushTouched(ctx) // best effort: the statistics find what goes unsaid
+	ctx = pg.InHistory(ctx, n.db.CurrentHistory())
 	queues := n.broker.TakeActivity()
 	self := meter.read()
 	self.PoolSize, self.PoolIdle = n.db.Conns()
 	self.DBErrors, self.Transactions = n.broker.TakeCounts()
 	if err := n.db.WriteMetrics(ctx, n.config.Name, queues, self); err != nil {
-		n.broker.GiveBackActivity(queues)
+		if n.db.IsCurrent(pg.HistoryOf(ctx)) {
+			n.broker.GiveBackActivity(queues)
+		}
 		n.broker.GiveBackCounts(self.DBErrors, self.Transactions)
 		n.logger.Warn("what was done is not written, it will be with the next minute", zap.String("code", "WG0104"), zap.Error(err))
 	}

@@ -63,12 +63,24 @@ func (n *Node) lead(ctx context.Context, term leader.Term) error {
 		n.mesh.SetLeader(true)
 		defer n.mesh.SetLeader(false)
 	}
-	loops, stop := context.WithCancel(ctx)
-	defer stop()
-	n.features.Load().lead(loops)
 	defer n.alerts.ResetGauges()
 	fenced := n.db.Fenced(pg.Reign{Timeline: term.Timeline, Epoch: term.Epoch, StartID: n.startID})
-	return n.runner.Run(ctx, fenced, n.guarded(n.jobs(fenced)))
+
+	// Loops and jobs keep row IDs between their steps, so each history of the database needs new ones.
+	return n.db.EachHistory(ctx, func(history context.Context) error {
+		loops, stop := context.WithCancel(history)
+		defer stop()
+		ended := n.features.Load().lead(loops)
+
+		err := n.runner.Run(history, fenced, n.guarded(n.jobs(fenced)))
+		if history.Err() != nil {
+			select {
+			case <-ended:
+			case <-ctx.Done():
+			}
+		}
+		return err
+	})
 }
 
 // deleteByAge names the jobs that would delete too much if the database's clock were ahead.

@@ -91,10 +91,18 @@ func (f *features) wake(item *mesh.Invalidation) {
 	}
 }
 
-// lead starts the leader's loops. They need no fencing, so only shutdown waits for them to end.
-func (f *features) lead(ctx context.Context) {
-	f.running.Go(func() { f.connectors.Lead(ctx) })
-	f.running.Go(func() { f.clock.Run(ctx) })
-	f.running.Go(func() { f.timers.Run(ctx) })
-	f.running.Go(func() { f.schedules.Run(ctx) })
+// lead starts the leader's loops, and returns a channel that is closed when they have ended. They need no fencing, so
+// the end of a term does not wait for that.
+func (f *features) lead(ctx context.Context) <-chan struct{} {
+	ended := make(chan struct{})
+	f.running.Go(func() {
+		var loops sync.WaitGroup
+		loops.Go(func() { f.connectors.Lead(ctx) })
+		loops.Go(func() { f.clock.Run(ctx) })
+		loops.Go(func() { f.timers.Run(ctx) })
+		loops.Go(func() { f.schedules.Run(ctx) })
+		loops.Wait()
+		close(ended)
+	})
+	return ended
 }

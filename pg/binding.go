@@ -56,6 +56,16 @@ func bind(ctx context.Context, history History) {
 	}
 }
 
+// Rely says that the work of a context uses a cached row of the given history. It binds a context from OneHistory, and
+// returns ErrHistoryChanged if that is bound to another.
+func Rely(ctx context.Context, history History) error {
+	bind(ctx, history)
+	if bound := HistoryOf(ctx); bound != 0 && bound != history {
+		return ErrHistoryChanged
+	}
+	return nil
+}
+
 // maxReloads bounds the repetitions of Reloading.
 const maxReloads = 3
 
@@ -74,6 +84,40 @@ func (d *DB) Reloading(ctx context.Context, work func(context.Context) error) er
 		err := work(InHistory(ctx, history))
 		if !errors.Is(err, ErrHistoryChanged) || reloads == maxReloads {
 			bind(ctx, history)
+			return err
+		}
+	}
+}
+
+// Reloaded is Reloading for work with a result.
+func Reloaded[T any](ctx context.Context, d *DB, work func(context.Context) (T, error)) (result T, err error) {
+	err = d.Reloading(ctx, func(ctx context.Context) (err error) {
+		result, err = work(ctx)
+		return err
+	})
+	return result, err
+}
+
+// EachHistory runs long-lived work with a context that is bound to the current history and ends with it. It then runs
+// the work again. It returns when the work does so for another reason.
+func (d *DB) EachHistory(ctx context.Context, work func(context.Context) error) error {
+	for {
+		d.moving.Lock()
+		history, over := max(d.newest.history, 1), d.historyOver
+		d.moving.Unlock()
+
+		bound, cancel := context.WithCancel(InHistory(ctx, history))
+		go func() {
+			select {
+			case <-over:
+				cancel()
+			case <-bound.Done():
+			}
+		}()
+
+		err := work(bound)
+		cancel()
+		if ctx.Err() != nil || history == d.CurrentHistory() {
 			return err
 		}
 	}

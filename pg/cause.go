@@ -32,7 +32,9 @@ func CauseOf(err error) fault.Cause {
 		if reason == fault.DatabaseError {
 			return fault.Cause{Reason: reason, Detail: "database error (SQLSTATE " + server.Code + "); see the broker log"}
 		}
-	case Unreachable(err), errors.Is(err, ErrHistoryChanged):
+	case errors.Is(err, ErrHistoryChanged):
+		return ErrHistoryChanged
+	case Unreachable(err):
 		reason = fault.DatabaseUnreachable
 	case errors.Is(err, context.DeadlineExceeded), pgconn.Timeout(err):
 		reason = fault.DatabaseTimeout

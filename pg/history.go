@@ -2,12 +2,12 @@ package pg
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"waggle/fault"
 	"waggle/pg/internal/lineage"
 	"waggle/pg/internal/pgsettings"
 	"waggle/pg/schema"
@@ -118,6 +118,8 @@ func (s server) continues(earlier server) bool {
 // leaveHistory discards all connections and caches. It is called with moving held.
 func (d *DB) leaveHistory() {
 	d.history.Store(int64(PastHistory))
+	close(d.historyOver)
+	d.historyOver = make(chan struct{})
 	d.resetPools()
 	if moved := d.onMoved.Load(); moved != nil {
 		(*moved)()
@@ -172,4 +174,7 @@ func (d *DB) admit(ctx context.Context, conn *pgx.Conn) (keep bool, err error) {
 
 // ErrHistoryChanged means that a statement was not sent, because its row IDs may be from before a failover, a restore
 // or a restart. The request can be repeated from the start.
-var ErrHistoryChanged = errors.New("the database was restored, replaced or restarted during the request")
+var ErrHistoryChanged = fault.Cause{
+	Reason: fault.DatabaseUnreachable,
+	Detail: "the database was restored, replaced or restarted during the request; retry it",
+}

@@ -153,7 +153,8 @@ func TestARestoredTableBeginsAnEpoch(t *testing.T) {
 	f.run(`set role ` + pgtest.Role + `;
 		alter table waggle.kafka_epoch rename to dumped;
 		create table waggle.kafka_epoch (like waggle.dumped including all);
-		insert into waggle.kafka_epoch select 2000000000, started_at, server from waggle.dumped`)
+		insert into waggle.kafka_epoch select 2000000000, started_at, server from waggle.dumped;
+		update waggle.schema_step set name = name`)
 	f.start(f.db.URL)
 
 	require.Zero(t, f.members())
@@ -253,7 +254,7 @@ func TestWhichEventsOfAServerEvictKafkaMembers(t *testing.T) {
 	pooled := f.open(startPooler(t, f.db.URL, 1, false))
 	require.NoError(t, pooled.ConfirmServer(t.Context()))
 	require.EqualValues(t, 2, f.members())
-	f.run("select pg_stat_reset_shared('bgwriter')")
-	require.NoError(t, pooled.ConfirmServer(t.Context()))
+	f.run("update waggle.schema_step set name = name")
+	require.NoError(t, pooled.Write(t.Context(), func(pg.Tx) error { return nil }))
 	require.Zero(t, f.members())
 }

@@ -100,10 +100,11 @@ type DB struct {
 	knows   Knows
 	onMoved atomic.Pointer[func()]
 
-	moving  sync.Mutex // held while a new history is told of; guards newest
-	newest  server     // what the newest connection reached
-	history atomic.Int64
-	epochs  *kafkaepoch.Keeper
+	moving      sync.Mutex    // held while a new history is told of; guards newest and historyOver
+	newest      server        // what the newest connection reached
+	historyOver chan struct{} // closed when the current history ends
+	history     atomic.Int64
+	epochs      *kafkaepoch.Keeper
 
 	sequences *sequences.Keeper
 
@@ -146,7 +147,7 @@ func Open(ctx context.Context, config Config) (*DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &DB{config: config, schema: name, knows: config.Knows}
+	d := &DB{config: config, schema: name, knows: config.Knows, historyOver: make(chan struct{})}
 	d.epochs = kafkaepoch.New(kafkaepoch.Config{
 		Gate:    d.passGate,
 		Evict:   evictAllKafkaMembers,

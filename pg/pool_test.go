@@ -16,7 +16,7 @@ func TestNoConnectionToTheOldServerOutlivesAFailover(t *testing.T) {
 	}
 	t.Parallel()
 	primary := pgtest.NewServer(t, nil)
-	database := pgtest.New(t, pgtest.On(primary), pgtest.Empty())
+	database := pgtest.New(t, pgtest.On(primary))
 	standby := pgtest.NewStandby(t, primary)
 	proxy := pgtest.NewProxy(t, database.URL)
 	db, err := pg.Open(t.Context(), pg.Config{URL: proxy.URL(), MaxConns: 12})

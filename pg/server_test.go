@@ -112,6 +112,7 @@ func TestFlushesWaitForAServerThatIsRestarted(t *testing.T) {
 	server.Start()
 	require.NoError(t, <-done)
 
+	require.NoError(t, flush(), "the connection that found the restart has not been kept")
 	stop()
 	require.ErrorIs(t, flush(), errRolledBack)
 	awaySince := time.Now().Add(-awayPatience).UnixNano()

@@ -159,8 +159,9 @@ func TestAPromotedStandbyConfirmsNothingOfTheOldPrimary(t *testing.T) {
 	require.Error(t, err)
 	require.NotErrorIs(t, err, errAlreadyDone)
 
-	read(across)
 	read(after)
+	_, err = ReadValue[int](across, r.DB, "select 1")
+	require.ErrorIs(t, err, ErrHistoryChanged)
 	require.ErrorIs(t, settleBefore(), ErrUnknownOutcome)
 	require.ErrorIs(t, settleAcross(), ErrUnknownOutcome)
 	require.NoError(t, settleAfter(), "it has read only the new primary")
@@ -177,7 +178,7 @@ func TestAPromotedStandbyConfirmsNothingBehindAPooler(t *testing.T) {
 	r.failOver(t)
 	err = settle()
 	require.ErrorIs(t, err, ErrUnknownOutcome)
-	require.ErrorContains(t, err, "server or its timeline changed")
+	require.ErrorIs(t, err, ErrHistoryChanged)
 }
 
 func TestSettleInNeedsNoPrivilegeWithoutStandbys(t *testing.T) {

@@ -60,7 +60,13 @@ type Engine struct {
 	config Config
 
 	mu     sync.Mutex // guards groups
-	groups map[int64]*Group
+	groups map[groupKey]*Group
+}
+
+// groupKey keeps the groups of different histories apart. Those of past ones are evicted when they are idle.
+type groupKey struct {
+	history pg.History
+	id      int64
 }
 
 // GroupRef identifies a consumer group with key or message delivery.
@@ -71,6 +77,8 @@ type GroupRef struct {
 	Queue int64
 	// Name is the group's name.
 	Name string
+	// History is the history of the database in which the IDs were read. Rounds run in no other.
+	History pg.History
 }
 
 // Group serves one consumer group. It is safe for concurrent use. Callers get it from the Engine for each request.
@@ -79,8 +87,6 @@ type Group struct {
 	engine *Engine
 	// version and open mirror head.Version and state.open for readers that must not wait for a commit.
 	version, open atomic.Int64
-	// invalid makes the next transaction discard the cached state.
-	invalid atomic.Bool
 
 	// usedAt is guarded by Engine.mu.
 	usedAt time.Time
@@ -103,28 +109,30 @@ type Group struct {
 }
 
 // New returns an engine without groups.
-func New(config Config) *Engine { return &Engine{config: config, groups: map[int64]*Group{}} }
+func New(config Config) *Engine { return &Engine{config: config, groups: map[groupKey]*Group{}} }
 
 // Group returns the group, which need not exist any more.
 func (e *Engine) Group(ref GroupRef) *Group {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
-	g := e.groups[ref.ID]
+	key := groupKey{ref.History, ref.ID}
+	g := e.groups[key]
 	if g == nil || g.GroupRef != ref {
 		g = &Group{GroupRef: ref, engine: e}
-		e.groups[ref.ID] = g
+		e.groups[key] = g
 	}
 	g.usedAt = time.Now()
 	return g
 }
 
-// Find returns the group with the ID, or nil if there is none.
+// Find returns the group with the ID, or nil if there is none. It uses the cache if the context is bound to a history.
 func (e *Engine) Find(ctx context.Context, id int64) (*Group, error) {
-	if g := e.cached(id); g != nil && !g.invalid.Load() {
+	if g := e.cached(pg.HistoryOf(ctx), id); g != nil {
 		return e.Group(g.GroupRef), nil
 	}
 
+	ctx = pg.OneHistory(ctx)
 	queue, name, err := store.FindGroup(ctx, e.config.DB, id)
 	if errors.Is(err, pg.ErrNoGroup) {
 		return nil, nil
@@ -132,11 +140,12 @@ func (e *Engine) Find(ctx context.Context, id int64) (*Group, error) {
 	if err != nil {
 		return nil, err
 	}
-	return e.Group(GroupRef{ID: id, Queue: queue, Name: name}), nil
+	return e.Group(GroupRef{ID: id, Queue: queue, Name: name, History: pg.HistoryOf(ctx)}), nil
 }
 
 // WithOpenMessages returns the queue's groups that have open messages.
 func (e *Engine) WithOpenMessages(ctx context.Context, queue int64) ([]*Group, error) {
+	ctx = pg.OneHistory(ctx)
 	names, err := store.GroupsWithOpenMessages(ctx, e.config.DB, queue)
 	if err != nil {
 		return nil, err
@@ -144,13 +153,14 @@ func (e *Engine) WithOpenMessages(ctx context.Context, queue int64) ([]*Group, e
 
 	var groups []*Group
 	for id, name := range names {
-		groups = append(groups, e.Group(GroupRef{ID: id, Queue: queue, Name: name}))
+		groups = append(groups, e.Group(GroupRef{ID: id, Queue: queue, Name: name, History: pg.HistoryOf(ctx)}))
 	}
 	return groups, nil
 }
 
 // Outdated returns those of the groups that have changes which this broker has not seen.
 func (e *Engine) Outdated(ctx context.Context, ids []int64) ([]int64, error) {
+	ctx = pg.OneHistory(ctx)
 	versions, err := store.Versions(ctx, e.config.DB, ids)
 	if err != nil {
 		return nil, err
@@ -158,31 +168,26 @@ func (e *Engine) Outdated(ctx context.Context, ids []int64) ([]int64, error) {
 
 	var outdated []int64
 	for i, id := range ids {
-		if g := e.cached(id); g == nil || g.version.Load() != versions[i] {
+		if g := e.cached(pg.HistoryOf(ctx), id); g == nil || g.version.Load() != versions[i] {
 			outdated = append(outdated, id)
 		}
 	}
 	return outdated, nil
 }
 
-func (e *Engine) cached(id int64) *Group {
+func (e *Engine) cached(history pg.History, id int64) *Group {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.groups[id]
-}
-
-// Invalidate voids everything that is cached. The groups stay, because a Feed must not be used by two of them at once.
-func (e *Engine) Invalidate() {
-	for _, g := range e.all() {
-		g.invalid.Store(true)
-	}
+	return e.groups[groupKey{history, id}]
 }
 
 // OpenMessages returns the number of cached open messages.
 func (e *Engine) OpenMessages() int64 {
 	var total int64
 	for _, g := range e.all() {
-		total += g.open.Load()
+		if e.config.DB.IsCurrent(g.History) {
+			total += g.open.Load()
+		}
 	}
 	return total
 }
@@ -210,7 +215,7 @@ func (e *Engine) evictIdle(now time.Time) []*Group {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
-	maps.DeleteFunc(e.groups, func(_ int64, g *Group) bool {
+	maps.DeleteFunc(e.groups, func(_ groupKey, g *Group) bool {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		return !g.running && now.Sub(g.usedAt) > idleAfter

@@ -178,7 +178,7 @@ func (g *Group) take() []*request {
 
 // round commits the requests together and answers them.
 func (g *Group) round(requests []*request) {
-	ctx, cancel := context.WithTimeout(context.Background(), roundTimeout)
+	ctx, cancel := context.WithTimeout(pg.InHistory(context.Background(), g.History), roundTimeout)
 	defer cancel()
 
 	var event *Event

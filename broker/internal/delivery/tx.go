@@ -36,11 +36,6 @@ func (g *Group) NewTx() *Tx {
 	g.stateMu.Lock()
 	defer g.stateMu.Unlock()
 
-	if g.invalid.Swap(false) {
-		g.dropState()
-		g.queueVersion = 0
-	}
-
 	t := &Tx{group: g, openBefore: int(g.open.Load()), lock: store.Lock{Group: g.ID, QueueVersion: g.queueVersion}}
 	t.lock.Stamped = g.engine.config.DB.HasStep(stamps.Step)
 	if g.state != nil {

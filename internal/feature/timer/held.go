@@ -39,10 +39,12 @@ const (
 
 // holdRequest is a list of messages for one queue that commit together.
 type holdRequest struct {
-	queue  store.QueueVersion
-	pushes []Push
-	timers []*Timer
-	bytes  int
+	// history is that in which queue was read.
+	history pg.History
+	queue   store.QueueVersion
+	pushes  []Push
+	timers  []*Timer
+	bytes   int
 
 	// outdated is set if the last attempt stored nothing, because the queue had changed.
 	outdated bool
@@ -107,7 +109,7 @@ func (s *Service) prepareHold(
 		return nil, errQuota
 	}
 
-	r := &holdRequest{queue: store.QueueVersion{ID: q.ID(), Version: q.Version()}, pushes: pushes}
+	r := &holdRequest{queue: store.QueueVersion{ID: q.ID(), Version: q.Version()}, history: q.History(), pushes: pushes}
 	partitions := make([]string, len(pushes))
 	for i := range pushes {
 		t, err := s.packHeld(q, producerSub, pushes[i].Item)
@@ -152,7 +154,7 @@ func applyHolds(ctx context.Context, tx *pg.BundleTx, requests []*holdRequest) e
 
 	var timers []*Timer
 	for _, r := range requests {
-		r.outdated = !slices.Contains(current, r.queue)
+		r.outdated = r.history != pg.HistoryOf(ctx) || !slices.Contains(current, r.queue)
 		if r.outdated {
 			continue
 		}
@@ -183,7 +185,7 @@ func applyHolds(ctx context.Context, tx *pg.BundleTx, requests []*holdRequest) e
 // CancelHeld removes the queue's held messages. When it returns nil, each message that was held before the call is
 // either gone or in the log. It needs no grant.
 func (s *Service) CancelHeld(ctx context.Context, q broker.SQSQueue) error {
-	ctx, cancel := context.WithTimeout(ctx, cancelTimeout)
+	ctx, cancel := context.WithTimeout(pg.InHistory(ctx, q.History()), cancelTimeout)
 	defer cancel()
 
 	cancelled, err := s.env.DB.CancelHeldTimers(ctx, pg.QueueName{Tenant: q.Tenant(), Name: q.Name()}, q.ID())

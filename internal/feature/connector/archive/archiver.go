@@ -112,7 +112,7 @@ func (a *Archiver) Run(ctx context.Context) error {
 	}
 
 	for {
-		scanning, err := a.pass(ctx)
+		scanning, err := a.pass(pg.InHistory(ctx, 0))
 		if err != nil {
 			return err
 		}

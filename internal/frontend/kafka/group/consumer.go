@@ -12,6 +12,7 @@ import (
 	"waggle/internal/frontend/kafka/group/state"
 	"waggle/internal/frontend/kafka/group/store"
 	"waggle/internal/frontend/kafka/topicname"
+	"waggle/pg"
 )
 
 const (
@@ -130,6 +131,7 @@ func (c *Coordinator) seedAssigned(ctx context.Context, key Key, request *state.
 
 // seed creates the group's missing cursors in those of the partitions that the topic has now.
 func (c *Coordinator) seed(ctx context.Context, key Key, name string, numbers []int32) (broker.Topic, error) {
+	ctx = pg.OneHistory(ctx)
 	topic, err := c.broker.AddTopicGroup(ctx, key.Tenant, name, key.Name, numbers)
 	if err != nil {
 		return broker.Topic{}, err

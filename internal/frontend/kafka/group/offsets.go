@@ -71,7 +71,7 @@ func (c *Coordinator) Commit(ctx context.Context, key Key, who state.Identity, g
 		}
 	}
 
-	err := c.commit(ctx, request)
+	err := c.db.Reloading(ctx, func(ctx context.Context) error { return c.commit(ctx, request) })
 	for partition := range request.left {
 		request.results[partition] = err
 	}

@@ -79,7 +79,7 @@ func (s *Service) addTimestamps(ctx context.Context, q *queue, wanted wantedAttr
 		return nil
 	}
 
-	created, err := store.CreatedAt(ctx, s.Env.DB, q.ID())
+	created, err := store.CreatedAt(pg.InHistory(ctx, q.History()), s.Env.DB, q.ID())
 	if errors.Is(err, pg.ErrNoQueue) {
 		return errNoQueue
 	}
@@ -97,7 +97,7 @@ func (s *Service) addCounts(ctx context.Context, q *queue, wanted wantedAttribut
 		return nil
 	}
 
-	counts, err := store.CountMessages(ctx, s.Env.DB, q.SQSQueue, wanted.anyOf(delayedName))
+	counts, err := store.CountMessages(pg.InHistory(ctx, q.History()), s.Env.DB, q.SQSQueue, wanted.anyOf(delayedName))
 	if err != nil {
 		return err
 	}
