@@ -118,7 +118,8 @@ func (w *watch) buildFailed(s *readySet, err error) {
 	if w.b.ctx.Err() != nil {
 		err = errClosed
 	} else if !errors.Is(err, pg.ErrHistoryChanged) {
-		w.b.log.Warn("ready set not built", zap.String("code", "WG0418"), zap.String("queue", s.queue.name), zap.Error(err))
+		w.b.log.Warn("ready set not built",
+			zap.String("code", "WG0418"), zap.String("queue", s.queue.name), zap.Error(err))
 	}
 	w.remove(s, unavailable(err))
 	s.closeBuilt()

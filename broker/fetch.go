@@ -166,7 +166,7 @@ func enough(answers []Fetched, bytes int) bool {
 func (b *Broker) fetchPastRemoved(ctx context.Context, req FetchRequest) ([]Fetched, error) {
 	for round := 1; ; round++ {
 		answers, err := b.fetchOnce(pg.InHistory(ctx, 0), req)
-		if errors.Is(err, pg.ErrHistoryChanged) {
+		if pg.HistoryEnded(err) && round < fetchRounds {
 			continue
 		}
 		if err != nil {

@@ -59,7 +59,7 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, er
 		case errors.Is(err, errGone) && req.Discovery && req.Wait: // somebody deletes queues of the namespace
 			beginnings--
 			continue
-		case errors.Is(err, errGone) || errors.Is(err, errAgain) || errors.Is(err, pg.ErrHistoryChanged):
+		case errors.Is(err, errGone) || errors.Is(err, errAgain) || pg.HistoryEnded(err):
 			continue
 		case errors.Is(err, errRegistering) && req.Discovery && !req.Wait && time.Since(arrived) < dbTimeout-2*registerPatience:
 			beginnings-- // it has waited for a second
@@ -163,7 +163,7 @@ func (b *Broker) popOnce(ctx context.Context, req *PopRequest, arrived, deadline
 		return b.nothing(*req, sets), nil
 	}
 	answer, err := b.answer(pg.InHistory(ctx, outcome.job.queue.history), outcome)
-	if errors.Is(err, pg.ErrHistoryChanged) && !outcome.job.leased {
+	if pg.HistoryEnded(err) && !outcome.job.leased {
 		return nil, errAnswerLost // the messages are consumed, so the call must not look as if nothing had happened
 	}
 	if err != nil {

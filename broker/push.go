@@ -377,7 +377,8 @@ func (b *Broker) resolveGroups(ctx context.Context, tenant uuid.UUID, groups []*
 		return true
 	})
 	if len(groups) > 0 {
-		b.log.Warn("push failed in part: queues or partitions not made", zap.String("code", "WG0405"), zap.Int("groups", len(groups)))
+		b.log.Warn("push failed in part: queues or partitions not made",
+			zap.String("code", "WG0405"), zap.Int("groups", len(groups)))
 	}
 	failGroups(groups, cause)
 	return ready

@@ -382,7 +382,7 @@ var table = []Code{
 	},
 	{
 		ID: "WG0407", Text: `database history changed, caches emptied`,
-		Meaning: `The database failed over, crashed or was restored.`,
+		Meaning: `The database failed over, restarted or was restored.`,
 		Remedy:  `No action needed: the broker clears its caches and reloads from the database.`,
 	},
 	{

@@ -348,7 +348,9 @@ func answerAsOld(conn net.Conn) {
 			}
 			backend.Send(oldColumns(question, formats))
 		case *pgproto3.Execute:
-			backend.Send(oldRow(question, formats))
+			if !strings.Contains(question, "schema_step") { // the schema is not installed
+				backend.Send(oldRow(question, formats))
+			}
 			backend.Send(&pgproto3.CommandComplete{CommandTag: []byte("SELECT 1")})
 		case *pgproto3.Query: // settings
 			if strings.Contains(m.String, "pg_backend_pid") { // a direct connection returns the PID of BackendKeyData
@@ -372,8 +374,8 @@ func oldColumns(question string, formats []int16) *pgproto3.RowDescription {
 	if strings.Contains(question, "server_version_num") {
 		types = []uint32{23, 25, 16, 16}
 	}
-	if strings.Contains(question, "kafka_epoch") {
-		types = []uint32{25, 20, 20, 16}
+	if strings.Contains(question, "schema_step") {
+		types = []uint32{20, 20, 20, 20}
 	}
 	if strings.Contains(question, "pg_get_serial_sequence") {
 		types = []uint32{25}
@@ -390,9 +392,6 @@ func oldColumns(question string, formats []int16) *pgproto3.RowDescription {
 }
 
 func oldRow(question string, formats []int16) *pgproto3.DataRow {
-	if strings.Contains(question, "kafka_epoch") { // the table is missing
-		return &pgproto3.DataRow{Values: [][]byte{[]byte("1"), []byte("1"), []byte("0"), []byte("f")}}
-	}
 	if strings.Contains(question, "pg_get_serial_sequence") { // there are no tables
 		return &pgproto3.DataRow{Values: [][]byte{[]byte("{}")}}
 	}

@@ -67,10 +67,10 @@ func Rely(ctx context.Context, history History) error {
 }
 
 // maxReloads bounds the repetitions of Reloading.
-const maxReloads = 3
+const maxReloads = 4
 
 // Reloading runs work that takes row IDs from caches, with a context that is bound to the current history. If work
-// fails with ErrHistoryChanged, the caches have been emptied and it is run again, so it must be safe to repeat.
+// fails because that has ended, it is run again, so it must be safe to repeat. Work whose outcome is unknown is not.
 //
 // The caller may hold row IDs too. If its context is already bound, work therefore runs once, in that history. If the
 // context is from OneHistory and not yet bound, it becomes bound to the history of work.
@@ -82,7 +82,7 @@ func (d *DB) Reloading(ctx context.Context, work func(context.Context) error) er
 	for reloads := 0; ; reloads++ {
 		history := d.CurrentHistory()
 		err := work(InHistory(ctx, history))
-		if !errors.Is(err, ErrHistoryChanged) || reloads == maxReloads {
+		if !HistoryEnded(err) || errors.Is(err, ErrUnknownOutcome) || reloads == maxReloads {
 			bind(ctx, history)
 			return err
 		}

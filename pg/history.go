@@ -2,6 +2,7 @@ package pg
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
@@ -132,6 +133,8 @@ func (d *DB) resetPools() {
 	}
 }
 
+const fenceFailed = "the database was restored, replaced or restarted while this connection was open"
+
 // watchFence turns a failed fence into a lost connection. Callers already repeat what that has interrupted, and the
 // connection that they get next recognises the new history.
 func (d *DB) watchFence(settings *pgconn.Config) {
@@ -143,8 +146,7 @@ func (d *DB) watchFence(settings *pgconn.Config) {
 
 		const connectionFailure = "08006"
 		*err = pgconn.PgError{
-			Severity: "FATAL", SeverityUnlocalized: "FATAL", Code: connectionFailure,
-			Message: "the database was restored, replaced or restarted while this connection was open",
+			Severity: "FATAL", SeverityUnlocalized: "FATAL", Code: connectionFailure, Message: fenceFailed,
 		}
 		if reached, _ := conn.CustomData()["server"].(server); reached.history == d.History() {
 			d.resetPools() // the other connections would fail one by one
@@ -177,4 +179,13 @@ func (d *DB) admit(ctx context.Context, conn *pgx.Conn) (keep bool, err error) {
 var ErrHistoryChanged = fault.Cause{
 	Reason: fault.DatabaseUnreachable,
 	Detail: "the database was restored, replaced or restarted during the request; retry it",
+}
+
+// HistoryEnded reports whether a statement did not run because its history is over: the error is ErrHistoryChanged, or
+// comes from the fence of the first statement to notice.
+func HistoryEnded(err error) bool {
+	if refused, fromServer := errors.AsType[*pgconn.PgError](err); fromServer && refused.Message == fenceFailed {
+		return true
+	}
+	return errors.Is(err, ErrHistoryChanged)
 }

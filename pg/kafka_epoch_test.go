@@ -255,6 +255,7 @@ func TestWhichEventsOfAServerEvictKafkaMembers(t *testing.T) {
 	require.NoError(t, pooled.ConfirmServer(t.Context()))
 	require.EqualValues(t, 2, f.members())
 	f.run("update waggle.schema_step set name = name")
-	require.NoError(t, pooled.Write(t.Context(), func(pg.Tx) error { return nil }))
+	_, err := pg.ReadValue[int](t.Context(), pooled, "select $1::int", 1)
+	require.NoError(t, err)
 	require.Zero(t, f.members())
 }

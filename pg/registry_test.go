@@ -111,8 +111,13 @@ func TestGateRunsAtAdmissionAndInEachHeartbeat(t *testing.T) {
 		code   string
 		says   string
 	}{
-		"floor raised":          {"update waggle.gate set system_floor = " + above, schema.CodeDatabaseNewer, "(floor) is step " + above},
-		"trail taken back":      {"delete from waggle.schema_step where version > 1", schema.CodeDatabaseOlder, "needs step " + strconv.Itoa(schema.BuildNeeds)},
+		"floor raised": {
+			"update waggle.gate set system_floor = " + above, schema.CodeDatabaseNewer, "(floor) is step " + above,
+		},
+		"trail taken back": {
+			"delete from waggle.schema_step where version > 1",
+			schema.CodeDatabaseOlder, "needs step " + strconv.Itoa(schema.BuildNeeds),
+		},
 		"records beyond us":     {"update waggle.gate set record_floor = " + recordAbove, schema.CodeDatabaseNewer, "in orders"},
 		"additive step applied": {"insert into waggle.schema_step (scope, version, name, build) values ('system', " + above + ", 'more', 'later')", "", ""},
 	} {

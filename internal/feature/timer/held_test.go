@@ -177,6 +177,19 @@ func TestHeldMessagesFire(t *testing.T) {
 	})
 }
 
+func TestHoldRefusesAQueueFromBeforeARestore(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	q := f.createQueue(t, uuid.New(), "q")
+	require.NoError(t, f.Env.Broker.ReservePartitions(t.Context(), q, []string{"0"}))
+	testkit.RunSQL(t, f.conn, `update waggle.schema_step set name = name`)
+
+	_, err := f.service.Hold(t.Context(), q, "", held("1"))
+	require.ErrorIs(t, err, broker.ErrQueueChanged)
+	require.Zero(t, f.countRows(t, "timer"))
+	require.ErrorIs(t, f.service.CancelHeld(t.Context(), q), pg.ErrHistoryChanged)
+}
+
 func TestHoldRefuses(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -86,6 +86,34 @@ func TestStreamHidesOnlyThePreamble(t *testing.T) {
 	}
 }
 
+func TestAPreparedFenceSharesTheWriteOfItsRequest(t *testing.T) {
+	t.Parallel()
+	p, err := preparedPreamble("f")
+	require.NoError(t, err)
+	fence := encode(t, &pgproto3.Bind{PreparedStatement: "f"}, &pgproto3.Execute{})
+	small := encode(t, &pgproto3.Bind{}, &pgproto3.Execute{}, &pgproto3.Sync{})
+	large := encode(t, &pgproto3.Bind{Parameters: [][]byte{make([]byte, maxCopied)}}, &pgproto3.Sync{})
+	simple := func(text string) []byte { return encode(t, &pgproto3.Query{String: text}) }
+
+	for name, test := range map[string]struct {
+		request []byte
+		want    writeLog
+	}{
+		"small":  {small, writeLog{slices.Concat(fence, small)}},
+		"large":  {large, writeLog{fence, large}},
+		"begin":  {simple("begin read only"), writeLog{simple("begin read only;execute f")}},
+		"vacuum": {simple("vacuum"), writeLog{simple("vacuum")}},
+	} {
+		var sent writeLog
+		s := &stream{w: &sent}
+		s.use(p)
+		n, err := s.Write(test.request)
+		require.NoError(t, err)
+		require.Equal(t, len(test.request), n, name)
+		require.Equal(t, test.want, sent, name)
+	}
+}
+
 func FuzzStreamIgnoresReadBoundaries(f *testing.F) {
 	f.Add(encode(f, &pgproto3.CommandComplete{}, &pgproto3.ReadyForQuery{TxStatus: 'I'}), uint64(1))
 	f.Add([]byte("D\xff\xff\xff\xff"), uint64(2))

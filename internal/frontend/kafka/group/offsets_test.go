@@ -148,6 +148,19 @@ func TestRecreatedTopicHasNoOffsets(t *testing.T) {
 	require.EqualValues(t, 7, f.offset(0).Offset)
 }
 
+func TestACommitTrustsNoQueueIDFromBeforeARestore(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.produce(0, 10)
+	m := f.member()
+	require.Zero(t, m.commit(0, 5))
+
+	f.exec(`with restored as (update waggle.schema_step set name = name)
+		update waggle.queue set tenant = gen_random_uuid()`)
+	requireCode(t, kerr.UnknownTopicOrPartition, m.commit(0, 7))
+	require.EqualValues(t, 4, f.cursor("0"))
+}
+
 func TestAssignmentMarksTheQueue(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

@@ -43,9 +43,9 @@
   test: TestWhichEventsOfAServerEvictKafkaMembers
 
 - name: a pooler hides a new history
-  file: pg/pool.go
-  old: "!d.behindPooler.Load() && "
-  new: ""
+  file: pg/internal/pgsettings/session.go
+  old: if s.fence != "" {
+  new: if false {
   package: pg
   test: TestWhichEventsOfAServerEvictKafkaMembers
 

@@ -1,7 +1,7 @@
 - name: a delayed message is stored for an outdated queue
   file: internal/feature/timer/held.go
-  old: "r.outdated = !slices.Contains(current, r.queue)"
-  new: "r.outdated = slices.Contains(current, store.QueueVersion{})"
+  old: "|| !slices.Contains(current, r.queue)"
+  new: "|| slices.Contains(current, store.QueueVersion{})"
   package: internal/feature/timer
   test: TestHoldRefuses/an_outdated_version
 

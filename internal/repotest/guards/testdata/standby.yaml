@@ -24,13 +24,13 @@
   test: TestWhatWritesNothingWaitsForTheStandby
 - name: a promoted standby confirms a read of the old primary
   file: pg/standby.go
-  old: read != 0 && read != d.History()
-  new: read < 0
+  old: InHistory(ctx, read), settleTimeout
+  new: InHistory(ctx, 0*read), settleTimeout
   package: pg
   test: TestAPromotedStandbyConfirmsNothingOfTheOldPrimary
 - name: a pooler hides which server has confirmed a read
-  file: pg/standby.go
-  old: if d.behindPooler.Load() {
+  file: pg/internal/pgsettings/session.go
+  old: if s.fence != "" {
   new: if false {
   package: pg
   test: TestAPromotedStandbyConfirmsNothingBehindAPooler
