@@ -67,6 +67,15 @@ func TestEndLeaderSession(t *testing.T) {
 		require.False(t, b.end(backend), "there is nothing left to end")
 	})
 
+	t.Run("counts the silence from now after the clock was set back", func(t *testing.T) {
+		t.Parallel()
+		b := newLinger(t)
+		b.exec("update waggle.leader_seen set seen_at = seen_at + interval '8 hours'")
+		require.False(t, b.end(b.backend()))
+		b.silence()
+		require.True(t, b.end(b.backend()))
+	})
+
 	t.Run("spares a leader that has stamped itself since it was looked at", func(t *testing.T) {
 		t.Parallel()
 		b := newLinger(t)

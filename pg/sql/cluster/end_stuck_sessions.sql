@@ -10,7 +10,9 @@ with stuck as materialized (
     and (pg_has_role(a.usesysid, 'usage') or pg_has_role('pg_signal_backend', 'usage'))
     and (current_setting('is_superuser')::bool or not (select r.rolsuper from pg_roles r where r.oid = a.usesysid))
     and a.datname = current_database() and a.application_name <> current_setting('application_name')
-    and a.xact_start is not null and a.wait_event in ('ClientRead', 'ClientWrite') and greatest(a.query_start, a.state_change) < since.time
+    and a.xact_start is not null and a.wait_event in ('ClientRead', 'ClientWrite')
+    -- A time in the future is from before the clock was set back.
+    and greatest(a.query_start, a.state_change) not between since.time and clock_timestamp()
 ), ended as materialized (
   select s.name, s.start_id, s.pid, pg_terminate_backend(s.pid) as ended from stuck s
 )
