@@ -8,11 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/lib/usertable"
 	"waggle/internal/testkit"
+	"waggle/pg"
 	"waggle/pg/pgtest"
 )
 
@@ -39,8 +42,14 @@ type wait struct {
 
 func newSite(t *testing.T, server *fakedServer) *site {
 	url := pgtest.New(t, pgtest.On(server.Server), pgtest.Finalized()).URL
-	broker := testkit.StartCluster(t, url, 1, "WAGGLE_RETENTION_INTERVAL=1s")[0]
-	s := &site{T: t, broker: broker, url: url, conn: testkit.ConnectTo(t, url), pending: map[string]wait{}}
+	conn := testkit.ConnectTo(t, url)
+	outbox, err := usertable.New(usertable.Outbox, "public.outbox", nil)
+	require.NoError(t, err)
+	testkit.RunSQL(t, conn, outbox.DDL())
+
+	connectors := testkit.ConnectorsFile(t, "outboxes: {app: {table: public.outbox}}")
+	broker := testkit.StartCluster(t, url, 1, "WAGGLE_RETENTION_INTERVAL=1s", connectors)[0]
+	s := &site{T: t, broker: broker, url: url, conn: conn, pending: map[string]wait{}}
 	s.awaitRetention()
 	return s
 }
@@ -188,6 +197,26 @@ func (s *site) doctor() string {
 	return output.String()
 }
 
+// freezeSession leaves a transaction of a dead broker open. The function tries to end its session.
+func freezeSession(t *testing.T, server *fakedServer) func() []pg.StuckSession {
+	url := pgtest.New(t, pgtest.On(server.Server)).URL
+	db, err := pg.Open(t.Context(), pg.Config{URL: url})
+	require.NoError(t, err)
+	t.Cleanup(db.Close)
+
+	startID := uuid.New()
+	conn := testkit.ConnectTo(t, url+"&application_name=waggle%20frozen")
+	testkit.RunSQL(t, conn, fmt.Sprintf(`insert into waggle.broker
+		values ('%s', 'frozen', '', '', '', 10, 22, 4, 1, 2, false, now(), now() - interval '1 day')`, startID))
+	testkit.RunSQL(t, conn, "begin")
+
+	return func() []pg.StuckSession {
+		ended, err := db.EndStuckSessions(t.Context(), []uuid.UUID{startID}, time.Hour)
+		require.NoError(t, err)
+		return ended
+	}
+}
+
 func TestWaitsEndOnTimeAfterStepsOfARealClock(t *testing.T) {
 	server := newFakedServer(t)
 	running, restarted := newSite(t, server), newSite(t, server)
@@ -206,11 +235,16 @@ func TestWaitsEndOnTimeAfterStepsOfARealClock(t *testing.T) {
 		s.lease("long-lease", time.Hour)
 		s.push("named", fmt.Sprintf(`,"deliverAt":%q`, time.Now().Add(jump+5*time.Minute).Format(time.RFC3339)))
 	}
+	endFrozen := freezeSession(t, server)
+	assert.Empty(t, endFrozen())
 	running.beginWaits("ahead")
 	restarted.beginWaits("ahead")
-	server.setClock(t, 0)
 	restarted.broker.Kill()
+	restarted.expect("relayed", 1)
+	testkit.RunSQL(t, restarted.conn, "insert into public.outbox (topic, payload) values ('relayed', '1')")
+	server.setClock(t, 0)
 	restarted.broker.Restart(t)
+	assert.Len(t, endFrozen(), 1, "the session of a frozen broker keeps its locks")
 
 	for _, s := range sites {
 		s.expect("ahead-partition-delay", 2) // a later message inherits the first one's append time

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -78,6 +79,12 @@ var repairCases = []struct {
 		ended:  "expires_at <= now() from waggle.sqs_digest",
 	},
 	{
+		name: "sqs_purges", atOnce: true,
+		insert: `update waggle.queue set version = 1,
+			options = options || jsonb_build_object('sqsDedupSince', (extract(epoch from at) * 1e6)::bigint) from t`,
+		ended: "to_timestamp((options ->> 'sqsDedupSince')::bigint / 1e6) <= now() and version > 1 from waggle.queue",
+	},
+	{
 		name: "rates", insert: "update waggle.consumer_group set rate_at = at from t", atOnce: true,
 		ended: "rate_at <= now() from waggle.consumer_group",
 	},
@@ -131,8 +138,10 @@ func TestRepairsEndAWaitOnlyAfterItsDuration(t *testing.T) {
 
 	const stamp = "update waggle.cursor set stamp = %s, lease_expires_at = ends from t"
 	testkit.RunSQL(t, conn, before+fmt.Sprintf(stamp, "now()"))
+	testkit.RunSQL(t, conn, before+strings.Replace(repairCases[0].insert, "select 1, 1", "select 2, 1", 1))
 	repair("cursors", 100*time.Hour)
-	require.False(t, holds("lease_expires_at <= now() from waggle.cursor"), "this lease began after the step")
+	require.True(t, holds("bool_and((lease_expires_at > now()) = (partition_id = 1)) from waggle.cursor"),
+		"the lease in partition 1 began after the step")
 
 	testkit.RunSQL(t, conn, before+fmt.Sprintf(stamp, "at"))
 	testkit.RunSQL(t, conn, `insert into waggle.broker

@@ -36,6 +36,7 @@ var Repairs = []Repair{
 	{Name: "kv", migration: 13},
 	{Name: "archives", migration: stamps.Step},
 	{Name: "sqs_digests", migration: 19},
+	{Name: "sqs_purges", migration: 19},
 	{Name: "progress"},
 }
 

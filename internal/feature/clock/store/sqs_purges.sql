@@ -1,0 +1,13 @@
+-- Repair: a purge before the step has left a time in the future, until which the SQS FIFO queue would find no duplicates.
+-- The new version makes every broker read the options again.
+with ahead as materialized (
+  select id from waggle.queue
+  where case when jsonb_typeof(options -> 'sqsDedupSince') = 'number'
+             then (options ->> 'sqsDedupSince')::numeric > extract(epoch from clock_timestamp()) * 1000000 end
+), ended as (
+  update waggle.queue
+  set options = options || jsonb_build_object('sqsDedupSince', (extract(epoch from now()) * 1000000)::bigint), version = version + 1
+  where id = any (array(
+    select id from waggle.queue where id in (select id from ahead) order by id limit 1000 for no key update skip locked))
+)
+select min($1::timestamptz) from ahead
