@@ -26,7 +26,7 @@ func readingAt(after, offset time.Duration, step store.Step) *reading {
 
 func TestASlowResponseIsNoStep(t *testing.T) {
 	t.Parallel()
-	for _, readAfter := range []time.Duration{0, time.Minute} {
+	for _, readAfter := range []time.Duration{0, 30 * time.Second, time.Minute} {
 		slow := readingAt(time.Second, readAfter, store.Step{})
 		slow.received = slow.sent.Add(time.Minute)
 		require.Zero(t, slow.stepSince(readingAt(0, 0, store.Step{})))
