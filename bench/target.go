@@ -8,11 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/url"
 	"strings"
 	"time"
 
 	"waggle/client"
+	"waggle/internal/lib/secreturl"
 )
 
 // target is where a load sends its requests, and as whom.
@@ -32,13 +32,15 @@ const hostLine = "Host: 127.0.0.1\r\n"
 
 // newTarget is a broker for whoever has the token and the tenant, both of which may be empty.
 func newTarget(b Broker, token, tenant string) (target, error) {
-	parsed, err := url.Parse(b.HTTP)
+	parsed, err := secreturl.Parse(b.HTTP)
 	if err != nil {
 		return target{}, fmt.Errorf("parse broker url: %w", err)
 	}
 	ports := map[string]string{"http": "80", "https": "443"}
-	if ports[parsed.Scheme] == "" || parsed.Host == "" || parsed.User != nil || strings.Trim(parsed.Path, "/") != "" {
-		return target{}, fmt.Errorf("broker url %q: the load generator requires http or https and a host, without a user or path", parsed.Redacted())
+	hasUser := strings.Contains(b.HTTP, "@") // also one whose password has ended early
+	if ports[parsed.Scheme] == "" || parsed.Host == "" || hasUser || strings.Trim(parsed.Path, "/") != "" {
+		return target{}, errors.New("the load generator requires broker URLs with http or https and a host, " +
+			"without a user or path")
 	}
 	if strings.ContainsAny(token+tenant, "\r\n") {
 		return target{}, errors.New("token and tenant must not contain line breaks")

@@ -82,6 +82,7 @@ func (e *environment) Resolve(c *kong.Context, _ *kong.Path, flag *kong.Flag) (a
 		if flag.Tag.Has(secretTag) && strings.HasSuffix(name, fileSuffix) {
 			content, err := textfile.ReadFile(value)
 			if err != nil {
+				err = withoutSecretPath(err)
 				e.refuse(flag, fmt.Errorf("--%s: read the file named by %s: %w", flag.Name, name, err))
 				return nil, nil
 			}

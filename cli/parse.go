@@ -21,7 +21,7 @@ func parseAll(parser *kong.Kong, environment *environment, args []string) (*kong
 		if found := badFlag.FindStringSubmatch(err.Error()); found != nil {
 			name = found[1]
 		}
-		errs = append(errs, environment.naming(name, err))
+		errs = append(errs, environment.naming(name, withoutSecretArgument(err, args)))
 		environment.unread[strings.TrimPrefix(name, "--")] = true
 		rest := withoutFlag(args, name)
 		if len(rest) == len(args) && !environment.forget(name) {

@@ -213,7 +213,7 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 	}
 	req, err := http.NewRequestWithContext(ctx, k.method, s.base+k.path, body)
 	if err != nil {
-		return nil, fmt.Errorf("build request: %w", err)
+		return nil, fmt.Errorf("build request: %w", shorten(err))
 	}
 	if k.compactBody {
 		req.Header.Set("Content-Type", compact.PushMediaType)
@@ -243,6 +243,9 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 		if errors.Is(context.Cause(ctx), errFrozen) {
 			return nil, errFrozen
 		}
+		if failed, ok := errors.AsType[*url.Error](err); ok {
+			failed.URL, failed.Err = s.shown+k.path, c.mask.Error(failed.Err)
+		}
 		return nil, err
 	}
 	defer resp.Body.Close()
@@ -262,7 +265,7 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 		}, nil
 	}
 
-	refused := refusal(req, resp.StatusCode, content)
+	refused := refusal(k.method, s.shown+k.path, resp.StatusCode, content)
 	refused.takesCompactPush = takesCompactPush
 	if k.messages {
 		c.classify(refused, content)
@@ -310,8 +313,8 @@ func (c *Client) doJSON(ctx context.Context, k call, out any) (*answer, error) {
 	return got, nil
 }
 
-func refusal(req *http.Request, status int, content []byte) *Error {
-	e := &Error{Method: req.Method, URL: req.URL.Redacted(), Status: status}
+func refusal(method, shownURL string, status int, content []byte) *Error {
+	e := &Error{Method: method, URL: shownURL, Status: status}
 	var body struct {
 		Error  any    `json:"error"`
 		Code   string `json:"code"`

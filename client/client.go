@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"waggle/internal/lib/secreturl"
 )
 
 const (
@@ -58,6 +60,9 @@ type Config struct {
 
 // Client calls a cluster. It is safe for concurrent use.
 type Client struct {
+	// mask removes what may be a password from the errors of the transport.
+	mask secreturl.Mask
+
 	config  Config
 	http    *http.Client
 	owned   *http.Transport
@@ -95,12 +100,14 @@ func New(config Config) (*Client, error) {
 		config.Rounds = defaultRounds
 	}
 	c := &Client{config: config, http: config.HTTP, token: newTokenSource(config)}
+	c.mask = secreturl.NewMask(strings.Join(config.URLs, ",")) // a comma in a password may have divided a URL
 	for _, text := range config.URLs {
 		base, err := baseURL(text)
 		if err != nil {
-			return nil, err
+			return nil, c.mask.Error(err)
 		}
-		c.servers = append(c.servers, &server{base: base.String(), host: base.Hostname(), shown: base.Redacted()})
+		shown := c.mask.Text(secreturl.Show(base.String()))
+		c.servers = append(c.servers, &server{base: base.String(), host: base.Hostname(), shown: shown})
 	}
 	c.config.URLs = nil // the caller's slice
 	if c.http == nil {
@@ -131,21 +138,21 @@ func baseURL(text string) (*url.URL, error) {
 	if !strings.Contains(text, "://") {
 		text = "http://" + text
 	}
-	parsed, err := url.Parse(text)
+	parsed, err := secreturl.Parse(text)
+	if err == nil && strings.Contains(parsed.Opaque+parsed.RawQuery+parsed.Fragment, "@") {
+		err = secreturl.ErrMalformed
+	}
 	if err != nil {
-		if strings.Contains(text, "@") { // the reason could quote a password
-			return nil, errors.New("parse broker url: special characters in the user name or password must be escaped")
-		}
 		return nil, fmt.Errorf("parse broker url: %w", err)
 	}
 	if parsed.Scheme != "http" && parsed.Scheme != "https" {
-		return nil, fmt.Errorf("broker url %q: scheme must be http or https", parsed.Redacted())
+		return nil, fmt.Errorf("broker url %q: scheme must be http or https", secreturl.Show(text))
 	}
 	if parsed.Host == "" {
-		return nil, fmt.Errorf("broker url %q has no host", parsed.Redacted())
+		return nil, fmt.Errorf("broker url %q has no host", secreturl.Show(text))
 	}
 	if parsed.RawQuery != "" || parsed.Fragment != "" {
-		return nil, fmt.Errorf("broker url %q must not contain a query or fragment", parsed.Redacted())
+		return nil, fmt.Errorf("broker url %q must not contain a query or fragment", secreturl.Show(text))
 	}
 	parsed.Path, parsed.RawPath = strings.TrimRight(parsed.Path, "/"), strings.TrimRight(parsed.RawPath, "/")
 	return parsed, nil
@@ -155,7 +162,7 @@ func baseURL(text string) (*url.URL, error) {
 // open and close a connection for nearly every call.
 func newTransport() *http.Transport {
 	return &http.Transport{
-		Proxy:                 http.ProxyFromEnvironment,
+		Proxy:                 secreturl.Proxy,
 		DialContext:           (&net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second}).DialContext,
 		MaxIdleConns:          0,
 		MaxIdleConnsPerHost:   idleConns,

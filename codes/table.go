@@ -192,7 +192,7 @@ var table = []Code{
 	},
 	{
 		ID: "WG0081", Text: `traces are off: a setting is not known`,
-		Meaning: `An OpenTelemetry variable selects an exporter or protocol that this build does not support.`,
+		Meaning: `An OpenTelemetry variable selects an unsupported exporter or protocol, or the endpoint is malformed.`,
 		Remedy:  "Set `OTEL_TRACES_EXPORTER=otlp`, and use `http/protobuf` or `grpc` as the protocol.",
 	},
 	{

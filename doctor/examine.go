@@ -12,6 +12,7 @@ import (
 	"waggle/client"
 	"waggle/internal/lib/namespace"
 	"waggle/internal/lib/pgconnect"
+	"waggle/internal/lib/secreturl"
 	"waggle/pg"
 	"waggle/pg/schema"
 )
@@ -86,16 +87,22 @@ func Examine(ctx context.Context, config Config) (*Report, error) {
 // askBrokers asks those of the configuration, and then the others that they tell of. A broker's own address may lead nowhere from
 // here: one that does not answer there is left out, which is a finding of its own.
 func (f *Facts) askBrokers(ctx context.Context, config *Config) error {
+	mask := secreturl.NewMask(strings.Join(config.URLs, ",")) // a comma in a password may have divided a URL
 	var named []*client.Client
 	for _, url := range config.URLs {
 		broker, err := client.New(client.Config{URLs: []string{url}, Token: config.Token, Timeout: brokerPatience, Rounds: 1})
 		if err != nil {
-			return err
+			return mask.Error(err)
 		}
 		defer broker.Close()
 		named = append(named, broker)
 	}
 	f.Brokers = f.ask(ctx, named)
+	for i := range f.Brokers {
+		if b := &f.Brokers[i]; !mask.IsZero() {
+			b.URL, b.Err = mask.Text(b.URL), mask.Error(b.Err)
+		}
+	}
 	others := f.others(named)
 	f.Brokers = append(f.Brokers, slices.DeleteFunc(f.ask(ctx, others), func(b BrokerFacts) bool { return b.unreachable() })...)
 	for _, broker := range others {

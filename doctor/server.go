@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"waggle/internal/lib/secreturl"
 	"waggle/pg"
 )
 
@@ -24,6 +25,8 @@ func server(f *Facts) []Finding {
 			out = append(out, found("connections-used-up", "the database has no free connections: %s", refused.Message))
 		case errors.As(err, &refused):
 			out = append(out, found("database-unreachable", "the database rejected the connection: %s", refused.Message))
+		case errors.As(err, new(*secreturl.MaskedError)): // its host and port may be a password
+			out = append(out, found("database-unreachable", "the database is unreachable: %v", err))
 		case errors.As(err, &connect) && f.served():
 			out = append(out, found("not-looked-at", "the database at %s:%d is unreachable from this host, but brokers can reach it", connect.Config.Host, connect.Config.Port).
 				with("Run this command on a broker's host."))

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"waggle/internal/lib/secreturl"
 	"waggle/pg"
 	"waggle/pg/schema"
 )
@@ -26,6 +27,8 @@ func ExplainDatabase(err error) error {
 	switch {
 	case errors.As(err, &unfit):
 		return unfit
+	case errors.As(err, new(*secreturl.MaskedError)): // its parts may hold a password
+		return err
 	case errors.As(err, &refused):
 		switch refused.Code[:2] {
 		case "28":

@@ -13,6 +13,7 @@ import (
 
 	"waggle/internal/frontend"
 	"waggle/internal/lib/browser"
+	"waggle/internal/lib/secreturl"
 	"waggle/pg"
 )
 
@@ -37,7 +38,7 @@ func (c *Config) checkSQS(refuse func(string, any, string)) {
 	sqs := c.SQS
 	if sqs.Listen == "" {
 		if sqs.Advertise != "" {
-			refuse("sqs-advertise", withoutPassword(sqs.Advertise), "requires --sqs-listen")
+			refuse("sqs-advertise", secreturl.Show(sqs.Advertise), "requires --sqs-listen")
 		}
 		if sqs.KeysFile != "" {
 			refuse("sqs-keys-file", sqs.KeysFile, "requires --sqs-listen")
@@ -61,7 +62,7 @@ func (c *Config) checkSQS(refuse func(string, any, string)) {
 		refuse("sqs-region", sqs.Region, "must be up to 63 lower-case letters, digits and hyphens, such as us-east-1")
 	}
 	if err := checkBaseURL(sqs.Advertise); err != nil {
-		refuse("sqs-advertise", withoutPassword(sqs.Advertise), err.Error())
+		refuse("sqs-advertise", secreturl.Show(sqs.Advertise), err.Error())
 	}
 	if err := c.checkSQSKeys(); err != nil {
 		refuse("sqs-keys-file", sqs.KeysFile, err.Error())
@@ -101,14 +102,6 @@ func checkBaseURL(base string) error {
 		port = "80"
 	}
 	return checkAdvertised(net.JoinHostPort(parsed.Hostname(), port))
-}
-
-// withoutPassword returns a refused URL in a form that may be logged.
-func withoutPassword(text string) string {
-	if at := strings.LastIndexByte(text, '@'); at >= 0 {
-		return "..." + text[at:]
-	}
-	return text
 }
 
 // sqsProtocol is the node's side of the SQS listener.

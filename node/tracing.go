@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/go-logr/logr"
 	"github.com/google/uuid"
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
@@ -37,11 +38,16 @@ func (n *Node) startTracing(ctx context.Context) {
 	if protocol == "" {
 		return
 	}
+	if err := checkTraceEndpoint(os.Getenv); err != nil {
+		n.logger.Warn("traces are off: a setting is not known", zap.String("code", "WG0081"), zap.Error(err))
+		return
+	}
 	if ignored := slices.DeleteFunc(traceExporters(os.Getenv), func(name string) bool { return name == "otlp" }); len(ignored) > 0 {
 		n.logger.Warn("unsupported trace exporters are ignored", zap.String("code", "WG0084"), zap.Strings("exporters", ignored))
 	}
 	// By itself the SDK prints as text what is wrong with its settings, and whatever a collector refuses.
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(n.reportTracing()))
+	otel.SetLogger(logr.New(sdkLog{n.reportTracing()}))
 	exporter, err := newExporter(ctx, protocol)
 	if err != nil {
 		otel.Handle(err)
@@ -70,7 +76,8 @@ func (n *Node) reportTracing() func(error) {
 		return zapcore.NewSamplerWithOptions(core, time.Hour, 5, 0)
 	}))
 	return func(err error) {
-		logger.Warn("traces are not exported as they should be", zap.String("code", "WG0082"), zap.Error(err))
+		logger.Warn("traces are not exported as they should be", zap.String("code", "WG0082"),
+			zap.Error(maskTraceError(err)))
 	}
 }
 
@@ -139,7 +146,8 @@ func (e *spanExporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnl
 	err := e.SpanExporter.ExportSpans(ctx, spans)
 	switch failing := e.failing.Swap(err != nil); {
 	case err != nil && !failing:
-		e.logger.Warn("traces cannot be exported; they are lost until that works again", zap.String("code", "WG0083"), zap.Error(err))
+		e.logger.Warn("traces cannot be exported; they are lost until that works again", zap.String("code", "WG0083"),
+			zap.Error(maskTraceError(err)))
 	case err == nil && failing:
 		e.logger.Info("traces are exported again")
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/internal/lib/retry"
+	"waggle/internal/lib/secreturl"
 	"waggle/internal/lib/textfile"
 )
 
@@ -95,7 +95,7 @@ func (s *keySet) find(t *jwt.Token) (any, error) {
 // published fetches a key set. All fetching is done by run; requests ask for a round and wait for its end.
 type published struct {
 	url string
-	// shown is the URL for the log: a password in it is replaced.
+	// shown is the URL for the log: a password, path or query in it is replaced.
 	shown   string
 	refresh time.Duration
 	timeout time.Duration
@@ -116,14 +116,12 @@ type published struct {
 
 func newPublished(address string, refresh, timeout time.Duration, logger *zap.Logger) *published {
 	p := &published{
-		url: address, shown: address, refresh: refresh, timeout: timeout, logger: logger.Named("auth"), demand: make(chan struct{}, 1),
+		url: address, shown: secreturl.Origin(address),
+		refresh: refresh, timeout: timeout, logger: logger.Named("auth"), demand: make(chan struct{}, 1),
 		now:    time.Now,
-		client: &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}},
+		client: &http.Client{Transport: &http.Transport{Proxy: secreturl.Proxy, IdleConnTimeout: time.Minute}},
 		// The first fetch counts as asked for, so that the first requests wait for it.
 		round: make(chan struct{}),
-	}
-	if parsed, err := url.Parse(address); err == nil {
-		p.shown = parsed.Redacted()
 	}
 	empty, _, err := newKeySet([]byte(`{"keys":[]}`))
 	if err != nil {
@@ -149,7 +147,7 @@ func (p *published) run(ctx context.Context) error {
 			}
 			wait = min(backoff.Next(), p.refresh)
 			p.logger.Warn("keys for tokens cannot be fetched; the last ones stay", zap.String("code", "WG0043"), zap.String("url", p.shown),
-				zap.Duration("next_try", wait), zap.Error(err))
+				zap.Duration("next_try", wait), zap.Error(secreturl.NewMask(p.url).Error(err)))
 		} else {
 			backoff.Reset()
 		}

@@ -264,6 +264,6 @@ func TestAPasswordOfTheIssuersURLIsNotLogged(t *testing.T) {
 	cancel()
 	require.NoError(t, <-done)
 	said := fmt.Sprint(logs.All()[0].ContextMap())
-	require.Contains(t, said, "user:xxxxx@127.0.0.1:1/keys")
+	require.Contains(t, said, "xxxxx@127.0.0.1:1/")
 	require.NotContains(t, said, "hunter2")
 }

@@ -2,10 +2,11 @@ package auth
 
 import (
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
+
+	"waggle/internal/lib/secreturl"
 )
 
 // Settings say which tokens are good and what their roles are called.
@@ -88,8 +89,11 @@ func (s *Settings) Validate(refuse func(setting, value, cause string)) {
 		refuse("algorithm", s.Algorithm, "must be auto or one of "+strings.Join(known, ", "))
 	}
 	if s.JWKSURL != "" {
-		if u, err := url.Parse(s.JWKSURL); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			refuse("jwks-url", s.JWKSURL, "must be an http or https URL")
+		u, err := secreturl.Parse(s.JWKSURL)
+		if err != nil {
+			refuse("jwks-url", secreturl.Origin(s.JWKSURL), "must be an http or https URL; "+secreturl.Escaping)
+		} else if u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+			refuse("jwks-url", secreturl.Origin(s.JWKSURL), "must be an http or https URL")
 		}
 	}
 	between := func(setting string, value, low, high time.Duration) {

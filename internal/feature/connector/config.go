@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/internal/feature/connector/address"
+	"waggle/internal/lib/secreturl"
 	"waggle/internal/lib/usertable"
 )
 
@@ -27,6 +28,7 @@ type File struct {
 	// Drivers serve the types rabbitmq, kafka and nats.
 	Drivers map[string]Driver
 	secrets []string
+	mask    secreturl.Mask
 }
 
 // Table locates an application's table. The default database is the broker's.

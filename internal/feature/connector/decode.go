@@ -23,6 +23,8 @@ const (
 type decoder struct {
 	getenv  func(string) string
 	secrets []string
+	// urls are those of all peers but databases.
+	urls []string
 	// errs keep the file from being used, and warnings do not.
 	errs, warnings []*FileError
 	// values and keys count what has been read, again for each alias.

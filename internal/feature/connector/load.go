@@ -14,6 +14,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"waggle/broker"
+	"waggle/internal/lib/secreturl"
 	"waggle/internal/lib/textfile"
 	"waggle/internal/lib/usertable"
 )
@@ -65,6 +66,7 @@ func parse(text []byte, getenv func(string) string, options ...Option) (*File, [
 	checkAll(d, "destinations.", f.Destinations, d.checkDestination)
 	d.checkTransforms(f)
 	f.secrets, f.Digests = d.secrets, d.digests
+	f.mask = secreturl.NewMask(d.urls...)
 	d.errs = slices.DeleteFunc(d.errs, d.isIrrelevant)
 	f.Warnings = firstByLine(d.warnings, "warnings")
 	return f, firstByLine(d.errs, "errors")
@@ -78,7 +80,7 @@ func (f *File) Mask(err error) string {
 			text = strings.ReplaceAll(text, secret, "***")
 		}
 	}
-	return fmt.Sprintf("%.2000s", userInfo.ReplaceAllString(text, "://***@"))
+	return fmt.Sprintf("%.2000s", f.mask.Text(userInfo.ReplaceAllString(text, "://***@")))
 }
 
 func checkAll[T any](d *decoder, section string, entries map[string]*T, check func(string, *T)) {
@@ -107,11 +109,6 @@ func (d *decoder) checkCommon(path string, t Table, kind usertable.Kind) {
 
 func (d *decoder) checkQueue(path, queue string) {
 	d.require(validQueue.MatchString(queue), path, "a queue name has up to 200 characters and no control characters")
-}
-
-func (d *decoder) checkURL(path, text, scheme string) {
-	u, err := url.Parse(text)
-	d.require(text == "" || err == nil && u.Host != "" && strings.TrimSuffix(u.Scheme, "s") == scheme, path, "must be a URL that begins with "+scheme+":// or "+scheme+"s://")
 }
 
 func (d *decoder) checkOutbox(path string, o *Outbox) {

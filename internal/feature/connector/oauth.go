@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/oauth2/clientcredentials"
 
+	"waggle/internal/lib/secreturl"
 	"waggle/internal/lib/tokencache"
 )
 
@@ -110,7 +111,7 @@ func (d *decoder) checkKafkaOAuth(path string, c *Connection) {
 func newKafkaTokenClient(t *TLS) *http.Client {
 	return &http.Client{
 		Transport: &http.Transport{
-			Proxy:               http.ProxyFromEnvironment,
+			Proxy:               secreturl.Proxy,
 			TLSClientConfig:     t.TokenEndpointConfig(),
 			TLSHandshakeTimeout: kafkaTokenTimeout,
 			DisableKeepAlives:   true,

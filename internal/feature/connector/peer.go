@@ -1,11 +1,13 @@
 package connector
 
 import (
+	"errors"
 	"net/url"
 	"slices"
 	"strings"
 
 	"waggle/internal/lib/pgconnect"
+	"waggle/internal/lib/secreturl"
 )
 
 // amqpTLSParameters are the query parameters of an AMQP URL that do the job of a tls block.
@@ -81,6 +83,8 @@ func (d *decoder) checkKafka(path string, c *Connection) {
 		d.warn(path+".saslMechanism", "has no effect without a login; set securityProtocol to SASL_SSL, or remove it")
 	}
 	d.checkKafkaOAuth(path, c)
+	d.require(!strings.Contains(c.BootstrapServers, "@"), path+".bootstrapServers",
+		"must be a list of host:port; put credentials in saslUsername and saslPassword")
 }
 
 // checkNATS accepts a tls block with nats://, because NATS upgrades such a connection. The block makes that mandatory.
@@ -88,6 +92,7 @@ func (d *decoder) checkNATS(path string, c *Connection) {
 	first, _, _ := strings.Cut(string(c.Servers), ",")
 	d.checkSecuredURL(path, c.TLS, "servers", strings.TrimSpace(first), "ws")
 	d.checkNATSLogin(path, c)
+	d.checkNATSServers(path+".servers", string(c.Servers))
 	if c.Password != "" && c.Username == "" {
 		d.warn(path+".password", "has no effect without username; add that, or use token")
 	}
@@ -118,6 +123,8 @@ func (d *decoder) checkDatabaseURL(path string, address Secret) {
 	_, err := pgconnect.Parse(string(address))
 	switch {
 	case address == "" || err == nil:
+	case errors.Is(err, secreturl.ErrMalformed), errors.Is(err, secreturl.ErrMalformedKeywords):
+		d.fail(path, "must be a PostgreSQL URL: %v", err)
 	case strings.Contains(err.Error(), "failed to configure TLS"):
 		d.fail(path, "has unusable TLS settings; check sslmode, and the PEM files in sslrootcert, sslcert and sslkey")
 	default:

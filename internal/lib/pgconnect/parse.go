@@ -33,11 +33,8 @@ func parsePool(url string) (*pgxpool.Config, error) {
 
 // parseWithSchema keeps the schema's keyword from the server, because a pooler would refuse it.
 func parseWithSchema(url string) (*pgxpool.Config, namespace.Name, error) {
-	pool, err := pgxpool.ParseConfig(url)
+	pool, err := parseQuietly(url)
 	if err != nil {
-		if invalid, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
-			invalid.ConnString = "the url" // pgx cannot always find the password in a malformed string
-		}
 		return nil, namespace.Name{}, err
 	}
 	findPassword(&pool.ConnConfig.Config, url)

@@ -40,7 +40,7 @@ func Connect(ctx context.Context, settings *pgx.ConnConfig) (*pgx.Conn, error) {
 	useSchema(settings, name)
 	conn, err := pgx.ConnectConfig(ctx, settings)
 	if err != nil {
-		return nil, err
+		return nil, maskConnectError(err, settings.ConnString)
 	}
 
 	conn.PgConn().CustomData()[schemaKey] = name

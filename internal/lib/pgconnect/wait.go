@@ -27,8 +27,16 @@ var ErrExhausted = errors.New("no database connection became available")
 // releaseRetry covers the moment between pgx reporting a release and the connection becoming idle.
 var releaseRetry = retry.Policy{Initial: 100 * time.Microsecond, Max: 20 * time.Millisecond}
 
-// do runs a request that starts by acquiring a connection, and repeats it while a connection limit prevents that.
+// do runs a request that starts by acquiring a connection.
 func (p *Pool) do(ctx context.Context, request func(context.Context) error) error {
+	if err := p.repeat(ctx, request); err != nil {
+		return maskConnectError(err, p.config.URL)
+	}
+	return nil
+}
+
+// repeat runs the request, and repeats it while a connection limit keeps it from a connection.
+func (p *Pool) repeat(ctx context.Context, request func(context.Context) error) error {
 	if len(p.head) == 0 {
 		if err := request(ctx); !isLimit(err) || !p.group.connected.Load() {
 			return err

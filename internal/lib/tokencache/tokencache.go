@@ -16,6 +16,8 @@ import (
 
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
+
+	"waggle/internal/lib/secreturl"
 )
 
 const (
@@ -171,7 +173,7 @@ func (c *Cache) record(began time.Time, token *oauth2.Token, err error) {
 		return
 	}
 
-	c.failure = &Error{describe(err)}
+	c.failure = &Error{secreturl.NewMask(c.config.TokenURL).Error(describe(err))}
 	switch {
 	case errors.Is(err, context.Canceled): // says nothing about the endpoint
 	case errors.Is(err, context.DeadlineExceeded) && !c.isUsableLocked(): // the wait has spaced the requests already

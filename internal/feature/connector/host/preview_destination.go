@@ -15,6 +15,7 @@ import (
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/pushitem"
 	"waggle/internal/lib/payload"
+	"waggle/internal/lib/secreturl"
 	tables "waggle/internal/lib/usertable/store"
 )
 
@@ -152,7 +153,7 @@ func shownHeaders(out connector.Message) map[string]string {
 func shownURL(config *connector.Destination) string {
 	path, _, _ := strings.Cut(config.Path, "?")
 	base, err := url.Parse(string(config.BaseURL))
-	if err != nil || base.Host == "" {
+	if err != nil || base.Host == "" || !secreturl.NewMask(string(config.BaseURL)).IsZero() {
 		return masked + path
 	}
 

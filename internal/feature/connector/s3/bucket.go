@@ -21,6 +21,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"waggle/internal/feature/connector"
+	"waggle/internal/lib/secreturl"
 )
 
 // maxIdleConnections covers the uploads that fit in a destination's memory.
@@ -75,7 +76,7 @@ func open(config *connector.Destination) (connector.Bucket, error) {
 // newTransport uses HTTP/1.1, where a timeout closes a dead connection.
 func newTransport() *http.Transport {
 	return &http.Transport{
-		Proxy:               http.ProxyFromEnvironment,
+		Proxy:               secreturl.Proxy,
 		MaxIdleConnsPerHost: maxIdleConnections,
 		IdleConnTimeout:     15 * time.Second, // Amazon S3 closes idle connections after 20 s
 		TLSHandshakeTimeout: 10 * time.Second,

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"waggle/internal/feature/connector"
+	"waggle/internal/lib/secreturl"
 	"waggle/internal/lib/tokencache"
 )
 
@@ -51,7 +52,7 @@ func Open(config *connector.Destination) (_ connector.Sender, err error) {
 
 func newClient(timeout time.Duration, security *tls.Config) *http.Client {
 	transport := &http.Transport{
-		Proxy: http.ProxyFromEnvironment,
+		Proxy: secreturl.Proxy,
 		// A connection attempt continues after its request has ended, so it needs timeouts of its own.
 		DialContext:         (&net.Dialer{Timeout: timeout}).DialContext,
 		TLSHandshakeTimeout: timeout,
@@ -80,7 +81,7 @@ func (s *sender) Close() {
 func (s *sender) Send(ctx context.Context, m connector.Message) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.address(), bytes.NewReader(m.Body))
 	if err != nil {
-		return err
+		return secreturl.ErrMalformed // the error quotes the URL
 	}
 	request.Header = m.Header
 	request.Header.Set("Content-Type", s.config.ContentTypeOf(m))

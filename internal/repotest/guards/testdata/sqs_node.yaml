@@ -21,8 +21,8 @@
 
 - name: a refused URL is logged with its password
   file: node/sqs.go
-  old: 'at >= 0 {'
-  new: 'at >= len(text) {'
+  old: 'secreturl.Show(sqs.Advertise), err.Error()'
+  new: 'sqs.Advertise, err.Error()'
   package: node
   test: TestSQSSettingsAreValidated
 

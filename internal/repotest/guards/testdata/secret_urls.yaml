@@ -1,0 +1,25 @@
+# No part of a password in a URL is printed.
+- name: an ambiguous URL is not masked
+  file: internal/lib/secreturl/mask.go
+  old: "if !strings.ContainsAny(credentials, \"/?#,\") {"
+  new: "if true {"
+  package: internal/lib/secreturl
+  test: TestNoPartOfAPasswordIsShown
+- name: a password that has ended early is shown as a path
+  file: internal/lib/secreturl/url.go
+  old: "if strings.Contains(rest, \"@\") {"
+  new: "if false {"
+  package: internal/lib/secreturl
+  test: TestNoPartOfAPasswordIsShown
+- name: an ambiguous database URL is not masked
+  file: internal/lib/secreturl/postgres.go
+  old: "if strings.Contains(address, \"@\") || slices"
+  new: "if false && slices"
+  package: internal/lib/secreturl
+  test: TestNoPartOfAPasswordIsShown
+- name: a failed connection is not masked
+  file: internal/lib/pgconnect/secrets.go
+  old: "if mask.IsZero() {"
+  new: "if true {"
+  package: internal/lib/pgconnect
+  test: TestAFailedLookupNamesNoPartOfAPassword
