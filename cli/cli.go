@@ -60,6 +60,8 @@ type Session struct {
 	beforeForcedEnd atomic.Pointer[func()]
 	// terminal is set by a command that takes SIGHUP as a request to reload.
 	terminal atomic.Pointer[terminalWatch]
+	// logs is set if the session owns the process, and so its signals and standard streams.
+	logs *processLogs
 }
 
 // Main runs the process's own command line and returns its exit code. The first SIGINT, SIGTERM or SIGHUP ends the command's
@@ -75,7 +77,9 @@ func Main(version string) int {
 		Stdout:  os.Stdout,
 		Stderr:  os.Stderr,
 		Version: strings.TrimSpace(version),
+		logs:    &processLogs{},
 	}
+	defer s.logs.flush()
 	s.handleSignals(stop)
 	return Run(ctx, s)
 }
@@ -87,6 +91,9 @@ func Run(ctx context.Context, s *Session) int {
 	command, code := parse(s)
 	if command == nil {
 		return code
+	}
+	if s.logs != nil {
+		s.logs.protect(s, command.Command())
 	}
 	command.BindTo(ctx, (*context.Context)(nil))
 	return report(s.Stderr, withSchema(command, command.Run(s)))

@@ -331,5 +331,6 @@ func newLogger(out io.Writer, level string) *zap.Logger {
 	encoder.EncodeTime = zapcore.RFC3339NanoTimeEncoder
 	encoder.EncodeDuration = zapcore.StringDurationEncoder
 	encoder.TimeKey = "time"
-	return zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(encoder), zapcore.Lock(zapcore.AddSync(escapingWriter{out})), parsed))
+	sink := zapcore.Lock(zapcore.AddSync(escapingWriter{out}))
+	return zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(encoder), sink, parsed), zap.ErrorOutput(sink))
 }

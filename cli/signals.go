@@ -33,10 +33,11 @@ func (s *Session) handleSignals(stop func()) {
 		for <-signals == syscall.SIGHUP {
 			// The shell and the kernel both send one when a terminal closes.
 		}
-		fmt.Fprintln(os.Stderr, "waggle: forced shutdown")
+		_, _ = fmt.Fprintln(s.logs.buffer(withoutSIGPIPE(os.Stderr)), "waggle: forced shutdown")
 		if do := s.beforeForcedEnd.Load(); do != nil {
 			(*do)()
 		}
+		s.logs.flush()
 		os.Exit(ExitFailed)
 	}()
 }

@@ -211,6 +211,11 @@ var table = []Code{
 		Remedy:  `No action needed. Remove the other exporters to silence the warning.`,
 	},
 	{
+		ID: "WG0085", Text: `log lines were dropped`,
+		Meaning: `The log's reader had stalled or gone. The field lines counts those missing before this one.`,
+		Remedy:  "Check the log collector, or whatever else reads the broker's standard error.",
+	},
+	{
 		ID: "WG0090", Text: `brokers of this cluster have different connectors`,
 		Meaning: "A live broker with the same database and schema has other connectors. Outboxes run only on the " +
 			"leader, so one that the leader lacks is not relayed. Logged once per peer.",

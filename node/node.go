@@ -100,7 +100,7 @@ func New(config Config, logger *zap.Logger) (*Node, error) {
 		reloads: reloadState{file: config.Connectors},
 	}
 	n.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	n.registry.MustRegister(newBuildInfo(config.Version))
+	n.registry.MustRegister(newBuildInfo(config.Version), newDroppedLogLines())
 	n.setReadiness(false, "WG0001", "starting")
 	n.warnOfSettings(config.Connectors)
 	return n, nil

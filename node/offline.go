@@ -117,7 +117,7 @@ func (n *Node) serveSpoolOnly() error {
 	// The metrics of the started broker replace these.
 	metrics := prometheus.NewRegistry()
 	n.spool.Register(metrics)
-	metrics.MustRegister(newBuildInfo(n.config.Version))
+	metrics.MustRegister(newBuildInfo(n.config.Version), newDroppedLogLines())
 
 	sources := host.NewSpoolOnly(n.reloads.file, n.spool, n.logger)
 	n.reloads.spoolOnly = sources.Host

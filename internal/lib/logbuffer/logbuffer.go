@@ -1,0 +1,143 @@
+// Package logbuffer separates a process from the reader of its log, which may stall or go away.
+package logbuffer
+
+import (
+	"bytes"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// entryOverhead is charged for each write, so that the limit also bounds the memory of very short lines.
+const entryOverhead = 32
+
+// handOverTimeout is how long a write waits for a reader that has kept up so far.
+const handOverTimeout = 10 * time.Millisecond
+
+var dropped atomic.Uint64
+
+// Dropped returns the number of lines that all writers of this process have dropped.
+func Dropped() uint64 { return dropped.Load() }
+
+// Writer passes whole lines on in the background. When the buffer is full, it drops the oldest lines, so that the last
+// ones before an exit are kept.
+type Writer struct {
+	out    io.Writer
+	limit  int
+	notice func(lines int) []byte
+
+	mu sync.Mutex // guards what follows
+	// entries wait to be written, and size is their charge against the limit.
+	entries [][]byte
+	size    int
+	// unreported counts the lines that were dropped since the last notice.
+	unreported int
+	// drained is closed when the goroutine that writes has ended. It is nil while none runs.
+	drained chan struct{}
+
+	// torn is set if a failed write has left half a line. Only that goroutine uses it.
+	torn bool
+}
+
+// New returns a writer that holds up to limit bytes. Where lines are missing, it writes the line that notice returns.
+func New(out io.Writer, limit int, notice func(lines int) []byte) *Writer {
+	return &Writer{out: out, limit: limit, notice: notice}
+}
+
+// Write takes one or more whole lines, and never fails. If the buffer was empty, it waits a moment for the reader, so
+// that a line normally survives a crash right after it, and keeps its place among the process's other output.
+func (w *Writer) Write(lines []byte) (int, error) {
+	if w.enqueue(lines) {
+		w.Flush(handOverTimeout)
+	}
+	return len(lines), nil
+}
+
+// enqueue reports whether it has started the goroutine that writes.
+func (w *Writer) enqueue(lines []byte) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if len(lines)+entryOverhead > w.limit {
+		w.drop(lines)
+		return false
+	}
+
+	w.entries = append(w.entries, bytes.Clone(lines))
+	w.size += len(lines) + entryOverhead
+	for w.size > w.limit {
+		w.drop(w.takeOldest())
+	}
+
+	if w.drained != nil {
+		return false
+	}
+
+	w.drained = make(chan struct{})
+	go w.drain()
+	return true
+}
+
+// Flush waits until the buffer is empty, or the timeout has passed.
+func (w *Writer) Flush(timeout time.Duration) {
+	w.mu.Lock()
+	drained := w.drained
+	w.mu.Unlock()
+	if drained == nil {
+		return
+	}
+
+	select {
+	case <-drained:
+	case <-time.After(timeout):
+	}
+}
+
+func (w *Writer) takeOldest() []byte {
+	oldest := w.entries[0]
+	w.entries[0] = nil
+	w.entries = w.entries[1:]
+	w.size -= len(oldest) + entryOverhead
+	return oldest
+}
+
+func (w *Writer) drop(lines []byte) {
+	count := max(bytes.Count(lines, []byte("\n")), 1)
+	w.unreported += count
+	dropped.Add(uint64(count))
+}
+
+// drain writes until the buffer is empty. It holds the mutex except while it writes.
+func (w *Writer) drain() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	for len(w.entries) > 0 {
+		lines := w.takeOldest()
+		if missing := w.unreported; missing > 0 && w.send(w.notice(missing)) {
+			w.unreported -= missing
+		}
+		if !w.send(lines) {
+			w.drop(lines)
+		}
+	}
+
+	close(w.drained)
+	w.drained = nil
+}
+
+// send releases the mutex for the write, and reports whether that succeeded.
+func (w *Writer) send(lines []byte) bool {
+	w.mu.Unlock()
+	defer w.mu.Lock()
+
+	if w.torn {
+		lines = append([]byte("\n"), lines...)
+	}
+	written, err := w.out.Write(lines)
+	if written > 0 {
+		w.torn = err != nil && lines[written-1] != '\n'
+	}
+	return err == nil
+}
