@@ -21,6 +21,7 @@ import (
 	"waggle/fault"
 	"waggle/internal/lib/compact"
 	"waggle/internal/lib/retry"
+	"waggle/internal/lib/winddown"
 )
 
 const (
@@ -55,6 +56,8 @@ type call struct {
 	ifBroker string
 	// messages is set for a push, pop, ack or extension. Their refusals are classified; see refusal.go.
 	messages bool
+	// pops is set if the response may lease messages.
+	pops bool
 	// once forbids a repeat after the request may have taken effect.
 	once bool
 	// timeout bounds one attempt; zero means the configured one.
@@ -101,6 +104,9 @@ func (c *Client) do(ctx context.Context, k call) (*answer, error) {
 			}
 		}
 		for _, s := range c.order(k.key, k.first) {
+			if k.pops && winddown.IsStopping(ctx) {
+				return nil, context.Canceled
+			}
 			got, err := c.tryWithToken(ctx, s, k)
 			if err == nil {
 				s.downUntil.Store(0)
@@ -249,6 +255,9 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 		return nil, err
 	}
 	defer resp.Body.Close()
+	if k.pops && resp.StatusCode == http.StatusOK {
+		winddown.Delivering(ctx)
+	}
 	content, err := readAll(resp)
 	if err != nil {
 		return nil, fmt.Errorf("read response: %w", err)

@@ -153,7 +153,7 @@ func (c *Client) popOverHTTP(ctx context.Context, r PopRequest) (*PopAnswer, err
 
 // popCall returns the routing, encoding, retry rule and timeouts of a request that pops.
 func popCall(r PopRequest) call {
-	k := call{key: r.Queue + "\x00" + r.Group, once: r.AutoAck, alive: hurry, messages: true}
+	k := call{key: r.Queue + "\x00" + r.Group, once: r.AutoAck, alive: hurry, messages: true, pops: true}
 	if r.Compact && !r.AutoAck {
 		k.compact, k.key = true, r.Queue // the broker that a Stream sends to has the messages cached
 	}

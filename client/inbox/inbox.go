@@ -96,7 +96,10 @@ func (w *worker[T]) poll(stop context.Context) {
 	context.AfterFunc(stop, func() { time.AfterFunc(w.Lease, cancel) })
 	for stop.Err() == nil {
 		var m Message[T]
-		err := withConn(ctx, w.db, func(conn *sql.Conn) error { return w.claim(ctx, conn, &m) })
+		err := w.claim(ctx, stop, &m)
+		if err != nil && stop.Err() != nil {
+			return
+		}
 		if err == nil {
 			failure := withConn(ctx, w.db, func(conn *sql.Conn) error { return w.process(ctx, conn, &m) })
 			err = w.settle(ctx, &m, failure)
@@ -110,8 +113,33 @@ func (w *worker[T]) poll(stop context.Context) {
 	}
 }
 
-func (w *worker[T]) claim(ctx context.Context, conn *sql.Conn, m *Message[T]) error {
-	row := conn.QueryRowContext(ctx, w.sql("claim"), w.Source, w.Lease.Milliseconds())
+// claim gives up as soon as stop ends, unless it is committing. It uses a transaction, so that a database that runs the
+// statement after that holds no row for a worker that has gone.
+func (w *worker[T]) claim(work, stop context.Context, m *Message[T]) error {
+	ctx, cancel := context.WithCancel(work)
+	defer cancel()
+	keep := context.AfterFunc(stop, cancel)
+	defer keep()
+
+	return withConn(ctx, w.db, func(conn *sql.Conn) error {
+		tx, err := conn.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
+		if err != nil {
+			return err
+		}
+		defer func() { _ = tx.Rollback() }() // fails only if the transaction has ended
+
+		err = m.scan(tx.QueryRowContext(ctx, w.sql("claim"), w.Source, w.Lease.Milliseconds()))
+		if err != nil {
+			return err
+		}
+		if !keep() {
+			return stop.Err()
+		}
+		return tx.Commit()
+	})
+}
+
+func (m *Message[T]) scan(row *sql.Row) error {
 	return row.Scan(
 		&m.ID,
 		&m.token,

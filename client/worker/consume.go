@@ -10,11 +10,11 @@ import (
 	"waggle/client"
 	"waggle/fault"
 	"waggle/internal/lib/retry"
+	"waggle/internal/lib/winddown"
 )
 
 const (
-	// pollTimeout is short because a stop waits for the poll: cancelling it could leave messages leased.
-	pollTimeout = 2 * time.Second
+	pollTimeout = winddown.Poll
 	// minEmptyPoll paces the pops if a proxy or a stopping broker responds without waiting.
 	minEmptyPoll = 100 * time.Millisecond
 )
@@ -47,7 +47,7 @@ func (w *worker) consume(ctx, work context.Context, pop client.PopRequest) error
 		pop.MaxBytes = allowance
 		pop.Batch = min(max(allowance/averageSize, 1), w.Batch)
 		sent := time.Now()
-		answer, err := w.client.Pop(work, pop)
+		answer, err := w.pop(ctx, work, pop)
 
 		switch {
 		case isPermanent(err):
@@ -64,6 +64,14 @@ func (w *worker) consume(ctx, work context.Context, pop client.PopRequest) error
 		}
 	}
 	return nil
+}
+
+// pop makes a pop that carries no acks, so that a stop need not wait for a broker that does not respond.
+func (w *worker) pop(stop, work context.Context, request client.PopRequest) (*client.PopAnswer, error) {
+	ctx, end := winddown.Begin(work, stop)
+	defer end()
+
+	return w.client.Pop(ctx, request)
 }
 
 // start charges a response to the budget and the slots, and processes it in the background.

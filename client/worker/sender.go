@@ -27,7 +27,7 @@ type exchange struct {
 func (s *source) send(ctx, work context.Context, stop context.CancelFunc) {
 	for e := s.awaitExchange(); e != nil; e = s.awaitExchange() {
 		sent := time.Now()
-		s.request(work, e)
+		s.request(ctx, work, e)
 
 		if e.acks != nil {
 			s.finishAcks(work, e)
@@ -107,9 +107,9 @@ func (s *source) preparePop(e *exchange) {
 	}
 }
 
-func (s *source) request(work context.Context, e *exchange) {
+func (s *source) request(stop, work context.Context, e *exchange) {
 	if e.acks == nil {
-		e.answer, e.err = s.client.Pop(work, *e.pop)
+		e.answer, e.err = s.pop(stop, work, *e.pop)
 		return
 	}
 

@@ -153,6 +153,7 @@ func newWorker(c *client.Client, config Config, handlers []Handler) (w *worker, 
 // Run consumes until the context ends. It then waits for the running handlers, hands back the other messages without using up an attempt,
 // and returns nil. It logs and outlasts outages, a proxy's responses and an expired token. It returns an error only if
 // the configuration is invalid, or a broker refuses its pops for a reason that cannot pass, such as a missing role.
+// A worker that holds no message returns within a second, even if the broker or its database does not respond.
 //
 // With PerKey and PerMessage, the error matches client.ErrDeliveryMismatch if the group has another mode,
 // client.ErrDeliveryUnsupported if a broker is too old, and client.ErrUnsupported if the upgrade is not finalized.

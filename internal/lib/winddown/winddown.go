@@ -1,0 +1,68 @@
+// Package winddown decides how long a worker that stops waits for its pop.
+//
+// Cancelling a pop whose response is on its way would leave the messages leased until they expire. So a worker's polls
+// are short, and a stop lets them end by themselves. Only a pop that is still silent after that is cancelled: its
+// broker or database is not responding. A broker that later finds the connection closed takes the messages back.
+package winddown
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"waggle/internal/lib/retry"
+)
+
+const (
+	// Poll is how long a worker's pop may wait for messages.
+	Poll = 500 * time.Millisecond
+	// Grace is how long after a stop a pop may stay silent. It covers a poll, and leaves time to exit within a second.
+	Grace = 800 * time.Millisecond
+)
+
+type key struct{}
+
+// pop is the state of one pop, over all its attempts.
+type pop struct {
+	stop       <-chan struct{}
+	delivering atomic.Bool
+}
+
+// Begin returns the context for one pop. It ends with work, or Grace after stop unless messages are arriving by then.
+// The caller calls end when the pop has returned.
+func Begin(work, stop context.Context) (_ context.Context, end func()) {
+	p := &pop{stop: stop.Done()}
+	ctx, cancel := context.WithCancel(context.WithValue(work, key{}, p))
+
+	detach := context.AfterFunc(stop, func() {
+		if retry.Sleep(ctx, Grace) == nil && !p.delivering.Load() {
+			cancel()
+		}
+	})
+	return ctx, func() {
+		detach()
+		cancel()
+	}
+}
+
+// Delivering notes that a response with messages has begun. It does nothing if the context is not from Begin.
+func Delivering(ctx context.Context) {
+	if p, ok := ctx.Value(key{}).(*pop); ok {
+		p.delivering.Store(true)
+	}
+}
+
+// IsStopping reports whether the pop's worker stops. A further attempt could then outlast the grace period.
+func IsStopping(ctx context.Context) bool {
+	p, ok := ctx.Value(key{}).(*pop)
+	if !ok {
+		return false
+	}
+
+	select {
+	case <-p.stop:
+		return true
+	default:
+		return false
+	}
+}
