@@ -24,6 +24,7 @@
 //   - cancels a handler whose lease is lost, also if it reaches no broker. The handler's result then has no effect.
 //   - on a stop, lets running handlers finish within the stop timeout, and hands back the other jobs at once without
 //     using up an attempt.
+//   - stops within a second if it holds no job, even if the broker or its database is down or hung.
 //   - stays within its concurrency and its bytes, and still processes a job that is larger than those.
 //   - retries a failure after its back-off or the handler's delay, until the queue's retry limit. A snooze is no
 //     failure, and a handler timeout is one.

@@ -4,11 +4,14 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
 	. "waggle/internal/clienttest"
+	"waggle/internal/testkit"
+	"waggle/pg/pgtest"
 )
 
 func TestAStopUnderLoadRepeatsNothingAndHoldsNothing(t *testing.T) {
@@ -107,5 +110,47 @@ func TestTheStopTimeoutCancelsHandlers(t *testing.T) {
 		interrupted := q.openJob("job")
 		require.Equal(t, client.OpenReady, interrupted.State)
 		require.Zero(t, interrupted.Failures)
+	})
+}
+
+// Each client's own tests check the limit of a second on a controlled clock. This one allows for a busy machine.
+func TestAnIdleWorkerStopsDuringAnOutageAndStrandsNothing(t *testing.T) {
+	scenario(t)
+	const limit = 3 * time.Second
+
+	eachSubject(t, func(t *testing.T, s *subject) {
+		database := pgtest.NewProxy(t, pgtest.New(t, pgtest.Finalized()).URL)
+		brokers := testkit.StartCluster(t, database.URL(), 1)
+		broker := brokers[0]
+		outages := []struct {
+			name       string
+			begin, end func()
+		}{
+			{"database-hung", func() { database.Blackhole(true) }, func() { database.Blackhole(false) }},
+			{"broker-hung", func() { broker.Signal(syscall.SIGSTOP) }, func() { broker.Signal(syscall.SIGCONT) }},
+			{"broker-down", func() { broker.Kill() }, func() { broker.Restart(t) }},
+		}
+
+		for i, outage := range outages {
+			q := newQueue(t, s, brokers).sibling(outage.name)
+			options := Worker{Delivery: []string{"key", "partition", "message"}[i], LeaseMs: longLeaseMs}
+			worker := q.startWorker(options)
+			q.push(newJob("before", "a"))
+			q.awaitCompleted()
+			time.Sleep(watchTime) // the worker has had the response to its ack, and polls
+
+			outage.begin()
+			began := time.Now()
+			worker.stop()
+			took := time.Since(began)
+			outage.end()
+			t.Logf("%s: stopped in %v", outage.name, took)
+			require.Less(t, took, limit, outage.name)
+
+			q.push(newJob("after", "a"))
+			successor := q.startWorker(options)
+			require.Equal(t, []int{1}, attemptsOf(successor.await(1, Started, "after")))
+			successor.stop()
+		}
 	})
 }

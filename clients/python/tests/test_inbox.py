@@ -494,3 +494,23 @@ async def test_bad_options_and_unusable_tables_are_refused_at_the_start(box, cap
     box.start(write, pool)
     await eventually(lambda: "may hide some rows" in caplog.text)
     await refuses("pool is too small")
+
+
+@pytest.mark.parametrize("level", ["row", "statement"])  # the check at the start updates no row
+async def test_a_stop_abandons_a_hung_statement_and_strands_no_row(box, caplog, level):
+    box.add("k")
+    box.sql(f"""create function hang() returns trigger language plpgsql as
+        $$ begin perform pg_advisory_xact_lock(hashtext('{box.schema}')); return new; end $$;
+        create trigger hang before update on inbox for each {level} execute function hang();
+        select pg_advisory_lock(hashtext('{box.schema}'))""")
+    worker, running = box.start(write, lease=3600)
+    await box.until("true", f"pg_stat_activity where application_name = '{box.schema}' and wait_event = 'advisory'")
+
+    worker.stop()
+    stopped, _ = await asyncio.wait([running], timeout=10)
+    box.sql("select pg_advisory_unlock_all(); lock table inbox")
+    await running
+
+    assert stopped
+    assert box.sql("select state from inbox") == [("pending",)]
+    assert not caplog.records

@@ -5,18 +5,28 @@ import { murmur2 } from "./murmur2.js";
 /** How long requests prefer other brokers after one has failed. */
 const PASS_OVER_MS = 5000;
 
+/** How to write special characters in a URL. */
+export const ESCAPING = "percent-encode any password: @ as %40, / as %2F, ? as %3F, # as %23 and a comma as %2C";
+
 /** One broker's address and recent health. */
 export class Broker {
   /** The base URL, without credentials or a trailing slash. */
+  readonly address: string;
+  /** Set if the address may be the beginning of a password, which a comma has divided. */
+  readonly isSecret: boolean;
+  /** Names the broker in responses and errors. It is the address, unless that is secret. */
   readonly url: string;
   /** The running liveness check, which all waiting requests share. */
   livenessCheck: Promise<boolean> | undefined;
   readonly #basicCredentials: string;
   #downUntil = 0;
 
-  constructor(text: string) {
+  /** `alias` replaces a secret address. */
+  constructor(text: string, alias?: string) {
     const url = parseUrl(text);
-    this.url = url.origin + url.pathname.replace(/\/+$/, "");
+    this.address = url.origin + url.pathname.replace(/\/+$/, "");
+    this.isSecret = alias !== undefined;
+    this.url = alias ?? this.address;
 
     // fetch refuses a URL with credentials, so they go into a header.
     const credentials = url.username || url.password ? `${url.username}:${url.password}` : "";
@@ -45,12 +55,18 @@ export class Broker {
   }
 }
 
+/** Returns the brokers of a list. An entry with an @ but no scheme may be the rest of the entries before it. */
+export function brokersOf(texts: readonly string[]): Broker[] {
+  const isRest = (text: string): boolean => /@/.test(text) && !/^\s*https?:\/\//i.test(text);
+  return texts.map((text, i) => new Broker(text, texts.slice(i + 1).some(isRest) ? `broker ${i + 1}` : undefined));
+}
+
 /** No error quotes the text, which may have a password. */
 function parseUrl(text: string): URL {
   const trimmed = typeof text === "string" ? text.trim() : "";
   const absolute = trimmed.includes("://") ? trimmed : `http://${trimmed}`;
   if (!URL.canParse(absolute)) {
-    throw new InvalidRequestError("a broker URL is invalid; use http://host:port, and percent-encode any password");
+    throw new InvalidRequestError(`a broker URL is invalid; use http://host:port, and ${ESCAPING}`);
   }
 
   const url = new URL(absolute);
@@ -58,7 +74,7 @@ function parseUrl(text: string): URL {
     throw new InvalidRequestError("a broker URL must begin with http:// or https://");
   }
   if (url.search || url.hash || url.pathname.includes("@")) {
-    throw new InvalidRequestError("a broker URL must not have a query or fragment; percent-encode any password");
+    throw new InvalidRequestError(`a broker URL must not have a query or fragment; ${ESCAPING}`);
   }
   return url;
 }

@@ -1,5 +1,5 @@
 // Classifies failed attempts: whether they may have been applied, and whether another broker can help.
-import type { Broker } from "./brokers.js";
+import { type Broker, ESCAPING } from "./brokers.js";
 import { TooLargeError, UnavailableError, WaggleError, withUnknownOutcome } from "./errors.js";
 import { printable } from "./refusal.js";
 import type { TransportRequest } from "./transport.js";
@@ -21,7 +21,9 @@ export function errorOfAttempt(broker: Broker, request: TransportRequest, error:
   // fetch wraps the network's error in a TypeError that says only "fetch failed".
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
   const { message, code } = Object(cause);
-  const text = printable(String(message || code || cause));
+  const text = broker.isSecret
+    ? `${code ?? "failed"} (the address may be part of a password; ${ESCAPING})`
+    : printable(String(message || code || cause));
 
   if (neverConnected(cause)) {
     return new UnavailableError(`cannot connect to ${broker.url}: ${text}`);

@@ -1,6 +1,6 @@
 /** The connections of an inbox worker, taken from the application's pool. */
 import { ClosedError, InvalidRequestError, UnavailableError } from "./errors.js";
-import { onAbort } from "./wait.js";
+import { abortable, onAbort } from "./wait.js";
 
 /** The part of a `pg.PoolClient` that an inbox worker uses. */
 export interface InboxClient {
@@ -121,6 +121,18 @@ export class Session<C extends InboxClient = InboxClient> {
       return result;
     } catch (error) {
       await this.rollback();
+      throw error;
+    }
+  }
+
+  /** Runs statements that a stop need not wait for. If it comes meanwhile, the session is closed and they fail. */
+  async unlessStopped<T>(stop: AbortSignal, statements: (session: this) => Promise<T>): Promise<T> {
+    try {
+      return await abortable(statements(this), stop);
+    } catch (error) {
+      if (stop.aborted) {
+        this.destroy();
+      }
       throw error;
     }
   }

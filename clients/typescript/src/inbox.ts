@@ -1,7 +1,7 @@
 /** Processes the rows of an inbox table. A handler's writes commit together with the completion of its row. */
 import { ClosedError, InvalidRequestError, UnavailableError, WaggleError } from "./errors.js";
 import { Claim, type ClaimContext, type InboxHandler, pause } from "./inbox-claim.js";
-import { type InboxClient, type InboxPool, type Session, Sessions, sqlState } from "./inbox-session.js";
+import { BEGIN, type InboxClient, type InboxPool, type Session, Sessions, sqlState } from "./inbox-session.js";
 import { InboxTable } from "./inbox-table.js";
 import { consoleLogger, type Logger, safeLogger } from "./worker/log.js";
 import { describe } from "./worker/outcomes.js";
@@ -136,12 +136,13 @@ export class InboxWorker<T = unknown, C extends InboxClient = InboxClient> {
     let session: Session<C> | undefined;
     try {
       session = await sessions.acquire(this.#stopping.signal);
-      if (session) {
-        await table.check(session);
-      }
+      await session?.unlessStopped(this.#stopping.signal, (checked) => table.check(checked));
     } catch (cause) {
       if (cause instanceof ClosedError) {
         throw cause;
+      }
+      if (this.#stopping.signal.aborted) {
+        return;
       }
 
       const text = `cannot use the inbox table ${table.name}: ${describe(cause)}`;
@@ -194,15 +195,41 @@ export class InboxWorker<T = unknown, C extends InboxClient = InboxClient> {
 
     try {
       const claimedAt = performance.now();
-      const { rows } = await session.transact(context.table.sql("claim"), [this.#source, context.leaseMs]);
-      if (!rows[0]) {
+      const row = await this.#claim(context, session);
+      if (!row) {
         return false;
       }
 
-      await new Claim(context, session, rows[0]).process(claimedAt);
+      await new Claim(context, session, row).process(claimedAt);
       return true;
     } finally {
       session.release();
+    }
+  }
+
+  /** A stop rolls the claim back, unless it is being committed. */
+  async #claim({ table, leaseMs }: ClaimContext<T, C>, session: Session<C>): Promise<string[] | undefined> {
+    const stop = this.#stopping.signal;
+    try {
+      const row = await session.unlessStopped(stop, async () => {
+        await session.query(BEGIN);
+        const { rows } = await session.query(table.sql("claim"), [this.#source, leaseMs]);
+        if (!rows[0]) {
+          await session.query("commit");
+        }
+        return rows[0];
+      });
+
+      if (row) {
+        await session.query("commit");
+      }
+      return row;
+    } catch (error) {
+      await session.rollback();
+      if (stop.aborted) {
+        return undefined;
+      }
+      throw error;
     }
   }
 

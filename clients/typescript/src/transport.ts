@@ -1,5 +1,5 @@
 // Sends requests to the brokers, with failover, timeouts and token refresh.
-import { Broker, rankBrokers } from "./brokers.js";
+import { type Broker, brokersOf, rankBrokers } from "./brokers.js";
 import { checkPositive, MAX_TIMER_MS } from "./check.js";
 import {
   ClosedError,
@@ -66,6 +66,10 @@ export interface TransportRequest {
   headers?: Record<string, string> | undefined;
   /** Ends the request with the signal's reason, or with a WaggleError if it leaves a write's outcome unknown. */
   signal?: AbortSignal | undefined;
+  /** Once this is aborted, the running attempt is the last. */
+  lastAttempt?: AbortSignal | undefined;
+  /** Called when a response with the status 200 begins, before its body is read. */
+  onContent?: (() => void) | undefined;
   /** The time limit of one attempt. The default is the client's. */
   timeoutMs?: number | undefined;
   /** Requests with the same affinity, usually a queue name, prefer the same broker. */
@@ -102,11 +106,12 @@ export class Transport {
   readonly #tenant: string | undefined;
   readonly #timeoutMs: number;
   readonly #fetch: typeof fetch | undefined;
+  #livenessChecks = new AbortController();
   #closed = false;
 
   constructor(options: TransportOptions) {
     const { urls = DEFAULT_URL, timeoutMs = DEFAULT_TIMEOUT_MS, tenant } = options;
-    this.#brokers = (typeof urls === "string" ? urls.split(",") : urls).map((url) => new Broker(url));
+    this.#brokers = brokersOf(typeof urls === "string" ? urls.split(",") : urls);
 
     if (this.#brokers.length === 0) {
       throw new InvalidRequestError("urls is empty; give the URL of at least one broker");
@@ -125,6 +130,10 @@ export class Transport {
   /** Refuses further requests. Running ones continue. */
   close(): void {
     this.#closed = true;
+
+    // A check that has outlived its request would keep the process from exiting.
+    this.#livenessChecks.abort();
+    this.#livenessChecks = new AbortController();
   }
 
   /** Makes requests prefer other brokers than the one with this base URL for a while. */
@@ -146,6 +155,7 @@ export class Transport {
 
     for (let round = 0; ; round++) {
       for (const broker of rankBrokers(brokers, request.affinity, request.preferUrl)) {
+        request.lastAttempt?.throwIfAborted();
         try {
           const response = await this.#attemptWithToken(broker, target, request);
           broker.markUp();
@@ -201,13 +211,16 @@ export class Transport {
     let response: Response;
     let body: Uint8Array;
     try {
-      response = await (this.#fetch ?? fetch)(broker.url + target, {
+      response = await (this.#fetch ?? fetch)(broker.address + target, {
         method: request.method,
         headers: this.#headers(broker, request, token),
         body: request.body ?? null,
         redirect: "manual",
         signal: attempt.signal,
       });
+      if (response.status === 200) {
+        request.onContent?.();
+      }
       body = await readBody(response);
     } catch (error) {
       throw errorOfAttempt(broker, request, attempt.signal.aborted ? attempt.signal.reason : error);
@@ -289,14 +302,15 @@ export class Transport {
 
   /** Asks twice, because a healthy broker may pause for a second. Any status below 500 counts, even a proxy's 404. */
   async #checkLiveness(broker: Broker): Promise<boolean> {
-    const request = { method: "GET", path: "/health/live", repeatable: true, timeoutMs: LIVENESS_TIMEOUT_MS };
+    const { signal } = this.#livenessChecks;
+    const request = { method: "GET", path: "/health/live", repeatable: true, timeoutMs: LIVENESS_TIMEOUT_MS, signal };
 
     for (let tries = 0; tries < 2; tries++) {
       try {
         await this.#attempt(broker, request.path, request, this.#token.current);
         return true;
       } catch (error) {
-        if (error instanceof WaggleError && error.status !== undefined && error.status < 500) {
+        if (signal.aborted || (error instanceof WaggleError && error.status !== undefined && error.status < 500)) {
           return true;
         }
       }

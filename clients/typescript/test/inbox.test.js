@@ -389,3 +389,30 @@ describe("inbox", { concurrency: 5, timeout: 120_000 }, () => {
     await refuses(/pool is too small/);
   });
 });
+
+for (const [what, level] of [
+  ["claim", "row"],
+  ["check at the start", "statement"],
+]) {
+  test(`a stop abandons a hung ${what}, and strands no row`, async (t) => {
+    const box = await setUp(t);
+    const blocker = await admin.connect();
+    t.after(() => blocker.release(true));
+    await blocker.query(`select pg_advisory_lock(hashtext('${box.schema}'))`);
+    await box.add("k");
+    await box.sql(`create function hang() returns trigger language plpgsql as
+      $$ begin perform pg_advisory_xact_lock(hashtext('${box.schema}')); return new; end $$;
+      create trigger hang before update on inbox for each ${level} execute function hang()`);
+
+    const worker = box.worker(() => assert.fail("started"), { leaseMs: 3_600_000 });
+    const running = worker.run();
+    await box.until("true", `pg_stat_activity where application_name = '${box.schema}' and wait_event = 'advisory'`);
+    const stopped = await Promise.race([worker.stop().then(() => true), sleep(900)]);
+    await blocker.query("select pg_advisory_unlock_all()");
+    await running;
+
+    assert.ok(stopped);
+    assert.deepEqual(await box.sql("lock table inbox; select state from inbox"), [{ state: "pending" }]);
+    assert.deepEqual(box.warnings, []);
+  });
+}

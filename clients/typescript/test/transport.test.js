@@ -152,6 +152,50 @@ test("errors show no token, password, payload or control character", async (t) =
   }
 });
 
+test("errors show no part of a password that a comma has divided", async (t) => {
+  // The first entry looks like a broker, but is the user name and the beginning of the password.
+  const start = await refusingUrl(t);
+  const urls = `${start}/Toast,Marmalade@${(await refusingUrl(t)).slice("http://".length)}`;
+  const error = await failure(transport({ urls }).request({ ...READ, rounds: 1 }));
+
+  assert.doesNotMatch(inspect(error, { depth: 9 }), new RegExp(`Toast|Marmalade|:${new URL(start).port}`));
+  assert.match(error.message, /comma as %2C/);
+
+  const server = await serve(t, ok);
+  await transport({ urls: `${server.url},ana:secret@127.0.0.1:1` }).request(READ);
+});
+
+test("no mistyped password is shown", async () => {
+  const delimiters = ["@", "/", "?", "#", "%", ":", ",", " ", "\\", "[", "://"];
+  const unreachable = async (url) => assert.fail(`cannot reach ${url}`);
+
+  for (const [a, b] of delimiters.flatMap((first) => delimiters.map((second) => [first, second]))) {
+    for (const password of [`4711${a}toast${b}quince`, `toast${a}quince${b}4711`]) {
+      const urls = `http://app:${password}@broker.test`;
+      const call = async () => transport({ urls, fetch: unreachable }).request({ ...READ, rounds: 1 });
+      assert.doesNotMatch((await failure(call())).message, /4711|toast|quince/, urls);
+    }
+  }
+});
+
+test("closing the client ends its liveness checks", async (t) => {
+  const checking = gate();
+  const hang = (url, { signal }) => {
+    if (url.endsWith("/health/live")) {
+      checking.open(signal);
+    }
+    return new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
+  };
+  const closing = transport({ urls: "127.0.0.1:1,127.0.0.1:2", fetch: hang });
+  const caller = new AbortController();
+  t.after(() => caller.abort());
+  closing.request({ ...READ, livenessIntervalMs: 1, signal: caller.signal }).catch(() => {});
+
+  const check = await checking.opened;
+  closing.close();
+  assert.ok(check.aborted);
+});
+
 test("bad client options are refused at once", () => {
   const urls = [[], "ftp://host", "http://host?x=1", [7]].map((value) => ({ urls: value }));
   const others = [{ url: "x" }, { timeoutMs: 0 }, { timeoutMs: 2 ** 31 }, { tenant: "" }, { sendTimeoutMs: "1" }];

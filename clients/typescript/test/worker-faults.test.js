@@ -100,11 +100,15 @@ describe("worker", { concurrency: true }, () => {
     const f = new Fixture(t);
     const worker = f.worker(() => assert.fail("started"), { stopTimeoutMs: 0 });
     f.intercept = async (request) => {
-      if (request.pop?.wait) {
-        await f.pushNumbers(1);
-        void worker.stop();
-        await sleep(20);
+      if (!request.pop?.wait) {
+        return undefined;
       }
+
+      await f.pushNumbers(1);
+      const response = await request.forward();
+      void worker.stop();
+      await sleep(20);
+      return response;
     };
     await worker.run();
 

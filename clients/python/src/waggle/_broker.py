@@ -8,9 +8,10 @@ the square of its size.
 import asyncio
 import base64
 import contextlib
+import re
 import ssl
 import time
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
@@ -33,7 +34,9 @@ DOWN_FOR = 5.0
 
 _MAX_IDLE_CONNECTIONS = 128
 _CONNECT_TIMEOUT = 3.0
-_CONNECT_WAIT_AT_CLOSE = 1.0
+# Counted from when the connection was begun, so that one that hangs does not delay the exit of a worker.
+_CONNECT_WAIT_AT_CLOSE = 0.8
+_ESCAPING = "percent-encode special characters in a password: @ as %40, / as %2F, ? as %3F, # as %23, a comma as %2C"
 # Servers commonly close idle connections after 5 s. A request that meets such a close has an unknown outcome.
 _LIMITS = httpx.Limits(max_connections=1, keepalive_expiry=4.0)
 
@@ -72,6 +75,16 @@ class Response:
 
 
 @dataclass
+class Progress:
+    """What a request and its caller tell each other while it runs."""
+
+    is_last_attempt: bool = False
+    """Set by the caller, so that no further broker is tried."""
+    has_content: bool = False
+    """Set when a response with the status 200 begins."""
+
+
+@dataclass
 class Exchange:
     """One attempt of a request."""
 
@@ -80,6 +93,8 @@ class Exchange:
     headers: dict[str, str]
     body: bytes | None = None
     limited: bool = False
+    progress: Progress | None = None
+    began: float = 0.0
     sent: bool = False
     """Whether any byte of the request may have left."""
     connecting: bool = False
@@ -104,9 +119,11 @@ class Exchange:
 class Broker:
     """A broker, or a load balancer in front of several."""
 
-    def __init__(self, url: str, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, url: str, tls: ssl.SSLContext | None, alias: str | None = None) -> None:
+        """`alias` replaces the URL in responses and errors, if that may be the beginning of a password."""
         parsed = _parse_url(url)
-        self.url = str(parsed.copy_with(userinfo=b"")).rstrip("/")
+        self._address = str(parsed.copy_with(userinfo=b"")).rstrip("/")
+        self.url = alias or self._address
         self.basic_credentials = ""
         if parsed.userinfo:
             self.basic_credentials = base64.b64encode(f"{parsed.username}:{parsed.password}".encode()).decode()
@@ -137,7 +154,8 @@ class Broker:
         if self._closed:
             raise ClosedError("the client is closed")
 
-        deadline = time.monotonic() + limit
+        exchange.began = time.monotonic()
+        deadline = exchange.began + limit
         task = self._start(self._exchange(exchange))
         self._exchanges[task] = exchange
         try:
@@ -168,7 +186,8 @@ class Broker:
         for task, exchange in self._exchanges.items():
             exchange.abandon(task)
         if self._exchanges:
-            await asyncio.wait(self._exchanges, timeout=_CONNECT_WAIT_AT_CLOSE)
+            latest = max(exchange.began for exchange in self._exchanges.values())
+            await asyncio.wait(self._exchanges, timeout=max(latest + _CONNECT_WAIT_AT_CLOSE - time.monotonic(), 0.05))
 
         while self._tasks:
             for task in self._tasks:
@@ -216,13 +235,15 @@ class Broker:
         except (httpx.TransportError, OSError) as failure:
             # The text of a protocol error quotes the bytes on the wire.
             detail = "" if isinstance(failure, httpx.ProtocolError) else printable(str(failure))
+            if self.url != self._address:
+                detail = f"at an address that may be part of a password; {_ESCAPING}"
             message = f"{type(failure).__name__} {detail}".strip()
             raise UnavailableError(message, outcome_unknown=exchange.sent) from None
 
     async def _use_connection(self, exchange: Exchange) -> Response:
         request = httpx.Request(
             exchange.method,
-            self.url + exchange.target,
+            self._address + exchange.target,
             headers=exchange.headers,
             content=exchange.body,
             extensions={"trace": exchange.trace, "timeout": {"connect": _CONNECT_TIMEOUT}},
@@ -231,6 +252,8 @@ class Broker:
 
         try:
             response = await connection.handle_async_request(request)
+            if exchange.progress is not None and response.status_code == 200:
+                exchange.progress.has_content = True
             body = await _read(response)
         except BaseException:
             await connection.aclose()
@@ -241,6 +264,12 @@ class Broker:
         else:
             await connection.aclose()
         return Response(response.status_code, response.headers, body, self.url)
+
+
+def brokers_of(urls: Sequence[str], tls: ssl.SSLContext | None) -> list[Broker]:
+    """Return the brokers of a list. An entry with an @ but no scheme may be the rest of the entries before it."""
+    is_rest = [isinstance(url, str) and "@" in url and not re.match(r"(?i)\s*https?://", url) for url in urls]
+    return [Broker(url, tls, f"broker {n}" if any(is_rest[n:]) else None) for n, url in enumerate(urls, 1)]
 
 
 async def _read(response: httpx.Response) -> bytes:
@@ -258,8 +287,7 @@ async def _read(response: httpx.Response) -> bytes:
 def _parse_url(text: str) -> httpx.URL:
     """Parse a base URL. The error does not quote it, because it may have a password."""
     problem = InvalidRequestError(
-        "a broker URL must look like http://host:6632 or https://host/prefix, without a query or fragment; "
-        "percent-encode special characters in a password"
+        f"a broker URL must look like http://host:6632 or https://host/prefix, without a query or fragment; {_ESCAPING}"
     )
     if not isinstance(text, str):
         raise problem

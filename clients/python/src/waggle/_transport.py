@@ -9,7 +9,7 @@ import time
 from collections.abc import Mapping, Sequence
 from urllib.parse import quote, urlencode
 
-from ._broker import Broker, Exchange, Response
+from ._broker import Broker, Exchange, Progress, Response, brokers_of
 from ._json import utf8
 from ._refusal import error_of_response, is_early_token, is_from_broker, is_retryable_reason
 from ._token import TokenFunction, TokenSource, header_text
@@ -46,7 +46,7 @@ class Transport:
         tls: ssl.SSLContext | None,
     ) -> None:
         self.timeout = timeout
-        self._brokers = [Broker(url, tls) for url in urls]
+        self._brokers = brokers_of(list(urls), tls)
         self._token = TokenSource(token, timeout)
         self._headers = {"user-agent": "waggle-python", "accept": "application/json"}
         if tenant is not None:
@@ -72,6 +72,7 @@ class Transport:
         message_route: bool = False,
         limited: bool = False,
         rounds: int = 3,
+        progress: Progress | None = None,
     ) -> Response:
         """Return a 2xx response, or raise a WaggleError.
 
@@ -89,9 +90,11 @@ class Transport:
             message_route: Whether this is a push, pop, ack or extension; see `_refusal`.
             limited: Whether to wait while many requests run. A worker's requests must not.
             rounds: How often to go through the brokers.
+            progress: Lets the caller follow the request, and end its attempts.
         """
         self.check_usable()
         exchange = self._prepare(method, path + _query_string(query or {}), body, headers or {}, limited)
+        exchange.progress = progress
 
         failures: dict[str, WaggleError] = {}
         unknown = False
@@ -122,6 +125,8 @@ class Transport:
 
                 broker.pass_over()
                 if unknown and not repeatable:
+                    raise _summarize(failures, unknown)
+                if progress is not None and progress.is_last_attempt:
                     raise _summarize(failures, unknown)
 
         raise _summarize(failures, unknown)

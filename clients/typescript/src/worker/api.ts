@@ -51,6 +51,9 @@ export interface Exchange {
   readonly popError: WaggleError | undefined;
 }
 
+/** How a request is ended early. */
+export type Cancellation = Pick<TransportRequest, "lastAttempt" | "onContent"> & { readonly signal: AbortSignal };
+
 interface GroupSettings {
   delivery?: string;
   topics?: string[] | null;
@@ -97,7 +100,7 @@ export class GroupApi {
   }
 
   /** Sends acks, a pop, or both in one request. */
-  async exchange(acks: readonly Ack[], pop: PopLimits | undefined, signal: AbortSignal): Promise<Exchange> {
+  async exchange(acks: readonly Ack[], pop: PopLimits | undefined, cancellation: Cancellation): Promise<Exchange> {
     const response = await this.#transport.request({
       ...this.#exchangeRequest(acks, pop),
       headers: { accept: ACCEPT },
@@ -105,11 +108,11 @@ export class GroupApi {
       timeoutMs: ACK_TIMEOUT_MS + (pop?.waitMs ?? 0),
       repeatable: true,
       messageRoute: true,
-      signal,
+      ...cancellation,
     });
 
     const reply = this.#read(response, () => readReply(response, acks.length));
-    const popError = await this.#checkPop(reply, response.url, signal);
+    const popError = await this.#checkPop(reply, response.url, cancellation.signal);
     const isUsable = pop !== undefined && popError === undefined;
     return { results: reply.results, delivered: isUsable ? reply.delivered : undefined, popError };
   }

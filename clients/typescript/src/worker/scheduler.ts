@@ -1,6 +1,6 @@
 import { UnavailableError, UnsupportedError, WaggleError } from "../errors.js";
 import { AckQueue, type PendingAck } from "./acks.js";
-import { type Exchange, type GroupApi, isPermanent, type PopLimits } from "./api.js";
+import { type Cancellation, type Exchange, type GroupApi, isPermanent, type PopLimits } from "./api.js";
 import { Budget } from "./budget.js";
 import { ABANDON_AFTER_MS } from "./call.js";
 import { MESSAGE_OVERHEAD } from "./compact.js";
@@ -15,7 +15,10 @@ import { Runner, TIME_SLICE_MS } from "./runner.js";
 const MAX_BATCH = 500;
 
 /** Short, because a stop waits for the poll: cancelling it could leave messages leased. */
-const POLL_MS = 1000;
+const POLL_MS = 500;
+
+/** How long a stopping worker that holds nothing waits for a silent pop. It covers a poll, and leaves time to exit. */
+const POP_GRACE_MS = 800;
 
 /** Paces the polls if a proxy or a stopping broker responds without waiting. */
 const MIN_EMPTY_POLL_MS = 100;
@@ -52,6 +55,9 @@ export class Scheduler<T> {
   /** Set if the last pop failed or returned less than it asked for. The next one is a long poll. */
   #isIdle = false;
   #isPopping = false;
+  /** Set if the messages of the running pop have begun to arrive. */
+  #isReceiving = false;
+  #graceTimer: NodeJS.Timeout | undefined;
   #needsProbe: boolean;
   #averageSize = MESSAGE_OVERHEAD;
   #popFailures = 0;
@@ -92,7 +98,7 @@ export class Scheduler<T> {
       this.#advance();
     });
 
-    for (const timer of [this.#wakeTimer, ...this.#stopTimers]) {
+    for (const timer of [this.#wakeTimer, this.#graceTimer, ...this.#stopTimers]) {
       clearTimeout(timer);
     }
     if (this.#refusal !== undefined) {
@@ -138,7 +144,18 @@ export class Scheduler<T> {
       this.#onDrained = undefined;
       return;
     }
+    if (this.#stop.signal.aborted && holdsNothing) {
+      // Not earlier, because a handler can block the event loop while a response waits to be read.
+      this.#graceTimer ??= setTimeout(() => this.#abandonSilentPop(), POP_GRACE_MS);
+    }
     this.#setWakeTimer();
+  }
+
+  /** A broker that later finds the connection closed takes the messages back. */
+  #abandonSilentPop(): void {
+    if (!this.#isReceiving) {
+      this.#popRequests.abort();
+    }
   }
 
   /** Wakes the scheduler when a delay ends or the oldest waiting run is overdue. */
@@ -250,11 +267,12 @@ export class Scheduler<T> {
     }
 
     const acks = pending.map(({ ack }) => ack);
+    const cancellation = hasAcks ? { signal: this.#ackRequests.signal } : this.#cancellationOfPop();
     const sentAt = performance.now();
     let exchange: Exchange | undefined;
     let error: unknown;
     try {
-      exchange = await this.#api.exchange(acks, pop, (hasAcks ? this.#ackRequests : this.#popRequests).signal);
+      exchange = await this.#api.exchange(acks, pop, cancellation);
       error = exchange.popError;
       this.#needsProbe = false;
     } catch (thrown) {
@@ -278,6 +296,14 @@ export class Scheduler<T> {
       }
     }
     this.#advance();
+  }
+
+  #cancellationOfPop(): Cancellation {
+    this.#isReceiving = false;
+    const onContent = (): void => {
+      this.#isReceiving = true;
+    };
+    return { signal: this.#popRequests.signal, lastAttempt: this.#stop.signal, onContent };
   }
 
   /** Checks for an old broker until one responds, and reports whether to pop. The pops report other failures. */

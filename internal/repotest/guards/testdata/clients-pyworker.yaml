@@ -199,8 +199,8 @@
   test: "tests/test_worker_faults.py::test_a_stop_hands_back_unstarted_jobs_without_an_attempt"
 - name: a stop drops the pop in flight
   file: clients/python/src/waggle/_worker/engine.py
-  old: " and not self._leases and not self._popping"
-  new: " and not self._leases"
+  old: "if self._popping is None:"
+  new: "if True:"
   package: clients/python
   test: "tests/test_worker_faults.py::test_a_stop_waits_for_the_pop_in_flight"
 - name: a job that a stop cancels counts as failed

@@ -6,7 +6,7 @@ import inspect
 import socket
 import threading
 import weakref
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
 from functools import partial
 from typing import Any, NamedTuple, Protocol
 
@@ -16,6 +16,7 @@ from psycopg.pq import TransactionStatus
 from psycopg.types.string import StrDumperUnknown
 
 from ..errors import ClosedError, InvalidRequestError, UnavailableError
+from .conninfo import check_conninfo, hiding_password
 from .driver import AsyncDriver, Connection
 
 _CONNECT_TIMEOUT = 10
@@ -52,10 +53,7 @@ class Result(NamedTuple):
 def check_database(database: str | Pool, driver: AsyncDriver) -> None:
     """Raise unless the driver can take connections from the database."""
     if isinstance(database, str):
-        try:
-            conninfo_to_dict(database)
-        except psycopg.Error:  # its text may quote the password
-            raise InvalidRequestError("the connection string is invalid; use postgres://USER@HOST/DATABASE") from None
+        check_conninfo(database)
     elif not hasattr(database, "getconn") or inspect.iscoroutinefunction(database.getconn) != driver.is_async:
         pool = "AsyncConnectionPool" if driver.is_async else "ConnectionPool"
         raise InvalidRequestError(f"this inbox worker needs a connection string or a psycopg_pool.{pool}")
@@ -121,6 +119,20 @@ class Session:
             await self.rollback()
             raise
         return result
+
+    @contextlib.asynccontextmanager
+    async def aborted_by(self, event: asyncio.Event) -> AsyncIterator[None]:
+        """Abort the session if the event is set during the block, whose statements then fail."""
+
+        async def watch() -> None:
+            await event.wait()
+            self.abort()
+
+        watching = asyncio.create_task(watch())
+        try:
+            yield
+        finally:
+            watching.cancel()
 
     async def rollback(self) -> None:
         """End the transaction, if necessary by aborting the connection."""
@@ -229,7 +241,8 @@ class Sessions:
         if isinstance(self._database, str):
             options: dict[str, Any] = {"connect_timeout": _CONNECT_TIMEOUT, **conninfo_to_dict(self._database)}
             connect = partial(self._driver.connection_class.connect, prepare_threshold=None, **options)
-            connection = await self._driver.call(connect, undo=psycopg.Connection.close)
+            with hiding_password(self._database):
+                connection = await self._driver.call(connect, undo=psycopg.Connection.close)
         elif self._database.closed:
             raise ClosedError("the pool is not open; keep it open while the inbox worker runs")
         else:

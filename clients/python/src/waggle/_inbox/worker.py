@@ -25,6 +25,8 @@ _MAX_DURATION = 86400
 _MIN_STATEMENT_TIMEOUT = 10
 _POLLS_PER_INSPECTION = 40
 _REPEAT_WARNING = 60
+# How long a stop waits for a statement that holds no row. Aborting it at once would make a healthy pool log a warning.
+_STOP_GRACE = 0.75
 
 
 class BaseInboxWorker(Generic[ConnectionT, ResultT]):
@@ -95,6 +97,7 @@ class BaseInboxWorker(Generic[ConnectionT, ResultT]):
         self._stop_requested = False
         self._signalled = False
         self._stopping = asyncio.Event()
+        self._grace_over = asyncio.Event()
         self._background: set[asyncio.Task[None]] = set()
         self._last_warning = ("", 0.0)
 
@@ -111,7 +114,9 @@ class BaseInboxWorker(Generic[ConnectionT, ResultT]):
     def _begin_stop(self) -> None:
         if not self._stopping.is_set():
             self._stopping.set()
-            asyncio.get_running_loop().call_later(self._stop_timeout, self._settings.abandoning.set)
+            loop = asyncio.get_running_loop()
+            loop.call_later(_STOP_GRACE, self._grace_over.set)
+            loop.call_later(self._stop_timeout, self._settings.abandoning.set)
 
     def _interrupt(self) -> None:
         """React to a signal. A second one ends the wait for the handlers."""
@@ -169,9 +174,11 @@ class BaseInboxWorker(Generic[ConnectionT, ResultT]):
         try:
             session = await self._acquire(sessions)
             if session is not None:
-                await table.check(session)
+                async with session.aborted_by(self._grace_over):
+                    await table.check(session)
         except (psycopg.OperationalError, UnavailableError) as error:
-            raise UnavailableError(f"cannot use the inbox table {table.name}: {error}") from error
+            if not self._stop_requested:
+                raise UnavailableError(f"cannot use the inbox table {table.name}: {error}") from error
         except (psycopg.Error, InvalidRequestError) as error:
             raise InvalidRequestError(
                 f"cannot use the inbox table {table.name} (`waggle inbox ddl` prints its definition): {error}"
@@ -212,15 +219,34 @@ class BaseInboxWorker(Generic[ConnectionT, ResultT]):
 
         try:
             claimed_at = time.monotonic()
-            values = [self._source, round(self._settings.lease * 1000)]
-            result = await session.transact(self._settings.table.sql("claim"), values)
-            if not result.row:
+            row = await self._claim(session)
+            if not row:
                 return False
 
-            await Claim(self._settings, sessions, session, result.row).process(claimed_at)
+            await Claim(self._settings, sessions, session, row).process(claimed_at)
             return True
         finally:
             await sessions.release(session)
+
+    async def _claim(self, session: Session) -> list[str]:
+        """Return the claimed row, if any. A stop rolls a slow claim back, unless it is being committed."""
+        values = [self._source, round(self._settings.lease * 1000)]
+        try:
+            async with session.aborted_by(self._grace_over):
+                await session.begin()
+                result = await session.query(self._settings.table.sql("claim"), values)
+                if not result.row:
+                    await session.query("commit")
+
+            if result.row:
+                await session.query("commit")
+        except Exception:
+            async with session.aborted_by(self._grace_over):
+                await session.rollback()
+            if self._stop_requested:
+                return []
+            raise
+        return result.row
 
     async def _acquire(self, sessions: Sessions) -> Session | None:
         """Return None if the worker stops first."""

@@ -2,9 +2,10 @@
 
 import contextlib
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, TypedDict
 
+from .._broker import Progress
 from .._json import dumps, loads
 from .._refusal import printable
 from .._transport import Response, Transport, error_of_response, is_retryable_reason, path_segment
@@ -25,7 +26,7 @@ from .options import Options
 _ACCEPT = {"accept": f"{compact.V1}, {compact.V2}, application/json"}
 _VERSIONS = {compact.V1: 1, compact.V2: 2}
 # Short, because a stop waits for the poll, and because a lease is counted from when its pop was sent.
-_LONGEST_POLL = 1.0
+_LONGEST_POLL = 0.5
 _LONGEST_REQUEST = 15.0
 _UPGRADE = "upgrade all brokers to 0.4.0 or later, then run `waggle migrate finalize`"
 
@@ -60,6 +61,8 @@ class PopRequest:
     wait: bool
     partitions: int | None = None
     per_key: int | None = None
+    # Used only if the pop carries no acks.
+    progress: Progress = field(default_factory=Progress)
 
 
 @dataclass(slots=True)
@@ -164,7 +167,9 @@ class Api:
 
     async def _pop(self, pop: PopRequest) -> Exchange:
         timeout = self._timeout + self._poll
-        response = await self._request("GET", self._pop_path, query=self._parameters(pop), timeout=timeout, pops=True)
+        response = await self._request(
+            "GET", self._pop_path, query=self._parameters(pop), timeout=timeout, pops=True, progress=pop.progress
+        )
         if response.status == 204:
             return Exchange([])
 
@@ -293,6 +298,7 @@ class Api:
         timeout: float | None = None,
         pops: bool = False,
         message_route: bool = True,
+        progress: Progress | None = None,
     ) -> Response:
         return await self._transport.request(
             method,
@@ -305,6 +311,7 @@ class Api:
             repeatable=True,
             message_route=message_route,
             rounds=1,
+            progress=progress,
         )
 
 

@@ -25,6 +25,8 @@ _MAX_UNSENT_ACKS = 2 * MAX_ACKS_PER_REQUEST
 _ACK_LINGER = 0.02
 # Paces the long polls if a proxy or a stopping broker responds without waiting.
 _MIN_EMPTY_POLL = 0.1
+# How long a stopping worker that holds nothing waits for a silent pop. It covers a poll, and leaves time to exit.
+_POP_GRACE = 0.75
 # How long a stop waits for its last requests after it has abandoned the handlers.
 _LAST_REQUESTS = 5.0
 
@@ -48,7 +50,7 @@ class Engine:
         self._prepared = False
         # Set once a broker has responded to the check of its release, or to a pop.
         self._broker_checked = False
-        self._popping = False
+        self._popping: PopRequest | None = None
         # Set if the last pop failed or returned less than it asked for. The next one is then a long poll.
         self._idle = False
         self._pop_at = 0.0
@@ -58,6 +60,7 @@ class Engine:
         self._advance_scheduled = False
         self._alarm: asyncio.TimerHandle | None = None
         self._stop_timer: asyncio.TimerHandle | None = None
+        self._grace_timer: asyncio.TimerHandle | None = None
         self._finished = asyncio.Event()
         self._fatal: BaseException | None = None
 
@@ -82,6 +85,8 @@ class Engine:
             return
 
         self._slots.stopping = True
+        if self._popping is not None:
+            self._popping.progress.is_last_attempt = True
         self._stop_timer = self._loop.call_later(self._options.stop_timeout, self.abort)
         self._changed()
 
@@ -100,7 +105,7 @@ class Engine:
     async def _close(self) -> None:
         self._finished.set()
         self.abort()
-        for pending in (self._alarm, self._stop_timer, *self._tasks):
+        for pending in (self._alarm, self._stop_timer, self._grace_timer, *self._tasks):
             if pending is not None:
                 pending.cancel()
         for lease in self._leases:
@@ -159,15 +164,26 @@ class Engine:
         if acks or pop is not None:
             self._send(acks, pop)
 
-        # A long poll is never cancelled, because its response could be on the way.
-        if self._slots.stopping and not self._leases and not self._popping:
-            self._finished.set()
+        if self._slots.stopping and not self._leases:
+            self._finish_after_pop()
 
         deadlines = [at for at in (overdue_at, acks_at, self._pop_at) if at is not None and at > now]
         if self._alarm is not None:
             self._alarm.cancel()
         if deadlines:
             self._alarm = self._loop.call_later(min(deadlines) - now, self._changed)
+
+    def _finish_after_pop(self) -> None:
+        """Let a long poll end by itself, because its response could be on the way."""
+        if self._popping is None:
+            self._finished.set()
+        elif self._grace_timer is None:
+            self._grace_timer = self._loop.call_later(_POP_GRACE, self._abandon_silent_pop)
+
+    def _abandon_silent_pop(self) -> None:
+        """End the run. A broker that later finds the connection closed takes the messages back."""
+        if self._popping is not None and not self._popping.progress.has_content:
+            self._finished.set()
 
     def _acks_due_at(self, *, with_pop: bool) -> float | None:
         if self._acks.in_flight or not self._acks.pending:
@@ -205,7 +221,7 @@ class Engine:
 
     def _send(self, acks: list[PendingAck], pop: PopRequest | None) -> None:
         if pop is not None:
-            self._popping = True
+            self._popping = pop
 
         received = partial(self._receive, acks, pop, time.monotonic())
         self._spawn(self._api.exchange([pending.ack for pending in acks], pop)).add_done_callback(received)
@@ -228,7 +244,7 @@ class Engine:
         self._changed()
 
     def _finish_pop(self, request: PopRequest, sent: float, exchange: Exchange) -> None:
-        self._popping = False
+        self._popping = None
         self._idle = True
         if not request.wait:
             self._slots.pace.observe_pop(time.monotonic() - sent)
