@@ -27,6 +27,10 @@ func TestMistypedSecretsAreNotPrinted(t *testing.T) {
 		{check + database + "|--jwt-enabled|--jwt-jwks-url|https://app:Toast/Marmalade@127.0.0.1:1/", "/ as %2F"},
 		{check + database + "|--jwt-enabled|--jwt-jwks-url|127.0.0.1/keys?token=Toast", "http or https"},
 		{check + database + "|--sqs-advertise|https://127.0.0.1:1?token=Toast", "requires --sqs-listen"},
+		{check + database + "|--allowed-origins|https://app:Toast,Marmalade@127.0.0.1", "user name or password"},
+		{check + database + "|--allowed-hosts|https://app:Toast@127.0.0.1", "user name or password"},
+		{check + database + "|--mesh-join|tcp://app:Toast@127.0.0.1:1", "user name or password"},
+		{check + database + "|--kafka-advertise|app:Toast@127.0.0.1:1", "user name or password"},
 		{"serve|postgres://app:Toast@127.0.0.1:1/app", "after its flag"},
 		{"serve|--start-patience|0s|--listen|127.0.0.1:0|--mesh|off|--database-url|" +
 			"postgres://app:Toast@127.0.0.1:1/Marmalade@localhost", "/ as %2F"},

@@ -201,7 +201,7 @@ var brokerName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 func (c *Config) Validate() error {
 	var errs []error
 	refuse := func(flag string, value any, cause string) {
-		errs = append(errs, &ConfigError{Flag: flag, Value: fmt.Sprint(value), Cause: cause})
+		errs = append(errs, newConfigError(flag, fmt.Sprint(value), cause))
 	}
 	if c.Name == "" {
 		c.Name = hostName()

@@ -23,3 +23,9 @@
   new: "if true {"
   package: internal/lib/pgconnect
   test: TestAFailedLookupNamesNoPartOfAPassword
+- name: an address is quoted with its credentials
+  file: node/config_secrets.go
+  old: "addressFlag.MatchString(flag) &&"
+  new: "false &&"
+  package: cli
+  test: TestMistypedSecretsAreNotPrinted
