@@ -29,3 +29,9 @@
   new: "false &&"
   package: cli
   test: TestMistypedSecretsAreNotPrinted
+- name: a mistyped proxy is dialled
+  file: internal/lib/secreturl/url.go
+  old: "if strings.Contains(proxy.Path+proxy.RawQuery+proxy.Fragment, \"@\") {"
+  new: "if false {"
+  package: internal/lib/secreturl
+  test: TestAProxyWhosePasswordEndsEarlyIsRefused
