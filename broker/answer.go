@@ -248,11 +248,11 @@ func (b *Broker) segmentsOf(ctx context.Context, p *partition, c *pg.Claiming) (
 
 // keep decodes a committed segment and remembers it.
 func (b *Broker) keep(p *partition, s *pg.Segment) (*tail.Entry, error) {
-	return b.decode(p.queue, p.id, s)
+	return b.decode(p.history, p.queue, p.id, s)
 }
 
-// decode is keep for row IDs.
-func (b *Broker) decode(queue, partition int64, s *pg.Segment) (*tail.Entry, error) {
+// decode is keep for row IDs of a history.
+func (b *Broker) decode(history pg.History, queue, partition int64, s *pg.Segment) (*tail.Entry, error) {
 	decoded, err := b.open(queue, partition, s)
 	if err != nil {
 		return nil, fmt.Errorf("segment %d of partition %d: %w", s.Base, partition, err)
@@ -260,7 +260,7 @@ func (b *Broker) decode(queue, partition int64, s *pg.Segment) (*tail.Entry, err
 	if len(s.IDs) != s.Count*segment.HashSize {
 		return nil, fmt.Errorf("segment %d of partition %d: %w: ids", s.Base, partition, segment.ErrCorrupt)
 	}
-	b.tail.Add(queue, partition, s.Base, s.CreatedAt, decoded, s.IDs, 0)
+	b.tail.AddRead(history, queue, partition, s, decoded)
 	return &tail.Entry{Base: s.Base, CreatedAt: s.CreatedAt, Segment: decoded, IDs: s.IDs}, nil
 }
 

@@ -188,7 +188,8 @@ func New(config Config) *Broker {
 	conns, bundles := int(config.DB.Pool().Config().MaxConns), config.DB.BundleConns()
 	b := &Broker{
 		db: config.DB, ids: config.IDs, hints: config.Hints, log: config.Logger, config: config,
-		tail: tail.New(config.TailBytes), leases: newLeaseMemory(config.LeaseBytes), room: newRoom(waitingBytes),
+		tail:   tail.New(config.TailBytes, config.DB.IsCurrent),
+		leases: newLeaseMemory(config.LeaseBytes), room: newRoom(waitingBytes),
 		limits: newLimiter(config.DB, config.Limits), crew: newCrew(), tidings: newTidings(), touched: newTouched(),
 		activities: newActivities(max(conns/2, 1)), fetching: semaphore.NewWeighted(fetchMemory),
 		solo: turns(config.DB.FlushConns() - config.Lanes - 2), wide: turns(1), lookups: turns(maxLookups), unknown: turns(maxUnknown),

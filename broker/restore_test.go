@@ -19,7 +19,7 @@ import (
 
 func TestARestoreUnderRunningBrokersKeepsTenantsApart(t *testing.T) {
 	t.Parallel()
-	tb := newBundle(t, 2, quiet)
+	tb := newBundleIn(t, pgtest.New(t, pgtest.Finalized()), 2, quiet)
 	first, second := tb.brokers[0], tb.brokers[1]
 	programs, _, err := local.FindPrograms(t.Context())
 	require.NoError(t, err)
@@ -30,9 +30,12 @@ func TestARestoreUnderRunningBrokersKeepsTenantsApart(t *testing.T) {
 	}
 	tb.stopPeriodicPolls(first)
 
+	tb.push(first, "kept", "p", 0, 1)
 	dump := filepath.Join(t.TempDir(), "dump")
 	run("pg_dump", "--format", "custom", "--file", dump)
 	tb.push(first, "mine", "p", 0, 1)
+	lost, err := first.UseTopic(t.Context(), DefaultTenant, "mine", 0)
+	require.NoError(t, err)
 	run("pg_restore", "--clean", "--single-transaction", dump)
 
 	other := uuid.New()
@@ -43,6 +46,10 @@ func TestARestoreUnderRunningBrokersKeepsTenantsApart(t *testing.T) {
 	theirs.Tenant = other
 	require.Equal(t, numbers(1, 2), payloads(tb.pop(second, theirs)))
 	require.Equal(t, numbers(2, 3), payloads(tb.pop(second, request("mine"))))
+
+	created, err := first.UseTopic(t.Context(), other, "theirs", 0)
+	require.NoError(t, err)
+	require.NotEqual(t, lost.QueueID, created.QueueID, "clients may still hold the lost queue's ID")
 }
 
 // emptyAgain has the effect of restoring a dump of an empty installation.
@@ -229,6 +236,8 @@ func TestNoCallTrustsRowIDsFromBeforeARestore(t *testing.T) {
 	stale, fresh := tb.brokers[0], tb.brokers[1]
 	tb.stopPeriodicPolls(stale, fresh)
 	conn := tb.connect()
+	// Without privileges on the sequences, brokers cannot skip the lost IDs.
+	tb.database.Administer(t, "revoke all on all sequences in schema waggle from "+pgtest.Role)
 	restore := func(noticing *Broker) {
 		require.NoError(t, pgx.BeginFunc(t.Context(), conn, func(tx pgx.Tx) error {
 			return errorOf(tx.Exec(t.Context(), emptyAgain))

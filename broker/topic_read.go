@@ -48,8 +48,11 @@ func (f *topicFetch) read(ctx context.Context, observed []logwatch.Observation) 
 	f.held = int64(f.request.MaxBytes)
 
 	var found readSummary
-	for range fetchRounds {
-		found, err = f.readOnce(ctx, observed)
+	for round := 1; round <= fetchRounds; round++ {
+		found, err = f.readOnce(pg.InHistory(ctx, 0), observed)
+		if pg.HistoryEnded(err) && round < fetchRounds {
+			continue
+		}
 		if err != nil {
 			return false, err
 		}
@@ -110,7 +113,7 @@ func (f *topicFetch) readOnce(ctx context.Context, observed []logwatch.Observati
 
 	var summary readSummary
 	for k := range pages {
-		log := f.logOf(k, &pages[k], cached[k])
+		log := f.logOf(pg.HistoryOf(ctx), k, &pages[k], cached[k])
 		f.logs[f.known.indexes[k]] = log
 		summary.add(&log)
 		if log.Err == nil && len(log.Runs) == 0 {
@@ -181,8 +184,8 @@ func (b *Broker) completeSegments(ctx context.Context, pages []pg.LogPage) ([][]
 	return cached, nil
 }
 
-// logOf builds the answer for the k-th known partition.
-func (f *topicFetch) logOf(k int, page *pg.LogPage, cached []*tail.Entry) TopicLog {
+// logOf builds the answer for the k-th known partition from a page that was read in the given history.
+func (f *topicFetch) logOf(history pg.History, k int, page *pg.LogPage, cached []*tail.Entry) TopicLog {
 	log := TopicLog{Start: page.Start, High: page.High, Next: f.offsets[k]}
 	log.Err = f.b.checkTopic(f.known, k, page.LogState)
 	switch {
@@ -202,7 +205,7 @@ func (f *topicFetch) logOf(k int, page *pg.LogPage, cached []*tail.Entry) TopicL
 		}
 		if entry == nil {
 			var err error
-			entry, err = f.b.decode(page.Queue, page.Partition, &page.Segments[i])
+			entry, err = f.b.decode(history, page.Queue, page.Partition, &page.Segments[i])
 			if err != nil {
 				f.unreadable(k, &log, err)
 				break

@@ -11,11 +11,13 @@ import (
 	"waggle/fault"
 	"waggle/pg/internal/lineage"
 	"waggle/pg/internal/pgsettings"
+	"waggle/pg/internal/sequences"
 	"waggle/pg/schema"
 )
 
-// History numbers the histories of the database that the pools have met. A failover, a restore, a crash and a restart
-// each begin one, which may lack rows of the last one and give their IDs and offsets to others. Zero is none.
+// History numbers the histories of the database that the pools have met. A failover, a restore and a restart each begin
+// one, which may lack rows of the last one and give their IDs and offsets to others. So does a crash, once a new
+// connection shows it. Zero is none.
 //
 // Every connection belongs to one history, and each of its transactions confirms that (pg/internal/lineage). Work that
 // uses row IDs from a cache or from an earlier statement binds its context to their history (binding.go).
@@ -125,6 +127,15 @@ func (d *DB) leaveHistory() {
 	if moved := d.onMoved.Load(); moved != nil {
 		(*moved)()
 	}
+}
+
+// forgetLostWrites invalidates what clients may hold of writes that the database has lost: the IDs of rows, and the
+// positions of Kafka members. It returns the number of groups that had members.
+func forgetLostWrites(ctx context.Context, tx pgx.Tx) (groups int, err error) {
+	if err := sequences.Skip(ctx, tx); err != nil {
+		return 0, err
+	}
+	return evictAllKafkaMembers(ctx, tx)
 }
 
 func (d *DB) resetPools() {

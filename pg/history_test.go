@@ -19,7 +19,8 @@ type restorable struct {
 	admin *pgx.Conn
 }
 
-func newRestorable(t *testing.T, behindPooler bool) restorable {
+// newRestorable connects in a query mode of pgx.
+func newRestorable(t *testing.T, behindPooler bool, mode string) restorable {
 	database := pgtest.New(t)
 	admin, err := pgtest.Connect(t.Context(), database.URL)
 	require.NoError(t, err)
@@ -27,8 +28,9 @@ func newRestorable(t *testing.T, behindPooler bool) restorable {
 
 	url := database.URL
 	if behindPooler {
-		url = pgtest.NewPgBouncer(t, url) + "&default_query_exec_mode=exec"
+		url = pgtest.NewPgBouncer(t, url)
 	}
+	url += "&default_query_exec_mode=" + mode
 	db, err := Open(t.Context(), Config{URL: url, MaxConns: 4, Knows: Knows{System: 1000, Record: 1000}})
 	require.NoError(t, err)
 	t.Cleanup(db.Close)
@@ -88,10 +90,11 @@ var waysToInsert = map[string]func(context.Context, *DB) error{
 
 func TestNoStatementRunsInAnotherHistoryThanItsContext(t *testing.T) {
 	t.Parallel()
-	for _, behindPooler := range []bool{false, true} {
-		t.Run(fmt.Sprint("behind a pooler ", behindPooler), func(t *testing.T) {
+	for mode, behindPooler := range map[string]bool{"cache_statement": false, "simple_protocol": false, "exec": true} {
+		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			r := newRestorable(t, behindPooler)
+			r := newRestorable(t, behindPooler, mode)
+			r.run("revoke all on all sequences in schema waggle from current_user") // skipping IDs takes time
 			r.run("create table waggle.witness (n int)")
 
 			for name, insert := range waysToInsert {
@@ -115,7 +118,7 @@ func TestNoStatementRunsInAnotherHistoryThanItsContext(t *testing.T) {
 
 func TestARestoreWithoutATransactionIsWaitedFor(t *testing.T) {
 	t.Parallel()
-	r := newRestorable(t, false)
+	r := newRestorable(t, false, "cache_statement")
 	before := r.History()
 	r.Pool().Reset()
 
@@ -134,7 +137,7 @@ func TestARestoreWithoutATransactionIsWaitedFor(t *testing.T) {
 
 func TestWhenWorkIsReloaded(t *testing.T) {
 	t.Parallel()
-	r := newRestorable(t, false)
+	r := newRestorable(t, false, "cache_statement")
 	runs := func(ctx context.Context, failure error) (count int) {
 		err := r.Reloading(ctx, func(context.Context) error {
 			count++
@@ -161,7 +164,7 @@ func TestWhenWorkIsReloaded(t *testing.T) {
 
 func TestLongLivedWorkStartsAgainInEachHistory(t *testing.T) {
 	t.Parallel()
-	r := newRestorable(t, false)
+	r := newRestorable(t, false, "cache_statement")
 	first := r.History()
 
 	var histories []History

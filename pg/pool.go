@@ -150,7 +150,7 @@ func Open(ctx context.Context, config Config) (*DB, error) {
 	d := &DB{config: config, schema: name, knows: config.Knows, historyOver: make(chan struct{})}
 	d.epochs = kafkaepoch.New(kafkaepoch.Config{
 		Gate:    d.passGate,
-		Evict:   evictAllKafkaMembers,
+		Evict:   forgetLostWrites,
 		HasStep: d.HasStep,
 		Logger:  cmp.Or(config.Logger, zap.NewNop()),
 	})

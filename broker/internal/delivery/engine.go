@@ -43,7 +43,7 @@ type Config struct {
 	// Policy reads the stored options of a group's queue.
 	Policy func(group GroupRef, options []byte) Policy
 	// Decode decodes a stored segment and caches it.
-	Decode func(queue, partition int64, stored *pg.Segment) (*tail.Entry, error)
+	Decode func(history pg.History, queue, partition int64, stored *pg.Segment) (*tail.Entry, error)
 	// Content reads one message of a segment.
 	Content func(entry *tail.Entry, partition, offset int64) (Content, error)
 	// Replay decodes the body of a replayed dead letter.

@@ -200,7 +200,7 @@ func (r *reader) content(m *message) (*Record, error) {
 		return nil, err
 	}
 
-	// A cached segment is trusted only if the transaction ID matches: it may be from before a failover.
+	// A cached segment is trusted only if the transaction ID matches.
 	p := r.partitions[m.partition.id]
 	if entry := r.cached(p, m); entry != nil {
 		record, err := r.record(entry, m.partition.id, m.offset)
@@ -313,7 +313,7 @@ func (r *reader) decode(s *listedSegment, stored *pg.Segment) {
 		return
 	}
 
-	entry, err := r.config.Decode(r.group.Queue, s.Partition, stored)
+	entry, err := r.config.Decode(r.group.History, r.group.Queue, s.Partition, stored)
 	if err != nil {
 		s.err = &UnreadableError{Cause: err}
 		return

@@ -12,6 +12,8 @@ import (
 
 // Cache holds decoded segments. It is safe for concurrent use.
 type Cache struct {
+	isCurrent func(pg.History) bool
+
 	mu     sync.Mutex // guards everything below
 	budget int
 	bytes  int
@@ -48,9 +50,10 @@ func (s *Entry) End() int64 { return s.Base + int64(s.Segment.Len()) }
 
 func (s *Entry) cost() int { return s.Segment.Size() + len(s.IDs) + 160 }
 
-// New returns a cache that holds up to budget bytes.
-func New(budget int) *Cache {
-	c := &Cache{budget: budget}
+// New returns a cache that holds up to budget bytes. It takes only segments of a history for which isCurrent is true,
+// and must be cleared when that ends.
+func New(budget int, isCurrent func(pg.History) bool) *Cache {
+	c := &Cache{budget: budget, isCurrent: isCurrent}
 	c.Clear()
 	return c
 }
@@ -84,18 +87,33 @@ func position(segments []*Entry, base int64) (int, bool) {
 	return low, low < len(segments) && segments[low].Base == base
 }
 
-// Add caches a committed segment unless it exceeds a quarter of the budget. writtenIn is 0 for a segment that was read.
+// Add caches a segment that this broker has committed, unless it exceeds a quarter of the budget.
 func (c *Cache) Add(
 	queue, partition, base int64, createdAt time.Time, s segment.Segment, ids []byte, writtenIn pg.History,
 ) {
 	entry := &Entry{partition: partition, Base: base, CreatedAt: createdAt, Segment: s, IDs: ids, writtenIn: writtenIn}
+	c.insert(queue, entry, writtenIn)
+}
+
+// AddRead is Add for a stored segment that was read in the given history, and decoded as s.
+func (c *Cache) AddRead(readIn pg.History, queue, partition int64, stored *pg.Segment, s segment.Segment) {
+	entry := &Entry{partition: partition, Base: stored.Base, CreatedAt: stored.CreatedAt, Segment: s, IDs: stored.IDs}
+	c.insert(queue, entry, readIn)
+}
+
+func (c *Cache) insert(queue int64, entry *Entry, history pg.History) {
 	entry.queue, entry.added = queue, time.Now()
 	if entry.cost() > c.budget/4 {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	at, found := position(c.logs[partition], base)
+	if !c.isCurrent(history) {
+		return
+	}
+
+	partition := entry.partition
+	at, found := position(c.logs[partition], entry.Base)
 	if found {
 		c.remove(c.logs[partition][at])
 	}
@@ -177,7 +195,7 @@ func (c *Cache) Get(partition, base int64, createdAt time.Time) (*Entry, bool) {
 	return segments[at], true
 }
 
-// Holding returns the cached segment that contains the offset, or nil. It may be from an earlier database history.
+// Holding returns the cached segment that contains the offset, or nil.
 func (c *Cache) Holding(partition, offset int64) *Entry {
 	c.mu.Lock()
 	defer c.mu.Unlock()

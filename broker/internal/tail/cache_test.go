@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/segment"
+	"waggle/pg"
 )
 
 func built(records int) *segment.Builder {
@@ -17,6 +18,21 @@ func built(records int) *segment.Builder {
 		b.AppendEncoded(segment.AppendRecord(nil, &segment.Record{Payload: fmt.Append(nil, i)}), segment.Hash{1, byte(i)})
 	}
 	return b
+}
+
+func anyHistory(pg.History) bool { return true }
+
+func TestSegmentsOfAPastHistoryAreNotCached(t *testing.T) {
+	t.Parallel()
+	c := New(1<<20, func(history pg.History) bool { return history == 2 })
+	b := built(1)
+	for history, cached := range map[pg.History]bool{1: false, 2: true} {
+		c.Clear()
+		c.Add(1, 7, 0, time.Time{}, b.Segment(), b.IDs(), history)
+		c.AddRead(history, 1, 8, &pg.Segment{IDs: b.IDs()}, b.Segment())
+		require.Equal(t, cached, c.Holding(7, 0) != nil, "written in %d", history)
+		require.Equal(t, cached, c.Holding(8, 0) != nil, "read in %d", history)
+	}
 }
 
 func TestTailCache(t *testing.T) {
@@ -29,7 +45,7 @@ func TestTailCache(t *testing.T) {
 
 	t.Run("a segment is found by place and time only", func(t *testing.T) {
 		t.Parallel()
-		c := New(1 << 20)
+		c := New(1<<20, anyHistory)
 		add(c, 10, 5)
 		_, found := c.Get(7, 10, stamp)
 		require.True(t, found)
@@ -55,7 +71,7 @@ func TestTailCache(t *testing.T) {
 	})
 	t.Run("a run ends at a gap and where the claim ends", func(t *testing.T) {
 		t.Parallel()
-		c := New(1 << 20)
+		c := New(1<<20, anyHistory)
 		add(c, 0, 5)
 		add(c, 5, 5)
 		add(c, 20, 5)
@@ -80,7 +96,7 @@ func TestTailCache(t *testing.T) {
 	})
 	t.Run("records are recalled where all of them were written here", func(t *testing.T) {
 		t.Parallel()
-		c := New(1 << 20)
+		c := New(1<<20, anyHistory)
 		for _, base := range []int64{0, 5, 10, 20} { // there is a gap before 20
 			add(c, base, 5)
 		}
@@ -118,7 +134,7 @@ func TestTailCache(t *testing.T) {
 	t.Run("the least used goes when there is no room", func(t *testing.T) {
 		t.Parallel()
 		one := (&Entry{Segment: built(5).Segment(), IDs: built(5).IDs()}).cost()
-		c := New(10 * one)
+		c := New(10*one, anyHistory)
 		for i := range 10 {
 			add(c, int64(5*i), 5)
 		}

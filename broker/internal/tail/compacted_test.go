@@ -17,7 +17,7 @@ func TestSegmentsOfCompactedQueuesExpireWhileInUse(t *testing.T) {
 		var builder segment.Builder
 		builder.AppendEncoded(segment.AppendRecord(nil, &segment.Record{Payload: []byte("1")}), segment.Hash{})
 
-		cache, createdAt := New(1<<20), time.Now()
+		cache, createdAt := New(1<<20, anyHistory), time.Now()
 		for _, id := range []int64{compacted, plain} {
 			cache.Add(id, id, 0, createdAt, builder.Segment(), builder.IDs(), 1)
 		}

@@ -16,7 +16,8 @@ const Step = 21
 type Config struct {
 	// Gate is the version check that begins every write transaction.
 	Gate func(context.Context, pgx.Tx) error
-	// Evict removes the members of all Kafka groups, and returns the number of groups that had any.
+	// Evict removes the members of all Kafka groups, and returns the number of groups that had any. It is called once
+	// for each new history, before any broker uses that.
 	Evict func(context.Context, pgx.Tx) (groups int, err error)
 	// HasStep reports whether a migration is known to be applied.
 	HasStep func(step int) bool

@@ -52,8 +52,10 @@ var streams sync.Map
 // Configure gives every connection made from config the baseline settings. It replaces BuildFrontend and AfterConnect.
 // Call it before choosing a query mode. Batches in pgx.QueryExecModeExec bypass the frontend and get no preamble.
 func Configure(config *pgx.ConnConfig) {
-	// A URL may select these modes. The second needs the unnamed statement to outlive a transaction, and the preamble replaces it.
-	if mode := config.DefaultQueryExecMode; mode == pgx.QueryExecModeExec || mode == pgx.QueryExecModeDescribeExec {
+	// A URL may select these modes. The second needs the unnamed statement to outlive a transaction, and the preamble
+	// replaces it. With the third, the statements of a direct connection would get no fence.
+	switch config.DefaultQueryExecMode {
+	case pgx.QueryExecModeExec, pgx.QueryExecModeDescribeExec, pgx.QueryExecModeSimpleProtocol:
 		config.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
 		config.DescriptionCacheCapacity = max(config.DescriptionCacheCapacity, descriptionCacheCapacity)
 	}

@@ -12,4 +12,5 @@
 // it one after the other. No table is locked against writes.
 //
 // [Advance] checks and repairs, [Inspect] only checks, and a [Keeper] calls Advance once per history of the database.
+// [Skip] is for a failover or restore, which takes back sequences together with their rows.
 package sequences

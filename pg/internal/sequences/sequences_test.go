@@ -140,3 +140,26 @@ func TestKeeperChecksEachHistoryOnceItsRestoreHasEnded(t *testing.T) {
 	require.NoError(t, keeper.Check(t.Context(), conn, 2))
 	require.Greater(t, next(t, conn, "partition"), int64(7))
 }
+
+func TestSkipLeavesOutIDsThatClientsMayHold(t *testing.T) {
+	t.Parallel()
+	database := pgtest.New(t)
+	conn := connect(t, database.URL)
+	skip := func() {
+		require.NoError(t, pgx.BeginFunc(t.Context(), conn, func(tx pgx.Tx) error {
+			return sequences.Skip(t.Context(), tx)
+		}))
+	}
+
+	skip()
+	for _, table := range []string{"queue", "partition", "dead_letter"} {
+		require.InDelta(t, 150_000, next(t, conn, table), 50_001, table)
+	}
+
+	run(t, conn, "select setval('waggle.partition_id_seq', 1::bigint << 33), setval('waggle.queue_id_seq', 1)")
+	run(t, conn, "revoke all on sequence waggle.dead_letter_id_seq from current_user")
+	run(t, conn, "revoke update, select on sequence waggle.queue_id_seq from current_user")
+	skip()
+	require.EqualValues(t, 1<<33+1, next(t, conn, "partition"))
+	require.Greater(t, next(t, conn, "queue"), int64(100_000))
+}

@@ -109,3 +109,24 @@
   new: "c.commit(ctx, request)"
   package: internal/frontend/kafka/group
   test: TestACommitTrustsNoQueueIDFromBeforeARestore
+
+- name: a segment of a past history is cached
+  file: broker/internal/tail/cache.go
+  old: "!c.isCurrent(history)"
+  new: "history < 0"
+  package: broker/internal/tail
+  test: TestSegmentsOfAPastHistoryAreNotCached
+
+- name: a lost ID is issued again
+  file: pg/pool.go
+  old: "Evict:   forgetLostWrites"
+  new: "Evict:   evictAllKafkaMembers"
+  package: broker
+  test: TestARestoreUnderRunningBrokersKeepsTenantsApart
+
+- name: skipping uses up the partition IDs
+  file: pg/internal/sequences/sql/skip.sql
+  old: "< $2::bigint"
+  new: "<= $2::bigint"
+  package: pg/internal/sequences
+  test: TestSkipLeavesOutIDsThatClientsMayHold
