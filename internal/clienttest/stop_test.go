@@ -113,10 +113,11 @@ func TestTheStopTimeoutCancelsHandlers(t *testing.T) {
 	})
 }
 
-// Each client's own tests check the limit of a second on a controlled clock. This one allows for a busy machine.
+// Each client's own tests check the limit of a second on a controlled clock. This one allows for a busy machine,
+// where the exit of an interpreter alone takes seconds.
 func TestAnIdleWorkerStopsDuringAnOutageAndStrandsNothing(t *testing.T) {
 	scenario(t)
-	const limit = 3 * time.Second
+	const limit = 15 * time.Second
 
 	eachSubject(t, func(t *testing.T, s *subject) {
 		database := pgtest.NewProxy(t, pgtest.New(t, pgtest.Finalized()).URL)
