@@ -432,11 +432,21 @@ func (f *flight) claimsLost() {
 			leased[c.Queue] = append(leased[c.Queue], c)
 		}
 	}
+	partitions := map[int64][]*partition{}
+	for _, j := range f.claims {
+		for _, e := range j.entries {
+			partitions[j.queue.id] = append(partitions[j.queue.id], e.partition)
+		}
+	}
+
 	b := f.l.b
 	for queue, claims := range leased {
 		b.spawn(func() {
 			if err := b.insist(b.activities.of(queue), func(ctx context.Context) error { return b.db.ReturnClaims(ctx, claims) }); err != nil {
 				b.log.Warn("leases of a lost flush not given back, they will expire", zap.String("code", "WG0424"), zap.Error(err))
+			}
+			for _, p := range partitions[queue] { // the next claim may have met the lease already
+				b.watch.touched(p)
 			}
 		})
 	}
