@@ -15,7 +15,7 @@ RACE := $(shell command -v "$$($(GO) env CC)" >/dev/null 2>&1 && echo -race -gcf
 export GORACE ?= atexit_sleep_ms=0
 
 .DEFAULT_GOAL := help
-.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-kafka test-kubernetes test-leader test-net test-postgres test-sqs test-stress test-upgrade check fuzz bench bench-peers clean postgres
+.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-kafka test-kubernetes test-leader test-net test-postgres test-restore test-sqs test-stress test-upgrade check fuzz bench bench-peers clean postgres
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name text; do \
@@ -91,6 +91,11 @@ test-sqs: postgres ## Test real SQS clients and the snippets of docs/sqs.md. Ins
 test-failover: postgres ## Test database failovers under audited load: a synchronous standby that is cut off, and Patroni.
 	@deploy/patroni/ensure.sh
 	WAGGLE_TEST_FAILOVER=1 $(GO) test -count=1 -timeout 30m -v -run '^(TestACutOffStandbyIsPromoted|TestPatroniFailover)$$' ./node
+
+test-restore: postgres ## Restore the database in each way under audited load. ONLY=cold_copy/direct selects; PROGRAM=PATH tests another build.
+	pgbouncer=$$(deploy/ensure-pgbouncer.sh) && PATH=$$pgbouncer:$$PATH \
+		WAGGLE_TEST_RESTORE=1 WAGGLE_TEST_RESTORE_PROGRAM='$(abspath $(PROGRAM))' \
+		$(GO) test -count=1 -timeout 60m -v -run '^TestRestore$$/$(ONLY)' ./internal/restoretest
 
 test-postgres: ## Run the pg, broker and conformance tests on each installation in PG="/usr/lib/postgresql/17 ...". ARGS passes test flags.
 	@deploy/each-postgres.sh "$(PG)" $(GO) test -vet=off -count=1 -p 2 -timeout 20m $(PG_PACKAGES) $(ARGS)

@@ -34,6 +34,7 @@ var mayImport = map[string][]string{
 	"internal/frontend": append([]string{"api", "api/auth", "client", "internal/feature", "pg"}, dataPlane...),
 	kafkaFixture:        {"internal/frontend", "internal/testkit"},
 	sqsFixture:          {"internal/frontend", "internal/testkit", "internal/feature"},
+	tenantLedger:        {"client", "internal/testkit", kafkaFixture, sqsFixture},
 	// api speaks HTTP and knows no SQL; of leader and mesh it gets what it needs through interfaces that it declares.
 	"api": {
 		"api/auth",
@@ -65,7 +66,8 @@ var mayImport = map[string][]string{
 	"internal/repotest": nil,
 	// Its Go program uses only the SDK, as an application does.
 	"internal/clienttest": {"client"},
-	// It has only tests, which use broker processes.
+	// These have only tests, which use broker processes.
+	"internal/restoretest": nil,
 	"internal/standbytest": nil,
 	// These judge what is deployed, and are modules of their own.
 	"deploy/kubernetes":      nil,
@@ -78,6 +80,9 @@ const kafkaFixture = "internal/frontend/kafka/kafkatest"
 // sqsFixture is the same for the SQS front end.
 const sqsFixture = "internal/frontend/sqs/sqstest"
 
+// tenantLedger is a workload that uses both fixtures.
+const tenantLedger = "internal/testkit/ledger/tenantledger"
+
 var dataPlane = []string{"broker", "broker/seal", "broker/segment", "broker/wireid"}
 
 // libraries may be imported by any package.
@@ -86,7 +91,7 @@ var libraries = []string{"internal/lib", "fault"}
 // onlyForTests reports whether a folder holds test helpers, which no program may contain.
 func onlyForTests(folder string) bool {
 	top, _ := room(folder)
-	return top == "internal/testkit" || top == kafkaFixture || top == sqsFixture ||
+	return top == "internal/testkit" || top == kafkaFixture || top == sqsFixture || top == tenantLedger ||
 		folder == "pg/pgtest" || folder == "mesh/meshtest"
 }
 

@@ -2,7 +2,6 @@ package testkit
 
 import (
 	"bufio"
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -34,7 +33,11 @@ type Member struct {
 // Launch starts the broker and does not wait for it.
 func (m *Member) Launch(t testing.TB) {
 	t.Helper()
-	m.Process = StartProgram(t, cmp.Or(m.Build, Program(t)), m.Environ, nil, "serve", "--end-with-stdin")
+	program := m.Build
+	if program == "" {
+		program = Program(t)
+	}
+	m.Process = StartProgram(t, program, m.Environ, nil, "serve", "--end-with-stdin")
 }
 
 // AwaitListening waits until the broker logs that it serves requests.

@@ -78,6 +78,8 @@ unix_socket_dir =
 auth_type = trust
 auth_file = %s
 pool_mode = transaction
+# Newer versions ask for TLS, which a Proxy does not understand.
+server_tls_sslmode = disable
 %s
 `, target.Hostname(), target.Port(), host, port, users, strings.Join(lines, "\n")))
 	arguments := []string{settings}

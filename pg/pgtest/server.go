@@ -39,6 +39,9 @@ func NewServer(t testing.TB, settings map[string]string) *Server {
 // SuperURL leads to the server's database waggle as superuser.
 func (s *Server) SuperURL() string { return s.running.URL() }
 
+// Dir is the server's folder. Its data directory is named data.
+func (s *Server) Dir() string { return s.running.Dir() }
+
 // PID of the server's main process.
 func (s *Server) PID() int { return s.running.PID() }
 
