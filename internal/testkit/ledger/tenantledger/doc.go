@@ -10,7 +10,7 @@
 //	load.Finish(t)
 //
 // Both tenants keep creating queues, partitions and groups, and keep using the old ones through every broker, over
-// HTTP, Kafka and SQS. After the restore, the database therefore reuses row IDs and offsets that brokers have cached.
+// HTTP, Kafka and SQS. The restore therefore takes back row IDs and offsets that brokers have cached.
 //
 // Each payload names its tenant, queue and partition, and may appear nowhere else. A push that began after the restore
 // and was acknowledged must be stored and delivered to every group. No read that began after the restore may return a
