@@ -85,7 +85,8 @@ func (f *File) Mask(err error) string {
 
 func checkAll[T any](d *decoder, section string, entries map[string]*T, check func(string, *T)) {
 	for name, entry := range entries {
-		d.require(validName.MatchString(name) && name != BuiltIn, section+name, "a name has up to 64 letters, digits, dots, dashes and underscores, and is not "+BuiltIn)
+		d.require(validName.MatchString(name) && name != BuiltIn, section+name,
+			"a name has up to 64 letters, digits, dots, dashes and underscores, and is not "+BuiltIn)
 		check(section+name, entry)
 	}
 }
@@ -131,18 +132,22 @@ func (d *decoder) checkDistinctTables(outboxes map[string]*Outbox) {
 			continue
 		}
 
-		table := [2]string{string(outboxes[name].DatabaseURL), strings.TrimPrefix(cmp.Or(outboxes[name].Name, "outbox"), "public.")}
-		d.require(first[table] == "", "outboxes."+name, "has the same table as "+first[table]+"; use one outbox with several routes")
+		tableName := strings.TrimPrefix(cmp.Or(outboxes[name].Name, "outbox"), "public.")
+		table := [2]string{string(outboxes[name].DatabaseURL), tableName}
+		d.require(first[table] == "", "outboxes."+name,
+			"has the same table as "+first[table]+"; use one outbox with several routes")
 		first[table] = cmp.Or(first[table], name)
 	}
 }
 
 func (d *decoder) checkCredentials(path string, c Connection, headerName string) {
-	d.require(headerName == "" || httpguts.ValidHeaderFieldName(headerName), path+".auth.headerName", "is not a valid header name")
+	d.require(headerName == "" || httpguts.ValidHeaderFieldName(headerName), path+".auth.headerName",
+		"is not a valid header name")
 	if c.SASLMechanism == "OAUTHBEARER" { // see checkKafkaOAuth
 		return
 	}
-	d.require(strings.HasPrefix(c.SecurityProtocol, "SASL") == (c.SASLUsername != "" || c.SASLPassword != ""), path+".securityProtocol",
+	hasCredentials := c.SASLUsername != "" || c.SASLPassword != ""
+	d.require(strings.HasPrefix(c.SecurityProtocol, "SASL") == hasCredentials, path+".securityProtocol",
 		"SASL_SSL and SASL_PLAINTEXT need saslUsername and saslPassword, and the other protocols take neither")
 }
 

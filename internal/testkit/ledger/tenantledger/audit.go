@@ -143,7 +143,7 @@ func (h *history) writerOf(m message) string {
 	if !acknowledged {
 		return "an unacknowledged request"
 	}
-	return p.request.String()
+	return p.String()
 }
 
 // undelivered returns what groups have yet to receive, of the final logs and of the pushes that must survive.
