@@ -15,6 +15,9 @@ const entryOverhead = 32
 // handOverTimeout is how long a write waits for a reader that has kept up so far.
 const handOverTimeout = 10 * time.Millisecond
 
+// After a wait of more than slowHandOver, writes do not wait for slowPause. Otherwise a slow reader would set the pace.
+const slowHandOver, slowPause = time.Millisecond, time.Second
+
 var dropped atomic.Uint64
 
 // Dropped returns the number of lines that all writers of this process have dropped.
@@ -26,6 +29,9 @@ type Writer struct {
 	out    io.Writer
 	limit  int
 	notice func(lines int) []byte
+
+	// slowAt is when a write last waited for long.
+	slowAt atomic.Pointer[time.Time]
 
 	mu sync.Mutex // guards what follows
 	// entries wait to be written, and size is their charge against the limit.
@@ -49,9 +55,21 @@ func New(out io.Writer, limit int, notice func(lines int) []byte) *Writer {
 // that a line normally survives a crash right after it, and keeps its place among the process's other output.
 func (w *Writer) Write(lines []byte) (int, error) {
 	if w.enqueue(lines) {
-		w.Flush(handOverTimeout)
+		w.handOver()
 	}
 	return len(lines), nil
+}
+
+func (w *Writer) handOver() {
+	began := time.Now()
+	if slowAt := w.slowAt.Load(); slowAt != nil && began.Sub(*slowAt) < slowPause {
+		return
+	}
+
+	w.Flush(handOverTimeout)
+	if time.Since(began) > slowHandOver {
+		w.slowAt.Store(&began)
+	}
 }
 
 // enqueue reports whether it has started the goroutine that writes.

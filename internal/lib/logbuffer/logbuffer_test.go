@@ -42,6 +42,23 @@ func write(w *Writer, lines ...string) {
 	}
 }
 
+type slowReader struct{}
+
+func (slowReader) Write(data []byte) (int, error) {
+	time.Sleep(5 * time.Millisecond)
+	return len(data), nil
+}
+
+func TestASlowReaderDoesNotSetThePace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := New(slowReader{}, 1<<20, notice)
+		began := time.Now()
+		write(w, strings.Fields(strings.Repeat("line ", 100))...)
+		require.Equal(t, 5*time.Millisecond, time.Since(began), "only the first line waits")
+		w.Flush(time.Hour)
+	})
+}
+
 func TestAStalledReaderCostsTheOldestLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &reader{resumed: make(chan struct{}), room: -1}
