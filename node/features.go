@@ -81,7 +81,13 @@ func (n *Node) startFeatures(ctx context.Context) (err error) {
 		closeWithin(time.Second, f.connectors.Close)
 		return nil
 	})
-	return err
+	if err != nil {
+		return err
+	}
+
+	readings := n.parts.start("clock readings", f.clock.Follow)
+	n.parts.undo("clock readings", readings.stop)
+	return nil
 }
 
 // wake handles an invalidation frame. f is nil during startup.

@@ -12,6 +12,7 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/clock/store"
 	"waggle/internal/lib/health"
+	"waggle/internal/lib/retry"
 )
 
 const (
@@ -19,6 +20,10 @@ const (
 	idlePoll, alertPoll, alertFor = 3 * time.Second, 500 * time.Millisecond, 10 * time.Minute
 	// startHold is how long deletions are held if the first reading is far ahead of this broker's clock.
 	startHold = 10 * time.Minute
+	// followEvery is the time between two readings of a broker that does not lead.
+	followEvery = 5 * time.Minute
+	// readTimeout bounds such a reading.
+	readTimeout = 30 * time.Second
 )
 
 // Batch is the function of a leader job.
@@ -45,7 +50,8 @@ type Monitor struct {
 	doubtedUntil time.Time
 }
 
-// New registers the metric. tables repairs the tables of applications. Call Run on the leader.
+// New registers the metric. tables repairs the tables of applications. Call Follow on every broker, and Run on
+// the leader.
 func New(env feature.Env, rewind Rewind, tables Repair) *Monitor {
 	m := &Monitor{env: env, loop: feature.NewLoop("clock", idlePoll, env.Logger), rewind: rewind, tables: tables}
 	m.gauge = prometheus.NewGauge(prometheus.GaugeOpts{
@@ -82,6 +88,20 @@ func (m *Monitor) Run(ctx context.Context) {
 		next, err := work.run(ctx, r.Now)
 		return min(wait, next), err
 	})
+}
+
+// Follow keeps a recent reading until the context ends. A failover often changes both the clock and the leader, and
+// the new leader needs a reading from before to notice the step.
+func (m *Monitor) Follow(ctx context.Context) error {
+	for {
+		attempt, cancel := context.WithTimeout(ctx, readTimeout)
+		_, _ = m.read(attempt) // an older reading serves until the next attempt
+		cancel()
+
+		if retry.Sleep(ctx, followEvery) != nil {
+			return nil
+		}
+	}
 }
 
 // Guard makes a job that deletes by age do nothing while the clock may be ahead. It reads the clock before each batch.

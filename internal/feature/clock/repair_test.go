@@ -150,6 +150,46 @@ func TestRepairsEndAWaitOnlyAfterItsDuration(t *testing.T) {
 	require.False(t, holds("lease_expires_at <= now() from waggle.cursor"), "the old broker may have taken this lease")
 }
 
+// A wait that another transaction stores during a repair has a stamp just after the repair's start.
+func TestRepairsLeaveWaitsThatBeginMeanwhile(t *testing.T) {
+	t.Parallel()
+	plane := featuretest.New(t)
+	conn := testkit.ConnectTo(t, plane.URL)
+	const meanwhile = `with t as (select now() + interval '1 second' as at, now() + interval '1 hour' as ends) `
+	testkit.RunSQL(t, conn, `insert into waggle.consumer_group (queue_id, name) values (1, 'g')`)
+
+	for _, c := range repairCases {
+		if c.atOnce {
+			continue
+		}
+		testkit.RunSQL(t, conn, meanwhile+c.insert)
+		i := slices.IndexFunc(store.Repairs, func(r store.Repair) bool { return r.Name == c.name })
+		next, err := store.Repairs[i].Run(t.Context(), plane.Env.DB, time.Now().Add(-jump))
+		require.NoError(t, err, c.name)
+		require.Nil(t, next, "%s has found something to repair", c.name)
+	}
+}
+
+func TestANewLeaderComparesTheClockWithItsReadingAsAFollower(t *testing.T) {
+	t.Parallel()
+	m := New(featuretest.New(t).Env, nil, nil)
+	ctx, stop := context.WithCancel(t.Context())
+	followed := make(chan error)
+	go func() { followed <- m.Follow(ctx) }()
+	require.Eventually(t, func() bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return m.last != nil
+	}, testkit.Timeout, time.Millisecond)
+	stop()
+	require.NoError(t, <-followed)
+
+	m.last.Now = m.last.Now.Add(-jump)
+	first, err := m.read(t.Context())
+	require.NoError(t, err)
+	require.InDelta(t, jump, first.Step.Size, float64(time.Minute))
+}
+
 func TestAStepThatNoLeaderSawIsFoundOnce(t *testing.T) {
 	t.Parallel()
 	plane := featuretest.New(t)

@@ -5,7 +5,7 @@ where id = any (array(
   select id from waggle.consumer_group
   where id in (
     select group_id from waggle.cursor
-    where stamp > now() and lease_expires_at > stamp and lease is not null
+    where stamp > clock_timestamp() + interval '2 seconds' and lease_expires_at > stamp and lease is not null
       and $1::timestamptz + (lease_expires_at - stamp) <= now())
   order by id limit 100 for no key update skip locked))
 returning id

@@ -5,7 +5,7 @@ where id = any (array(
   select id from waggle.consumer_group
   where id in (
     select group_id from waggle.open_message
-    where stamp > now() and due_at > stamp
+    where stamp > clock_timestamp() + interval '2 seconds' and due_at > stamp
       and $1::timestamptz + (due_at - stamp) <= now())
   order by id limit 100 for no key update skip locked))
 returning id

@@ -1,12 +1,12 @@
 - name: a repair ends a lease that began after the step
   file: internal/feature/clock/store/cursors.sql
-  old: "where stamp > now() and lease_expires_at > stamp and lease is not null\n      and"
+  old: "where stamp > clock_timestamp() + interval '2 seconds' and lease_expires_at > stamp and lease is not null\n      and"
   new: "where lease_expires_at > stamp and lease is not null\n      and"
   package: internal/feature/clock
   test: TestRepairsEndAWaitOnlyAfterItsDuration
 - name: a repair fires a timer for a named time
   file: internal/feature/clock/store/timers.sql
-  old: "where stamp > now() and deliver_at > stamp and due_at = deliver_at\n      and $1::timestamptz + (deliver_at - stamp) <= now()"
+  old: "where stamp > clock_timestamp() + interval '2 seconds' and deliver_at > stamp and due_at = deliver_at and updated_at > clock_timestamp()\n      and $1::timestamptz + (deliver_at - stamp) <= now()"
   new: "where stamp is null or $1::timestamptz + (deliver_at - stamp) <= now()"
   package: internal/feature/clock
   test: TestRepairsEndAWaitOnlyAfterItsDuration
@@ -94,3 +94,9 @@
   new: "coalesce($5::bigint[], '{}') is not null"
   package: pg
   test: TestAPurgeOfMessagesFromTheFutureEndsWhilePushesGoOn
+- name: a repair ends a lease that began during it
+  file: internal/feature/clock/store/cursors.sql
+  old: "from waggle.cursor\nwhere stamp > clock_timestamp() + interval '2 seconds'"
+  new: "from waggle.cursor\nwhere stamp > now()"
+  package: internal/feature/clock
+  test: TestRepairsLeaveWaitsThatBeginMeanwhile
