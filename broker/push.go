@@ -399,7 +399,9 @@ func (b *Broker) findPlaces(ctx context.Context, tenant uuid.UUID, groups []*nam
 	for range maxPlacings {
 		queues, err := b.catalog.ensure(ctx, keys)
 		if err != nil && !errors.Is(err, ErrLimit) {
-			b.logUnplaced("queues of a push not resolved", zap.String("code", "WG0402"), err)
+			if !pg.HistoryEnded(err) { // otherwise the push looks again
+				b.log.Error("queues of a push not resolved", zap.String("code", "WG0402"), zap.Error(err))
+			}
 			return groups, cause, err
 		}
 		groups = failMisdirected(tenant, groups, queues)
@@ -412,7 +414,9 @@ func (b *Broker) findPlaces(ctx context.Context, tenant uuid.UUID, groups []*nam
 		}
 		partitions, err2 := b.catalog.ensurePartitions(ctx, tenant, names)
 		if err2 != nil && !errors.Is(err2, ErrLimit) {
-			b.logUnplaced("partitions of a push not resolved", zap.String("code", "WG0403"), err2)
+			if !pg.HistoryEnded(err2) {
+				b.log.Error("partitions of a push not resolved", zap.String("code", "WG0403"), zap.Error(err2))
+			}
 			return groups, cause, err2
 		}
 		complete := true
@@ -437,13 +441,6 @@ func (b *Broker) findPlaces(ctx context.Context, tenant uuid.UUID, groups []*nam
 		}
 	}
 	return groups, cause, nil
-}
-
-// logUnplaced logs why a push has no place, unless it is going to look again in the database's new history.
-func (b *Broker) logUnplaced(message string, code zap.Field, err error) {
-	if !errors.Is(err, pg.ErrHistoryChanged) {
-		b.log.Error(message, code, zap.Error(err))
-	}
 }
 
 // failUnstorable fails the groups whose names storage cannot hold, so that they do not spoil the statement of the rest.

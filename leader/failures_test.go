@@ -157,6 +157,7 @@ func TestLeaderFailsWithTheServer(t *testing.T) {
 			first, second, _ := a.pair(candidateSettings{})
 			first.order(commandHold)
 			first.await(eventInside)
+			a.exec(a.db.SuperURL, "checkpoint") // jobs commit asynchronously, so a crash could lose all their rows
 			stop()
 			server.Start()
 			began := time.Now()
