@@ -181,8 +181,8 @@ func TestHoldRefusesAQueueFromBeforeARestore(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	q := f.createQueue(t, uuid.New(), "q")
-	require.NoError(t, f.Env.Broker.ReservePartitions(t.Context(), q, []string{"0"}))
-	testkit.RunSQL(t, f.conn, `update waggle.schema_step set name = name`)
+	f.hold(t, q, held("0")...) // it fills the caches, so that the next one's insert is the first to meet the restore
+	testkit.RunSQL(t, f.conn, `delete from waggle.timer; update waggle.schema_step set name = name`)
 
 	_, err := f.service.Hold(t.Context(), q, "", held("1"))
 	require.ErrorIs(t, err, broker.ErrQueueChanged)

@@ -82,12 +82,12 @@
   package: broker
   test: TestNoCallTrustsRowIDsFromBeforeARestore
 
-- name: an SQS purge uses the ID in any history
-  file: broker/sqs_admin.go
-  old: "pg.InHistory(ctx, q.History()), groupTimeout"
-  new: "ctx, groupTimeout"
+- name: a delayed send creates its partition in any history
+  file: broker/append_pinned.go
+  old: "pg.InHistory(ctx, q.History())"
+  new: "pg.InHistory(ctx, 0)"
   package: broker
-  test: TestNoCallTrustsRowIDsFromBeforeARestore/SQS_purge
+  test: TestNoCallTrustsRowIDsFromBeforeARestore/SQS_delayed_send
 
 - name: a delayed message is stored in another history
   file: internal/feature/timer/held.go
