@@ -1,6 +1,7 @@
 package pgtest
 
 import (
+	"bufio"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -21,6 +22,8 @@ type link struct {
 	gone chan struct{} // closed when the link was cut
 	// sprung is set when the trap let the statement through to the server: the answer is kept back, then the link is cut.
 	sprung atomic.Pointer[trap]
+	// answered says that the server has sent something since the client's last round trip began.
+	answered atomic.Bool
 }
 
 // piece is what was read at once.
@@ -57,13 +60,22 @@ func (l *link) cut() {
 
 // readClient follows the protocol message by message (PostgreSQL manual, "Message Formats"), to see the statements.
 func (l *link) readClient(out chan<- piece) {
-	follow := follower{reader: l.client, statements: map[string]string{}, portals: map[string]string{}}
+	buffered := bufio.NewReaderSize(l.client, 64<<10)
+	follow := follower{reader: buffered, statements: map[string]string{}, portals: map[string]string{}}
 	for {
+		beginsWrite := buffered.Buffered() == 0
 		message, sql, err := follow.next()
 		if err != nil {
 			return
 		}
+
 		synced := message[0] == 'S' && len(message) == 5
+		if beginsWrite && l.answered.Swap(false) {
+			l.proxy.tell(l, "")
+		}
+		if sql != "" && !synced {
+			l.proxy.tell(l, sql)
+		}
 		if sql != "" {
 			if t := l.proxy.caught(sql, synced); t != nil {
 				if t.moment == BeforeServer {
@@ -89,6 +101,7 @@ func (l *link) readServer(out chan<- piece) {
 		if err != nil {
 			return
 		}
+		l.answered.Store(true)
 		if t := l.sprung.Load(); t != nil {
 			l.springAfter(t, buffer[:n])
 			return

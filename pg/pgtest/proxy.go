@@ -23,6 +23,16 @@ type Proxy struct {
 	holes  [2]chan struct{} // by Direction; not nil while nothing passes; closed when it passes again
 	trap   *trap
 	ended  bool
+	tap    func(Sent)
+}
+
+// Sent is a statement or a round trip that passed a Proxy.
+type Sent struct {
+	// Link is the client's address, which identifies the connection.
+	Link string
+	// SQL is the text of a statement. If it is empty, the client has begun a round trip: it has sent something after
+	// the server had.
+	SQL string
 }
 
 // Direction is a way that bytes go.
@@ -116,6 +126,23 @@ func (p *Proxy) Delay(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.delay = d
+}
+
+// Tap passes what clients send to a function, before the server gets it. The function may be called concurrently.
+func (p *Proxy) Tap(tap func(Sent)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.tap = tap
+}
+
+func (p *Proxy) tell(l *link, sql string) {
+	p.mu.Lock()
+	tap := p.tap
+	p.mu.Unlock()
+
+	if tap != nil {
+		tap(Sent{Link: l.client.RemoteAddr().String(), SQL: sql})
+	}
 }
 
 // Links is the number of connections that are open.

@@ -1,0 +1,37 @@
+package wiretap_test
+
+import (
+	"os"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"waggle/internal/testkit/wiretap"
+	"waggle/pg/pgtest"
+)
+
+func TestATapGroupsStatementsByRoundTrip(t *testing.T) {
+	t.Parallel()
+	tap := wiretap.New(t, pgtest.New(t).URL)
+	conn, err := pgx.Connect(t.Context(), tap.URL()+"&default_query_exec_mode=exec")
+	require.NoError(t, err)
+	defer func() { require.NoError(t, conn.Close(t.Context())) }()
+	haste, err := os.ReadFile("../../../pg/sql/flush/haste.sql")
+	require.NoError(t, err)
+	tap.Take()
+
+	batch := &pgx.Batch{}
+	batch.Queue("begin")
+	batch.Queue(string(haste))
+	require.NoError(t, conn.SendBatch(t.Context(), batch).Close())
+	_, err = conn.Exec(t.Context(), "rollback")
+	require.NoError(t, err)
+
+	trips := tap.Take()
+	require.Equal(t, wiretap.Trips{{"begin", "haste"}, {"rollback"}}, trips)
+	require.Equal(t, 3, trips.Statements())
+	require.Equal(t, wiretap.Trips{{"rollback"}}, trips.Without("haste"))
+	require.Equal(t, wiretap.Trips{{"begin", "haste"}}, trips.With("haste"))
+	require.Empty(t, tap.Take())
+}
