@@ -83,14 +83,25 @@ func (r *jobRun) measure(ctx context.Context) (jobSample, error) {
 		}
 	}
 
+	return sample, r.checkCompleted(ctx)
+}
+
+// checkCompleted returns an error unless the database shows every job that was sent as completed.
+func (r *jobRun) checkCompleted(ctx context.Context) error {
+	conn, err := pgx.Connect(ctx, r.postgres.url(jobDatabase))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close(ctx) }()
+
 	completed, err := r.queue.completed(ctx, conn)
 	if err != nil {
-		return jobSample{}, fmt.Errorf("count completed jobs: %w", err)
+		return fmt.Errorf("count completed jobs: %w", err)
 	}
 	if completed != r.sent {
-		return jobSample{}, fmt.Errorf("the database shows %d of %d jobs as completed", completed, r.sent)
+		return fmt.Errorf("the database shows %d of %d jobs as completed", completed, r.sent)
 	}
-	return sample, nil
+	return nil
 }
 
 // flowUnderSnapshot takes a snapshot on conn, and runs backlogs until it is old enough. The snapshot stays held.

@@ -11,14 +11,17 @@ import (
 	riverqueue "github.com/riverqueue/river"
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 	"github.com/riverqueue/river/rivermigrate"
+	"golang.org/x/sync/errgroup"
 )
 
-const (
-	riverFetchCooldown = 20 * time.Millisecond
-	// riverPollInterval bounds the wait of a retry in an otherwise empty queue: River sends no notification for one.
-	riverPollInterval = 100 * time.Millisecond
-	riverStopTimeout  = 30 * time.Second
-)
+const riverStopTimeout = 30 * time.Second
+
+// riverPace says how often a River worker may fetch jobs, and how often it does without a notification. Zero selects
+// River's default.
+type riverPace struct{ cooldown, poll time.Duration }
+
+// backlogPace polls often, because River sends no notification for a retry in an otherwise empty queue.
+var backlogPace = riverPace{cooldown: 20 * time.Millisecond, poll: 100 * time.Millisecond}
 
 // riverVariants are those that apply to River, which has neither ordered keys nor brokers.
 var riverVariants = []jobVariant{variantPlain, variantBacklog, variantSnapshot}
@@ -28,11 +31,13 @@ var errorLog = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Leve
 
 // riverJobs is River as a jobQueue. River batches completions by itself.
 type riverJobs struct {
+	layout   jobLayout
+	pace     riverPace
 	pool     *pgxpool.Pool
 	inserter *riverqueue.Client[pgx.Tx]
 }
 
-func startRiverJobs(ctx context.Context, pool *pgxpool.Pool) (*riverJobs, error) {
+func startRiverJobs(ctx context.Context, pool *pgxpool.Pool, layout jobLayout, pace riverPace) (*riverJobs, error) {
 	migrator, err := rivermigrate.New(riverpgxv5.New(pool), &rivermigrate.Config{Logger: errorLog})
 	if err != nil {
 		return nil, err
@@ -41,21 +46,27 @@ func startRiverJobs(ctx context.Context, pool *pgxpool.Pool) (*riverJobs, error)
 		return nil, err
 	}
 
-	inserter, err := riverqueue.NewClient(riverpgxv5.New(pool), &riverqueue.Config{Logger: errorLog})
+	// The cooldown also limits how often an insert notifies the workers.
+	config := &riverqueue.Config{FetchCooldown: pace.cooldown, Logger: errorLog}
+	inserter, err := riverqueue.NewClient(riverpgxv5.New(pool), config)
 	if err != nil {
 		return nil, err
 	}
-	return &riverJobs{pool: pool, inserter: inserter}, nil
+	return &riverJobs{layout: layout, pace: pace, pool: pool, inserter: inserter}, nil
 }
 
-// send uses COPY, which is River's cheapest insert.
+// send uses COPY for more than one job, which is River's cheapest insert.
 func (r *riverJobs) send(ctx context.Context, _ int, batch []message) error {
-	options := &riverqueue.InsertOpts{Queue: jobQueueName}
 	jobs := make([]riverqueue.InsertManyParams, len(batch))
 	for i, m := range batch {
+		options := &riverqueue.InsertOpts{Queue: r.layout.queueName(m.key)}
 		jobs[i] = riverqueue.InsertManyParams{Args: job{string(m.payload)}, InsertOpts: options}
 	}
 
+	if len(jobs) == 1 {
+		_, err := r.inserter.Insert(ctx, jobs[0].Args, jobs[0].InsertOpts)
+		return err
+	}
 	_, err := r.inserter.InsertManyFast(ctx, jobs)
 	return err
 }
@@ -67,14 +78,28 @@ func (r *riverJobs) prepare(ctx context.Context) error {
 }
 
 func (r *riverJobs) work(ctx context.Context, handlers int, handle func(context.Context, job) error) error {
+	clients, ctx := errgroup.WithContext(ctx)
+	for i := range r.layout.workers {
+		clients.Go(func() error { return r.runClient(ctx, r.layout.share(handlers, i), handle) })
+	}
+	return clients.Wait()
+}
+
+// runClient runs one worker on every queue.
+func (r *riverJobs) runClient(ctx context.Context, handlers int, handle func(context.Context, job) error) error {
+	queues := map[string]riverqueue.QueueConfig{}
+	for queue := range r.layout.queues {
+		queues[r.layout.queueName(queue)] = riverqueue.QueueConfig{MaxWorkers: handlers}
+	}
+
 	workers := riverqueue.NewWorkers()
 	riverqueue.AddWorker(workers, &riverJobWorker{handle: handle})
 
 	client, err := riverqueue.NewClient(riverpgxv5.New(r.pool), &riverqueue.Config{
-		Queues:            map[string]riverqueue.QueueConfig{jobQueueName: {MaxWorkers: handlers}},
+		Queues:            queues,
 		Workers:           workers,
-		FetchCooldown:     riverFetchCooldown,
-		FetchPollInterval: riverPollInterval,
+		FetchCooldown:     r.pace.cooldown,
+		FetchPollInterval: r.pace.poll,
 		Logger:            errorLog,
 	})
 	if err != nil {

@@ -19,9 +19,21 @@ const (
 	jobsOnWaggle = "waggle"
 	jobsOnRiver  = "river"
 	// jobDatabase is created for each measurement, and dropped after it.
-	jobDatabase  = "jobs"
-	jobQueueName = "jobs"
+	jobDatabase = "jobs"
 )
+
+// jobLayout says how jobs and handlers are divided.
+type jobLayout struct {
+	// queues is their number. A job's key decides its queue.
+	queues int
+	// workers is the number on each queue.
+	workers int
+}
+
+func (l jobLayout) queueName(key int) string { return fmt.Sprintf("jobs-%d", key%l.queues) }
+
+// share returns a worker's part of a queue's handlers. The parts add up to all of them.
+func (l jobLayout) share(handlers, worker int) int { return (handlers + worker) / l.workers }
 
 // jobOptions are the flags of the job scenarios.
 type jobOptions struct {
@@ -43,13 +55,14 @@ func (o *jobOptions) register(flags *flag.FlagSet) {
 	flags.StringVar(&o.profiles, "profile", "", "with -jobs: directory for CPU profiles of the worker and the brokers")
 }
 
-// jobQueue is a running system with one queue in jobDatabase.
+// jobQueue is a running system with the queues of a jobLayout in jobDatabase.
 type jobQueue interface {
 	// send stores a batch durably. Producers are numbered from 0, and call it concurrently.
 	send(ctx context.Context, producer int, batch []message) error
 	// prepare runs between sending and working, and is not measured.
 	prepare(ctx context.Context) error
-	// work runs handlers until the context ends, and returns when their results are stored. It retries without delay.
+	// work runs that many handlers on each queue until the context ends, and returns when their results are stored.
+	// It retries without delay.
 	work(ctx context.Context, handlers int, handle func(context.Context, job) error) error
 	// completed counts the jobs that the database shows as completed.
 	completed(ctx context.Context, conn *pgx.Conn) (int, error)
@@ -163,9 +176,9 @@ func (c *jobCase) measure(ctx context.Context, o options, server *postgres, roun
 	}
 
 	if c.system == jobsOnRiver {
-		run.queue, err = startRiverJobs(ctx, pool)
+		run.queue, err = startRiverJobs(ctx, pool, jobLayout{queues: 1, workers: 1}, backlogPace)
 	} else {
-		run.queue, err = startWaggleJobs(ctx, o.waggle, server.url(jobDatabase), c.scenario.variant)
+		run.queue, err = startWaggleJobs(ctx, o.waggle, server.url(jobDatabase), setupOf(c.scenario.variant))
 	}
 	if err != nil {
 		return jobSample{}, fmt.Errorf("start: %w", err)

@@ -116,20 +116,26 @@ func TestJobFlagsAreChecked(t *testing.T) {
 	}
 }
 
-// Each measurement audits its own jobs, and fails unless the database shows all of them as completed.
-func TestJobScenariosCompleteEveryJob(t *testing.T) {
-	t.Parallel()
+// buildWaggle returns the path of the program. It skips the test if there is no PostgreSQL to run that on.
+func buildWaggle(t *testing.T) string {
 	if _, err := find("initdb"); err != nil {
 		t.Skip("LEFT OUT: no PostgreSQL: ", err)
 	}
 
-	o := jobTestOptions("failing+keys,failing+spread,empty+snapshot")
-	o.jobs.profiles = t.TempDir()
-	o.waggle = filepath.Join(t.TempDir(), "waggle")
-	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../..", "-buildvcs=false", "-o", o.waggle, ".")
+	program := filepath.Join(t.TempDir(), "waggle")
+	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../..", "-buildvcs=false", "-o", program, ".")
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, output)
 	}
+	return program
+}
+
+// Each measurement audits its own jobs, and fails unless the database shows all of them as completed.
+func TestJobScenariosCompleteEveryJob(t *testing.T) {
+	t.Parallel()
+	o := jobTestOptions("failing+keys,failing+spread,empty+snapshot")
+	o.jobs.profiles = t.TempDir()
+	o.waggle = buildWaggle(t)
 
 	cases, err := selectJobCases(o)
 	if err != nil {

@@ -84,11 +84,15 @@ func findJobCase(cases []*jobCase, scenario, system string) *jobCase {
 }
 
 func (c *jobCase) medianOf(figure func(jobSample) float64) float64 {
+	return median(figuresOf(c.samples, figure))
+}
+
+func figuresOf[S any](samples []S, figure func(S) float64) []float64 {
 	var values []float64
-	for _, sample := range c.samples {
+	for _, sample := range samples {
 		values = append(values, figure(sample))
 	}
-	return median(values)
+	return values
 }
 
 // ratioTo returns nil if there is no other case to compare with.
@@ -96,10 +100,14 @@ func (c *jobCase) ratioTo(other *jobCase, figure func(jobSample) float64) *ratio
 	if other == nil || other == c {
 		return nil
 	}
+	return newRatio(figuresOf(c.samples, figure), figuresOf(other.samples, figure))
+}
 
+// newRatio takes the figures of two cases, by round.
+func newRatio(own, other []float64) *ratio {
 	var quotients []float64
-	for round, sample := range c.samples {
-		quotients = append(quotients, figure(sample)/figure(other.samples[round]))
+	for round := range own {
+		quotients = append(quotients, own[round]/other[round])
 	}
 	return &ratio{Median: median(quotients), Lowest: slices.Min(quotients), Highest: slices.Max(quotients)}
 }

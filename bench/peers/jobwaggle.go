@@ -13,35 +13,50 @@ import (
 	sdk "waggle/client/worker"
 )
 
-// waggleJobs is waggle as a jobQueue: broker processes and a queue with default options, used through the Go SDK.
-type waggleJobs struct {
-	keyed     bool
-	processes []*brokerProcess
-	// clients has one entry, or one per broker in the spread variant. Each has a stream and runs a worker.
-	clients []*client.Client
-	streams []*client.Stream[job]
+// waggleSetup says how waggle is run and used.
+type waggleSetup struct {
+	jobLayout
+	brokers int
+	// clients share the brokers, producers and workers. One that has several brokers sends all requests for a queue to
+	// the same one.
+	clients int
+	// keyed gives jobs keys, and makes the workers use PerKey.
+	keyed bool
 }
 
-func startWaggleJobs(ctx context.Context, program, databaseURL string, variant jobVariant) (*waggleJobs, error) {
-	count := 1
-	if variant == variantCluster || variant == variantSpread {
-		count = clusterBrokers
+func setupOf(variant jobVariant) waggleSetup {
+	setup := waggleSetup{jobLayout: jobLayout{queues: 1, workers: 1}, brokers: 1, clients: 1}
+	switch variant {
+	case variantKeys:
+		setup.keyed = true
+	case variantCluster:
+		setup.brokers = clusterBrokers
+	case variantSpread:
+		setup.brokers, setup.clients, setup.workers = clusterBrokers, clusterBrokers, clusterBrokers
 	}
+	return setup
+}
 
-	processes, err := startBrokers(ctx, program, databaseURL, count)
+// waggleJobs is waggle as a jobQueue: broker processes and queues with default options, used through the Go SDK.
+type waggleJobs struct {
+	setup     waggleSetup
+	processes []*brokerProcess
+	clients   []*client.Client
+	// streams has an entry for each client and queue.
+	streams [][]*client.Stream[job]
+}
+
+func startWaggleJobs(ctx context.Context, program, databaseURL string, setup waggleSetup) (*waggleJobs, error) {
+	processes, err := startBrokers(ctx, program, databaseURL, setup.brokers)
 	if err != nil {
 		return nil, err
 	}
-	w := &waggleJobs{keyed: variant == variantKeys, processes: processes}
+	w := &waggleJobs{setup: setup, processes: processes}
 
-	// A client that knows several brokers sends all requests for a queue to one of them.
-	urlsByClient := make([][]string, 1)
-	if variant == variantSpread {
-		urlsByClient = make([][]string, count)
-	}
-	for i, process := range processes {
-		owner := i % len(urlsByClient)
-		urlsByClient[owner] = append(urlsByClient[owner], process.address)
+	urlsByClient := make([][]string, setup.clients)
+	for i := range max(setup.brokers, setup.clients) {
+		owner := i % setup.clients
+		urlsByClient[owner] = append(urlsByClient[owner], processes[i%setup.brokers].address)
 	}
 
 	for _, urls := range urlsByClient {
@@ -50,27 +65,39 @@ func startWaggleJobs(ctx context.Context, program, databaseURL string, variant j
 			w.stop()
 			return nil, err
 		}
+
+		var streams []*client.Stream[job]
+		for queue := range setup.queues {
+			streams = append(streams, client.NewStream[job](c, setup.queueName(queue)))
+		}
 		w.clients = append(w.clients, c)
-		w.streams = append(w.streams, client.NewStream[job](c, jobQueueName))
+		w.streams = append(w.streams, streams)
 	}
 	return w, nil
 }
 
 func (w *waggleJobs) send(ctx context.Context, producer int, batch []message) error {
-	stream := w.streams[producer%len(w.streams)]
+	streams := w.streams[producer%len(w.streams)]
 
-	items := make([]client.Item, len(batch))
-	for i, m := range batch {
+	items := map[*client.Stream[job]][]client.Item{}
+	for _, m := range batch {
+		stream := streams[m.key%len(streams)]
 		item, err := stream.Item(ctx, job{string(m.payload)})
 		if err != nil {
 			return err
 		}
-		if w.keyed {
+		if w.setup.keyed {
 			item.Key = strconv.Itoa(m.key)
 		}
-		items[i] = item
+		items[stream] = append(items[stream], item)
 	}
-	return stream.SendItems(ctx, items...)
+
+	for stream, ofQueue := range items {
+		if err := stream.SendItems(ctx, ofQueue...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (w *waggleJobs) prepare(context.Context) error { return nil }
@@ -79,19 +106,21 @@ func (w *waggleJobs) work(ctx context.Context, handlers int, handle func(context
 	handler := sdk.Handle(func(ctx context.Context, m sdk.Message[job]) error { return handle(ctx, m.Value) })
 
 	workers, ctx := errgroup.WithContext(ctx)
-	for i, c := range w.clients {
-		config := sdk.Config{
-			Queue:       jobQueueName,
-			Group:       "workers",
-			Delivery:    sdk.PerMessage,
-			Concurrency: (handlers + i) / len(w.clients), // these shares add up to handlers
-			Backoff:     func(int) time.Duration { return 0 },
-			Logger:      errorLog,
+	for queue := range w.setup.queues {
+		for i := range w.setup.workers {
+			config := sdk.Config{
+				Queue:       w.setup.queueName(queue),
+				Group:       "workers",
+				Delivery:    sdk.PerMessage,
+				Concurrency: w.setup.share(handlers, i),
+				Backoff:     func(int) time.Duration { return 0 },
+				Logger:      errorLog,
+			}
+			if w.setup.keyed {
+				config.Delivery = sdk.PerKey
+			}
+			workers.Go(func() error { return sdk.Run(ctx, w.clients[i%len(w.clients)], config, handler) })
 		}
-		if w.keyed {
-			config.Delivery = sdk.PerKey
-		}
-		workers.Go(func() error { return sdk.Run(ctx, c, config, handler) })
 	}
 	return workers.Wait()
 }

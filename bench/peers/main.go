@@ -3,6 +3,7 @@
 // not depend on any of them.
 //
 // With -jobs, it instead compares waggle with River on handlers that take time or fail; see docs/benchmarks.md.
+// With -ordinary, it compares them on quiet queues, with several brokers and a database across a network.
 // With -kafka-wake, it measures the idle latency from a produce on one broker to a fetch on another.
 package main
 
@@ -29,6 +30,7 @@ type options struct {
 	json      bool
 	kafkaWake bool
 	jobs      jobOptions
+	ordinary  ordinaryOptions
 }
 
 func main() {
@@ -41,6 +43,7 @@ func main() {
 	flag.BoolVar(&o.json, "json", false, "write JSON")
 	flag.BoolVar(&o.kafkaWake, "kafka-wake", false, "compare the idle latency of Kafka clients with the wake scenario")
 	o.jobs.register(flag.CommandLine)
+	o.ordinary.register(flag.CommandLine)
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -53,6 +56,9 @@ func main() {
 func run(ctx context.Context, o options) error {
 	if o.jobs.scenarios != "" {
 		return runJobs(ctx, o)
+	}
+	if o.ordinary.scenarios != "" {
+		return runOrdinary(ctx, o)
 	}
 	if o.kafkaWake {
 		return runKafkaWake(ctx, o)

@@ -1,0 +1,161 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"waggle/bench/peers/internal/distance"
+)
+
+const (
+	// ordinaryKeys is also the number of jobs that create the queues and partitions before a measurement.
+	ordinaryKeys = 5000
+	// maxSettling is the longest time for which jobs flow before they are measured.
+	maxSettling = 2 * time.Second
+)
+
+// ordinaryRun is one measurement of a scenario, on a system that has just been started.
+type ordinaryRun struct {
+	scenario ordinaryScenario
+	duration time.Duration
+	proxy    *distance.Proxy
+	jobs     jobRun
+}
+
+// ordinarySample is the outcome of a measurement.
+type ordinarySample struct {
+	jobs int
+	// latency is from the planned time of a send to the start of its handler. A backlog has rate instead.
+	latency percentiles
+	rate    float64
+	cpu     cpuTimes
+	wire    distance.Counts
+}
+
+func (s ordinarySample) perJob(total float64) float64 { return total / float64(s.jobs) }
+
+func (s ordinarySample) millisPerJob(spent time.Duration) float64 {
+	return s.perJob(spent.Seconds() * 1000)
+}
+
+func (s ordinarySample) String() string {
+	speed := fmt.Sprintf("median %6.1f ms, p99 %6.1f ms", s.latency.p50, s.latency.p99)
+	if s.rate > 0 {
+		speed = fmt.Sprintf("%5.0f jobs/s", s.rate)
+	}
+	return fmt.Sprintf("%s; per job %.2f ms CPU, %.2f trips, %.2f statements", speed, s.millisPerJob(s.cpu.sum()),
+		s.perJob(float64(s.wire.Trips)), s.perJob(float64(s.wire.Statements)))
+}
+
+// measure warms the system up, runs the load, and checks that the database shows every job as completed.
+func (r *ordinaryRun) measure(ctx context.Context) (ordinarySample, error) {
+	if _, err := r.jobs.runBacklog(ctx, jobHandler{}, ordinaryKeys); err != nil {
+		return ordinarySample{}, fmt.Errorf("warm up: %w", err)
+	}
+
+	load := r.runSchedule
+	if r.scenario.rate == 0 {
+		load = r.runBacklog
+	}
+	sample, err := load(ctx)
+	if err != nil {
+		return sample, err
+	}
+	return sample, r.jobs.checkCompleted(ctx)
+}
+
+// runBacklog sends as many jobs as the handlers could work off in the duration, and then starts the workers.
+func (r *ordinaryRun) runBacklog(ctx context.Context) (ordinarySample, error) {
+	handler := jobHandler{duration: r.scenario.handler}
+	size := int(handler.limit(r.jobs.options.handlers) * r.duration.Seconds())
+
+	before := r.proxy.Counts()
+	backlog, err := r.jobs.runBacklog(ctx, handler, size)
+	wire := r.proxy.Counts().Minus(before)
+	return ordinarySample{jobs: size, rate: backlog.rate, cpu: backlog.total(), wire: wire}, err
+}
+
+// schedule plans the sends of an open loop: no send waits for an earlier one.
+type schedule struct {
+	start    time.Time
+	interval time.Duration
+	// settling is the number of jobs before the first that is measured, and size that of all.
+	settling, size int
+}
+
+func (s schedule) timeOf(number int) time.Time {
+	return s.start.Add(time.Duration(number) * s.interval)
+}
+
+// runSchedule sends single jobs at a fixed rate while the workers run.
+func (r *ordinaryRun) runSchedule(ctx context.Context) (ordinarySample, error) {
+	interval := time.Second / time.Duration(r.scenario.rate)
+	plan := schedule{start: time.Now(), interval: interval, settling: int(min(r.duration, maxSettling) / interval)}
+	sample := ordinarySample{jobs: int(r.duration / interval)}
+	plan.size = plan.settling + sample.jobs
+
+	// Sends overlap, so they have no order to audit.
+	ledger := newJobLedger(jobHandler{duration: r.scenario.handler}, plan.size, ordinaryKeys, false)
+	timed := &timedHandler{ledger: ledger, first: int64(plan.settling)}
+
+	working, stopWorking := context.WithCancel(ctx)
+	defer stopWorking()
+	tasks, working := errgroup.WithContext(working)
+	tasks.Go(func() error { return r.jobs.queue.work(working, r.jobs.options.handlers, timed.handle) })
+	tasks.Go(func() error { return r.send(ctx, plan) })
+
+	sleep(working, time.Until(plan.timeOf(plan.settling)))
+	cpu, wire := r.jobs.cpu(), r.proxy.Counts()
+	awaitJobs(working, ledger)
+	sample.cpu, sample.wire = r.jobs.cpu().minus(cpu), r.proxy.Counts().Minus(wire)
+
+	stopWorking()
+	if err := tasks.Wait(); err != nil {
+		return sample, err
+	}
+	r.jobs.sent += plan.size
+	sample.latency = percentilesOf(timed.latencies)
+	return sample, ledger.verify()
+}
+
+// send gives each job a random key, and so a random queue, and a random one of the producers.
+func (r *ordinaryRun) send(ctx context.Context, plan schedule) error {
+	random := rand.New(rand.NewPCG(3, 3))
+	sends, sending := errgroup.WithContext(ctx)
+	for number := 0; number < plan.size && sending.Err() == nil; number++ {
+		planned, key, producer := plan.timeOf(number), random.IntN(ordinaryKeys), random.IntN(clusterBrokers)
+		batch := []message{{key, newPayload(random, stamp{int64(number), key, planned})}}
+
+		time.Sleep(time.Until(planned))
+		sends.Go(func() error { return r.jobs.queue.send(sending, producer, batch) })
+	}
+
+	if err := sends.Wait(); err != nil {
+		return fmt.Errorf("send: %w", err)
+	}
+	return ctx.Err()
+}
+
+// timedHandler records how long jobs took to reach it, from the number first on.
+type timedHandler struct {
+	ledger *jobLedger
+	first  int64
+
+	mu        sync.Mutex // guards latencies
+	latencies []time.Duration
+}
+
+func (h *timedHandler) handle(ctx context.Context, j job) error {
+	if s, err := readStamp([]byte(j.Payload)); err == nil && s.number >= h.first {
+		latency := time.Since(s.published)
+		h.mu.Lock()
+		h.latencies = append(h.latencies, latency)
+		h.mu.Unlock()
+	}
+	return h.ledger.handle(ctx, j)
+}
