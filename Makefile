@@ -15,7 +15,7 @@ RACE := $(shell command -v "$$($(GO) env CC)" >/dev/null 2>&1 && echo -race -gcf
 export GORACE ?= atexit_sleep_ms=0
 
 .DEFAULT_GOAL := help
-.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-kafka test-kubernetes test-leader test-net test-postgres test-restore test-sqs test-stress test-upgrade check fuzz bench bench-peers clean postgres
+.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-kafka test-kubernetes test-leader test-net test-postgres test-restore test-sqs test-stress test-trips test-upgrade check fuzz bench bench-peers clean postgres
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name text; do \
@@ -60,6 +60,9 @@ test-stress: postgres ## Repeat tests beside CPU load, to find flaky ones: PACKA
 
 test-guards: postgres ## Remove guards one at a time and check that a test fails for each. ONLY=kv selects a table.
 	WAGGLE_TEST_GUARDS=1 $(GO) test -count=1 -timeout 4h -v -run '^TestEveryChangeIsCaught$$/$(ONLY)' ./internal/repotest/guards $(ARGS)
+
+test-trips: postgres ## Count the database round trips of each message path on three brokers. ONLY=kafka selects a path.
+	WAGGLE_TEST_LONG=1 $(GO) test -count=1 -timeout 30m -v -run '/$(if $(ONLY),^$(ONLY)$$)' ./internal/triptest
 
 test-deploy: build ## Test the image, compose and its overlays under load. Requires Docker, or root to install it.
 	@deploy/test/deploy.sh

@@ -69,6 +69,7 @@ var mayImport = map[string][]string{
 	// These have only tests, which use broker processes.
 	"internal/restoretest": nil,
 	"internal/standbytest": nil,
+	"internal/triptest":    nil,
 	// These judge what is deployed, and are modules of their own.
 	"deploy/kubernetes":      nil,
 	"deploy/test/kafka":      nil,

@@ -1,0 +1,126 @@
+package triptest_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"waggle/internal/testkit"
+	"waggle/internal/testkit/longtest"
+)
+
+const (
+	busyQueues = 50
+	rate       = 200 // messages per second
+	loadTime   = 5 * time.Second
+
+	fewQueues, manyQueues = 5, 500
+	// settleTime lets the work that follows a start or a message end before an idle cluster is measured.
+	settleTime = 6 * time.Second
+	idleTime   = 10 * time.Second
+)
+
+func TestMain(m *testing.M) { testkit.Main(m) }
+
+func TestTripsPerMessage(t *testing.T) {
+	longtest.Require(t)
+	for _, p := range paths {
+		t.Run(p.name, func(t *testing.T) {
+			s := newSite(t, busyQueues)
+			traffic := p.start(t, s)
+			traffic.warmUp(t, busyQueues, keysPerQueue*len(s.brokers))
+
+			s.tap.Delay(time.Millisecond)
+			s.tap.Take()
+			messages := traffic.run(t, loadTime)
+			trips := s.tap.Take()
+
+			tripsEach := float64(len(trips)) / float64(messages)
+			statementsEach := float64(trips.Statements()) / float64(messages)
+			t.Logf("%s: %.2f trips and %.2f statements per message, of %d messages\n%s",
+				p.name, tripsEach, statementsEach, messages, trips.Summary())
+			assert.LessOrEqual(t, tripsEach, bounds[p.name].trips, "trips per message")
+			assert.LessOrEqual(t, statementsEach, bounds[p.name].statements, "statements per message")
+		})
+	}
+}
+
+func TestIdleQueues(t *testing.T) {
+	longtest.Require(t)
+	for _, p := range paths {
+		t.Run(p.name, func(t *testing.T) {
+			few := measureIdle(t, p, fewQueues)
+			many := measureIdle(t, p, manyQueues)
+			require.LessOrEqual(t, many-few, bounds[p.name].idleGrowth, "additional statements per second")
+		})
+	}
+}
+
+// measureIdle returns the statements per second of a cluster whose queues have each delivered one message.
+func measureIdle(t *testing.T, p path, queues int) (perSecond float64) {
+	t.Run(fmt.Sprint(queues), func(t *testing.T) {
+		s := newSite(t, queues)
+		p.start(t, s).warmUp(t, queues, 1)
+		time.Sleep(settleTime)
+
+		s.tap.Take()
+		began := time.Now()
+		time.Sleep(idleTime)
+		trips := s.tap.Take()
+		seconds := time.Since(began).Seconds()
+
+		perSecond = float64(trips.Statements()) / seconds
+		t.Logf("%s: %.1f trips and %.1f statements per second, with %d idle queues\n%s",
+			p.name, float64(len(trips))/seconds, perSecond, queues, trips.Summary())
+	})
+	return perSecond
+}
+
+// warmUp sends some messages to each queue, and waits for them. The brokers then have the partitions and groups cached.
+func (tr *traffic) warmUp(t *testing.T, queues, each int) {
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
+	defer cancel()
+
+	sending, ctx := errgroup.WithContext(ctx)
+	sending.SetLimit(10)
+	for n := range each {
+		for queue := range queues {
+			m := message{queue: queue, broker: (queue + n) % brokerCount, key: n / brokerCount}
+			sending.Go(func() error { return tr.send(ctx, m) })
+		}
+	}
+	require.NoError(t, sending.Wait())
+	tr.await(t, queues*each)
+}
+
+// run sends at a fixed rate, whether or not earlier sends have returned. It returns their number once all have arrived.
+func (tr *traffic) run(t *testing.T, duration time.Duration) int {
+	before := tr.arrived()
+	messages := int(duration.Seconds() * rate)
+	random := rand.New(rand.NewPCG(1, 1))
+
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
+	defer cancel()
+
+	var sending errgroup.Group
+	began := time.Now()
+	for n := range messages {
+		time.Sleep(time.Until(began.Add(time.Duration(n) * time.Second / rate)))
+		m := message{queue: random.IntN(busyQueues), broker: random.IntN(brokerCount), key: random.IntN(keysPerQueue)}
+		sending.Go(func() error { return tr.send(ctx, m) })
+	}
+	require.NoError(t, sending.Wait())
+
+	tr.await(t, before+messages)
+	return messages
+}
+
+func (tr *traffic) await(t *testing.T, total int) {
+	testkit.Eventually(t, fmt.Sprintf("%d messages have arrived", total), func() bool { return tr.arrived() >= total })
+}

@@ -1,0 +1,21 @@
+package triptest_test
+
+// bound holds the most that a path may cost. Counts include the brokers' background work.
+type bound struct {
+	// trips and statements are per message under load.
+	trips, statements float64
+	// idleGrowth is how many more statements per second 500 idle queues may cost than 5.
+	idleGrowth float64
+}
+
+// bounds leave room for a fast machine, on which fewer requests share a commit.
+var bounds = map[string]bound{
+	"partition":   {trips: 8, statements: 16, idleGrowth: 10000},
+	"key":         {trips: 16, statements: 75, idleGrowth: 10000},
+	"sqs":         {trips: 20, statements: 80, idleGrowth: 10000},
+	"sqs_fifo":    {trips: 18, statements: 80, idleGrowth: 10000},
+	"kafka":       {trips: 5, statements: 11, idleGrowth: 10000},
+	"timer":       {trips: 8, statements: 16, idleGrowth: 10000},
+	"outbox":      {trips: 2, statements: 5, idleGrowth: 10000},
+	"destination": {trips: 9, statements: 18, idleGrowth: 10000},
+}
