@@ -1,6 +1,7 @@
 package triptest_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -13,6 +14,7 @@ import (
 
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
+	"waggle/internal/testkit/wiretap"
 )
 
 const (
@@ -23,7 +25,8 @@ const (
 	fewQueues, manyQueues = 5, 500
 	// settleTime lets the work that follows a start or a message end before an idle cluster is measured.
 	settleTime = 6 * time.Second
-	idleTime   = 10 * time.Second
+	// idleTime is long enough for every long poll to end and be repeated.
+	idleTime = 30 * time.Second
 )
 
 func TestMain(m *testing.M) { testkit.Main(m) }
@@ -34,7 +37,8 @@ func TestTripsPerMessage(t *testing.T) {
 		t.Run(p.name, func(t *testing.T) {
 			s := newSite(t, busyQueues)
 			traffic := p.start(t, s)
-			traffic.warmUp(t, busyQueues, keysPerQueue*len(s.brokers))
+			traffic.warmUp(t, busyQueues, brokerCount)
+			traffic.warmUp(t, busyQueues, cmp.Or(traffic.partitions, keysPerQueue)*brokerCount)
 
 			s.tap.Delay(time.Millisecond)
 			s.tap.Take()
@@ -51,52 +55,52 @@ func TestTripsPerMessage(t *testing.T) {
 	}
 }
 
+// TestIdleQueues compares two clusters whose queues have each delivered one message.
 func TestIdleQueues(t *testing.T) {
 	longtest.Require(t)
 	for _, p := range paths {
 		t.Run(p.name, func(t *testing.T) {
-			few := measureIdle(t, p, fewQueues)
-			many := measureIdle(t, p, manyQueues)
-			require.LessOrEqual(t, many-few, bounds[p.name].idleGrowth, "additional statements per second")
+			few, many := newSite(t, fewQueues), newSite(t, manyQueues)
+			p.start(t, few).warmUp(t, fewQueues, 1)
+			p.start(t, many).warmUp(t, manyQueues, 1)
+			time.Sleep(settleTime)
+
+			few.tap.Take()
+			many.tap.Take()
+			time.Sleep(idleTime)
+			ofFew, ofMany := few.tap.Take(), many.tap.Take()
+
+			base := logIdle(t, p, fewQueues, ofFew)
+			growth := logIdle(t, p, manyQueues, ofMany) - base
+			require.LessOrEqual(t, growth, bounds[p.name].idleGrowth, "additional statements per second")
 		})
 	}
 }
 
-// measureIdle returns the statements per second of a cluster whose queues have each delivered one message.
-func measureIdle(t *testing.T, p path, queues int) (perSecond float64) {
-	t.Run(fmt.Sprint(queues), func(t *testing.T) {
-		s := newSite(t, queues)
-		p.start(t, s).warmUp(t, queues, 1)
-		time.Sleep(settleTime)
-
-		s.tap.Take()
-		began := time.Now()
-		time.Sleep(idleTime)
-		trips := s.tap.Take()
-		seconds := time.Since(began).Seconds()
-
-		perSecond = float64(trips.Statements()) / seconds
-		t.Logf("%s: %.1f trips and %.1f statements per second, with %d idle queues\n%s",
-			p.name, float64(len(trips))/seconds, perSecond, queues, trips.Summary())
-	})
+// logIdle logs the trips of an idle cluster, and returns its statements per second.
+func logIdle(t *testing.T, p path, queues int, trips wiretap.Trips) float64 {
+	perSecond := float64(trips.Statements()) / idleTime.Seconds()
+	t.Logf("%s: %.1f trips and %.1f statements per second, with %d idle queues\n%s",
+		p.name, float64(len(trips))/idleTime.Seconds(), perSecond, queues, trips.Summary())
 	return perSecond
 }
 
 // warmUp sends some messages to each queue, and waits for them. The brokers then have the partitions and groups cached.
 func (tr *traffic) warmUp(t *testing.T, queues, each int) {
+	before := tr.arrived()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 
 	sending, ctx := errgroup.WithContext(ctx)
-	sending.SetLimit(10)
-	for n := range each {
-		for queue := range queues {
+	sending.SetLimit(50)
+	for queue := range queues {
+		for n := range each {
 			m := message{queue: queue, broker: (queue + n) % brokerCount, key: n / brokerCount}
 			sending.Go(func() error { return tr.send(ctx, m) })
 		}
 	}
 	require.NoError(t, sending.Wait())
-	tr.await(t, queues*each)
+	tr.await(t, before+queues*each)
 }
 
 // run sends at a fixed rate, whether or not earlier sends have returned. It returns their number once all have arrived.

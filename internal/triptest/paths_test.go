@@ -26,7 +26,7 @@ import (
 	"waggle/internal/testkit"
 )
 
-const keysPerQueue = 4
+const keysPerQueue, defaultPartitions = 4, 16
 
 // message says where a message goes. Its fields are indexes.
 type message struct{ queue, broker, key int }
@@ -38,6 +38,8 @@ type traffic struct {
 	send func(context.Context, message) error
 	// arrived counts the messages that have reached the end.
 	arrived func() int
+	// partitions is how many partitions of each queue the messages take turns over, or 0 if their keys decide.
+	partitions int
 }
 
 // path is one way for messages to travel. start starts the brokers and the consumers.
@@ -123,7 +125,10 @@ func startSQS(t *testing.T, s *site, fifo bool) *traffic {
 		_, err := clients[m.broker].SendMessage(ctx, input)
 		return err
 	}
-	return &traffic{send: send, arrived: deleted.count}
+	if fifo {
+		return &traffic{send: send, arrived: deleted.count}
+	}
+	return &traffic{send: send, arrived: deleted.count, partitions: defaultPartitions}
 }
 
 // receiveAndDelete consumes a queue until a request fails.
@@ -172,7 +177,7 @@ func startKafka(t *testing.T, s *site) *traffic {
 
 	var producers []*kgo.Client
 	for range s.brokers {
-		producer := newClient()
+		producer := newClient(kgo.MetadataMinAge(500 * time.Millisecond)) // the wait for each new topic
 		t.Cleanup(producer.Close)
 		producers = append(producers, producer)
 	}
