@@ -23,6 +23,8 @@ const (
 	// so an idle consumer needs no statement of its own.
 	logPollWithoutHints = 100 * time.Millisecond
 	logPollWithHints    = 400 * time.Millisecond
+	// latePollWait is how long after its deadline a fetch waits for that poll.
+	latePollWait = time.Second
 )
 
 // ErrOffsetOutOfRange means that an offset is below the start of its log, or beyond the end.
@@ -171,11 +173,31 @@ func (f *topicFetch) run(ctx context.Context) error {
 		case <-f.subscription.Changed():
 		case <-deadline.C:
 			last = true
+			if wait >= f.b.logPollInterval() {
+				f.awaitLatePoll(ctx, drained)
+			}
 		case <-drained:
 			last = true
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+	}
+}
+
+// awaitLatePoll waits for the shared poll if that is all an empty answer lacks. A poll of many partitions can fall
+// behind, and if each fetch then read for itself, they would slow it down further.
+func (f *topicFetch) awaitLatePoll(ctx context.Context, drained <-chan struct{}) {
+	observed := f.subscription.Observe()
+	if !f.idle(observed, false) || f.idle(observed, true) {
+		return
+	}
+
+	select {
+	case <-f.subscription.Polled():
+	case <-f.subscription.Changed():
+	case <-time.After(latePollWait):
+	case <-drained:
+	case <-ctx.Done():
 	}
 }
 
@@ -203,14 +225,16 @@ func (f *topicFetch) release() {
 	f.held = 0
 }
 
+func (b *Broker) logPollInterval() time.Duration {
+	if _, alone := b.hints.(noHints); alone {
+		return logPollWithoutHints
+	}
+	return logPollWithHints
+}
+
 // pollLogs runs the poll that waiting fetches share, until the broker closes.
 func (b *Broker) pollLogs() {
-	interval := logPollWithHints
-	if _, alone := b.hints.(noHints); alone {
-		interval = logPollWithoutHints
-	}
-
-	b.logWatch.Run(b.ctx, interval, func(ctx context.Context, names []pg.LogName) ([]pg.LogState, error) {
+	b.logWatch.Run(b.ctx, b.logPollInterval(), func(ctx context.Context, names []pg.LogName) ([]pg.LogState, error) {
 		ctx, cancel := context.WithTimeout(ctx, dbTimeout)
 		defer cancel()
 		return b.logEnds(ctx, names)

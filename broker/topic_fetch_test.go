@@ -2,11 +2,15 @@ package broker
 
 import (
 	"context"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/semaphore"
 
@@ -46,6 +50,40 @@ func TestAnIdleFetchAnswersOnlyFromAnObservationAfterItsArrival(t *testing.T) {
 	require.True(t, f.idle(observed(time.Second), false), "waiting needs no statement")
 	require.False(t, f.idle(observed(time.Second), true))
 	require.True(t, f.idle(observed(-time.Second), true))
+}
+
+// The broker has no database, and no memory for records, so a fetch that reads for itself fails.
+func TestIdleFetchesShareAPollThatIsLate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := &Broker{logWatch: logwatch.New(), hints: noHints{}, fetching: semaphore.NewWeighted(0)}
+		b.watch = newWatch(b)
+		state := pg.LogState{Queue: 1, High: 5}
+		var polls atomic.Int64
+		go b.logWatch.Run(t.Context(), time.Hour, func(context.Context, []pg.LogName) ([]pg.LogState, error) {
+			polls.Add(1)
+			time.Sleep(100 * time.Millisecond)
+			return []pg.LogState{state}, nil
+		})
+
+		known := knownPartitions{indexes: []int{0}, queues: []int64{1}, names: []pg.LogName{{Queue: "q"}}}
+		request := TopicFetch{MinBytes: 1, MaxBytes: 1, MaxWait: 500 * time.Millisecond}
+		b.logWatch.Subscribe(known.names).Record([]pg.LogPage{{LogState: state}}, time.Now())
+
+		var fetches sync.WaitGroup
+		for range 50 {
+			time.Sleep(5 * time.Millisecond)
+			f := &topicFetch{b: b, request: request, arrived: time.Now(), known: known, offsets: []int64{5}}
+			f.logs, f.subscription = make([]TopicLog, 1), b.logWatch.Subscribe(known.names)
+			fetches.Go(func() {
+				assert.NoError(t, f.run(t.Context()))
+				assert.EqualValues(t, 5, f.logs[0].High)
+			})
+		}
+		fetches.Wait()
+		time.Sleep(time.Second)
+		require.EqualValues(t, 1, polls.Load())
+	})
 }
 
 func TestATopicFetchHoldsItsMemoryUntilItIsReleased(t *testing.T) {

@@ -11,6 +11,8 @@ type Subscription struct {
 	watcher *Watcher
 	logs    []*log
 	changed chan struct{}
+	// firstPoll is closed at the end of the first poll that includes the logs.
+	firstPoll chan struct{}
 }
 
 // Observation is the last known state of a log.
@@ -28,6 +30,7 @@ func (w *Watcher) Subscribe(names []pg.LogName) *Subscription {
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	s.firstPoll = w.nextPoll
 	for i, name := range names {
 		if w.queues[name.Queue] == nil {
 			w.queues[name.Queue] = map[pg.LogName]*log{}
@@ -45,6 +48,18 @@ func (w *Watcher) Subscribe(names []pg.LogName) *Subscription {
 
 // Changed receives a value when a log may have changed.
 func (s *Subscription) Changed() <-chan struct{} { return s.changed }
+
+// Polled returns a channel that is closed when the first poll since Subscribe has ended. It starts that poll if it has
+// not begun.
+func (s *Subscription) Polled() <-chan struct{} {
+	s.watcher.mu.Lock()
+	defer s.watcher.mu.Unlock()
+
+	if s.firstPoll == s.watcher.nextPoll {
+		s.watcher.PollSoon()
+	}
+	return s.firstPoll
+}
 
 // Observe returns what is known of each log, and takes back a pending signal.
 func (s *Subscription) Observe() []Observation {

@@ -28,9 +28,11 @@ type Poll func(ctx context.Context, names []pg.LogName) ([]pg.LogState, error)
 type Watcher struct {
 	soon chan struct{}
 
-	mu sync.Mutex // guards queues and every log in it
+	mu sync.Mutex // guards the rest, and every log in queues
 	// queues is keyed by the bare name, because a hint may lack the tenant.
 	queues map[string]map[pg.LogName]*log
+	// nextPoll is closed at the end of the poll that begins next.
+	nextPoll chan struct{}
 }
 
 // log is one watched partition.
@@ -46,7 +48,11 @@ type log struct {
 
 // New returns a watcher, which polls only while Run runs.
 func New() *Watcher {
-	return &Watcher{soon: make(chan struct{}, 1), queues: map[string]map[pg.LogName]*log{}}
+	return &Watcher{
+		soon:     make(chan struct{}, 1),
+		queues:   map[string]map[pg.LogName]*log{},
+		nextPoll: make(chan struct{}),
+	}
 }
 
 // Hint says that a partition may have changed. A nil tenant stands for all tenants, and an empty partition for all
@@ -106,18 +112,31 @@ func (w *Watcher) Run(ctx context.Context, interval time.Duration, poll Poll) {
 		}
 
 		began := time.Now()
-		for page := range slices.Chunk(w.sweep(), pollPage) {
+		watched, done := w.beginPoll()
+		for page := range slices.Chunk(watched, pollPage) {
 			w.pollLogs(ctx, page, poll)
 		}
+		close(done)
 		timer.Reset(max(interval, min(pauseFactor*time.Since(began), maxPause)))
 	}
 }
 
-// sweep evicts idle logs, and returns those that have subscribers.
-func (w *Watcher) sweep() []*log {
+// beginPoll returns the logs to read, and the channel to close afterwards.
+func (w *Watcher) beginPoll() (watched []*log, done chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
+	select {
+	case <-w.soon: // this poll serves it
+	default:
+	}
+	done = w.nextPoll
+	w.nextPoll = make(chan struct{})
+	return w.sweep(), done
+}
+
+// sweep evicts idle logs, and returns those that have subscribers. The caller holds w.mu.
+func (w *Watcher) sweep() []*log {
 	var watched []*log
 	for queue, logs := range w.queues {
 		for name, l := range logs {

@@ -115,3 +115,23 @@ func TestSubscribersShareOnePoll(t *testing.T) {
 		require.Empty(t, w.Queues())
 	})
 }
+
+func TestARunningPollDoesNotCountForALaterSubscription(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := New()
+		go w.Run(t.Context(), time.Hour, func(context.Context, []pg.LogName) ([]pg.LogState, error) {
+			time.Sleep(time.Second)
+			return []pg.LogState{{}}, nil
+		})
+		first := w.Subscribe([]pg.LogName{orders}).Polled()
+		time.Sleep(time.Millisecond)
+
+		arrived := time.Now()
+		later := w.Subscribe([]pg.LogName{orders})
+		<-first
+		<-later.Polled()
+		require.True(t, later.Observe()[0].ReadAt.After(arrived))
+		require.Less(t, time.Since(arrived), time.Minute, "Polled starts the poll")
+	})
+}
