@@ -49,6 +49,24 @@ func (d *DB) writeBatchOnce(ctx context.Context, queue func(*pgx.Batch), keep fu
 	return false, err
 }
 
+// WriteIdempotent checks the version gate, runs the statements that queue adds and commits, all in one round trip. If
+// the connection breaks, it runs them again without finding out whether they were committed.
+func (d *DB) WriteIdempotent(ctx context.Context, queue func(*pgx.Batch)) error {
+	return d.retryWrite(ctx, func() (broken bool, err error) {
+		conn, err := d.await(ctx, d.pool)
+		if err != nil {
+			return false, err
+		}
+		defer conn.Release()
+
+		batch := &pgx.Batch{} // one implicit transaction
+		batch.Queue(statement("flush_gate"), d.knows.System, d.knows.Record)
+		queue(batch)
+		err = conn.SendBatch(ctx, batch).Close()
+		return conn.Conn().IsClosed(), err
+	})
+}
+
 // rollBackBatch ignores failures, because the pool discards a connection that is still in a transaction.
 func rollBackBatch(ctx context.Context, conn *pgxpool.Conn) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)

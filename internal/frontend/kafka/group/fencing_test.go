@@ -223,6 +223,7 @@ func TestWritesStopAtTheGate(t *testing.T) {
 	f := newFixture(t)
 	m := f.stable(1)[0]
 	f.exec(`update waggle.gate set system_floor = 1000`)
+	requireCode(t, kerr.CoordinatorNotAvailable, m.heartbeat())
 	requireCode(t, kerr.CoordinatorNotAvailable, m.commit(0, 5))
 	require.EqualValues(t, -1, f.offset(0).Offset)
 }

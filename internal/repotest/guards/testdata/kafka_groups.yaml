@@ -86,8 +86,8 @@
 
 - name: a commit skips the version gate
   file: pg/write_batch.go
-  old: "d.knows.System, d.knows.Record)"
-  new: "1<<20, d.knows.Record)"
+  old: "d.knows.System, d.knows.Record).QueryRow"
+  new: "1<<20, d.knows.Record).QueryRow"
   package: internal/frontend/kafka/group
   test: TestWritesStopAtTheGate
 

@@ -78,7 +78,7 @@ func Heartbeat(ctx context.Context, db *pg.DB, beats []Beat) ([]Renewal, error) 
 	}
 	queue := func(batch *pgx.Batch) { batch.Queue(sql("heartbeat"), tenants, groups, members).Query(scan) }
 
-	err := db.WriteBatch(ctx, queue, func() bool { return true })
+	err := db.WriteIdempotent(ctx, queue)
 	return renewals, err
 }
 
