@@ -85,8 +85,12 @@ func (d *destination) alignFilter(ctx context.Context) error {
 // restores the filter of a group that was deleted, and then created again by a pop. A file without a filter needs
 // the watch too, because an earlier leader may have stored one.
 func (d *destination) watchFilter(ctx context.Context) {
-	for retry.Sleep(ctx, filterWatchInterval) == nil {
-		if d.host.env.DB.HasStep(openMessagesStep) && errors.Is(d.alignFilter(ctx), errFilterDiffers) {
+	for {
+		tick := time.Now().Truncate(filterWatchInterval).Add(filterWatchInterval)
+		if retry.Sleep(ctx, time.Until(tick)) != nil {
+			return
+		}
+		if d.host.env.DB.HasStep(openMessagesStep) && errors.Is(d.checkFilter(ctx, tick), errFilterDiffers) {
 			return
 		}
 	}

@@ -25,6 +25,8 @@ type Host struct {
 	client func(tenant uuid.UUID) *client.Client
 	// terms counts the running calls of Lead. An ending term can overlap the next.
 	terms atomic.Int32
+	// filters is shared by the destinations.
+	filters storedFilters
 
 	mu sync.Mutex // guards what follows
 	// former holds the connectors that reloads have removed or replaced, oldest first, until they are closed.

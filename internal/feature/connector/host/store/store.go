@@ -1,4 +1,4 @@
-// Package store holds the idempotency keys that sources have seen.
+// Package store holds the idempotency keys that sources have seen, and reads the filters of destinations.
 package store
 
 import (
