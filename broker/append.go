@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
 
 	"waggle/broker/segment"
 	"waggle/pg"
@@ -28,6 +29,9 @@ type AppendRequest struct {
 	KeepDuplicates bool
 	// NoWait fails with fault.Contention instead of waiting for a lock that is held for long.
 	NoWait bool
+	// Prepare, if set, adds statements to the first round trip of each attempt, after those that lock the partitions.
+	// Their results are there when Claim runs.
+	Prepare func(*pgx.Batch)
 	// Claim runs in the transaction, after the partitions are locked. It must fail if the messages have been appended before: that
 	// makes a retry safe. It may run several times. Its error rolls the transaction back and is returned by Append.
 	Claim func(context.Context, *pg.BundleTx) error
@@ -38,6 +42,7 @@ type AppendRequest struct {
 func (b *Broker) Append(ctx context.Context, request AppendRequest) error {
 	results := make([]PushResult, len(request.Messages))
 	u := &bundle{b: b, dropDuplicates: true, keepDuplicates: request.KeepDuplicates, noWait: request.NoWait, also: request.Claim}
+	u.prepare = request.Prepare
 	u.resolve = func(ctx context.Context) ([]*pushGroup, error) {
 		return b.resolveAccepted(ctx, request.Messages, results)
 	}

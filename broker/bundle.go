@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/dedup"
@@ -38,6 +39,8 @@ type bundle struct {
 	alwaysSealed bool
 	// resolve returns the groups to append, before each attempt. The default is resolvePushes.
 	resolve func(context.Context) ([]*pushGroup, error)
+	// prepare is that of AppendRequest.
+	prepare func(*pgx.Batch)
 	// also runs under all locks, before the commit.
 	also func(ctx context.Context, tx *pg.BundleTx) error
 
@@ -191,7 +194,13 @@ func (u *bundle) once(ctx context.Context, held bool) error {
 		return err
 	}
 	groups := u.messageGroups()
-	work := &pg.Bundle{History: u.history, Locks: groups.lock}
+	work := &pg.Bundle{History: u.history}
+	work.Locks = func(batch *pgx.Batch) {
+		groups.lock(batch)
+		if u.prepare != nil {
+			u.prepare(batch)
+		}
+	}
 	work.Decide = func(tx *pg.BundleTx) error { return u.decide(ctx, tx, groups) }
 	for _, p := range u.parts {
 		for _, s := range p.builders {

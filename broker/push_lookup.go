@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
 
 	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
@@ -101,11 +102,24 @@ func (l *IDLookup) note(originals []Original, record *pushRecord, original Origi
 // FinishLookups completes the lookups in one statement. Afterwards they cover every message that was committed before
 // the call. It may be called again, in another attempt of the transaction.
 func (b *Broker) FinishLookups(ctx context.Context, tx *pg.BundleTx, lookups []*IDLookup) error {
+	news, err := tx.IDsSince(ctx, knownHeads(lookups))
+	if err != nil {
+		return err
+	}
+	return b.completeLookups(tx, lookups, news)
+}
+
+// QueueLookups is FinishLookups without a round trip of its own. It adds the statement to a batch of the transaction,
+// and returns the function to call once that has been sent.
+func (b *Broker) QueueLookups(batch *pgx.Batch, lookups []*IDLookup) (finish func(*pg.BundleTx) error) {
+	news := pg.QueueIDsSince(batch, knownHeads(lookups))
+	return func(tx *pg.BundleTx) error { return b.completeLookups(tx, lookups, news) }
+}
+
+// knownHeads has an entry for each group of each lookup.
+func knownHeads(lookups []*IDLookup) []pg.KnownHead {
 	var heads []pg.KnownHead
 	for _, l := range lookups {
-		if l.history != b.db.History() {
-			return ErrLookupOutdated
-		}
 		for _, g := range l.groups {
 			head := pg.KnownHead{Queue: g.queue.id, Partition: g.partition.id, Offset: -1}
 			if g.hasIDs() {
@@ -114,10 +128,15 @@ func (b *Broker) FinishLookups(ctx context.Context, tx *pg.BundleTx, lookups []*
 			heads = append(heads, head)
 		}
 	}
+	return heads
+}
 
-	news, err := tx.IDsSince(ctx, heads)
-	if err != nil {
-		return err
+// completeLookups takes the news of the lookups' knownHeads.
+func (b *Broker) completeLookups(tx *pg.BundleTx, lookups []*IDLookup, news []pg.LogNews) (err error) {
+	for _, l := range lookups {
+		if l.history != b.db.History() {
+			return ErrLookupOutdated
+		}
 	}
 
 	for _, l := range lookups {

@@ -25,6 +25,16 @@ type LogNews struct {
 
 // IDsSince returns the news of each partition, at the index of its head. It takes a new snapshot and no lock.
 func (t *BundleTx) IDsSince(ctx context.Context, heads []KnownHead) ([]LogNews, error) {
+	var batch pgx.Batch
+	news := QueueIDsSince(&batch, heads)
+	if err := t.conn.SendBatch(ctx, &batch).Close(); err != nil {
+		return nil, err
+	}
+	return news, nil
+}
+
+// QueueIDsSince adds the statement of IDsSince to a batch. Sending the batch fills in the result.
+func QueueIDsSince(batch *pgx.Batch, heads []KnownHead) []LogNews {
 	partitions := make([]int64, len(heads))
 	queues := make([]int64, len(heads))
 	offsets := make([]int64, len(heads))
@@ -32,12 +42,13 @@ func (t *BundleTx) IDsSince(ctx context.Context, heads []KnownHead) ([]LogNews, 
 		partitions[i], queues[i], offsets[i] = head.Partition, head.Queue, head.Offset
 	}
 
-	rows, err := t.conn.Query(ctx, statement("ids_since"), partitions, queues, offsets)
-	if err != nil {
-		return nil, fmt.Errorf("read new transaction IDs: %w", err)
-	}
-
 	news := make([]LogNews, len(heads))
+	query := batch.Queue(statement("ids_since"), partitions, queues, offsets)
+	query.Query(func(rows pgx.Rows) error { return scanLogNews(rows, news) })
+	return news
+}
+
+func scanLogNews(rows pgx.Rows, news []LogNews) error {
 	var (
 		index   int
 		exists  bool
@@ -45,7 +56,7 @@ func (t *BundleTx) IDsSince(ctx context.Context, heads []KnownHead) ([]LogNews, 
 		s       Segment
 	)
 	columns := []any{&index, &exists, &version, &s.Base, &s.CreatedAt, &s.Count, &s.IDs}
-	_, err = pgx.ForEachRow(rows, columns, func() error {
+	_, err := pgx.ForEachRow(rows, columns, func() error {
 		news[index].Exists, news[index].QueueVersion = exists, version
 		if s.Count > 0 {
 			news[index].Segments = append(news[index].Segments, s)
@@ -54,7 +65,7 @@ func (t *BundleTx) IDsSince(ctx context.Context, heads []KnownHead) ([]LogNews, 
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read new transaction IDs: %w", err)
+		return fmt.Errorf("read new transaction IDs: %w", err)
 	}
-	return news, nil
+	return nil
 }

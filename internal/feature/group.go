@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/jackc/pgx/v5"
+
 	"waggle/broker"
 	"waggle/fault"
 	"waggle/pg"
@@ -17,7 +19,7 @@ const groupTurns = 2
 // Group commits concurrent requests in one transaction, without a timer: the request that gets the turn commits those that are waiting.
 type Group[T any] struct {
 	env       Env
-	apply     func(context.Context, *pg.BundleTx, []T) error
+	work      func([]T) Pipeline
 	maxWeight int
 	turn      chan struct{}
 
@@ -33,7 +35,15 @@ type member[T any] struct {
 
 // NewGroup returns a group whose transactions take requests up to maxWeight. apply may run several times for a request.
 func NewGroup[T any](env Env, maxWeight int, apply func(context.Context, *pg.BundleTx, []T) error) *Group[T] {
-	return &Group[T]{env: env, apply: apply, maxWeight: maxWeight, turn: make(chan struct{}, groupTurns)}
+	return NewPipelinedGroup(env, maxWeight, func(requests []T) Pipeline {
+		finish := func(ctx context.Context, tx *pg.BundleTx) error { return apply(ctx, tx, requests) }
+		return func(*pgx.Batch) Finish { return finish }
+	})
+}
+
+// NewPipelinedGroup is NewGroup for requests whose statements can go with the beginning of the transaction.
+func NewPipelinedGroup[T any](env Env, maxWeight int, work func([]T) Pipeline) *Group[T] {
+	return &Group[T]{env: env, work: work, maxWeight: maxWeight, turn: make(chan struct{}, groupTurns)}
 }
 
 // Commit applies the request. If the shared transaction rolls back, each of its requests is retried alone, so that a locked row or a
@@ -48,7 +58,7 @@ func (g *Group[T]) Commit(ctx context.Context, request T, weight int) error {
 
 // CommitAlone applies the request in a transaction of its own.
 func (g *Group[T]) CommitAlone(ctx context.Context, request T) error {
-	return g.env.Transact(ctx, func(ctx context.Context, tx *pg.BundleTx) error { return g.apply(ctx, tx, []T{request}) })
+	return g.work([]T{request}).Append(ctx, g.env.Broker, broker.AppendRequest{})
 }
 
 func (g *Group[T]) share(ctx context.Context, m *member[T]) error {
@@ -95,9 +105,7 @@ func (g *Group[T]) lead(ctx context.Context, self *member[T]) bool {
 		<-g.turn
 	}()
 	if len(members) > 0 {
-		err = g.env.Broker.Append(ctx, broker.AppendRequest{NoWait: true, Claim: func(ctx context.Context, tx *pg.BundleTx) error {
-			return g.apply(ctx, tx, requests)
-		}})
+		err = g.work(requests).Append(ctx, g.env.Broker, broker.AppendRequest{NoWait: true})
 	}
 	return len(members) > 0
 }

@@ -19,6 +19,8 @@ type Loop struct {
 	wake   chan struct{}
 	// Announce, if set, asks the other brokers to call Wake. It must not block.
 	Announce func()
+	// Slack is the longest sleep that a wake does not end. A busy loop then runs no extra step for each wake.
+	Slack time.Duration
 }
 
 // NewLoop returns a loop that runs at least once per interval.
@@ -47,6 +49,11 @@ func (l *Loop) Expect(delay time.Duration) {
 // Run calls step until the context ends. step returns the time until more work is due.
 func (l *Loop) Run(ctx context.Context, step func(context.Context) (time.Duration, error)) {
 	for failing := false; ctx.Err() == nil; {
+		select {
+		case <-l.wake: // this step finds the work
+		default:
+		}
+
 		limited, cancel := context.WithTimeout(ctx, stepTimeout)
 		wait, err := step(limited)
 		cancel()
@@ -57,9 +64,14 @@ func (l *Loop) Run(ctx context.Context, step func(context.Context) (time.Duratio
 			_ = retry.Sleep(ctx, time.Second)
 			continue
 		}
+
+		wake := l.wake
+		if wait <= l.Slack {
+			wake = nil
+		}
 		select {
 		case <-ctx.Done():
-		case <-l.wake:
+		case <-wake:
 		case <-time.After(min(wait, l.every)):
 		}
 	}

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
 
 	"waggle/broker"
 	"waggle/fault"
 	"waggle/internal/feature/outbox/store"
 	"waggle/internal/feature/relay"
-	"waggle/pg"
 )
 
 type routed = relay.Row[*store.Row]
@@ -25,7 +25,9 @@ type outcome struct{ state, message string }
 var postponed = outcome{state: "pending"}
 
 // move appends the rows' messages and returns what became of those that were not stored.
-func (r *run) move(ctx context.Context, rows []*store.Row, take func(context.Context, pg.Tx, []routed) ([]int, error)) (map[*store.Row]outcome, error) {
+func (r *run) move(
+	ctx context.Context, rows []*store.Row, take relay.Take[*store.Row],
+) (map[*store.Row]outcome, error) {
 	left, all := map[*store.Row]outcome{}, make([]routed, 0, len(rows))
 	for _, row := range rows {
 		messages, err := r.messagesOf(row)
@@ -109,20 +111,23 @@ func (r *run) holdBackLocked(ctx context.Context, rows []*store.Row) error {
 }
 
 // takeBuiltIn stops at a row that has been updated since it was read. The next poll reads it and the later ones again.
-func takeBuiltIn(ctx context.Context, tx pg.Tx, rows []routed) (indexes []int, err error) {
+func takeBuiltIn(batch *pgx.Batch, rows []routed) func() ([]int, error) {
 	sequences := make([]int64, len(rows))
 	for i := range rows {
 		sequences[i] = rows[i].Source.Sequence
 	}
-	taken, err := store.Take(ctx, tx, sequences)
-	for i, sequence := range sequences {
-		if version, found := taken[sequence]; found && version != rows[i].Source.Version {
-			break
-		} else if found {
-			indexes = append(indexes, i)
+	taken := store.QueueTake(batch, sequences)
+
+	return func() (indexes []int, _ error) {
+		for i, sequence := range sequences {
+			if version, found := taken[sequence]; found && version != rows[i].Source.Version {
+				break
+			} else if found {
+				indexes = append(indexes, i)
+			}
 		}
+		return indexes, nil
 	}
-	return indexes, err
 }
 
 // moveOwn stops at a row that another relay has claimed, which keeps the order.

@@ -9,8 +9,11 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/jackc/pgx/v5"
+
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/feature"
 	"waggle/pg"
 )
 
@@ -20,14 +23,18 @@ type Row[T any] struct {
 	Message broker.Accepted
 }
 
+// Take adds the removal of rows to the round trip that appends their messages. Afterwards, the function that it
+// returns has the indexes of the rows that were removed.
+type Take[T any] func(*pgx.Batch, []Row[T]) (removed func() ([]int, error))
+
 // Mover moves rows of type T.
 type Mover[T any] struct {
 	Broker         *broker.Broker
 	KeepDuplicates bool
 	// Ordered fails the rows of a partition together, so that none overtakes another.
 	Ordered bool
-	// Take removes the rows, if it is set, and returns the indexes of those that it removed. The others are left out.
-	Take func(context.Context, pg.Tx, []Row[T]) ([]int, error)
+	// Take, if set, removes the rows. Those that it does not remove are left out.
+	Take Take[T]
 	// Moved is called after each commit.
 	Moved func([]Row[T])
 	// Failed is called for rows that were not stored because of their content or their partition.
@@ -95,18 +102,22 @@ func (m *Mover[T]) commit(ctx context.Context, rows []Row[T]) (taken []int, err 
 	for i := range rows {
 		messages[i] = rows[i].Message
 	}
-	err = m.Broker.Append(ctx, broker.AppendRequest{
-		Messages: messages, KeepDuplicates: m.KeepDuplicates, NoWait: true,
-		Claim: func(ctx context.Context, tx *pg.BundleTx) (err error) {
-			if m.Take == nil {
-				return nil
-			}
-			if taken, err = m.Take(ctx, tx.Tx(), rows); err == nil && len(taken) < len(rows) {
+	request := broker.AppendRequest{Messages: messages, KeepDuplicates: m.KeepDuplicates, NoWait: true}
+	if m.Take == nil {
+		return nil, m.Broker.Append(ctx, request)
+	}
+
+	var take feature.Pipeline = func(batch *pgx.Batch) feature.Finish {
+		removed := m.Take(batch, rows)
+		return func(context.Context, *pg.BundleTx) (err error) {
+			taken, err = removed()
+			if err == nil && len(taken) < len(rows) {
 				return errNotTaken
 			}
 			return err
-		},
-	})
+		}
+	}
+	err = take.Append(ctx, m.Broker, request)
 	return taken, err
 }
 

@@ -1,12 +1,12 @@
 package relay_test
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
@@ -35,17 +35,19 @@ func sources(rows []row) (words []string) {
 }
 
 // takeUnless fails with err if the rows include bad. Otherwise it takes all rows but gone, in reverse order.
-func takeUnless(gone, bad string, err error) func(context.Context, pg.Tx, []row) ([]int, error) {
-	return func(_ context.Context, _ pg.Tx, rows []row) (taken []int, _ error) {
-		for i, word := range slices.Backward(sources(rows)) {
-			if word == bad {
-				return nil, err
+func takeUnless(gone, bad string, err error) relay.Take[string] {
+	return func(_ *pgx.Batch, rows []row) func() ([]int, error) {
+		return func() (taken []int, _ error) {
+			for i, word := range slices.Backward(sources(rows)) {
+				if word == bad {
+					return nil, err
+				}
+				if word != gone {
+					taken = append(taken, i)
+				}
 			}
-			if word != gone {
-				taken = append(taken, i)
-			}
+			return taken, nil
 		}
-		return taken, nil
 	}
 }
 

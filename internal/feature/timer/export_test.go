@@ -1,6 +1,9 @@
 package timer
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // Fire fires one batch of due timers.
 func (s *Service) Fire(ctx context.Context) error {
@@ -13,3 +16,6 @@ func (s *Service) FireTimers(ctx context.Context, due []*Timer) error {
 	_, err := s.fire(ctx, due, 0)
 	return err
 }
+
+// Step is Fire, and also returns the time until the next poll.
+func (s *Service) Step(ctx context.Context) (time.Duration, error) { return s.step(ctx) }

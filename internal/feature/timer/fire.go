@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
 
 	"waggle/broker"
@@ -14,7 +15,6 @@ import (
 	"waggle/internal/feature/relay"
 	"waggle/internal/feature/timer/store"
 	"waggle/internal/lib/switches"
-	"waggle/pg"
 )
 
 const (
@@ -49,32 +49,38 @@ func (s *Service) step(ctx context.Context) (time.Duration, error) {
 	if !s.Firing() {
 		return pollEvery, nil
 	}
-	wait, now, err := store.Next(ctx, s.env.DB)
-	if err != nil || wait > 0 {
-		return wait, err
-	}
-	skew := time.Until(now)
 	due, err := store.Due(ctx, s.env.DB, fireTimers, fireBytes)
 	if err != nil {
 		return 0, err
 	}
-	return s.fire(ctx, due, skew)
+
+	// Counted from the response, so that the next poll does not come before its timer is due.
+	next := time.Now().Add(min(due.Wait, pollEvery))
+	if len(due.Timers) == 0 && due.Wait > 0 {
+		return time.Until(next), nil
+	}
+
+	removed, err := s.fire(ctx, due.Timers, time.Until(due.Now))
+	switch {
+	case removed == 0:
+		return lockedRetry, err
+	case removed < len(due.Timers):
+		return 0, err
+	}
+	return time.Until(next), err
 }
 
-// fire fires a batch and returns the delay before the next one. skew is how far the database's clock is ahead.
-func (s *Service) fire(ctx context.Context, due []*Timer, skew time.Duration) (wait time.Duration, err error) {
-	wait = lockedRetry
+// fire fires a batch, and returns how many of its timers are gone. skew is how far the database's clock is ahead.
+func (s *Service) fire(ctx context.Context, due []*Timer, skew time.Duration) (removed int, err error) {
 	rows, failed := s.decode(due)
 	var orphans []*Timer
 	mover := relay.Mover[*Timer]{
-		Broker: s.env.Broker,
-		Take: func(ctx context.Context, tx pg.Tx, rows []row) ([]int, error) {
-			return store.Take(ctx, tx, timersOf(rows))
-		},
+		Broker:   s.env.Broker,
+		Take:     take,
 		Failed:   func(rows []row, cause fault.Cause) { failed[cause] = append(failed[cause], timersOf(rows)...) },
 		Orphaned: func(r row) { orphans = append(orphans, r.Source) },
 		Moved: func(rows []row) {
-			wait = 0
+			removed += len(rows)
 			s.countFired(rows, time.Now().Add(skew))
 		},
 	}
@@ -87,14 +93,18 @@ func (s *Service) fire(ctx context.Context, due []*Timer, skew time.Duration) (w
 	if len(orphans) > 0 && err == nil {
 		var dropped int
 		dropped, err = s.drop(ctx, orphans)
-		if dropped > 0 {
-			wait = 0
-		}
+		removed += dropped
 	}
 	for cause, timers := range failed {
 		err = errors.Join(err, s.fail(ctx, timers, cause))
 	}
-	return wait, err
+	return removed, err
+}
+
+func take(batch *pgx.Batch, rows []row) func() ([]int, error) {
+	var taken []int
+	store.QueueTake(batch, timersOf(rows), &taken)
+	return func() ([]int, error) { return taken, nil }
 }
 
 // firesPushes reports whether a round of inRounds holds delayed pushes.

@@ -22,9 +22,14 @@ func (f fixture) fire(t *testing.T, tenant uuid.UUID) []string {
 
 func (f fixture) due(t *testing.T, limit, maxBytes int) []*timer.Timer {
 	t.Helper()
-	timers, err := store.Due(t.Context(), f.Env.DB, limit, maxBytes)
+	return f.dueBatch(t, limit, maxBytes).Timers
+}
+
+func (f fixture) dueBatch(t *testing.T, limit, maxBytes int) store.Batch {
+	t.Helper()
+	due, err := store.Due(t.Context(), f.Env.DB, limit, maxBytes)
 	require.NoError(t, err)
-	return timers
+	return due
 }
 
 func TestATimerReplacedDuringFiringIsLeftAlone(t *testing.T) {

@@ -42,12 +42,8 @@ type holdRequest struct {
 	// history is that in which queue was read.
 	history pg.History
 	queue   store.QueueVersion
-	pushes  []Push
 	timers  []*Timer
 	bytes   int
-
-	// outdated is set if the last attempt stored nothing, because the queue had changed.
-	outdated bool
 }
 
 // Hold stores up to MaxHeld messages for the queue as timers, all or none. It returns their message IDs, which the
@@ -72,9 +68,6 @@ func (s *Service) Hold(ctx context.Context, q broker.SQSQueue, producerSub strin
 
 	if err := s.holds.Commit(ctx, r, r.bytes); err != nil {
 		return nil, err
-	}
-	if r.outdated {
-		return nil, broker.ErrQueueChanged
 	}
 
 	ids := make([]uuid.UUID, len(pushes))
@@ -109,7 +102,7 @@ func (s *Service) prepareHold(
 		return nil, errQuota
 	}
 
-	r := &holdRequest{queue: store.QueueVersion{ID: q.ID(), Version: q.Version()}, history: q.History(), pushes: pushes}
+	r := &holdRequest{queue: store.QueueVersion{ID: q.ID(), Version: q.Version()}, history: q.History()}
 	partitions := make([]string, len(pushes))
 	for i := range pushes {
 		t, err := s.packHeld(q, producerSub, pushes[i].Item)
@@ -117,6 +110,7 @@ func (s *Service) prepareHold(
 			return nil, err
 		}
 
+		t.Schedule(time.Time{}, pushes[i].Delay)
 		r.timers = append(r.timers, t)
 		r.bytes += 1024 + t.Size
 		partitions[i] = pushes[i].Item.Partition
@@ -141,45 +135,35 @@ func (s *Service) packHeld(q broker.SQSQueue, producerSub string, item broker.Pu
 	return &t, nil
 }
 
-// applyHolds stores the timers of the requests whose queues are unchanged.
-func applyHolds(ctx context.Context, tx *pg.BundleTx, requests []*holdRequest) error {
-	ids := make([]int64, len(requests))
-	for i, r := range requests {
-		ids[i] = r.queue.ID
-	}
-	current, err := store.LockQueues(ctx, tx.Tx(), ids)
-	if err != nil {
-		return err
-	}
-
+// storeHolds stores the timers of the requests. It rolls back with broker.ErrQueueChanged if one of their queues has
+// changed.
+func (s *Service) storeHolds(requests []*holdRequest) feature.Pipeline {
+	var ids []int64
 	var timers []*Timer
 	for _, r := range requests {
-		r.outdated = r.history != pg.HistoryOf(ctx) || !slices.Contains(current, r.queue)
-		if r.outdated {
-			continue
-		}
-
-		for i, t := range r.timers {
-			t.Schedule(time.Time{}, r.pushes[i].Delay, tx.Clock.Server)
-		}
+		ids = append(ids, r.queue.ID)
 		timers = append(timers, r.timers...)
 	}
-	if len(timers) == 0 {
-		return nil
-	}
 
-	var batch pgx.Batch
-	var needsKey bool
-	store.QueueInsert(&batch, tx.Stamped, timers, map[uuid.UUID]bool{})
-	queueEncryptionCheck(&batch, timers, &needsKey)
-	if err := tx.Tx().SendBatch(ctx, &batch).Close(); err != nil {
-		return err
-	}
+	return func(batch *pgx.Batch) feature.Finish {
+		var current []store.QueueVersion
+		var needsKey bool
+		store.QueueLockQueues(batch, ids, &current)
+		store.QueueInsert(batch, s.stamped(), timers, map[uuid.UUID]bool{})
+		queueEncryptionCheck(batch, timers, &needsKey)
 
-	if needsKey {
-		return errNoKey
+		return func(ctx context.Context, _ *pg.BundleTx) error {
+			for _, r := range requests {
+				if r.history != pg.HistoryOf(ctx) || !slices.Contains(current, r.queue) {
+					return broker.ErrQueueChanged
+				}
+			}
+			if needsKey {
+				return errNoKey
+			}
+			return nil
+		}
 	}
-	return nil
 }
 
 // CancelHeld removes the queue's held messages. When it returns nil, each message that was held before the call is

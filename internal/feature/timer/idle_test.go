@@ -26,7 +26,6 @@ func TestAPollDoesNotReadTheTimersAndSchedulesThatAreDueLater(t *testing.T) {
 
 	for name, args := range map[string][]any{
 		"store/due.sql":          {1000, 1 << 20},
-		"store/next.sql":         nil,
 		"../cron/store/due.sql":  {time.Now()},
 		"../cron/store/next.sql": nil,
 	} {

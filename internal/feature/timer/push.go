@@ -20,7 +20,7 @@ import (
 )
 
 // A delayed push is a timer whose key is derived from its partition and transaction ID. At any time, a retry finds
-// either that timer or its message in the log: see applyPushes.
+// either that timer or its message in the log: see storePushes.
 
 const (
 	// PushScheduled is the status of a delayed push that has become a timer.

@@ -19,7 +19,6 @@ import (
 type pushRequest struct {
 	service *Service
 	tenant  uuid.UUID
-	pushes  []Push
 	timers  []Timer
 	lookup  *broker.IDLookup
 	bytes   int
@@ -48,7 +47,7 @@ func (s *Service) preparePushes(
 		return nil, err
 	}
 
-	r := &pushRequest{service: s, tenant: tenant, pushes: pushes, timers: make([]Timer, len(pushes)), room: room}
+	r := &pushRequest{service: s, tenant: tenant, timers: make([]Timer, len(pushes)), room: room}
 	for i := range pushes {
 		item := pushes[i].Item
 		ids := newPushResult(&item)
@@ -59,6 +58,7 @@ func (s *Service) preparePushes(
 			return nil, err
 		}
 		t.Key, t.MessageID = pushKey(&item), ids.MessageID
+		t.Schedule(pushes[i].At, pushes[i].Delay)
 		r.timers[i] = t
 		r.bytes += 1024 + t.Size
 	}
@@ -68,7 +68,7 @@ func (s *Service) preparePushes(
 // Apply implements broker.Rider.
 func (r *pushRequest) Apply(ctx context.Context, tx *pg.BundleTx) error {
 	r.refusal = nil
-	err := r.service.applyPushes(ctx, tx, []*pushRequest{r})
+	err := r.service.storePushes([]*pushRequest{r}).Join(ctx, tx)
 
 	if errors.Is(err, broker.ErrLookupOutdated) || errors.Is(err, errNoKey) || errors.As(err, new(*feature.Error)) {
 		r.refusal = err
@@ -95,27 +95,62 @@ func (r *pushRequest) Committed() {
 	}
 }
 
-// applyPushes stores the timers of the pushes that are not duplicates.
+// storePushes stores the timers of the pushes that are not duplicates.
 //
 // It inserts the timers first and reads the log afterwards. A firing removes a timer and appends its message in one
 // transaction, and an insert waits for that. So if the insert finds no timer, the later read sees every message that
 // was fired under its key, and the new timer is removed again.
-func (s *Service) applyPushes(ctx context.Context, tx *pg.BundleTx, requests []*pushRequest) error {
+func (s *Service) storePushes(requests []*pushRequest) feature.Pipeline {
 	var timers []*Timer
 	var lookups []*broker.IDLookup
 	for _, r := range requests {
-		timers = append(timers, r.begin(tx.Clock.Server)...)
+		timers = append(timers, r.candidates()...)
 		lookups = append(lookups, r.lookup)
 	}
 
-	stored, err := insertPushes(ctx, tx, timers)
-	if err != nil {
-		return err
+	return func(batch *pgx.Batch) feature.Finish {
+		stored := insertion{inserted: map[uuid.UUID]bool{}}
+		var needsKey bool
+		store.QueueInsert(batch, s.stamped(), timers, stored.inserted)
+		queueEncryptionCheck(batch, timers, &needsKey)
+		finishLookups := s.env.Broker.QueueLookups(batch, lookups)
+
+		return func(ctx context.Context, tx *pg.BundleTx) (err error) {
+			switch {
+			case needsKey:
+				return errNoKey
+			case len(stored.inserted) == len(timers):
+				err = finishLookups(tx)
+			default:
+				stored.pending, err = s.findPending(ctx, tx, timers, lookups)
+			}
+			if err != nil {
+				return err
+			}
+			return finishPushes(ctx, tx, requests, stored)
+		}
 	}
-	if err := s.env.Broker.FinishLookups(ctx, tx, lookups); err != nil {
-		return err
+}
+
+// findPending returns insertion.pending. It then finishes the lookups with a new read of the log, because a timer that
+// it does not find may have fired since the last one.
+func (s *Service) findPending(
+	ctx context.Context, tx *pg.BundleTx, timers []*Timer, lookups []*broker.IDLookup,
+) (map[uuid.UUID]uuid.UUID, error) {
+	ids, err := store.MessageIDs(ctx, tx.Tx(), timers)
+	if err != nil {
+		return nil, err
 	}
 
+	pending := map[uuid.UUID]uuid.UUID{}
+	for i, id := range ids {
+		pending[timers[i].MessageID] = id
+	}
+	return pending, s.env.Broker.FinishLookups(ctx, tx, lookups)
+}
+
+// finishPushes fills in the results, and removes the new timers whose messages are in the log.
+func finishPushes(ctx context.Context, tx *pg.BundleTx, requests []*pushRequest, stored insertion) error {
 	var removals pgx.Batch
 	for _, r := range requests {
 		for _, t := range r.finish(stored, tx.Clock.Server) {
@@ -131,7 +166,7 @@ func (s *Service) applyPushes(ctx context.Context, tx *pg.BundleTx, requests []*
 	return tx.Tx().SendBatch(ctx, &removals).Close()
 }
 
-// insertion is what insertPushes did.
+// insertion is the outcome of inserting the timers of pushes.
 type insertion struct {
 	// inserted holds the message IDs of the new timers.
 	inserted map[uuid.UUID]bool
@@ -139,43 +174,12 @@ type insertion struct {
 	pending map[uuid.UUID]uuid.UUID
 }
 
-// insertPushes stores the timers whose keys are free.
-func insertPushes(ctx context.Context, tx *pg.BundleTx, timers []*Timer) (insertion, error) {
-	stored := insertion{inserted: map[uuid.UUID]bool{}, pending: map[uuid.UUID]uuid.UUID{}}
-	if len(timers) == 0 {
-		return stored, nil
-	}
-
-	var batch pgx.Batch
-	var needsKey bool
-	store.QueueInsert(&batch, tx.Stamped, timers, stored.inserted)
-	queueEncryptionCheck(&batch, timers, &needsKey)
-	if err := tx.Tx().SendBatch(ctx, &batch).Close(); err != nil {
-		return stored, err
-	}
-	if needsKey {
-		return stored, errNoKey
-	}
-	if len(stored.inserted) == len(timers) {
-		return stored, nil
-	}
-
-	ids, err := store.MessageIDs(ctx, tx.Tx(), timers)
-	for i, id := range ids {
-		stored.pending[timers[i].MessageID] = id
-	}
-	return stored, err
-}
-
-// begin sets the delivery times for an attempt, and returns the timers that are not yet known to be duplicates.
-func (r *pushRequest) begin(now time.Time) []*Timer {
+// candidates returns the timers that are not yet known to be duplicates.
+func (r *pushRequest) candidates() []*Timer {
 	var timers []*Timer
 	for i := range r.timers {
-		t := &r.timers[i]
-		t.Schedule(r.pushes[i].At, r.pushes[i].Delay, now)
-
 		if !r.lookup.Cached(i) {
-			timers = append(timers, t)
+			timers = append(timers, &r.timers[i])
 		}
 	}
 	return timers

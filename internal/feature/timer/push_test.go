@@ -3,6 +3,7 @@ package timer_test
 import (
 	"context"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -236,6 +237,25 @@ func TestARetryWaitsForAFiringThatHasNotCommitted(t *testing.T) {
 	require.Equal(t, broker.Duplicate, retry[0].Status, retry[0].Cause)
 	require.Nil(t, f.get(t, own, key))
 	require.Equal(t, []string{"1"}, f.Consume(t, own, "q"))
+}
+
+func TestARetryFindsATimerThatFiresAfterItsInsert(t *testing.T) {
+	t.Parallel()
+	f, own := newFixture(t), uuid.New()
+	proxy := pgtest.NewProxy(t, f.URL)
+	retrying := fixture{Plane: &featuretest.Plane{URL: proxy.URL()}}.peer(t)
+	f.push(t, own, timer.PushScheduled, delayed(0, "a", "1"))
+
+	proxy.Tap(func(sent pgtest.Sent) {
+		if strings.HasPrefix(sent.SQL, "-- MessageIDs") {
+			assert.NoError(t, f.service.Fire(t.Context()))
+		}
+	})
+	during := retrying.push(t, own, broker.Duplicate, delayed(0, "a", "2"))
+
+	require.Equal(t, []string{"1"}, f.Consume(t, own, "q"))
+	afterwards := f.push(t, own, broker.Duplicate, delayed(0, "a", "3"))
+	require.Equal(t, afterwards[0].MessageID, during[0].MessageID)
 }
 
 func TestRetriesRaceTwoLeaders(t *testing.T) { raceTwoLeaders(t, 12) }

@@ -134,7 +134,7 @@ func (s *Service) Do(ctx context.Context, tenant uuid.UUID, producerSub string, 
 
 // Apply implements broker.Rider.
 func (r *Request) Apply(ctx context.Context, tx *pg.BundleTx) error {
-	err := apply(ctx, tx, []*Request{r})
+	err := r.service.storeRequests([]*Request{r}).Join(ctx, tx)
 	if refusal, refused := errors.AsType[*feature.Error](err); refused {
 		return &broker.Rollback{Reason: refusal.Code, Text: refusal.Detail}
 	}
@@ -153,50 +153,57 @@ func (r *Request) Committed() {
 	}
 }
 
-// apply runs all operations in key order, which is the lock order. Operations on one key keep the order of their requests.
-func apply(ctx context.Context, tx *pg.BundleTx, requests []*Request) error {
-	var timers []*Timer
-	for _, r := range requests {
-		timers = r.begin(timers, tx.Clock.Server)
+// storeRequests applies the operations of the requests.
+func (s *Service) storeRequests(requests []*Request) feature.Pipeline {
+	return func(batch *pgx.Batch) feature.Finish {
+		var timers []*Timer
+		for _, r := range requests {
+			timers = r.begin(timers)
+		}
+
+		var needsKey bool
+		created := queueOperations(batch, s.stamped(), timers)
+		queueEncryptionCheck(batch, timers, &needsKey)
+
+		return func(_ context.Context, tx *pg.BundleTx) error {
+			if needsKey {
+				return errNoKey
+			}
+			for _, r := range requests {
+				r.Refusal = r.finish(created, tx.Clock.Server)
+				if r.Refusal != nil {
+					return r.Refusal
+				}
+			}
+			return nil
+		}
 	}
+}
+
+// queueOperations adds all operations in key order, which is the lock order. Operations on one key keep the order of
+// their requests. The result is that of store.QueueUpsert.
+func queueOperations(batch *pgx.Batch, stamped bool, timers []*Timer) map[uuid.UUID]bool {
 	slices.SortStableFunc(timers, func(a, b *Timer) int {
 		return cmp.Or(bytes.Compare(a.Tenant[:], b.Tenant[:]), cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Key, b.Key))
 	})
-	var batch pgx.Batch
 	created, start := map[uuid.UUID]bool{}, 0
 	for i, t := range timers {
 		cancel := t.Content == nil
 		if cancel || i > 0 && t.ID == timers[i-1].ID {
-			store.QueueUpsert(&batch, tx.Stamped, timers[start:i], created)
+			store.QueueUpsert(batch, stamped, timers[start:i], created)
 			start = i
 		}
 		if cancel {
-			store.QueueCancel(&batch, t)
+			store.QueueCancel(batch, t)
 			start++
 		}
 	}
-	store.QueueUpsert(&batch, tx.Stamped, timers[start:], created)
-
-	var needsKey bool
-	queueEncryptionCheck(&batch, timers, &needsKey)
-	if err := tx.Tx().SendBatch(ctx, &batch).Close(); err != nil {
-		return err
-	}
-	if needsKey {
-		return errNoKey
-	}
-
-	for _, r := range requests {
-		r.Refusal = r.finish(created)
-		if r.Refusal != nil {
-			return r.Refusal
-		}
-	}
-	return nil
+	store.QueueUpsert(batch, stamped, timers[start:], created)
+	return created
 }
 
 // begin resets the results for an attempt and appends their timers. Those to cancel have no content.
-func (r *Request) begin(timers []*Timer, now time.Time) []*Timer {
+func (r *Request) begin(timers []*Timer) []*Timer {
 	r.added, r.soonest, r.Refusal = 0, time.Hour, nil
 	for i := range r.operations {
 		o, t := &r.operations[i], &r.Results[i].Timer
@@ -209,17 +216,20 @@ func (r *Request) begin(timers []*Timer, now time.Time) []*Timer {
 			}
 			continue
 		}
-		t.Schedule(o.At, o.Delay, now)
-		r.soonest = min(r.soonest, t.DeliverAt.Sub(now))
+		t.Schedule(o.At, o.Delay)
 	}
 	return timers
 }
 
 // finish fills in the statuses. It returns a *feature.Error if the request must be rolled back.
-func (r *Request) finish(created map[uuid.UUID]bool) error {
+func (r *Request) finish(created map[uuid.UUID]bool, now time.Time) error {
 	for i := range r.Results {
 		result := &r.Results[i]
 		isNew, stored := created[result.MessageID]
+		if !r.operations[i].Cancel {
+			r.soonest = min(r.soonest, result.DeliverAt.Sub(now))
+		}
+
 		switch {
 		case result.MessageID == uuid.Nil:
 			result.Status = Absent

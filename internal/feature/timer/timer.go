@@ -17,11 +17,14 @@ import (
 
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer/store"
+	"waggle/internal/lib/stamps"
 )
 
 const (
 	// pollEvery bounds the lateness of a timer whose wake is lost.
 	pollEvery = time.Second
+	// wakeSlack is how long a new timer may wait for a poll that is about to run anyway.
+	wakeSlack = 10 * time.Millisecond
 	// groupBytes bounds a shared scheduling transaction.
 	groupBytes = 4 << 20
 )
@@ -47,9 +50,11 @@ type Service struct {
 
 // New returns a service that allows each tenant maxTimers timers.
 func New(env feature.Env, maxTimers int64) *Service {
-	s := &Service{env: env, Loop: feature.NewLoop("timers", pollEvery, env.Logger), group: feature.NewGroup(env, groupBytes, apply)}
-	s.pushes = feature.NewGroup(env, groupBytes, s.applyPushes)
-	s.holds = feature.NewGroup(env, groupBytes, applyHolds)
+	s := &Service{env: env, Loop: feature.NewLoop("timers", pollEvery, env.Logger)}
+	s.Loop.Slack = wakeSlack
+	s.group = feature.NewPipelinedGroup(env, groupBytes, s.storeRequests)
+	s.pushes = feature.NewPipelinedGroup(env, groupBytes, s.storePushes)
+	s.holds = feature.NewPipelinedGroup(env, groupBytes, s.storeHolds)
 	s.Gate = feature.NewGate(env, maxTimers, func(ctx context.Context, tenant uuid.UUID) (int64, error) {
 		return store.CountTenant(ctx, env.DB, tenant)
 	})
@@ -64,6 +69,9 @@ func New(env feature.Env, maxTimers int64) *Service {
 	})
 	return s
 }
+
+// stamped reports whether timers are stored with a stamp.
+func (s *Service) stamped() bool { return s.env.DB.HasStep(stamps.Step) }
 
 // Get returns nil if there is no such timer.
 func (s *Service) Get(ctx context.Context, id ID) (*Timer, error) {

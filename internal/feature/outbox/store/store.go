@@ -207,19 +207,19 @@ func (t Table) write(ctx context.Context, name string, args ...any) (rows int64,
 	return rows, err
 }
 
-// Take deletes rows of waggle.outbox and returns the versions of those that existed, by sequence.
-func Take(ctx context.Context, tx pg.Tx, sequences []int64) (map[int64]uint32, error) {
-	rows, err := tx.Query(ctx, sql("builtin_take"), sequences)
-	if err != nil {
-		return nil, err
-	}
+// QueueTake adds the deletion of rows of waggle.outbox to a batch. Sending it fills the result with the versions of
+// those that existed, by sequence.
+func QueueTake(batch *pgx.Batch, sequences []int64) map[int64]uint32 {
 	versions := make(map[int64]uint32, len(sequences))
-	var row Row
-	_, err = pgx.ForEachRow(rows, []any{&row.Sequence, &row.Version}, func() error {
-		versions[row.Sequence] = row.Version
-		return nil
+	batch.Queue(sql("builtin_take"), sequences).Query(func(rows pgx.Rows) error {
+		var row Row
+		_, err := pgx.ForEachRow(rows, []any{&row.Sequence, &row.Version}, func() error {
+			versions[row.Sequence] = row.Version
+			return nil
+		})
+		return err
 	})
-	return versions, err
+	return versions
 }
 
 // Unlocked returns those of the given rows of waggle.outbox that no transaction has locked.

@@ -1,5 +1,8 @@
 -- Due: about $1 due timers and $2 bytes, in equal shares per tenant. If the oldest timers fill the batch, tenants behind them are found
 -- by skipping through the index. The row comparisons keep the planner on that index. Locks nothing.
+--
+-- Each row begins with the time, and with when the next timer outside the batch is due. That is in the past if the batch
+-- has left out a due timer. An empty batch has one row without a timer.
 with recursive oldest as materialized (
   select tenant from waggle.timer where due_at <= now() order by due_at limit $1::int
 ), every_tenant as (
@@ -17,9 +20,15 @@ with recursive oldest as materialized (
     select * from waggle.timer
     where tenant = tenants.tenant and due_at is not null and (tenant, due_at) <= (tenants.tenant, now())
     order by due_at, message_id limit (select greatest($1::int / greatest(count(*), 1), 1) from tenants)) t
+), batch as materialized (
+  select * from (select *, sum(size + 256) over (order by tenant_bytes - size, due_at, message_id) as bytes from shares) sized
+  where bytes <= $2::bigint
+), following as materialized (
+  select coalesce((select due_at from waggle.timer where due_at is not null
+                   order by due_at offset (select count(*) from batch) limit 1), now() + interval '1 hour') as next_at
 )
-select tenant, queue, timer_key, partition, transaction_id, message_id, producer_sub, content, size, zstd, sealed, encrypted,
+select now(), next_at, tenant is not null,
+  tenant, queue, timer_key, partition, transaction_id, message_id, producer_sub, content, size, zstd, sealed, encrypted,
   deliver_at, due_at is null, attempts, last_error, created_at, updated_at
-from (select *, sum(size + 256) over (order by tenant_bytes - size, due_at, message_id) as bytes from shares) sized
-where bytes <= $2::bigint
+from following left join batch on true
 order by due_at, message_id

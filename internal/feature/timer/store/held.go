@@ -1,19 +1,17 @@
 package store
 
-import (
-	"context"
-
-	"github.com/jackc/pgx/v5"
-
-	"waggle/pg"
-)
+import "github.com/jackc/pgx/v5"
 
 // QueueVersion identifies one version of a queue's row.
 type QueueVersion struct {
 	ID, Version int64
 }
 
-// LockQueues returns the current versions of the queues that exist, and keeps them from being deleted.
-func LockQueues(ctx context.Context, tx pg.Tx, ids []int64) ([]QueueVersion, error) {
-	return pg.Collect(ctx, tx, pgx.RowToStructByPos[QueueVersion], sql("lock_queues"), ids)
+// QueueLockQueues adds a statement to a batch that keeps queues from being deleted. Sending it sets current to the
+// versions of those that exist.
+func QueueLockQueues(batch *pgx.Batch, ids []int64, current *[]QueueVersion) {
+	batch.Queue(sql("lock_queues"), ids).Query(func(rows pgx.Rows) (err error) {
+		*current, err = pgx.CollectRows(rows, pgx.RowToStructByPos[QueueVersion])
+		return err
+	})
 }

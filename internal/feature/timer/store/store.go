@@ -46,15 +46,16 @@ type Timer struct {
 	CreatedAt, UpdatedAt    time.Time
 	// OwnOnly limits an upsert or cancel to a stored timer with the same ProducerSub. It is not stored.
 	OwnOnly bool `db:"-"`
-	// stamp is the time from which DeliverAt was computed, or nil if the user named it. It is stored, but not read.
-	stamp *time.Time `db:"-"`
+	// delay, if set, replaces DeliverAt when the timer is stored. It counts from the start of the transaction.
+	delay *time.Duration `db:"-"`
 }
 
-// Schedule sets DeliverAt to the named time or, if that is zero, to the end of a delay that begins now.
-func (t *Timer) Schedule(at time.Time, delay time.Duration, now time.Time) {
-	t.DeliverAt, t.stamp = at, nil
+// Schedule makes the timer due at the named time or, if that is zero, at the end of a delay that begins when it is
+// stored.
+func (t *Timer) Schedule(at time.Time, delay time.Duration) {
+	t.DeliverAt, t.delay = at, nil
 	if at.IsZero() {
-		t.DeliverAt, t.stamp = now.Add(delay), &now
+		t.delay = &delay
 	}
 }
 
@@ -90,18 +91,38 @@ func contents(timers []*Timer) []any {
 		column(timers, func(t *Timer) bool { return t.Sealed }),
 		column(timers, func(t *Timer) bool { return t.Encrypted }),
 		column(timers, func(t *Timer) time.Time { return t.DeliverAt }),
-		column(timers, func(t *Timer) *time.Time { return t.stamp }),
+		column(timers, func(t *Timer) *time.Duration { return t.delay }),
 	)
 }
 
 // QueueInsert adds the storing of timers to a batch, and leaves those out whose keys are taken. inserted gets the
-// message IDs of the others. stamped is pg.BundleTx.Stamped.
+// message IDs of the others, and their DeliverAt is set. stamped says whether the schema has stamps.Step.
 func QueueInsert(batch *pgx.Batch, stamped bool, timers []*Timer, inserted map[uuid.UUID]bool) {
-	batch.Queue(insert.Text(stamped), contents(timers)...).Query(func(rows pgx.Rows) error {
+	if len(timers) > 0 {
+		batch.Queue(insert.Text(stamped), contents(timers)...).Query(scanStored(timers, inserted))
+	}
+}
+
+// scanStored reads the result of insert.sql or upsert.sql into the timers, and notes in isNew which were created.
+func scanStored(timers []*Timer, isNew map[uuid.UUID]bool) func(pgx.Rows) error {
+	byID := make(map[[16]byte]*Timer, len(timers))
+	for _, t := range timers {
+		byID[t.MessageID] = t
+	}
+
+	return func(rows pgx.Rows) error {
 		var id [16]byte
-		_, err := pgx.ForEachRow(rows, []any{&id}, func() error { inserted[id] = true; return nil })
+		var created bool
+		var deliverAt time.Time
+		_, err := pgx.ForEachRow(rows, []any{&id, &created, &deliverAt}, func() error {
+			isNew[id] = created
+			if t := byID[id]; t.delay != nil {
+				t.DeliverAt = deliverAt
+			}
+			return nil
+		})
 		return err
-	})
+	}
 }
 
 // MessageIDs returns for each timer the message ID that is stored under its key, or its own if there is none.
@@ -110,7 +131,7 @@ func MessageIDs(ctx context.Context, tx pg.Tx, timers []*Timer) ([][16]byte, err
 }
 
 // QueueUpsert adds the storing of distinct timers to a batch. created is filled by message ID. It gets no entry
-// for a timer that was not stored because of OwnOnly.
+// for a timer that was not stored because of OwnOnly. The DeliverAt of the others is set.
 func QueueUpsert(batch *pgx.Batch, stamped bool, timers []*Timer, created map[uuid.UUID]bool) {
 	if len(timers) == 0 {
 		return
@@ -123,12 +144,7 @@ func QueueUpsert(batch *pgx.Batch, stamped bool, timers []*Timer, created map[uu
 		}
 	}
 
-	batch.Queue(upsert.Text(stamped), append(contents(timers), ownOnly)...).Query(func(rows pgx.Rows) error {
-		var id [16]byte
-		var isNew bool
-		_, err := pgx.ForEachRow(rows, []any{&id, &isNew}, func() error { created[id] = isNew; return nil })
-		return err
-	})
+	batch.Queue(upsert.Text(stamped), append(contents(timers), ownOnly)...).Query(scanStored(timers, created))
 }
 
 // QueueCancel adds the removal of a timer to a batch. If the timer exists, its transaction ID, message ID and delivery time are filled in.
@@ -202,18 +218,59 @@ func CountTenant(ctx context.Context, db *pg.DB, tenant uuid.UUID) (int64, error
 	return pg.ReadValue[int64](ctx, db, sql("count_tenant"), tenant, MaxFailedTicks)
 }
 
-// Next returns the time until the earliest attempt, and the database's time. Without timers it returns an hour.
-func Next(ctx context.Context, db *pg.DB) (wait time.Duration, now time.Time, err error) {
-	found, err := pg.ReadIndexed(ctx, db, pgx.RowToStructByPos[struct{ Due, Now time.Time }], sql("next"))
-	if len(found) == 0 {
-		return time.Hour, now, err
-	}
-	return found[0].Due.Sub(found[0].Now), found[0].Now, nil
+// Batch is the result of Due.
+type Batch struct {
+	// Timers are in firing order.
+	Timers []*Timer
+	// Now is the database's time.
+	Now time.Time
+	// Wait is the time from Now until another timer is due. It is negative if some did not fit, and an hour if there is
+	// no other.
+	Wait time.Duration
 }
 
-// Due returns a batch of due timers in firing order. Tenants get equal shares.
-func Due(ctx context.Context, db *pg.DB, limit, maxBytes int) ([]*Timer, error) {
-	return pg.ReadIndexed(ctx, db, scanTimer, sql("due"), limit, maxBytes)
+// Due returns a batch of due timers. Tenants get equal shares.
+func Due(ctx context.Context, db *pg.DB, limit, maxBytes int) (Batch, error) {
+	rows, err := pg.ReadIndexed(ctx, db, scanDue, sql("due"), limit, maxBytes)
+	if err != nil {
+		return Batch{}, err
+	}
+
+	batch := Batch{Now: rows[0].Now, Wait: rows[0].Next.Sub(rows[0].Now)}
+	for _, row := range rows {
+		if row.Found {
+			batch.Timers = append(batch.Timers, &row.Timer)
+		}
+	}
+	return batch, nil
+}
+
+// dueRow is a row of due.sql.
+type dueRow struct {
+	Now, Next time.Time
+	// Found is false in the one row of an empty batch, whose other columns are null.
+	Found bool
+	Timer
+}
+
+func scanDue(row pgx.CollectableRow) (*dueRow, error) {
+	const firstOfTimer = 3
+	if row.RawValues()[firstOfTimer] != nil {
+		return pgx.RowToAddrOfStructByPos[dueRow](row)
+	}
+
+	r := &dueRow{}
+	columns := make([]any, len(row.FieldDescriptions())) // nil skips a column
+	copy(columns, []any{&r.Now, &r.Next})
+	return r, row.Scan(columns...)
+}
+
+// QueueTake adds Take to a batch. Sending it sets taken.
+func QueueTake(batch *pgx.Batch, timers []*Timer, taken *[]int) {
+	batch.Queue(sql("take"), identities(timers)...).Query(func(rows pgx.Rows) (err error) {
+		*taken, err = pgx.CollectRows(rows, pgx.RowTo[int])
+		return err
+	})
 }
 
 // Take removes the timers and returns the indexes of those that were unchanged and not locked.

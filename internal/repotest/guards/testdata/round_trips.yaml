@@ -1,0 +1,41 @@
+- name: a heartbeat skips the version gate
+  file: pg/write_batch.go
+  old: "d.knows.System, d.knows.Record)\n"
+  new: "1<<20, d.knows.Record)\n"
+  package: internal/frontend/kafka/group
+  test: TestWritesStopAtTheGate
+
+- name: a destination reads another tenant's filter
+  file: internal/feature/connector/host/store/read_filters.sql
+  old: "q.tenant = i.tenant and "
+  new: ""
+  package: internal/feature/connector/host
+  test: TestDestinationsCheckTheirFiltersInOneStatement
+
+- name: destinations keep the filters of an earlier tick
+  file: internal/feature/connector/host/stored_filters.go
+  old: "s.tick.Equal(tick)"
+  new: "!s.tick.IsZero()"
+  package: internal/feature/connector/host
+  test: TestDestinationsCheckTheirFiltersInOneStatement
+
+- name: each idle fetch reads for itself when the poll is late
+  file: broker/topic_fetch.go
+  old: "wait >= f.b.logPollInterval()"
+  new: "false"
+  package: broker
+  test: TestIdleFetchesShareAPollThatIsLate
+
+- name: a retry misses a timer that fires after its insert
+  file: internal/feature/timer/push_request.go
+  old: "stored.pending, err = s.findPending(ctx, tx, timers, lookups)"
+  new: "stored.pending, _ = s.findPending(ctx, tx, timers, nil); err = finishLookups(tx)"
+  package: internal/feature/timer
+  test: TestARetryFindsATimerThatFiresAfterItsInsert
+
+- name: due timers that did not fit wait for the next poll
+  file: internal/feature/timer/store/due.sql
+  old: "where due_at is not null\n                   order by due_at offset (select count(*) from batch)"
+  new: "where due_at > now() order by due_at"
+  package: internal/feature/timer
+  test: TestRoundTrips/a_batch_that_leaves_timers_out_is_followed_at_once
