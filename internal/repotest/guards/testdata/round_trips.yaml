@@ -39,3 +39,24 @@
   new: "where due_at > now() order by due_at"
   package: internal/feature/timer
   test: TestRoundTrips/a_batch_that_leaves_timers_out_is_followed_at_once
+
+- name: a heartbeat postpones the end of another member's session
+  file: internal/frontend/kafka/group/store/heartbeat.sql
+  old: "min(m.seen_at + m.session_timeout)"
+  new: "clock_timestamp() + min(m.session_timeout)"
+  package: internal/frontend/kafka/group
+  test: TestAHeartbeatTakesOneRoundTrip
+
+- name: a heartbeat postpones the deadline of a sync
+  file: internal/frontend/kafka/group/store/heartbeat.sql
+  old: " and g.deadline is null"
+  new: ""
+  package: internal/frontend/kafka/group
+  test: TestAHeartbeatPostponesNoCheckThatItCannotDecide
+
+- name: a heartbeat postpones the check of another tenant's group
+  file: internal/frontend/kafka/group/store/heartbeat.sql
+  old: "g.tenant = q.tenant and "
+  new: ""
+  package: internal/frontend/kafka/group
+  test: TestAHeartbeatPostponesNoCheckThatItCannotDecide

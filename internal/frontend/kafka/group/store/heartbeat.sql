@@ -1,5 +1,9 @@
 -- Heartbeat: renews the sessions of the members ($1, $2, $3), and returns their groups' state by position. Members that are
 -- unknown, or locked by another transaction, are left out. It never waits, so it needs no lock order.
+--
+-- If a group's check is due, and its only deadlines are sessions of which none has ended, the check is postponed to the
+-- first of them (state.Group.NextCheck). A group that has been written since the snapshot has another check_at, and may
+-- have members that the snapshot lacks.
 with held as materialized (
   select i.n, i.tenant, i.group_name, i.id, m.instance_id, m.pending
   from unnest($1::uuid[], $2::text[], $3::text[]) with ordinality as i (tenant, group_name, id, n)
@@ -12,7 +16,28 @@ with held as materialized (
   update waggle.kafka_member m set seen_at = clock_timestamp()
   from held h
   where m.tenant = h.tenant and m.group_name = h.group_name and m.id = h.id and not h.pending
+), quiet as materialized (
+  select g.tenant, g.name, s.first_end
+  from (select distinct tenant, group_name from held) h
+  cross join lateral (
+    select g.tenant, g.name, g.check_at from waggle.kafka_group g
+    where g.tenant = h.tenant and g.name = h.group_name and g.check_at <= clock_timestamp()
+      and g.phase = 'Stable' and g.deadline is null and g.not_before is null
+    limit 1
+  ) g
+  cross join lateral (
+    select min(m.seen_at + m.session_timeout) as first_end from waggle.kafka_member m
+    where m.tenant = g.tenant and m.group_name = g.name
+  ) s
+  cross join lateral (
+    select from waggle.kafka_group l
+    where l.tenant = g.tenant and l.name = g.name and l.check_at = g.check_at and s.first_end > clock_timestamp()
+    for no key update skip locked
+  ) l
+), postponed as (
+  update waggle.kafka_group g set check_at = q.first_end from quiet q where g.tenant = q.tenant and g.name = q.name
 )
-select h.n - 1, g.phase, g.generation, g.check_at <= clock_timestamp(), h.instance_id, h.pending
+select h.n - 1, g.phase, g.generation, coalesce(q.first_end, g.check_at) <= clock_timestamp(), h.instance_id, h.pending
 from held h
 cross join lateral (select * from waggle.kafka_group g where g.tenant = h.tenant and g.name = h.group_name limit 1) g
+left join quiet q on q.tenant = h.tenant and q.name = h.group_name
