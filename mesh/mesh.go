@@ -162,13 +162,13 @@ func (m *Mesh) libraryConfig(ctx context.Context, library *libraryLog) (*memberl
 	if err != nil {
 		return nil, err
 	}
-	advertised, err := resolveAdvertise(ctx, m.cfg.Advertise, host, sockets.GetAutoBindPort())
+	advertised, err := resolveAdvertise(ctx, m.cfg.Advertise, host, sockets.port())
 	if err != nil {
 		_ = sockets.Shutdown()
 		return nil, err
 	}
 	conf.Transport = sockets
-	conf.BindAddr, conf.BindPort = host, sockets.GetAutoBindPort()
+	conf.BindAddr, conf.BindPort = host, sockets.port()
 	conf.AdvertiseAddr, conf.AdvertisePort = advertised.Addr().String(), int(advertised.Port())
 	return conf, nil
 }

@@ -17,7 +17,7 @@ func TestStoppingEndsConnectionsThatSayNothing(t *testing.T) {
 	transport, err := listen("127.0.0.1", 0, log.New(t.Output(), "", 0))
 	require.NoError(t, err)
 
-	silent, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(transport.GetAutoBindPort())))
+	silent, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(transport.port())))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = silent.Close() })
 
