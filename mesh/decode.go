@@ -3,6 +3,7 @@ package mesh
 import (
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // What can be wrong with a frame. All but these two are plain malformation.
@@ -145,6 +146,7 @@ func (c *cursor) wakes(f *Frame) error {
 			if err != nil {
 				return err
 			}
+			f.Wakes = slices.Grow(f.Wakes, min(partitions, len(c.rest)))
 			for range partitions {
 				if wake.Partition, err = c.text(); err != nil {
 					return err
@@ -157,9 +159,41 @@ func (c *cursor) wakes(f *Frame) error {
 				return err
 			}
 		}
-		if err := c.skip(fields - 4); err != nil {
+		if fields > 4 {
+			if err := c.claimed(f.Wakes[first:]); err != nil {
+				return err
+			}
+		}
+		if err := c.skip(fields - 5); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// claimed reads the claimed groups of an item. Those beyond the limit are left out, and so are woken.
+func (c *cursor) claimed(wakes []Wake) error {
+	if c.null() {
+		return nil
+	}
+	count, err := c.array()
+	if err != nil {
+		return err
+	}
+
+	var groups claimedGroups
+	for range count {
+		id, err := c.uint()
+		if err != nil {
+			return err
+		}
+		if next := len(listed(&groups)); next < len(groups) {
+			groups[next] = int64(id)
+		}
+	}
+
+	for i := range wakes {
+		wakes[i].Claimed = groups
 	}
 	return nil
 }

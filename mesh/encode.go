@@ -101,10 +101,14 @@ func (e *encoder) wakes(wakes []Wake) {
 		}
 		first := &wakes[start]
 		traces := countTraces(wakes[start:end])
-		if traces == 0 {
-			e.array(3)
-		} else {
+		claimed := listed(&first.Claimed)
+		switch {
+		case len(claimed) > 0:
+			e.array(5)
+		case traces > 0:
 			e.array(4)
+		default:
+			e.array(3)
 		}
 		e.tenant(first.Tenant, first.TenantKnown)
 		e.string(first.Queue)
@@ -118,8 +122,21 @@ func (e *encoder) wakes(wakes []Wake) {
 		}
 		if traces > 0 {
 			e.traces(wakes[start:end], traces)
+		} else if len(claimed) > 0 {
+			e.null()
+		}
+		if len(claimed) > 0 {
+			e.claimed(claimed)
 		}
 		start = end
+	}
+}
+
+// claimed writes row IDs, which may be negative, in two's complement.
+func (e *encoder) claimed(groups []int64) {
+	e.array(len(groups))
+	for _, id := range groups {
+		e.uint64(uint64(id))
 	}
 }
 
@@ -153,6 +170,9 @@ func sameItem(wakes []Wake, i int) bool {
 		return false
 	}
 	a, b := &wakes[i-1], &wakes[i]
+	if a.Claimed != b.Claimed {
+		return false
+	}
 	return !a.QueueWide && !b.QueueWide && a.Tenant == b.Tenant && a.TenantKnown == b.TenantKnown && a.Queue == b.Queue
 }
 
@@ -266,6 +286,14 @@ func tenantSize(known bool) int {
 
 // traceSize is the size of a traced push with the longest numbers that there are.
 func traceSize(t *Trace) int { return 1 + 1 + stringSize(t.Traceparent) + 9 + 9 }
+
+// claimedSize includes the null that stands for no traces.
+func claimedSize(groups *claimedGroups) int {
+	if groups[0] == 0 {
+		return 0
+	}
+	return 1 + 1 + 9*len(listed(groups))
+}
 
 func invalidationSize(i *Invalidation) int {
 	return 1 + tenantSize(i.TenantKnown) + stringSize(i.Queue) + 9 + 1 + stringSize(i.Group)

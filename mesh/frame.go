@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/google/uuid"
 )
@@ -61,6 +62,21 @@ type Wake struct {
 	// Trace is a traced push that led to the wake, nil for none. v1 does not carry it, and v2 only if it fits: nothing but
 	// the picture of a trace depends on it.
 	Trace *Trace
+	// Claimed lists the consumer groups for which the sender claims the messages itself, by row ID, followed by zeros. The
+	// receiver need not wake them. The list is dropped in v1, when the wake is merged with another that has a different
+	// one, and when it does not fit.
+	Claimed [8]int64
+}
+
+// claimedGroups is the type of Wake.Claimed.
+type claimedGroups = [8]int64
+
+// listed returns the groups before the first zero.
+func listed(groups *claimedGroups) []int64 {
+	if end := slices.Index(groups[:], 0); end >= 0 {
+		return groups[:end]
+	}
+	return groups[:]
 }
 
 // Trace is a traced push to a partition: whose it was, in the form of W3C Trace Context, and the offsets of its first

@@ -34,6 +34,7 @@ type waiting struct {
 	wide       bool
 	partitions []string
 	traces     []placedTrace // to some of the partitions
+	claimed    claimedGroups // in all of them
 	// invalidations holds at most one item a group, options and deletion in the first.
 	invalidations []Invalidation
 }
@@ -102,6 +103,11 @@ func (p *pending) remove(key queueKey) {
 // addWake reports whether something older was dropped for it.
 func (p *pending) addWake(wake *Wake) (dropped bool) {
 	w, dropped := p.at(p.key(wake.Tenant, wake.TenantKnown, wake.Queue))
+	if !w.woken {
+		w.claimed = wake.Claimed
+	} else if w.claimed != wake.Claimed {
+		w.claimed = claimedGroups{}
+	}
 	w.woken = true
 	switch {
 	case w.wide:
@@ -324,6 +330,9 @@ func (p *pending) fillWakes(f *Frame) bool {
 		wake := Wake{Tenant: key.tenant, TenantKnown: key.known, Queue: key.queue, QueueWide: w.wide}
 		if w.wide {
 			f.Wakes = append(f.Wakes, wake)
+		} else if claimed := claimedSize(&w.claimed); size+claimed <= min(room, p.single()) {
+			wake.Claimed = w.claimed
+			size += claimed
 		}
 		for _, wake.Partition = range w.partitions {
 			wake.Trace = w.traceOf(wake.Partition)
