@@ -20,6 +20,10 @@ const (
 	refusalPause = time.Second
 	// trimInterval is how long a connection must be unneeded before it is closed. Another broker may be waiting for its slot.
 	trimInterval = 4 * time.Second
+	// A pool that serves busyRequests in each interval is trimmed in every busyTrims-th. Its demand varies by chance,
+	// and a request that must open a connection waits for many round trips.
+	busyRequests = 100
+	busyTrims    = 15
 	// outsideTimeout bounds the retries of a connection outside the pools.
 	outsideTimeout = 2 * time.Second
 )
@@ -103,15 +107,29 @@ func (g *Group) SilentSince() time.Time {
 	return time.Unix(0, since)
 }
 
-// trim closes the connections that no request has needed since the last call.
+// trim closes the connections that no request has needed since their pool was last trimmed.
 func (g *Group) trim() {
 	for _, p := range g.pools {
 		stat := p.Stat()
+		busy := stat.AcquireCount()-p.requests >= busyRequests
+		p.requests = stat.AcquireCount()
+		p.untrimmed++
+		if busy && p.untrimmed < busyTrims && !g.nearLimit() {
+			continue
+		}
+
+		p.untrimmed = 0
 		needed := max(p.peak.Swap(stat.AcquiredConns()), p.config.Keep, 1)
 		if surplus := stat.TotalConns() - needed; surplus > 0 {
 			p.closeIdle(int(surplus))
 		}
 	}
+}
+
+// nearLimit reports whether the server has recently refused a connection.
+func (g *Group) nearLimit() bool {
+	last := g.refusal.Load()
+	return last != nil && time.Since(last.at) < busyTrims*trimInterval
 }
 
 // overCap includes connections that are being opened, so concurrent attempts cannot share the last slot.

@@ -61,6 +61,10 @@ type Pool struct {
 	starving atomic.Bool   // that request is taking over a slot
 	owes     atomic.Bool   // another pool needs the slot of the next connection released
 	peak     atomic.Int32  // most connections in use at once since the last trim
+
+	// Only Group.trim uses these: the requests until its last call, and its calls since it trimmed this pool.
+	requests  int64
+	untrimmed int
 }
 
 func newPool(ctx context.Context, group *Group, config PoolConfig) (*Pool, error) {
