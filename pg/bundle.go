@@ -13,6 +13,9 @@ import (
 
 // Bundle is a transaction of its own in two trips: the first locks, appends and reads, then Decide says what to do about
 // it, and the second writes that and commits. An error of Decide rolls everything back, and is what Bundle returns.
+//
+// A bundle without Decide runs only Locks, and commits in the same trip. If the connection breaks, it returns
+// ErrUnknownOutcome at once. Unless it is Relaxed, it waits for the synchronous standbys even if it writes nothing.
 type Bundle struct {
 	Appends []Append
 	// Cursors name distinct cursors.
@@ -27,6 +30,8 @@ type Bundle struct {
 	// Relaxed lets an error of Decide return without waiting for the synchronous standbys. It is for bundles whose
 	// rollback tells no client that its work is done already.
 	Relaxed bool
+	// Borrowed takes a connection of the flush pool. The caller must know that no flush needs it.
+	Borrowed bool
 
 	stamped bool
 }
@@ -91,10 +96,19 @@ func (d *DB) Bundle(ctx context.Context, b *Bundle) error {
 	ctx, cancel := context.WithTimeout(ctx, bundleTimeout)
 	defer cancel()
 	b.stamped = d.stamped()
-	conn, err := d.acquire(ctx, d.bundles, b.History)
+	pool := d.bundles
+	if b.Borrowed {
+		pool = d.flushes
+	}
+	conn, err := d.acquire(ctx, pool, b.History)
 	if err != nil {
 		return err
 	}
+	if b.Decide == nil {
+		defer conn.Release()
+		return b.runInOneTrip(ctx, conn.Conn(), d.knows)
+	}
+
 	on := serverOf(conn.Conn())
 	var gate gated
 	xid, err := b.run(ctx, conn.Conn(), d.knows, &gate)
@@ -155,12 +169,7 @@ func (b *Bundle) run(ctx context.Context, conn *pgx.Conn, knows Knows, gate *gat
 func (b *Bundle) first(ctx context.Context, conn *pgx.Conn, knows Knows, gate *gated, tx *BundleTx) error {
 	batch := &pgx.Batch{}
 	batch.Queue("begin")
-	batch.Queue(statement("flush_gate"), knows.System, knows.Record).QueryRow(gate.scan)
-	if b.Hasty {
-		batch.Queue(statement("haste"))
-	} else {
-		batch.Queue(statement("flush_patience"))
-	}
+	b.queueGate(batch, knows, gate)
 	if len(b.Appends) > 0 {
 		b.queueAppends(batch, tx)
 	}
@@ -174,6 +183,41 @@ func (b *Bundle) first(ctx context.Context, conn *pgx.Conn, knows Knows, gate *g
 	err := conn.SendBatch(ctx, batch).Close()
 	tx.Clock.Server = gate.began
 	return err
+}
+
+func (b *Bundle) queueGate(batch *pgx.Batch, knows Knows, gate *gated) {
+	batch.Queue(statement("flush_gate"), knows.System, knows.Record).QueryRow(gate.scan)
+	if b.Hasty {
+		batch.Queue(statement("haste"))
+	} else {
+		batch.Queue(statement("flush_patience"))
+	}
+}
+
+// runInOneTrip runs a bundle without Decide as one implicit transaction.
+func (b *Bundle) runInOneTrip(ctx context.Context, conn *pgx.Conn, knows Knows) error {
+	var gate gated
+	batch := &pgx.Batch{}
+	b.queueGate(batch, knows, &gate)
+	b.Locks(batch)
+	if !b.Relaxed {
+		batch.Queue(statement("settle"))
+	}
+
+	err := conn.SendBatch(ctx, batch).Close()
+	refused, fromServer := errors.AsType[*pgconn.PgError](err)
+	switch {
+	case err == nil:
+		return nil
+	case floorRaised(err):
+		return ErrFloor
+	case fromServer && !conn.IsClosed():
+		return err
+	case fromServer && gate.xid == 0 && (refused.Code == "57P01" || refused.Message == fenceFailed):
+		return fmt.Errorf("%w: %w", errRolledBack, err) // the session ended before its first result
+	default:
+		return fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
+	}
 }
 
 func (b *Bundle) queueAppends(batch *pgx.Batch, tx *BundleTx) {

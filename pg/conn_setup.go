@@ -86,16 +86,31 @@ func prepareFlush(ctx context.Context, conn *pgx.Conn) error {
 	if err := pgsettings.Add(ctx, conn.PgConn(), flushTimeouts); err != nil {
 		return fmt.Errorf("set flush timeout: %w", err)
 	}
+
+	pipeline := conn.PgConn().StartPipeline(ctx)
+	for _, name := range flushStatements {
+		pipeline.SendPrepare(string(name), statement(name), nil)
+	}
+	if err := pipeline.Sync(); err != nil {
+		return errors.Join(err, pipeline.Close())
+	}
+
 	prepared := make(preparedSet, len(flushStatements))
 	for _, name := range flushStatements {
-		description, err := conn.PgConn().Prepare(ctx, string(name), statement(name), nil)
+		result, err := pipeline.GetResults()
+		description, described := result.(*pgconn.StatementDescription)
+		if err == nil && !described {
+			err = errShort
+		}
 		if err != nil {
+			_ = pipeline.Close() // the connection is discarded
 			return fmt.Errorf("prepare %s: %w", name, err)
 		}
+		description.Name, description.SQL = string(name), statement(name)
 		prepared[name] = description
 	}
 	conn.PgConn().CustomData()[preparedKey] = prepared
-	return nil
+	return pipeline.Close()
 }
 
 // planLikeFlush gives a connection the planner of flushes.

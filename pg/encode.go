@@ -184,3 +184,11 @@ func (r *row) bytes() []byte {
 	}
 	return append(make([]byte, 0, len(v)), v...)
 }
+
+// notNull keeps a nil slice from being sent as null.
+func notNull(value []byte) []byte {
+	if value == nil {
+		return []byte{}
+	}
+	return value
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
@@ -190,6 +191,9 @@ type Flush struct {
 	Relaxed bool
 	// History is that of the database which Known heads and duplicates were learned from.
 	History History
+	// BeforeCommit, if set, is told what becomes of each partition, and may add statements to the trip of the commit.
+	// It is called at most once. Their results count only if Flushed.Extended is set.
+	BeforeCommit func([]Appending, *pgx.Batch)
 
 	// stamped says that the schema has stamps.Step.
 	stamped bool
@@ -202,6 +206,8 @@ type Flushed struct {
 	Ackings    []Acking
 	Claimings  []Claiming
 	Recovered  bool
+	// Extended says that the statements of BeforeCommit were committed, and their results read.
+	Extended bool
 	// Clock was read in the flush; zero when Recovered.
 	Clock Reading
 }
@@ -209,6 +215,7 @@ type Flushed struct {
 var flushStatements = []statementName{
 	"flush_gate", "flush_patience", "flush_lock", "flush_lock_wait", "flush_append", "flush_append_alone", "flush_ack",
 	"flush_claim_recalled", "flush_claim_one", "flush_claim_each", "flush_claim", "flush_relax", "flush_refuse",
+	"flush_append_one",
 }
 
 // ErrFloor says that the database has been finalized for newer builds than this one: nothing was written.
@@ -242,11 +249,11 @@ func (d *DB) Flush(ctx context.Context, f *Flush) (*Flushed, error) {
 		conn.Release()
 		return nil, fmt.Errorf("%w: auto-ack claim waited too long for a connection; the client may have disconnected", errRolledBack)
 	}
-	result, xid, err := f.run(ctx, conn.Conn().PgConn(), d.knows)
+	result, xid, err := f.runExtended(ctx, conn.Conn(), d.knows)
 	if errors.Is(err, errClash) {
 		// The server says which partitions it is in, and writes the others.
 		f.Company = Unsure
-		result, xid, err = f.run(ctx, conn.Conn().PgConn(), d.knows)
+		result, xid, err = f.runExtended(ctx, conn.Conn(), d.knows)
 	}
 	on := serverOf(conn.Conn())
 	conn.Release()
@@ -287,8 +294,13 @@ func (f *Flush) run(ctx context.Context, conn *pgconn.PgConn, knows Knows) (*Flu
 			sent.Add(1)
 		}
 	}
+	if f.BeforeCommit != nil {
+		pipeline.SendQueryParams("begin", nil, nil, nil, nil)
+	}
 	send("flush_gate", int4Param(knows.System), int4Param(knows.Record))
-	pipeline.SendFlushRequest()
+	if f.BeforeCommit == nil {
+		pipeline.SendFlushRequest()
+	}
 	if len(f.Appends) > 0 {
 		f.sendAppends(send)
 	}
@@ -312,13 +324,16 @@ func (f *Flush) run(ctx context.Context, conn *pgconn.PgConn, knows Knows) (*Flu
 	if len(claims.other) > 0 {
 		f.sendClaims(send, claims.other)
 	}
+	if f.BeforeCommit != nil {
+		result, xid, err := f.readOpen(pipeline, claims)
+		return result, xid, errors.Join(err, pipeline.Close())
+	}
 	pipeline.SendFlushRequest()
 	if err := pipeline.Flush(); err != nil {
 		return nil, 0, errors.Join(err, pipeline.Close())
 	}
-	var xid int64
-	result := &Flushed{}
-	if err := read(pipeline, func(r *row) { xid, result.Clock = r.int64(), Reading{r.time(), time.Now()} }); err != nil {
+	result, xid, err := readGate(pipeline)
+	if err != nil {
 		return nil, 0, errors.Join(err, pipeline.Close())
 	}
 	if f.Company == Shared {
@@ -342,6 +357,12 @@ func (f *Flush) run(ctx context.Context, conn *pgconn.PgConn, knows Knows) (*Flu
 		return result, xid, errors.Join(err, pipeline.Close())
 	}
 	return result, xid, pipeline.Close()
+}
+
+func readGate(pipeline *pgconn.Pipeline) (result *Flushed, xid int64, err error) {
+	result = &Flushed{}
+	err = read(pipeline, func(r *row) { xid, result.Clock = r.int64(), Reading{r.time(), time.Now()} })
+	return result, xid, err
 }
 
 // appendPart is a partition of a flush: its segments stand together.
@@ -390,6 +411,12 @@ func (f *Flush) sendAppends(send func(preparedName, ...[]byte)) {
 	}
 	if f.alone(parts) {
 		f.sendAppendsAlone(send, ids)
+		return
+	}
+	if len(f.Appends) == 1 && f.Company == Shared && !f.hasProducers() {
+		a := &f.Appends[0]
+		send("flush_append_one", int8Param(a.Partition), int8Param(a.Queue), int8Param(a.Version),
+			int4Param(int(a.Format)), int8Param(a.Known), int4Param(a.Count), int4Param(a.Size), notNull(a.IDs), notNull(a.Body))
 		return
 	}
 	number, before := f.layout(parts)

@@ -323,6 +323,13 @@ func (d *DB) Conns() (open, idle int64) {
 // FlushConns is how many connections serve flushes.
 func (d *DB) FlushConns() int { return d.config.FlushConns }
 
+// Capped reports whether Config.ConnectionCap keeps the pools from opening all their connections.
+func (d *DB) Capped() bool {
+	uncapped := d.config
+	uncapped.ConnectionCap = 0
+	return d.config.PoolConns() < uncapped.PoolConns()
+}
+
 // BundleConns is how many connections serve bundles.
 func (d *DB) BundleConns() int { return int(d.bundles.Config().MaxConns) }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 )
 
 // WriteBatch is Write in two round trips. The first begins the transaction, checks the version gate and sends the
@@ -68,7 +67,7 @@ func (d *DB) WriteIdempotent(ctx context.Context, queue func(*pgx.Batch)) error 
 }
 
 // rollBackBatch ignores failures, because the pool discards a connection that is still in a transaction.
-func rollBackBatch(ctx context.Context, conn *pgxpool.Conn) {
+func rollBackBatch(ctx context.Context, conn runner) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
 	defer cancel()
 	_, _ = conn.Exec(ctx, "rollback")
