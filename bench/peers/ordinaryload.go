@@ -16,7 +16,7 @@ const (
 	// ordinaryKeys is also the number of jobs that create the queues and partitions before a measurement.
 	ordinaryKeys = 5000
 	// maxSettling is the longest time for which jobs flow before they are measured.
-	maxSettling = 2 * time.Second
+	maxSettling = 5 * time.Second
 )
 
 // ordinaryRun is one measurement of a scenario, on a system that has just been started.
