@@ -1,6 +1,8 @@
 package api
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -19,16 +21,7 @@ func (s *Server) ackAndPop(x *exchange, batch *ackBatch) {
 		return
 	}
 
-	results := s.applyAcks(x, batch.group, batch.items)
-	if x.clientGone() {
-		x.abandonPop(nil)
-		return
-	}
-	if slices.ContainsFunc(results, func(r broker.AckResult) bool { return r.Cause.Reason != "" }) {
-		request.Wait = false // the client must learn of the failure in time to retry the ack within its lease
-	}
-
-	answer, err := s.parts.Broker.Pop(x.r.Context(), request)
+	results, answer, err := s.applyAcksAndPop(x, batch, request)
 	if answer != nil {
 		defer answer.Release()
 	}
@@ -53,6 +46,32 @@ func (s *Server) ackAndPop(x *exchange, batch *ackBatch) {
 	default:
 		x.writePop(&request, answer, encoded.data)
 	}
+}
+
+// AckPopper lets acks and the pop that they carry share a transaction. *broker.Broker implements it.
+type AckPopper interface {
+	// AckAndPop returns valid results whatever becomes of the pop.
+	AckAndPop(ctx context.Context, group string, items []broker.AckItem, request broker.PopRequest,
+	) ([]broker.AckResult, *broker.PopAnswer, error)
+}
+
+func (s *Server) applyAcksAndPop(x *exchange, batch *ackBatch, request broker.PopRequest,
+) ([]broker.AckResult, *broker.PopAnswer, error) {
+	if s.parts.AckPopper != nil && len(batch.items) > 0 {
+		group := groupName(cmp.Or(batch.group, broker.QueueMode))
+		return s.parts.AckPopper.AckAndPop(x.r.Context(), group, batch.items, request)
+	}
+
+	results := s.applyAcks(x, batch.group, batch.items)
+	if x.clientGone() {
+		return results, nil, nil
+	}
+	if slices.ContainsFunc(results, func(r broker.AckResult) bool { return r.Cause.Reason != "" }) {
+		request.Wait = false // the client must learn of the failure in time to retry the ack within its lease
+	}
+
+	answer, err := s.parts.Broker.Pop(x.r.Context(), request)
+	return results, answer, err
 }
 
 // writeAcksAnd responds with the ack results and the JSON text of a pop without messages.

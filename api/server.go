@@ -71,6 +71,8 @@ type Parts struct {
 	// Purger and Versions may be nil: their routes then return 404.
 	Purger   Purger
 	Versions VersionCounter
+	// AckPopper may be nil: a pop that acks carry then follows them in a transaction of its own.
+	AckPopper AckPopper
 	// Settler may be nil: administrative responses then do not wait for synchronous standbys.
 	Settler Settler
 	// Spool is nil for a broker without a spool.

@@ -28,13 +28,20 @@ type ackSet struct {
 	partitionID int64
 	queue       *queue
 	partition   *partition
+	// submit, if not nil, adds the request's pop to the round of its acks.
+	submit func()
 }
 
 // Ack says what became of messages, set by set: sets are independent, and each is one offset commit on its cursor.
 func (b *Broker) Ack(ctx context.Context, tenant uuid.UUID, group string, items []AckItem) []AckResult {
+	return b.ack(ctx, tenant, group, items, nil)
+}
+
+// ack calls submit, unless it is nil, whenever acks have been queued for a round.
+func (b *Broker) ack(ctx context.Context, tenant uuid.UUID, group string, items []AckItem, submit func()) []AckResult {
 	ctx = context.WithoutCancel(ctx)
 	group = storableText(group)
-	results := b.ackInCurrentHistory(ctx, tenant, group, items)
+	results := b.ackInCurrentHistory(ctx, tenant, group, items, submit)
 
 	// Nothing was sent for the items that met a new history of the database.
 	var again []AckItem
@@ -46,7 +53,7 @@ func (b *Broker) Ack(ctx context.Context, tenant uuid.UUID, group string, items 
 		}
 	}
 	if len(again) > 0 {
-		for k, result := range b.ackInCurrentHistory(ctx, tenant, group, again) {
+		for k, result := range b.ackInCurrentHistory(ctx, tenant, group, again, submit) {
 			results[indexes[k]] = result
 		}
 	}
@@ -55,10 +62,15 @@ func (b *Broker) Ack(ctx context.Context, tenant uuid.UUID, group string, items 
 	return results
 }
 
-func (b *Broker) ackInCurrentHistory(ctx context.Context, tenant uuid.UUID, group string, items []AckItem) []AckResult {
+func (b *Broker) ackInCurrentHistory(
+	ctx context.Context, tenant uuid.UUID, group string, items []AckItem, submit func(),
+) []AckResult {
 	results := make([]AckResult, len(items))
 	ctx = pg.InHistory(ctx, b.db.CurrentHistory())
 	sets := b.ownedSets(ctx, tenant, items, results)
+	for _, s := range sets {
+		s.submit = submit
+	}
 	byPartition := b.ackMessageLeases(ctx, group, sets, items, results)
 	if slow := b.ackFromMemory(ctx, group, byPartition, items, results); len(slow) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, dbTimeout)

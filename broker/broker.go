@@ -67,6 +67,9 @@ type Config struct {
 	Tracer trace.Tracer
 	// WakeTraced takes the place of Hints.Wake where a traced push led to the wake. Nil leaves Hints.Wake in place.
 	WakeTraced func(tenant uuid.UUID, queue, partition string, push TracedPush)
+	// WakePushed, if set, takes the place of both after an append. Peers pass its wakes to HandlePushWake. Neither it
+	// nor Hints may then block or call a broker.
+	WakePushed func(PushWake)
 	// QueueDefaults are the options of new queues. It may be nil.
 	QueueDefaults *QueueDefaults
 	// PushesFailFast makes pushes fail as soon as the database is known to be down, so that the caller can spool them.

@@ -20,6 +20,7 @@ type flight struct {
 	parts  []*part
 	acks   []*ackJob
 	claims []*claimJob
+	riders []ridingClaim
 	flush  pg.Flush
 	// solo flights carry one partition that was taken aside, and wait for its lock.
 	solo bool
@@ -53,7 +54,7 @@ func (f *flight) takeAcks(waiting []*ackJob) []*ackJob {
 	return left
 }
 
-// prepare turns groups into segments and asks for claims that can ride along. Partitions whose ids must first be
+// prepare turns groups into segments. Partitions whose ids must first be
 // looked up leave the flight.
 func (f *flight) prepare() {
 	f.flush.History = f.l.b.db.CurrentHistory()
@@ -100,7 +101,6 @@ func (f *flight) prepare() {
 	if len(lookups) > 0 {
 		f.l.b.spawn(func() { f.l.lookUp(lookups) })
 	}
-	f.assemble()
 }
 
 // dropGone leaves out claims that nobody would get the messages of: their set is gone, which a failover does to all, or their call has
@@ -146,12 +146,11 @@ func (f *flight) placeMoved() {
 	})
 }
 
-// assemble writes the statement's rows.
+// assemble writes the statement's rows, and asks for claims that can ride along.
 func (f *flight) assemble() {
-	f.parts = slices.DeleteFunc(f.parts, func(p *part) bool {
-		return f.forgotten(p) || p.queue.options.EncryptionEnabled && !p.seal(f.l)
-	})
+	f.parts = slices.DeleteFunc(f.parts, func(p *part) bool { return f.forgotten(p) || !f.seal(p) })
 	for _, p := range f.parts {
+		p.claimed = nil
 		for i, b := range p.builders {
 			f.flush.Appends = append(f.flush.Appends, pg.Append{
 				Partition: p.partition.id, Queue: p.queue.id, Version: p.queue.version, Format: p.queue.format,
@@ -165,6 +164,9 @@ func (f *flight) assemble() {
 	}
 	if !f.apart {
 		f.claims = append(f.claims, f.l.b.watch.passOn(f.acks)...)
+	}
+	if !f.apart && f.l.b.watch.expectsRiders(f.parts) {
+		f.flush.BeforeCommit = f.queueRiders
 	}
 	durable := len(f.parts) > 0 || len(f.acks) > 0
 	for _, j := range f.acks {
@@ -189,6 +191,17 @@ func (f *flight) assemble() {
 	}
 }
 
+// seal encrypts a part if its queue requires that. It reports false if that has failed the part's pushes.
+func (f *flight) seal(p *part) bool {
+	if !p.queue.options.EncryptionEnabled || p.seal(f.l) {
+		return true
+	}
+	if f.solo {
+		f.l.land(p.partition, nil, nil)
+	}
+	return false
+}
+
 // forgotten puts back a part whose window became worthless after its ids were compared with it: the database would take it for
 // one that is not to be compared at all.
 func (f *flight) forgotten(p *part) bool {
@@ -208,6 +221,7 @@ var errAnswerLost = errors.New("connection lost during commit")
 
 // answer hands out what the database said.
 func (f *flight) answer(result *pg.Flushed) {
+	f.noteClaimed(result.Claimings)
 	f.answerAppends(result.Appendings)
 	if result.Recovered {
 		f.claimsLost()
@@ -236,6 +250,24 @@ func (f *flight) answer(result *pg.Flushed) {
 		n := len(j.claims)
 		f.l.b.watch.claimAnswered(j, result.Claimings[at:at+n])
 		at += n
+	}
+}
+
+// noteClaimed tells the parts for which groups the flush has left nothing.
+func (f *flight) noteClaimed(answers []pg.Claiming) {
+	if len(f.parts) == 0 {
+		return
+	}
+
+	claimed := map[int64][]int64{}
+	for i := range answers {
+		claim, answer := &f.flush.Claims[i], &answers[i]
+		if answer.Outcome == pg.Claimed && answer.Last == answer.Newest {
+			claimed[claim.Partition] = append(claimed[claim.Partition], claim.Group)
+		}
+	}
+	for _, p := range f.parts {
+		p.claimed = append(p.claimed, claimed[p.partition.id]...)
 	}
 }
 

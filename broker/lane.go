@@ -58,6 +58,10 @@ type lane struct {
 	// shared counts down the flushes until others seem to append no more to the same partitions, clashing those until they seem to
 	// append no more of the same ids.
 	shared, clashing atomic.Int32
+	// quickest is about the least time that recent flushes took.
+	quickest atomic.Int64
+	// crowded counts down the flushes until they may overlap again. Only the lane's goroutine uses it.
+	crowded int
 }
 
 func newLane(b *Broker, index, budget int) *lane {
@@ -145,6 +149,7 @@ func (l *lane) claimWide(j *claimJob) {
 	f := newFlight(l)
 	f.claims = []*claimJob{j}
 	f.prepare()
+	f.assemble()
 	l.deliver(f)
 }
 
@@ -279,7 +284,10 @@ func (l *lane) setAside(p *partition) {
 // send prepares, flushes and answers one flight.
 func (l *lane) send(f *flight) {
 	f.prepare()
-	l.deliver(f)
+	if !l.overlap(f) {
+		f.assemble()
+		l.deliver(f)
+	}
 	l.trim()
 }
 
@@ -299,8 +307,10 @@ func (l *lane) deliver(f *flight) {
 	result, err := l.b.db.Flush(context.WithoutCancel(ctx), &f.flush)
 	l.b.spans.flushed(span, err)
 	l.b.metrics.flushed(f, time.Since(started), err)
+	f.endRiders(result, err)
 	if err == nil {
 		l.failing.Store(false)
+		l.noteDuration(time.Since(started))
 		l.b.tick(result.Clock)
 		f.answer(result)
 		return

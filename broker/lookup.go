@@ -25,6 +25,8 @@ const (
 	// catchUpAfter is how long a window may go unused before what others appended meanwhile is read without a lock,
 	// instead of under the lock of the append.
 	catchUpAfter = 10 * time.Second
+	// fewMissed is how many such records are not worth that round trip.
+	fewMissed = 256
 )
 
 type lookupKind uint8
@@ -65,7 +67,7 @@ func (p *part) needs(l *lane) *lookup {
 			g.forgetLooks()
 		}
 		return &lookup{part: p, kind: lookHydrate, epoch: l.epoch.Load()}
-	case time.Since(w.Used) > catchUpAfter:
+	case w.Used.IsZero(), time.Since(w.Used) > catchUpAfter && !l.b.watch.nearHead(p.partition, w.Head):
 		return &lookup{part: p, kind: lookCatchUp, epoch: w.Epoch}
 	}
 	need := &lookup{part: p, kind: lookIDs, below: w.Head}

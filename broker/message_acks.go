@@ -109,7 +109,7 @@ func (b *Broker) ackRound(ctx context.Context, group *delivery.Group, pending []
 	for i := range pending {
 		acks[i] = pending[i].ack
 	}
-	outcomes, err := group.Ack(acks)
+	outcomes, err := group.AckWith(acks, pending[0].set.submit)
 	if err != nil {
 		return nil, err
 	}

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"container/list"
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -36,23 +35,32 @@ type messageSet struct {
 	// news is when messages last may have become available in any partition. stale asks the next dispatch to renew it.
 	news  uint64
 	stale bool
+	// otherNews is the last news that was not an append of this broker.
+	otherNews uint64
+	// unhinted says that the group has open messages, and that no mesh would tell when a peer frees one.
+	unhinted bool
+	// claims counts those in rounds that name no partition.
+	claims       int
+	reservations reservations
 	// lists describes the lists of waiting pops, by partition name. changed names those that may need claims.
 	lists   map[string]listState
 	changed map[string]struct{}
 	// retryAt delays claims after a failed round.
 	retryAt time.Time
 
-	// timer fires at wakeAt, when a lease, a retry delay or a wait for the rate limit ends.
-	timer  *time.Timer
-	wakeAt time.Time
+	// due fires when a lease, a retry delay or a wait for the rate limit ends, and peerDue when one ends that only the
+	// poll has seen.
+	due, peerDue setTimer
 }
 
 // listState describes the pops that wait for one partition, or for any.
 type listState struct {
 	// news is when messages last may have become available for this list.
 	news uint64
-	// emptyAt is when the last claim that found nothing was made.
+	// emptyAt is when the last claim that found nothing, or left nothing, was made.
 	emptyAt uint64
+	// asked is when the last pop arrived that needs a claim of its own.
+	asked uint64
 }
 
 // messageClaim is a claim for a pop with key or message delivery.
@@ -60,6 +68,8 @@ type messageClaim struct {
 	group *delivery.Group
 	claim delivery.Claim
 	seq   uint64
+	// reserved are the partitions that the peers must hear of unless the round takes everything.
+	reserved []*partition
 	// claimed is set when the round has ended.
 	claimed delivery.Claimed
 }
@@ -67,21 +77,39 @@ type messageClaim struct {
 func newMessageSet(mode Delivery) *messageSet {
 	return &messageSet{
 		mode: mode, feed: delivery.NewFeed(), lists: map[string]listState{}, changed: map[string]struct{}{},
+		news: 1, otherNews: 1,
 	}
 }
 
 // stop may be called on nil.
 func (m *messageSet) stop() {
-	if m != nil && m.timer != nil {
-		m.timer.Stop()
+	if m != nil {
+		m.due.stop()
+		m.peerDue.stop()
 	}
 }
 
 // revisit makes the next dispatch look at the call's list. It may be called on nil.
 func (m *messageSet) revisit(c *popCall) {
-	if m != nil {
-		m.changed[c.listName()] = struct{}{}
+	if m == nil {
+		return
 	}
+
+	name := c.listName()
+	m.changed[name] = struct{}{}
+	state := m.lists[name]
+	state.asked = max(state.asked, m.askedAt(c))
+	m.lists[name] = state
+}
+
+// askedAt returns the call's arrival if it needs a claim from after then, and otherwise 0. A long poll takes the place
+// of one that has waited since the last claim: wakes, timers and the poll tell both of anything new. News of single
+// partitions is kept only while a pop waits for them.
+func (m *messageSet) askedAt(c *popCall) uint64 {
+	if c.req.Wait && !c.req.Pinned && !m.unhinted {
+		return 0
+	}
+	return c.seq
 }
 
 // serves reports whether the set exists and has the mode. A set's mode never changes.
@@ -103,14 +131,14 @@ func (c *popCall) listName() string {
 	return anyPartition
 }
 
-// owes reports whether the call needs a claim: none has come back empty since it arrived, or since the last news.
+// owes reports whether the call needs a claim: none has left nothing since the last news, or since askedAt.
 func (m *messageSet) owes(c *popCall) bool {
 	state := m.lists[c.listName()]
 	news := max(m.news, state.news)
 	if c.cutoff != 0 {
 		news = min(news, c.cutoff)
 	}
-	return state.emptyAt < max(news, c.seq)
+	return state.emptyAt < max(news, m.askedAt(c))
 }
 
 // setCutoff lets a concluding call ignore the news that come after its poll. Otherwise a busy group would keep it
@@ -120,7 +148,7 @@ func (w *watch) setCutoff(c *popCall, sets []*readySet) {
 		return
 	}
 	if !w.looked.After(c.arrived) {
-		w.look()
+		w.lookAfter(c.arrived)
 		return
 	}
 	if slices.ContainsFunc(sets, func(s *readySet) bool { return !s.gone && !s.isBuilt() }) {
@@ -139,9 +167,8 @@ func (w *watch) takeNews(s *readySet) {
 	for _, entries := range []*list.List{s.ready, s.suspects} {
 		for entries.Len() > 0 {
 			e := entries.Front().Value.(*readyEntry)
-			e.next = e.newest + 1
+			e.passed(e.newest)
 			e.dirty = false
-			e.tried = time.Now()
 			e.become(idle)
 
 			m.feed.Offer(e.partition.id)
@@ -154,7 +181,7 @@ func (w *watch) takeNews(s *readySet) {
 		return
 	}
 	w.seq++
-	m.news = w.seq
+	m.news, m.otherNews = w.seq, w.seq
 	m.stale = false
 	m.changed[anyPartition] = struct{}{}
 	for name := range s.pinned {
@@ -164,6 +191,12 @@ func (w *watch) takeNews(s *readySet) {
 
 // tell notes that messages may have become available in one partition. It is called with mu held.
 func (w *watch) tell(s *readySet, partition string) {
+	w.tellAppended(s, partition)
+	s.messages.otherNews = w.seq
+}
+
+// tellAppended is tell for messages that this broker has appended.
+func (w *watch) tellAppended(s *readySet, partition string) {
 	m := s.messages
 	w.seq++
 	for _, name := range []string{partition, anyPartition} {
@@ -187,6 +220,8 @@ func (s *readySet) waitingFor(name string) *list.List {
 
 // dispatchMessages is dispatch for key and message delivery.
 func (w *watch) dispatchMessages(s *readySet) []*claimJob {
+	defer w.reviewReservations(s)
+
 	m := s.messages
 	w.takeNews(s)
 	if s.gone || w.full() || time.Now().Before(m.retryAt) || len(m.changed) == 0 {
@@ -217,6 +252,9 @@ func (w *watch) appendMessageJobs(jobs []*claimJob, s *readySet, calls *list.Lis
 
 	// Without news, only the calls that arrived since the last empty claim are owed one.
 	if state := m.lists[first.Value.(*popCall).listName()]; state.emptyAt >= max(m.news, state.news) {
+		if state.emptyAt >= state.asked {
+			return jobs
+		}
 		first = nil
 		for at := calls.Back(); at != nil && at.Value.(*popCall).seq > state.emptyAt; at = at.Prev() {
 			first = at
@@ -261,23 +299,30 @@ func (w *watch) messageJob(s *readySet, c *popCall, pinned *partition) *claimJob
 		claim.Partitions = c.req.Partitions
 	}
 
-	ref := delivery.GroupRef{ID: s.key.group, Queue: s.key.queue, Name: s.name, History: s.history}
-	group := w.b.delivery.Group(ref)
-	return &claimJob{
-		call: c, set: s, queue: s.queue, leased: !c.req.AutoAck,
-		messages: &messageClaim{group: group, claim: claim, seq: w.seq},
+	job := &messageClaim{group: w.b.delivery.Group(s.groupRef()), claim: claim, seq: w.seq}
+	if m := s.messages; !c.req.Pinned {
+		job.claim.OnlyAppended = m.lists[anyPartition].emptyAt >= max(m.otherNews, m.askedAt(c))
+		job.reserved = m.reservations.partitions
+		m.reservations.partitions = nil
+		m.claims++
 	}
+	return &claimJob{call: c, set: s, queue: s.queue, leased: !c.req.AutoAck, messages: job}
 }
 
 // sendMessageClaim is never called with mu held.
 func (w *watch) sendMessageClaim(j *claimJob) {
-	j.messages.group.Claim(&j.messages.claim, func(claimed delivery.Claimed, err error) {
+	j.messages.group.Claim(&j.messages.claim, w.messageClaimDone(j))
+}
+
+// messageClaimDone returns the function that takes the claim's result.
+func (w *watch) messageClaimDone(j *claimJob) func(delivery.Claimed, error) {
+	return func(claimed delivery.Claimed, err error) {
 		j.messages.claimed = claimed
 		unwanted := w.messageClaimEnded(j, err)
 		if unwanted || errors.Is(err, pg.ErrUnknownOutcome) {
 			w.b.giveBackClaims(j, nil)
 		}
-	})
+	}
 }
 
 // messageClaimEnded ends the call or lets it wait on. It reports whether messages were claimed for a call that is gone.
@@ -290,21 +335,27 @@ func (w *watch) messageClaimEnded(j *claimJob, err error) (unwanted bool) {
 	w.mu.Lock()
 	c.claiming = false
 	places := c.places
+	exhausted := false
 	switch {
 	case err != nil:
 		w.messageClaimFailed(j, err)
 	case len(claimed.Messages) > 0:
 		unwanted = c.finished
+		exhausted = claimed.Drained
 		w.finish(c, popOutcome{job: j})
 	case claimed.AtLimit && c.req.sqs != nil && !c.req.Wait:
 		w.finish(c, popOutcome{err: ErrInFlightLimit})
 	case claimed.Incomplete && claimed.Skipping && c.concluding && time.Since(c.arrived) > w.b.scanTime:
 		w.finish(c, popOutcome{})
-	case !claimed.Incomplete:
+	default:
+		exhausted = !claimed.Incomplete
+	}
+	if exhausted {
 		state := s.messages.lists[c.listName()]
 		state.emptyAt = max(state.emptyAt, j.messages.seq)
 		s.messages.lists[c.listName()] = state
 	}
+	w.reservedClaimEnded(j)
 	if c.leaving {
 		w.finish(c, popOutcome{})
 	}
@@ -373,6 +424,7 @@ func (w *watch) roundEnded(event *delivery.Event) {
 	if event.Wake > 0 {
 		w.wakeIn(s, event.Wake)
 	}
+	s.messages.unhinted = !w.b.hasMesh() && event.Group.HasOpen()
 	s.messages.stale = s.messages.stale || event.Available
 	w.serveAndUnlock(s)
 }
@@ -391,51 +443,4 @@ func (w *watch) postpone(s *readySet, partition int64, wait time.Duration) {
 		s.messages.stale = true
 		w.serveAndUnlock(s)
 	})
-}
-
-// wakeIn makes the set's pops try again after the wait, unless they will sooner. It is called with mu held.
-func (w *watch) wakeIn(s *readySet, wait time.Duration) {
-	m := s.messages
-	at := time.Now().Add(wait)
-	if !m.wakeAt.IsZero() && m.wakeAt.Before(at) {
-		return
-	}
-
-	m.stop()
-	m.wakeAt = at
-	m.timer = time.AfterFunc(wait, func() {
-		w.mu.Lock()
-		m.wakeAt = time.Time{}
-		m.stale = true
-		w.serveAndUnlock(s)
-	})
-}
-
-// pollOpenMessages finds the groups with waiting pops that other brokers have changed. It covers lost hints.
-func (w *watch) pollOpenMessages(ctx context.Context) error {
-	var ids []int64
-	var sets map[int64]*readySet
-	w.mu.Lock()
-	for _, s := range w.sets {
-		if s.messages == nil || s.waiters() == 0 {
-			continue
-		}
-		if sets == nil {
-			sets = map[int64]*readySet{}
-		}
-		ids = append(ids, s.key.group)
-		sets[s.key.group] = s
-	}
-	w.mu.Unlock()
-	if len(ids) == 0 {
-		return nil
-	}
-
-	outdated, err := w.b.delivery.Outdated(ctx, ids)
-	for _, id := range outdated {
-		w.mu.Lock()
-		sets[id].messages.stale = true
-		w.serveAndUnlock(sets[id])
-	}
-	return err
 }

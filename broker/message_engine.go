@@ -27,14 +27,15 @@ func newDeliveryEngine(b *Broker) *delivery.Engine {
 }
 
 // runRound shares the connections of bundles. A round that waits for a long-held lock leaves one to the others.
-func (b *Broker) runRound(ctx context.Context, work *pg.Bundle, lockWasHeld bool) error {
+func (b *Broker) runRound(ctx context.Context, work *pg.Bundle, lockWasHeld bool) (err error) {
 	work.Hasty = !lockWasHeld
-	slots := []chan struct{}{b.bundling}
+	run := func() error { return b.db.Bundle(ctx, work) }
 	if lockWasHeld {
-		slots = []chan struct{}{b.joint, b.bundling}
+		err = inTurns(ctx, run, b.joint, b.bundling)
+	} else {
+		err = b.onAnyConn(ctx, work, run)
 	}
 
-	err := inTurns(ctx, func() error { return b.db.Bundle(ctx, work) }, slots...)
 	if errors.Is(err, pg.ErrFloor) && b.config.FloorRaised != nil {
 		b.config.FloorRaised()
 	}

@@ -182,6 +182,10 @@ func (w *watch) serve(ctx context.Context, c *popCall, sets []*readySet, deadlin
 	}
 	w.mu.Unlock()
 	w.send(jobs)
+	select {
+	case c.req.parked <- struct{}{}:
+	default:
+	}
 	patience := c.arrived.Add(dbTimeout)
 	if c.req.Wait {
 		w.wake() // the first re-check comes soon
@@ -282,7 +286,7 @@ func (w *watch) lastTry(c *popCall, sets []*readySet) (next <-chan struct{}, ove
 	case c.claiming:
 		return c.settled, false
 	case !w.looked.After(c.arrived):
-		return w.look(), false
+		return w.lookAfter(c.arrived), false
 	}
 	for _, s := range sets {
 		if !s.gone && !s.isBuilt() {

@@ -32,6 +32,8 @@ type part struct {
 	// keptSealed makes a bundle encrypt the part although its queue does not require that.
 	keptSealed bool
 	producers  partProducers
+	// claimed are the groups that have claimed the partition up to its end in the same flush.
+	claimed []int64
 
 	// known is the head up to which the ids were compared, -1 without a comparison. epoch is that of the window, for a bundle: it
 	// stands outside the lane.
@@ -197,13 +199,10 @@ func (p *part) publish(b *Broker, a *pg.Appending, history pg.History) {
 	for _, r := range p.tied {
 		r.duplicate(r.leader.result.MessageID)
 	}
-	traced := b.spans.stored(p, a.Base)
-	b.watch.written(p.queue, p.partition, base-1)
-	if traced != nil && b.config.WakeTraced != nil {
-		b.config.WakeTraced(p.queue.tenant, p.queue.name, p.partition.name, *traced)
-		return
-	}
-	b.hints.Wake(p.queue.tenant, p.queue.name, p.partition.name)
+	wake := PushWake{Tenant: p.queue.tenant, Queue: p.queue.name, Partition: p.partition.name}
+	wake.Trace = b.spans.stored(p, a.Base)
+	wake.Claimed = b.watch.written(p.queue, p.partition, a.Base, base-1, p.claimed...)
+	b.sendPushWake(wake)
 }
 
 // done answers the part's duplicates, and with them its groups.

@@ -231,6 +231,13 @@ func (e *readyEntry) mark(newest int64) {
 	}
 }
 
+// passed notes that the entry need not offer the messages up to newest.
+func (e *readyEntry) passed(newest int64) {
+	e.newest = max(e.newest, newest)
+	e.next = max(e.next, newest+1)
+	e.tried = time.Now()
+}
+
 // released notes that a lease has ended with everything up to committed done; signalled says that what comes after is to be given again.
 func (e *readyEntry) released(committed int64, signalled bool) {
 	e.next = committed + 1

@@ -1,12 +1,14 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/delivery/store"
 	"waggle/pg"
 )
 
@@ -32,6 +34,8 @@ const (
 	forgetSets = time.Minute
 	// seenAtOnce is how many written partitions are marked before others get their turn.
 	seenAtOnce = 10_000
+	// maxCursorsPolled bounds the cursors that are read for those partitions. Claims find out about the others.
+	maxCursorsPolled = 4096
 	// safePointEvery bounds how far back a look must reach, and how often the server is asked how far it may.
 	safePointEvery = 3 * time.Second
 	// clockTolerance is what the server's clock may be corrected by without being called set back.
@@ -72,6 +76,14 @@ func (w *watch) look() <-chan struct{} {
 	}
 	w.wake()
 	return w.pending.done
+}
+
+// lookAfter is look for a call that is content with one that is under way, if that began after the given time.
+func (w *watch) lookAfter(at time.Time) <-chan struct{} {
+	if w.running != nil && w.began.After(at) {
+		return w.running.done
+	}
+	return w.look()
 }
 
 // lookSoon asks for a look without waiting for it; called with mu held. Without anybody parked none is needed: every
@@ -132,7 +144,8 @@ func (w *watch) untilDue() time.Duration {
 func (w *watch) recheck(safe *safeRead) {
 	w.mu.Lock()
 	began := time.Now()
-	waiting := w.pending
+	waiting := cmp.Or(w.pending, &look{done: make(chan struct{})})
+	w.running = waiting
 	w.pending, w.soon, w.began = nil, false, began
 	w.mu.Unlock()
 	ctx, cancel := context.WithTimeout(w.b.ctx, lookTimeout)
@@ -148,15 +161,14 @@ func (w *watch) recheck(safe *safeRead) {
 		err = w.discoverAgain(ctx)
 	}
 	w.looksEnded(began, err)
-	if waiting != nil {
-		close(waiting.done)
-	}
+	close(waiting.done)
 	w.b.metrics.rechecks.Inc()
 }
 
 func (w *watch) looksEnded(began time.Time, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.running = nil
 	failed := w.failing
 	w.failing = err != nil
 	switch {
@@ -276,13 +288,50 @@ func (w *watch) mark(ctx context.Context, written []pg.Written) error {
 	if err != nil {
 		return err
 	}
+
+	var unsure []*readyEntry
+	var groups []int64
+	var places []store.Place
+	w.mu.Lock()
+	for _, p := range written {
+		at := partitions[p.Partition]
+		if at == nil {
+			continue
+		}
+		for _, s := range w.setsOf(at.history, p.Queue) {
+			e := s.entry(at)
+			if e.state != idle || p.Newest <= max(e.newest, e.next-1) || len(unsure) == maxCursorsPolled {
+				e.mark(p.Newest)
+				continue
+			}
+			unsure = append(unsure, e)
+			groups = append(groups, s.key.group)
+			places = append(places, store.Place{Partition: p.Partition, Offset: p.Newest})
+		}
+	}
+	w.mu.Unlock()
+
+	return w.markUnread(ctx, unsure, groups, places)
+}
+
+// markUnread marks the entries whose groups have not reached the places. Most have, through other brokers.
+func (w *watch) markUnread(ctx context.Context, entries []*readyEntry, groups []int64, places []store.Place) error {
+	if len(entries) == 0 {
+		return nil
+	}
+	read, err := store.HaveRead(ctx, w.b.db, groups, places)
+	if err != nil {
+		return err
+	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, p := range written {
-		if at := partitions[p.Partition]; at != nil {
-			for _, s := range w.setsOf(at.history, p.Queue) {
-				s.entry(at).mark(p.Newest)
-			}
+	for i, e := range entries {
+		newest := places[i].Offset
+		if read[i] && e.state == idle && newest > e.newest {
+			e.passed(newest)
+		} else {
+			e.mark(newest)
 		}
 	}
 	return nil

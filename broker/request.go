@@ -112,6 +112,8 @@ type PopRequest struct {
 
 	// sqs is set by ReceiveSQS.
 	sqs *SQSReceive
+	// parked is set by AckAndPop. It receives a value once the pop has submitted its first claims.
+	parked chan struct{}
 
 	// expecting is the beginning of the pop that looked for queues first, nil before it has.
 	expecting *popCall

@@ -226,7 +226,7 @@ func (f *topicFetch) release() {
 }
 
 func (b *Broker) logPollInterval() time.Duration {
-	if _, alone := b.hints.(noHints); alone {
+	if !b.hasMesh() {
 		return logPollWithoutHints
 	}
 	return logPollWithHints

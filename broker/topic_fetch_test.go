@@ -25,7 +25,7 @@ func TestAppendsAndWakesReachWaitingFetchesWithoutAPoll(t *testing.T) {
 	key := queueKey{DefaultTenant, "q"}
 	subscription := b.logWatch.Subscribe([]pg.LogName{{Tenant: key.tenant, Queue: key.name, Partition: "0"}})
 
-	b.watch.written(&queue{queueKey: key}, &partition{name: "0"}, 0)
+	b.watch.written(&queue{queueKey: key}, &partition{name: "0"}, 0, 0)
 	require.Len(t, subscription.Changed(), 1)
 	subscription.Observe()
 

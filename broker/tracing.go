@@ -243,13 +243,17 @@ func (s *spans) delivered(pop trace.Span, outcome popOutcome, answer *PopAnswer)
 
 // HandleTracedWake is HandleWake for a wake that a traced push led to. The span says when the wake came.
 func (b *Broker) HandleTracedWake(tenant uuid.UUID, queue, partition string, push TracedPush) {
-	if b.spans != nil {
-		b.spans.remember(tracedPlace{tenant, queue, partition}, push)
-		_, span := b.spans.tracer.Start(trace.ContextWithRemoteSpanContext(b.ctx, push.spanContext()), "wake",
-			trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(partitionAttributes(queue, partition)...))
-		defer span.End()
-	}
-	b.HandleWake(&tenant, queue, partition)
+	b.HandlePushWake(PushWake{Tenant: tenant, Queue: queue, Partition: partition, Trace: &push})
+}
+
+// woken starts the span of a traced wake.
+func (s *spans) woken(ctx context.Context, wake PushWake) trace.Span {
+	s.remember(tracedPlace{wake.Tenant, wake.Queue, wake.Partition}, *wake.Trace)
+
+	ctx = trace.ContextWithRemoteSpanContext(ctx, wake.Trace.spanContext())
+	attributes := trace.WithAttributes(partitionAttributes(wake.Queue, wake.Partition)...)
+	_, span := s.tracer.Start(ctx, "wake", trace.WithSpanKind(trace.SpanKindConsumer), attributes)
+	return span
 }
 
 // partitionAttributes name a partition as the semantic conventions for messaging do.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/delivery"
 	"waggle/pg"
 )
 
@@ -43,6 +44,7 @@ type watch struct {
 	answering int64
 
 	pending *look
+	running *look
 	soon    bool      // somebody would like a look
 	looked  time.Time // when the last look at the database began that succeeded
 	began   time.Time // when the last look began
@@ -256,14 +258,22 @@ func (w *watch) queueGone(id int64) {
 	}
 }
 
-// written notes an append of this broker.
-func (w *watch) written(q *queue, p *partition, newest int64) {
+// written notes an append of this broker. To the groups that have claimed it already, it adds those for which it
+// reserves the partition.
+func (w *watch) written(q *queue, p *partition, first, newest int64, claimed ...int64) []int64 {
 	w.b.tidings.tell(q.name)
 	w.b.logWatch.Hint(&q.tenant, q.name, p.name)
 	w.mu.Lock()
 	var jobs []*claimJob
 	for _, s := range w.setsOf(q.history, q.id) {
-		s.entry(p).mark(newest)
+		switch {
+		case s.messages == nil:
+			s.entry(p).mark(newest)
+		case slices.Contains(claimed, s.key.group):
+			s.entry(p).passed(newest)
+		case w.appended(s, p, delivery.Span{First: first, End: newest + 1}):
+			claimed = append(claimed, s.key.group)
+		}
 		jobs = append(jobs, w.dispatch(s)...)
 	}
 	if !w.missing.isEmpty() {
@@ -275,13 +285,17 @@ func (w *watch) written(q *queue, p *partition, newest int64) {
 	}
 	w.mu.Unlock()
 	w.send(jobs)
+	return claimed
 }
 
-// touched notes a hint: the partition may have something, for every group of its queue.
-func (w *watch) touched(p *partition) {
+// touched notes a hint: the partition may have something, for every group of its queue but the given ones.
+func (w *watch) touched(p *partition, except ...int64) {
 	w.mu.Lock()
 	var jobs []*claimJob
 	for _, s := range w.setsOf(p.history, p.queue) {
+		if slices.Contains(except, s.key.group) {
+			continue
+		}
 		s.entry(p).mark(-1)
 		jobs = append(jobs, w.dispatch(s)...)
 	}
@@ -319,6 +333,19 @@ func (w *watch) suspectOne(s *readySet, p *partition) {
 	if e := s.entry(p); !s.gone && (e.state == idle || e.state == leased) {
 		e.become(suspect)
 	}
+}
+
+// nearHead reports whether recent polls have shown that the partition ends at or shortly after the offset.
+func (w *watch) nearHead(p *partition, head int64) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	sets := w.setsOf(p.history, p.queue)
+	if len(sets) == 0 || time.Since(w.looked) > catchUpAfter {
+		return false
+	}
+	e := sets[0].entries[p.id]
+	return e != nil && e.newest >= max(head-1, 0) && e.newest < head+fewMissed
 }
 
 // parkedCount is the number of calls that wait.

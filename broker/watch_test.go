@@ -41,7 +41,7 @@ func TestWhatHappensDuringAClaimIsNotForgotten(t *testing.T) {
 		"leased, but released since":      {func() { w.released(q, p, 1000, 0, 3, false) }, pg.Claiming{Outcome: pg.Leased, Remaining: time.Minute, Newest: 5}, suspect},
 		"leased, but a hint came":         {func() { w.touched(p) }, pg.Claiming{Outcome: pg.Leased, Remaining: time.Minute, Newest: 5}, suspect},
 		"empty":                           {func() {}, pg.Claiming{Outcome: pg.Empty, Newest: 5}, idle},
-		"empty, but written since":        {func() { w.written(q, p, 6) }, pg.Claiming{Outcome: pg.Empty, Newest: 5}, ready},
+		"empty, but written since":        {func() { w.written(q, p, 6, 6) }, pg.Claiming{Outcome: pg.Empty, Newest: 5}, ready},
 		"empty, but a hint came":          {func() { w.touched(p) }, pg.Claiming{Outcome: pg.Empty, Newest: 5}, ready},
 		"not visible yet":                 {func() {}, pg.Claiming{Outcome: pg.NotVisible, Remaining: time.Minute, Newest: 5}, delayed},
 		"locked by a neighbour":           {func() {}, pg.Claiming{Outcome: pg.Locked, Newest: -1}, ready},
@@ -65,7 +65,7 @@ func TestAPopGivesUpWhatIsNotThere(t *testing.T) {
 	tb.push(b, "q", "p", 0, 1)
 	tb.ackAll(b, "", tb.pop(b, request("q")))
 	q := b.catalog.cached(queueKey{DefaultTenant, "q"})
-	b.watch.written(q, b.catalog.cachedPartition(partitionKey{q.id, "p"}), 1000)
+	b.watch.written(q, b.catalog.cachedPartition(partitionKey{q.id, "p"}), 1000, 1000)
 	require.Nil(t, tb.pop(b, request("q")), "it would claim the partition again and again")
 	tb.push(b, "q", "p", 1, 2)
 	require.Equal(t, numbers(1, 2), payloads(tb.pop(b, request("q"))))
@@ -98,7 +98,7 @@ func TestALateReleaseHidesNothing(t *testing.T) {
 	w.mu.Lock()
 	s := w.add(q, "g", pg.Group{ID: 1000})
 	w.mu.Unlock()
-	w.written(q, p, 9)
+	w.written(q, p, 9, 9)
 	claim := func(last int64) (generation int64) {
 		w.mu.Lock()
 		j := w.job(s, newPopCall(PopRequest{AutoAck: true}, time.Now()), []*readyEntry{s.entry(p)}, nil)

@@ -237,6 +237,13 @@ func (h *hints) Wake(tenant uuid.UUID, queue, partition string) {
 	h.mesh.SendWake(mesh.Wake{Tenant: tenant, TenantKnown: true, Queue: queue, Partition: partition})
 }
 
+func (h *hints) wakePushed(push broker.PushWake) {
+	wake := mesh.Wake{Tenant: push.Tenant, TenantKnown: true, Queue: push.Queue, Partition: push.Partition}
+	wake.Trace = meshTrace(push.Trace)
+	copy(wake.Claimed[:], push.Claimed)
+	h.mesh.SendWake(wake)
+}
+
 // Invalidate implements broker.Hints.
 func (h *hints) Invalidate(tenant uuid.UUID, queue string, version int64) {
 	h.mesh.SendInvalidation(mesh.Invalidation{
@@ -261,7 +268,11 @@ func (h *meshHandler) Wake(items []mesh.Wake) {
 		return
 	}
 	for i := range items {
-		if items[i].Trace != nil && (*Node)(h).handleTracedWake(&items[i]) {
+		if item := &items[i]; item.TenantKnown && !item.QueueWide {
+			b.HandlePushWake(broker.PushWake{
+				Tenant: item.Tenant, Queue: item.Queue, Partition: item.Partition,
+				Trace: tracedPush(item.Trace), Claimed: item.Claimed[:],
+			})
 			continue
 		}
 		partition := items[i].Partition

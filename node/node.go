@@ -312,7 +312,7 @@ func (n *Node) startBroker(ctx context.Context) error {
 	}
 	if n.mesh != nil {
 		config.Hints, config.Interested = &hints{n.mesh}, n.mesh.Interested
-		config.WakeTraced = n.wakeTraced
+		config.WakePushed = (&hints{n.mesh}).wakePushed
 	}
 	if config.QueueDefaults, err = broker.ParseQueueDefaults(n.config.DefaultQueueOptions); err != nil {
 		return err

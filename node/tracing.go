@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
-	"github.com/google/uuid"
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
@@ -154,31 +153,30 @@ func (e *spanExporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnl
 	return nil
 }
 
-// wakeTraced tells the other brokers of a push, and whose trace it belongs to.
-func (n *Node) wakeTraced(tenant uuid.UUID, queue, partition string, push broker.TracedPush) {
+// meshTrace returns the form in which a wake carries a traced push, or nil for none.
+func meshTrace(push *broker.TracedPush) *mesh.Trace {
+	if push == nil {
+		return nil
+	}
+
 	carrier := propagation.MapCarrier{}
 	context := trace.ContextWithSpanContext(context.Background(), trace.NewSpanContext(trace.SpanContextConfig{
 		TraceID: push.TraceID, SpanID: push.SpanID, TraceFlags: trace.FlagsSampled,
 	}))
 	propagation.TraceContext{}.Inject(context, carrier)
-	n.mesh.SendWake(mesh.Wake{
-		Tenant: tenant, TenantKnown: true, Queue: queue, Partition: partition,
-		Trace: &mesh.Trace{Traceparent: carrier.Get("traceparent"), First: push.First, Last: push.Last},
-	})
+	return &mesh.Trace{Traceparent: carrier.Get("traceparent"), First: push.First, Last: push.Last}
 }
 
-// handleTracedWake hands a wake over with the trace that it came with; false leaves it to the usual way.
-func (n *Node) handleTracedWake(wake *mesh.Wake) bool {
-	if n.tracer == nil || !wake.TenantKnown || wake.QueueWide {
-		return false
+// tracedPush reverses meshTrace. It returns nil for a trace that is not sampled.
+func tracedPush(carried *mesh.Trace) *broker.TracedPush {
+	if carried == nil {
+		return nil
 	}
-	carrier := propagation.MapCarrier{"traceparent": wake.Trace.Traceparent}
+
+	carrier := propagation.MapCarrier{"traceparent": carried.Traceparent}
 	from := trace.SpanContextFromContext(propagation.TraceContext{}.Extract(context.Background(), carrier))
 	if !from.IsSampled() {
-		return false
+		return nil
 	}
-	n.broker.HandleTracedWake(wake.Tenant, wake.Queue, wake.Partition, broker.TracedPush{
-		TraceID: from.TraceID(), SpanID: from.SpanID(), First: wake.Trace.First, Last: wake.Trace.Last,
-	})
-	return true
+	return &broker.TracedPush{TraceID: from.TraceID(), SpanID: from.SpanID(), First: carried.First, Last: carried.Last}
 }

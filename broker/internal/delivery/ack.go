@@ -97,6 +97,9 @@ func (r *rules) ack(acks []Ack) ([]Acked, error) {
 	results := make([]Acked, len(acks))
 	targets := make([]*message, len(acks))
 	r.findByID(acks, targets, results)
+	if err := r.expectNotOpen(acks); err != nil {
+		return nil, err
+	}
 
 	var negative []int
 	for i := range acks {
@@ -189,7 +192,7 @@ func (r *rules) eachIn(lease uuid.UUID, partitionID int64, visit func(*message))
 
 // resolve sets the target of an ack that may be applied, and the outcome of any other.
 func (r *rules) resolve(ack *Ack, acksInRequest int, target **message, result *Acked) error {
-	if _, live := r.leases[ack.Lease]; ack.Lease != uuid.Nil && !live {
+	if r.hasEnded(ack.Lease) {
 		result.Outcome = StaleLease
 	}
 	if result.Outcome != Applied {
@@ -206,17 +209,38 @@ func (r *rules) resolve(ack *Ack, acksInRequest int, target **message, result *A
 		*target = r.find(ack.Partition, ack.Offset)
 	}
 
-	m := *target
-	switch {
-	case m == nil, ack.TransactionID != "" && m.id != hashID(ack.TransactionID):
-		result.Outcome = NotFound
-	case !ack.allows(m):
-		result.Outcome = StaleLease
-	case ack.OnlyWaiting && m.leased:
-		result.Outcome = StillLeased
-	}
+	result.Outcome = ack.outcomeFor(*target)
 	return nil
 }
+
+// outcomeFor checks the ack against its open message, which is nil if there is none.
+func (a *Ack) outcomeFor(m *message) Outcome {
+	switch {
+	case m == nil, a.TransactionID != "" && m.id != hashID(a.TransactionID):
+		return NotFound
+	case !a.allows(m):
+		return StaleLease
+	case a.OnlyWaiting && m.leased:
+		return StillLeased
+	default:
+		return Applied
+	}
+}
+
+// expectNotOpen announces the partitions that resolveNotOpen will need.
+func (r *rules) expectNotOpen(acks []Ack) error {
+	var wanted []want
+	for i := range acks {
+		ack := &acks[i]
+		if ack.Offset >= 0 && r.find(ack.Partition, ack.Offset) == nil && !r.hasEnded(ack.Lease) {
+			wanted = append(wanted, want{partition: ack.Partition})
+		}
+	}
+	return r.log.expectPartitions(wanted)
+}
+
+// hasEnded reports whether a lease is named and holds nothing.
+func (r *rules) hasEnded(lease uuid.UUID) bool { return lease != uuid.Nil && r.leases[lease] == nil }
 
 // resolveNotOpen handles an offset that is settled or unread. An unread message can be completed without a lease: it
 // is opened, together with those before it.
@@ -289,6 +313,16 @@ func (r *rules) rejectAll(acks []Ack, negative []int, targets []*message, result
 		)
 	})
 
+	var letters []*message
+	for _, i := range negative {
+		if acks[i].Verdict == DeadLetter || r.exhausts(&acks[i], targets[i]) && r.policy.KeepsLetters {
+			letters = append(letters, targets[i])
+		}
+	}
+	if err := r.log.expectMessages(letters); err != nil {
+		return err
+	}
+
 	returned := map[*message]struct{}{}
 	for _, i := range negative {
 		m := targets[i]
@@ -339,10 +373,15 @@ func (m *message) laterInLease() []*message {
 	return later
 }
 
+// exhausts reports whether the ack is a failure that is not retried.
+func (r *rules) exhausts(ack *Ack, m *message) bool {
+	return ack.Verdict == Failed && int(m.failures) >= r.policy.RetryLimit
+}
+
 // reject applies one negative ack.
 func (r *rules) reject(m *message, ack *Ack, result *Acked) error {
 	r.freed = true
-	exhausted := ack.Verdict == Failed && int(m.failures) >= r.policy.RetryLimit
+	exhausted := r.exhausts(ack, m)
 	switch {
 	case ack.Verdict == NotStarted && m.leased:
 		r.giveBack(m)

@@ -55,6 +55,16 @@ type Claim struct {
 	MaxAttempts int
 	// Abandoned, if not nil, is set once the consumer has left. The claim then takes nothing.
 	Abandoned *atomic.Bool
+	// OnlyAppended says that since a claim last found nothing more, the caller has heard of nothing but its own
+	// appends. The claim may then be served without looking for other messages.
+	OnlyAppended bool
+}
+
+func (c *Claim) leaseTime(policy *Policy) time.Duration {
+	if c.LeaseTime > 0 {
+		return c.LeaseTime
+	}
+	return policy.LeaseTime
 }
 
 func (c *Claim) abandoned() bool { return c.Abandoned != nil && c.Abandoned.Load() }
@@ -78,6 +88,8 @@ type Claimed struct {
 	AtLimit bool
 	// Incomplete says that the search stopped early, so an empty result proves nothing.
 	Incomplete bool
+	// Drained says that the round has left nothing in the feed, and no open message that can be delivered.
+	Drained bool
 	// Skipping says that the round has moved past filtered or removed messages.
 	Skipping bool
 	// Unreadable is set if a partition was skipped because it cannot be decoded.
@@ -143,6 +155,11 @@ func (r *rules) atLimit() bool {
 	return r.leased >= MaxOpen || r.maxInFlight > 0 && r.leased >= r.maxInFlight
 }
 
+// reachesLimit reports whether, with some more leased messages, one would have to be settled before another is read.
+func (r *rules) reachesLimit(more int) bool {
+	return r.open+more >= MaxReadAhead || r.maxInFlight > 0 && r.leased+more >= r.maxInFlight
+}
+
 func (c *claimer) finish() {
 	c.result.At = c.now
 	c.result.AtLimit = len(c.taken) == 0 && c.atLimit()
@@ -189,10 +206,7 @@ func (c *claimer) fits(record *Record) bool {
 
 // leasedStatus returns the status of a message once this claim holds it.
 func (c *claimer) leasedStatus(next status) status {
-	leaseTime := c.claim.LeaseTime
-	if leaseTime <= 0 {
-		leaseTime = c.policy.LeaseTime
-	}
+	leaseTime := c.claim.leaseTime(c.policy)
 	if c.claim.MaxAttempts > 0 && int(next.attempts) >= c.claim.MaxAttempts {
 		leaseTime = overdueLease
 	}
@@ -264,7 +278,7 @@ func (c *claimer) takeReady(class class) error {
 		if c.done() {
 			return nil
 		}
-		if err := c.log.expectPartitions(batch); err != nil {
+		if err := c.expectReady(batch, class); err != nil {
 			return err
 		}
 
@@ -278,6 +292,28 @@ func (c *claimer) takeReady(class class) error {
 		}
 	}
 	return nil
+}
+
+// expectReady announces the partitions, and the messages that the claim is likely to take from them.
+func (c *claimer) expectReady(batch []want, class class) error {
+	if err := c.log.expectPartitions(batch); err != nil {
+		return err
+	}
+	if c.claim.Partitions > 0 {
+		batch = batch[:min(len(batch), c.claim.Partitions-len(c.from))]
+	}
+
+	var messages []*message
+	for _, w := range batch {
+		for _, first := range c.partitions[w.partition].ready[class].items {
+			if len(messages) >= c.room {
+				break
+			}
+			messages = append(messages, first)
+			messages = append(messages, c.followers(first)...)
+		}
+	}
+	return c.log.expectMessages(messages)
 }
 
 // readyBatches lists the partitions to visit for a class, in batches that share a query.
@@ -331,7 +367,7 @@ func (c *claimer) takeReadyIn(partitionID int64, class class) error {
 
 // takeKey leases a deliverable message and the messages of its key that may go with it.
 func (c *claimer) takeKey(m *message) error {
-	if err := c.expectKey(m); err != nil {
+	if err := c.log.expectMessages(c.followers(m)); err != nil {
 		return err
 	}
 
@@ -365,8 +401,8 @@ func (c *claimer) takeKey(m *message) error {
 	}
 }
 
-// expectKey announces the messages that may go with the first of a key, so that they share a query.
-func (c *claimer) expectKey(first *message) error {
+// followers returns the messages that may go with the first of a key.
+func (c *claimer) followers(first *message) []*message {
 	if first.chain == nil {
 		return nil
 	}
@@ -376,7 +412,7 @@ func (c *claimer) expectKey(first *message) error {
 	for next := first.inChain.Next(); next != nil && len(later) < limit; next = next.Next() {
 		later = append(later, messageOf(next))
 	}
-	return c.log.expectMessages(later)
+	return later
 }
 
 // extendsKey reports whether the message after last in its key may join the lease, which holds the given number of

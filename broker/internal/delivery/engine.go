@@ -85,8 +85,9 @@ type GroupRef struct {
 type Group struct {
 	GroupRef
 	engine *Engine
-	// version and open mirror head.Version and state.open for readers that must not wait for a commit.
-	version, open atomic.Int64
+	view   atomic.Pointer[view]
+	// ackPace is that of direct rounds without a claim.
+	claimPace, ackPace directPace
 
 	// usedAt is guarded by Engine.mu.
 	usedAt time.Time
@@ -100,6 +101,8 @@ type Group struct {
 	state      *state
 	head       store.Head
 	generation int64
+	// settings is the group's row as the last ordinary round read it.
+	settings store.Locked
 	// filter is that of this generation. filterErr is set instead if this build cannot compile it.
 	filter    *filter.Filter
 	filterErr error
@@ -120,6 +123,7 @@ func (e *Engine) Group(ref GroupRef) *Group {
 	g := e.groups[key]
 	if g == nil || g.GroupRef != ref {
 		g = &Group{GroupRef: ref, engine: e}
+		g.view.Store(noView)
 		e.groups[key] = g
 	}
 	g.usedAt = time.Now()
@@ -158,23 +162,6 @@ func (e *Engine) WithOpenMessages(ctx context.Context, queue int64) ([]*Group, e
 	return groups, nil
 }
 
-// Outdated returns those of the groups that have changes which this broker has not seen.
-func (e *Engine) Outdated(ctx context.Context, ids []int64) ([]int64, error) {
-	ctx = pg.OneHistory(ctx)
-	versions, err := store.Versions(ctx, e.config.DB, ids)
-	if err != nil {
-		return nil, err
-	}
-
-	var outdated []int64
-	for i, id := range ids {
-		if g := e.cached(pg.HistoryOf(ctx), id); g == nil || g.version.Load() != versions[i] {
-			outdated = append(outdated, id)
-		}
-	}
-	return outdated, nil
-}
-
 func (e *Engine) cached(history pg.History, id int64) *Group {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -186,7 +173,7 @@ func (e *Engine) OpenMessages() int64 {
 	var total int64
 	for _, g := range e.all() {
 		if e.config.DB.IsCurrent(g.History) {
-			total += g.open.Load()
+			total += int64(g.view.Load().open)
 		}
 	}
 	return total
@@ -200,9 +187,9 @@ func (e *Engine) all() []*Group {
 
 // Trim evicts idle groups, and the states of the least recently used ones while too many messages are cached.
 func (e *Engine) Trim(now time.Time) {
-	var cached int64
+	cached := 0
 	for _, g := range e.evictIdle(now) {
-		cached += g.open.Load()
+		cached += g.view.Load().open
 		if cached > maxCachedMessages && g.stateMu.TryLock() {
 			g.dropState()
 			g.stateMu.Unlock()
@@ -226,11 +213,9 @@ func (e *Engine) evictIdle(now time.Time) []*Group {
 func (g *Group) setHead(head store.Head) {
 	g.head = head
 	g.state.lastID = head.LastID
-	g.version.Store(head.Version)
 }
 
 func (g *Group) dropState() {
 	g.state = nil
-	g.version.Store(-1)
-	g.open.Store(0)
+	g.view.Store(noView)
 }

@@ -27,8 +27,12 @@ type Event struct {
 	Counts Counts
 }
 
-func (t *Tx) event(wrote bool) *Event {
+// event publishes the state's view, and describes a transaction that has written the cursors of these partitions.
+func (t *Tx) event(written []int64) *Event {
 	r := t.rules
+	before := t.group.view.Load()
+	t.group.publish(r)
+
 	event := &Event{Group: t.group, Wake: r.rate.wait(), Postponed: r.postponed}
 	if due := r.nextDue(); due != 0 {
 		wait := max(time.UnixMicro(due).Sub(r.now), time.Millisecond)
@@ -38,20 +42,18 @@ func (t *Tx) event(wrote bool) *Event {
 	}
 
 	// At a limit, settling one message lets another be read.
-	limited := r.maxInFlight > 0 || max(r.open, t.openBefore) >= MaxReadAhead
+	limited := t.wasLimited || before.limited || r.reachesLimit(0) || before == noView && r.maxInFlight > 0
 	ready := r.readyPartitions(maxReadyListed)
 	if r.freed || t.caughtUp {
 		event.Available = limited || len(ready) == maxReadyListed
 		event.Ready = ready
 	}
-	if !wrote {
+	if len(written) == 0 {
 		return event
 	}
 
 	event.Counts = r.counts
-	for i := range t.change.Cursors {
-		event.Partitions = append(event.Partitions, t.change.Cursors[i].Partition)
-	}
+	event.Partitions = written
 	switch {
 	case r.hastened:
 		event.Announce = event.Partitions[0]

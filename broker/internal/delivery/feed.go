@@ -9,7 +9,7 @@ import (
 // rounds remove what they find empty. Create it with NewFeed.
 type Feed struct {
 	mu      sync.Mutex // guards offered
-	offered map[int64]struct{}
+	offered map[int64]Span
 
 	// The rest is used only by the group's rounds, which run one at a time.
 	order  list.List
@@ -23,6 +23,24 @@ type unreadPartition struct {
 	id int64
 	// backlog is the number of unread messages when the partition was last visited.
 	backlog int64
+	// appended is empty unless the partition is in the feed only because this broker has appended these offsets.
+	appended Span
+}
+
+// Span is a range of offsets. The zero value stands for an unknown one.
+type Span struct {
+	// First is the first offset, and End the one after the last.
+	First, End int64
+}
+
+func (s Span) empty() bool { return s.End <= s.First }
+
+// join returns both spans as one, which is unknown unless next follows s.
+func (s Span) join(next Span) Span {
+	if s.empty() || next.empty() || s.End != next.First {
+		return Span{}
+	}
+	return Span{First: s.First, End: next.End}
 }
 
 // NewFeed returns an empty feed.
@@ -31,14 +49,20 @@ func NewFeed() *Feed {
 }
 
 // Offer notes that the partition may have unread messages. It is safe for concurrent use.
-func (f *Feed) Offer(partitionID int64) {
+func (f *Feed) Offer(partitionID int64) { f.OfferAppended(partitionID, Span{}) }
+
+// OfferAppended is Offer for messages that this broker has committed and cached.
+func (f *Feed) OfferAppended(partitionID int64, appended Span) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
 	if f.offered == nil {
-		f.offered = map[int64]struct{}{}
+		f.offered = map[int64]Span{}
 	}
-	f.offered[partitionID] = struct{}{}
+	if earlier, offered := f.offered[partitionID]; offered {
+		appended = earlier.join(appended)
+	}
+	f.offered[partitionID] = appended
 }
 
 // collect takes in the offers. It must run before the transaction reads the log: a later offer may be for a message
@@ -49,16 +73,21 @@ func (f *Feed) collect() {
 	f.offered = nil
 	f.mu.Unlock()
 
-	for id := range offered {
-		f.add(id)
+	for id, appended := range offered {
+		f.addAppended(id, appended)
 	}
 }
 
-func (f *Feed) add(partitionID int64) {
+func (f *Feed) add(partitionID int64) { f.addAppended(partitionID, Span{}) }
+
+func (f *Feed) addAppended(partitionID int64, appended Span) {
 	delete(f.stalled, partitionID)
-	if f.unread[partitionID] == nil {
-		f.unread[partitionID] = f.order.PushBack(&unreadPartition{id: partitionID})
+	if element := f.unread[partitionID]; element != nil {
+		p := element.Value.(*unreadPartition)
+		p.appended = p.appended.join(appended)
+		return
 	}
+	f.unread[partitionID] = f.order.PushBack(&unreadPartition{id: partitionID, appended: appended})
 }
 
 func (f *Feed) remove(partitionID int64) {
@@ -71,7 +100,7 @@ func (f *Feed) remove(partitionID int64) {
 // rotate gives the other partitions their turn first.
 func (f *Feed) rotate(partitionID, backlog int64) {
 	element := f.unread[partitionID]
-	element.Value.(*unreadPartition).backlog = backlog
+	*element.Value.(*unreadPartition) = unreadPartition{id: partitionID, backlog: backlog}
 	f.order.MoveToBack(element)
 }
 

@@ -27,6 +27,19 @@ func (h *messageHeap) first() *message {
 	return h.items[0]
 }
 
+// leading returns up to limit messages that match, in no particular order. All that come before a match must match.
+func (h *messageHeap) leading(limit int, matches func(*message) bool) []*message {
+	var found []*message
+	for next := []int{0}; len(next) > 0 && len(found) < limit; next = next[1:] {
+		i := next[0]
+		if i < len(h.items) && matches(h.items[i]) {
+			found = append(found, h.items[i])
+			next = append(next, 2*i+1, 2*i+2)
+		}
+	}
+	return found
+}
+
 func (h *messageHeap) add(m *message) { heap.Push(h, m) }
 
 func (h *messageHeap) remove(m *message) { heap.Remove(h, m.inHeap) }

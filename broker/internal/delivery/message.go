@@ -6,6 +6,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/delivery/store"
 	"waggle/broker/segment"
 )
 
@@ -65,6 +66,10 @@ type message struct {
 	inChain     *list.Element
 	heap        *messageHeap
 	inHeap      int
+}
+
+func (m *message) place() store.Place {
+	return store.Place{Partition: m.partition.id, Offset: m.offset}
 }
 
 // class orders messages that can be delivered.

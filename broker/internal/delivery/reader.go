@@ -91,8 +91,10 @@ func (r *reader) position(partitionID int64) (*position, error) {
 
 func (r *reader) expectPartitions(wanted []want) error {
 	var missing []store.Wanted
+	listed := map[int64]bool{}
 	for _, w := range wanted {
-		if r.partitions[w.partition] == nil {
+		if r.partitions[w.partition] == nil && !listed[w.partition] {
+			listed[w.partition] = true
 			missing = append(missing, store.Wanted{Partition: w.partition, Records: w.messages})
 		}
 	}
@@ -210,7 +212,7 @@ func (r *reader) content(m *message) (*Record, error) {
 	}
 
 	if p.holding(m.offset) == nil {
-		if err := r.listBehind(m.partition.id, []int64{m.offset}); err != nil {
+		if err := r.listBehind([]store.Place{m.place()}); err != nil {
 			return nil, err
 		}
 	}
@@ -242,38 +244,50 @@ func (p *readPartition) holding(offset int64) *listedSegment {
 	return nil
 }
 
-// expectMessages takes messages of one partition whose position has been read.
 func (r *reader) expectMessages(messages []*message) error {
-	var offsets, replayed []int64
+	var wanted []want
+	for _, m := range messages {
+		if r.partitions[m.partition.id] == nil {
+			wanted = append(wanted, want{partition: m.partition.id})
+		}
+	}
+	if err := r.expectPartitions(wanted); err != nil {
+		return err
+	}
+
+	var logged, replayed []store.Place
 	for _, m := range messages {
 		p := r.partitions[m.partition.id]
-		if m.replayed {
-			replayed = append(replayed, m.offset)
-		} else if r.cached(p, m) == nil && p.holding(m.offset) == nil {
-			offsets = append(offsets, m.offset)
+		switch {
+		case m.replayed && r.replays[m.place()] == nil:
+			replayed = append(replayed, m.place())
+		case !m.replayed && m.offset >= p.start && r.cached(p, m) == nil && p.holding(m.offset) == nil:
+			logged = append(logged, m.place())
 		}
 	}
 
 	if len(replayed) > 0 {
-		if err := r.readReplays(messages[0].partition.id, replayed); err != nil {
+		if err := r.readReplays(replayed); err != nil {
 			return err
 		}
 	}
-	if len(offsets) == 0 {
+	if len(logged) == 0 {
 		return nil
 	}
-	return r.listBehind(messages[0].partition.id, offsets)
+	return r.listBehind(logged)
 }
 
-func (r *reader) listBehind(partitionID int64, offsets []int64) error {
+func (r *reader) listBehind(places []store.Place) error {
 	r.queries++
-	segments, err := store.FindSegments(r.ctx, r.tx, partitionID, offsets)
+	segments, err := store.FindSegments(r.ctx, r.tx, places)
 	if err != nil {
 		return err
 	}
 
-	p := r.partitions[partitionID]
-	p.behind = append(p.behind, r.list(segments)...)
+	for _, s := range r.list(segments) {
+		p := r.partitions[s.Partition]
+		p.behind = append(p.behind, s)
+	}
 	return nil
 }
 

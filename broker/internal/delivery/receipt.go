@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -45,10 +46,15 @@ const (
 
 // Change applies the changes in order, in the group's next round.
 func (g *Group) Change(changes []Change) (standings []Standing, err error) {
-	err = g.await(&request{items: len(changes), apply: func(r *rules) (err error) {
-		standings, err = r.change(changes)
-		return err
-	}})
+	err = g.await(&request{
+		items: len(changes),
+		apply: func(r *rules) (err error) {
+			standings, err = r.change(changes)
+			return err
+		},
+		completes: func(r *rules) []*message { return r.completedByChanges(changes) },
+		completed: func(func(uuid.UUID) bool) { standings = slices.Repeat([]Standing{Changed}, len(changes)) },
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -59,9 +59,9 @@ func (r *rules) openReplay(replay store.NewReplay) {
 
 // replayContent returns nil if the replay no longer exists.
 func (r *reader) replayContent(m *message) (*Record, error) {
-	place := store.Place{Partition: m.partition.id, Offset: m.offset}
+	place := m.place()
 	if r.replays[place] == nil {
-		if err := r.readReplays(place.Partition, []int64{place.Offset}); err != nil {
+		if err := r.readReplays([]store.Place{place}); err != nil {
 			return nil, err
 		}
 	}
@@ -79,9 +79,9 @@ func (r *reader) replayContent(m *message) (*Record, error) {
 	return newRecord(place.Partition, place.Offset, content), nil
 }
 
-func (r *reader) readReplays(partitionID int64, offsets []int64) error {
+func (r *reader) readReplays(places []store.Place) error {
 	r.queries++
-	found, err := store.ReadReplays(r.ctx, r.tx, partitionID, r.group.Name, offsets, bytesPerQuery)
+	found, err := store.ReadReplays(r.ctx, r.tx, r.group.Name, places, bytesPerQuery)
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (r *reader) readReplays(partitionID int64, offsets []int64) error {
 	}
 	for i := range found {
 		if replay := &found[i]; replay.Payload != nil {
-			r.replays[store.Place{Partition: partitionID, Offset: replay.Offset}] = replay
+			r.replays[replay.Place] = replay
 			r.bytes += len(replay.Payload)
 		}
 	}

@@ -3,11 +3,8 @@ package delivery
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
 
 	"waggle/broker/internal/delivery/store"
 	"waggle/internal/lib/retry"
@@ -30,94 +27,6 @@ var roundRetry = retry.Policy{Initial: 5 * time.Millisecond, Max: 40 * time.Mill
 // errNoChange rolls back a round that wrote nothing, which saves the wait for the disk.
 var errNoChange = errors.New("no change")
 
-// ErrModeChanged refuses a claim that names another mode than the group's.
-var ErrModeChanged = errors.New("the group's delivery mode has changed")
-
-// ErrOptionsChanged refuses a claim that was made for another version of the queue's options.
-var ErrOptionsChanged = errors.New("the queue's options have changed")
-
-// request is work for a round. Its functions may run once for every attempt.
-type request struct {
-	// items is its weight against roundItems.
-	items int
-	apply func(*rules) error
-	// claim is set for claims, which run after the other requests.
-	claim *Claim
-	done  func(error)
-}
-
-// Ack applies the acks of one request in the group's next round.
-func (g *Group) Ack(acks []Ack) (results []Acked, err error) {
-	err = g.await(&request{items: len(acks), apply: func(r *rules) (err error) {
-		results, err = r.ack(acks)
-		return err
-	}})
-	if err != nil {
-		return nil, err
-	}
-	return results, nil
-}
-
-// Extend renews the messages that a lease still holds.
-func (g *Group) Extend(lease uuid.UUID, leaseTime time.Duration) (result Extended, err error) {
-	err = g.await(&request{items: 1, apply: func(r *rules) error {
-		result = r.extend(lease, leaseTime)
-		return nil
-	}})
-	if err != nil {
-		return Extended{}, err
-	}
-	return result, nil
-}
-
-// Release ends a lease as if its messages had not been delivered.
-func (g *Group) Release(lease uuid.UUID) error {
-	return g.await(&request{items: 1, apply: func(r *rules) error {
-		r.release(lease)
-		return nil
-	}})
-}
-
-// DropRemoved settles the open messages that retention or a purge has removed.
-func (g *Group) DropRemoved() error {
-	return g.await(&request{items: 1, apply: (*rules).dropRemoved})
-}
-
-// Claim runs in the group's next round and then calls done, never on the caller's goroutine unless the broker is
-// closed. After pg.ErrUnknownOutcome the lease may exist.
-func (g *Group) Claim(claim *Claim, done func(Claimed, error)) {
-	var result Claimed
-	var refusal error
-	g.submit(&request{
-		items: claim.Batch,
-		claim: claim,
-		apply: func(r *rules) (err error) {
-			result, refusal = Claimed{}, nil
-			if claim.Keyed != r.keyed {
-				refusal = ErrModeChanged
-				return nil
-			}
-			if claim.QueueVersion != 0 && claim.QueueVersion != g.queueVersion {
-				refusal = ErrOptionsChanged
-				return nil
-			}
-			if g.filterErr != nil {
-				refusal = &UnreadableError{Cause: fmt.Errorf("stored filter of group %q: %w", g.Name, g.filterErr)}
-				return nil
-			}
-			result, err = r.claim(claim)
-			return err
-		},
-		done: func(err error) {
-			if err != nil {
-				done(Claimed{}, err)
-				return
-			}
-			done(result, refusal)
-		},
-	})
-}
-
 func (g *Group) await(r *request) error {
 	result := make(chan error, 1)
 	r.done = func(err error) { result <- err }
@@ -133,6 +42,9 @@ func (g *Group) submit(r *request) {
 	g.running = true
 	g.mu.Unlock()
 
+	if r.before != nil {
+		r.before()
+	}
 	if !start || g.engine.config.Spawn(g.run) {
 		return
 	}
@@ -180,6 +92,11 @@ func (g *Group) take() []*request {
 func (g *Group) round(requests []*request) {
 	ctx, cancel := context.WithTimeout(pg.InHistory(context.Background(), g.History), roundTimeout)
 	defer cancel()
+
+	requests = g.tryDirect(ctx, requests)
+	if len(requests) == 0 {
+		return
+	}
 
 	var event *Event
 	var err error
@@ -251,6 +168,11 @@ func (t *Tx) decide(ctx context.Context, tx *pg.BundleTx, requests []*request) e
 		}
 	}
 
+	drained := !t.rules.hasReady() && len(t.rules.needCursors) == 0
+	for _, r := range requests {
+		r.claimed.Drained = drained && r.claim != nil && r.claim.Feed.order.Len() == 0
+	}
+
 	if !t.Write(tx) {
 		return errNoChange
 	}
@@ -277,6 +199,11 @@ func (g *Group) expect(requests []*request) []store.Wanted {
 		for _, w := range feed.next(messages, 1) {
 			wanted[w.partition] += w.messages
 		}
+		for _, id := range g.partitionsToRetry(min(messages, partitionsPerQuery-len(wanted))) {
+			if _, listed := wanted[id]; !listed {
+				wanted[id] = 0
+			}
+		}
 	}
 
 	var list []store.Wanted
@@ -284,6 +211,22 @@ func (g *Group) expect(requests []*request) []store.Wanted {
 		list = append(list, store.Wanted{Partition: id, Records: records})
 	}
 	return list[:min(len(list), partitionsPerQuery)]
+}
+
+// partitionsToRetry returns up to limit partitions with open messages that can probably be delivered by now.
+func (g *Group) partitionsToRetry(limit int) []int64 {
+	g.stateMu.Lock()
+	defer g.stateMu.Unlock()
+	if g.state == nil {
+		return nil
+	}
+
+	ids := g.state.readyPartitions(limit)
+	now := g.state.nextDue() + time.Since(g.view.Load().dueAt).Microseconds()
+	for _, m := range g.state.timers.leading(limit-len(ids), func(m *message) bool { return m.due <= now }) {
+		ids = append(ids, m.partition.id)
+	}
+	return ids
 }
 
 // restore returns to the feeds what a failed transaction may have taken from them.

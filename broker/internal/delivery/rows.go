@@ -64,8 +64,7 @@ func (s *state) settle(m *message) {
 	s.remove(m)
 	s.edit(m)
 	if m.replayed {
-		place := store.Place{Partition: m.partition.id, Offset: m.offset}
-		s.edits.settledReplays = append(s.edits.settledReplays, place)
+		s.edits.settledReplays = append(s.edits.settledReplays, m.place())
 	}
 }
 
@@ -176,11 +175,15 @@ func (s *state) makeRows(messages []*message) []store.Row {
 
 // take appends a member. Members must come in offset order.
 func (r *row) take(m *message) {
-	r.stored.Members |= 1 << (m.offset - r.stored.FirstOffset)
-	r.stored.Hashes = binary.BigEndian.AppendUint64(r.stored.Hashes, m.key)
-	r.stored.Hashes = binary.BigEndian.AppendUint64(r.stored.Hashes, m.id)
+	addMember(&r.stored, m)
 	r.messages = append(r.messages, m)
 	m.row = r
+}
+
+func addMember(stored *store.Row, m *message) {
+	stored.Members |= 1 << (m.offset - stored.FirstOffset)
+	stored.Hashes = binary.BigEndian.AppendUint64(stored.Hashes, m.key)
+	stored.Hashes = binary.BigEndian.AppendUint64(stored.Hashes, m.id)
 }
 
 // storedRow returns a row with the message's status and no members.

@@ -82,6 +82,9 @@ func (s *state) readyPartitions(limit int) []int64 {
 	return ids
 }
 
+// hasReady reports whether an open message can be delivered.
+func (s *state) hasReady() bool { return len(s.readyPartitions(1)) > 0 }
+
 // nextDue returns when the next lease or retry delay ends, or 0.
 func (s *state) nextDue() int64 {
 	m := s.timers.first()

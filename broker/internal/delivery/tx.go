@@ -18,15 +18,15 @@ import (
 type Tx struct {
 	group *Group
 	lock  store.Lock
-	// openBefore is the number of open messages that this broker last knew of.
-	openBefore int
 
 	// The rest is set by Begin.
 	rules  *rules
 	reader *reader
 	// caughtUp says that other brokers had changed the state.
 	caughtUp bool
-	change   *change
+	// wasLimited says that the group was at a limit before the transaction changed anything.
+	wasLimited bool
+	change     *change
 	// holdsState says that the Tx holds group.stateMu.
 	holdsState bool
 }
@@ -35,8 +35,12 @@ type Tx struct {
 func (g *Group) NewTx() *Tx {
 	g.stateMu.Lock()
 	defer g.stateMu.Unlock()
+	return g.newTx()
+}
 
-	t := &Tx{group: g, openBefore: int(g.open.Load()), lock: store.Lock{Group: g.ID, QueueVersion: g.queueVersion}}
+// newTx is called with stateMu held.
+func (g *Group) newTx() *Tx {
+	t := &Tx{group: g, lock: store.Lock{Group: g.ID, QueueVersion: g.queueVersion}}
 	t.lock.Stamped = g.engine.config.DB.HasStep(stamps.Step)
 	if g.state != nil {
 		t.lock.Since = &store.Since{Version: g.head.Version, LastID: g.state.lastID}
@@ -72,18 +76,26 @@ func (t *Tx) Begin(ctx context.Context, tx *pg.BundleTx) error {
 	loaded := !t.catchUp()
 	if loaded {
 		if err := t.load(ctx, tx); err != nil {
+			g.dropState()
 			return err
 		}
 	}
 
-	t.rules = &rules{
-		state: g.state, log: t.reader, policy: &g.policy, now: locked.Now, holdback: g.engine.config.Holdback,
-		paused: locked.Paused, maxInFlight: locked.MaxInFlight, rate: newBucket(locked), filter: g.filter,
-	}
+	g.settings = *locked
+	t.rules = t.newRules(t.reader)
+	t.wasLimited = t.rules.reachesLimit(0)
 	if err := t.openReplays(); err != nil {
 		return err
 	}
 	return t.rules.expire()
+}
+
+func (t *Tx) newRules(log messageLog) *rules {
+	g, locked := t.group, t.lock.Locked
+	return &rules{
+		state: g.state, log: log, policy: &g.policy, now: locked.Now, holdback: g.engine.config.Holdback,
+		paused: locked.Paused, maxInFlight: locked.MaxInFlight, rate: newBucket(locked), filter: g.filter,
+	}
 }
 
 // ErrRetry says that the transaction must be rolled back and run again.
@@ -140,26 +152,22 @@ func changesAfter(head store.Head, changes []store.Logged) ([]store.Logged, bool
 
 func (t *Tx) load(ctx context.Context, tx *pg.BundleTx) error {
 	g := t.group
-	g.dropState()
+	g.state = nil // the view stays until the event has compared with it
 
-	head, rows, err := store.Load(ctx, tx, g.ID)
+	stored, err := store.Load(ctx, tx, g.ID)
 	if err != nil {
 		return err
 	}
 	loaded := newState(t.lock.Locked.Keyed)
 	loaded.splitsKeys = g.policy.SplitsKeys
-	if err := loaded.apply(nil, rows); err != nil {
-		return err
-	}
-	topics, expression, err := store.ReadFilter(ctx, tx.Tx(), g.ID)
-	if err != nil {
+	if err := loaded.apply(nil, stored.Rows); err != nil {
 		return err
 	}
 
-	g.filter, g.filterErr = filter.Compile(topics, expression)
+	g.filter, g.filterErr = filter.Compile(stored.Topics, stored.Filter)
 	g.state = loaded
 	g.generation = t.lock.Locked.Generation
-	g.setHead(head)
+	g.setHead(stored.Head)
 	t.caughtUp = true
 	return nil
 }
@@ -214,14 +222,17 @@ func (t *Tx) end(committed bool) *Event {
 		t.change = g.state.flush()
 	}
 
+	var written []int64
 	switch {
 	case t.change.empty():
 	case committed:
 		g.setHead(t.change.Head)
+		for i := range t.change.Cursors {
+			written = append(written, t.change.Cursors[i].Partition)
+		}
 	case g.state.undo(t.change) != nil:
 		g.dropState()
 		return nil
 	}
-	g.open.Store(int64(g.state.open))
-	return t.event(committed && !t.change.empty())
+	return t.event(written)
 }

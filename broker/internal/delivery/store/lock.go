@@ -80,14 +80,7 @@ func (l *Lock) Queue(batch *pgx.Batch) {
 	})
 
 	if l.Since != nil {
-		batch.Queue(statements.Text("read_changes"), l.Group, l.Since.Version).Query(func(rows pgx.Rows) (err error) {
-			l.Changes, err = pgx.CollectRows(rows, scanLogged)
-			return err
-		})
-		batch.Queue(readRows.Text(l.Stamped), l.Group, l.Since.LastID).Query(func(rows pgx.Rows) (err error) {
-			l.Rows, err = pgx.CollectRows(rows, scanRow)
-			return err
-		})
+		l.queueChanges(batch)
 	}
 
 	if len(l.Wanted) > 0 {
@@ -97,6 +90,17 @@ func (l *Lock) Queue(batch *pgx.Batch) {
 			return err
 		})
 	}
+}
+
+func (l *Lock) queueChanges(batch *pgx.Batch) {
+	batch.Queue(statements.Text("read_changes"), l.Group, l.Since.Version).Query(func(rows pgx.Rows) (err error) {
+		l.Changes, err = pgx.CollectRows(rows, scanLogged)
+		return err
+	})
+	batch.Queue(readRows.Text(l.Stamped), l.Group, l.Since.LastID).Query(func(rows pgx.Rows) (err error) {
+		l.Rows, err = pgx.CollectRows(rows, scanRow)
+		return err
+	})
 }
 
 // PeekRate reads a group's row without a lock. It returns pg.ErrNoGroup if there is none.
@@ -120,14 +124,6 @@ func oneGroup(found []*Locked, err error) (*Locked, error) {
 		return nil, pg.ErrNoGroup
 	}
 	return found[0], nil
-}
-
-// ReadFilter returns the topic patterns and filter expression of a locked group.
-func ReadFilter(ctx context.Context, tx pg.Tx, group int64) (topics []string, expression string, err error) {
-	if err := tx.QueryRow(ctx, statements.Text("read_filter"), group).Scan(&topics, &expression); err != nil {
-		return nil, "", fmt.Errorf("read filter: %w", err)
-	}
-	return topics, expression, nil
 }
 
 // WriteRate stores the balance of a locked group's rate limit.

@@ -108,10 +108,11 @@ func scanPositions(rows pgx.Rows, wanted []Wanted) ([]Position, error) {
 	return positions, nil
 }
 
-// FindSegments returns the segments of a partition that hold any of the offsets, in order.
-func FindSegments(ctx context.Context, tx pg.Tx, partition int64, offsets []int64) ([]Segment, error) {
+// FindSegments returns the segments that hold any of the places, in their order.
+func FindSegments(ctx context.Context, tx pg.Tx, places []Place) ([]Segment, error) {
+	partitions, offsets := placeColumns(places)
 	scan := pgx.RowToStructByPos[Segment]
-	segments, err := pg.Collect(ctx, tx, scan, statements.Text("find_segments"), partition, offsets)
+	segments, err := pg.Collect(ctx, tx, scan, statements.Text("find_segments"), partitions, offsets)
 	if err != nil {
 		return nil, fmt.Errorf("find segments: %w", err)
 	}

@@ -19,6 +19,16 @@ type Place struct {
 	Offset int64
 }
 
+func placeColumns(places []Place) (partitions, offsets []int64) {
+	partitions = make([]int64, len(places))
+	offsets = make([]int64, len(places))
+	for i, place := range places {
+		partitions[i] = place.Partition
+		offsets[i] = place.Offset
+	}
+	return partitions, offsets
+}
+
 // NewReplay is a replay that becomes an open message.
 type NewReplay struct {
 	Place
@@ -40,8 +50,8 @@ func OpenReplays(ctx context.Context, tx pg.Tx, queue int64, group string, limit
 
 // Replay is the stored message of a replay.
 type Replay struct {
-	// Offset is the original message's.
-	Offset int64
+	// Place is the original message's.
+	Place
 	// MessageID is the original message's.
 	MessageID uuid.UUID
 	// TransactionID and ProducerSub are the original message's.
@@ -54,11 +64,11 @@ type Replay struct {
 	Payload []byte
 }
 
-// ReadReplays returns the replays that exist at the offsets. The first always has its payload.
-func ReadReplays(ctx context.Context, tx pg.Tx, partition int64, group string, offsets []int64, maxBytes int,
-) ([]Replay, error) {
+// ReadReplays returns the replays that exist at the places. The first always has its payload.
+func ReadReplays(ctx context.Context, tx pg.Tx, group string, places []Place, maxBytes int) ([]Replay, error) {
+	partitions, offsets := placeColumns(places)
 	scan := pgx.RowToStructByPos[Replay]
-	replays, err := pg.Collect(ctx, tx, scan, statements.Text("read_replays"), partition, group, offsets, maxBytes)
+	replays, err := pg.Collect(ctx, tx, scan, statements.Text("read_replays"), partitions, group, offsets, maxBytes)
 	if err != nil {
 		return nil, fmt.Errorf("read replays: %w", err)
 	}
@@ -67,11 +77,6 @@ func ReadReplays(ctx context.Context, tx pg.Tx, partition int64, group string, o
 
 // QueueSettledReplays deletes replays of a locked group when the bundle commits.
 func QueueSettledReplays(tx *pg.BundleTx, group string, places []Place) {
-	partitions := make([]int64, len(places))
-	offsets := make([]int64, len(places))
-	for i, place := range places {
-		partitions[i] = place.Partition
-		offsets[i] = place.Offset
-	}
+	partitions, offsets := placeColumns(places)
 	tx.Queue(statements.Text("delete_replays"), group, partitions, offsets)
 }

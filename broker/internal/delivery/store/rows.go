@@ -117,22 +117,38 @@ func scanRow(row pgx.CollectableRow) (r Row, err error) {
 	return r, err
 }
 
-// Load reads all rows of a locked group, and its last change.
-func Load(ctx context.Context, tx *pg.BundleTx, group int64) (head Head, rows []Row, err error) {
+// Loaded is everything that a broker caches of a group.
+type Loaded struct {
+	// Head is the last change.
+	Head
+	// Rows are the open messages.
+	Rows []Row
+	// Topics are the group's topic patterns.
+	Topics []string
+	// Filter is its filter expression.
+	Filter string
+}
+
+// Load reads a locked group.
+func Load(ctx context.Context, tx *pg.BundleTx, group int64) (*Loaded, error) {
+	l := &Loaded{}
 	batch := &pgx.Batch{}
 	batch.Queue(statements.Text("read_head"), group).Query(func(found pgx.Rows) error {
-		_, err := pgx.ForEachRow(found, []any{&head.Version, &head.Token, &head.LastID}, func() error { return nil })
+		_, err := pgx.ForEachRow(found, []any{&l.Version, &l.Token, &l.LastID}, func() error { return nil })
 		return err
 	})
 	batch.Queue(readRows.Text(tx.Stamped), group, 0).Query(func(found pgx.Rows) (err error) {
-		rows, err = pgx.CollectRows(found, scanRow)
+		l.Rows, err = pgx.CollectRows(found, scanRow)
 		return err
+	})
+	batch.Queue(statements.Text("read_filter"), group).QueryRow(func(row pgx.Row) error {
+		return row.Scan(&l.Topics, &l.Filter)
 	})
 
 	if err := tx.Tx().SendBatch(ctx, batch).Close(); err != nil {
-		return Head{}, nil, fmt.Errorf("load open messages: %w", err)
+		return nil, fmt.Errorf("load open messages: %w", err)
 	}
-	return head, rows, nil
+	return l, nil
 }
 
 // Queue writes the change when the bundle commits. The group must be locked.

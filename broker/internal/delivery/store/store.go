@@ -55,15 +55,6 @@ func GroupsWithOpenMessages(ctx context.Context, db *pg.DB, queue int64) (map[in
 	return names, nil
 }
 
-// Versions returns the version of each group's last change, or 0.
-func Versions(ctx context.Context, db *pg.DB, groups []int64) ([]int64, error) {
-	versions, err := pg.ReadIndexed(ctx, db, pgx.RowTo[int64], statements.Text("versions"), groups)
-	if err != nil {
-		return nil, fmt.Errorf("read versions of open messages: %w", err)
-	}
-	return versions, nil
-}
-
 // micros converts a nullable time to Unix microseconds.
 func micros(at *time.Time) int64 {
 	if at == nil {

@@ -1,0 +1,231 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/internal/delivery/store"
+	"waggle/pg"
+)
+
+// A direct round takes one round trip, and so never holds the group's lock while the network is crossed. It serves the
+// two requests of a group that keeps up with its producers: a claim of messages that this broker has just appended,
+// and acks that complete leased messages. The cached state proposes the writes, and the database checks them against
+// the current rows. What it refuses goes on to an ordinary round.
+
+// maxDirectMisses caps the back-off after direct rounds that were refused, at 31 rounds.
+const maxDirectMisses = 6
+
+// directPace skips direct rounds while they keep being refused. Only the group's rounds change it.
+type directPace struct {
+	misses atomic.Int32
+	skips  int
+}
+
+func (p *directPace) allows() bool {
+	if p.skips > 0 {
+		p.skips--
+		return false
+	}
+	return true
+}
+
+func (p *directPace) record(missed bool) {
+	if !missed {
+		p.misses.Store(0)
+		return
+	}
+	misses := min(p.misses.Load()+1, maxDirectMisses)
+	p.misses.Store(misses)
+	p.skips = 1<<(misses-1) - 1
+}
+
+// directRound is a plan and its outcome.
+type directRound struct {
+	tx    *Tx
+	write store.Direct
+	// state is the one that the plan was made from.
+	state *state
+
+	acks      []*request
+	completed map[*message]struct{}
+	// claims share one feed. The taker gets all its records.
+	claims  []*request
+	taker   *request
+	records []*Record
+
+	acked, claimed, drained bool
+}
+
+// tryDirect answers the requests that a direct round can serve, and returns the others.
+func (g *Group) tryDirect(ctx context.Context, requests []*request) []*request {
+	d := g.planDirect(requests)
+	switch {
+	case d == nil:
+		return requests
+	case d.write.Ack == nil && d.write.Claim == nil: // an earlier round has taken the new messages
+		d.claimed, d.drained = true, true
+		return d.answer()
+	}
+
+	pace := &g.ackPace
+	if d.write.Claim != nil {
+		pace = &g.claimPace
+	}
+	if !pace.allows() {
+		return requests
+	}
+
+	err := d.commit(ctx)
+	if err != nil && pg.Classify(err) == pg.Contended && !errors.Is(err, pg.ErrUnknownOutcome) {
+		pace.record(true)
+		return requests
+	}
+	if err != nil {
+		for _, r := range requests {
+			r.done(err)
+		}
+		return nil
+	}
+
+	event := d.end()
+	rest := d.answer()
+	pace.record(len(rest) > 0)
+	g.engine.config.Notify(event)
+	return rest
+}
+
+// commit runs the transaction. If its response is lost, it runs it again, which finds the first attempt's changes by
+// their tokens.
+func (d *directRound) commit(ctx context.Context) error {
+	run := d.tx.group.engine.config.Run
+	lost := run(ctx, &pg.Bundle{Locks: d.write.Queue, Relaxed: true}, false)
+	if !errors.Is(lost, pg.ErrUnknownOutcome) {
+		return lost
+	}
+
+	backoff := roundRetry.Start()
+	for range roundTries {
+		err := run(ctx, &pg.Bundle{Locks: d.write.Queue}, true)
+		if err == nil && !d.write.Matched {
+			return fmt.Errorf("%w; the group has changed since", lost)
+		}
+		if err == nil {
+			return nil
+		}
+
+		again := errors.Is(err, pg.ErrUnknownOutcome) || pg.Classify(err) == pg.Contended
+		if !again || backoff.Wait(ctx) != nil {
+			break
+		}
+	}
+	return lost
+}
+
+// end brings the cached state up to date, and gives the acks their results.
+func (d *directRound) end() *Event {
+	g := d.tx.group
+	if !d.write.Matched {
+		return &Event{Group: g}
+	}
+	d.acked = d.write.Ack != nil && d.write.Wrote(d.write.Ack.Token)
+	d.claimed = d.write.Claim == nil || d.write.Wrote(d.write.Claim.Token)
+
+	g.stateMu.Lock()
+	defer g.stateMu.Unlock()
+
+	event := d.catchUp()
+	if d.acked {
+		for _, r := range d.acks {
+			r.completed(d.released)
+		}
+	}
+	return event
+}
+
+func (d *directRound) catchUp() *Event {
+	t, g := d.tx, d.tx.group
+	partitions := d.write.Partitions()
+	t.lock.Locked.Now = d.write.Now
+	if !d.overtaken() && !t.catchUp() {
+		g.dropState()
+		return &Event{Group: g, Available: true, Announce: partitions[0], Partitions: partitions}
+	}
+
+	t.rules = t.newRules(nil)
+	if d.acked {
+		t.rules.freed = true
+		t.wasLimited = t.rules.reachesLimit(len(d.completed))
+	}
+	d.drained = !g.state.hasReady()
+	return t.event(partitions)
+}
+
+// overtaken reports whether a later transaction has already brought the cached state past this one.
+func (d *directRound) overtaken() bool {
+	g, changes := d.tx.group, d.write.Changes
+	return g.state == d.state && len(changes) > 0 && g.head.Version > changes[len(changes)-1].Version
+}
+
+// released reports whether a lease holds nothing but the completed messages.
+func (d *directRound) released(lease uuid.UUID) bool {
+	for m := range d.state.leases[lease] {
+		if _, completed := d.completed[m]; !completed {
+			return false
+		}
+	}
+	return true
+}
+
+// answer ends the requests that were served, and returns the others.
+func (d *directRound) answer() (rest []*request) {
+	for _, r := range d.acks {
+		if d.acked {
+			r.done(nil)
+		} else {
+			rest = append(rest, r)
+		}
+	}
+
+	if !d.claimed || !d.deliver() {
+		return append(rest, d.claims...)
+	}
+	for _, record := range d.records {
+		d.taker.claim.Feed.remove(record.Partition)
+	}
+	for _, r := range d.claims {
+		r.claimed.Drained = d.drained
+		r.claimed.Incomplete = !d.drained
+		r.done(nil)
+	}
+	return rest
+}
+
+// deliver gives the records to their claim. It reports false if their lease has ended, as it may have while a lost
+// response was being recovered.
+func (d *directRound) deliver() bool {
+	if d.taker == nil {
+		return true
+	}
+
+	leased := slices.DeleteFunc(d.write.Rows, func(row store.Row) bool {
+		return !row.Leased || row.Lease != d.taker.claim.Lease
+	})
+	if len(leased) != len(d.records) {
+		return false
+	}
+
+	at := leased[0].FirstDelivered
+	result := &d.taker.claimed
+	result.At = time.UnixMicro(at)
+	for _, record := range d.records {
+		result.Messages = append(result.Messages, Delivered{Record: record, Attempt: 1, FirstDelivered: at})
+	}
+	return true
+}

@@ -1,0 +1,121 @@
+package delivery
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+)
+
+// ErrModeChanged refuses a claim that names another mode than the group's.
+var ErrModeChanged = errors.New("the group's delivery mode has changed")
+
+// ErrOptionsChanged refuses a claim that was made for another version of the queue's options.
+var ErrOptionsChanged = errors.New("the queue's options have changed")
+
+// request is work for a round. Its functions may run once for every attempt.
+type request struct {
+	// items is its weight against roundItems.
+	items int
+	apply func(*rules) error
+	// claim is set for claims, which run after the other requests.
+	claim   *Claim
+	claimed Claimed
+	// completes is set if a direct round may serve the request instead of apply. It returns the leased messages that the
+	// request completes, or nil if it does anything else. completed then sets the results.
+	completes func(*rules) []*message
+	completed func(released func(lease uuid.UUID) bool)
+	// before, if set, runs once the request is queued. An idle group starts its round only afterwards.
+	before func()
+	done   func(error)
+}
+
+// Ack applies the acks of one request in the group's next round.
+func (g *Group) Ack(acks []Ack) ([]Acked, error) { return g.AckWith(acks, nil) }
+
+// AckWith is Ack, but first calls submit, whose requests then share the round or follow it.
+func (g *Group) AckWith(acks []Ack, submit func()) (results []Acked, err error) {
+	err = g.await(&request{
+		items:  len(acks),
+		before: submit,
+		apply: func(r *rules) (err error) {
+			results, err = r.ack(acks)
+			return err
+		},
+		completes: func(r *rules) []*message { return r.completedByAcks(acks) },
+		completed: func(released func(uuid.UUID) bool) {
+			for i := range acks {
+				results = append(results, Acked{Outcome: Applied, LeaseReleased: released(acks[i].Lease)})
+			}
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return results, nil
+}
+
+// Extend renews the messages that a lease still holds.
+func (g *Group) Extend(lease uuid.UUID, leaseTime time.Duration) (result Extended, err error) {
+	err = g.await(&request{items: 1, apply: func(r *rules) error {
+		result = r.extend(lease, leaseTime)
+		return nil
+	}})
+	if err != nil {
+		return Extended{}, err
+	}
+	return result, nil
+}
+
+// Release ends a lease as if its messages had not been delivered.
+func (g *Group) Release(lease uuid.UUID) error {
+	return g.await(&request{items: 1, apply: func(r *rules) error {
+		r.release(lease)
+		return nil
+	}})
+}
+
+// DropRemoved settles the open messages that retention or a purge has removed.
+func (g *Group) DropRemoved() error {
+	return g.await(&request{items: 1, apply: (*rules).dropRemoved})
+}
+
+// Claim runs in the group's next round and then calls done, never on the caller's goroutine unless the broker is
+// closed. After pg.ErrUnknownOutcome the lease may exist.
+func (g *Group) Claim(claim *Claim, done func(Claimed, error)) {
+	var refusal error
+	pending := &request{items: claim.Batch, claim: claim}
+	pending.apply = func(r *rules) (err error) {
+		pending.claimed = Claimed{}
+		refusal = g.refusal(claim)
+		if refusal == nil {
+			pending.claimed, err = r.claim(claim)
+		}
+		return err
+	}
+	pending.done = func(err error) {
+		if err == nil {
+			err = refusal
+		}
+		if err != nil {
+			pending.claimed = Claimed{}
+		}
+		done(pending.claimed, err)
+	}
+	g.submit(pending)
+}
+
+// refusal returns why the group cannot serve the claim, or nil. It is called with stateMu held.
+func (g *Group) refusal(claim *Claim) error {
+	switch {
+	case claim.Keyed != g.state.keyed:
+		return ErrModeChanged
+	case claim.QueueVersion != 0 && claim.QueueVersion != g.queueVersion:
+		return ErrOptionsChanged
+	case g.filterErr != nil:
+		return &UnreadableError{Cause: fmt.Errorf("stored filter of group %q: %w", g.Name, g.filterErr)}
+	default:
+		return nil
+	}
+}

@@ -1,0 +1,176 @@
+package store
+
+import (
+	"encoding/binary"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/stamps"
+)
+
+// MaxDirectRows is the most rows that a group may have for a direct write, which reads all of them.
+const MaxDirectRows = 256
+
+var (
+	directLock         = statements.Text("direct_lock")
+	directLockSkipping = strings.ReplaceAll(directLock, "/*skip*/", "skip locked")
+	directAck          = stamps.Parse(statements.Text("direct_ack"))
+	directClaim        = stamps.Parse(statements.Text("direct_claim"))
+)
+
+// Direct is a whole transaction on a group in one round trip. Each of its two writes happens only if the database
+// finds its conditions met, so repeating the transaction is safe.
+type Direct struct {
+	// Lock names the group and its cached state, and receives the changes since then, including those of this
+	// transaction.
+	*Lock
+	// Generation and Token are those of the cached state and of its last change.
+	Generation, Token int64
+	// Cached are the IDs of the state's rows.
+	Cached []int64
+	// SkipLocked writes nothing instead of waiting for a lock.
+	SkipLocked bool
+	// LockTimeout, if positive, replaces that of the transaction.
+	LockTimeout time.Duration
+	// Ack may be nil.
+	Ack *DirectAck
+	// Claim may be nil.
+	Claim *DirectClaim
+
+	// Matched says afterwards that the group was locked, and that the changes continue the cached state.
+	Matched bool
+	// Now is the server's time after the lock was granted.
+	Now time.Time
+}
+
+// DirectAck completes leased messages.
+type DirectAck struct {
+	// Token identifies the change.
+	Token int64
+	// Rows are the rows of the messages, each with only the members that stay open.
+	Rows []Row
+}
+
+// DirectClaim leases unread messages.
+type DirectClaim struct {
+	// Token identifies the change.
+	Token int64
+	// Lease is the ID of the new lease.
+	Lease uuid.UUID
+	// LeaseTime is how long it lasts.
+	LeaseTime time.Duration
+	// MaxLeased is the most messages that the group may have leased afterwards.
+	MaxLeased int
+	// Keyed says that no open message may have the key of one of these.
+	Keyed bool
+	// Messages are sorted by partition, and have consecutive offsets in each.
+	Messages []NewMessage
+}
+
+// NewMessage is a message that becomes open.
+type NewMessage struct {
+	Place
+	// Key and ID are hashes of the key, 0 for none, and of the transaction ID.
+	Key, ID uint64
+}
+
+// Queue adds the statements to a batch, which fills in the results.
+func (d *Direct) Queue(batch *pgx.Batch) {
+	if d.LockTimeout > 0 {
+		batch.Queue(statements.Text("direct_timeout"), d.LockTimeout.Milliseconds())
+	}
+	lock := directLock
+	if d.SkipLocked {
+		lock = directLockSkipping
+	}
+	arguments := []any{d.Group, d.Partitions(), d.Generation, d.QueueVersion, d.Since.Version, d.Token}
+	batch.Queue(lock, arguments...).QueryRow(func(row pgx.Row) error {
+		return row.Scan(&d.Matched, &d.Now)
+	})
+
+	shared := []any{d.Group, d.Cached, d.Since.LastID, MaxDirectRows}
+	if d.Ack != nil {
+		batch.Queue(directAck.Text(d.Stamped), slices.Concat(shared, d.Ack.arguments())...)
+	}
+	if d.Claim != nil {
+		batch.Queue(directClaim.Text(d.Stamped), slices.Concat(shared, d.Claim.arguments())...)
+	}
+	d.queueChanges(batch)
+}
+
+// Partitions returns those of both writes, sorted.
+func (d *Direct) Partitions() []int64 {
+	var ids []int64
+	if d.Ack != nil {
+		ids = d.Ack.partitions()
+	}
+	if d.Claim != nil {
+		for _, m := range d.Claim.Messages {
+			ids = append(ids, m.Partition)
+		}
+	}
+
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// Wrote reports whether this or an earlier attempt has made the change with the token.
+func (d *Direct) Wrote(token int64) bool {
+	return slices.ContainsFunc(d.Changes, func(change Logged) bool { return change.Token == token })
+}
+
+func (a *DirectAck) partitions() []int64 {
+	ids := make([]int64, len(a.Rows))
+	for i := range a.Rows {
+		ids[i] = a.Rows[i].Partition
+	}
+
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+func (a *DirectAck) arguments() []any {
+	var replaced, emptied []int64
+	members, hashes := []int64{}, [][]byte{} // nil would be sent as null
+	for i := range a.Rows {
+		row := &a.Rows[i]
+		if row.Members == 0 {
+			emptied = append(emptied, row.ID)
+			continue
+		}
+		replaced = append(replaced, row.ID)
+		members = append(members, row.Members)
+		hashes = append(hashes, row.Hashes)
+	}
+	return []any{a.Token, append(replaced, emptied...), members, hashes, a.partitions()}
+}
+
+func (c *DirectClaim) arguments() []any {
+	var partitions, offsets, cursors, firsts []int64
+	var hashes, keys [][]byte
+	var counts []int32
+	for i, m := range c.Messages {
+		key := binary.BigEndian.AppendUint64(nil, m.Key)
+		partitions = append(partitions, m.Partition)
+		offsets = append(offsets, m.Offset)
+		hashes = append(hashes, binary.BigEndian.AppendUint64(key, m.ID))
+		if !c.Keyed || m.Key == 0 {
+			key = nil
+		}
+		keys = append(keys, key)
+
+		if i == 0 || c.Messages[i-1].Partition != m.Partition {
+			cursors = append(cursors, m.Partition)
+			firsts = append(firsts, m.Offset)
+			counts = append(counts, 0)
+		}
+		counts[len(counts)-1]++
+	}
+
+	lease := [16]byte(c.Lease)
+	return []any{c.Token, lease, c.LeaseTime, c.MaxLeased, partitions, offsets, hashes, keys, cursors, firsts, counts}
+}

@@ -1,0 +1,47 @@
+-- Direct, under direct_lock.sql: leases new messages of group $1, as a change with token $5. It writes nothing unless they are the
+-- next unread ones, no open message has one of their keys, and at most $8 messages are leased afterwards.
+-- $9 to $12 have an entry for each message, and $13 to $15 for each partition.
+with live as materialized (
+  -- The cached rows $2 and those after ID $3. A scan of all would also visit the dead rows that an old snapshot keeps.
+  select m.partition_id, m.leased, m.hashes from waggle.open_message m where m.group_id = $1 and m.id = any ($2::bigint[])
+  union all
+  select m.partition_id, m.leased, m.hashes from waggle.open_message m where m.group_id = $1 and m.id > $3
+  limit $4::int + 1
+), input as materialized (
+  select * from unnest($9::bigint[], $10::bigint[], $11::bytea[], $12::bytea[])
+    with ordinality as i (partition_id, record_offset, hashes, key_hash, ord)
+), reached as materialized (
+  select c.place, i.first, i.count
+  from unnest($13::bigint[], $14::bigint[], $15::int[]) as i (partition_id, first, count)
+  cross join lateral (
+    select c.ctid as place, greatest(c.committed, c.attempt_offset) + 1 as next from waggle.cursor c
+    where c.partition_id = i.partition_id and c.group_id >= $1 and c.group_id <= $1
+    order by c.group_id desc limit 1
+  ) c
+  where c.next = i.first
+    and coalesce((select l.live_offset from waggle.log_start l where l.partition_id = i.partition_id), 0) <= i.first
+), head as materialized (
+  select c.version, c.last_id, clock_timestamp() as now from waggle.open_message_change c
+  where c.group_id = $1 and current_setting('waggle.direct')::boolean
+    and (select count(*) from reached) = cardinality($13)
+    and (select count(*) <= $4
+            and coalesce(sum(octet_length(l.hashes) / 16) filter (where l.leased), 0) + cardinality($9) <= $8::int
+         from live l)
+    -- A match at another place in the hashes only leaves the claim to an ordinary round.
+    and not exists (select from live l, input i where l.partition_id = i.partition_id and position(i.key_hash in l.hashes) > 0)
+  order by c.version desc limit 1
+), inserted as (
+  insert into waggle.open_message (group_id, id, partition_id, first_offset, members, hashes, leased, rejected, attempts, failures,
+                                   expiries, due_at, first_delivered_at, lease, last_error /*stamp , stamp stamp*/)
+  select $1, h.last_id + i.ord, i.partition_id, i.record_offset - i.record_offset % 64, 1::bigint << (i.record_offset % 64)::int,
+         i.hashes, true, false, 1, 0, 0, h.now + $7::interval, h.now, $6::uuid, '' /*stamp , h.now stamp*/
+  from head h, input i
+), moved as (
+  update waggle.cursor c
+  set attempt_offset = r.first + r.count - 1, attempt = c.attempt + r.count, retry = c.retry + r.count,
+      lease_expires_at = greatest(c.lease_expires_at, h.now + $7::interval)
+  from head h, reached r
+  where c.ctid = r.place
+)
+insert into waggle.open_message_change (group_id, version, token, last_id, deleted)
+select $1, h.version + 1, $5, h.last_id + cardinality($9), '{}' from head h

@@ -1,0 +1,51 @@
+package broker
+
+import "time"
+
+// With the database across a network, a flush mostly waits, and a push that arrives meanwhile waits for it too. So a
+// lane that has little to batch sends a lone push on a spare connection, and is free for the next. Its partition is set
+// aside until then, which keeps the order.
+
+const (
+	// distantFlush is how long small flushes must take before they overlap.
+	distantFlush = 3 * time.Millisecond
+	// A flush of more than crowdedFlush requests shows that batching pays. The next crowdedStays do not overlap.
+	crowdedFlush = 4
+	crowdedStays = 16
+)
+
+// overlap reports whether it has started the flight, whose parts are built, on a goroutine of its own.
+func (l *lane) overlap(f *flight) bool {
+	if len(f.groups)+len(f.acks) > crowdedFlush {
+		l.crowded = crowdedStays
+	}
+	if l.crowded > 0 {
+		l.crowded--
+		return false
+	}
+
+	lone := len(f.parts) == 1 && f.parts[0].isSmall() && len(f.acks) == 0 && len(f.claims) == 0
+	if !lone || time.Duration(l.quickest.Load()) < distantFlush || !l.b.hasSpareConns() {
+		return false
+	}
+	select {
+	case l.b.solo <- struct{}{}:
+	default:
+		return false
+	}
+
+	f.solo = true
+	l.setAside(f.parts[0].partition)
+	l.b.spawn(func() {
+		defer func() { <-l.b.solo }()
+		f.assemble()
+		l.deliver(f)
+	})
+	return true
+}
+
+// noteDuration follows a faster flush at once and slower ones gradually, so a few slow flushes do not count as distance.
+func (l *lane) noteDuration(took time.Duration) {
+	const step = distantFlush / 16
+	l.quickest.Store(min(int64(took), l.quickest.Load()+int64(step)))
+}
