@@ -97,6 +97,6 @@ func (p *earlyPop) start(ctx context.Context, b *Broker, req PopRequest) {
 	select {
 	case <-req.parked:
 	case <-p.done:
-	case <-time.After(claimWait):
+	case <-time.After(b.claimWait):
 	}
 }

@@ -146,6 +146,8 @@ type Broker struct {
 	logReads chan struct{}
 	// scanTime is maxScanTime, unless a test has changed it before the first pop.
 	scanTime time.Duration
+	// claimWait is the constant of that name, unless a test has changed it.
+	claimWait time.Duration
 
 	ctx    context.Context // ends with Close: for work that no caller waits for
 	cancel context.CancelCauseFunc
@@ -207,6 +209,7 @@ func New(config Config) *Broker {
 	b.logWatch = logwatch.New()
 	b.logReads = turns(maxLogReads)
 	b.scanTime = maxScanTime
+	b.claimWait = claimWait
 	b.delivery = newDeliveryEngine(b)
 	b.metrics = newMetrics(config.Registerer, b)
 	for i := range config.Lanes {

@@ -34,6 +34,7 @@
 // # Files
 //
 //	push.go lane.go flight.go part.go   push batching, flushes and their results
+//	lane_overlap.go                     lone pushes on spare connections
 //	lookup.go internal/dedup            deduplication queries and cache
 //	internal/tail                       segment cache
 //	catalog.go partitions.go            queue and partition cache
@@ -45,6 +46,7 @@
 //	pop.go answer.go subscription.go    pop requests, responses and start positions
 //	discovery.go                        pops by namespace or task
 //	ack.go ackfast.go acktogether.go    single-cursor, in-flush and multi-cursor acks
+//	ack_pop.go                          acks that carry a pop
 //	resolve.go ackrules.go              offset resolution and ack rules
 //	message_*.go internal/delivery      key and message delivery
 //	group_settings.go group_limits.go   group settings, and the limits of partition delivery

@@ -39,8 +39,10 @@
 //
 //	v1  [kind, queue, partition?]
 //	v2  [kind, origin, destination, number, body]
-//	    wake          body = [[tenant|nil, queue, [partition, ...]|nil, traces?], ...]     nil partitions: the whole queue
-//	                  traces = [[partition index, traceparent, first offset, last offset], ...]
+//	    wake          body = [[tenant|nil, queue, [partition, ...]|nil, traces?, claimed?], ...]
+//	                  nil partitions: the whole queue
+//	                  traces = [[partition index, traceparent, first offset, last offset], ...]|nil
+//	                  claimed = [group row ID as uint64, ...]: groups that the receiver need not wake
 //	    invalidation  body = [[tenant|nil, queue, options version, flags, group|nil], ...]
 //	    leader hint   body = nil
 //	    leave         body = nil

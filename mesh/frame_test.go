@@ -62,6 +62,12 @@ var goldenFrames = []struct {
 			{Tenant: tenantA, TenantKnown: true, Queue: "mail", Partition: "eu/1"},
 		}
 	})},
+	{"v2-wake-claimed", v2(KindWake, func(f *Frame) {
+		f.Wakes = []Wake{
+			{Tenant: tenantA, TenantKnown: true, Queue: "orders", Partition: "eu/1", Claimed: claimedGroups{-7, 300}},
+			{Tenant: tenantA, TenantKnown: true, Queue: "mail", Partition: "eu/1"},
+		}
+	})},
 	{"v2-invalidation", v2(KindInvalidation, func(f *Frame) {
 		f.Invalidations = []Invalidation{
 			{Tenant: tenantA, TenantKnown: true, Queue: "orders", OptionsChanged: true, Version: 300},
@@ -248,6 +254,8 @@ func drawFrame(t *rapid.T) Frame {
 			w.Tenant, w.TenantKnown = tenant()
 			if w.QueueWide = rapid.Bool().Draw(t, "wide"); !w.QueueWide {
 				w.Partition = rapid.StringN(0, 20, 30).Draw(t, "partition")
+				group := rapid.Int64().Filter(func(id int64) bool { return id != 0 })
+				copy(w.Claimed[:], rapid.SliceOfN(group, 0, len(w.Claimed)).Draw(t, "claimed"))
 				if rapid.Bool().Draw(t, "traced") {
 					w.Trace = &Trace{name.Draw(t, "traceparent"), rapid.Int64Min(0).Draw(t, "first"), rapid.Int64Min(0).Draw(t, "last")}
 				}

@@ -311,3 +311,26 @@ func TestChangingTheVersionKeepsWhatWaits(t *testing.T) {
 	require.Equal(t, KindInvalidation, frames[0].Kind)
 	require.Equal(t, []Wake{{Queue: "q", Partition: "p"}}, frames[1].Wakes)
 }
+
+func TestClaimedGroupsAreKeptOnlyIfTheyHoldForTheWholeItem(t *testing.T) {
+	t.Parallel()
+	one, full := claimedGroups{-1}, claimedGroups{1, 2, 3, 4, 5, 6, 7, 8}
+	for name, c := range map[string]struct {
+		version uint8
+		queue   string
+		sent    []claimedGroups
+		want    claimedGroups
+	}{
+		"the same":      {2, "q", []claimedGroups{full, full}, full},
+		"plain first":   {2, "q", []claimedGroups{{}, one}, claimedGroups{}},
+		"plain between": {2, "q", []claimedGroups{one, {}, one}, claimedGroups{}},
+		"no room":       {2, strings.Repeat("q", 1000), []claimedGroups{full}, claimedGroups{}},
+		"v1":            {1, "q", []claimedGroups{one}, claimedGroups{}},
+	} {
+		p := newPending(c.version)
+		for _, claimed := range c.sent {
+			p.addWake(&Wake{Tenant: tenantA, TenantKnown: true, Queue: c.queue, Partition: "p", Claimed: claimed})
+		}
+		require.Equal(t, c.want, drain(t, p)[0].Wakes[0].Claimed, name)
+	}
+}

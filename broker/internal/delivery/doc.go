@@ -16,12 +16,17 @@
 // broker caches the group's open messages in a state. The cache is brought up to date under the lock before any
 // decision, so it can be evicted at any time. A transaction that does not commit undoes its changes to the cache.
 //
+// A direct round sends conditional writes with the lock and the commit, and reads the changes afterwards. It serves
+// claims of this broker's own appends, and acks that complete leased messages. A Rider is such a claim within the
+// transaction of its append.
+//
 // A push-and-ack transaction takes part through a Tx, which runs the same steps inside it.
 //
 // # Locking
 //
 // The group's row is locked after partitions and before cursors. Group.stateMu is taken after the row lock and held
-// until the outcome of the commit is known. Group.mu and Feed.mu are never held across a call.
+// until the outcome of the commit is known. A direct round holds it only before and after its transaction. Group.mu and
+// Feed.mu are never held across a call.
 //
 // # Files
 //
@@ -37,6 +42,10 @@
 //	feed.go                       partitions that may have unread messages
 //	log.go reader.go              access to the log within a transaction
 //	tx.go round.go engine.go      transactions, group commit and the cache of groups
+//	request.go                    what callers ask of a round
+//	direct.go direct_plan.go      direct rounds
+//	rider.go                      claims within a push
+//	poll.go                       what other brokers have changed
 //	event.go                      what the broker learns from a transaction
 //	store/                        SQL
 package delivery

@@ -26,8 +26,9 @@ type request struct {
 	// request completes, or nil if it does anything else. completed then sets the results.
 	completes func(*rules) []*message
 	completed func(released func(lease uuid.UUID) bool)
-	// before, if set, runs once the request is queued. An idle group starts its round only afterwards.
-	before func()
+	// join, if set, submits requests that should share the round. joined is closed when it has returned.
+	join   func()
+	joined chan struct{}
 	done   func(error)
 }
 
@@ -37,8 +38,8 @@ func (g *Group) Ack(acks []Ack) ([]Acked, error) { return g.AckWith(acks, nil) }
 // AckWith is Ack, but first calls submit, whose requests then share the round or follow it.
 func (g *Group) AckWith(acks []Ack, submit func()) (results []Acked, err error) {
 	err = g.await(&request{
-		items:  len(acks),
-		before: submit,
+		items: len(acks),
+		join:  submit,
 		apply: func(r *rules) (err error) {
 			results, err = r.ack(acks)
 			return err

@@ -36,14 +36,19 @@ func (g *Group) await(r *request) error {
 
 // submit queues a request, and starts the group's goroutine if it is idle.
 func (g *Group) submit(r *request) {
+	if r.join != nil {
+		r.joined = make(chan struct{})
+	}
+
 	g.mu.Lock()
 	g.pending = append(g.pending, r)
 	start := !g.running
 	g.running = true
 	g.mu.Unlock()
 
-	if r.before != nil {
-		r.before()
+	if r.join != nil {
+		r.join()
+		close(r.joined)
 	}
 	if !start || g.engine.config.Spawn(g.run) {
 		return
@@ -65,6 +70,14 @@ func (g *Group) run() {
 func (g *Group) take() []*request {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
+	// Only the first request is waited for, so that later arrivals cannot put the round off.
+	if len(g.pending) > 0 && g.pending[0].joined != nil {
+		joined := g.pending[0].joined
+		g.mu.Unlock()
+		<-joined
+		g.mu.Lock()
+	}
 
 	count, items := 0, 0
 	for count < len(g.pending) && items < roundItems {

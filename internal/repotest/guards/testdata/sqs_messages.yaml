@@ -6,7 +6,7 @@
   test: TestMessageActionsNeverCreateAQueue
 
 - name: a claim ignores the queue's version
-  file: broker/internal/delivery/round.go
+  file: broker/internal/delivery/request.go
   old: "claim.QueueVersion != 0 && claim.QueueVersion != g.queueVersion"
   new: "false"
   package: internal/frontend/sqs/action

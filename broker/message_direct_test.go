@@ -1,0 +1,339 @@
+package broker
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"waggle/broker/internal/delivery/store"
+	"waggle/pg/pgtest"
+)
+
+// In each case, broker 0 has a long poll and hears nothing of what broker 1 does.
+func TestADirectClaimIsCheckedByTheDatabase(t *testing.T) {
+	t.Parallel()
+	t.Run("the key is leased", func(t *testing.T) {
+		j := newTapped(t, PerKey, 2)
+		answer := j.wait(0)
+		j.sendVia(1, "p", "a")
+		first := j.take(1, 1, 1)
+
+		j.send("a")
+		j.stillWaits(0)
+		j.ack(1, first, 1, AckCompleted)
+		j.poll()
+		answer(2)
+	})
+	t.Run("the key is in a cached row", func(t *testing.T) {
+		j := newTapped(t, PerKey, 1)
+		j.send("a")
+		j.take(0, 1, 1)
+		j.wait(0)
+		j.send("a")
+		j.stillWaits(0)
+	})
+	t.Run("the key is in one of too many rows", func(t *testing.T) {
+		j := newTapped(t, PerKey, 2)
+		j.wait(0)
+		j.sendVia(1, "p", strings.Repeat("-", store.MaxDirectRows+1)+"a")
+		acks := acksOf(j.pop(j.brokers[1], j.request(1000)), AckRetry)
+		for i := range acks {
+			acks[i].Delay = new(time.Hour + time.Duration(i)*time.Second)
+		}
+		j.submit(1, acks...)
+
+		j.send("a")
+		j.stillWaits(0)
+	})
+	t.Run("an earlier message is unread", func(t *testing.T) {
+		j := newTapped(t, PerKey, 2)
+		answer := j.wait(0)
+		j.sendVia(1, "p", "a")
+		j.send("b")
+		answer(1, 2)
+	})
+	t.Run("the limit is reached", func(t *testing.T) {
+		j := newTapped(t, PerKey, 2)
+		j.configure(ConfigureGroupRequest{MaxInFlight: new(1)})
+		j.take(0, 1)
+		answer := j.wait(0)
+		j.sendVia(1, "p", "a")
+		first := j.take(1, 1, 1)
+
+		j.send("b")
+		j.stillWaits(0)
+		j.ack(1, first, 1, AckCompleted)
+		j.poll()
+		answer(2)
+	})
+	for name, change := range map[string]string{
+		"the group is paused": "update waggle.consumer_group set paused = true, generation = generation + 1",
+		"the queue is paused": `update waggle.queue set options = '{"paused":true}', version = version + 1`,
+		"the log was cut":     "insert into waggle.log_start select id, 2 from waggle.partition",
+	} {
+		t.Run(name, func(t *testing.T) {
+			j := newTapped(t, PerKey, 1)
+			j.send("a")
+			j.number("with changed as (" + change + ") select 0")
+			j.wait(0)
+			j.stillWaits(0)
+		})
+	}
+}
+
+func TestADirectClaimKeepsTheRulesOfOtherClaims(t *testing.T) {
+	t.Parallel()
+	group := func(settings ConfigureGroupRequest) func(*tapped, *PopRequest) {
+		return func(j *tapped, _ *PopRequest) { j.configure(settings) }
+	}
+	option := func(name string) func(*tapped, *PopRequest) {
+		return func(j *tapped, _ *PopRequest) { j.options(map[string]any{name: 3600}) }
+	}
+	for name, c := range map[string]struct {
+		prepare func(*tapped, *PopRequest)
+		keys    string
+		want    []int
+	}{
+		"one key": {func(*tapped, *PopRequest) {}, "aa", []int{1}},
+		"batch":   {func(_ *tapped, req *PopRequest) { req.Batch = 1 }, "ab", []int{1}},
+		"bytes":   {func(_ *tapped, req *PopRequest) { req.MaxBytes = 1 }, "ab", []int{1}},
+		"rate":    {group(ConfigureGroupRequest{RatePerSecond: new(0.01)}), "ab", []int{1}},
+		"filter":  {group(ConfigureGroupRequest{Filter: new("@.payload.n == 2")}), "ab", []int{2}},
+		"pause":   {group(ConfigureGroupRequest{Paused: new(true)}), "a", nil},
+		"delay":   {option("delayedProcessing"), "a", nil},
+		"window":  {option("windowBuffer"), "a", nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			j := newTapped(t, PerKey, 1)
+			req := j.request(10)
+			c.prepare(j, &req)
+			j.take(0, 1)
+			answer := j.park(j.brokers[0], req)
+			j.rest()
+
+			j.send(c.keys)
+			j.rest()
+			j.brokers[0].Drain(0)
+			require.Equal(t, numbered(c.want...), payloads(<-answer))
+		})
+	}
+}
+
+func TestADirectAckIsCheckedByTheDatabase(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*tapped, *PopAnswer){
+		"expired": func(j *tapped, _ *PopAnswer) {
+			j.number("with aged as (update waggle.open_message set due_at = now()) select 0")
+		},
+		"leased again": func(j *tapped, answer *PopAnswer) {
+			j.ack(1, answer, 1, AckRetry)
+			j.take(1, 1, 1)
+		},
+		"another change log": func(j *tapped, _ *PopAnswer) {
+			j.number("with other as (update waggle.open_message_change set token = token + 1) select 0")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			j := newTapped(t, PerKey, 2)
+			j.send("a")
+			answer := j.take(0, 1, 1)
+			end(j, answer)
+			j.trips()
+
+			j.submit(0, j.ackOf(answer, 1, AckCompleted))
+			trips := j.trips()
+			require.Len(t, trips.With("direct_ack"), 1)
+			require.Len(t, trips.With("lock_group"), 1, "an ordinary round decides")
+		})
+	}
+}
+
+func TestDirectWritesSurviveALostConnection(t *testing.T) {
+	t.Parallel()
+	moments := map[string]pgtest.Moment{"not committed": pgtest.BeforeServer, "committed": pgtest.BeforeAnswer}
+	for name, moment := range moments {
+		t.Run(name, func(t *testing.T) {
+			j := newTapped(t, PerKey, 1)
+			j.send("a")
+			cut := j.tap.CutOnSync(moment, writesOpenMessages)
+			answer := j.await(0)(1)
+			<-cut
+			require.Equal(t, 1, answer.Parts[0].AttemptOf(0))
+
+			j.trips()
+			cut = j.tap.CutOnSync(moment, writesOpenMessages)
+			j.ack(0, answer, 1, AckCompleted)
+			<-cut
+			require.Len(t, j.trips().With("settle"), 1, "the second attempt waits for the standbys")
+
+			waiting := j.wait(0)
+			cut = j.tap.CutOnSync(moment, writesOpenMessages)
+			j.send("a")
+			<-cut
+			require.Equal(t, 1, waiting(2).Parts[0].AttemptOf(0))
+			require.Equal(t, 3, j.number("select count(*) from waggle.segment"))
+		})
+	}
+}
+
+func TestAClaimThatFailsDoesNotFailItsPush(t *testing.T) {
+	j := newTapped(t, PerKey, 2)
+	j.wait(0)
+	conn := j.connect()
+	_, err := conn.Exec(t.Context(), "alter table waggle.open_message add check (false)")
+	require.NoError(t, err)
+
+	j.send("a")
+	require.Equal(t, 2, j.number("select count(*) from waggle.segment"))
+	j.awaitPlainWake()
+}
+
+func (j *tapped) awaitPlainWake() {
+	j.testBundle.await("a wake for all groups", func() bool {
+		return slices.ContainsFunc(j.wakes.take(), func(wake PushWake) bool { return len(wake.Claimed) == 0 })
+	})
+}
+
+func TestAPushDoesNotWaitForALockedGroup(t *testing.T) {
+	j := newTapped(t, PerKey, 1)
+	answer := j.wait(0)
+	release := j.holdGroups()
+
+	j.send("a")
+	require.Len(t, j.wakes.take()[0].Claimed, 1, "the partition is reserved")
+	release()
+	answer(1)
+}
+
+func TestPeersAreWokenForWhatTheSenderLeaves(t *testing.T) {
+	t.Parallel()
+	t.Run("its pop is full", func(t *testing.T) {
+		j := newTapped(t, PerKey, 1)
+		req := j.request(10)
+		req.MaxBytes = 1
+		answer := j.park(j.brokers[0], req)
+		j.send("ab")
+		require.Equal(t, numbered(1), payloads(<-answer))
+		j.awaitPlainWake()
+	})
+	t.Run("its consumer does not return", func(t *testing.T) {
+		j := newTapped(t, PerKey, 1)
+		answer := j.wait(0)
+		release := j.holdGroups()
+		j.send("a")
+		j.awaitLockWaiters(j.connect(), 1)
+		j.sendTo("new", "b")
+		release()
+		answer(1)
+		j.awaitPlainWake()
+	})
+}
+
+func TestAWakeSkipsOnlyTheClaimedGroups(t *testing.T) {
+	j := newTapped(t, PerKey, 2)
+	other := j.request(10)
+	other.Group = "others"
+	j.takeWith(1, other)
+	waiting := j.park(j.brokers[1], other)
+	here := j.wait(0)
+
+	j.send("a")
+	here(1)
+	j.brokers[1].HandlePushWake(j.wakes.take()[0])
+	require.Equal(t, numbered(1), payloads(<-waiting))
+}
+
+func TestThePollFindsTheLeasesAndRetriesOfPeers(t *testing.T) {
+	t.Parallel()
+	t.Run("a retry from before the long poll", func(t *testing.T) {
+		j := newTapped(t, PerKey, 2)
+		j.send("a")
+		j.ack(0, j.take(0, 1, 1), 1, AckRetry)
+		j.poll()
+		j.await(1)(1)
+	})
+	t.Run("a lease that ends before the next poll", func(t *testing.T) {
+		j := newTapped(t, PerKey, 2)
+		answer := j.wait(1)
+		j.send("a")
+		j.take(0, 1, 1)
+		j.number("with aged as (update waggle.open_message set due_at = now() + interval '0.5s') select 0")
+		j.poll()
+		answer(1)
+	})
+}
+
+func TestWithoutAMeshALongPollLooksForFreedMessages(t *testing.T) {
+	j := newJobs(t, PerKey, 2)
+	j.stopPeriodicPolls(j.brokers...)
+	j.send("aa")
+	first := j.take(0, 10, 0)
+	j.take(0, 10)
+
+	j.ack(1, first, 0, AckCompleted)
+	j.await(0)(1)
+}
+
+func TestRoundsBorrowSpareConnections(t *testing.T) {
+	j := newJobs(t, PerKey, 1)
+	b := j.add(j.withSpareConns(j.database.URL, 0))
+	j.send("a")
+	for range cap(b.bundling) {
+		b.bundling <- struct{}{}
+	}
+
+	j.ack(1, j.take(1, 1, 0), 0, AckCompleted)
+	require.Zero(t, b.db.Stats()["bundle"].AcquireCount())
+
+	require.False(t, j.brokers[0].hasSpareConns(), "its lanes need all flush connections")
+	require.False(t, j.add(j.withSpareConns(j.database.URL, 8)).hasSpareConns(), "the cap leaves none")
+}
+
+func TestOverlappingFlushesKeepAPartitionInOrder(t *testing.T) {
+	j := newJobs(t, PerKey, 1)
+	b := j.add(j.withSpareConns(j.database.URL, 0))
+	j.sendVia(1, "p", "-")
+	j.sendVia(1, "q", "-")
+	l := b.lanes[0]
+	l.quickest.Store(int64(time.Hour))
+	p := b.catalog.cachedPartition(partitionKey{b.catalog.cached(queueKey{DefaultTenant, "jobs"}).id, "p"})
+
+	release := j.hold(j.connect(), "p")
+	pushed := make(chan []PushResult, 2)
+	push := func(n int) {
+		pushed <- b.Push(context.Background(), DefaultTenant, "", []PushItem{item("jobs", "p", n)})
+	}
+	go push(10)
+	j.awaitLockWaiters(j.connect(), 1)
+	go push(11)
+	j.testBundle.await("the second push to wait for the first", func() bool {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return len(p.waiting) == 1 || len(b.solo) == 2
+	})
+	require.Len(t, b.solo, 1)
+
+	j.sendVia(1, "q", "-")
+	release()
+	<-pushed
+	<-pushed
+	j.take(0, 10, 0, 10, 11, 1, 2)
+}
+
+func TestAQuietPartitionIsAppendedToWithoutALookup(t *testing.T) {
+	j := newTapped(t, PerKey, 2)
+	b := j.brokers[0]
+	p := b.catalog.cachedPartition(partitionKey{b.catalog.cached(queueKey{DefaultTenant, "jobs"}).id, "p"})
+
+	j.sendVia(1, "p", "a")
+	j.poll()
+	require.True(t, b.watch.nearHead(p, 1))
+
+	j.sendVia(1, "p", strings.Repeat("-", fewMissed))
+	j.poll()
+	require.False(t, b.watch.nearHead(p, 1), "so many IDs are not read under the partition's lock")
+}
