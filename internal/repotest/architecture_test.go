@@ -67,6 +67,7 @@ var mayImport = map[string][]string{
 	// Its Go program uses only the SDK, as an application does.
 	"internal/clienttest": {"client"},
 	// These have only tests, which use broker processes.
+	"internal/handofftest": nil,
 	"internal/restoretest": nil,
 	"internal/standbytest": nil,
 	"internal/triptest":    nil,

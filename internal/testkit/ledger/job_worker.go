@@ -33,6 +33,10 @@ func (j *Jobs) restartWorker(ctx context.Context, slot int) {
 		j.kills[slot] = kill
 		j.mu.Unlock()
 
+		if j.group.Trickle {
+			j.keepUp(life, j.brokers[slot%len(j.brokers)])
+			continue
+		}
 		for life.Err() == nil {
 			held := j.pop(life)
 			for held != nil {

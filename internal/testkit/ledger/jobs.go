@@ -37,6 +37,8 @@ type JobGroup struct {
 	MaxInFlight int
 	// RatePerSecond is off if zero.
 	RatePerSecond float64
+	// Trickle replaces the backlog with single pushes to a few keys, for which long polls wait on every broker.
+	Trickle bool
 }
 
 // Jobs drives a group with key or message delivery. Its workers complete, fail, retry, dead-letter and abandon
@@ -100,7 +102,13 @@ func StartJobs(t testing.TB, group JobGroup, urls []string) *Jobs {
 	var producing, working context.Context
 	producing, j.stopProducer = context.WithCancel(t.Context())
 	working, j.stopWorkers = context.WithCancel(t.Context())
-	j.producing.Go(func() { j.produce(working, producing.Done()) })
+	if group.Trickle {
+		for producer := range trickleProducers {
+			j.producing.Go(func() { j.trickle(working, producing.Done(), producer) })
+		}
+	} else {
+		j.producing.Go(func() { j.produce(working, producing.Done()) })
+	}
 	for slot := range jobWorkers {
 		j.working.Go(func() { j.restartWorker(working, slot) })
 	}
@@ -156,6 +164,9 @@ func (j *Jobs) Drain(t testing.TB) {
 	}
 	if j.group.Delivery == client.PerKey {
 		required = append(required, eventSeveralOfAKey)
+	}
+	if j.group.Trickle {
+		required = []jobEvent{eventCompleted} // the others are rare
 	}
 	for _, event := range required {
 		what := fmt.Sprintf("a message of %s is %s", j.group.Queue, event)
