@@ -227,6 +227,8 @@ func keep(dir folder) error {
 	alone := awaitIdle(dir, server)
 	if alone != nil {
 		defer alone.Close()
+		// A test that joins next must not take this keeper for one that is starting.
+		defer func() { _ = lock.Close() }()
 	}
 	os.Remove(dir.state())
 	if err := server.Stop(context.Background()); err != nil {
