@@ -62,6 +62,8 @@ type lane struct {
 	quickest atomic.Int64
 	// crowded counts down the flushes until they may overlap again. Only the lane's goroutine uses it.
 	crowded int
+	// overlapping is read-locked for each flight that runs beside the lane.
+	overlapping sync.RWMutex
 }
 
 func newLane(b *Broker, index, budget int) *lane {
@@ -91,11 +93,13 @@ func (l *lane) push(g *pushGroup) {
 
 // again puts groups back in front of everything of their tenant, in order.
 func (l *lane) again(groups []*pushGroup) {
-	if len(groups) == 0 {
-		return
-	}
 	l.mu.Lock()
-	if l.stopped {
+	l.againAndUnlock(groups)
+}
+
+// againAndUnlock is again for a caller that holds mu.
+func (l *lane) againAndUnlock(groups []*pushGroup) {
+	if l.stopped || len(groups) == 0 {
 		l.mu.Unlock()
 		for _, g := range groups {
 			g.fail(errClosed)
@@ -117,8 +121,7 @@ func (l *lane) land(p *partition, groups []*pushGroup, made *dedup.Window) {
 	p.fresh = len(groups) > 0 && (p.fresh || made != nil)
 	groups = append(groups, p.waiting...)
 	p.waiting, p.aside = nil, false
-	l.mu.Unlock()
-	l.again(groups)
+	l.againAndUnlock(groups)
 }
 
 func (l *lane) claim(j *claimJob) {
@@ -169,6 +172,10 @@ func (l *lane) ack(j *ackJob) {
 func (l *lane) forget() { l.epoch.Add(1) }
 
 func (l *lane) stop() {
+	// The pushes that wait for those flights must be back in the lane before it ends.
+	l.overlapping.Lock()
+	defer l.overlapping.Unlock()
+
 	l.mu.Lock()
 	l.stopped = true
 	l.mu.Unlock()

@@ -28,20 +28,36 @@ func (l *lane) overlap(f *flight) bool {
 	if !lone || time.Duration(l.quickest.Load()) < distantFlush || !l.b.hasSpareConns() {
 		return false
 	}
-	select {
-	case l.b.solo <- struct{}{}:
-	default:
+	if !l.reserveOverlap() {
 		return false
 	}
 
 	f.solo = true
 	l.setAside(f.parts[0].partition)
 	l.b.spawn(func() {
+		defer l.overlapping.RUnlock()
 		defer func() { <-l.b.solo }()
 		f.assemble()
 		l.deliver(f)
 	})
 	return true
+}
+
+// reserveOverlap takes a slot of solo and a share of overlapping, unless it would have to wait or the broker is closing.
+func (l *lane) reserveOverlap() bool {
+	if !l.overlapping.TryRLock() {
+		return false
+	}
+
+	if l.b.ctx.Err() == nil {
+		select {
+		case l.b.solo <- struct{}{}:
+			return true
+		default:
+		}
+	}
+	l.overlapping.RUnlock()
+	return false
 }
 
 // noteDuration follows a faster flush at once and slower ones gradually, so a few slow flushes do not count as distance.

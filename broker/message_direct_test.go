@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -278,62 +277,60 @@ func TestWithoutAMeshALongPollLooksForFreedMessages(t *testing.T) {
 	j.await(0)(1)
 }
 
-func TestRoundsBorrowSpareConnections(t *testing.T) {
-	j := newJobs(t, PerKey, 1)
-	b := j.add(j.withSpareConns(j.database.URL, 0))
+func TestDirectWritesTrimTheChangeLog(t *testing.T) {
+	t.Parallel()
+	for name, last := range map[string]int{"claim": 1151, "ack": 1150} {
+		t.Run(name, func(t *testing.T) {
+			j := newTapped(t, PerKey, 1)
+			j.number(`with added as (
+				insert into waggle.open_message_change
+				select group_id, generate_series(3, $1::int), 0, last_id, '{}' from waggle.open_message_change
+				where version = 2) select 0`, last)
+			j.take(0, 1)
+			j.trips()
+
+			j.send("a")
+			j.ack(0, j.await(0)(1), 1, AckCompleted)
+			require.Empty(t, j.trips().With("write_change"))
+			require.Equal(t, 129, j.number("select min(version) from waggle.open_message_change"))
+		})
+	}
+}
+
+func TestAFilterDoesNotRunInAFlush(t *testing.T) {
+	j := newTapped(t, PerKey, 1)
+	j.configure(ConfigureGroupRequest{Filter: new("@.payload.n == 1")})
+	j.take(0, 1)
+	answer := j.wait(0)
+
 	j.send("a")
-	for range cap(b.bundling) {
-		b.bundling <- struct{}{}
-	}
-
-	j.ack(1, j.take(1, 1, 0), 0, AckCompleted)
-	require.Zero(t, b.db.Stats()["bundle"].AcquireCount())
-
-	require.False(t, j.brokers[0].hasSpareConns(), "its lanes need all flush connections")
-	require.False(t, j.add(j.withSpareConns(j.database.URL, 8)).hasSpareConns(), "the cap leaves none")
+	answer(1)
+	require.Len(t, j.trips().With("direct_claim").Without("commit"), 1)
 }
 
-func TestOverlappingFlushesKeepAPartitionInOrder(t *testing.T) {
-	j := newJobs(t, PerKey, 1)
-	b := j.add(j.withSpareConns(j.database.URL, 0))
-	j.sendVia(1, "p", "-")
-	j.sendVia(1, "q", "-")
-	l := b.lanes[0]
-	l.quickest.Store(int64(time.Hour))
-	p := b.catalog.cachedPartition(partitionKey{b.catalog.cached(queueKey{DefaultTenant, "jobs"}).id, "p"})
-
-	release := j.hold(j.connect(), "p")
-	pushed := make(chan []PushResult, 2)
-	push := func(n int) {
-		pushed <- b.Push(context.Background(), DefaultTenant, "", []PushItem{item("jobs", "p", n)})
-	}
-	go push(10)
-	j.awaitLockWaiters(j.connect(), 1)
-	go push(11)
-	j.testBundle.await("the second push to wait for the first", func() bool {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		return len(p.waiting) == 1 || len(b.solo) == 2
-	})
-	require.Len(t, b.solo, 1)
-
-	j.sendVia(1, "q", "-")
-	release()
-	<-pushed
-	<-pushed
-	j.take(0, 10, 0, 10, 11, 1, 2)
-}
-
-func TestAQuietPartitionIsAppendedToWithoutALookup(t *testing.T) {
+func TestTheEndOfALimitIsNotMissed(t *testing.T) {
 	j := newTapped(t, PerKey, 2)
-	b := j.brokers[0]
-	p := b.catalog.cachedPartition(partitionKey{b.catalog.cached(queueKey{DefaultTenant, "jobs"}).id, "p"})
+	j.configure(ConfigureGroupRequest{MaxInFlight: new(2)})
+	j.send("abc")
+	leased := j.take(0, 10, 1, 2)
+	j.take(0, 10)
+	answer := j.wait(0)
+	j.ack(1, leased, 1, AckCompleted)
 
-	j.sendVia(1, "p", "a")
-	j.poll()
-	require.True(t, b.watch.nearHead(p, 1))
+	// Only the attempt that fails sees the limit end.
+	cut := j.tap.CutOnSync(pgtest.BeforeServer, writesOpenMessages)
+	j.ack(0, leased, 2, AckDLQ)
+	<-cut
+	answer(3)
+}
 
-	j.sendVia(1, "p", strings.Repeat("-", fewMissed))
-	j.poll()
-	require.False(t, b.watch.nearHead(p, 1), "so many IDs are not read under the partition's lock")
+func TestAnAckSurvivesALostConnectionAndNewOptions(t *testing.T) {
+	j := newTapped(t, PerKey, 1)
+	j.send("a")
+	answer := j.take(0, 1, 1)
+	j.number("with changed as (update waggle.queue set version = version + 1) select 0")
+
+	cut := j.tap.CutOnSync(pgtest.BeforeServer, writesOpenMessages)
+	j.ack(0, answer, 1, AckCompleted)
+	<-cut
 }

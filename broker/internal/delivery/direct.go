@@ -113,7 +113,7 @@ func (d *directRound) commit(ctx context.Context) error {
 	backoff := roundRetry.Start()
 	for range roundTries {
 		err := run(ctx, &pg.Bundle{Locks: d.write.Queue}, true)
-		if err == nil && !d.write.Matched {
+		if err == nil && !d.write.Matched && !d.onlyUnwrittenAcks() {
 			return fmt.Errorf("%w; the group has changed since", lost)
 		}
 		if err == nil {
@@ -126,6 +126,12 @@ func (d *directRound) commit(ctx context.Context) error {
 		}
 	}
 	return lost
+}
+
+// onlyUnwrittenAcks reports whether the round has no claim, and the change log shows that its acks were not applied.
+func (d *directRound) onlyUnwrittenAcks() bool {
+	complete := d.write.Wrote(d.write.Token) // the log reaches back to the cached state
+	return d.write.Claim == nil && complete && !d.write.Wrote(d.write.Ack.Token)
 }
 
 // end brings the cached state up to date, and gives the acks their results.

@@ -123,7 +123,7 @@ func (e *Engine) Group(ref GroupRef) *Group {
 	g := e.groups[key]
 	if g == nil || g.GroupRef != ref {
 		g = &Group{GroupRef: ref, engine: e}
-		g.view.Store(noView)
+		g.view.Store(uncachedView(false))
 		e.groups[key] = g
 	}
 	g.usedAt = time.Now()
@@ -217,5 +217,5 @@ func (g *Group) setHead(head store.Head) {
 
 func (g *Group) dropState() {
 	g.state = nil
-	g.view.Store(noView)
+	g.view.Store(uncachedView(g.view.Load().limited))
 }

@@ -42,7 +42,7 @@ func (t *Tx) event(written []int64) *Event {
 	}
 
 	// At a limit, settling one message lets another be read.
-	limited := t.wasLimited || before.limited || r.reachesLimit(0) || before == noView && r.maxInFlight > 0
+	limited := t.wasLimited || before.limited || r.reachesLimit(0)
 	ready := r.readyPartitions(maxReadyListed)
 	if r.freed || t.caughtUp {
 		event.Available = limited || len(ready) == maxReadyListed

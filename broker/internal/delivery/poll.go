@@ -20,8 +20,10 @@ type view struct {
 	dueAt time.Time
 }
 
-// noView is that of a group without a cached state.
-var noView = &view{since: store.Since{Version: -1}}
+// uncachedView is that of a group without a cached state. Its pops may still wait for a limit.
+func uncachedView(limited bool) *view {
+	return &view{since: store.Since{Version: -1}, limited: limited}
+}
 
 // publish replaces the view. It is called with stateMu held.
 func (g *Group) publish(r *rules) {

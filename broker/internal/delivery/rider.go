@@ -26,6 +26,10 @@ func (g *Group) Ride(claim *Claim, partitionID int64, appended *tail.Entry) *Rid
 	}
 	defer g.stateMu.Unlock()
 
+	if g.filter != nil {
+		return nil // it can be slow, and the pushes of other tenants wait meanwhile
+	}
+
 	d := &directRound{taker: &request{claim: claim}}
 	r := d.begin(g)
 	if r == nil || g.refusal(claim) != nil || r.hasReady() {

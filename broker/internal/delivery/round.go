@@ -111,12 +111,17 @@ func (g *Group) round(requests []*request) {
 		return
 	}
 
-	var event *Event
+	// An attempt that fails has still brought the cached state up to date, and the next does not report that again.
+	var events []*Event
 	var err error
 	backoff := roundRetry.Start()
 	lockWasHeld := false
 	for try := 1; ; try++ {
+		var event *Event
 		event, err = g.attempt(ctx, requests, lockWasHeld)
+		if event != nil {
+			events = append(events, event)
+		}
 		lockWasHeld = lockWasHeld || pg.LockTimedOut(err)
 
 		again := errors.Is(err, ErrRetry) || pg.Classify(err) == pg.Contended
@@ -128,7 +133,7 @@ func (g *Group) round(requests []*request) {
 	for _, r := range requests {
 		r.done(err)
 	}
-	if event != nil {
+	for _, event := range events {
 		g.engine.config.Notify(event)
 	}
 }

@@ -76,7 +76,6 @@ func (t *Tx) Begin(ctx context.Context, tx *pg.BundleTx) error {
 	loaded := !t.catchUp()
 	if loaded {
 		if err := t.load(ctx, tx); err != nil {
-			g.dropState()
 			return err
 		}
 	}
@@ -152,7 +151,7 @@ func changesAfter(head store.Head, changes []store.Logged) ([]store.Logged, bool
 
 func (t *Tx) load(ctx context.Context, tx *pg.BundleTx) error {
 	g := t.group
-	g.state = nil // the view stays until the event has compared with it
+	g.dropState()
 
 	stored, err := store.Load(ctx, tx, g.ID)
 	if err != nil {

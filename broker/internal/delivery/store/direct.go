@@ -93,11 +93,12 @@ func (d *Direct) Queue(batch *pgx.Batch) {
 	})
 
 	shared := []any{d.Group, d.Cached, d.Since.LastID, MaxDirectRows}
+	trim := []any{trimEvery, keptChanges}
 	if d.Ack != nil {
-		batch.Queue(directAck.Text(d.Stamped), slices.Concat(shared, d.Ack.arguments())...)
+		batch.Queue(directAck.Text(d.Stamped), slices.Concat(shared, d.Ack.arguments(), trim)...)
 	}
 	if d.Claim != nil {
-		batch.Queue(directClaim.Text(d.Stamped), slices.Concat(shared, d.Claim.arguments())...)
+		batch.Queue(directClaim.Text(d.Stamped), slices.Concat(shared, d.Claim.arguments(), trim)...)
 	}
 	d.queueChanges(batch)
 }

@@ -45,6 +45,11 @@ with live as materialized (
       lease_expires_at = case when s.leased > 0 then c.lease_expires_at end
   from summary s
   where c.ctid = s.place
+), trimmed as (
+  -- As in trim_changes.sql: one change in $10 deletes as many, and keeps the last $11.
+  delete from waggle.open_message_change c
+  where c.group_id = $1 and c.version = any (array(
+    select h.version + 2 - $11::int - generate_series(1, $10::int) from head h where (h.version + 1) % $10::int = 0))
 )
 insert into waggle.open_message_change (group_id, version, token, last_id, deleted)
 select $1, h.version + 1, $5, h.last_id + cardinality($7::bigint[]), $6 from head h

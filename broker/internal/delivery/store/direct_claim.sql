@@ -42,6 +42,11 @@ with live as materialized (
       lease_expires_at = greatest(c.lease_expires_at, h.now + $7::interval)
   from head h, reached r
   where c.ctid = r.place
+), trimmed as (
+  -- As in trim_changes.sql: one change in $16 deletes as many, and keeps the last $17.
+  delete from waggle.open_message_change c
+  where c.group_id = $1 and c.version = any (array(
+    select h.version + 2 - $17::int - generate_series(1, $16::int) from head h where (h.version + 1) % $16::int = 0))
 )
 insert into waggle.open_message_change (group_id, version, token, last_id, deleted)
 select $1, h.version + 1, $5, h.last_id + cardinality($9), '{}' from head h
