@@ -43,7 +43,7 @@ func (l *lane) overlap(f *flight) bool {
 	return true
 }
 
-// reserveOverlap takes a slot of solo and a share of overlapping, unless it would have to wait or the broker is closing.
+// reserveOverlap takes a slot of solo and a share of overlapping, unless that means waiting or the broker is closing.
 func (l *lane) reserveOverlap() bool {
 	if !l.overlapping.TryRLock() {
 		return false
@@ -60,7 +60,7 @@ func (l *lane) reserveOverlap() bool {
 	return false
 }
 
-// noteDuration follows a faster flush at once and slower ones gradually, so a few slow flushes do not count as distance.
+// noteDuration follows a faster flush at once and slower ones gradually, so a few slow ones do not count as distance.
 func (l *lane) noteDuration(took time.Duration) {
 	const step = distantFlush / 16
 	l.quickest.Store(min(int64(took), l.quickest.Load()+int64(step)))

@@ -51,8 +51,9 @@ func newTapped(t *testing.T, mode Delivery, brokers int) *tapped {
 	bundle := newBundleIn(t, pgtest.New(t, pgtest.Finalized()), 0)
 	j := &tapped{jobs: &jobs{testBundle: bundle, mode: mode}, wakes: &heldWakes{}}
 	j.tap = wiretap.New(t, j.database.URL)
+	meshed := func(c *Config) { c.Hints, c.WakePushed = j.wakes, j.wakes.add }
 	for range brokers {
-		j.stopPeriodicPolls(j.addAt(j.tap.URL(), quiet, func(c *Config) { c.Hints, c.WakePushed = j.wakes, j.wakes.add }))
+		j.stopPeriodicPolls(j.addAt(j.tap.URL(), quiet, meshed))
 	}
 
 	j.configure(ConfigureGroupRequest{Delivery: &mode})

@@ -32,6 +32,7 @@ func TestWhatHappensDuringAClaimIsNotForgotten(t *testing.T) {
 		defer w.mu.Unlock()
 		return e.state
 	}
+	write := func() { w.written(q, p, 6, 6) }
 	for name, c := range map[string]struct {
 		meanwhile func()
 		answer    pg.Claiming
@@ -41,7 +42,7 @@ func TestWhatHappensDuringAClaimIsNotForgotten(t *testing.T) {
 		"leased, but released since":      {func() { w.released(q, p, 1000, 0, 3, false) }, pg.Claiming{Outcome: pg.Leased, Remaining: time.Minute, Newest: 5}, suspect},
 		"leased, but a hint came":         {func() { w.touched(p) }, pg.Claiming{Outcome: pg.Leased, Remaining: time.Minute, Newest: 5}, suspect},
 		"empty":                           {func() {}, pg.Claiming{Outcome: pg.Empty, Newest: 5}, idle},
-		"empty, but written since":        {func() { w.written(q, p, 6, 6) }, pg.Claiming{Outcome: pg.Empty, Newest: 5}, ready},
+		"empty, but written since":        {write, pg.Claiming{Outcome: pg.Empty, Newest: 5}, ready},
 		"empty, but a hint came":          {func() { w.touched(p) }, pg.Claiming{Outcome: pg.Empty, Newest: 5}, ready},
 		"not visible yet":                 {func() {}, pg.Claiming{Outcome: pg.NotVisible, Remaining: time.Minute, Newest: 5}, delayed},
 		"locked by a neighbour":           {func() {}, pg.Claiming{Outcome: pg.Locked, Newest: -1}, ready},

@@ -62,9 +62,9 @@ type Wake struct {
 	// Trace is a traced push that led to the wake, nil for none. v1 does not carry it, and v2 only if it fits: nothing but
 	// the picture of a trace depends on it.
 	Trace *Trace
-	// Claimed lists the consumer groups for which the sender claims the messages itself, by row ID, followed by zeros. The
-	// receiver need not wake them. The list is dropped in v1, when the wake is merged with another that has a different
-	// one, and when it does not fit.
+	// Claimed lists the consumer groups for which the sender claims the messages itself, by row ID, followed by zeros.
+	// The receiver need not wake them. The list is dropped in v1, when the wake is merged with another that has a
+	// different one, and when it does not fit.
 	Claimed [8]int64
 }
 

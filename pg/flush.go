@@ -416,7 +416,8 @@ func (f *Flush) sendAppends(send func(preparedName, ...[]byte)) {
 	if len(f.Appends) == 1 && f.Company == Shared && !f.hasProducers() {
 		a := &f.Appends[0]
 		send("flush_append_one", int8Param(a.Partition), int8Param(a.Queue), int8Param(a.Version),
-			int4Param(int(a.Format)), int8Param(a.Known), int4Param(a.Count), int4Param(a.Size), notNull(a.IDs), notNull(a.Body))
+			int4Param(int(a.Format)), int8Param(a.Known), int4Param(a.Count), int4Param(a.Size),
+			notNull(a.IDs), notNull(a.Body))
 		return
 	}
 	number, before := f.layout(parts)

@@ -22,8 +22,8 @@ type request struct {
 	// claim is set for claims, which run after the other requests.
 	claim   *Claim
 	claimed Claimed
-	// completes is set if a direct round may serve the request instead of apply. It returns the leased messages that the
-	// request completes, or nil if it does anything else. completed then sets the results.
+	// completes is set if a direct round may serve the request instead of apply. It returns the leased messages that
+	// the request completes, or nil if it does anything else. completed then sets the results.
 	completes func(*rules) []*message
 	completed func(released func(lease uuid.UUID) bool)
 	// join, if set, submits requests that should share the round. joined is closed when it has returned.

@@ -30,7 +30,8 @@ func Poll(ctx context.Context, db *pg.DB, groups []int64, cached []Since) ([]Pol
 	}
 
 	query := statements.Text("poll_groups")
-	polled, err := pg.ReadIndexed(ctx, db, pgx.RowToStructByPos[Polled], query, groups, versions, lastIDs, maxPolledRows)
+	scan := pgx.RowToStructByPos[Polled]
+	polled, err := pg.ReadIndexed(ctx, db, scan, query, groups, versions, lastIDs, maxPolledRows)
 	if err != nil {
 		return nil, fmt.Errorf("poll open messages: %w", err)
 	}

@@ -73,8 +73,10 @@ func column[T any](timers []*Timer, field func(*Timer) T) []T {
 
 func identities(timers []*Timer, more ...any) []any {
 	return append([]any{
-		column(timers, func(t *Timer) [16]byte { return t.Tenant }), column(timers, func(t *Timer) string { return t.Queue }),
-		column(timers, func(t *Timer) string { return t.Key }), column(timers, func(t *Timer) [16]byte { return t.MessageID }),
+		column(timers, func(t *Timer) [16]byte { return t.Tenant }),
+		column(timers, func(t *Timer) string { return t.Queue }),
+		column(timers, func(t *Timer) string { return t.Key }),
+		column(timers, func(t *Timer) [16]byte { return t.MessageID }),
 	}, more...)
 }
 
@@ -147,7 +149,8 @@ func QueueUpsert(batch *pgx.Batch, stamped bool, timers []*Timer, created map[uu
 	batch.Queue(upsert.Text(stamped), append(contents(timers), ownOnly)...).Query(scanStored(timers, created))
 }
 
-// QueueCancel adds the removal of a timer to a batch. If the timer exists, its transaction ID, message ID and delivery time are filled in.
+// QueueCancel adds the removal of a timer to a batch. If the timer exists, its transaction ID, message ID and
+// delivery time are filled in.
 func QueueCancel(batch *pgx.Batch, t *Timer) {
 	batch.Queue(sql("cancel"), t.Tenant, t.Queue, t.Key, t.OwnOnly, t.ProducerSub).QueryRow(func(row pgx.Row) error {
 		if err := row.Scan(&t.TransactionID, &t.MessageID, &t.DeliverAt); !errors.Is(err, pgx.ErrNoRows) {
