@@ -3,7 +3,6 @@ package mesh
 import (
 	"errors"
 	"fmt"
-	"slices"
 )
 
 // What can be wrong with a frame. All but these two are plain malformation.
@@ -146,7 +145,9 @@ func (c *cursor) wakes(f *Frame) error {
 			if err != nil {
 				return err
 			}
-			f.Wakes = slices.Grow(f.Wakes, min(partitions, len(c.rest)))
+			if needed := first + min(partitions, len(c.rest)); needed > cap(f.Wakes) {
+				f.Wakes = append(make([]Wake, 0, max(needed, 2*first)), f.Wakes...)
+			}
 			for range partitions {
 				if wake.Partition, err = c.text(); err != nil {
 					return err
