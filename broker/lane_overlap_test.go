@@ -70,3 +70,20 @@ func TestAQuietPartitionIsAppendedToWithoutALookup(t *testing.T) {
 	j.poll()
 	require.False(t, b.watch.nearHead(p, 1), "so many IDs are not read under the partition's lock")
 }
+
+func TestAnOverlappingFlushGivesUpOnALockedGroup(t *testing.T) {
+	j := newTapped(t, PerKey, 1)
+	b := j.add(j.withSpareConns(j.tap.URL(), 0), quiet)
+	j.stopPeriodicPolls(b)
+	j.sendVia(1, "p", "a")
+	j.ack(1, j.take(1, 1, 1), 1, AckCompleted)
+	answer := j.wait(1)
+	b.lanes[0].quickest.Store(int64(time.Hour))
+	release := j.holdGroups()
+	j.tap.Take()
+
+	j.sendVia(1, "p", "b")
+	require.NotEmpty(t, j.tap.Take().With("direct_timeout").With("commit"))
+	release()
+	answer(2)
+}

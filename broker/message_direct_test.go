@@ -2,12 +2,14 @@ package broker
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/delivery/store"
 	"waggle/pg/pgtest"
 )
@@ -333,4 +335,33 @@ func TestAnAckSurvivesALostConnectionAndNewOptions(t *testing.T) {
 	cut := j.tap.CutOnSync(pgtest.BeforeServer, writesOpenMessages)
 	j.ack(0, answer, 1, AckCompleted)
 	<-cut
+}
+
+func TestALargePushIsClaimedInAnOrdinaryRound(t *testing.T) {
+	j := newTapped(t, PerKey, 1)
+	answer := j.park(j.brokers[0], j.request(100))
+	j.rest()
+
+	j.send(strings.Repeat("-", delivery.MaxDirectClaim+1))
+	require.Len(t, payloads(<-answer), delivery.MaxDirectClaim+1)
+	require.Empty(t, j.trips().With("direct_claim"))
+}
+
+func TestReservationsAreBounded(t *testing.T) {
+	j := newTapped(t, PerKey, 1)
+	answer := j.park(j.brokers[0], j.request(100))
+	j.rest()
+	release := j.holdGroups()
+	j.send("a")
+	j.awaitLockWaiters(j.connect(), 1)
+	j.wakes.take()
+
+	for i := range maxReserved + 1 {
+		j.sendTo(strconv.Itoa(i), "-")
+	}
+	plain := func(wake PushWake) bool { return len(wake.Claimed) == 0 }
+	reserved := slices.DeleteFunc(j.wakes.take(), plain)
+	release()
+	<-answer
+	require.LessOrEqual(t, len(reserved), maxReserved)
 }

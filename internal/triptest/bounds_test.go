@@ -10,11 +10,11 @@ type bound struct {
 
 // bounds leave room for a fast machine, on which fewer requests share a commit.
 var bounds = map[string]bound{
-	"partition":   {trips: 8, statements: 16, idleGrowth: 50},
-	"key":         {trips: 16, statements: 75, idleGrowth: 30000},
-	"sqs":         {trips: 16, statements: 75, idleGrowth: 2000},
-	"sqs_fifo":    {trips: 18, statements: 80, idleGrowth: 2000},
-	"destination": {trips: 9, statements: 18, idleGrowth: 50},
+	"partition":   {trips: 6, statements: 13, idleGrowth: 50},
+	"key":         {trips: 6, statements: 30, idleGrowth: 50},
+	"sqs":         {trips: 6, statements: 30, idleGrowth: 50},
+	"sqs_fifo":    {trips: 10, statements: 45, idleGrowth: 50},
+	"destination": {trips: 7.5, statements: 16, idleGrowth: 50},
 	"timer":       {trips: 5.5, statements: 20, idleGrowth: 50},
 	"outbox":      {trips: 2, statements: 5.5, idleGrowth: 50},
 	// Each member of a group sends a heartbeat every 3 s, which takes three statements unless it shares them.

@@ -137,6 +137,8 @@ func startSQS(t *testing.T, s *site, fifo bool) *traffic {
 // receiveAndDelete makes one long poll, and deletes its messages.
 func receiveAndDelete(ctx context.Context, c *sqs.Client, url *string, deleted *counter) error {
 	input := &sqs.ReceiveMessageInput{QueueUrl: url, MaxNumberOfMessages: 10, WaitTimeSeconds: 20}
+	// A peer that saw the lease checks it once when it would end. That must not count as the cost of an idle queue.
+	input.VisibilityTimeout = 600
 	received, err := c.ReceiveMessage(ctx, input)
 	if err != nil {
 		return err

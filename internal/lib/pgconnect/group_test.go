@@ -125,3 +125,24 @@ func TestConnectionsOfABurstAreClosed(t *testing.T) {
 		return pool.Ping(t.Context()) == nil && pool.Stat().TotalConns() == 1
 	}, time.Minute, 100*time.Millisecond)
 }
+
+func TestABusyPoolKeepsItsConnectionsLonger(t *testing.T) {
+	t.Parallel()
+	group, pool, _ := twoPools(t, limitedDatabase(t, -1), 0)
+	hold(t, pool, 4)()
+	trim := group.ManualTrim()
+	serve := func(intervals int) {
+		for range intervals {
+			for range pgconnect.BusyRequests {
+				hold(t, pool, 1)()
+			}
+			trim()
+		}
+	}
+
+	serve(pgconnect.BusyTrims - 1)
+	require.EqualValues(t, 4, pool.Stat().TotalConns())
+
+	serve(pgconnect.BusyTrims + 1)
+	require.Eventually(t, func() bool { return pool.Stat().TotalConns() < 4 }, time.Minute, time.Millisecond)
+}

@@ -151,3 +151,59 @@
   new: "false"
   package: mesh
   test: TestClaimedGroupsAreKeptOnlyIfTheyHoldForTheWholeItem
+
+- name: a direct claim has no partition limit
+  file: broker/internal/delivery/direct_plan.go
+  old: "len(partitions) > claim.Partitions"
+  new: "false"
+  package: broker/internal/delivery
+  test: TestADirectClaimKeepsThePartitionLimit
+
+- name: a direct claim has no size limit
+  file: broker/internal/delivery/direct_plan.go
+  old: "min(d.taker.claim.Batch, MaxDirectClaim)"
+  new: "d.taker.claim.Batch"
+  package: broker
+  test: TestALargePushIsClaimedInAnOrdinaryRound
+
+- name: reservations have no limit
+  file: broker/message_reserve.go
+  old: "len(r.partitions) == maxReserved"
+  new: "false"
+  package: broker
+  test: TestReservationsAreBounded
+
+- name: a rider has no lock time limit
+  file: broker/internal/delivery/rider.go
+  old: "write.LockTimeout = riderLockTimeout"
+  new: ""
+  package: broker
+  test: TestAnOverlappingFlushGivesUpOnALockedGroup
+
+- name: eviction drops a limit
+  file: broker/internal/delivery/engine.go
+  old: "uncachedView(g.view.Load().limited)"
+  new: "uncachedView(false)"
+  package: broker/internal/delivery
+  test: TestAnEvictedGroupIsStillAtItsLimit
+
+- name: a failed attempt hides the end of a limit
+  file: broker/internal/delivery/round.go
+  old: "events = append(events, event)"
+  new: "events = []*Event{event}"
+  package: broker
+  test: TestTheEndOfALimitIsNotMissed
+
+- name: the change log has no limit
+  file: broker/internal/delivery/store/direct.go
+  old: "[]any{trimEvery, keptChanges}"
+  new: "[]any{trimEvery, 1 << 30}"
+  package: broker
+  test: TestDirectWritesTrimTheChangeLog
+
+- name: filters are not limited to rounds
+  file: broker/internal/delivery/rider.go
+  old: "g.filter != nil"
+  new: "false"
+  package: broker
+  test: TestAFilterDoesNotRunInAFlush
