@@ -1,4 +1,4 @@
-# The linters for new code. deploy/lint/run.sh applies them to the lines that changed since release 0.3.0.
+# The linters for new code. deploy/dev/lint/run.sh applies them to the lines that changed since release 0.3.0.
 version: "2"
 linters:
   default: standard

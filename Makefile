@@ -27,9 +27,10 @@ up: build postgres ## Run three brokers on a private PostgreSQL in the foregroun
 build: ## Build bin/waggle.
 	@$(GO) build -buildvcs=false -o bin/waggle .
 
-# Earlier releases are the tags v* of this history; deploy/image-tags.sh has the rule.
+# Earlier releases are the tags v* of this history; deploy/release/image-tags.sh has the rule.
 image: ## Build the container image, tagged from version.txt. IMAGE=registry/name sets the repository.
-	@tags=$$(git tag --list 'v*' | grep -vxF "$$(git tag --points-at HEAD)" | sed 's/^v//' | deploy/image-tags.sh "$$(cat version.txt)") && \
+	@tags=$$(git tag --list 'v*' | grep -vxF "$$(git tag --points-at HEAD)" | sed 's/^v//' | \
+		deploy/release/image-tags.sh "$$(cat version.txt)") && \
 		docker build --file deploy/Dockerfile --build-arg GOPROXY --build-arg GOSUMDB --build-arg GONOSUMDB \
 		--build-arg VERSION="$$(cat version.txt)" $$(printf -- '--tag $(or $(IMAGE),waggle):%s ' $$tags) .
 
@@ -56,7 +57,7 @@ LOAD     ?= $(shell getconf _NPROCESSORS_ONLN)
 test-stress: postgres ## Repeat tests beside CPU load, to find flaky ones: PACKAGES=./broker COUNT=3 LOAD=2. ARGS passes test flags.
 	@case '$(COUNT)' in ''|0*|*[!0-9]*) echo "COUNT is '$(COUNT)'; set it to a number of runs, 1 or more" >&2; exit 2;; esac
 	$(GO) test $(RACE) -vet=off -p 1 -shuffle=on -count=$(COUNT) -timeout $$(($(COUNT) * 60))m \
-		-exec "'$(CURDIR)/deploy/with-cpu-load.sh' '$(LOAD)'" $(PACKAGES) $(ARGS)
+		-exec "'$(CURDIR)/deploy/dev/with-cpu-load.sh' '$(LOAD)'" $(PACKAGES) $(ARGS)
 
 test-guards: postgres ## Remove guards one at a time and check that a test fails for each. ONLY=kv selects a table.
 	WAGGLE_TEST_GUARDS=1 $(GO) test -count=1 -timeout 4h -v -run '^TestEveryChangeIsCaught$$/$(ONLY)' ./internal/repotest/guards $(ARGS)
@@ -71,23 +72,23 @@ test-kubernetes: build ## Test the manifests on a local three-node cluster. Requ
 	@deploy/test/kubernetes.sh
 
 test-net: postgres ## Test network partitions and packet loss in namespaces. Requires root on Linux, iproute2 and iptables.
-	@deploy/can-test-net.sh
+	@deploy/dev/can-test-net.sh
 	WAGGLE_TEST_NET=1 $(GO) test -count=1 -timeout 15m -v -run '^TestNetwork$$' ./node
 
 test-connectors: postgres ## Test the connectors against real servers and webhook libraries. Installs them.
-	@deploy/ensure-rabbitmq.sh
-	@deploy/ensure-seaweedfs.sh
-	@deploy/ensure-webhook-signers.sh
+	@deploy/dev/ensure-rabbitmq.sh
+	@deploy/dev/ensure-seaweedfs.sh
+	@deploy/dev/ensure-webhook-signers.sh
 	WAGGLE_TEST_CONNECTORS=1 WAGGLE_TEST_LONG=1 $(GO) test -count=1 -timeout 20m -v \
 		-run '^(TestReal.*|Test.*APeerRestart|TestRabbitMQ.*)$$' ./internal/feature/connector/...
 
 test-kafka: postgres ## Test real Kafka clients, the snippets of docs/kafka.md and franz-go's own suite. Installs the clients.
-	@deploy/ensure-kafka-clients.sh
+	@deploy/dev/ensure-kafka-clients.sh
 	WAGGLE_TEST_KAFKA=1 $(GO) test -count=1 -timeout 30m -parallel 6 -v \
 		-run '^(TestRealClients|TestTheDocumentedSnippetsRun|TestFranzGoIntegrationSuite)$$' ./internal/frontend/kafka/e2e
 
 test-sqs: postgres ## Test real SQS clients and the snippets of docs/sqs.md. Installs the clients.
-	@deploy/ensure-sqs-clients.sh
+	@deploy/dev/ensure-sqs-clients.sh
 	WAGGLE_TEST_SQS=1 $(GO) test -count=1 -timeout 30m -parallel 6 -v \
 		-run '^(TestRealClients|TestSQSConsumer|TestCelery|TestTheDocumentedSnippetsRun)$$' ./internal/frontend/sqs/e2e
 
@@ -96,12 +97,12 @@ test-failover: postgres ## Test database failovers under audited load: a synchro
 	WAGGLE_TEST_FAILOVER=1 $(GO) test -count=1 -timeout 30m -v -run '^(TestACutOffStandbyIsPromoted|TestPatroniFailover)$$' ./node
 
 test-restore: postgres ## Restore the database in each way under audited load. ONLY=cold_copy/direct selects; PROGRAM=PATH tests another build.
-	pgbouncer=$$(deploy/ensure-pgbouncer.sh) && PATH=$$pgbouncer:$$PATH \
+	pgbouncer=$$(deploy/dev/ensure-pgbouncer.sh) && PATH=$$pgbouncer:$$PATH \
 		WAGGLE_TEST_RESTORE=1 WAGGLE_TEST_RESTORE_PROGRAM='$(abspath $(PROGRAM))' \
 		$(GO) test -count=1 -timeout 60m -v -run '^TestRestore$$/$(ONLY)' ./internal/restoretest
 
 test-postgres: ## Run the pg, broker and conformance tests on each installation in PG="/usr/lib/postgresql/17 ...". ARGS passes test flags.
-	@deploy/each-postgres.sh "$(PG)" $(GO) test -vet=off -count=1 -p 2 -timeout 20m $(PG_PACKAGES) $(ARGS)
+	@deploy/dev/each-postgres.sh "$(PG)" $(GO) test -vet=off -count=1 -p 2 -timeout 20m $(PG_PACKAGES) $(ARGS)
 
 test-upgrade: postgres ## Upgrade and roll back under load from each release in deploy/test/releases.
 	WAGGLE_TEST_UPGRADE=1 $(GO) tool gotestsum --format standard-verbose --packages=./node -- -count=1 -timeout 15m -run '^TestUpgrade$$'
@@ -116,7 +117,7 @@ check: ## Formatting, vet, staticcheck, golangci-lint on new lines, tidy module 
 		if [ -n "$$unformatted" ]; then echo "not formatted, run '$(GO) tool gofumpt -w .':"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
-	GO="$(GO)" deploy/lint/run.sh
+	GO="$(GO)" deploy/dev/lint/run.sh
 	$(GO) mod tidy -diff
 	$(GO) test -count=1 -run 'TestImports|TestTableHasNoCycle|TestPackageNamesSayWhatIsInside|TestOnlyPgHoldsSQL' ./internal/repotest
 
@@ -125,7 +126,7 @@ FUZZTIME ?= 30s
 IN       ?= ./...
 
 fuzz: ## Fuzz every target for FUZZTIME (30s). IN=./api/... selects packages. Failing inputs go to testdata/fuzz.
-	@GO=$(GO) deploy/fuzz.sh $(FUZZTIME) $(patsubst %/...,%,$(IN))
+	@GO=$(GO) deploy/dev/fuzz.sh $(FUZZTIME) $(patsubst %/...,%,$(IN))
 
 bench: build postgres ## Benchmark push and drain. ARGS selects other scenarios.
 	bin/waggle bench budget $(or $(ARGS),--rows push1 --rows push1wide --rows push100 --rows drain100)
@@ -137,7 +138,7 @@ clean: ## Remove bin/, dist/ and the shared test servers. Data in .waggle is kep
 	rm -rf bin dist "$${TMPDIR:-/tmp}/waggle-pgtest-$$(id -u)"-* "$${TMPDIR:-/tmp}/waggle-program-$$(id -u)"-*
 
 postgres:
-	@deploy/ensure-postgres.sh
+	@deploy/dev/ensure-postgres.sh
 
-include deploy/release.mk
-include deploy/clients.mk
+include deploy/release/release.mk
+include deploy/dev/clients.mk

@@ -14,7 +14,7 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG TARGETARCH
-RUN GOARCH=$TARGETARCH deploy/compile.sh /waggle && mkdir -p /spool/waggle
+RUN GOARCH=$TARGETARCH deploy/release/compile.sh /waggle && mkdir -p /spool/waggle
 
 FROM scratch
 ARG VERSION=unreleased

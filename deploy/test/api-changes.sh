@@ -1,7 +1,7 @@
 #!/bin/sh
-# Tests deploy/check-api.sh on a small module: it must reject breaking changes and accept compatible ones.
+# Tests deploy/release/check-api.sh on a small module: it must reject breaking changes and accept compatible ones.
 set -eu
-check=$(cd "$(dirname "$0")/.." && pwd)/check-api.sh
+check=$(cd "$(dirname "$0")/.." && pwd)/release/check-api.sh
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"

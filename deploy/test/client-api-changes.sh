@@ -1,6 +1,6 @@
 #!/bin/sh
-# Tests deploy/check-client-api.sh on the small packages in testdata/client-api: it must accept the version "compatible"
-# of "released", and report exactly the changes in breaking.txt for the version "breaking".
+# Tests deploy/release/check-client-api.sh on the small packages in testdata/client-api: it must accept the
+# version "compatible" of "released", and report exactly the changes in breaking.txt for the version "breaking".
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
 versions=$root/deploy/test/testdata/client-api
@@ -33,9 +33,9 @@ mkdir -p deploy/test
 echo "1.0.0 $(git rev-parse HEAD)" >deploy/test/releases
 
 use compatible
-"$root/deploy/check-client-api.sh" >output 2>&1 || fail "rejected compatible changes"
+"$root/deploy/release/check-client-api.sh" >output 2>&1 || fail "rejected compatible changes"
 
 use breaking
-if "$root/deploy/check-client-api.sh" >output 2>&1; then fail "accepted breaking changes"; fi
+if "$root/deploy/release/check-client-api.sh" >output 2>&1; then fail "accepted breaking changes"; fi
 diff "$versions/breaking.txt" output >&2 || fail "reported other changes than those in breaking.txt"
 echo "check-client-api.sh detects breaking changes"

@@ -123,7 +123,7 @@ use_the_dashboard() {
 compile() {
 	machine=$1 program=$(mktemp -d)/waggle
 	shift
-	GOARCH=$machine deploy/compile.sh "$program" || fail "the program for $machine was not built"
+	GOARCH=$machine deploy/release/compile.sh "$program" || fail "the program for $machine was not built"
 	[ $# = 0 ] || "$@" "$program"
 	rm -r "${program%/*}"
 }
@@ -132,7 +132,7 @@ compile() {
 try_make_image() {
 	image=$project version=$(cat version.txt)
 	make --no-print-directory image IMAGE="$image" >"$folder/said" 2>&1 || { cat "$folder/said" >&2; fail "make image does not work"; }
-	tags=$(git tag --list 'v*' | sed 's/^v//' | grep -vxF "$version" | deploy/image-tags.sh "$version" | sort)
+	tags=$(git tag --list 'v*' | sed 's/^v//' | grep -vxF "$version" | deploy/release/image-tags.sh "$version" | sort)
 	[ "$(docker image ls --format '{{.Tag}}' "$image" | sort)" = "$tags" ] || fail "make image sets other tags than $tags"
 	[ "$(docker image inspect --format '{{index .Config.Labels "org.opencontainers.image.version"}} {{.Config.User}}' "$image:$version")" = \
 		"$version 65532:65532" ] || fail "make image gives another version or user"

@@ -9,7 +9,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 packages=$(cd "${1:-$work}" && pwd)
-if (($# == 0)); then "$root/deploy/dist-clients.sh" "$packages"; fi
+if (($# == 0)); then "$root/deploy/release/dist-clients.sh" "$packages"; fi
 
 fail() {
 	echo "FAIL: $*" >&2

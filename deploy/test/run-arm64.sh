@@ -44,7 +44,7 @@ leave_out() {
 
 qemu=
 find_qemu || leave_out "qemu-aarch64-static (Debian's package qemu-user-static)"
-deploy/ensure-postgres.sh || leave_out PostgreSQL
+deploy/dev/ensure-postgres.sh || leave_out PostgreSQL
 arm64 version
 
 bin/waggle dev --brokers 1 --port 0 --data "$folder/data" >"$folder/dev.log" 2>&1 &

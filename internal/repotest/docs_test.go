@@ -187,7 +187,8 @@ func parseWaggle(args []string) string {
 }
 
 func findTarget(t *testing.T, target string) string {
-	makefiles := readFile(t, "Makefile") + readFile(t, "deploy/release.mk") + readFile(t, "deploy/clients.mk")
+	makefiles := readFile(t, "Makefile") + readFile(t, "deploy/release/release.mk") +
+		readFile(t, "deploy/dev/clients.mk")
 	if !strings.Contains(makefiles, "\n"+target+":") {
 		return "no such target"
 	}

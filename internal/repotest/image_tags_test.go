@@ -21,7 +21,7 @@ func TestTagsOfAnImage(t *testing.T) {
 		{"1.0.0", "10.0.0", "1.0.0 1.0"},
 		{"0.2.0", "0.2.0", ""},
 	} {
-		script := exec.Command("deploy/image-tags.sh", row.version)
+		script := exec.Command("deploy/release/image-tags.sh", row.version)
 		script.Stdin = strings.NewReader(strings.ReplaceAll(row.released, " ", "\n"))
 		tags, err := script.Output()
 		require.Equal(t, row.tags, strings.Join(strings.Fields(string(tags)), " "), "%s after %s", row.version, row.released)

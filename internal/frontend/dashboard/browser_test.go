@@ -117,7 +117,7 @@ func (b tab) checkAccessibility() {
 
 	axe, err := os.ReadFile(testkit.Path(b, "bin/node_modules/axe-core/axe.min.js"))
 	if err != nil {
-		b.Log("SKIPPED: the accessibility check; run deploy/ensure-axe.sh")
+		b.Log("SKIPPED: the accessibility check; run deploy/dev/ensure-axe.sh")
 		return
 	}
 	assert.Empty(b, b.evaluate(string(axe)+`; axe.run().then(r => r.violations.filter(v => ["serious", "critical"].includes(v.impact))

@@ -1,6 +1,6 @@
 // Package rabbittest runs private RabbitMQ servers on loopback, for the tests of `make test-connectors`.
 //
-// The start script is $RABBITMQ_SERVER, or else the one that deploy/ensure-rabbitmq.sh has installed.
+// The start script is $RABBITMQ_SERVER, or else the one that deploy/dev/ensure-rabbitmq.sh has installed.
 package rabbittest
 
 import (

@@ -29,7 +29,7 @@ type Seaweed struct {
 	client *minio.Client
 }
 
-// StartSeaweed runs $WEED, or else the program that deploy/ensure-seaweedfs.sh has installed, until the test ends.
+// StartSeaweed runs $WEED, or else the program that deploy/dev/ensure-seaweedfs.sh has installed, until the test ends.
 // It skips the test unless WAGGLE_TEST_CONNECTORS is set.
 func StartSeaweed(t testing.TB) *Seaweed {
 	t.Helper()

@@ -66,7 +66,7 @@ func runSigner[T any](t *testing.T, program string, input any) []T {
 	command.Stdin = bytes.NewReader(encoded)
 	command.Stderr = t.Output()
 	output, err := command.Output()
-	require.NoError(t, err, "run deploy/ensure-webhook-signers.sh")
+	require.NoError(t, err, "run deploy/dev/ensure-webhook-signers.sh")
 
 	var results []T
 	require.NoError(t, json.Unmarshal(output, &results))

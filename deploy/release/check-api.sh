@@ -20,7 +20,7 @@ without_internal_moves() {
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-version=$("$(dirname "$0")/test/extract-release.sh" "$work/source")
+version=$("$(dirname "$0")/../test/extract-release.sh" "$work/source")
 (cd "$work/source" && apidiff -w "$work/released" waggle)
 
 # apidiff exits with 0 when it finds changes, and lists every internal package on standard error.

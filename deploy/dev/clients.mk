@@ -6,7 +6,7 @@ WITH_BROKERS := $(CURDIR)/deploy/test/with-brokers.sh
 .PHONY: client-tools check-clients test-clients test-client-guards fuzz-clients bench-clients
 
 client-tools:
-	@deploy/ensure-clients.sh
+	@deploy/dev/ensure-clients.sh
 	@cd clients/typescript && rm -rf dist && npm run --silent build
 
 check-clients: client-tools ## Check the TypeScript client with tsc and Biome, and the Python client with mypy and Ruff.

@@ -2,7 +2,7 @@
 # Installs the tools that build and test the clients: npm packages in clients/typescript/node_modules, and two Python
 # environments in bin/clients. "current" has the linters and the build tools. "oldest" has the oldest supported Python.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 libraries="httpx psycopg psycopg-pool pytest pytest-asyncio"
 tools="mypy ruff==0.16.9 griffelib==2.0.0 hatchling pip"

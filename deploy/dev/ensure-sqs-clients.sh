@@ -2,7 +2,7 @@
 # Installs the clients that `make test-sqs` runs: Debian's, which use the Query encoding, and in bin/sqs the current
 # ones, which use JSON.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 packages="awscli python3-boto3 python3-celery python3-pycurl"
 current="boto3==1.43.107 celery==5.6.3 pycurl==7.45.7"

@@ -14,7 +14,7 @@ for platform in "${@:-}"; do
 	esac
 done
 
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 version=$(cat version.txt)
 unset GOOS GOARCH
 umask 022
@@ -24,13 +24,13 @@ files=$work/files
 mkdir -p "$work/dist" "$files/completions" "$files/systemd"
 
 if [ "${CLIENTS:-yes}" != no ]; then
-	deploy/dist-clients.sh "$work/dist"
+	deploy/release/dist-clients.sh "$work/dist"
 fi
 
 install -m 644 cli/completions/waggle.* "$files/completions"
 install -m 644 LICENSE README.md CHANGELOG.md "$files"
 install -m 644 deploy/systemd/* "$files/systemd"
-cp -R deploy/debian "$work/debian"
+cp -R deploy/release/debian "$work/debian"
 sed 's#/usr/local/bin/waggle#/usr/bin/waggle#' deploy/systemd/waggle.service >"$work/debian/waggle.service"
 
 # Root restores file owners when it unpacks an archive, so the builder's user ID must not be recorded.
@@ -44,7 +44,7 @@ tar_as_root() {
 for platform; do
 	os=${platform%/*} arch=${platform#*/}
 	name=waggle_${version}_${os}_$arch
-	GOOS=$os GOARCH=$arch deploy/compile.sh "$files/waggle"
+	GOOS=$os GOARCH=$arch deploy/release/compile.sh "$files/waggle"
 	(cd "$files" && tar_as_root -czf "$work/dist/$name.tar.gz" -- *)
 	if [ "$os" = linux ]; then
 		VERSION=$version ARCH=$arch "${GO:-go}" -C "$work" run "$nfpm" package \

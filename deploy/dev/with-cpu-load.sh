@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs a command beside processes that keep a CPU busy. `make test-stress` runs each test binary this way.
 #
-#   deploy/with-cpu-load.sh 4 ./broker.test -test.count 10
+#   deploy/dev/with-cpu-load.sh 4 ./broker.test -test.count 10
 set -eu
 
 workers=${1:-}

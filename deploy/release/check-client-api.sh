@@ -2,7 +2,7 @@
 # Fails if the TypeScript or Python client of the working tree has lost a public name of the last release in
 # deploy/test/releases, or requires more of its callers. Run it from the repository root, after ensure-clients.sh.
 set -eu
-tools=$(cd "$(dirname "$0")/.." && pwd)
+tools=$(cd "$(dirname "$0")/../.." && pwd)
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -8,17 +8,17 @@ CLIENTS   ?= yes
 .PHONY: install dist check-api test-install
 
 install: ## Install waggle and its shell completions under PREFIX (/usr/local).
-	@GO="$(GO)" DESTDIR="$(DESTDIR)" deploy/install.sh "$(PREFIX)"
+	@GO="$(GO)" DESTDIR="$(DESTDIR)" deploy/release/install.sh "$(PREFIX)"
 
 dist: ## Write archives, Debian packages and the clients' packages to dist/. PLATFORMS=linux/amd64 selects platforms.
-	@GO="$(GO)" CLIENTS="$(CLIENTS)" deploy/dist.sh $(PLATFORMS)
+	@GO="$(GO)" CLIENTS="$(CLIENTS)" deploy/release/dist.sh $(PLATFORMS)
 
 check-api: ## Check that the released names of the Go, TypeScript and Python APIs, commands, flags, variables and routes still exist.
 	GO="$(GO)" deploy/test/api-changes.sh
-	GO="$(GO)" deploy/check-api.sh
-	@deploy/ensure-clients.sh
+	GO="$(GO)" deploy/release/check-api.sh
+	@deploy/dev/ensure-clients.sh
 	deploy/test/client-api-changes.sh
-	deploy/check-client-api.sh
+	deploy/release/check-client-api.sh
 	$(GO) test -count=1 -run '^TestCompatibility' ./internal/repotest
 
 test-install: build postgres client-tools ## Test make install, the archive, the Debian package, the clients' packages and use as a Go module.

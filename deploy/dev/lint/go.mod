@@ -1,4 +1,4 @@
-module waggle/deploy/lint
+module waggle/deploy/dev/lint
 
 go 1.26.0
 

@@ -2,7 +2,7 @@
 # Installs the clients that `make test-kafka` runs: three from Debian's packages, and kafkajs into bin/kafka. The test
 # builds the Go clients itself.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 packages="kcat python3-kafka python3-confluent-kafka python3-snappy python3-lz4 python3-zstandard"
 

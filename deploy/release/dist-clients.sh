@@ -2,9 +2,9 @@
 # dist-clients.sh DIRECTORY: writes the npm tarball and the Python wheel there.
 set -eu
 output=$(cd "${1:?usage: dist-clients.sh DIRECTORY}" && pwd)
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 root=$PWD
-deploy/ensure-clients.sh
+deploy/dev/ensure-clients.sh
 
 # Building from copies keeps the output of earlier builds out of the packages.
 umask 022

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs in bin/webhooks the npm packages with which `make test-connectors` signs and verifies webhooks.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 if ! command -v npm >/dev/null; then
 	echo "the webhook signers need Node.js 20 or later, and npm" >&2

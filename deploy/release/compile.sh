@@ -4,7 +4,7 @@
 # The tags omit HTTP/2, which brokers do not use, and a gRPC debug page.
 set -eu
 limit=69700000 # bytes: leaves room for the CA certificates in a 70 MB image
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 CGO_ENABLED=0 "${GO:-go}" build -trimpath -buildvcs=false -tags=nethttpomithttp2,grpcnotrace -ldflags='-s -w' -o "$1" .
 size=$(wc -c <"$1")
 if [ "$size" -ge "$limit" ]; then

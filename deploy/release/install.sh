@@ -13,8 +13,8 @@ if ! mkdir -p "$prefix/bin" || [ ! -w "$prefix/bin" ]; then
 fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-root=$(dirname "$0")/..
-"$root/deploy/compile.sh" "$work/waggle"
+root=$(dirname "$0")/../..
+"$root/deploy/release/compile.sh" "$work/waggle"
 
 install_completion() {
 	mkdir -p "$prefix/share/${2%/*}"

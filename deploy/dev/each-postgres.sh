@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs a command once for each PostgreSQL installation, with that installation first on PATH. Fails if any run fails.
 #
-#   deploy/each-postgres.sh "/usr/lib/postgresql/16 /usr/lib/postgresql/17" go test ./pg
+#   deploy/dev/each-postgres.sh "/usr/lib/postgresql/16 /usr/lib/postgresql/17" go test ./pg
 set -eu
 
 refuse() {

@@ -1,4 +1,4 @@
-# The Debian package. Source paths refer to the staging directory that deploy/dist.sh prepares.
+# The Debian package. Source paths refer to the staging directory that deploy/release/dist.sh prepares.
 name: waggle
 version: ${VERSION}
 arch: ${ARCH}

@@ -9,5 +9,6 @@ if [ "$(git rev-parse --is-shallow-repository 2>/dev/null)" != false ]; then
 fi
 base=$(deploy/test/find-release.sh 0.3.0 "$(awk '$1 == "0.3.0" { print $2 }' deploy/test/releases)")
 
-"${GO:-go}" -C deploy/lint build -buildvcs=false -o ../../bin/ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+"${GO:-go}" -C deploy/dev/lint build -buildvcs=false -o ../../../bin/ \
+	github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 exec bin/golangci-lint run --new-from-rev "$base" "$@"
