@@ -57,6 +57,10 @@ type Config struct {
 	LeaseBytes int
 	// AnswerBytes bounds the records that are being answered; 0 takes the default.
 	AnswerBytes int
+	// PushBytes bounds the pushed records that wait for their commit; 0 takes the default.
+	PushBytes int
+	// FetchBytes bounds the records that reads by offset hold; 0 takes the default.
+	FetchBytes int
 	// SafeFloor is how old the safe point of changed partitions may be before it is called degraded; 0 takes the default.
 	SafeFloor time.Duration
 	// Limits bound what a tenant may have.
@@ -82,8 +86,9 @@ const (
 	defaultLeaseBytes = 64 << 20
 	// defaultAnswerBytes are handed out before further pops have to wait until clients have taken theirs.
 	defaultAnswerBytes = 256 << 20
-	// waitingBytes bounds the pushed bytes that wait in lanes; a push that finds no room waits admissionPatience.
-	waitingBytes      = 256 << 20
+	defaultPushBytes   = 256 << 20
+	defaultFetchBytes  = 256 << 20
+	// admissionPatience is how long a push waits for its share of PushBytes.
 	admissionPatience = 2 * time.Second
 	defaultSafeFloor  = 30 * time.Second
 )
@@ -184,6 +189,8 @@ func New(config Config) *Broker {
 	orDefault(&config.TailBytes, defaultTailBytes)
 	orDefault(&config.LeaseBytes, defaultLeaseBytes)
 	orDefault(&config.AnswerBytes, defaultAnswerBytes)
+	orDefault(&config.PushBytes, defaultPushBytes)
+	orDefault(&config.FetchBytes, defaultFetchBytes)
 	if config.SafeFloor <= 0 {
 		config.SafeFloor = defaultSafeFloor
 	}
@@ -194,9 +201,9 @@ func New(config Config) *Broker {
 	b := &Broker{
 		db: config.DB, ids: config.IDs, hints: config.Hints, log: config.Logger, config: config,
 		tail:   tail.New(config.TailBytes, config.DB.IsCurrent),
-		leases: newLeaseMemory(config.LeaseBytes), room: newRoom(waitingBytes),
+		leases: newLeaseMemory(config.LeaseBytes), room: newRoom(int64(config.PushBytes)),
 		limits: newLimiter(config.DB, config.Limits), crew: newCrew(), tidings: newTidings(), touched: newTouched(),
-		activities: newActivities(max(conns/2, 1)), fetching: semaphore.NewWeighted(fetchMemory),
+		activities: newActivities(max(conns/2, 1)), fetching: semaphore.NewWeighted(int64(max(config.FetchBytes, fetchMemory))),
 		solo: turns(config.DB.FlushConns() - config.Lanes - 2), wide: turns(1), lookups: turns(maxLookups), unknown: turns(maxUnknown),
 		locking: turns(conns - 1), enrolling: turns(conns - 2), bundling: turns(bundles), joint: turns(bundles - 1),
 		hydrating: turns(1), building: turns(2),
