@@ -210,10 +210,7 @@ func (d *DB) ExtendLease(ctx context.Context, tenant, lease uuid.UUID, cursor in
 
 // GiveBack ends the lease on the cursors as if they had not been claimed.
 func (d *DB) GiveBack(ctx context.Context, lease uuid.UUID, cursors []int64) error {
-	return d.write(ctx, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, statement("give_back"), [16]byte(lease), cursors)
-		return err
-	})
+	return d.exec(ctx, "give_back", [16]byte(lease), cursors)
 }
 
 // ReturnClaims ends leases that a flush may have taken although its answer was lost.
@@ -223,8 +220,5 @@ func (d *DB) ReturnClaims(ctx context.Context, claims []Claim) error {
 	for i, c := range claims {
 		partitions[i], groups[i], leases[i] = c.Partition, c.Group, c.Lease
 	}
-	return d.write(ctx, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, statement("return_claims"), partitions, groups, leases)
-		return err
-	})
+	return d.exec(ctx, "return_claims", partitions, groups, leases)
 }

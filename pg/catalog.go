@@ -89,10 +89,7 @@ func (d *DB) EnsureQueues(ctx context.Context, queues []NewQueue, options []byte
 			namespaces, tasks = append(namespaces, q.Namespace), append(tasks, q.Task)
 		}
 	}
-	err = d.write(ctx, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, statement("ensure_queues"), tenants, texts, namespaces, tasks, options)
-		return err
-	})
+	err = d.exec(ctx, "ensure_queues", tenants, texts, namespaces, tasks, options)
 	if err != nil {
 		return nil, fmt.Errorf("create queues: %w", err)
 	}

@@ -18,10 +18,7 @@ type ConnectorSet struct {
 func (d *DB) PublishConnectors(ctx context.Context, startID uuid.UUID, connectors []string) error {
 	listed := append([]string{}, connectors...) // nil would be sent as null
 
-	return d.write(ctx, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, statement("connector_sets_write"), startID, listed)
-		return err
-	})
+	return d.exec(ctx, "connector_sets_write", startID, listed)
 }
 
 // ConnectorSets returns what the live brokers have published, by name. Releases before 0.4.0 publish nothing.

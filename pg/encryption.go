@@ -31,10 +31,7 @@ func (d *DB) InheritEncryption(ctx context.Context, origins []Origin) ([]int64, 
 
 // MarkEncrypted records that a queue may hold encrypted segments, whatever its options are.
 func (d *DB) MarkEncrypted(ctx context.Context, queue int64) error {
-	return d.write(ctx, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, statement("mark_encrypted"), queue)
-		return err
-	})
+	return d.exec(ctx, "mark_encrypted", queue)
 }
 
 // rememberIfEncrypted keeps the name of an encrypted queue that is being deleted, and removes names that are no longer

@@ -48,10 +48,7 @@ func (f *Fenced) Finish(ctx context.Context, name string, rows int64, failure st
 	if failure != "" {
 		text = &failure
 	}
-	err := f.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, statement("job_finish"), name, rows, text)
-		return err
-	})
+	_, err := f.execCount(ctx, "job_finish", name, rows, text)
 	if err != nil {
 		return fmt.Errorf("finish job: %w", err)
 	}
@@ -69,11 +66,7 @@ func (f *Fenced) CleanLeases(ctx context.Context) (rows int64, more bool, err er
 }
 
 func (f *Fenced) clean(ctx context.Context, name statementName, after time.Duration) (rows int64, more bool, err error) {
-	err = f.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, statement(name), after.Seconds(), cleanBatch)
-		rows = tag.RowsAffected()
-		return err
-	})
+	rows, err = f.execCount(ctx, name, after.Seconds(), cleanBatch)
 	if err != nil {
 		return 0, false, fmt.Errorf("%s: %w", name, err)
 	}

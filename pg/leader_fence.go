@@ -70,6 +70,16 @@ func (f *Fenced) Do(ctx context.Context, run func(context.Context, pgx.Tx) error
 	return err
 }
 
+// execCount is Do for a single statement. It returns the number of affected rows.
+func (f *Fenced) execCount(ctx context.Context, name statementName, args ...any) (rows int64, err error) {
+	err = f.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
+		tag, err := tx.Exec(ctx, statement(name), args...)
+		rows = tag.RowsAffected()
+		return err
+	})
+	return rows, err
+}
+
 // enter sends the settings and the fence in one trip.
 func (f *Fenced) enter(ctx context.Context, tx pgx.Tx, watch string) error {
 	batch := &pgx.Batch{}

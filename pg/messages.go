@@ -166,11 +166,7 @@ func (d *DB) FindBuried(ctx context.Context, tenant uuid.UUID, partition int64, 
 
 // DeleteBuried removes every dead letter of the message and counts them.
 func (d *DB) DeleteBuried(ctx context.Context, tenant uuid.UUID, partition int64, transactionID string, messageID uuid.UUID) (rows int64, err error) {
-	err = d.write(ctx, func(tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, statement("delete_buried"), partition, [16]byte(tenant), transactionID, [16]byte(messageID))
-		rows = tag.RowsAffected()
-		return err
-	})
+	rows, err = d.execCount(ctx, "delete_buried", partition, [16]byte(tenant), transactionID, [16]byte(messageID))
 	if err != nil {
 		return 0, fmt.Errorf("delete dead letters of a message: %w", err)
 	}
@@ -185,12 +181,7 @@ func (d *DB) DeleteDeadLetters(ctx context.Context, queue QueueName, group *stri
 // DeleteDeadLettersOfRow is DeleteDeadLetters, but spares a queue whose row ID is not only. With 0, any ID matches.
 func (d *DB) DeleteDeadLettersOfRow(ctx context.Context, queue QueueName, only int64, group *string, limit int,
 ) (rows int64, err error) {
-	err = d.write(ctx, func(tx pgx.Tx) error {
-		tenant := [16]byte(queue.Tenant)
-		tag, err := tx.Exec(ctx, statement("delete_dead_letters"), tenant, queue.Name, group, limit, only)
-		rows = tag.RowsAffected()
-		return err
-	})
+	rows, err = d.execCount(ctx, "delete_dead_letters", [16]byte(queue.Tenant), queue.Name, group, limit, only)
 	if err != nil {
 		return 0, fmt.Errorf("delete dead letters: %w", err)
 	}

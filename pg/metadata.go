@@ -73,10 +73,7 @@ func (d *DB) MarkQueue(ctx context.Context, queue int64, format int16, options [
 	if format >= metadataFormat {
 		return d.EnableFormat(ctx, queue, format, options)
 	}
-	return d.write(ctx, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, statement("mark_queue"), queue, options)
-		return err
-	})
+	return d.exec(ctx, "mark_queue", queue, options)
 }
 
 // ConfigureTx is the transaction of ConfigureWith.

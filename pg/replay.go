@@ -20,12 +20,8 @@ func (d *DB) FindDeadLetter(ctx context.Context, tenant uuid.UUID, id int64) (*L
 
 // DeleteDeadLetter deletes a dead letter of any tenant, and reports whether it existed.
 func (d *DB) DeleteDeadLetter(ctx context.Context, id int64) (deleted bool, err error) {
-	err = d.write(ctx, func(tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, statement("take_dead_letter"), id)
-		deleted = tag.RowsAffected() > 0
-		return err
-	})
-	return deleted, err
+	rows, err := d.execCount(ctx, "take_dead_letter", id)
+	return rows > 0, err
 }
 
 // TakeDeadLetter removes a dead letter when the bundle commits; false when it is gone already.

@@ -410,12 +410,7 @@ func (r *Retention) forgetPage(ctx context.Context) (rows int64, last bool, err 
 	last = seen < r.forgets.now
 	unfinished := false
 	for i, partition := range partitions {
-		var deleted int64
-		err := r.fenced.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-			tag, err := tx.Exec(ctx, statement("retention_forget"), partition, windows[i], forgetBatch)
-			deleted = tag.RowsAffected()
-			return err
-		})
+		deleted, err := r.fenced.execCount(ctx, "retention_forget", partition, windows[i], forgetBatch)
 		if err != nil {
 			err = fmt.Errorf("delete expired deduplication ids of partition %d: %w", partition, err)
 			if !r.forgetting.pass(ctx, err) {

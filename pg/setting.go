@@ -3,8 +3,6 @@ package pg
 import (
 	"context"
 	"fmt"
-
-	"github.com/jackc/pgx/v5"
 )
 
 // popMaintenance is the name of the switch that keeps every pop empty.
@@ -20,10 +18,7 @@ func (d *DB) PopMaintenance(ctx context.Context) (on bool, err error) {
 
 // SetPopMaintenance switches it, for all brokers and until it is switched back.
 func (d *DB) SetPopMaintenance(ctx context.Context, on bool) error {
-	err := d.write(ctx, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, statement("setting_write"), popMaintenance, on)
-		return err
-	})
+	err := d.exec(ctx, "setting_write", popMaintenance, on)
 	if err != nil {
 		return fmt.Errorf("set pop maintenance: %w", err)
 	}

@@ -37,10 +37,7 @@ func advanceSpool(ctx context.Context, tx runner, file uuid.UUID, before, after 
 
 // RetireSpool lets the checkpoint of a deleted file expire.
 func (d *DB) RetireSpool(ctx context.Context, file uuid.UUID) error {
-	return d.write(ctx, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, statement("spool_retire"), file.String())
-		return err
-	})
+	return d.exec(ctx, "spool_retire", file.String())
 }
 
 // SpoolDirectory is a subdirectory of a spool, and the broker that last wrote or replayed it.

@@ -3,8 +3,6 @@ package pg
 import (
 	"context"
 	"fmt"
-
-	"github.com/jackc/pgx/v5"
 )
 
 // sqsExpiryBatch is larger than cleanBatch, because a busy queue leaves one small row per message.
@@ -17,11 +15,7 @@ func (f *Fenced) ExpireSQSDigests(ctx context.Context) (rows int64, more bool, e
 		return 0, false, nil
 	}
 
-	err = f.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, statement("sqs_expire_digests"), sqsExpiryBatch)
-		rows = tag.RowsAffected()
-		return err
-	})
+	rows, err = f.execCount(ctx, "sqs_expire_digests", sqsExpiryBatch)
 	if err != nil {
 		return 0, false, fmt.Errorf("expire SQS digests: %w", err)
 	}

@@ -27,6 +27,22 @@ func (d *DB) write(ctx context.Context, run func(pgx.Tx) error) error {
 	return d.retryWrite(ctx, func() (bool, error) { return d.writeOnce(ctx, run) })
 }
 
+// exec is write for a single statement.
+func (d *DB) exec(ctx context.Context, name statementName, args ...any) error {
+	_, err := d.execCount(ctx, name, args...)
+	return err
+}
+
+// execCount is exec, and returns the number of affected rows.
+func (d *DB) execCount(ctx context.Context, name statementName, args ...any) (rows int64, err error) {
+	err = d.write(ctx, func(tx pgx.Tx) error {
+		tag, err := tx.Exec(ctx, statement(name), args...)
+		rows = tag.RowsAffected()
+		return err
+	})
+	return rows, err
+}
+
 // retryWrite repeats a transaction as write promises. once has the results of writeOnce.
 func (d *DB) retryWrite(ctx context.Context, once func() (broken bool, err error)) error {
 	reconnect, contended := reconnectRetry.Start(), contendedRetry.Start()

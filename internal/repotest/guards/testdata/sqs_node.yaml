@@ -91,7 +91,7 @@
 
 - name: expiry is not fenced
   file: pg/sqs_digests_expire.go
-  old: 'err = f.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {'
-  new: 'err = pgx.BeginFunc(ctx, f.db.pool, func(tx pgx.Tx) error {'
+  old: 'f.execCount('
+  new: 'f.db.execCount('
   package: pg
   test: TestExpireSQSDigests
