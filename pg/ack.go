@@ -135,15 +135,14 @@ func (d *DB) PeekCursors(ctx context.Context, queues, partitions []int64, group 
 }
 
 func (d *DB) peekCursors(ctx context.Context, queues, partitions []int64, group string) ([]Cursor, error) {
-	rows, err := patient{d, d.pool}.Query(ctx, statement("ack_peek"), queues, partitions, group)
-	if err != nil {
-		return nil, fmt.Errorf("peek cursors: %w", err)
-	}
 	out := make([]Cursor, len(partitions))
 	var i int
 	var c Cursor
 	var lease *[16]byte
-	_, err = pgx.ForEachRow(rows, []any{&i, &c.ID, &c.Committed, &c.BatchEnd, &lease, &c.Live, &c.Retry, &c.Group, &c.Generation, &c.Conflation}, func() error {
+	columns := []any{
+		&i, &c.ID, &c.Committed, &c.BatchEnd, &lease, &c.Live, &c.Retry, &c.Group, &c.Generation, &c.Conflation,
+	}
+	err := forEach(ctx, patient{d, d.pool}, "ack_peek", []any{queues, partitions, group}, columns, func() error {
 		out[i] = c
 		if lease != nil {
 			out[i].Lease = *lease
@@ -162,14 +161,11 @@ func (d *DB) IDsBetween(ctx context.Context, partitions, low, high []int64) ([][
 }
 
 func idsBetween(ctx context.Context, db querier, partitions, low, high []int64) ([][]Segment, error) {
-	rows, err := db.Query(ctx, statement("ids_between"), partitions, low, high)
-	if err != nil {
-		return nil, fmt.Errorf("read ids: %w", err)
-	}
 	out := make([][]Segment, len(partitions))
 	var i int
 	var s Segment
-	_, err = pgx.ForEachRow(rows, []any{&i, &s.Base, &s.CreatedAt, &s.Count, &s.IDs}, func() error {
+	columns := []any{&i, &s.Base, &s.CreatedAt, &s.Count, &s.IDs}
+	err := forEach(ctx, db, "ids_between", []any{partitions, low, high}, columns, func() error {
 		out[i] = append(out[i], s)
 		s = Segment{}
 		return nil

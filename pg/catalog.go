@@ -146,14 +146,15 @@ func (d *DB) DiscoverFingerprints(ctx context.Context, discoveries []Discovery) 
 	for i, a := range discoveries {
 		tenants[i], namespaces[i], tasks[i] = a.Tenant, a.Namespace, a.Task
 	}
-	rows, err := d.pool.Query(ctx, statement("discover_fingerprints"), tenants, namespaces, tasks)
-	if err != nil {
-		return nil, fmt.Errorf("discover queues: %w", err)
-	}
 	out := make([]int64, len(discoveries))
 	var i int
 	var sum int64
-	if _, err = pgx.ForEachRow(rows, []any{&i, &sum}, func() error { out[i] = sum; return nil }); err != nil {
+	columns := []any{&i, &sum}
+	err := forEach(ctx, d.pool, "discover_fingerprints", []any{tenants, namespaces, tasks}, columns, func() error {
+		out[i] = sum
+		return nil
+	})
+	if err != nil {
 		return nil, fmt.Errorf("discover queues: %w", err)
 	}
 	return out, nil

@@ -79,11 +79,7 @@ func evictKafkaConsumers(ctx context.Context, tx pgx.Tx, queue int64) error {
 
 	var tenant [16]byte
 	var groups []string
-	rows, err := tx.Query(ctx, statement("kafka_groups_of_queue"), queue)
-	if err != nil {
-		return err
-	}
-	_, err = pgx.ForEachRow(rows, []any{&tenant, &groups}, func() error { return nil })
+	err = forEach(ctx, tx, "kafka_groups_of_queue", []any{queue}, []any{&tenant, &groups}, func() error { return nil })
 	if err != nil || len(groups) == 0 {
 		return err
 	}

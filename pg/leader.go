@@ -156,14 +156,12 @@ func (s *LeaderSession) Heartbeat(ctx context.Context) error {
 
 // Holder describes who holds the lock.
 func (s *LeaderSession) Holder(ctx context.Context) (string, error) {
-	rows, err := s.conn.Query(ctx, statement("leader_holder"), unsigned(leaderLockClass), unsigned(s.instance))
-	if err != nil {
-		return "", err
-	}
 	var pid int32
 	var role, application string
 	var holders []string
-	_, err = pgx.ForEachRow(rows, []any{&pid, &role, &application}, func() error {
+	args := []any{unsigned(leaderLockClass), unsigned(s.instance)}
+	columns := []any{&pid, &role, &application}
+	err := forEach(ctx, s.conn, "leader_holder", args, columns, func() error {
 		holders = append(holders, fmt.Sprintf("pid %d, role %s, application %q", pid, role, application))
 		return nil
 	})

@@ -85,14 +85,11 @@ func (d *DB) readSegments(ctx context.Context, places []Place) ([]Segment, error
 	for i, p := range places {
 		partitions[i], bases[i] = p.Partition, p.Base
 	}
-	rows, err := patient{d, d.pool}.Query(ctx, statement("read_segments"), partitions, bases)
-	if err != nil {
-		return nil, fmt.Errorf("read segments: %w", err)
-	}
 	out := make([]Segment, len(places))
 	var i int
 	var s Segment
-	_, err = pgx.ForEachRow(rows, []any{&i, &s.Base, &s.CreatedAt, &s.Count, &s.Format, &s.IDs, &s.Body}, func() error {
+	columns := []any{&i, &s.Base, &s.CreatedAt, &s.Count, &s.Format, &s.IDs, &s.Body}
+	err := forEach(ctx, patient{d, d.pool}, "read_segments", []any{partitions, bases}, columns, func() error {
 		out[i] = s
 		s = Segment{}
 		return nil

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
@@ -104,14 +103,11 @@ func (f *Flush) written(ctx context.Context, db querier, in doubt, result *Flush
 		missing[a.Partition]++
 	}
 	emptied := map[int64]bool{}
-	rows, err := db.Query(ctx, statement("flush_written"), in.xid, ids, in.began)
-	if err != nil {
-		return false, err
-	}
 	var partition, base int64
 	var createdAt time.Time
 	var ours bool
-	_, err = pgx.ForEachRow(rows, []any{&partition, &base, &createdAt, &ours}, func() error {
+	columns := []any{&partition, &base, &createdAt, &ours}
+	err = forEach(ctx, db, "flush_written", []any{in.xid, ids, in.began}, columns, func() error {
 		if !ours {
 			emptied[partition] = true
 			return nil

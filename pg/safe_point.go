@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"waggle/internal/lib/retry"
 )
 
@@ -59,14 +57,11 @@ func (t *writerTracker) sample(ctx context.Context, db querier) (*writerSample, 
 // readWriters takes a sample. previous is nil, or any sample completed before the call.
 func readWriters(ctx context.Context, db querier, previous *writerSample) (*writerSample, error) {
 	s := &writerSample{taken: time.Now(), earliest: map[string]time.Time{}}
-	rows, err := db.Query(ctx, statement("segment_writers"))
-	if err != nil {
-		return nil, fmt.Errorf("read safe point: %w", err)
-	}
 	var id string
 	var began *time.Time
 	var connected time.Time
-	_, err = pgx.ForEachRow(rows, []any{&s.at, &s.serverStart, &id, &began, &connected}, func() error {
+	columns := []any{&s.at, &s.serverStart, &id, &began, &connected}
+	err := forEach(ctx, db, "segment_writers", nil, columns, func() error {
 		switch {
 		case began != nil:
 			s.earliest[id] = *began

@@ -127,13 +127,13 @@ func (s *Session) settle(ctx context.Context, lease time.Duration) error {
 	if _, err := s.conn.Exec(ctx, statement("session_settings"), names, values); err != nil {
 		return fmt.Errorf("set session settings: %w", err)
 	}
-	rows, err := s.conn.Query(ctx, statement("session_read_settings"), names)
-	if err != nil {
-		return fmt.Errorf("read back session settings: %w", err)
-	}
 	found := map[string]string{}
 	var name, value string
-	if _, err := pgx.ForEachRow(rows, []any{&name, &value}, func() error { found[name] = value; return nil }); err != nil {
+	err := forEach(ctx, s.conn, "session_read_settings", []any{names}, []any{&name, &value}, func() error {
+		found[name] = value
+		return nil
+	})
+	if err != nil {
 		return fmt.Errorf("read back session settings: %w", err)
 	}
 	for name, value := range needed {

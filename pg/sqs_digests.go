@@ -22,14 +22,10 @@ func (t *BundleTx) ClaimSQSDigests(queue int64, messages map[uuid.UUID]uuid.UUID
 		ids = append(ids, id)
 	}
 
-	rows, err := t.conn.Query(t.ctx, statement("claim_sqs_digests"), queue, digests, ids, seconds)
-	if err != nil {
-		return nil, err
-	}
-
 	taken := map[uuid.UUID]uuid.UUID{}
 	var digest, holder [16]byte
-	_, err = pgx.ForEachRow(rows, []any{&digest, &holder}, func() error {
+	columns := []any{&digest, &holder}
+	err := forEach(t.ctx, t.conn, "claim_sqs_digests", []any{queue, digests, ids, seconds}, columns, func() error {
 		if messages[digest] != holder {
 			taken[digest] = holder
 		}

@@ -3,8 +3,6 @@ package pg
 import (
 	"context"
 	"fmt"
-
-	"github.com/jackc/pgx/v5"
 )
 
 // LeaseCounts are the live leases of queues: how many, over how many partitions, and the messages they cover.
@@ -73,13 +71,13 @@ func (d *DB) PostgresStats(ctx context.Context) (object []byte, err error) {
 
 // CountDeadLetters counts the dead letters of queues, by queue.
 func (d *DB) CountDeadLetters(ctx context.Context, queues []int64) (map[int64]int64, error) {
-	rows, err := d.pool.Query(ctx, statement("count_dead_letters"), queues)
-	if err != nil {
-		return nil, fmt.Errorf("count dead letters: %w", err)
-	}
 	counts := map[int64]int64{}
 	var queue, n int64
-	if _, err = pgx.ForEachRow(rows, []any{&queue, &n}, func() error { counts[queue] = n; return nil }); err != nil {
+	err := forEach(ctx, d.pool, "count_dead_letters", []any{queues}, []any{&queue, &n}, func() error {
+		counts[queue] = n
+		return nil
+	})
+	if err != nil {
 		return nil, fmt.Errorf("count dead letters: %w", err)
 	}
 	return counts, nil

@@ -92,14 +92,11 @@ type TraceName struct {
 
 // TraceNames returns a page of the tenant's trace names, the one used last first, and how many there are.
 func (d *DB) TraceNames(ctx context.Context, tenant uuid.UUID, limit, offset int) (page []TraceName, total int64, err error) {
-	rows, err := d.pool.Query(ctx, statement("trace_names"), [16]byte(tenant), limit, offset)
-	if err != nil {
-		return nil, 0, fmt.Errorf("list trace names: %w", err)
-	}
 	var name *string
 	var traces, messages *int64
 	var seen *time.Time
-	_, err = pgx.ForEachRow(rows, []any{&total, &name, &traces, &messages, &seen}, func() error {
+	columns := []any{&total, &name, &traces, &messages, &seen}
+	err = forEach(ctx, d.pool, "trace_names", []any{[16]byte(tenant), limit, offset}, columns, func() error {
 		if name != nil {
 			page = append(page, TraceName{Name: *name, Traces: *traces, Messages: *messages, LastSeen: *seen})
 		}

@@ -166,3 +166,14 @@ func collectOnce[T any](ctx context.Context, db querier, name statementName, sca
 	}
 	return out, nil
 }
+
+// forEach runs a query, and calls visit after scanning each row into columns.
+func forEach(ctx context.Context, db querier, name statementName, args, columns []any, visit func() error) error {
+	rows, err := db.Query(ctx, statement(name), args...)
+	if err != nil {
+		return err
+	}
+
+	_, err = pgx.ForEachRow(rows, columns, visit)
+	return err
+}

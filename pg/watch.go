@@ -60,14 +60,11 @@ type Look struct {
 
 // Recheck looks at the queues and groups, and for what was written since a safe point.
 func (d *DB) Recheck(ctx context.Context, queues, groups []int64, since time.Time) (*Look, error) {
-	rows, err := d.probes.Query(ctx, statement("recheck"), queues, since, groups)
-	if err != nil {
-		return nil, fmt.Errorf("recheck: %w", err)
-	}
 	found := &Look{Generations: make(map[int64]int64, len(groups)), Versions: make(map[int64]int64, len(queues))}
 	var kind int
 	var id, value, newest int64
-	_, err = pgx.ForEachRow(rows, []any{&kind, &id, &value, &newest}, func() error {
+	columns := []any{&kind, &id, &value, &newest}
+	err := forEach(ctx, d.probes, "recheck", []any{queues, since, groups}, columns, func() error {
 		switch kind {
 		case 0:
 			found.Written = append(found.Written, Written{Partition: id, Queue: value, Newest: newest})

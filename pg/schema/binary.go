@@ -5,6 +5,8 @@ import (
 	_ "embed"
 	"fmt"
 	"strings"
+
+	"github.com/jackc/pgx/v5"
 )
 
 const (
@@ -23,7 +25,7 @@ func checkBinary(ctx context.Context, q rowsQuerier, current, target int) error 
 		return nil
 	}
 
-	holders, err := collectText(q.Query(ctx, binaryHoldersSQL, maxBinaryHolders))
+	holders, err := collect(ctx, q, pgx.RowTo[string], binaryHoldersSQL, maxBinaryHolders)
 	if err != nil {
 		return fmt.Errorf("find binary payloads: %w", err)
 	}

@@ -24,11 +24,7 @@ func checkCompaction(ctx context.Context, q rowsQuerier, target int) error {
 		return nil
 	}
 
-	rows, err := q.Query(ctx, compactedQueuesSQL, maxCompactedQueues)
-	if err != nil {
-		return fmt.Errorf("find compacted queues: %w", err)
-	}
-	names, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	names, err := collect(ctx, q, pgx.RowTo[string], compactedQueuesSQL, maxCompactedQueues)
 	if err != nil {
 		return fmt.Errorf("find compacted queues: %w", err)
 	}

@@ -74,24 +74,22 @@ func checkGroupSettings(ctx context.Context, q rowsQuerier, current, target int)
 		return nil
 	}
 
-	rows, err := q.Query(ctx, configuredGroupsSQL, maxConfiguredGroups)
-	if err != nil {
-		return fmt.Errorf("read group settings: %w", err)
-	}
-
 	refusal := &GroupSettingsError{Interrupted: current < groupSettingsStep}
-	refusal.Groups, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (ConfiguredGroup, error) {
+	scan := func(row pgx.CollectableRow) (ConfiguredGroup, error) {
 		var g ConfiguredGroup
 		err := row.Scan(&g.Tenant, &g.Queue, &g.Group, &g.LeasesMessages, &g.Paused, &g.RateLimited, &g.Filtered,
 			&refusal.Total)
 		return g, err
-	})
+	}
+	groups, err := collect(ctx, q, scan, configuredGroupsSQL, maxConfiguredGroups)
 	if err != nil {
 		return fmt.Errorf("read group settings: %w", err)
 	}
 	if refusal.Total == 0 {
 		return nil
 	}
+
+	refusal.Groups = groups
 	return refusal
 }
 

@@ -239,11 +239,7 @@ func (m *Migration) status(ctx context.Context, q rowsQuerier, build Build) (*St
 	for i := range status.Brokers {
 		status.Brokers[i].Blocks = status.Brokers[i].Knows < aim
 	}
-	rows, err := q.Query(ctx, migrateQueuesSQL)
-	if err != nil {
-		return nil, fmt.Errorf("read record formats: %w", err)
-	}
-	status.Queues, err = pgx.CollectRows(rows, pgx.RowToStructByPos[QueueFormat])
+	status.Queues, err = collect(ctx, q, pgx.RowToStructByPos[QueueFormat], migrateQueuesSQL)
 	if err != nil {
 		return nil, fmt.Errorf("read record formats: %w", err)
 	}
@@ -536,13 +532,10 @@ func upTo(steps []Step, target int) []Step {
 }
 
 func (m *Migration) members(ctx context.Context, q rowsQuerier) ([]Member, error) {
-	rows, err := q.Query(ctx, migrateBrokersSQL, LiveWithin.Seconds())
-	if err != nil {
-		return nil, fmt.Errorf("read live brokers: %w", err)
-	}
-	members, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (b Member, err error) {
+	scan := func(row pgx.CollectableRow) (b Member, err error) {
 		return b, row.Scan(&b.Name, &b.Version, &b.Needs, &b.Knows, &b.RecordKnows, &b.SeenAgo)
-	})
+	}
+	members, err := collect(ctx, q, scan, migrateBrokersSQL, LiveWithin.Seconds())
 	if err != nil {
 		return nil, fmt.Errorf("read live brokers: %w", err)
 	}
@@ -647,4 +640,13 @@ func readPlace(ctx context.Context, q Querier, steps []Step) (at place, err erro
 type rowsQuerier interface {
 	Querier
 	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
+}
+
+// collect runs a query and scans all its rows.
+func collect[T any](ctx context.Context, q rowsQuerier, scan pgx.RowToFunc[T], sql string, args ...any) ([]T, error) {
+	rows, err := q.Query(ctx, sql, args...)
+	if err != nil {
+		return nil, err
+	}
+	return pgx.CollectRows(rows, scan)
 }

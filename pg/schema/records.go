@@ -57,7 +57,7 @@ func (m *Migration) moveRecords(ctx context.Context, queues Queues, format int, 
 		return nil, err
 	}
 	err = m.underGateLock(ctx, a, func(tx pgx.Tx) error {
-		missing, err := collectText(tx.Query(ctx, recordsMissingSQL, queues.Tenant, queues.Names))
+		missing, err := collect(ctx, tx, pgx.RowTo[string], recordsMissingSQL, queues.Tenant, queues.Names)
 		if err != nil {
 			return fmt.Errorf("find queues: %w", err)
 		}
@@ -71,11 +71,8 @@ func (m *Migration) moveRecords(ctx context.Context, queues Queues, format int, 
 				return err
 			}
 		}
-		rows, err := tx.Query(ctx, statement, queues.Tenant, queues.Names, format)
+		moved, err = collect(ctx, tx, pgx.RowToStructByPos[QueueFormat], statement, queues.Tenant, queues.Names, format)
 		if err != nil {
-			return fmt.Errorf("migrate queues: %w", err)
-		}
-		if moved, err = pgx.CollectRows(rows, pgx.RowToStructByPos[QueueFormat]); err != nil {
 			return fmt.Errorf("migrate queues: %w", err)
 		}
 		if !up {
@@ -153,11 +150,4 @@ func setRecordFloor(ctx context.Context, tx pgx.Tx) error {
 		return fmt.Errorf("set record floor: %w", err)
 	}
 	return nil
-}
-
-func collectText(rows pgx.Rows, err error) ([]string, error) {
-	if err != nil {
-		return nil, err
-	}
-	return pgx.CollectRows(rows, pgx.RowTo[string])
 }

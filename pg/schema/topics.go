@@ -25,11 +25,7 @@ func findTopics(ctx context.Context, q rowsQuerier, target int) ([]string, error
 		return nil, nil
 	}
 
-	rows, err := q.Query(ctx, kafkaTopicsSQL, maxReportedTopics)
-	if err != nil {
-		return nil, fmt.Errorf("find Kafka topics: %w", err)
-	}
-	names, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	names, err := collect(ctx, q, pgx.RowTo[string], kafkaTopicsSQL, maxReportedTopics)
 	if err != nil {
 		return nil, fmt.Errorf("find Kafka topics: %w", err)
 	}
