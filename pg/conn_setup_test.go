@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/lib/pgconnect"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
@@ -21,7 +22,7 @@ func TestEveryConnectionOverridesInheritedSettings(t *testing.T) {
 	defer db.Close()
 	single, err := Connect(t.Context(), database.URL, "test")
 	require.NoError(t, err)
-	defer closeConn(single)
+	defer pgconnect.Close(single)
 	leader, err := DialLeader(t.Context(), LeaderConfig{URL: database.URL, Lease: time.Minute})
 	require.NoError(t, err)
 	defer leader.Close()

@@ -39,7 +39,7 @@ func OpenExamination(ctx context.Context, url string) (*Examination, error) {
 }
 
 // Close ends the connection.
-func (e *Examination) Close() { closeConn(e.conn) }
+func (e *Examination) Close() { pgconnect.Close(e.conn) }
 
 // Address is where the server was reached.
 func (e *Examination) Address() string { return e.conn.PgConn().Conn().RemoteAddr().String() }

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/lib/pgconnect"
 	"waggle/pg/pgtest"
 )
 
@@ -23,7 +24,7 @@ func TestTheFenceWithoutWALFunctionsHoldsOffANewTerm(t *testing.T) {
 	config := LeaderConfig{URL: database.URL, StartID: term.StartID, Lease: time.Minute, Knows: db.knows}
 	session, err := DialLeader(ctx, config)
 	require.NoError(t, err)
-	defer closeConn(session.conn)
+	defer pgconnect.Close(session.conn)
 	_, _, _, err = session.TryLock(ctx, true)
 	require.NoError(t, err)
 	term.Epoch, term.Timeline, _, err = session.Bump(ctx)

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/lib/pgconnect"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
@@ -52,7 +53,7 @@ func TestWithoutWALFunctions(t *testing.T) {
 			term := Reign{StartID: uuid.New()}
 			session, err := DialLeader(t.Context(), LeaderConfig{URL: database.URL, StartID: term.StartID, Lease: time.Minute, Knows: db.knows})
 			require.NoError(t, err)
-			defer closeConn(session.conn)
+			defer pgconnect.Close(session.conn)
 			_, _, _, err = session.TryLock(t.Context(), true)
 			require.NoError(t, err)
 			term.Epoch, term.Timeline, _, err = session.Bump(t.Context())

@@ -35,7 +35,6 @@ type SessionConfig struct {
 
 const (
 	sessionLockTimeout = 250 * time.Millisecond
-	closeTimeout       = time.Second
 	// A vanished host is noticed by the kernels on both sides within idle + count * interval.
 	keepAliveIdle     = 5 * time.Second
 	keepAliveInterval = 2 * time.Second
@@ -163,11 +162,4 @@ func unsupported(err error) bool {
 }
 
 // Close ends the session, and with it all locks it holds.
-func (s *Session) Close() { closeConn(s.conn) }
-
-// closeConn says goodbye, but not for long.
-func closeConn(conn *pgx.Conn) {
-	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
-	defer cancel()
-	_ = conn.Close(ctx)
-}
+func (s *Session) Close() { pgconnect.Close(s.conn) }

@@ -112,7 +112,7 @@ func BuildIndexes(ctx context.Context, url string, logger *zap.Logger) (built in
 	if err != nil {
 		return 0, err
 	}
-	defer closeSoon(conn)
+	defer pgconnect.Close(conn)
 	if err := ProvePrivate(ctx, conn); err != nil {
 		return 0, err
 	}

@@ -5,10 +5,10 @@ import (
 	_ "embed"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/lib/pgconnect"
 	"waggle/pg/internal/pgsettings"
 )
 
@@ -50,7 +50,7 @@ func ProvePrivate(ctx context.Context, conn *pgx.Conn) error {
 	if err != nil {
 		return fmt.Errorf("open second connection for the pooler test: %w", err)
 	}
-	defer closeSoon(other)
+	defer pgconnect.Close(other)
 	tx, err := other.Begin(ctx)
 	if err != nil {
 		return fmt.Errorf("begin on second connection for the pooler test: %w", err)
@@ -84,10 +84,4 @@ func backendPID(ctx context.Context, q Querier) (pid int32, err error) {
 		return 0, fmt.Errorf("read backend pid: %w", err)
 	}
 	return pid, nil
-}
-
-func closeSoon(conn *pgx.Conn) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	_ = conn.Close(ctx)
 }

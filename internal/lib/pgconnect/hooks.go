@@ -52,7 +52,7 @@ func (h hooks) TraceAcquireEnd(ctx context.Context, pool *pgxpool.Pool, data pgx
 // TraceRelease implements pgxpool.ReleaseTracer.
 func (h hooks) TraceRelease(_ *pgxpool.Pool, data pgxpool.TraceReleaseData) {
 	if h.pool.owes.CompareAndSwap(true, false) {
-		closeConn(data.Conn)
+		Close(data.Conn)
 		return
 	}
 	select {

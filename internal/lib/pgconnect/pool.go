@@ -152,13 +152,14 @@ func (p *Pool) closeIdle(n int) bool {
 		conn.Release()
 	}
 	for _, conn := range idle[kept:] {
-		closeConn(conn.Conn())
+		Close(conn.Conn())
 		conn.Release()
 	}
 	return len(idle) > 0
 }
 
-func closeConn(conn *pgx.Conn) {
+// Close ends a connection, and waits at most a second for the server.
+func Close(conn *pgx.Conn) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	_ = conn.Close(ctx) // the socket is closed in any case

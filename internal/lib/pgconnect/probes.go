@@ -111,7 +111,7 @@ func (p poolProbes) hangs(ctx context.Context, to address) bool {
 	conn, err := pgx.ConnectConfig(trial, settings)
 	if err == nil {
 		err = conn.Ping(trial)
-		closeConn(conn)
+		Close(conn)
 	}
 
 	// The URL may set a shorter timeout. An immediate error is never one, which also paces the trials.
