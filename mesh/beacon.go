@@ -1,6 +1,8 @@
 package mesh
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -69,10 +71,7 @@ func (b *beacons) silent() (peers []uuid.UUID) {
 	if len(b.open) < openRounds {
 		return nil
 	}
-	for peer := range b.open[0].waiting {
-		peers = append(peers, peer)
-	}
-	return peers
+	return slices.Collect(maps.Keys(b.open[0].waiting))
 }
 
 // heard notes an echo and returns how long its round took, if that was the last one it waited for.

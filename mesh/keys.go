@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"go.uber.org/zap"
+
+	"waggle/internal/lib/retry"
 )
 
 // Rhythm of reading the keyring again.
@@ -126,10 +128,8 @@ func (m *Mesh) reloadKeys(ctx context.Context) {
 		if m.cfg.ReloadKeys != nil {
 			m.reloadOnce(ctx)
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, keyReloadInterval) != nil {
 			return
-		case <-time.After(keyReloadInterval):
 		}
 	}
 }

@@ -49,10 +49,7 @@ func (d *DB) FindGroup(ctx context.Context, queue int64, name string) (Group, bo
 	return findGroup(ctx, d.pool, queue, name)
 }
 
-func findGroup(ctx context.Context, db interface {
-	QueryRow(context.Context, string, ...any) pgx.Row
-}, queue int64, name string,
-) (g Group, found bool, err error) {
+func findGroup(ctx context.Context, db runner, queue int64, name string) (g Group, found bool, err error) {
 	var at *time.Time
 	err = db.QueryRow(ctx, statement("find_group"), queue, name).
 		Scan(&g.ID, &g.Registered, &g.Start.Mode, &at, &g.Generation, &g.Conflation,

@@ -117,15 +117,8 @@ func (d *DB) QueueSeries(ctx context.Context, f SeriesFilter) ([]QueuePoint, err
 		}
 		err = row.Scan(into...)
 		return p, err
-	}, f.Minutes, f.From, f.To, f.Step, optionalUUID(f.Tenant), f.Queue, f.Namespace, f.Task, f.ByQueue, f.ByBroker, f.Queues)
-}
-
-func optionalUUID(id *uuid.UUID) *[16]byte {
-	if id == nil {
-		return nil
-	}
-	raw := [16]byte(*id)
-	return &raw
+	}, f.Minutes, f.From, f.To, f.Step, (*[16]byte)(f.Tenant), f.Queue, f.Namespace, f.Task,
+		f.ByQueue, f.ByBroker, f.Queues)
 }
 
 // BrokerPoint is a bucket of one broker's series.

@@ -7,6 +7,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/retry"
 )
 
 // Statistics brings the counters of partitions and queues up to date. A pass costs what has changed since the last one,
@@ -363,10 +365,7 @@ func (s *Statistics) rest(ctx context.Context, used time.Duration) {
 	if time.Now().After(s.restsUntil) || endsSoon(ctx) {
 		return
 	}
-	select {
-	case <-time.After(restFactor * used):
-	case <-ctx.Done():
-	}
+	_ = retry.Sleep(ctx, restFactor*used)
 }
 
 func countIn(ctx context.Context, tx pgx.Tx, partitions []int64) (counted int64, cut bool, err error) {

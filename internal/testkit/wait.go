@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/internal/lib/retry"
 )
 
 // Timeout bounds a wait for something that must happen. It detects hangs and says nothing about speed.
@@ -28,8 +30,5 @@ func Pause(low, high time.Duration) { time.Sleep(low + rand.N(high-low)) }
 
 // BackOff keeps a client from hammering brokers that cannot serve it now.
 func BackOff(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(20 * time.Millisecond):
-	}
+	_ = retry.Sleep(ctx, 20*time.Millisecond)
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"waggle/internal/lib/retry"
 	"waggle/mesh"
 )
 
@@ -91,10 +92,8 @@ func (c *Consumer) Run(ctx context.Context) {
 		case <-c.soon:
 		case <-time.After(lookEvery):
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, time.Until(began.Add(lookPause))) != nil {
 			return
-		case <-time.After(time.Until(began.Add(lookPause))):
 		}
 	}
 }

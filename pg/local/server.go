@@ -214,17 +214,8 @@ func (s *Server) arguments(in entrance, port int) []string {
 		"-c", "logging_collector=off",
 		"-c", "log_destination=stderr",
 	}
-	for _, name := range sortedNames(s.options.Settings) {
+	for _, name := range slices.Sorted(maps.Keys(s.options.Settings)) {
 		arguments = append(arguments, "-c", name+"="+s.options.Settings[name])
 	}
 	return arguments
-}
-
-func sortedNames(settings map[string]string) []string {
-	names := make([]string, 0, len(settings))
-	for name := range settings {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/lib/retry"
 	"waggle/pg/local"
 )
 
@@ -184,10 +185,8 @@ func awaitServer(dir folder, started int) (string, error) {
 			said, _ := os.ReadFile(filepath.Join(string(dir), "keeper.log"))
 			return "", fmt.Errorf("keeper process exited with code %d: %s", status.ExitStatus(), said)
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, 20*time.Millisecond) != nil {
 			return "", fmt.Errorf("server did not become ready: %w", err)
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }
