@@ -60,15 +60,7 @@ type Cluster []*Member
 // "WAGGLE_LANES=2", and override those of the harness.
 func StartCluster(t testing.TB, database string, count int, settings ...string) Cluster {
 	t.Helper()
-	c := make(Cluster, count)
-	for i := range c {
-		c[i] = NewMember(t, fmt.Sprintf("broker-%d", i+1), database, settings...)
-		c[i].Launch(t)
-	}
-	for _, m := range c {
-		m.AwaitListening(t)
-	}
-	return c
+	return startWithListener(t, database, count, settings, func(*Member, testing.TB) {})
 }
 
 var sqlState = regexp.MustCompile(`SQLSTATE \w{5}`)
