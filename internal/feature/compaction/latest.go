@@ -68,8 +68,6 @@ func New(env feature.Env) *Service {
 type Value struct {
 	// Partition is the name of the message's partition.
 	Partition string
-	// PartitionID is the partition's row ID. Clients see it only through wireid.Codec.Partition.
-	PartitionID int64
 	// Offset is the message's offset in that partition.
 	Offset int64
 	broker.Message
@@ -212,5 +210,5 @@ func valueOf(record *segment.Record, c *store.Candidate, offset int64) (*Value, 
 	if record.TransactionID != nil {
 		message.TransactionID = *record.TransactionID
 	}
-	return &Value{Partition: c.PartitionName, PartitionID: c.Partition, Offset: offset, Message: message}, nil
+	return &Value{Partition: c.PartitionName, Offset: offset, Message: message}, nil
 }
