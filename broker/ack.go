@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/ackrule"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/pg"
@@ -148,10 +149,10 @@ func (s *ackSet) mayAck(c pg.Cursor) bool {
 }
 
 // resolved says what the set's items want at their offsets.
-func (s *ackSet) resolved(items []AckItem, offsets []int64) []resolved {
-	list := make([]resolved, len(offsets))
+func (s *ackSet) resolved(items []AckItem, offsets []int64) []ackrule.Item {
+	list := make([]ackrule.Item, len(offsets))
 	for k, i := range s.indexes {
-		list[k] = resolved{offset: offsets[k], status: items[i].Status, err: items[i].Error, delay: items[i].Delay, sequential: items[i].Sequential}
+		list[k] = items[i].at(offsets[k])
 	}
 	return list
 }
@@ -294,7 +295,7 @@ const maxAckTries = 3
 // ackSlowly serves everything that a flush cannot. Offsets are looked up first, then the cursor is locked; a cursor
 // that moved between the two makes the look-up worthless.
 func (b *Broker) ackSlowly(ctx context.Context, s *ackSet, group string, items []AckItem, results []AckResult) {
-	var d decision
+	var d ackrule.Decision
 	var cursor pg.Cursor
 	var closed *SealedError
 	err := errMoved
@@ -305,7 +306,7 @@ func (b *Broker) ackSlowly(ctx context.Context, s *ackSet, group string, items [
 			}
 		}
 		if try > maxAckTries {
-			resolve := func(tx *pg.AckTx, state cursorState) ([]resolved, error) {
+			resolve := func(tx *pg.AckTx, state ackrule.Cursor) ([]ackrule.Item, error) {
 				return resolveInLog(ctx, tx, s, items, state)
 			}
 			d, cursor, err = b.ackUnderLock(ctx, s, group, items, resolve)
@@ -335,15 +336,15 @@ func (b *Broker) ackSlowly(ctx context.Context, s *ackSet, group string, items [
 }
 
 // finishSlow answers a set whose decision is committed, and tells of what it released.
-func (b *Broker) finishSlow(s *ackSet, cursor pg.Cursor, d decision, results []AckResult) {
+func (b *Broker) finishSlow(s *ackSet, cursor pg.Cursor, d ackrule.Decision, results []AckResult) {
 	for k, i := range s.indexes {
-		results[i] = d.results[k]
+		results[i] = AckResult(d.Results[k])
 	}
 	b.countDecision(s.queue, &d)
 	b.conflated(s.queue, stateOf(cursor), d)
-	if d.release {
+	if d.Release {
 		b.leases.end(cursor.Lease, cursor.ID)
-		b.watch.released(s.queue, s.partition, cursor.Group, cursor.Generation, d.committed, d.signalled)
+		b.watch.released(s.queue, s.partition, cursor.Group, cursor.Generation, d.Committed, d.Signalled)
 		// Others may have pops parked that know this lease only as one to wait for.
 		b.hints.Wake(s.queue.tenant, s.queue.name, s.partition.name)
 	}
@@ -362,25 +363,25 @@ func (b *Broker) readOptionsAgain(ctx context.Context, s *ackSet) error {
 }
 
 // ackLookedUp looks offsets up without a lock, on one of a few connections, and decides under the lock.
-func (b *Broker) ackLookedUp(ctx context.Context, s *ackSet, group string, items []AckItem) (decision, pg.Cursor, error) {
+func (b *Broker) ackLookedUp(ctx context.Context, s *ackSet, group string, items []AckItem) (ackrule.Decision, pg.Cursor, error) {
 	cursors, err := b.db.PeekCursors(ctx, []int64{s.queue.id}, []int64{s.partition.id}, group)
 	if err != nil {
-		return decision{}, pg.Cursor{}, err
+		return ackrule.Decision{}, pg.Cursor{}, err
 	}
 	seen := cursors[0]
 	switch {
 	case seen.ID == 0:
-		return decision{}, seen, pg.ErrNoCursor
+		return ackrule.Decision{}, seen, pg.ErrNoCursor
 	case !s.mayAck(seen):
-		return decision{}, seen, errStaleLease
+		return ackrule.Decision{}, seen, errStaleLease
 	case pg.TracksMessages(seen.Group):
-		return decision{}, seen, errTracksMessages
+		return ackrule.Decision{}, seen, errTracksMessages
 	}
 	list, err := b.lookUpOffsets(ctx, s, items, stateOf(seen))
 	if err != nil {
-		return decision{}, seen, err
+		return ackrule.Decision{}, seen, err
 	}
-	return b.ackUnderLock(ctx, s, group, items, func(tx *pg.AckTx, _ cursorState) ([]resolved, error) {
+	return b.ackUnderLock(ctx, s, group, items, func(tx *pg.AckTx, _ ackrule.Cursor) ([]ackrule.Item, error) {
 		if !sameHold(tx.Cursor, seen) {
 			return nil, errMoved
 		}
@@ -388,7 +389,7 @@ func (b *Broker) ackLookedUp(ctx context.Context, s *ackSet, group string, items
 	})
 }
 
-func (b *Broker) lookUpOffsets(ctx context.Context, s *ackSet, items []AckItem, state cursorState) ([]resolved, error) {
+func (b *Broker) lookUpOffsets(ctx context.Context, s *ackSet, items []AckItem, state ackrule.Cursor) ([]ackrule.Item, error) {
 	select {
 	case b.lookups <- struct{}{}:
 		defer func() { <-b.lookups }()
@@ -398,8 +399,8 @@ func (b *Broker) lookUpOffsets(ctx context.Context, s *ackSet, items []AckItem, 
 	return resolveInLog(ctx, b.db, s, items, state)
 }
 
-func stateOf(c pg.Cursor) cursorState {
-	return cursorState{committed: c.Committed, batchEnd: c.BatchEnd, live: c.Live, retry: c.Retry, conflates: c.Conflation}
+func stateOf(c pg.Cursor) ackrule.Cursor {
+	return ackrule.Cursor{Committed: c.Committed, BatchEnd: c.BatchEnd, Live: c.Live, Retry: c.Retry, Conflates: c.Conflation}
 }
 
 // lockCursor runs decide while it holds the group's cursor.
@@ -409,8 +410,8 @@ func (b *Broker) lockCursor(ctx context.Context, q *queue, p *partition, group s
 
 // ackUnderLock holds the cursor's row while the rules decide.
 func (b *Broker) ackUnderLock(ctx context.Context, s *ackSet, group string, items []AckItem,
-	resolve func(*pg.AckTx, cursorState) ([]resolved, error),
-) (d decision, cursor pg.Cursor, err error) {
+	resolve func(*pg.AckTx, ackrule.Cursor) ([]ackrule.Item, error),
+) (d ackrule.Decision, cursor pg.Cursor, err error) {
 	err = b.lockCursor(ctx, s.queue, s.partition, group, func(tx *pg.AckTx) error {
 		cursor = tx.Cursor
 		state := stateOf(cursor)
@@ -435,36 +436,36 @@ func (b *Broker) ackUnderLock(ctx context.Context, s *ackSet, group string, item
 		if err != nil {
 			return err
 		}
-		d = s.queue.options.decide(state, list)
-		d.accept(ofReplay)
-		if d.bury >= 0 {
+		d = ackrule.Decide(&s.queue.options, state, list)
+		d.Accept(ofReplay)
+		if d.Bury >= 0 {
 			if err := b.bury(ctx, tx, s, group, &d); err != nil {
 				return err
 			}
 		}
-		if d.committed == state.committed && !d.release && d.retry == state.retry {
+		if d.Committed == state.Committed && !d.Release && d.Retry == state.Retry {
 			return nil
 		}
-		failure := tx.Write(d.committed, d.release, d.retry)
-		if failure == nil && d.recount {
-			failure = tx.RecountAt(d.signal)
+		failure := tx.Write(d.Committed, d.Release, d.Retry)
+		if failure == nil && d.Recount {
+			failure = tx.RecountAt(d.Signal)
 		}
-		if failure != nil || d.delay == 0 {
+		if failure != nil || d.Delay == 0 {
 			return failure
 		}
-		return tx.Withhold(d.delay)
+		return tx.Withhold(d.Delay)
 	})
 	return d, cursor, err
 }
 
 // bury copies the poisoned record into a dead letter. Where retention was faster there is nothing left to keep, and the decision says so.
-func (b *Broker) bury(ctx context.Context, tx *pg.AckTx, s *ackSet, group string, d *decision) error {
-	refs, err := tx.IDsAfter(ctx, s.partition.id, d.bury-1, 1)
+func (b *Broker) bury(ctx context.Context, tx *pg.AckTx, s *ackSet, group string, d *ackrule.Decision) error {
+	refs, err := tx.IDsAfter(ctx, s.partition.id, d.Bury-1, 1)
 	if err != nil {
 		return err
 	}
-	if len(refs) == 0 || d.bury < refs[0].Base || d.bury >= refs[0].Base+int64(refs[0].Count) {
-		d.keepNothing()
+	if len(refs) == 0 || d.Bury < refs[0].Base || d.Bury >= refs[0].Base+int64(refs[0].Count) {
+		d.KeepNothing()
 		return nil
 	}
 	stored, err := tx.Segment(s.partition.id, refs[0].Base)
@@ -472,12 +473,12 @@ func (b *Broker) bury(ctx context.Context, tx *pg.AckTx, s *ackSet, group string
 		return err
 	}
 	if stored.Body == nil {
-		d.keepNothing()
+		d.KeepNothing()
 		return nil
 	}
 	letter, err := b.letterOf(s, group, d, tx.Cursor.Retry, &stored)
 	if errors.Is(err, errRecordRemoved) {
-		d.keepNothing()
+		d.KeepNothing()
 		return nil
 	}
 	if err != nil {
@@ -487,22 +488,22 @@ func (b *Broker) bury(ctx context.Context, tx *pg.AckTx, s *ackSet, group string
 }
 
 // letterOf makes a dead letter of the record that the decision gives up, which stands in the stored segment.
-func (b *Broker) letterOf(s *ackSet, group string, d *decision, retry int, stored *pg.Segment) (*pg.DeadLetter, error) {
-	decoded, err := b.openOne(s.queue.id, s.partition.id, stored, int(d.bury-stored.Base))
+func (b *Broker) letterOf(s *ackSet, group string, d *ackrule.Decision, retry int, stored *pg.Segment) (*pg.DeadLetter, error) {
+	decoded, err := b.openOne(s.queue.id, s.partition.id, stored, int(d.Bury-stored.Base))
 	if err != nil {
 		return nil, b.unreadable(s.queue, err)
 	}
 	if decoded.Removed(0) {
 		return nil, errRecordRemoved
 	}
-	m, err := messageAt(decoded, 0, stored.CreatedAt, d.bury, s.partition.id)
+	m, err := messageAt(decoded, 0, stored.CreatedAt, d.Bury, s.partition.id)
 	if err != nil {
 		return nil, err
 	}
 	letter := &pg.DeadLetter{
-		Queue: s.queue.id, Partition: s.partition.id, Group: group, Offset: d.bury, MessageID: m.ID,
+		Queue: s.queue.id, Partition: s.partition.id, Group: group, Offset: d.Bury, MessageID: m.ID,
 		TransactionID: storableText(m.TransactionID), ProducerSub: storableText(m.ProducerSub), Payload: m.Payload,
-		Error: d.cause, RetryCount: retry, PushedAt: stored.CreatedAt,
+		Error: d.Cause, RetryCount: retry, PushedAt: stored.CreatedAt,
 	}
 	if err := b.letterPayload(s.queue, letter, m.Metadata, segment.IsSealed(stored.Body)); err != nil {
 		return nil, err

@@ -9,6 +9,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/options"
 	"waggle/pg"
 )
 
@@ -116,7 +118,7 @@ func (b *Broker) peekSets(ctx context.Context, group string, sets []*ackSet, ite
 			continue
 		}
 		held = append(held, i)
-		where, low, high = append(where, s.partition.id), append(low, stateOf(c).handedAfter()), append(high, c.BatchEnd)
+		where, low, high = append(where, s.partition.id), append(low, stateOf(c).HandedAfter()), append(high, c.BatchEnd)
 	}
 	if len(held) == 0 {
 		return out, nil
@@ -230,25 +232,25 @@ func (b *Broker) findOut(ctx context.Context, group string, lost []*fastAck, ite
 }
 
 func (b *Broker) finishFast(j *fastAck, items []AckItem, results []AckResult) {
-	state := cursorState{committed: j.acking.Committed, batchEnd: j.acking.BatchEnd, live: true, conflates: j.cursor.Conflation}
-	list := make([]resolved, len(j.offsets))
+	state := ackrule.Cursor{Committed: j.acking.Committed, BatchEnd: j.acking.BatchEnd, Live: true, Conflates: j.cursor.Conflation}
+	list := make([]ackrule.Item, len(j.offsets))
 	for k, i := range j.set.indexes {
-		list[k] = resolved{offset: j.offsets[k], status: items[i].Status}
+		list[k] = items[i].at(j.offsets[k])
 	}
-	d := decideAck(state, list, 0, false)
+	d := ackrule.Decide(&options.Default, state, list)
 	for k, i := range j.set.indexes {
-		results[i] = d.results[k]
+		results[i] = AckResult(d.Results[k])
 	}
 	b.conflated(j.set.queue, state, d)
-	if !d.release {
-		b.leases.advance(j.set.lease, j.cursor.ID, d.committed)
+	if !d.Release {
+		b.leases.advance(j.set.lease, j.cursor.ID, d.Committed)
 		return
 	}
 	b.leases.end(j.set.lease, j.cursor.ID)
 	if j.job.passed {
 		return // somebody here has the partition again
 	}
-	if b.watch.released(j.set.queue, j.set.partition, j.cursor.Group, j.cursor.Generation, d.committed, false) {
+	if b.watch.released(j.set.queue, j.set.partition, j.cursor.Group, j.cursor.Generation, d.Committed, false) {
 		// Others may have pops parked that know this lease only as one to wait for.
 		b.hints.Wake(j.set.queue.tenant, j.set.queue.name, j.set.partition.name)
 	}

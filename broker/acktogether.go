@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/ackrule"
 	"waggle/pg"
 )
 
@@ -16,7 +17,7 @@ const maxTogether = 64
 type jointAck struct {
 	set      *ackSet
 	seen     peeked
-	decision decision
+	decision ackrule.Decision
 	letter   *pg.DeadLetter
 	stood    bool // once it was locked, the cursor was as seen
 	stale    bool // its queue has other options than this broker knew
@@ -64,7 +65,7 @@ func (b *Broker) ackChunk(ctx context.Context, group string, sets []*ackSet, ite
 		case seen.offsets == nil:
 			rest = append(rest, s)
 		default:
-			d := s.queue.options.decide(stateOf(seen.cursor), s.resolved(items, seen.offsets))
+			d := ackrule.Decide(&s.queue.options, stateOf(seen.cursor), s.resolved(items, seen.offsets))
 			joint = append(joint, &jointAck{set: s, seen: seen, decision: d})
 			work.Cursors = append(work.Cursors, pg.CursorName{Queue: s.queue.id, Partition: s.partition.id, Group: group})
 		}
@@ -120,14 +121,14 @@ func decideTogether(tx *pg.BundleTx, joint []*jointAck) {
 		now, d := tx.Cursors[i], &j.decision
 		j.stale = now.ID != 0 && now.QueueVersion != j.set.queue.version
 		j.stood = !j.stale && now.Retry == j.seen.cursor.Retry && sameHold(now, j.seen.cursor) &&
-			(d.bury < 0 || j.letter != nil)
+			(d.Bury < 0 || j.letter != nil)
 		if !j.stood {
 			continue
 		}
 		if j.letter != nil {
 			tx.Bury(*j.letter)
 		}
-		d.move(tx, i)
+		applyDecision(d, tx, i)
 	}
 }
 
@@ -137,7 +138,7 @@ func (b *Broker) writeLetters(ctx context.Context, group string, joint []*jointA
 	var at []*jointAck
 	for _, j := range joint {
 		for _, span := range j.seen.spans {
-			if j.decision.bury >= span.base && j.decision.bury < span.end() {
+			if j.decision.Bury >= span.base && j.decision.Bury < span.end() {
 				places, at = append(places, pg.Place{Partition: j.set.partition.id, Base: span.base}), append(at, j)
 			}
 		}

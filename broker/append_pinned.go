@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/options"
 	"waggle/pg"
 )
 
@@ -81,7 +82,7 @@ func (b *Broker) pinnedQueue(ctx context.Context, key queueKey, id int64, format
 
 	marker := "{}"
 	if byKey {
-		marker = `{"` + keyedMarker + `":true}`
+		marker = `{"` + options.KeyedMarker + `":true}`
 	}
 	for range maxPlacings {
 		q, err := b.catalog.refresh(ctx, key)

@@ -16,6 +16,7 @@ import (
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/logwatch"
 	"waggle/broker/internal/producer"
+	"waggle/broker/internal/quota"
 	"waggle/broker/internal/tail"
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
@@ -115,7 +116,7 @@ type Broker struct {
 	// delivery serves the groups with key or message delivery.
 	delivery *delivery.Engine
 	room     *room
-	limits   *limiter
+	limits   *quota.Limiter
 	alarms   alarms
 	clock    clock
 	// solo bounds the flushes that may wait for a partition's lock, and wide those that claim very many partitions, so that they leave

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/ackrule"
 	"waggle/broker/internal/delivery"
 	"waggle/pg"
 )
@@ -19,13 +20,13 @@ type bundleSet struct {
 	required requiredLeases
 
 	// offsets is what could be found out without a lock, while the cursor was as seen.
-	offsets []resolved
+	offsets []ackrule.Item
 	seen    pg.Cursor
 	// fromMemory says that the offsets are those of a lease that this broker gave out: seen holds only that lease.
 	fromMemory bool
 
 	cursor   pg.Cursor
-	decision decision
+	decision ackrule.Decision
 	// outdated says that the queue has other options than the last try knew.
 	outdated bool
 	// messages is set if the group uses key or message delivery. Only the results of decision apply then.
@@ -210,8 +211,8 @@ func (s *bundleSet) decide(ctx context.Context, u *bundle, tx *pg.BundleTx, at i
 	if err != nil {
 		return err
 	}
-	s.decision = s.queue.options.decide(stateOf(s.cursor), list)
-	s.decision.accept(ofReplay)
+	s.decision = ackrule.Decide(&s.queue.options, stateOf(s.cursor), list)
+	s.decision.Accept(ofReplay)
 	if err := s.checkResults(); err != nil {
 		return err
 	}
@@ -220,7 +221,7 @@ func (s *bundleSet) decide(ctx context.Context, u *bundle, tx *pg.BundleTx, at i
 
 // checkResults gives the bundle up unless the decision accepts every ack.
 func (s *bundleSet) checkResults() error {
-	for _, r := range s.decision.results {
+	for _, r := range s.decision.Results {
 		switch {
 		case r.Success:
 		case r.Error == errUnresolvable:
@@ -235,12 +236,12 @@ func (s *bundleSet) checkResults() error {
 // write stores the decision.
 func (s *bundleSet) write(ctx context.Context, b *Broker, tx *pg.BundleTx, at int) error {
 	d := &s.decision
-	if d.bury >= 0 {
+	if d.Bury >= 0 {
 		if err := b.bury(ctx, tx.Set(at), &s.ackSet, s.group, d); err != nil {
 			return err
 		}
 	}
-	d.move(tx, at)
+	applyDecision(d, tx, at)
 	return nil
 }
 
@@ -253,12 +254,12 @@ func (s *bundleSet) publish(b *Broker) {
 	b.touched.add(s.partition.id)
 	b.countDecision(s.queue, d)
 	b.conflated(s.queue, stateOf(s.cursor), *d)
-	if !d.release {
-		b.leases.advance(s.cursor.Lease, s.cursor.ID, d.committed)
+	if !d.Release {
+		b.leases.advance(s.cursor.Lease, s.cursor.ID, d.Committed)
 		return
 	}
 	b.leases.end(s.cursor.Lease, s.cursor.ID)
-	b.watch.released(s.queue, s.partition, s.cursor.Group, s.cursor.Generation, d.committed, d.signalled)
+	b.watch.released(s.queue, s.partition, s.cursor.Group, s.cursor.Generation, d.Committed, d.Signalled)
 	// Others may have pops parked that know this lease only as one to wait for.
 	b.hints.Wake(s.queue.tenant, s.queue.name, s.partition.name)
 }

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/dedup"
+	"waggle/broker/internal/options"
 	"waggle/broker/segment"
 	"waggle/pg"
 )
@@ -28,7 +29,7 @@ type queue struct {
 	wire      uuid.UUID
 	namespace string
 	task      string
-	options   Options
+	options   options.Options
 	version   int64
 	format    int16
 	made      time.Time
@@ -188,7 +189,7 @@ func (c *catalog) invalidateName(name string) {
 // store keeps a row unless its slot was invalidated after the given generation was read, or holds something newer.
 // history is the one in which the row was read.
 func (c *catalog) store(history pg.History, row pg.Queue, generation uint64) *queue {
-	options, err := parseOptions(row.Options)
+	options, err := options.Parse(row.Options)
 	if err != nil {
 		c.b.log.Warn("queue options unreadable, defaults used", zap.String("code", "WG0410"), zap.String("queue", row.Name), zap.Error(err))
 	}
@@ -197,7 +198,7 @@ func (c *catalog) store(history pg.History, row pg.Queue, generation uint64) *qu
 		task: row.Task, options: options, version: row.Version, format: row.WriteFormat, made: row.Made, activity: c.b.activities.of(row.ID),
 		groupLimits: parseGroupLimits(row.Options), history: history,
 	}
-	if options.everCompacted {
+	if options.EverCompacted() {
 		c.b.tail.MarkCompacted(row.ID)
 	}
 	c.mu.Lock()
@@ -289,7 +290,7 @@ func (c *catalog) ensure(ctx context.Context, keys []queueKey) (map[queueKey]*qu
 	if len(missing) == 0 {
 		return out, nil
 	}
-	if err := c.b.limits.admit(ctx, missing[0].Tenant, pg.TenantCounts{Queues: int64(len(missing))}); err != nil {
+	if err := c.b.limits.Admit(ctx, missing[0].Tenant, pg.TenantCounts{Queues: int64(len(missing))}); err != nil {
 		return out, err
 	}
 	options, err := c.b.config.QueueDefaults.document()

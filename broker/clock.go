@@ -94,7 +94,7 @@ func (c *clock) outlived(p *part, at dedup.Place, end int64) bool {
 	if at.Micros <= c.micros()+holdback.Slack.Microseconds() {
 		return false
 	}
-	return c.originals.Delay(p.partition.id, at.Offset, end, p.queue.options.dedupWindow()) == 0
+	return c.originals.Delay(p.partition.id, at.Offset, end, p.queue.options.DedupWindow()) == 0
 }
 
 // appended starts the deduplication window of records that have inherited an append time in the future.

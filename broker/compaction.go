@@ -13,12 +13,7 @@ const (
 	CompactionStep = 17
 	// CompactedCacheAge is how long a broker serves a segment of a compacted queue from its cache.
 	CompactedCacheAge = tail.CompactedAge
-	// everCompacted is where the stored options keep the marker of that name.
-	everCompacted = "everCompacted"
 )
-
-// ParseOptions reads a stored options document, with defaults for what it lacks.
-func ParseOptions(stored []byte) (Options, error) { return parseOptions(stored) }
 
 // compactionNotFinalizedError is ErrNotFinalized for the option compaction.
 type compactionNotFinalizedError struct{}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/options"
 	"waggle/pg"
 )
 
@@ -47,7 +48,8 @@ func (b *Broker) Configure(ctx context.Context, req ConfigureRequest) (Configure
 		}
 		before := stored.Options
 		var err error
-		stored.Options, ignored, err = mergeOptions(stored.Options, created, req.Replace, b.config.QueueDefaults.optionsFor(&req, created))
+		sent := b.config.QueueDefaults.values().For(req.Options, created, req.Replace)
+		stored.Options, ignored, err = mergeOptions(stored.Options, created, req.Replace, sent)
 		if err != nil {
 			return stored, err
 		}
@@ -61,7 +63,7 @@ func (b *Broker) Configure(ctx context.Context, req ConfigureRequest) (Configure
 	b.watch.reconfigured(&req.Tenant, req.Queue)
 	b.hints.Invalidate(req.Tenant, req.Queue, row.Version)
 	return ConfigureAnswer{
-		QueueID: q.wire, Namespace: q.namespace, Task: q.task, Options: q.options.echo(), OptionsVersion: q.version,
+		QueueID: q.wire, Namespace: q.namespace, Task: q.task, Options: q.options.Echo(), OptionsVersion: q.version,
 		Ignored: ignored,
 	}, nil
 }
@@ -73,15 +75,15 @@ func (b *Broker) admitOptions(ctx context.Context, sent map[string]any) error {
 		return err
 	}
 
-	options, step := youngest(sent)
-	if len(options) == 0 {
+	names, step := options.Youngest(sent)
+	if len(names) == 0 {
 		return nil
 	}
 	live, err := b.db.LiveBrokers(ctx)
 	if err != nil {
 		return err
 	}
-	refused := &OptionNotKnownError{Options: options}
+	refused := &OptionNotKnownError{Options: names}
 	for _, other := range live {
 		if other.Build.Knows < step {
 			refused.Brokers = append(refused.Brokers, other.Name+" ("+other.Build.Version+")")
@@ -90,11 +92,11 @@ func (b *Broker) admitOptions(ctx context.Context, sent map[string]any) error {
 	if len(refused.Brokers) > 0 {
 		return refused
 	}
-	if !slices.Contains(options, "deliveryLimit") {
+	if !slices.Contains(names, "deliveryLimit") {
 		return nil
 	}
 	version, err := b.db.SchemaVersion(ctx)
-	if err == nil && version < optionSince["deliveryLimit"] {
+	if err == nil && version < options.Since["deliveryLimit"] {
 		return ErrNotFinalized
 	}
 	return err
@@ -106,7 +108,7 @@ func (b *Broker) admitConfigured(ctx context.Context, key queueKey) error {
 	if err != nil || q != nil {
 		return err
 	}
-	return b.limits.admit(ctx, key.tenant, pg.TenantCounts{Queues: 1})
+	return b.limits.Admit(ctx, key.tenant, pg.TenantCounts{Queues: 1})
 }
 
 // DeleteQueue removes a queue with all it holds; its segments are purged later. Dead letters go first and in batches, because

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"waggle/broker/internal/ackrule"
 	"waggle/pg"
 )
 
@@ -124,35 +125,27 @@ func (c *popCall) partitions(s *readySet) int {
 	return max(c.req.Partitions, 0)
 }
 
-// handedAfter bounds from below the offsets of the live lease that its consumer was given.
-func (c cursorState) handedAfter() int64 {
-	if c.conflates {
-		return c.batchEnd - 1
-	}
-	return c.committed
-}
-
 // resolveHanded serves acks of the one record that a conflating group was given, however far it lies from the cursor;
 // an older record of the same id does not count.
-func resolveHanded(ctx context.Context, log idReader, s *ackSet, items []AckItem, c cursorState, list []resolved) error {
-	if !c.conflates || !c.live {
+func resolveHanded(ctx context.Context, log idReader, s *ackSet, items []AckItem, c ackrule.Cursor, list []ackrule.Item) error {
+	if !c.Conflates || !c.Live {
 		return nil
 	}
-	low := c.handedAfter()
+	low := c.HandedAfter()
 	page, err := log.IDsAfter(ctx, s.partition.id, low, 1)
 	if err != nil {
 		return err
 	}
-	for k, offset := range spansOf(page).resolve(s, items, low, c.batchEnd) {
-		list[k].offset = offset
+	for k, offset := range spansOf(page).resolve(s, items, low, c.BatchEnd) {
+		list[k].Offset = offset
 	}
 	return nil
 }
 
 // conflated counts the messages that an ack moved a conflating group past without their having been handed out.
-func (b *Broker) conflated(q *queue, before cursorState, d decision) {
-	if before.conflates && d.committed > before.committed+1 {
-		b.metrics.skipped.Add(float64(d.committed - before.committed - 1))
-		q.activity.conflated.Add(d.committed - before.committed - 1)
+func (b *Broker) conflated(q *queue, before ackrule.Cursor, d ackrule.Decision) {
+	if before.Conflates && d.Committed > before.Committed+1 {
+		b.metrics.skipped.Add(float64(d.Committed - before.Committed - 1))
+		q.activity.conflated.Add(d.Committed - before.Committed - 1)
 	}
 }

@@ -2,9 +2,6 @@ package broker
 
 import (
 	"slices"
-	"strconv"
-	"strings"
-	"unicode"
 
 	"github.com/google/uuid"
 )
@@ -14,18 +11,6 @@ import (
 // files store it. Reads take every name literally, so messages from before a change of the option stay reachable.
 //
 // Like keyed items, these items are routed with the cached queue, and again if that turns out to be outdated.
-
-// defaultPartitionOption is the option's name.
-const defaultPartitionOption = "defaultPartition"
-
-// partitionName is the rule of defaultPartition. Like a fetch, it takes a number for the partition of that name.
-func partitionName(v any) (any, bool) {
-	if n, isNumber := integer(v); isNumber {
-		return strconv.FormatInt(n, 10), n >= 0
-	}
-	name, isText := v.(string)
-	return name, isText && name != "" && storableName(name) && !strings.ContainsFunc(name, unicode.IsControl)
-}
 
 // wantsDefault reports whether the item is for its queue's default partition, and has not been routed elsewhere.
 func (item *PushItem) wantsDefault() bool { return item.Partition == DefaultPartition && !item.ByKey }

@@ -145,7 +145,7 @@ func (b *Broker) configureGroupOnce(ctx context.Context, req *ConfigureGroupRequ
 
 	_, found, err := b.db.FindGroup(ctx, q.id, req.Group)
 	if err == nil && !found {
-		err = b.limits.admit(ctx, req.Tenant, pg.TenantCounts{Groups: 1})
+		err = b.limits.Admit(ctx, req.Tenant, pg.TenantCounts{Groups: 1})
 	}
 	if err != nil {
 		return pg.Group{}, err

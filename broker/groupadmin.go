@@ -76,7 +76,7 @@ func (b *Broker) admitSought(ctx context.Context, req SeekRequest) error {
 	if found {
 		return nil
 	}
-	return b.limits.admit(ctx, req.Tenant, pg.TenantCounts{Groups: 1})
+	return b.limits.Admit(ctx, req.Tenant, pg.TenantCounts{Groups: 1})
 }
 
 // GroupDeletion is what a deletion of a group removed.

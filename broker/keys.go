@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/options"
 	"waggle/broker/segment"
 	"waggle/fault"
 	"waggle/internal/lib/keyhash"
@@ -61,7 +62,7 @@ type requirements struct {
 
 func (r requirements) metBy(q *queue) bool {
 	return q.format >= r.format && r.defaultMetBy(q) && (r.version == 0 || r.version == q.version) &&
-		(r.keyPartitions == 0 || q.options.keyed && q.options.KeyPartitions == r.keyPartitions)
+		(r.keyPartitions == 0 || q.options.Keyed() && q.options.KeyPartitions == r.keyPartitions)
 }
 
 // add includes what a routed item needs.
@@ -126,7 +127,7 @@ func (item *PushItem) routeByKey(q *queue) {
 }
 
 func (q *queue) takesMetadata(format int16, byKey bool) bool {
-	return q.format >= format && (q.options.keyed || !byKey)
+	return q.format >= format && (q.options.Keyed() || !byKey)
 }
 
 // metadataQueue finds or creates the queue and prepares it for its first message with metadata, or its first keyed one.
@@ -139,7 +140,7 @@ func (b *Broker) metadataQueue(ctx context.Context, key queueKey, format int16, 
 	}
 	marker := "{}"
 	if byKey {
-		marker = `{"` + keyedMarker + `":true}`
+		marker = `{"` + options.KeyedMarker + `":true}`
 	}
 	var enabled int64
 	for range maxPlacings {
@@ -235,14 +236,14 @@ func (u *bundle) push(items []PushItem, results []PushResult, producerSub string
 // checkKeyPartitions refuses a new options document that would move retained keys to other partitions, or hide
 // partitions from Kafka clients.
 func checkKeyPartitions(ctx context.Context, tx pg.ConfigureTx, before, after []byte) error {
-	old, _ := parseOptions(before) // unreadable options count as defaults, as in the catalog
-	changed, _ := parseOptions(after)
-	if old.topic && changed.KeyPartitions < old.KeyPartitions {
+	old, _ := options.Parse(before) // unreadable options count as defaults, as in the catalog
+	changed, _ := options.Parse(after)
+	if old.Topic() && changed.KeyPartitions < old.KeyPartitions {
 		reason := "keyPartitions cannot go below " + strconv.Itoa(old.KeyPartitions) +
 			", because Kafka clients use the queue: use a new queue for fewer partitions"
 		return &InvalidOptionError{Invalid: []string{"keyPartitions"}, Reason: reason}
 	}
-	if !old.keyed || old.KeyPartitions == changed.KeyPartitions {
+	if !old.Keyed() || old.KeyPartitions == changed.KeyPartitions {
 		return nil
 	}
 	names := make([]string, old.KeyPartitions)

@@ -60,7 +60,7 @@ func (p *part) needs(l *lane) *lookup {
 	if !p.dedups() || !p.hasIDs() {
 		return nil
 	}
-	w, window := l.windowOf(p.partition), p.queue.options.dedupWindow()
+	w, window := l.windowOf(p.partition), p.queue.options.DedupWindow()
 	switch {
 	case w == nil || w.Kept < window:
 		for _, g := range p.groups { // what they know was found with another window
@@ -161,7 +161,7 @@ func (at *loading) take(page []pg.Hydrated, limit int) *dedup.Window {
 	if len(page) > 0 {
 		at.below = page[len(page)-1].Base
 	}
-	w := at.loader.AddPage(page, limit, at.need.part.queue.options.dedupWindow())
+	w := at.loader.AddPage(page, limit, at.need.part.queue.options.DedupWindow())
 	if w != nil {
 		w.Epoch, w.Used = at.need.epoch, at.began
 	}
@@ -339,7 +339,7 @@ func (l *lane) findEach(ctx context.Context, p *part, low, high int64, asked []i
 	for i, q := range asked {
 		queries[i] = pg.IDQuery{Partition: p.partition.id, Low: low, High: high, Hash: q.record.hash[:]}
 	}
-	found, err := l.b.db.FindIDs(ctx, queries, p.queue.options.dedupWindow())
+	found, err := l.b.db.FindIDs(ctx, queries, p.queue.options.DedupWindow())
 	for _, f := range found {
 		asked[f.Query].group.found(asked[f.Query].record, dedup.Place{Offset: f.Offset, Micros: f.CreatedAt.UnixMicro()})
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/ackrule"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
 	"waggle/pg"
@@ -148,14 +149,14 @@ func (b *Broker) findOffsets(ctx context.Context, s *ackSet, group string, missi
 	for _, m := range missing {
 		subset.indexes = append(subset.indexes, m.index)
 	}
-	places, err := b.lookUpOffsets(ctx, &subset, items, cursorState{committed: cursors[0].Committed})
+	places, err := b.lookUpOffsets(ctx, &subset, items, ackrule.Cursor{Committed: cursors[0].Committed})
 	if err != nil {
 		return nil, err
 	}
 
 	for i, m := range missing {
-		if places[i].offset >= 0 {
-			m.ack.Offset = places[i].offset
+		if places[i].Offset >= 0 {
+			m.ack.Offset = places[i].Offset
 			found = append(found, m)
 		}
 	}

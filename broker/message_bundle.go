@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"waggle/broker/internal/ackrule"
 	"waggle/broker/internal/delivery"
 	"waggle/pg"
 )
@@ -88,10 +89,11 @@ func (g *bundleGroup) decide(ctx context.Context, u *bundle, tx *pg.BundleTx) er
 
 	next := 0
 	for _, s := range g.sets {
-		s.decision = decision{bury: -1, results: make([]AckResult, len(s.indexes))}
+		s.decision = ackrule.Decision{Bury: -1, Results: make([]ackrule.Result, len(s.indexes))}
 		for k := range s.indexes {
-			s.decision.results[k] = u.b.messageAckResult(s.queue, &acks[next], outcomes[next])
-			if err := rejection(outcomes[next], s.decision.results[k]); err != nil {
+			result := u.b.messageAckResult(s.queue, &acks[next], outcomes[next])
+			s.decision.Results[k] = ackrule.Result(result)
+			if err := rejection(outcomes[next], result); err != nil {
 				return err
 			}
 			next++

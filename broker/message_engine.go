@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/delivery/store"
+	"waggle/broker/internal/options"
 	"waggle/broker/internal/tail"
 	"waggle/pg"
 )
@@ -43,15 +44,15 @@ func (b *Broker) runRound(ctx context.Context, work *pg.Bundle, lockWasHeld bool
 }
 
 func (b *Broker) deliveryPolicy(group delivery.GroupRef, document []byte) delivery.Policy {
-	options, _ := parseOptions(document) // unreadable options count as defaults, as in the catalog
+	options, _ := options.Parse(document) // unreadable options count as defaults, as in the catalog
 	if group.Name == SQSGroup {
 		options.DeliveryLimit = 0 // its consumers retry by letting leases expire
 	}
 	return delivery.Policy{
 		LeaseTime:     time.Duration(max(options.LeaseTime, 1)) * time.Second,
 		RetryLimit:    options.RetryLimit,
-		Backoff:       func(failures int) time.Duration { return options.retryDelay(failures, rand.Float64()) },
-		KeepsLetters:  options.keepsLetters(),
+		Backoff:       func(failures int) time.Duration { return options.Backoff(failures, rand.Float64()) },
+		KeepsLetters:  options.KeepsLetters(),
 		SealsLetters:  options.EncryptionEnabled || options.EverEncrypted && b.config.Keys.CanSeal(),
 		DeliveryLimit: options.DeliveryLimit,
 		Delay:         time.Duration(options.DelayedProcessing) * time.Second,

@@ -57,7 +57,7 @@ func (p *part) dedups() bool { return p.queue.options.DedupWindowSeconds > 0 }
 
 // oldest is the created time from which on a record counts as a duplicate.
 func (p *part) oldest(l *lane) int64 {
-	return l.b.clock.micros() - p.queue.options.dedupWindow().Microseconds()
+	return l.b.clock.micros() - p.queue.options.DedupWindow().Microseconds()
 }
 
 // build fills the part's segments with the records that are not known to be duplicates; false when none is left. Nobody

@@ -65,7 +65,7 @@ func (c *catalog) ensurePartitions(ctx context.Context, tenant uuid.UUID, keys [
 			missing = append(missing, pg.PartitionName{Queue: key.queue, Name: key.name})
 		}
 	}
-	if err := c.b.limits.admit(ctx, tenant, pg.TenantCounts{Partitions: int64(len(missing))}); err != nil {
+	if err := c.b.limits.Admit(ctx, tenant, pg.TenantCounts{Partitions: int64(len(missing))}); err != nil {
 		return out, err
 	}
 	byQueue := map[int64][]pg.PartitionName{}

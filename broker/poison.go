@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/ackrule"
 	"waggle/pg"
 )
 
@@ -98,7 +99,7 @@ func (b *Broker) reviewRedelivery(ctx context.Context, j *claimJob, p *partition
 	set := &ackSet{queue: j.queue, partition: p}
 	var cursor pg.Cursor
 	var attempt int
-	var d decision
+	var d ackrule.Decision
 	err = b.lockCursor(ctx, j.queue, p, j.set.name, func(tx *pg.AckTx) error {
 		if cursor = tx.Cursor; cursor.Lease != j.claims[0].Lease {
 			return errStaleLease
@@ -113,14 +114,14 @@ func (b *Broker) reviewRedelivery(ctx context.Context, j *claimJob, p *partition
 		if err := tx.Isolate(state, attempt, c.Repeated); err != nil || v == deliverAlone {
 			return err
 		}
-		d = decision{
-			committed: c.First, bury: c.First, release: true, signalled: true,
-			cause: fmt.Sprintf("Delivery limit reached: lease expired on delivery %d", attempt),
+		d = ackrule.Decision{
+			Committed: c.First, Bury: c.First, Release: true, Signalled: true,
+			Cause: fmt.Sprintf("Delivery limit reached: lease expired on delivery %d", attempt),
 		}
 		if err := b.bury(ctx, tx, set, j.set.name, &d); err != nil {
 			return err
 		}
-		return tx.Write(d.committed, true, 0)
+		return tx.Write(d.Committed, true, 0)
 	})
 	switch {
 	case err != nil:

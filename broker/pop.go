@@ -212,7 +212,7 @@ func (b *Broker) openGroup(ctx context.Context, q *queue, req PopRequest) (*read
 		err = settle() // if a failover lost the registration, the next one would start later
 	}
 	if err == nil && !found {
-		err = b.limits.admit(ctx, q.tenant, pg.TenantCounts{Groups: 1})
+		err = b.limits.Admit(ctx, q.tenant, pg.TenantCounts{Groups: 1})
 	}
 	if err == nil && !group.Registered {
 		if b.watch.expected(q, req.Group, "") {
@@ -293,7 +293,7 @@ func (b *Broker) openPinned(ctx context.Context, q *queue, req PopRequest) (*rea
 	name := req.Group
 	group, found, err := b.db.FindGroup(ctx, q.id, name)
 	if err == nil && !found {
-		if err = b.limits.admit(ctx, q.tenant, pg.TenantCounts{Groups: 1}); err == nil {
+		if err = b.limits.Admit(ctx, q.tenant, pg.TenantCounts{Groups: 1}); err == nil {
 			err = b.inTurn(ctx, q.activity, func() (err error) {
 				group, err = b.db.PinGroup(ctx, q.id, name)
 				return err

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"waggle/broker/internal/options"
 	"waggle/broker/internal/producer"
 )
 
@@ -20,10 +21,11 @@ const (
 // ProducerWindow is how long the batches of idempotent producers are recognized. It is 0 for a queue that has not been
 // used through the Kafka protocol.
 func (o Options) ProducerWindow() time.Duration {
-	if !o.topic {
+	queue := options.Options(o)
+	if !queue.Topic() {
 		return 0
 	}
-	return max(o.dedupWindow(), minProducerWindow)
+	return max(queue.DedupWindow(), minProducerWindow)
 }
 
 // decide sets the verdicts. Only those of new batches are still to be confirmed, which their append does.
@@ -36,7 +38,7 @@ func (c *produceCall) decide(ctx context.Context) error {
 
 	began := time.Now()
 	key := producer.Key{
-		Epoch: int64(c.partition.history), Partition: c.partition.id, Window: c.queue.options.ProducerWindow(),
+		Epoch: int64(c.partition.history), Partition: c.partition.id, Window: Options(c.queue.options).ProducerWindow(),
 	}
 	c.state = c.b.producers.Get(key, began)
 

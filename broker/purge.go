@@ -39,7 +39,7 @@ func (b *Broker) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) 
 		return held, unreachable(err)
 	}
 
-	removed, err := b.db.EmptyQueue(ctx, q.id, q.options.lookupWindow())
+	removed, err := b.db.EmptyQueue(ctx, q.id, q.options.LookupWindow())
 	if err == nil || removed > 0 {
 		err = errors.Join(err, b.forgetSQSSends(ctx, key, q.id, nil))
 	}

@@ -43,17 +43,6 @@ func (tb *testBundle) send(b *Broker, acks ...AckItem) []AckResult {
 	return results
 }
 
-func TestRetryDelay(t *testing.T) {
-	t.Parallel()
-	o := Options{RetryBackoffMs: 1000, RetryBackoffMaxMs: 9000}
-	require.Equal(t, time.Second, o.retryDelay(1, 0))
-	require.Equal(t, 4500*time.Millisecond, o.retryDelay(3, 0.5))
-	require.Equal(t, 9*time.Second, o.retryDelay(4, 0.9))
-	require.Equal(t, 9*time.Second, o.retryDelay(1<<30, 0))
-	o.RetryBackoffMs = 0
-	require.Zero(t, o.retryDelay(1<<30, 0.5))
-}
-
 func TestBackOffDoublesAndCountsPerMessage(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 2)

@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 
+	"waggle/broker/internal/ackrule"
 	"waggle/pg"
 )
 
@@ -12,48 +13,48 @@ const replayOffset = 1
 
 // ackReplay applies a set of acks to a locked cursor that holds a replay. inLog has the items' offsets in the log.
 // The decision leaves the cursor's position alone, and has been written.
-func ackReplay(tx *pg.AckTx, s *ackSet, group string, items []AckItem, inLog []resolved) (decision, error) {
+func ackReplay(tx *pg.AckTx, s *ackSet, group string, items []AckItem, inLog []ackrule.Item) (ackrule.Decision, error) {
 	replay, err := leasedReplay(tx, s, group)
 	if err != nil {
-		return decision{}, err
+		return ackrule.Decision{}, err
 	}
 
-	list := make([]resolved, len(inLog))
+	list := make([]ackrule.Item, len(inLog))
 	for k, i := range s.indexes {
 		list[k] = inLog[k]
 		switch {
 		case storableText(items[i].TransactionID) == replay.TransactionID:
-			list[k].offset = replayOffset
-		case inLog[k].offset >= 0:
-			list[k].offset = replayOffset - 1
+			list[k].Offset = replayOffset
+		case inLog[k].Offset >= 0:
+			list[k].Offset = replayOffset - 1
 		}
 	}
 
-	state := cursorState{committed: replayOffset - 1, batchEnd: replayOffset, live: true, retry: replay.Failures}
-	d := s.queue.options.decide(state, list)
+	state := ackrule.Cursor{Committed: replayOffset - 1, BatchEnd: replayOffset, Live: true, Retry: replay.Failures}
+	d := ackrule.Decide(&s.queue.options, state, list)
 	switch {
-	case d.bury >= 0:
-		err = tx.SettleReplay(replay, d.cause)
-	case d.committed == replayOffset:
+	case d.Bury >= 0:
+		err = tx.SettleReplay(replay, d.Cause)
+	case d.Committed == replayOffset:
 		err = tx.SettleReplay(replay, "")
-	case d.release:
-		replay.Failures = d.retry
-		if d.recount {
-			replay.Attempts = d.retry
+	case d.Release:
+		replay.Failures = d.Retry
+		if d.Recount {
+			replay.Attempts = d.Retry
 		}
-		err = tx.RetryReplay(replay, d.delay)
+		err = tx.RetryReplay(replay, d.Delay)
 	}
 
-	d.replayBuried = d.bury >= 0
-	d.bury = -1
-	d.committed = tx.Cursor.Committed
-	d.signalled = true // what the log has after the cursor was waiting for this lease
+	d.ReplayBuried = d.Bury >= 0
+	d.Bury = -1
+	d.Committed = tx.Cursor.Committed
+	d.Signalled = true // what the log has after the cursor was waiting for this lease
 	return d, err
 }
 
 // ackExpiredReplay serves acks without a lease that name a replay whose lease has ended. A completed one settles it,
 // and no ack of it applies to the log. It returns the items' places in the set, and removes their offsets from inLog.
-func ackExpiredReplay(tx *pg.AckTx, s *ackSet, group string, items []AckItem, inLog []resolved) ([]int, error) {
+func ackExpiredReplay(tx *pg.AckTx, s *ackSet, group string, items []AckItem, inLog []ackrule.Item) ([]int, error) {
 	if tx.Cursor.Live || !s.queue.groupLimits[tx.Cursor.Group].Replays {
 		return nil, nil
 	}
@@ -67,7 +68,7 @@ func ackExpiredReplay(tx *pg.AckTx, s *ackSet, group string, items []AckItem, in
 	for k, i := range s.indexes {
 		if storableText(items[i].TransactionID) == replay.TransactionID {
 			places = append(places, k)
-			inLog[k].offset = -1
+			inLog[k].Offset = -1
 			completed = completed || items[i].Status == AckCompleted
 		}
 	}
@@ -75,13 +76,6 @@ func ackExpiredReplay(tx *pg.AckTx, s *ackSet, group string, items []AckItem, in
 		err = tx.SettleReplay(replay, "")
 	}
 	return places, err
-}
-
-// accept reports success for the items at the places.
-func (d *decision) accept(places []int) {
-	for _, k := range places {
-		d.results[k] = AckResult{Success: true}
-	}
 }
 
 func leasedReplay(tx *pg.AckTx, s *ackSet, group string) (*pg.Replay, error) {
@@ -99,7 +93,7 @@ func (s *bundleSet) advanceReplay(tx *pg.AckTx, c *Cycle, answer *CycleAnswer) e
 		return rejectStale(err)
 	}
 
-	s.decision = decision{committed: s.cursor.Committed, retry: s.cursor.Retry, bury: -1, signalled: true}
+	s.decision = ackrule.Decision{Committed: s.cursor.Committed, Retry: s.cursor.Retry, Bury: -1, Signalled: true}
 	switch {
 	case !c.Ack.OK:
 		err = tx.RetryReplay(replay, 0)
@@ -110,13 +104,13 @@ func (s *bundleSet) advanceReplay(tx *pg.AckTx, c *Cycle, answer *CycleAnswer) e
 		return nil
 	}
 
-	s.decision.release = true
+	s.decision.Release = true
 	answer.LeaseReleased = true
 	return err
 }
 
 // decideReplay is decide for a cursor that holds a replay.
-func (s *bundleSet) decideReplay(tx *pg.AckTx, acks []AckItem, inLog []resolved) (err error) {
+func (s *bundleSet) decideReplay(tx *pg.AckTx, acks []AckItem, inLog []ackrule.Item) (err error) {
 	if s.decision, err = ackReplay(tx, &s.ackSet, s.group, acks, inLog); err != nil {
 		return rejectStale(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/ackrule"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
 	"waggle/pg"
@@ -258,7 +259,7 @@ func (b *Broker) leaseReplayIn(ctx context.Context, attempt *replayClaim, p *par
 		return nil, unreachable(err)
 	case taken.poisoned:
 		b.metrics.poisoned.Inc()
-		b.countDecision(q, &decision{bury: -1, replayBuried: true})
+		b.countDecision(q, &ackrule.Decision{Bury: -1, ReplayBuried: true})
 		return nil, errOnlyPoison
 	case taken.replay == nil:
 		return nil, nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/options"
 	"waggle/broker/segment"
 	"waggle/fault"
 )
@@ -18,7 +19,7 @@ const (
 	// QueueMode is the consumer group of pops that name none.
 	QueueMode = "__QUEUE_MODE__"
 	// DefaultPartition takes the pushes that name no partition, unless their queue's defaultPartition replaces it.
-	DefaultPartition = "Default"
+	DefaultPartition = options.DefaultPartition
 )
 
 // PushItem is one message of a push. Payload is copied before Push returns. It is validated JSON, unless Metadata has

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"waggle/broker/internal/ackrule"
 	"waggle/broker/segment"
 	"waggle/pg"
 )
@@ -141,14 +142,14 @@ const (
 )
 
 // resolveInLog finds each item's offset, -1 for none: first where it may count, then at or below the cursor.
-func resolveInLog(ctx context.Context, log idReader, s *ackSet, items []AckItem, c cursorState) ([]resolved, error) {
+func resolveInLog(ctx context.Context, log idReader, s *ackSet, items []AckItem, c ackrule.Cursor) ([]ackrule.Item, error) {
 	high := int64(math.MaxInt64 - 1)
-	if c.live {
-		high = c.batchEnd
+	if c.Live {
+		high = c.BatchEnd
 	}
-	list := make([]resolved, len(s.indexes))
+	list := make([]ackrule.Item, len(s.indexes))
 	for k, i := range s.indexes {
-		list[k] = resolved{offset: -1, status: items[i].Status, err: items[i].Error, delay: items[i].Delay, sequential: items[i].Sequential}
+		list[k] = items[i].at(-1)
 	}
 	wanted := newWantedIDs(s, items)
 	if err := resolveHanded(ctx, log, s, items, c, list); err != nil {
@@ -158,30 +159,30 @@ func resolveInLog(ctx context.Context, log idReader, s *ackSet, items []AckItem,
 		return nil, err
 	}
 	for k := range list {
-		if list[k].offset >= 0 {
+		if list[k].Offset >= 0 {
 			wanted.drop(k)
 		}
 	}
-	if err := scanLog(ctx, log, s.partition.id, wanted, c.committed, high); err != nil {
+	if err := scanLog(ctx, log, s.partition.id, wanted, c.Committed, high); err != nil {
 		return nil, err
 	}
 	for k := range list {
-		if list[k].offset < 0 {
-			list[k].offset = wanted.offset(k)
+		if list[k].Offset < 0 {
+			list[k].Offset = wanted.offset(k)
 		}
 	}
-	return list, resolveCommitted(ctx, log, s, wanted, c.committed, list)
+	return list, resolveCommitted(ctx, log, s, wanted, c.Committed, list)
 }
 
 // resolveCommitted looks for what is still missing at or below the cursor: among the last records, then among all that were
 // written within the time for which ids are kept.
-func resolveCommitted(ctx context.Context, log idReader, s *ackSet, wanted *wantedIDs, committed int64, list []resolved) error {
+func resolveCommitted(ctx context.Context, log idReader, s *ackSet, wanted *wantedIDs, committed int64, list []ackrule.Item) error {
 	recent := max(committed-recentlyCommitted+1, 0)
 	missing, err := findBetween(ctx, log, s.partition.id, wanted, recent, committed, list)
 	if err != nil || !missing || recent == 0 {
 		return err
 	}
-	first, err := log.FirstSince(ctx, s.partition.id, s.queue.options.lookupWindow())
+	first, err := log.FirstSince(ctx, s.partition.id, s.queue.options.LookupWindow())
 	if err != nil || first < 0 {
 		return err
 	}
@@ -190,11 +191,11 @@ func resolveCommitted(ctx context.Context, log idReader, s *ackSet, wanted *want
 }
 
 // findBetween fills in the missing offsets that lie within [low, high] and tells whether any is missing still.
-func findBetween(ctx context.Context, log idReader, partition int64, wanted *wantedIDs, low, high int64, list []resolved) (missing bool, err error) {
+func findBetween(ctx context.Context, log idReader, partition int64, wanted *wantedIDs, low, high int64, list []ackrule.Item) (missing bool, err error) {
 	var queries []pg.IDQuery
 	var at []int
 	for k := range list {
-		if list[k].offset < 0 {
+		if list[k].Offset < 0 {
 			queries = append(queries, pg.IDQuery{Partition: partition, Low: low, High: high, Hash: wanted.hashes[k][:]})
 			at = append(at, k)
 		}
@@ -207,7 +208,7 @@ func findBetween(ctx context.Context, log idReader, partition int64, wanted *wan
 		return false, err
 	}
 	for _, f := range found {
-		list[at[f.Query]].offset = f.Offset
+		list[at[f.Query]].Offset = f.Offset
 	}
 	return len(found) < len(queries), nil
 }
@@ -233,7 +234,7 @@ func scanLog(ctx context.Context, log idReader, partition int64, wanted *wantedI
 }
 
 // resolveDerived serves the items whose transaction id is the message id of a record without one.
-func resolveDerived(ctx context.Context, log idReader, s *ackSet, items []AckItem, high int64, list []resolved) error {
+func resolveDerived(ctx context.Context, log idReader, s *ackSet, items []AckItem, high int64, list []ackrule.Item) error {
 	type candidate struct {
 		k              int
 		offset, millis int64
@@ -256,7 +257,7 @@ func resolveDerived(ctx context.Context, log idReader, s *ackSet, items []AckIte
 		}
 		for _, c := range all[:n] {
 			if spans.unnamed(c.offset, c.millis) {
-				list[c.k].offset = c.offset
+				list[c.k].Offset = c.offset
 			}
 		}
 		all = all[n:]

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/options"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/pg"
@@ -76,7 +78,7 @@ func TestResolvingIDs(t *testing.T) {
 		}
 		committed := rapid.Int64Range(-1, int64(len(names)-1)).Draw(t, "committed")
 		end := rapid.Int64Range(committed, int64(len(names)-1)).Draw(t, "end")
-		set := &ackSet{partition: &partition{id: 9}, queue: &queue{options: defaultOptions}}
+		set := &ackSet{partition: &partition{id: 9}, queue: &queue{options: options.Default}}
 		items := []AckItem{}
 		for i := range rapid.IntRange(1, 12).Draw(t, "acks") {
 			items = append(items, AckItem{TransactionID: rapid.SampledFrom(append([]string{"no such id"}, names...)).Draw(t, "id")})
@@ -100,17 +102,17 @@ func TestResolvingIDs(t *testing.T) {
 		window := spansOf(log.segments)
 		require.Equal(t, want, window.resolve(set, items, committed, end))
 
-		list, err := resolveInLog(t.Context(), log, set, items, cursorState{committed: committed, batchEnd: end, live: end > committed})
+		list, err := resolveInLog(t.Context(), log, set, items, ackrule.Cursor{Committed: committed, BatchEnd: end, Live: end > committed})
 		require.NoError(t, err)
 		if end == committed {
 			return // without a lease there is no upper bound
 		}
 		for i := range items {
 			if want[i] >= 0 {
-				require.Equal(t, want[i], list[i].offset)
-			} else if list[i].offset >= 0 {
-				require.LessOrEqual(t, list[i].offset, committed)
-				require.Equal(t, items[i].TransactionID, names[list[i].offset])
+				require.Equal(t, want[i], list[i].Offset)
+			} else if list[i].Offset >= 0 {
+				require.LessOrEqual(t, list[i].Offset, committed)
+				require.Equal(t, items[i].TransactionID, names[list[i].Offset])
 			} else {
 				require.NotContains(t, names[:committed+1], items[i].TransactionID)
 			}

@@ -345,26 +345,6 @@ func TestATamperedSegmentIsNotHandedOut(t *testing.T) {
 	require.ErrorContains(t, err, `WG0033 queue "q": stored data cannot be decrypted with key "first"`)
 }
 
-func TestOptionsRememberThatTheyWereEncrypted(t *testing.T) {
-	t.Parallel()
-	stored := []byte("{}")
-	merge := func(replace bool, sent map[string]any) Options {
-		document, ignored, err := mergeOptions(stored, false, replace, sent)
-		require.NoError(t, err)
-		stored = document
-		o, err := parseOptions(stored)
-		require.NoError(t, err)
-		require.NotContains(t, o.echo(), everEncrypted)
-		_, sentIt := sent[everEncrypted]
-		require.Equal(t, sentIt, len(ignored) == 1, "it is no option")
-		return o
-	}
-	require.False(t, merge(false, map[string]any{"encryptionEnabled": false, everEncrypted: true}).EverEncrypted)
-	require.True(t, merge(false, map[string]any{"encryptionEnabled": true}).EverEncrypted)
-	require.True(t, merge(false, map[string]any{"encryptionEnabled": false}).EverEncrypted)
-	require.True(t, merge(true, map[string]any{everEncrypted: false}).EverEncrypted)
-}
-
 func TestAnAlarmRingsOnceAMinuteAndQueue(t *testing.T) {
 	t.Parallel()
 	var a alarms

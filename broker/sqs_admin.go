@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/options"
 	"waggle/pg"
 )
 
@@ -32,7 +33,7 @@ type SQSChange struct {
 }
 
 // EverCompacted reports whether compaction may have left gaps in the queue's log.
-func (q SQSQueue) EverCompacted() bool { return q.queue.options.everCompacted }
+func (q SQSQueue) EverCompacted() bool { return q.queue.options.EverCompacted() }
 
 // CreateSQSQueue creates a queue with the operator's defaults and the change, and registers SQSGroup in the given
 // mode. If the queue exists, it changes nothing and returns false.
@@ -43,9 +44,9 @@ func (b *Broker) CreateSQSQueue(ctx context.Context, tenant uuid.UUID, name stri
 	}
 
 	// As for a topic, the default partition is one that Kafka clients can see.
-	options := map[string]any{defaultPartitionOption: "0"}
+	options := map[string]any{options.DefaultPartitionOption: "0"}
 	maps.Copy(options, change.Options)
-	change.Options = b.config.QueueDefaults.under(options)
+	change.Options = b.config.QueueDefaults.values().Under(options)
 	document, err := change.apply([]byte("{}"))
 	if err != nil {
 		return false, err
@@ -53,7 +54,7 @@ func (b *Broker) CreateSQSQueue(ctx context.Context, tenant uuid.UUID, name stri
 
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
-	if err := b.limits.admit(ctx, tenant, pg.TenantCounts{Queues: 1, Groups: 1}); err != nil {
+	if err := b.limits.Admit(ctx, tenant, pg.TenantCounts{Queues: 1, Groups: 1}); err != nil {
 		return false, unreachable(err)
 	}
 
@@ -94,11 +95,11 @@ func (b *Broker) AlterSQSQueue(ctx context.Context, tenant uuid.UUID, name strin
 			return nil, ErrUnknownQueue
 		}
 
-		current, err := parseOptions(row.Options)
+		current, err := options.Parse(row.Options)
 		if err != nil {
 			return nil, err
 		}
-		change, err := edit(current, current.sqs)
+		change, err := edit(Options(current), current.SQS())
 		if err != nil {
 			return nil, err
 		}
@@ -121,7 +122,7 @@ func (b *Broker) RegisterSQSGroup(ctx context.Context, q SQSQueue, mode Delivery
 	}
 
 	if !found {
-		if err := b.limits.admit(ctx, q.Tenant(), pg.TenantCounts{Groups: 1}); err != nil {
+		if err := b.limits.Admit(ctx, q.Tenant(), pg.TenantCounts{Groups: 1}); err != nil {
 			return unreachable(err)
 		}
 	}

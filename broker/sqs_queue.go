@@ -41,10 +41,10 @@ func (q SQSQueue) Tenant() uuid.UUID { return q.queue.tenant }
 func (q SQSQueue) Name() string { return q.queue.name }
 
 // Options returns the queue's options.
-func (q SQSQueue) Options() Options { return q.queue.options }
+func (q SQSQueue) Options() Options { return Options(q.queue.options) }
 
 // Settings returns the JSON text of the object "sqs" in the queue's stored options, or nothing.
-func (q SQSQueue) Settings() string { return q.queue.options.sqs }
+func (q SQSQueue) Settings() string { return q.queue.options.SQS() }
 
 // CachedSQSQueue returns the version that this broker last saw, which may be outdated or deleted.
 func (b *Broker) CachedSQSQueue(tenant uuid.UUID, name string) (q SQSQueue, cached bool) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/options"
 	"waggle/broker/segment"
 	"waggle/pg"
 )
@@ -115,7 +116,7 @@ func (b *Broker) prepareWithin(ctx context.Context, q *queue, format int16, byKe
 
 	marker := "{}"
 	if byKey {
-		marker = `{"` + keyedMarker + `":true}`
+		marker = `{"` + options.KeyedMarker + `":true}`
 	}
 	if err := b.db.EnableFormat(ctx, q.id, format, []byte(marker)); err != nil {
 		return err
@@ -152,7 +153,7 @@ func (b *Broker) placeWithin(ctx context.Context, q *queue, groups []*namedGroup
 		g := &groups[i].pushGroup
 		g.queue, g.partition = q, partitions[keys[i]]
 		g.requires.version = q.version
-		g.dedupSince = q.options.sqsDedupSince
+		g.dedupSince = q.options.SQSDedupSince()
 		if g.partition == nil {
 			b.catalog.outdated(q)
 			return nil, ErrQueueChanged

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/ackrule"
 	"waggle/pg"
 )
 
@@ -236,38 +237,38 @@ func (s *bundleSet) advance(ctx context.Context, tx *pg.BundleTx, c *Cycle, answ
 	if pg.TracksMessages(cursor.Group) {
 		return &Rollback{Reason: ReasonAckRejected, Text: "stream cycles need a consumer group with partition delivery"}
 	}
-	handed := stateOf(cursor).handedAfter()
+	handed := stateOf(cursor).HandedAfter()
 	if c.Ack.Lease == "" || !holds(cursor, c.Ack.Lease) {
 		return &Rollback{Reason: ReasonAckRejected, Text: errLease}
 	}
 	if cursor.HoldsReplay() {
 		return s.advanceReplay(tx.Set(0), c, answer)
 	}
-	d := decision{committed: cursor.Committed, release: true, retry: cursor.Retry, bury: -1}
+	d := ackrule.Decision{Committed: cursor.Committed, Release: true, Retry: cursor.Retry, Bury: -1}
 	switch {
 	case !c.Ack.OK:
-		d.signalled = true
+		d.Signalled = true
 	case c.Release:
-		d.committed, d.retry = max(cursor.BatchEnd, cursor.Committed), 0
+		d.Committed, d.Retry = max(cursor.BatchEnd, cursor.Committed), 0
 	default:
 		if c.Ack.Count > 0 {
 			last, err := s.lastAcked(ctx, tx.Set(0), c.Ack, handed)
 			if err != nil {
 				return err
 			}
-			d.committed = min(last, cursor.BatchEnd)
+			d.Committed = min(last, cursor.BatchEnd)
 		}
 		// When nothing is left there is nothing that the lease could hold back.
-		if d.release = d.committed == cursor.BatchEnd; d.release {
-			d.retry = 0
+		if d.Release = d.Committed == cursor.BatchEnd; d.Release {
+			d.Retry = 0
 		}
 	}
 	s.decision = d
-	answer.Count, answer.LeaseReleased = max(d.committed-handed, 0), d.release
+	answer.Count, answer.LeaseReleased = max(d.Committed-handed, 0), d.Release
 	if c.Ack.OK && c.Ack.Count > 0 && s.mayHaveGaps() {
 		answer.Count = min(answer.Count, c.Ack.Count)
 	}
-	tx.Move(0, d.committed, d.release, d.retry)
+	tx.Move(0, d.Committed, d.Release, d.Retry)
 	return nil
 }
 
@@ -282,7 +283,7 @@ func (s *bundleSet) lastAcked(ctx context.Context, tx *pg.AckTx, ack *CycleAck, 
 		if err != nil {
 			return 0, err
 		}
-		named = found[0].offset
+		named = found[0].Offset
 	}
 
 	switch {
@@ -300,13 +301,13 @@ const errPartialAckUnnamed = "the batch may skip offsets, so a partial ack needs
 
 // mayHaveGaps reports whether a lease can cover offsets that were not delivered, so that a count gives no offset.
 func (s *bundleSet) mayHaveGaps() bool {
-	return s.queue.options.everCompacted || s.queue.groupLimits[s.cursor.Group].Filter != ""
+	return s.queue.options.EverCompacted() || s.queue.groupLimits[s.cursor.Group].Filter != ""
 }
 
 // countCycle notes what a committed cycle said of the messages that were handed out: how many are done, or that all come again.
 func (s *bundleSet) countCycle(b *Broker, ok bool) {
-	handed := stateOf(s.cursor).handedAfter()
-	done, failed := max(s.decision.committed-handed, 0), int64(0)
+	handed := stateOf(s.cursor).HandedAfter()
+	done, failed := max(s.decision.Committed-handed, 0), int64(0)
 	if !ok {
 		done, failed = 0, s.cursor.BatchEnd-handed
 	}

@@ -6,12 +6,10 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/options"
 	"waggle/broker/segment"
 	"waggle/pg"
 )
-
-// topicMarker is where a queue's stored options say that it has been used through the Kafka protocol.
-const topicMarker = "kafka"
 
 // ErrUnknownTopic means that a queue does not exist, or that a partition number is not below its keyPartitions.
 var ErrUnknownTopic = errors.New("unknown topic or partition")
@@ -45,7 +43,7 @@ func (b *Broker) topicQueue(ctx context.Context, key queueKey, partition int, fo
 		return nil, ErrUnknownTopic
 	}
 	usable := func(q *queue) bool {
-		return q.options.topic && q.format >= format && partition < q.options.KeyPartitions
+		return q.options.Topic() && q.format >= format && partition < q.options.KeyPartitions
 	}
 
 	var marked int64
@@ -77,11 +75,11 @@ func (b *Broker) topicQueue(ctx context.Context, key queueKey, partition int, fo
 
 // markTopic runs in the queue's turn. It caches the marked queue, so that the callers behind it need not write again.
 func (b *Broker) markTopic(ctx context.Context, q *queue, format int16) error {
-	if known := b.catalog.newest(q); known.options.topic && known.format >= format {
+	if known := b.catalog.newest(q); known.options.Topic() && known.format >= format {
 		return nil
 	}
 
-	mark := []byte(`{"` + topicMarker + `":true}`)
+	mark := []byte(`{"` + options.TopicMarker + `":true}`)
 	if err := b.db.MarkQueue(ctx, q.id, format, mark); err != nil {
 		return err
 	}

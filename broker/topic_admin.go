@@ -8,11 +8,12 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/options"
 	"waggle/pg"
 )
 
 // MaxTopicPartitions is the highest keyPartitions.
-const MaxTopicPartitions = maxKeyPartitions
+const MaxTopicPartitions = options.MaxKeyPartitions
 
 // ErrTopicExists refuses to create a topic whose name a queue already has.
 var ErrTopicExists = errors.New("topic already exists")
@@ -39,7 +40,7 @@ func (b *Broker) TopicDefaults() (Options, error) {
 	if err != nil {
 		return Options{}, err
 	}
-	return parseOptions(document)
+	return ParseOptions(document)
 }
 
 // CreateTopic creates a marked queue. Of racing calls, all but one return ErrTopicExists.
@@ -56,7 +57,7 @@ func (b *Broker) CreateTopic(ctx context.Context, req TopicRequest) (TopicDetail
 	if existing != nil {
 		return TopicDetails{}, ErrTopicExists
 	}
-	if err := b.limits.admit(ctx, req.Tenant, pg.TenantCounts{Queues: 1}); err != nil {
+	if err := b.limits.Admit(ctx, req.Tenant, pg.TenantCounts{Queues: 1}); err != nil {
 		return TopicDetails{}, unreachable(err)
 	}
 
@@ -137,7 +138,7 @@ func (b *Broker) writeTopic(ctx context.Context, req TopicRequest,
 func (req TopicRequest) apply(document []byte) ([]byte, error) {
 	var changes map[string]any
 	if req.Change != nil {
-		current, err := parseOptions(document)
+		current, err := ParseOptions(document)
 		if err != nil {
 			return nil, err
 		}
@@ -156,13 +157,13 @@ func (req TopicRequest) apply(document []byte) ([]byte, error) {
 	if err := json.Unmarshal(document, &members); err != nil {
 		return nil, fmt.Errorf("read queue options: %w", err)
 	}
-	members[topicMarker] = json.RawMessage("true")
+	members[options.TopicMarker] = json.RawMessage("true")
 	return json.Marshal(members)
 }
 
 // newTopicDocument returns the operator's defaults, with a default partition that Kafka clients can see.
 func (b *Broker) newTopicDocument() ([]byte, error) {
-	options := b.config.QueueDefaults.under(map[string]any{defaultPartitionOption: "0"})
+	options := b.config.QueueDefaults.values().Under(map[string]any{options.DefaultPartitionOption: "0"})
 	document, _, err := mergeOptions([]byte("{}"), false, false, options)
 	return document, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/options"
 	"waggle/broker/segment"
 	"waggle/pg"
 )
@@ -16,7 +17,7 @@ import (
 var ErrMessageDelivery = errors.New("the group uses key or message delivery, which Kafka clients cannot share")
 
 // DefaultTopicPartitions returns the keyPartitions of a queue whose stored options have none.
-func DefaultTopicPartitions() int { return defaultOptions.KeyPartitions }
+func DefaultTopicPartitions() int { return options.Default.KeyPartitions }
 
 // AddTopicGroup creates what a Kafka group's cursors refer to: the topic's partitions with those numbers, and the
 // group's row, which it does not register. Numbers that the topic does not have are ignored.
@@ -57,7 +58,7 @@ func (b *Broker) pinTopicGroup(ctx context.Context, tenant uuid.UUID, queueID in
 	}
 
 	if !found {
-		if err := b.limits.admit(ctx, tenant, pg.TenantCounts{Groups: 1}); err != nil {
+		if err := b.limits.Admit(ctx, tenant, pg.TenantCounts{Groups: 1}); err != nil {
 			return err
 		}
 		group, err = b.db.PinGroup(ctx, queueID, name)

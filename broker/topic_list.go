@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/options"
 	"waggle/pg"
 )
 
@@ -98,12 +99,12 @@ func (b *Broker) ListTopics(ctx context.Context, tenant uuid.UUID, limit int) ([
 }
 
 func (b *Broker) topicDetails(row pg.Queue) TopicDetails {
-	options, _ := parseOptions(row.Options) // unreadable options count as defaults, as in the catalog
+	options, _ := options.Parse(row.Options) // unreadable options count as defaults, as in the catalog
 	summary := TopicSummary{
 		Name:       row.Name,
 		ID:         b.ids.Queue(row.ID),
 		Partitions: options.KeyPartitions,
-		Marked:     options.topic,
+		Marked:     options.Topic(),
 	}
-	return TopicDetails{TopicSummary: summary, Options: options}
+	return TopicDetails{TopicSummary: summary, Options: Options(options)}
 }

@@ -83,7 +83,7 @@ func (u *bundle) results(operations []Operation, pushed []PushResult) []Operatio
 	acked := make([]AckResult, len(u.acks))
 	for _, s := range u.sets {
 		for k, i := range s.indexes {
-			acked[i] = s.decision.results[k]
+			acked[i] = AckResult(s.decision.Results[k])
 		}
 	}
 	u.b.metrics.acked(acked)

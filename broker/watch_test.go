@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/options"
 	"waggle/pg"
 )
 
@@ -16,7 +17,7 @@ func TestWhatHappensDuringAClaimIsNotForgotten(t *testing.T) {
 	b := tb.brokers[0]
 	tb.stopPeriodicPolls(b) // a poll would remove the sets of a group that has no row
 	w := b.watch
-	q := &queue{id: 1000, options: defaultOptions}
+	q := &queue{id: 1000, options: options.Default}
 	p := &partition{id: 1000, queue: 1000, name: "p", lane: b.lanes[0]}
 	begin := func() (*readySet, *readyEntry, *claimJob) {
 		w.mu.Lock()
@@ -94,7 +95,7 @@ func TestALateReleaseHidesNothing(t *testing.T) {
 	tb := newBundle(t, 1)
 	tb.stopPeriodicPolls(tb.brokers[0]) // a poll would remove the set of a group that has no row
 	w := tb.brokers[0].watch
-	q := &queue{id: 1000, options: defaultOptions}
+	q := &queue{id: 1000, options: options.Default}
 	p := &partition{id: 1000, queue: 1000, name: "p", lane: tb.brokers[0].lanes[0]}
 	w.mu.Lock()
 	s := w.add(q, "g", pg.Group{ID: 1000})

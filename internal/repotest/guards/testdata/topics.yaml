@@ -139,7 +139,7 @@
   test: TestEveryPathFollowsTheDefaultPartition
 
 - name: older brokers ignore defaultPartition
-  file: broker/options.go
+  file: broker/internal/options/merge.go
   old: "isDefault = value == DefaultPartition"
   new: "isDefault = true"
   package: broker

@@ -1,4 +1,4 @@
-package broker
+package options
 
 import (
 	"encoding/json"
@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -58,9 +59,9 @@ func TestMergeOptions(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			document, ignored, err := mergeOptions([]byte(c.stored), c.created, c.replace, c.sent)
+			document, ignored, err := Merge([]byte(c.stored), c.created, c.replace, c.sent)
 			if c.invalid != nil {
-				var refused *InvalidOptionError
+				var refused *InvalidError
 				require.ErrorAs(t, err, &refused)
 				require.Equal(t, c.invalid, refused.Invalid)
 				return
@@ -68,7 +69,7 @@ func TestMergeOptions(t *testing.T) {
 			require.NoError(t, err)
 			require.JSONEq(t, c.want, string(document))
 			require.Equal(t, c.ignored, ignored)
-			_, err = parseOptions(document)
+			_, err = Parse(document)
 			require.NoError(t, err)
 		})
 	}
@@ -76,10 +77,10 @@ func TestMergeOptions(t *testing.T) {
 
 func TestEveryOptionIsEchoedAndHasARule(t *testing.T) {
 	t.Parallel()
-	require.NotContains(t, defaultOptions.echo(), "deadLetterRetentionSeconds", "options that the contract does not have are echoed where they are set")
-	set := defaultOptions
+	require.NotContains(t, Default.Echo(), "deadLetterRetentionSeconds", "options that the contract does not have are echoed where they are set")
+	set := Default
 	set.DeadLetterRetentionSeconds = 1
-	echo := set.echo()
+	echo := set.Echo()
 	for key := range echo {
 		require.Contains(t, optionRules, key)
 	}
@@ -88,49 +89,16 @@ func TestEveryOptionIsEchoedAndHasARule(t *testing.T) {
 	require.Equal(t, true, echo["deadLetterQueue"])
 }
 
-func TestStartRules(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		group, mode, from, server string
-		pinned                    bool
-		want                      string
-	}{
-		"queue mode takes everything":          {group: QueueMode, mode: "new", from: "now", want: "all"},
-		"the server's default":                 {group: "g", server: "new", want: "new"},
-		"the server's other default":           {group: "g", server: "all", want: "all"},
-		"new":                                  {group: "g", mode: "new", server: "all", want: "new"},
-		"new-only":                             {group: "g", mode: "new-only", server: "all", want: "new"},
-		"any other word means all":             {group: "g", mode: "erliest", want: "all"},
-		"now wins over the mode":               {group: "g", mode: "all", from: "now", want: "new"},
-		"a time wins over the mode":            {group: "g", mode: "all", from: "2031-04-05T06:07:08.5+02:00", want: "2031-04-05T04:07:08.5Z"},
-		"a time without a zone is UTC":         {group: "g", from: "2031-04-05T06:07:08", want: "2031-04-05T06:07:08Z"},
-		"a time without seconds":               {group: "g", from: "2031-04-05T06:07", want: "2031-04-05T06:07:00Z"},
-		"a time after a space":                 {group: "g", from: "2031-04-05 06:07", want: "2031-04-05T06:07:00Z"},
-		"a date":                               {group: "g", from: "2031-04-05", want: "2031-04-05T00:00:00Z"},
-		"nonsense means new":                   {group: "g", mode: "all", from: "yesterday", want: "new"},
-		"nonsense means all on a pinned pop":   {group: "g", from: "yesterday", pinned: true, want: "all"},
-		"queue mode ignores nonsense, as well": {group: QueueMode, from: "yesterday", want: "all"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			b := &Broker{config: Config{SubscriptionMode: c.server}}
-			start := b.start(PopRequest{Group: c.group, SubscriptionMode: c.mode, SubscriptionFrom: c.from}, c.pinned)
-			got := [...]string{"all", "new", start.At.UTC().Format("2006-01-02T15:04:05.999Z07:00")}[start.Mode]
-			require.Equal(t, c.want, got)
-		})
-	}
-}
-
 // The tables of options in docs/http-api.md and docs/queen.md have each of them with its default.
 func TestEveryOptionIsDocumented(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../docs/http-api.md")
+	page, err := os.ReadFile("../../../docs/http-api.md")
 	require.NoError(t, err)
 	_, section, found := strings.Cut(string(page), "\n## Queue options\n")
 	require.True(t, found)
 	section, _, _ = strings.Cut(section, "\n## ")
 
-	queenPage, err := os.ReadFile("../docs/queen.md")
+	queenPage, err := os.ReadFile("../../../docs/queen.md")
 	require.NoError(t, err)
 	_, withoutEffect, found := strings.Cut(string(queenPage), "\n## Options without effect\n")
 	require.True(t, found)
@@ -144,9 +112,40 @@ func TestEveryOptionIsDocumented(t *testing.T) {
 		}
 	}
 	require.Equal(t, slices.Sorted(maps.Keys(optionRules)), slices.Sorted(maps.Keys(documented)))
-	for name, value := range defaultOptions.echo() {
+	for name, value := range Default.Echo() {
 		text, err := json.Marshal(value)
 		require.NoError(t, err)
 		require.Equal(t, string(text), documented[name], name)
 	}
+}
+
+func TestRetryDelay(t *testing.T) {
+	t.Parallel()
+	o := Options{RetryBackoffMs: 1000, RetryBackoffMaxMs: 9000}
+	require.Equal(t, time.Second, o.Backoff(1, 0))
+	require.Equal(t, 4500*time.Millisecond, o.Backoff(3, 0.5))
+	require.Equal(t, 9*time.Second, o.Backoff(4, 0.9))
+	require.Equal(t, 9*time.Second, o.Backoff(1<<30, 0))
+	o.RetryBackoffMs = 0
+	require.Zero(t, o.Backoff(1<<30, 0.5))
+}
+
+func TestOptionsRememberThatTheyWereEncrypted(t *testing.T) {
+	t.Parallel()
+	stored := []byte("{}")
+	merge := func(replace bool, sent map[string]any) Options {
+		document, ignored, err := Merge(stored, false, replace, sent)
+		require.NoError(t, err)
+		stored = document
+		o, err := Parse(stored)
+		require.NoError(t, err)
+		require.NotContains(t, o.Echo(), everEncrypted)
+		_, sentIt := sent[everEncrypted]
+		require.Equal(t, sentIt, len(ignored) == 1, "it is no option")
+		return o
+	}
+	require.False(t, merge(false, map[string]any{"encryptionEnabled": false, everEncrypted: true}).EverEncrypted)
+	require.True(t, merge(false, map[string]any{"encryptionEnabled": true}).EverEncrypted)
+	require.True(t, merge(false, map[string]any{"encryptionEnabled": false}).EverEncrypted)
+	require.True(t, merge(true, map[string]any{everEncrypted: false}).EverEncrypted)
 }

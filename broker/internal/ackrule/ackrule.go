@@ -1,0 +1,238 @@
+// Package ackrule decides what a set of acks does to a cursor with partition delivery. It does no I/O: every ack path
+// resolves its messages to offsets, calls Decide, and stores the decision.
+package ackrule
+
+import (
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"waggle/broker/internal/options"
+	"waggle/fault"
+)
+
+// Error texts of a Result.
+const (
+	AlreadyCommitted = "already committed: the cursor moved past this message before this ack"
+	Unresolvable     = "unresolvable: transaction not in the ack window (hash purged or never pushed); " +
+		"if leased, the message redelivers"
+)
+
+const exhausted = "Retries exhausted"
+
+// Status is what a consumer says of a message.
+type Status uint8
+
+// The statuses, as in broker.AckStatus.
+const (
+	Completed Status = iota
+	Failed
+	Retry
+	DLQ
+)
+
+// Cursor is a cursor as an ack finds it.
+type Cursor struct {
+	// Committed is the last completed offset. BatchEnd is the last leased one, and counts only while Live.
+	Committed, BatchEnd int64
+	Live                bool
+	// Retry counts the failures at this position.
+	Retry int
+	// Conflates says that the group is given only the newest record, which is at BatchEnd while Live.
+	Conflates bool
+	// countsPerMessage restarts the retry count whenever the cursor advances.
+	countsPerMessage bool
+}
+
+// Item is a broker.AckItem with the offset of its message, which is -1 if that was not found.
+type Item struct {
+	Offset     int64
+	Status     Status
+	Err        string
+	Delay      *time.Duration
+	Sequential bool
+}
+
+// Result answers an Item. It converts to broker.AckResult, which describes the fields.
+type Result struct {
+	Success                             bool
+	Error                               string
+	LeaseReleased, DLQ, Noop, Conflated bool
+	Skipped                             int64
+	Cause                               fault.Cause
+}
+
+// Decision is what an ack set does to its cursor.
+type Decision struct {
+	// Committed and Retry are the cursor's new values. Release ends its lease.
+	Committed int64
+	Retry     int
+	Release   bool
+	// Bury is the offset to dead-letter, -1 for none; Cause is its error text.
+	Bury  int64
+	Cause string
+	// Signalled says that records after Committed are delivered again.
+	Signalled bool
+	// Delay withholds the partition from the group. backOff asks for the queue's computed delay.
+	Delay   time.Duration
+	backOff bool
+	// Recount resets the delivery attempts of the messages that were not started.
+	Recount bool
+	// Signal is the offset of the message to recount.
+	Signal int64
+	// ReplayBuried says that a replay has become a dead letter again.
+	ReplayBuried bool
+	// Results answers the items in order.
+	Results []Result
+}
+
+// Decide applies the ack rules with the queue's retry options.
+func Decide(o *options.Options, c Cursor, items []Item) Decision {
+	sequential := slices.ContainsFunc(items, func(item Item) bool { return item.Sequential })
+	c.countsPerMessage = o.RetryBackoffMs > 0 || sequential
+	d := decideAck(c, items, o.RetryLimit, o.KeepsLetters())
+	d.Recount = sequential && d.Signalled
+	if d.Recount {
+		d.Signal = firstSignal(c, items)
+	}
+	if d.backOff {
+		d.Delay = o.Backoff(d.Retry, rand.Float64())
+	}
+	return d
+}
+
+// decideAck applies a set of acks to a cursor. deadLetters says that the queue keeps what runs out of retries.
+func decideAck(c Cursor, items []Item, retryLimit int, deadLetters bool) Decision {
+	d := Decision{Committed: c.Committed, Retry: c.Retry, Bury: -1, Results: make([]Result, len(items))}
+	signal, worst := int64(-1), Completed
+	for i, item := range items {
+		switch {
+		case item.Offset < 0:
+			d.Results[i].Error = Unresolvable
+		case item.Offset <= c.Committed && item.Status == Completed:
+			d.Results[i].Success, d.Results[i].Noop = true, true
+		case item.Offset <= c.Committed:
+			d.Results[i].Error = AlreadyCommitted
+		default:
+			d.Results[i].Success = true
+			if item.Status == Completed {
+				break
+			}
+			if signal < 0 || item.Offset < signal || item.Offset == signal && graver(item.Status, worst) {
+				signal, worst = item.Offset, item.Status
+			}
+		}
+	}
+	for _, item := range items {
+		if item.Status == Completed && item.Offset > d.Committed && (signal < 0 || item.Offset < signal) {
+			d.Committed = item.Offset
+		}
+	}
+	if c.countsPerMessage && d.Committed > c.Committed {
+		d.Retry = 0
+	}
+	switch {
+	case signal >= 0 && c.Live:
+		d.Signalled, d.Release = true, true
+		d.applySignal(signal, worst, items, retryLimit, deadLetters)
+	case signal < 0 && c.Live && d.Committed >= c.BatchEnd:
+		d.Release, d.Retry = true, 0
+	}
+	for i := range d.Results {
+		if d.Results[i].Success {
+			d.Results[i].LeaseReleased, d.Results[i].DLQ, d.Results[i].Conflated = d.Release, d.Bury >= 0, c.Conflates
+			if c.Conflates {
+				d.Results[i].Skipped = max(d.Committed-c.Committed-1, 0)
+			}
+		}
+	}
+	return d
+}
+
+func (d *Decision) applySignal(signal int64, worst Status, items []Item, retryLimit int, deadLetters bool) {
+	switch {
+	case worst == Retry:
+		d.scheduleRetry(signal, worst, items)
+		return
+	case worst == Failed && d.Retry < retryLimit:
+		d.Retry++
+		d.scheduleRetry(signal, worst, items)
+		return
+	case worst == DLQ || deadLetters:
+		d.Bury = signal
+	}
+	d.Committed, d.Retry = signal, 0
+	d.Cause = causeAt(signal, items)
+}
+
+// KeepNothing gives the record up without a dead letter.
+func (d *Decision) KeepNothing() {
+	d.Bury = -1
+	for i := range d.Results {
+		d.Results[i].DLQ = false
+	}
+}
+
+// graver orders the signals at one offset: dlq before failed before retry.
+func graver(a, b Status) bool {
+	rank := []Status{DLQ, Failed, Retry, Completed}
+	return slices.Index(rank, a) < slices.Index(rank, b)
+}
+
+// causeAt is the error text of the item at the poison offset, else the first one of a nack, else a fixed text.
+func causeAt(signal int64, items []Item) string {
+	first := ""
+	for _, item := range items {
+		if item.Status == Completed || item.Err == "" {
+			continue
+		}
+		if item.Offset == signal {
+			return item.Err
+		}
+		if first == "" {
+			first = item.Err
+		}
+	}
+	if first == "" {
+		return exhausted
+	}
+	return first
+}
+
+// firstSignal returns the lowest offset after the cursor that has a negative ack.
+func firstSignal(c Cursor, items []Item) int64 {
+	first := int64(math.MaxInt64)
+	for _, item := range items {
+		if item.Status != Completed && item.Offset > c.Committed {
+			first = min(first, item.Offset)
+		}
+	}
+	return first
+}
+
+// scheduleRetry sets the delay before the record at offset is redelivered: the longest that its acks ask for, or else the queue's
+// back-off after a failure.
+func (d *Decision) scheduleRetry(offset int64, status Status, items []Item) {
+	d.backOff = status == Failed
+	for _, item := range items {
+		if item.Offset == offset && item.Status != Completed && item.Delay != nil {
+			d.backOff, d.Delay = false, min(max(d.Delay, *item.Delay), options.MaxRetryDelay)
+		}
+	}
+}
+
+// HandedAfter bounds from below the offsets of the live lease that its consumer was given.
+func (c Cursor) HandedAfter() int64 {
+	if c.Conflates {
+		return c.BatchEnd - 1
+	}
+	return c.Committed
+}
+
+// Accept reports success for the items at the places.
+func (d *Decision) Accept(places []int) {
+	for _, k := range places {
+		d.Results[k] = Result{Success: true}
+	}
+}
