@@ -169,13 +169,8 @@ func (b *Broker) Consumers(ctx context.Context, tenant uuid.UUID, queue, group s
 	if q == nil {
 		return 0, false, err
 	}
-	b.watch.mu.Lock()
-	defer b.watch.mu.Unlock()
-	s := b.watch.named[namedSet{q.id, group}]
-	if s == nil {
-		return 0, false, nil
-	}
-	return s.waiters(), true, nil
+	parked, popped = b.watch.waitersOf(namedSet{q.id, group})
+	return parked, popped, nil
 }
 
 // QueueActivity is what was done for a queue.
@@ -235,17 +230,4 @@ func (b *Broker) NoteRemoved(queue, expired, completed, evicted, steps int64) {
 	if expired+evicted > 0 {
 		b.dropRemovedSoon(queue, a)
 	}
-}
-
-// parkedByQueue counts the pops that wait, by queue.
-func (w *watch) parkedByQueue() map[int64]int64 {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	parked := map[int64]int64{}
-	for _, s := range w.sets {
-		if n := s.waiters(); n > 0 {
-			parked[s.key.queue] += int64(n)
-		}
-	}
-	return parked
 }

@@ -10,16 +10,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
-	"golang.org/x/sync/semaphore"
 	"golang.org/x/sync/singleflight"
 
 	"waggle/broker/internal/delivery"
-	"waggle/broker/internal/logwatch"
+	"waggle/broker/internal/logread"
 	"waggle/broker/internal/producer"
 	"waggle/broker/internal/quota"
 	"waggle/broker/internal/tail"
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
+	"waggle/internal/lib/budget"
 	"waggle/pg"
 )
 
@@ -115,10 +115,11 @@ type Broker struct {
 	producers *producer.Cache
 	// delivery serves the groups with key or message delivery.
 	delivery *delivery.Engine
-	room     *room
-	limits   *quota.Limiter
-	alarms   alarms
-	clock    clock
+	// room bounds the pushed bytes that wait in lanes.
+	room   *budget.Budget
+	limits *quota.Limiter
+	alarms alarms
+	clock  clock
 	// solo bounds the flushes that may wait for a partition's lock, and wide those that claim very many partitions, so that they leave
 	// connections to the lanes.
 	solo, wide chan struct{}
@@ -138,18 +139,13 @@ type Broker struct {
 	building chan struct{}
 	// unknown bounds the hints whose partitions are being asked for.
 	unknown    chan struct{}
-	tidings    *tidings
 	activities *activities
 	touched    *touched
 	// failures counts flushes that the database did not take, bundled transactions that it did, both since they were
 	// last asked for.
 	failures, bundled atomic.Int64
-	// fetching bounds the memory of reads by offset.
-	fetching *semaphore.Weighted
-	// logWatch wakes the Kafka fetches that wait.
-	logWatch *logwatch.Watcher
-	// logReads is a semaphore for the statements of Kafka fetches.
-	logReads chan struct{}
+	// logs serves the reads by offset.
+	logs *logread.Reader
 	// scanTime is maxScanTime, unless a test has changed it before the first pop.
 	scanTime time.Duration
 	// claimWait is the constant of that name, unless a test has changed it.
@@ -202,10 +198,10 @@ func New(config Config) *Broker {
 	b := &Broker{
 		db: config.DB, ids: config.IDs, hints: config.Hints, log: config.Logger, config: config,
 		tail:   tail.New(config.TailBytes, config.DB.IsCurrent),
-		leases: newLeaseMemory(config.LeaseBytes), room: newRoom(int64(config.PushBytes)),
-		limits: newLimiter(config.DB, config.Limits), crew: newCrew(), tidings: newTidings(), touched: newTouched(),
-		activities: newActivities(max(conns/2, 1)), fetching: semaphore.NewWeighted(int64(max(config.FetchBytes, fetchMemory))),
-		solo: turns(config.DB.FlushConns() - config.Lanes - 2), wide: turns(1), lookups: turns(maxLookups), unknown: turns(maxUnknown),
+		leases: newLeaseMemory(config.LeaseBytes), room: budget.New(int64(config.PushBytes)),
+		limits: newLimiter(config.DB, config.Limits), crew: newCrew(), touched: newTouched(),
+		activities: newActivities(max(conns/2, 1)),
+		solo:       turns(config.DB.FlushConns() - config.Lanes - 2), wide: turns(1), lookups: turns(maxLookups), unknown: turns(maxUnknown),
 		locking: turns(conns - 1), enrolling: turns(conns - 2), bundling: turns(bundles), joint: turns(bundles - 1),
 		hydrating: turns(1), building: turns(2),
 	}
@@ -214,8 +210,7 @@ func New(config Config) *Broker {
 	b.ctx, b.cancel = context.WithCancelCause(context.Background())
 	b.catalog = newCatalog(b)
 	b.watch = newWatch(b)
-	b.logWatch = logwatch.New()
-	b.logReads = turns(maxLogReads)
+	b.logs = newLogReader(b)
 	b.scanTime = maxScanTime
 	b.claimWait = claimWait
 	b.delivery = newDeliveryEngine(b)
@@ -231,7 +226,7 @@ func New(config Config) *Broker {
 	b.spawn(b.watch.run)
 	b.spawn(b.tellTouched)
 	b.spawn(b.cool)
-	b.spawn(b.pollLogs)
+	b.spawn(func() { b.logs.Poll(b.ctx) })
 	b.spawn(b.trimGroups)
 	config.DB.OnMoved(b.forget)
 	return b
@@ -252,6 +247,9 @@ func (b *Broker) forget() {
 	}
 	b.activities.forget()
 	b.watch.forget()
+	for _, name := range b.logs.Queues() {
+		b.logs.Hint(&name.Tenant, name.Queue, "")
+	}
 }
 
 // Close lets parked pops go, waits for flushes in flight and stops. Calls that come after fail.

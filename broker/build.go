@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"waggle/pg"
@@ -163,4 +164,90 @@ func (w *watch) rebuild(s *readySet) (read bool) {
 	}
 	s.buildAnew()
 	return true
+}
+
+// announced is the part of InterestAnnounced that concerns pops.
+func (w *watch) announced() {
+	var jobs []*claimJob
+	w.mu.Lock()
+	needed := w.waiting > 0 || !w.missing.isEmpty()
+	for _, s := range w.sets {
+		if time.Since(s.made) > youngSet {
+			continue
+		}
+		needed = true
+		s.doubtLeases()
+		jobs = append(jobs, w.dispatch(s)...)
+	}
+	if needed {
+		w.look()
+	}
+	w.mu.Unlock()
+	w.send(jobs)
+}
+
+// doubtLeases lets the set try what it believes to be leased, or is about to believe: what a flush or a reading that
+// has begun will say of leases may be older than their release.
+func (s *readySet) doubtLeases() {
+	s.doubtful = !s.isBuilt()
+	for _, held := range []map[*readyEntry]struct{}{s.leased, s.claiming} {
+		for e := range held {
+			e.mark(-1)
+		}
+	}
+}
+
+// reconfigured lets delayed messages be tried again, which finds out whether the delay was shortened, and looks whether cursors were moved.
+func (w *watch) reconfigured(tenant *uuid.UUID, queue string) {
+	var jobs []*claimJob
+	w.mu.Lock()
+	for _, q := range w.hinted(tenant, queue) {
+		w.lookSoon()
+		for _, s := range w.byQueue[q.id] {
+			if s.messages != nil {
+				s.messages.stale = true
+			}
+			for e := range s.delayed {
+				e.become(suspect)
+			}
+			jobs = append(jobs, w.dispatch(s)...)
+		}
+	}
+	w.mu.Unlock()
+	w.send(jobs)
+}
+
+// cursorsHinted asks for a poll if the group, or with an empty name any group of the queue, has a set.
+func (w *watch) cursorsHinted(tenant *uuid.UUID, queue, group string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, q := range w.hinted(tenant, queue) {
+		for _, s := range w.byQueue[q.id] {
+			if group == "" || s.name == group {
+				w.lookSoon()
+				return
+			}
+		}
+	}
+}
+
+// cursorsMoved lets the set be read again, or ends its calls when the group is gone: they begin anew.
+func (w *watch) cursorsMoved(name namedSet, generation int64, gone bool) {
+	w.mu.Lock()
+	s := w.named[name]
+	if s == nil {
+		w.mu.Unlock()
+		return
+	}
+	if gone {
+		w.remove(s, errGone)
+		w.mu.Unlock()
+		return
+	}
+	s.group.Generation = max(s.group.Generation, generation)
+	read := w.rebuild(s)
+	w.serveAndUnlock(s)
+	if read {
+		w.b.spawn(func() { w.build(s) })
+	}
 }

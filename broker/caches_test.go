@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"waggle/internal/lib/budget"
+
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
@@ -109,20 +111,20 @@ func TestLeaseMemory(t *testing.T) {
 func TestRoomForAnswers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := newRoom(100)
-		leave, ok := r.enter(t.Context(), 1000)
+		b := &Broker{room: budget.New(100)}
+		room, ok := b.admit(t.Context(), 1000)
 		require.True(t, ok, "what is larger than the room passes alone")
 		entered := make(chan bool, 1)
 		go func() {
-			other, ok := r.enter(t.Context(), 1)
+			other, ok := b.admit(t.Context(), 1)
 			if ok {
-				other()
+				other.Release()
 			}
 			entered <- ok
 		}()
 		synctest.Wait()
 		require.Empty(t, entered, "the room is full")
-		leave()
+		room.Release()
 		require.True(t, <-entered)
 	})
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -303,4 +304,81 @@ func (w *watch) refresh(s *readySet) {
 	}
 	w.unblock(waiting, err)
 	w.serveAndUnlock(s)
+}
+
+// dropGone leaves out the claims whose set is gone, as all are after a failover, or whose pop has ended.
+func (w *watch) dropGone(claims []*claimJob) []*claimJob {
+	if len(claims) == 0 {
+		return claims
+	}
+	var late []*claimJob
+	w.mu.Lock()
+	claims = slices.DeleteFunc(claims, func(j *claimJob) bool {
+		if !j.set.gone && j.call.finished {
+			late = append(late, j)
+		}
+		return j.set.gone || j.call.finished
+	})
+	w.mu.Unlock()
+	for _, j := range late {
+		w.claimFailed(j, errLate)
+	}
+	return claims
+}
+
+func (w *watch) probeReplays(attempt *replayClaim) {
+	ctx, cancel := w.contextOf(attempt.set, dbTimeout)
+	defer cancel()
+	due, _ := w.b.dueReplays(ctx, attempt) // after an error, the next poll tries again
+
+	s := attempt.set
+	w.mu.Lock()
+	s.replays.probing = false
+	for _, p := range due {
+		w.restartForReplay(cmp.Or(s.pinned[p.name], s.parked))
+	}
+	w.serveAndUnlock(s)
+}
+
+// replayClaims returns an attempt for each set that may have replays.
+func (w *watch) replayClaims(c *popCall, sets []*readySet) []replayClaim {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	var attempts []replayClaim
+	for _, s := range sets {
+		switch {
+		case !s.limit().Replays || s.paused():
+		case w.full():
+			c.triedReplays = append(c.triedReplays, s)
+		case s.replays.yield && s.ready.Len() > 0:
+			s.replays.yield = false
+		default:
+			c.triedReplays = append(c.triedReplays, s)
+			attempts = append(attempts, replayClaim{call: c, set: s, queue: s.queue})
+		}
+	}
+	return attempts
+}
+
+// replayDelivered serves the other waiting pops, because other partitions may have replays too.
+func (w *watch) replayDelivered(s *readySet, attempt int) {
+	w.mu.Lock()
+	s.replays.yield = attempt > 1
+	s.replays.news = true
+	w.serveAndUnlock(s)
+}
+
+// overRate notes that the group's rate limit has refused a claim.
+func (w *watch) overRate(s *readySet) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s.throttle.allowance = 0
+}
+
+// scanned notes how many records a claim has read, and how many of them it delivers.
+func (w *watch) scanned(s *readySet, read, delivered int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s.learnStride(read, delivered)
 }

@@ -101,17 +101,6 @@ func (r *PopRequest) conflicts(stored bool) bool {
 	return r.Conflation != nil && *r.Conflation != stored
 }
 
-func (w *watch) allConflate(sets []*readySet) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, s := range sets {
-		if !s.group.Conflation {
-			return false
-		}
-	}
-	return true
-}
-
 // partitions is how many partitions of the set one claim may give the call, 0 for no cap; called with mu held.
 func (c *popCall) partitions(s *readySet) int {
 	switch {

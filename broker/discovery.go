@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -85,38 +84,3 @@ type leftOut struct {
 // registerPatience is how long a pop of several queues waits for registrations of its group: those that take longer must not take all the
 // time that there is. After that, each has a twentieth of it.
 const registerPatience = time.Second
-
-// discoverAgain lets pops that take any queue of a namespace or task begin anew when there are others.
-func (w *watch) discoverAgain(ctx context.Context) error {
-	w.mu.Lock()
-	var asked []pg.Discovery
-	calls := map[discovery][]*popCall{}
-	var order []discovery
-	for c := range w.discoveries {
-		key := c.req.discovery()
-		if calls[key] == nil {
-			asked = append(asked, pg.Discovery{Tenant: c.req.Tenant, Namespace: c.req.Namespace, Task: c.req.Task})
-			order = append(order, key)
-		}
-		calls[key] = append(calls[key], c)
-	}
-	w.mu.Unlock()
-	if len(asked) == 0 {
-		return nil
-	}
-	fingerprints, err := w.b.db.DiscoverFingerprints(ctx, asked)
-	if err != nil {
-		return err
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for i, key := range order {
-		for _, c := range calls[key] {
-			registered := slices.ContainsFunc(c.leftOut, func(l leftOut) bool { return l.activity.registrations.Load() > l.registrations })
-			if (registered || fingerprints[i] != c.discovered) && !c.claiming {
-				w.finish(c, popOutcome{err: errAppeared})
-			}
-		}
-	}
-	return nil
-}

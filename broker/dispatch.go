@@ -3,11 +3,15 @@ package broker
 import (
 	"cmp"
 	"container/list"
+	"errors"
 	"math"
+	"slices"
 	"time"
 
+	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/tail"
 	"waggle/broker/wireid"
+	"waggle/internal/lib/retry"
 	"waggle/pg"
 )
 
@@ -372,4 +376,56 @@ func (w *watch) oldest(s *readySet, p *partition, added int) *popCall {
 		}
 	}
 	return nil
+}
+
+// expectsRiders reports whether a group may be ready for one of the parts by the time that their flush commits.
+func (w *watch) expectsRiders(parts []*part) bool {
+	if len(parts) == 0 || len(parts) > maxRiders {
+		return false
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	keepsUp := func(s *readySet) bool { return s.messages != nil && !s.messages.reservations.behind }
+	return slices.ContainsFunc(parts, func(p *part) bool {
+		return p.isSmall() && slices.ContainsFunc(w.setsOf(p.queue.history, p.queue.id), keepsUp)
+	})
+}
+
+// riderJobs makes a claim for each of up to limit groups of the queue.
+func (w *watch) riderJobs(q *queue, limit int) (jobs []*claimJob) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	for _, s := range w.setsOf(q.history, q.id) {
+		if c := s.nextRider(); c != nil && len(jobs) < limit && !w.full() {
+			jobs = append(jobs, w.messageJob(s, c, nil))
+		}
+	}
+	return jobs
+}
+
+func (w *watch) readRate(s *readySet, gap time.Duration) {
+	ctx, cancel := w.contextOf(s, dbTimeout)
+	defer cancel()
+	_ = retry.Sleep(ctx, gap) // the read reports a cancellation
+
+	began := time.Now()
+	allowance, err := delivery.PeekRate(ctx, w.b.db, s.key.group)
+	if err != nil {
+		allowance.Wait = failurePause
+	}
+
+	w.mu.Lock()
+	if errors.Is(err, pg.ErrNoGroup) {
+		w.remove(s, errGone)
+	}
+	s.throttle = throttle{allowance: allowance.Messages, readAt: began, emptyUntil: time.Now().Add(allowance.Wait)}
+	if allowance.Wait > 0 {
+		time.AfterFunc(allowance.Wait, func() {
+			w.mu.Lock()
+			w.serveAndUnlock(s)
+		})
+	}
+	w.serveAndUnlock(s)
 }

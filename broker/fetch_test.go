@@ -109,11 +109,11 @@ func TestFetchWaits(t *testing.T) {
 			}
 			answered <- answers
 		}()
-		require.Eventually(t, func() bool { return a.tidings.waiting.Load() == 1 }, 30*time.Second, time.Millisecond)
+		require.Eventually(t, func() bool { return a.logs.Subscribers() == 1 }, 30*time.Second, time.Millisecond)
 		tb.push(pusher, "q", "p", 1+i, 2+i)
 		require.Len(t, (<-answered)[0].Records, 1)
 	}
-	require.Empty(t, a.tidings.readers)
+	require.Zero(t, a.logs.Subscribers())
 	// A problem is told at once, and so is that nothing was asked.
 	began = time.Now()
 	tb.fetch(a, FetchRequest{MaxWait: time.Minute, MinBytes: 1, Entries: []FetchEntry{{Queue: "none", Partition: "p"}}})

@@ -58,7 +58,7 @@ func (f *flight) takeAcks(waiting []*ackJob) []*ackJob {
 // looked up leave the flight.
 func (f *flight) prepare() {
 	f.flush.History = f.l.b.db.CurrentHistory()
-	f.dropGone()
+	f.claims = f.l.b.watch.dropGone(f.claims)
 	f.placeMoved()
 	f.l.hear()
 	// By row id: the catalog may have made a second object for a partition that it had forgotten.
@@ -100,27 +100,6 @@ func (f *flight) prepare() {
 	}
 	if len(lookups) > 0 {
 		f.l.b.spawn(func() { f.l.lookUp(lookups) })
-	}
-}
-
-// dropGone leaves out claims that nobody would get the messages of: their set is gone, which a failover does to all, or their call has
-// ended while they waited.
-func (f *flight) dropGone() {
-	if len(f.claims) == 0 {
-		return
-	}
-	w := f.l.b.watch
-	var late []*claimJob
-	w.mu.Lock()
-	f.claims = slices.DeleteFunc(f.claims, func(j *claimJob) bool {
-		if !j.set.gone && j.call.finished {
-			late = append(late, j)
-		}
-		return j.set.gone || j.call.finished
-	})
-	w.mu.Unlock()
-	for _, j := range late {
-		w.claimFailed(j, errLate)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"waggle/broker/internal/delivery"
-	"waggle/internal/lib/retry"
 	"waggle/pg"
 )
 
@@ -119,31 +118,6 @@ func (w *watch) admit(s *readySet, c *popCall) bool {
 	return false
 }
 
-func (w *watch) readRate(s *readySet, gap time.Duration) {
-	ctx, cancel := w.contextOf(s, dbTimeout)
-	defer cancel()
-	_ = retry.Sleep(ctx, gap) // the read reports a cancellation
-
-	began := time.Now()
-	allowance, err := delivery.PeekRate(ctx, w.b.db, s.key.group)
-	if err != nil {
-		allowance.Wait = failurePause
-	}
-
-	w.mu.Lock()
-	if errors.Is(err, pg.ErrNoGroup) {
-		w.remove(s, errGone)
-	}
-	s.throttle = throttle{allowance: allowance.Messages, readAt: began, emptyUntil: time.Now().Add(allowance.Wait)}
-	if allowance.Wait > 0 {
-		time.AfterFunc(allowance.Wait, func() {
-			w.mu.Lock()
-			w.serveAndUnlock(s)
-		})
-	}
-	w.serveAndUnlock(s)
-}
-
 // chargeRate charges a claim to its group's rate limit, if there is one.
 func (b *Broker) chargeRate(ctx context.Context, job *claimJob, answer *PopAnswer) error {
 	group := job.set.key.group
@@ -172,8 +146,6 @@ func (b *Broker) chargeRate(ctx context.Context, job *claimJob, answer *PopAnswe
 		return nil
 	}
 
-	b.watch.mu.Lock()
-	defer b.watch.mu.Unlock()
-	job.set.throttle.allowance = 0
+	b.watch.overRate(job.set)
 	return errOverRate
 }

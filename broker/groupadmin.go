@@ -140,24 +140,3 @@ func (b *Broker) cursorsMoved(tenant uuid.UUID, queue, group string, moved pg.Mo
 	b.watch.cursorsMoved(namedSet{moved.Queue, group}, moved.Generation, gone)
 	b.hints.CursorsMoved(tenant, queue, group)
 }
-
-// cursorsMoved lets the set be read again, or ends its calls when the group is gone: they begin anew.
-func (w *watch) cursorsMoved(name namedSet, generation int64, gone bool) {
-	w.mu.Lock()
-	s := w.named[name]
-	if s == nil {
-		w.mu.Unlock()
-		return
-	}
-	if gone {
-		w.remove(s, errGone)
-		w.mu.Unlock()
-		return
-	}
-	s.group.Generation = max(s.group.Generation, generation)
-	read := w.rebuild(s)
-	w.serveAndUnlock(s)
-	if read {
-		w.b.spawn(func() { w.build(s) })
-	}
-}

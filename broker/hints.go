@@ -50,21 +50,8 @@ func (b *Broker) HandleWake(tenant *uuid.UUID, queue, partition string) {
 
 func (b *Broker) handleWake(tenant *uuid.UUID, queue, partition string, claimed []int64) {
 	w := b.watch
-	b.tidings.tell(queue)
-	b.logWatch.Hint(tenant, queue, partition)
-	w.mu.Lock()
-	for key := range w.missing.hinted(tenant, queue) {
-		if tenant != nil {
-			w.appeared(key)
-		} else {
-			w.lookSoon() // it may be another tenant's
-		}
-	}
-	queues := w.hinted(tenant, queue)
-	if partition == "" && len(queues) > 0 {
-		w.lookSoon()
-	}
-	w.mu.Unlock()
+	b.logs.Hint(tenant, queue, partition)
+	queues := w.woken(tenant, queue, partition)
 	if partition == "" {
 		b.metrics.wakes["queue"].Add(float64(len(queues)))
 		return
@@ -114,17 +101,7 @@ func (b *Broker) touchUnknown(keys []partitionKey, claimed []int64) {
 // HandleCursorsMoved looks at once whether the cursors of the group, or with an empty name of any group of the queue,
 // were moved: their generation tells. Nobody needs the look while nobody is parked here.
 func (b *Broker) HandleCursorsMoved(tenant *uuid.UUID, queue, group string) {
-	w := b.watch
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, q := range w.hinted(tenant, queue) {
-		for _, s := range w.byQueue[q.id] {
-			if group == "" || s.name == group {
-				w.lookSoon()
-				return
-			}
-		}
-	}
+	b.watch.cursorsHinted(tenant, queue, group)
 }
 
 // HandleInvalidation drops what is remembered of a queue's options, and looks whether its cursors were moved.
@@ -135,33 +112,11 @@ func (b *Broker) HandleInvalidation(tenant *uuid.UUID, queue string) {
 		b.catalog.invalidate(queueKey{*tenant, queue})
 	}
 	b.watch.reconfigured(tenant, queue)
-	b.logWatch.Hint(tenant, queue, "")
-}
-
-// reconfigured lets delayed messages be tried again, which finds out whether the delay was shortened, and looks whether cursors were moved.
-func (w *watch) reconfigured(tenant *uuid.UUID, queue string) {
-	var jobs []*claimJob
-	w.mu.Lock()
-	for _, q := range w.hinted(tenant, queue) {
-		w.lookSoon()
-		for _, s := range w.byQueue[q.id] {
-			if s.messages != nil {
-				s.messages.stale = true
-			}
-			for e := range s.delayed {
-				e.become(suspect)
-			}
-			jobs = append(jobs, w.dispatch(s)...)
-		}
-	}
-	w.mu.Unlock()
-	w.send(jobs)
+	b.logs.Hint(tenant, queue, "")
 }
 
 // Repair makes up for hints that may have been lost.
 func (b *Broker) Repair() {
-	b.logWatch.PollSoon()
-	b.watch.mu.Lock()
-	defer b.watch.mu.Unlock()
-	b.watch.lookSoon()
+	b.logs.PollSoon()
+	b.watch.requestPoll()
 }

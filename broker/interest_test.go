@@ -8,7 +8,6 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
-	"waggle/broker/internal/logwatch"
 	"waggle/broker/wireid"
 	"waggle/pg"
 )
@@ -80,7 +79,7 @@ func idleBroker(t *testing.T) *Broker {
 	require.NoError(t, err)
 	b := &Broker{ids: ids, lanes: []*lane{{}}}
 	b.watch, b.catalog = newWatch(b), newCatalog(b)
-	b.logWatch = logwatch.New()
+	b.logs = newLogReader(b)
 	return b
 }
 

@@ -444,3 +444,20 @@ func (w *watch) postpone(s *readySet, partition int64, wait time.Duration) {
 		w.serveAndUnlock(s)
 	})
 }
+
+// serveIn calls fire after the wait and then dispatches, unless the timer fires sooner. Both are called with mu held.
+func (w *watch) serveIn(s *readySet, t *setTimer, wait time.Duration, fire func()) {
+	at := time.Now().Add(wait)
+	if s.gone || !t.at.IsZero() && !t.at.After(at) {
+		return
+	}
+
+	t.stop()
+	t.at = at
+	t.timer = time.AfterFunc(wait, func() {
+		w.mu.Lock()
+		t.at = time.Time{}
+		fire()
+		w.serveAndUnlock(s)
+	})
+}

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -43,33 +42,6 @@ func (s *readySet) nextRider() *popCall {
 		}
 	}
 	return nil
-}
-
-// expectsRiders reports whether a group may be ready for one of the parts by the time that their flush commits.
-func (w *watch) expectsRiders(parts []*part) bool {
-	if len(parts) == 0 || len(parts) > maxRiders {
-		return false
-	}
-
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	keepsUp := func(s *readySet) bool { return s.messages != nil && !s.messages.reservations.behind }
-	return slices.ContainsFunc(parts, func(p *part) bool {
-		return p.isSmall() && slices.ContainsFunc(w.setsOf(p.queue.history, p.queue.id), keepsUp)
-	})
-}
-
-// riderJobs makes a claim for each of up to limit groups of the queue.
-func (w *watch) riderJobs(q *queue, limit int) (jobs []*claimJob) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-
-	for _, s := range w.setsOf(q.history, q.id) {
-		if c := s.nextRider(); c != nil && len(jobs) < limit && !w.full() {
-			jobs = append(jobs, w.messageJob(s, c, nil))
-		}
-	}
-	return jobs
 }
 
 // riderMissed lets the pop wait on as if the claim had not been made.

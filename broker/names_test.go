@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
-	"waggle/broker/internal/logwatch"
+	"waggle/broker/internal/logread"
 	"waggle/broker/wireid"
 	"waggle/pg"
 )
@@ -37,7 +37,7 @@ func newCrowd(t testing.TB, tenants, names int) *crowd {
 	ids, err := wireid.NewCodec([]byte("test"))
 	require.NoError(t, err)
 	b := &Broker{
-		ids: ids, log: zap.NewNop(), tidings: newTidings(), logWatch: logwatch.New(),
+		ids: ids, log: zap.NewNop(), logs: logread.New(logread.Config{}),
 		activities: newActivities(1), unknown: make(chan struct{}),
 	}
 	b.catalog = newCatalog(b)

@@ -333,3 +333,9 @@ func unavailable(err error) error {
 	}
 	return Unavailable(err)
 }
+
+// PausePops lets no pop have anything, or ends that. Parked pops stay with their clients: an answer at once would only
+// make these ask again at once.
+func (b *Broker) PausePops(on bool) {
+	b.watch.pause(on)
+}

@@ -61,11 +61,11 @@ type Produced struct {
 // the outcome is unknown. ctx bounds the waits before the commit.
 func (b *Broker) Produce(ctx context.Context, request ProduceRequest) ([]Produced, error) {
 	call := newProduceCall(b, request)
-	leave, admitted := b.room.enter(ctx, call.bytes)
+	room, admitted := b.admit(ctx, call.bytes)
 	if !admitted {
 		return nil, errOverloaded
 	}
-	defer leave()
+	defer room.Release()
 
 	for range maxPlacings {
 		results, err := pg.Reloaded(ctx, b.db, call.attempt)

@@ -15,6 +15,7 @@ import (
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/fault"
+	"waggle/internal/lib/budget"
 	"waggle/pg"
 )
 
@@ -118,14 +119,14 @@ func (g *pushGroup) fail(err error) {
 func (b *Broker) Push(ctx context.Context, tenant uuid.UUID, producerSub string, items []PushItem) []PushResult {
 	results := make([]PushResult, len(items))
 	bytes := bytesOf(items)
-	leave, ok := b.room.enter(ctx, bytes)
+	room, ok := b.admit(ctx, bytes)
 	if !ok {
 		b.log.Warn("push refused, too many bytes wait", zap.String("code", "WG0401"), zap.Int("bytes", bytes))
 		refuseAll(items, results)
 		b.metrics.pushed(results)
 		return results
 	}
-	defer leave()
+	defer room.Release()
 	if hasMetadata(items) || b.redirects(tenant, items) {
 		b.pushRouted(ctx, tenant, producerSub, items, results, maxPlacings)
 	} else {
@@ -474,4 +475,11 @@ func (b *Broker) resolveCached(tenant uuid.UUID, groups []*namedGroup) []*pushGr
 		ready[i] = &g.pushGroup
 	}
 	return ready
+}
+
+// admit waits for room in the lanes, and reports false if there was none in time.
+func (b *Broker) admit(ctx context.Context, bytes int) (budget.Hold, bool) {
+	hold := b.room.NewHold()
+	err := hold.Resize(ctx, int64(bytes), admissionPatience)
+	return hold, err == nil
 }

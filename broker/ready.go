@@ -347,3 +347,52 @@ func (s *readySet) fills(enough, partitions int, added int64) bool {
 	}
 	return n >= int64(enough)
 }
+
+// parkedByQueue counts the pops that wait, by queue.
+func (w *watch) parkedByQueue() map[int64]int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	parked := map[int64]int64{}
+	for _, s := range w.sets {
+		if n := s.waiters(); n > 0 {
+			parked[s.key.queue] += int64(n)
+		}
+	}
+	return parked
+}
+
+func (w *watch) allConflate(sets []*readySet) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, s := range sets {
+		if !s.group.Conflation {
+			return false
+		}
+	}
+	return true
+}
+
+// waitersOf counts the pops that wait at a set, if it exists.
+func (w *watch) waitersOf(name namedSet) (waiters int, exists bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s := w.named[name]
+	if s == nil {
+		return 0, false
+	}
+	return s.waiters(), true
+}
+
+// interests returns the queues that have a set, or that a pop waits to see created.
+func (w *watch) interests() []queueKey {
+	w.mu.Lock()
+	keys := make([]queueKey, 0, len(w.byQueue))
+	for _, sets := range w.byQueue {
+		keys = append(keys, sets[0].queue.queueKey)
+	}
+	for key := range w.missing.keys() {
+		keys = append(keys, key)
+	}
+	w.mu.Unlock()
+	return keys
+}

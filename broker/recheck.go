@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/delivery/store"
 	"waggle/pg"
 )
@@ -486,4 +487,75 @@ func (w *watch) appeared(key queueKey) {
 		close(arrived)
 	}
 	w.missing.remove(key)
+}
+
+// requestPoll is lookSoon for callers that do not hold mu.
+func (w *watch) requestPoll() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.lookSoon()
+}
+
+// discoverAgain lets pops that take any queue of a namespace or task begin anew when there are others.
+func (w *watch) discoverAgain(ctx context.Context) error {
+	w.mu.Lock()
+	var asked []pg.Discovery
+	calls := map[discovery][]*popCall{}
+	var order []discovery
+	for c := range w.discoveries {
+		key := c.req.discovery()
+		if calls[key] == nil {
+			asked = append(asked, pg.Discovery{Tenant: c.req.Tenant, Namespace: c.req.Namespace, Task: c.req.Task})
+			order = append(order, key)
+		}
+		calls[key] = append(calls[key], c)
+	}
+	w.mu.Unlock()
+	if len(asked) == 0 {
+		return nil
+	}
+	fingerprints, err := w.b.db.DiscoverFingerprints(ctx, asked)
+	if err != nil {
+		return err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for i, key := range order {
+		for _, c := range calls[key] {
+			registered := slices.ContainsFunc(c.leftOut, func(l leftOut) bool { return l.activity.registrations.Load() > l.registrations })
+			if (registered || fingerprints[i] != c.discovered) && !c.claiming {
+				w.finish(c, popOutcome{err: errAppeared})
+			}
+		}
+	}
+	return nil
+}
+
+// pollOpenMessages finds what other brokers have made deliverable. It covers lost hints, and the leases of brokers that
+// have died. Sets without waiting pops are included, because their next long poll may make no claim.
+func (w *watch) pollOpenMessages(ctx context.Context) error {
+	var groups []delivery.GroupRef
+	sets := map[int64]*readySet{}
+	for _, s := range w.setList() {
+		if s.messages != nil {
+			groups = append(groups, s.groupRef())
+			sets[s.key.group] = s
+		}
+	}
+	if len(groups) == 0 {
+		return nil
+	}
+
+	due, err := w.b.delivery.Poll(ctx, groups)
+	for id, wait := range due {
+		s := sets[id]
+		w.mu.Lock()
+		if wait <= 0 {
+			s.messages.stale = true
+		} else if wait < peerHorizon {
+			w.serveIn(s, &s.messages.peerDue, wait, func() { s.messages.stale = true })
+		}
+		w.serveAndUnlock(s)
+	}
+	return err
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -33,7 +34,7 @@ type replayState struct {
 	// yield lets the next pop claim first, so that a replay which keeps failing does not starve other partitions.
 	yield bool
 	// clearing says that the flag is being removed from the queue's options.
-	clearing bool
+	clearing atomic.Bool
 }
 
 // offerReplays looks for due replays in the background, and restarts long polls that can take them. It is called with
@@ -57,20 +58,6 @@ func (w *watch) offerReplays(s *readySet) {
 		}
 	}
 	s.replays.probing = w.b.spawn(func() { w.probeReplays(attempt) })
-}
-
-func (w *watch) probeReplays(attempt *replayClaim) {
-	ctx, cancel := w.contextOf(attempt.set, dbTimeout)
-	defer cancel()
-	due, _ := w.b.dueReplays(ctx, attempt) // after an error, the next poll tries again
-
-	s := attempt.set
-	w.mu.Lock()
-	s.replays.probing = false
-	for _, p := range due {
-		w.restartForReplay(cmp.Or(s.pinned[p.name], s.parked))
-	}
-	w.serveAndUnlock(s)
 }
 
 // restartForReplay restarts the oldest long poll of the list. It is called with mu held.
@@ -100,27 +87,6 @@ type replayClaim struct {
 	// lease and claims are those of a claim that the replay may replace.
 	lease  uuid.UUID
 	claims []pg.Claiming
-}
-
-// replayClaims returns an attempt for each set that may have replays.
-func (w *watch) replayClaims(c *popCall, sets []*readySet) []replayClaim {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-
-	var attempts []replayClaim
-	for _, s := range sets {
-		switch {
-		case !s.limit().Replays || s.paused():
-		case w.full():
-			c.triedReplays = append(c.triedReplays, s)
-		case s.replays.yield && s.ready.Len() > 0:
-			s.replays.yield = false
-		default:
-			c.triedReplays = append(c.triedReplays, s)
-			attempts = append(attempts, replayClaim{call: c, set: s, queue: s.queue})
-		}
-	}
-	return attempts
 }
 
 // popReplay returns a replay of one of the sets, or nil.
@@ -357,11 +323,7 @@ func (b *Broker) replayAnswer(attempt *replayClaim, p *partition, taken *takenRe
 	q.activity.popped(out.Parts, b.clock.micros())
 	b.watch.took(part.size())
 
-	// Other partitions may have replays for other waiting pops.
-	b.watch.mu.Lock()
-	s.replays.yield = part.Attempt > 1
-	s.replays.news = true
-	b.watch.serveAndUnlock(s)
+	b.watch.replayDelivered(s, part.Attempt)
 	return out
 }
 
@@ -395,21 +357,17 @@ func (b *Broker) giveBackReplay(lease uuid.UUID, held heldPart) {
 
 // clearReplayFlag removes the flag of a group without replays in the background. After a failure, the next pop does.
 func (b *Broker) clearReplayFlag(s *readySet, q *queue) {
-	b.watch.mu.Lock()
-	defer b.watch.mu.Unlock()
-	if s.replays.clearing {
+	if s.replays.clearing.Swap(true) {
 		return
 	}
 
-	s.replays.clearing = b.spawn(func() {
+	b.spawn(func() {
+		defer s.replays.clearing.Store(false)
+
 		ctx, cancel := b.watch.contextOf(s, dbTimeout)
 		defer cancel()
 		if err := b.inTurn(ctx, q.activity, func() error { return b.db.PublishGroupLimits(ctx, q.id) }); err == nil {
 			b.groupLimitsChanged(ctx, q.queueKey, q.id)
 		}
-
-		b.watch.mu.Lock()
-		defer b.watch.mu.Unlock()
-		s.replays.clearing = false
 	})
 }

@@ -226,9 +226,7 @@ func (b *Broker) skipRecords(ctx context.Context, j *claimJob, claims []pg.Claim
 		}
 	}
 
-	b.watch.mu.Lock()
-	j.set.learnStride(choice.scanned, int64(j.batch-choice.room))
-	b.watch.mu.Unlock()
+	b.watch.scanned(j.set, choice.scanned, int64(j.batch-choice.room))
 
 	if err := b.narrowClaims(ctx, j, claims, narrowed, narrowings); err != nil {
 		return err

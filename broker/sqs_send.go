@@ -63,11 +63,11 @@ func (b *Broker) SendSQS(ctx context.Context, send SQSSend) []SQSSent {
 }
 
 func (b *Broker) sendSQS(ctx context.Context, send *SQSSend, results []PushResult) error {
-	leave, admitted := b.room.enter(ctx, bytesOf(send.Items))
+	room, admitted := b.admit(ctx, bytesOf(send.Items))
 	if !admitted {
 		return errOverloaded
 	}
-	defer leave()
+	defer room.Release()
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dbTimeout)
 	defer cancel()

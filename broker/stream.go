@@ -174,11 +174,11 @@ type CyclePush struct {
 // Cycle commits all of c or nothing. ErrNotFound when query or partition is not the tenant's; a *Rollback says why nothing
 // was done.
 func (b *Broker) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
-	leave, ok := b.room.enter(ctx, bytesOf(c.Pushes))
+	room, ok := b.admit(ctx, bytesOf(c.Pushes))
 	if !ok {
 		return CycleAnswer{}, &Rollback{Reason: ReasonDatabase, Text: "too many bytes are waiting to be written to the database; nothing was applied, retry later", Cause: errOverloaded}
 	}
-	defer leave()
+	defer room.Release()
 	return pg.Reloaded(ctx, b.db, func(ctx context.Context) (CycleAnswer, error) { return b.cycle(ctx, c) })
 }
 

@@ -46,60 +46,6 @@ const lateQueue = time.Second
 // nextPop is how long after an empty answer a group still counts as waiting.
 const nextPop = 5 * time.Second
 
-// expect notes that the pop has looked for queues. Those that are made until it is answered, or until expectNoMore forgets it, are new to its
-// group, whichever pop finds them. Sets are those that it has waited at until they were gone: their queues are not new to it.
-func (w *watch) expect(req *PopRequest, c *popCall, sets ...*readySet) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if req.expecting == nil { // else it begins anew
-		req.expecting = c
-		w.expecting[c] = struct{}{}
-	}
-	for _, s := range sets {
-		req.expecting.lost = max(req.expecting.lost, s.key.queue)
-	}
-}
-
-// expectNoMore ends what expect began; after an empty wait only when the client has had time to wait on with its next pop.
-func (w *watch) expectNoMore(req *PopRequest, answer *PopAnswer) {
-	c := req.expecting
-	if c == nil {
-		return
-	}
-	forget := func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		delete(w.expecting, c)
-	}
-	if req.Wait && answer.empty() {
-		time.AfterFunc(w.nextPop, forget)
-	} else {
-		forget()
-	}
-}
-
-// expected tells whether the queue was made while a pop of the group waited here that would take from it: from the partition, if one is
-// named.
-func (w *watch) expected(q *queue, group, partition string) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for c := range w.expecting {
-		if c.req.Group == group && c.req.covers(q) && q.id > c.lost && c.expects(q, partition) {
-			return true
-		}
-	}
-	for _, id := range w.hintable.at(q.queueKey) { // some may still wait at the queue whose place this one has taken
-		if s := w.named[namedSet{id, group}]; s != nil && id < q.id {
-			for c := range s.calls() {
-				if c.expects(q, partition) {
-					return true
-				}
-			}
-		}
-	}
-	return false
-}
-
 // expects tells whether a call that takes from the queue came before it.
 func (c *popCall) expects(q *queue, partition string) bool {
 	return q.made.After(c.arrived.Add(-lateQueue)) && (partition == "" || !c.req.Pinned || c.req.Partition == partition)

@@ -25,7 +25,7 @@ func (b *Broker) DeleteRecords(ctx context.Context, tenant uuid.UUID, at TopicPa
 		return 0, ErrUnknownTopic
 	}
 
-	states, err := b.logEnds(ctx, known.names)
+	states, err := b.logs.Ends(ctx, known.names)
 	if err != nil {
 		return 0, unavailable(err)
 	}

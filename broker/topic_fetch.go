@@ -3,29 +3,28 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/google/uuid"
+	"go.uber.org/zap"
 
-	"waggle/broker/internal/logwatch"
+	"waggle/broker/internal/logread"
+	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
-	"waggle/pg"
 )
 
 const (
 	// MaxTopicFetchBytes bounds the records of one FetchTopics call, apart from a single larger record.
-	MaxTopicFetchBytes = 8 << 20
+	MaxTopicFetchBytes = logread.StatementBytes
 	// maxTopicFetchWait bounds its wait.
 	maxTopicFetchWait = 30 * time.Second
-	// gatherPause separates the reads of a fetch that has records, but fewer than its minimum.
-	gatherPause = 10 * time.Millisecond
-	// Waiting fetches share a poll at one of these intervals. Both are below the 500 ms that clients wait by default,
-	// so an idle consumer needs no statement of its own.
-	logPollWithoutHints = 100 * time.Millisecond
-	logPollWithHints    = 400 * time.Millisecond
-	// latePollWait is how long after its deadline a fetch waits for that poll.
-	latePollWait = time.Second
+
+	codeUnreadableSegment = "WG0915"
 )
+
+// ErrUnreadable means that a stored segment is corrupt, or that this broker lacks its key.
+var ErrUnreadable = errors.New("stored records cannot be read")
 
 // ErrOffsetOutOfRange means that an offset is below the start of its log, or beyond the end.
 var ErrOffsetOutOfRange = errors.New("offset out of range")
@@ -79,164 +78,100 @@ type LogRun struct {
 
 // FetchTopics answers each entry at the same index. Unless it fails, the caller must call release once it has written
 // the records.
-//
-// Every answer rests on a statement that began after the call. Caches only supply the bodies of the segments that such
-// a statement has listed, so they cannot show a deleted queue, removed offsets or an outdated end of a log.
 func (b *Broker) FetchTopics(ctx context.Context, request TopicFetch) (logs []TopicLog, release func(), err error) {
-	f, err := b.newTopicFetch(ctx, request)
-	if err != nil {
-		return nil, nil, unavailable(err)
-	}
-	defer f.subscription.Close()
-
-	err = f.run(ctx)
-	if err != nil {
-		f.release()
-		return nil, nil, unavailable(err)
-	}
-	return f.logs, f.release, nil
-}
-
-// topicFetch is the state of one FetchTopics call.
-type topicFetch struct {
-	b            *Broker
-	request      TopicFetch
-	arrived      time.Time
-	known        knownPartitions
-	subscription *logwatch.Subscription
-
-	logs []TopicLog
-	// offsets has the position of each known partition. It moves past removed records.
-	offsets []int64
-	// held is the fetch's share of b.fetching.
-	held int64
-}
-
-func (b *Broker) newTopicFetch(ctx context.Context, request TopicFetch) (*topicFetch, error) {
-	request.MaxBytes = min(max(request.MaxBytes, 1), MaxTopicFetchBytes)
-	f := &topicFetch{b: b, request: request, arrived: time.Now(), logs: make([]TopicLog, len(request.Entries))}
+	logs = make([]TopicLog, len(request.Entries))
 	partitions := make([]TopicPartition, len(request.Entries))
 	for i := range request.Entries {
 		partitions[i] = request.Entries[i].TopicPartition
-		f.logs[i].Err = ErrUnknownTopic
+		logs[i].Err = ErrUnknownTopic
 	}
-
-	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
-	defer cancel()
 	known, err := b.useTopics(ctx, request.Tenant, partitions)
 	if err != nil {
-		return nil, err
+		return nil, nil, unavailable(err)
 	}
 
-	f.known = known
-	f.subscription = b.logWatch.Subscribe(known.names)
-	announced := map[string]bool{}
-	for _, i := range known.indexes {
-		entry := &request.Entries[i]
-		f.offsets = append(f.offsets, entry.Offset)
-		if !announced[entry.Topic] {
-			announced[entry.Topic] = true
-			b.interested(queueKey{request.Tenant, entry.Topic})
-		}
+	read := request.read(known)
+	sink := &runSink{limit: read.Memory, runs: make([][]LogRun, len(read.Entries))}
+	found, release, err := b.logs.Fetch(ctx, read, sink)
+	if err != nil {
+		return nil, nil, unavailable(err)
 	}
-	return f, nil
+
+	for k, log := range found {
+		answer := TopicLog{Start: log.Start, High: log.High, Next: log.Next, Runs: sink.runs[k]}
+		switch {
+		case log.Problem == logread.NoQueue:
+			answer.Err = b.checkTopic(known, k, log.LogState)
+		case log.Problem == logread.OutOfRange:
+			answer.Err = ErrOffsetOutOfRange
+		case log.Unreadable != nil:
+			b.topicUnreadable(queueKey{request.Tenant, known.names[k].Queue}, &answer, log.Unreadable)
+		}
+		logs[known.indexes[k]] = answer
+	}
+	return logs, release, nil
 }
 
-// run reads and waits until the answer is complete.
-func (f *topicFetch) run(ctx context.Context) error {
-	wait, drained := min(f.request.MaxWait, maxTopicFetchWait), f.b.watch.drained
-	if f.b.watch.isDraining() {
-		wait, drained = min(wait, drainingWait), nil
+// FetchMemoryScarce reports whether a fetch is waiting for the memory that other fetches hold.
+func (b *Broker) FetchMemoryScarce() bool { return b.logs.MemoryScarce() }
+
+// read returns the request for the known partitions. It does not wait if there are others.
+func (f *TopicFetch) read(known knownPartitions) logread.Request {
+	limit := min(max(f.MaxBytes, 1), MaxTopicFetchBytes)
+	request := logread.Request{Tenant: f.Tenant, Memory: limit, MinBytes: min(f.MinBytes, limit), TrustRecent: true}
+	if len(known.indexes) == len(f.Entries) {
+		request.MaxWait = min(f.MaxWait, maxTopicFetchWait)
 	}
-	deadline := time.NewTimer(wait)
-	defer deadline.Stop()
 
-	last := wait <= 0 || f.request.MinBytes <= 0 || len(f.known.indexes) < len(f.logs)
-	for {
-		observed := f.subscription.Observe()
-		if !f.idle(observed, last) {
-			complete, err := f.read(ctx, observed)
-			if err != nil || complete {
-				return err
-			}
-		}
-		if last {
-			return nil
-		}
-
-		if f.held > 0 {
-			f.release()
-			clear(f.logs)
-			time.Sleep(gatherPause)
-		}
-		select {
-		case <-f.subscription.Changed():
-		case <-deadline.C:
-			last = true
-			if wait >= f.b.logPollInterval() {
-				f.awaitLatePoll(ctx, drained)
-			}
-		case <-drained:
-			last = true
-		case <-ctx.Done():
-			return ctx.Err()
+	request.Entries = make([]logread.Entry, len(known.indexes))
+	for k, i := range known.indexes {
+		request.Entries[k] = logread.Entry{
+			Queue: known.names[k].Queue, Partition: known.names[k].Partition, QueueID: known.queues[k],
+			Offset: f.Entries[i].Offset, MaxBytes: f.Entries[i].MaxBytes,
 		}
 	}
+	return request
 }
 
-// awaitLatePoll waits for the shared poll if that is all an empty answer lacks. A poll of many partitions can fall
-// behind, and if each fetch then read for itself, they would slow it down further.
-func (f *topicFetch) awaitLatePoll(ctx context.Context, drained <-chan struct{}) {
-	observed := f.subscription.Observe()
-	if !f.idle(observed, false) || f.idle(observed, true) {
-		return
+// topicUnreadable logs a segment that cannot be decoded. The records before it are delivered first.
+func (b *Broker) topicUnreadable(key queueKey, log *TopicLog, err error) {
+	err = b.unreadable(&queue{queueKey: key}, err)
+	_, logged := errors.AsType[*SealedError](err)
+	if !logged && b.alarms.due(alarm{key, codeUnreadableSegment}, time.Now()) {
+		b.log.Error("fetch cannot decode a segment", zap.String("code", codeUnreadableSegment),
+			zap.String("queue", key.name), zap.Stringer("tenant", key.tenant), zap.Error(err))
 	}
 
-	select {
-	case <-f.subscription.Polled():
-	case <-f.subscription.Changed():
-	case <-time.After(latePollWait):
-	case <-drained:
-	case <-ctx.Done():
+	if len(log.Runs) == 0 {
+		log.Err = fmt.Errorf("%w: %w", ErrUnreadable, err)
 	}
 }
 
-// idle reports whether every partition is known to be read to its end, and if so fills in the answer. An older
-// observation is reason enough to wait, but a final answer needs one that was made after the request arrived.
-func (f *topicFetch) idle(observed []logwatch.Observation, final bool) bool {
-	for k, o := range observed {
-		if !o.Current || o.Queue != f.known.queues[k] || o.High != f.offsets[k] {
-			return false
-		}
-		if final && o.ReadAt.Before(f.arrived) {
-			return false
-		}
-	}
-
-	for k, o := range observed {
-		f.logs[f.known.indexes[k]] = TopicLog{Start: o.Start, High: o.High, Next: o.High}
-	}
-	return true
+// runSink is the logread.Sink of FetchTopics. It takes the whole segments of one statement.
+type runSink struct {
+	limit int
+	runs  [][]LogRun
+	// bytes is the stored size of all runs, and largest that of the largest record that begins a partition's runs.
+	bytes, largest int
 }
 
-// release gives back the fetch's memory.
-func (f *topicFetch) release() {
-	f.b.fetching.Release(f.held)
-	f.held = 0
+func (r *runSink) Reset() {
+	clear(r.runs)
+	r.bytes, r.largest = 0, 0
 }
 
-func (b *Broker) logPollInterval() time.Duration {
-	if !b.hasMesh() {
-		return logPollWithoutHints
+func (r *runSink) Full() bool { return r.bytes > 0 }
+
+// Size allows for a last segment that exceeds the limit. The response does so only for a single large record.
+func (r *runSink) Size() (bytes, memory int) { return r.bytes, min(r.bytes, max(r.limit, r.largest)) }
+
+func (r *runSink) Take(entry int, _ int64, s *tail.Entry, from int) (int, error) {
+	if len(r.runs[entry]) == 0 {
+		metadata, payload := s.Segment.Content(from)
+		r.largest = max(r.largest, len(metadata)+len(payload))
 	}
-	return logPollWithHints
-}
 
-// pollLogs runs the poll that waiting fetches share, until the broker closes.
-func (b *Broker) pollLogs() {
-	b.logWatch.Run(b.ctx, b.logPollInterval(), func(ctx context.Context, names []pg.LogName) ([]pg.LogState, error) {
-		ctx, cancel := context.WithTimeout(ctx, dbTimeout)
-		defer cancel()
-		return b.logEnds(ctx, names)
-	})
+	r.bytes += s.Segment.SizeFrom(from)
+	r.runs[entry] = append(r.runs[entry], LogRun{Segment: s.Segment, Base: s.Base, From: from, CreatedAt: s.CreatedAt})
+	return s.Segment.Len(), nil
 }

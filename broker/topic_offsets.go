@@ -63,7 +63,7 @@ func (b *Broker) topicOffsets(ctx context.Context, tenant uuid.UUID, queries []O
 	if err != nil {
 		return nil, unavailable(err)
 	}
-	states, err := b.logEnds(ctx, known.names)
+	states, err := b.logs.Ends(ctx, known.names)
 	if err != nil {
 		return nil, unavailable(err)
 	}
@@ -98,16 +98,6 @@ func (b *Broker) topicOffsets(ctx context.Context, tenant uuid.UUID, queries []O
 	return answers, nil
 }
 
-// logEnds reads the state of each log from the database.
-func (b *Broker) logEnds(ctx context.Context, names []pg.LogName) (states []pg.LogState, err error) {
-	read := func() error {
-		states, err = b.db.LogEnds(ctx, names)
-		return err
-	}
-	err = inTurns(ctx, read, b.logReads)
-	return states, err
-}
-
 // knownPartitions lists the partitions of a request that exist according to the catalog.
 type knownPartitions struct {
 	// indexes are positions in the request.
@@ -118,6 +108,9 @@ type knownPartitions struct {
 
 // useTopics calls UseTopic for each topic, at most twice however many of its partitions are unknown.
 func (b *Broker) useTopics(ctx context.Context, tenant uuid.UUID, list []TopicPartition) (knownPartitions, error) {
+	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	defer cancel()
+
 	highest := map[string]int{}
 	for _, p := range list {
 		highest[p.Topic] = max(highest[p.Topic], p.Partition)

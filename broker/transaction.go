@@ -48,11 +48,11 @@ func (b *Broker) Transact(ctx context.Context, t Transaction) ([]OperationResult
 			acks, groups = append(acks, *o.Ack), append(groups, storableText(o.Group))
 		}
 	}
-	leave, ok := b.room.enter(ctx, bytesOf(items))
+	room, ok := b.admit(ctx, bytesOf(items))
 	if !ok {
 		return nil, &Rollback{Reason: ReasonDatabase, Text: "too many bytes are waiting to be written to the database; nothing was applied, retry later", Cause: errOverloaded}
 	}
-	defer leave()
+	defer room.Release()
 	required := requireLeases(t.RequiredLeases)
 	pushed := make([]PushResult, len(items))
 	u := &bundle{

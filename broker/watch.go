@@ -261,8 +261,7 @@ func (w *watch) queueGone(id int64) {
 // written notes an append of this broker. To the groups that have claimed it already, it adds those for which it
 // reserves the partition.
 func (w *watch) written(q *queue, p *partition, first, newest int64, claimed ...int64) []int64 {
-	w.b.tidings.tell(q.name)
-	w.b.logWatch.Hint(&q.tenant, q.name, p.name)
+	w.b.logs.Hint(&q.tenant, q.name, p.name)
 	w.mu.Lock()
 	var jobs []*claimJob
 	for _, s := range w.setsOf(q.history, q.id) {
@@ -397,4 +396,76 @@ func (w *watch) hinted(tenant *uuid.UUID, name string) []*queue {
 		}
 	}
 	return out
+}
+
+// woken notes a wake, and returns the queues whose sets may have to hear of its partition.
+func (w *watch) woken(tenant *uuid.UUID, queue, partition string) []*queue {
+	w.mu.Lock()
+	for key := range w.missing.hinted(tenant, queue) {
+		if tenant != nil {
+			w.appeared(key)
+		} else {
+			w.lookSoon() // it may be another tenant's
+		}
+	}
+	queues := w.hinted(tenant, queue)
+	if partition == "" && len(queues) > 0 {
+		w.lookSoon()
+	}
+	w.mu.Unlock()
+	return queues
+}
+
+// expect notes that the pop has looked for queues. Those that are made until it is answered, or until expectNoMore forgets it, are new to its
+// group, whichever pop finds them. Sets are those that it has waited at until they were gone: their queues are not new to it.
+func (w *watch) expect(req *PopRequest, c *popCall, sets ...*readySet) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if req.expecting == nil { // else it begins anew
+		req.expecting = c
+		w.expecting[c] = struct{}{}
+	}
+	for _, s := range sets {
+		req.expecting.lost = max(req.expecting.lost, s.key.queue)
+	}
+}
+
+// expectNoMore ends what expect began; after an empty wait only when the client has had time to wait on with its next pop.
+func (w *watch) expectNoMore(req *PopRequest, answer *PopAnswer) {
+	c := req.expecting
+	if c == nil {
+		return
+	}
+	forget := func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		delete(w.expecting, c)
+	}
+	if req.Wait && answer.empty() {
+		time.AfterFunc(w.nextPop, forget)
+	} else {
+		forget()
+	}
+}
+
+// expected tells whether the queue was made while a pop of the group waited here that would take from it: from the partition, if one is
+// named.
+func (w *watch) expected(q *queue, group, partition string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for c := range w.expecting {
+		if c.req.Group == group && c.req.covers(q) && q.id > c.lost && c.expects(q, partition) {
+			return true
+		}
+	}
+	for _, id := range w.hintable.at(q.queueKey) { // some may still wait at the queue whose place this one has taken
+		if s := w.named[namedSet{id, group}]; s != nil && id < q.id {
+			for c := range s.calls() {
+				if c.expects(q, partition) {
+					return true
+				}
+			}
+		}
+	}
+	return false
 }

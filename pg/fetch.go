@@ -88,6 +88,8 @@ func (d *DB) FetchRewind(ctx context.Context, partition, start, end int64, since
 
 // FetchSegments returns, at the index of each partition, the segments from its offset on that hold about so many bytes of
 // records, without ids and bodies, at most limit of them.
+//
+// Deprecated: ReadLogs also returns the bodies and the ends of the logs, from one snapshot.
 func (d *DB) FetchSegments(ctx context.Context, partitions, offsets, bytes []int64, limit int) ([][]Segment, error) {
 	rows, err := d.pool.Query(ctx, statement("fetch_segments"), partitions, offsets, bytes, limit)
 	if err != nil {

@@ -96,5 +96,8 @@ func (s *Subscription) Close() {
 	for _, l := range s.logs {
 		delete(l.subscribers, s)
 		l.leftAt = now
+		if l.state.Queue == 0 && len(l.subscribers) == 0 { // any name can be asked for
+			delete(s.watcher.queues[l.name.Queue], l.name)
+		}
 	}
 }

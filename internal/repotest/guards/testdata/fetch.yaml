@@ -20,23 +20,23 @@
   test: TestFetch
 
 - name: an offset below the log start is in range
-  file: broker/topic_read.go
-  old: log.Next < page.Start || log.Next > page.High
-  new: log.Next > page.High
+  file: broker/internal/logread/position.go
+  old: log.Next < log.Start || log.Next > log.High
+  new: log.Next > log.High
   package: internal/frontend/kafka
   test: TestDeleteRecords
 
 - name: a fetch answers from an observation before its arrival
-  file: broker/topic_fetch.go
+  file: broker/internal/logread/fetch.go
   old: if final && o.ReadAt.Before(f.arrived) {
   new: if final && o.ReadAt.IsZero() {
-  package: broker
+  package: broker/internal/logread
   test: TestAnIdleFetchAnswersOnlyFromAnObservationAfterItsArrival
 
 - name: a fetch gives back its memory before the response is written
-  file: broker/topic_fetch.go
-  old: return f.logs, f.release, nil
-  new: f.release(); return f.logs, f.release, nil
+  file: broker/internal/logread/fetch.go
+  old: return f.logs, f.memory.Release, nil
+  new: f.memory.Release(); return f.logs, f.memory.Release, nil
   package: broker
   test: TestATopicFetchHoldsItsMemoryUntilItIsReleased
 

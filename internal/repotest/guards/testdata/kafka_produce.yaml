@@ -56,8 +56,8 @@
 
 - name: producers are forgotten without deduplication
   file: broker/produce_state.go
-  old: "return max(o.dedupWindow(), minProducerWindow)"
-  new: "return o.dedupWindow()"
+  old: "return max(queue.DedupWindow(), minProducerWindow)"
+  new: "return queue.DedupWindow()"
   package: internal/frontend/kafka
   test: TestProducersAreKnownForTheWindowAndAtLeastFifteenMinutes
 

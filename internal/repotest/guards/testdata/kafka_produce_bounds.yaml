@@ -21,7 +21,7 @@
 
 - name: every first use of a topic marks it again
   file: broker/topic.go
-  old: "known.options.topic && known.format >= format"
+  old: "known.options.Topic() && known.format >= format"
   new: "known == nil"
   package: broker
   test: TestConcurrentFirstUsesShareTheMarking

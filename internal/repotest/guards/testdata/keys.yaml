@@ -20,9 +20,9 @@
   test: TestWarningsOfUnknownNamesAreBounded
 
 - name: a fetch stays before removed records at the end of the log
-  file: broker/fetch.go
-  old: answer.Next = answer.High
-  new: _ = answer.High
+  file: broker/internal/logread/read.go
+  old: log.Next = page.High
+  new: _ = page.High
   package: broker
   test: TestFetchPassesRemovedRecords
 

@@ -153,14 +153,14 @@
   test: TestOnlyADefiniteResponseIsARefusal
 
 - name: a fetch trusts any position
-  file: broker/fetch.go
+  file: broker/internal/logread/position.go
   old: "entry.LastMillis == 0 || entry.LastMillis == stored"
   new: "true"
   package: broker
   test: TestFetchVerifiesAPosition
 
 - name: a fetch trusts a clock that is behind
-  file: broker/fetch.go
+  file: broker/internal/logread/position.go
   old: "isBeyond || stored > entry.LastMillis"
   new: "true"
   package: broker

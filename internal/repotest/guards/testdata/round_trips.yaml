@@ -20,10 +20,10 @@
   test: TestDestinationsCheckTheirFiltersInOneStatement
 
 - name: each idle fetch reads for itself when the poll is late
-  file: broker/topic_fetch.go
-  old: "wait >= f.b.logPollInterval()"
+  file: broker/internal/logread/fetch.go
+  old: "wait >= f.config.PollInterval"
   new: "false"
-  package: broker
+  package: broker/internal/logread
   test: TestIdleFetchesShareAPollThatIsLate
 
 - name: a retry misses a timer that fires after its insert

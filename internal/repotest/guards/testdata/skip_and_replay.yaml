@@ -27,9 +27,9 @@
   test: TestReplaysKeepTheirOrder
 
 - name: a failing replay starves other partitions
-  file: broker/replay_pop.go
-  old: "part.Attempt > 1"
-  new: "part.Attempt < 0"
+  file: broker/claims.go
+  old: "attempt > 1"
+  new: "attempt < 0"
   package: broker
   test: TestAReplayThatIsRetriedForEverStarvesNoPartition
 

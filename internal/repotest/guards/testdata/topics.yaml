@@ -119,7 +119,7 @@
 
 - name: a topic loses partitions
   file: broker/keys.go
-  old: "if old.topic && changed"
+  old: "if old.Topic() && changed"
   new: "if false && changed"
   package: broker
   test: TestATopicKeepsItsPartitions

@@ -1,0 +1,84 @@
+// Package logread reads partitions by offset, without a cursor, for HTTP fetches, Kafka fetches and the archive.
+//
+// Every answer rests on a statement that began after the request. The segment cache only supplies the bodies of
+// segments that such a statement has listed, so it cannot show a deleted queue, removed offsets or an outdated end.
+//
+// A request that waits holds no memory and sends no statement. It reads again when a hint or the shared poll of package
+// logwatch names one of its partitions. What differs between protocols, the form and limits of an answer, is in a Sink.
+package logread
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"golang.org/x/sync/semaphore"
+
+	"waggle/broker/internal/logwatch"
+	"waggle/broker/internal/tail"
+	"waggle/internal/lib/budget"
+	"waggle/pg"
+)
+
+// maxStatements run at once, which leaves a connection of the probe pool to deduplication.
+const maxStatements = 3
+
+// Source is what a Reader needs of its broker.
+type Source interface {
+	// Decode decrypts, decodes and caches a segment that was read in the given history.
+	Decode(history pg.History, queue, partition int64, stored *pg.Segment) (*tail.Entry, error)
+	// PartitionID guesses a row ID from memory, or returns 0. A wrong guess only costs a cache miss.
+	PartitionID(name pg.LogName) int64
+	// Interested asks the peers for the wakes of a queue.
+	Interested(tenant uuid.UUID, queue string)
+	// Wait returns how much of a wait is allowed, and a channel that ends it early when the broker drains.
+	Wait(wanted time.Duration) (time.Duration, <-chan struct{})
+}
+
+// Config holds the parts of a Reader.
+type Config struct {
+	// DB has the logs, and Cache their recently used segments.
+	DB    *pg.DB
+	Cache *tail.Cache
+	// Source is the broker.
+	Source Source
+	// Memory bounds all answers together.
+	Memory *budget.Budget
+	// PollInterval is the pause between shared polls.
+	PollInterval time.Duration
+	// Timeout bounds one read, with its waits for memory and a connection.
+	Timeout time.Duration
+}
+
+// Reader serves the reads of one broker. It is safe for concurrent use.
+type Reader struct {
+	// Watcher takes the broker's hints.
+	*logwatch.Watcher
+
+	config     Config
+	statements *semaphore.Weighted
+}
+
+// New returns a reader. Its owner must call Poll.
+func New(config Config) *Reader {
+	return &Reader{Watcher: logwatch.New(), config: config, statements: semaphore.NewWeighted(maxStatements)}
+}
+
+// Poll runs the poll that waiting requests share, until ctx ends.
+func (r *Reader) Poll(ctx context.Context) { r.Run(ctx, r.config.PollInterval, r.Ends) }
+
+// Ends reads the state of each log from the database.
+func (r *Reader) Ends(ctx context.Context, names []pg.LogName) ([]pg.LogState, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
+	defer cancel()
+
+	if err := r.statements.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer r.statements.Release(1)
+	return r.config.DB.LogEnds(ctx, names)
+}
+
+// MemoryScarce reports whether a request is waiting for the memory that others hold.
+func (r *Reader) MemoryScarce() bool { return r.config.Memory.Waiting() }
