@@ -29,26 +29,89 @@
 // Those within live leases lock up to 64 cursors per transaction; the rest lock one cursor at a time.
 //
 // A lane's mutex guards its pending work, and watch.mu guards ready sets and waiting long polls. Neither is held across a
-// database call, and watch.mu is never acquired while a lane's mutex is held.
+// database call, and watch.mu is never acquired while a lane's mutex is held. Only the files listed below as its
+// owners take watch.mu; the others call their methods.
 //
 // # Files
 //
-//	push.go lane.go flight.go part.go   push batching, flushes and their results
-//	lane_overlap.go                     lone pushes on spare connections
-//	lookup.go internal/dedup            deduplication queries and cache
-//	internal/tail                       segment cache
-//	catalog.go partitions.go            queue and partition cache
-//	bundle.go transaction.go stream.go  atomic pushes and acks
-//	watch.go ready.go dispatch.go       ready sets and assignment of partitions to pops
-//	claims.go park.go                   claim results and long polling
-//	recheck.go build.go hints.go        database polling, ready set loading, peer notifications
-//	interest.go                         notification filtering
-//	pop.go answer.go subscription.go    pop requests, responses and start positions
-//	discovery.go                        pops by namespace or task
-//	ack.go ackfast.go acktogether.go    single-cursor, in-flush and multi-cursor acks
-//	ack_pop.go                          acks that carry a pop
-//	resolve.go ackrules.go              offset resolution and ack rules
-//	message_*.go internal/delivery      key and message delivery
-//	group_settings.go group_limits.go   group settings, and the limits of partition delivery
-//	tracing.go                          trace spans
+// Set-up and shared types:
+//
+//	doc.go broker.go crew.go                      this map; Config, start and stop; goroutines
+//	request.go message.go                         requests and answers
+//	errors.go cause.go outage.go                  errors, their classes, and retries in an outage
+//	turns.go limits.go                            bounds on connections; tenant limits (internal/quota)
+//	clock.go cool.go                              the database's time; eviction of idle cache entries
+//
+// Queues and groups:
+//
+//	catalog.go partitions.go                      the cache of queues and partitions
+//	configure.go options.go compaction.go         queue options (internal/options)
+//	groupadmin.go group_settings.go               seeks, deletion and settings of groups
+//	purge.go deadletters.go open_messages.go      operator requests for messages
+//	sealing.go keep_sealed.go                     encryption
+//	connectors.go filter_compile.go               what destinations need
+//
+// Push:
+//
+//	push.go keys.go default_partition.go          requests, routed into one batch per partition
+//	lane.go lane_overlap.go tenants.go            lanes, their spare connections, and turns between tenants
+//	flight.go part.go                             one flush, and one partition's share of it
+//	lookup.go check.go push_lookup.go             deduplication (internal/dedup)
+//	append.go append_pinned.go                    messages that already have IDs: the spool and timers
+//
+// The owners of watch.mu:
+//
+//	watch.go ready.go build.go                    ready sets, their entries, and loading them
+//	park.go recheck.go                            waiting pops, and the poll of the database
+//	dispatch.go claims.go                         claims with partition delivery, and their results
+//	message_dispatch.go                           the same with key and message delivery
+//
+// Pop:
+//
+//	pop.go discovery.go subscription.go           requests, pops by namespace or task, and start positions
+//	answer.go leases.go                           responses (internal/tail), and the cache of leased messages
+//	autopilot.go conflation.go skip.go            batch sizes, newest-only groups, and filters
+//	group_limits.go poison.go                     pauses, rate limits and deliveryLimit
+//	hints.go interest.go names.go                 wakes and invalidations, and the queues that need them
+//	late_writers.go                               transactions that polls leave out
+//
+// Ack:
+//
+//	ack.go ackfast.go acktogether.go              single-cursor, in-flush and multi-cursor acks
+//	resolve.go ack_decision.go                    IDs to offsets, and storing decisions (internal/ackrule)
+//	ack_pop.go                                    acks that carry a pop
+//	replay.go replay_group.go                     replays of dead letters, to a queue or to one group
+//	replay_pop.go replay_ack.go                   delivery of a group's replays
+//
+// Key and message delivery (internal/delivery):
+//
+//	message_engine.go message_timers.go           set-up, and timers for leases and retries
+//	message_answer.go message_acks.go             responses and acks
+//	message_riders.go message_reserve.go          claims for this broker's own appends
+//	message_bundle.go                             acks within transactions
+//
+// Transactions:
+//
+//	bundle.go bundle_acks.go rider.go             atomic pushes, acks and further writes
+//	transaction.go stream.go                      transaction requests, and the cycles of stream queries
+//
+// Reads by offset (internal/logread):
+//
+//	fetch.go topic_fetch.go fetch_source.go       HTTP and Kafka answers, and the reader's view of the broker
+//	changed.go topic_offsets.go                   recently written partitions, and the ends of logs
+//
+// Kafka and SQS:
+//
+//	produce.go produce_part.go produce_state.go   record batches and idempotent producers (internal/producer)
+//	topic.go topic_list.go topic_admin.go         topics
+//	topic_group.go topic_delete_records.go        Kafka groups' cursors, and DeleteRecords
+//	sqs_queue.go sqs_admin.go sqs_counts.go       SQS queues
+//	sqs_send.go sqs_send_unique.go                sends, and queue-wide deduplication
+//	sqs_receive.go sqs_change.go sqs_move.go      receives, deletions and visibility, and redrives
+//
+// Monitoring:
+//
+//	metrics.go batching.go                        Prometheus metrics, and flush statistics
+//	activity.go touched.go                        counts per queue, and partitions to recount
+//	tracing.go trace.go                           OpenTelemetry spans, and message traces
 package broker

@@ -65,22 +65,18 @@ func TestAPushMakesOnlyTheFetchesOfItsPartitionRead(t *testing.T) {
 		go func() { answers <- f.fetch(i, 1, 100) }()
 	}
 
-	var trips wiretap.Trips
 	await := func(count int, statement string) {
-		require.Eventually(t, func() bool {
-			trips = append(trips, f.tap.Take()...)
-			return len(trips.With(statement)) >= count
-		}, time.Minute, time.Millisecond)
+		require.Eventually(t, func() bool { return f.tap.Count(statement) >= count }, time.Minute, time.Millisecond)
 	}
 	await(waiting, "read_logs")
-	await(len(trips.With("log_ends"))+2, "log_ends")
+	await(f.tap.Count("log_ends")+2, "log_ends")
 
-	trips = nil
+	f.tap.Take()
 	for range 10 {
 		f.push(waiting, 1, 1)
 	}
 	await(2, "log_ends")
-	require.Less(t, len(trips.With("read_logs")), 15, "after 10 pushes")
+	require.Less(t, f.tap.Count("read_logs"), 15, "after 10 pushes")
 
 	f.push(0, 1, 1)
 	require.Len(t, (<-answers)[0].Records, 1)

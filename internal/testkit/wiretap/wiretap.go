@@ -80,6 +80,19 @@ func (t *Tap) Take() Trips {
 	return taken
 }
 
+// Count returns how many trips since the last Take have the statement. Unlike Take, it cannot cut a trip in two.
+func (t *Tap) Count(name string) (n int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	for _, trip := range t.trips {
+		if slices.Contains(*trip, name) {
+			n++
+		}
+	}
+	return n
+}
+
 // With returns the trips that have any of the statements.
 func (trips Trips) With(names ...string) Trips {
 	return slices.DeleteFunc(slices.Clone(trips), func(trip Trip) bool { return !trip.has(names) })
