@@ -40,9 +40,14 @@ compose-roll: build ## Upgrade a running compose cluster to WAGGLE_IMAGE, one br
 		deploy/compose/witness.sh "http://$$address" deploy/compose/roll.sh
 
 # A failed test is never rerun: a lost message or a data race may show only once.
-test: postgres ## Run the tests on a private PostgreSQL, with the race detector if there is a C compiler.
+test: postgres ## Run the quick tests on a private PostgreSQL. FULL=1 runs all, shuffled and with the race detector.
+ifeq ($(filter-out 0,$(FULL)),)
+	$(GO) tool gotestsum --format pkgname-and-test-fails --hide-summary skipped --packages=./... -- -short -vet=off -p 4 -timeout 20m
+	@echo "*** NOT INCLUDED: the race detector, slow tests and most tests with broker processes; run 'make test FULL=1'" >&2
+else
 	@$(if $(RACE),,echo '*** SKIPPED: the race detector, because there is no C compiler (install gcc)' >&2)
 	$(GO) tool gotestsum --format pkgname-and-test-fails --packages=./... -- $(RACE) -vet=off -p 2 -shuffle=on -timeout 20m
+endif
 	@echo "*** NOT INCLUDED: the test-* targets (see 'make help') and the modules deploy/kubernetes and bench/peers" >&2
 
 test-long: postgres ## Run the packages that have long scenarios, with those scenarios enabled.

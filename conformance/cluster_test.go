@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/http"
 	"os"
@@ -143,12 +144,28 @@ var program = sync.OnceValues(func() (string, error) {
 		return "", fmt.Errorf("make folder for the program: %w", err)
 	}
 	lifetime.Cleanup(func() { _ = os.RemoveAll(folder) })
+	if err := filepath.WalkDir("..", readSourceFolders); err != nil {
+		return "", err
+	}
+
 	path := filepath.Join(folder, "waggle")
-	if said, err := exec.Command("go", "build", "-buildvcs=false", "-o", path, "waggle").CombinedOutput(); err != nil {
+	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", path, "waggle")
+	if said, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build the program: %w: %s", err, said)
 	}
 	return path, nil
 })
+
+// readSourceFolders makes a cached test result depend on the program's source, which this package does not import.
+func readSourceFolders(path string, entry fs.DirEntry, err error) error {
+	if err != nil || path == ".." || !entry.IsDir() {
+		return err
+	}
+	if name := entry.Name(); name[0] == '.' || name == "bin" || name == "clients" {
+		return fs.SkipDir
+	}
+	return nil
+}
 
 // startBrokers runs three brokers on one database. They have default settings except for those that the retention tests need.
 func startBrokers(settings []string) (*server, error) {

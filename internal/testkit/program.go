@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 
+	"waggle/internal/testkit/longtest"
+
 	"github.com/gofrs/flock"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
@@ -48,9 +50,10 @@ func run(m goleak.TestingM) int {
 }
 
 // Program returns the path of the waggle executable, which the first call builds from this checkout. It is built
-// without the race detector, which runs in each package's in-process tests.
+// without the race detector, which runs in each package's in-process tests. With -short, it skips the test.
 func Program(t testing.TB) string {
 	t.Helper()
+	longtest.SkipIfShort(t)
 	path, err := builtProgram()
 	require.NoError(t, err)
 	return path

@@ -135,7 +135,9 @@ func connect(t testing.TB, url string) *pgx.Conn {
 
 func createDatabase(t testing.TB, admin *pgx.Conn, name, template string) {
 	t.Helper()
-	_, err := admin.Exec(t.Context(), fmt.Sprintf("create database %s template %s owner %s", quote(name), quote(template), Role))
+	// Copying the files takes less CPU than the default, which writes each page to the WAL.
+	const create = "create database %s template %s owner %s strategy file_copy"
+	_, err := admin.Exec(t.Context(), fmt.Sprintf(create, quote(name), quote(template), Role))
 	require.NoError(t, err, "create test database")
 }
 

@@ -1,4 +1,4 @@
-// Package longtest marks scenarios that are too slow for `make test`. `make test-long` runs them.
+// Package longtest marks scenarios that are too slow for a plain `make test`, or even for `make test FULL=1`.
 package longtest
 
 import (
@@ -11,5 +11,13 @@ func Require(t testing.TB) {
 	t.Helper()
 	if os.Getenv("WAGGLE_TEST_LONG") == "" {
 		t.Skip("long scenario: run `make test-long`")
+	}
+}
+
+// SkipIfShort leaves the test to `make test FULL=1`.
+func SkipIfShort(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("slow test: run `make test FULL=1`")
 	}
 }
