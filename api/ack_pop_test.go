@@ -139,7 +139,7 @@ func TestAckAndPopHoldsNoBodyMemoryWhileItWaits(t *testing.T) {
 	t.Parallel()
 	f := setup(t)
 	f.pop = func(context.Context, broker.PopRequest) (*broker.PopAnswer, error) {
-		require.True(t, f.server.bodyMemory.TryAcquire(f.server.settings.BodyMemory))
+		require.Zero(t, f.server.bodyMemory.Used())
 		return nil, nil
 	}
 

@@ -12,6 +12,7 @@ import (
 
 	"waggle/fault"
 	"waggle/internal/feature/connector/inbound"
+	"waggle/internal/lib/budget"
 	"waggle/internal/lib/textfile"
 )
 
@@ -34,22 +35,20 @@ const (
 type body struct {
 	*buffer
 	server   *Server
-	reserved int64
+	reserved budget.Hold
 	// admitted is the body's share of Server.largeBodies.
-	admitted int64
+	admitted budget.Hold
 }
 
 func (b *body) release() {
-	b.server.bodyMemory.Release(b.reserved)
+	b.reserved.Release()
 	huge := len(b.data) > hugeBody
 	b.buffer.release()
 	if huge && !b.server.settings.Embedded {
 		b.data = nil
 		debug.FreeOSMemory()
 	}
-	if b.admitted > 0 {
-		b.server.largeBodies.Release(b.admitted)
-	}
+	b.admitted.Release()
 }
 
 // limitBody sets the time until which the body must have arrived. Without a ReadTimeout on the server, which would cut parked pops, it
@@ -99,6 +98,8 @@ func (x *exchange) fetchBody() (_ *body, err error) {
 		whole = x.r.ContentLength + 1
 	}
 	b := &body{buffer: takeBuffer(), server: x.server}
+	b.reserved = x.server.bodyMemory.NewHold()
+	b.admitted = x.server.largeBodies.NewHold()
 	defer func() {
 		if err != nil {
 			b.release()
@@ -110,7 +111,7 @@ func (x *exchange) fetchBody() (_ *body, err error) {
 	for {
 		if len(b.data) == cap(b.data) {
 			size := min(whole, 2*int64(cap(b.data)))
-			if size > largeBody && b.admitted == 0 {
+			if size > largeBody && b.admitted.Size() == 0 {
 				if err := x.admitLarge(b, whole); err != nil {
 					return nil, err
 				}
@@ -144,12 +145,9 @@ func (x *exchange) fetchBody() (_ *body, err error) {
 // admitLarge waits until the large bodies in progress leave room for this one. Storing a body takes several times its size, so
 // they are limited to MaxBodyBytes together. The rest of a waiting body stays with the client.
 func (x *exchange) admitLarge(b *body, size int64) error {
-	ctx, cancel := context.WithTimeoutCause(x.r.Context(), x.server.settings.BodyTimeout, errBodyMemory)
-	defer cancel()
-	if x.server.largeBodies.Acquire(ctx, size) != nil {
-		return context.Cause(ctx)
+	if b.admitted.Resize(x.r.Context(), size, x.server.settings.BodyTimeout) != nil {
+		return memoryError(x.r.Context())
 	}
-	b.admitted = size
 	x.limitBody() // the wait was not the client's fault
 	return nil
 }
@@ -157,15 +155,8 @@ func (x *exchange) admitLarge(b *body, size int64) error {
 // grow makes room for size bytes in all, once the memory of all bodies together allows it. Memory is taken as bytes
 // arrive, not as they are announced.
 func (b *body) grow(ctx context.Context, size int64) error {
-	if want := min(size, b.server.settings.BodyMemory) - b.reserved; want > 0 {
-		if !b.server.bodyMemory.TryAcquire(want) {
-			ctx, cancel := context.WithTimeoutCause(ctx, bodyMemoryWait, errBodyMemory)
-			defer cancel()
-			if b.server.bodyMemory.Acquire(ctx, want) != nil {
-				return context.Cause(ctx)
-			}
-		}
-		b.reserved += want
+	if b.reserved.Resize(ctx, size, bodyMemoryWait) != nil {
+		return memoryError(ctx)
 	}
 	if int64(cap(b.data)) < size {
 		larger := make([]byte, len(b.data), size)
@@ -173,4 +164,12 @@ func (b *body) grow(ctx context.Context, size int64) error {
 		b.data = larger
 	}
 	return nil
+}
+
+// memoryError returns why a request has stopped waiting for memory.
+func memoryError(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return errBodyMemory
 }

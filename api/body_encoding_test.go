@@ -58,13 +58,14 @@ func TestBodiesMayBeCompressed(t *testing.T) {
 	}
 
 	require.Equal(t, 201, f.do("POST", "/api/v1/push", gzipped(t, full), "Content-Encoding", "gzip").Code)
-	require.True(t, f.server.bodyMemory.TryAcquire(f.server.settings.BodyMemory), "all memory was released")
+	require.Zero(t, f.server.bodyMemory.Used(), "all memory was released")
 }
 
 func TestDecompressedBytesCountAsBodyMemory(t *testing.T) {
 	t.Parallel()
 	f := setup(t)
-	require.True(t, f.server.bodyMemory.TryAcquire(f.server.settings.BodyMemory-firstBodyPiece))
+	others := f.server.bodyMemory.NewHold()
+	require.True(t, others.TryResize(f.server.settings.BodyMemory-firstBodyPiece))
 
 	require.Equal(t, 201, pushEncoded(f, "gzip", gzipped(t, plainPush)).Code)
 

@@ -95,7 +95,8 @@ func TestOnlyLargeBodiesWaitForAdmission(t *testing.T) {
 	small, all := `{"items":[]}`, f.server.settings.MaxBodyBytes+1
 	large := small + strings.Repeat(" ", largeBody)
 	require.Equal(t, http.StatusCreated, f.do("POST", "/api/v1/push", large).Code)
-	require.True(t, f.server.largeBodies.TryAcquire(all), "the admission was released")
+	others := f.server.largeBodies.NewHold()
+	require.True(t, others.TryResize(all), "the admission was released")
 	require.Equal(t, http.StatusCreated, f.do("POST", "/api/v1/push", small).Code)
 	require.Contains(t, f.do("POST", "/api/v1/push", large).Body.String(), `"reason":"overloaded"`)
 }

@@ -225,7 +225,7 @@ func TestLargeBodiesArriveWhole(t *testing.T) {
 		require.NoError(t, response.Body.Close())
 		require.True(t, bytes.Equal([]byte(payload), f.pushed[0].Payload))
 	}
-	require.True(t, f.server.bodyMemory.TryAcquire(f.server.settings.BodyMemory), "body memory was not given back")
+	require.Zero(t, f.server.bodyMemory.Used(), "body memory was not given back")
 }
 
 func TestABodyThatBreaksOffIsABadBody(t *testing.T) {
@@ -240,7 +240,8 @@ func TestABodyThatBreaksOffIsABadBody(t *testing.T) {
 func TestMemoryOfBodiesIsBoundedOverAllRequests(t *testing.T) {
 	t.Parallel()
 	f := setup(t, func(f *fixture) { f.settings.BodyMemory = 200 << 10 })
-	require.True(t, f.server.bodyMemory.TryAcquire(199<<10))
+	others := f.server.bodyMemory.NewHold()
+	require.True(t, others.TryResize(199<<10))
 	body := `{"items":[{"queue":"q","payload":"` + strings.Repeat("x", 10<<10) + `"}]}`
 
 	done := make(chan *httptest.ResponseRecorder)
@@ -250,13 +251,13 @@ func TestMemoryOfBodiesIsBoundedOverAllRequests(t *testing.T) {
 		t.Fatal("a body was read without memory for it")
 	case <-time.After(50 * time.Millisecond):
 	}
-	f.server.bodyMemory.Release(199 << 10)
+	others.Release()
 	require.Equal(t, http.StatusCreated, (<-done).Code)
 
-	require.True(t, f.server.bodyMemory.TryAcquire(200<<10))
+	require.True(t, others.TryResize(200<<10))
 	f.requireJSON(f.do("POST", "/api/v1/push", body), http.StatusInternalServerError, `{"error":"too many concurrent request bodies; retry later","reason":"overloaded"}`)
-	f.server.bodyMemory.Release(200 << 10)
-	require.True(t, f.server.bodyMemory.TryAcquire(200<<10), "a refused body kept memory")
+	others.Release()
+	require.True(t, others.TryResize(200<<10), "a refused body kept memory")
 }
 
 func BenchmarkDecodePush(b *testing.B) {

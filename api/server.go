@@ -25,6 +25,7 @@ import (
 	"waggle/internal/feature/kv"
 	"waggle/internal/feature/timer"
 	"waggle/internal/lib/browser"
+	"waggle/internal/lib/budget"
 	"waggle/internal/lib/switches"
 )
 
@@ -117,8 +118,8 @@ type Server struct {
 	parts       Parts
 	router      *router
 	metrics     *metrics
-	bodyMemory  *semaphore.Weighted
-	largeBodies *semaphore.Weighted
+	bodyMemory  *budget.Budget
+	largeBodies *budget.Budget
 	parameters  map[operation][]parameter
 	warned      warningLog
 	looks       *semaphore.Weighted
@@ -155,8 +156,8 @@ func New(settings Settings, parts Parts) (*Server, error) {
 		instance:    []string{cmp.Or(settings.Instance, uuid.NewString())},
 		parts:       parts,
 		metrics:     counted,
-		bodyMemory:  semaphore.NewWeighted(settings.BodyMemory),
-		largeBodies: semaphore.NewWeighted(settings.MaxBodyBytes + 1),
+		bodyMemory:  budget.New(settings.BodyMemory),
+		largeBodies: budget.New(settings.MaxBodyBytes + 1),
 		inbound:     inbound.NewMemory(inboundMemory),
 		looks:       semaphore.NewWeighted(settings.Looks),
 		logger:      parts.Logger.Named("http"),

@@ -51,10 +51,9 @@ func (c *conn) write(request *started, outcome reply) error {
 	// A response with a release function is within the budget of its handler.
 	server := c.server
 	if len(frame) > memory.Allowance && outcome.release == nil {
-		size := int64(len(frame))
-		total := server.responseBytes.Add(size)
-		defer server.responseBytes.Add(-size)
-		if total > size && total > int64(server.limits.ResponseBytes) {
+		hold := server.responseBudget.NewHold()
+		defer hold.Release()
+		if !hold.TryResize(int64(len(frame))) {
 			return closeFor(closedMemory, "too many large responses are waiting for their clients")
 		}
 	}

@@ -22,7 +22,8 @@ const (
 type Limits struct {
 	// Connections is the number of open connections. The default is 10,000.
 	Connections int
-	// RequestBytes is the memory that all connections share for requests. The default is 256 MiB.
+	// RequestBytes is the memory that all connections share for requests. Their decoded batches may take as much
+	// again. The default is 256 MiB.
 	RequestBytes int
 	// ResponseBytes is the memory for large responses that are being written, except those of Fetch, which has its
 	// own budget. The default is 256 MiB.

@@ -14,7 +14,7 @@ import (
 
 // produceAPIs returns Produce and InitProducerId. Appends wait until ctx ends, whatever happens to their connection.
 func (s *Server) produceAPIs(ctx context.Context) []api {
-	service := produce.NewService(s.env.Broker)
+	service := produce.NewService(s.env.Broker, int64(s.limits.RequestBytes))
 	start := func(_ context.Context, c *call, request kmsg.Request) pending {
 		return startProduce(ctx, service, c, request.(*kmsg.ProduceRequest))
 	}

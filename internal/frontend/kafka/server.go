@@ -14,6 +14,7 @@ import (
 	"waggle/api/auth"
 	"waggle/internal/feature"
 	"waggle/internal/frontend/kafka/memory"
+	"waggle/internal/lib/budget"
 	"waggle/internal/lib/retry"
 	"waggle/pg"
 )
@@ -54,9 +55,9 @@ type Server struct {
 	limits  Limits
 	metrics *listenerMetrics
 	logs    listenerLogs
-	// budget is the memory for requests. responseBytes counts the large responses that are being written.
-	budget        *memory.Budget
-	responseBytes atomic.Int64
+	// budget is the memory for requests, and responseBudget that for the large responses that are being written.
+	budget         *memory.Budget
+	responseBudget *budget.Budget
 
 	// accepting ends when the server drains.
 	accepting     context.Context
@@ -85,6 +86,7 @@ func newServer(config Config) (*Server, context.Context) {
 	s.accepting, s.stopAccepting = context.WithCancel(ctx)
 	s.limits = config.Limits.withDefaults()
 	s.budget = memory.NewBudget(s.limits.RequestBytes)
+	s.responseBudget = budget.New(int64(s.limits.ResponseBytes))
 	s.logs = newListenerLogs()
 	return s, ctx
 }

@@ -1,12 +1,6 @@
 package sqs
 
-import (
-	"context"
-	"sync/atomic"
-	"time"
-
-	"golang.org/x/sync/semaphore"
-)
+import "time"
 
 const (
 	// maxHeaderBytes includes the URL, and so the parameters of a GET.
@@ -46,44 +40,5 @@ var defaultLimits = limits{
 	drainGrace:    1500 * time.Millisecond,
 }
 
-// budget is the memory that all requests, or all responses, share.
-type budget struct {
-	free *semaphore.Weighted
-	used atomic.Int64
-}
-
-func newBudget(bytes int64) *budget { return &budget{free: semaphore.NewWeighted(bytes)} }
-
-// hold is the share of the budget that one request or response has.
-type hold struct {
-	budget *budget
-	bytes  int64
-}
-
-// cover makes the hold pay for a buffer of this size. It reports whether the budget allowed that within wait.
-func (h *hold) cover(ctx context.Context, size int, wait time.Duration) bool {
-	missing := int64(size) - allowance - h.bytes
-	if missing <= 0 {
-		return true
-	}
-
-	if !h.budget.free.TryAcquire(missing) {
-		ctx, cancel := context.WithTimeout(ctx, wait)
-		defer cancel()
-		if h.budget.free.Acquire(ctx, missing) != nil {
-			return false
-		}
-	}
-	h.bytes += missing
-	h.budget.used.Add(missing)
-	return true
-}
-
-func (h *hold) release() {
-	if h.bytes == 0 {
-		return
-	}
-	h.budget.used.Add(-h.bytes)
-	h.budget.free.Release(h.bytes)
-	h.bytes = 0
-}
+// charged returns the bytes that a buffer of this size takes from its budget.
+func charged(size int) int64 { return int64(max(size-allowance, 0)) }

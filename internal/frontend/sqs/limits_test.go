@@ -51,16 +51,16 @@ func TestLargeRequestsShareTheBudget(t *testing.T) {
 	// Announced bytes cost nothing.
 	slow := f.dial(rawHeader(size))
 	require.Equal(t, http.StatusOK, f.post(padded(size)).status)
-	f.until(func() bool { return f.budget.used.Load() == 0 })
+	f.until(func() bool { return f.budget.Used() == 0 })
 
 	_, err := io.WriteString(slow, padded(size-1))
 	require.NoError(t, err)
-	f.until(func() bool { return f.budget.used.Load() == size-allowance })
+	f.until(func() bool { return f.budget.Used() == size-allowance })
 	require.Equal(t, http.StatusServiceUnavailable, f.read(f.dial(rawPost(padded(allowance+100)))).status)
 	require.Equal(t, http.StatusOK, f.post(padded(allowance-1)).status)
 
 	require.NoError(t, slow.Close())
-	f.until(func() bool { return f.budget.used.Load() == 0 })
+	f.until(func() bool { return f.budget.Used() == 0 })
 	require.Equal(t, http.StatusOK, f.post(padded(size)).status)
 }
 
@@ -115,7 +115,7 @@ func TestSlowUploadsDoNotStopLargeResponses(t *testing.T) {
 	const size = 1 << 20
 	f, done := delivering(t, size/2, func(_ *Config, l *limits) { l.memoryBytes = size + 1 - allowance })
 	f.dial(rawHeader(size) + padded(size-1))
-	f.until(func() bool { return f.budget.used.Load() == size-allowance })
+	f.until(func() bool { return f.budget.Used() == size-allowance })
 
 	require.Equal(t, http.StatusOK, f.post(receive).status)
 	require.True(t, next(t, done))
@@ -147,7 +147,7 @@ func TestAPreflightHasTheWriteTimeout(t *testing.T) {
 func TestUploadsWithoutCredentialsUseNoBudget(t *testing.T) {
 	t.Parallel()
 	f := newListener(t, echoBase, func(c *Config, l *limits) {
-		l.memoryBytes = 0
+		l.memoryBytes = 1
 		l.memoryWait = time.Millisecond
 		c.CheckHeaders = func(r *http.Request) *protocol.Error {
 			if r.Header.Get("Authorization") == "" {
@@ -156,6 +156,8 @@ func TestUploadsWithoutCredentialsUseNoBudget(t *testing.T) {
 			return nil
 		}
 	})
+	others := f.budget.NewHold()
+	require.True(t, others.TryResize(1))
 	require.Equal(t, http.StatusServiceUnavailable, f.post(padded(1<<17), "Authorization", "key").status)
 	require.Equal(t, http.StatusForbidden, f.post(padded(1<<17), "Transfer-Encoding", "chunked").status)
 

@@ -54,7 +54,7 @@ func (s *Server) newMetrics() *metrics {
 	memory := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "waggle_sqs_request_memory_bytes",
 		Help: "Shared memory that large SQS requests and responses hold.",
-	}, func() float64 { return float64(s.budget.used.Load() + s.responseBudget.used.Load()) })
+	}, func() float64 { return float64(s.budget.Used() + s.responseBudget.Used()) })
 	m.collectors = []prometheus.Collector{m.requests, m.durations, m.refusedConnections, connections, memory}
 
 	for _, action := range protocol.Actions() {

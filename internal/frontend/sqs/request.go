@@ -17,6 +17,7 @@ import (
 	"waggle/internal/frontend/sqs/action"
 	"waggle/internal/frontend/sqs/protocol"
 	"waggle/internal/lib/browser"
+	"waggle/internal/lib/budget"
 )
 
 var (
@@ -44,7 +45,7 @@ type exchange struct {
 	encoding protocol.Encoding
 	id       string
 	started  time.Time
-	memory   hold
+	memory   budget.Hold
 	// keepReading stops a drain from interrupting the upload. It returns false if that is too late.
 	keepReading func() bool
 
@@ -64,7 +65,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 
 	x := &exchange{
 		server: s, w: w, r: r, encoding: protocol.EncodingOf(r),
-		id: uuid.NewString(), started: time.Now(), memory: hold{budget: s.budget},
+		id: uuid.NewString(), started: time.Now(), memory: s.budget.NewHold(),
 	}
 	defer x.finish()
 
@@ -190,7 +191,7 @@ func (x *exchange) readBody() ([]byte, *protocol.Error) {
 			return nil, protocol.InvalidParameterValue.Errorf("cannot read the request's body: %.120q", err)
 		case len(body) == cap(body):
 			size := min(whole, 2*len(body))
-			if !x.memory.cover(x.r.Context(), size, x.server.limits.memoryWait) {
+			if x.memory.Resize(x.r.Context(), charged(size), x.server.limits.memoryWait) != nil {
 				return nil, errMemory
 			}
 			body = append(make([]byte, 0, size), body...)

@@ -43,9 +43,9 @@ func (x *exchange) respond(output any) {
 		return
 	}
 
-	memory := hold{budget: x.server.responseBudget}
-	defer memory.release()
-	if !memory.cover(x.r.Context(), buffer.Len(), 0) {
+	memory := x.server.responseBudget.NewHold()
+	defer memory.Release()
+	if !memory.TryResize(charged(buffer.Len())) {
 		x.refuse(errMemory)
 		return
 	}
@@ -111,7 +111,7 @@ func (x *exchange) settle(written bool) {
 
 // finish turns a panic into an error response, releases the request's memory and counts it. It must be deferred.
 func (x *exchange) finish() {
-	defer x.memory.release()
+	defer x.memory.Release()
 
 	if failure := recover(); failure != nil {
 		x.logFailure(failure)

@@ -30,7 +30,7 @@ func (f *listenerFixture) requireDoneOnce(done chan bool, written bool) {
 	require.Equal(f.t, written, next(f.t, done))
 	f.Close()
 	require.Empty(f.t, done)
-	require.Zero(f.t, f.responseBudget.used.Load())
+	require.Zero(f.t, f.responseBudget.Used())
 }
 
 func TestDoneReportsAWrittenResponse(t *testing.T) {
@@ -75,8 +75,14 @@ func TestDoneReportsAFailedFlush(t *testing.T) {
 func TestAResponseBeyondTheBudgetIsRefused(t *testing.T) {
 	t.Parallel()
 	f, done := delivering(t, 1<<20, func(_ *Config, l *limits) { l.memoryBytes = 1 << 19 })
+	others := f.responseBudget.NewHold()
+	require.True(t, others.TryResize(1))
 	require.Equal(t, http.StatusServiceUnavailable, f.post(receive).status)
-	f.requireDoneOnce(done, false)
+	require.False(t, next(t, done))
+
+	others.Release()
+	require.Equal(t, http.StatusOK, f.post(receive).status, "it passes alone")
+	f.requireDoneOnce(done, true)
 }
 
 func TestABugFailsOneRequest(t *testing.T) {

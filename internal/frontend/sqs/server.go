@@ -20,6 +20,7 @@ import (
 	"waggle/internal/frontend/sqs/action"
 	"waggle/internal/frontend/sqs/protocol"
 	"waggle/internal/lib/browser"
+	"waggle/internal/lib/budget"
 )
 
 // Config is what a Server is made of.
@@ -56,7 +57,7 @@ type Server struct {
 	http    *http.Server
 	metrics *metrics
 	// budget is for request bodies. Responses have their own, so that unauthenticated uploads cannot stop consumers.
-	budget, responseBudget *budget
+	budget, responseBudget *budget.Budget
 	// failureLog and connectionLog limit the rate of the log entries that clients can cause.
 	failureLog, connectionLog rate.Sometimes
 
@@ -83,8 +84,8 @@ func Start(config Config, listener net.Listener) *Server {
 
 func start(config Config, limits limits, do actionFunc, listener net.Listener) *Server {
 	s := &Server{config: config, limits: limits, do: do}
-	s.budget = newBudget(limits.memoryBytes)
-	s.responseBudget = newBudget(limits.memoryBytes)
+	s.budget = budget.New(limits.memoryBytes)
+	s.responseBudget = budget.New(limits.memoryBytes)
 	s.failureLog.Interval = logEvery
 	s.connectionLog.Interval = logEvery
 	s.metrics = s.newMetrics()

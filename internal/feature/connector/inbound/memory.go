@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"waggle/internal/feature"
+	"waggle/internal/lib/budget"
 )
 
 const (
@@ -32,9 +33,9 @@ var (
 // the senders to one source cannot starve another. It is safe for concurrent use.
 type Memory struct {
 	decoding, storing *turns
+	shared            *budget.Budget
 
 	mu   sync.Mutex // guards what follows
-	free int64
 	held map[string]int64
 }
 
@@ -43,14 +44,14 @@ func NewMemory(bytes int64) *Memory {
 	return &Memory{
 		decoding: newTurns(largeToDecode),
 		storing:  newTurns(largeToStore),
-		free:     bytes,
+		shared:   budget.New(bytes),
 		held:     map[string]int64{},
 	}
 }
 
 // Lease admits a request to a source, or returns ErrBusy. The caller must release the lease.
 func (m *Memory) Lease(source string) (*Lease, error) {
-	lease := &Lease{memory: m, source: source}
+	lease := &Lease{memory: m, source: source, hold: m.shared.NewHold()}
 	if err := lease.Take(requestBytes); err != nil {
 		return nil, err
 	}
@@ -61,7 +62,7 @@ func (m *Memory) Lease(source string) (*Lease, error) {
 type Lease struct {
 	memory *Memory
 	source string
-	bytes  int64
+	hold   budget.Hold
 }
 
 // Take adds bytes to the lease, or returns ErrBusy.
@@ -73,13 +74,13 @@ func (l *Lease) Take(bytes int64) error {
 	m := l.memory
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.held[l.source]+bytes > m.free-bytes {
+
+	// As much as the source holds must stay free.
+	held := m.held[l.source] + bytes
+	if !l.hold.ResizeWithin(l.hold.Size()+bytes, m.shared.Size()-held) {
 		return ErrBusy
 	}
-
-	m.held[l.source] += bytes
-	m.free -= bytes
-	l.bytes += bytes
+	m.held[l.source] = held
 	return nil
 }
 
@@ -89,12 +90,11 @@ func (l *Lease) Release() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	m.free += l.bytes
-	m.held[l.source] -= l.bytes
+	m.held[l.source] -= l.hold.Size()
 	if m.held[l.source] == 0 {
 		delete(m.held, l.source)
 	}
-	l.bytes = 0
+	l.hold.Release()
 }
 
 // Read reads up to limit bytes to the end, or returns ErrTooLarge, ErrBusy or the reader's error. It takes memory as

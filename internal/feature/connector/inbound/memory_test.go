@@ -40,7 +40,7 @@ func TestOneSourceCannotStarveAnother(t *testing.T) {
 	for _, lease := range append(leases, other) {
 		lease.Release()
 	}
-	require.EqualValues(t, total, m.free)
+	require.Zero(t, m.shared.Used())
 	require.Empty(t, m.held)
 }
 

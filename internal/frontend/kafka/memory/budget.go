@@ -10,7 +10,10 @@ package memory
 
 import (
 	"context"
+	"math"
 	"sync"
+
+	"waggle/internal/lib/budget"
 )
 
 // Allowance is the number of bytes that each Account may hold without using the budget.
@@ -18,37 +21,32 @@ const Allowance = 64 << 10
 
 // Budget is the memory that all connections share. It is safe for concurrent use.
 type Budget struct {
-	limit int
+	shared *budget.Budget
 	// overdraft is a semaphore with one slot. Waiting requests get it in order of arrival.
 	overdraft chan struct{}
 
-	mu   sync.Mutex // guards what follows, and the counters of accounts and holds
-	used int
+	mu sync.Mutex // guards what follows, and the counters of accounts and holds
 	// overdrawn is the hold that has the overdraft, or nil.
 	overdrawn *Hold
-	// freed is closed when bytes are returned. It is nil while no request waits.
-	freed chan struct{}
 }
 
 // NewBudget returns a budget of limit bytes.
 func NewBudget(limit int) *Budget {
-	return &Budget{limit: limit, overdraft: make(chan struct{}, 1)}
+	return &Budget{shared: budget.New(int64(limit)), overdraft: make(chan struct{}, 1)}
 }
 
 // Used returns the bytes that accounts hold beyond their allowances.
-func (b *Budget) Used() int {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.used
-}
+func (b *Budget) Used() int { return int(b.shared.Used()) }
 
 // NewAccount returns the account of a new connection.
-func (b *Budget) NewAccount() *Account { return &Account{budget: b} }
+func (b *Budget) NewAccount() *Account { return &Account{budget: b, shared: b.shared.NewHold()} }
 
 // Account is the memory of one connection.
 type Account struct {
 	budget *Budget
 	held   int
+	// shared covers what is held beyond the allowance.
+	shared budget.Hold
 }
 
 // Held returns the bytes of all holds of the account.
@@ -70,10 +68,10 @@ type Hold struct {
 // Reserve sets the size of the hold for bytes that may never arrive. It does not wait, and it fails if more than half
 // of the budget would be in use.
 func (h *Hold) Reserve(size int) bool {
-	budget := h.account.budget
-	budget.mu.Lock()
-	defer budget.mu.Unlock()
-	return h.resizeWithin(size, budget.limit/2)
+	b := h.account.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return h.resizeWithin(size, b.shared.Size()/2)
 }
 
 // Resize sets the size of the hold. Growing may wait for memory until ctx ends.
@@ -97,12 +95,12 @@ func (h *Hold) Resize(ctx context.Context, size int) error {
 
 // overdraw grows the hold beyond the limit. The caller must have taken the overdraft.
 func (h *Hold) overdraw(size int) {
-	budget := h.account.budget
-	budget.mu.Lock()
-	defer budget.mu.Unlock()
+	b := h.account.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
 
-	budget.overdrawn = h
-	h.resizeWithin(size, budget.limit)
+	b.overdrawn = h
+	h.resizeWithin(size, b.shared.Size())
 }
 
 // Release returns all bytes of the hold.
@@ -110,40 +108,34 @@ func (h *Hold) Release() { h.tryResize(0) }
 
 // tryResize returns nil on success, and otherwise a channel that closes when another attempt may succeed.
 func (h *Hold) tryResize(size int) <-chan struct{} {
-	budget := h.account.budget
-	budget.mu.Lock()
-	defer budget.mu.Unlock()
+	b := h.account.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
 
-	if h.resizeWithin(size, budget.limit) {
+	if h.resizeWithin(size, b.shared.Size()) {
 		return nil
 	}
-	if budget.freed == nil {
-		budget.freed = make(chan struct{})
-	}
-	return budget.freed
+	return b.shared.Freed()
 }
 
 // resizeWithin fails if the hold would grow the budget's use beyond limit. The budget must be locked.
-func (h *Hold) resizeWithin(size, limit int) bool {
-	account, budget := h.account, h.account.budget
+func (h *Hold) resizeWithin(size int, limit int64) bool {
+	account, b := h.account, h.account.budget
+	if b.overdrawn == h {
+		limit = math.MaxInt64
+	}
 	held := account.held + size - h.size
-	growth := max(held-Allowance, 0) - max(account.held-Allowance, 0)
-	if growth > 0 && budget.used+growth > limit && budget.overdrawn != h {
+	if !account.shared.ResizeWithin(int64(max(held-Allowance, 0)), limit) {
 		return false
 	}
 
 	h.size = size
 	account.held = held
-	budget.used += growth
 
 	// Any hold can end the overdraft, because the one that has it may be a long poll.
-	if budget.overdrawn != nil && (budget.overdrawn.size == 0 || budget.used <= budget.limit) {
-		budget.overdrawn = nil
-		<-budget.overdraft
-	}
-	if growth < 0 && budget.freed != nil {
-		close(budget.freed)
-		budget.freed = nil
+	if b.overdrawn != nil && (b.overdrawn.size == 0 || b.shared.Used() <= b.shared.Size()) {
+		b.overdrawn = nil
+		<-b.overdraft
 	}
 	return true
 }

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"waggle/broker"
+	"waggle/internal/lib/budget"
 )
 
 const (
@@ -15,8 +16,6 @@ const (
 	appendBytes = 8 << 20
 	// maxDecoding bounds the appends that are being decoded, whose size is not known yet.
 	maxDecoding = 4
-	// memoryBytes bounds the decoded batches of all connections.
-	memoryBytes = 256 << 20
 	// sessionWorkers bounds the appends that one connection has in flight. Each takes a goroutine.
 	sessionWorkers = 1024
 	// sharedWorkers bounds those of all connections, not counting the first of each.
@@ -34,17 +33,17 @@ type Log interface {
 // Service holds what the sessions of one listener share.
 type Service struct {
 	log      Log
-	decoding *semaphore.Weighted
-	memory   *semaphore.Weighted
+	decoding *budget.Budget // counts appends, not bytes
+	memory   *budget.Budget
 	workers  *semaphore.Weighted
 }
 
-// NewService returns a service that appends to log.
-func NewService(log Log) *Service {
+// NewService returns a service that appends to log. memoryBytes bounds the decoded batches of all connections.
+func NewService(log Log, memoryBytes int64) *Service {
 	return &Service{
 		log:      log,
-		decoding: semaphore.NewWeighted(int64(min(runtime.GOMAXPROCS(0), maxDecoding))),
-		memory:   semaphore.NewWeighted(memoryBytes),
+		decoding: budget.New(int64(min(runtime.GOMAXPROCS(0), maxDecoding))),
+		memory:   budget.New(memoryBytes),
 		workers:  semaphore.NewWeighted(sharedWorkers),
 	}
 }
@@ -57,7 +56,7 @@ func (s *Service) store(ctx context.Context, batches []*Batch) int {
 		batches[0].Failure = failure
 		return 1
 	}
-	defer s.memory.Release(work.bytes)
+	defer work.memory.Release()
 	if len(work.valid) == 0 {
 		return work.taken
 	}
@@ -90,16 +89,18 @@ type appendWork struct {
 	valid   []*Batch
 	decoded []broker.ProduceBatch
 	bytes   int64
+	memory  budget.Hold
 }
 
 // admit decodes batches and reserves their memory. It keeps its turn until then, which bounds what is not reserved.
 func (s *Service) admit(ctx context.Context, batches []*Batch) (appendWork, *Failure) {
-	if !acquire(ctx, s.decoding, 1) {
+	slot := s.decoding.NewHold()
+	if slot.Resize(ctx, 1, admissionTimeout) != nil {
 		return appendWork{}, errOverloaded
 	}
-	defer s.decoding.Release(1)
+	defer slot.Release()
 
-	var work appendWork
+	work := appendWork{memory: s.memory.NewHold()}
 	for _, batch := range batches {
 		work.add(batch)
 		if batch.Failure != nil || work.bytes >= appendBytes {
@@ -107,8 +108,7 @@ func (s *Service) admit(ctx context.Context, batches []*Batch) (appendWork, *Fai
 		}
 	}
 
-	work.bytes = min(work.bytes, memoryBytes)
-	if !acquire(ctx, s.memory, work.bytes) {
+	if work.memory.Resize(ctx, work.bytes, admissionTimeout) != nil {
 		return appendWork{}, errOverloaded
 	}
 	return work, nil
@@ -127,14 +127,4 @@ func (w *appendWork) add(batch *Batch) {
 	for _, records := range decoded.Segments {
 		w.bytes += int64(records.Segment().Size() + cap(records.IDs()))
 	}
-}
-
-func acquire(ctx context.Context, pool *semaphore.Weighted, n int64) bool {
-	if pool.TryAcquire(n) {
-		return true
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, admissionTimeout)
-	defer cancel()
-	return pool.Acquire(ctx, n) == nil
 }

@@ -46,7 +46,7 @@ func inSession(t *testing.T, run func(s *sessionTest)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		log := make(heldLog, 2*sessionWorkers)
-		run(&sessionTest{T: t, log: log, service: NewService(log)})
+		run(&sessionTest{T: t, log: log, service: NewService(log, 256<<20)})
 	})
 }
 
@@ -164,13 +164,14 @@ func TestAnAppendIsBounded(t *testing.T) {
 		s.next(2).outcome <- nil
 		s.next(1).outcome <- nil
 		s.expect(last, nil, false)
-		require.True(s, s.service.memory.TryAcquire(memoryBytes), "all memory has been returned")
+		require.Zero(s, s.service.memory.Used(), "all memory has been returned")
 	})
 }
 
 func TestAnAppendWithoutMemoryIsRefusedInTime(t *testing.T) {
 	inSession(t, func(s *sessionTest) {
-		require.True(s, s.service.memory.TryAcquire(memoryBytes))
+		others := s.service.memory.NewHold()
+		require.True(s, others.TryResize(s.service.memory.Size()))
 		request := s.send(0, EncodeValue("a"))
 		require.Empty(s, s.log)
 		s.expect(request, kerr.NotLeaderForPartition, true)

@@ -6,8 +6,8 @@
   test: TestBodiesMayBeCompressed
 - name: one source takes all memory
   file: internal/feature/connector/inbound/memory.go
-  old: m.held[l.source]+bytes > m.free-bytes
-  new: bytes > m.free
+  old: m.shared.Size()-held
+  new: m.shared.Size()
   package: internal/feature/connector/inbound
   test: TestOneSourceCannotStarveAnother
 - name: decompressed bytes are not counted

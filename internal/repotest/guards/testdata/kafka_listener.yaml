@@ -133,8 +133,8 @@
 
 - name: large responses have no limit
   file: internal/frontend/kafka/conn_write.go
-  old: 'total > size && total > int64(server.limits.ResponseBytes)'
-  new: 'total < 0'
+  old: '!hold.TryResize(int64(len(frame)))'
+  new: 'false'
   package: internal/frontend/kafka
   test: TestLargeResponsesAreLimitedInTotal
 
@@ -147,15 +147,15 @@
 
 - name: announced bytes take the whole budget
   file: internal/frontend/kafka/memory/budget.go
-  old: 'budget.limit/2'
-  new: 'budget.limit'
+  old: 'b.shared.Size()/2'
+  new: 'b.shared.Size()'
   package: internal/frontend/kafka/memory
   test: TestReservationsTakeAtMostHalfOfTheBudget
 
 - name: the budget has no limit
   file: internal/frontend/kafka/memory/budget.go
-  old: 'growth > 0 && budget.used+growth > limit && budget.overdrawn != h'
-  new: 'false'
+  old: 'b.overdrawn == h'
+  new: 'true'
   package: internal/frontend/kafka/memory
   test: TestOnlyOneRequestOverdrawsTheBudget
 

@@ -126,8 +126,8 @@
 
 - name: decoded batches take no memory
   file: internal/frontend/kafka/produce/service.go
-  old: "work.bytes = min(work.bytes, memoryBytes)"
-  new: "work.bytes = 0"
+  old: "Resize(ctx, work.bytes,"
+  new: "Resize(ctx, 0,"
   package: internal/frontend/kafka/produce
   test: TestAnAppendWithoutMemoryIsRefusedInTime
 

@@ -7,7 +7,7 @@
 
 - name: a long poll keeps the overdraft
   file: internal/frontend/kafka/memory/budget.go
-  old: 'budget.overdrawn != nil &&'
-  new: 'budget.overdrawn == h &&'
+  old: 'b.overdrawn != nil &&'
+  new: 'b.overdrawn == h &&'
   package: internal/frontend/kafka/memory
   test: TestTheOverdraftEndsWhenOtherRequestsReturnTheirMemory

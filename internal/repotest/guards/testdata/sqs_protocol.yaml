@@ -144,13 +144,13 @@
   test: TestRequestSizesAreBounded
 - name: bodies ignore the budget
   file: internal/frontend/sqs/request.go
-  old: "x.server.limits.memoryWait) {"
-  new: "x.server.limits.memoryWait) && false {"
+  old: "x.server.limits.memoryWait) != nil {"
+  new: "x.server.limits.memoryWait) != nil && false {"
   package: internal/frontend/sqs
   test: TestLargeRequestsShareTheBudget
 - name: responses ignore the budget
   file: internal/frontend/sqs/response.go
-  old: "!memory.cover(x.r.Context(), buffer.Len(), 0)"
+  old: "!memory.TryResize(charged(buffer.Len()))"
   new: "false"
   package: internal/frontend/sqs
   test: TestAResponseBeyondTheBudgetIsRefused
@@ -216,8 +216,8 @@
   test: TestDrainEndsLongPollsAndFinishesOtherRequests
 - name: uploads spend the budget of responses
   file: internal/frontend/sqs/response.go
-  old: "hold{budget: x.server.responseBudget}"
-  new: "hold{budget: x.server.budget}"
+  old: "x.server.responseBudget.NewHold()"
+  new: "x.server.budget.NewHold()"
   package: internal/frontend/sqs
   test: TestSlowUploadsDoNotStopLargeResponses
 - name: uploads without credentials spend the budget
