@@ -6,10 +6,12 @@ import (
 	"math"
 	"net/http"
 	"strconv"
+	"time"
 
 	"waggle/client"
 	"waggle/internal/feature"
 	"waggle/internal/feature/connector/inbound"
+	"waggle/internal/lib/budget"
 )
 
 const (
@@ -150,7 +152,13 @@ func (x *exchange) readInbound(lease *inbound.Lease, limit int64) ([]byte, error
 		size = min(limit, x.r.ContentLength)
 	}
 
-	body, err := lease.Read(http.MaxBytesReader(x.w, x.r.Body, limit), size)
+	interrupt := func() { _ = http.NewResponseController(x.w).SetReadDeadline(time.Now()) }
+	upload := lease.Upload(http.MaxBytesReader(x.w, x.r.Body, limit), interrupt)
+	body, err := lease.Read(upload, size)
+	if errors.Is(err, budget.ErrEvicted) {
+		x.w.Header()["Connection"] = closing
+		return nil, inbound.ErrBusy
+	}
 	if err == nil || errors.Is(err, inbound.ErrBusy) {
 		return body, err
 	}

@@ -18,6 +18,6 @@
 //
 // The first 64 KiB of a request and of its response are free, so small requests never wait for large ones. The rest
 // comes from two budgets that all connections share, one for requests and one for responses. A body pays as it arrives,
-// and waits briefly if the budget is spent. A response does not wait, because its bytes are already allocated: the
-// client gets 503, and Done gets false.
+// and if the budget is spent, it evicts slow uploads or waits briefly. A response does not wait, because its bytes are
+// already allocated: the client gets 503, and Done gets false.
 package sqs

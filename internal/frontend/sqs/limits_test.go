@@ -164,3 +164,20 @@ func TestUploadsWithoutCredentialsUseNoBudget(t *testing.T) {
 	// dial writes the whole request before the response is read, as boto3 does.
 	require.Equal(t, http.StatusForbidden, f.read(f.dial(rawPost(padded(protocol.MaxRequestBytes)))).status)
 }
+
+// The ID of a key is no secret, and a signature can be verified only after the body has arrived.
+func TestSlowUploadsDoNotUseUpTheBudget(t *testing.T) {
+	t.Parallel()
+	const size = 1 << 20
+	f := newListener(t, echoBase, func(c *Config, l *limits) {
+		l.memoryBytes = size + 1 - allowance
+		l.memoryWait = time.Millisecond
+		c.Authenticate = func(*http.Request, []byte) (action.Caller, *protocol.Error) { return action.Caller{}, nil }
+	})
+	slow := f.dial(rawHeader(size) + padded(size-1))
+	f.until(func() bool { return f.budget.Used() == size-allowance })
+
+	accepted := func() bool { return f.read(f.dial(rawPost(padded(allowance+100)))).status == http.StatusOK }
+	require.Eventually(t, accepted, 15*time.Second, 50*time.Millisecond)
+	require.Equal(t, http.StatusServiceUnavailable, f.read(slow).status)
+}

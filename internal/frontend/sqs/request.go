@@ -170,11 +170,16 @@ func (x *exchange) readBody() ([]byte, *protocol.Error) {
 		}
 	}
 
+	var upload io.Reader = x.r.Body
+	if length >= allowance && x.server.config.Authenticate != nil {
+		upload = x.server.uploads.Track(x, upload, x.evict)
+	}
+
 	// The buffer has room for one more byte, which finds the end of the body.
 	whole := int(length) + 1
 	body := make([]byte, 0, min(whole, allowance))
 	for {
-		n, err := x.r.Body.Read(body[len(body):cap(body)])
+		n, err := upload.Read(body[len(body):cap(body)])
 		body = body[:len(body)+n]
 		switch {
 		case len(body) == whole:
@@ -183,6 +188,8 @@ func (x *exchange) readBody() ([]byte, *protocol.Error) {
 			// The deadline would also end a long poll.
 			_ = http.NewResponseController(x.w).SetReadDeadline(time.Time{})
 			return body, nil
+		case errors.Is(err, budget.ErrEvicted):
+			return nil, errMemory
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			return nil, protocol.RequestTimeout.Errorf(
 				"the body did not arrive within %v; retry the request", x.server.limits.bodyTimeout,
@@ -191,12 +198,32 @@ func (x *exchange) readBody() ([]byte, *protocol.Error) {
 			return nil, protocol.InvalidParameterValue.Errorf("cannot read the request's body: %.120q", err)
 		case len(body) == cap(body):
 			size := min(whole, 2*len(body))
-			if x.memory.Resize(x.r.Context(), charged(size), x.server.limits.memoryWait) != nil {
+			if x.reserve(charged(size)) != nil {
 				return nil, errMemory
 			}
 			body = append(make([]byte, 0, size), body...)
 		}
 	}
+}
+
+// reserve sets the memory of the request. If memory is short, it evicts slow uploads before it waits.
+func (x *exchange) reserve(size int64) error {
+	if x.memory.TryResize(size) {
+		return nil
+	}
+
+	holdsMemory := func(other *exchange) bool { return other.memory.Size() > 0 }
+	for x.server.uploads.EvictSlowest(holdsMemory) {
+		if x.memory.ResizeWithin(size, x.server.budget.Size()) {
+			return nil
+		}
+	}
+	return x.memory.Resize(x.r.Context(), size, x.server.limits.memoryWait)
+}
+
+func (x *exchange) evict() {
+	_ = http.NewResponseController(x.w).SetReadDeadline(time.Now())
+	x.memory.Release()
 }
 
 func (x *exchange) baseURL() string {

@@ -58,6 +58,7 @@ type Server struct {
 	metrics *metrics
 	// budget is for request bodies. Responses have their own, so that unauthenticated uploads cannot stop consumers.
 	budget, responseBudget *budget.Budget
+	uploads                budget.Uploads[*exchange]
 	// failureLog and connectionLog limit the rate of the log entries that clients can cause.
 	failureLog, connectionLog rate.Sometimes
 

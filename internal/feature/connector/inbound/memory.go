@@ -34,6 +34,7 @@ var (
 type Memory struct {
 	decoding, storing *turns
 	shared            *budget.Budget
+	uploads           budget.Uploads[*Lease]
 
 	mu   sync.Mutex // guards what follows
 	held map[string]int64
@@ -65,12 +66,29 @@ type Lease struct {
 	hold   budget.Hold
 }
 
-// Take adds bytes to the lease, or returns ErrBusy.
+// Take adds bytes to the lease, or returns ErrBusy. It evicts slow uploads if memory is short.
 func (l *Lease) Take(bytes int64) error {
 	if l == nil {
 		return nil
 	}
 
+	for !l.tryTake(bytes) {
+		if !l.memory.uploads.EvictSlowest(l.mayEvict) {
+			return ErrBusy
+		}
+	}
+	return nil
+}
+
+// mayEvict spares the sources that hold less, so that a flooded source cannot interrupt their uploads.
+func (l *Lease) mayEvict(other *Lease) bool {
+	m := l.memory
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.held[other.source] >= m.held[l.source]
+}
+
+func (l *Lease) tryTake(bytes int64) bool {
 	m := l.memory
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -78,10 +96,10 @@ func (l *Lease) Take(bytes int64) error {
 	// As much as the source holds must stay free.
 	held := m.held[l.source] + bytes
 	if !l.hold.ResizeWithin(l.hold.Size()+bytes, m.shared.Size()-held) {
-		return ErrBusy
+		return false
 	}
 	m.held[l.source] = held
-	return nil
+	return true
 }
 
 // Release returns all memory of the request.
@@ -95,6 +113,15 @@ func (l *Lease) Release() {
 		delete(m.held, l.source)
 	}
 	l.hold.Release()
+}
+
+// Upload returns a reader of the request's body. If another request takes the lease's memory meanwhile, interrupt must
+// end the pending read, which then returns budget.ErrEvicted.
+func (l *Lease) Upload(body io.Reader, interrupt func()) io.Reader {
+	return l.memory.uploads.Track(l, body, func() {
+		interrupt()
+		l.Release()
+	})
 }
 
 // Read reads up to limit bytes to the end, or returns ErrTooLarge, ErrBusy or the reader's error. It takes memory as

@@ -3,10 +3,12 @@ package inbound
 import (
 	"bytes"
 	"compress/gzip"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -103,4 +105,23 @@ func TestDeclaredEncodings(t *testing.T) {
 	} {
 		require.Equal(t, want, EncodingOf(http.Header{"Content-Encoding": {value}}), value)
 	}
+}
+
+func TestAFloodedSourceDoesNotEvictTheUploadsOfAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := NewMemory(8 << 20)
+		lease, err := m.Lease("quiet")
+		require.NoError(t, err)
+		body, sender := io.Pipe()
+		result := make(chan error)
+		go func() {
+			_, err := lease.Read(lease.Upload(body, func() {}), 100)
+			result <- err
+		}()
+
+		time.Sleep(time.Minute)
+		fill(m, "flooded")
+		require.NoError(t, sender.Close())
+		require.NoError(t, <-result)
+	})
 }

@@ -10,3 +10,27 @@
   new: "false"
   package: internal/lib/budget
   test: TestAnOversizedRequestPassesAloneAndInOrder
+- name: new uploads are evicted
+  file: internal/lib/budget/uploads.go
+  old: "age >= uploadGrace"
+  new: "true"
+  package: internal/lib/budget
+  test: TestTheSlowestUploadIsEvictedFirst
+- name: slow uploads keep the share of a source
+  file: internal/feature/connector/inbound/memory.go
+  old: "l.memory.uploads.EvictSlowest(l.mayEvict)"
+  new: "false"
+  package: api
+  test: TestSlowUploadsDoNotUseUpTheShareOfASource
+- name: a flooded source evicts the uploads of another
+  file: internal/feature/connector/inbound/memory.go
+  old: "m.held[other.source] >= m.held[l.source]"
+  new: "true"
+  package: internal/feature/connector/inbound
+  test: TestAFloodedSourceDoesNotEvictTheUploadsOfAnother
+- name: slow uploads keep the SQS budget
+  file: internal/frontend/sqs/request.go
+  old: "other.memory.Size() > 0"
+  new: "false"
+  package: internal/frontend/sqs
+  test: TestSlowUploadsDoNotUseUpTheBudget

@@ -144,8 +144,8 @@
   test: TestRequestSizesAreBounded
 - name: bodies ignore the budget
   file: internal/frontend/sqs/request.go
-  old: "x.server.limits.memoryWait) != nil {"
-  new: "x.server.limits.memoryWait) != nil && false {"
+  old: "x.reserve(charged(size)) != nil {"
+  new: "x.reserve(charged(size)) != nil && false {"
   package: internal/frontend/sqs
   test: TestLargeRequestsShareTheBudget
 - name: responses ignore the budget
