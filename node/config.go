@@ -3,7 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"net/http"
 	"os"
@@ -13,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
 	"go.uber.org/zap"
 
 	"waggle/api/auth"
@@ -152,21 +150,7 @@ func lanesFor(processors int) int {
 	return 2
 }
 
-const (
-	minDedupBytes = 16 << 20
-	// leastDedupBytes hold the ids of an hour at 18,000 messages a second.
-	leastDedupBytes = 256 << 20
-	// dedupShare is the part of all memory, one in so many, that transaction ids may take.
-	dedupShare = 8
-)
-
-func dedupBytesFor(memory memlimit.Provider) int64 {
-	available, err := memory()
-	if err != nil { // then nobody knows
-		return leastDedupBytes
-	}
-	return max(int64(min(available, math.MaxInt64)/dedupShare), leastDedupBytes)
-}
+const minDedupBytes = 16 << 20
 
 // DefaultConfig is a broker of which only the database is unknown.
 func DefaultConfig(version string) Config {
@@ -238,7 +222,7 @@ func (c *Config) Validate() error {
 		refuse("spool-bytes", c.SpoolBytes, fmt.Sprintf("must be at least %d", minSpoolBytes))
 	}
 	if c.DedupBytes == 0 {
-		c.DedupBytes = dedupBytesFor(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))
+		c.DedupBytes = memorySizesFor(memoryLimit, c.MaxBodyBytes).dedup
 	}
 	bounds("pool", c.Pool, min(max(c.Lanes, 1), maxLanes)+4, 1000)
 	if c.MaxConnections != 0 && c.MaxConnections < pg.MinConnectionCap {

@@ -99,6 +99,7 @@ func (n *Node) frontendHost(logger *zap.Logger) frontend.Host {
 		ClusterID:   n.installation.ClusterID.String(),
 		Verifier:    n.verifier,
 		TenantClaim: n.config.JWT.TenantClaim != "",
+		BudgetBytes: n.memory.frontend,
 	}
 	host.Env.Logger = logger
 

@@ -120,7 +120,7 @@ func (n *Node) apiSettings() api.Settings {
 		Version: n.config.Version, Tenancy: n.config.Tenancy, MaxBodyBytes: n.config.MaxBodyBytes,
 		PopTimeout: n.config.PopTimeout, ClusterID: n.installation.ClusterID.String(), ServerID: n.config.Name,
 		StrictQueen: n.config.StrictQueen, Embedded: n.config.Embedded, TenantClaim: n.config.JWT.TenantClaim,
-		Instance: n.startID.String(),
+		Instance: n.startID.String(), BodyMemory: n.memory.httpBodies,
 	}
 }
 

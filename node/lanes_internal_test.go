@@ -9,9 +9,10 @@ import (
 )
 
 func TestMemoryForTransactionIDsFollowsFromThatOfTheMachine(t *testing.T) {
-	require.Equal(t, int64(leastDedupBytes), dedupBytesFor(memlimit.Limit(1<<30)))
-	require.Equal(t, int64(2<<30), dedupBytesFor(memlimit.Limit(16<<30)))
-	require.Equal(t, int64(leastDedupBytes), dedupBytesFor(func() (uint64, error) { return 0, memlimit.ErrNoLimit }))
+	require.Equal(t, int64(leastDedupBytes), memorySizesFor(memlimit.Limit(1<<30), 0).dedup)
+	require.Equal(t, int64(2<<30), memorySizesFor(memlimit.Limit(16<<30), 0).dedup)
+	unknown := func() (uint64, error) { return 0, memlimit.ErrNoLimit }
+	require.Equal(t, int64(leastDedupBytes), memorySizesFor(unknown, 0).dedup)
 	config := DefaultConfig("1.2.3")
 	config.DatabaseURL = "postgres://localhost/waggle"
 	require.NoError(t, config.Validate())

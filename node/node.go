@@ -34,6 +34,7 @@ import (
 // Node is one broker. Make it with New, then Start, Run and Stop it once.
 type Node struct {
 	config   Config
+	memory   memorySizes
 	logger   *zap.Logger
 	startID  uuid.UUID
 	build    schema.Build
@@ -97,7 +98,7 @@ func New(config Config, logger *zap.Logger) (*Node, error) {
 	n := &Node{
 		config: config, logger: logger, startID: startID, build: schema.ThisBuild(config.Version),
 		registry: prometheus.NewRegistry(), heartbeatNow: make(chan struct{}, 1), parts: newParts(logger),
-		reloads: reloadState{file: config.Connectors},
+		reloads: reloadState{file: config.Connectors}, memory: memorySizesFor(memoryLimit, config.MaxBodyBytes),
 	}
 	n.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	n.registry.MustRegister(newBuildInfo(config.Version), newDroppedLogLines())
@@ -308,6 +309,7 @@ func (n *Node) startBroker(ctx context.Context) error {
 		DB: n.db, IDs: ids, Keys: n.keys, Logger: n.logger.Named("broker"), Registerer: n.registry, Lanes: n.config.Lanes,
 		DedupBytes: int(n.config.DedupBytes), Limits: n.config.Limits, SubscriptionMode: n.config.SubscriptionMode, SafeFloor: n.config.SafeFloor,
 		Autopilot: broker.AutopilotMode(n.config.PopAutopilot), FloorRaised: n.hurryHeartbeat, Tracer: n.tracer,
+		PushBytes: n.memory.pushes, AnswerBytes: n.memory.popResponses, FetchBytes: n.memory.fetches,
 		PushesFailFast: n.config.SpoolDir != "",
 	}
 	if n.mesh != nil {

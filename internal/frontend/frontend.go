@@ -28,6 +28,8 @@ type Host struct {
 	Verifier *auth.Verifier
 	// TenantClaim reports whether tokens select the tenant.
 	TenantClaim bool
+	// BudgetBytes is the size of each memory budget for requests or responses. Zero selects the default.
+	BudgetBytes int
 	// TLS serves the broker's current certificate. It is nil without --tls-cert.
 	TLS *tls.Config
 	// Address is the advertised host and port of the listener. Only Kafka has it, and Peers.

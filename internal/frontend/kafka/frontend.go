@@ -19,6 +19,7 @@ func Frontend(autoCreate bool) frontend.Start {
 			TLS:         host.TLS,
 			Verifier:    host.Verifier,
 			TenantClaim: host.TenantClaim,
+			Limits:      Limits{RequestBytes: host.BudgetBytes, ResponseBytes: host.BudgetBytes},
 		}, listener)
 	}
 }

@@ -36,6 +36,7 @@ func (Frontend) Start(
 		Region:       settings.Region,
 		Advertise:    settings.Advertise,
 		TLS:          host.TLS,
+		BudgetBytes:  host.BudgetBytes,
 		Origins:      settings.Origins,
 		Hosts:        settings.Hosts,
 		Authenticate: authenticator.Authenticate,

@@ -11,7 +11,7 @@ const (
 	allowance = 64 << 10
 )
 
-// limits bound the resources of a Server. Only tests change them.
+// limits bound the resources of a Server. Apart from memoryBytes, only tests change them.
 type limits struct {
 	connections int64
 	// memoryBytes is the budget for all large requests, and also that for all large responses.

@@ -181,3 +181,9 @@ func TestSlowUploadsDoNotUseUpTheBudget(t *testing.T) {
 	require.Eventually(t, accepted, 15*time.Second, 50*time.Millisecond)
 	require.Equal(t, http.StatusServiceUnavailable, f.read(slow).status)
 }
+
+func TestTheLargestRequestPassesASmallBudget(t *testing.T) {
+	t.Parallel()
+	f := newListener(t, echoBase, func(_ *Config, l *limits) { l.memoryBytes = 1 << 20 })
+	require.Equal(t, http.StatusOK, f.post(padded(protocol.MaxRequestBytes)).status)
+}

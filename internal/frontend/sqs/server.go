@@ -1,6 +1,7 @@
 package sqs
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -35,6 +36,8 @@ type Config struct {
 	Advertise string
 	// TLS is nil for plain HTTP.
 	TLS *tls.Config
+	// BudgetBytes is the memory for large requests, and also that for large responses. The default is 256 MiB.
+	BudgetBytes int
 	// Origins lists the web origins that may send requests.
 	Origins browser.Origins
 	// Hosts lists the allowed values of the Host header.
@@ -80,7 +83,9 @@ type Server struct {
 // Start serves the protocol on a plain TCP listener, which the Server then owns.
 func Start(config Config, listener net.Listener) *Server {
 	actions := action.New(action.Config{Env: config.Env, Timers: config.Timers, Region: config.Region})
-	return start(config, defaultLimits, actions.Do, listener)
+	limits := defaultLimits
+	limits.memoryBytes = cmp.Or(int64(config.BudgetBytes), limits.memoryBytes)
+	return start(config, limits, actions.Do, listener)
 }
 
 func start(config Config, limits limits, do actionFunc, listener net.Listener) *Server {

@@ -34,3 +34,9 @@
   new: "false"
   package: internal/frontend/sqs
   test: TestSlowUploadsDoNotUseUpTheBudget
+- name: buffers have no minimum size
+  file: node/memory_sizes.go
+  old: "max(eighth, leastBuffer)"
+  new: "eighth"
+  package: node
+  test: TestBuffersFollowFromTheMemoryLimit
