@@ -12,6 +12,7 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
+	"waggle/internal/lib/poison"
 )
 
 // exchange is one request and its answer.
@@ -66,6 +67,7 @@ func takeBuffer() *buffer {
 
 func (b *buffer) release() {
 	if cap(b.data) <= maxPooled {
+		poison.Bytes(b.data)
 		buffers.Put(b)
 	}
 }

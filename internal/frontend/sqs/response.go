@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/internal/frontend/sqs/protocol"
+	"waggle/internal/lib/poison"
 )
 
 // maxPooledBytes is the capacity of the largest buffer that is reused.
@@ -27,6 +28,7 @@ func takeBuffer() *bytes.Buffer { return buffers.Get().(*bytes.Buffer) }
 
 func releaseBuffer(buffer *bytes.Buffer) {
 	if buffer.Cap() <= maxPooledBytes {
+		poison.Bytes(buffer.Bytes())
 		buffer.Reset()
 		buffers.Put(buffer)
 	}

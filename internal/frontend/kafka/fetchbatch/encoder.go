@@ -9,6 +9,7 @@ import (
 	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/internal/lib/payload"
+	"waggle/internal/lib/poison"
 )
 
 // Positions in a batch's header. See "Record Batch" in Kafka's documentation of the message format.
@@ -69,6 +70,7 @@ type record struct {
 
 // Reset invalidates all batches that were returned, and keeps the buffer.
 func (e *Encoder) Reset() {
+	poison.Bytes(e.buffer)
 	e.buffer = e.buffer[:0]
 	e.hasRecords = false
 	clear(e.headers[:cap(e.headers)])

@@ -3,6 +3,8 @@ package memory
 import (
 	"math/bits"
 	"sync"
+
+	"waggle/internal/lib/poison"
 )
 
 // Buffers of up to 16 MiB are recycled, in sizes that are powers of two.
@@ -44,6 +46,7 @@ func (b *Buffer) Recycle() {
 		return
 	}
 	if class := classOf(cap(b.Bytes)); class <= largestClass {
+		poison.Bytes(b.Bytes)
 		pools[class].Put(b)
 	}
 }

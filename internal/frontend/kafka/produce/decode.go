@@ -12,6 +12,7 @@ import (
 	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/internal/lib/payload"
+	"waggle/internal/lib/poison"
 )
 
 // The limits of one batch.
@@ -148,6 +149,9 @@ func (d *decoder) recycle() {
 		return
 	}
 
+	poison.Bytes(d.plain)
+	poison.Bytes(d.encoded)
+	poison.Bytes(d.metadata)
 	*d = decoder{plain: d.plain, encoded: d.encoded, metadata: d.metadata}
 	decoders.Put(d)
 }
