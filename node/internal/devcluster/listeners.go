@@ -1,7 +1,6 @@
-package node
+package devcluster
 
 import (
-	"errors"
 	"net"
 	"strconv"
 	"strings"
@@ -9,28 +8,28 @@ import (
 
 // The ports of the first broker's listeners.
 const (
-	devKafkaPort = 9092
-	devSQSPort   = 9324
+	kafkaPort = 9092
+	sqsPort   = 9324
 )
 
-// devListeners holds one address per broker for each protocol. The addresses are empty if the protocol is off.
-type devListeners struct {
+// listeners holds one address per broker for each protocol. The addresses are empty if the protocol is off.
+type listeners struct {
 	kafka []string
 	sqs   []string
 }
 
 // listeners returns free addresses for the brokers' Kafka and SQS listeners.
-func (d *Dev) listeners() (devListeners, error) {
-	kafka, err := d.listenAddresses(d.config.Kafka, "kafka", devKafkaPort)
+func (d *Cluster) listeners() (listeners, error) {
+	kafka, err := d.listenAddresses(d.config.Kafka, "kafka", kafkaPort)
 	if err != nil {
-		return devListeners{}, err
+		return listeners{}, err
 	}
 
-	sqs, err := d.listenAddresses(d.config.SQS, "sqs", devSQSPort)
-	return devListeners{kafka: kafka, sqs: sqs}, err
+	sqs, err := d.listenAddresses(d.config.SQS, "sqs", sqsPort)
+	return listeners{kafka: kafka, sqs: sqs}, err
 }
 
-func (d *Dev) listenAddresses(enabled bool, flag string, first int) ([]string, error) {
+func (d *Cluster) listenAddresses(enabled bool, flag string, first int) ([]string, error) {
 	addresses := make([]string, d.config.Brokers)
 	if !enabled {
 		return addresses, nil
@@ -39,11 +38,7 @@ func (d *Dev) listenAddresses(enabled bool, flag string, first int) ([]string, e
 	if d.config.Port == 0 {
 		first = 0
 	}
-	ports, err := devPorts(first, d.config.Brokers)
-	if inUse, ok := errors.AsType[*AddressError](err); ok {
-		inUse.Flag = flag
-		inUse.Cause = errors.New("port already in use (--port 0 picks free ports)")
-	}
+	ports, err := d.freePorts(flag, first, d.config.Brokers)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +50,7 @@ func (d *Dev) listenAddresses(enabled bool, flag string, first int) ([]string, e
 }
 
 // sayListeners prints a line for each protocol that is on.
-func (d *Dev) sayListeners() {
+func (d *Cluster) sayListeners() {
 	var kafka, sqs []string
 	for _, b := range d.brokers {
 		kafka = append(kafka, b.kafka)

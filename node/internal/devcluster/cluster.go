@@ -1,4 +1,5 @@
-package node
+// Package devcluster runs the cluster of `waggle dev`: it starts, watches and stops PostgreSQL and broker processes.
+package devcluster
 
 import (
 	"context"
@@ -15,62 +16,57 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"go.uber.org/zap"
 
+	"waggle/internal/feature/connector"
 	"waggle/internal/lib/retry"
 	"waggle/pg"
 	"waggle/pg/local"
 )
 
-// DevConfig describes a dev cluster.
-type DevConfig struct {
-	Brokers int
-	// Dir holds the data of PostgreSQL, the brokers' logs and cluster.json.
-	Dir string
-	// Port is that of the first broker; the others follow. 0 lets the kernel choose all of them.
-	Port    int
-	Respawn bool
-	// Schema is the PostgreSQL schema of the brokers. The default is "waggle".
-	Schema string
-	// Admin gives each broker an admin listener and has PostgreSQL count statements, where its packages allow that.
-	Admin bool
-	// Kafka gives each broker a Kafka listener, from port 9092 upwards. If Port is 0, the kernel chooses these too.
-	Kafka bool
-	// SQS gives each broker an SQS listener, from port 9324 upwards. If Port is 0, the kernel chooses these too.
-	SQS bool
-	// Connectors is the path of the brokers' connectors file, or empty.
+// Config describes a cluster. node.DevConfig documents the fields that it shares.
+type Config struct {
+	Brokers    int
+	Dir        string
+	Port       int
+	Respawn    bool
+	Schema     string
+	Admin      bool
+	Kafka      bool
+	SQS        bool
 	Connectors string
-	// ConnectorReload checks that file, and says when the brokers are to read it again.
-	ConnectorReload ConnectorReload
-	// Program is the waggle executable; Environ is what the brokers inherit.
-	Program string
-	Environ []string
-	// Say gets one line for each thing that a person at the terminal wants to know.
-	Say    io.Writer
-	Logger *zap.Logger
-	// Hurry, once closed, has a stop kill brokers and not wait for PostgreSQL to tidy up. May be nil.
-	Hurry <-chan struct{}
-	// Restart shuts PostgreSQL down and starts it again at each signal, while the brokers go on. May be nil.
-	Restart <-chan os.Signal
-	// Traffic, if set, runs against the brokers until its context ends.
-	Traffic func(ctx context.Context, urls []string) error
+	Program    string
+	Environ    []string
+	Say        io.Writer
+	Logger     *zap.Logger
+	Hurry      <-chan struct{}
+	Restart    <-chan os.Signal
+	Traffic    func(ctx context.Context, urls []string) error
+
+	// Reload has the brokers read the connectors file again at each signal, if LoadConnectors accepts it. May be nil.
+	Reload         <-chan os.Signal
+	LoadConnectors func() (*connector.File, error)
+	// DatabaseError and AddressError build node's errors of those names, which select the exit code.
+	DatabaseError func(cause error) error
+	AddressError  func(flag, address string, cause error) error
 }
 
 const (
-	devReadyPatience = 30 * time.Second
-	devStopPatience  = 10 * time.Second
-	minRespawnPause  = 200 * time.Millisecond
-	maxRespawnPause  = 5 * time.Second
-	clusterFile      = "cluster.json"
+	readyTimeout    = 30 * time.Second
+	stopTimeout     = 10 * time.Second
+	minRespawnPause = 200 * time.Millisecond
+	maxRespawnPause = 5 * time.Second
+	clusterFile     = "cluster.json"
 	// envFile is for the shell: the variables that commands of the command line read.
 	envFile = "env"
 )
 
-// Dev is a private PostgreSQL and some brokers as processes of their own.
-type Dev struct {
-	config   DevConfig
+// Cluster is a private PostgreSQL and some brokers as processes of their own.
+type Cluster struct {
+	config   Config
 	postgres *local.Server
 	db       *pg.DB
 	brokers  []*brokerProcess
@@ -103,10 +99,9 @@ type clusterBroker struct {
 	SQS string `json:"sqs,omitempty"`
 }
 
-// RunDev starts the cluster, says when it is ready, and stops brokers first and PostgreSQL last when the context ends.
-// A broker that dies is left dead, unless Respawn is set; without PostgreSQL everything ends.
-func RunDev(ctx context.Context, config DevConfig) (err error) {
-	d := &Dev{config: config, exits: make(chan exit, config.Brokers)}
+// Run runs a cluster until the context ends or PostgreSQL exits.
+func Run(ctx context.Context, config Config) (err error) {
+	d := &Cluster{config: config, exits: make(chan exit, config.Brokers)}
 	if d.config.Dir, err = filepath.Abs(config.Dir); err != nil {
 		return fmt.Errorf("resolve data directory: %w", err)
 	}
@@ -114,7 +109,7 @@ func RunDev(ctx context.Context, config DevConfig) (err error) {
 		return fmt.Errorf("create data directory: %w", err)
 	}
 	// Asked before anything is started: a mistyped port should not cost the making of a database.
-	if _, err := devPorts(config.Port, config.Brokers); err != nil {
+	if _, err := d.freePorts("port", config.Port, config.Brokers); err != nil {
 		return err
 	}
 	if _, err := d.listeners(); err != nil {
@@ -133,22 +128,18 @@ func RunDev(ctx context.Context, config DevConfig) (err error) {
 	return d.watch(ctx)
 }
 
-func (d *Dev) startTraffic(ctx context.Context) (stop func()) {
-	var urls []string
-	for _, b := range d.brokers {
-		urls = append(urls, b.url())
-	}
+func (d *Cluster) startTraffic(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
-		if err := d.config.Traffic(ctx, urls); ctx.Err() == nil {
+		if err := d.config.Traffic(ctx, d.urls()); ctx.Err() == nil {
 			d.say("the sample traffic has stopped: %v", err)
 		}
 	})
 	return func() { cancel(); running.Wait() }
 }
 
-func (d *Dev) start(ctx context.Context) (err error) {
+func (d *Cluster) start(ctx context.Context) (err error) {
 	started := time.Now()
 	if d.postgres, err = d.startPostgres(ctx, 0); err != nil {
 		return err
@@ -161,9 +152,9 @@ func (d *Dev) start(ctx context.Context) (err error) {
 		URL: d.postgres.URL(), Schema: d.config.Schema, ApplicationName: "waggle dev", MaxConns: 4, FlushConns: 1,
 	})
 	if err != nil {
-		return &DatabaseError{err}
+		return d.config.DatabaseError(err)
 	}
-	ports, err := devPorts(d.config.Port, d.config.Brokers)
+	ports, err := d.freePorts("port", d.config.Port, d.config.Brokers)
 	if err != nil {
 		return err
 	}
@@ -179,7 +170,7 @@ func (d *Dev) start(ctx context.Context) (err error) {
 		}
 		b.kafka, b.sqs = listeners.kafka[i], listeners.sqs[i]
 		if d.config.Admin {
-			admin, err := devPorts(0, 1)
+			admin, err := d.freePorts("port", 0, 1)
 			if err != nil {
 				return err
 			}
@@ -190,7 +181,7 @@ func (d *Dev) start(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, devReadyPatience)
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	for _, b := range d.brokers {
 		if err := d.awaitHealthy(ctx, b); err != nil {
@@ -218,18 +209,18 @@ func servesTLS(variable string) bool {
 	return found && file != ""
 }
 
-func (d *Dev) startPostgres(ctx context.Context, port int) (*local.Server, error) {
+func (d *Cluster) startPostgres(ctx context.Context, port int) (*local.Server, error) {
 	server, err := local.Start(ctx, local.Options{
 		Dir: filepath.Join(d.config.Dir, "postgres"), Port: port, CountStatements: d.config.Admin, Logger: d.config.Logger,
 	})
 	if err != nil {
-		return nil, &DatabaseError{err}
+		return nil, d.config.DatabaseError(err)
 	}
 	return server, nil
 }
 
 // restartPostgres is what an operator does to a database: those who use it see it go and come back in its place.
-func (d *Dev) restartPostgres(ctx context.Context) error {
+func (d *Cluster) restartPostgres(ctx context.Context) error {
 	began := time.Now()
 	if err := d.postgres.Stop(ctx); err != nil {
 		return err
@@ -243,8 +234,8 @@ func (d *Dev) restartPostgres(ctx context.Context) error {
 	return nil
 }
 
-// devPorts takes what is asked for and refuses ports in use before anything else has been started.
-func devPorts(first, count int) ([]int, error) {
+// freePorts takes what is asked for and refuses ports in use before anything else has been started.
+func (d *Cluster) freePorts(flag string, first, count int) ([]int, error) {
 	ports := make([]int, count)
 	for i := range ports {
 		port := 0
@@ -253,7 +244,11 @@ func devPorts(first, count int) ([]int, error) {
 		}
 		listener, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 		if err != nil {
-			return nil, &AddressError{Flag: "port", Address: strconv.Itoa(port), Cause: errors.New("address already in use")}
+			cause := "address already in use"
+			if flag != "port" {
+				cause = "port already in use (--port 0 picks free ports)"
+			}
+			return nil, d.config.AddressError(flag, strconv.Itoa(port), errors.New(cause))
 		}
 		// Kept open until all are chosen, so that the kernel does not give the same one twice.
 		defer listener.Close()
@@ -262,7 +257,7 @@ func devPorts(first, count int) ([]int, error) {
 	return ports, nil
 }
 
-func (d *Dev) launch(b *brokerProcess) error {
+func (d *Cluster) launch(b *brokerProcess) error {
 	environ := append(
 		append([]string(nil), d.config.Environ...),
 		"WAGGLE_NAME="+b.name,
@@ -271,7 +266,7 @@ func (d *Dev) launch(b *brokerProcess) error {
 		"WAGGLE_DIRECT_URL="+d.postgres.URL(),
 		"WAGGLE_SCHEMA="+d.db.Schema().String(),
 		"WAGGLE_MESH_LISTEN=127.0.0.1:0",
-		devAllowedHosts(d.config.Environ),
+		allowedHosts(d.config.Environ),
 	)
 	if !slices.ContainsFunc(environ, setsSpoolDir) {
 		environ = append(environ, "WAGGLE_SPOOL_DIR="+filepath.Join(d.config.Dir, "spool"))
@@ -294,8 +289,8 @@ func (d *Dev) launch(b *brokerProcess) error {
 	return b.start(d.config.Program, environ, func(cause string) { d.exits <- exit{b, cause} })
 }
 
-// devAllowedHosts returns the variable that limits a broker to loopback names and those that the user has listed.
-func devAllowedHosts(environ []string) string {
+// allowedHosts returns the variable that limits a broker to loopback names and those that the user has listed.
+func allowedHosts(environ []string) string {
 	const prefix = "WAGGLE_ALLOWED_HOSTS="
 	hosts := []string{"localhost", "*.localhost", "bench"} // the 0.2.0 `waggle bench` sends the last
 	for _, variable := range environ {
@@ -308,7 +303,7 @@ func devAllowedHosts(environ []string) string {
 
 // awaitHealthy waits for /health, or for the end of the process, whose log then says why. Ends are left to watch, which hears
 // of each once.
-func (d *Dev) awaitHealthy(ctx context.Context, b *brokerProcess) error {
+func (d *Cluster) awaitHealthy(ctx context.Context, b *brokerProcess) error {
 	// A certificate is good for other names than this address, and nothing secret is sent.
 	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	client := &http.Client{Timeout: 2 * time.Second, Transport: transport}
@@ -335,7 +330,7 @@ func (d *Dev) awaitHealthy(ctx context.Context, b *brokerProcess) error {
 }
 
 // watch reports what ends, and starts it again if asked to.
-func (d *Dev) watch(ctx context.Context) error {
+func (d *Cluster) watch(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
@@ -345,14 +340,14 @@ func (d *Dev) watch(ctx context.Context) error {
 				return nil
 			}
 			if err := d.postgres.Wait(); err != nil {
-				return &DatabaseError{fmt.Errorf("PostgreSQL exited: %w", err)}
+				return d.config.DatabaseError(fmt.Errorf("PostgreSQL exited: %w", err))
 			}
-			return &DatabaseError{errors.New("PostgreSQL was stopped by another process")}
+			return d.config.DatabaseError(errors.New("PostgreSQL was stopped by another process"))
 		case <-d.config.Restart:
 			if err := d.restartPostgres(ctx); err != nil && ctx.Err() == nil {
 				return err
 			}
-		case <-d.config.ConnectorReload.Requests:
+		case <-d.config.Reload:
 			d.reloadConnectors()
 		case e := <-d.exits:
 			if !d.config.Respawn {
@@ -367,7 +362,20 @@ func (d *Dev) watch(ctx context.Context) error {
 	}
 }
 
-func (d *Dev) respawn(ctx context.Context, b *brokerProcess) error {
+// reloadConnectors has every running broker read the connectors file again, unless the file is invalid.
+func (d *Cluster) reloadConnectors() {
+	if _, err := d.config.LoadConnectors(); err != nil {
+		d.say("%s was not reloaded:\n%v", d.config.Connectors, err)
+		return
+	}
+
+	for _, b := range d.brokers {
+		b.signal(syscall.SIGHUP)
+	}
+	d.say("reloading %s; `waggle connector list` shows the result", d.config.Connectors)
+}
+
+func (d *Cluster) respawn(ctx context.Context, b *brokerProcess) error {
 	// A broker that dies at once must not be started in a tight loop.
 	if err := b.backoff.Wait(ctx); err != nil {
 		return err
@@ -375,7 +383,7 @@ func (d *Dev) respawn(ctx context.Context, b *brokerProcess) error {
 	if err := d.launch(b); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, devReadyPatience)
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	if err := d.awaitHealthy(ctx, b); err != nil {
 		return err
@@ -384,16 +392,16 @@ func (d *Dev) respawn(ctx context.Context, b *brokerProcess) error {
 	return d.writeFile(ctx)
 }
 
-func (d *Dev) stop() error {
+func (d *Cluster) stop() error {
 	if d.postgres == nil {
 		return nil
 	}
 	began := time.Now()
 	errs := []error{d.removeFile()}
 	for _, b := range d.brokers {
-		b.interrupt()
+		b.signal(syscall.SIGTERM)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), devStopPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	go func() {
 		select {
@@ -414,7 +422,7 @@ func (d *Dev) stop() error {
 }
 
 // writeFile says where everything is, once all of it answers.
-func (d *Dev) writeFile(ctx context.Context) error {
+func (d *Cluster) writeFile(ctx context.Context) error {
 	rows, err := d.db.LiveBrokers(ctx)
 	if err != nil {
 		return fmt.Errorf("read registry: %w", err)
@@ -440,11 +448,8 @@ func (d *Dev) writeFile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	urls := make([]string, len(d.brokers))
-	for i, b := range d.brokers {
-		urls[i] = b.url()
-	}
-	variables := fmt.Sprintf("export WAGGLE_DATABASE_URL='%s'\nexport WAGGLE_URL='%s'\n", info.Postgres, strings.Join(urls, ","))
+	variables := fmt.Sprintf("export WAGGLE_DATABASE_URL='%s'\nexport WAGGLE_URL='%s'\n",
+		info.Postgres, strings.Join(d.urls(), ","))
 	if info.Schema != "" {
 		variables += "export WAGGLE_SCHEMA=" + info.Schema + "\n"
 	}
@@ -452,7 +457,7 @@ func (d *Dev) writeFile(ctx context.Context) error {
 	return errors.Join(d.replaceFile(envFile, []byte(variables)), d.replaceFile(clusterFile, append(content, '\n')))
 }
 
-func (d *Dev) replaceFile(name string, content []byte) error {
+func (d *Cluster) replaceFile(name string, content []byte) error {
 	path := filepath.Join(d.config.Dir, name)
 	if err := os.WriteFile(path+".new", content, 0o600); err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
@@ -463,7 +468,7 @@ func (d *Dev) replaceFile(name string, content []byte) error {
 	return nil
 }
 
-func (d *Dev) removeFile() error {
+func (d *Cluster) removeFile() error {
 	for _, name := range []string{clusterFile, envFile} {
 		if err := os.Remove(filepath.Join(d.config.Dir, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return fmt.Errorf("remove old %s: %w", name, err)
@@ -472,6 +477,14 @@ func (d *Dev) removeFile() error {
 	return nil
 }
 
-func (d *Dev) say(format string, args ...any) {
+func (d *Cluster) urls() []string {
+	var urls []string
+	for _, b := range d.brokers {
+		urls = append(urls, b.url())
+	}
+	return urls
+}
+
+func (d *Cluster) say(format string, args ...any) {
 	fmt.Fprintf(d.config.Say, format+"\n", args...)
 }

@@ -1,4 +1,4 @@
-package node
+package devcluster
 
 import (
 	"context"
@@ -14,7 +14,7 @@ func TestAStopDuringARestartOfPostgreSQLIsNoFailure(t *testing.T) {
 	postgres, err := local.Start(t.Context(), local.Options{Dir: t.TempDir(), NoSync: true})
 	require.NoError(t, err)
 	require.NoError(t, postgres.Stop(t.Context()))
-	d := &Dev{postgres: postgres}
+	d := &Cluster{postgres: postgres, config: Config{DatabaseError: func(cause error) error { return cause }}}
 	require.ErrorContains(t, d.watch(t.Context()), "stopped by another process")
 	stopped, stop := context.WithCancel(t.Context())
 	stop()

@@ -1,4 +1,4 @@
-package node
+package devcluster
 
 import (
 	"bytes"
@@ -98,11 +98,11 @@ func (b *brokerProcess) pid() int {
 	return b.command.Process.Pid
 }
 
-func (b *brokerProcess) interrupt() {
+func (b *brokerProcess) signal(signal os.Signal) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.command != nil && b.command.Process != nil {
-		_ = b.command.Process.Signal(syscall.SIGTERM)
+		_ = b.command.Process.Signal(signal) // fails if the broker has exited
 	}
 }
 
