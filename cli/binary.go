@@ -9,9 +9,6 @@ import (
 	"waggle/client"
 )
 
-// shownKeyLength bounds the base64 of a binary key in a table or a sentence.
-const shownKeyLength = 64
-
 // rawOutput is the flag of a command that prints one message.
 type rawOutput struct {
 	Raw bool `env:"-" help:"Write only the payload's original bytes."`
@@ -71,16 +68,4 @@ func exactKey(key string, wire *client.Wire) string {
 		return string(wire.Key)
 	}
 	return key
-}
-
-// shownKey returns an open message's key as text.
-func shownKey(m *client.OpenMessage) string {
-	switch {
-	case m.KeyBase64 == "":
-		return m.Key
-	case len(m.KeyBase64) > shownKeyLength:
-		return "base64:" + m.KeyBase64[:shownKeyLength] + "..."
-	default:
-		return "base64:" + m.KeyBase64
-	}
 }

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"waggle/cli/internal/show"
+
 	"github.com/alecthomas/kong"
 	"github.com/stretchr/testify/require"
 )
@@ -416,9 +418,9 @@ func TestHealthReady(t *testing.T) {
 
 func TestShellWord(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "a/b.c", shellWord("a/b.c"))
-	require.Equal(t, "''", shellWord(""))
-	require.Equal(t, `'it'\''s $x'`, shellWord("it's $x"))
+	require.Equal(t, "a/b.c", show.ShellWord("a/b.c"))
+	require.Equal(t, "''", show.ShellWord(""))
+	require.Equal(t, `'it'\''s $x'`, show.ShellWord("it's $x"))
 }
 
 func TestReportIsOneLine(t *testing.T) {

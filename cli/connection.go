@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
@@ -33,10 +34,10 @@ func (c *Connection) connectAndTell(failed func(url string, err error)) (*client
 func (c *Connection) words(cl *client.Client) []string {
 	var words []string
 	if urls := cl.URLs(); !slices.Equal(urls, []string{client.DefaultURL}) {
-		words = append(words, "--url", shellWord(strings.Join(urls, ",")))
+		words = append(words, "--url", show.ShellWord(strings.Join(urls, ",")))
 	}
 	if c.Tenant != "" {
-		words = append(words, "--tenant", shellWord(c.Tenant))
+		words = append(words, "--tenant", show.ShellWord(c.Tenant))
 	}
 	return words
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/amqp"
@@ -74,7 +75,7 @@ func (c *connectorListCmd) Run(ctx context.Context, s *Session) error {
 			}
 			rows = append(rows, []string{
 				c.Kind, c.Name, c.Type, c.Target, number(c.Messages), duplicates, filtered, backlog,
-				orDash(c.LastError),
+				show.OrDash(c.LastError),
 			})
 		}
 		table(w, rows)
@@ -125,7 +126,7 @@ func (c *outboxFailedCmd) Run(ctx context.Context, s *Session) error {
 		return cl.FailedOutboxRows(ctx, c.Name)
 	}, func(w io.Writer, rows []client.FailedOutboxRow) {
 		pageTable(w, client.Page[client.FailedOutboxRow]{Rows: rows}, []string{"ID", "TOPIC", "ERROR"}, func(r client.FailedOutboxRow) []string {
-			return []string{r.ID, orDash(r.Topic), r.Error}
+			return []string{r.ID, show.OrDash(r.Topic), r.Error}
 		})
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
@@ -44,7 +45,8 @@ func (c *DLQListCmd) Run(ctx context.Context, s *Session) error {
 		rows := [][]string{{"ID", "FAILED", "QUEUE", "PARTITION", "GROUP", "TRANSACTION", "RETRIES", "ERROR"}}
 		for _, l := range letters {
 			rows = append(rows, []string{
-				l.ID, moment(l.FailedAt), l.Queue, l.Partition, l.Group, l.TransactionID, number(int64(l.RetryCount)), orDash(l.Error),
+				l.ID, show.Time(l.FailedAt), l.Queue, l.Partition, l.Group, l.TransactionID,
+				number(int64(l.RetryCount)), show.OrDash(l.Error),
 			})
 		}
 		table(w, rows)

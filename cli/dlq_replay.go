@@ -10,15 +10,13 @@ import (
 	"strings"
 	"time"
 
+	"waggle/cli/internal/show"
+	"waggle/cli/internal/why"
 	"waggle/client"
 )
 
-const (
-	// destinationGroup begins the name of a destination's group. Its replays reach no other group in either scope.
-	destinationGroup = "destination:"
-	// shownGroups is how many groups a warning names.
-	shownGroups = 10
-)
+// shownGroups is how many groups a warning names.
+const shownGroups = 10
 
 // DLQReplayCmd replays dead letters, by ID or in bulk.
 type DLQReplayCmd struct {
@@ -113,7 +111,7 @@ func (c *DLQReplayCmd) replayIDs(ctx context.Context, s *Session, cl *client.Cli
 	err := c.print(s.Stdout, moved, func(w io.Writer) {
 		for _, m := range moved {
 			if m.Scope == client.ScopeGroup {
-				printf(w, "%s replayed in %s/%s for %s only\n", m.DeadLetter, m.Queue, m.Partition, whose(m.Group))
+				printf(w, "%s replayed in %s/%s for %s only\n", m.DeadLetter, m.Queue, m.Partition, show.Group(m.Group))
 				continue
 			}
 			printf(w, "%s %s to %s/%s as %s\n", m.DeadLetter, m.Result, m.Queue, m.Partition, m.ReplayedAs.MessageID)
@@ -146,7 +144,8 @@ func (c *DLQReplayCmd) showIDs(ctx context.Context, s *Session, cl *client.Clien
 		for i := range letters {
 			l := &letters[i]
 			printf(w, "%s of %s would be replayed in %s/%s with scope %s\n",
-				l.ID, whose(l.Group), cmp.Or(c.Queue, l.Queue), cmp.Or(c.Partition, l.Partition), string(c.scope()))
+				l.ID, show.Group(l.Group), cmp.Or(c.Queue, l.Queue), cmp.Or(c.Partition, l.Partition),
+				string(c.scope()))
 		}
 	})
 	if err == nil && len(letters) < len(c.IDs) {
@@ -269,7 +268,8 @@ func (a *replayAudience) warnIfCompacted(ctx context.Context, queue string) {
 // warn takes an empty group for the dead letters of all groups.
 func (a *replayAudience) warn(ctx context.Context, queue, failed string) {
 	pair := [2]string{queue, failed}
-	if a.scope == client.ScopeGroup || strings.HasPrefix(failed, destinationGroup) || a.warned[pair] {
+	// A destination's replays reach no other group in either scope.
+	if a.scope == client.ScopeGroup || strings.HasPrefix(failed, why.DestinationGroup) || a.warned[pair] {
 		return
 	}
 	a.warned[pair] = true
@@ -283,7 +283,7 @@ func (a *replayAudience) warn(ctx context.Context, queue, failed string) {
 		return
 	}
 
-	names = slices.DeleteFunc(names, func(name string) bool { return name == whose(failed) })
+	names = slices.DeleteFunc(names, func(name string) bool { return name == show.Group(failed) })
 	if len(names) == 0 || failed == "" && len(names) == 1 {
 		return
 	}
@@ -303,7 +303,7 @@ func (a *replayAudience) groupsOf(ctx context.Context, queue string) (names []st
 
 	for i := range a.groups {
 		if g := &a.groups[i]; g.Queue == queue {
-			names = append(names, whose(g.Name))
+			names = append(names, show.Group(g.Name))
 		}
 	}
 	return names, nil

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/quick"
 
+	"waggle/cli/internal/show"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -39,20 +41,13 @@ func TestCommandsEscapeUserText(t *testing.T) {
 	require.Contains(t, got.stderr, `a\u001b[2J\u202e`)
 }
 
-func TestEscapeKeepsOrdinaryText(t *testing.T) {
-	t.Parallel()
-	const text = "Zoë 注文 שלום 👩\u200d💻 C:\\new"
-	require.Equal(t, text, escapeValue(text))
-	require.Equal(t, "\ufffd", escapeValue("\x9b"))
-	require.Equal(t, `$'a\033\047\012'`, shellWord("a\x1b'\n"))
-}
-
 func escapesSafely(text string) bool {
 	var encoded strings.Builder
 	w := escapingWriter{&encoded}
 	var decoded string
 	return writeJSON(w, text, "") == nil && json.Unmarshal([]byte(encoded.String()), &decoded) == nil &&
-		decoded == string([]rune(text)) && !strings.ContainsFunc(escapeValue(text)+shellWord(text), controlsTerminal)
+		decoded == string([]rune(text)) &&
+		!strings.ContainsFunc(show.EscapeValue(text)+show.ShellWord(text), show.ControlsTerminal)
 }
 
 func TestEscapePreservesJSONValues(t *testing.T) {

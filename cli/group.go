@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
@@ -54,7 +55,7 @@ func (c *GroupListCmd) Run(ctx context.Context, s *Session) error {
 		for _, g := range shown {
 			rows = append(rows, []string{
 				g.Name, g.Queue, g.State, number(g.Members), number(g.PartitionsWithLag), number(g.TotalLag),
-				seconds(g.MaxTimeLag), orDash(g.SubscriptionMode), orDash(summarizeSettings(g.Settings)),
+				seconds(g.MaxTimeLag), show.OrDash(g.SubscriptionMode), show.OrDash(summarizeSettings(g.Settings)),
 			})
 		}
 		table(w, rows)

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
@@ -168,7 +169,9 @@ func (c *groupConfigureCmd) reportNewGroup(ctx context.Context, cl *client.Clien
 }
 
 func (c *groupConfigureCmd) seekCommand(cl *client.Client, to string) string {
-	words := []string{"waggle seek", shellWord(c.Queue), "--group", shellWord(c.Group), "--to", shellWord(to)}
+	words := []string{
+		"waggle seek", show.ShellWord(c.Queue), "--group", show.ShellWord(c.Group), "--to", show.ShellWord(to),
+	}
 	return strings.Join(append(words, c.words(cl)...), " ")
 }
 
@@ -203,7 +206,7 @@ func writeGroupSettings(w io.Writer, group string, byQueue map[string]client.Gro
 
 	for _, queue := range slices.Sorted(maps.Keys(byQueue)) {
 		if settings := byQueue[queue]; settings.Filters() {
-			printf(w, "On %s, the group receives only messages that match %s\n", queue, describeFilter(settings))
+			printf(w, "On %s, the group receives only messages that match %s\n", queue, show.Filter(settings))
 		}
 	}
 }
@@ -212,7 +215,21 @@ func writeGroupSettings(w io.Writer, group string, byQueue map[string]client.Gro
 func configureCommand(group, queue string, flags ...string) string {
 	options := strings.Join(flags, " ")
 	if strings.HasPrefix(group, "-") || strings.HasPrefix(queue, "-") {
-		return fmt.Sprintf("waggle group configure --queue=%s %s -- %s", shellWord(queue), options, shellWord(group))
+		return fmt.Sprintf("waggle group configure --queue=%s %s -- %s",
+			show.ShellWord(queue), options, show.ShellWord(group))
 	}
-	return fmt.Sprintf("waggle group configure %s --queue %s %s", shellWord(group), shellWord(queue), options)
+	return fmt.Sprintf("waggle group configure %s --queue %s %s", show.ShellWord(group), show.ShellWord(queue), options)
+}
+
+// splitTopics reads the value of --topics. An empty text is the empty list.
+func splitTopics(text string) []string {
+	if text == "" {
+		return []string{}
+	}
+
+	patterns := strings.Split(text, ",")
+	for i := range patterns {
+		patterns[i] = strings.TrimSpace(patterns[i])
+	}
+	return patterns
 }

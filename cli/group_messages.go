@@ -5,13 +5,10 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
-
-// shownErrorRunes is where a table cuts an error.
-const shownErrorRunes = 100
 
 // GroupMessagesCmd lists the open messages of a group with key or message delivery.
 type GroupMessagesCmd struct {
@@ -56,7 +53,7 @@ func (c *GroupMessagesCmd) printPage(w io.Writer, page *client.OpenMessagePage) 
 	if page.Delivery == client.PerPartition && page.Counts == (client.OpenCounts{}) {
 		printf(w, "%s uses partition delivery, which has no open messages; "+
 			"run `waggle why %s --group %s` to see its leases\n",
-			whose(c.Group), shellWord(c.Queue), shellWord(c.Group))
+			show.Group(c.Group), show.ShellWord(c.Queue), show.ShellWord(c.Group))
 		return
 	}
 
@@ -76,15 +73,15 @@ func (c *GroupMessagesCmd) printPage(w io.Writer, page *client.OpenMessagePage) 
 		}
 
 		rows = append(rows, []string{
-			m.Partition, number(m.Offset), orDash(m.TransactionID), orDash(shownKey(m)), state,
-			number(int64(m.Attempt)), waitsUntil(m), orDash(shortError(m.LastError)),
+			m.Partition, number(m.Offset), show.OrDash(m.TransactionID), show.OrDash(show.Key(m)), state,
+			number(int64(m.Attempt)), waitsUntil(m), show.OrDash(show.ShortError(m.LastError)),
 		})
 	}
 	printf(w, "\n")
 	table(w, rows)
 
 	if page.NextAfter != "" {
-		printf(w, "\nMore follow: add --after %s\n", shellWord(page.NextAfter))
+		printf(w, "\nMore follow: add --after %s\n", show.ShellWord(page.NextAfter))
 	}
 }
 
@@ -93,25 +90,7 @@ func waitsUntil(m *client.OpenMessage) string {
 	if m.BehindOffset != nil {
 		return fmt.Sprintf("offset %d", *m.BehindOffset)
 	}
-	return moment(stateEnd(m))
-}
-
-// stateEnd returns the end of a message's lease or retry delay, or the zero time.
-func stateEnd(m *client.OpenMessage) time.Time {
-	switch {
-	case m.LeaseExpiresAt != nil:
-		return *m.LeaseExpiresAt
-	case m.RetryAt != nil:
-		return *m.RetryAt
-	}
-	return time.Time{}
-}
-
-func shortError(text string) string {
-	if short := fmt.Sprintf("%.*s", shownErrorRunes, text); len(short) < len(text) {
-		return short + "..."
-	}
-	return text
+	return show.Time(show.StateEnd(m))
 }
 
 // OpenMessageFlags name an open message.
@@ -150,7 +129,7 @@ func (f *OpenMessageFlags) apply(ctx context.Context, s *Session, act openMessag
 		Offset    int64  `json:"offset"`
 	}{f.Queue, f.Group, f.Partition, f.Offset}
 	return f.print(s.Stdout, answer, func(w io.Writer) {
-		printf(w, "%s offset %d of partition %s for %s\n", done, f.Offset, f.Partition, whose(f.Group))
+		printf(w, "%s offset %d of partition %s for %s\n", done, f.Offset, f.Partition, show.Group(f.Group))
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
@@ -50,7 +51,9 @@ func (c *HealthCmd) Run(ctx context.Context, s *Session) error {
 			l.Status = "unreachable"
 		}
 		lines = append(lines, l)
-		rows = append(rows, []string{l.URL, l.Status, orDash(l.Database), orDash(l.Version), orDash(l.Error)})
+		rows = append(rows, []string{
+			l.URL, l.Status, show.OrDash(l.Database), show.OrDash(l.Version), show.OrDash(l.Error),
+		})
 	}
 	if err := c.print(s.Stdout, lines, func(w io.Writer) { table(w, rows) }); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
@@ -134,7 +135,7 @@ func (c *kvListCmd) Run(ctx context.Context, s *Session) error {
 		return cl.KVList(ctx, c.Namespace, client.KVRange{Prefix: c.Prefix, After: c.After, Limit: c.Limit})
 	}, func(w io.Writer, page client.Page[client.KVEntry]) {
 		pageTable(w, page, []string{"KEY", "VERSION", "EXPIRES", "VALUE (FIRST 60 CHARACTERS)"}, func(e client.KVEntry) []string {
-			return []string{e.Key, number(e.Version), moment(e.ExpiresAt), fmt.Sprintf("%.60s", e.Value)}
+			return []string{e.Key, number(e.Version), show.Time(e.ExpiresAt), fmt.Sprintf("%.60s", e.Value)}
 		})
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/lib/retry"
 )
@@ -67,7 +68,7 @@ func momentOrDash(t *time.Time) string {
 	if t == nil {
 		return "-"
 	}
-	return moment(*t)
+	return show.Time(*t)
 }
 
 // LeaderStepDownCmd makes the leader resign.

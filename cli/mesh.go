@@ -6,6 +6,7 @@ import (
 	"io"
 	"strconv"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
@@ -39,12 +40,13 @@ func (c *MeshMembersCmd) Run(ctx context.Context, s *Session) error {
 		Members []client.MeshMember `json:"members"`
 	}{self, members}
 	return c.print(s.Stdout, shown, func(w io.Writer) {
-		printf(w, "members as seen by %s\n", orDash(self))
+		printf(w, "members as seen by %s\n", show.OrDash(self))
 		rows := [][]string{{"NAME", "ADDRESS", "STATE", "VERSION", "FRAMES", "KEYS", "CONFIRMED", "HINT"}}
 		for _, m := range members {
 			rows = append(rows, []string{
-				m.Name, orDash(m.Address), m.State, orDash(m.Version), fmt.Sprintf("%d-%d", m.Frames.Min, m.Frames.Max),
-				keyText(m.Keys), confirmation(m.Keys), orDash(m.Hint),
+				m.Name, show.OrDash(m.Address), m.State, show.OrDash(m.Version),
+				fmt.Sprintf("%d-%d", m.Frames.Min, m.Frames.Max),
+				keyText(m.Keys), confirmation(m.Keys), show.OrDash(m.Hint),
 			})
 		}
 		table(w, rows)
@@ -105,12 +107,13 @@ func (c *MeshKeysCmd) Run(ctx context.Context, s *Session) error {
 		fmt.Fprintln(w)
 		switch r := keys.Rotation; {
 		case r != nil:
-			printf(w, "rotation: %s, requested by %s at %s\n", stepText(r.Step), r.RequestedBy, moment(r.RequestedAt))
+			printf(w, "rotation: %s, requested by %s at %s\n",
+				stepText(r.Step), r.RequestedBy, show.Time(r.RequestedAt))
 			for _, b := range r.WaitingFor {
 				printf(w, "waiting for %s: %s\n", b.Name, b.Reason)
 			}
 		case keys.LastRotated != nil:
-			printf(w, "no rotation in progress; the last one finished at %s\n", moment(*keys.LastRotated))
+			printf(w, "no rotation in progress; the last one finished at %s\n", show.Time(*keys.LastRotated))
 		default:
 			fmt.Fprintln(w, "no rotation in progress; the key has never been rotated")
 		}
@@ -147,7 +150,7 @@ func (c *MeshPingCmd) Run(ctx context.Context, s *Session) error {
 			took = strconv.FormatFloat(*p.Milliseconds, 'f', 2, 64)
 		}
 		silent = silent || p.Milliseconds == nil
-		rows = append(rows, []string{orDash(from), p.Name, p.Address, p.State, took, orDash(p.Error)})
+		rows = append(rows, []string{show.OrDash(from), p.Name, p.Address, p.State, took, show.OrDash(p.Error)})
 	}
 	if err := c.print(s.Stdout, shown, func(w io.Writer) { table(w, rows) }); err != nil {
 		return err

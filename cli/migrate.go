@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/cli/internal/show"
 	"waggle/pg/schema"
 )
 
@@ -80,9 +81,12 @@ func (c *MigrateVersionsCmd) Run(ctx context.Context, s *Session) error {
 				down = "yes"
 			}
 			if step.AppliedAt != nil {
-				applied = moment(*step.AppliedAt)
+				applied = show.Time(*step.AppliedAt)
 			}
-			rows = append(rows, []string{string(step.Scope), number(int64(step.Version)), step.Name, kind, down, applied, orDash(step.AppliedBy)})
+			rows = append(rows, []string{
+				string(step.Scope), number(int64(step.Version)), step.Name, kind, down, applied,
+				show.OrDash(step.AppliedBy),
+			})
 		}
 		table(w, rows)
 	})

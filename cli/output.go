@@ -6,7 +6,8 @@ import (
 	"io"
 	"strings"
 	"text/tabwriter"
-	"time"
+
+	"waggle/cli/internal/show"
 )
 
 // Output is the flag of every command that answers a question.
@@ -69,7 +70,7 @@ func table(w io.Writer, rows [][]string) {
 	for _, row := range rows {
 		cells := make([]string, len(row))
 		for i, cell := range row {
-			cells[i] = escapeValue(cell)
+			cells[i] = show.EscapeValue(cell)
 		}
 		fmt.Fprintln(columns, strings.Join(cells, "\t"))
 	}
@@ -77,32 +78,3 @@ func table(w io.Writer, rows [][]string) {
 }
 
 func number(n int64) string { return fmt.Sprintf("%d", n) }
-
-func moment(t time.Time) string {
-	if t.IsZero() {
-		return "-"
-	}
-	return t.UTC().Format(time.RFC3339)
-}
-
-// orDash keeps columns of a table apart where a cell would be empty.
-func orDash(text string) string {
-	if text == "" {
-		return "-"
-	}
-	return text
-}
-
-// shellWord quotes text for a POSIX shell where it needs to be.
-func shellWord(text string) string {
-	plain := text != "" && !strings.ContainsFunc(text, func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_./:=,@+%", r))
-	})
-	if plain {
-		return text
-	}
-	if escapeValue(text) != text {
-		return dollarQuote(text)
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
-}

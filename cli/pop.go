@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"waggle/cli/internal/show"
+	"waggle/cli/internal/why"
 	"waggle/client"
 	"waggle/fault"
 	"waggle/internal/lib/retry"
@@ -247,8 +249,8 @@ func (p *popper) explainStart(ctx context.Context, request client.PopRequest) {
 	} else if at, err := time.Parse(time.RFC3339, to); err == nil && d.Subscription != nil && d.Subscription.From != nil && d.Subscription.From.Equal(at) {
 		return // it began there, perhaps just now
 	}
-	facts := deliveryFacts{asked: asked, delivery: d, connection: c.words(p.client)}
-	printf(p.stderr, "waggle: group %s already exists and --from applies only to new groups; run `%s` to move it\n", c.Group, facts.seek(to))
+	printf(p.stderr, "waggle: group %s already exists and --from applies only to new groups; run `%s` to move it\n",
+		c.Group, why.SeekCommand(d, c.Partition, to, c.words(p.client)))
 }
 
 // sitOut waits while a follower cannot reach any broker; false means that err is not that kind of failure.
@@ -373,7 +375,7 @@ func (p *popper) write(got *client.PopAnswer, m client.Message) error {
 		return err
 	}
 	if p.escape {
-		_, err := p.out.WriteString(escapeControls(p.buffer.String()))
+		_, err := p.out.WriteString(show.EscapeControls(p.buffer.String()))
 		return err
 	}
 	_, err := p.out.Write(p.buffer.Bytes())

@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/cli/internal/recordfile"
+	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/fault"
 )
@@ -109,7 +110,7 @@ func (r *pushReport) write(w io.Writer, preview []string, interrupted bool) {
 	}
 	fmt.Fprintf(w, "stored %d, duplicates %d, refused %d, failed %d\n", r.Stored, r.Duplicates, r.Refused, r.Failed)
 	if r.Scheduled && r.Stored+r.Duplicates > 0 {
-		fmt.Fprintf(w, "the messages are scheduled; see `waggle timer list %s`\n", shellWord(r.Queue))
+		fmt.Fprintf(w, "the messages are scheduled; see `waggle timer list %s`\n", show.ShellWord(r.Queue))
 	}
 	if r.Buffered > 0 {
 		fmt.Fprintf(w, "buffered %d of the stored messages on broker disks; consumers receive them after replay (see `waggle spool status`)\n", r.Buffered)
@@ -228,7 +229,8 @@ func (c *PushCmd) open(stdin io.Reader) (io.ReadCloser, int64, error) {
 	file, err := os.Open(c.File)
 	if err != nil {
 		if json.Valid([]byte(c.File)) {
-			return nil, 0, usageError("%s was interpreted as a file name; to push it as a message, run: printf %%s %s | waggle push %s", c.File, shellWord(c.File), shellWord(c.Queue))
+			return nil, 0, usageError("%s was interpreted as a file name; to push it as a message, "+
+				"run: printf %%s %s | waggle push %s", c.File, show.ShellWord(c.File), show.ShellWord(c.Queue))
 		}
 		return nil, 0, fmt.Errorf("open input: %w", err)
 	}
@@ -266,13 +268,13 @@ func (c *PushCmd) source(stream bool) (string, error) {
 
 // resume is the command line that goes on with the first line that is not stored.
 func (c *PushCmd) resume(cl *client.Client, source string, stream bool, line int64) string {
-	words := append([]string{"waggle", "push", shellWord(c.Queue), shellWord(c.File)}, c.words(cl)...)
+	words := append([]string{"waggle", "push", show.ShellWord(c.Queue), show.ShellWord(c.File)}, c.words(cl)...)
 	if c.MaxLine != defaultMaxLine {
 		words = append(words, "--max-line", number(int64(c.MaxLine)))
 	}
 	flag := func(name, value, unset string) {
 		if value != "" && value != unset {
-			words = append(words, name, shellWord(value))
+			words = append(words, name, show.ShellWord(value))
 		}
 	}
 	flag("--partition", c.Partition, "")
@@ -294,7 +296,7 @@ func (c *PushCmd) resume(cl *client.Client, source string, stream bool, line int
 		words = append(words, "--messages")
 	}
 	if c.Source != "" || stream {
-		words = append(words, "--source", shellWord(source))
+		words = append(words, "--source", show.ShellWord(source))
 	}
 	return strings.Join(append(words, "--from", number(line)), " ")
 }

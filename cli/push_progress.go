@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"waggle/cli/internal/show"
 )
 
 // progressEvery is how often the progress line is redrawn.
@@ -68,6 +70,7 @@ func (p *progress) show(label string, done, total int64) {
 	if p.drawn && total > 0 && time.Since(p.lastWritten) >= progressEvery {
 		p.lastWritten = time.Now()
 		p.clear()
-		_, _ = fmt.Fprintf(p.w, "%.24s [%-*s] %d/%d", escapeValue(label), width, strings.Repeat("=", int(width*done/total)), done, total)
+		_, _ = fmt.Fprintf(p.w, "%.24s [%-*s] %d/%d",
+			show.EscapeValue(label), width, strings.Repeat("=", int(width*done/total)), done, total)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
@@ -54,8 +55,8 @@ func (c *QueueListCmd) Run(ctx context.Context, s *Session) error {
 		rows := [][]string{{"QUEUE", "NAMESPACE", "TASK", "PARTITIONS", "MESSAGES", "PENDING", "PROCESSING", "CREATED"}}
 		for _, q := range queues {
 			rows = append(rows, []string{
-				q.Name, orDash(q.Namespace), orDash(q.Task), number(q.Partitions), number(q.Messages.Total),
-				number(q.Messages.Pending), number(q.Messages.Processing), moment(q.CreatedAt),
+				q.Name, show.OrDash(q.Namespace), show.OrDash(q.Task), number(q.Partitions), number(q.Messages.Total),
+				number(q.Messages.Pending), number(q.Messages.Processing), show.Time(q.CreatedAt),
 			})
 		}
 		table(w, rows)
@@ -84,9 +85,9 @@ func (c *QueueDescribeCmd) Run(ctx context.Context, s *Session) error {
 		table(w, [][]string{
 			{"queue", q.Name},
 			{"id", q.ID},
-			{"namespace", orDash(q.Namespace)},
-			{"task", orDash(q.Task)},
-			{"created", moment(q.CreatedAt)},
+			{"namespace", show.OrDash(q.Namespace)},
+			{"task", show.OrDash(q.Task)},
+			{"created", show.Time(q.CreatedAt)},
 			{"retained bytes", number(q.RetainedBytes)},
 			{"segments", number(q.Segments.Segments)},
 		})
@@ -99,7 +100,7 @@ func (c *QueueDescribeCmd) Run(ctx context.Context, s *Session) error {
 		for _, p := range q.Partitions {
 			newest := "-"
 			if p.NewestMessage != nil {
-				newest = moment(*p.NewestMessage)
+				newest = show.Time(*p.NewestMessage)
 			}
 			rows = append(rows, append(countCells(p.Name, p.Stats), newest))
 		}
@@ -169,8 +170,8 @@ func (c *QueueConfigureCmd) Run(ctx context.Context, s *Session) error {
 	if err := c.print(s.Stdout, got, func(w io.Writer) {
 		table(w, append([][]string{
 			{"queue", got.Queue},
-			{"namespace", orDash(got.Namespace)},
-			{"task", orDash(got.Task)},
+			{"namespace", show.OrDash(got.Namespace)},
+			{"task", show.OrDash(got.Task)},
 			{"options version", number(got.OptionsVersion)},
 		}, optionRows(got.Options)...))
 	}); err != nil {
@@ -184,7 +185,7 @@ func ignoredOptions(got *client.Configured) error {
 	var errs []error
 	for _, name := range got.Ignored {
 		meant := ""
-		if near := alike(name, slices.Collect(maps.Keys(got.Options))); near != nil {
+		if near := show.Alike(name, slices.Collect(maps.Keys(got.Options))); near != nil {
 			meant = "; did you mean " + near[0] + "?"
 		}
 		errs = append(errs, fmt.Errorf("unknown option %s: the broker stored only the other options%s", name, meant))

@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
@@ -66,7 +67,7 @@ func (c *queuePurgeCmd) Run(ctx context.Context, s *Session) error {
 		return fmt.Errorf("purge queue: %w", err)
 	}
 	return c.print(s.Stdout, map[string]int64{"purged": purged}, func(w io.Writer) {
-		printf(w, "purged %s from %s\n", messages(purged), c.Queue)
+		printf(w, "purged %s from %s\n", show.Messages(purged), c.Queue)
 	})
 }
 

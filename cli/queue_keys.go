@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
@@ -82,7 +83,7 @@ func (c *queueTombstoneCmd) push(ctx context.Context, cl *client.Client, key []b
 	}
 	if queue.Options["compaction"] != true {
 		const format = "queue %q is not compacted; run `waggle queue configure %s compaction=true`"
-		return client.PushResult{}, fmt.Errorf(format, c.Queue, shellWord(c.Queue))
+		return client.PushResult{}, fmt.Errorf(format, c.Queue, show.ShellWord(c.Queue))
 	}
 
 	item := client.Tombstone(c.Queue, "")

@@ -13,7 +13,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/client"
 	"waggle/codes"
 	"waggle/engine"
 	"waggle/internal/lib/health"
@@ -174,42 +173,4 @@ func TestRemediesWorkAsWritten(t *testing.T) {
 		require.NoError(t, conn.QueryRow(t.Context(), read, o.queue).Scan(&stored))
 		require.Equal(t, "3", stored)
 	})
-}
-
-func TestRemediesSuitTheKindOfGroup(t *testing.T) {
-	t.Parallel()
-	named := func(group string) func(*deliveryFacts) {
-		return func(f *deliveryFacts) { f.delivery.Group = group }
-	}
-	expired := func(f *deliveryFacts) { f.delivery.Open.NextExpiry.Attempt = 3 }
-	idle := func(f *deliveryFacts) { f.parked = 2 }
-	filtered := func(f *deliveryFacts) { f.delivery.Settings.Filter = "@.payload.a == 1" }
-	closed := func(f *deliveryFacts) { f.delivery.Partitions[0].Closed = "modified" }
-	destination := named("destination:d")
-	leased := client.OpenCounts{Leased: 1}
-
-	for name, row := range map[string]struct {
-		facts      *deliveryFacts
-		says, lack string
-	}{
-		"expired lease":      {openFacts(leased, 0, expired), "deliveryLimit", "RedrivePolicy"},
-		"expired SQS lease":  {openFacts(leased, 0, expired, named("sqs")), "RedrivePolicy", "deliveryLimit"},
-		"idle destination":   {factsOf(0, 9, lease, idle, destination), "connectors file", "group configure"},
-		"destination lease":  {factsOf(0, 3, lease, destination), "connector list", "Acknowledging"},
-		"destination filter": {factsOf(5, 5, filtered, destination), "connectors file", "group configure"},
-		"modified message":   {factsOf(0, 5, closed), "waggle seek bills --group ledger --partition acme", "--url"},
-	} {
-		var remedies string
-		for _, r := range reasonsOf(row.facts) {
-			remedies += r.Remedy + "\n"
-		}
-		require.Contains(t, remedies, row.says, name)
-		require.NotContains(t, remedies, row.lack, name)
-	}
-}
-
-func TestDoctorIsSuggestedWithoutATenant(t *testing.T) {
-	t.Parallel()
-	f := &deliveryFacts{away: []string{"http://a"}, connection: []string{"--url", "http://a", "--tenant", remedyTenant}}
-	require.Equal(t, []string{"doctor --url http://a"}, commandsIn(reasonsOf(f)[0].Remedy))
 }

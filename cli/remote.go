@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
@@ -42,7 +43,7 @@ func pageTable[T any](w io.Writer, page client.Page[T], heading []string, row fu
 		rows = append(rows, row(r))
 	}
 	if table(w, rows); page.Truncated {
-		fmt.Fprintf(w, "more rows follow; continue with --after %s\n", shellWord(page.NextAfter))
+		fmt.Fprintf(w, "more rows follow; continue with --after %s\n", show.ShellWord(page.NextAfter))
 	}
 }
 
@@ -51,4 +52,12 @@ func checkJSONArgument(name, text string) error {
 		return usageError(`%s is not valid JSON; write a string as '"text"'`, name)
 	}
 	return nil
+}
+
+// named puts the action before an error. It returns nil for nil.
+func named(doing string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", doing, err)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
@@ -51,13 +52,13 @@ func writeSchedule(w io.Writer, s client.Schedule) {
 func writeSchedules(w io.Writer, schedules []client.Schedule) {
 	rows := [][]string{{"NAME", "CRON", "TIME ZONE", "QUEUE", "CATCH UP", "LAST", "NEXT", "FAILED", "ERROR"}}
 	for _, s := range schedules {
-		next := moment(s.NextAt)
+		next := show.Time(s.NextAt)
 		if s.Paused {
 			next = "paused"
 		}
 		rows = append(rows, []string{
-			s.Name, s.Cron, s.Timezone, s.Queue, s.CatchUp, moment(s.LastAt), next,
-			number(s.FailedTicks), orDash(s.LastError),
+			s.Name, s.Cron, s.Timezone, s.Queue, s.CatchUp, show.Time(s.LastAt), next,
+			number(s.FailedTicks), show.OrDash(s.LastError),
 		})
 	}
 	table(w, rows)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
@@ -49,7 +50,8 @@ func (c *SeekCmd) Run(ctx context.Context, s *Session) error {
 	return c.print(s.Stdout, answer, func(w io.Writer) {
 		printf(w, "moved %s on %s in %d partitions\n", c.Group, c.Queue, moved)
 		if isNew {
-			printf(w, "group %s is new on this queue; run `waggle group list %s` to list its groups\n", c.Group, shellWord(c.Queue))
+			printf(w, "group %s is new on this queue; run `waggle group list %s` to list its groups\n",
+				c.Group, show.ShellWord(c.Queue))
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
@@ -59,7 +60,7 @@ func writeTimers(w io.Writer, page client.Page[client.Timer]) {
 		if t.Dead {
 			state = "dead"
 		}
-		return []string{t.TimerKey, moment(t.DeliverAt), orDash(t.Partition), state, orDash(t.LastError)}
+		return []string{t.TimerKey, show.Time(t.DeliverAt), show.OrDash(t.Partition), state, show.OrDash(t.LastError)}
 	})
 }
 

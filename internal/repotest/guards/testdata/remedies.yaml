@@ -1,5 +1,5 @@
 - name: the commands of why act on the default tenant
-  file: cli/reasons_command.go
+  file: cli/internal/why/command.go
   old: "slices.Concat(flags, f.connection)"
   new: "slices.Concat(flags, f.connection[:min(2, len(f.connection))])"
   package: cli

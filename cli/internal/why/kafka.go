@@ -1,15 +1,16 @@
-package cli
+package why
 
 import (
 	"context"
 	"fmt"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
 // findKafkaGroup looks for Kafka clients where a group seems to have no consumer: they fetch and commit, but never
 // pop. It returns nil if there is no such Kafka group, or if the broker cannot say.
-func (f *deliveryFacts) findKafkaGroup(ctx context.Context, cl *client.Client) *client.KafkaMembership {
+func (f *Facts) findKafkaGroup(ctx context.Context, cl *client.Client) *client.KafkaMembership {
 	d := f.delivery
 	if d.Processing > 0 || d.Open != nil || d.Subscription == nil || f.hasConsumers() {
 		return nil
@@ -23,12 +24,12 @@ func (f *deliveryFacts) findKafkaGroup(ctx context.Context, cl *client.Client) *
 }
 
 // heldForKafka explains the backlog of a Kafka group, to which leases and retries do not apply.
-func (f *deliveryFacts) heldForKafka() []Reason {
+func (f *Facts) heldForKafka() []Reason {
 	d := f.delivery
 	if f.kafka.MemberCount == 0 {
 		return []Reason{{
 			Name: "no_consumer", Messages: d.Pending,
-			Text: fmt.Sprintf("%s: the Kafka group %s has no members.", messages(d.Pending), d.Group),
+			Text: fmt.Sprintf("%s: the Kafka group %s has no members.", show.Messages(d.Pending), d.Group),
 			Remedy: "Check that the consumers are running and use this topic, group and tenant. " +
 				"Clients that assign partitions to themselves do not become members.",
 		}}

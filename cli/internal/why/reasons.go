@@ -1,4 +1,4 @@
-package cli
+package why
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
@@ -22,8 +23,8 @@ type Reason struct {
 	Until *time.Time `json:"until,omitempty"`
 }
 
-// deliveryFacts is all that the reasons are made from.
-type deliveryFacts struct {
+// Facts is all that the reasons are made from.
+type Facts struct {
 	asked client.DeliveryQuery
 	// connection holds the flags that lead a suggested command to the same cluster and tenant.
 	connection []string
@@ -50,6 +51,9 @@ type deliveryFacts struct {
 	kafka *client.KafkaMembership
 }
 
+// Delivery returns the group's state. It is nil if the queue or partition does not exist, or no broker is ready.
+func (f *Facts) Delivery() *client.Delivery { return f.delivery }
+
 const (
 	missingQueue     = "queue"
 	missingPartition = "partition"
@@ -58,8 +62,8 @@ const (
 	slowDatabase = 100.0
 )
 
-// reasonsOf turns facts into reasons, the most likely first. There is always one.
-func reasonsOf(f *deliveryFacts) []Reason {
+// Explain turns facts into reasons, the most likely first. There is always one.
+func Explain(f *Facts) []Reason {
 	d := f.delivery
 	var reasons []Reason
 	if f.away != nil {
@@ -121,7 +125,7 @@ func reasonsOf(f *deliveryFacts) []Reason {
 	return f.withFilter(reasons)
 }
 
-func (f *deliveryFacts) missingName() Reason {
+func (f *Facts) missingName() Reason {
 	r := Reason{
 		Name: "no_such_queue", Text: fmt.Sprintf("queue %q does not exist.", f.asked.Queue),
 		Remedy: "Run `" + f.command("queue list", nil) + "` to list the queues of a tenant.",
@@ -140,18 +144,18 @@ func (f *deliveryFacts) missingName() Reason {
 
 // nearIt is a sentence, or nothing.
 func nearIt(name string, names []string) string {
-	near := alike(name, names)
+	near := show.Alike(name, names)
 	if len(near) == 0 {
 		return ""
 	}
 	return " Similar names: " + strings.Join(near, ", ") + "."
 }
 
-func (f *deliveryFacts) unknownGroup() Reason {
+func (f *Facts) unknownGroup() Reason {
 	d := f.delivery
 	r := Reason{
 		Name: "no_such_group", Messages: d.Pending,
-		Text: fmt.Sprintf("%s has never popped from %s.", whose(d.Group), d.Queue),
+		Text: fmt.Sprintf("%s has never popped from %s.", show.Group(d.Group), d.Queue),
 		Remedy: "A group's first pop sets its start position. With --default-subscription-mode new (the default), it skips all existing " +
 			"messages; use subscriptionMode=all or `" +
 			f.command("pop", []string{d.Queue}, f.groupFlag(), "--from all") + "` to include them.",
@@ -170,7 +174,7 @@ func (f *deliveryFacts) unknownGroup() Reason {
 }
 
 // message says what became of the message that was asked for, and whether it still waits.
-func (f *deliveryFacts) message() (reasons []Reason, waits bool) {
+func (f *Facts) message() (reasons []Reason, waits bool) {
 	d, m, name := f.delivery, f.delivery.Message, fmt.Sprintf("message %q", f.asked.TransactionID)
 	if d.DeadLetters.Newest != nil {
 		reasons = append(reasons, f.deadLettered())
@@ -189,7 +193,8 @@ func (f *deliveryFacts) message() (reasons []Reason, waits bool) {
 	case m.Compacted:
 		return append(reasons, f.compacted(name, m.PushedAt)), false
 	case m.Removed:
-		return append(reasons, f.removed(fmt.Sprintf("retention or a purge deleted %s, which was pushed at %s.", name, moment(m.PushedAt)))), false
+		return append(reasons, f.removed(fmt.Sprintf("retention or a purge deleted %s, which was pushed at %s.",
+			name, show.Time(m.PushedAt)))), false
 	case subscription == nil:
 		return append(reasons, f.unknownGroup()), false
 	case d.Open != nil && (m.Open != nil || m.Offset >= at.NextUnread):
@@ -198,7 +203,8 @@ func (f *deliveryFacts) message() (reasons []Reason, waits bool) {
 		if ahead := m.Offset - at.Next; ahead > 0 && (at.Lease == nil || m.Offset >= at.Lease.To) {
 			reasons = append(reasons, Reason{
 				Name: "behind", Messages: ahead, Partition: at.Partition,
-				Text:   fmt.Sprintf("it is behind %s in partition %s, which is delivered in order.", messages(ahead), at.Partition),
+				Text: fmt.Sprintf("it is behind %s in partition %s, which is delivered in order.",
+					show.Messages(ahead), at.Partition),
 				Remedy: "It cannot be delivered until the earlier messages are.",
 			})
 		}
@@ -206,7 +212,7 @@ func (f *deliveryFacts) message() (reasons []Reason, waits bool) {
 	case reasons != nil:
 		return reasons, false
 	case subscription.From != nil && m.PushedAt.Before(*subscription.From):
-		return []Reason{f.beforeStart(fmt.Sprintf("%s was pushed at %s", name, moment(m.PushedAt)))}, false
+		return []Reason{f.beforeStart(fmt.Sprintf("%s was pushed at %s", name, show.Time(m.PushedAt)))}, false
 	case subscription.Mode == "" && !at.Given && f.kafka == nil:
 		return []Reason{f.beforeFirstPop(at)}, false
 	case subscription.Conflation:
@@ -216,11 +222,11 @@ func (f *deliveryFacts) message() (reasons []Reason, waits bool) {
 			Remedy: "To receive every message, start a group without conflation.",
 		}}, false
 	}
-	return []Reason{f.consumed(fmt.Sprintf("%s has consumed %s.", whose(d.Group), name))}, false
+	return []Reason{f.consumed(fmt.Sprintf("%s has consumed %s.", show.Group(d.Group), name))}, false
 }
 
 // nothingWaits says where the messages are when the group has none before it.
-func (f *deliveryFacts) nothingWaits() (reasons []Reason) {
+func (f *Facts) nothingWaits() (reasons []Reason) {
 	d := f.delivery
 	var taken int64
 	skipped := d.Subscription != nil && d.Subscription.From != nil && len(d.Partitions) > 0
@@ -245,9 +251,10 @@ func (f *deliveryFacts) nothingWaits() (reasons []Reason) {
 			Name: "empty", Text: "no messages have been pushed." + nearIt(d.Queue, f.queues), Remedy: "Check the producers' push responses, and which queue, partition and tenant they use.",
 		})
 	case f.isEmpty():
-		return append(reasons, f.removed("retention or a purge deleted everything ("+messages(taken)+"); the newest message was pushed at "+moment(newest)+"."))
+		return append(reasons, f.removed("retention or a purge deleted everything ("+show.Messages(taken)+
+			"); the newest message was pushed at "+show.Time(newest)+"."))
 	case skipped:
-		return append(reasons, f.beforeStart("the newest message was pushed at "+moment(newest)))
+		return append(reasons, f.beforeStart("the newest message was pushed at "+show.Time(newest)))
 	case d.Subscription.Mode == "" && f.kafka == nil:
 		for i := range d.Partitions {
 			if p := &d.Partitions[i]; p.End > p.Start && !p.Given {
@@ -255,29 +262,31 @@ func (f *deliveryFacts) nothingWaits() (reasons []Reason) {
 			}
 		}
 	}
-	return append(reasons, f.consumed(fmt.Sprintf("%s has consumed all messages; the newest was pushed at %s.", whose(d.Group), moment(newest))))
+	return append(reasons, f.consumed(fmt.Sprintf("%s has consumed all messages; the newest was pushed at %s.",
+		show.Group(d.Group), show.Time(newest))))
 }
 
 // isEmpty tells whether nothing is stored, as far as all partitions are known.
-func (f *deliveryFacts) isEmpty() bool {
+func (f *Facts) isEmpty() bool {
 	return int64(len(f.delivery.Partitions)) == f.delivery.PartitionCount &&
 		!slices.ContainsFunc(f.delivery.Partitions, func(p client.DeliveryPartition) bool { return p.End > p.Start })
 }
 
-func (f *deliveryFacts) deadLettered() Reason {
+func (f *Facts) deadLettered() Reason {
 	d := f.delivery
 	newest := d.DeadLetters.Newest
 	replay := f.command("dlq replay", nil, flagWith("--queue", d.Queue), flagWith("--group", d.Group), "--scope group")
 	return Reason{
 		Name: "dead_lettered", Messages: d.DeadLetters.Count, Partition: newest.Partition,
-		Text: fmt.Sprintf("%s dead-lettered %s, most recently %s in partition %s at %s after %d retries: %s", whose(d.Group),
-			messages(d.DeadLetters.Count), newest.TransactionID, newest.Partition, moment(newest.FailedAt), newest.RetryCount, orDash(newest.Error)),
+		Text: fmt.Sprintf("%s dead-lettered %s, most recently %s in partition %s at %s after %d retries: %s",
+			show.Group(d.Group), show.Messages(d.DeadLetters.Count), newest.TransactionID, newest.Partition,
+			show.Time(newest.FailedAt), newest.RetryCount, show.OrDash(newest.Error)),
 		Remedy: "Run `" + f.command("dlq list", []string{d.Queue}, f.groupFlag()) + "` to list them. " +
 			"Once the cause is fixed, `" + replay + "` delivers them again to this group only.",
 	}
 }
 
-func (f *deliveryFacts) removed(text string) Reason {
+func (f *Facts) removed(text string) Reason {
 	return Reason{
 		Name: "removed", Text: text,
 		Remedy: fmt.Sprintf("retentionSeconds is %d, completedRetentionSeconds %d, maxWaitTimeSeconds %d; "+
@@ -286,37 +295,39 @@ func (f *deliveryFacts) removed(text string) Reason {
 	}
 }
 
-func (f *deliveryFacts) compacted(name string, pushedAt time.Time) Reason {
+func (f *Facts) compacted(name string, pushedAt time.Time) Reason {
 	return Reason{
 		Name: "compacted",
 		Text: fmt.Sprintf("compaction removed %s, which was pushed at %s: a later message had its key, "+
-			"or it was an expired tombstone.", name, moment(pushedAt)),
+			"or it was an expired tombstone.", name, show.Time(pushedAt)),
 		Remedy: fmt.Sprintf("Read the key's latest message with `%s`. "+
 			"compactionDelaySeconds is %d; raise it to give consumers more time.",
 			f.queueCommand("queue get", "KEY"), f.option("compactionDelaySeconds")),
 	}
 }
 
-func (f *deliveryFacts) beforeStart(what string) Reason {
+func (f *Facts) beforeStart(what string) Reason {
 	d := f.delivery
 	return Reason{
-		Name:   "before_start",
-		Text:   fmt.Sprintf("%s, but %s starts at %s (subscription mode %s).", what, whose(d.Group), moment(*d.Subscription.From), d.Subscription.Mode),
+		Name: "before_start",
+		Text: fmt.Sprintf("%s, but %s starts at %s (subscription mode %s).",
+			what, show.Group(d.Group), show.Time(*d.Subscription.From), d.Subscription.Mode),
 		Remedy: "`" + f.seek("beginning") + "` moves the group to the oldest retained message; messages it has already consumed are redelivered.",
 	}
 }
 
 // beforeFirstPop is for groups that only pop single partitions.
-func (f *deliveryFacts) beforeFirstPop(p *client.DeliveryPartition) Reason {
+func (f *Facts) beforeFirstPop(p *client.DeliveryPartition) Reason {
 	return Reason{
 		Name: "before_start", Partition: p.Partition,
 		Text: fmt.Sprintf("%s only pops named partitions, so its first pop from each sets its start position there. It has received nothing from %s: "+
-			"it has not popped that partition yet, or first did so after the messages were pushed.", whose(f.delivery.Group), p.Partition),
+			"it has not popped that partition yet, or first did so after the messages were pushed.",
+			show.Group(f.delivery.Group), p.Partition),
 		Remedy: "`" + f.seekIn(p.Partition, "beginning") + "` delivers all stored messages, as does a first pop with subscriptionMode=all.",
 	}
 }
 
-func (f *deliveryFacts) consumed(text string) Reason {
+func (f *Facts) consumed(text string) Reason {
 	if f.archive != nil {
 		return Reason{Name: "consumed", Text: text, Remedy: archivedRemedy}
 	}
@@ -337,7 +348,7 @@ type hold struct {
 }
 
 // holdsOf sorts partitions with something before the group by what holds them.
-func (f *deliveryFacts) holdsOf(partitions []client.DeliveryPartition) []Reason {
+func (f *Facts) holdsOf(partitions []client.DeliveryPartition) []Reason {
 	holds := map[string]*hold{}
 	for i := range partitions {
 		p := &partitions[i]
@@ -371,7 +382,7 @@ func (f *deliveryFacts) holdsOf(partitions []client.DeliveryPartition) []Reason 
 }
 
 // held says what holds the messages that the group has before it.
-func (f *deliveryFacts) held() []Reason {
+func (f *Facts) held() []Reason {
 	d := f.delivery
 	if f.archive != nil {
 		return f.heldForArchive()
@@ -398,12 +409,12 @@ func (f *deliveryFacts) held() []Reason {
 	return append(reasons, f.idleConsumers()...)
 }
 
-func (f *deliveryFacts) queuePaused() bool { return f.delivery.Options["paused"] == true }
+func (f *Facts) queuePaused() bool { return f.delivery.Options["paused"] == true }
 
-func (f *deliveryFacts) paused() bool { return f.queuePaused() || f.delivery.Settings.Paused }
+func (f *Facts) paused() bool { return f.queuePaused() || f.delivery.Settings.Paused }
 
 // afterExpiry explains what the queue does with a message whose lease expires.
-func (f *deliveryFacts) afterExpiry() string {
+func (f *Facts) afterExpiry() string {
 	if limit := f.option("deliveryLimit"); limit > 0 {
 		return fmt.Sprintf("After a lease expires, its messages are redelivered one at a time; one that expires alone is dead-lettered at deliveryLimit (%d).", limit)
 	}
@@ -411,7 +422,7 @@ func (f *deliveryFacts) afterExpiry() string {
 }
 
 // holdOf says what keeps a partition, and until when.
-func (f *deliveryFacts) holdOf(p *client.DeliveryPartition) (name string, until time.Time) {
+func (f *Facts) holdOf(p *client.DeliveryPartition) (name string, until time.Time) {
 	after := func(at *time.Time, option string) bool {
 		if seconds := f.option(option); seconds > 0 && at != nil {
 			until = at.Add(time.Duration(seconds) * time.Second)
@@ -435,13 +446,13 @@ func (f *deliveryFacts) holdOf(p *client.DeliveryPartition) (name string, until 
 	return "no_consumer", time.Time{}
 }
 
-func (f *deliveryFacts) hasConsumers() bool {
+func (f *Facts) hasConsumers() bool {
 	c := &f.delivery.Consumers
 	return f.consumers || c.ParkedHere > 0 || c.PoppedHere
 }
 
 // leasedToUnknown is the partition whose lease is described, while it is not known who has that.
-func (f *deliveryFacts) leasedToUnknown() *client.DeliveryPartition {
+func (f *Facts) leasedToUnknown() *client.DeliveryPartition {
 	at := slices.IndexFunc(f.delivery.Partitions, func(p client.DeliveryPartition) bool { return p.Lease != nil && p.Next < p.End })
 	if at < 0 || f.delivery.Partitions[at].Lease.Consumer != nil {
 		return nil
@@ -450,7 +461,7 @@ func (f *deliveryFacts) leasedToUnknown() *client.DeliveryPartition {
 }
 
 // consumerOf says who has a lease, and why that is not known.
-func (f *deliveryFacts) consumerOf(lease *client.DeliveryLease) string {
+func (f *Facts) consumerOf(lease *client.DeliveryLease) string {
 	c := lease.Consumer
 	switch {
 	case c != nil:
@@ -471,18 +482,18 @@ func (f *deliveryFacts) consumerOf(lease *client.DeliveryLease) string {
 	return "the consumer at " + c.Address + " (" + strings.Join(more, ", ") + ")"
 }
 
-func (f *deliveryFacts) describe(name string, h *hold) Reason {
+func (f *Facts) describe(name string, h *hold) Reason {
 	d, p := f.delivery, h.worst
 	r := Reason{Name: name, Messages: h.messages, Partition: p.Partition}
 	where := "partition " + p.Partition
 	if h.partitions > 1 {
 		where = fmt.Sprintf("%d partitions", h.partitions)
 	}
-	waiting := messages(h.messages) + " in " + where
+	waiting := show.Messages(h.messages) + " in " + where
 	ends := ""
 	if !h.until.IsZero() {
 		r.Until = &h.until
-		ends = fmt.Sprintf("%s (in %s)", moment(h.until), h.until.Sub(d.At).Round(time.Second))
+		ends = fmt.Sprintf("%s (in %s)", show.Time(h.until), h.until.Sub(d.At).Round(time.Second))
 	}
 	switch name {
 	case "leased":
@@ -517,12 +528,13 @@ func (f *deliveryFacts) describe(name string, h *hold) Reason {
 	case "no_consumer":
 		last := "no pop from the queue has been recorded in the last week"
 		if at := d.Consumers.LastPopAt; at != nil {
-			last = "the last pop from the queue, by any group, was at about " + moment(*at)
+			last = "the last pop from the queue, by any group, was at about " + show.Time(*at)
 		}
-		r.Text = fmt.Sprintf("%s: ready for delivery, but %s has not popped in the last minute; %s.", waiting, whose(d.Group), last)
+		r.Text = fmt.Sprintf("%s: ready for delivery, but %s has not popped in the last minute; %s.",
+			waiting, show.Group(d.Group), last)
 		if len(f.unasked) > 0 {
 			r.Text = fmt.Sprintf("%s: ready for delivery. It is unknown whether %s has active consumers, because these brokers could not be queried: %s; %s.", waiting,
-				whose(d.Group), strings.Join(f.unasked, ", "), last)
+				show.Group(d.Group), strings.Join(f.unasked, ", "), last)
 		}
 		r.Remedy = "Check that the consumers are running and use this queue, group and tenant."
 		if f.isDestination() {
@@ -530,7 +542,8 @@ func (f *deliveryFacts) describe(name string, h *hold) Reason {
 				"`. One of type s3 never pops."
 		}
 	case "ready":
-		r.Text = fmt.Sprintf("%s: ready for delivery, and %s has popped in the last minute. Delivery continues with its next pop.", waiting, whose(d.Group))
+		r.Text = fmt.Sprintf("%s: ready for delivery, and %s has popped in the last minute. "+
+			"Delivery continues with its next pop.", waiting, show.Group(d.Group))
 		r.Remedy = "If the backlog persists, consumers are slower than producers or only pop other partitions."
 		if wait := f.option("minPopWaitTime"); wait > 0 && d.Open == nil {
 			r.Remedy += fmt.Sprintf(" A long poll waits up to minPopWaitTime (%d ms) to fill its batch.", wait)
@@ -540,7 +553,7 @@ func (f *deliveryFacts) describe(name string, h *hold) Reason {
 }
 
 // late are reasons for messages that come, but not at once.
-func (f *deliveryFacts) late() (reasons []Reason) {
+func (f *Facts) late() (reasons []Reason) {
 	var unheard []string
 	for _, m := range f.mesh {
 		if !m.Self && m.Registered && m.State != "alive" && m.State != "left" || m.State == "off" && len(f.mesh) > 1 {
@@ -565,21 +578,7 @@ func (f *deliveryFacts) late() (reasons []Reason) {
 }
 
 // option is a number among the queue's options, 0 where there is none.
-func (f *deliveryFacts) option(name string) int64 {
+func (f *Facts) option(name string) int64 {
 	value, _ := f.delivery.Options[name].(float64)
 	return int64(value)
-}
-
-func whose(group string) string {
-	if group == client.QueueModeGroup {
-		return "queue mode"
-	}
-	return "group " + group
-}
-
-func messages(n int64) string {
-	if n == 1 {
-		return "1 message"
-	}
-	return fmt.Sprintf("%d messages", n)
 }

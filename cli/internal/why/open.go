@@ -1,15 +1,16 @@
-package cli
+package why
 
 import (
 	"fmt"
 	"slices"
 	"time"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
 // heldOpen says what holds the messages of a group with key or message delivery.
-func (f *deliveryFacts) heldOpen() []Reason {
+func (f *Facts) heldOpen() []Reason {
 	open := f.delivery.Open
 	if m := f.delivery.Message; m != nil {
 		return f.heldMessage(m)
@@ -32,7 +33,7 @@ func (f *deliveryFacts) heldOpen() []Reason {
 }
 
 // heldMessage says what holds one unfinished message.
-func (f *deliveryFacts) heldMessage(m *client.DeliveryMessage) []Reason {
+func (f *Facts) heldMessage(m *client.DeliveryMessage) []Reason {
 	switch {
 	case m.Open == nil:
 		return f.heldUnread()
@@ -49,7 +50,7 @@ func (f *deliveryFacts) heldMessage(m *client.DeliveryMessage) []Reason {
 }
 
 // heldUnread says what holds the messages that the group has not read yet.
-func (f *deliveryFacts) heldUnread() []Reason {
+func (f *Facts) heldUnread() []Reason {
 	// These messages wait like those of a partition group without a lease.
 	unread := slices.Clone(f.delivery.Partitions)
 	for i := range unread {
@@ -65,7 +66,7 @@ func (f *deliveryFacts) heldUnread() []Reason {
 }
 
 // addReady counts open messages that the next pop can take, unless the reasons already say that some are available.
-func (f *deliveryFacts) addReady(reasons []Reason, count int64) []Reason {
+func (f *Facts) addReady(reasons []Reason, count int64) []Reason {
 	available := []string{"ready", "no_consumer", "max_in_flight", "rate_limited"}
 	if slices.ContainsFunc(reasons, func(r Reason) bool { return slices.Contains(available, r.Name) }) {
 		return reasons
@@ -84,24 +85,24 @@ func (f *deliveryFacts) addReady(reasons []Reason, count int64) []Reason {
 	return append(reasons, f.throttle(f.describe(name, h)))
 }
 
-func (f *deliveryFacts) atOpenLimit() bool {
+func (f *Facts) atOpenLimit() bool {
 	open := f.delivery.Open
 	pastKeys := f.delivery.Settings.Delivery == client.PerKey && open.Total >= open.ReadAheadLimit
 	return open.Unread > 0 && (open.Total >= open.Limit || pastKeys)
 }
 
 // openLimit names the state that most of the open messages are in.
-func (f *deliveryFacts) openLimit() Reason {
+func (f *Facts) openLimit() Reason {
 	open := f.delivery.Open
 	counts := open.Counts
 
 	r := Reason{Name: "open_limit", Messages: open.Unread}
 	r.Text = fmt.Sprintf("%s has %d open messages and has stopped reading, because the limit is %d. %s not read yet.",
-		whose(f.delivery.Group), open.Total, open.Limit, messagesAre(open.Unread))
+		show.Group(f.delivery.Group), open.Total, open.Limit, messagesAre(open.Unread))
 	if open.Total < open.Limit {
 		r.Text = fmt.Sprintf("%s has %d open messages. From %d on, a partition is not read past a message "+
 			"whose key is busy. %s not read yet.",
-			whose(f.delivery.Group), open.Total, open.ReadAheadLimit, messagesAre(open.Unread))
+			show.Group(f.delivery.Group), open.Total, open.ReadAheadLimit, messagesAre(open.Unread))
 	}
 
 	switch most := max(counts.BehindKey, counts.RetryWait, counts.Leased, counts.Ready); {
@@ -127,7 +128,7 @@ func (f *deliveryFacts) openLimit() Reason {
 	return r
 }
 
-func (f *deliveryFacts) behindKey(count int64, blocker *client.OpenMessage) Reason {
+func (f *Facts) behindKey(count int64, blocker *client.OpenMessage) Reason {
 	r := Reason{
 		Name: "behind_key", Messages: count, Partition: blocker.Partition,
 		Text: fmt.Sprintf("%s waiting for an earlier message of the same key. The message at %s holds up %d with %s, "+
@@ -140,7 +141,7 @@ func (f *deliveryFacts) behindKey(count int64, blocker *client.OpenMessage) Reas
 	return r
 }
 
-func (f *deliveryFacts) retryWait(count int64, next *client.OpenMessage) Reason {
+func (f *Facts) retryWait(count int64, next *client.OpenMessage) Reason {
 	return Reason{
 		Name: "retry_wait", Messages: count, Partition: next.Partition, Until: next.RetryAt,
 		Text: fmt.Sprintf("%s waiting for a retry. %s %s.", messagesAre(count), firstOf(count, next), f.stateOf(next)),
@@ -149,7 +150,7 @@ func (f *deliveryFacts) retryWait(count int64, next *client.OpenMessage) Reason 
 	}
 }
 
-func (f *deliveryFacts) inFlight(count int64, next *client.OpenMessage) Reason {
+func (f *Facts) inFlight(count int64, next *client.OpenMessage) Reason {
 	r := Reason{
 		Name: "in_flight", Messages: count, Partition: next.Partition, Until: next.LeaseExpiresAt,
 		Text: fmt.Sprintf("%s leased. %s %s.", messagesAre(count), firstOf(count, next), f.stateOf(next)),
@@ -167,9 +168,9 @@ func (f *deliveryFacts) inFlight(count int64, next *client.OpenMessage) Reason {
 }
 
 // stateOf completes a sentence about a message.
-func (f *deliveryFacts) stateOf(m *client.OpenMessage) string {
-	end := stateEnd(m)
-	until := fmt.Sprintf("%s (in %s)", moment(end), end.Sub(f.delivery.At).Round(time.Second))
+func (f *Facts) stateOf(m *client.OpenMessage) string {
+	end := show.StateEnd(m)
+	until := fmt.Sprintf("%s (in %s)", show.Time(end), end.Sub(f.delivery.At).Round(time.Second))
 
 	text := "is ready for the next pop"
 	switch m.State {
@@ -181,13 +182,13 @@ func (f *deliveryFacts) stateOf(m *client.OpenMessage) string {
 	}
 
 	if m.LastError != "" {
-		text += fmt.Sprintf("; its last error was %q", shortError(m.LastError))
+		text += fmt.Sprintf("; its last error was %q", show.ShortError(m.LastError))
 	}
 	return text
 }
 
-func (f *deliveryFacts) messageCommand(name string, m *client.OpenMessage) string {
-	return f.groupCommand(name, fmt.Sprintf("--partition=%s --offset %d", shellWord(m.Partition), m.Offset))
+func (f *Facts) messageCommand(name string, m *client.OpenMessage) string {
+	return f.groupCommand(name, fmt.Sprintf("--partition=%s --offset %d", show.ShellWord(m.Partition), m.Offset))
 }
 
 // firstOf begins a sentence about the message whose state ends first among count.
@@ -206,12 +207,12 @@ func keyOf(m *client.OpenMessage) string {
 	if m.ID == "" {
 		return "a key that this broker cannot read"
 	}
-	return fmt.Sprintf("key %q", shownKey(m))
+	return fmt.Sprintf("key %q", show.Key(m))
 }
 
 func messagesAre(n int64) string {
 	if n == 1 {
 		return "1 message is"
 	}
-	return messages(n) + " are"
+	return show.Messages(n) + " are"
 }

@@ -1,4 +1,4 @@
-package cli
+package why
 
 import (
 	"slices"
@@ -10,29 +10,29 @@ import (
 	"waggle/client"
 )
 
-func grantedAgo(age time.Duration) func(*deliveryFacts) {
-	return func(f *deliveryFacts) { f.delivery.Partitions[0].Lease.GrantedAt = whyNow.Add(-age) }
+func grantedAgo(age time.Duration) func(*Facts) {
+	return func(f *Facts) { f.delivery.Partitions[0].Lease.GrantedAt = whyNow.Add(-age) }
 }
 
 func TestALeaseIsQuotedWithItsOwnLength(t *testing.T) {
 	t.Parallel()
-	remedy := reasonsOf(factsOf(0, 5, lease, option("leaseTime", 300), grantedAgo(15*time.Second)))[0].Remedy
+	remedy := Explain(factsOf(0, 5, lease, option("leaseTime", 300), grantedAgo(15*time.Second)))[0].Remedy
 	require.Contains(t, remedy, "granted 15s ago and lasts 45s")
 	require.NotContains(t, remedy, "300")
 
-	fromOldBroker := reasonsOf(factsOf(0, 5, lease, option("leaseTime", 300)))[0].Remedy
+	fromOldBroker := Explain(factsOf(0, 5, lease, option("leaseTime", 300)))[0].Remedy
 	require.NotRegexp(t, `\d`, fromOldBroker)
 }
 
 func TestOnlySomeReasonsBlockAGroup(t *testing.T) {
 	t.Parallel()
-	noPops := func(f *deliveryFacts) { f.delivery.Consumers.PoppedHere = false }
-	kafka := func(members int64) func(*deliveryFacts) {
-		return func(f *deliveryFacts) { f.kafka = &client.KafkaMembership{MemberCount: members} }
+	noPops := func(f *Facts) { f.delivery.Consumers.PoppedHere = false }
+	kafka := func(members int64) func(*Facts) {
+		return func(f *Facts) { f.kafka = &client.KafkaMembership{MemberCount: members} }
 	}
 
 	for name, row := range map[string]struct {
-		facts  *deliveryFacts
+		facts  *Facts
 		reason string
 		blocks bool
 	}{
@@ -46,8 +46,8 @@ func TestOnlySomeReasonsBlockAGroup(t *testing.T) {
 		"Kafka with members":    {factsOf(0, 5, noPops, kafka(2)), "uncommitted", false},
 		"Kafka without members": {factsOf(0, 5, noPops, kafka(0)), "no_consumer", true},
 	} {
-		reasons := reasonsOf(row.facts)
+		reasons := Explain(row.facts)
 		require.Equal(t, row.reason, reasons[0].Name, name)
-		require.Equal(t, row.blocks, slices.ContainsFunc(reasons, row.facts.blocks), name)
+		require.Equal(t, row.blocks, slices.ContainsFunc(reasons, row.facts.Blocks), name)
 	}
 }

@@ -1,4 +1,4 @@
-package cli
+package why
 
 import (
 	"strings"
@@ -11,7 +11,7 @@ import (
 )
 
 // openFacts is a group with key delivery that has open messages from offset 0 on, and unread ones after them.
-func openFacts(counts client.OpenCounts, unread int64, change ...func(*deliveryFacts)) *deliveryFacts {
+func openFacts(counts client.OpenCounts, unread int64, change ...func(*Facts)) *Facts {
 	total := counts.Leased + counts.RetryWait + counts.BehindKey + counts.Ready
 	f := factsOf(0, total+unread)
 	d := f.delivery
@@ -43,14 +43,14 @@ func openFacts(counts client.OpenCounts, unread int64, change ...func(*deliveryF
 	return f
 }
 
-func groupPaused(f *deliveryFacts) { f.delivery.Settings.Paused = true }
+func groupPaused(f *Facts) { f.delivery.Settings.Paused = true }
 
-func maxInFlight(n int) func(*deliveryFacts) {
-	return func(f *deliveryFacts) { f.delivery.Settings.MaxInFlight = n }
+func maxInFlight(n int) func(*Facts) {
+	return func(f *Facts) { f.delivery.Settings.MaxInFlight = n }
 }
 
-func rateLimit(perSecond, balance float64) func(*deliveryFacts) {
-	return func(f *deliveryFacts) {
+func rateLimit(perSecond, balance float64) func(*Facts) {
+	return func(f *Facts) {
 		f.delivery.Settings.RatePerSecond, f.delivery.RateBalance = perSecond, &balance
 	}
 }
@@ -59,16 +59,16 @@ func TestReasonsOfGroupSettingsAndOpenMessages(t *testing.T) {
 	t.Parallel()
 	type counts = client.OpenCounts
 	stuck := counts{RetryWait: 1, BehindKey: 4}
-	perMessage := func(f *deliveryFacts) { f.delivery.Settings.Delivery = client.PerMessage }
-	noConsumers := func(f *deliveryFacts) { f.delivery.Consumers.PoppedHere = false }
-	parkedElsewhere := func(f *deliveryFacts) { f.parked = 2 }
-	behind := func(f *deliveryFacts) {
+	perMessage := func(f *Facts) { f.delivery.Settings.Delivery = client.PerMessage }
+	noConsumers := func(f *Facts) { f.delivery.Consumers.PoppedHere = false }
+	parkedElsewhere := func(f *Facts) { f.parked = 2 }
+	behind := func(f *Facts) {
 		f.delivery.Message.Open = &client.OpenMessage{State: client.OpenBehindKey}
 		f.delivery.Message.Blocker = f.delivery.Open.Blocker
 	}
 
 	for name, row := range map[string]struct {
-		facts      *deliveryFacts
+		facts      *Facts
 		want, says string
 	}{
 		"paused partition group": {factsOf(0, 5, groupPaused), "group_paused", "ledger --queue bills --no-paused"},
@@ -107,7 +107,7 @@ func TestReasonsOfGroupSettingsAndOpenMessages(t *testing.T) {
 	} {
 		var names []string
 		var text string
-		for _, r := range reasonsOf(row.facts) {
+		for _, r := range Explain(row.facts) {
 			names, text = append(names, r.Name), text+r.Text+"\n"+r.Remedy+"\n"
 		}
 		require.Equal(t, row.want, strings.Join(names, " "), name)

@@ -1,23 +1,25 @@
-package cli
+package why
 
 import (
 	"fmt"
 	"math"
 	"strconv"
 	"time"
+
+	"waggle/cli/internal/show"
 )
 
-func (f *deliveryFacts) groupPaused() Reason {
+func (f *Facts) groupPaused() Reason {
 	d := f.delivery
 	return Reason{
 		Name: "group_paused", Messages: d.Pending,
-		Text:   whose(d.Group) + " is paused: its pops return no messages.",
+		Text:   show.Group(d.Group) + " is paused: its pops return no messages.",
 		Remedy: "Run `" + f.groupCommand("configure", "--no-paused") + "`.",
 	}
 }
 
 // throttle replaces the reason "ready" if a limit of the group keeps consumers from the messages.
-func (f *deliveryFacts) throttle(ready Reason) Reason {
+func (f *Facts) throttle(ready Reason) Reason {
 	d := f.delivery
 	limit := int64(d.Settings.MaxInFlight)
 
@@ -25,7 +27,7 @@ func (f *deliveryFacts) throttle(ready Reason) Reason {
 		return Reason{
 			Name: "max_in_flight", Messages: ready.Messages, Partition: ready.Partition,
 			Text: fmt.Sprintf("%s must wait: %s has %s leased, and maxInFlight is %d.",
-				messages(ready.Messages), whose(d.Group), messages(d.Open.InFlight), limit),
+				show.Messages(ready.Messages), show.Group(d.Group), show.Messages(d.Open.InFlight), limit),
 			Remedy: "Each ack makes room for another message. `" + f.groupCommand("configure", "--max-in-flight N") +
 				"` changes the limit, and 0 removes it.",
 		}
@@ -40,7 +42,7 @@ func (f *deliveryFacts) throttle(ready Reason) Reason {
 	r := Reason{
 		Name: "rate_limited", Messages: ready.Messages, Partition: ready.Partition,
 		Text: fmt.Sprintf("%s must wait: ratePerSecond of %s is %s, so delivering them takes about %s.",
-			messages(ready.Messages), whose(d.Group), strconv.FormatFloat(rate, 'f', -1, 64),
+			show.Messages(ready.Messages), show.Group(d.Group), strconv.FormatFloat(rate, 'f', -1, 64),
 			timeAtRate(float64(ready.Messages)-*d.RateBalance, rate).Round(time.Second)),
 		Remedy: "`" + f.groupCommand("configure", "--rate N") + "` changes the limit, and 0 removes it.",
 	}
@@ -57,7 +59,7 @@ func timeAtRate(deliveries, perSecond float64) time.Duration {
 }
 
 // blockedByLeases counts the messages that wait behind the leased ones of their partitions, and the leased partitions.
-func (f *deliveryFacts) blockedByLeases() (blocked int64, leases int) {
+func (f *Facts) blockedByLeases() (blocked int64, leases int) {
 	for i := range f.delivery.Partitions {
 		if p := &f.delivery.Partitions[i]; p.Lease != nil {
 			blocked += max(p.End-p.Lease.To, 0)
@@ -68,7 +70,7 @@ func (f *deliveryFacts) blockedByLeases() (blocked int64, leases int) {
 }
 
 // idleConsumers suggests another mode to a group whose consumers wait while partition leases block messages.
-func (f *deliveryFacts) idleConsumers() []Reason {
+func (f *Facts) idleConsumers() []Reason {
 	d := f.delivery
 	blocked, leases := f.blockedByLeases()
 	waiting := max(f.parked, d.Consumers.ParkedHere)
@@ -91,4 +93,26 @@ func (f *deliveryFacts) idleConsumers() []Reason {
 		Remedy: "Key delivery keeps only each key in order, and message delivery keeps no order; both share " +
 			"a partition among all consumers. " + change,
 	}}
+}
+
+// withFilter adds the reason "filtered" if the group has a filter. Which messages it skipped is not recorded, so the
+// reason comes last.
+func (f *Facts) withFilter(reasons []Reason) []Reason {
+	d := f.delivery
+	if !d.Settings.Filters() {
+		return reasons
+	}
+
+	removal := "`" + f.groupCommand("configure", "--topics '' --filter ''") + "` removes the filter. "
+	if f.isDestination() {
+		removal = "To remove the filter, delete the destination's topics and filter from the connectors file, " +
+			"and reload it. "
+	}
+
+	return append(reasons, Reason{
+		Name: "filtered",
+		Text: show.Group(d.Group) + " receives only messages that match " + show.Filter(d.Settings) +
+			". Other messages count as pending until a pop skips them, and then as consumed.",
+		Remedy: removal + "Only a seek delivers messages that were skipped.",
+	})
 }

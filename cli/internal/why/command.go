@@ -1,22 +1,26 @@
-package cli
+package why
 
 import (
 	"slices"
 	"strings"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
+
+// DestinationGroup begins the name of a destination's group.
+const DestinationGroup = "destination:"
 
 // sqsGroup is the consumer group through which SQS clients receive.
 const sqsGroup = "sqs"
 
 // command returns a command line that reaches the cluster and tenant that were diagnosed. It quotes the arguments; the
 // flags are quoted already, and may be empty.
-func (f *deliveryFacts) command(name string, arguments []string, flags ...string) string {
+func (f *Facts) command(name string, arguments []string, flags ...string) string {
 	flags = slices.DeleteFunc(slices.Concat(flags, f.connection), func(flag string) bool { return flag == "" })
 	quoted := make([]string, len(arguments))
 	for i, argument := range arguments {
-		quoted[i] = shellWord(argument)
+		quoted[i] = show.ShellWord(argument)
 	}
 
 	words := slices.Concat(quoted, flags)
@@ -27,17 +31,17 @@ func (f *deliveryFacts) command(name string, arguments []string, flags ...string
 }
 
 // queueCommand returns a command line whose first argument is the asked queue.
-func (f *deliveryFacts) queueCommand(name string, arguments ...string) string {
+func (f *Facts) queueCommand(name string, arguments ...string) string {
 	return f.command(name, append([]string{f.asked.Queue}, arguments...))
 }
 
 // groupCommand returns a `waggle group` command line for the asked group.
-func (f *deliveryFacts) groupCommand(name, flags string) string {
+func (f *Facts) groupCommand(name, flags string) string {
 	return f.command("group "+name, []string{f.delivery.Group}, flagWith("--queue", f.delivery.Queue), flags)
 }
 
 // doctorCommand returns the command line of doctor, which has no tenant.
-func (f *deliveryFacts) doctorCommand() string {
+func (f *Facts) doctorCommand() string {
 	flags := f.connection
 	if at := slices.Index(flags, "--tenant"); at >= 0 {
 		flags = flags[:at]
@@ -45,10 +49,16 @@ func (f *deliveryFacts) doctorCommand() string {
 	return strings.Join(append([]string{"waggle doctor"}, flags...), " ")
 }
 
-// seek is the command that moves the group in what was asked for.
-func (f *deliveryFacts) seek(to string) string { return f.seekIn(f.asked.Partition, to) }
+// SeekCommand returns the command line that moves the group of d, in one partition if that is not empty.
+func SeekCommand(d *client.Delivery, partition, to string, connection []string) string {
+	f := Facts{delivery: d, connection: connection}
+	return f.seekIn(partition, to)
+}
 
-func (f *deliveryFacts) seekIn(partition, to string) string {
+// seek is the command that moves the group in what was asked for.
+func (f *Facts) seek(to string) string { return f.seekIn(f.asked.Partition, to) }
+
+func (f *Facts) seekIn(partition, to string) string {
 	only := ""
 	if partition != "" {
 		only = flagWith("--partition", partition)
@@ -57,7 +67,7 @@ func (f *deliveryFacts) seekIn(partition, to string) string {
 }
 
 // groupFlag names the group to other commands. It is empty for queue mode.
-func (f *deliveryFacts) groupFlag() string {
+func (f *Facts) groupFlag() string {
 	if f.delivery.Group == client.QueueModeGroup {
 		return ""
 	}
@@ -66,16 +76,16 @@ func (f *deliveryFacts) groupFlag() string {
 
 // isDestination reports whether the group's delivery mode and filter come from the connectors file. The leader undoes
 // any other change to them.
-func (f *deliveryFacts) isDestination() bool {
-	return strings.HasPrefix(f.delivery.Group, destinationGroup)
+func (f *Facts) isDestination() bool {
+	return strings.HasPrefix(f.delivery.Group, DestinationGroup)
 }
 
 // flagWith returns a flag with its quoted value.
 func flagWith(flag, value string) string {
 	if looksLikeFlag(value) {
-		return flag + "=" + shellWord(value)
+		return flag + "=" + show.ShellWord(value)
 	}
-	return flag + " " + shellWord(value)
+	return flag + " " + show.ShellWord(value)
 }
 
 func looksLikeFlag(word string) bool { return strings.HasPrefix(word, "-") }

@@ -1,22 +1,26 @@
-package cli
+package why
 
-import "fmt"
+import (
+	"fmt"
+
+	"waggle/cli/internal/show"
+)
 
 // replayed describes the group's pending replays, or the one that was asked for.
-func (f *deliveryFacts) replayed() Reason {
+func (f *Facts) replayed() Reason {
 	d := f.delivery
 	r := Reason{
 		Name: "replayed", Messages: d.PendingReplays,
-		Text: fmt.Sprintf("%s has not settled %d replayed dead letters.", whose(d.Group), d.PendingReplays),
+		Text: fmt.Sprintf("%s has not settled %d replayed dead letters.", show.Group(d.Group), d.PendingReplays),
 		Remedy: "A replay waits for a live lease on its key or partition, and for its retry delay. `" +
 			f.groupCommand("messages", "--limit 100") + "` shows the state of each.",
 	}
 	if d.PendingReplays == 1 {
-		r.Text = whose(d.Group) + " has not settled 1 replayed dead letter."
+		r.Text = show.Group(d.Group) + " has not settled 1 replayed dead letter."
 	}
 	if f.asked.TransactionID != "" {
 		r.Text = fmt.Sprintf("message %q was dead-lettered and replayed, and %s has not settled it yet.",
-			f.asked.TransactionID, whose(d.Group))
+			f.asked.TransactionID, show.Group(d.Group))
 	}
 
 	if !f.hasConsumers() && len(f.unasked) == 0 {

@@ -1,4 +1,4 @@
-package cli
+package why
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 )
 
 // leaseLength describes the lease itself. A pop's leaseSeconds and extensions make it differ from leaseTime.
-func (f *deliveryFacts) leaseLength(lease *client.DeliveryLease) string {
+func (f *Facts) leaseLength(lease *client.DeliveryLease) string {
 	if lease.GrantedAt.IsZero() {
 		return ""
 	}
@@ -21,15 +21,15 @@ func (f *deliveryFacts) leaseLength(lease *client.DeliveryLease) string {
 		age.Round(time.Second), length.Round(time.Second))
 }
 
-// isRoutine reports whether a healthy group can have the reason at any time.
-func isRoutine(r Reason) bool {
+// IsRoutine reports whether a healthy group can have the reason at any time.
+func IsRoutine(r Reason) bool {
 	return slices.Contains([]string{
 		"consumed", "ready", "leased", "in_flight", "behind_key", "idle_consumers", "uncommitted", "archiving",
 	}, r.Name)
 }
 
-// blocks reports whether the reason keeps messages from advancing, as opposed to slowing them down.
-func (f *deliveryFacts) blocks(r Reason) bool {
+// Blocks reports whether the reason keeps messages from advancing, as opposed to slowing them down.
+func (f *Facts) Blocks(r Reason) bool {
 	switch r.Name {
 	case "pops_paused", "queue_paused", "group_paused", "no_key", "no_consumer",
 		"retried", "retry_backoff", "open_limit":
@@ -51,7 +51,7 @@ func (f *deliveryFacts) blocks(r Reason) bool {
 
 // retryHoldsKey reports whether messages wait behind one that is being retried. Otherwise a group with key or message
 // delivery works past its retries.
-func (f *deliveryFacts) retryHoldsKey() bool {
+func (f *Facts) retryHoldsKey() bool {
 	open := f.delivery.Open
 	if open == nil || open.Blocker == nil {
 		return false
@@ -59,7 +59,7 @@ func (f *deliveryFacts) retryHoldsKey() bool {
 	return open.Blocker.State == client.OpenRetryWait || open.Blocker.Attempt > 1
 }
 
-func (f *deliveryFacts) hasOldLease(p client.DeliveryPartition) bool {
+func (f *Facts) hasOldLease(p client.DeliveryPartition) bool {
 	if p.Lease == nil || p.Lease.GrantedAt.IsZero() {
 		return false
 	}

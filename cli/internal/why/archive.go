@@ -1,9 +1,10 @@
-package cli
+package why
 
 import (
 	"context"
 	"strings"
 
+	"waggle/cli/internal/show"
 	"waggle/client"
 )
 
@@ -13,7 +14,7 @@ const archivedRemedy = "An upload or a seek advanced the cursor. A seek back doe
 // findArchive returns the s3 destination that owns a group. It returns nil if there is none, or if the connectors
 // cannot be listed, as with a tenant's token.
 func findArchive(ctx context.Context, cl *client.Client, group string) *client.Connector {
-	name, isDestination := strings.CutPrefix(group, destinationGroup)
+	name, isDestination := strings.CutPrefix(group, DestinationGroup)
 	if !isDestination {
 		return nil
 	}
@@ -31,20 +32,20 @@ func findArchive(ctx context.Context, cl *client.Client, group string) *client.C
 }
 
 // heldForArchive explains the backlog of an s3 destination. It reads by offset, so leases and delays do not apply.
-func (f *deliveryFacts) heldForArchive() []Reason {
+func (f *Facts) heldForArchive() []Reason {
 	if f.paused() || f.delivery.PopsPaused {
 		return nil
 	}
 
 	r := Reason{
 		Name: "archiving", Messages: f.delivery.Pending,
-		Text: messages(f.delivery.Pending) + ": waiting for the s3 destination " + f.archive.Name +
+		Text: show.Messages(f.delivery.Pending) + ": waiting for the s3 destination " + f.archive.Name +
 			", which uploads when a partition has objectBytes of messages, or after flushSeconds.",
 		Remedy: "Lower flushSeconds to archive sooner. If the backlog grows, raise concurrency, and run `" +
 			f.doctorCommand() + "` to see the errors of every broker.",
 	}
 	if f.archive.LastError != "" {
-		r.Text = messages(f.delivery.Pending) + ": the s3 destination " + f.archive.Name + " is failing: " +
+		r.Text = show.Messages(f.delivery.Pending) + ": the s3 destination " + f.archive.Name + " is failing: " +
 			f.archive.LastError
 		r.Remedy = "Fix that error. The destination retries without a limit."
 	}
