@@ -202,3 +202,12 @@ func (b *bitset) without(o *bitset) (n int64) {
 	}
 	return n
 }
+
+// tallyOf adds up the results of the audits.
+func tallyOf(audits []*audit) *Tally {
+	var tally Tally
+	for _, a := range audits {
+		tally.add(a.result())
+	}
+	return &tally
+}

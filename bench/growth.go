@@ -107,10 +107,7 @@ var growthAxes = []growthAxis{
 		name: "parked", work: "long polls waiting on another queue of the same broker", unit: "messages/s",
 		sizes: []int64{0, 100, 1_000, 10_000},
 		measure: func(r *runner, ctx context.Context, at int64) (*sample, float64, error) {
-			queue, _, err := r.newQueue(ctx, "parked", 1)
-			if err == nil {
-				err = r.takePrimes(ctx, queue, standingGroup, 1)
-			}
+			queue, _, err := r.newDrainedQueue(ctx, "parked", standingGroup, 1)
 			if err != nil {
 				return nil, 0, err
 			}

@@ -60,17 +60,22 @@ func (r *runner) heldSide(ctx context.Context, side string) (*sample, error) {
 
 // hold keeps a snapshot on a connection of its own until it is released.
 func (d *database) hold(ctx context.Context) (release func() error, err error) {
+	return d.keepOpen(ctx, "hold a snapshot", holdSnapshot, pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
+}
+
+// keepOpen runs sql in a transaction on a connection of its own, and returns the function that ends both.
+func (d *database) keepOpen(ctx context.Context, doing, sql string, options pgx.TxOptions) (func() error, error) {
 	conn, err := pg.Connect(ctx, d.url, applicationName)
 	if err != nil {
 		return nil, err
 	}
 	closing := context.WithoutCancel(ctx)
-	tx, err := conn.BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
+	tx, err := conn.BeginTx(ctx, options)
 	if err == nil {
-		_, err = tx.Exec(ctx, holdSnapshot)
+		_, err = tx.Exec(ctx, sql)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("hold a snapshot: %w", err), conn.Close(closing))
+		return nil, errors.Join(fmt.Errorf("%s: %w", doing, err), conn.Close(closing))
 	}
 	return func() error { return errors.Join(tx.Rollback(closing), conn.Close(closing)) }, nil
 }

@@ -163,11 +163,8 @@ const (
 )
 
 func (r *runner) hostileCase(ctx context.Context, c hostileCase, rate float64, hold time.Duration) (*HostileCase, error) {
-	queue, prefix, err := r.newQueue(ctx, "hostile-"+c.name, partitions)
+	queue, prefix, err := r.newDrainedQueue(ctx, "hostile-"+c.name, "", partitions)
 	if err != nil {
-		return nil, err
-	}
-	if err := r.takePrimes(ctx, queue, "", partitions); err != nil {
 		return nil, err
 	}
 	_, err = r.client.Configure(ctx, client.Configuration{Queue: queue, Options: map[string]any{"leaseTime": int(hostileLease.Seconds())}})
@@ -319,19 +316,7 @@ func recovery(looks []hostileSample, after time.Time, rate float64) (time.Durati
 func (r *runner) holdSnapshot(ctx context.Context) (func() error, error) { return r.db.hold(ctx) }
 
 func (r *runner) holdIdle(ctx context.Context) (func() error, error) {
-	conn, err := pg.Connect(ctx, r.db.url, applicationName)
-	if err != nil {
-		return nil, err
-	}
-	closing := context.WithoutCancel(ctx)
-	tx, err := conn.BeginTx(ctx, pgx.TxOptions{})
-	if err == nil {
-		_, err = tx.Exec(ctx, readHotTables)
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("read in a transaction: %w", err), conn.Close(closing))
-	}
-	return func() error { return errors.Join(tx.Rollback(closing), conn.Close(closing)) }, nil
+	return r.db.keepOpen(ctx, "read in a transaction", readHotTables, pgx.TxOptions{})
 }
 
 // repeating runs a statement again and again on a connection of its own.

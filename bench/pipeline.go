@@ -18,11 +18,8 @@ func (r *runner) pipelineSide(ctx context.Context, side string) (*sample, error)
 	queues := make([]string, pipelineStages)
 	prefix := ""
 	for stage := range queues {
-		name, its, err := r.newQueue(ctx, fmt.Sprintf("%s-%d", side, stage), partitions)
+		name, its, err := r.newDrainedQueue(ctx, fmt.Sprintf("%s-%d", side, stage), "", partitions)
 		if err != nil {
-			return nil, err
-		}
-		if err := r.takePrimes(ctx, name, "", partitions); err != nil {
 			return nil, err
 		}
 		if queues[stage] = name; stage == 0 {
@@ -50,7 +47,7 @@ func (r *runner) pipelineSide(ctx context.Context, side string) (*sample, error)
 	}
 	last := stages[pipelineStages-1]
 	last.backlog = waits
-	got, err := r.timed(ctx, func(ctx context.Context, s span) func() *sample {
+	got := r.timed(ctx, func(ctx context.Context, s span) func() *sample {
 		pushed := push.run(ctx, s)
 		drained := make([]func() *sample, pipelineStages)
 		for i, stage := range stages {
@@ -73,13 +70,6 @@ func (r *runner) pipelineSide(ctx context.Context, side string) (*sample, error)
 			return sum
 		}
 	}, r.cluster.pids())
-	if err != nil {
-		return nil, err
-	}
-	var tally Tally
-	for _, stage := range stages {
-		tally.add(stage.audit.result())
-	}
-	got.tally = &tally
+	got.tally = tallyOf(push.audits)
 	return got, nil
 }

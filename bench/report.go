@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -365,7 +366,8 @@ func (r *Report) WriteText(w io.Writer) {
 	fmt.Fprintf(w, "\nCosts are CPU time, write transactions and WAL per message; peak memory is per broker. Medians of %d rounds of %.1f s\n"+
 		"per measurement. The range is the lowest and highest ratio across rounds, or value if there is no ratio.\n"+
 		"%d processors, %d brokers, PostgreSQL %s, waggle %s, ack of %s.\n",
-		r.Run.Rounds, r.Run.Side, r.Run.Processors, r.Run.Brokers, orUnknown(r.Run.Postgres), r.Run.Version, r.Run.Ack)
+		r.Run.Rounds, r.Run.Side, r.Run.Processors, r.Run.Brokers, cmp.Or(r.Run.Postgres, "(unknown)"),
+		r.Run.Version, r.Run.Ack)
 	for _, row := range r.Rows {
 		fmt.Fprintf(w, "%s: %s; against %s\n", row.Name, row.Work, row.Against)
 		if row.Audit != nil {
@@ -422,11 +424,4 @@ func verdict(met *bool) string {
 		return "yes"
 	}
 	return "no"
-}
-
-func orUnknown(text string) string {
-	if text == "" {
-		return "(unknown)"
-	}
-	return text
 }

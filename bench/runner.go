@@ -324,6 +324,15 @@ func (r *runner) newQueue(ctx context.Context, side string, partitions int) (nam
 	return name, prefix, nil
 }
 
+// newDrainedQueue is newQueue for a group that has consumed the messages which made the partitions.
+func (r *runner) newDrainedQueue(ctx context.Context, side, group string, partitions int) (string, string, error) {
+	name, prefix, err := r.newQueue(ctx, side, partitions)
+	if err != nil {
+		return "", "", err
+	}
+	return name, prefix, r.takePrimes(ctx, name, group, partitions)
+}
+
 // beginGroup registers a group that sees what comes from now on.
 func (r *runner) beginGroup(ctx context.Context, queue, group string) error {
 	got, err := r.client.Pop(ctx, client.PopRequest{Queue: queue, Group: group, Mode: "new", Batch: 1})

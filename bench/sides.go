@@ -26,7 +26,7 @@ func (r *runner) side(ctx context.Context, side string) (*sample, error) {
 		return r.pushSide(ctx, side, connections100, batch100, partitions, r.targets)
 	case sideBlobs:
 		load := &blobLoad{url: r.cluster.Postgres, connections: connections100, records: batch100, partitions: partitions}
-		return r.timed(ctx, load.run, r.cluster.pids())
+		return r.timed(ctx, load.run, r.cluster.pids()), nil
 	case sideDrain100:
 		return r.drainWithin(ctx, drainPatience)
 	case sideFilterHeader, sideFilterPayload:
@@ -45,10 +45,9 @@ func (r *runner) side(ctx context.Context, side string) (*sample, error) {
 	case sidePilot64, sideFixed64, sidePilot1, sideFixed1, sidePilot16, sideFixed16:
 		return r.liveSide(ctx, side, pilotShapes[side])
 	case sideMove, sideMoveApart:
-		return r.liveSide(ctx, side, liveShape{
-			connections: connections100, batch: batch100, partitions: partitions, consumers: consumers100, backlog: backlog100,
-			ask: askBatch(batch100), onward: true, together: side == sideMove,
-		})
+		shape := live100Shape()
+		shape.onward, shape.together = true, side == sideMove
+		return r.liveSide(ctx, side, shape)
 	case sideSparse, sideDense:
 		shape := liveShape{
 			connections: connections100, batch: batch100, partitions: partitionsWide, consumers: consumers100, backlog: backlog100,
@@ -101,12 +100,15 @@ func (r *runner) spent(ctx context.Context, pids []int) cost {
 	return c
 }
 
+// startLoad starts a load for a span, and returns the function that waits for its result.
+type startLoad func(context.Context, span) func() *sample
+
 // timed runs a load for one span and charges it with what was spent within.
-func (r *runner) timed(ctx context.Context, run func(context.Context, span) func() *sample, pids []int) (*sample, error) {
+func (r *runner) timed(ctx context.Context, run startLoad, pids []int) *sample {
 	return r.timedFor(ctx, r.config.Side, run, pids)
 }
 
-func (r *runner) timedFor(ctx context.Context, length time.Duration, run func(context.Context, span) func() *sample, pids []int) (*sample, error) {
+func (r *runner) timedFor(ctx context.Context, length time.Duration, run startLoad, pids []int) *sample {
 	s := r.spanOf(r.config.WarmUp, length)
 	if r.start != nil {
 		s = r.start.await(ctx)
@@ -116,7 +118,7 @@ func (r *runner) timedFor(ctx context.Context, length time.Duration, run func(co
 	got := wait()
 	got.cost = spent
 	got.rate = float64(got.messages) / s.end.Sub(s.begin).Seconds()
-	return got, nil
+	return got
 }
 
 // meter returns at the end of the span, or earlier with the context.
@@ -145,7 +147,7 @@ func (r *runner) noStoreSide(ctx context.Context) (*sample, error) {
 		targets: []target{to}, queue: "bench-no-store-00000000", prefix: "00000000",
 		connections: connections1, batch: 1, partitions: partitions,
 	}
-	return r.timed(ctx, load.run, []int{r.noStore.broker.PID})
+	return r.timed(ctx, load.run, []int{r.noStore.broker.PID}), nil
 }
 
 func (r *runner) pushSide(ctx context.Context, side string, connections, batch, partitions int, targets []target) (*sample, error) {
@@ -157,9 +159,9 @@ func (r *runner) pushSide(ctx context.Context, side string, connections, batch, 
 	load := &pushLoad{
 		targets: targets, queue: queue, prefix: prefix, connections: connections, batch: batch, partitions: partitions, stored: &stored,
 	}
-	got, err := r.timed(ctx, load.run, r.cluster.pids())
-	if err != nil || r.db == nil || ctx.Err() != nil {
-		return got, err
+	got := r.timed(ctx, load.run, r.cluster.pids())
+	if r.db == nil || ctx.Err() != nil {
+		return got, nil
 	}
 	held, err := r.db.stored(ctx, queue)
 	got.tally = tallyStored(stored.Load(), got.unanswered, max(held-int64(partitions), 0)) // each partition was made by a message
@@ -168,11 +170,8 @@ func (r *runner) pushSide(ctx context.Context, side string, connections, batch, 
 
 // fillToDrain fills a queue outside the clock, through a broker that will not be asked for it.
 func (r *runner) fillToDrain(ctx context.Context, records int64) (*drainLoad, error) {
-	queue, prefix, err := r.newQueue(ctx, sideDrain100, partitions)
+	queue, prefix, err := r.newDrainedQueue(ctx, sideDrain100, "", partitions)
 	if err != nil {
-		return nil, err
-	}
-	if err := r.takePrimes(ctx, queue, "", partitions); err != nil {
 		return nil, err
 	}
 	if len(r.targets) < 2 {
@@ -235,10 +234,9 @@ func (r *runner) drainBeside(ctx context.Context) (*sample, error) {
 	if err != nil {
 		return nil, err
 	}
-	got, err := r.timed(ctx, func(ctx context.Context, s span) func() *sample { return drain.run(ctx, s, drainPatience) }, nil)
-	if err != nil {
-		return nil, err
-	}
+	got := r.timed(ctx, func(ctx context.Context, s span) func() *sample {
+		return drain.run(ctx, s, drainPatience)
+	}, nil)
 	tally := drain.audit.result()
 	got.tally = &tally
 	return got, nil
@@ -370,7 +368,7 @@ func (r *runner) liveSide(ctx context.Context, side string, shape liveShape) (*s
 	if shape.lasting > 0 {
 		length = shape.lasting
 	}
-	got, err := r.timedFor(ctx, length, func(ctx context.Context, s span) func() *sample {
+	got := r.timedFor(ctx, length, func(ctx context.Context, s span) func() *sample {
 		pushed := push.run(ctx, s)
 		drained := make([]func() *sample, len(drains))
 		for i, drain := range drains {
@@ -389,19 +387,12 @@ func (r *runner) liveSide(ctx context.Context, side string, shape liveShape) (*s
 			return sum
 		}
 	}, r.cluster.pids())
-	if err != nil {
-		return nil, err
-	}
 	if shape.days > 0 {
 		if err := r.checkRetired(ctx, queue); err != nil {
 			return nil, err
 		}
 	}
-	var tally Tally
-	for _, ledger := range push.audits {
-		tally.add(ledger.result())
-	}
-	got.tally = &tally
+	got.tally = tallyOf(push.audits)
 	return got, nil
 }
 
@@ -438,7 +429,7 @@ func (r *runner) wakeLoadedSide(ctx context.Context) (*sample, error) {
 			got.failure = cmp.Or(got.failure, beside.failure)
 			return got
 		}
-	}, r.cluster.pids())
+	}, r.cluster.pids()), nil
 }
 
 // wakeSide parks on the second broker and pushes to the first.
@@ -447,15 +438,12 @@ func (r *runner) wakeSide(ctx context.Context) (*sample, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.timed(ctx, load.start, r.cluster.pids())
+	return r.timed(ctx, load.start, r.cluster.pids()), nil
 }
 
 func (r *runner) wakeLoad(ctx context.Context) (*wakeLoad, error) {
-	queue, prefix, err := r.newQueue(ctx, sideWake, 1)
+	queue, prefix, err := r.newDrainedQueue(ctx, sideWake, "", 1)
 	if err != nil {
-		return nil, err
-	}
-	if err := r.takePrimes(ctx, queue, "", 1); err != nil {
 		return nil, err
 	}
 	return &wakeLoad{pushTo: r.targets[0], popAt: r.targets[1], queue: queue, prefix: prefix}, nil

@@ -52,12 +52,11 @@ func (r *runner) spoolSide(ctx context.Context, side string) (*sample, error) {
 }
 
 func (r *runner) fillSpool(ctx context.Context, load *pushLoad) (got *sample, status client.SpoolStatus, err error) {
-	if err = r.client.SetPushMaintenance(ctx, true); err == nil {
-		got, err = r.timed(ctx, load.run, r.cluster.pids())
+	if err := r.client.SetPushMaintenance(ctx, true); err != nil {
+		return nil, status, err
 	}
-	if err == nil {
-		status, err = r.client.Spool(ctx)
-	}
+	got = r.timed(ctx, load.run, r.cluster.pids())
+	status, err = r.client.Spool(ctx)
 	return got, status, err
 }
 

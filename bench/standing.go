@@ -57,11 +57,8 @@ func (r *runner) standingSide(ctx context.Context) (*sample, error) {
 	if err != nil {
 		return nil, err
 	}
-	queue, _, err := r.newQueue(ctx, sideStanding, r.config.Standing)
+	queue, _, err := r.newDrainedQueue(ctx, sideStanding, standingGroup, r.config.Standing)
 	if err != nil {
-		return nil, err
-	}
-	if err := r.takePrimes(ctx, queue, standingGroup, r.config.Standing); err != nil {
 		return nil, err
 	}
 	r.rest(ctx)

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -91,9 +90,7 @@ func runJobs(ctx context.Context, o options) error {
 
 	results := summarizeJobs(cases, o.jobs.handlers)
 	if o.json {
-		encoder := json.NewEncoder(os.Stdout)
-		encoder.SetIndent("", "  ")
-		return encoder.Encode(results)
+		return printJSON(results)
 	}
 	_, err = fmt.Print(jobTable(results))
 	return err
@@ -137,13 +134,7 @@ func selectJobCases(o options) ([]*jobCase, error) {
 
 // measureJobCases runs all cases in each round, on one PostgreSQL server.
 func measureJobCases(ctx context.Context, o options, cases []*jobCase) error {
-	folder, err := os.MkdirTemp("", "waggle-peers-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(folder) }()
-
-	server, err := startPostgres(ctx, folder)
+	server, err := startPostgres(ctx)
 	if err != nil {
 		return err
 	}

@@ -64,12 +64,7 @@ func run(ctx context.Context, o options) error {
 		return runKafkaWake(ctx, o)
 	}
 
-	folder, err := os.MkdirTemp("", "waggle-peers-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(folder)
-	server, err := startPostgres(ctx, folder)
+	server, err := startPostgres(ctx)
 	if err != nil {
 		return err
 	}
@@ -95,7 +90,7 @@ func run(ctx context.Context, o options) error {
 	var results []result
 	for range o.rounds {
 		for _, s := range slices.Clone(all) {
-			err := measureSystem(ctx, s, folder, o, &results)
+			err := measureSystem(ctx, s, server.folder, o, &results)
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
@@ -107,9 +102,7 @@ func run(ctx context.Context, o options) error {
 	}
 	compare(results)
 	if o.json {
-		encoder := json.NewEncoder(os.Stdout)
-		encoder.SetIndent("", "  ")
-		return encoder.Encode(results)
+		return printJSON(results)
 	}
 	writeTable(os.Stdout, results)
 	return nil
@@ -144,4 +137,10 @@ func measureSystem(ctx context.Context, s system, folder string, o options, resu
 		(*results)[i].add(one)
 	}
 	return nil
+}
+
+func printJSON(results any) error {
+	encoder := json.NewEncoder(os.Stdout)
+	encoder.SetIndent("", "  ")
+	return encoder.Encode(results)
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -62,19 +61,13 @@ func TestSystemsOnPostgresLoseNothing(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	// Not t.TempDir: the server runs as another user, who could not pass the folder above it.
-	folder, err := os.MkdirTemp("", "waggle-peers-test-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(folder)
-	server, err := startPostgres(ctx, folder)
+	server, err := startPostgres(ctx)
 	if err != nil {
 		t.Skip("LEFT OUT: no PostgreSQL: ", err)
 	}
 	defer server.stop()
 	for _, s := range []system{&skipLocked{postgres: server}, &skipLocked{postgres: server, lease: true}, &river{postgres: server}} {
-		if err := s.start(ctx, folder); err != nil {
+		if err := s.start(ctx, server.folder); err != nil {
 			t.Fatal(s.name(), err)
 		}
 		for _, w := range cases {

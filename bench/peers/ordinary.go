@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -82,9 +81,7 @@ func runOrdinary(ctx context.Context, o options) error {
 
 	results := summarizeOrdinary(cases)
 	if o.json {
-		encoder := json.NewEncoder(os.Stdout)
-		encoder.SetIndent("", "  ")
-		return encoder.Encode(results)
+		return printJSON(results)
 	}
 	_, err = fmt.Print(ordinaryTable(results))
 	return err
@@ -136,13 +133,7 @@ func parseOrdinaryScenarios(list string) ([]ordinaryScenario, error) {
 
 // measureOrdinaryCases runs all cases in each round, on one PostgreSQL server behind one proxy.
 func measureOrdinaryCases(ctx context.Context, o options, cases []*ordinaryCase) error {
-	folder, err := os.MkdirTemp("", "waggle-peers-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(folder) }()
-
-	server, err := startPostgres(ctx, folder)
+	server, err := startPostgres(ctx)
 	if err != nil {
 		return err
 	}

@@ -21,16 +21,28 @@ type postgres struct {
 	port          int
 	pid           int
 	as            []string
+	// folder is temporary: stop removes it.
+	folder string
 }
 
 const postgresSettings = "shared_buffers 256MB, max_wal_size 4GB, synchronous_commit and fsync on"
 
-func startPostgres(ctx context.Context, folder string) (*postgres, error) {
+func startPostgres(ctx context.Context) (_ *postgres, err error) {
+	folder, err := os.MkdirTemp("", "waggle-peers-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			_ = os.RemoveAll(folder)
+		}
+	}()
+
 	initdb, err := find("initdb")
 	if err != nil {
 		return nil, err
 	}
-	p := &postgres{data: filepath.Join(folder, "postgres")}
+	p := &postgres{folder: folder, data: filepath.Join(folder, "postgres")}
 	if p.control, err = find("pg_ctl"); err != nil {
 		return nil, err
 	}
@@ -90,6 +102,7 @@ func (p *postgres) do(ctx context.Context, arguments ...string) error {
 
 func (p *postgres) stop() {
 	_ = p.do(context.Background(), p.control, "-D", p.data, "-m", "immediate", "stop")
+	_ = os.RemoveAll(p.folder)
 }
 
 func (p *postgres) url(database string) string {
