@@ -78,6 +78,22 @@ func (c *BenchWorkload) Run(ctx context.Context, s *Session, command *kong.Conte
 	if err != nil {
 		return err
 	}
+	return c.measure(ctx, s, func(cluster bench.Cluster, config bench.Config) (benchReport, error) {
+		config.Rows = rows
+		return bench.Run(ctx, cluster, config)
+	})
+}
+
+// benchReport is what all kinds of measurements end with.
+type benchReport interface {
+	WriteText(w io.Writer)
+	WriteHTML(w io.Writer) error
+}
+
+// measure runs a measurement on the chosen cluster. It prints the report, and writes its page if that was asked for.
+func (c *BenchWorkload) measure(
+	ctx context.Context, s *Session, run func(bench.Cluster, bench.Config) (benchReport, error),
+) error {
 	program, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("locate the waggle executable: %w", err)
@@ -87,21 +103,12 @@ func (c *BenchWorkload) Run(ctx context.Context, s *Session, command *kong.Conte
 		return err
 	}
 	defer stop()
-	report, err := bench.Run(ctx, cluster, c.config(s, program, rows))
+
+	report, err := run(cluster, c.config(s, program))
 	if err != nil {
 		return fmt.Errorf("bench: %w", err)
 	}
-	return c.write(s, report)
-}
 
-// benchReport is what all kinds of measurements end with.
-type benchReport interface {
-	WriteText(w io.Writer)
-	WriteHTML(w io.Writer) error
-}
-
-// write prints the report, and writes its page if that was asked for.
-func (c *BenchWorkload) write(s *Session, report benchReport) error {
 	if c.HTML != "" {
 		if err := writeFile(c.HTML, report.WriteHTML); err != nil {
 			return err
@@ -110,9 +117,9 @@ func (c *BenchWorkload) write(s *Session, report benchReport) error {
 	return c.print(s.Stdout, report, report.WriteText)
 }
 
-func (c *BenchWorkload) config(s *Session, program string, rows []string) bench.Config {
+func (c *BenchWorkload) config(s *Session, program string) bench.Config {
 	return bench.Config{
-		Rows: rows, Rounds: c.Rounds, Side: c.Side, WarmUp: c.WarmUp, Records: c.Records, Idle: c.Idle, AckLast: c.Ack == "last",
+		Rounds: c.Rounds, Side: c.Side, WarmUp: c.WarmUp, Records: c.Records, Idle: c.Idle, AckLast: c.Ack == "last",
 		Held: c.HeldFor, Standing: c.Partitions, Pops: c.Pops, IdleFor: c.IdleFor, Groups: c.Groups, Profile: c.Profile,
 		Program: program, Version: s.Version, Progress: escapingWriter{s.Stderr},
 	}

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
@@ -33,21 +32,10 @@ func (c *BenchGrowth) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	program, err := os.Executable()
-	if err != nil {
-		return fmt.Errorf("locate the waggle executable: %w", err)
-	}
-	cluster, stop, err := c.cluster(ctx, s, program)
-	if err != nil {
-		return err
-	}
-	defer stop()
-	report, err := bench.Growth(ctx, cluster, c.config(s, program, nil), axes, bench.Sizes{Most: c.Most, Only: c.Only},
-		func(brokers int) (*bench.OwnCluster, error) { return c.start(ctx, program, brokers) })
-	if err != nil {
-		return fmt.Errorf("bench: %w", err)
-	}
-	return c.write(s, report)
+	return c.measure(ctx, s, func(cluster bench.Cluster, config bench.Config) (benchReport, error) {
+		start := func(brokers int) (*bench.OwnCluster, error) { return c.start(ctx, config.Program, brokers) }
+		return bench.Growth(ctx, cluster, config, axes, bench.Sizes{Most: c.Most, Only: c.Only}, start)
+	})
 }
 
 // BenchHostile measures what bad things do to a steady load.
@@ -75,20 +63,9 @@ func (c *BenchHostile) Run(ctx context.Context, s *Session) error {
 	if c.Hold < time.Second {
 		return usageError("--hold %v: must be at least 1s", c.Hold)
 	}
-	program, err := os.Executable()
-	if err != nil {
-		return fmt.Errorf("locate the waggle executable: %w", err)
-	}
-	cluster, stop, err := c.cluster(ctx, s, program)
-	if err != nil {
-		return err
-	}
-	defer stop()
-	report, err := bench.Hostile(ctx, cluster, c.config(s, program, nil), cases, c.Hold)
-	if err != nil {
-		return fmt.Errorf("bench: %w", err)
-	}
-	return c.write(s, report)
+	return c.measure(ctx, s, func(cluster bench.Cluster, config bench.Config) (benchReport, error) {
+		return bench.Hostile(ctx, cluster, config, cases, c.Hold)
+	})
 }
 
 // chosen are the names that were asked for, or all.

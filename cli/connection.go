@@ -59,14 +59,6 @@ func checkName(what, name string) error {
 
 // isStatus tells whether err is a broker's refusal with one of the given codes.
 func isStatus(err error, statuses ...int) bool {
-	var refused *client.Error
-	if !errors.As(err, &refused) {
-		return false
-	}
-	for _, status := range statuses {
-		if refused.Status == status {
-			return true
-		}
-	}
-	return false
+	refused, ok := errors.AsType[*client.Error](err)
+	return ok && slices.Contains(statuses, refused.Status)
 }

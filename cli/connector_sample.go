@@ -181,23 +181,14 @@ func parseSampleHeaders(flags []string) (map[string]string, error) {
 
 // readSample returns when the context ends, even if a terminal or a pipe is silent.
 func readSample(ctx context.Context, path string, stdin io.Reader) ([]byte, error) {
-	var body []byte
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		body, err = readSampleFile(path, stdin)
-		done <- err
-	}()
-
-	select {
-	case <-ctx.Done():
+	body, err := interruptibly(ctx, func() ([]byte, error) { return readSampleFile(path, stdin) })
+	if ctx.Err() != nil {
 		return nil, ctx.Err()
-	case err := <-done:
-		if err != nil {
-			return nil, usageError("read the sample: %v", err)
-		}
-		return body, nil
 	}
+	if err != nil {
+		return nil, usageError("read the sample: %v", err)
+	}
+	return body, nil
 }
 
 func readSampleFile(path string, input io.Reader) ([]byte, error) {

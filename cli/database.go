@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"net/url"
@@ -27,18 +28,13 @@ func (d *Database) url() string {
 	if d.DatabaseURL != "" || d.PGHost == "" {
 		return d.DatabaseURL
 	}
-	or := func(text, otherwise string) string {
-		if text == "" {
-			return otherwise
-		}
-		return text
-	}
-	user := url.User(or(d.PGUser, "postgres"))
+	user := url.User(cmp.Or(d.PGUser, "postgres"))
 	if d.PGPassword != "" {
-		user = url.UserPassword(or(d.PGUser, "postgres"), d.PGPassword)
+		user = url.UserPassword(cmp.Or(d.PGUser, "postgres"), d.PGPassword)
 	}
 	return (&url.URL{
-		Scheme: "postgres", User: user, Host: net.JoinHostPort(d.PGHost, or(d.PGPort, "5432")), Path: "/" + or(d.PGDB, "postgres"),
+		Scheme: "postgres", User: user, Host: net.JoinHostPort(d.PGHost, cmp.Or(d.PGPort, "5432")),
+		Path: "/" + cmp.Or(d.PGDB, "postgres"),
 	}).String()
 }
 

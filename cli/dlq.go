@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"io"
 
 	"waggle/cli/internal/show"
@@ -29,19 +28,13 @@ type DLQListCmd struct {
 
 // Run implements the command.
 func (c *DLQListCmd) Run(ctx context.Context, s *Session) error {
-	cl, err := c.connect()
-	if err != nil {
-		return err
+	send := func(cl *client.Client) ([]client.DeadLetterMessage, error) {
+		letters, err := cl.DeadLetters(ctx, client.DeadLetterQuery{
+			Queue: c.Queue, Group: c.Group, Limit: c.Limit, Offset: c.Offset,
+		})
+		return orEmpty(letters), named("list dead letters", err)
 	}
-	defer cl.Close()
-	letters, err := cl.DeadLetters(ctx, client.DeadLetterQuery{Queue: c.Queue, Group: c.Group, Limit: c.Limit, Offset: c.Offset})
-	if err != nil {
-		return fmt.Errorf("list dead letters: %w", err)
-	}
-	if letters == nil {
-		letters = []client.DeadLetterMessage{}
-	}
-	return c.print(s.Stdout, letters, func(w io.Writer) {
+	return request(c, s, send, func(w io.Writer, letters []client.DeadLetterMessage) {
 		rows := [][]string{{"ID", "FAILED", "QUEUE", "PARTITION", "GROUP", "TRANSACTION", "RETRIES", "ERROR"}}
 		for _, l := range letters {
 			rows = append(rows, []string{
@@ -83,20 +76,15 @@ type DLQDeleteCmd struct {
 
 // Run implements the command.
 func (c *DLQDeleteCmd) Run(ctx context.Context, s *Session) error {
-	cl, err := c.connect()
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	deleted, err := cl.DeleteDeadLetters(ctx, c.Queue, c.Group)
-	if err != nil {
-		return fmt.Errorf("delete dead letters: %w", err)
-	}
-	answer := struct {
+	type result struct {
 		Queue   string `json:"queue"`
 		Deleted int64  `json:"deleted"`
-	}{c.Queue, deleted}
-	return c.print(s.Stdout, answer, func(w io.Writer) {
-		printf(w, "deleted %d dead letters from %s\n", deleted, c.Queue)
+	}
+	send := func(cl *client.Client) (result, error) {
+		deleted, err := cl.DeleteDeadLetters(ctx, c.Queue, c.Group)
+		return result{c.Queue, deleted}, named("delete dead letters", err)
+	}
+	return request(c, s, send, func(w io.Writer, got result) {
+		printf(w, "deleted %d dead letters from %s\n", got.Deleted, c.Queue)
 	})
 }

@@ -23,7 +23,7 @@ type escapedArgument struct{ value any }
 
 // Format implements fmt.Formatter.
 func (a escapedArgument) Format(state fmt.State, verb rune) {
-	fmt.Fprint(state, show.EscapeValue(fmt.Sprintf(fmt.FormatString(state, verb), a.value)))
+	_, _ = fmt.Fprint(state, show.EscapeValue(fmt.Sprintf(fmt.FormatString(state, verb), a.value)))
 }
 
 // escapingWriter applies show.EscapeControls to logs and other preformatted text. A write must not split a character.

@@ -35,22 +35,14 @@ type GroupListCmd struct {
 
 // Run implements the command.
 func (c *GroupListCmd) Run(ctx context.Context, s *Session) error {
-	cl, err := c.connect()
-	if err != nil {
-		return err
+	send := func(cl *client.Client) ([]client.GroupSummary, error) {
+		groups, err := cl.Groups(ctx)
+		groups = slices.DeleteFunc(groups, func(g client.GroupSummary) bool {
+			return c.Queue != "" && g.Queue != c.Queue
+		})
+		return orEmpty(groups), named("list groups", err)
 	}
-	defer cl.Close()
-	groups, err := cl.Groups(ctx)
-	if err != nil {
-		return fmt.Errorf("list groups: %w", err)
-	}
-	shown := make([]client.GroupSummary, 0, len(groups))
-	for _, g := range groups {
-		if c.Queue == "" || g.Queue == c.Queue {
-			shown = append(shown, g)
-		}
-	}
-	return c.print(s.Stdout, shown, func(w io.Writer) {
+	return request(c, s, send, func(w io.Writer, shown []client.GroupSummary) {
 		rows := [][]string{{"GROUP", "QUEUE", "STATE", "PARTITIONS", "BEHIND", "LAG", "WAITING", "MODE", "DELIVERY"}}
 		for _, g := range shown {
 			rows = append(rows, []string{
@@ -93,19 +85,11 @@ type GroupLaggingCmd struct {
 
 // Run implements the command.
 func (c *GroupLaggingCmd) Run(ctx context.Context, s *Session) error {
-	cl, err := c.connect()
-	if err != nil {
-		return err
+	send := func(cl *client.Client) ([]client.LaggingPartition, error) {
+		lagging, err := cl.Lagging(ctx, c.MinLag)
+		return orEmpty(lagging), named("list lagging partitions", err)
 	}
-	defer cl.Close()
-	lagging, err := cl.Lagging(ctx, c.MinLag)
-	if err != nil {
-		return fmt.Errorf("list lagging partitions: %w", err)
-	}
-	if lagging == nil {
-		lagging = []client.LaggingPartition{}
-	}
-	return c.print(s.Stdout, lagging, func(w io.Writer) {
+	return request(c, s, send, func(w io.Writer, lagging []client.LaggingPartition) {
 		rows := [][]string{{"GROUP", "QUEUE", "PARTITION", "LAG", "WAITING"}}
 		for _, l := range lagging {
 			rows = append(rows, []string{l.Group, l.Queue, l.Partition, number(l.OffsetLag), seconds(l.TimeLagSeconds)})
@@ -123,19 +107,14 @@ type GroupDescribeCmd struct {
 
 // Run implements the command; a group that nobody knows is a failure.
 func (c *GroupDescribeCmd) Run(ctx context.Context, s *Session) error {
-	cl, err := c.connect()
-	if err != nil {
-		return err
+	send := func(cl *client.Client) (map[string]client.GroupQueue, error) {
+		queues, err := cl.Group(ctx, c.Group)
+		if err == nil && len(queues) == 0 {
+			return nil, fmt.Errorf("group %q not found; run `waggle group list` to list groups", c.Group)
+		}
+		return queues, named("describe group", err)
 	}
-	defer cl.Close()
-	queues, err := cl.Group(ctx, c.Group)
-	if err != nil {
-		return fmt.Errorf("describe group: %w", err)
-	}
-	if len(queues) == 0 {
-		return fmt.Errorf("group %q not found; run `waggle group list` to list groups", c.Group)
-	}
-	return c.print(s.Stdout, queues, func(w io.Writer) {
+	return request(c, s, send, func(w io.Writer, queues map[string]client.GroupQueue) {
 		rows := [][]string{{"QUEUE", "PARTITION", "CONSUMED", "LAG", "WAITING", "LEASED"}}
 		for _, queue := range slices.Sorted(maps.Keys(queues)) {
 			for _, p := range queues[queue].Partitions {
@@ -188,16 +167,11 @@ type GroupDeleteCmd struct {
 
 // Run implements the command. Deleting what is not there succeeds, and says so.
 func (c *GroupDeleteCmd) Run(ctx context.Context, s *Session) error {
-	cl, err := c.connect()
-	if err != nil {
-		return err
+	send := func(cl *client.Client) (client.GroupDeletion, error) {
+		got, err := cl.DeleteGroup(ctx, c.Group, c.Queue, !c.KeepRegistration)
+		return got, named("delete group", err)
 	}
-	defer cl.Close()
-	got, err := cl.DeleteGroup(ctx, c.Group, c.Queue, !c.KeepRegistration)
-	if err != nil {
-		return fmt.Errorf("delete group: %w", err)
-	}
-	return c.print(s.Stdout, got, func(w io.Writer) {
+	return request(c, s, send, func(w io.Writer, got client.GroupDeletion) {
 		printf(w, "deleted %s in %d partitions\n", c.Group, got.Partitions)
 	})
 }

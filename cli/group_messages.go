@@ -34,19 +34,13 @@ func (c *GroupMessagesCmd) Run(ctx context.Context, s *Session) error {
 		return usageError("--limit must be from 1 to 1000; use --after to list more")
 	}
 
-	cl, err := c.connect()
-	if err != nil {
-		return err
+	send := func(cl *client.Client) (*client.OpenMessagePage, error) {
+		page, err := cl.OpenMessages(ctx, client.OpenMessageQuery{
+			Queue: c.Queue, Group: c.Group, Partition: c.Partition, State: state, After: c.After, Limit: c.Limit,
+		})
+		return page, named("list open messages", err)
 	}
-	defer cl.Close()
-
-	page, err := cl.OpenMessages(ctx, client.OpenMessageQuery{
-		Queue: c.Queue, Group: c.Group, Partition: c.Partition, State: state, After: c.After, Limit: c.Limit,
-	})
-	if err != nil {
-		return fmt.Errorf("list open messages: %w", err)
-	}
-	return c.print(s.Stdout, page, func(w io.Writer) { c.printPage(w, page) })
+	return request(c, s, send, c.printPage)
 }
 
 func (c *GroupMessagesCmd) printPage(w io.Writer, page *client.OpenMessagePage) {
@@ -111,24 +105,18 @@ func (f *OpenMessageFlags) apply(ctx context.Context, s *Session, act openMessag
 		return usageError("--offset must not be negative")
 	}
 
-	cl, err := f.connect()
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-
-	err = act(cl, ctx, client.OpenMessageRef{Queue: f.Queue, Group: f.Group, Partition: f.Partition, Offset: f.Offset})
-	if err != nil {
-		return fmt.Errorf("%s message: %w", doing, err)
-	}
-
-	answer := struct {
+	type result struct {
 		Queue     string `json:"queue"`
 		Group     string `json:"group"`
 		Partition string `json:"partition"`
 		Offset    int64  `json:"offset"`
-	}{f.Queue, f.Group, f.Partition, f.Offset}
-	return f.print(s.Stdout, answer, func(w io.Writer) {
+	}
+	send := func(cl *client.Client) (result, error) {
+		ref := client.OpenMessageRef{Queue: f.Queue, Group: f.Group, Partition: f.Partition, Offset: f.Offset}
+		err := act(cl, ctx, ref)
+		return result{f.Queue, f.Group, f.Partition, f.Offset}, named(doing+" message", err)
+	}
+	return request(f, s, send, func(w io.Writer, _ result) {
 		printf(w, "%s offset %d of partition %s for %s\n", done, f.Offset, f.Partition, show.Group(f.Group))
 	})
 }

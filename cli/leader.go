@@ -28,16 +28,11 @@ type LeaderStatusCmd struct {
 
 // Run implements the command.
 func (c *LeaderStatusCmd) Run(ctx context.Context, s *Session) error {
-	cl, err := c.connect()
-	if err != nil {
-		return err
+	send := func(cl *client.Client) (client.LeaderStatus, error) {
+		status, err := cl.Leader(ctx)
+		return status, named("leader status", err)
 	}
-	defer cl.Close()
-	status, err := cl.Leader(ctx)
-	if err != nil {
-		return fmt.Errorf("leader status: %w", err)
-	}
-	return c.print(s.Stdout, status, func(w io.Writer) {
+	return request(c, s, send, func(w io.Writer, status client.LeaderStatus) {
 		if status.Name == "" {
 			fmt.Fprintln(w, "no leader is currently elected")
 		} else {
@@ -136,19 +131,15 @@ type jobCommand struct {
 }
 
 func (c *jobCommand) do(ctx context.Context, s *Session, what string, call func(*client.Client) error) error {
-	cl, err := c.connect()
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	if err := call(cl); err != nil {
-		return fmt.Errorf("job %s: %w", c.Job, err)
-	}
-	answer := struct {
+	type result struct {
 		Job  string `json:"job"`
 		Done string `json:"done"`
-	}{c.Job, what}
-	return c.print(s.Stdout, answer, func(w io.Writer) { printf(w, "job %s is %s\n", c.Job, what) })
+	}
+	send := func(cl *client.Client) (result, error) {
+		err := call(cl)
+		return result{c.Job, what}, named("job "+c.Job, err)
+	}
+	return request(c, s, send, func(w io.Writer, _ result) { printf(w, "job %s is %s\n", c.Job, what) })
 }
 
 // LeaderRunCmd makes a job due.

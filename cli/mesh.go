@@ -26,23 +26,18 @@ type MeshMembersCmd struct {
 
 // Run implements the command.
 func (c *MeshMembersCmd) Run(ctx context.Context, s *Session) error {
-	cl, err := c.connect()
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	self, members, err := cl.MeshMembers(ctx)
-	if err != nil {
-		return fmt.Errorf("list mesh members: %w", err)
-	}
-	shown := struct {
+	type result struct {
 		Self    string              `json:"self"`
 		Members []client.MeshMember `json:"members"`
-	}{self, members}
-	return c.print(s.Stdout, shown, func(w io.Writer) {
-		printf(w, "members as seen by %s\n", show.OrDash(self))
+	}
+	send := func(cl *client.Client) (result, error) {
+		self, members, err := cl.MeshMembers(ctx)
+		return result{self, members}, named("list mesh members", err)
+	}
+	return request(c, s, send, func(w io.Writer, got result) {
+		printf(w, "members as seen by %s\n", show.OrDash(got.Self))
 		rows := [][]string{{"NAME", "ADDRESS", "STATE", "VERSION", "FRAMES", "KEYS", "CONFIRMED", "HINT"}}
-		for _, m := range members {
+		for _, m := range got.Members {
 			rows = append(rows, []string{
 				m.Name, show.OrDash(m.Address), m.State, show.OrDash(m.Version),
 				fmt.Sprintf("%d-%d", m.Frames.Min, m.Frames.Max),
@@ -78,16 +73,11 @@ type MeshKeysCmd struct {
 
 // Run implements the command.
 func (c *MeshKeysCmd) Run(ctx context.Context, s *Session) error {
-	cl, err := c.connect()
-	if err != nil {
-		return err
+	send := func(cl *client.Client) (client.MeshKeys, error) {
+		keys, err := cl.MeshKeys(ctx)
+		return keys, named("show mesh keys", err)
 	}
-	defer cl.Close()
-	keys, err := cl.MeshKeys(ctx)
-	if err != nil {
-		return fmt.Errorf("show mesh keys: %w", err)
-	}
-	return c.print(s.Stdout, keys, func(w io.Writer) {
+	return request(c, s, send, func(w io.Writer, keys client.MeshKeys) {
 		fmt.Fprintf(w, "ring %d in the database\n", keys.Ring)
 		rows := [][]string{{"FINGERPRINT", "USE"}}
 		for _, key := range keys.Keys {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,7 +71,7 @@ func (c *MigrateVersionsCmd) Run(ctx context.Context, s *Session) error {
 	return c.print(s.Stdout, list, func(w io.Writer) {
 		rows := [][]string{{"SCOPE", "VERSION", "NAME", "KIND", "DOWN", "APPLIED", "BY"}}
 		for _, step := range list {
-			kind, down, applied := "additive", "no", "-"
+			kind, down := "additive", "no"
 			switch {
 			case !step.Known:
 				kind, down = "unknown to this build", "-"
@@ -80,11 +81,8 @@ func (c *MigrateVersionsCmd) Run(ctx context.Context, s *Session) error {
 			if step.Reversible {
 				down = "yes"
 			}
-			if step.AppliedAt != nil {
-				applied = show.Time(*step.AppliedAt)
-			}
 			rows = append(rows, []string{
-				string(step.Scope), number(int64(step.Version)), step.Name, kind, down, applied,
+				string(step.Scope), number(int64(step.Version)), step.Name, kind, down, momentOrDash(step.AppliedAt),
 				show.OrDash(step.AppliedBy),
 			})
 		}
@@ -275,8 +273,8 @@ func (c *MigrateDownCmd) Run(ctx context.Context, s *Session) error {
 	}
 	answer := reverted{
 		moved:   movedBy(result),
-		Dropped: append([]string{}, result.Dropped...),
-		Kept:    append([]schema.KeptTable{}, result.Kept...),
+		Dropped: orEmpty(result.Dropped),
+		Kept:    orEmpty(result.Kept),
 		Topics:  result.Topics,
 	}
 	return c.print(s.Stdout, answer, func(w io.Writer) {
@@ -388,10 +386,7 @@ type MigrateQueueUpCmd struct {
 
 // Run implements the command.
 func (c *MigrateQueueUpCmd) Run(ctx context.Context, s *Session) error {
-	format := c.Format
-	if format == 0 {
-		format = schema.RecordKnows
-	}
+	format := cmp.Or(c.Format, schema.RecordKnows)
 	return c.move(ctx, s, &c.Chosen, format, (*schema.Migration).RecordsUp, "now write record format %d; stored records are unchanged\n")
 }
 
@@ -453,12 +448,9 @@ func (c *MigrateCheckCmd) Run(ctx context.Context, s *Session) error {
 	} else if err != nil {
 		return databaseError(err)
 	}
-	if differences == nil {
-		differences = []schema.Difference{}
-	}
 	printed := c.print(s.Stdout, struct {
 		Differences []schema.Difference `json:"differences"`
-	}{differences}, func(w io.Writer) {
+	}{orEmpty(differences)}, func(w io.Writer) {
 		if len(differences) == 0 {
 			fmt.Fprintln(w, "-- the tables match this build's schema")
 			return

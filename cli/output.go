@@ -78,3 +78,11 @@ func table(w io.Writer, rows [][]string) {
 }
 
 func number(n int64) string { return fmt.Sprintf("%d", n) }
+
+// orEmpty makes a nil list print as [] instead of null.
+func orEmpty[T any](list []T) []T {
+	if list == nil {
+		return []T{}
+	}
+	return list
+}

@@ -110,7 +110,7 @@ func (r *pushReport) write(w io.Writer, preview []string, interrupted bool) {
 	}
 	fmt.Fprintf(w, "stored %d, duplicates %d, refused %d, failed %d\n", r.Stored, r.Duplicates, r.Refused, r.Failed)
 	if r.Scheduled && r.Stored+r.Duplicates > 0 {
-		fmt.Fprintf(w, "the messages are scheduled; see `waggle timer list %s`\n", show.ShellWord(r.Queue))
+		printf(w, "the messages are scheduled; see `waggle timer list %s`\n", show.ShellWord(r.Queue))
 	}
 	if r.Buffered > 0 {
 		fmt.Fprintf(w, "buffered %d of the stored messages on broker disks; consumers receive them after replay (see `waggle spool status`)\n", r.Buffered)

@@ -32,20 +32,20 @@ func (c *PushCmd) records(input io.Reader, regular bool, bar *progress, note fun
 	return recordfile.Open(io.TeeReader(input, bar), options)
 }
 
-// interruptibly returns when the context ends, even if open is blocked on its input.
-func interruptibly(ctx context.Context, open func() (*recordfile.Reader, error)) (*recordfile.Reader, error) {
-	var records *recordfile.Reader
+// interruptibly returns when the context ends, even if read is blocked on its input.
+func interruptibly[T any](ctx context.Context, read func() (T, error)) (T, error) {
+	var result, none T
 	done := make(chan error, 1)
 	go func() {
 		var err error
-		records, err = open()
+		result, err = read()
 		done <- err
 	}()
 	select {
 	case err := <-done:
-		return records, err
+		return result, err
 	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+		return none, context.Cause(ctx)
 	}
 }
 

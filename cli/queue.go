@@ -45,13 +45,10 @@ func (c *QueueListCmd) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return fmt.Errorf("list queues: %w", err)
 	}
-	if queues == nil {
-		queues = []client.QueueSummary{}
-	}
 	if cached := recount(ctx, cl, queues); cached > 0 {
 		printf(s.Stderr, "waggle: counts for %d of %d queues are from the last statistics pass; run `waggle queue describe QUEUE` for current counts\n", cached, len(queues))
 	}
-	return c.print(s.Stdout, queues, func(w io.Writer) {
+	return c.print(s.Stdout, orEmpty(queues), func(w io.Writer) {
 		rows := [][]string{{"QUEUE", "NAMESPACE", "TASK", "PARTITIONS", "MESSAGES", "PENDING", "PROCESSING", "CREATED"}}
 		for _, q := range queues {
 			rows = append(rows, []string{
@@ -72,16 +69,11 @@ type QueueDescribeCmd struct {
 
 // Run implements the command.
 func (c *QueueDescribeCmd) Run(ctx context.Context, s *Session) error {
-	cl, err := c.connect()
-	if err != nil {
-		return err
+	send := func(cl *client.Client) (client.QueueDetail, error) {
+		q, err := cl.Queue(ctx, c.Queue)
+		return q, named("describe queue", err)
 	}
-	defer cl.Close()
-	q, err := cl.Queue(ctx, c.Queue)
-	if err != nil {
-		return fmt.Errorf("describe queue: %w", err)
-	}
-	return c.print(s.Stdout, q, func(w io.Writer) {
+	return request(c, s, send, func(w io.Writer, q client.QueueDetail) {
 		table(w, [][]string{
 			{"queue", q.Name},
 			{"id", q.ID},
@@ -98,11 +90,7 @@ func (c *QueueDescribeCmd) Run(ctx context.Context, s *Session) error {
 		fmt.Fprintln(w)
 		rows := [][]string{{"PARTITION", "MESSAGES", "PENDING", "PROCESSING", "COMPLETED", "DEAD", "NEWEST"}}
 		for _, p := range q.Partitions {
-			newest := "-"
-			if p.NewestMessage != nil {
-				newest = show.Time(*p.NewestMessage)
-			}
-			rows = append(rows, append(countCells(p.Name, p.Stats), newest))
+			rows = append(rows, append(countCells(p.Name, p.Stats), momentOrDash(p.NewestMessage)))
 		}
 		table(w, append(rows, append(countCells("(all)", q.Totals), "")))
 	})
@@ -222,21 +210,16 @@ type QueueDeleteCmd struct {
 
 // Run implements the command. Deleting what is not there succeeds, and says so.
 func (c *QueueDeleteCmd) Run(ctx context.Context, s *Session) error {
-	cl, err := c.connect()
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	existed, err := cl.DeleteQueue(ctx, c.Queue)
-	if err != nil {
-		return fmt.Errorf("delete queue: %w", err)
-	}
-	answer := struct {
+	type result struct {
 		Queue   string `json:"queue"`
 		Existed bool   `json:"existed"`
-	}{c.Queue, existed}
-	return c.print(s.Stdout, answer, func(w io.Writer) {
-		if existed {
+	}
+	send := func(cl *client.Client) (result, error) {
+		existed, err := cl.DeleteQueue(ctx, c.Queue)
+		return result{c.Queue, existed}, named("delete queue", err)
+	}
+	return request(c, s, send, func(w io.Writer, got result) {
+		if got.Existed {
 			printf(w, "deleted %s\n", c.Queue)
 		} else {
 			printf(w, "queue %s does not exist\n", c.Queue)

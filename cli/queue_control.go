@@ -57,32 +57,22 @@ func (c *queueTarget) setPaused(ctx context.Context, s *Session, paused bool, do
 
 // Run implements the command.
 func (c *queuePurgeCmd) Run(ctx context.Context, s *Session) error {
-	cl, err := c.connect()
-	if err != nil {
-		return err
+	send := func(cl *client.Client) (map[string]int64, error) {
+		purged, err := cl.PurgeQueue(ctx, c.Queue)
+		return map[string]int64{"purged": purged}, named("purge queue", err)
 	}
-	defer cl.Close()
-	purged, err := cl.PurgeQueue(ctx, c.Queue)
-	if err != nil {
-		return fmt.Errorf("purge queue: %w", err)
-	}
-	return c.print(s.Stdout, map[string]int64{"purged": purged}, func(w io.Writer) {
-		printf(w, "purged %s from %s\n", show.Messages(purged), c.Queue)
+	return request(c, s, send, func(w io.Writer, got map[string]int64) {
+		printf(w, "purged %s from %s\n", show.Messages(got["purged"]), c.Queue)
 	})
 }
 
 // Run implements the command.
 func (c *queueVersionsCmd) Run(ctx context.Context, s *Session) error {
-	cl, err := c.connect()
-	if err != nil {
-		return err
+	send := func(cl *client.Client) ([]client.VersionCount, error) {
+		counts, err := cl.Versions(ctx, c.Queue)
+		return counts, named("count schema versions", err)
 	}
-	defer cl.Close()
-	counts, err := cl.Versions(ctx, c.Queue)
-	if err != nil {
-		return fmt.Errorf("count schema versions: %w", err)
-	}
-	return c.print(s.Stdout, counts, func(w io.Writer) {
+	return request(c, s, send, func(w io.Writer, counts []client.VersionCount) {
 		rows := [][]string{{"VERSION", "GROUP", "PENDING", "DEAD LETTERS", "HANDLER"}}
 		for _, count := range counts {
 			version, handler := number(int64(count.SchemaVersion)), "needed"

@@ -16,8 +16,14 @@ type Remote struct {
 	Output
 }
 
+// remoteCommand is a command that embeds Connection and Output.
+type remoteCommand interface {
+	connect() (*client.Client, error)
+	print(w io.Writer, v any, text func(io.Writer)) error
+}
+
 // request connects, calls send and prints its result as JSON or through text.
-func request[T any](r *Remote, s *Session, send func(*client.Client) (T, error), text func(io.Writer, T)) error {
+func request[T any](r remoteCommand, s *Session, send func(*client.Client) (T, error), text func(io.Writer, T)) error {
 	cl, err := r.connect()
 	if err != nil {
 		return err
@@ -43,7 +49,7 @@ func pageTable[T any](w io.Writer, page client.Page[T], heading []string, row fu
 		rows = append(rows, row(r))
 	}
 	if table(w, rows); page.Truncated {
-		fmt.Fprintf(w, "more rows follow; continue with --after %s\n", show.ShellWord(page.NextAfter))
+		printf(w, "more rows follow; continue with --after %s\n", show.ShellWord(page.NextAfter))
 	}
 }
 
