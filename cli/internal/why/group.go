@@ -103,16 +103,16 @@ func (f *Facts) withFilter(reasons []Reason) []Reason {
 		return reasons
 	}
 
-	removal := "`" + f.groupCommand("configure", "--topics '' --filter ''") + "` removes the filter. "
+	removal := "`" + f.groupCommand("configure", "--topics '' --filter ''") + "` removes the filter."
 	if f.isDestination() {
 		removal = "To remove the filter, delete the destination's topics and filter from the connectors file, " +
-			"and reload it. "
+			"and reload it."
 	}
 
 	return append(reasons, Reason{
 		Name: "filtered",
 		Text: show.Group(d.Group) + " receives only messages that match " + show.Filter(d.Settings) +
 			". Other messages count as pending until a pop skips them, and then as consumed.",
-		Remedy: removal + "Only a seek delivers messages that were skipped.",
+		Remedy: removal + " Only a seek delivers messages that were skipped.",
 	})
 }
