@@ -5,12 +5,13 @@ import (
 	"errors"
 
 	"waggle/broker/internal/tail"
+	"waggle/internal/lib/migration"
 	"waggle/pg"
 )
 
 const (
 	// CompactionStep is the migration that compaction needs.
-	CompactionStep = 17
+	CompactionStep = migration.Compaction
 	// CompactedCacheAge is how long a broker serves a segment of a compacted queue from its cache.
 	CompactedCacheAge = tail.CompactedAge
 )
@@ -30,7 +31,7 @@ func (b *Broker) admitCompaction(ctx context.Context, sent map[string]any) error
 		return nil
 	}
 
-	err := b.db.RequireStep(ctx, CompactionStep)
+	err := b.db.RequireStep(ctx, migration.Compaction)
 	if errors.Is(err, pg.ErrNotFinalized) {
 		return compactionNotFinalizedError{}
 	}

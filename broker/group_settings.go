@@ -11,8 +11,8 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/delivery"
-	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/filter"
+	"waggle/internal/lib/migration"
 	"waggle/pg"
 )
 
@@ -112,7 +112,7 @@ func (b *Broker) ConfigureGroup(ctx context.Context, req ConfigureGroupRequest) 
 	if err := req.check(); err != nil {
 		return GroupSettings{}, err
 	}
-	if err := b.db.RequireStep(ctx, store.Step); err != nil {
+	if err := b.db.RequireStep(ctx, migration.OpenMessages); err != nil {
 		return GroupSettings{}, unreachable(err)
 	}
 
@@ -329,13 +329,13 @@ func (b *Broker) checkDelivery(ctx context.Context, req *PopRequest) error {
 		return errInvalidDelivery
 	case req.conflates():
 		return invalidSetting("conflation", "needs partition delivery")
-	case b.db.HasStep(store.Step):
+	case b.db.HasStep(migration.OpenMessages):
 		return nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
 	defer cancel()
-	return unreachable(b.db.RequireStep(ctx, store.Step))
+	return unreachable(b.db.RequireStep(ctx, migration.OpenMessages))
 }
 
 // matchMode lets a pop select the mode of a group that has none, and refuses a pop in another mode.

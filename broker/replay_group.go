@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/delivery"
-	"waggle/broker/internal/delivery/store"
 	"waggle/broker/segment"
+	"waggle/internal/lib/migration"
 	"waggle/pg"
 )
 
@@ -93,7 +93,7 @@ func (r *ReplayRequest) check() error {
 func (b *Broker) replayForGroup(ctx context.Context, tenant uuid.UUID, letter *pg.ListedDeadLetter) (Replayed, error) {
 	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
 	defer cancel()
-	if err := b.db.RequireStep(ctx, store.Step); err != nil {
+	if err := b.db.RequireStep(ctx, migration.OpenMessages); err != nil {
 		return Replayed{}, unreachable(err)
 	}
 
@@ -151,7 +151,7 @@ func (b *Broker) selectLetters(ctx context.Context, r *ReplayManyRequest) (pg.Le
 		return selection, ErrNotFound
 	}
 	if r.Scope == ScopeGroup {
-		if err := b.db.RequireStep(ctx, store.Step); err != nil {
+		if err := b.db.RequireStep(ctx, migration.OpenMessages); err != nil {
 			return selection, unreachable(err)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/internal/lib/migration"
 	"waggle/pg"
 )
 
@@ -22,7 +23,7 @@ type SQSCounts = pg.SQSCounts
 // CountSQSMessages returns nil if the queue has no SQSGroup, and ErrUnknownQueue if it does not exist.
 func (b *Broker) CountSQSMessages(ctx context.Context, tenant uuid.UUID, name string) (*SQSCounts, error) {
 	q, err := b.RefreshSQSQueue(ctx, tenant, name)
-	if err != nil || !b.db.HasStep(pg.SQSStep) {
+	if err != nil || !b.db.HasStep(migration.SQS) {
 		return nil, err
 	}
 

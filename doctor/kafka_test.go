@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
+	"waggle/internal/lib/migration"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
@@ -80,12 +81,12 @@ func TestAPendingUpgradeMentionsTheListeners(t *testing.T) {
 	t.Parallel()
 	status := &schema.Status{
 		Database: schema.DatabaseStatus{Current: 15},
-		Build:    schema.BuildStatus{Verdict: schema.Admitted, PendingFinalize: []int{16, 17, pg.KafkaStep}},
+		Build:    schema.BuildStatus{Verdict: schema.Admitted, PendingFinalize: []int{16, 17, migration.Kafka}},
 	}
 	findings := gate(&Facts{Database: &DatabaseFacts{Schema: status}})
 	require.Contains(t, findings[0].Text, "Kafka and SQS listeners stay closed")
 
-	status.Build.PendingFinalize = []int{pg.SQSStep}
+	status.Build.PendingFinalize = []int{migration.SQS}
 	findings = gate(&Facts{Database: &DatabaseFacts{Schema: status}})
 	require.Contains(t, findings[0].Text, "; an SQS listener stays closed")
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"waggle/pg"
+	"waggle/internal/lib/migration"
 	"waggle/pg/schema"
 )
 
@@ -51,9 +51,9 @@ func gate(f *Facts) []Finding {
 			finding = found("upgrade-not-finalized", "migration %s is pending until older builds are no longer needed", steps)
 		}
 		switch {
-		case slices.Contains(b.PendingFinalize, pg.KafkaStep):
+		case slices.Contains(b.PendingFinalize, migration.Kafka):
 			finding.Text += "; Kafka and SQS listeners stay closed until `waggle migrate finalize` has run"
-		case slices.Contains(b.PendingFinalize, pg.SQSStep):
+		case slices.Contains(b.PendingFinalize, migration.SQS):
 			finding.Text += "; an SQS listener stays closed until `waggle migrate finalize` has run"
 		}
 		out = append(out, finding)

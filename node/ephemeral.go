@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"waggle/internal/feature"
 	"waggle/internal/feature/ephemeral"
+	"waggle/internal/lib/migration"
 	"waggle/mesh"
 	"waggle/pg"
 )
@@ -41,11 +41,11 @@ type ephemeralPeers struct {
 	refreshed  time.Time
 }
 
-// Members leaves out brokers without a listener, and releases without the feature, which came with feature.Step.
+// Members leaves out brokers without a listener, and releases without the feature, which came with migration.KVTimers.
 func (p *ephemeralPeers) Members() (members ephemeral.Members) {
 	n := p.node
 	add := func(url string, knows int) {
-		if member := (ephemeral.Member{URL: url}); url != "" && url != n.httpURL && knows >= feature.Step && !slices.Contains(members, member) {
+		if member := (ephemeral.Member{URL: url}); url != "" && url != n.httpURL && knows >= migration.KVTimers && !slices.Contains(members, member) {
 			members = append(members, member)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/internal/frontend"
-	"waggle/pg"
+	"waggle/internal/lib/migration"
 )
 
 // KafkaConfig configures the Kafka listener. Only `waggle serve` can supply the protocol.
@@ -87,7 +87,7 @@ type kafkaProtocol struct {
 func (n *Node) kafkaListener() *frontendListener {
 	protocol := &kafkaProtocol{node: n, logger: n.logger.Named("kafka"), peers: &kafkaPeers{node: n}}
 	address := n.config.Kafka.Listen
-	return &frontendListener{node: n, protocol: protocol, name: "kafka", address: address, step: pg.KafkaStep}
+	return &frontendListener{node: n, protocol: protocol, name: "kafka", address: address, step: migration.Kafka}
 }
 
 func (k *kafkaProtocol) serve(ctx context.Context, listener net.Listener) (frontend.Server, error) {

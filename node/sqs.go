@@ -13,8 +13,8 @@ import (
 
 	"waggle/internal/frontend"
 	"waggle/internal/lib/browser"
+	"waggle/internal/lib/migration"
 	"waggle/internal/lib/secreturl"
-	"waggle/pg"
 )
 
 // SQSConfig configures the SQS listener. Only `waggle serve` can supply the protocol.
@@ -129,7 +129,7 @@ func (n *Node) sqsListener() (*frontendListener, error) {
 		Origins:   origins,
 		Hosts:     hosts,
 	}}
-	return &frontendListener{node: n, protocol: protocol, name: "sqs", address: config.Listen, step: pg.SQSStep}, nil
+	return &frontendListener{node: n, protocol: protocol, name: "sqs", address: config.Listen, step: migration.SQS}, nil
 }
 
 // sqsHosts adds the host of queue URLs to a configured list, because clients send requests to it.

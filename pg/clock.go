@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"waggle/internal/lib/migration"
 	"waggle/internal/lib/stamps"
 )
 
@@ -43,7 +44,7 @@ var (
 	stampedClaims = []statementName{"flush_claim_recalled", "flush_claim_one", "flush_claim_each", "flush_claim"}
 )
 
-func (d *DB) stamped() bool { return d.HasStep(stamps.Step) }
+func (d *DB) stamped() bool { return d.HasStep(migration.Stamps) }
 
 // The keys under which a connection keeps its flush statements with stamps, without and with producers.
 const stampedKey, stampedProducersKey = "prepared with stamps", "prepared with stamps and producers"

@@ -4,11 +4,10 @@ import (
 	"context"
 	"fmt"
 
+	"waggle/internal/lib/migration"
+
 	"github.com/jackc/pgx/v5"
 )
-
-// timerStep is the migration that creates the tables of timers and schedules.
-const timerStep = 13
 
 // Origin names a queue that the messages of another one may have been meant for, or may come from.
 type Origin struct {
@@ -41,7 +40,7 @@ func (d *DB) rememberIfEncrypted(ctx context.Context, tx pgx.Tx, queue int64) er
 	if err != nil {
 		return fmt.Errorf("delete_queue_remember: %w", err)
 	}
-	if remembered.RowsAffected() == 0 || !d.HasStep(timerStep) {
+	if remembered.RowsAffected() == 0 || !d.HasStep(migration.KVTimers) {
 		return nil
 	}
 

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strconv"
 
+	"waggle/internal/lib/migration"
+
 	"github.com/jackc/pgx/v5"
 )
 
@@ -22,7 +24,7 @@ func HeldTimerPrefix(queue int64) string { return HeldKeyPrefix + strconv.Format
 // CancelHeldTimers removes the held timers of a queue row in batches, and waits for those that are being fired. It
 // returns how many it removed, also with an error.
 func (d *DB) CancelHeldTimers(ctx context.Context, name QueueName, queue int64) (cancelled int64, err error) {
-	err = d.RequireStep(ctx, timerStep)
+	err = d.RequireStep(ctx, migration.KVTimers)
 	if errors.Is(err, ErrNotFinalized) {
 		return 0, nil
 	}

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"time"
 
+	"waggle/internal/lib/migration"
+
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 )
 
 const (
-	// kafkaGroupStep is the migration that creates the tables of Kafka groups.
-	kafkaGroupStep = 18
 	// kafkaAbandonedAfter is twice the longest session timeout. Any request of a member restarts it.
 	kafkaAbandonedAfter = time.Hour
 )
@@ -34,7 +34,7 @@ type KafkaMembership struct {
 
 // KafkaMemberships returns an entry for each topic in which a group has a row, if the group has live members.
 func (d *DB) KafkaMemberships(ctx context.Context, tenant uuid.UUID, group string) ([]KafkaMembership, error) {
-	if !d.HasStep(kafkaGroupStep) {
+	if !d.HasStep(migration.Kafka) {
 		return nil, nil
 	}
 	return collect(ctx, d.pool, "kafka_memberships", pgx.RowToStructByPos[KafkaMembership], [16]byte(tenant), group)
@@ -43,7 +43,7 @@ func (d *DB) KafkaMemberships(ctx context.Context, tenant uuid.UUID, group strin
 // CleanKafkaGroups deletes a batch of Kafka groups that nobody has used for an hour, with their members. Their offsets
 // stay. If there is none, it sends one read.
 func (f *Fenced) CleanKafkaGroups(ctx context.Context) (rows int64, more bool, err error) {
-	if !f.db.HasStep(kafkaGroupStep) {
+	if !f.db.HasStep(migration.Kafka) {
 		return 0, false, nil
 	}
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"waggle/internal/lib/migration"
+
 	"github.com/jackc/pgx/v5"
 )
 
@@ -28,7 +30,7 @@ type KafkaMember struct {
 
 // KafkaMembers returns up to limit members, or nothing unless a Kafka group of that name reads the queue.
 func (d *DB) KafkaMembers(ctx context.Context, queue QueueName, group string, limit int) ([]KafkaMember, error) {
-	if !d.HasStep(kafkaGroupStep) {
+	if !d.HasStep(migration.Kafka) {
 		return nil, nil
 	}
 	return collect(ctx, d.pool, "kafka_member_list", pgx.RowToStructByPos[KafkaMember],

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/lib/migration"
 	"waggle/pg/schema"
 )
 
@@ -13,20 +14,16 @@ import (
 var ErrNotFinalized = errors.New("the database upgrade is not finalized: run `waggle migrate finalize`")
 
 const (
-	// Every build that knows schema version metadataStep reads record format metadataFormat.
-	metadataStep   = 12
 	metadataFormat = 3
-	// Every build that knows schema version binaryStep reads record format binaryRecords.
-	binaryStep    = 16
-	binaryRecords = 4
+	binaryRecords  = 4
 )
 
 // formatStep returns the schema version whose builds all read a record format of 3 or more.
 func formatStep(format int16) int {
 	if format >= binaryRecords {
-		return binaryStep
+		return migration.OpenMessages
 	}
-	return metadataStep
+	return migration.Isolation
 }
 
 // SchemaVersion returns the last applied migration.

@@ -4,16 +4,15 @@ import (
 	"context"
 	"errors"
 
+	"waggle/internal/lib/migration"
+
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 )
 
-// pendingReplayStep is the schema step that creates the table of replays.
-const pendingReplayStep = 16
-
 // HasReplayTable reports whether replays for one group can exist.
 func (d *DB) HasReplayTable(ctx context.Context) (bool, error) {
-	err := d.RequireStep(ctx, pendingReplayStep)
+	err := d.RequireStep(ctx, migration.OpenMessages)
 	if errors.Is(err, ErrNotFinalized) {
 		return false, nil
 	}

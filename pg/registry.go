@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/lib/health"
+	"waggle/internal/lib/migration"
 	"waggle/internal/lib/switches"
 	"waggle/pg/schema"
 )
@@ -131,9 +132,9 @@ func (d *DB) Heartbeat(ctx context.Context, startID uuid.UUID, build schema.Buil
 }
 
 // KafkaStep is the migration that the Kafka listener needs.
-const KafkaStep = 18
+const KafkaStep = migration.Kafka
 
-// PublishKafkaAddress records the advertised address of a broker's Kafka listener. It needs KafkaStep.
+// PublishKafkaAddress records the advertised address of a broker's Kafka listener. It needs migration.Kafka.
 func (d *DB) PublishKafkaAddress(ctx context.Context, startID uuid.UUID, address string) error {
 	if _, err := d.pool.Exec(ctx, statement("registry_kafka"), startID, address); err != nil {
 		return fmt.Errorf("publish Kafka address: %w", err)

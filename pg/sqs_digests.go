@@ -5,12 +5,14 @@ import (
 	"errors"
 	"time"
 
+	"waggle/internal/lib/migration"
+
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 )
 
 // SQSStep is the migration that the SQS listener needs.
-const SQSStep = 19
+const SQSStep = migration.SQS
 
 // ClaimSQSDigests records the message of each deduplication digest for a number of seconds. It returns the digests that
 // an earlier message still holds, with the ID of that message.

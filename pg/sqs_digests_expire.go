@@ -3,15 +3,17 @@ package pg
 import (
 	"context"
 	"fmt"
+
+	"waggle/internal/lib/migration"
 )
 
 // sqsExpiryBatch is larger than cleanBatch, because a busy queue leaves one small row per message.
 const sqsExpiryBatch = 5000
 
 // ExpireSQSDigests deletes one batch of the deduplication IDs of FIFO queues whose window has passed. It does nothing
-// before SQSStep. Sends ignore expired rows, so it only frees space.
+// before migration.SQS. Sends ignore expired rows, so it only frees space.
 func (f *Fenced) ExpireSQSDigests(ctx context.Context) (rows int64, more bool, err error) {
-	if !f.db.HasStep(SQSStep) {
+	if !f.db.HasStep(migration.SQS) {
 		return 0, false, nil
 	}
 

@@ -13,9 +13,6 @@ import (
 	"waggle/pg"
 )
 
-// Step is the migration that creates the tables of these features.
-const Step = 13
-
 // Env holds the parts of a broker that features use.
 type Env struct {
 	DB     *pg.DB

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"waggle/internal/lib/migration"
+
 	"github.com/google/uuid"
 	"golang.org/x/time/rate"
 )
@@ -62,7 +64,7 @@ func (g *Gate) Admit(ctx context.Context, tenant uuid.UUID, operations int) erro
 	if err := g.Allow(tenant, operations); err != nil {
 		return err
 	}
-	return g.env.DB.RequireStep(ctx, Step)
+	return g.env.DB.RequireStep(ctx, migration.KVTimers)
 }
 
 // Allow checks the grant and the rate limit.

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"strings"
 
+	"waggle/internal/lib/migration"
+
 	"github.com/jackc/pgx/v5"
 )
 
 const (
-	// binaryStep is the first step whose builds all read binary payloads.
-	binaryStep = 16
 	// maxBinaryHolders bounds the list in a refusal.
 	maxBinaryHolders = 10
 )
@@ -21,7 +21,7 @@ var binaryHoldersSQL string
 
 // checkBinary returns a *RefusedError if a downgrade would admit builds that cannot read the stored binary payloads.
 func checkBinary(ctx context.Context, q rowsQuerier, current, target int) error {
-	if current < binaryStep || target >= binaryStep {
+	if current < migration.OpenMessages || target >= migration.OpenMessages {
 		return nil
 	}
 

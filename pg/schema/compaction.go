@@ -5,12 +5,12 @@ import (
 	_ "embed"
 	"fmt"
 
+	"waggle/internal/lib/migration"
+
 	"github.com/jackc/pgx/v5"
 )
 
 const (
-	// compactionStep adds the key index of compacted queues.
-	compactionStep = 17
 	// maxCompactedQueues is how many queues a refusal names.
 	maxCompactedQueues = 20
 )
@@ -20,7 +20,7 @@ var compactedQueuesSQL string
 
 // checkCompaction returns a *RefusedError if going down to target would admit builds that cannot read a compacted log.
 func checkCompaction(ctx context.Context, q rowsQuerier, target int) error {
-	if target >= compactionStep {
+	if target >= migration.Compaction {
 		return nil
 	}
 

@@ -6,14 +6,14 @@ import (
 	"errors"
 	"fmt"
 
+	"waggle/internal/lib/migration"
+
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
 const (
-	// groupSettingsStep adds the settings of consumer groups.
-	groupSettingsStep = 16
 	// maxConfiguredGroups is how many groups a GroupSettingsError names.
 	maxConfiguredGroups = 20
 	// raiseException is the SQLSTATE with which a down migration refuses to run.
@@ -70,11 +70,11 @@ func (e *GroupSettingsError) Unwrap() error { return &RefusedError{Text: e.Error
 
 // checkGroupSettings returns a *GroupSettingsError if going from step current down to target would drop settings.
 func checkGroupSettings(ctx context.Context, q rowsQuerier, current, target int) error {
-	if target >= groupSettingsStep {
+	if target >= migration.OpenMessages {
 		return nil
 	}
 
-	refusal := &GroupSettingsError{Interrupted: current < groupSettingsStep}
+	refusal := &GroupSettingsError{Interrupted: current < migration.OpenMessages}
 	scan := func(row pgx.CollectableRow) (ConfiguredGroup, error) {
 		var g ConfiguredGroup
 		err := row.Scan(&g.Tenant, &g.Queue, &g.Group, &g.LeasesMessages, &g.Paused, &g.RateLimited, &g.Filtered,

@@ -5,12 +5,12 @@ import (
 	_ "embed"
 	"fmt"
 
+	"waggle/internal/lib/migration"
+
 	"github.com/jackc/pgx/v5"
 )
 
 const (
-	// topicsStep is the first migration whose builds all know the marker of Kafka topics, and defaultPartition.
-	topicsStep = 16
 	// maxReportedTopics is how many queues Down names.
 	maxReportedTopics = 20
 )
@@ -21,7 +21,7 @@ var kafkaTopicsSQL string
 // findTopics names queues that builds which know only the target version treat differently. They lose no message there,
 // so Down reports them and does not refuse: a marker cannot be removed, and a refusal would force their deletion.
 func findTopics(ctx context.Context, q rowsQuerier, target int) ([]string, error) {
-	if target >= topicsStep {
+	if target >= migration.OpenMessages {
 		return nil, nil
 	}
 

@@ -9,7 +9,7 @@ import (
 
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/filter"
-	"waggle/internal/lib/stamps"
+	"waggle/internal/lib/migration"
 	"waggle/pg"
 )
 
@@ -41,7 +41,7 @@ func (g *Group) NewTx() *Tx {
 // newTx is called with stateMu held.
 func (g *Group) newTx() *Tx {
 	t := &Tx{group: g, lock: store.Lock{Group: g.ID, QueueVersion: g.queueVersion}}
-	t.lock.Stamped = g.engine.config.DB.HasStep(stamps.Step)
+	t.lock.Stamped = g.engine.config.DB.HasStep(migration.Stamps)
 	if g.state != nil {
 		t.lock.Since = &store.Since{Version: g.head.Version, LastID: g.state.lastID}
 	}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"waggle/internal/lib/migration"
 )
 
 // configuredLeaseTime is what configure writes when the caller names none; a queue made by a push has 60.
@@ -54,11 +56,11 @@ var optionRules = map[string]func(any) (any, bool){
 // Since has, for each option that older releases would ignore to the harm of data, the migration that a build knows if
 // it knows the option.
 var Since = map[string]int{
-	"deadLetterRetentionSeconds": 10,
-	"retryBackoffMs":             12,
-	"deliveryLimit":              12,
-	"paused":                     12,
-	DefaultPartitionOption:       16,
+	"deadLetterRetentionSeconds": migration.DeadLetterTime,
+	"retryBackoffMs":             migration.Isolation,
+	"deliveryLimit":              migration.Isolation,
+	"paused":                     migration.Isolation,
+	DefaultPartitionOption:       migration.OpenMessages,
 }
 
 // routingOptions decide which partition a message goes to. They survive replace.

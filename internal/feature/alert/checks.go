@@ -10,6 +10,7 @@ import (
 	"waggle/internal/feature/alert/store"
 	clock "waggle/internal/feature/clock/store"
 	"waggle/internal/lib/health"
+	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retryqueue"
 )
 
@@ -20,8 +21,6 @@ const (
 	letterPage, letterPages = 5000, 20
 	// maxTimerCount is where the count of a queue's dead timers stops.
 	maxTimerCount = 100
-	// deadTimerStep is the migration that indexes dead timers.
-	deadTimerStep = 15
 )
 
 // carriesAlerts reports whether a queue is the alert queue or one of its retry queues. Their consumers get no alerts,
@@ -52,7 +51,7 @@ func (j *Job) checkLag(ctx context.Context, settings Settings, _ *state) (map[st
 
 func (j *Job) checkDeadTimers(ctx context.Context, _ Settings, _ *state) (map[string]*observation, error) {
 	db := j.service.env.DB
-	if !db.HasStep(deadTimerStep) {
+	if !db.HasStep(migration.SourceKeys) {
 		return nil, nil
 	}
 	counts, err := store.DeadTimers(ctx, db, maxListed, maxTimerCount)

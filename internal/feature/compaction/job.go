@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/feature/compaction/store"
+	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retry"
 	"waggle/pg"
 )
@@ -63,7 +64,7 @@ func (s *Service) Job(fenced *pg.Fenced) *Job {
 // Run is the batch of the leader job. It follows the compacted queues for the time Every, or returns at once if there
 // are none. A queue that fails does not stop the others; the run then ends with one such error.
 func (j *Job) Run(ctx context.Context) (rows int64, more bool, err error) {
-	if !j.env.DB.HasStep(broker.CompactionStep) {
+	if !j.env.DB.HasStep(migration.Compaction) {
 		return 0, false, nil
 	}
 

@@ -18,6 +18,7 @@ import (
 	"waggle/broker/wireid"
 	"waggle/internal/feature"
 	"waggle/internal/feature/compaction/store"
+	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retry"
 )
 
@@ -84,7 +85,7 @@ func (s *Service) Latest(
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 
-	if err := s.env.DB.RequireStep(ctx, broker.CompactionStep); err != nil {
+	if err := s.env.DB.RequireStep(ctx, migration.Compaction); err != nil {
 		return nil, err
 	}
 	if !storable(queue) {

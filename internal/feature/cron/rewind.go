@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"waggle/internal/feature"
 	"waggle/internal/feature/cron/store"
+	"waggle/internal/lib/migration"
 	"waggle/pg"
 )
 
@@ -15,7 +15,7 @@ const maxRepeat = 24 * time.Hour
 // Rewind brings forward the next ticks that were computed before the database's clock was set back. corrects says that
 // the clock had been ahead: ticks that fired then were early, and fire again at their time.
 func (s *Service) Rewind(ctx context.Context, corrects bool) error {
-	if !s.env.DB.HasStep(feature.Step) {
+	if !s.env.DB.HasStep(migration.KVTimers) {
 		return nil
 	}
 

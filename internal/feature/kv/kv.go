@@ -16,6 +16,7 @@ import (
 
 	"waggle/internal/feature"
 	"waggle/internal/feature/kv/store"
+	"waggle/internal/lib/migration"
 	"waggle/internal/lib/switches"
 	"waggle/pg"
 )
@@ -96,7 +97,7 @@ func (s *Service) Namespaces(ctx context.Context, tenant uuid.UUID) ([]store.Nam
 
 // Expire is the leader job that removes expired rows.
 func (s *Service) Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
-	if !s.env.DB.HasStep(feature.Step) {
+	if !s.env.DB.HasStep(migration.KVTimers) {
 		return 0, false, nil
 	}
 	return store.Expire(ctx, fenced)

@@ -19,6 +19,7 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/outbox/store"
+	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retry"
 	"waggle/internal/lib/topicpattern"
 	"waggle/internal/lib/usertable/inspect"
@@ -27,9 +28,6 @@ import (
 )
 
 const (
-	// Step is the migration that creates waggle.outbox.
-	Step = 14
-
 	idlePoll, busyPoll = 250 * time.Millisecond, 10 * time.Millisecond
 	// busyFor is how long fast polling continues after a row.
 	busyFor = time.Second
@@ -102,11 +100,11 @@ func (r *Relay) Run(ctx context.Context) {
 
 // step polls once.
 func (r *run) step(ctx context.Context) (relayed int, err error) {
-	if r.Table.Own == nil && !r.Env.DB.HasStep(Step) {
+	if r.Table.Own == nil && !r.Env.DB.HasStep(migration.Outbox) {
 		r.check(ctx)
 		return 0, nil
 	}
-	if err := r.Env.DB.RequireStep(ctx, Step); err != nil {
+	if err := r.Env.DB.RequireStep(ctx, migration.Outbox); err != nil {
 		return 0, err
 	}
 
@@ -152,7 +150,7 @@ func (r *run) check(ctx context.Context) {
 	}
 
 	r.checked = time.Now()
-	if r.Table.Own == nil && !r.Env.DB.HasStep(Step) {
+	if r.Table.Own == nil && !r.Env.DB.HasStep(migration.Outbox) {
 		r.problem = r.Table.CheckUnmigrated(ctx)
 		return
 	}

@@ -15,6 +15,7 @@ import (
 	"waggle/fault"
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer/store"
+	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retryqueue"
 	"waggle/pg"
 )
@@ -40,7 +41,7 @@ func (s *Service) checkWire(ctx context.Context, message *broker.PushItem) error
 		return nil
 	}
 
-	err := s.env.DB.RequireStep(ctx, pushStep)
+	err := s.env.DB.RequireStep(ctx, migration.OpenMessages)
 	if errors.Is(err, pg.ErrNotFinalized) {
 		return errWireNotFinalized
 	}

@@ -11,9 +11,9 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
-	"waggle/internal/feature"
 	"waggle/internal/feature/relay"
 	"waggle/internal/feature/timer/store"
+	"waggle/internal/lib/migration"
 	"waggle/internal/lib/switches"
 )
 
@@ -42,7 +42,7 @@ func (s *Service) Run(ctx context.Context) { s.Loop.Run(ctx, s.step) }
 
 // Firing reports whether the schema has timers and firing is switched on.
 func (s *Service) Firing() bool {
-	return s.env.DB.HasStep(feature.Step) && !s.env.Switches.Current().Has(switches.TimerFiringDisabled)
+	return s.env.DB.HasStep(migration.KVTimers) && !s.env.Switches.Current().Has(switches.TimerFiringDisabled)
 }
 
 func (s *Service) step(ctx context.Context) (time.Duration, error) {

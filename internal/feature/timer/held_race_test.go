@@ -13,6 +13,7 @@ import (
 	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/internal/feature/timer"
+	"waggle/internal/lib/migration"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
@@ -169,7 +170,7 @@ func TestQueuesAreDeletedAndPurgedBeforeFinalize(t *testing.T) {
 	t.Parallel()
 	plane := featuretest.Open(t, pgtest.New(t).URL, nil)
 	f, own := fixture{Plane: plane}, uuid.New()
-	require.False(t, plane.Env.DB.HasStep(pg.SQSStep))
+	require.False(t, plane.Env.DB.HasStep(migration.SQS))
 	f.createQueue(t, own, "q")
 
 	_, err := plane.Env.Broker.PurgeQueue(t.Context(), own, "q")

@@ -15,6 +15,7 @@ import (
 	"waggle/broker"
 	"waggle/fault"
 	"waggle/internal/feature"
+	"waggle/internal/lib/migration"
 	"waggle/internal/lib/switches"
 	"waggle/pg"
 )
@@ -28,8 +29,6 @@ const (
 	// MaxPushes is the number of delayed pushes that one database transaction takes.
 	MaxPushes = 256
 
-	// pushStep is the first migration that excludes the releases which fire every timer without deduplication.
-	pushStep      = 16
 	pushKeyPrefix = "push:"
 	// pushTimeout bounds the reads that precede the transaction.
 	pushTimeout = 10 * time.Second
@@ -78,7 +77,7 @@ func isPush(key string, item *broker.PushItem) bool {
 func (s *Service) TakesPushes(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second) // an empty push does not wait for an outage to end
 	defer cancel()
-	return s.env.DB.RequireStep(ctx, pushStep) == nil
+	return s.env.DB.RequireStep(ctx, migration.OpenMessages) == nil
 }
 
 // Push schedules the items that are not duplicates. Those of one queue commit in order, in batches: if one fails, so do
@@ -214,7 +213,7 @@ func (s *Service) admitPushes(ctx context.Context, tenant uuid.UUID, count int) 
 		return err
 	}
 
-	err := s.env.DB.RequireStep(ctx, pushStep)
+	err := s.env.DB.RequireStep(ctx, migration.OpenMessages)
 	if errors.Is(err, pg.ErrNotFinalized) {
 		return errPushNotFinalized
 	}

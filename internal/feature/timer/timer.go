@@ -17,7 +17,7 @@ import (
 
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer/store"
-	"waggle/internal/lib/stamps"
+	"waggle/internal/lib/migration"
 )
 
 const (
@@ -71,7 +71,7 @@ func New(env feature.Env, maxTimers int64) *Service {
 }
 
 // stamped reports whether timers are stored with a stamp.
-func (s *Service) stamped() bool { return s.env.DB.HasStep(stamps.Step) }
+func (s *Service) stamped() bool { return s.env.DB.HasStep(migration.Stamps) }
 
 // Get returns nil if there is no such timer.
 func (s *Service) Get(ctx context.Context, id ID) (*Timer, error) {

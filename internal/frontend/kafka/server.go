@@ -16,11 +16,7 @@ import (
 	"waggle/internal/frontend/kafka/memory"
 	"waggle/internal/lib/budget"
 	"waggle/internal/lib/retry"
-	"waggle/pg"
 )
-
-// Step is the migration that the listener needs.
-const Step = pg.KafkaStep
 
 // Config is what a Server is made of.
 type Config struct {

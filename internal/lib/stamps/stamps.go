@@ -7,9 +7,6 @@ package stamps
 
 import "strings"
 
-// Step is the migration that adds the stamp columns.
-const Step = 22
-
 var uncomment = strings.NewReplacer("/*stamp", "", "stamp*/", "")
 
 // Statement holds both forms of a statement.
@@ -18,7 +15,7 @@ type Statement struct{ plain, stamped string }
 // Parse takes a statement with marked comments.
 func Parse(text string) Statement { return Statement{plain: text, stamped: uncomment.Replace(text)} }
 
-// Text returns the form for a schema with or without Step.
+// Text returns the form for a schema with or without migration.Stamps.
 func (s Statement) Text(stamped bool) string {
 	if stamped {
 		return s.stamped

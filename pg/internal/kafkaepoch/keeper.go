@@ -5,12 +5,11 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"waggle/internal/lib/migration"
+
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
 )
-
-// Step is the migration that creates waggle.kafka_epoch.
-const Step = 21
 
 // Config connects a Keeper to the rest of the database layer.
 type Config struct {
@@ -51,7 +50,7 @@ func New(config Config) *Keeper {
 // Entered reports whether Enter has nothing left to do on a server.
 func (k *Keeper) Entered(identity Identity) bool {
 	last := k.last.Load()
-	return last != nil && last.Identity == identity && (last.recorded || !k.config.HasStep(Step))
+	return last != nil && last.Identity == identity && (last.recorded || !k.config.HasStep(migration.KafkaEpoch))
 }
 
 // Enter returns once the server behind an idle connection has an epoch for its history, and no Kafka group has a member

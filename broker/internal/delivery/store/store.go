@@ -13,9 +13,6 @@ import (
 	"waggle/pg"
 )
 
-// Step is the schema step that adds group settings and open messages.
-const Step = 16
-
 //go:embed *.sql
 var files embed.FS
 

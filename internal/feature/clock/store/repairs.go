@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/stamps"
+	"waggle/internal/lib/migration"
 	"waggle/pg"
 )
 
@@ -26,15 +26,15 @@ type Repair struct {
 
 // Repairs lists them all, those that hold up messages first.
 var Repairs = []Repair{
-	{Name: "cursors", migration: stamps.Step, groups: "cursor_groups"},
-	{Name: "open_messages", migration: stamps.Step, groups: "open_message_groups"},
-	{Name: "replays", migration: stamps.Step},
+	{Name: "cursors", migration: migration.Stamps, groups: "cursor_groups"},
+	{Name: "open_messages", migration: migration.Stamps, groups: "open_message_groups"},
+	{Name: "replays", migration: migration.Stamps},
 	{Name: "rates", migration: 16},
 	{Name: "kafka_groups", migration: 18},
-	{Name: "timers", migration: stamps.Step},
+	{Name: "timers", migration: migration.Stamps},
 	{Name: "timer_retries", migration: 13},
 	{Name: "kv", migration: 13},
-	{Name: "archives", migration: stamps.Step},
+	{Name: "archives", migration: migration.Stamps},
 	{Name: "sqs_digests", migration: 19},
 	{Name: "sqs_purges", migration: 19},
 	{Name: "progress"},
@@ -47,10 +47,10 @@ func (r Repair) Run(ctx context.Context, db *pg.DB, stepAt time.Time) (next *tim
 	}
 
 	err = db.Write(ctx, func(tx pg.Tx) error {
-		if r.migration == stamps.Step {
+		if r.migration == migration.Stamps {
 			// An earlier release changes a deadline and keeps its stamp, so that the duration would be wrong.
 			var mixed bool
-			if err := tx.QueryRow(ctx, sql("earlier_release"), stamps.Step).Scan(&mixed); err != nil || mixed {
+			if err := tx.QueryRow(ctx, sql("earlier_release"), migration.Stamps).Scan(&mixed); err != nil || mixed {
 				next = new(stepAt.AddDate(100, 0, 0))
 				return err
 			}

@@ -17,8 +17,8 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/archive/store"
+	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retry"
-	"waggle/internal/lib/stamps"
 	"waggle/pg"
 )
 
@@ -130,7 +130,7 @@ func (a *Archiver) Run(ctx context.Context) error {
 }
 
 func (a *Archiver) awaitSchema(ctx context.Context) error {
-	for !a.Env.DB.HasStep(store.Step) {
+	for !a.Env.DB.HasStep(migration.Archive) {
 		if err := a.registerEarly(ctx); err != nil {
 			return fmt.Errorf("register the group: %w", err)
 		}
@@ -167,7 +167,7 @@ func (a *Archiver) registerEarly(ctx context.Context) error {
 func (a *Archiver) requireStep(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	return a.Env.DB.RequireStep(ctx, store.Step)
+	return a.Env.DB.RequireStep(ctx, migration.Archive)
 }
 
 // pass starts a worker for each partition that is due. It returns the time that it spent scanning.
@@ -234,7 +234,7 @@ func (a *Archiver) prepareGroup(ctx context.Context) (store.Group, error) {
 
 func (a *Archiver) query(from string, limit int) store.Query {
 	return store.Query{
-		From: from, Inclusive: true, Limit: limit, Stamped: a.Env.DB.HasStep(stamps.Step),
+		From: from, Inclusive: true, Limit: limit, Stamped: a.Env.DB.HasStep(migration.Stamps),
 		Bytes: a.Destination.ObjectSize(), Age: time.Duration(a.flush.Load()),
 	}
 }

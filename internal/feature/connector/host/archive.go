@@ -8,6 +8,7 @@ import (
 	"waggle/broker"
 	"waggle/internal/feature/connector/archive"
 	"waggle/internal/feature/connector/archive/store"
+	"waggle/internal/lib/migration"
 	"waggle/pg"
 )
 
@@ -52,7 +53,7 @@ func (d *destination) runArchive(ctx context.Context) error {
 
 // CleanArchives is a leader job. It removes a batch of the archive rows of deleted partitions.
 func (h *Host) CleanArchives(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
-	if !h.env.DB.HasStep(store.Step) {
+	if !h.env.DB.HasStep(migration.Archive) {
 		return 0, false, nil
 	}
 	return store.Clean(ctx, fenced)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"waggle/broker"
+	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retry"
 	"waggle/pg"
 )
@@ -19,8 +20,6 @@ import (
 // the stored mode therefore pause together at fixed times. Clocks that disagree can only delay the change.
 
 const (
-	// openMessagesStep is the migration that key and message delivery need.
-	openMessagesStep = 16
 	// modePollInterval separates the attempts to change a mode.
 	modePollInterval = 500 * time.Millisecond
 	// finalizePollInterval is shorter than a pause, so that the brokers' first pauses overlap.
@@ -99,7 +98,7 @@ func (d *destination) alignMode(ctx context.Context, queue, group string) (broke
 	tenant := cmp.Or(d.config.Tenant, broker.DefaultTenant)
 
 	if configured != broker.PerPartition {
-		err := env.DB.RequireStep(ctx, openMessagesStep)
+		err := env.DB.RequireStep(ctx, migration.OpenMessages)
 		if errors.Is(err, pg.ErrNotFinalized) {
 			return broker.PerPartition, err
 		}
@@ -135,7 +134,7 @@ func (d *destination) configuredMode() broker.Delivery {
 
 func (d *destination) awaitFinalize(ctx context.Context) {
 	for retry.Sleep(ctx, finalizePollInterval) == nil {
-		if d.host.env.DB.RequireStep(ctx, openMessagesStep) == nil {
+		if d.host.env.DB.RequireStep(ctx, migration.OpenMessages) == nil {
 			return
 		}
 	}

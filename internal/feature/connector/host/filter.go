@@ -14,6 +14,7 @@ import (
 	"waggle/broker/segment"
 	"waggle/client"
 	"waggle/client/worker"
+	"waggle/internal/lib/migration"
 	"waggle/internal/lib/payload"
 	"waggle/internal/lib/retry"
 	"waggle/pg"
@@ -90,7 +91,7 @@ func (d *destination) watchFilter(ctx context.Context) {
 		if retry.Sleep(ctx, time.Until(tick)) != nil {
 			return
 		}
-		if d.host.env.DB.HasStep(openMessagesStep) && errors.Is(d.checkFilter(ctx, tick), errFilterDiffers) {
+		if d.host.env.DB.HasStep(migration.OpenMessages) && errors.Is(d.checkFilter(ctx, tick), errFilterDiffers) {
 			return
 		}
 	}

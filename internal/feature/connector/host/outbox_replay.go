@@ -6,7 +6,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/feature"
-	"waggle/internal/feature/outbox"
+	"waggle/internal/lib/migration"
 )
 
 // ReplayOutbox does one part of a replay of an outbox's sent rows.
@@ -18,7 +18,7 @@ func (h *Host) ReplayOutbox(
 		const detail = "there is no such outbox; see `waggle connector list`"
 		return client.OutboxReplayResult{}, feature.Refuse(http.StatusNotFound, "outbox_not_found", detail)
 	}
-	if err := h.env.DB.RequireStep(ctx, outbox.Step); err != nil {
+	if err := h.env.DB.RequireStep(ctx, migration.Outbox); err != nil {
 		return client.OutboxReplayResult{}, err
 	}
 	return relay.Replay(ctx, replay)

@@ -16,6 +16,7 @@ import (
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/outbox"
 	"waggle/internal/feature/outbox/store"
+	"waggle/internal/lib/migration"
 	tables "waggle/internal/lib/usertable/store"
 )
 
@@ -93,7 +94,7 @@ func (e *entry) describe(ctx context.Context, maxAge time.Duration) (status clie
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	defer func() { status.LastError = cmp.Or(e.lastError(), e.unreadable) }()
-	hasTable := e.relay != nil && (e.relay.Table.Own != nil || e.host.env.DB.HasStep(outbox.Step))
+	hasTable := e.relay != nil && (e.relay.Table.Own != nil || e.host.env.DB.HasStep(migration.Outbox))
 	if !hasTable || time.Since(e.measured) < maxAge {
 		return e.status
 	}
@@ -143,7 +144,7 @@ func (h *Host) outbox(ctx context.Context, name string) (store.Table, error) {
 		const detail = "there is no such outbox; see `waggle connector list`"
 		return store.Table{}, feature.Refuse(http.StatusNotFound, "outbox_not_found", detail)
 	}
-	return relay.Table, h.env.DB.RequireStep(ctx, outbox.Step)
+	return relay.Table, h.env.DB.RequireStep(ctx, migration.Outbox)
 }
 
 // Failed lists an outbox's failed rows.

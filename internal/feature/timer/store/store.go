@@ -98,7 +98,7 @@ func contents(timers []*Timer) []any {
 }
 
 // QueueInsert adds the storing of timers to a batch, and leaves those out whose keys are taken. inserted gets the
-// message IDs of the others, and their DeliverAt is set. stamped says whether the schema has stamps.Step.
+// message IDs of the others, and their DeliverAt is set. stamped says whether the schema has migration.Stamps.
 func QueueInsert(batch *pgx.Batch, stamped bool, timers []*Timer, inserted map[uuid.UUID]bool) {
 	if len(timers) > 0 {
 		batch.Queue(insert.Text(stamped), contents(timers)...).Query(scanStored(timers, inserted))

@@ -16,9 +16,6 @@ import (
 	"waggle/pg"
 )
 
-// Step is the migration that creates waggle.archive.
-const Step = 20
-
 //go:embed *.sql
 var files embed.FS
 
@@ -93,7 +90,7 @@ type Query struct {
 	// Messages are due once they fill Bytes, or the oldest has reached Age.
 	Bytes int64
 	Age   time.Duration
-	// Stamped says that the schema has stamps.Step.
+	// Stamped says that the schema has migration.Stamps.
 	Stamped bool
 }
 

@@ -15,9 +15,6 @@ import (
 	"waggle/pg"
 )
 
-// Step is the migration that creates waggle.source_key.
-const Step = 15
-
 //go:embed *.sql
 var files embed.FS
 

@@ -1,0 +1,31 @@
+// Package migration names the schema migrations that code depends on, after their files in pg/schema/steps. The builds
+// of a migration are those that know it.
+package migration
+
+const (
+	// DeadLetterTime indexes dead letters by time. Its builds know deadLetterRetentionSeconds.
+	DeadLetterTime = 10
+	// Isolation is needed by deliveryLimit. Its builds read record format 3, and know retry delays and pauses.
+	Isolation = 12
+	// KVTimers creates the tables of keys, timers and schedules.
+	KVTimers = 13
+	// Outbox creates waggle.outbox.
+	Outbox = 14
+	// SourceKeys creates waggle.source_key, and indexes dead timers.
+	SourceKeys = 15
+	// OpenMessages adds group settings, open messages and replays. Its builds read record format 4, deduplicate
+	// delayed pushes, and know defaultPartition and the marker of Kafka topics.
+	OpenMessages = 16
+	// Compaction adds the key index of compacted queues.
+	Compaction = 17
+	// Kafka adds what the Kafka listener and its groups need.
+	Kafka = 18
+	// SQS adds what the SQS listener needs.
+	SQS = 19
+	// Archive creates waggle.archive.
+	Archive = 20
+	// KafkaEpoch creates waggle.kafka_epoch.
+	KafkaEpoch = 21
+	// Stamps adds the stamp columns of deadlines.
+	Stamps = 22
+)
