@@ -9,7 +9,6 @@ import (
 	"go/token"
 	"go/types"
 	"io"
-	"io/fs"
 	"os"
 	"os/exec"
 	"slices"
@@ -66,17 +65,6 @@ func TestStatementNames(t *testing.T) {
 			}
 		}
 	}
-}
-
-// Package schema embeds each query by path, so the compiler already rejects a misspelled name.
-func TestSchemaEmbedsEveryQuery(t *testing.T) {
-	t.Parallel()
-	source, err := build.ImportDir("schema", 0)
-	require.NoError(t, err)
-	queries, err := fs.Glob(os.DirFS("schema"), "sql/*.sql")
-	require.NoError(t, err)
-	require.NotEmpty(t, queries)
-	require.Subset(t, source.EmbedPatterns, queries)
 }
 
 // typeCheck loads this package without its tests. Imports come from the build cache.

@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// brokerSources returns the text of each file of the package broker but its tests, by name.
-func brokerSources(t *testing.T) map[string]string {
-	paths, err := filepath.Glob("broker/*.go")
+// goSources returns the text of each file of a package but its tests, by name.
+func goSources(t *testing.T, folder string) map[string]string {
+	paths, err := filepath.Glob(folder + "/*.go")
 	require.NoError(t, err)
 
 	sources := map[string]string{}
@@ -32,7 +32,7 @@ var goFileName = regexp.MustCompile(`\w+\.go\b`)
 
 func TestTheBrokerMapsEachOfItsFilesOnce(t *testing.T) {
 	t.Parallel()
-	sources := brokerSources(t)
+	sources := goSources(t, "broker")
 	_, fileMap, found := strings.Cut(sources["doc.go"], "// # Files")
 	require.True(t, found)
 
@@ -42,7 +42,7 @@ func TestTheBrokerMapsEachOfItsFilesOnce(t *testing.T) {
 
 func TestOnlyItsOwnersTakeTheWatchLock(t *testing.T) {
 	t.Parallel()
-	sources := brokerSources(t)
+	sources := goSources(t, "broker")
 	_, section, found := strings.Cut(sources["doc.go"], "// The owners of watch.mu:\n//\n")
 	require.True(t, found)
 	section, _, _ = strings.Cut(section, "\n//\n")

@@ -2,7 +2,6 @@ package schema
 
 import (
 	"context"
-	_ "embed"
 	"errors"
 	"fmt"
 	"strconv"
@@ -104,23 +103,6 @@ func (s Statement) short() string {
 	return string(text)
 }
 
-var (
-	//go:embed sql/create_schema.sql
-	createSchemaSQL string
-	//go:embed sql/create_trail.sql
-	createTrailSQL string
-	//go:embed sql/record_step.sql
-	recordStepSQL string
-	//go:embed sql/no_timeout.sql
-	noTimeoutSQL string
-	//go:embed sql/try_lock.sql
-	tryLockSQL string
-	//go:embed sql/unlock.sql
-	unlockSQL string
-	//go:embed sql/lock_holder.sql
-	lockHolderSQL string
-)
-
 // Apply migrates the database at url. An empty database gets every system step and is finalized. Any other gets the pending
 // additive steps, up to the first that raises the floor or is held back. Concurrent calls are safe. If a step is pending, url must
 // bypass any transaction pooler. Typed errors: *UnfitError, *PoolerError, *BusyError, *StatementError.
@@ -187,7 +169,7 @@ func (a *applier) settle(ctx context.Context) error {
 	if err := ProvePrivate(ctx, a.conn); err != nil {
 		return err
 	}
-	if _, err := a.conn.Exec(ctx, noTimeoutSQL); err != nil {
+	if _, err := a.conn.Exec(ctx, sqlText("no_timeout")); err != nil {
 		return fmt.Errorf("disable statement timeout: %w", err)
 	}
 	return nil
@@ -238,7 +220,7 @@ func (a *applier) apply(ctx context.Context, step Step) error {
 			return err
 		}
 	}
-	if _, err := a.conn.Exec(ctx, recordStepSQL, step.Scope, step.Version, step.Name, a.options.Build); err != nil {
+	if _, err := a.conn.Exec(ctx, sqlText("record_step"), step.Scope, step.Version, step.Name, a.options.Build); err != nil {
 		return fmt.Errorf("record schema step %s: %w", step.File, err)
 	}
 	a.logger.Info("applied schema step", zap.String("file", step.File), zap.Int("version", step.Version),
@@ -273,7 +255,7 @@ func (a *applier) takeLock(ctx context.Context) error {
 		var got bool
 		// A query cut short would take the connection with it, and with that the name of the holder.
 		query, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockQueryPatience)
-		err := a.conn.QueryRow(query, tryLockSQL, Product, a.name().LockKey("")).Scan(&got)
+		err := a.conn.QueryRow(query, sqlText("try_lock"), Product, a.name().LockKey("")).Scan(&got)
 		cancel()
 		if err != nil {
 			return fmt.Errorf("try schema lock: %w", err)
@@ -301,7 +283,7 @@ func (a *applier) lockHolder(ctx context.Context) string {
 	defer cancel()
 	var pid int
 	var user, application, address string
-	err := a.conn.QueryRow(ctx, lockHolderSQL, Product, a.name().LockKey("")).Scan(&pid, &user, &application, &address)
+	err := a.conn.QueryRow(ctx, sqlText("lock_holder"), Product, a.name().LockKey("")).Scan(&pid, &user, &application, &address)
 	if err != nil {
 		return "a session not visible to this role"
 	}
@@ -313,7 +295,7 @@ func (a *applier) releaseLock(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 	defer cancel()
 	var released bool
-	err := a.conn.QueryRow(ctx, unlockSQL, Product, a.name().LockKey("")).Scan(&released)
+	err := a.conn.QueryRow(ctx, sqlText("unlock"), Product, a.name().LockKey("")).Scan(&released)
 	if err != nil || !released {
 		a.logger.Warn("the schema lock goes with its connection", zap.String("code", "WG0025"), zap.Error(err))
 	}

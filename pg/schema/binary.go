@@ -2,7 +2,6 @@ package schema
 
 import (
 	"context"
-	_ "embed"
 	"fmt"
 	"strings"
 
@@ -16,16 +15,13 @@ const (
 	maxBinaryHolders = 10
 )
 
-//go:embed sql/binary_holders.sql
-var binaryHoldersSQL string
-
 // checkBinary returns a *RefusedError if a downgrade would admit builds that cannot read the stored binary payloads.
 func checkBinary(ctx context.Context, q rowsQuerier, current, target int) error {
 	if current < migration.OpenMessages || target >= migration.OpenMessages {
 		return nil
 	}
 
-	holders, err := collect(ctx, q, pgx.RowTo[string], binaryHoldersSQL, maxBinaryHolders)
+	holders, err := collect(ctx, q, pgx.RowTo[string], sqlText("binary_holders"), maxBinaryHolders)
 	if err != nil {
 		return fmt.Errorf("find binary payloads: %w", err)
 	}

@@ -2,7 +2,6 @@ package schema
 
 import (
 	"context"
-	_ "embed"
 	"fmt"
 
 	"waggle/internal/lib/migration"
@@ -15,16 +14,13 @@ const (
 	maxCompactedQueues = 20
 )
 
-//go:embed sql/compacted_queues.sql
-var compactedQueuesSQL string
-
 // checkCompaction returns a *RefusedError if going down to target would admit builds that cannot read a compacted log.
 func checkCompaction(ctx context.Context, q rowsQuerier, target int) error {
 	if target >= migration.Compaction {
 		return nil
 	}
 
-	names, err := collect(ctx, q, pgx.RowTo[string], compactedQueuesSQL, maxCompactedQueues)
+	names, err := collect(ctx, q, pgx.RowTo[string], sqlText("compacted_queues"), maxCompactedQueues)
 	if err != nil {
 		return fmt.Errorf("find compacted queues: %w", err)
 	}

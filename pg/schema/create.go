@@ -47,12 +47,12 @@ func createHistory(ctx context.Context, tx pgx.Tx, name namespace.Name) error {
 		return err
 	}
 	if !hasSchema {
-		if _, err := tx.Exec(ctx, createSchemaSQL); err != nil {
+		if _, err := tx.Exec(ctx, sqlText("create_schema")); err != nil {
 			return fmt.Errorf("create schema %s (grant CREATE on the database to this role, or create it beforehand: "+
 				"CREATE SCHEMA %s AUTHORIZATION role): %w", name, name, err)
 		}
 	}
-	if _, err := tx.Exec(ctx, createTrailSQL); err != nil {
+	if _, err := tx.Exec(ctx, sqlText("create_trail")); err != nil {
 		return fmt.Errorf("create migration history: %w", err)
 	}
 	return nil
@@ -61,7 +61,7 @@ func createHistory(ctx context.Context, tx pgx.Tx, name namespace.Name) error {
 // applyIn runs and records a step in the transaction that creates the schema.
 func (a *applier) applyIn(ctx context.Context, tx pgx.Tx, step Step) error {
 	if step.RaisesFloor {
-		if _, err := tx.Exec(ctx, gateRaiseSQL, step.Version); err != nil {
+		if _, err := tx.Exec(ctx, sqlText("gate_raise"), step.Version); err != nil {
 			return fmt.Errorf("raise floor to step %d: %w", step.Version, err)
 		}
 	}
@@ -70,7 +70,7 @@ func (a *applier) applyIn(ctx context.Context, tx pgx.Tx, step Step) error {
 			return &StatementError{File: step.File, Statement: statement, Err: err}
 		}
 	}
-	if _, err := tx.Exec(ctx, recordStepSQL, step.Scope, step.Version, step.Name, a.options.Build); err != nil {
+	if _, err := tx.Exec(ctx, sqlText("record_step"), step.Scope, step.Version, step.Name, a.options.Build); err != nil {
 		return fmt.Errorf("record schema step %s: %w", step.File, err)
 	}
 	return nil

@@ -2,17 +2,7 @@ package schema
 
 import (
 	"context"
-	_ "embed"
 	"fmt"
-)
-
-var (
-	//go:embed sql/look.sql
-	lookSQL string
-	//go:embed sql/read_trail.sql
-	readTrailSQL string
-	//go:embed sql/gate_read.sql
-	gateReadSQL string
 )
 
 // Current returns the schema version of a database: the end of the unbroken run of applied steps, and zero when there is no
@@ -28,7 +18,7 @@ func Current(ctx context.Context, q Querier) (int, error) {
 // readVersion is Current for a database that has a migration history.
 func readVersion(ctx context.Context, q Querier) (int, error) {
 	var versions []int
-	if err := q.QueryRow(ctx, readTrailSQL).Scan(&versions); err != nil {
+	if err := q.QueryRow(ctx, sqlText("read_trail")).Scan(&versions); err != nil {
 		return 0, fmt.Errorf("read migration history: %w", err)
 	}
 	return Unbroken(versions), nil
@@ -40,14 +30,14 @@ func ReadState(ctx context.Context, q Querier, build Build) (state State, err er
 	if state.Current, err = Current(ctx, q); err != nil || state.Current < build.Needs {
 		return state, err
 	}
-	if err := q.QueryRow(ctx, gateReadSQL, build.RecordKnows).Scan(&state.SystemFloor, &state.RecordFloor, &state.QueuesAbove); err != nil {
+	if err := q.QueryRow(ctx, sqlText("gate_read"), build.RecordKnows).Scan(&state.SystemFloor, &state.RecordFloor, &state.QueuesAbove); err != nil {
 		return state, fmt.Errorf("read gate: %w", err)
 	}
 	return state, nil
 }
 
 func look(ctx context.Context, q Querier) (hasSchema, hasTrail bool, err error) {
-	if err := q.QueryRow(ctx, lookSQL).Scan(&hasSchema, &hasTrail); err != nil {
+	if err := q.QueryRow(ctx, sqlText("look")).Scan(&hasSchema, &hasTrail); err != nil {
 		return false, false, fmt.Errorf("check for schema: %w", err)
 	}
 	return hasSchema, hasTrail, nil

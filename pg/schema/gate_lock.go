@@ -2,7 +2,6 @@ package schema
 
 import (
 	"context"
-	_ "embed"
 	"errors"
 	"time"
 
@@ -11,9 +10,6 @@ import (
 
 	"waggle/internal/lib/retry"
 )
-
-//go:embed sql/gate_lock.sql
-var gateLockSQL string
 
 const (
 	gateLockTimeout = 200 * time.Millisecond
@@ -36,7 +32,7 @@ func (m *Migration) underGateLock(ctx context.Context, a *applier, do func(pgx.T
 	for {
 		var inTheWay []string
 		err := pgx.BeginFunc(ctx, m.conn, func(tx pgx.Tx) error {
-			if _, err := tx.Exec(ctx, gateLockSQL); err != nil {
+			if _, err := tx.Exec(ctx, sqlText("gate_lock")); err != nil {
 				return err
 			}
 			return do(tx)

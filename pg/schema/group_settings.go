@@ -2,7 +2,6 @@ package schema
 
 import (
 	"context"
-	_ "embed"
 	"errors"
 	"fmt"
 
@@ -19,9 +18,6 @@ const (
 	// raiseException is the SQLSTATE with which a down migration refuses to run.
 	raiseException = "P0001"
 )
-
-//go:embed sql/configured_groups.sql
-var configuredGroupsSQL string
 
 // ConfiguredGroup is a consumer group with settings that releases up to 0.3.0 ignore.
 type ConfiguredGroup struct {
@@ -81,7 +77,7 @@ func checkGroupSettings(ctx context.Context, q rowsQuerier, current, target int)
 			&refusal.Total)
 		return g, err
 	}
-	groups, err := collect(ctx, q, scan, configuredGroupsSQL, maxConfiguredGroups)
+	groups, err := collect(ctx, q, scan, sqlText("configured_groups"), maxConfiguredGroups)
 	if err != nil {
 		return fmt.Errorf("read group settings: %w", err)
 	}

@@ -3,7 +3,6 @@ package schema
 import (
 	"context"
 	"crypto/rand"
-	_ "embed"
 	"fmt"
 
 	"github.com/google/uuid"
@@ -14,17 +13,10 @@ import (
 // KeyLength is that of a key of the mesh, in bytes.
 const KeyLength = 32
 
-var (
-	//go:embed sql/identity_renew.sql
-	identityRenewSQL string
-	//go:embed sql/identity_read.sql
-	identityReadSQL string
-)
-
 // RenewIdentity gives a database that still says it lives at the given place a new cluster id and new mesh keys. It is
 // false when somebody else was faster.
 func RenewIdentity(ctx context.Context, q Querier, systemIdentifier string, databaseOID int64) (renewed bool, err error) {
-	err = q.QueryRow(ctx, identityRenewSQL, uuid.New(), [][]byte{NewKey()}, systemIdentifier, databaseOID).Scan(&renewed)
+	err = q.QueryRow(ctx, sqlText("identity_renew"), uuid.New(), [][]byte{NewKey()}, systemIdentifier, databaseOID).Scan(&renewed)
 	if err != nil {
 		return false, fmt.Errorf("renew installation: %w", err)
 	}
@@ -58,13 +50,13 @@ func (m *Migration) NewIdentity(ctx context.Context) (before, after uuid.UUID, e
 		}
 		var identifier string
 		var oid int64
-		if err := tx.QueryRow(ctx, identityReadSQL).Scan(&before, &identifier, &oid); err != nil {
+		if err := tx.QueryRow(ctx, sqlText("identity_read")).Scan(&before, &identifier, &oid); err != nil {
 			return fmt.Errorf("read installation: %w", err)
 		}
 		if _, err := RenewIdentity(ctx, tx, identifier, oid); err != nil {
 			return err
 		}
-		if err := tx.QueryRow(ctx, identityReadSQL).Scan(&after, &identifier, &oid); err != nil {
+		if err := tx.QueryRow(ctx, sqlText("identity_read")).Scan(&after, &identifier, &oid); err != nil {
 			return fmt.Errorf("read installation: %w", err)
 		}
 		return nil

@@ -25,12 +25,8 @@ type Index struct {
 	SQL string
 }
 
-var (
-	//go:embed indexes
-	indexFiles embed.FS
-	//go:embed sql/index_look.sql
-	indexLookSQL string
-)
+//go:embed indexes
+var indexFiles embed.FS
 
 var indexedTable = regexp.MustCompile(`\son waggle\.(\w+)`)
 
@@ -75,7 +71,7 @@ func AbsentIndexes(ctx context.Context, q interface {
 		names[i] = index.Name
 		tables[i] = indexedTable.FindStringSubmatch(index.SQL)[1]
 	}
-	rows, err := q.Query(ctx, indexLookSQL, names, tables)
+	rows, err := q.Query(ctx, sqlText("index_look"), names, tables)
 	if err != nil {
 		return nil, fmt.Errorf("list indexes: %w", err)
 	}
@@ -118,10 +114,10 @@ func BuildIndexes(ctx context.Context, url string, logger *zap.Logger) (built in
 	}
 	name := pgconnect.SchemaOf(conn)
 	var got bool
-	if err := conn.QueryRow(ctx, tryLockSQL, Product, name.LockKey("indexes")).Scan(&got); err != nil || !got {
+	if err := conn.QueryRow(ctx, sqlText("try_lock"), Product, name.LockKey("indexes")).Scan(&got); err != nil || !got {
 		return 0, err
 	}
-	if _, err := conn.Exec(ctx, noTimeoutSQL); err != nil {
+	if _, err := conn.Exec(ctx, sqlText("no_timeout")); err != nil {
 		return 0, fmt.Errorf("disable statement timeout: %w", err)
 	}
 	absent, err := AbsentIndexes(ctx, conn)

@@ -2,7 +2,6 @@ package schema
 
 import (
 	"context"
-	_ "embed"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -19,13 +18,6 @@ import (
 
 // CodeStatementBlocked is that of a statement which met locks until the patience was over.
 const CodeStatementBlocked = "WG0053"
-
-var (
-	//go:embed sql/holders.sql
-	holdersSQL string
-	//go:embed sql/live_brokers.sql
-	liveBrokersSQL string
-)
 
 // LockedError says who kept something from being locked.
 type LockedError struct {
@@ -44,7 +36,7 @@ func (e *LockedError) Error() string {
 
 // holders describes the sessions with transactions of that age that hold locks on relations of the schema.
 func holders(ctx context.Context, conn *pgx.Conn, relations []string, age time.Duration) (list []string, err error) {
-	rows, err := conn.Query(ctx, holdersSQL, relations, age.Seconds())
+	rows, err := conn.Query(ctx, sqlText("holders"), relations, age.Seconds())
 	if err != nil {
 		return nil, fmt.Errorf("list lock holders: %w", err)
 	}
@@ -213,7 +205,7 @@ func (a *applier) longestWait(ctx context.Context) (time.Duration, error) {
 		return aloneLockTimeout, nil
 	}
 	var live bool
-	if err := a.conn.QueryRow(ctx, liveBrokersSQL, LiveWithin.Seconds()).Scan(&live); err != nil {
+	if err := a.conn.QueryRow(ctx, sqlText("live_brokers"), LiveWithin.Seconds()).Scan(&live); err != nil {
 		return 0, fmt.Errorf("check for live brokers: %w", err)
 	}
 	if live {

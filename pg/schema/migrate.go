@@ -2,7 +2,6 @@ package schema
 
 import (
 	"context"
-	_ "embed"
 	"errors"
 	"fmt"
 	"slices"
@@ -147,31 +146,6 @@ type RefusedError struct{ Text string }
 
 func (e *RefusedError) Error() string { return e.Text }
 
-var (
-	//go:embed sql/migrate_brokers.sql
-	migrateBrokersSQL string
-	//go:embed sql/migrate_look.sql
-	migrateLookSQL string
-	//go:embed sql/migrate_database.sql
-	migrateDatabaseSQL string
-	//go:embed sql/migrate_queues.sql
-	migrateQueuesSQL string
-	//go:embed sql/migrate_steps.sql
-	migrateStepsSQL string
-	//go:embed sql/hold_read.sql
-	holdReadSQL string
-	//go:embed sql/hold_write.sql
-	holdWriteSQL string
-	//go:embed sql/hold_lift.sql
-	holdLiftSQL string
-	//go:embed sql/gate_raise.sql
-	gateRaiseSQL string
-	//go:embed sql/gate_lower.sql
-	gateLowerSQL string
-	//go:embed sql/forget_steps.sql
-	forgetStepsSQL string
-)
-
 // OpenMigration connects to url, which must not lead through a transaction pooler. The error is a *UnfitError for a server
 // that cannot carry waggle.
 func OpenMigration(ctx context.Context, url string, options Options) (*Migration, error) {
@@ -239,7 +213,7 @@ func (m *Migration) status(ctx context.Context, q rowsQuerier, build Build) (*St
 	for i := range status.Brokers {
 		status.Brokers[i].Blocks = status.Brokers[i].Knows < aim
 	}
-	status.Queues, err = collect(ctx, q, pgx.RowToStructByPos[QueueFormat], migrateQueuesSQL)
+	status.Queues, err = collect(ctx, q, pgx.RowToStructByPos[QueueFormat], sqlText("migrate_queues"))
 	if err != nil {
 		return nil, fmt.Errorf("read record formats: %w", err)
 	}
@@ -259,7 +233,7 @@ func (m *Migration) Versions(ctx context.Context) ([]StepStatus, error) {
 	if err != nil || !hasTrail {
 		return list, err
 	}
-	rows, err := m.conn.Query(ctx, migrateStepsSQL)
+	rows, err := m.conn.Query(ctx, sqlText("migrate_steps"))
 	if err != nil {
 		return nil, fmt.Errorf("read migration history: %w", err)
 	}
@@ -302,7 +276,7 @@ func (m *Migration) Up(ctx context.Context, target int) (Result, error) {
 		return Result{}, &RefusedError{fmt.Sprintf("the database is already at step %d; use `migrate down` to downgrade", at.current)}
 	}
 	if at.hold != nil && (target == 0 || target > *at.hold) {
-		if _, err := m.conn.Exec(ctx, holdLiftSQL); err != nil {
+		if _, err := m.conn.Exec(ctx, sqlText("hold_lift")); err != nil {
 			return Result{}, fmt.Errorf("release schema hold: %w", err)
 		}
 		m.options.Logger.Info("hold lifted", zap.Int("step", *at.hold))
@@ -392,7 +366,7 @@ func (m *Migration) raiseFloor(ctx context.Context, a *applier, floor int) error
 		if err := m.blockedBy(ctx, tx, floor); err != nil {
 			return err
 		}
-		_, err := tx.Exec(ctx, gateRaiseSQL, floor)
+		_, err := tx.Exec(ctx, sqlText("gate_raise"), floor)
 		return err
 	})
 	if err != nil {
@@ -463,10 +437,10 @@ func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 			return err
 		}
 		result.Topics = topics
-		if _, err := tx.Exec(ctx, holdWriteSQL, target); err != nil {
+		if _, err := tx.Exec(ctx, sqlText("hold_write"), target); err != nil {
 			return fmt.Errorf("record hold: %w", err)
 		}
-		if _, err := tx.Exec(ctx, forgetStepsSQL, target); err != nil {
+		if _, err := tx.Exec(ctx, sqlText("forget_steps"), target); err != nil {
 			return fmt.Errorf("delete migration history entries: %w", err)
 		}
 		return nil
@@ -484,7 +458,7 @@ func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 		}
 	}
 	err = m.underGateLock(ctx, a, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, gateLowerSQL, max(m.floorAt(target), 1))
+		_, err := tx.Exec(ctx, sqlText("gate_lower"), max(m.floorAt(target), 1))
 		return err
 	})
 	if err != nil {
@@ -535,7 +509,7 @@ func (m *Migration) members(ctx context.Context, q rowsQuerier) ([]Member, error
 	scan := func(row pgx.CollectableRow) (b Member, err error) {
 		return b, row.Scan(&b.Name, &b.Version, &b.Needs, &b.Knows, &b.RecordKnows, &b.SeenAgo)
 	}
-	members, err := collect(ctx, q, scan, migrateBrokersSQL, LiveWithin.Seconds())
+	members, err := collect(ctx, q, scan, sqlText("migrate_brokers"), LiveWithin.Seconds())
 	if err != nil {
 		return nil, fmt.Errorf("read live brokers: %w", err)
 	}
@@ -618,19 +592,19 @@ func readPlace(ctx context.Context, q Querier, steps []Step) (at place, err erro
 		return at, err
 	}
 	var hasGate, hasSettings bool
-	if err := q.QueryRow(ctx, migrateLookSQL).Scan(&hasGate, &hasSettings, &at.registry); err != nil {
+	if err := q.QueryRow(ctx, sqlText("migrate_look")).Scan(&hasGate, &hasSettings, &at.registry); err != nil {
 		return at, fmt.Errorf("check for gate table: %w", err)
 	}
 	if hasGate {
-		if err := q.QueryRow(ctx, migrateDatabaseSQL).Scan(&at.floor, &at.recordFloor); err != nil {
+		if err := q.QueryRow(ctx, sqlText("migrate_database")).Scan(&at.floor, &at.recordFloor); err != nil {
 			return at, fmt.Errorf("read gate: %w", err)
 		}
 	}
 	if hasSettings {
-		if err := q.QueryRow(ctx, recordDefaultReadSQL).Scan(&at.recordFormat); err != nil {
+		if err := q.QueryRow(ctx, sqlText("record_default_read")).Scan(&at.recordFormat); err != nil {
 			return at, fmt.Errorf("read record format of new queues: %w", err)
 		}
-		if err := q.QueryRow(ctx, holdReadSQL).Scan(&at.hold); err != nil && !errors.Is(err, pgx.ErrNoRows) {
+		if err := q.QueryRow(ctx, sqlText("hold_read")).Scan(&at.hold); err != nil && !errors.Is(err, pgx.ErrNoRows) {
 			return at, fmt.Errorf("read hold: %w", err)
 		}
 	}

@@ -2,19 +2,15 @@ package schema
 
 import (
 	"context"
-	_ "embed"
 	"fmt"
 
 	"waggle/internal/lib/namespace"
 )
 
-//go:embed sql/schema_name.sql
-var schemaNameSQL string
-
 // nameOf returns the schema that q's statements are rewritten for. A pool or transaction can only be asked.
 func nameOf(ctx context.Context, q Querier) (namespace.Name, error) {
 	var name string
-	if err := q.QueryRow(ctx, schemaNameSQL).Scan(&name); err != nil {
+	if err := q.QueryRow(ctx, sqlText("schema_name")).Scan(&name); err != nil {
 		return namespace.Name{}, fmt.Errorf("read schema name: %w", err)
 	}
 	return namespace.Parse(name)

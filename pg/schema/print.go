@@ -2,17 +2,11 @@ package schema
 
 import (
 	"context"
-	_ "embed"
 	"fmt"
 	"strings"
 
 	"waggle/internal/lib/pgconnect"
 )
-
-// createScript is a format string. Its arguments are the two lock keys, the statements and the resulting version.
-//
-//go:embed sql/script_create.sql
-var createScript string
 
 // Script is the SQL that Up would run, for a role that may do more than brokers': `waggle migrate up --print`. It may be run
 // again. The result is empty when nothing is due.
@@ -70,7 +64,7 @@ func (b *script) create(steps []Step, build string, hasSchema bool, lockKey int3
 	if !hasSchema {
 		body.statement("create schema if not exists waggle")
 	}
-	body.statement(strings.TrimRight(createTrailSQL, "\n"))
+	body.statement(strings.TrimRight(sqlText("create_trail"), "\n"))
 	for _, step := range steps {
 		fmt.Fprintf(&body, "\n-- %s\n", step.File)
 		if step.RaisesFloor {
@@ -81,7 +75,7 @@ func (b *script) create(steps []Step, build string, hasSchema bool, lockKey int3
 		}
 		body.record(step, build)
 	}
-	_, _ = fmt.Fprintf(b, createScript, Product, lockKey, body.String(), steps[len(steps)-1].Version)
+	_, _ = fmt.Fprintf(b, sqlText("script_create"), Product, lockKey, body.String(), steps[len(steps)-1].Version)
 }
 
 // upgrade writes the steps as short transactions that can run beside traffic.

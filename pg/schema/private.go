@@ -2,7 +2,6 @@ package schema
 
 import (
 	"context"
-	_ "embed"
 	"fmt"
 	"slices"
 
@@ -23,9 +22,6 @@ func (*PoolerError) Error() string {
 
 // UnfitToLead marks the error as one that trying again does not mend.
 func (*PoolerError) UnfitToLead() bool { return true }
-
-//go:embed sql/session_pid.sql
-var sessionPIDSQL string
 
 // ProvePrivate is the pooler test, to be done before any setting or lock: our backend pid, that of a second connection that
 // sits in a transaction meanwhile, and ours again: during that, and after it, for a pooler that lends what was given back last. We ask twice
@@ -80,7 +76,7 @@ func poolerBetween(ours []int32, theirs int32) bool {
 }
 
 func backendPID(ctx context.Context, q Querier) (pid int32, err error) {
-	if err := q.QueryRow(ctx, sessionPIDSQL).Scan(&pid); err != nil {
+	if err := q.QueryRow(ctx, sqlText("session_pid")).Scan(&pid); err != nil {
 		return 0, fmt.Errorf("read backend pid: %w", err)
 	}
 	return pid, nil

@@ -2,7 +2,6 @@ package schema
 
 import (
 	"context"
-	_ "embed"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,9 +17,6 @@ const (
 
 const strangerRemedy = "use another database, or rename that schema, or choose another with --schema"
 
-//go:embed sql/recognise.sql
-var recogniseSQL string
-
 // StrangerError says that the schema waggle of a database is not what this program made, or only a part of it. Its text says
 // what to do.
 type StrangerError struct {
@@ -34,7 +30,7 @@ func (e *StrangerError) Error() string { return e.Code + " " + e.Reason }
 func Recognise(ctx context.Context, q Querier, steps []Step) error {
 	var relations []string
 	var ours bool
-	if err := q.QueryRow(ctx, recogniseSQL).Scan(&relations, &ours); err != nil {
+	if err := q.QueryRow(ctx, sqlText("recognise")).Scan(&relations, &ours); err != nil {
 		return fmt.Errorf("inspect schema: %w", err)
 	}
 	if len(relations) == 0 {
@@ -56,7 +52,7 @@ func Recognise(ctx context.Context, q Querier, steps []Step) error {
 			"its schema_step table has unexpected columns; %s", name, strangerRemedy)}
 	}
 	var versions []int
-	if err := q.QueryRow(ctx, readTrailSQL).Scan(&versions); err != nil {
+	if err := q.QueryRow(ctx, sqlText("read_trail")).Scan(&versions); err != nil {
 		return fmt.Errorf("read migration history: %w", err)
 	}
 	current, known := Unbroken(versions), 0

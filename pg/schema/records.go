@@ -2,7 +2,6 @@ package schema
 
 import (
 	"context"
-	_ "embed"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,23 +9,6 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
-)
-
-var (
-	//go:embed sql/records_up.sql
-	recordsUpSQL string
-	//go:embed sql/records_down.sql
-	recordsDownSQL string
-	//go:embed sql/records_missing.sql
-	recordsMissingSQL string
-	//go:embed sql/records_hurry.sql
-	recordsHurrySQL string
-	//go:embed sql/records_floor.sql
-	recordsFloorSQL string
-	//go:embed sql/record_default_write.sql
-	recordDefaultWriteSQL string
-	//go:embed sql/record_default_read.sql
-	recordDefaultReadSQL string
 )
 
 // Queues chooses queues of a tenant; without names all of it, without a tenant those of all.
@@ -57,16 +39,16 @@ func (m *Migration) moveRecords(ctx context.Context, queues Queues, format int, 
 		return nil, err
 	}
 	err = m.underGateLock(ctx, a, func(tx pgx.Tx) error {
-		missing, err := collect(ctx, tx, pgx.RowTo[string], recordsMissingSQL, queues.Tenant, queues.Names)
+		missing, err := collect(ctx, tx, pgx.RowTo[string], sqlText("records_missing"), queues.Tenant, queues.Names)
 		if err != nil {
 			return fmt.Errorf("find queues: %w", err)
 		}
 		if len(missing) > 0 {
 			return &TargetError{"there is no queue " + strings.Join(missing, ", ")}
 		}
-		statement := recordsDownSQL
+		statement := sqlText("records_down")
 		if up {
-			statement = recordsUpSQL
+			statement = sqlText("records_up")
 			if err := m.recordsBlocked(ctx, tx, format); err != nil {
 				return err
 			}
@@ -76,7 +58,7 @@ func (m *Migration) moveRecords(ctx context.Context, queues Queues, format int, 
 			return fmt.Errorf("migrate queues: %w", err)
 		}
 		if !up {
-			if _, err := tx.Exec(ctx, recordsHurrySQL); err != nil {
+			if _, err := tx.Exec(ctx, sqlText("records_hurry")); err != nil {
 				return fmt.Errorf("schedule rewrite job: %w", err)
 			}
 		}
@@ -106,7 +88,7 @@ func (m *Migration) SetRecordFormat(ctx context.Context, format int, dryRun bool
 		if err := m.recordsBlocked(ctx, tx, format); err != nil {
 			return err
 		}
-		if _, err := tx.Exec(ctx, recordDefaultWriteSQL, format); err != nil {
+		if _, err := tx.Exec(ctx, sqlText("record_default_write"), format); err != nil {
 			return fmt.Errorf("write setting: %w", err)
 		}
 		return setRecordFloor(ctx, tx)
@@ -146,7 +128,7 @@ func (m *Migration) recordsBlocked(ctx context.Context, q rowsQuerier, format in
 }
 
 func setRecordFloor(ctx context.Context, tx pgx.Tx) error {
-	if _, err := tx.Exec(ctx, recordsFloorSQL); err != nil {
+	if _, err := tx.Exec(ctx, sqlText("records_floor")); err != nil {
 		return fmt.Errorf("set record floor: %w", err)
 	}
 	return nil

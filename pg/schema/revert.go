@@ -2,7 +2,6 @@ package schema
 
 import (
 	"context"
-	_ "embed"
 	"fmt"
 	"maps"
 	"regexp"
@@ -12,9 +11,6 @@ import (
 
 	"waggle/internal/lib/namespace"
 )
-
-//go:embed sql/table_attachments.sql
-var tableAttachmentsSQL string
 
 // KeptTable is a table that Down has left in place. Earlier builds ignore it, and the next upgrade uses it again.
 type KeptTable struct {
@@ -84,7 +80,7 @@ func createdTables(step Step) []string {
 
 // readAttachments describes, by table, what users have added to it.
 func (a *applier) readAttachments(ctx context.Context, tables []string) (map[string]string, error) {
-	rows, err := a.conn.Query(ctx, tableAttachmentsSQL, tables)
+	rows, err := a.conn.Query(ctx, sqlText("table_attachments"), tables)
 	if err != nil {
 		return nil, fmt.Errorf("read grants: %w", err)
 	}

@@ -17,16 +17,8 @@ import (
 // CodeShape is that of tables which are not as this build needs them.
 const CodeShape = "WG0054"
 
-var (
-	//go:embed shapes.json
-	shapesJSON []byte
-	//go:embed sql/shape_read.sql
-	shapeReadSQL string
-	//go:embed sql/shape_keys.sql
-	shapeKeysSQL string
-	//go:embed sql/shape_indexes.sql
-	shapeIndexesSQL string
-)
+//go:embed shapes.json
+var shapesJSON []byte
 
 // Shape is what tables look like after some step, by their names.
 type Shape map[string]*Table
@@ -60,7 +52,7 @@ func ReadShape(ctx context.Context, q rowsQuerier) (Shape, error) {
 	shape := Shape{}
 	var table, name string
 	var c Column
-	err := each(ctx, q, shapeReadSQL, []any{&table, &name, &c.Type, &c.Collation, &c.NotNull, &c.Default, &c.Identity}, func() {
+	err := each(ctx, q, sqlText("shape_read"), []any{&table, &name, &c.Type, &c.Collation, &c.NotNull, &c.Default, &c.Identity}, func() {
 		if shape[table] == nil {
 			shape[table] = &Table{Columns: map[string]Column{}, Keys: map[string]Key{}, Indexes: map[string]string{}}
 		}
@@ -70,7 +62,7 @@ func ReadShape(ctx context.Context, q rowsQuerier) (Shape, error) {
 		return nil, err
 	}
 	var k Key
-	err = each(ctx, q, shapeKeysSQL, []any{&table, &name, &k.Kind, &k.Columns, &k.Definition}, func() {
+	err = each(ctx, q, sqlText("shape_keys"), []any{&table, &name, &k.Kind, &k.Columns, &k.Definition}, func() {
 		if shape[table] != nil {
 			shape[table].Keys[name] = Key{k.Kind, slices.Clone(k.Columns), k.Definition}
 		}
@@ -79,7 +71,7 @@ func ReadShape(ctx context.Context, q rowsQuerier) (Shape, error) {
 		return nil, err
 	}
 	var definition string
-	err = each(ctx, q, shapeIndexesSQL, []any{&table, &name, &definition}, func() {
+	err = each(ctx, q, sqlText("shape_indexes"), []any{&table, &name, &definition}, func() {
 		if shape[table] != nil {
 			shape[table].Indexes[name] = definition
 		}

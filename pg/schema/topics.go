@@ -2,7 +2,6 @@ package schema
 
 import (
 	"context"
-	_ "embed"
 	"fmt"
 
 	"waggle/internal/lib/migration"
@@ -15,9 +14,6 @@ const (
 	maxReportedTopics = 20
 )
 
-//go:embed sql/kafka_topics.sql
-var kafkaTopicsSQL string
-
 // findTopics names queues that builds which know only the target version treat differently. They lose no message there,
 // so Down reports them and does not refuse: a marker cannot be removed, and a refusal would force their deletion.
 func findTopics(ctx context.Context, q rowsQuerier, target int) ([]string, error) {
@@ -25,7 +21,7 @@ func findTopics(ctx context.Context, q rowsQuerier, target int) ([]string, error
 		return nil, nil
 	}
 
-	names, err := collect(ctx, q, pgx.RowTo[string], kafkaTopicsSQL, maxReportedTopics)
+	names, err := collect(ctx, q, pgx.RowTo[string], sqlText("kafka_topics"), maxReportedTopics)
 	if err != nil {
 		return nil, fmt.Errorf("find Kafka topics: %w", err)
 	}

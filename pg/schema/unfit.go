@@ -2,7 +2,6 @@ package schema
 
 import (
 	"context"
-	_ "embed"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
@@ -23,15 +22,12 @@ func (e *UnfitError) Error() string {
 // ErrStandby is the error of CheckServer for a server that follows another one. It may be promoted at any time.
 var ErrStandby = &UnfitError{"it is a standby in recovery", "point the database url at the primary, or list all hosts with target_session_attrs=read-write"}
 
-//go:embed sql/check_server.sql
-var checkServerSQL string
-
 // CheckServer refuses servers that are too old, cannot write or have an unsupported setting, with an *UnfitError.
 func CheckServer(ctx context.Context, q Querier) error {
 	var version int
 	var text string
 	var inRecovery, readOnly bool
-	if err := q.QueryRow(ctx, checkServerSQL).Scan(&version, &text, &inRecovery, &readOnly); err != nil {
+	if err := q.QueryRow(ctx, sqlText("check_server")).Scan(&version, &text, &inRecovery, &readOnly); err != nil {
 		return fmt.Errorf("check server: %w", err)
 	}
 	switch {

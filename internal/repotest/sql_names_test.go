@@ -1,0 +1,47 @@
+package repotest_test
+
+import (
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestEveryQueryHasAFileAndEveryFileIsUsed(t *testing.T) {
+	t.Parallel()
+	call := regexp.MustCompile(`\bsqlText\((.*?)\)`)
+	for _, folder := range []string{"pg/schema", "bench"} {
+		used := map[string]bool{}
+		for _, text := range goSources(t, folder) {
+			for _, match := range call.FindAllStringSubmatch(text, -1) {
+				name, err := strconv.Unquote(match[1])
+				require.NoError(t, err, "%s needs a literal", match[0])
+				used[filepath.Join(folder, "sql", name+".sql")] = true
+			}
+		}
+
+		files, err := filepath.Glob(folder + "/sql/*.sql")
+		require.NoError(t, err)
+		require.NotEmpty(t, files)
+		require.ElementsMatch(t, files, slices.Collect(maps.Keys(used)))
+	}
+}
+
+func TestEachMigrationHasTheNameOfItsFile(t *testing.T) {
+	t.Parallel()
+	source := goSources(t, "internal/lib/migration")["migration.go"]
+	constants := regexp.MustCompile(`(\w+) += (\d+)`).FindAllStringSubmatch(source, -1)
+	require.NotEmpty(t, constants)
+
+	for _, constant := range constants {
+		files, err := filepath.Glob("pg/schema/steps/*" + constant[2] + "_*.sql")
+		require.NoError(t, err)
+		require.Len(t, files, 1)
+		require.Contains(t, strings.ReplaceAll(files[0], "_", ""), constant[2]+strings.ToLower(constant[1])+".sql")
+	}
+}

@@ -1,0 +1,13 @@
+package schema
+
+import (
+	"embed"
+
+	"waggle/internal/lib/sqlfs"
+)
+
+//go:embed sql/*.sql
+var sqlFiles embed.FS
+
+// sqlText returns the statement in the file with that name.
+var sqlText = sqlfs.MustLoad(sqlFiles).Text
