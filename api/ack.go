@@ -225,29 +225,21 @@ func (s *Server) applyAcks(x *exchange, group string, items []broker.AckItem) []
 func (s *Server) appendAckResults(dst []byte, items []broker.AckItem, results []broker.AckResult) []byte {
 	dst = append(dst, '[')
 	for i := range results {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
+		dst = appendSeparator(dst, i)
 		dst = s.appendAckResult(dst, i, items[i].TransactionID, &results[i])
 	}
 	return append(dst, ']')
 }
 
 func (s *Server) appendAckResult(dst []byte, index int, transactionID string, result *broker.AckResult) []byte {
-	dst = append(dst, `{"index":`...)
-	dst = strconv.AppendInt(dst, int64(index), 10)
-	dst = append(dst, `,"transactionId":`...)
-	dst = jsonwire.AppendString(dst, transactionID)
-	dst = append(dst, `,"success":`...)
-	dst = strconv.AppendBool(dst, result.Success)
+	dst = appendCount(dst, `{"index":`, int64(index))
+	dst = appendField(dst, `,"transactionId":`, transactionID)
+	dst = appendFlag(dst, `,"success":`, result.Success)
 	dst = append(dst, `,"error":`...)
 	dst = appendOptional(dst, result.Error)
-	dst = append(dst, `,"leaseReleased":`...)
-	dst = strconv.AppendBool(dst, result.LeaseReleased)
-	dst = append(dst, `,"dlq":`...)
-	dst = strconv.AppendBool(dst, result.DLQ)
-	dst = append(dst, `,"noop":`...)
-	dst = strconv.AppendBool(dst, result.Noop)
+	dst = appendFlag(dst, `,"leaseReleased":`, result.LeaseReleased)
+	dst = appendFlag(dst, `,"dlq":`, result.DLQ)
+	dst = appendFlag(dst, `,"noop":`, result.Noop)
 	if result.Conflated && s.settings.StrictQueen {
 		dst = appendCount(dst, `,"conflated":`, result.Skipped)
 	} else if result.Conflated {

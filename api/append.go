@@ -3,6 +3,8 @@ package api
 import (
 	"time"
 
+	"github.com/google/uuid"
+
 	"waggle/api/jsonwire"
 )
 
@@ -10,15 +12,25 @@ import (
 func appendObjects(dst []byte, before string, n int, fields func(dst []byte, i int) []byte) []byte {
 	dst = append(append(dst, before...), '[')
 	for i := range n {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
+		dst = appendSeparator(dst, i)
 		dst = append(fields(append(dst, '{'), i), '}')
 	}
 	return append(dst, ']')
 }
 
-func appendField(dst []byte, before, text string) []byte {
+// appendSeparator begins the element of a list at the index.
+func appendSeparator(dst []byte, index int) []byte {
+	if index == 0 {
+		return dst
+	}
+	return append(dst, ',')
+}
+
+func appendID(dst []byte, before string, id uuid.UUID) []byte {
+	return jsonwire.AppendUUID(append(dst, before...), id)
+}
+
+func appendField[Text string | []byte](dst []byte, before string, text Text) []byte {
 	return jsonwire.AppendString(append(dst, before...), text)
 }
 

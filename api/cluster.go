@@ -10,23 +10,18 @@ import (
 func (s *Server) showCluster(x *exchange) {
 	view := s.parts.Cluster.View()
 	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = append(dst, `{"self":`...)
-		dst = jsonwire.AppendString(dst, view.Self)
-		dst = append(dst, `,"clusterId":`...)
-		dst = jsonwire.AppendString(dst, view.ClusterID)
+		dst = appendField(dst, `{"self":`, view.Self)
+		dst = appendField(dst, `,"clusterId":`, view.ClusterID)
 		dst = append(dst, `,"members":[`...)
 		for i := range view.Members {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
+			dst = appendSeparator(dst, i)
 			dst = appendMember(dst, &view.Members[i])
 		}
 		dst = append(dst, `],"leader":`...)
 		if view.Leader == nil {
 			dst = append(dst, "null"...)
 		} else {
-			dst = append(dst, `{"name":`...)
-			dst = jsonwire.AppendString(dst, view.Leader.Name)
+			dst = appendField(dst, `{"name":`, view.Leader.Name)
 			dst = appendCount(dst, `,"epoch":`, view.Leader.Epoch)
 			dst = append(dst, '}')
 		}
@@ -76,8 +71,7 @@ func (s *Server) showSchema(x *exchange) {
 func (s *Server) showExchange(x *exchange) {
 	stats := s.parts.Cluster.Exchange()
 	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = append(dst, `{"server_id":`...)
-		dst = jsonwire.AppendString(dst, s.settings.ServerID)
+		dst = appendField(dst, `{"server_id":`, s.settings.ServerID)
 		if stats == nil {
 			dst = append(dst, `,"enabled":false,"running":false,"reason":"no_peers","peer_count":0,"peers":[]`...)
 			return s.appendSwitches(dst)

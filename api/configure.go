@@ -37,18 +37,13 @@ func (s *Server) configure(x *exchange) {
 		return
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = append(dst, `{"configured":true,"queueId":`...)
-		dst = jsonwire.AppendUUID(dst, answer.QueueID)
-		dst = append(dst, `,"partitionId":null,"queue":`...)
-		dst = jsonwire.AppendString(dst, request.Queue)
-		dst = append(dst, `,"namespace":`...)
-		dst = jsonwire.AppendString(dst, answer.Namespace)
-		dst = append(dst, `,"task":`...)
-		dst = jsonwire.AppendString(dst, answer.Task)
+		dst = appendID(dst, `{"configured":true,"queueId":`, answer.QueueID)
+		dst = appendField(dst, `,"partitionId":null,"queue":`, request.Queue)
+		dst = appendField(dst, `,"namespace":`, answer.Namespace)
+		dst = appendField(dst, `,"task":`, answer.Task)
 		dst = append(dst, `,"storage":"segments","options":`...)
 		dst = append(dst, options...)
-		dst = append(dst, `,"optionsVersion":`...)
-		dst = strconv.AppendInt(dst, answer.OptionsVersion, 10)
+		dst = appendCount(dst, `,"optionsVersion":`, answer.OptionsVersion)
 		dst = append(dst, `,"ignored":`...)
 		dst = appendStrings(dst, answer.Ignored)
 		return append(dst, '}')
@@ -61,16 +56,14 @@ func (s *Server) failConfigure(x *exchange, err error) {
 	switch {
 	case errors.As(err, &invalid):
 		x.answer(http.StatusBadRequest, func(dst []byte) []byte {
-			dst = append(dst, `{"error":`...)
-			dst = jsonwire.AppendString(dst, invalid.Error())
+			dst = appendField(dst, `{"error":`, invalid.Error())
 			dst = append(dst, `,"invalid":`...)
 			dst = appendStrings(dst, invalid.Invalid)
 			return append(dst, '}')
 		})
 	case errors.As(err, &notKnown):
 		x.answer(http.StatusConflict, func(dst []byte) []byte {
-			dst = append(dst, `{"error":`...)
-			dst = jsonwire.AppendString(dst, notKnown.Error())
+			dst = appendField(dst, `{"error":`, notKnown.Error())
 			dst = append(dst, `,"code":"option_not_known","options":`...)
 			dst = appendStrings(dst, notKnown.Options)
 			dst = append(dst, `,"brokers":`...)
@@ -98,9 +91,7 @@ func (s *Server) failConfigure(x *exchange, err error) {
 func appendStrings(dst []byte, texts []string) []byte {
 	dst = append(dst, '[')
 	for i, text := range texts {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
+		dst = appendSeparator(dst, i)
 		dst = jsonwire.AppendString(dst, text)
 	}
 	return append(dst, ']')

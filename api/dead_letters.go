@@ -3,7 +3,6 @@ package api
 import (
 	"errors"
 	"net/http"
-	"strconv"
 	"time"
 
 	"waggle/admin"
@@ -37,9 +36,7 @@ func (s *Server) listDeadLetters(x *exchange) {
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"messages":[`...)
 		for i := range letters {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
+			dst = appendSeparator(dst, i)
 			dst = appendDeadLetter(dst, &letters[i])
 		}
 		dst = appendCount(dst, `],"pagination":{"limit":`, int64(filter.Limit))
@@ -50,20 +47,13 @@ func (s *Server) listDeadLetters(x *exchange) {
 }
 
 func appendDeadLetter(dst []byte, letter *admin.DeadLetter) []byte {
-	dst = append(dst, `{"id":"`...)
-	dst = strconv.AppendInt(dst, letter.ID, 10)
-	dst = append(dst, `","transactionId":`...)
-	dst = jsonwire.AppendString(dst, letter.TransactionID)
-	dst = append(dst, `,"partitionId":`...)
-	dst = jsonwire.AppendUUID(dst, letter.PartitionID)
-	dst = append(dst, `,"queue":`...)
-	dst = jsonwire.AppendString(dst, letter.Queue)
-	dst = append(dst, `,"partition":`...)
-	dst = jsonwire.AppendString(dst, letter.Partition)
-	dst = append(dst, `,"consumerGroup":`...)
-	dst = jsonwire.AppendString(dst, letter.Group)
-	dst = append(dst, `,"errorMessage":`...)
-	dst = jsonwire.AppendString(dst, letter.Error)
+	dst = appendCount(dst, `{"id":"`, letter.ID)
+	dst = appendField(dst, `","transactionId":`, letter.TransactionID)
+	dst = appendID(dst, `,"partitionId":`, letter.PartitionID)
+	dst = appendField(dst, `,"queue":`, letter.Queue)
+	dst = appendField(dst, `,"partition":`, letter.Partition)
+	dst = appendField(dst, `,"consumerGroup":`, letter.Group)
+	dst = appendField(dst, `,"errorMessage":`, letter.Error)
 	dst = appendCount(dst, `,"retryCount":`, int64(letter.RetryCount))
 	dst = append(dst, `,"data":`...)
 	dst = appendData(dst, letter.Metadata, letter.Payload)

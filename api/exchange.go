@@ -10,7 +10,6 @@ import (
 	"github.com/google/uuid"
 	"go.opentelemetry.io/otel/trace"
 
-	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/internal/lib/poison"
 )
@@ -148,11 +147,9 @@ func (x *exchange) text(status int, message string) {
 // fail answers {"error":message}, with a code where there is one.
 func (x *exchange) fail(status int, message, code string) {
 	x.answer(status, func(dst []byte) []byte {
-		dst = append(dst, `{"error":`...)
-		dst = jsonwire.AppendString(dst, message)
+		dst = appendField(dst, `{"error":`, message)
 		if code != "" {
-			dst = append(dst, `,"code":`...)
-			dst = jsonwire.AppendString(dst, code)
+			dst = appendField(dst, `,"code":`, code)
 		}
 		return append(dst, '}')
 	})

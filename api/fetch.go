@@ -45,9 +45,7 @@ func (s *Server) fetch(x *exchange) {
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"entries":[`...)
 		for i := range answers {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
+			dst = appendSeparator(dst, i)
 			dst = s.appendFetched(dst, &request.Entries[i], &answers[i])
 		}
 		return append(dst, `]}`...)
@@ -55,19 +53,14 @@ func (s *Server) fetch(x *exchange) {
 }
 
 func (s *Server) appendFetched(dst []byte, entry *broker.FetchEntry, answer *broker.Fetched) []byte {
-	dst = append(dst, `{"queue":`...)
-	dst = jsonwire.AppendString(dst, entry.Queue)
-	dst = append(dst, `,"partition":`...)
-	dst = jsonwire.AppendString(dst, entry.Partition)
+	dst = appendField(dst, `{"queue":`, entry.Queue)
+	dst = appendField(dst, `,"partition":`, entry.Partition)
 	dst = append(dst, `,"records":[`...)
 	for i := range answer.Records {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
+		dst = appendSeparator(dst, i)
 		record := &answer.Records[i]
 		dst = appendCount(dst, `{"offset":`, record.Offset)
-		dst = append(dst, `,"transactionId":`...)
-		dst = jsonwire.AppendString(dst, record.TransactionID)
+		dst = appendField(dst, `,"transactionId":`, record.TransactionID)
 		dst = append(dst, `,"payload":`...)
 		dst = appendData(dst, record.Metadata, record.Payload)
 		dst = appendMetadata(dst, record.Metadata)
@@ -98,8 +91,7 @@ func (s *Server) appendFetched(dst []byte, entry *broker.FetchEntry, answer *bro
 // appendProblem ends the object of an entry.
 func appendProblem(dst []byte, problem broker.FetchProblem) []byte {
 	if problem != "" {
-		dst = append(dst, `,"error":`...)
-		dst = jsonwire.AppendString(dst, string(problem))
+		dst = appendField(dst, `,"error":`, string(problem))
 	}
 	return append(dst, '}')
 }
@@ -224,9 +216,7 @@ func (s *Server) changedPartitions(x *exchange) {
 		dst = append(dst, `,"entries":[`...)
 		next := 0
 		for i := range entries {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
+			dst = appendSeparator(dst, i)
 			if entries[i].badCursor {
 				dst = appendChangedProblem(dst, entries[i].Queue, "BAD_CURSOR")
 				continue
@@ -247,18 +237,14 @@ func appendChanged(dst []byte, queue string, answer *broker.ChangedAnswer) []byt
 	if answer.Problem != "" {
 		return appendChangedProblem(dst, queue, answer.Problem)
 	}
-	dst = append(dst, `{"queue":`...)
-	dst = jsonwire.AppendString(dst, queue)
+	dst = appendField(dst, `{"queue":`, queue)
 	dst = append(dst, `,"partitions":[`...)
 	next := ""
 	for i := range answer.Partitions {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
+		dst = appendSeparator(dst, i)
 		p := &answer.Partitions[i]
 		next = p.Name
-		dst = append(dst, `{"name":`...)
-		dst = jsonwire.AppendString(dst, p.Name)
+		dst = appendField(dst, `{"name":`, p.Name)
 		dst = appendCount(dst, `,"lastOffset":`, p.Last)
 		dst = appendCount(dst, `,"logStart":`, p.Start)
 		dst = append(dst, `,"lastWriteAt":`...)

@@ -45,11 +45,9 @@ func (s *Server) dropGroup(x *exchange, group string, queue *string) {
 			zap.Stringp("queue", queue), zap.Int("cursors", deleted.Cursors), zap.Bool("registration", deleted.Registration))
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = append(dst, `{"success":true,"consumerGroup":`...)
-		dst = jsonwire.AppendString(dst, group)
+		dst = appendField(dst, `{"success":true,"consumerGroup":`, group)
 		if queue != nil {
-			dst = append(dst, `,"queueName":`...)
-			dst = jsonwire.AppendString(dst, *queue)
+			dst = appendField(dst, `,"queueName":`, *queue)
 		}
 		dst = appendCount(dst, `,"deletedPartitions":`, int64(deleted.Cursors))
 		dst = append(dst, `,"metadataDeleted":`...)
@@ -93,27 +91,21 @@ func (s *Server) seek(x *exchange, partition *string) {
 		return
 	}
 	x.answer(status, func(dst []byte) []byte {
-		dst = append(dst, `{"success":`...)
-		dst = strconv.AppendBool(dst, failure == "")
+		dst = appendFlag(dst, `{"success":`, failure == "")
 		if failure != "" {
-			dst = append(dst, `,"error":`...)
-			dst = jsonwire.AppendString(dst, failure)
+			dst = appendField(dst, `,"error":`, failure)
 		}
 		return appendSeek(dst, x, &request, cursors)
 	})
 }
 
 func appendSeek(dst []byte, x *exchange, request *broker.SeekRequest, cursors int) []byte {
-	dst = append(dst, `,"consumerGroup":`...)
-	dst = jsonwire.AppendString(dst, x.names[0])
-	dst = append(dst, `,"queueName":`...)
-	dst = jsonwire.AppendString(dst, x.names[1])
+	dst = appendField(dst, `,"consumerGroup":`, x.names[0])
+	dst = appendField(dst, `,"queueName":`, x.names[1])
 	if request.Partition != nil {
-		dst = append(dst, `,"partitionName":`...)
-		dst = jsonwire.AppendString(dst, *request.Partition)
+		dst = appendField(dst, `,"partitionName":`, *request.Partition)
 	}
-	dst = append(dst, `,"seekToEnd":`...)
-	dst = strconv.AppendBool(dst, request.ToEnd)
+	dst = appendFlag(dst, `,"seekToEnd":`, request.ToEnd)
 	dst = append(dst, `,"targetTimestamp":`...)
 	if request.ToEnd || request.Offset != nil {
 		dst = append(dst, "null"...)
@@ -218,8 +210,7 @@ func (s *Server) resubscribe(x *exchange) {
 		return
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = append(dst, `{"success":true,"consumerGroup":`...)
-		dst = jsonwire.AppendString(dst, x.names[0])
+		dst = appendField(dst, `{"success":true,"consumerGroup":`, x.names[0])
 		dst = append(dst, `,"newTimestamp":`...)
 		dst = jsonwire.AppendMillis(dst, at)
 		return append(appendCount(dst, `,"rowsUpdated":`, int64(queues)), '}')

@@ -24,9 +24,7 @@ func (s *Server) listGroups(x *exchange) {
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, '[')
 		for i := range groups {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
+			dst = appendSeparator(dst, i)
 			dst = appendGroupSummary(dst, &groups[i])
 		}
 		return append(dst, ']')
@@ -34,27 +32,22 @@ func (s *Server) listGroups(x *exchange) {
 }
 
 func appendGroupSummary(dst []byte, group *admin.Group) []byte {
-	dst = append(dst, `{"name":`...)
-	dst = jsonwire.AppendString(dst, group.Name)
-	dst = append(dst, `,"topics":[`...)
-	dst = jsonwire.AppendString(dst, group.Queue)
-	dst = append(dst, `],"queueName":`...)
-	dst = jsonwire.AppendString(dst, group.Queue)
+	dst = appendField(dst, `{"name":`, group.Name)
+	dst = appendField(dst, `,"topics":[`, group.Queue)
+	dst = appendField(dst, `],"queueName":`, group.Queue)
 	dst = appendCount(dst, `,"members":`, group.Cursors)
 	dst = appendCount(dst, `,"partitionCursors":`, group.Cursors)
 	dst = appendCount(dst, `,"partitionsWithLag":`, group.Behind)
 	dst = appendCount(dst, `,"totalLag":`, group.Lag)
 	dst = appendCount(dst, `,"maxTimeLag":`, wholeSeconds(group.TimeLag))
-	dst = append(dst, `,"state":`...)
-	dst = jsonwire.AppendString(dst, string(group.State))
+	dst = appendField(dst, `,"state":`, string(group.State))
 	dst = append(dst, `,"storage":"segments","subscriptionMode":`...)
 	dst = appendOptional(dst, group.Mode)
 	dst = append(dst, `,"subscriptionTimestamp":`...)
 	dst = appendMoment(dst, group.StartAt)
 	dst = append(dst, `,"subscriptionCreatedAt":`...)
 	dst = appendMoment(dst, group.RegisteredAt)
-	dst = append(dst, `,"conflation":`...)
-	dst = strconv.AppendBool(dst, group.Conflation)
+	dst = appendFlag(dst, `,"conflation":`, group.Conflation)
 	return append(appendListedSettings(dst, group.Settings), '}')
 }
 
@@ -87,9 +80,7 @@ func (s *Server) listLagging(x *exchange) {
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, '[')
 		for i := range lagging {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
+			dst = appendSeparator(dst, i)
 			dst = appendLagging(dst, &lagging[i])
 		}
 		return append(dst, ']')
@@ -97,14 +88,10 @@ func (s *Server) listLagging(x *exchange) {
 }
 
 func appendLagging(dst []byte, at *admin.Lagging) []byte {
-	dst = append(dst, `{"consumer_group":`...)
-	dst = jsonwire.AppendString(dst, at.Group)
-	dst = append(dst, `,"queue_name":`...)
-	dst = jsonwire.AppendString(dst, at.Queue)
-	dst = append(dst, `,"partition_name":`...)
-	dst = jsonwire.AppendString(dst, at.Partition)
-	dst = append(dst, `,"partition_id":`...)
-	dst = jsonwire.AppendUUID(dst, at.PartitionID)
+	dst = appendField(dst, `{"consumer_group":`, at.Group)
+	dst = appendField(dst, `,"queue_name":`, at.Queue)
+	dst = appendField(dst, `,"partition_name":`, at.Partition)
+	dst = appendID(dst, `,"partition_id":`, at.PartitionID)
 	dst = appendCount(dst, `,"worker_id":null,"offset_lag":`, at.Lag)
 	dst = appendCount(dst, `,"time_lag_seconds":`, wholeSeconds(at.TimeLag))
 	dst = append(dst, `,"lag_hours":`...)
@@ -124,17 +111,12 @@ func (s *Server) describeGroup(x *exchange) {
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, '{')
 		for i := range queues {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
+			dst = appendSeparator(dst, i)
 			dst = jsonwire.AppendString(dst, queues[i].Queue)
-			dst = append(dst, `:{"conflation":`...)
-			dst = strconv.AppendBool(dst, queues[i].Conflation)
+			dst = appendFlag(dst, `:{"conflation":`, queues[i].Conflation)
 			dst = append(dst, `,"partitions":[`...)
 			for k := range queues[i].Partitions {
-				if k > 0 {
-					dst = append(dst, ',')
-				}
+				dst = appendSeparator(dst, k)
 				dst = appendGroupPartition(dst, &queues[i].Partitions[k])
 			}
 			dst = appendListedSettings(append(dst, ']'), queues[i].Settings)
@@ -149,8 +131,7 @@ func (s *Server) describeGroup(x *exchange) {
 }
 
 func appendGroupPartition(dst []byte, at *admin.GroupPartition) []byte {
-	dst = append(dst, `{"partition":`...)
-	dst = jsonwire.AppendString(dst, at.Partition)
+	dst = appendField(dst, `{"partition":`, at.Partition)
 	dst = appendCount(dst, `,"workerId":null,"lastConsumedAt":null,"totalConsumed":`, at.Consumed)
 	dst = appendCount(dst, `,"offsetLag":`, at.Lag)
 	dst = appendCount(dst, `,"timeLagSeconds":`, wholeSeconds(at.TimeLag))
@@ -185,24 +166,19 @@ func appendDepth(dst []byte, queue, group string, depth *admin.Depth) []byte {
 	if depth.Conflation { // only the newest of each partition will be given out
 		effectivePending, effectiveReady = depth.PartitionsPending, depth.PartitionsReady
 	}
-	dst = append(dst, `{"queue":`...)
-	dst = jsonwire.AppendString(dst, queue)
+	dst = appendField(dst, `{"queue":`, queue)
 	dst = append(dst, `,"group":`...)
 	dst = appendOptional(dst, group)
 	dst = appendDepthOf(dst, depth.Pending, depth.Processing)
 	dst = appendCount(dst, `,"partitionsPending":`, depth.PartitionsPending)
 	dst = appendCount(dst, `,"partitionsReady":`, depth.PartitionsReady)
-	dst = append(dst, `,"conflation":`...)
-	dst = strconv.AppendBool(dst, depth.Conflation)
+	dst = appendFlag(dst, `,"conflation":`, depth.Conflation)
 	dst = appendCount(dst, `,"effectivePending":`, effectivePending)
 	dst = appendCount(dst, `,"effectiveReady":`, effectiveReady)
 	dst = append(dst, `,"partitions":[`...)
 	for i, partition := range depth.Partitions {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = append(dst, `{"partition":`...)
-		dst = jsonwire.AppendString(dst, partition.Partition)
+		dst = appendSeparator(dst, i)
+		dst = appendField(dst, `{"partition":`, partition.Partition)
 		dst = append(appendDepthOf(dst, partition.Pending, partition.Processing), '}')
 	}
 	return append(dst, "]}"...)

@@ -61,8 +61,7 @@ func appendReadiness(dst []byte, readiness Readiness) []byte {
 	}
 	dst = append(dst, `{"ready":false`...)
 	if readiness.Code != "" {
-		dst = append(dst, `,"code":`...)
-		dst = jsonwire.AppendString(dst, readiness.Code)
+		dst = appendField(dst, `,"code":`, readiness.Code)
 	}
 	dst = append(dst, `,"reason":`...)
 	return append(jsonwire.AppendString(dst, readiness.Reason), '}')

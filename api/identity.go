@@ -19,12 +19,9 @@ func (s *Server) showIdentity(x *exchange) {
 		dst = append(dst, `{"user_id":"standalone","email":null,"tenant_slug":"local","is_operator":true,"operator_enabled":true,`+
 			`"operator_live":true,"acting_cluster":{"id":`...)
 		dst = jsonwire.AppendString(dst, s.settings.ClusterID)
-		dst = append(dst, `,"slug":"local"},"clusters":[{"id":`...)
-		dst = jsonwire.AppendString(dst, s.settings.ClusterID)
-		dst = append(dst, `,"slug":"local","role":"admin","tenant_slug":"local","tenant_id":`...)
-		dst = jsonwire.AppendUUID(dst, broker.DefaultTenant)
-		dst = append(dst, `,"status":"active","cell_slug":`...)
-		dst = jsonwire.AppendString(dst, s.settings.ServerID)
+		dst = appendField(dst, `,"slug":"local"},"clusters":[{"id":`, s.settings.ClusterID)
+		dst = appendID(dst, `,"slug":"local","role":"admin","tenant_slug":"local","tenant_id":`, broker.DefaultTenant)
+		dst = appendField(dst, `,"status":"active","cell_slug":`, s.settings.ServerID)
 		return append(dst, `}],"act_cluster_header":"x-queen-act-cluster","role":"admin","cluster":null,"standalone":true}`...)
 	})
 }

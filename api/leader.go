@@ -60,10 +60,8 @@ func (s *Server) showLeader(x *exchange) {
 		if leader == nil {
 			dst = append(dst, `{"name":null,"startId":null,"epoch":null,"since":null,"isSelf":false`...)
 		} else {
-			dst = append(dst, `{"name":`...)
-			dst = jsonwire.AppendString(dst, leader.Name)
-			dst = append(dst, `,"startId":`...)
-			dst = jsonwire.AppendString(dst, leader.StartID)
+			dst = appendField(dst, `{"name":`, leader.Name)
+			dst = appendField(dst, `,"startId":`, leader.StartID)
 			dst = appendCount(dst, `,"epoch":`, leader.Epoch)
 			dst = append(dst, `,"since":`...)
 			dst = appendMoment(dst, leader.Since)
@@ -71,9 +69,7 @@ func (s *Server) showLeader(x *exchange) {
 		}
 		dst = append(dst, `,"jobs":[`...)
 		for i := range jobs {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
+			dst = appendSeparator(dst, i)
 			dst = appendJob(dst, &jobs[i])
 		}
 		return append(dst, `]}`...)
@@ -81,8 +77,7 @@ func (s *Server) showLeader(x *exchange) {
 }
 
 func appendJob(dst []byte, job *Job) []byte {
-	dst = append(dst, `{"name":`...)
-	dst = jsonwire.AppendString(dst, job.Name)
+	dst = appendField(dst, `{"name":`, job.Name)
 	dst = appendFlag(dst, `,"enabled":`, job.Enabled)
 	for _, moment := range [...]struct {
 		before string

@@ -3,7 +3,6 @@ package api
 import (
 	"math"
 	"net/http"
-	"strconv"
 
 	"go.uber.org/zap"
 
@@ -32,12 +31,9 @@ func (s *Server) extend(x *exchange) {
 		return
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = append(dst, `{"leaseId":`...)
-		dst = jsonwire.AppendString(dst, lease)
-		dst = append(dst, `,"success":`...)
-		dst = strconv.AppendBool(dst, result.Renewed > 0)
-		dst = append(dst, `,"renewed":`...)
-		dst = strconv.AppendInt(dst, int64(result.Renewed), 10)
+		dst = appendField(dst, `{"leaseId":`, lease)
+		dst = appendFlag(dst, `,"success":`, result.Renewed > 0)
+		dst = appendCount(dst, `,"renewed":`, int64(result.Renewed))
 		for _, name := range [...]string{"newExpiresAt", "expiresAt", "lease_expires_at"} { // one per generation of clients
 			dst = append(dst, `,"`...)
 			dst = append(dst, name...)

@@ -70,12 +70,9 @@ func (s *Server) showMesh(x *exchange) {
 	mesh := s.parts.Cluster.Mesh()
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendFlag(dst, `{"enabled":`, mesh.Enabled)
-		dst = append(dst, `,"self":{"name":`...)
-		dst = jsonwire.AppendString(dst, mesh.Name)
-		dst = append(dst, `,"startId":`...)
-		dst = jsonwire.AppendString(dst, mesh.StartID)
-		dst = append(dst, `,"address":`...)
-		dst = jsonwire.AppendString(dst, mesh.Address)
+		dst = appendField(dst, `,"self":{"name":`, mesh.Name)
+		dst = appendField(dst, `,"startId":`, mesh.StartID)
+		dst = appendField(dst, `,"address":`, mesh.Address)
 		dst = appendCount(dst, `,"frames":{"min":`, int64(mesh.FrameMin))
 		dst = appendCount(dst, `,"max":`, int64(mesh.FrameMax))
 		dst = append(dst, `}},"interest":`...)
@@ -86,9 +83,7 @@ func (s *Server) showMesh(x *exchange) {
 		}
 		dst = append(dst, `,"peers":[`...)
 		for i := range mesh.Peers {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
+			dst = appendSeparator(dst, i)
 			dst = appendMeshPeer(dst, &mesh.Peers[i])
 		}
 		dst = appendMeshCounts(dst, `],"framesIn":{`, mesh.In)
@@ -153,9 +148,7 @@ func appendMeshInterest(dst []byte, interest *MeshInterest) []byte {
 func appendMeshCounts(dst []byte, before string, counts []MeshCount) []byte {
 	dst = append(dst, before...)
 	for i, count := range counts {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
+		dst = appendSeparator(dst, i)
 		dst = append(jsonwire.AppendString(dst, count.Name), ':')
 		dst = strconv.AppendInt(dst, count.Value, 10)
 	}

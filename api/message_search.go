@@ -131,9 +131,7 @@ func readSearchTerm(parameters *typed, name string) ([]byte, error) {
 func appendSearchResult(dst []byte, result *admin.SearchResult) []byte {
 	dst = append(dst, `{"messages":[`...)
 	for i := range result.Messages {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
+		dst = appendSeparator(dst, i)
 		dst = appendListedMessage(dst, &result.Messages[i])
 	}
 

@@ -36,9 +36,7 @@ func (s *Server) listMessages(x *exchange) {
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"messages":[`...)
 		for i := range page.Messages {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
+			dst = appendSeparator(dst, i)
 			dst = appendListedMessage(dst, &page.Messages[i])
 		}
 		dst = append(dst, `],"mode":`...)
@@ -84,25 +82,17 @@ func readMessageFilter(q query, now time.Time) (filter admin.MessageFilter, err 
 }
 
 func appendListedMessage(dst []byte, m *admin.ListedMessage) []byte {
-	dst = append(dst, `{"id":`...)
-	dst = jsonwire.AppendUUID(dst, m.ID)
-	dst = append(dst, `,"transactionId":`...)
-	dst = jsonwire.AppendString(dst, m.TransactionID)
+	dst = appendID(dst, `{"id":`, m.ID)
+	dst = appendField(dst, `,"transactionId":`, m.TransactionID)
 	dst = append(dst, `,"txnHash":`...)
 	dst = appendOptional(dst, m.Hash)
-	dst = append(dst, `,"partitionId":`...)
-	dst = jsonwire.AppendUUID(dst, m.PartitionID)
+	dst = appendID(dst, `,"partitionId":`, m.PartitionID)
 	dst = appendQueuePath(dst, &m.MessageOrigin)
-	dst = append(dst, `,"queue":`...)
-	dst = jsonwire.AppendString(dst, m.Queue)
-	dst = append(dst, `,"partition":`...)
-	dst = jsonwire.AppendString(dst, m.Partition)
-	dst = append(dst, `,"namespace":`...)
-	dst = jsonwire.AppendString(dst, m.Namespace)
-	dst = append(dst, `,"task":`...)
-	dst = jsonwire.AppendString(dst, m.Task)
-	dst = append(dst, `,"status":`...)
-	dst = jsonwire.AppendString(dst, string(m.Status))
+	dst = appendField(dst, `,"queue":`, m.Queue)
+	dst = appendField(dst, `,"partition":`, m.Partition)
+	dst = appendField(dst, `,"namespace":`, m.Namespace)
+	dst = appendField(dst, `,"task":`, m.Task)
+	dst = appendField(dst, `,"status":`, string(m.Status))
 	dst = append(dst, `,"queueStatus":`...)
 	dst = appendOptional(dst, string(m.QueueStatus))
 	dst = appendCount(dst, `,"queuePriority":`, m.QueuePriority)
@@ -112,8 +102,7 @@ func appendListedMessage(dst []byte, m *admin.ListedMessage) []byte {
 	dst = appendOptionalUUID(dst, m.TraceID)
 	dst = append(dst, `,"producerSub":`...)
 	dst = appendOptional(dst, m.ProducerSub)
-	dst = append(dst, `,"payloadAvailable":`...)
-	dst = strconv.AppendBool(dst, m.Payload != nil)
+	dst = appendFlag(dst, `,"payloadAvailable":`, m.Payload != nil)
 	dst = appendCount(dst, `,"segment":{"seq":`, m.SegmentBase)
 	dst = appendCount(dst, `,"frameIdx":`, int64(m.Index))
 	dst = append(dst, `},"createdAt":`...)
@@ -127,8 +116,7 @@ func appendListedMessage(dst []byte, m *admin.ListedMessage) []byte {
 }
 
 func appendQueuePath(dst []byte, origin *admin.MessageOrigin) []byte {
-	dst = append(dst, `,"queuePath":`...)
-	return jsonwire.AppendString(dst, origin.Queue+"/"+origin.Partition)
+	return appendField(dst, `,"queuePath":`, origin.Queue+"/"+origin.Partition)
 }
 
 // appendPayload appends the payload under both of its names.
@@ -143,8 +131,7 @@ func appendPayload(dst []byte, metadata segment.Metadata, payload []byte) []byte
 }
 
 func appendMode(dst []byte, mode admin.Mode) []byte {
-	dst = append(dst, `{"hasQueueMode":`...)
-	dst = strconv.AppendBool(dst, mode.HasQueueMode)
+	dst = appendFlag(dst, `{"hasQueueMode":`, mode.HasQueueMode)
 	dst = appendCount(dst, `,"busGroupsCount":`, mode.Groups)
 	dst = append(dst, `,"type":`...)
 	return append(jsonwire.AppendString(dst, mode.Type()), '}')
@@ -190,10 +177,8 @@ func (s *Server) showMessage(x *exchange) {
 }
 
 func appendMessageDetail(dst []byte, m *admin.Message) []byte {
-	dst = append(dst, `{"id":`...)
-	dst = jsonwire.AppendUUID(dst, m.ID)
-	dst = append(dst, `,"transactionId":`...)
-	dst = jsonwire.AppendString(dst, m.TransactionID)
+	dst = appendID(dst, `{"id":`, m.ID)
+	dst = appendField(dst, `,"transactionId":`, m.TransactionID)
 	dst = appendPayload(dst, m.Metadata, m.Payload)
 	dst = appendMetadata(dst, m.Metadata)
 	dst = append(dst, `,"traceId":`...)
@@ -202,21 +187,14 @@ func appendMessageDetail(dst []byte, m *admin.Message) []byte {
 	dst = appendOptional(dst, m.ProducerSub)
 	dst = append(dst, `,"createdAt":`...)
 	dst = jsonwire.AppendMillis(dst, m.CreatedAt)
-	dst = append(dst, `,"partitionId":`...)
-	dst = jsonwire.AppendUUID(dst, m.PartitionID)
-	dst = append(dst, `,"partition":`...)
-	dst = jsonwire.AppendString(dst, m.Partition)
-	dst = append(dst, `,"isEncrypted":`...)
-	dst = strconv.AppendBool(dst, m.Encrypted)
-	dst = append(dst, `,"queue":`...)
-	dst = jsonwire.AppendString(dst, m.Queue)
+	dst = appendID(dst, `,"partitionId":`, m.PartitionID)
+	dst = appendField(dst, `,"partition":`, m.Partition)
+	dst = appendFlag(dst, `,"isEncrypted":`, m.Encrypted)
+	dst = appendField(dst, `,"queue":`, m.Queue)
 	dst = appendQueuePath(dst, &m.MessageOrigin)
-	dst = append(dst, `,"namespace":`...)
-	dst = jsonwire.AppendString(dst, m.Namespace)
-	dst = append(dst, `,"task":`...)
-	dst = jsonwire.AppendString(dst, m.Task)
-	dst = append(dst, `,"status":`...)
-	dst = jsonwire.AppendString(dst, string(m.Status))
+	dst = appendField(dst, `,"namespace":`, m.Namespace)
+	dst = appendField(dst, `,"task":`, m.Task)
+	dst = appendField(dst, `,"status":`, string(m.Status))
 	dst = append(dst, `,"errorMessage":`...)
 	if m.Error == nil {
 		dst = append(dst, "null"...)
@@ -233,15 +211,10 @@ func appendMessageDetail(dst []byte, m *admin.Message) []byte {
 	dst = appendCount(dst, `,"priority":`, m.Config.Priority)
 	dst = append(dst, `},"consumerGroups":[`...)
 	for i, view := range m.Groups {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = append(dst, `{"name":`...)
-		dst = jsonwire.AppendString(dst, view.Group)
-		dst = append(dst, `,"group":`...)
-		dst = jsonwire.AppendString(dst, view.Group)
-		dst = append(dst, `,"consumed":`...)
-		dst = strconv.AppendBool(dst, view.Consumed)
+		dst = appendSeparator(dst, i)
+		dst = appendField(dst, `{"name":`, view.Group)
+		dst = appendField(dst, `,"group":`, view.Group)
+		dst = appendFlag(dst, `,"consumed":`, view.Consumed)
 		dst = append(dst, `,"leaseExpiresAt":`...)
 		dst = append(appendInstant(dst, view.LeaseExpiresAt), '}')
 	}
@@ -265,12 +238,9 @@ func (s *Server) deleteMessage(x *exchange) {
 		status = http.StatusNotFound
 	}
 	x.answer(status, func(dst []byte) []byte {
-		dst = append(dst, `{"success":`...)
-		dst = strconv.AppendBool(dst, letters > 0)
-		dst = append(dst, `,"partitionId":`...)
-		dst = jsonwire.AppendString(dst, id)
-		dst = append(dst, `,"transactionId":`...)
-		dst = jsonwire.AppendString(dst, transaction)
+		dst = appendFlag(dst, `{"success":`, letters > 0)
+		dst = appendField(dst, `,"partitionId":`, id)
+		dst = appendField(dst, `,"transactionId":`, transaction)
 		if letters == 0 {
 			return append(dst, `,"error":"Message not found","message":"No dead letter of this message exists; a message in the log cannot be deleted"}`...)
 		}
@@ -307,8 +277,7 @@ func (s *Server) deleteDeadLetters(x *exchange) {
 		zap.Stringp("group", group), zap.Int64("letters", letters))
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendCount(dst, `{"success":true,"deleted":`, letters)
-		dst = append(dst, `,"queue":`...)
-		dst = jsonwire.AppendString(dst, queue)
+		dst = appendField(dst, `,"queue":`, queue)
 		dst = append(dst, `,"consumerGroup":`...)
 		if group == nil {
 			return append(dst, "null}"...)

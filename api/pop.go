@@ -7,7 +7,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/api/jsonwire"
 	"waggle/broker"
 )
 
@@ -42,8 +41,7 @@ func (s *Server) pop(x *exchange, request broker.PopRequest) {
 		return
 	case refusal != "":
 		x.answer(http.StatusBadRequest, func(dst []byte) []byte {
-			dst = append(dst, `{"success":false,"error":`...)
-			dst = jsonwire.AppendString(dst, refusal)
+			dst = appendField(dst, `{"success":false,"error":`, refusal)
 			return append(dst, `,"messages":[]}`...)
 		})
 		return

@@ -79,13 +79,10 @@ func appendPopHead(dst []byte, request *broker.PopRequest, answer *broker.PopAns
 	if request.Discovery {
 		queue = ""
 	}
-	dst = append(dst, `{"success":true,"queue":`...)
-	dst = jsonwire.AppendString(dst, queue)
+	dst = appendField(dst, `{"success":true,"queue":`, queue)
 	if len(answer.Parts) > 0 {
-		dst = append(dst, `,"partition":`...)
-		dst = jsonwire.AppendString(dst, answer.Parts[0].Partition)
-		dst = append(dst, `,"partitionId":`...)
-		dst = jsonwire.AppendUUID(dst, answer.Parts[0].PartitionID)
+		dst = appendField(dst, `,"partition":`, answer.Parts[0].Partition)
+		dst = appendID(dst, `,"partitionId":`, answer.Parts[0].PartitionID)
 	} else { // of a conflating group
 		dst = append(dst, `,"partition":"","partitionId":""`...)
 	}
@@ -94,8 +91,7 @@ func appendPopHead(dst []byte, request *broker.PopRequest, answer *broker.PopAns
 	dst = append(dst, `,"consumerGroup":`...)
 	dst = appendGroup(dst, answer)
 	dst = appendNonEmpty(dst, `,"delivery":`, string(deliveryEcho(request, answer)))
-	dst = append(dst, `,"partitionsClaimed":`...)
-	dst = strconv.AppendInt(dst, int64(len(answer.Parts)), 10)
+	dst = appendCount(dst, `,"partitionsClaimed":`, int64(len(answer.Parts)))
 	return append(dst, `,"messages":[`...)
 }
 
@@ -117,12 +113,9 @@ func appendPopEnd(dst []byte, answer *broker.PopAnswer) []byte {
 		dst = append(dst, `,"conflationConflict":true`...)
 	}
 	if choice := answer.Autopilot; choice != nil {
-		dst = append(dst, `,"autopilot":{"partitions":`...)
-		dst = strconv.AppendInt(dst, int64(choice.Partitions), 10)
-		dst = append(dst, `,"batch":`...)
-		dst = strconv.AppendInt(dst, int64(choice.Batch), 10)
-		dst = append(dst, `,"waitMs":`...)
-		dst = strconv.AppendInt(dst, choice.FillWait.Milliseconds(), 10)
+		dst = appendCount(dst, `,"autopilot":{"partitions":`, int64(choice.Partitions))
+		dst = appendCount(dst, `,"batch":`, int64(choice.Batch))
+		dst = appendCount(dst, `,"waitMs":`, choice.FillWait.Milliseconds())
 		dst = append(dst, '}')
 	}
 	return append(dst, '}')
@@ -130,10 +123,8 @@ func appendPopEnd(dst []byte, answer *broker.PopAnswer) []byte {
 
 // appendMessage appends what differs from message to message; the rest is the same for all messages of a partition.
 func appendMessage(dst []byte, message *broker.Message) []byte {
-	dst = append(dst, `{"id":`...)
-	dst = jsonwire.AppendUUID(dst, message.ID)
-	dst = append(dst, `,"transactionId":`...)
-	dst = jsonwire.AppendString(dst, message.TransactionID)
+	dst = appendID(dst, `{"id":`, message.ID)
+	dst = appendField(dst, `,"transactionId":`, message.TransactionID)
 	dst = append(dst, `,"traceId":`...)
 	if message.TraceID == uuid.Nil {
 		dst = append(dst, "null"...)
@@ -150,10 +141,8 @@ func appendMessage(dst []byte, message *broker.Message) []byte {
 }
 
 func appendMessagePlace(dst []byte, part *broker.PopPart) []byte {
-	dst = append(dst, `,"partitionId":`...)
-	dst = jsonwire.AppendUUID(dst, part.PartitionID)
-	dst = append(dst, `,"partition":`...)
-	return jsonwire.AppendString(dst, part.Partition)
+	dst = appendID(dst, `,"partitionId":`, part.PartitionID)
+	return appendField(dst, `,"partition":`, part.Partition)
 }
 
 func appendMessageTail(dst []byte, answer *broker.PopAnswer) []byte {

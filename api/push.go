@@ -2,9 +2,7 @@ package api
 
 import (
 	"net/http"
-	"strconv"
 
-	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/broker/wireid"
 	"waggle/fault"
@@ -54,9 +52,7 @@ func (s *Server) push(x *exchange) {
 	x.answer(s.pushStatus(results), func(dst []byte) []byte {
 		dst = append(dst, '[')
 		for i := range results {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
+			dst = appendSeparator(dst, i)
 			dst = x.appendPushResult(dst, i, items[i].Queue, &results[i], "")
 		}
 		return append(dst, ']')
@@ -80,16 +76,11 @@ func (s *Server) pushStatus(results []broker.PushResult) int {
 func (x *exchange) appendPushResult(
 	dst []byte, index int, queue string, result *broker.PushResult, timerKey string,
 ) []byte {
-	dst = append(dst, `{"index":`...)
-	dst = strconv.AppendInt(dst, int64(index), 10)
-	dst = append(dst, `,"message_id":`...)
-	dst = jsonwire.AppendUUID(dst, result.MessageID)
-	dst = append(dst, `,"transaction_id":`...)
-	dst = jsonwire.AppendString(dst, result.TransactionID)
-	dst = append(dst, `,"queueName":`...)
-	dst = jsonwire.AppendString(dst, queue)
-	dst = append(dst, `,"status":`...)
-	dst = jsonwire.AppendString(dst, string(result.Status))
+	dst = appendCount(dst, `{"index":`, int64(index))
+	dst = appendID(dst, `,"message_id":`, result.MessageID)
+	dst = appendField(dst, `,"transaction_id":`, result.TransactionID)
+	dst = appendField(dst, `,"queueName":`, queue)
+	dst = appendField(dst, `,"status":`, string(result.Status))
 	if result.Status == broker.Failed {
 		dst = append(dst, `,"error":"internal"`...)
 		dst = appendNonEmpty(dst, `,"cause":`, result.Cause.Reason)

@@ -128,9 +128,7 @@ func (s *Server) pushDelayed(x *exchange, items []broker.PushItem, delayed *dela
 	x.answer(s.pushStatus(stored), func(dst []byte) []byte {
 		dst = append(dst, '[')
 		for i := range results {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
+			dst = appendSeparator(dst, i)
 			dst = x.appendPushResult(dst, i, items[i].Queue, &results[i].PushResult, results[i].TimerKey)
 		}
 		return append(dst, ']')

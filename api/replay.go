@@ -37,10 +37,8 @@ func (s *Server) retryMessage(x *exchange) {
 	id, transaction := x.messageNames()
 	request := broker.ReplayRequest{PartitionID: id, TransactionID: transaction, Scope: scope}
 	s.replay(x, request, func(dst []byte) []byte {
-		dst = append(dst, `{"success":false,"partitionId":`...)
-		dst = jsonwire.AppendString(dst, id)
-		dst = append(dst, `,"transactionId":`...)
-		dst = jsonwire.AppendString(dst, transaction)
+		dst = appendField(dst, `{"success":false,"partitionId":`, id)
+		dst = appendField(dst, `,"transactionId":`, transaction)
 		return append(dst, `,"error":"Message not found","message":"No dead letter of this message exists"}`...)
 	})
 }
@@ -66,8 +64,7 @@ func (s *Server) replayByID(x *exchange, scope broker.ReplayScope) {
 	}
 	request.ID = x.names[0]
 	s.replay(x, request, func(dst []byte) []byte {
-		dst = append(dst, `{"success":false,"result":"gone","dlqId":`...)
-		dst = jsonwire.AppendString(dst, request.ID)
+		dst = appendField(dst, `{"success":false,"result":"gone","dlqId":`, request.ID)
 		return append(dst, `,"error":"Message not found","message":"There is no such dead letter, or it has been replayed or deleted"}`...)
 	})
 }
@@ -170,22 +167,14 @@ func appendReplayed(dst []byte, r *broker.Replayed, scope broker.ReplayScope) []
 	}
 	dst = append(dst, `{"success":true,"result":"`+result+`","queue":`...)
 	dst = jsonwire.AppendString(dst, r.Queue)
-	dst = append(dst, `,"partition":`...)
-	dst = jsonwire.AppendString(dst, r.Partition)
-	dst = append(dst, `,"consumerGroup":`...)
-	dst = jsonwire.AppendString(dst, r.Group)
-	dst = append(dst, `,"dlqId":"`...)
-	dst = strconv.AppendInt(dst, r.ID, 10)
-	dst = append(dst, `","originalTransactionId":`...)
-	dst = jsonwire.AppendString(dst, r.TransactionID)
-	dst = append(dst, `,"replayedAs":{"index":0,"message_id":`...)
-	dst = jsonwire.AppendUUID(dst, r.As.MessageID)
-	dst = append(dst, `,"transaction_id":`...)
-	dst = jsonwire.AppendString(dst, r.As.TransactionID)
-	dst = append(dst, `,"queueName":`...)
-	dst = jsonwire.AppendString(dst, r.Queue)
-	dst = append(dst, `,"status":`...)
-	dst = jsonwire.AppendString(dst, string(r.As.Status))
+	dst = appendField(dst, `,"partition":`, r.Partition)
+	dst = appendField(dst, `,"consumerGroup":`, r.Group)
+	dst = appendCount(dst, `,"dlqId":"`, r.ID)
+	dst = appendField(dst, `","originalTransactionId":`, r.TransactionID)
+	dst = appendID(dst, `,"replayedAs":{"index":0,"message_id":`, r.As.MessageID)
+	dst = appendField(dst, `,"transaction_id":`, r.As.TransactionID)
+	dst = appendField(dst, `,"queueName":`, r.Queue)
+	dst = appendField(dst, `,"status":`, string(r.As.Status))
 	dst = append(dst, `,"offset":`...)
 	if r.Offset < 0 {
 		dst = append(dst, `null`...)

@@ -21,9 +21,7 @@ func (s *Server) listQueues(x *exchange) {
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"queues":[`...)
 		for i := range queues {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
+			dst = appendSeparator(dst, i)
 			dst = appendQueueSummary(dst, &queues[i])
 		}
 		return append(dst, "]}"...)
@@ -69,14 +67,10 @@ func appendQueueDetail(dst []byte, queue *admin.QueueDetail) []byte {
 	}
 	dst = append(dst, `,"partitions":[`...)
 	for i := range queue.Partitions {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
+		dst = appendSeparator(dst, i)
 		partition := &queue.Partitions[i]
-		dst = append(dst, `{"id":`...)
-		dst = jsonwire.AppendUUID(dst, partition.ID)
-		dst = append(dst, `,"name":`...)
-		dst = jsonwire.AppendString(dst, partition.Name)
+		dst = appendID(dst, `{"id":`, partition.ID)
+		dst = appendField(dst, `,"name":`, partition.Name)
 		dst = append(dst, `,"createdAt":`...)
 		dst = jsonwire.AppendMillis(dst, partition.CreatedAt)
 		dst = append(dst, `,"stats":`...)
@@ -95,14 +89,10 @@ func appendQueueDetail(dst []byte, queue *admin.QueueDetail) []byte {
 }
 
 func appendQueueHead(dst []byte, queue *admin.QueueIdentity) []byte {
-	dst = append(dst, `{"id":`...)
-	dst = jsonwire.AppendUUID(dst, queue.ID)
-	dst = append(dst, `,"name":`...)
-	dst = jsonwire.AppendString(dst, queue.Name)
-	dst = append(dst, `,"namespace":`...)
-	dst = jsonwire.AppendString(dst, queue.Namespace)
-	dst = append(dst, `,"task":`...)
-	dst = jsonwire.AppendString(dst, queue.Task)
+	dst = appendID(dst, `{"id":`, queue.ID)
+	dst = appendField(dst, `,"name":`, queue.Name)
+	dst = appendField(dst, `,"namespace":`, queue.Namespace)
+	dst = appendField(dst, `,"task":`, queue.Task)
 	dst = append(dst, `,"createdAt":`...)
 	return jsonwire.AppendMillis(dst, queue.CreatedAt)
 }
@@ -142,12 +132,9 @@ func (s *Server) deleteQueue(x *exchange) {
 		s.logger.Info("queue deleted", zap.Stringer("tenant", x.tenant), zap.String("queue", name))
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = append(dst, `{"deleted":`...)
-		dst = strconv.AppendBool(dst, existed)
-		dst = append(dst, `,"queue":`...)
-		dst = jsonwire.AppendString(dst, name)
-		dst = append(dst, `,"existed":`...)
-		dst = strconv.AppendBool(dst, existed)
+		dst = appendFlag(dst, `{"deleted":`, existed)
+		dst = appendField(dst, `,"queue":`, name)
+		dst = appendFlag(dst, `,"existed":`, existed)
 		if !existed {
 			dst = append(dst, `,"message":"Queue not found"`...)
 		}

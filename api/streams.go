@@ -86,15 +86,11 @@ func (s *Server) registerStream(x *exchange) {
 	x.answer(status, func(dst []byte) []byte {
 		dst = appendFlag(dst, `{"success":`, !r.Conflict)
 		if r.Conflict {
-			dst = append(dst, `,"error":`...)
-			dst = jsonwire.AppendString(dst, fmt.Sprintf("config_hash mismatch: query %q is registered with a different configuration", q.Name))
+			dst = appendField(dst, `,"error":`, fmt.Sprintf("config_hash mismatch: query %q is registered with a different configuration", q.Name))
 		}
-		dst = append(dst, `,"query_id":`...)
-		dst = jsonwire.AppendUUID(dst, r.ID)
-		dst = append(dst, `,"name":`...)
-		dst = jsonwire.AppendString(dst, q.Name)
-		dst = append(dst, `,"config_hash":`...)
-		dst = jsonwire.AppendString(dst, r.ConfigHash)
+		dst = appendID(dst, `,"query_id":`, r.ID)
+		dst = appendField(dst, `,"name":`, q.Name)
+		dst = appendField(dst, `,"config_hash":`, r.ConfigHash)
 		if !r.Conflict {
 			dst = appendFlag(dst, `,"fresh":`, r.Fresh)
 			dst = appendFlag(dst, `,"reset":`, r.Reset)
@@ -150,11 +146,8 @@ func (s *Server) readState(x *exchange) {
 		x.answer(http.StatusOK, func(dst []byte) []byte {
 			dst = append(dst, `{"success":true,"rows":[`...)
 			for i, row := range rows {
-				if i > 0 {
-					dst = append(dst, ',')
-				}
-				dst = append(dst, `{"key":`...)
-				dst = jsonwire.AppendString(dst, row.Key)
+				dst = appendSeparator(dst, i)
+				dst = appendField(dst, `{"key":`, row.Key)
 				dst = append(dst, `,"value":`...)
 				dst = append(dst, row.Value...)
 				dst = append(dst, `,"updated_at":`...)
@@ -230,26 +223,19 @@ func (s *Server) cycle(x *exchange) {
 
 func appendCycleHead(dst []byte, success bool, c *broker.Cycle) []byte {
 	dst = appendFlag(dst, `{"success":`, success)
-	dst = append(dst, `,"query_id":`...)
-	dst = jsonwire.AppendString(dst, c.QueryID)
-	dst = append(dst, `,"partition_id":`...)
-	return jsonwire.AppendString(dst, c.PartitionID)
+	dst = appendField(dst, `,"query_id":`, c.QueryID)
+	return appendField(dst, `,"partition_id":`, c.PartitionID)
 }
 
 func appendCycleAnswer(dst []byte, c *broker.Cycle, answer *broker.CycleAnswer) []byte {
 	dst = appendCycleHead(dst, true, c)
-	dst = append(dst, `,"queueName":`...)
-	dst = jsonwire.AppendString(dst, answer.Queue)
+	dst = appendField(dst, `,"queueName":`, answer.Queue)
 	dst = appendCount(dst, `,"state_ops_applied":`, int64(len(c.State)))
 	dst = append(dst, `,"push_results":[`...)
 	for i, p := range answer.Pushed {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = append(dst, `{"queue":`...)
-		dst = jsonwire.AppendString(dst, p.Queue)
-		dst = append(dst, `,"partition":`...)
-		dst = jsonwire.AppendString(dst, p.Partition)
+		dst = appendSeparator(dst, i)
+		dst = appendField(dst, `{"queue":`, p.Queue)
+		dst = appendField(dst, `,"partition":`, p.Partition)
 		if p.Base < 0 {
 			dst = append(dst, `,"status":"duplicate","baseOffset":null}`...)
 			continue

@@ -152,9 +152,7 @@ func (s *Server) listTraces(x *exchange) {
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"traces":[`...)
 		for i := range traces {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
+			dst = appendSeparator(dst, i)
 			dst = append(appendTrace(dst, &traces[i]), '}')
 		}
 		return append(dst, "]}"...)
@@ -176,18 +174,12 @@ func (s *Server) listTracesByName(x *exchange) {
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"traces":[`...)
 		for i := range traces {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
+			dst = appendSeparator(dst, i)
 			dst = appendTrace(dst, &traces[i])
-			dst = append(dst, `,"transaction_id":`...)
-			dst = jsonwire.AppendString(dst, traces[i].TransactionID)
-			dst = append(dst, `,"partition_id":`...)
-			dst = jsonwire.AppendUUID(dst, traces[i].PartitionID)
-			dst = append(dst, `,"queue_name":`...)
-			dst = jsonwire.AppendString(dst, traces[i].Queue)
-			dst = append(dst, `,"partition_name":`...)
-			dst = jsonwire.AppendString(dst, traces[i].Partition)
+			dst = appendField(dst, `,"transaction_id":`, traces[i].TransactionID)
+			dst = appendID(dst, `,"partition_id":`, traces[i].PartitionID)
+			dst = appendField(dst, `,"queue_name":`, traces[i].Queue)
+			dst = appendField(dst, `,"partition_name":`, traces[i].Partition)
 			dst = append(dst, `,"message_payload":null}`...)
 		}
 		return appendTotal(append(dst, ']'), total, limit, offset)
@@ -205,11 +197,8 @@ func (s *Server) listTraceNames(x *exchange) {
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"trace_names":[`...)
 		for i := range names {
-			if i > 0 {
-				dst = append(dst, ',')
-			}
-			dst = append(dst, `{"trace_name":`...)
-			dst = jsonwire.AppendString(dst, names[i].Name)
+			dst = appendSeparator(dst, i)
+			dst = appendField(dst, `{"trace_name":`, names[i].Name)
 			dst = appendCount(dst, `,"trace_count":`, names[i].Traces)
 			dst = appendCount(dst, `,"message_count":`, names[i].Messages)
 			dst = append(dst, `,"last_seen":`...)
@@ -235,14 +224,11 @@ func appendTotal(dst []byte, total int64, limit, offset int) []byte {
 
 // appendTrace leaves the object open. Who worked on the message is not recorded.
 func appendTrace(dst []byte, trace *admin.Trace) []byte {
-	dst = append(dst, `{"id":`...)
-	dst = jsonwire.AppendUUID(dst, trace.ID)
-	dst = append(dst, `,"event_type":`...)
-	dst = jsonwire.AppendString(dst, trace.EventType)
+	dst = appendID(dst, `{"id":`, trace.ID)
+	dst = appendField(dst, `,"event_type":`, trace.EventType)
 	dst = append(dst, `,"data":`...)
 	dst = append(dst, trace.Data...)
-	dst = append(dst, `,"consumer_group":`...)
-	dst = jsonwire.AppendString(dst, trace.Group)
+	dst = appendField(dst, `,"consumer_group":`, trace.Group)
 	dst = append(dst, `,"worker_id":null,"created_at":`...)
 	dst = jsonwire.AppendMillis(dst, trace.CreatedAt)
 	dst = append(dst, `,"trace_names":`...)

@@ -62,13 +62,10 @@ func (s *Server) transaction(x *exchange) {
 		x.failBroker("transaction failed", err)
 	default:
 		x.answer(http.StatusOK, func(dst []byte) []byte {
-			dst = append(dst, `{"transactionId":`...)
-			dst = jsonwire.AppendUUID(dst, call)
+			dst = appendID(dst, `{"transactionId":`, call)
 			dst = append(dst, `,"success":true,"results":[`...)
 			for i := range results {
-				if i > 0 {
-					dst = append(dst, ',')
-				}
+				dst = appendSeparator(dst, i)
 				dst = appendOperationResult(dst, i, &t.Operations[i], &results[i])
 			}
 			return append(riders.appendResults(dst), `]}`...)
@@ -90,29 +87,22 @@ func (x *exchange) answerRollback(status int, call uuid.UUID, rollback *broker.R
 }
 
 func appendRollback(dst []byte, call uuid.UUID, rollback *broker.Rollback) []byte {
-	dst = append(dst, `{"transactionId":`...)
-	dst = jsonwire.AppendUUID(dst, call)
-	dst = append(dst, `,"success":false,"reason":`...)
-	dst = jsonwire.AppendString(dst, rollback.Reason)
+	dst = appendID(dst, `{"transactionId":`, call)
+	dst = appendField(dst, `,"success":false,"reason":`, rollback.Reason)
 	dst = appendNonEmpty(dst, `,"cause":`, rollback.Cause.Reason)
-	dst = append(dst, `,"error":`...)
-	dst = jsonwire.AppendString(dst, rollback.Text)
+	dst = appendField(dst, `,"error":`, rollback.Text)
 	return append(dst, `,"results":[]`...)
 }
 
 func appendOperationResult(dst []byte, index int, operation *broker.Operation, result *operationResult) []byte {
 	dst = appendCount(dst, `{"index":`, int64(index))
 	if operation.Push == nil {
-		dst = append(dst, `,"type":"ack","success":true,"transactionId":`...)
-		dst = jsonwire.AppendString(dst, result.TransactionID)
+		dst = appendField(dst, `,"type":"ack","success":true,"transactionId":`, result.TransactionID)
 		return append(appendFlag(dst, `,"error":null,"dlq":`, result.DLQ), '}')
 	}
-	dst = append(dst, `,"type":"push","success":true,"transactionId":`...)
-	dst = jsonwire.AppendString(dst, result.TransactionID)
-	dst = append(dst, `,"messageId":`...)
-	dst = jsonwire.AppendUUID(dst, result.MessageID)
-	dst = append(dst, `,"queueName":`...)
-	dst = jsonwire.AppendString(dst, operation.Push.Queue)
+	dst = appendField(dst, `,"type":"push","success":true,"transactionId":`, result.TransactionID)
+	dst = appendID(dst, `,"messageId":`, result.MessageID)
+	dst = appendField(dst, `,"queueName":`, operation.Push.Queue)
 	if result.Duplicate {
 		dst = append(dst, `,"duplicate":true`...)
 	}
