@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/dedup"
+	"waggle/internal/lib/chans"
 )
 
 const (
@@ -18,20 +19,13 @@ const (
 // cool lets go of what stands still, however much room there is: a million small pieces of partitions that nobody uses took the
 // collector a third of a broker's time.
 func (b *Broker) cool() {
-	ticker := time.NewTicker(coolEvery)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-b.ctx.Done():
-			return
-		case <-ticker.C:
-			b.tail.Tick(idleTicks, coolAtOnce)
-			b.producers.Trim(time.Now(), coolAtOnce)
-			for _, l := range b.lanes {
-				if l.bytes.Load() > 0 {
-					l.cooling.Store(true)
-					l.wake()
-				}
+	for range chans.Ticks(b.ctx.Done(), coolEvery) {
+		b.tail.Tick(idleTicks, coolAtOnce)
+		b.producers.Trim(time.Now(), coolAtOnce)
+		for _, l := range b.lanes {
+			if l.bytes.Load() > 0 {
+				l.cooling.Store(true)
+				l.wake()
 			}
 		}
 	}

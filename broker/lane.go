@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/dedup"
+	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
 
@@ -72,12 +73,7 @@ func newLane(b *Broker, index, budget int) *lane {
 	}
 }
 
-func (l *lane) wake() {
-	select {
-	case l.signal <- struct{}{}:
-	default:
-	}
-}
+func (l *lane) wake() { chans.Signal(l.signal) }
 
 func (l *lane) push(g *pushGroup) {
 	l.mu.Lock()

@@ -12,6 +12,7 @@ import (
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/options"
 	"waggle/broker/internal/tail"
+	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
 
@@ -117,16 +118,8 @@ func (b *Broker) roundEnded(event *delivery.Event) {
 }
 
 func (b *Broker) trimGroups() {
-	ticker := time.NewTicker(trimGroupsEvery)
-	defer ticker.Stop()
-
-	for {
-		select {
-		case <-b.ctx.Done():
-			return
-		case now := <-ticker.C:
-			b.delivery.Trim(now)
-		}
+	for now := range chans.Ticks(b.ctx.Done(), trimGroupsEvery) {
+		b.delivery.Trim(now)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
 
@@ -85,12 +86,7 @@ func newPopCall(req PopRequest, arrived time.Time) *popCall {
 }
 
 // settle tells the call, if it listens, that its claim brought nothing.
-func (c *popCall) settle() {
-	select {
-	case c.settled <- struct{}{}:
-	default:
-	}
-}
+func (c *popCall) settle() { chans.Signal(c.settled) }
 
 // park lets the call wait in the sets, in the order of arrival; called with mu held.
 func (w *watch) park(c *popCall, sets []*readySet) {
@@ -182,10 +178,7 @@ func (w *watch) serve(ctx context.Context, c *popCall, sets []*readySet, deadlin
 	}
 	w.mu.Unlock()
 	w.send(jobs)
-	select {
-	case c.req.parked <- struct{}{}:
-	default:
-	}
+	chans.Signal(c.req.parked)
 	patience := c.arrived.Add(dbTimeout)
 	if c.req.Wait {
 		w.wake() // the first re-check comes soon

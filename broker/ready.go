@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
 
@@ -106,7 +107,7 @@ func newReadySet(q *queue, name string, group pg.Group) *readySet {
 	}
 }
 
-func (s *readySet) isBuilt() bool { return isClosed(s.built) }
+func (s *readySet) isBuilt() bool { return chans.IsClosed(s.built) }
 
 // firstPageWait is how long pops wait for the first page of a new set, which mostly has everything, though looks find something before.
 const firstPageWait = time.Second
@@ -127,18 +128,9 @@ func (s *readySet) awaitBuilt() <-chan struct{} {
 	return s.built
 }
 
-func isClosed(c chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
-
 // closeOnce is called with mu held.
 func closeOnce(c chan struct{}) {
-	if !isClosed(c) {
+	if !chans.IsClosed(c) {
 		close(c)
 	}
 }

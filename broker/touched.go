@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"waggle/internal/lib/chans"
 )
 
 // touched gathers the partitions whose cursors moved here, for the statistics: they count what changed, and a cursor's
@@ -54,16 +56,9 @@ func (b *Broker) FlushTouched(ctx context.Context) error {
 
 // tellTouched does so every few seconds. What cannot be told is found by the walk of the statistics.
 func (b *Broker) tellTouched() {
-	ticker := time.NewTicker(touchPeriod)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-b.ctx.Done():
-			return
-		case <-ticker.C:
-			ctx, cancel := context.WithTimeout(b.ctx, dbTimeout)
-			_ = b.FlushTouched(ctx) // best effort by design
-			cancel()
-		}
+	for range chans.Ticks(b.ctx.Done(), touchPeriod) {
+		ctx, cancel := context.WithTimeout(b.ctx, dbTimeout)
+		_ = b.FlushTouched(ctx) // best effort by design
+		cancel()
 	}
 }

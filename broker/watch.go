@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/delivery"
+	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
 
@@ -74,12 +75,7 @@ func newWatch(b *Broker) *watch {
 	}
 }
 
-func (w *watch) wake() {
-	select {
-	case w.signal <- struct{}{}:
-	default:
-	}
-}
+func (w *watch) wake() { chans.Signal(w.signal) }
 
 // find returns the set of the queue's group if there is one.
 func (w *watch) find(q *queue, group string) *readySet {

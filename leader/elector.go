@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"waggle/internal/lib/chans"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 )
@@ -128,12 +130,7 @@ func orDefault(value, otherwise time.Duration) time.Duration {
 }
 
 // Hint says that the leader has probably left: one try follows within 200 ms, unless this broker is sitting out.
-func (e *Elector) Hint() {
-	select {
-	case e.hints <- struct{}{}:
-	default:
-	}
-}
+func (e *Elector) Hint() { chans.Signal(e.hints) }
 
 // Resign gives up leadership, or the attempt to gain it, and sits out a while. It returns when this broker holds no
 // lock. On a broker that does not lead it only makes it sit out.

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"waggle/internal/lib/chans"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
@@ -67,12 +69,7 @@ func NewRunner(logger *zap.Logger, registerer prometheus.Registerer) (*Runner, e
 }
 
 // Hurry lets a job look at once whether it is due, when this process leads.
-func (r *Runner) Hurry(job string) {
-	select {
-	case r.bell(job) <- struct{}{}:
-	default:
-	}
-}
+func (r *Runner) Hurry(job string) { chans.Signal(r.bell(job)) }
 
 // bell ends a job's nap.
 func (r *Runner) bell(job string) chan struct{} {

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"go.uber.org/zap"
 
+	"waggle/internal/lib/chans"
 	"waggle/internal/lib/retry"
 )
 
@@ -109,12 +110,7 @@ func (m *Mesh) SetKeys(keys [][]byte) error {
 }
 
 // undecryptable asks for the keyring to be read again; it is called from the library's log.
-func (m *Mesh) undecryptable() {
-	select {
-	case m.reload <- struct{}{}:
-	default:
-	}
-}
+func (m *Mesh) undecryptable() { chans.Signal(m.reload) }
 
 // reloadKeys reads the keyring again when packets cannot be decrypted, at most once per interval: strangers can send
 // such packets too.

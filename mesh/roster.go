@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"waggle/internal/lib/chans"
+
 	"github.com/hashicorp/memberlist"
 )
 
@@ -49,10 +51,7 @@ func (r *roster) note(n *memberlist.Node, present, joined bool) {
 	joined = joined || r.changes[n.Name].joined
 	r.changes[n.Name] = change{node: copied, present: present, joined: joined}
 	r.mu.Unlock()
-	select {
-	case r.changed <- struct{}{}:
-	default:
-	}
+	chans.Signal(r.changed)
 }
 
 // take returns the changes since the last call.

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"go.uber.org/zap"
 
+	"waggle/internal/lib/chans"
 	"waggle/internal/lib/retry"
 )
 
@@ -119,10 +120,7 @@ func (s *sender) add(fn func(*pending) int) {
 	s.mu.Unlock()
 	s.meters.dropped[dropBacklog].Add(float64(dropped))
 	s.tally.backlog.Add(int64(dropped))
-	select {
-	case s.ready <- struct{}{}:
-	default:
-	}
+	chans.Signal(s.ready)
 }
 
 func (s *sender) wake(items []Wake) {

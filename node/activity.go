@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
 
@@ -18,18 +19,12 @@ const activityTimeout = 10 * time.Second
 
 // writeActivity leaves what this broker did in the database, at every interval and once more at its end.
 func (n *Node) writeActivity(ctx context.Context) error {
-	ticker := time.NewTicker(n.config.MetricsFlush)
-	defer ticker.Stop()
 	meter := newMeter()
-	for {
-		select {
-		case <-ctx.Done():
-			n.flushActivity(context.WithoutCancel(ctx), meter)
-			return nil
-		case <-ticker.C:
-			n.flushActivity(ctx, meter)
-		}
+	for range chans.Ticks(ctx.Done(), n.config.MetricsFlush) {
+		n.flushActivity(ctx, meter)
 	}
+	n.flushActivity(context.WithoutCancel(ctx), meter)
+	return nil
 }
 
 func (n *Node) flushActivity(ctx context.Context, meter *meter) {

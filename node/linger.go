@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/internal/lib/chans"
 	"waggle/leader"
 	"waggle/mesh"
 )
@@ -45,16 +46,9 @@ type leaderWatcher struct {
 }
 
 func (w *leaderWatcher) run(ctx context.Context) {
-	ticker := time.NewTicker(leaderWatch)
-	defer ticker.Stop()
 	before := w.view()
 	var asked time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for range chans.Ticks(ctx.Done(), leaderWatch) {
 		view := w.view()
 		if leaderGone(before, view) {
 			w.gone()

@@ -7,6 +7,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"waggle/internal/lib/chans"
 )
 
 const (
@@ -35,13 +37,13 @@ func TuneCollector(ctx context.Context) {
 	defer ticker.Stop()
 	// The percentage of a small heap would let a heap that has just grown multiply, so it is also set after every collection.
 	collected := make(chan struct{}, 1)
-	signal(collected)
+	chans.Signal(collected)
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-collected:
-			runtime.AddCleanup(new([64]byte), signal, (chan<- struct{})(collected))
+			runtime.AddCleanup(new([64]byte), chans.Signal, (chan<- struct{})(collected))
 			metrics.Read(sample)
 			debug.SetGCPercent(headroomPercent(sample[0].Value.Uint64()))
 		case <-ticker.C:

@@ -24,6 +24,7 @@ import (
 	"waggle/internal/feature/alert"
 	"waggle/internal/feature/ephemeral"
 	"waggle/internal/feature/spool"
+	"waggle/internal/lib/chans"
 	"waggle/internal/lib/retry"
 	"waggle/leader"
 	"waggle/mesh"
@@ -364,12 +365,4 @@ func (n *Node) settings() []zap.Field {
 // URL is where clients on this machine or network reach the broker, once it has started.
 func (n *Node) URL() string { return n.httpURL }
 
-func (n *Node) hurryHeartbeat() { signal(n.heartbeatNow) }
-
-// signal leaves a token, unless one lies there already.
-func signal(to chan<- struct{}) {
-	select {
-	case to <- struct{}{}:
-	default:
-	}
-}
+func (n *Node) hurryHeartbeat() { chans.Signal(n.heartbeatNow) }

@@ -17,6 +17,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"go.uber.org/zap"
 
+	"waggle/internal/lib/chans"
 	"waggle/internal/lib/retry"
 	"waggle/internal/lib/secreturl"
 	"waggle/internal/lib/textfile"
@@ -239,10 +240,7 @@ func (p *published) refetch(ctx context.Context, seen *keySet) *keySet {
 		p.asked = p.now()
 		round = make(chan struct{})
 		p.round = round
-		select {
-		case p.demand <- struct{}{}:
-		default: // one is there already
-		}
+		chans.Signal(p.demand) // one is there already
 	}
 	p.mu.Unlock()
 	patience := time.NewTimer(p.timeout + time.Second)

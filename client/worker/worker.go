@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"waggle/client"
+	"waggle/internal/lib/chans"
 	"waggle/internal/lib/retry"
 )
 
@@ -201,12 +202,7 @@ func (w *worker) workContext(ctx context.Context) (context.Context, context.Canc
 }
 
 func (w *worker) isStopping() bool {
-	select {
-	case <-w.stopping:
-		return true
-	default:
-		return false
-	}
+	return chans.IsClosed(w.stopping)
 }
 
 func (w *worker) handlerFor(m *client.Message) (h Handler, known bool) {

@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/internal/lib/chans"
 	"waggle/internal/lib/retry"
 )
 
@@ -29,12 +30,7 @@ func NewLoop(name string, every time.Duration, logger *zap.Logger) *Loop {
 }
 
 // Wake ends the loop's sleep, if it runs on this broker.
-func (l *Loop) Wake() {
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
-}
+func (l *Loop) Wake() { chans.Signal(l.wake) }
 
 // Expect wakes the loop on whichever broker it runs, unless a regular poll will find work that is due after the delay in time.
 func (l *Loop) Expect(delay time.Duration) {

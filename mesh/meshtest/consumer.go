@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"waggle/internal/lib/chans"
 	"waggle/internal/lib/retry"
 	"waggle/mesh"
 )
@@ -74,12 +75,7 @@ func (c *Consumer) Repair(mesh.RepairReason) { c.lookSoon() }
 // LeaderHint does nothing.
 func (c *Consumer) LeaderHint() {}
 
-func (c *Consumer) lookSoon() {
-	select {
-	case c.soon <- struct{}{}:
-	default:
-	}
-}
+func (c *Consumer) lookSoon() { chans.Signal(c.soon) }
 
 // Run looks at everything by the clock, and sooner when asked to, until ctx ends.
 func (c *Consumer) Run(ctx context.Context) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/lib/chans"
 	"waggle/internal/lib/retry"
 	"waggle/pg/local"
 )
@@ -272,15 +273,8 @@ func writeState(dir folder, state serverState) error {
 // awaitIdle returns with the lock on users when nobody has had it for the idle limit, or without it when the server ended
 // or the folder was removed.
 func awaitIdle(dir folder, server *local.Server) *os.File {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	idleSince := time.Now()
-	for {
-		select {
-		case <-server.Done():
-			return nil
-		case <-tick.C:
-		}
+	for range chans.Ticks(server.Done(), time.Second) {
 		if _, err := os.Stat(dir.keeper()); err != nil {
 			return nil
 		}
@@ -294,4 +288,5 @@ func awaitIdle(dir folder, server *local.Server) *os.File {
 		}
 		lock.Close()
 	}
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
 
@@ -77,7 +78,7 @@ func (w *Watcher) Hint(tenant *uuid.UUID, queue, partition string) {
 }
 
 // PollSoon makes up for hints that may have been lost.
-func (w *Watcher) PollSoon() { signal(w.soon) }
+func (w *Watcher) PollSoon() { chans.Signal(w.soon) }
 
 // Queues returns one name for each watched queue.
 func (w *Watcher) Queues() []pg.LogName {
@@ -198,7 +199,7 @@ func (l *log) record(state pg.LogState, began time.Time, reader *Subscription) {
 		if state.High > l.state.High {
 			l.hint()
 		} else if changed && reader != nil {
-			signal(reader.changed)
+			chans.Signal(reader.changed)
 		}
 		return
 	}
@@ -212,14 +213,7 @@ func (l *log) record(state pg.LogState, began time.Time, reader *Subscription) {
 func (l *log) notify(except *Subscription) {
 	for s := range l.subscribers {
 		if s != except {
-			signal(s.changed)
+			chans.Signal(s.changed)
 		}
-	}
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

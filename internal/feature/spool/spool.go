@@ -12,6 +12,7 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/seal"
+	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
 
@@ -238,10 +239,7 @@ func (s *Spool) update(change func()) {
 	s.backlog.Store(s.nextFile() != nil)
 	close(s.changed)
 	s.changed = make(chan struct{})
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	chans.Signal(s.wake)
 }
 
 // await waits until done, which runs under the mutex, returns true, or the context ends.

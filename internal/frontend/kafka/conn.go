@@ -11,6 +11,7 @@ import (
 
 	"waggle/internal/frontend/kafka/memory"
 	"waggle/internal/frontend/kafka/produce"
+	"waggle/internal/lib/chans"
 )
 
 // readBufferBytes holds several small requests. Larger ones are read past the buffer.
@@ -130,10 +131,7 @@ func (c *conn) release(request *started) {
 	request.metrics.duration.Observe(now.Sub(request.received).Seconds())
 
 	c.unfinished.Add(-1)
-	select {
-	case c.finished <- struct{}{}:
-	default:
-	}
+	chans.Signal(c.finished)
 }
 
 // lastResponse returns the zero time before the first response.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"waggle/internal/lib/chans"
+
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
@@ -55,8 +57,5 @@ func (h hooks) TraceRelease(_ *pgxpool.Pool, data pgxpool.TraceReleaseData) {
 		Close(data.Conn)
 		return
 	}
-	select {
-	case h.pool.released <- struct{}{}:
-	default:
-	}
+	chans.Signal(h.pool.released)
 }

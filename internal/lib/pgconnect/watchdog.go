@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"waggle/internal/lib/chans"
 )
 
 // The watchdog counts ticks instead of reading the clock, so that a pause of this process is not blamed on the server.
@@ -59,16 +61,8 @@ func newWatchdog(probes probes) *watchdog {
 // run returns when the context and all probes have ended.
 func (w *watchdog) run(ctx context.Context) {
 	defer w.running.Wait()
-	ticker := time.NewTicker(watchdogTick)
-	defer ticker.Stop()
-
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			w.tick(ctx)
-		}
+	for range chans.Ticks(ctx.Done(), watchdogTick) {
+		w.tick(ctx)
 	}
 }
 

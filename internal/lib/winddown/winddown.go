@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"waggle/internal/lib/chans"
 	"waggle/internal/lib/retry"
 )
 
@@ -59,10 +60,5 @@ func IsStopping(ctx context.Context) bool {
 		return false
 	}
 
-	select {
-	case <-p.stop:
-		return true
-	default:
-		return false
-	}
+	return chans.IsClosed(p.stop)
 }

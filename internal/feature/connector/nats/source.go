@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"waggle/internal/feature/connector"
+	"waggle/internal/lib/chans"
 )
 
 const (
@@ -258,16 +259,8 @@ func hold(delivery *nats.Msg, interval time.Duration) (release func()) {
 	released := make(chan struct{})
 	var running sync.WaitGroup
 	running.Go(func() {
-		ticker := time.NewTicker(interval)
-		defer ticker.Stop()
-
-		for {
-			select {
-			case <-ticker.C:
-				_ = delivery.InProgress() // if the connection is lost, the final ack fails too
-			case <-released:
-				return
-			}
+		for range chans.Ticks(released, interval) {
+			_ = delivery.InProgress() // if the connection is lost, the final ack fails too
 		}
 	})
 

@@ -3,6 +3,8 @@ package group
 import (
 	"context"
 	"sync"
+
+	"waggle/internal/lib/chans"
 )
 
 // batcher collects the items that arrive while a loop is busy with earlier ones. A connection adds one at a time.
@@ -19,7 +21,7 @@ func (b *batcher[T]) add(item T) {
 	b.mu.Lock()
 	b.items = append(b.items, item)
 	b.mu.Unlock()
-	signal(b.added)
+	chans.Signal(b.added)
 }
 
 // take waits for items and removes them all. It returns nil when ctx has ended.
@@ -39,12 +41,4 @@ func (b *batcher[T]) take(ctx context.Context) []T {
 		}
 	}
 	return nil
-}
-
-// signal fills a channel of one slot, unless it is full.
-func signal(bell chan<- struct{}) {
-	select {
-	case bell <- struct{}{}:
-	default:
-	}
 }

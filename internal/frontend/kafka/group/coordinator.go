@@ -19,6 +19,7 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/frontend/kafka/group/state"
 	"waggle/internal/frontend/kafka/group/store"
+	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
 
@@ -171,7 +172,7 @@ func (c *Coordinator) transition(ctx context.Context, key Key,
 		c.rebalances.Inc()
 	}
 	if after.Token != token {
-		signal(c.changed)
+		chans.Signal(c.changed)
 	}
 	return after, refusal
 }

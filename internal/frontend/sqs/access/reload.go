@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker"
+	"waggle/internal/lib/chans"
 	"waggle/internal/lib/textfile"
 )
 
@@ -58,16 +59,10 @@ func (a *Authenticator) Run(ctx context.Context) error {
 		return nil
 	}
 
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-			a.poll()
-		}
+	for range chans.Ticks(ctx.Done(), pollInterval) {
+		a.poll()
 	}
+	return nil
 }
 
 // poll reads the keys file, and applies or reports each new state once, when it is read for the second time.
