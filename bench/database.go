@@ -2,7 +2,6 @@ package bench
 
 import (
 	"context"
-	_ "embed"
 	"errors"
 	"fmt"
 	"os"
@@ -18,30 +17,6 @@ import (
 )
 
 // The statements of the yardsticks and of the counters. They are this package's own: the product has no use for them.
-var (
-	//go:embed create_scratch.sql
-	createScratch string
-	//go:embed drop_scratch.sql
-	dropScratch string
-	//go:embed empty_scratch.sql
-	emptyScratch string
-	//go:embed insert_blob.sql
-	insertBlob string
-	//go:embed update_probe.sql
-	updateProbe string
-	//go:embed read_counters.sql
-	readCounters string
-	//go:embed count_purge.sql
-	countPurge string
-	//go:embed count_uncounted.sql
-	countUncounted string
-	//go:embed count_stored.sql
-	countStored string
-	//go:embed checkpoint.sql
-	checkpoint string
-	//go:embed describe_server.sql
-	describeServer string
-)
 
 const applicationName = "waggle bench"
 
@@ -65,11 +40,11 @@ func openDatabase(ctx context.Context, url string) (*database, error) {
 	}
 	d := &database{url: url, conn: conn}
 	var backend int
-	if err := conn.QueryRow(ctx, describeServer).Scan(&d.version, &backend); err != nil {
+	if err := conn.QueryRow(ctx, sqlText("describe_server")).Scan(&d.version, &backend); err != nil {
 		return nil, errors.Join(fmt.Errorf("describe server: %w", err), conn.Close(ctx))
 	}
 	d.postmaster = findPostmaster(backend)
-	if _, err := conn.Exec(ctx, createScratch, pgx.QueryExecModeSimpleProtocol); err != nil {
+	if _, err := conn.Exec(ctx, sqlText("create_scratch"), pgx.QueryExecModeSimpleProtocol); err != nil {
 		return nil, errors.Join(fmt.Errorf("create scratch tables: %w", err), conn.Close(ctx))
 	}
 	return d, nil
@@ -104,13 +79,13 @@ func (d *database) close() error {
 	if d.further {
 		return d.conn.Close(ctx)
 	}
-	_, err := d.conn.Exec(ctx, dropScratch)
+	_, err := d.conn.Exec(ctx, sqlText("drop_scratch"))
 	return errors.Join(err, d.conn.Close(ctx))
 }
 
 // counters are the server's share of a cost; -1 each when they cannot be read.
 func (d *database) counters(ctx context.Context) (writes, wal int64) {
-	if err := d.conn.QueryRow(ctx, readCounters).Scan(&writes, &wal); err != nil {
+	if err := d.conn.QueryRow(ctx, sqlText("read_counters")).Scan(&writes, &wal); err != nil {
 		return -1, -1
 	}
 	return writes, wal
@@ -121,7 +96,7 @@ func (d *database) settle(ctx context.Context) error {
 	if d.cannotCheckpoint {
 		return nil
 	}
-	_, err := d.conn.Exec(ctx, checkpoint)
+	_, err := d.conn.Exec(ctx, sqlText("checkpoint"))
 	var refused *pgconn.PgError
 	if errors.As(err, &refused) {
 		d.cannotCheckpoint = true
@@ -132,7 +107,7 @@ func (d *database) settle(ctx context.Context) error {
 
 // stored is how many messages the log of a queue holds.
 func (d *database) stored(ctx context.Context, queue string) (messages int64, err error) {
-	if err := d.conn.QueryRow(ctx, countStored, queue).Scan(&messages); err != nil {
+	if err := d.conn.QueryRow(ctx, sqlText("count_stored"), queue).Scan(&messages); err != nil {
 		return 0, fmt.Errorf("count stored messages: %w", err)
 	}
 	return messages, nil
@@ -140,12 +115,12 @@ func (d *database) stored(ctx context.Context, queue string) (messages int64, er
 
 // awaitPurge waits, within reason, until the leader has removed what the bench deleted.
 func (d *database) awaitPurge(ctx context.Context, patience time.Duration) error {
-	return d.awaitNone(ctx, patience, "purge", countPurge)
+	return d.awaitNone(ctx, patience, "purge", sqlText("count_purge"))
 }
 
 // awaitCounters waits, within reason, until the leader has counted the partitions that were made for a queue.
 func (d *database) awaitCounters(ctx context.Context, patience time.Duration, queue string, partitions int) error {
-	return d.awaitNone(ctx, patience, "first count", countUncounted, queue, partitions)
+	return d.awaitNone(ctx, patience, "first count", sqlText("count_uncounted"), queue, partitions)
 }
 
 func (d *database) awaitNone(ctx context.Context, patience time.Duration, what, count string, args ...any) error {

@@ -3,7 +3,6 @@ package bench
 import (
 	"cmp"
 	"context"
-	_ "embed"
 	"errors"
 	"fmt"
 	"io"
@@ -14,13 +13,6 @@ import (
 	"time"
 
 	"waggle/client"
-)
-
-var (
-	//go:embed growth_age.sql
-	ageLog string
-	//go:embed growth_retained.sql
-	countRetired string
 )
 
 // GrowthReport shows how throughput changes with size, one axis at a time.
@@ -373,7 +365,7 @@ func (r *runner) fillDays(ctx context.Context, load pushLoad, days int) error {
 	if _, err := fillBefore(ctx, load, int64(days)*recordsPerDay); err != nil {
 		return err
 	}
-	if _, err := r.db.conn.Exec(ctx, ageLog, load.queue, days, expiresWithin); err != nil {
+	if _, err := r.db.conn.Exec(ctx, sqlText("growth_age"), load.queue, days, expiresWithin); err != nil {
 		return fmt.Errorf("backdate records: %w", err)
 	}
 	if err := r.db.settle(ctx); err != nil {
@@ -388,7 +380,7 @@ func (r *runner) fillDays(ctx context.Context, load pushLoad, days int) error {
 // checkRetired says so when retention had no occasion to work, as in a side that is shorter than its interval.
 func (r *runner) checkRetired(ctx context.Context, queue string) error {
 	var retired int64
-	if err := r.db.conn.QueryRow(ctx, countRetired, queue).Scan(&retired); err != nil {
+	if err := r.db.conn.QueryRow(ctx, sqlText("growth_retained"), queue).Scan(&retired); err != nil {
 		return fmt.Errorf("count records deleted by retention: %w", err)
 	}
 	if retired == 0 {

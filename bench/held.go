@@ -2,7 +2,6 @@ package bench
 
 import (
 	"context"
-	_ "embed"
 	"errors"
 	"fmt"
 	"time"
@@ -11,9 +10,6 @@ import (
 
 	"waggle/pg"
 )
-
-//go:embed hold_snapshot.sql
-var holdSnapshot string
 
 // heldParts is into how many parts the time of the row held is cut: the last is compared with the first.
 const heldParts = 6
@@ -60,7 +56,7 @@ func (r *runner) heldSide(ctx context.Context, side string) (*sample, error) {
 
 // hold keeps a snapshot on a connection of its own until it is released.
 func (d *database) hold(ctx context.Context) (release func() error, err error) {
-	return d.keepOpen(ctx, "hold a snapshot", holdSnapshot, pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
+	return d.keepOpen(ctx, "hold a snapshot", sqlText("hold_snapshot"), pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
 }
 
 // keepOpen runs sql in a transaction on a connection of its own, and returns the function that ends both.

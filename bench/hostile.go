@@ -2,7 +2,6 @@ package bench
 
 import (
 	"context"
-	_ "embed"
 	"errors"
 	"fmt"
 	"io"
@@ -19,17 +18,6 @@ import (
 
 	"waggle/client"
 	"waggle/pg"
-)
-
-var (
-	//go:embed hostile_backends.sql
-	endBackends string
-	//go:embed hostile_victim.sql
-	findVictim string
-	//go:embed hostile_idle.sql
-	readHotTables string
-	//go:embed hostile_vacuum.sql
-	vacuumHotTables string
 )
 
 // HostileReport is what a steady load went through.
@@ -316,7 +304,7 @@ func recovery(looks []hostileSample, after time.Time, rate float64) (time.Durati
 func (r *runner) holdSnapshot(ctx context.Context) (func() error, error) { return r.db.hold(ctx) }
 
 func (r *runner) holdIdle(ctx context.Context) (func() error, error) {
-	return r.db.keepOpen(ctx, "read in a transaction", readHotTables, pgx.TxOptions{})
+	return r.db.keepOpen(ctx, "read in a transaction", sqlText("hostile_idle"), pgx.TxOptions{})
 }
 
 // repeating runs a statement again and again on a connection of its own.
@@ -369,7 +357,7 @@ func lacksProcesses(r *runner) string {
 // crash kills a server process of a broker. The server then ends all its processes and recovers.
 func (r *runner) crash(ctx context.Context) (func() error, error) {
 	var pid int
-	if err := r.db.conn.QueryRow(ctx, findVictim).Scan(&pid); err != nil {
+	if err := r.db.conn.QueryRow(ctx, sqlText("hostile_victim")).Scan(&pid); err != nil {
 		return nil, fmt.Errorf("find a server process: %w", err)
 	}
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {

@@ -3,7 +3,6 @@ package bench
 import (
 	"cmp"
 	"context"
-	_ "embed"
 	"errors"
 	"fmt"
 	"io"
@@ -15,13 +14,6 @@ import (
 	"time"
 
 	"github.com/google/pprof/profile"
-)
-
-var (
-	//go:embed read_statements.sql
-	readStatements string
-	//go:embed count_statements.sql
-	countStatements string
 )
 
 // Profile is what the first broker and the server spent their time on during one side.
@@ -179,7 +171,7 @@ func (r *runner) statements(ctx context.Context) (map[int64]statementCount, bool
 	if r.db == nil {
 		return nil, false
 	}
-	rows, err := r.db.conn.Query(ctx, readStatements)
+	rows, err := r.db.conn.Query(ctx, sqlText("read_statements"))
 	if err != nil {
 		r.note("no statements in the profile: pg_stat_statements is unavailable: %v", err)
 		return nil, false

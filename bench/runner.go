@@ -168,7 +168,7 @@ func (r *runner) open(ctx context.Context) error {
 	if r.cluster.Brokers[0].Admin == "" {
 		r.note("no profiles: the first broker has no admin listener")
 	}
-	if _, err := r.db.conn.Exec(ctx, countStatements); err != nil {
+	if _, err := r.db.conn.Exec(ctx, sqlText("count_statements")); err != nil {
 		r.note("no statements in profiles: %v", err)
 	}
 	return nil
@@ -383,7 +383,7 @@ func (r *runner) cleanWithin(ctx context.Context, patience time.Duration) error 
 		return nil
 	}
 	_ = r.client.RunJob(ctx, "purge") // else it comes within half a minute
-	if _, err := r.db.conn.Exec(ctx, emptyScratch); err != nil {
+	if _, err := r.db.conn.Exec(ctx, sqlText("empty_scratch")); err != nil {
 		return fmt.Errorf("empty scratch table: %w", err)
 	}
 	if err := r.db.awaitPurge(ctx, patience); err != nil {

@@ -186,7 +186,7 @@ func updateLoad(ctx context.Context, d *database, s span) (*sample, error) {
 		if !sleepUntil(ctx, at) {
 			return nil, context.Cause(ctx)
 		}
-		if _, err := d.conn.Exec(ctx, updateProbe); err != nil {
+		if _, err := d.conn.Exec(ctx, sqlText("update_probe")); err != nil {
 			return nil, fmt.Errorf("update probe: %w", err)
 		}
 		got.messages++

@@ -17,8 +17,8 @@ func (r *Relay) NewTerm() Term {
 	return Term{state}
 }
 
-// migration.Outbox polls once.
-func (t Term) migration.Outbox(ctx context.Context) (int, error) { return t.state.step(ctx) }
+// Step polls once.
+func (t Term) Step(ctx context.Context) (int, error) { return t.state.step(ctx) }
 
 // Status returns what the relay reports after a poll that ended with err.
 func (t Term) Status(err error) error { return t.state.status(err) }

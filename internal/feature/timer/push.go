@@ -213,6 +213,7 @@ func (s *Service) admitPushes(ctx context.Context, tenant uuid.UUID, count int) 
 		return err
 	}
 
+	// The releases that this excludes fire every timer without deduplication.
 	err := s.env.DB.RequireStep(ctx, migration.OpenMessages)
 	if errors.Is(err, pg.ErrNotFinalized) {
 		return errPushNotFinalized

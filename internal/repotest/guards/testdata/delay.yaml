@@ -28,8 +28,8 @@
 
 - name: a delayed push is accepted while an older broker may lead
   file: internal/feature/timer/push.go
-  old: pushStep      = 16
-  new: pushStep      = 15
+  old: err := s.env.DB.RequireStep(ctx, migration.OpenMessages)
+  new: err := s.env.DB.RequireStep(ctx, migration.SourceKeys)
   package: internal/feature/timer
   test: TestADelayedPushNeedsTheStepThatExcludesOlderLeaders
 

@@ -77,7 +77,7 @@
 
 - name: a destination without a filter keeps one that was stored later
   file: internal/feature/connector/host/filter.go
-  old: "d.host.env.DB.HasStep(openMessagesStep)"
+  old: "d.host.env.DB.HasStep(migration.OpenMessages)"
   new: "d.filter != nil"
   package: internal/feature/connector/host
   test: TestALeaderWithoutAFilterRemovesOneThatWasStoredLater

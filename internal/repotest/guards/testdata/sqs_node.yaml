@@ -28,8 +28,8 @@
 
 - name: the listener opens before its migration
   file: node/sqs.go
-  old: 'step: pg.SQSStep'
-  new: 'step: pg.SQSStep - 10'
+  old: 'step: migration.SQS'
+  new: 'step: migration.SQS - 10'
   package: node
   test: TestTheSQSListenerOpensAfterFinalize
 
