@@ -55,3 +55,10 @@ func appendPageEnd(dst []byte, truncated bool, last string) []byte {
 	}
 	return append(dst, `,"truncated":false,"nextAfter":null`...)
 }
+
+func appendEach[T any](dst []byte, list []T, element func([]byte, *T) []byte) []byte {
+	for i := range list {
+		dst = element(appendSeparator(dst, i), &list[i])
+	}
+	return dst
+}

@@ -173,3 +173,30 @@ func memoryError(ctx context.Context) error {
 	}
 	return errBodyMemory
 }
+
+// parseBody reads the body and releases it, so parse must copy what it keeps. After false, the request is answered.
+func parseBody[T any](x *exchange, parse func([]byte) (T, error)) (parsed T, ok bool) {
+	b := x.readBody()
+	if b == nil {
+		return parsed, false
+	}
+
+	parsed, err := parse(b.data)
+	b.release()
+	if err != nil {
+		x.fail(http.StatusBadRequest, err.Error(), "")
+	}
+	return parsed, err == nil
+}
+
+// bodyObject returns the fields of a body that must be a JSON object.
+func bodyObject(data []byte) (object, error) {
+	if err := checkJSON(data); err != nil {
+		return nil, badBody(err)
+	}
+	fields, ok := objectOf(data)
+	if !ok {
+		return nil, errors.New("bad body: expected an object")
+	}
+	return fields, nil
+}

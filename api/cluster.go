@@ -13,10 +13,7 @@ func (s *Server) showCluster(x *exchange) {
 		dst = appendField(dst, `{"self":`, view.Self)
 		dst = appendField(dst, `,"clusterId":`, view.ClusterID)
 		dst = append(dst, `,"members":[`...)
-		for i := range view.Members {
-			dst = appendSeparator(dst, i)
-			dst = appendMember(dst, &view.Members[i])
-		}
+		dst = appendEach(dst, view.Members, appendMember)
 		dst = append(dst, `],"leader":`...)
 		if view.Leader == nil {
 			dst = append(dst, "null"...)

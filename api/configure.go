@@ -15,14 +15,8 @@ import (
 
 // configure is POST /api/v1/configure.
 func (s *Server) configure(x *exchange) {
-	b := x.readBody()
-	if b == nil {
-		return
-	}
-	request, err := readConfigure(b.data)
-	b.release()
-	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+	request, ok := parseBody(x, readConfigure)
+	if !ok {
 		return
 	}
 	request.Tenant = x.tenant
@@ -80,11 +74,7 @@ func (s *Server) failConfigure(x *exchange, err error) {
 		x.fail(http.StatusConflict, err.Error(), "version_conflict")
 	default:
 		s.logger.Warn("configure failed", zap.String("code", "WG0507"), zap.String("request_id", x.requestID()), zap.Error(err))
-		text := "configure failed: " + err.Error()
-		if unavailable(err) {
-			text = "pool"
-		}
-		x.failServer(text, err)
+		x.failServer(failureText("configure failed", err), err)
 	}
 }
 

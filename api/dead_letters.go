@@ -35,10 +35,7 @@ func (s *Server) listDeadLetters(x *exchange) {
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"messages":[`...)
-		for i := range letters {
-			dst = appendSeparator(dst, i)
-			dst = appendDeadLetter(dst, &letters[i])
-		}
+		dst = appendEach(dst, letters, appendDeadLetter)
 		dst = appendCount(dst, `],"pagination":{"limit":`, int64(filter.Limit))
 		dst = appendCount(dst, `,"offset":`, int64(filter.Offset))
 		dst = appendCount(dst, `},"total":`, int64(len(letters)))
@@ -58,14 +55,10 @@ func appendDeadLetter(dst []byte, letter *admin.DeadLetter) []byte {
 	dst = append(dst, `,"data":`...)
 	dst = appendData(dst, letter.Metadata, letter.Payload)
 	dst = appendMetadata(dst, letter.Metadata)
-	dst = append(dst, `,"producerSub":`...)
-	dst = appendOptional(dst, letter.ProducerSub)
-	dst = append(dst, `,"createdAt":`...)
-	dst = jsonwire.AppendMillis(dst, letter.FailedAt) // the contract: equal to failedAt
-	dst = append(dst, `,"failedAt":`...)
-	dst = jsonwire.AppendMillis(dst, letter.FailedAt)
-	dst = append(dst, `,"pushedAt":`...)
-	dst = appendMoment(dst, letter.PushedAt)
+	dst = appendOptional(dst, `,"producerSub":`, letter.ProducerSub)
+	dst = appendTime(dst, `,"createdAt":`, &letter.FailedAt) // the contract: equal to failedAt
+	dst = appendTime(dst, `,"failedAt":`, &letter.FailedAt)
+	dst = appendMoment(dst, `,"pushedAt":`, letter.PushedAt)
 	if letter.IsEncrypted {
 		dst = append(dst, `,"isEncrypted":true`...)
 	}
@@ -73,7 +66,8 @@ func appendDeadLetter(dst []byte, letter *admin.DeadLetter) []byte {
 }
 
 // appendMoment appends null for the zero time.
-func appendMoment(dst []byte, t time.Time) []byte {
+func appendMoment(dst []byte, before string, t time.Time) []byte {
+	dst = append(dst, before...)
 	if t.IsZero() {
 		return append(dst, "null"...)
 	}

@@ -194,3 +194,10 @@ func blank(text string) bool {
 	}
 	return true
 }
+
+func failureText(what string, err error) string {
+	if unavailable(err) {
+		return "pool"
+	}
+	return what + ": " + err.Error()
+}

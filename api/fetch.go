@@ -25,14 +25,8 @@ const (
 
 // fetch is POST /api/v1/fetch: reads by offset, which move no cursor. Pop maintenance does not concern it.
 func (s *Server) fetch(x *exchange) {
-	b := x.readBody()
-	if b == nil {
-		return
-	}
-	request, err := readFetch(b.data)
-	b.release()
-	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+	request, ok := parseBody(x, readFetch)
+	if !ok {
 		return
 	}
 	request.Tenant = x.tenant
@@ -98,12 +92,9 @@ func appendProblem(dst []byte, problem broker.FetchProblem) []byte {
 
 // readEntries checks the body strictly and returns its fields and those of its entries. No entries are none.
 func readEntries(data []byte, limit int) (body object, entries []object, err error) {
-	if err := checkJSON(data); err != nil {
-		return nil, nil, badBody(err)
-	}
-	body, ok := objectOf(data)
-	if !ok {
-		return nil, nil, errors.New("bad body: expected an object")
+	body, err = bodyObject(data)
+	if err != nil {
+		return nil, nil, err
 	}
 	raw := body["entries"]
 	if raw == nil || string(raw) == "null" {
@@ -188,14 +179,8 @@ type changedEntry struct {
 
 // changedPartitions is POST /api/v1/partitions/changed.
 func (s *Server) changedPartitions(x *exchange) {
-	b := x.readBody()
-	if b == nil {
-		return
-	}
-	entries, err := readChanged(b.data)
-	b.release()
-	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+	entries, ok := parseBody(x, readChanged)
+	if !ok {
 		return
 	}
 	var asked []broker.ChangedEntry

@@ -76,14 +76,8 @@ func (s *Server) configureGroup(x *exchange) {
 		return
 	}
 
-	b := x.readBody()
-	if b == nil {
-		return
-	}
-	request, err := x.readGroupSettings(b.data)
-	b.release()
-	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+	request, ok := parseBody(x, x.readGroupSettings)
+	if !ok {
 		return
 	}
 

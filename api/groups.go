@@ -211,8 +211,7 @@ func (s *Server) resubscribe(x *exchange) {
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendField(dst, `{"success":true,"consumerGroup":`, x.names[0])
-		dst = append(dst, `,"newTimestamp":`...)
-		dst = jsonwire.AppendMillis(dst, at)
+		dst = appendTime(dst, `,"newTimestamp":`, &at)
 		return append(appendCount(dst, `,"rowsUpdated":`, int64(queues)), '}')
 	})
 }

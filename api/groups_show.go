@@ -23,10 +23,7 @@ func (s *Server) listGroups(x *exchange) {
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, '[')
-		for i := range groups {
-			dst = appendSeparator(dst, i)
-			dst = appendGroupSummary(dst, &groups[i])
-		}
+		dst = appendEach(dst, groups, appendGroupSummary)
 		return append(dst, ']')
 	})
 }
@@ -41,12 +38,9 @@ func appendGroupSummary(dst []byte, group *admin.Group) []byte {
 	dst = appendCount(dst, `,"totalLag":`, group.Lag)
 	dst = appendCount(dst, `,"maxTimeLag":`, wholeSeconds(group.TimeLag))
 	dst = appendField(dst, `,"state":`, string(group.State))
-	dst = append(dst, `,"storage":"segments","subscriptionMode":`...)
-	dst = appendOptional(dst, group.Mode)
-	dst = append(dst, `,"subscriptionTimestamp":`...)
-	dst = appendMoment(dst, group.StartAt)
-	dst = append(dst, `,"subscriptionCreatedAt":`...)
-	dst = appendMoment(dst, group.RegisteredAt)
+	dst = appendOptional(dst, `,"storage":"segments","subscriptionMode":`, group.Mode)
+	dst = appendMoment(dst, `,"subscriptionTimestamp":`, group.StartAt)
+	dst = appendMoment(dst, `,"subscriptionCreatedAt":`, group.RegisteredAt)
 	dst = appendFlag(dst, `,"conflation":`, group.Conflation)
 	return append(appendListedSettings(dst, group.Settings), '}')
 }
@@ -79,10 +73,7 @@ func (s *Server) listLagging(x *exchange) {
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, '[')
-		for i := range lagging {
-			dst = appendSeparator(dst, i)
-			dst = appendLagging(dst, &lagging[i])
-		}
+		dst = appendEach(dst, lagging, appendLagging)
 		return append(dst, ']')
 	})
 }
@@ -96,8 +87,7 @@ func appendLagging(dst []byte, at *admin.Lagging) []byte {
 	dst = appendCount(dst, `,"time_lag_seconds":`, wholeSeconds(at.TimeLag))
 	dst = append(dst, `,"lag_hours":`...)
 	dst = strconv.AppendFloat(dst, math.Round(at.TimeLag.Hours()*100)/100, 'f', -1, 64)
-	dst = append(dst, `,"oldest_unconsumed_at":`...)
-	dst = jsonwire.AppendMillis(dst, at.Oldest)
+	dst = appendTime(dst, `,"oldest_unconsumed_at":`, &at.Oldest)
 	return append(dst, `,"last_consumed_at":null}`...)
 }
 
@@ -167,8 +157,7 @@ func appendDepth(dst []byte, queue, group string, depth *admin.Depth) []byte {
 		effectivePending, effectiveReady = depth.PartitionsPending, depth.PartitionsReady
 	}
 	dst = appendField(dst, `{"queue":`, queue)
-	dst = append(dst, `,"group":`...)
-	dst = appendOptional(dst, group)
+	dst = appendOptional(dst, `,"group":`, group)
 	dst = appendDepthOf(dst, depth.Pending, depth.Processing)
 	dst = appendCount(dst, `,"partitionsPending":`, depth.PartitionsPending)
 	dst = appendCount(dst, `,"partitionsReady":`, depth.PartitionsReady)

@@ -63,15 +63,11 @@ func (s *Server) showLeader(x *exchange) {
 			dst = appendField(dst, `{"name":`, leader.Name)
 			dst = appendField(dst, `,"startId":`, leader.StartID)
 			dst = appendCount(dst, `,"epoch":`, leader.Epoch)
-			dst = append(dst, `,"since":`...)
-			dst = appendMoment(dst, leader.Since)
+			dst = appendMoment(dst, `,"since":`, leader.Since)
 			dst = appendFlag(dst, `,"isSelf":`, leader.IsSelf)
 		}
 		dst = append(dst, `,"jobs":[`...)
-		for i := range jobs {
-			dst = appendSeparator(dst, i)
-			dst = appendJob(dst, &jobs[i])
-		}
+		dst = appendEach(dst, jobs, appendJob)
 		return append(dst, `]}`...)
 	})
 }
@@ -88,11 +84,9 @@ func appendJob(dst []byte, job *Job) []byte {
 		{`,"lastSuccess":`, job.LastSuccess},
 		{`,"lastFailure":`, job.LastFailure},
 	} {
-		dst = append(dst, moment.before...)
-		dst = appendMoment(dst, moment.t)
+		dst = appendMoment(dst, moment.before, moment.t)
 	}
-	dst = append(dst, `,"lastError":`...)
-	dst = appendOptional(dst, job.LastError)
+	dst = appendOptional(dst, `,"lastError":`, job.LastError)
 	dst = appendCount(dst, `,"lastRows":`, job.LastRows)
 	dst = appendCount(dst, `,"rowsDone":`, job.RowsDone)
 	dst = appendCount(dst, `,"minBuild":`, int64(job.MinBuild))

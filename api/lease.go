@@ -23,11 +23,7 @@ func (s *Server) extend(x *exchange) {
 	result, err := s.parts.Broker.Extend(x.r.Context(), x.tenant, lease, seconds)
 	if err != nil {
 		s.logger.Warn("renew failed", zap.String("code", "WG0501"), zap.String("request_id", x.requestID()), zap.Error(err))
-		text := "renew failed: " + err.Error()
-		if unavailable(err) {
-			text = "pool"
-		}
-		x.failServer(text, err)
+		x.failServer(failureText("renew failed", err), err)
 		return
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {

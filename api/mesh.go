@@ -82,10 +82,7 @@ func (s *Server) showMesh(x *exchange) {
 			dst = append(appendMeshInterest(dst, mesh.Interest), '}')
 		}
 		dst = append(dst, `,"peers":[`...)
-		for i := range mesh.Peers {
-			dst = appendSeparator(dst, i)
-			dst = appendMeshPeer(dst, &mesh.Peers[i])
-		}
+		dst = appendEach(dst, mesh.Peers, appendMeshPeer)
 		dst = appendMeshCounts(dst, `],"framesIn":{`, mesh.In)
 		dst = appendMeshCounts(dst, `,"framesOut":{`, mesh.Out)
 		dst = appendMeshCounts(dst, `,"dropped":{`, mesh.Dropped)
@@ -112,8 +109,7 @@ func appendMeshPeer(dst []byte, p *MeshPeer) []byte {
 		dst = append(dst, field.before...)
 		dst = jsonwire.AppendString(dst, field.text)
 	}
-	dst = append(dst, `,"since":`...)
-	dst = appendMoment(dst, p.Since)
+	dst = appendMoment(dst, `,"since":`, p.Since)
 	dst = append(dst, `,"frameVersion":`...)
 	if p.FrameVersion == 0 {
 		dst = append(dst, "null"...)

@@ -130,10 +130,7 @@ func readSearchTerm(parameters *typed, name string) ([]byte, error) {
 
 func appendSearchResult(dst []byte, result *admin.SearchResult) []byte {
 	dst = append(dst, `{"messages":[`...)
-	for i := range result.Messages {
-		dst = appendSeparator(dst, i)
-		dst = appendListedMessage(dst, &result.Messages[i])
-	}
+	dst = appendEach(dst, result.Messages, appendListedMessage)
 
 	dst = appendCount(dst, `],"scanned":`, result.Scanned)
 	dst = appendCount(dst, `,"unreadable":`, result.Unreadable)

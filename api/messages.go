@@ -35,10 +35,7 @@ func (s *Server) listMessages(x *exchange) {
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"messages":[`...)
-		for i := range page.Messages {
-			dst = appendSeparator(dst, i)
-			dst = appendListedMessage(dst, &page.Messages[i])
-		}
+		dst = appendEach(dst, page.Messages, appendListedMessage)
 		dst = append(dst, `],"mode":`...)
 		dst = appendMode(dst, page.Mode)
 		return append(appendCount(dst, `,"total":`, int64(len(page.Messages))), '}')
@@ -84,8 +81,7 @@ func readMessageFilter(q query, now time.Time) (filter admin.MessageFilter, err 
 func appendListedMessage(dst []byte, m *admin.ListedMessage) []byte {
 	dst = appendID(dst, `{"id":`, m.ID)
 	dst = appendField(dst, `,"transactionId":`, m.TransactionID)
-	dst = append(dst, `,"txnHash":`...)
-	dst = appendOptional(dst, m.Hash)
+	dst = appendOptional(dst, `,"txnHash":`, m.Hash)
 	dst = appendID(dst, `,"partitionId":`, m.PartitionID)
 	dst = appendQueuePath(dst, &m.MessageOrigin)
 	dst = appendField(dst, `,"queue":`, m.Queue)
@@ -93,22 +89,17 @@ func appendListedMessage(dst []byte, m *admin.ListedMessage) []byte {
 	dst = appendField(dst, `,"namespace":`, m.Namespace)
 	dst = appendField(dst, `,"task":`, m.Task)
 	dst = appendField(dst, `,"status":`, string(m.Status))
-	dst = append(dst, `,"queueStatus":`...)
-	dst = appendOptional(dst, string(m.QueueStatus))
+	dst = appendOptional(dst, `,"queueStatus":`, string(m.QueueStatus))
 	dst = appendCount(dst, `,"queuePriority":`, m.QueuePriority)
 	dst = appendCount(dst, `,"busStatus":{"consumedBy":`, int64(m.ConsumedBy))
 	dst = appendCount(dst, `,"totalGroups":`, int64(m.Groups))
-	dst = append(dst, `},"traceId":`...)
-	dst = appendOptionalUUID(dst, m.TraceID)
-	dst = append(dst, `,"producerSub":`...)
-	dst = appendOptional(dst, m.ProducerSub)
+	dst = appendOptionalUUID(dst, `},"traceId":`, m.TraceID)
+	dst = appendOptional(dst, `,"producerSub":`, m.ProducerSub)
 	dst = appendFlag(dst, `,"payloadAvailable":`, m.Payload != nil)
 	dst = appendCount(dst, `,"segment":{"seq":`, m.SegmentBase)
 	dst = appendCount(dst, `,"frameIdx":`, int64(m.Index))
-	dst = append(dst, `},"createdAt":`...)
-	dst = jsonwire.AppendMillis(dst, m.CreatedAt)
-	dst = append(dst, `,"leaseExpiresAt":`...)
-	dst = appendInstant(dst, m.LeaseExpiresAt)
+	dst = appendTime(dst, `},"createdAt":`, &m.CreatedAt)
+	dst = appendInstant(dst, `,"leaseExpiresAt":`, m.LeaseExpiresAt)
 	dst = appendPayload(dst, m.Metadata, m.Payload)
 	dst = appendMetadata(dst, m.Metadata)
 	dst = append(dst, `,"isEncrypted":`...)
@@ -137,7 +128,8 @@ func appendMode(dst []byte, mode admin.Mode) []byte {
 	return append(jsonwire.AppendString(dst, mode.Type()), '}')
 }
 
-func appendOptionalUUID(dst []byte, id uuid.UUID) []byte {
+func appendOptionalUUID(dst []byte, before string, id uuid.UUID) []byte {
+	dst = append(dst, before...)
 	if id == uuid.Nil {
 		return append(dst, "null"...)
 	}
@@ -145,7 +137,8 @@ func appendOptionalUUID(dst []byte, id uuid.UUID) []byte {
 }
 
 // appendInstant appends null for the zero time.
-func appendInstant(dst []byte, t time.Time) []byte {
+func appendInstant(dst []byte, before string, t time.Time) []byte {
+	dst = append(dst, before...)
 	if t.IsZero() {
 		return append(dst, "null"...)
 	}
@@ -181,12 +174,9 @@ func appendMessageDetail(dst []byte, m *admin.Message) []byte {
 	dst = appendField(dst, `,"transactionId":`, m.TransactionID)
 	dst = appendPayload(dst, m.Metadata, m.Payload)
 	dst = appendMetadata(dst, m.Metadata)
-	dst = append(dst, `,"traceId":`...)
-	dst = appendOptionalUUID(dst, m.TraceID)
-	dst = append(dst, `,"producerSub":`...)
-	dst = appendOptional(dst, m.ProducerSub)
-	dst = append(dst, `,"createdAt":`...)
-	dst = jsonwire.AppendMillis(dst, m.CreatedAt)
+	dst = appendOptionalUUID(dst, `,"traceId":`, m.TraceID)
+	dst = appendOptional(dst, `,"producerSub":`, m.ProducerSub)
+	dst = appendTime(dst, `,"createdAt":`, &m.CreatedAt)
 	dst = appendID(dst, `,"partitionId":`, m.PartitionID)
 	dst = appendField(dst, `,"partition":`, m.Partition)
 	dst = appendFlag(dst, `,"isEncrypted":`, m.Encrypted)
@@ -195,15 +185,9 @@ func appendMessageDetail(dst []byte, m *admin.Message) []byte {
 	dst = appendField(dst, `,"namespace":`, m.Namespace)
 	dst = appendField(dst, `,"task":`, m.Task)
 	dst = appendField(dst, `,"status":`, string(m.Status))
-	dst = append(dst, `,"errorMessage":`...)
-	if m.Error == nil {
-		dst = append(dst, "null"...)
-	} else {
-		dst = jsonwire.AppendString(dst, *m.Error)
-	}
+	dst = appendNullable(dst, `,"errorMessage":`, m.Error)
 	dst = appendCount(dst, `,"retryCount":`, int64(m.RetryCount))
-	dst = append(dst, `,"leaseExpiresAt":`...)
-	dst = appendInstant(dst, m.LeaseExpiresAt)
+	dst = appendInstant(dst, `,"leaseExpiresAt":`, m.LeaseExpiresAt)
 	dst = appendCount(dst, `,"queueConfig":{"leaseTime":`, m.Config.LeaseTime)
 	dst = appendCount(dst, `,"retryLimit":`, m.Config.RetryLimit)
 	dst = appendCount(dst, `,"retryDelay":`, m.Config.RetryDelay)
@@ -215,8 +199,8 @@ func appendMessageDetail(dst []byte, m *admin.Message) []byte {
 		dst = appendField(dst, `{"name":`, view.Group)
 		dst = appendField(dst, `,"group":`, view.Group)
 		dst = appendFlag(dst, `,"consumed":`, view.Consumed)
-		dst = append(dst, `,"leaseExpiresAt":`...)
-		dst = append(appendInstant(dst, view.LeaseExpiresAt), '}')
+		dst = appendInstant(dst, `,"leaseExpiresAt":`, view.LeaseExpiresAt)
+		dst = append(dst, '}')
 	}
 	dst = append(dst, `],"mode":`...)
 	return append(appendMode(dst, m.Mode), '}')

@@ -134,8 +134,7 @@ func appendMessage(dst []byte, message *broker.Message) []byte {
 	dst = append(dst, `,"data":`...)
 	dst = appendData(dst, message.Metadata, message.Payload)
 	dst = appendMetadata(dst, message.Metadata)
-	dst = append(dst, `,"producerSub":`...)
-	dst = appendOptional(dst, message.ProducerSub)
+	dst = appendOptional(dst, `,"producerSub":`, message.ProducerSub)
 	dst = append(dst, `,"createdAt":`...)
 	return jsonwire.AppendMicros(dst, message.CreatedAt)
 }
@@ -169,7 +168,8 @@ func appendGroup(dst []byte, answer *broker.PopAnswer) []byte {
 }
 
 // appendOptional appends null for an empty text.
-func appendOptional(dst []byte, text string) []byte {
+func appendOptional(dst []byte, before, text string) []byte {
+	dst = append(dst, before...)
 	if text == "" {
 		return append(dst, "null"...)
 	}

@@ -24,14 +24,8 @@ type VersionCounter interface {
 
 // purgeQueue is POST /api/v1/purge.
 func (s *Server) purgeQueue(x *exchange) {
-	b := x.readBody()
-	if b == nil {
-		return
-	}
-	queue, err := readPurge(b.data)
-	b.release()
-	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
+	queue, ok := parseBody(x, readPurge)
+	if !ok {
 		return
 	}
 	if s.parts.Purger == nil {

@@ -20,10 +20,7 @@ func (s *Server) retryMessage(x *exchange) {
 	if b == nil {
 		return
 	}
-	var fields object
-	if checkJSON(b.data) == nil {
-		fields, _ = objectOf(b.data)
-	}
+	fields, _ := bodyObject(b.data)
 	scope, err := readScope(fields, "")
 	if err == nil {
 		err = messageReplayFields.check(fields)
@@ -75,12 +72,9 @@ func readReplay(data []byte, scope broker.ReplayScope) (request broker.ReplayReq
 	if len(data) == 0 {
 		return request, nil
 	}
-	if err := checkJSON(data); err != nil {
-		return request, badBody(err)
-	}
-	fields, ok := objectOf(data)
-	if !ok {
-		return request, errors.New("bad body: expected an object")
+	fields, err := bodyObject(data)
+	if err != nil {
+		return request, err
 	}
 	if err := replayFields.check(fields); err != nil {
 		return request, err

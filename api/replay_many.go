@@ -106,12 +106,9 @@ func readReplayMany(query string, data []byte) (request broker.ReplayManyRequest
 	if query != "" {
 		return request, errors.New("this route takes no query parameters: send them as fields of the JSON body")
 	}
-	if err := checkJSON(data); err != nil {
-		return request, badBody(err)
-	}
-	fields, ok := objectOf(data)
-	if !ok {
-		return request, errors.New("bad body: expected an object")
+	fields, err := bodyObject(data)
+	if err != nil {
+		return request, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		if !slices.Contains(bulkReplayFields, name) {

@@ -20,10 +20,7 @@ func (s *Server) listQueues(x *exchange) {
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = append(dst, `{"queues":[`...)
-		for i := range queues {
-			dst = appendSeparator(dst, i)
-			dst = appendQueueSummary(dst, &queues[i])
-		}
+		dst = appendEach(dst, queues, appendQueueSummary)
 		return append(dst, "]}"...)
 	})
 }
@@ -41,16 +38,8 @@ func appendQueueSummary(dst []byte, queue *admin.QueueSummary) []byte {
 
 // describeQueue is GET /api/v1/resources/queues/:queue.
 func (s *Server) describeQueue(x *exchange) {
-	var queue *admin.QueueDetail
-	if name := x.names[0]; checkName("queue", name) == nil { // no other name can exist
-		var err error
-		if queue, err = s.parts.Reads.Queue(x.r.Context(), x.tenant, name); err != nil {
-			x.failBroker("describe queue failed", err)
-			return
-		}
-	}
+	queue := s.namedQueue(x, "describe queue failed")
 	if queue == nil {
-		x.fail(http.StatusNotFound, "Queue not found", "")
 		return
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte { return appendQueueDetail(dst, queue) })
@@ -71,14 +60,11 @@ func appendQueueDetail(dst []byte, queue *admin.QueueDetail) []byte {
 		partition := &queue.Partitions[i]
 		dst = appendID(dst, `{"id":`, partition.ID)
 		dst = appendField(dst, `,"name":`, partition.Name)
-		dst = append(dst, `,"createdAt":`...)
-		dst = jsonwire.AppendMillis(dst, partition.CreatedAt)
+		dst = appendTime(dst, `,"createdAt":`, &partition.CreatedAt)
 		dst = append(dst, `,"stats":`...)
 		dst = appendCounts(dst, &partition.Counts)
-		dst = append(dst, `,"oldestMessage":`...)
-		dst = appendMoment(dst, partition.Oldest)
-		dst = append(dst, `,"newestMessage":`...)
-		dst = appendMoment(dst, partition.Newest)
+		dst = appendMoment(dst, `,"oldestMessage":`, partition.Oldest)
+		dst = appendMoment(dst, `,"newestMessage":`, partition.Newest)
 		dst = append(dst, '}')
 	}
 	dst = append(dst, `],"totals":`...)
@@ -140,4 +126,20 @@ func (s *Server) deleteQueue(x *exchange) {
 		}
 		return append(dst, '}')
 	})
+}
+
+// namedQueue reads the queue of the path. After nil, the request is answered.
+func (s *Server) namedQueue(x *exchange, failure string) (queue *admin.QueueDetail) {
+	var err error
+	if name := x.names[0]; checkName("queue", name) == nil { // no other name can exist
+		queue, err = s.parts.Reads.Queue(x.r.Context(), x.tenant, name)
+	}
+	if err != nil {
+		x.failBroker(failure, err)
+		return nil
+	}
+	if queue == nil {
+		x.fail(http.StatusNotFound, "Queue not found", "")
+	}
+	return queue
 }

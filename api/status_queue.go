@@ -1,23 +1,13 @@
 package api
 
 import (
-	"net/http"
-
 	"waggle/admin"
 )
 
 // describeQueueStatus is GET /api/v1/status/queues/:queue. includePartitions is accepted and changes nothing.
 func (s *Server) describeQueueStatus(x *exchange) {
-	var queue *admin.QueueDetail
-	if name := x.names[0]; checkName("queue", name) == nil { // no other name can exist
-		var err error
-		if queue, err = s.parts.Reads.Queue(x.r.Context(), x.tenant, name); err != nil {
-			x.failBroker("status of queue not read", err)
-			return
-		}
-	}
+	queue := s.namedQueue(x, "status of queue not read")
 	if queue == nil {
-		x.fail(http.StatusNotFound, "Queue not found", "")
 		return
 	}
 	config, err := queue.Config()

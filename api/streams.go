@@ -26,17 +26,10 @@ func (x *exchange) readFields() (*body, object) {
 	if b == nil {
 		return nil, nil
 	}
-	var fields object
-	err := checkJSON(b.data)
-	if err == nil {
-		var ok bool
-		if fields, ok = objectOf(b.data); !ok {
-			err = errors.New("expected an object")
-		}
-	}
+	fields, err := bodyObject(b.data)
 	if err != nil {
 		b.release()
-		x.fail(http.StatusBadRequest, badBody(err).Error(), "")
+		x.fail(http.StatusBadRequest, err.Error(), "")
 		return nil, nil
 	}
 	return b, fields

@@ -55,7 +55,7 @@ func appendTimerResult(dst []byte, r *timer.Result) []byte {
 
 func appendTimerIdentity(dst []byte, t *timer.Timer) []byte {
 	dst = appendField(appendField(dst, `"queue":`, t.Queue), `,"timerKey":`, t.Key)
-	if dst = appendOptional(append(dst, `,"txn":`...), t.TransactionID); t.DeliverAt.IsZero() {
+	if dst = appendOptional(dst, `,"txn":`, t.TransactionID); t.DeliverAt.IsZero() {
 		return dst
 	}
 	return appendTime(jsonwire.AppendUUID(append(dst, `,"messageId":`...), t.MessageID), `,"deliverAt":`, &t.DeliverAt)
@@ -65,7 +65,7 @@ func appendTimerIdentity(dst []byte, t *timer.Timer) []byte {
 func appendTimer(dst []byte, t *timer.Timer) []byte {
 	dst = appendNullable(appendTimerIdentity(dst, t), `,"partition":`, t.Partition)
 	dst = appendFlag(appendFlag(dst, `,"payloadZstd":`, t.Zstd), `,"encrypted":`, t.Encrypted)
-	dst = appendOptional(append(dst, `,"producerSub":`...), string(t.ProducerSub))
+	dst = appendOptional(dst, `,"producerSub":`, string(t.ProducerSub))
 	dst = appendNullable(appendCount(dst, `,"attempts":`, int64(t.Attempts)), `,"lastError":`, t.LastError)
 	dst = appendFlag(dst, `,"claimed":false,"dead":`, t.Dead)
 	return appendTime(appendTime(dst, `,"createdAt":`, &t.CreatedAt), `,"updatedAt":`, &t.UpdatedAt)

@@ -44,11 +44,7 @@ func (s *Server) writeTrace(x *exchange) {
 		})
 	case err != nil:
 		s.logger.Warn("trace failed", zap.String("code", "WG0510"), zap.String("request_id", x.requestID()), zap.Error(err))
-		text := "trace failed: " + err.Error()
-		if unavailable(err) {
-			text = "pool"
-		}
-		x.failServer(text, err)
+		x.failServer(failureText("trace failed", err), err)
 	default:
 		x.answer(http.StatusCreated, func(dst []byte) []byte {
 			dst = append(dst, `{"success":true,"traceId":`...)
@@ -229,8 +225,7 @@ func appendTrace(dst []byte, trace *admin.Trace) []byte {
 	dst = append(dst, `,"data":`...)
 	dst = append(dst, trace.Data...)
 	dst = appendField(dst, `,"consumer_group":`, trace.Group)
-	dst = append(dst, `,"worker_id":null,"created_at":`...)
-	dst = jsonwire.AppendMillis(dst, trace.CreatedAt)
+	dst = appendTime(dst, `,"worker_id":null,"created_at":`, &trace.CreatedAt)
 	dst = append(dst, `,"trace_names":`...)
 	return appendStrings(dst, trace.Names)
 }

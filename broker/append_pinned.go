@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
-	"waggle/broker/internal/options"
 	"waggle/pg"
 )
 
@@ -80,21 +78,13 @@ func (b *Broker) pinnedQueue(ctx context.Context, key queueKey, id int64, format
 		return q, nil
 	}
 
-	marker := "{}"
-	if byKey {
-		marker = `{"` + options.KeyedMarker + `":true}`
-	}
 	for range maxPlacings {
 		q, err := b.catalog.refresh(ctx, key)
 		if err != nil || q == nil || q.id != id || q.takesMetadata(format, byKey) {
 			return q, err
 		}
 
-		err = b.inTurn(ctx, q.activity, func() error { return b.db.EnableFormat(ctx, q.id, format, []byte(marker)) })
-		if errors.Is(err, pg.ErrNotFinalized) {
-			return nil, notFinalized(format)
-		}
-		if err != nil {
+		if err := b.enableFormat(ctx, q, format, byKey); err != nil {
 			return nil, err
 		}
 	}

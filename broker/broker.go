@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -182,12 +183,12 @@ func New(config Config) *Broker {
 	if config.Autopilot == "" {
 		config.Autopilot = AutopilotOn
 	}
-	orDefault(&config.DedupBytes, defaultDedupBytes)
-	orDefault(&config.TailBytes, defaultTailBytes)
-	orDefault(&config.LeaseBytes, defaultLeaseBytes)
-	orDefault(&config.AnswerBytes, defaultAnswerBytes)
-	orDefault(&config.PushBytes, defaultPushBytes)
-	orDefault(&config.FetchBytes, defaultFetchBytes)
+	config.DedupBytes = cmp.Or(config.DedupBytes, defaultDedupBytes)
+	config.TailBytes = cmp.Or(config.TailBytes, defaultTailBytes)
+	config.LeaseBytes = cmp.Or(config.LeaseBytes, defaultLeaseBytes)
+	config.AnswerBytes = cmp.Or(config.AnswerBytes, defaultAnswerBytes)
+	config.PushBytes = cmp.Or(config.PushBytes, defaultPushBytes)
+	config.FetchBytes = cmp.Or(config.FetchBytes, defaultFetchBytes)
 	if config.SafeFloor <= 0 {
 		config.SafeFloor = defaultSafeFloor
 	}
@@ -215,10 +216,10 @@ func New(config Config) *Broker {
 	b.claimWait = claimWait
 	b.delivery = newDeliveryEngine(b)
 	b.metrics = newMetrics(config.Registerer, b)
-	for i := range config.Lanes {
-		b.lanes = append(b.lanes, newLane(b, i, config.DedupBytes/config.Lanes))
+	for range config.Lanes {
+		b.lanes = append(b.lanes, newLane(b, config.DedupBytes/config.Lanes))
 	}
-	b.claims = newLane(b, config.Lanes, 0)
+	b.claims = newLane(b, 0)
 	b.spawn(b.claims.run)
 	for _, l := range b.lanes {
 		b.spawn(l.run)

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -89,7 +90,8 @@ func TestFetchMovesNoCursorAndSeesWhatRetentionLeft(t *testing.T) {
 // A waiting fetch is woken by a push here, by a hint, and without hints by its own looks.
 func TestFetchWaits(t *testing.T) {
 	t.Parallel()
-	tb := newBundle(t, 2)
+	var waits atomic.Int64
+	tb := newBundle(t, 2, func(c *Config) { c.Interested = func(uuid.UUID, string) { waits.Add(1) } })
 	a, b := tb.brokers[0], tb.brokers[1]
 	tb.push(a, "q", "p", 0, 1)
 	began := time.Now()
@@ -109,11 +111,11 @@ func TestFetchWaits(t *testing.T) {
 			}
 			answered <- answers
 		}()
-		require.Eventually(t, func() bool { return a.logs.Subscribers() == 1 }, 30*time.Second, time.Millisecond)
+		require.Eventually(t, func() bool { return waits.Load() == int64(2+i) }, 30*time.Second, time.Millisecond)
 		tb.push(pusher, "q", "p", 1+i, 2+i)
 		require.Len(t, (<-answered)[0].Records, 1)
 	}
-	require.Zero(t, a.logs.Subscribers())
+	tb.await("the subscriptions to be evicted", func() bool { return len(a.logs.Queues()) == 0 })
 	// A problem is told at once, and so is that nothing was asked.
 	began = time.Now()
 	tb.fetch(a, FetchRequest{MaxWait: time.Minute, MinBytes: 1, Entries: []FetchEntry{{Queue: "none", Partition: "p"}}})

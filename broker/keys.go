@@ -130,6 +130,15 @@ func (q *queue) takesMetadata(format int16, byKey bool) bool {
 	return q.format >= format && (q.options.Keyed() || !byKey)
 }
 
+func (b *Broker) enableFormat(ctx context.Context, q *queue, format int16, byKey bool) error {
+	markers := options.Markers(byKey)
+	err := b.inTurn(ctx, q.activity, func() error { return b.db.EnableFormat(ctx, q.id, format, markers) })
+	if errors.Is(err, pg.ErrNotFinalized) {
+		return notFinalized(format)
+	}
+	return err
+}
+
 // metadataQueue finds or creates the queue and prepares it for its first message with metadata, or its first keyed one.
 func (b *Broker) metadataQueue(ctx context.Context, key queueKey, format int16, byKey bool) (*queue, error) {
 	if q := b.catalog.cached(key); q != nil && q.takesMetadata(format, byKey) {
@@ -137,10 +146,6 @@ func (b *Broker) metadataQueue(ctx context.Context, key queueKey, format int16, 
 	}
 	if !storableName(key.name) {
 		return nil, errPushName
-	}
-	marker := "{}"
-	if byKey {
-		marker = `{"` + options.KeyedMarker + `":true}`
 	}
 	var enabled int64
 	for range maxPlacings {
@@ -154,11 +159,7 @@ func (b *Broker) metadataQueue(ctx context.Context, key queueKey, format int16, 
 		case q.takesMetadata(format, byKey):
 			return q, nil
 		}
-		err = b.inTurn(ctx, q.activity, func() error { return b.db.EnableFormat(ctx, q.id, format, []byte(marker)) })
-		if errors.Is(err, pg.ErrNotFinalized) {
-			return nil, notFinalized(format)
-		}
-		if err != nil {
+		if err := b.enableFormat(ctx, q, format, byKey); err != nil {
 			return nil, err
 		}
 		if enabled == q.id && q.format < format {

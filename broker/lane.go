@@ -38,7 +38,6 @@ const (
 // the same lane, and its acks too; claims that do not ride with an append have a lane of their own.
 type lane struct {
 	b      *Broker
-	index  int
 	budget int // bytes of windows
 
 	mu      sync.Mutex // guards what waits
@@ -67,9 +66,9 @@ type lane struct {
 	overlapping sync.RWMutex
 }
 
-func newLane(b *Broker, index, budget int) *lane {
+func newLane(b *Broker, budget int) *lane {
 	return &lane{
-		b: b, index: index, budget: budget, signal: make(chan struct{}, 1), warm: map[*partition]struct{}{},
+		b: b, budget: budget, signal: make(chan struct{}, 1), warm: map[*partition]struct{}{},
 	}
 }
 

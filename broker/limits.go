@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"unicode/utf8"
@@ -40,15 +41,8 @@ func storableText(text string) string {
 }
 
 func newLimiter(db *pg.DB, limits Limits) *quota.Limiter {
-	orDefault(&limits.Queues, DefaultLimits.Queues)
-	orDefault(&limits.Partitions, DefaultLimits.Partitions)
-	orDefault(&limits.Groups, DefaultLimits.Groups)
+	limits.Queues = cmp.Or(limits.Queues, DefaultLimits.Queues)
+	limits.Partitions = cmp.Or(limits.Partitions, DefaultLimits.Partitions)
+	limits.Groups = cmp.Or(limits.Groups, DefaultLimits.Groups)
 	return quota.New(pg.TenantCounts(limits), db.CountTenant, dbTimeout)
-}
-
-func orDefault[T comparable](value *T, otherwise T) {
-	var zero T
-	if *value == zero {
-		*value = otherwise
-	}
 }

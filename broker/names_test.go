@@ -3,6 +3,8 @@ package broker
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -84,7 +86,7 @@ func (c *crowd) touched() (count int) {
 // forgotten counts the queues whose options will be read again at their next use, and remembers them anew.
 func (c *crowd) forgotten() (count int) {
 	c.watch.mu.Lock()
-	held := values(c.watch.sets)
+	held := slices.Collect(maps.Values(c.watch.sets))
 	c.watch.mu.Unlock()
 	for _, s := range held {
 		if c.catalog.cached(s.queue.queueKey) == nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"waggle/internal/lib/retry"
 	"waggle/pg"
 )
 
@@ -113,12 +114,7 @@ func rideOut(ctx context.Context, err error, since *time.Time, until time.Time) 
 	if now.Sub(*since) > dbTimeout || now.After(until) {
 		return false
 	}
-	select {
-	case <-time.After(awayPause):
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return retry.Sleep(ctx, awayPause) == nil
 }
 
 // popOnce may change where the request starts, for the case that the call begins anew.

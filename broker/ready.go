@@ -3,6 +3,8 @@ package broker
 import (
 	"container/list"
 	"iter"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -303,7 +305,7 @@ func (s *readySet) prune(now time.Time) {
 // calls yields the pops that wait at the set.
 func (s *readySet) calls() iter.Seq[*popCall] {
 	return func(yield func(*popCall) bool) {
-		for _, l := range append(values(s.pinned), s.parked) {
+		for _, l := range append(slices.Collect(maps.Values(s.pinned)), s.parked) {
 			for el := l.Front(); el != nil; el = el.Next() {
 				if !yield(el.Value.(*popCall)) {
 					return

@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -341,7 +342,7 @@ func (w *watch) markUnread(ctx context.Context, entries []*readyEntry, groups []
 // seen applies what a look found of the groups it asked for, or makes all sets doubt what they know; called with mu held.
 func (w *watch) seen(generations map[int64]int64, asked map[int64]bool, doubt bool) (jobs []*claimJob, rebuild []*readySet) {
 	now := time.Now()
-	for _, s := range values(w.sets) {
+	for _, s := range slices.Collect(maps.Values(w.sets)) {
 		generation, there := generations[s.key.group]
 		waiters := s.waiters()
 		switch {
@@ -374,7 +375,7 @@ func (w *watch) seen(generations map[int64]int64, asked map[int64]bool, doubt bo
 func (w *watch) setList() []*readySet {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return values(w.sets)
+	return slices.Collect(maps.Values(w.sets))
 }
 
 // failLookers ends the calls that a failed look leaves without an answer; called with mu held.
@@ -385,7 +386,7 @@ func (w *watch) failLookers(err error, began time.Time) {
 		}
 	}
 	for _, s := range w.sets {
-		for _, l := range append(values(s.pinned), s.parked) {
+		for _, l := range append(slices.Collect(maps.Values(s.pinned)), s.parked) {
 			for el := l.Front(); el != nil; {
 				next := el.Next()
 				fail(el.Value.(*popCall))
@@ -401,7 +402,7 @@ func (w *watch) failLookers(err error, began time.Time) {
 func (w *watch) endLooks() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, s := range values(w.sets) {
+	for _, s := range slices.Collect(maps.Values(w.sets)) {
 		w.remove(s, errClosed)
 	}
 	for c := range w.discoveries {

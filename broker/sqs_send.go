@@ -114,11 +114,7 @@ func (b *Broker) prepareWithin(ctx context.Context, q *queue, format int16, byKe
 		return nil
 	}
 
-	marker := "{}"
-	if byKey {
-		marker = `{"` + options.KeyedMarker + `":true}`
-	}
-	if err := b.db.EnableFormat(ctx, q.id, format, []byte(marker)); err != nil {
+	if err := b.db.EnableFormat(ctx, q.id, format, options.Markers(byKey)); err != nil {
 		return err
 	}
 

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -203,7 +204,7 @@ func (w *watch) remove(s *readySet, err error) {
 		delete(w.byQueue, s.key.queue)
 		w.unlist(s)
 	}
-	for _, l := range append(values(s.pinned), s.parked) {
+	for _, l := range append(slices.Collect(maps.Values(s.pinned)), s.parked) {
 		for l.Len() > 0 {
 			w.finish(l.Front().Value.(*popCall), popOutcome{err: err})
 		}
@@ -227,19 +228,11 @@ func (w *watch) unlist(s *readySet) {
 	w.hintable.remove(key)
 }
 
-func values[K comparable, V any](m map[K]V) []V {
-	out := make([]V, 0, len(m))
-	for _, v := range m {
-		out = append(out, v)
-	}
-	return out
-}
-
 // forget drops every set: they speak of rows of another history. Their calls begin anew.
 func (w *watch) forget() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, s := range values(w.sets) {
+	for _, s := range slices.Collect(maps.Values(w.sets)) {
 		w.remove(s, errGone)
 	}
 	w.newest = 0

@@ -12,6 +12,7 @@ import (
 	"waggle/client"
 	"waggle/internal/lib/namespace"
 	"waggle/internal/lib/pgconnect"
+	"waggle/internal/lib/retry"
 	"waggle/internal/lib/secreturl"
 	"waggle/pg"
 	"waggle/pg/schema"
@@ -237,10 +238,8 @@ func lastingLocks(ctx context.Context, e *pg.Examination) ([]pg.TableLock, error
 	if err != nil || !slices.ContainsFunc(locks, ageless) {
 		return locks, err
 	}
-	select {
-	case <-ctx.Done():
+	if retry.Sleep(ctx, shortLock) != nil {
 		return nil, ctx.Err()
-	case <-time.After(shortLock):
 	}
 	later, err := e.Locks(ctx)
 	return slices.DeleteFunc(locks, func(l pg.TableLock) bool {

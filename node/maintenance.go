@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/internal/lib/retry"
 	"waggle/internal/lib/switches"
 	"waggle/mesh"
 )
@@ -55,10 +56,7 @@ func (n *Node) setSwitches(ctx context.Context, on, off switches.Set) error {
 		return err
 	}
 	n.mesh.SendInvalidation(mesh.Invalidation{Tenant: uuid.Nil, TenantKnown: true, Queue: settingsQueue, OptionsChanged: true})
-	select {
-	case <-time.After(settingsHeard):
-	case <-ctx.Done():
-	}
+	_ = retry.Sleep(ctx, settingsHeard)
 	return nil
 }
 

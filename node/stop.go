@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"waggle/internal/lib/retry"
+
 	"go.uber.org/zap"
 )
 
@@ -51,8 +53,5 @@ func (n *Node) drain(ctx context.Context) {
 		return
 	}
 	n.broker.Drain(n.config.DrainDelay)
-	select {
-	case <-ctx.Done():
-	case <-time.After(n.config.DrainDelay):
-	}
+	_ = retry.Sleep(ctx, n.config.DrainDelay)
 }

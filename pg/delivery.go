@@ -32,11 +32,7 @@ type DeliveryQueue struct {
 
 // DeliveryQueue returns nil when the tenant has no such queue.
 func (d *DB) DeliveryQueue(ctx context.Context, queue QueueName, group string) (*DeliveryQueue, error) {
-	rows, err := collect(ctx, d.pool, "delivery_queue", pgx.RowToStructByPos[DeliveryQueue], [16]byte(queue.Tenant), queue.Name, group)
-	if err != nil || len(rows) == 0 {
-		return nil, err
-	}
-	return &rows[0], nil
+	return first(ctx, d.pool, "delivery_queue", pgx.RowToStructByPos[DeliveryQueue], [16]byte(queue.Tenant), queue.Name, group)
 }
 
 // DeliveryPartition is where a group stands in a partition, with sums over all partitions that were meant.
@@ -97,9 +93,5 @@ type DeliveryLetters struct {
 
 // DeliveryLetters returns nil when there are none; partition and transactionID bind where they are given.
 func (d *DB) DeliveryLetters(ctx context.Context, queue int64, group string, partition, transactionID *string) (*DeliveryLetters, error) {
-	rows, err := collect(ctx, d.pool, "delivery_letters", pgx.RowToStructByPos[DeliveryLetters], queue, group, partition, transactionID)
-	if err != nil || len(rows) == 0 {
-		return nil, err
-	}
-	return &rows[0], nil
+	return first(ctx, d.pool, "delivery_letters", pgx.RowToStructByPos[DeliveryLetters], queue, group, partition, transactionID)
 }

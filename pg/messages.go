@@ -153,15 +153,11 @@ type BuriedMessage struct {
 // FindBuried returns the newest dead letter of the message, nil when there is none. messageID is the zero id where the
 // message is not named by one.
 func (d *DB) FindBuried(ctx context.Context, tenant uuid.UUID, partition int64, transactionID string, messageID uuid.UUID) (*BuriedMessage, error) {
-	rows, err := collect(ctx, d.pool, "buried_message", func(row pgx.CollectableRow) (m BuriedMessage, err error) {
+	return first(ctx, d.pool, "buried_message", func(row pgx.CollectableRow) (m BuriedMessage, err error) {
 		err = row.Scan(&m.ID, &m.QueueID, &m.Group, &m.Offset, (*[16]byte)(&m.MessageID), &m.TransactionID, &m.ProducerSub,
 			&m.Payload, &m.Sealed, &m.Error, &m.RetryCount, &m.FailedAt, &m.PushedAt)
 		return m, err
 	}, partition, [16]byte(tenant), transactionID, [16]byte(messageID))
-	if err != nil || len(rows) == 0 {
-		return nil, err
-	}
-	return &rows[0], nil
 }
 
 // DeleteBuried removes every dead letter of the message and counts them.

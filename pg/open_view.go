@@ -23,11 +23,7 @@ type ViewedGroup struct {
 // FindOpenGroup returns nil if the tenant has no such queue, or the queue no such group. The partition may be nil.
 func (d *DB) FindOpenGroup(ctx context.Context, q QueueName, group string, partition *string) (*ViewedGroup, error) {
 	scan := pgx.RowToStructByPos[ViewedGroup]
-	rows, err := collect(ctx, d.pool, "open_view_group", scan, [16]byte(q.Tenant), q.Name, group, partition)
-	if err != nil || len(rows) == 0 {
-		return nil, err
-	}
-	return &rows[0], nil
+	return first(ctx, d.pool, "open_view_group", scan, [16]byte(q.Tenant), q.Name, group, partition)
 }
 
 // OpenView reads one group's open messages from a single snapshot, because brokers replace the rows all the time.

@@ -90,9 +90,5 @@ type ViewedReplay struct {
 // FindReplay returns nil if the group has no replay at that position. It needs schema step 16.
 func (d *DB) FindReplay(ctx context.Context, group int64, at OffsetPlace) (*ViewedReplay, error) {
 	scan := pgx.RowToStructByPos[ViewedReplay]
-	rows, err := collect(ctx, d.pool, "open_view_replay", scan, group, at.Partition, at.Offset)
-	if err != nil || len(rows) == 0 {
-		return nil, err
-	}
-	return &rows[0], nil
+	return first(ctx, d.pool, "open_view_replay", scan, group, at.Partition, at.Offset)
 }

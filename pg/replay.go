@@ -11,11 +11,7 @@ import (
 
 // FindDeadLetter returns the dead letter of the tenant, nil when there is none.
 func (d *DB) FindDeadLetter(ctx context.Context, tenant uuid.UUID, id int64) (*ListedDeadLetter, error) {
-	rows, err := collect(ctx, d.pool, "find_dead_letter", pgx.RowToStructByPos[ListedDeadLetter], id, [16]byte(tenant))
-	if err != nil || len(rows) == 0 {
-		return nil, err
-	}
-	return &rows[0], nil
+	return first(ctx, d.pool, "find_dead_letter", pgx.RowToStructByPos[ListedDeadLetter], id, [16]byte(tenant))
 }
 
 // DeleteDeadLetter deletes a dead letter of any tenant, and reports whether it existed.

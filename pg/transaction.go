@@ -177,3 +177,14 @@ func forEach(ctx context.Context, db querier, name statementName, args, columns 
 	_, err = pgx.ForEachRow(rows, columns, visit)
 	return err
 }
+
+// first returns the first row, or nil if there is none.
+func first[T any](
+	ctx context.Context, db querier, name statementName, scan func(pgx.CollectableRow) (T, error), args ...any,
+) (*T, error) {
+	rows, err := collect(ctx, db, name, scan, args...)
+	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	return &rows[0], nil
+}

@@ -88,7 +88,7 @@ func TestRemediesNameWhatExists(t *testing.T) {
 			if match := declaredOption.FindStringSubmatch(p.text); match != nil {
 				known[match[1]] = true
 			}
-			if p.inCatalog() || strings.HasPrefix(p.file, "cli/reasons") {
+			if p.inCatalog() || strings.HasPrefix(p.file, "cli/internal/why/") {
 				remedies = append(remedies, p)
 			}
 		}

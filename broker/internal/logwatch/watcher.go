@@ -99,17 +99,6 @@ func (w *Watcher) Queues() []pg.LogName {
 	return queues
 }
 
-// Subscribers counts the subscriptions of all logs.
-func (w *Watcher) Subscribers() (n int) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-
-	for _, l := range w.sweep() {
-		n += len(l.subscribers)
-	}
-	return n
-}
-
 // Run polls the logs that have subscribers until ctx ends.
 func (w *Watcher) Run(ctx context.Context, interval time.Duration, poll Poll) {
 	timer := time.NewTimer(interval)

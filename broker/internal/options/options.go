@@ -64,8 +64,6 @@ type Options struct {
 const (
 	everEncrypted = "everEncrypted"
 	everCompacted = "everCompacted"
-	// KeyedMarker stores Keyed.
-	KeyedMarker = "keyed"
 	// TopicMarker stores Topic.
 	TopicMarker = "kafka"
 )
@@ -120,6 +118,14 @@ func Parse(document []byte) (Options, error) {
 
 // Keyed is set before the first message is routed by key.
 func (o *Options) Keyed() bool { return o.keyed }
+
+// Markers returns what a push adds to the stored document.
+func Markers(byKey bool) []byte {
+	if byKey {
+		return []byte(`{"keyed":true}`)
+	}
+	return []byte("{}")
+}
 
 // EverCompacted says that stored segments may change, whatever Compaction says now.
 func (o *Options) EverCompacted() bool { return o.everCompacted }

@@ -17,6 +17,7 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/archive/store"
+	"waggle/internal/lib/budget"
 	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retry"
 	"waggle/pg"
@@ -65,8 +66,9 @@ type Archiver struct {
 	tenant uuid.UUID
 	format *format
 
-	slots, memory *semaphore.Weighted
-	workers       sync.WaitGroup
+	slots   *semaphore.Weighted
+	memory  *budget.Budget
+	workers sync.WaitGroup
 	// queueID is that of the last pass.
 	queueID int64
 	// flush is the destination's flush interval, shortened for the queue's options as of the last pass.
@@ -89,7 +91,7 @@ func New(config Config) *Archiver {
 		tenant: cmp.Or(config.Destination.Tenant, broker.DefaultTenant),
 		format: gzipFormat,
 		slots:  semaphore.NewWeighted(int64(config.Concurrency)),
-		memory: semaphore.NewWeighted(config.MaxBytes),
+		memory: budget.New(config.MaxBytes),
 		active: map[int64]bool{},
 		delays: uploadBackoff.Start(),
 	}
@@ -280,7 +282,8 @@ func (a *Archiver) startWorker(ctx context.Context, g store.Group, p store.Parti
 	}
 
 	room := a.roomFor(p)
-	if err := a.memory.Acquire(ctx, workingBytes+room); err != nil {
+	memory := a.memory.NewHold()
+	if err := memory.Acquire(ctx, workingBytes+room); err != nil {
 		a.slots.Release(1)
 		return err
 	}
@@ -288,7 +291,7 @@ func (a *Archiver) startWorker(ctx context.Context, g store.Group, p store.Parti
 	a.setActive(p.ID, true)
 	a.workers.Go(func() {
 		defer a.slots.Release(1)
-		defer a.memory.Release(workingBytes + room)
+		defer memory.Release()
 		defer a.setActive(p.ID, false)
 
 		if a.awaitBackoff(ctx) == nil {

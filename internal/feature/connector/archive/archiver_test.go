@@ -13,13 +13,13 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sync/semaphore"
 
 	"waggle/broker"
 	"waggle/broker/seal"
 	"waggle/broker/segment"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/archive/store"
+	"waggle/internal/lib/budget"
 	"waggle/internal/lib/payload"
 	"waggle/internal/testkit/featuretest"
 )
@@ -161,7 +161,7 @@ func TestObjectsStayWithinTheMemoryLimit(t *testing.T) {
 		return b.put(ctx, o)
 	})
 	a.MaxBytes = workingBytes + room
-	a.memory = semaphore.NewWeighted(a.MaxBytes)
+	a.memory = budget.New(a.MaxBytes)
 
 	b.pass(a)
 	b.pass(a)

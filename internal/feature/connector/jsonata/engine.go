@@ -21,9 +21,8 @@ import (
 	"time"
 	"unicode"
 
-	"golang.org/x/sync/semaphore"
-
 	"waggle/internal/feature/connector"
+	"waggle/internal/lib/budget"
 )
 
 const (
@@ -48,8 +47,8 @@ var programs atomic.Uint64
 type Engine struct {
 	// workers is the size of the pool.
 	workers int64
-	// memory is a semaphore for the memory limits of the running evaluations. It holds baseMemory for each worker.
-	memory *semaphore.Weighted
+	// memory bounds the memory limits of the running evaluations. It holds baseMemory for each worker.
+	memory *budget.Budget
 
 	mu sync.Mutex // guards idle
 	// idle is a stack, so that a light load keeps few workers.
@@ -59,7 +58,7 @@ type Engine struct {
 // New returns an engine with a worker for each processor, from 2 to 8.
 func New() *Engine {
 	workers := int64(min(max(runtime.GOMAXPROCS(0), minWorkers), maxWorkers))
-	return &Engine{workers: workers, memory: semaphore.NewWeighted(workers * baseMemory)}
+	return &Engine{workers: workers, memory: budget.New(workers * baseMemory)}
 }
 
 // Compile implements connector.Compiler.
@@ -98,10 +97,11 @@ func (e *Engine) admit(ctx context.Context, inputBytes int) (release func(), err
 	defer cancel()
 
 	share := min(memoryLimit(inputBytes), e.workers*baseMemory)
-	if e.memory.Acquire(ctx, share) != nil {
+	hold := e.memory.NewHold()
+	if hold.Acquire(ctx, share) != nil {
 		return nil, context.Cause(ctx)
 	}
-	return func() { e.memory.Release(share) }, nil
+	return hold.Release, nil
 }
 
 func (e *Engine) run(ctx context.Context, r request) ([]byte, error) {

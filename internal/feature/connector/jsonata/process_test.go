@@ -119,7 +119,8 @@ func TestLargePayloadsShareTheMemoryOfThePool(t *testing.T) {
 	program := compile(t, engine, `$`, generous)
 	release, err := engine.admit(t.Context(), 25<<20)
 	require.NoError(t, err)
-	require.False(t, engine.memory.TryAcquire(baseMemory), "the largest payload runs alone")
+	other := engine.memory.NewHold()
+	require.False(t, other.TryResize(baseMemory), "the largest payload runs alone")
 
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
