@@ -64,9 +64,12 @@ type hostileCase struct {
 var hostileCases = []hostileCase{
 	{name: "snapshot", work: "a snapshot is held", begin: (*runner).holdSnapshot},
 	{name: "idle", work: "a session that has read the hot tables stays idle in its transaction", begin: (*runner).holdIdle},
-	{name: "checkpoints", work: "continuous checkpoints", begin: repeating(&checkpoint, 0)},
-	{name: "vacuum", work: "continuous vacuum of the hot tables", begin: repeating(&vacuumHotTables, 0)},
-	{name: "backends", work: "all broker database connections are terminated every second", begin: repeating(&endBackends, time.Second)},
+	{name: "checkpoints", work: "continuous checkpoints", begin: repeating(sqlText("checkpoint"), 0)},
+	{name: "vacuum", work: "continuous vacuum of the hot tables", begin: repeating(sqlText("hostile_vacuum"), 0)},
+	{
+		name: "backends", work: "all broker database connections are terminated every second",
+		begin: repeating(sqlText("hostile_backends"), time.Second),
+	},
 	{name: "restart", work: "PostgreSQL is shut down and restarted", blow: true, lacks: lacksServer, begin: (*runner).restart},
 	{
 		name: "crash", work: "a backend is killed: PostgreSQL terminates all others and runs crash recovery", blow: true, lacks: lacksProcesses,
@@ -308,7 +311,7 @@ func (r *runner) holdIdle(ctx context.Context) (func() error, error) {
 }
 
 // repeating runs a statement again and again on a connection of its own.
-func repeating(sql *string, pause time.Duration) func(*runner, context.Context) (func() error, error) {
+func repeating(sql string, pause time.Duration) func(*runner, context.Context) (func() error, error) {
 	return func(r *runner, ctx context.Context) (func() error, error) {
 		conn, err := pg.Connect(ctx, r.db.url, applicationName)
 		if err != nil {
@@ -318,7 +321,7 @@ func repeating(sql *string, pause time.Duration) func(*runner, context.Context) 
 		done := make(chan error, 1)
 		go func() {
 			for looping.Err() == nil {
-				if _, err := conn.Exec(ctx, *sql); err != nil {
+				if _, err := conn.Exec(ctx, sql); err != nil {
 					done <- err
 					return
 				}

@@ -69,6 +69,8 @@ const (
 	// fetchBytes bounds the payloads of one answer, fetchRecords the records of one entry.
 	fetchBytes   = 64 << 20
 	fetchRecords = 10000
+	// recordCost is about what a FetchedRecord takes besides its content.
+	recordCost = 200
 )
 
 var fetchProblems = map[logread.Problem]FetchProblem{
@@ -127,23 +129,26 @@ type recordSink struct {
 	entries []FetchEntry
 	answers []Fetched
 	// taken has the bytes of each answer, and bytes their sum.
-	taken  []int
-	bytes  int
-	memory int
+	taken []int
+	bytes int
+	// read is the size of the segments that the records are from, and memory the most that the answer is charged.
+	read, memory int
 }
 
 func (r *recordSink) Reset() {
 	clear(r.answers)
 	clear(r.taken)
-	r.bytes = 0
+	r.bytes, r.read = 0, 0
 }
 
 func (r *recordSink) Full() bool { return r.bytes >= fetchBytes }
 
-func (r *recordSink) Size() (bytes, memory int) { return r.bytes, r.memory }
+// Size counts the segments twice, to allow for the encoded response.
+func (r *recordSink) Size() (bytes, memory int) { return r.bytes, min(2*r.read, r.memory) }
 
 func (r *recordSink) Take(entry int, partition int64, s *tail.Entry, from int) (int, error) {
 	answer, limit := &r.answers[entry], r.entries[entry].MaxBytes
+	r.read += s.Segment.SizeFrom(0) + recordCost*s.Segment.Len()
 	for i := from; i < s.Segment.Len(); i++ {
 		if s.Segment.Removed(i) {
 			continue

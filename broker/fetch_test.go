@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit/wiretap"
 	"waggle/pg/pgtest"
 )
 
@@ -91,8 +92,10 @@ func TestFetchMovesNoCursorAndSeesWhatRetentionLeft(t *testing.T) {
 func TestFetchWaits(t *testing.T) {
 	t.Parallel()
 	var waits atomic.Int64
-	tb := newBundle(t, 2, func(c *Config) { c.Interested = func(uuid.UUID, string) { waits.Add(1) } })
-	a, b := tb.brokers[0], tb.brokers[1]
+	tb := newBundle(t, 1)
+	tap := wiretap.New(t, tb.database.URL)
+	a := tb.addAt(tap.URL(), func(c *Config) { c.Interested = func(uuid.UUID, string) { waits.Add(1) } })
+	b := tb.brokers[0]
 	tb.push(a, "q", "p", 0, 1)
 	began := time.Now()
 	require.Empty(t, tb.fetch(a, FetchRequest{
@@ -100,6 +103,7 @@ func TestFetchWaits(t *testing.T) {
 	})[0].Records)
 	require.GreaterOrEqual(t, time.Since(began), 140*time.Millisecond)
 	for i, pusher := range []*Broker{a, b} {
+		tap.Take()
 		answered := make(chan []Fetched, 1)
 		go func() {
 			answers, release, err := a.Fetch(t.Context(), FetchRequest{
@@ -112,6 +116,7 @@ func TestFetchWaits(t *testing.T) {
 			answered <- answers
 		}()
 		require.Eventually(t, func() bool { return waits.Load() == int64(2+i) }, 30*time.Second, time.Millisecond)
+		tb.await("its first read", func() bool { return tap.Count("read_logs") > 0 })
 		tb.push(pusher, "q", "p", 1+i, 2+i)
 		require.Len(t, (<-answered)[0].Records, 1)
 	}
@@ -241,4 +246,20 @@ func TestFetchOfWhatCannotBeOpened(t *testing.T) {
 	require.Empty(t, got[0].Records)
 	require.Len(t, got[1].Records, 2)
 	require.Len(t, got[2].Records, 2, "up to the first that cannot be opened")
+}
+
+func TestASmallAnswerHoldsLittleMemoryAndAsksForNoWakes(t *testing.T) {
+	t.Parallel()
+	tb := newBundle(t, 1, func(c *Config) { c.FetchBytes = 12 << 20 })
+	b := tb.brokers[0]
+	tb.push(b, "q", "p", 0, 1)
+	request := FetchRequest{Tenant: DefaultTenant}
+	request.Entries = []FetchEntry{{Queue: "q", Partition: "p", MaxBytes: 8 << 20}}
+
+	for range 3 {
+		_, release, err := b.Fetch(t.Context(), request)
+		require.NoError(t, err)
+		t.Cleanup(release)
+	}
+	require.Empty(t, b.logs.Queues())
 }

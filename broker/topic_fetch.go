@@ -118,7 +118,7 @@ func (b *Broker) FetchMemoryScarce() bool { return b.logs.MemoryScarce() }
 // read returns the request for the known partitions. It does not wait if there are others.
 func (f *TopicFetch) read(known knownPartitions) logread.Request {
 	limit := min(max(f.MaxBytes, 1), MaxTopicFetchBytes)
-	request := logread.Request{Tenant: f.Tenant, Memory: limit, MinBytes: min(f.MinBytes, limit), TrustRecent: true}
+	request := logread.Request{Tenant: f.Tenant, Memory: limit, MinBytes: min(f.MinBytes, limit), Frequent: true}
 	if len(known.indexes) == len(f.Entries) {
 		request.MaxWait = min(f.MaxWait, maxTopicFetchWait)
 	}

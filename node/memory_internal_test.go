@@ -29,7 +29,8 @@ func TestBuffersFollowFromTheMemoryLimit(t *testing.T) {
 	t.Parallel()
 	for limit, want := range map[uint64]int{1: 64 << 20, 1 << 30: 128 << 20, 2 << 30: 256 << 20, 1 << 63: 256 << 20} {
 		sizes := memorySizesFor(memlimit.Limit(limit), 64<<20)
-		for _, size := range []int{sizes.pushes, sizes.popResponses, sizes.fetches, sizes.frontend} {
+		require.Equal(t, max(sizes.pushes, 128<<20), sizes.fetches)
+		for _, size := range []int{sizes.pushes, sizes.popResponses, sizes.frontend} {
 			require.Equal(t, want, size, limit)
 		}
 		require.EqualValues(t, 2*want, sizes.httpBodies, limit)

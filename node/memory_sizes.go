@@ -41,7 +41,7 @@ func memorySizesFor(provider memlimit.Provider, maxBodyBytes int64) memorySizes 
 		httpBodies:   max(8*maxBodyBytes*buffer/fullBuffer, buffer),
 		pushes:       int(buffer),
 		popResponses: int(buffer),
-		fetches:      int(buffer),
+		fetches:      int(max(buffer, 2*leastBuffer)), // so that one slow client cannot hold all of it
 		frontend:     int(buffer),
 	}
 }

@@ -20,16 +20,13 @@ type Resolved struct {
 
 // FetchResolve looks the names up, at the same index.
 func (d *DB) FetchResolve(ctx context.Context, tenant uuid.UUID, queues, partitions []string) ([]Resolved, error) {
-	rows, err := d.pool.Query(ctx, statement("fetch_resolve"), [16]byte(tenant), queues, partitions)
-	if err != nil {
-		return nil, fmt.Errorf("resolve names: %w", err)
-	}
 	out := make([]Resolved, len(queues))
 	var i int
 	var queue int64
 	var partition *int64
 	var compacted bool
-	_, err = pgx.ForEachRow(rows, []any{&i, &queue, &partition, &compacted}, func() error {
+	args := []any{[16]byte(tenant), queues, partitions}
+	err := forEach(ctx, d.pool, "fetch_resolve", args, []any{&i, &queue, &partition, &compacted}, func() error {
 		out[i].Queue, out[i].EverCompacted = queue, compacted
 		if partition != nil {
 			out[i].Partition = *partition
@@ -57,15 +54,12 @@ func (d *DB) FetchMarks(ctx context.Context, partitions []int64) ([]Marks, error
 
 // FetchMarksAt is FetchMarks that also sets Marks.Before for each partition that has a positive offset at its index.
 func (d *DB) FetchMarksAt(ctx context.Context, partitions, offsets []int64) ([]Marks, error) {
-	rows, err := d.pool.Query(ctx, statement("fetch_marks"), partitions, offsets)
-	if err != nil {
-		return nil, fmt.Errorf("read watermarks: %w", err)
-	}
 	out := make([]Marks, len(partitions))
 	var i int
 	var m Marks
 	var before pgtype.Timestamptz
-	_, err = pgx.ForEachRow(rows, []any{&i, &m.Start, &m.High, &before}, func() error {
+	args := []any{partitions, offsets}
+	err := forEach(ctx, d.pool, "fetch_marks", args, []any{&i, &m.Start, &m.High, &before}, func() error {
 		m.Before = before.Time
 		out[i] = m
 		return nil
@@ -91,14 +85,11 @@ func (d *DB) FetchRewind(ctx context.Context, partition, start, end int64, since
 //
 // Deprecated: ReadLogs also returns the bodies and the ends of the logs, from one snapshot.
 func (d *DB) FetchSegments(ctx context.Context, partitions, offsets, bytes []int64, limit int) ([][]Segment, error) {
-	rows, err := d.pool.Query(ctx, statement("fetch_segments"), partitions, offsets, bytes, limit)
-	if err != nil {
-		return nil, fmt.Errorf("find segments: %w", err)
-	}
 	out := make([][]Segment, len(partitions))
 	var i int
 	var s Segment
-	_, err = pgx.ForEachRow(rows, []any{&i, &s.Base, &s.CreatedAt, &s.Count}, func() error {
+	args := []any{partitions, offsets, bytes, limit}
+	err := forEach(ctx, d.pool, "fetch_segments", args, []any{&i, &s.Base, &s.CreatedAt, &s.Count}, func() error {
 		out[i] = append(out[i], s)
 		return nil
 	})

@@ -80,6 +80,19 @@ type LogPage struct {
 //
 // Like LogEnds, it uses the probe pool, whose plans are made once: planning the statement costs more than running it.
 func (d *DB) ReadLogs(ctx context.Context, tenant uuid.UUID, queries []LogQuery, limit, bytes int) ([]LogPage, error) {
+	return readAgain(ctx, d.probes, func() ([]LogPage, error) {
+		return readLogs(ctx, patient{d, d.probes}, tenant, queries, limit, bytes)
+	})
+}
+
+// FetchLogs is ReadLogs on the general pool. It does not wait for a server that is down.
+func (d *DB) FetchLogs(ctx context.Context, tenant uuid.UUID, queries []LogQuery, limit, bytes int) ([]LogPage, error) {
+	return readLogs(ctx, d.pool, tenant, queries, limit, bytes)
+}
+
+func readLogs(
+	ctx context.Context, db querier, tenant uuid.UUID, queries []LogQuery, limit, bytes int,
+) ([]LogPage, error) {
 	n := len(queries)
 	queues, partitions := make([]string, n), make([]string, n)
 	offsets, sizes := make([]int64, n), make([]int64, n)
@@ -90,17 +103,6 @@ func (d *DB) ReadLogs(ctx context.Context, tenant uuid.UUID, queries []LogQuery,
 		cachedFrom[i], cachedTo[i] = query.CachedFrom, query.CachedTo
 	}
 
-	return readAgain(ctx, d.probes, func() ([]LogPage, error) {
-		rows, err := patient{d, d.probes}.Query(ctx, statement("read_logs"),
-			[16]byte(tenant), queues, partitions, offsets, sizes, cachedFrom, cachedTo, limit, bytes)
-		if err != nil {
-			return nil, err
-		}
-		return scanLogPages(rows, n)
-	})
-}
-
-func scanLogPages(rows pgx.Rows, n int) ([]LogPage, error) {
 	var index int
 	var row LogPage
 	var s Segment
@@ -111,7 +113,8 @@ func scanLogPages(rows pgx.Rows, n int) ([]LogPage, error) {
 	}
 
 	pages := make([]LogPage, n)
-	_, err := pgx.ForEachRow(rows, columns, func() error {
+	args := []any{[16]byte(tenant), queues, partitions, offsets, sizes, cachedFrom, cachedTo, limit, bytes}
+	err := forEach(ctx, db, "read_logs", args, columns, func() error {
 		row.Segments = pages[index].Segments
 		if fits {
 			row.Segments = append(row.Segments, s)

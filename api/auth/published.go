@@ -240,7 +240,7 @@ func (p *published) refetch(ctx context.Context, seen *keySet) *keySet {
 		p.asked = p.now()
 		round = make(chan struct{})
 		p.round = round
-		chans.Signal(p.demand) // one is there already
+		chans.Signal(p.demand)
 	}
 	p.mu.Unlock()
 	patience := time.NewTimer(p.timeout + time.Second)

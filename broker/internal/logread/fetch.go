@@ -12,6 +12,8 @@ import (
 const (
 	// gatherPause separates the reads of a fetch that has records, but fewer than its minimum.
 	gatherPause = 10 * time.Millisecond
+	// rereadPause follows a wake that has not completed a request which may be large.
+	rereadPause = 25 * time.Millisecond
 	// latePollWait is how long after its deadline a fetch waits for the shared poll.
 	latePollWait = time.Second
 )
@@ -37,7 +39,12 @@ func (r *Reader) Fetch(ctx context.Context, request Request, sink Sink) (logs []
 	for i, entry := range request.Entries {
 		f.names[i] = pg.LogName{Tenant: request.Tenant, Queue: entry.Queue, Partition: entry.Partition}
 	}
-	f.subscription = r.Subscribe(f.names)
+
+	var watched []pg.LogName
+	if request.MaxWait > 0 || request.Frequent {
+		watched = f.names
+	}
+	f.subscription = r.Subscribe(watched)
 	defer f.subscription.Close()
 
 	if err := f.run(ctx); err != nil {
@@ -58,7 +65,8 @@ func (f *fetch) run(ctx context.Context) error {
 		f.announce()
 	}
 
-	for trusted := f.request.TrustRecent || len(f.logs) == 0; ; trusted = true {
+	for woken := false; ; woken = true {
+		trusted := woken || f.request.Frequent || len(f.logs) == 0
 		observed := f.subscription.Observe()
 		if !trusted || !f.idle(observed, last) {
 			complete, err := f.read(ctx, observed)
@@ -70,7 +78,7 @@ func (f *fetch) run(ctx context.Context) error {
 			return nil
 		}
 
-		f.discard()
+		f.discard(woken)
 		select {
 		case <-f.subscription.Changed():
 		case <-deadline.C:
@@ -94,12 +102,14 @@ func (f *fetch) announce() {
 	}
 }
 
-// discard gives up an answer that is too small.
-func (f *fetch) discard() {
+// discard gives up an answer that is too small, and paces the reads that follow.
+func (f *fetch) discard(woken bool) {
 	bytes, _ := f.sink.Size()
 	f.sink.Reset()
 	f.memory.Release()
-	if bytes > 0 {
+	if woken && !f.request.Frequent {
+		time.Sleep(rereadPause)
+	} else if bytes > 0 {
 		time.Sleep(gatherPause)
 	}
 }

@@ -62,7 +62,7 @@ func TestIdleFetchesShareAPollThatIsLate(t *testing.T) {
 		var fetches sync.WaitGroup
 		for range 50 {
 			time.Sleep(5 * time.Millisecond)
-			request := Request{MinBytes: 1, Memory: 1, MaxWait: 500 * time.Millisecond, TrustRecent: true}
+			request := Request{MinBytes: 1, Memory: 1, MaxWait: 500 * time.Millisecond, Frequent: true}
 			request.Entries = []Entry{{Queue: "q", QueueID: 1, Offset: 5}}
 			fetches.Go(func() {
 				logs, _, err := r.Fetch(t.Context(), request, idle{})

@@ -67,7 +67,10 @@ func (f *fetch) readHistory(ctx context.Context, observed []logwatch.Observation
 	open := make([]int, len(f.logs))
 	for i := range f.logs {
 		open[i] = i
-		f.logs[i] = Log{LogState: observed[i].LogState, Next: f.request.Entries[i].Offset}
+		f.logs[i] = Log{Next: f.request.Entries[i].Offset}
+	}
+	for i, o := range observed {
+		f.logs[i].LogState = o.LogState
 	}
 
 	pages, began, err := f.list(ctx, open)
@@ -121,13 +124,17 @@ func (f *fetch) list(ctx context.Context, open []int) (pages []pg.LogPage, began
 	}
 	limit := min(max(listedSegments/len(queries), minListedSegments), maxListedSegments)
 
-	if err := f.statements.Acquire(ctx, 1); err != nil {
-		return nil, began, fmt.Errorf("wait to read logs: %w", err)
+	read := f.config.DB.FetchLogs
+	if f.request.Frequent {
+		read = f.config.DB.ReadLogs
+		if err := f.statements.Acquire(ctx, 1); err != nil {
+			return nil, began, fmt.Errorf("wait to read logs: %w", err)
+		}
+		defer f.statements.Release(1)
 	}
-	defer f.statements.Release(1)
 
 	began = time.Now()
-	pages, err = f.config.DB.ReadLogs(ctx, f.request.Tenant, queries, limit, min(f.request.Memory, StatementBytes))
+	pages, err = read(ctx, f.request.Tenant, queries, limit, min(f.request.Memory, StatementBytes))
 	if err != nil {
 		return nil, began, fmt.Errorf("read logs: %w", err)
 	}

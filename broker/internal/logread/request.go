@@ -20,8 +20,9 @@ type Request struct {
 	// MaxWait is how long to wait until the sink has MinBytes.
 	MaxWait  time.Duration
 	MinBytes int
-	// TrustRecent lets the request begin to wait without a statement, if a recent one found nothing new.
-	TrustRecent bool
+	// Frequent is for clients that repeat small requests all the time. They read on the probe pool, and begin to wait
+	// without a statement if a recent one found nothing new. Other reads can be long, and leave that pool to pushes.
+	Frequent bool
 }
 
 // Entry asks for the records of one partition.

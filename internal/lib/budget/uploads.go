@@ -8,8 +8,12 @@ import (
 	"time"
 )
 
-// uploadGrace is how long a new upload is safe from eviction.
-const uploadGrace = time.Second
+const (
+	// uploadGrace is how long a new upload is safe from eviction.
+	uploadGrace = time.Second
+	// fastUpload is the rate, in bytes per second, from which an older one is safe too.
+	fastUpload float64 = 1 << 20
+)
 
 // ErrEvicted ends an upload whose memory another request has taken.
 var ErrEvicted = errors.New("the upload was too slow while memory was short")
@@ -30,18 +34,18 @@ func (u *Uploads[R]) Track(request R, body io.Reader, evict func()) io.Reader {
 	return &upload[R]{all: u, request: request, body: body, evict: evict, started: time.Now()}
 }
 
-// EvictSlowest evicts the eligible upload with the lowest average rate, and reports whether there was one. Like evict,
+// EvictSlowest evicts the eligible upload with the lowest recent rate, and reports whether there was one. Like evict,
 // eligible may use the Hold of its request.
 func (u *Uploads[R]) EvictSlowest(eligible func(R) bool) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 
 	var slowest *upload[R]
-	lowest := math.Inf(1)
+	lowest := fastUpload
 	now := time.Now()
 	for candidate := range u.reading {
 		age := now.Sub(candidate.started)
-		rate := float64(candidate.received) / age.Seconds()
+		rate := candidate.rateAt(now)
 		if age >= uploadGrace && rate < lowest && eligible(candidate.request) {
 			slowest, lowest = candidate, rate
 		}
@@ -56,12 +60,19 @@ func (u *Uploads[R]) EvictSlowest(eligible func(R) bool) bool {
 }
 
 type upload[R any] struct {
-	all      *Uploads[R]
-	request  R
-	body     io.Reader
-	evict    func()
-	started  time.Time
-	received int
+	all     *Uploads[R]
+	request R
+	body    io.Reader
+	evict   func()
+	started time.Time
+	// rate is the recent number of bytes per second, as of lastRead.
+	rate     float64
+	lastRead time.Time
+}
+
+// rateAt lets bytes count less as they age, so that a fast start does not protect an upload that stalls.
+func (u *upload[R]) rateAt(now time.Time) float64 {
+	return u.rate * math.Exp(-now.Sub(u.lastRead).Seconds())
 }
 
 // Read implements io.Reader.
@@ -82,6 +93,7 @@ func (u *upload[R]) Read(into []byte) (int, error) {
 		return 0, ErrEvicted
 	}
 	delete(all.reading, u)
-	u.received += n
+	now := time.Now()
+	u.rate, u.lastRead = u.rateAt(now)+float64(n), now
 	return n, err
 }

@@ -45,3 +45,25 @@ func TestTheSlowestUploadIsEvictedFirst(t *testing.T) {
 		require.False(t, uploads.EvictSlowest(all), "a complete body is safe")
 	})
 }
+
+func TestAFastUploadIsSafeUntilItStalls(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var uploads budget.Uploads[int]
+		body, sender := io.Pipe()
+		stop := func() { _ = sender.Close() }
+		defer stop()
+		go func() { _, _ = io.Copy(io.Discard, uploads.Track(0, body, stop)) }()
+
+		all := func(int) bool { return true }
+		for range 30 {
+			_, err := sender.Write(make([]byte, 500_000))
+			require.NoError(t, err)
+			time.Sleep(100 * time.Millisecond)
+			require.False(t, uploads.EvictSlowest(all))
+		}
+
+		time.Sleep(2 * time.Second)
+		require.True(t, uploads.EvictSlowest(all))
+	})
+}

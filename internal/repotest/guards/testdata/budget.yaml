@@ -40,3 +40,10 @@
   new: "eighth"
   package: node
   test: TestBuffersFollowFromTheMemoryLimit
+
+- name: a fast upload is evicted
+  file: internal/lib/budget/uploads.go
+  old: "lowest := fastUpload"
+  new: "lowest := math.Inf(1)"
+  package: internal/lib/budget
+  test: TestAFastUploadIsSafeUntilItStalls

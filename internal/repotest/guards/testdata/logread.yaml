@@ -55,3 +55,10 @@
   new: "true"
   package: internal/frontend/kafka
   test: TestFetch
+
+- name: a small answer holds all that was asked for
+  file: broker/fetch.go
+  old: "min(2*r.read, r.memory)"
+  new: "r.memory"
+  package: broker
+  test: TestASmallAnswerHoldsLittleMemoryAndAsksForNoWakes
