@@ -56,9 +56,11 @@ func appendPageEnd(dst []byte, truncated bool, last string) []byte {
 	return append(dst, `,"truncated":false,"nextAfter":null`...)
 }
 
-func appendEach[T any](dst []byte, list []T, element func([]byte, *T) []byte) []byte {
+// appendList appends an array whose elements are written by element.
+func appendList[T any](dst []byte, before string, list []T, element func([]byte, *T) []byte) []byte {
+	dst = append(append(dst, before...), '[')
 	for i := range list {
 		dst = element(appendSeparator(dst, i), &list[i])
 	}
-	return dst
+	return append(dst, ']')
 }

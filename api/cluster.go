@@ -12,9 +12,8 @@ func (s *Server) showCluster(x *exchange) {
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendField(dst, `{"self":`, view.Self)
 		dst = appendField(dst, `,"clusterId":`, view.ClusterID)
-		dst = append(dst, `,"members":[`...)
-		dst = appendEach(dst, view.Members, appendMember)
-		dst = append(dst, `],"leader":`...)
+		dst = appendList(dst, `,"members":`, view.Members, appendMember)
+		dst = append(dst, `,"leader":`...)
 		if view.Leader == nil {
 			dst = append(dst, "null"...)
 		} else {
@@ -24,7 +23,7 @@ func (s *Server) showCluster(x *exchange) {
 		}
 		dst = appendCount(dst, `,"registered":`, int64(view.Registered))
 		if claims := s.parts.Auth.UncheckedClaims(); len(claims) > 0 {
-			dst = appendStrings(append(dst, `,"uncheckedClaims":`...), claims)
+			dst = appendStrings(dst, `,"uncheckedClaims":`, claims)
 		}
 		return append(s.appendSpool(dst), '}')
 	})
@@ -75,8 +74,7 @@ func (s *Server) showExchange(x *exchange) {
 		}
 		dst = appendCount(dst, `,"transport":"tcp-mesh","port":`, int64(stats.Port))
 		dst = appendCount(dst, `,"peer_count":`, int64(len(stats.Peers)))
-		dst = append(dst, `,"peers":`...)
-		dst = appendStrings(dst, stats.Peers)
+		dst = appendStrings(dst, `,"peers":`, stats.Peers)
 		dst = appendCount(dst, `,"servers_alive":`, int64(stats.Alive))
 		dst = appendCount(dst, `,"servers_dead":`, int64(stats.Dead))
 		dst = appendCount(dst, `,"eph_members":`, s.ephemeralMembers())

@@ -38,8 +38,7 @@ func (s *Server) configure(x *exchange) {
 		dst = append(dst, `,"storage":"segments","options":`...)
 		dst = append(dst, options...)
 		dst = appendCount(dst, `,"optionsVersion":`, answer.OptionsVersion)
-		dst = append(dst, `,"ignored":`...)
-		dst = appendStrings(dst, answer.Ignored)
+		dst = appendStrings(dst, `,"ignored":`, answer.Ignored)
 		return append(dst, '}')
 	})
 }
@@ -51,17 +50,14 @@ func (s *Server) failConfigure(x *exchange, err error) {
 	case errors.As(err, &invalid):
 		x.answer(http.StatusBadRequest, func(dst []byte) []byte {
 			dst = appendField(dst, `{"error":`, invalid.Error())
-			dst = append(dst, `,"invalid":`...)
-			dst = appendStrings(dst, invalid.Invalid)
+			dst = appendStrings(dst, `,"invalid":`, invalid.Invalid)
 			return append(dst, '}')
 		})
 	case errors.As(err, &notKnown):
 		x.answer(http.StatusConflict, func(dst []byte) []byte {
 			dst = appendField(dst, `{"error":`, notKnown.Error())
-			dst = append(dst, `,"code":"option_not_known","options":`...)
-			dst = appendStrings(dst, notKnown.Options)
-			dst = append(dst, `,"brokers":`...)
-			dst = appendStrings(dst, notKnown.Brokers)
+			dst = appendStrings(dst, `,"code":"option_not_known","options":`, notKnown.Options)
+			dst = appendStrings(dst, `,"brokers":`, notKnown.Brokers)
 			return append(dst, '}')
 		})
 	case errors.Is(err, broker.ErrKeyedMessages):
@@ -78,13 +74,10 @@ func (s *Server) failConfigure(x *exchange, err error) {
 	}
 }
 
-func appendStrings(dst []byte, texts []string) []byte {
-	dst = append(dst, '[')
-	for i, text := range texts {
-		dst = appendSeparator(dst, i)
-		dst = jsonwire.AppendString(dst, text)
-	}
-	return append(dst, ']')
+func appendStrings(dst []byte, before string, texts []string) []byte {
+	return appendList(dst, before, texts, func(dst []byte, text *string) []byte {
+		return jsonwire.AppendString(dst, *text)
+	})
 }
 
 // readConfigure reads the body. Options may stand in "options" or beside it; the former win. Its errors are texts for

@@ -34,9 +34,8 @@ func (s *Server) listDeadLetters(x *exchange) {
 		return
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = append(dst, `{"messages":[`...)
-		dst = appendEach(dst, letters, appendDeadLetter)
-		dst = appendCount(dst, `],"pagination":{"limit":`, int64(filter.Limit))
+		dst = appendList(dst, `{"messages":`, letters, appendDeadLetter)
+		dst = appendCount(dst, `,"pagination":{"limit":`, int64(filter.Limit))
 		dst = appendCount(dst, `,"offset":`, int64(filter.Offset))
 		dst = appendCount(dst, `},"total":`, int64(len(letters)))
 		return append(dst, '}')

@@ -124,7 +124,7 @@ func (s *Server) failConfigureGroup(x *exchange, err error) {
 func (x *exchange) failFilter(invalid *broker.InvalidFilterError) {
 	x.answer(http.StatusBadRequest, func(dst []byte) []byte {
 		dst = jsonwire.AppendString(append(dst, `{"error":`...), invalid.Error())
-		dst = appendStrings(append(dst, `,"code":"invalid_filter","invalid":`...), []string{invalid.Setting})
+		dst = appendStrings(dst, `,"code":"invalid_filter","invalid":`, []string{invalid.Setting})
 		dst = appendCount(dst, `,"position":`, int64(invalid.Position))
 		return append(dst, '}')
 	})

@@ -22,9 +22,7 @@ func (s *Server) listGroups(x *exchange) {
 		return
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = append(dst, '[')
-		dst = appendEach(dst, groups, appendGroupSummary)
-		return append(dst, ']')
+		return appendList(dst, "", groups, appendGroupSummary)
 	})
 }
 
@@ -52,7 +50,7 @@ func appendListedSettings(dst []byte, settings admin.GroupSettings) []byte {
 	dst = strconv.AppendFloat(append(dst, `,"ratePerSecond":`...), settings.RatePerSecond, 'f', -1, 64)
 	dst = strconv.AppendBool(append(dst, `,"paused":`...), settings.Paused)
 	if !settings.Topics.IsZero() {
-		dst = appendStrings(append(dst, `,"topics":`...), settings.Topics.Patterns())
+		dst = appendStrings(dst, `,"topics":`, settings.Topics.Patterns())
 	}
 	if settings.Filter != "" {
 		dst = jsonwire.AppendString(append(dst, `,"filter":`...), settings.Filter)
@@ -72,9 +70,7 @@ func (s *Server) listLagging(x *exchange) {
 		return
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = append(dst, '[')
-		dst = appendEach(dst, lagging, appendLagging)
-		return append(dst, ']')
+		return appendList(dst, "", lagging, appendLagging)
 	})
 }
 
@@ -104,12 +100,8 @@ func (s *Server) describeGroup(x *exchange) {
 			dst = appendSeparator(dst, i)
 			dst = jsonwire.AppendString(dst, queues[i].Queue)
 			dst = appendFlag(dst, `:{"conflation":`, queues[i].Conflation)
-			dst = append(dst, `,"partitions":[`...)
-			for k := range queues[i].Partitions {
-				dst = appendSeparator(dst, k)
-				dst = appendGroupPartition(dst, &queues[i].Partitions[k])
-			}
-			dst = appendListedSettings(append(dst, ']'), queues[i].Settings)
+			dst = appendList(dst, `,"partitions":`, queues[i].Partitions, appendGroupPartition)
+			dst = appendListedSettings(dst, queues[i].Settings)
 			if kafka := queues[i].Kafka; kafka != nil {
 				dst = jsonwire.AppendString(append(dst, `,"kafka":{"state":`...), kafka.State)
 				dst = append(appendCount(dst, `,"members":`, kafka.Members), '}')
@@ -164,13 +156,12 @@ func appendDepth(dst []byte, queue, group string, depth *admin.Depth) []byte {
 	dst = appendFlag(dst, `,"conflation":`, depth.Conflation)
 	dst = appendCount(dst, `,"effectivePending":`, effectivePending)
 	dst = appendCount(dst, `,"effectiveReady":`, effectiveReady)
-	dst = append(dst, `,"partitions":[`...)
-	for i, partition := range depth.Partitions {
-		dst = appendSeparator(dst, i)
-		dst = appendField(dst, `{"partition":`, partition.Partition)
-		dst = append(appendDepthOf(dst, partition.Pending, partition.Processing), '}')
-	}
-	return append(dst, "]}"...)
+	dst = appendObjects(dst, `,"partitions":`, len(depth.Partitions), func(dst []byte, i int) []byte {
+		partition := &depth.Partitions[i]
+		dst = appendField(dst, `"partition":`, partition.Partition)
+		return appendDepthOf(dst, partition.Pending, partition.Processing)
+	})
+	return append(dst, '}')
 }
 
 func appendDepthOf(dst []byte, pending, processing int64) []byte {

@@ -111,7 +111,7 @@ func appendKVResult(dst []byte, o *kv.Operation, r *kv.Result) []byte {
 		return appendKVRow(dst, &r.Rows[i])
 	})
 	if o.Kind == kv.GetMany {
-		return appendFlag(appendStrings(append(dst, `,"missing":`...), r.Missing), `,"truncated":`, r.Truncated)
+		return appendFlag(appendStrings(dst, `,"missing":`, r.Missing), `,"truncated":`, r.Truncated)
 	}
 	return appendPageEnd(dst, r.Truncated, last)
 }

@@ -66,9 +66,8 @@ func (s *Server) showLeader(x *exchange) {
 			dst = appendMoment(dst, `,"since":`, leader.Since)
 			dst = appendFlag(dst, `,"isSelf":`, leader.IsSelf)
 		}
-		dst = append(dst, `,"jobs":[`...)
-		dst = appendEach(dst, jobs, appendJob)
-		return append(dst, `]}`...)
+		dst = appendList(dst, `,"jobs":`, jobs, appendJob)
+		return append(dst, '}')
 	})
 }
 

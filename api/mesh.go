@@ -81,9 +81,8 @@ func (s *Server) showMesh(x *exchange) {
 		} else {
 			dst = append(appendMeshInterest(dst, mesh.Interest), '}')
 		}
-		dst = append(dst, `,"peers":[`...)
-		dst = appendEach(dst, mesh.Peers, appendMeshPeer)
-		dst = appendMeshCounts(dst, `],"framesIn":{`, mesh.In)
+		dst = appendList(dst, `,"peers":`, mesh.Peers, appendMeshPeer)
+		dst = appendMeshCounts(dst, `,"framesIn":{`, mesh.In)
 		dst = appendMeshCounts(dst, `,"framesOut":{`, mesh.Out)
 		dst = appendMeshCounts(dst, `,"dropped":{`, mesh.Dropped)
 		dst = appendCount(dst, `,"gaps":`, mesh.Gaps)
@@ -94,8 +93,7 @@ func (s *Server) showMesh(x *exchange) {
 		dst = appendCount(dst, `,"beacon":{"count":`, mesh.Rounds)
 		dst = appendMilliseconds(dst, `,"p50Ms":`, mesh.P50, mesh.Rounds > 0)
 		dst = appendMilliseconds(dst, `,"p99Ms":`, mesh.P99, mesh.Rounds > 0)
-		dst = append(dst, `},"unheard":`...)
-		return append(appendStrings(dst, mesh.Unheard), '}')
+		return append(appendStrings(dst, `},"unheard":`, mesh.Unheard), '}')
 	})
 }
 

@@ -129,10 +129,9 @@ func readSearchTerm(parameters *typed, name string) ([]byte, error) {
 }
 
 func appendSearchResult(dst []byte, result *admin.SearchResult) []byte {
-	dst = append(dst, `{"messages":[`...)
-	dst = appendEach(dst, result.Messages, appendListedMessage)
+	dst = appendList(dst, `{"messages":`, result.Messages, appendListedMessage)
 
-	dst = appendCount(dst, `],"scanned":`, result.Scanned)
+	dst = appendCount(dst, `,"scanned":`, result.Scanned)
 	dst = appendCount(dst, `,"unreadable":`, result.Unreadable)
 	if result.NextAfter != "" {
 		dst = appendField(dst, `,"nextAfter":`, result.NextAfter)

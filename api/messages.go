@@ -34,9 +34,8 @@ func (s *Server) listMessages(x *exchange) {
 		return
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = append(dst, `{"messages":[`...)
-		dst = appendEach(dst, page.Messages, appendListedMessage)
-		dst = append(dst, `],"mode":`...)
+		dst = appendList(dst, `{"messages":`, page.Messages, appendListedMessage)
+		dst = append(dst, `,"mode":`...)
 		dst = appendMode(dst, page.Mode)
 		return append(appendCount(dst, `,"total":`, int64(len(page.Messages))), '}')
 	})
@@ -193,16 +192,14 @@ func appendMessageDetail(dst []byte, m *admin.Message) []byte {
 	dst = appendCount(dst, `,"retryDelay":`, m.Config.RetryDelay)
 	dst = appendCount(dst, `,"ttl":`, m.Config.TTL)
 	dst = appendCount(dst, `,"priority":`, m.Config.Priority)
-	dst = append(dst, `},"consumerGroups":[`...)
-	for i, view := range m.Groups {
-		dst = appendSeparator(dst, i)
-		dst = appendField(dst, `{"name":`, view.Group)
+	dst = appendObjects(dst, `},"consumerGroups":`, len(m.Groups), func(dst []byte, i int) []byte {
+		view := &m.Groups[i]
+		dst = appendField(dst, `"name":`, view.Group)
 		dst = appendField(dst, `,"group":`, view.Group)
 		dst = appendFlag(dst, `,"consumed":`, view.Consumed)
-		dst = appendInstant(dst, `,"leaseExpiresAt":`, view.LeaseExpiresAt)
-		dst = append(dst, '}')
-	}
-	dst = append(dst, `],"mode":`...)
+		return appendInstant(dst, `,"leaseExpiresAt":`, view.LeaseExpiresAt)
+	})
+	dst = append(dst, `,"mode":`...)
 	return append(appendMode(dst, m.Mode), '}')
 }
 

@@ -7,7 +7,6 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/admin"
-	"waggle/api/jsonwire"
 )
 
 // listQueues is GET /api/v1/resources/queues. Its parameter stats=cached changes nothing: the numbers are always those of
@@ -19,9 +18,8 @@ func (s *Server) listQueues(x *exchange) {
 		return
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = append(dst, `{"queues":[`...)
-		dst = appendEach(dst, queues, appendQueueSummary)
-		return append(dst, "]}"...)
+		dst = appendList(dst, `{"queues":`, queues, appendQueueSummary)
+		return append(dst, '}')
 	})
 }
 
@@ -54,20 +52,17 @@ func appendQueueDetail(dst []byte, queue *admin.QueueDetail) []byte {
 	if queue.EverEncrypted {
 		dst = append(dst, `,"everEncrypted":true`...)
 	}
-	dst = append(dst, `,"partitions":[`...)
-	for i := range queue.Partitions {
-		dst = appendSeparator(dst, i)
+	dst = appendObjects(dst, `,"partitions":`, len(queue.Partitions), func(dst []byte, i int) []byte {
 		partition := &queue.Partitions[i]
-		dst = appendID(dst, `{"id":`, partition.ID)
+		dst = appendID(dst, `"id":`, partition.ID)
 		dst = appendField(dst, `,"name":`, partition.Name)
 		dst = appendTime(dst, `,"createdAt":`, &partition.CreatedAt)
 		dst = append(dst, `,"stats":`...)
 		dst = appendCounts(dst, &partition.Counts)
 		dst = appendMoment(dst, `,"oldestMessage":`, partition.Oldest)
-		dst = appendMoment(dst, `,"newestMessage":`, partition.Newest)
-		dst = append(dst, '}')
-	}
-	dst = append(dst, `],"totals":`...)
+		return appendMoment(dst, `,"newestMessage":`, partition.Newest)
+	})
+	dst = append(dst, `,"totals":`...)
 	dst = appendCounts(dst, &queue.Totals)
 	dst = appendCount(dst, `,"retainedBytes":`, queue.RetainedBytes)
 	dst = appendSegments(dst, queue.Segments, queue.Totals.Total)
@@ -79,8 +74,7 @@ func appendQueueHead(dst []byte, queue *admin.QueueIdentity) []byte {
 	dst = appendField(dst, `,"name":`, queue.Name)
 	dst = appendField(dst, `,"namespace":`, queue.Namespace)
 	dst = appendField(dst, `,"task":`, queue.Task)
-	dst = append(dst, `,"createdAt":`...)
-	return jsonwire.AppendMillis(dst, queue.CreatedAt)
+	return appendTime(dst, `,"createdAt":`, &queue.CreatedAt)
 }
 
 // appendCounts appends the numbers of a partition or of a whole queue. "failed" is null: a failed message is either

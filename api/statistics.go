@@ -98,40 +98,33 @@ type labelMessages struct {
 	Pending int64 `json:"pending"`
 }
 
-// listNamespaces is GET /api/v1/resources/namespaces.
-func (s *Server) listNamespaces(x *exchange) {
-	type namespace struct {
-		Namespace  string        `json:"namespace"`
-		Queues     int           `json:"queues"`
-		Partitions int64         `json:"partitions"`
-		Messages   labelMessages `json:"messages"`
-	}
-	labels, err := s.parts.Reads.Labels(x.r.Context(), x.tenant, false)
-	out := make([]namespace, len(labels))
-	for i, l := range labels {
-		out[i] = namespace{l.Name, l.Queues, l.Partitions, labelMessages{l.Total, l.Pending}}
-	}
-	x.marshal(struct {
-		Namespaces []namespace `json:"namespaces"`
-	}{out}, err)
+// labelSummary has either Namespace or Task.
+type labelSummary struct {
+	Namespace  *string       `json:"namespace,omitempty"`
+	Task       *string       `json:"task,omitempty"`
+	Queues     int           `json:"queues"`
+	Partitions int64         `json:"partitions"`
+	Messages   labelMessages `json:"messages"`
 }
 
+// listNamespaces is GET /api/v1/resources/namespaces.
+func (s *Server) listNamespaces(x *exchange) { s.listLabels(x, "namespaces") }
+
 // listTasks is GET /api/v1/resources/tasks.
-func (s *Server) listTasks(x *exchange) {
-	type task struct {
-		Task       string        `json:"task"`
-		Queues     int           `json:"queues"`
-		Partitions int64         `json:"partitions"`
-		Messages   labelMessages `json:"messages"`
-	}
-	labels, err := s.parts.Reads.Labels(x.r.Context(), x.tenant, true)
-	out := make([]task, len(labels))
+func (s *Server) listTasks(x *exchange) { s.listLabels(x, "tasks") }
+
+func (s *Server) listLabels(x *exchange, kind string) {
+	labels, err := s.parts.Reads.Labels(x.r.Context(), x.tenant, kind == "tasks")
+	out := make([]labelSummary, len(labels))
 	for i, l := range labels {
-		out[i] = task{l.Name, l.Queues, l.Partitions, labelMessages{l.Total, l.Pending}}
+		out[i] = labelSummary{Queues: l.Queues, Partitions: l.Partitions, Messages: labelMessages{l.Total, l.Pending}}
+		if kind == "tasks" {
+			out[i].Task = &l.Name
+		} else {
+			out[i].Namespace = &l.Name
+		}
 	}
-	x.marshal(struct {
-		Tasks []task `json:"tasks"`
-	}{out}, err)
+	x.marshal(map[string][]labelSummary{kind: out}, err)
 }
 
 // refreshStatistics is POST /api/v1/stats/refresh; its body means nothing.

@@ -137,16 +137,14 @@ func (s *Server) readState(x *exchange) {
 		x.failBroker("state not read", err)
 	default:
 		x.answer(http.StatusOK, func(dst []byte) []byte {
-			dst = append(dst, `{"success":true,"rows":[`...)
-			for i, row := range rows {
-				dst = appendSeparator(dst, i)
-				dst = appendField(dst, `{"key":`, row.Key)
+			dst = appendObjects(dst, `{"success":true,"rows":`, len(rows), func(dst []byte, i int) []byte {
+				row := &rows[i]
+				dst = appendField(dst, `"key":`, row.Key)
 				dst = append(dst, `,"value":`...)
 				dst = append(dst, row.Value...)
-				dst = append(dst, `,"updated_at":`...)
-				dst = append(jsonwire.AppendMillis(dst, row.UpdatedAt), '}')
-			}
-			return append(dst, `]}`...)
+				return appendTime(dst, `,"updated_at":`, &row.UpdatedAt)
+			})
+			return append(dst, '}')
 		})
 	}
 }

@@ -191,16 +191,13 @@ func (s *Server) listTraceNames(x *exchange) {
 		return
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
-		dst = append(dst, `{"trace_names":[`...)
-		for i := range names {
-			dst = appendSeparator(dst, i)
-			dst = appendField(dst, `{"trace_name":`, names[i].Name)
+		dst = appendObjects(dst, `{"trace_names":`, len(names), func(dst []byte, i int) []byte {
+			dst = appendField(dst, `"trace_name":`, names[i].Name)
 			dst = appendCount(dst, `,"trace_count":`, names[i].Traces)
 			dst = appendCount(dst, `,"message_count":`, names[i].Messages)
-			dst = append(dst, `,"last_seen":`...)
-			dst = append(jsonwire.AppendMillis(dst, names[i].LastSeen), '}')
-		}
-		return appendTotal(append(dst, ']'), total, limit, offset)
+			return appendTime(dst, `,"last_seen":`, &names[i].LastSeen)
+		})
+		return appendTotal(dst, total, limit, offset)
 	})
 }
 
@@ -226,6 +223,5 @@ func appendTrace(dst []byte, trace *admin.Trace) []byte {
 	dst = append(dst, trace.Data...)
 	dst = appendField(dst, `,"consumer_group":`, trace.Group)
 	dst = appendTime(dst, `,"worker_id":null,"created_at":`, &trace.CreatedAt)
-	dst = append(dst, `,"trace_names":`...)
-	return appendStrings(dst, trace.Names)
+	return appendStrings(dst, `,"trace_names":`, trace.Names)
 }

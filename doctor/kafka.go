@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"waggle/internal/lib/health"
 	"waggle/pg"
 )
 
@@ -20,7 +21,7 @@ func hiddenPartitions(f *Facts) []Finding {
 
 	var out []Finding
 	for _, topic := range f.Database.HiddenPartitions {
-		partitions := count(topic.Count, "other partition")
+		partitions := health.Counted(topic.Count, "other partition")
 		if topic.Count == maxHiddenPartitions {
 			partitions = "at least " + partitions
 		}

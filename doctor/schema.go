@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"waggle/internal/lib/health"
 	"waggle/internal/lib/migration"
 	"waggle/pg/schema"
 )
@@ -39,7 +40,7 @@ func gate(f *Facts) []Finding {
 			texts = append(texts, difference.What)
 		}
 		out = append(out, found("tables-differ", "%s between the tables and the schema this build requires: %s",
-			count(len(f.Database.Differences), "difference"), strings.Join(texts, "; ")))
+			health.Counted(len(f.Database.Differences), "difference"), strings.Join(texts, "; ")))
 	}
 	if d.Hold != nil {
 		out = append(out, found("schema-held", "the schema is held at migration %d after a rollback", *d.Hold))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"waggle/internal/lib/health"
 	"waggle/internal/lib/secreturl"
 	"waggle/pg"
 )
@@ -130,7 +131,7 @@ func connections(f *Facts) []Finding {
 	case brokers == 0:
 	case brokers*perBroker > usable:
 		out = append(out, found("too-few-connections", "%s with --pool %d may open %d connections, but max_connections leaves %d available",
-			count(brokers, "broker"), f.Pool, brokers*perBroker, usable).
+			health.Counted(brokers, "broker"), f.Pool, brokers*perBroker, usable).
 			with("Set max_connections to %d or more, cap the brokers with --max-connections, or run fewer brokers.", (brokers+1)*perBroker+s.Reserved))
 	case (brokers+1)*perBroker > usable:
 		out = append(out, found("no-room-for-restart", "with one more broker, as in a rolling restart, the cluster may need %d connections, but max_connections leaves %d available",

@@ -73,13 +73,6 @@ func rounded(n float64) string {
 	return text
 }
 
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
-}
-
 func bytes(n int64) string {
 	if n < 10<<20 {
 		return fmt.Sprintf("%d kB", n>>10)

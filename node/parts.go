@@ -21,7 +21,6 @@ type parts struct {
 }
 
 type part struct {
-	name   string
 	cancel context.CancelCauseFunc
 	done   chan struct{}
 }
@@ -38,7 +37,7 @@ func newParts(logger *zap.Logger) *parts {
 // start runs a part until stop ends it.
 func (p *parts) start(name string, run func(context.Context) error) *part {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	started := &part{name: name, cancel: cancel, done: make(chan struct{})}
+	started := &part{cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(started.done)
 		if err := run(ctx); err != nil && !errors.Is(context.Cause(ctx), errStopped) {

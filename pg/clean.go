@@ -75,11 +75,7 @@ func (p *Partitions) Clean(ctx context.Context, idle time.Duration) (rows int64,
 
 func (p *Partitions) take(ctx context.Context, batch []int64, idle time.Duration) (taken int64, err error) {
 	err = p.fenced.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		locked, err := tx.Query(ctx, statement("clean_lock"), batch)
-		if err != nil {
-			return err
-		}
-		held, err := pgx.CollectRows(locked, pgx.RowTo[int64])
+		held, err := Collect(ctx, tx, pgx.RowTo[int64], statement("clean_lock"), batch)
 		if err != nil {
 			return err
 		}

@@ -72,8 +72,13 @@ func (f *Fenced) Do(ctx context.Context, run func(context.Context, pgx.Tx) error
 
 // execCount is Do for a single statement. It returns the number of affected rows.
 func (f *Fenced) execCount(ctx context.Context, name statementName, args ...any) (rows int64, err error) {
+	return f.Exec(ctx, statement(name), args...)
+}
+
+// Exec runs one statement under the fence, and returns the number of rows that it affected.
+func (f *Fenced) Exec(ctx context.Context, sql string, args ...any) (rows int64, err error) {
 	err = f.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, statement(name), args...)
+		tag, err := tx.Exec(ctx, sql, args...)
 		rows = tag.RowsAffected()
 		return err
 	})

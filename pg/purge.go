@@ -20,11 +20,7 @@ const (
 // counts both, and partitions done with. Two runs at once take different partitions.
 func (f *Fenced) Purge(ctx context.Context) (rows int64, more bool, err error) {
 	err = f.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		found, err := tx.Query(ctx, statement("purge_pick"), purgePartitions)
-		if err != nil {
-			return err
-		}
-		picked, err := pgx.CollectRows(found, pgx.RowTo[int64])
+		picked, err := Collect(ctx, tx, pgx.RowTo[int64], statement("purge_pick"), purgePartitions)
 		if err != nil || len(picked) == 0 {
 			return err
 		}

@@ -43,13 +43,7 @@ func ReadIndexed[T any](ctx context.Context, d *DB, scan pgx.RowToFunc[T], sql s
 }
 
 func readFrom[T any](ctx context.Context, from patient, scan pgx.RowToFunc[T], sql string, args []any) ([]T, error) {
-	return readAgain(ctx, from.pool, func() ([]T, error) {
-		rows, err := from.Query(ctx, sql, args...)
-		if err != nil {
-			return nil, err
-		}
-		return pgx.CollectRows(rows, scan)
-	})
+	return readAgain(ctx, from.pool, func() ([]T, error) { return queryAll(ctx, from, scan, sql, args) })
 }
 
 // ReadValue is Read for a query that returns one value.
@@ -63,7 +57,11 @@ func ReadValue[T any](ctx context.Context, d *DB, sql string, args ...any) (valu
 
 // Collect runs a query in a transaction and scans all its rows.
 func Collect[T any](ctx context.Context, tx Tx, scan pgx.RowToFunc[T], sql string, args ...any) ([]T, error) {
-	rows, err := tx.Query(ctx, sql, args...)
+	return queryAll(ctx, tx, scan, sql, args)
+}
+
+func queryAll[T any](ctx context.Context, db querier, scan pgx.RowToFunc[T], sql string, args []any) ([]T, error) {
+	rows, err := db.Query(ctx, sql, args...)
 	if err != nil {
 		return nil, err
 	}

@@ -156,11 +156,7 @@ func collect[T any](ctx context.Context, db querier, name statementName, scan fu
 }
 
 func collectOnce[T any](ctx context.Context, db querier, name statementName, scan func(pgx.CollectableRow) (T, error), args ...any) ([]T, error) {
-	rows, err := db.Query(ctx, statement(name), args...)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	out, err := pgx.CollectRows(rows, scan)
+	out, err := queryAll(ctx, db, scan, statement(name), args)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

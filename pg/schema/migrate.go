@@ -254,24 +254,33 @@ func (m *Migration) Versions(ctx context.Context) ([]StepStatus, error) {
 	return list, nil
 }
 
+// lock takes the migration lock and reads the schema's state under it. The caller must release the lock.
+func (m *Migration) lock(ctx context.Context) (a *applier, at place, err error) {
+	a, err = m.begin(ctx)
+	if err != nil {
+		return nil, at, err
+	}
+	if err := a.takeLock(ctx); err != nil {
+		return nil, at, err
+	}
+	at, err = readPlace(ctx, m.conn, m.options.Steps)
+	if err != nil {
+		a.releaseLock(ctx)
+	}
+	return a, at, err
+}
+
 // Up lifts a hold and applies additive steps up to target, zero for all that a boot would apply. On an empty database it also
 // applies the steps that raise the floor.
 func (m *Migration) Up(ctx context.Context, target int) (Result, error) {
 	if err := m.checkTarget(target); err != nil {
 		return Result{}, err
 	}
-	a, err := m.begin(ctx)
+	a, at, err := m.lock(ctx)
 	if err != nil {
-		return Result{}, err
-	}
-	if err := a.takeLock(ctx); err != nil {
 		return Result{}, err
 	}
 	defer a.releaseLock(ctx)
-	at, err := readPlace(ctx, m.conn, m.options.Steps)
-	if err != nil {
-		return Result{}, err
-	}
 	if target != 0 && target < at.current {
 		return Result{}, &RefusedError{fmt.Sprintf("the database is already at step %d; use `migrate down` to downgrade", at.current)}
 	}
@@ -318,17 +327,11 @@ func (m *Migration) Finalize(ctx context.Context, target int, dryRun bool) (Fina
 		done.Floor = max(at.floor, m.floorAt(target))
 		return done, m.blockedBy(ctx, m.conn, done.Floor)
 	}
-	a, err := m.begin(ctx)
+	a, at, err := m.lock(ctx)
 	if err != nil {
 		return done, err
 	}
-	if err := a.takeLock(ctx); err != nil {
-		return done, err
-	}
 	defer a.releaseLock(ctx)
-	if at, err = readPlace(ctx, m.conn, m.options.Steps); err != nil {
-		return done, err
-	}
 	done.Result = Result{Before: at.current, After: at.current}
 	if err := at.heldBelow(target); err != nil {
 		return done, err
@@ -388,18 +391,11 @@ func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 	if err := m.checkTarget(target); err != nil {
 		return Result{}, err
 	}
-	a, err := m.begin(ctx)
+	a, at, err := m.lock(ctx)
 	if err != nil {
-		return Result{}, err
-	}
-	if err := a.takeLock(ctx); err != nil {
 		return Result{}, err
 	}
 	defer a.releaseLock(ctx)
-	at, err := readPlace(ctx, m.conn, m.options.Steps)
-	if err != nil {
-		return Result{}, err
-	}
 	result := Result{Before: at.current, After: at.current}
 	switch {
 	case at.current < target:

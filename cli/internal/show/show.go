@@ -86,12 +86,7 @@ func StateEnd(m *client.OpenMessage) time.Time {
 }
 
 // ShortError truncates a consumer's error.
-func ShortError(text string) string {
-	if short := fmt.Sprintf("%.*s", shownErrorRunes, text); len(short) < len(text) {
-		return short + "..."
-	}
-	return text
-}
+func ShortError(text string) string { return spelling.Clip(text, shownErrorRunes) }
 
 // Alike returns up to three of the names that somebody may have meant, the nearest first.
 func Alike(name string, names []string) []string {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"waggle/internal/lib/spelling"
 )
 
 const (
@@ -30,21 +32,14 @@ type FileError struct {
 
 // Error returns FILE:LINE: path: cause, as one line without control characters.
 func (e *FileError) Error() string {
-	text := clip(e.Cause, maxCauseRunes)
+	text := spelling.Clip(e.Cause, maxCauseRunes)
 	if e.Path != "" {
-		text = clip(e.Path, maxPathRunes) + ": " + text
+		text = spelling.Clip(e.Path, maxPathRunes) + ": " + text
 	}
 	if e.File != "" {
 		text = fmt.Sprintf("%s:%d: %s", e.File, e.Line, text)
 	}
 	return printable(text)
-}
-
-func clip(text string, runes int) string {
-	if head := fmt.Sprintf("%.*s", runes, text); len(head) < len(text) {
-		return head + "..."
-	}
-	return text
 }
 
 // printable escapes the characters that a terminal would obey or hide.

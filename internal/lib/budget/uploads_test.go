@@ -36,7 +36,7 @@ func TestTheSlowestUploadIsEvictedFirst(t *testing.T) {
 		time.Sleep(time.Second - 1)
 		require.False(t, uploads.EvictSlowest(all), "new uploads are safe")
 
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		require.False(t, uploads.EvictSlowest(func(int) bool { return false }))
 		for size := 2; size <= 8; size++ {
 			require.True(t, uploads.EvictSlowest(all))

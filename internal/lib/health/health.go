@@ -43,8 +43,8 @@ func finding(name, remedy, format string, args ...any) *Finding {
 	return &Finding{Name: name, Summary: fmt.Sprintf(format, args...), Remedy: remedy}
 }
 
-// counted returns, for example, "1 timer" or "2 timers".
-func counted(n int64, noun string) string {
+// Counted returns, for example, "1 timer" or "2 timers".
+func Counted[N int | int64](n N, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}

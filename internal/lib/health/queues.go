@@ -46,7 +46,7 @@ func (l Lag) Check(limit time.Duration) *Finding {
 		return nil
 	}
 	return finding("group-behind", asTenant(LagRemedy, l.Group.Tenant),
-		"%s has %s to consume; the oldest has waited %v", l.Group, counted(l.Messages, "message"), waited)
+		"%s has %s to consume; the oldest has waited %v", l.Group, Counted(l.Messages, "message"), waited)
 }
 
 // DeadLetters returns a finding if there are any, and otherwise nil. A nil group stands for all groups.
@@ -55,7 +55,7 @@ func DeadLetters(group *Group, count int64) *Finding {
 		return nil
 	}
 
-	letters := counted(count, "dead letter")
+	letters := Counted(count, "dead letter")
 	if group == nil {
 		return finding("dead-letters", DeadLettersRemedy, "%s to replay or delete", letters)
 	}
@@ -77,7 +77,7 @@ func (d DeadTimers) Check() *Finding {
 		return nil
 	}
 
-	timers := counted(d.Count, "timer")
+	timers := Counted(d.Count, "timer")
 	if d.Count == d.MaxCount {
 		timers = "at least " + timers
 	}

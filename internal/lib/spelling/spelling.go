@@ -1,7 +1,10 @@
 // Package spelling finds the name that a mistyped one stands for.
 package spelling
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // maxEdits is the largest distance of a near miss.
 const maxEdits = 2
@@ -48,4 +51,12 @@ func Distance(a, b string) int {
 		}
 	}
 	return row[len(b)]
+}
+
+// Clip cuts a user's text after so many characters, and marks the cut.
+func Clip(text string, runes int) string {
+	if head := fmt.Sprintf("%.*s", runes, text); len(head) < len(text) {
+		return head + "..."
+	}
+	return text
 }

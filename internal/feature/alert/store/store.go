@@ -58,10 +58,8 @@ func WriteReport(ctx context.Context, db *pg.DB, startID uuid.UUID, report []byt
 
 // CleanReports deletes the reports of brokers that the registry has forgotten.
 func CleanReports(ctx context.Context, fenced *pg.Fenced) error {
-	return fenced.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, sql("report_clean"))
-		return err
-	})
+	_, err := fenced.Exec(ctx, sql("report_clean"))
+	return err
 }
 
 // PeerSettings returns the member "settings" of the newest current report that has one, or nil.

@@ -117,10 +117,6 @@ func Count(ctx context.Context, db *pg.DB, tenant uuid.UUID) (int64, error) {
 // Expire removes one batch of expired rows.
 func Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	const batch = 500
-	err = fenced.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, sql("expire"), batch)
-		rows = tag.RowsAffected()
-		return err
-	})
+	rows, err = fenced.Exec(ctx, sql("expire"), batch)
 	return rows, rows == batch, err
 }

@@ -135,10 +135,6 @@ func Stalled(ctx context.Context, db pg.Tx, group string, p Partition) (stalled 
 // Clean removes a batch of the rows of deleted partitions.
 func Clean(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	const batch = 5000
-	err = fenced.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, sql("clean"), batch)
-		rows = tag.RowsAffected()
-		return err
-	})
+	rows, err = fenced.Exec(ctx, sql("clean"), batch)
 	return rows, rows == batch, err
 }

@@ -37,10 +37,6 @@ func Record(ctx context.Context, tx pg.Tx, digests []Digest, window time.Duratio
 // Expire removes a batch of expired keys.
 func Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
 	const batch = 5000
-	err = fenced.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, sql("expire"), batch)
-		rows = tag.RowsAffected()
-		return err
-	})
+	rows, err = fenced.Exec(ctx, sql("expire"), batch)
 	return rows, rows == batch, err
 }
