@@ -39,10 +39,14 @@ compose-roll: build ## Upgrade a running compose cluster to WAGGLE_IMAGE, one br
 		case $$address in *:[1-9]*) ;; *) echo "the proxy does not run; start all of it with: docker compose up -d" >&2; exit 1;; esac; \
 		deploy/compose/witness.sh "http://$$address" deploy/compose/roll.sh
 
+# The quick tests keep their databases in memory if 6 GB are free. FULL=1 stays on disk, where commits take real time.
+IN_MEMORY = $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 6000000 { print $$6 }')
+
 # A failed test is never rerun: a lost message or a data race may show only once.
 test: postgres ## Run the quick tests on a private PostgreSQL. FULL=1 runs all, shuffled and with the race detector.
 ifeq ($(filter-out 0,$(FULL)),)
-	$(GO) tool gotestsum --format pkgname-and-test-fails --hide-summary skipped --packages=./... -- -short -vet=off -p 4 -timeout 20m
+	WAGGLE_PGTEST_DIR=$(IN_MEMORY) $(GO) tool gotestsum --format pkgname-and-test-fails --hide-summary skipped \
+		--packages=./... -- -short -vet=off -p 4 -timeout 20m
 	@echo "*** NOT INCLUDED: the race detector, slow tests and most tests with broker processes; run 'make test FULL=1'" >&2
 else
 	@$(if $(RACE),,echo '*** SKIPPED: the race detector, because there is no C compiler (install gcc)' >&2)
@@ -140,7 +144,8 @@ bench-peers: build ## Compare with River, NATS, RabbitMQ, Redis and a plain tabl
 	cd bench/peers && $(GO) run . -waggle ../../bin/waggle $(ARGS)
 
 clean: ## Remove bin/, dist/ and the shared test servers. Data in .waggle is kept.
-	rm -rf bin dist "$${TMPDIR:-/tmp}/waggle-pgtest-$$(id -u)"-* "$${TMPDIR:-/tmp}/waggle-program-$$(id -u)"-*
+	rm -rf bin dist "/dev/shm/waggle-pgtest-$$(id -u)"-*
+	rm -rf "$${TMPDIR:-/tmp}/waggle-pgtest-$$(id -u)"-* "$${TMPDIR:-/tmp}/waggle-program-$$(id -u)"-*
 
 postgres:
 	@deploy/dev/ensure-postgres.sh

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"waggle/internal/testkit/longtest"
+
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 )
@@ -34,6 +36,7 @@ func (tb *testBundle) warm(b *Broker, queue string, partitions int) {
 }
 
 func TestAutopilotTakesManySparseOrOneDensePartition(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	tb := newBundle(t, 1)
 	b := tb.brokers[0]

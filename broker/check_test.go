@@ -11,6 +11,7 @@ import (
 
 	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
+	"waggle/internal/testkit/longtest"
 )
 
 // checked is what the lane says of the next push to the partition.
@@ -189,6 +190,7 @@ func TestWindowsCatchUpTogether(t *testing.T) {
 
 // A producer that begins anew where it was an hour ago repeats thousands of messages that are known by filters only.
 func TestManyOldMessagesAreRepeated(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	tb := newBundle(t, 2)
 	a, b := tb.brokers[0], tb.brokers[1]

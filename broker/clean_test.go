@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 )
 
@@ -25,6 +26,7 @@ func (tb *testBundle) reign(b *Broker) *pg.Fenced {
 // Partitions that fall idle are taken away while two brokers push to them and pop from them: nothing is lost, doubled or out of
 // order, and a partition that is pushed to again is simply there again.
 func TestTakingIdlePartitionsAwayLosesNothing(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	const partitions, rounds = 4, 25
 	const partitionsOf = `select count(*) from waggle.partition p join waggle.queue q on q.id = p.queue_id

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 
@@ -70,6 +71,7 @@ func TestAPushThatWaitsThroughAFailoverKeepsToItsQueue(t *testing.T) {
 
 // With synchronous_commit off, a server that comes back from a crash lacks the last that it had acknowledged.
 func TestWhatACrashHasLostIsNotRemembered(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, map[string]string{"autovacuum": "off", "synchronous_commit": "off"})
 	tb := newBundleOn(t, 1, server)

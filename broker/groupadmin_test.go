@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 )
 
@@ -393,6 +394,7 @@ func TestAChangedSubscriptionCountsForNewPartitionsOnEveryBroker(t *testing.T) {
 
 // A seek over many partitions takes few statements, and pushes go on meanwhile.
 func TestASeekOfManyPartitionsIsDoneInPages(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	tb := newBundle(t, 1)
 	b := tb.brokers[0]

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 
@@ -269,6 +270,7 @@ func TestPopsOfOneFlushGetDisjointPartitions(t *testing.T) {
 
 // Updates of a cursor touch no index: they stay on their page, and vacuum has little to do.
 func TestCursorUpdatesAreHOT(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	// Snapshots of neighbours on a shared server would hold back pruning.
 	tb := newBundleOn(t, 1, pgtest.NewServer(t, nil))
@@ -302,6 +304,7 @@ func TestCursorUpdatesAreHOT(t *testing.T) {
 // An append costs the same however many versions of what it reads an old snapshot keeps alive: the head is the newest
 // segment's row, which nobody updates.
 func TestAnAppendUnderAHeldSnapshotCostsNoMore(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	inTwoSizes(t, 40, 150, appendUnderAHeldSnapshot)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 )
@@ -613,6 +614,7 @@ func TestAPopGoesQuicklyPastPartitionsWithNothingForIt(t *testing.T) {
 
 // A group gets a cursor in every partition before its first pop is answered. That can take longer than anything else in the database.
 func TestAPopWaitsForItsGroupAsLongAsItWaits(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	tb := newBundle(t, 1)
 	b := tb.brokers[0]

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/wireid"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 )
@@ -63,6 +64,7 @@ func TestALostCommitIsFoundOut(t *testing.T) {
 
 // A crash forgets transactions of which nothing was on disk. Their ids are given out again, and then such an id counts as committed.
 func TestACommitThatACrashHasLostIsNotTakenForAnothers(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, map[string]string{"autovacuum": "off"})
 	tb := newBundleOn(t, 0, server)
@@ -197,6 +199,7 @@ func TestAutoAckFindsOutALostAck(t *testing.T) {
 
 // A commit that did not reach its standbys may be read here, and a failover would lose it.
 func TestNothingIsADuplicateBeforeItsStandbysHaveIt(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, nil)
 	tb := newBundleOn(t, 1, server)
@@ -247,6 +250,7 @@ func TestATransactionOutlivesItsConnection(t *testing.T) {
 
 // Without a database nothing is said to be stored, and no pop is told that there is nothing.
 func TestWithoutADatabaseNothingIsPromised(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, nil)
 	tb := newBundleOn(t, 1, server)

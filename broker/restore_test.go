@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/segment"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 	"waggle/pg/local"
 	"waggle/pg/pgtest"
@@ -231,6 +232,7 @@ var staleCalls = map[string]func(ctx context.Context, c *staleCaller){
 
 // Each call is the first to reach the database after a restore that has given all its cached IDs to another tenant.
 func TestNoCallTrustsRowIDsFromBeforeARestore(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	tb := newBundleIn(t, pgtest.New(t, pgtest.Finalized()), 2, quiet, func(c *Config) { c.SubscriptionMode = "all" })
 	stale, fresh := tb.brokers[0], tb.brokers[1]

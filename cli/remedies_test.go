@@ -16,6 +16,7 @@ import (
 	"waggle/codes"
 	"waggle/engine"
 	"waggle/internal/lib/health"
+	"waggle/internal/testkit/longtest"
 	"waggle/node"
 	"waggle/pg/pgtest"
 )
@@ -82,6 +83,7 @@ func commandsIn(remedy string) (commands []string) {
 }
 
 func TestRemediesWorkAsWritten(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	db := pgtest.New(t, pgtest.Finalized())
 	e, err := engine.Open(t.Context(), engine.Config{

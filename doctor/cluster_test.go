@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/client"
+	"waggle/internal/testkit/longtest"
 	"waggle/node"
 	"waggle/pg/pgtest"
 )
@@ -191,6 +192,7 @@ func TestABrokerThatHangs(t *testing.T) {
 }
 
 func TestRoomForBrokers(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, nil)
 	allow := func(connections int) {
@@ -213,6 +215,7 @@ func TestRoomForBrokers(t *testing.T) {
 }
 
 func TestABrokerThatWasKilled(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	db := pgtest.New(t)
 	urls := startBrokers(t, db.URL, asIs)

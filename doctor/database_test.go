@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
@@ -152,6 +153,7 @@ func TestAnOldSnapshotIsNamedWithItsHolder(t *testing.T) {
 }
 
 func TestALockedTableIsNamedAndHoldsNothingUp(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	db := pgtest.New(t)
 	holder := connect(t, db.URL)
@@ -168,6 +170,7 @@ func TestALockedTableIsNamedAndHoldsNothingUp(t *testing.T) {
 
 // A table is closed to brokers already while somebody waits to lock it behind a dump.
 func TestWhoWaitsForALockHoldsUpOthers(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	db := pgtest.New(t)
 	dump, waiter := connect(t, db.URL), connect(t, db.URL+"&application_name=vacuum")
@@ -187,6 +190,7 @@ func TestWhoWaitsForALockHoldsUpOthers(t *testing.T) {
 }
 
 func TestASlotThatNobodyReadsFillsTheDisk(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, map[string]string{"min_wal_size": "32MB", "max_wal_size": "32MB"})
 	config := Config{DirectURL: server.SuperURL()}
@@ -227,6 +231,7 @@ func TestAStrangerHoldsTheLeaderLock(t *testing.T) {
 
 // One server is set up as badly as possible.
 func TestWhatIsWrongWithAServer(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, map[string]string{
 		"fsync": "off", "autovacuum": "off", "shared_buffers": "128kB", "max_connections": "20", "max_prepared_transactions": "2",
@@ -255,6 +260,7 @@ func TestWhatIsWrongWithAServer(t *testing.T) {
 }
 
 func TestSlowDisksAndFarServers(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	// The server waits this many microseconds for company before it writes a commit.
 	server := pgtest.NewServer(t, map[string]string{"commit_delay": "50000", "commit_siblings": "0"})
@@ -271,6 +277,7 @@ func TestSlowDisksAndFarServers(t *testing.T) {
 
 // A query on a standby holds rows back through its connection, then through a slot, which still does so when the standby has gone.
 func TestAStandbyHoldsRows(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	primary := pgtest.NewServer(t, nil)
 	standby := pgtest.NewStandby(t, primary)

@@ -7,12 +7,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 
 // Fifty brokers on one database have one leader, and all of their campaigning together costs about one small statement a
 // second for each.
 func TestFiftyBrokersCampaign(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	const count = 50
 	server := pgtest.NewServer(t, map[string]string{"max_connections": "200"})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/leader"
 	"waggle/pg/pgtest"
 )
@@ -116,6 +117,7 @@ func (c *competitor) freezeAndThaw(next *competitor, epoch int64) string {
 
 // Without the fence the same events end badly, and the checker says so.
 func TestHistoryCheckerCatchesALeaderWithoutFence(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	a := newArena(t)
 	a.lease = defaultLease
@@ -147,6 +149,7 @@ func awaitEither(one, other *competitor) (winner *competitor, epoch int64) {
 
 // The server goes away under a leader that has a transaction open, and comes back.
 func TestLeaderFailsWithTheServer(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, nil)
 	for name, stop := range map[string]func(){

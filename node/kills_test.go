@@ -48,6 +48,7 @@ func killUnderLoad(t *testing.T, kills int) {
 
 // A restart of PostgreSQL, orderly or as after a crash, loses nothing, and every broker recovers from it.
 func TestPostgresRestartsLoseNothing(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, nil)
 	c := testkit.StartCluster(t, pgtest.New(t, pgtest.On(server)).URL, 3)

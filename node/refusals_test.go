@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
@@ -188,6 +189,7 @@ func TestABrokerThatCannotStartSaysWhy(t *testing.T) {
 }
 
 func TestABrokerWaitsForADatabaseThatIsLate(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, nil)
 	database := pgtest.New(t, pgtest.On(server)).URL

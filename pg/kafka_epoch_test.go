@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
@@ -199,6 +200,7 @@ func TestARunningBrokerBeginsTheFirstEpochAfterTheMigration(t *testing.T) {
 }
 
 func TestWhichEventsOfAServerEvictKafkaMembers(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, nil)
 	kinds := map[string]func(epochFixture){

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/lib/pgconnect"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
@@ -40,6 +41,7 @@ func TestMissingCatalogPrivilegesNameTheGrant(t *testing.T) {
 }
 
 func TestWithoutWALFunctions(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, nil)
 	aurora, revoked := pgtest.New(t, pgtest.On(server)), pgtest.New(t, pgtest.On(server))

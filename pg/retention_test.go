@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 )
 
@@ -423,6 +424,7 @@ func TestABusyPartitionDoesNotWaitForTheWalk(t *testing.T) {
 
 // A look at many partitions of a queue with many groups takes longer than a job's statement may.
 func TestRetentionLooksAtFewerPartitionsWhenThatIsSlow(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	b := newLog(t, `{"retentionEnabled":true,"completedRetentionSeconds":600}`)
 	for n := range 59 {

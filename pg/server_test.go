@@ -11,10 +11,12 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 
 func TestACrashIsToldFromWhatElseChangesALife(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	dedicated := pgtest.NewServer(t, nil)
 	ordinary := pgtest.New(t, pgtest.On(dedicated), pgtest.Empty()).URL
@@ -85,6 +87,7 @@ func TestOnlyTheSameServerKnowsThatATransactionNeverWas(t *testing.T) {
 }
 
 func TestFlushesWaitForAServerThatIsRestarted(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, nil)
 	db, err := Open(t.Context(), Config{URL: pgtest.New(t, pgtest.On(server)).URL, MaxConns: 4, Knows: Knows{System: 1000, Record: 1000}})
@@ -126,6 +129,7 @@ func TestFlushesWaitForAServerThatIsRestarted(t *testing.T) {
 
 // A session that waits for a standby ends, and its commit is known here and nowhere else: nobody may be told that it is safe.
 func TestALostCommitIsNoneBeforeItsStandbysHaveIt(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, nil)
 	db, err := Open(t.Context(), Config{URL: pgtest.New(t, pgtest.On(server)).URL, MaxConns: 4})

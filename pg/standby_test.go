@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 
@@ -76,6 +77,7 @@ func (r *replicated) awaitWaiter(t *testing.T, result chan error, otherThan int)
 }
 
 func TestWhatWritesNothingWaitsForTheStandby(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	r := newReplicated(t, false)
 	ctx := t.Context()
@@ -136,6 +138,7 @@ func TestWhatWritesNothingWaitsForTheStandby(t *testing.T) {
 }
 
 func TestAPromotedStandbyConfirmsNothingOfTheOldPrimary(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	r := newReplicated(t, false)
 	read := func(ctx context.Context) {
@@ -169,6 +172,7 @@ func TestAPromotedStandbyConfirmsNothingOfTheOldPrimary(t *testing.T) {
 
 // The connections to a pooler outlive a failover.
 func TestAPromotedStandbyConfirmsNothingBehindAPooler(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	r := newReplicated(t, true)
 	ctx, settle := r.SettleAfter(t.Context())

@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 )
@@ -241,6 +242,7 @@ func TestStatisticsBeyondRetentionOfAnotherBuild(t *testing.T) {
 
 // TestStatisticsCostNothingWhenNothingChanges: on a million idle segments a pass reads at most a hundred pages.
 func TestStatisticsCostNothingWhenNothingChanges(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	b := newLog(t, `{}`)
 	b.exec(`insert into waggle.partition (queue_id, name) select $1, 'p' || n from generate_series(1, 4000) n`, b.queue)

@@ -25,6 +25,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/cli"
+	"waggle/internal/testkit/longtest"
 )
 
 // document is a page that people read.
@@ -446,6 +447,7 @@ var executed = []string{
 var notExecuted = regexp.MustCompile(`(?m)^(make|go test|docker|bin/waggle (serve|bench)) `)
 
 func TestTheDocumentsRunAsWritten(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("LEFT OUT: the documents are not run, because there is no curl")

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"waggle/internal/testkit/longtest"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -18,6 +20,7 @@ var tutorialFileName = regexp.MustCompile(`^(?://|#) (\w+\.\w+)\n`)
 
 // The page is the only copy of the tutorial's program: the test saves its files and types its commands.
 func TestTheTutorialPrintsWhatItShows(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("LEFT OUT: the tutorial is not run, because there is no curl")
@@ -108,6 +111,7 @@ func TestTheRecipesShowTheirSource(t *testing.T) {
 }
 
 func TestTheConceptsAndRecipesPrintWhatTheyShow(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	ts := newTerminals(t)
 	ts.makeUp()

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 
+	"waggle/internal/testkit/longtest"
+
 	"github.com/VictoriaMetrics/metricsql"
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
@@ -155,6 +157,7 @@ type ruleTests struct {
 }
 
 func TestAlertRules(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	rules := alertRules(t)
 	var tests ruleTests

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 
@@ -37,6 +38,7 @@ type cluster struct {
 
 // The cases share the servers and run one after another.
 func TestRepeatedRequestsWaitForTheStandby(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	primary := pgtest.NewServer(t, nil)
 	standby := pgtest.NewStandby(t, primary)

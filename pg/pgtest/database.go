@@ -112,8 +112,11 @@ func (d *Database) drop(t testing.TB, adminURL string, o options) {
 	require.NoError(t, err, "connect to drop the test database")
 	defer admin.Close(ctx)
 	// A session reports its deadlocks when it ends, at the latest.
-	_, err = admin.Exec(ctx, "select pg_terminate_backend(pid, 5000) from pg_stat_activity where datname = $1", d.Name)
-	require.NoError(t, err, "terminate test sessions")
+	for _, waitMs := range []int{0, 5000} { // all are signalled first, because each wait lasts 100 ms or more
+		const terminate = "select pg_terminate_backend(pid, $2) from pg_stat_activity where datname = $1"
+		_, err = admin.Exec(ctx, terminate, d.Name, waitMs)
+		require.NoError(t, err, "terminate test sessions")
+	}
 	if !o.deadlocks {
 		var deadlocks int
 		err := admin.QueryRow(ctx, "select deadlocks from pg_stat_database where datname = $1", d.Name).Scan(&deadlocks)

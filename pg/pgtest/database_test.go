@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/schema"
 )
 
@@ -146,6 +147,7 @@ func TestOtherBinariesUseTheSameServer(t *testing.T) {
 }
 
 func TestDedicatedServerComesBackOnTheSamePort(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := NewServer(t, map[string]string{"deadlock_timeout": "123ms"})
 	db := New(t, On(server))

@@ -2,8 +2,8 @@
 //
 // [New] creates a database for one test on a server shared by all of a user's test binaries. The first binary starts
 // the server. Thirty seconds after the last one exits, the server stops and deletes its data. Its directory is
-// waggle-pgtest-<uid> in the temporary directory; deleting that directory stops it immediately. Each database is copied
-// from a template that contains the schema, which takes tens of milliseconds. A test that causes a deadlock fails.
+// waggle-pgtest-<uid> in WAGGLE_PGTEST_DIR or the temporary directory; deleting it stops the server immediately. Each
+// database is copied from a template that contains the schema. A test that causes a deadlock fails.
 //
 // [NewServer] starts a dedicated server that the test can stop, kill and restart. [NewStandby] starts a standby that
 // can be promoted. [NewProxy] cuts, delays or drops traffic between a client and a server, including between a COMMIT

@@ -1,6 +1,7 @@
 package pgtest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -112,7 +113,8 @@ func sharedFolder() (folder, error) {
 	if err != nil {
 		return "", err
 	}
-	dir := filepath.Join(os.TempDir(), fmt.Sprintf("waggle-pgtest-%d-%d", os.Getuid(), major))
+	parent := cmp.Or(os.Getenv("WAGGLE_PGTEST_DIR"), os.TempDir())
+	dir := filepath.Join(parent, fmt.Sprintf("waggle-pgtest-%d-%d", os.Getuid(), major))
 	if err := os.Mkdir(dir, 0o711); err != nil && !errors.Is(err, os.ErrExist) {
 		return "", fmt.Errorf("create directory: %w", err)
 	}

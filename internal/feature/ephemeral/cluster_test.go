@@ -13,10 +13,12 @@ import (
 
 	"waggle/client"
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 
 func TestEphemeralQueuesSpanBrokers(t *testing.T) {
+	longtest.SkipIfShort(t)
 	for _, mesh := range []string{"on", "off"} {
 		t.Run("mesh "+mesh, func(t *testing.T) {
 			t.Parallel()

@@ -7,6 +7,7 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 
@@ -123,6 +124,7 @@ func TestAnOversizedRowFailsAndEndsItsBatch(t *testing.T) {
 }
 
 func TestSequenceNumbersThatAFailoverReusesAreRelayedInOrder(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, nil)
 	f := newFixture(t, builtInTable, pgtest.On(server))

@@ -77,6 +77,7 @@ func spoolThroughOutage(t *testing.T, outage time.Duration) {
 }
 
 func TestAcksOutlastARestartWhilePushesAreSpooled(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, nil)
 	c := testkit.NewClient(

@@ -22,6 +22,7 @@ import (
 	"waggle/broker/wireid"
 	"waggle/fault"
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
@@ -330,6 +331,7 @@ func awaitBlockedCommits(t *testing.T, url string) {
 }
 
 func TestAFileStaysUntilItsReplayIsReplicated(t *testing.T) {
+	longtest.SkipIfShort(t)
 	f := newFixture(t)
 	database := pgtest.New(t, pgtest.On(pgtest.NewServer(t, nil)), pgtest.Finalized())
 	f.url = database.URL

@@ -20,6 +20,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 
@@ -120,6 +121,7 @@ func TestDashboardManagesAQueue(t *testing.T) {
 }
 
 func TestDashboardShowsFailures(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, nil)
 	c := testkit.StartCluster(t, pgtest.New(t, pgtest.On(server)).URL, 2)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"waggle/internal/lib/pgconnect"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 
@@ -118,6 +119,7 @@ func TestIdleConnectionsAreTakenOverAtTheServerLimit(t *testing.T) {
 }
 
 func TestConnectionsOfABurstAreClosed(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	_, pool, _ := twoPools(t, limitedDatabase(t, -1), 0)
 	hold(t, pool, 4)()

@@ -15,12 +15,14 @@ import (
 	"waggle/internal/feature/connector/host"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
+	"waggle/internal/testkit/longtest"
 	"waggle/internal/testkit/rabbittest"
 	"waggle/pg/pgtest"
 )
 
 // The messages have no IDs, so a single redelivery of a stored one would show as a duplicate.
 func TestRabbitMQSourceOutlastsADatabaseOutage(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	const outage, count = 2 * time.Minute, 2 * prefetch
 	server := rabbittest.New(t)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"waggle/internal/feature/connector"
+	"waggle/internal/testkit/longtest"
 )
 
 // generous limits hold also under the race detector.
@@ -141,6 +142,7 @@ func TestCompileErrorsHavePositions(t *testing.T) {
 }
 
 func TestRunawayExpressionsEnd(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	engine := newEngine(t)
 	const double = `($f := function($s, $n) {$n = 0 ? $s : $f(%s, $n - 1)}; $f("x", 60))`

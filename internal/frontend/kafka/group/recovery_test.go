@@ -9,10 +9,12 @@ import (
 
 	"waggle/internal/frontend/kafka/kafkatest"
 	"waggle/internal/testkit/featuretest"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
 
 func TestRestartThatNoBrokerNoticedCausesNoRebalance(t *testing.T) {
+	longtest.SkipIfShort(t)
 	t.Parallel()
 	server := pgtest.NewServer(t, nil)
 	plane := featuretest.New(t, pgtest.On(server))
