@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -187,12 +188,7 @@ func (x *exchange) resolveTenant() bool {
 }
 
 func blank(text string) bool {
-	for _, c := range []byte(text) {
-		if c != ' ' && c != '\t' {
-			return false
-		}
-	}
-	return true
+	return strings.Trim(text, " \t") == ""
 }
 
 func failureText(what string, err error) string {

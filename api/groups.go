@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"errors"
 	"net/http"
 	"strconv"
@@ -173,12 +174,7 @@ func readSeek(data []byte, emptyMeansEnd bool) (request broker.SeekRequest, err 
 }
 
 func blankJSON(data []byte) bool {
-	for _, c := range data {
-		if c != ' ' && c != '\t' && c != '\n' && c != '\r' {
-			return false
-		}
-	}
-	return true
+	return len(bytes.Trim(data, " \t\n\r")) == 0
 }
 
 func readTimestamp(field, text string) (time.Time, error) {

@@ -79,7 +79,8 @@ func (s *Server) registerStream(x *exchange) {
 	x.answer(status, func(dst []byte) []byte {
 		dst = appendFlag(dst, `{"success":`, !r.Conflict)
 		if r.Conflict {
-			dst = appendField(dst, `,"error":`, fmt.Sprintf("config_hash mismatch: query %q is registered with a different configuration", q.Name))
+			const mismatch = "config_hash mismatch: query %q is registered with a different configuration"
+			dst = appendField(dst, `,"error":`, fmt.Sprintf(mismatch, q.Name))
 		}
 		dst = appendID(dst, `,"query_id":`, r.ID)
 		dst = appendField(dst, `,"name":`, q.Name)

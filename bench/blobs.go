@@ -53,7 +53,8 @@ func (l *blobLoad) work(ctx context.Context, s span, worker int, c *counter, off
 			return nil
 		}
 		base := offset.Add(int64(l.records))
-		if _, err := conn.Exec(ctx, sqlText("insert_blob"), random.IntN(l.partitions), base, l.records, ids, body); err != nil {
+		_, err := conn.Exec(ctx, sqlText("insert_blob"), random.IntN(l.partitions), base, l.records, ids, body)
+		if err != nil {
 			return fmt.Errorf("insert blob: %w", err)
 		}
 		if ended := time.Now(); s.holds(ended) {

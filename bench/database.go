@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"waggle/internal/lib/retry"
 	"waggle/pg"
 )
 
@@ -134,10 +135,8 @@ func (d *database) awaitNone(ctx context.Context, patience time.Duration, what, 
 		if left == 0 {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, 250*time.Millisecond) != nil {
 			return fmt.Errorf("wait for the %s of %d partitions: %w", what, left, ctx.Err())
-		case <-time.After(250 * time.Millisecond):
 		}
 	}
 }

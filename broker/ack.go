@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -135,12 +136,7 @@ func (s *ackSet) accepted(results []AckResult) (n int64) {
 }
 
 func (s *ackSet) completedOnly(items []AckItem) bool {
-	for _, i := range s.indexes {
-		if items[i].Status != AckCompleted {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(s.indexes, func(i int) bool { return items[i].Status != AckCompleted })
 }
 
 // mayAck tells whether the set names the cursor's live lease, or none.
@@ -363,7 +359,9 @@ func (b *Broker) readOptionsAgain(ctx context.Context, s *ackSet) error {
 }
 
 // ackLookedUp looks offsets up without a lock, on one of a few connections, and decides under the lock.
-func (b *Broker) ackLookedUp(ctx context.Context, s *ackSet, group string, items []AckItem) (ackrule.Decision, pg.Cursor, error) {
+func (b *Broker) ackLookedUp(
+	ctx context.Context, s *ackSet, group string, items []AckItem,
+) (ackrule.Decision, pg.Cursor, error) {
 	cursors, err := b.db.PeekCursors(ctx, []int64{s.queue.id}, []int64{s.partition.id}, group)
 	if err != nil {
 		return ackrule.Decision{}, pg.Cursor{}, err
@@ -389,7 +387,9 @@ func (b *Broker) ackLookedUp(ctx context.Context, s *ackSet, group string, items
 	})
 }
 
-func (b *Broker) lookUpOffsets(ctx context.Context, s *ackSet, items []AckItem, state ackrule.Cursor) ([]ackrule.Item, error) {
+func (b *Broker) lookUpOffsets(
+	ctx context.Context, s *ackSet, items []AckItem, state ackrule.Cursor,
+) ([]ackrule.Item, error) {
 	select {
 	case b.lookups <- struct{}{}:
 		defer func() { <-b.lookups }()
@@ -400,7 +400,9 @@ func (b *Broker) lookUpOffsets(ctx context.Context, s *ackSet, items []AckItem, 
 }
 
 func stateOf(c pg.Cursor) ackrule.Cursor {
-	return ackrule.Cursor{Committed: c.Committed, BatchEnd: c.BatchEnd, Live: c.Live, Retry: c.Retry, Conflates: c.Conflation}
+	return ackrule.Cursor{
+		Committed: c.Committed, BatchEnd: c.BatchEnd, Live: c.Live, Retry: c.Retry, Conflates: c.Conflation,
+	}
 }
 
 // lockCursor runs decide while it holds the group's cursor.
@@ -488,7 +490,9 @@ func (b *Broker) bury(ctx context.Context, tx *pg.AckTx, s *ackSet, group string
 }
 
 // letterOf makes a dead letter of the record that the decision gives up, which stands in the stored segment.
-func (b *Broker) letterOf(s *ackSet, group string, d *ackrule.Decision, retry int, stored *pg.Segment) (*pg.DeadLetter, error) {
+func (b *Broker) letterOf(
+	s *ackSet, group string, d *ackrule.Decision, retry int, stored *pg.Segment,
+) (*pg.DeadLetter, error) {
 	decoded, err := b.openOne(s.queue.id, s.partition.id, stored, int(d.Bury-stored.Base))
 	if err != nil {
 		return nil, b.unreadable(s.queue, err)

@@ -118,7 +118,8 @@ func (b *Broker) peekSets(ctx context.Context, group string, sets []*ackSet, ite
 			continue
 		}
 		held = append(held, i)
-		where, low, high = append(where, s.partition.id), append(low, stateOf(c).HandedAfter()), append(high, c.BatchEnd)
+		where = append(where, s.partition.id)
+		low, high = append(low, stateOf(c).HandedAfter()), append(high, c.BatchEnd)
 	}
 	if len(held) == 0 {
 		return out, nil
@@ -232,7 +233,9 @@ func (b *Broker) findOut(ctx context.Context, group string, lost []*fastAck, ite
 }
 
 func (b *Broker) finishFast(j *fastAck, items []AckItem, results []AckResult) {
-	state := ackrule.Cursor{Committed: j.acking.Committed, BatchEnd: j.acking.BatchEnd, Live: true, Conflates: j.cursor.Conflation}
+	state := ackrule.Cursor{
+		Committed: j.acking.Committed, BatchEnd: j.acking.BatchEnd, Live: true, Conflates: j.cursor.Conflation,
+	}
 	list := make([]ackrule.Item, len(j.offsets))
 	for k, i := range j.set.indexes {
 		list[k] = items[i].at(j.offsets[k])

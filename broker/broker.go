@@ -202,7 +202,8 @@ func New(config Config) *Broker {
 		leases: newLeaseMemory(config.LeaseBytes), room: budget.New(int64(config.PushBytes)),
 		limits: newLimiter(config.DB, config.Limits), crew: newCrew(), touched: newTouched(),
 		activities: newActivities(max(conns/2, 1)),
-		solo:       turns(config.DB.FlushConns() - config.Lanes - 2), wide: turns(1), lookups: turns(maxLookups), unknown: turns(maxUnknown),
+		solo:       turns(config.DB.FlushConns() - config.Lanes - 2), wide: turns(1), lookups: turns(maxLookups),
+		unknown: turns(maxUnknown),
 		locking: turns(conns - 1), enrolling: turns(conns - 2), bundling: turns(bundles), joint: turns(bundles - 1),
 		hydrating: turns(1), building: turns(2),
 	}

@@ -197,7 +197,7 @@ func (s *readySet) doubtLeases() {
 	}
 }
 
-// reconfigured lets delayed messages be tried again, which finds out whether the delay was shortened, and looks whether cursors were moved.
+// reconfigured retries delayed messages, whose delay may be shorter now, and checks whether cursors were moved.
 func (w *watch) reconfigured(tenant *uuid.UUID, queue string) {
 	var jobs []*claimJob
 	w.mu.Lock()

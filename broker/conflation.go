@@ -116,7 +116,9 @@ func (c *popCall) partitions(s *readySet) int {
 
 // resolveHanded serves acks of the one record that a conflating group was given, however far it lies from the cursor;
 // an older record of the same id does not count.
-func resolveHanded(ctx context.Context, log idReader, s *ackSet, items []AckItem, c ackrule.Cursor, list []ackrule.Item) error {
+func resolveHanded(
+	ctx context.Context, log idReader, s *ackSet, items []AckItem, c ackrule.Cursor, list []ackrule.Item,
+) error {
 	if !c.Conflates || !c.Live {
 		return nil
 	}

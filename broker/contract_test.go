@@ -269,7 +269,8 @@ func TestContract5MinPopWaitTime(t *testing.T) {
 		require.GreaterOrEqual(t, time.Since(started), 380*time.Millisecond)
 		tb.ackAll(b, "", answer)
 	})
-	tb.configure(b, "q", map[string]any{"minPopWaitTime": options.MaxMinPopWait}) // a pop that is held now exceeds hangLimit
+	// a pop that is held now exceeds hangLimit
+	tb.configure(b, "q", map[string]any{"minPopWaitTime": options.MaxMinPopWait})
 	t.Run("until it is full", func(t *testing.T) {
 		got := tb.park(b, req)
 		tb.push(b, "q", "p", 10, 12)
@@ -538,14 +539,17 @@ func TestStartRules(t *testing.T) {
 		pinned                    bool
 		want                      string
 	}{
-		"queue mode takes everything":          {group: QueueMode, mode: "new", from: "now", want: "all"},
-		"the server's default":                 {group: "g", server: "new", want: "new"},
-		"the server's other default":           {group: "g", server: "all", want: "all"},
-		"new":                                  {group: "g", mode: "new", server: "all", want: "new"},
-		"new-only":                             {group: "g", mode: "new-only", server: "all", want: "new"},
-		"any other word means all":             {group: "g", mode: "erliest", want: "all"},
-		"now wins over the mode":               {group: "g", mode: "all", from: "now", want: "new"},
-		"a time wins over the mode":            {group: "g", mode: "all", from: "2031-04-05T06:07:08.5+02:00", want: "2031-04-05T04:07:08.5Z"},
+		"queue mode takes everything": {group: QueueMode, mode: "new", from: "now", want: "all"},
+		"the server's default":        {group: "g", server: "new", want: "new"},
+		"the server's other default":  {group: "g", server: "all", want: "all"},
+		"new":                         {group: "g", mode: "new", server: "all", want: "new"},
+		"new-only":                    {group: "g", mode: "new-only", server: "all", want: "new"},
+		"any other word means all":    {group: "g", mode: "erliest", want: "all"},
+		"now wins over the mode":      {group: "g", mode: "all", from: "now", want: "new"},
+		"a time wins over the mode": {
+			group: "g", mode: "all", from: "2031-04-05T06:07:08.5+02:00",
+			want: "2031-04-05T04:07:08.5Z",
+		},
 		"a time without a zone is UTC":         {group: "g", from: "2031-04-05T06:07:08", want: "2031-04-05T06:07:08Z"},
 		"a time without seconds":               {group: "g", from: "2031-04-05T06:07", want: "2031-04-05T06:07:00Z"},
 		"a time after a space":                 {group: "g", from: "2031-04-05 06:07", want: "2031-04-05T06:07:00Z"},

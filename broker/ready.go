@@ -358,12 +358,7 @@ func (w *watch) parkedByQueue() map[int64]int64 {
 func (w *watch) allConflate(sets []*readySet) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, s := range sets {
-		if !s.group.Conflation {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(sets, func(s *readySet) bool { return !s.group.Conflation })
 }
 
 // waitersOf counts the pops that wait at a set, if it exists.

@@ -523,7 +523,9 @@ func (w *watch) discoverAgain(ctx context.Context) error {
 	defer w.mu.Unlock()
 	for i, key := range order {
 		for _, c := range calls[key] {
-			registered := slices.ContainsFunc(c.leftOut, func(l leftOut) bool { return l.activity.registrations.Load() > l.registrations })
+			registered := slices.ContainsFunc(c.leftOut, func(l leftOut) bool {
+				return l.activity.registrations.Load() > l.registrations
+			})
 			if (registered || fingerprints[i] != c.discovered) && !c.claiming {
 				w.finish(c, popOutcome{err: errAppeared})
 			}

@@ -142,7 +142,9 @@ const (
 )
 
 // resolveInLog finds each item's offset, -1 for none: first where it may count, then at or below the cursor.
-func resolveInLog(ctx context.Context, log idReader, s *ackSet, items []AckItem, c ackrule.Cursor) ([]ackrule.Item, error) {
+func resolveInLog(
+	ctx context.Context, log idReader, s *ackSet, items []AckItem, c ackrule.Cursor,
+) ([]ackrule.Item, error) {
 	high := int64(math.MaxInt64 - 1)
 	if c.Live {
 		high = c.BatchEnd
@@ -176,7 +178,9 @@ func resolveInLog(ctx context.Context, log idReader, s *ackSet, items []AckItem,
 
 // resolveCommitted looks for what is still missing at or below the cursor: among the last records, then among all that were
 // written within the time for which ids are kept.
-func resolveCommitted(ctx context.Context, log idReader, s *ackSet, wanted *wantedIDs, committed int64, list []ackrule.Item) error {
+func resolveCommitted(
+	ctx context.Context, log idReader, s *ackSet, wanted *wantedIDs, committed int64, list []ackrule.Item,
+) error {
 	recent := max(committed-recentlyCommitted+1, 0)
 	missing, err := findBetween(ctx, log, s.partition.id, wanted, recent, committed, list)
 	if err != nil || !missing || recent == 0 {
@@ -191,7 +195,9 @@ func resolveCommitted(ctx context.Context, log idReader, s *ackSet, wanted *want
 }
 
 // findBetween fills in the missing offsets that lie within [low, high] and tells whether any is missing still.
-func findBetween(ctx context.Context, log idReader, partition int64, wanted *wantedIDs, low, high int64, list []ackrule.Item) (missing bool, err error) {
+func findBetween(
+	ctx context.Context, log idReader, partition int64, wanted *wantedIDs, low, high int64, list []ackrule.Item,
+) (missing bool, err error) {
 	var queries []pg.IDQuery
 	var at []int
 	for k := range list {
@@ -234,7 +240,9 @@ func scanLog(ctx context.Context, log idReader, partition int64, wanted *wantedI
 }
 
 // resolveDerived serves the items whose transaction id is the message id of a record without one.
-func resolveDerived(ctx context.Context, log idReader, s *ackSet, items []AckItem, high int64, list []ackrule.Item) error {
+func resolveDerived(
+	ctx context.Context, log idReader, s *ackSet, items []AckItem, high int64, list []ackrule.Item,
+) error {
 	type candidate struct {
 		k              int
 		offset, millis int64

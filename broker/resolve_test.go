@@ -102,7 +102,8 @@ func TestResolvingIDs(t *testing.T) {
 		window := spansOf(log.segments)
 		require.Equal(t, want, window.resolve(set, items, committed, end))
 
-		list, err := resolveInLog(t.Context(), log, set, items, ackrule.Cursor{Committed: committed, BatchEnd: end, Live: end > committed})
+		list, err := resolveInLog(t.Context(), log, set, items,
+			ackrule.Cursor{Committed: committed, BatchEnd: end, Live: end > committed})
 		require.NoError(t, err)
 		if end == committed {
 			return // without a lease there is no upper bound

@@ -405,8 +405,9 @@ func (w *watch) woken(tenant *uuid.UUID, queue, partition string) []*queue {
 	return queues
 }
 
-// expect notes that the pop has looked for queues. Those that are made until it is answered, or until expectNoMore forgets it, are new to its
-// group, whichever pop finds them. Sets are those that it has waited at until they were gone: their queues are not new to it.
+// expect notes that the pop has looked for queues. Those that are made until it is answered, or until expectNoMore
+// forgets it, are new to its group, whichever pop finds them. Sets are those that it has waited at until they were
+// gone: their queues are not new to it.
 func (w *watch) expect(req *PopRequest, c *popCall, sets ...*readySet) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -419,7 +420,7 @@ func (w *watch) expect(req *PopRequest, c *popCall, sets ...*readySet) {
 	}
 }
 
-// expectNoMore ends what expect began; after an empty wait only when the client has had time to wait on with its next pop.
+// expectNoMore ends what expect began. After an empty wait, it first gives the client time for its next pop.
 func (w *watch) expectNoMore(req *PopRequest, answer *PopAnswer) {
 	c := req.expecting
 	if c == nil {
@@ -437,8 +438,8 @@ func (w *watch) expectNoMore(req *PopRequest, answer *PopAnswer) {
 	}
 }
 
-// expected tells whether the queue was made while a pop of the group waited here that would take from it: from the partition, if one is
-// named.
+// expected tells whether the queue was made while a pop of the group waited here that would take from it: from the
+// partition, if one is named.
 func (w *watch) expected(q *queue, group, partition string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

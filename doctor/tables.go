@@ -172,7 +172,8 @@ func missed(f *Facts) []Finding {
 		out = append(out, found("not-looked-at", "%s", text))
 	}
 	if f.Database != nil && f.Database.Hidden > 0 {
-		out = append(out, found("not-looked-at", "could not check %s of other users for old snapshots", health.Counted(f.Database.Hidden, "session")).
+		out = append(out, found("not-looked-at", "could not check %s of other users for old snapshots",
+			health.Counted(f.Database.Hidden, "session")).
 			with("As a superuser, grant pg_read_all_stats to the database role, or run this command with a superuser's URL."))
 	}
 	return out

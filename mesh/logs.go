@@ -3,6 +3,7 @@ package mesh
 import (
 	"bytes"
 	"log"
+	"slices"
 
 	"go.uber.org/zap"
 )
@@ -61,12 +62,7 @@ func (l *libraryLog) Write(line []byte) (int, error) {
 }
 
 func beginsWith(text []byte, beginnings [][]byte) bool {
-	for _, beginning := range beginnings {
-		if bytes.HasPrefix(text, beginning) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(beginnings, func(beginning []byte) bool { return bytes.HasPrefix(text, beginning) })
 }
 
 // undecryptableReply says whether a join failed because the answer could not be decrypted. The library has no type

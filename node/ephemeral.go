@@ -45,7 +45,8 @@ type ephemeralPeers struct {
 func (p *ephemeralPeers) Members() (members ephemeral.Members) {
 	n := p.node
 	add := func(url string, knows int) {
-		if member := (ephemeral.Member{URL: url}); url != "" && url != n.httpURL && knows >= migration.KVTimers && !slices.Contains(members, member) {
+		member := ephemeral.Member{URL: url}
+		if url != "" && url != n.httpURL && knows >= migration.KVTimers && !slices.Contains(members, member) {
 			members = append(members, member)
 		}
 	}

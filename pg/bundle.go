@@ -134,10 +134,8 @@ func (d *DB) Bundle(ctx context.Context, b *Bundle) error {
 	case xid == 0, errors.As(err, &refused) && refused.Code[:2] != "57" && refused.Code[:2] != "08":
 		return err
 	}
-	if _, err = d.recover(&Flush{}, doubt{xid: xid, on: on, cause: err}); err != nil {
-		return err
-	}
-	return nil
+	_, err = d.recover(&Flush{}, doubt{xid: xid, on: on, cause: err})
+	return err
 }
 
 // run returns the xid only while the outcome may be in doubt: from sending the commit on.

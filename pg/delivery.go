@@ -32,7 +32,8 @@ type DeliveryQueue struct {
 
 // DeliveryQueue returns nil when the tenant has no such queue.
 func (d *DB) DeliveryQueue(ctx context.Context, queue QueueName, group string) (*DeliveryQueue, error) {
-	return first(ctx, d.pool, "delivery_queue", pgx.RowToStructByPos[DeliveryQueue], [16]byte(queue.Tenant), queue.Name, group)
+	return first(ctx, d.pool, "delivery_queue", pgx.RowToStructByPos[DeliveryQueue],
+		[16]byte(queue.Tenant), queue.Name, group)
 }
 
 // DeliveryPartition is where a group stands in a partition, with sums over all partitions that were meant.
@@ -93,5 +94,6 @@ type DeliveryLetters struct {
 
 // DeliveryLetters returns nil when there are none; partition and transactionID bind where they are given.
 func (d *DB) DeliveryLetters(ctx context.Context, queue int64, group string, partition, transactionID *string) (*DeliveryLetters, error) {
-	return first(ctx, d.pool, "delivery_letters", pgx.RowToStructByPos[DeliveryLetters], queue, group, partition, transactionID)
+	return first(ctx, d.pool, "delivery_letters", pgx.RowToStructByPos[DeliveryLetters],
+		queue, group, partition, transactionID)
 }

@@ -3,6 +3,7 @@ package auth
 import (
 	"encoding/json"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -79,12 +80,7 @@ func (c claims) addresses(audience string) bool {
 	if c.text("aud") == audience {
 		return true
 	}
-	for _, entry := range c.texts("aud") {
-		if entry == audience {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(c.texts("aud"), audience)
 }
 
 // roles are the roles of both claims taken together. Names that are not configured mean nothing.

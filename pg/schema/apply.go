@@ -220,7 +220,8 @@ func (a *applier) apply(ctx context.Context, step Step) error {
 			return err
 		}
 	}
-	if _, err := a.conn.Exec(ctx, sqlText("record_step"), step.Scope, step.Version, step.Name, a.options.Build); err != nil {
+	_, err := a.conn.Exec(ctx, sqlText("record_step"), step.Scope, step.Version, step.Name, a.options.Build)
+	if err != nil {
 		return fmt.Errorf("record schema step %s: %w", step.File, err)
 	}
 	a.logger.Info("applied schema step", zap.String("file", step.File), zap.Int("version", step.Version),
@@ -283,7 +284,8 @@ func (a *applier) lockHolder(ctx context.Context) string {
 	defer cancel()
 	var pid int
 	var user, application, address string
-	err := a.conn.QueryRow(ctx, sqlText("lock_holder"), Product, a.name().LockKey("")).Scan(&pid, &user, &application, &address)
+	err := a.conn.QueryRow(ctx, sqlText("lock_holder"), Product, a.name().LockKey("")).
+		Scan(&pid, &user, &application, &address)
 	if err != nil {
 		return "a session not visible to this role"
 	}

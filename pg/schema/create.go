@@ -70,7 +70,8 @@ func (a *applier) applyIn(ctx context.Context, tx pgx.Tx, step Step) error {
 			return &StatementError{File: step.File, Statement: statement, Err: err}
 		}
 	}
-	if _, err := tx.Exec(ctx, sqlText("record_step"), step.Scope, step.Version, step.Name, a.options.Build); err != nil {
+	_, err := tx.Exec(ctx, sqlText("record_step"), step.Scope, step.Version, step.Name, a.options.Build)
+	if err != nil {
 		return fmt.Errorf("record schema step %s: %w", step.File, err)
 	}
 	return nil

@@ -30,7 +30,8 @@ func ReadState(ctx context.Context, q Querier, build Build) (state State, err er
 	if state.Current, err = Current(ctx, q); err != nil || state.Current < build.Needs {
 		return state, err
 	}
-	if err := q.QueryRow(ctx, sqlText("gate_read"), build.RecordKnows).Scan(&state.SystemFloor, &state.RecordFloor, &state.QueuesAbove); err != nil {
+	if err := q.QueryRow(ctx, sqlText("gate_read"), build.RecordKnows).
+		Scan(&state.SystemFloor, &state.RecordFloor, &state.QueuesAbove); err != nil {
 		return state, fmt.Errorf("read gate: %w", err)
 	}
 	return state, nil

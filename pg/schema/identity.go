@@ -16,7 +16,8 @@ const KeyLength = 32
 // RenewIdentity gives a database that still says it lives at the given place a new cluster id and new mesh keys. It is
 // false when somebody else was faster.
 func RenewIdentity(ctx context.Context, q Querier, systemIdentifier string, databaseOID int64) (renewed bool, err error) {
-	err = q.QueryRow(ctx, sqlText("identity_renew"), uuid.New(), [][]byte{NewKey()}, systemIdentifier, databaseOID).Scan(&renewed)
+	err = q.QueryRow(ctx, sqlText("identity_renew"), uuid.New(), [][]byte{NewKey()}, systemIdentifier, databaseOID).
+		Scan(&renewed)
 	if err != nil {
 		return false, fmt.Errorf("renew installation: %w", err)
 	}

@@ -52,7 +52,8 @@ func ReadShape(ctx context.Context, q rowsQuerier) (Shape, error) {
 	shape := Shape{}
 	var table, name string
 	var c Column
-	err := each(ctx, q, sqlText("shape_read"), []any{&table, &name, &c.Type, &c.Collation, &c.NotNull, &c.Default, &c.Identity}, func() {
+	column := []any{&table, &name, &c.Type, &c.Collation, &c.NotNull, &c.Default, &c.Identity}
+	err := each(ctx, q, sqlText("shape_read"), column, func() {
 		if shape[table] == nil {
 			shape[table] = &Table{Columns: map[string]Column{}, Keys: map[string]Key{}, Indexes: map[string]string{}}
 		}

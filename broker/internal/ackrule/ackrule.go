@@ -211,8 +211,8 @@ func firstSignal(c Cursor, items []Item) int64 {
 	return first
 }
 
-// scheduleRetry sets the delay before the record at offset is redelivered: the longest that its acks ask for, or else the queue's
-// back-off after a failure.
+// scheduleRetry sets the delay before the record at offset is redelivered: the longest that its acks ask for, or else
+// the queue's back-off after a failure.
 func (d *Decision) scheduleRetry(offset int64, status Status, items []Item) {
 	d.backOff = status == Failed
 	for _, item := range items {

@@ -210,6 +210,7 @@ func TestAckRulesHoldForAnySet(t *testing.T) {
 			reversed[len(items)-1-i] = item
 		}
 		other := decideAck(c, reversed, limit, keep)
-		require.Equal(t, []any{d.Committed, d.Release, d.Retry, d.Bury}, []any{other.Committed, other.Release, other.Retry, other.Bury})
+		require.Equal(t, []any{d.Committed, d.Release, d.Retry, d.Bury},
+			[]any{other.Committed, other.Release, other.Retry, other.Bury})
 	})
 }

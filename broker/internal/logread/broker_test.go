@@ -36,7 +36,8 @@ func newFixture(t *testing.T) *fixture {
 // push stores messages of the given size in a numbered partition.
 func (f *fixture) push(partition, count, size int) {
 	item := broker.PushItem{Queue: "q", Partition: strconv.Itoa(partition), Payload: bytes.Repeat([]byte("1"), size)}
-	for _, result := range f.Push(f.t.Context(), broker.DefaultTenant, "", slices.Repeat([]broker.PushItem{item}, count)) {
+	for _, result := range f.Push(f.t.Context(), broker.DefaultTenant, "",
+		slices.Repeat([]broker.PushItem{item}, count)) {
 		require.Equal(f.t, broker.Queued, result.Status)
 	}
 }

@@ -31,7 +31,7 @@ type Options struct {
 	DedupWindowSeconds          int    `json:"dedupWindowSeconds"`
 	RetentionSinkHold           string `json:"retentionSinkHold"`
 	RetentionSinkHoldMaxSeconds int    `json:"retentionSinkHoldMaxSeconds"`
-	// DeadLetterRetentionSeconds is how long dead letters of the queue are kept, 0 for as long as the brokers' setting says.
+	// DeadLetterRetentionSeconds is how long dead letters are kept. With 0, the brokers' setting applies.
 	DeadLetterRetentionSeconds int `json:"deadLetterRetentionSeconds,omitempty"`
 	// KeyPartitions is the number of partitions that message keys are hashed to.
 	KeyPartitions int `json:"keyPartitions"`
@@ -50,8 +50,8 @@ type Options struct {
 	CompactionDelaySeconds int `json:"compactionDelaySeconds"`
 	// TombstoneSeconds is how long a null payload is kept after the older values of its key are gone.
 	TombstoneSeconds int `json:"tombstoneSeconds"`
-	// EverEncrypted says that the log may hold sealed segments whatever EncryptionEnabled says now. It is no option: it is
-	// written when encryption is first switched on, and never taken away.
+	// EverEncrypted says that the log may hold sealed segments whatever EncryptionEnabled says now. It is no option: it
+	// is written when encryption is first switched on, and never taken away.
 	EverEncrypted bool `json:"-"`
 
 	// These have methods, so that they do not become fields of broker.Options.

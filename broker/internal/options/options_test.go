@@ -77,7 +77,8 @@ func TestMergeOptions(t *testing.T) {
 
 func TestEveryOptionIsEchoedAndHasARule(t *testing.T) {
 	t.Parallel()
-	require.NotContains(t, Default.Echo(), "deadLetterRetentionSeconds", "options that the contract does not have are echoed where they are set")
+	require.NotContains(t, Default.Echo(), "deadLetterRetentionSeconds",
+		"options that the contract does not have are echoed where they are set")
 	set := Default
 	set.DeadLetterRetentionSeconds = 1
 	echo := set.Echo()

@@ -106,7 +106,8 @@ func (l *Limiter) take(c *counting, more pg.TenantCounts) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	sum := pg.TenantCounts{
-		Queues: c.has.Queues + more.Queues, Partitions: c.has.Partitions + more.Partitions, Groups: c.has.Groups + more.Groups,
+		Queues: c.has.Queues + more.Queues, Partitions: c.has.Partitions + more.Partitions,
+		Groups: c.has.Groups + more.Groups,
 	}
 	if more.Queues > 0 && sum.Queues > l.max.Queues || more.Partitions > 0 && sum.Partitions > l.max.Partitions ||
 		more.Groups > 0 && sum.Groups > l.max.Groups {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -117,12 +118,7 @@ func (d *decoder) checkTLS(path string, t *TLS) {
 
 // hasFailed reports whether a key has an error already, such as a file that cannot be read.
 func (d *decoder) hasFailed(path string) bool {
-	for _, err := range d.errs {
-		if strings.Contains(err.Error(), path+": ") {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(d.errs, func(e *FileError) bool { return strings.Contains(e.Error(), path+": ") })
 }
 
 func (d *decoder) certificatesOf(path string, file Attachment) []*x509.Certificate {

@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -185,10 +186,5 @@ func (p *proof) matches(key, body []byte) bool {
 	}
 
 	expected := signatureOf(key, p.prefix, body)
-	for _, signature := range p.signatures {
-		if hmac.Equal(signature, expected) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.signatures, func(signature []byte) bool { return hmac.Equal(signature, expected) })
 }

@@ -13,7 +13,7 @@
 - name: new uploads are evicted
   file: internal/lib/budget/uploads.go
   old: "age >= uploadGrace"
-  new: "true"
+  new: "age >= 0"
   package: internal/lib/budget
   test: TestTheSlowestUploadIsEvictedFirst
 - name: slow uploads keep the share of a source

@@ -78,6 +78,6 @@
 - name: a destination without a filter keeps one that was stored later
   file: internal/feature/connector/host/filter.go
   old: "d.host.env.DB.HasStep(migration.OpenMessages)"
-  new: "d.filter != nil"
+  new: "d.filter != nil && d.host.env.DB.HasStep(migration.OpenMessages)"
   package: internal/feature/connector/host
   test: TestALeaderWithoutAFilterRemovesOneThatWasStoredLater
