@@ -125,7 +125,7 @@ class Claim:
         """Run the handler and renew the claim meanwhile."""
         settings = self._settings
         handler = partial(settings.handler, self._session.connection, message)
-        task = asyncio.create_task(settings.driver.call(handler))
+        task = asyncio.create_task(settings.driver.call_handler(handler, self._session.connection))
         cancel = partial(self._cancel, message, task)
         settings.spawn(self._renew(claimed_at, task, cancel))
 
