@@ -162,7 +162,7 @@
   test: "tests/test_outbox.py::test_refuses_a_pool"
 
 - name: TypeScript outbox sends outside a transaction
-  file: clients/typescript/src/outbox.ts
+  file: clients/typescript/src/outbox-drivers.ts
   old: "=== \"I\""
   new: "=== \"X\""
   package: clients/typescript
