@@ -10,7 +10,7 @@ cd "$root/clients/python"
 
 if ! cmp -s frameworks/requirements.txt "$environment/.installed"; then
 	"$root/bin/clients/$python/bin/python" -m venv --clear "$environment"
-	"$environment/bin/pip" install --quiet --no-compile --disable-pip-version-check -r frameworks/requirements.txt
+	"$environment/bin/pip" install --quiet --disable-pip-version-check -r frameworks/requirements.txt
 	cp frameworks/requirements.txt "$environment/.installed"
 fi
 

@@ -1,6 +1,7 @@
 """The application's executor, threads, signal handlers and exit."""
 
 import asyncio
+import contextlib
 import signal
 import socket
 import threading
@@ -142,3 +143,19 @@ asyncio.run(main())
 """
 
     assert run_python(rig.url, "-c", program) == "returned\n"
+
+
+async def test_an_abandoned_tls_handshake_closes_its_socket(monkeypatch):
+    monkeypatch.setattr(_broker, "_CONNECT_TIMEOUT", 0.5)
+    accepted = asyncio.Queue()
+    server = await asyncio.start_server(lambda *streams: accepted.put_nowait(streams), "127.0.0.1", 0)
+
+    async with server, AsyncClient(f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}") as client:
+        request = asyncio.create_task(client.kv("a").get("k"))
+        reader, writer = await accepted.get()
+        with contextlib.closing(writer):
+            await reader.read(1)
+            request.cancel()
+            await asyncio.wait_for(reader.read(), 5)
+
+    assert reader.at_eof()

@@ -107,7 +107,7 @@ class Exchange:
 
     async def trace(self, event: str, _: object) -> None:
         """Receive httpcore's events."""
-        self.connecting = event == "connection.connect_tcp.started"
+        self.connecting = event in ("connection.connect_tcp.started", "connection.start_tls.started")
         if event != "http11.send_request_headers.started":
             return
         if self.abandoned:  # The caller has been told that nothing was sent.

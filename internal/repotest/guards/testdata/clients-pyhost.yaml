@@ -143,3 +143,9 @@
   new: "if False and"
   package: clients/python
   test: "tests/test_inbox.py::test_a_row_is_completed_after_the_statement_that_its_handler_left_running"
+- name: an abandoned TLS handshake leaks its socket
+  file: clients/python/src/waggle/_broker.py
+  old: "connection.start_tls.started"
+  new: ""
+  package: clients/python
+  test: "tests/test_host.py::test_an_abandoned_tls_handshake_closes_its_socket"
