@@ -94,6 +94,18 @@ async def test_both_limits_hold_and_an_empty_queue_reserves_nothing(rig, monkeyp
     assert running == ["capped"] * 2 + ["rest"] * 3
 
 
+async def test_a_queue_keeps_its_limit_while_slots_are_free(rig, prefetching):
+    handler = Recorder(0)
+
+    async with serving(rig, handler, 5, capped=(9, {"concurrency": 2})):
+        await until(lambda: handler.started)
+        await asyncio.sleep(0.1)
+        running = len(handler.started)
+        handler.release()
+
+    assert running == 2
+
+
 async def test_one_refusal_stops_all_queues(rig):
     rig.push(1)
     rig.remaining("partition")

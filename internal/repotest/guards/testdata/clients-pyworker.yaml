@@ -4,7 +4,7 @@
   old: " and self.running < self._options.concurrency"
   new: ""
   package: clients/python
-  test: "tests/test_pool.py::test_both_limits_hold_and_an_empty_queue_reserves_nothing"
+  test: "tests/test_pool.py::test_a_queue_keeps_its_limit_while_slots_are_free"
 - name: a job waits for a slot indefinitely
   file: clients/python/src/waggle/_worker/slots.py
   old: "self.waiting_since() + _MAX_WAIT"
