@@ -308,7 +308,6 @@ func (x *exchange) readAckOperation(fields object) (o broker.Operation, err erro
 		}
 	}
 	o.Ack.Sequential = string(fields["sequential"]) == "true"
-	o.Ack.PreferQueueBackoff = string(fields["preferQueueBackoff"]) == "true"
 	if o.Ack.Offset, err = readAckOffset(fields["offset"]); err != nil {
 		return o, err
 	}

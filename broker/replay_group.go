@@ -15,7 +15,6 @@ import (
 	"waggle/broker/internal/delivery"
 	"waggle/broker/segment"
 	"waggle/internal/lib/migration"
-	"waggle/internal/lib/retryqueue"
 	"waggle/pg"
 )
 
@@ -305,15 +304,11 @@ type letterPlace struct {
 	group                    string
 }
 
-// openLetter decodes a dead letter or pending replay for delivery. Its attempts start again, also in a retry queue.
+// openLetter decodes the stored payload of a dead letter or replay.
 func (b *Broker) openLetter(at letterPlace, stored []byte, sealed bool) (segment.Metadata, []byte, error) {
 	var opener segment.Opener
 	if sealed {
 		opener = b.config.Keys.DeadLetter(at.queue, at.partition, at.offset, at.group)
 	}
-	metadata, payload, err := segment.DecodeLetter(stored, opener)
-	if len(metadata) > 0 {
-		metadata = metadata.WithoutHeader(retryqueue.FailuresHeader)
-	}
-	return metadata, payload, err
+	return segment.DecodeLetter(stored, opener)
 }

@@ -34,8 +34,7 @@ func (w *worker) invoke(
 	var single [1]subject
 	subjects := w.appendSubjects(single[:0], messages)
 	if busyFor, ok := handling.enter(subjects); !ok {
-		delay := min(max(busyFor, minBusyDelay), maxBusyDelay)
-		return nil, verdict{error: errStillRunning, status: client.Retry, delay: delay}
+		return nil, verdict{errStillRunning, client.Retry, min(max(busyFor, minBusyDelay), maxBusyDelay)}
 	}
 
 	if w.HandlerTimeout > 0 {
@@ -63,7 +62,7 @@ func (w *worker) invokeWithTimeout(
 	if !awaitHandler(ctx, returned) {
 		w.Logger.ErrorContext(ctx, "the handler ignores its context; its slot stays occupied until it returns",
 			"partition", first.Partition, "transactionId", first.TransactionID, "cause", context.Cause(ctx))
-		return returned, w.failure(errAbandoned, first.DeliveryAttempt)
+		return returned, RetryAfter(w.Backoff(first.DeliveryAttempt), errAbandoned)
 	}
 
 	if result != nil && errors.Is(context.Cause(ctx), ErrHandlerTimeout) && !errors.Is(result, ErrHandlerTimeout) {

@@ -1,7 +1,6 @@
 """How a transaction tells a worker that it acks one of the worker's jobs.
 
-`commit()` calls `begin` before its request, and then either `settle` or `abort`. The worker may read the fields
-in another thread, `pending` first.
+`commit()` calls `begin` before its request, and then either `settle` or `abort`, all on the client's event loop.
 """
 
 from dataclasses import dataclass
@@ -25,8 +24,8 @@ def begin(job: object) -> None:
 def settle(job: object) -> None:
     """Record that the commit has acked the job."""
     settlement = _of(job)
-    settlement.settled = True
     settlement.pending -= 1
+    settlement.settled = True
 
 
 def abort(job: object) -> None:

@@ -40,7 +40,6 @@ class Ack(TypedDict, total=False):
     offset: int
     status: str
     delayMs: int
-    preferQueueBackoff: bool
     error: str
     sequential: bool
 
