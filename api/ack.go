@@ -89,7 +89,7 @@ func (x *exchange) scanAckBatch(data []byte) (batch ackBatch, err error) {
 			}
 		case "pop":
 			batch.pop = x.scanPop(&scanner)
-		case "status", "leaseId", "delayMs":
+		case "status", "leaseId", "delayMs", "preferQueueBackoff":
 			x.warn("field", string(key), "is ignored here; set it in each acknowledgment")
 			scanner.Raw()
 		default:
@@ -131,6 +131,8 @@ func (x *exchange) scanAck(scanner *jsonwire.Scanner, previous *broker.AckItem) 
 			group = scanText(scanner)
 		case "sequential":
 			item.Sequential = string(scanner.Raw()) == "true"
+		case "preferQueueBackoff":
+			item.PreferQueueBackoff = string(scanner.Raw()) == "true"
 		case "offset":
 			var err error
 			if item.Offset, err = readAckOffset(scanner.Raw()); err != nil {

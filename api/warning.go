@@ -153,7 +153,7 @@ func nearest(name string, known []parameter) (meant string) {
 }
 
 // ackFields are the fields of an ack whose absence silently changes the result.
-var ackFields = []string{"consumerGroup", "status", "leaseId", "delayMs"}
+var ackFields = []string{"consumerGroup", "status", "leaseId", "delayMs", "preferQueueBackoff"}
 
 // misspelledField returns the known field that an unknown one is another spelling of, or nothing. It is stricter than nearest, because
 // clients send whole messages back as acks.

@@ -19,7 +19,7 @@ const (
 func (item *AckItem) at(offset int64) ackrule.Item {
 	return ackrule.Item{
 		Offset: offset, Status: ackrule.Status(item.Status), Err: item.Error,
-		Delay: item.Delay, Sequential: item.Sequential,
+		Delay: item.Delay, PreferQueueBackoff: item.PreferQueueBackoff, Sequential: item.Sequential,
 	}
 }
 

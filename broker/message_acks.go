@@ -192,7 +192,7 @@ var verdicts = [...]delivery.Verdict{
 func deliveryAck(s *ackSet, item *AckItem, lease uuid.UUID) delivery.Ack {
 	ack := delivery.Ack{
 		Partition: s.partition.id, Offset: -1, TransactionID: item.TransactionID, Lease: lease,
-		Verdict: delivery.Failed, Error: item.Error,
+		Verdict: delivery.Failed, Error: item.Error, PreferQueueBackoff: item.PreferQueueBackoff,
 	}
 	if int(item.Status) < len(verdicts) {
 		ack.Verdict = verdicts[item.Status]

@@ -15,6 +15,7 @@ import (
 	"waggle/broker/internal/delivery"
 	"waggle/broker/segment"
 	"waggle/internal/lib/migration"
+	"waggle/internal/lib/retryqueue"
 	"waggle/pg"
 )
 
@@ -304,11 +305,15 @@ type letterPlace struct {
 	group                    string
 }
 
-// openLetter decodes the stored payload of a dead letter or replay.
+// openLetter decodes a dead letter or pending replay for delivery. Its attempts start again, also in a retry queue.
 func (b *Broker) openLetter(at letterPlace, stored []byte, sealed bool) (segment.Metadata, []byte, error) {
 	var opener segment.Opener
 	if sealed {
 		opener = b.config.Keys.DeadLetter(at.queue, at.partition, at.offset, at.group)
 	}
-	return segment.DecodeLetter(stored, opener)
+	metadata, payload, err := segment.DecodeLetter(stored, opener)
+	if len(metadata) > 0 {
+		metadata = metadata.WithoutHeader(retryqueue.FailuresHeader)
+	}
+	return metadata, payload, err
 }

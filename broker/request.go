@@ -226,6 +226,8 @@ type AckItem struct {
 	Error string
 	// Delay, if not nil, replaces the queue's back-off after AckFailed or AckRetry. It is capped at MaxRetryDelay.
 	Delay *time.Duration
+	// PreferQueueBackoff, with AckFailed, applies Delay only if the queue has no back-off.
+	PreferQueueBackoff bool
 	// Sequential, on a negative ack, says that the later messages of the lease were not started. Failures and delivery attempts are
 	// then counted for this message alone. With key or message delivery, it matters only on AckRetry, and says
 	// that this message was not started either.

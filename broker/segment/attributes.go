@@ -91,17 +91,5 @@ func takeAttribute(field []byte) (attribute Attribute, ok bool) {
 
 // WithoutAttributes returns a copy of the metadata that lacks the attributes.
 func (m Metadata) WithoutAttributes() Metadata {
-	kept := make(Metadata, 0, len(m))
-	for len(m) > 0 {
-		_, rest, err := takeField(m[1:])
-		if err != nil {
-			break
-		}
-
-		if m[0] != tagAttributes {
-			kept = append(kept, m[:len(m)-len(rest)]...)
-		}
-		m = rest
-	}
-	return kept
+	return m.without(func(tag byte, _ []byte) bool { return tag == tagAttributes })
 }

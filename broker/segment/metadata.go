@@ -71,6 +71,33 @@ func (m Metadata) Headers() iter.Seq2[[]byte, []byte] {
 	}
 }
 
+// WithoutHeader returns a copy in which Headers does not yield the name. Wire headers are unchanged.
+func (m Metadata) WithoutHeader(name string) Metadata {
+	return m.without(func(tag byte, field []byte) bool {
+		if tag != tagHeader {
+			return false
+		}
+		found, _, _ := takeField(field)
+		return string(found) == name
+	})
+}
+
+func (m Metadata) without(drop func(tag byte, field []byte) bool) Metadata {
+	kept := make(Metadata, 0, len(m))
+	for len(m) > 0 {
+		field, rest, err := takeField(m[1:])
+		if err != nil {
+			break
+		}
+
+		if !drop(m[0], field) {
+			kept = append(kept, m[:len(m)-len(rest)]...)
+		}
+		m = rest
+	}
+	return kept
+}
+
 func (m Metadata) find(tag byte) (field []byte, rest Metadata, found bool) {
 	for len(m) > 0 {
 		field, rest, err := takeField(m[1:])

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"waggle/client"
+	queueworker "waggle/client/worker"
 	"waggle/internal/lib/retry"
 	"waggle/internal/lib/sqlfs"
 	"waggle/internal/lib/usertable"
@@ -26,6 +27,9 @@ import (
 var files embed.FS
 
 var statements = sqlfs.MustLoad(files)
+
+// handBackTimeout bounds the return of a row whose handler a stop has cancelled.
+const handBackTimeout = 3 * time.Second
 
 // ErrPermanent, wrapped in a handler's error, makes the row dead without retries.
 var ErrPermanent = errors.New("permanent failure")
@@ -68,6 +72,8 @@ type worker[T any] struct {
 // Run processes rows, in order per aggregate, until the context ends. Running handlers then get one Lease to finish. If a claim is lost,
 // the handler's context is cancelled and its transaction rolled back. Run fails only if the table cannot be used at the start.
 // Later problems, such as row-level security that hides rows, are logged.
+//
+// A handler can return RetryAfter, Snooze or DeadLetter of package worker. A snooze or a stop uses no attempt.
 func Run[T any](ctx context.Context, db *sql.DB, config Config, handle func(context.Context, *sql.Tx, Message[T]) error) (err error) {
 	w := worker[T]{Config: config, db: db, handle: handle}
 	if w.table, err = usertable.New(usertable.Inbox, config.Table, config.ColumnMapping); err != nil || config.Source == "" {
@@ -209,11 +215,32 @@ func (w *worker[T]) settle(ctx context.Context, m *Message[T], failure error) er
 	if failure == nil {
 		return nil
 	}
+	if ctx.Err() != nil { // the worker has stopped, and the row is not at fault
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), handBackTimeout)
+		defer cancel()
+		return w.postpone(ctx, m, 0)
+	}
+
+	outcome := queueworker.OutcomeOf(failure)
+	if outcome.Status == client.Retry {
+		return w.postpone(ctx, m, max(outcome.Delay, w.PollInterval))
+	}
+
 	w.Logger.WarnContext(ctx, "inbox handler failed", "source", w.Source, "id", m.ID, "error", failure)
 	text := strings.ToValidUTF8(strings.ReplaceAll(fmt.Sprintf("%.2000v", failure), "\x00", ""), "")
-	if errors.Is(failure, ErrPermanent) || m.Attempt+1 >= cmp.Or(w.MaxAttempts, 10) {
+	permanent := errors.Is(failure, ErrPermanent) || outcome.Status == client.DeadLetter
+	if permanent || m.Attempt+1 >= cmp.Or(w.MaxAttempts, 10) {
 		return fenced(w.db.ExecContext(ctx, w.sql("dead"), m.ID, m.token, text))
 	}
 	delay := min(cmp.Or(w.RetryDelay, time.Second)<<min(max(m.Attempt, 0), 16), 5*time.Minute)
+	if outcome.HasDelay {
+		delay = outcome.Delay
+	}
 	return fenced(w.db.ExecContext(ctx, w.sql("retry"), m.ID, m.token, text, delay.Milliseconds()))
+}
+
+// postpone returns a row without using an attempt.
+func (w *worker[T]) postpone(ctx context.Context, m *Message[T], delay time.Duration) error {
+	statement := strings.Replace(w.columns.Load().statement("retry"), `"attempt" + 1`, `"attempt"`, 1)
+	return fenced(w.db.ExecContext(ctx, w.table.SQL(statement), m.ID, m.token, nil, delay.Milliseconds()))
 }

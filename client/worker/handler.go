@@ -89,6 +89,12 @@ func byVersion(handlers []Handler, middleware []Middleware) (map[int64]Handler, 
 	return all, nil
 }
 
+// Call decodes the message and calls the handler, whatever its schema versions, without middleware or an ack. A panic
+// is returned as an error. It is for tests; see package waggletest.
+func (h Handler) Call(ctx context.Context, message client.Message) error {
+	return h.run(ctx, []client.Message{message})
+}
+
 func (h Handler) run(ctx context.Context, messages []client.Message) (err error) {
 	defer func() {
 		if failure := recover(); failure != nil {
@@ -106,6 +112,8 @@ type verdict struct {
 	error
 	status client.AckStatus
 	delay  time.Duration
+	// isDefault says that the application did not choose the delay, so the queue's back-off replaces it.
+	isDefault bool
 }
 
 func (v verdict) Unwrap() error { return v.error }
@@ -121,12 +129,39 @@ func orNoCause(err error) error {
 
 // RetryAfter is a failure with its own delay, of at most 24 hours.
 func RetryAfter(delay time.Duration, err error) error {
-	return verdict{orNoCause(err), client.AckFailed, delay}
+	return verdict{error: orNoCause(err), status: client.AckFailed, delay: delay}
 }
 
 // Snooze delivers the message again after the delay, without counting a failure. Its partition waits, or with PerKey
 // its key.
-func Snooze(delay time.Duration) error { return verdict{errNoCause, client.Retry, delay} }
+func Snooze(delay time.Duration) error {
+	return verdict{error: errNoCause, status: client.Retry, delay: delay}
+}
 
 // DeadLetter gives the message up without retries.
-func DeadLetter(err error) error { return verdict{orNoCause(err), client.DeadLetter, 0} }
+func DeadLetter(err error) error { return verdict{error: orNoCause(err), status: client.DeadLetter} }
+
+// Outcome is what a handler's result asks for.
+type Outcome struct {
+	// Status is that of the ack.
+	Status client.AckStatus
+	// Delay is that of RetryAfter or Snooze, between 0 and 24 hours. HasDelay is false for all other results.
+	Delay    time.Duration
+	HasDelay bool
+	// Err is the result itself.
+	Err error
+}
+
+// OutcomeOf interprets a handler's result, for example in a test or in middleware.
+func OutcomeOf(err error) Outcome {
+	v, chosen := errors.AsType[verdict](err)
+	switch {
+	case err == nil:
+		return Outcome{Status: client.Completed}
+	case !chosen:
+		return Outcome{Status: client.AckFailed, Err: err}
+	}
+
+	delay := min(max(v.delay, 0), maxDelay)
+	return Outcome{Status: v.status, Delay: delay, HasDelay: v.status != client.DeadLetter, Err: err}
+}

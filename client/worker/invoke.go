@@ -34,7 +34,8 @@ func (w *worker) invoke(
 	var single [1]subject
 	subjects := w.appendSubjects(single[:0], messages)
 	if busyFor, ok := handling.enter(subjects); !ok {
-		return nil, verdict{errStillRunning, client.Retry, min(max(busyFor, minBusyDelay), maxBusyDelay)}
+		delay := min(max(busyFor, minBusyDelay), maxBusyDelay)
+		return nil, verdict{error: errStillRunning, status: client.Retry, delay: delay}
 	}
 
 	if w.HandlerTimeout > 0 {
@@ -62,7 +63,7 @@ func (w *worker) invokeWithTimeout(
 	if !awaitHandler(ctx, returned) {
 		w.Logger.ErrorContext(ctx, "the handler ignores its context; its slot stays occupied until it returns",
 			"partition", first.Partition, "transactionId", first.TransactionID, "cause", context.Cause(ctx))
-		return returned, RetryAfter(w.Backoff(first.DeliveryAttempt), errAbandoned)
+		return returned, w.failure(errAbandoned, first.DeliveryAttempt)
 	}
 
 	if result != nil && errors.Is(context.Cause(ctx), ErrHandlerTimeout) && !errors.Is(result, ErrHandlerTimeout) {

@@ -52,6 +52,7 @@ func (s *source) reject(r *run, v verdict) {
 	ack := r.lease.answer.Ack(r.messages[0])
 	ack.Status = v.status
 	ack.DelayMs = new(min(max(v.delay, 0), maxDelay).Milliseconds())
+	ack.PreferQueueBackoff = v.isDefault
 	ack.Sequential = errors.Is(v.error, errHandedBack)
 
 	// A Snooze has an error to show only if the handler wrapped it in one.
@@ -66,7 +67,7 @@ func (s *source) reject(r *run, v verdict) {
 }
 
 // handBack returns the run's unfinished messages without counting a failure.
-func (s *source) handBack(r *run) { s.reject(r, verdict{errHandedBack, client.Retry, 0}) }
+func (s *source) handBack(r *run) { s.reject(r, verdict{error: errHandedBack, status: client.Retry}) }
 
 func (s *source) takeAcks() []pendingAck {
 	n, size := 0, 0

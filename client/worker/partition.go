@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/client"
+	"waggle/internal/lib/retryqueue"
 )
 
 const (
@@ -19,8 +20,6 @@ const (
 	unknownVersionDelay = 5 * time.Second
 	maxDelay            = 24 * time.Hour
 	maxErrorBytes       = 4096
-	// failuresHeader counts the failures of a message that was set aside.
-	failuresHeader = "waggle-failures"
 )
 
 // partition is one partition's share of a lease.
@@ -135,7 +134,7 @@ func (p *partition) fail(ctx context.Context, err error) bool {
 	m := &p.messages[p.done]
 	v, chosen := errors.AsType[verdict](err)
 	if !chosen {
-		v = verdict{err, client.AckFailed, p.Backoff(m.DeliveryAttempt)}
+		v = p.failure(err, m.DeliveryAttempt)
 	}
 	if v.delay = min(max(v.delay, 0), maxDelay); v.status != client.Retry {
 		p.Logger.WarnContext(ctx, "handler failed", "partition", m.Partition, "transactionId", m.TransactionID, "attempt", m.DeliveryAttempt, "error", err)
@@ -143,7 +142,7 @@ func (p *partition) fail(ctx context.Context, err error) bool {
 	if v.status == client.AckFailed && p.SetAside > 0 {
 		if p.failures(m) >= p.SetAside {
 			v.status = client.DeadLetter
-		} else if err := p.setAside(ctx, v.delay); err == nil {
+		} else if err := p.setAside(ctx, p.asideDelay(ctx, v, m)); err == nil {
 			return true
 		} else if errors.Is(err, client.ErrOutcomeUnknown) && !p.canAckTwice(p.done+1) {
 			return false // the lease expires instead
@@ -159,6 +158,7 @@ func (p *partition) fail(ctx context.Context, err error) bool {
 	text := err.Error()
 	p.acknowledge(ctx, p.done+1, client.Ack{
 		Status: v.status, Error: strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], ""), DelayMs: new(v.delay.Milliseconds()), Sequential: true,
+		PreferQueueBackoff: v.isDefault,
 	})
 	return false
 }
@@ -168,7 +168,7 @@ func (p *partition) failures(m *client.Message) int {
 	if p.answer.Queue == p.Queue {
 		return 0
 	}
-	n, _ := strconv.Atoi(m.Headers[failuresHeader])
+	n, _ := strconv.Atoi(m.Headers[retryqueue.FailuresHeader])
 	return n
 }
 
@@ -177,7 +177,7 @@ func (p *partition) setAside(ctx context.Context, delay time.Duration) error {
 	m := &p.messages[p.done]
 	retry := m.Item(p.RetryQueue())
 	retry.Partition, retry.TransactionID = m.Partition, m.TransactionID
-	client.WithHeader(failuresHeader, strconv.Itoa(p.failures(m)+1))(&retry)
+	client.WithHeader(retryqueue.FailuresHeader, strconv.Itoa(p.failures(m)+1))(&retry)
 	_, err := p.client.Transact(ctx, client.Transaction{
 		Group: p.Group, Ack: p.acksFor(p.done+1, client.Ack{Status: client.Completed}), Timers: []client.TimerOp{client.TimerAfter(uuid.NewString(), delay, retry)},
 	})
@@ -212,6 +212,7 @@ func (p *partition) acksFor(n int, outcome client.Ack) (acks []client.Ack) {
 	}
 	ack := &acks[len(acks)-1]
 	ack.Status, ack.Error, ack.DelayMs, ack.Sequential = outcome.Status, outcome.Error, outcome.DelayMs, outcome.Sequential
+	ack.PreferQueueBackoff = outcome.PreferQueueBackoff
 	return acks
 }
 

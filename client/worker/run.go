@@ -121,11 +121,11 @@ func (s *source) fail(r *run, n int, err error) {
 
 	switch {
 	case r.lease.ctx.Err() != nil: // the message is not at fault
-		v, divided = verdict{errHandedBack, client.Retry, 0}, false
+		v, divided = verdict{error: errHandedBack, status: client.Retry}, false
 	case r.mixed && errors.Is(err, errStillRunning):
 		divided = true
 	case !chosen:
-		v = verdict{err, client.AckFailed, s.Backoff(m.DeliveryAttempt)}
+		v = s.failure(err, m.DeliveryAttempt)
 	}
 	if !errors.Is(v.error, errHandedBack) {
 		v.error = errors.New(err.Error()) // with the handler's wrapping, and without calling its code under the mutex
@@ -190,7 +190,7 @@ func (s *source) postponeUnknown(r *run) {
 	if r.mixed {
 		s.divide(r, false)
 	} else {
-		s.reject(r, verdict{errHandedBack, client.Retry, unknownVersionDelay})
+		s.reject(r, verdict{error: errHandedBack, status: client.Retry, delay: unknownVersionDelay})
 	}
 	s.pool.mu.Unlock()
 

@@ -68,7 +68,7 @@ func (p *scheduler) occupy(s *source, r *run) {
 func (p *scheduler) vacate(s *source, r *run) {
 	p.mu.Lock()
 	if len(r.messages) > 0 {
-		s.reject(r, verdict{errGoexit, client.AckFailed, time.Second})
+		s.reject(r, verdict{error: errGoexit, status: client.AckFailed, delay: time.Second, isDefault: true})
 	}
 
 	if r.abandoned != nil {

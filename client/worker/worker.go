@@ -14,7 +14,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -72,8 +71,9 @@ type Config struct {
 	// renewed, its result is ignored, and Run does not wait for it. Until it returns, it occupies its slot, and this
 	// process does not start its key (with PerPartition, its partition) again. Other processes may.
 	HandlerTimeout time.Duration
-	// Backoff returns the delay after a failed attempt, counted from 1. The default doubles from 1 s to 5 min, with jitter. The
-	// queue's retryLimit decides when the message is dead-lettered.
+	// Backoff returns the delay after a failed attempt, counted from 1. The default is the queue's retryBackoffMs or,
+	// if that is 0, doubles from 1 s to 5 min, with jitter. The queue's retryLimit decides when the message is
+	// dead-lettered.
 	Backoff func(attempt int) time.Duration
 	// SetAside, if positive, lets a partition continue past a failed message. The message goes on a timer to RetryQueue, which the
 	// worker also consumes, and is dead-lettered there after this many retries. It loses its place in the order.
@@ -90,11 +90,6 @@ type Config struct {
 // RetryQueue is the queue of the messages that this group has set aside.
 func (c Config) RetryQueue() string { return c.Queue + ".retry." + cmp.Or(c.Group, client.QueueMode) }
 
-func defaultBackoff(attempt int) time.Duration {
-	delay := min(time.Second<<min(max(attempt-1, 0), 9), 5*time.Minute)
-	return delay - rand.N(delay/4)
-}
-
 type worker struct {
 	Config
 	client   *client.Client
@@ -105,6 +100,8 @@ type worker struct {
 	stopping <-chan struct{}
 	// noHint is set if Delivery was chosen, Concurrency has been reached, or the hint about them has been logged.
 	noHint atomic.Bool
+	// queueBackoff is used only with SetAside.
+	queueBackoff queueBackoff
 }
 
 // leasesMessages reports whether leases hold single messages instead of partitions.
@@ -135,9 +132,7 @@ func newWorker(c *client.Client, config Config, handlers []Handler) (w *worker, 
 	w.Concurrency, w.Batch = cmp.Or(w.Concurrency, defaultConcurrency), cmp.Or(w.Batch, 500)
 	w.Lease, w.StopTimeout = cmp.Or(w.Lease, 30*time.Second), cmp.Or(w.StopTimeout, 30*time.Second)
 	w.Logger = cmp.Or(w.Logger, slog.Default()).With("queue", w.Queue, "group", w.Group)
-	if w.running = make(chan struct{}, w.Concurrency); w.Backoff == nil {
-		w.Backoff = defaultBackoff
-	}
+	w.running = make(chan struct{}, w.Concurrency)
 
 	w.noHint.Store(w.Delivery != "")
 

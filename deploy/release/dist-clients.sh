@@ -13,11 +13,10 @@ trap 'rm -rf "$work"' EXIT
 mkdir "$work/typescript" "$work/python"
 
 cd "$root/clients/typescript"
-cp -R README.md package.json tsconfig.json src sql "$root/LICENSE" "$work/typescript"
+cp -R README.md package.json tsconfig.json src sql tools "$root/LICENSE" "$work/typescript"
 ln -s "$PWD/node_modules" "$work/typescript/node_modules"
 cd "$work/typescript"
-npm run --silent build
-npm pack --silent --pack-destination "$output" >/dev/null
+npm pack --silent --pack-destination "$output" >/dev/null # its prepare script compiles
 
 cd "$root/clients/python"
 cp -R README.md pyproject.toml src "$root/LICENSE" "$work/python"

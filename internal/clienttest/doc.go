@@ -26,8 +26,10 @@
 //     using up an attempt.
 //   - stops within a second if it holds no job, even if the broker or its database is down or hung.
 //   - stays within its concurrency and its bytes, and still processes a job that is larger than those.
-//   - retries a failure after its back-off or the handler's delay, until the queue's retry limit. A snooze is no
-//     failure, and a handler timeout is one.
+//   - retries a failure until the queue's retry limit, after the handler's delay, the application's back-off, the
+//     queue's or the default, whichever is set first. A snooze is no failure, and a handler timeout is one.
+//   - runs a job once even if handlers hold the thread or event loop for longer than the lease.
+//   - in a pool, shares handlers among queues by priority and weight.
 //   - stores its filter before its first pop.
 //   - ends with an error, having run nothing, if the group has another mode, the broker does not echo the mode, or its
 //     fixed token is invalid. It outlasts a proxy's responses and an expired token that can be refreshed.
@@ -38,6 +40,8 @@
 //     loss of the broker that spooled its messages.
 //   - sends integers, text and bytes so that a worker in any language reads them unchanged.
 //   - derives a keyless message's partition from its transaction ID, in the same way in every language.
+//
+// Each feature in the table of docs/clients.md has a scenario.
 //
 // # Intended differences
 //

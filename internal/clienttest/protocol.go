@@ -14,6 +14,10 @@ type Options struct {
 	TokenFile string `json:"tokenFile,omitempty"`
 	// Worker is nil for a program that only sends.
 	Worker *Worker `json:"worker,omitempty"`
+	// Pool runs several workers on shared handlers, in place of Queue and Worker.
+	Pool *Pool `json:"pool,omitempty"`
+	// DatabaseURL leads to the database of the outbox and the inbox.
+	DatabaseURL string `json:"databaseUrl,omitempty"`
 	// RelayTo replaces plans: the handler reports Received, and sends the decoded payload to this queue with the job's
 	// transaction ID.
 	RelayTo string `json:"relayTo,omitempty"`
@@ -48,6 +52,26 @@ type Worker struct {
 	Filter string `json:"filter,omitempty"`
 }
 
+// Pool holds the options of a pool. Its workers follow plans, and report as a single worker does.
+type Pool struct {
+	// Concurrency limits the running handlers of all queues.
+	Concurrency int `json:"concurrency,omitempty"`
+	// Queues are the pool's queues.
+	Queues []PoolQueue `json:"queues"`
+}
+
+// PoolQueue is one queue of a pool.
+type PoolQueue struct {
+	// Queue is its name.
+	Queue string `json:"queue"`
+	// Priority orders the queues, the highest first.
+	Priority int `json:"priority,omitempty"`
+	// Weight is its share among queues of equal priority.
+	Weight int `json:"weight,omitempty"`
+	// Worker holds its other options.
+	Worker Worker `json:"worker"`
+}
+
 // Plan is the payload of a job.
 type Plan struct {
 	// Runs say what the handler does the first, second and later time that one process runs the job. After the last,
@@ -69,6 +93,8 @@ type Run struct {
 	TransactTo string `json:"transactTo,omitempty"`
 	// SleepMs is the duration of the work.
 	SleepMs int `json:"sleepMs,omitempty"`
+	// BusyMs yields to the event loop once, for as short a time as possible, and then holds the thread for this long.
+	BusyMs int `json:"busyMs,omitempty"`
 	// Result is empty for success, or one of fail, retryAfter, snooze and deadLetter. Errors have the text Reason.
 	Result string `json:"result,omitempty"`
 	// DelayMs is the delay of retryAfter and snooze.
@@ -88,7 +114,32 @@ type Command struct {
 	Load *Load `json:"load,omitempty"`
 	// EndLoad ends loads after their current sends.
 	EndLoad bool `json:"endLoad,omitempty"`
+	// Use takes the fixed steps of a feature, and then reports Used or Failed.
+	Use Feature `json:"use,omitempty"`
 }
+
+// Feature names a fixed sequence of calls. QUEUE stands for Options.Queue, and payloads in quotes are JSON strings.
+type Feature string
+
+const (
+	// KV works in the namespace QUEUE. It puts 1 under the key a, puts 2 there if the key is absent, and increments it
+	// by 10. It then gets the key, and reports Received with the value as N.
+	KV Feature = "kv"
+	// Timers sets the timer "fires" for 100 ms and the timer "cancelled" for an hour, on QUEUE and with their names as
+	// payloads, and cancels the second. It then puts the schedule QUEUE, which sends "nightly" to QUEUE at "0 3 * * *".
+	Timers Feature = "timers"
+	// Outbox sends "rolled back" to QUEUE in a database transaction that it rolls back, and then "committed" in one
+	// that it commits, both with the key k.
+	Outbox Feature = "outbox"
+	// Inbox works the source QUEUE of the default inbox table until it has completed one row. The handler reports
+	// Received with the row's idempotency key as ID.
+	Inbox Feature = "inbox"
+	// Testing uses no broker. It sends "hello" to QUEUE with the ID one and the key k through a recording client, and
+	// reports Sent with the ID, Key and Bytes of each recorded message. It then runs the handler of plans on five jobs
+	// with the Results "", fail, retryAfter, snooze and deadLetter, each with a DelayMs of 700 and its own ID. For each
+	// it reports Decided.
+	Testing Feature = "testing"
+)
 
 // Message has one of JSON, Integer and Bytes as its payload.
 type Message struct {
@@ -139,6 +190,8 @@ const (
 	TokenRead Kind = "tokenRead" // the client asked for a token
 	First     Kind = "first"     // a measured worker started its first job, or a load began
 	Last      Kind = "last"      // a measured worker finished its last job
+	Used      Kind = "used"      // the steps of a feature succeeded
+	Decided   Kind = "decided"   // a tested handler ended: the ack's status as ID, and the delay it chose as N, in ms
 	Stopped   Kind = "stopped"   // the worker ended: N handler calls if measured, and Error if it was refused
 )
 

@@ -113,7 +113,12 @@ func (q *queue) push(jobs ...job) {
 
 func (q *queue) setRetryLimit(limit int) {
 	q.t.Helper()
-	configuration := client.Configuration{Queue: q.name, Options: map[string]any{"retryLimit": limit}}
+	q.configure(map[string]any{"retryLimit": limit})
+}
+
+func (q *queue) configure(options map[string]any) {
+	q.t.Helper()
+	configuration := client.Configuration{Queue: q.name, Options: options}
 	_, err := q.client.Configure(q.t.Context(), configuration)
 	require.NoError(q.t, err)
 }

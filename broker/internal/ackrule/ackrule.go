@@ -52,6 +52,8 @@ type Item struct {
 	Err        string
 	Delay      *time.Duration
 	Sequential bool
+
+	PreferQueueBackoff bool
 }
 
 // Result answers an Item. It converts to broker.AckResult, which describes the fields.
@@ -91,6 +93,10 @@ type Decision struct {
 func Decide(o *options.Options, c Cursor, items []Item) Decision {
 	sequential := slices.ContainsFunc(items, func(item Item) bool { return item.Sequential })
 	c.countsPerMessage = o.RetryBackoffMs > 0 || sequential
+	if o.RetryBackoffMs > 0 && slices.ContainsFunc(items, Item.prefersBackoff) {
+		items = withoutFallbackDelays(items)
+	}
+
 	d := decideAck(c, items, o.RetryLimit, o.KeepsLetters())
 	d.Recount = sequential && d.Signalled
 	if d.Recount {
@@ -100,6 +106,19 @@ func Decide(o *options.Options, c Cursor, items []Item) Decision {
 		d.Delay = o.Backoff(d.Retry, rand.Float64())
 	}
 	return d
+}
+
+func (item Item) prefersBackoff() bool { return item.Status == Failed && item.PreferQueueBackoff }
+
+// withoutFallbackDelays returns a copy without the delays that give way to the queue's back-off.
+func withoutFallbackDelays(items []Item) []Item {
+	items = slices.Clone(items)
+	for i := range items {
+		if items[i].prefersBackoff() {
+			items[i].Delay = nil
+		}
+	}
+	return items
 }
 
 // decideAck applies a set of acks to a cursor. deadLetters says that the queue keeps what runs out of retries.

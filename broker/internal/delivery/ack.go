@@ -39,6 +39,8 @@ type Ack struct {
 	Error string
 	// Delay, if not nil, replaces the queue's back-off.
 	Delay *time.Duration
+	// PreferQueueBackoff ignores Delay after a failure, if the queue has a back-off.
+	PreferQueueBackoff bool
 	// OnlyWaiting refuses a message that is leased.
 	OnlyWaiting bool
 }
@@ -426,11 +428,11 @@ func (r *rules) scheduleRetry(m *message, ack *Ack) {
 	r.delay(m, next, ack.delayOr(backoff))
 }
 
-func (a *Ack) delayOr(otherwise time.Duration) time.Duration {
-	if a.Delay != nil {
-		return *a.Delay
+func (a *Ack) delayOr(backoff time.Duration) time.Duration {
+	if a.Delay == nil || a.PreferQueueBackoff && backoff > 0 {
+		return backoff
 	}
-	return otherwise
+	return *a.Delay
 }
 
 // delay stores the status of a message that may be delivered again after the delay.

@@ -17,6 +17,7 @@ from pathlib import Path
 from waggle import (
     AsyncClient,
     AsyncWorker,
+    AsyncWorkerPool,
     Client,
     DeadLetter,
     LeaseLostError,
@@ -24,10 +25,15 @@ from waggle import (
     Snooze,
     WaggleError,
     Worker,
+    WorkerPool,
 )
+from waggle.outbox import AsyncOutbox, Outbox
+from waggle.testing import AsyncRecordingClient, RecordingClient, run_async_handler, run_handler
 
 REASON = "planned failure"
 OPTIONS = json.loads(sys.argv[-1])
+QUEUE = OPTIONS["queue"]
+RESULTS = ["", "fail", "retryAfter", "snooze", "deadLetter"]
 
 output_lock = threading.Lock()
 runs = collections.defaultdict(itertools.count)
@@ -78,8 +84,7 @@ def client_options():
     return {"token": read_token if "tokenFile" in OPTIONS else OPTIONS.get("token")}
 
 
-def worker_options():
-    given = OPTIONS["worker"]
+def worker_options(given):
     names = {"maxBytes": "max_bytes", "skipExisting": "skip_existing"}
     durations = {"leaseMs": "lease", "handlerTimeoutMs": "handler_timeout", "stopTimeoutMs": "stop_timeout"}
 
@@ -140,6 +145,36 @@ def choose_handler(program):
     return program.measure if "measure" in OPTIONS else program.follow
 
 
+def make_worker(program, worker_class, pool_class):
+    handler = choose_handler(program)
+    if "worker" in OPTIONS:
+        return worker_class(program.client, QUEUE, handler, **worker_options(OPTIONS["worker"]))
+    if "pool" not in OPTIONS:
+        return None
+
+    pool = pool_class(program.client, **select(OPTIONS["pool"], "concurrency"))
+    for each in OPTIONS["pool"]["queues"] or ():
+        pool.serve(each["queue"], handler, **select(each, "priority", "weight"), **worker_options(each["worker"]))
+    return pool
+
+
+def select(options, *names):
+    return {name: options[name] for name in names if name in options}
+
+
+def plan_with(result):
+    return {"runs": [{"result": result, "delayMs": 700}]}
+
+
+def report_recorded(client):
+    for message in client.sent(QUEUE):
+        report("sent", id=message.transaction_id, key=message.key, bytes=base64.b64encode(message.bytes).decode())
+
+
+def report_decided(outcome):
+    report("decided", id=outcome.status, n=round((outcome.delay or 0) * 1000))
+
+
 def in_thread(function, *arguments):
     thread = threading.Thread(target=function, args=arguments, daemon=True)
     thread.start()
@@ -157,16 +192,14 @@ def read_commands(obey, at_end):
 class AsyncProgram:
     def __init__(self, client):
         self.client = client
-        self.queue = client.queue(OPTIONS["queue"])
+        self.queue = client.queue(QUEUE) if QUEUE else None
         self.released = asyncio.Event()
         self.tasks = []
 
     async def run(self):
         loop = asyncio.get_running_loop()
         input_ended = asyncio.Event()
-        worker = None
-        if "worker" in OPTIONS:
-            worker = AsyncWorker(self.client, OPTIONS["queue"], choose_handler(self), **worker_options())
+        worker = make_worker(self, AsyncWorker, AsyncWorkerPool)
 
         at_end = worker.stop if worker else input_ended.set
         in_thread(
@@ -185,6 +218,55 @@ class AsyncProgram:
             self.tasks.append(asyncio.create_task(self.send_load(command["load"])))
         elif "endLoad" in command:
             load_ended.set()
+        elif "use" in command:
+            self.tasks.append(asyncio.create_task(self.use(command["use"])))
+
+    async def use(self, feature):
+        try:
+            await getattr(self, f"use_{feature}")()
+            report("used")
+        except Exception as error:
+            report_error("failed", error)
+
+    async def use_kv(self):
+        store = self.client.kv(QUEUE)
+        await store.put("a", 1)
+        await store.put_if_absent("a", 2)
+        await store.increment("a", 10)
+        entry = await store.get("a")
+        report("received", n=entry.value)
+
+    async def use_timers(self):
+        timers = self.client.timers(QUEUE)
+        await timers.schedule("fires", "fires", delay=0.1)
+        await timers.schedule("cancelled", "cancelled", delay=3600)
+        await timers.cancel("cancelled")
+        await self.client.schedules.put(QUEUE, cron="0 3 * * *", queue=QUEUE, data="nightly")
+
+    async def use_outbox(self):
+        from psycopg import AsyncConnection  # here, because it slows the start of every scenario
+
+        async with await AsyncConnection.connect(OPTIONS["databaseUrl"]) as tx:
+            await AsyncOutbox(QUEUE).send(tx, "rolled back", key="k")
+            await tx.rollback()
+            await AsyncOutbox(QUEUE).send(tx, "committed", key="k")
+
+    async def use_inbox(self):
+        from waggle.inbox import AsyncInboxWorker
+
+        async def handle(tx, message):
+            report("received", id=message.idempotency_key)
+            worker.stop()
+
+        worker = AsyncInboxWorker(OPTIONS["databaseUrl"], QUEUE, handle)
+        await worker.run()
+
+    async def use_testing(self):
+        client = AsyncRecordingClient()
+        await client.queue(QUEUE).send("hello", transaction_id="one", key="k")
+        report_recorded(client)
+        for result in RESULTS:
+            report_decided(await run_async_handler(self.follow, plan_with(result)))
 
     async def send(self, message):
         try:
@@ -217,6 +299,9 @@ class AsyncProgram:
                 await self.transact(job, run["transactTo"])
             if "sleepMs" in run:
                 await self.wait(asyncio.sleep(run["sleepMs"] / 1000), job)
+            if "busyMs" in run:
+                await asyncio.sleep(0)
+                time.sleep(run["busyMs"] / 1000)  # noqa: ASYNC251
             raise_result(run)
         finally:
             report_run("ended", job)
@@ -252,15 +337,15 @@ class AsyncProgram:
 class BlockingProgram:
     def __init__(self, client):
         self.client = client
-        self.queue = client.queue(OPTIONS["queue"])
+        self.queue = client.queue(QUEUE) if QUEUE else None
         self.released = threading.Event()
 
     def run(self):
-        if "worker" not in OPTIONS:
+        worker = make_worker(self, Worker, WorkerPool)
+        if worker is None:
             read_commands(self.obey, lambda: None)
             return
 
-        worker = Worker(self.client, OPTIONS["queue"], choose_handler(self), **worker_options())
         in_thread(read_commands, self.obey, worker.stop)
         worker.run()
 
@@ -273,6 +358,55 @@ class BlockingProgram:
             in_thread(self.send_load, command["load"])
         elif "endLoad" in command:
             load_ended.set()
+        elif "use" in command:
+            in_thread(self.use, command["use"])
+
+    def use(self, feature):
+        try:
+            getattr(self, f"use_{feature}")()
+            report("used")
+        except Exception as error:
+            report_error("failed", error)
+
+    def use_kv(self):
+        store = self.client.kv(QUEUE)
+        store.put("a", 1)
+        store.put_if_absent("a", 2)
+        store.increment("a", 10)
+        entry = store.get("a")
+        report("received", n=entry.value)
+
+    def use_timers(self):
+        timers = self.client.timers(QUEUE)
+        timers.schedule("fires", "fires", delay=0.1)
+        timers.schedule("cancelled", "cancelled", delay=3600)
+        timers.cancel("cancelled")
+        self.client.schedules.put(QUEUE, cron="0 3 * * *", queue=QUEUE, data="nightly")
+
+    def use_outbox(self):
+        from psycopg import Connection  # here, because it slows the start of every scenario
+
+        with Connection.connect(OPTIONS["databaseUrl"]) as tx:
+            Outbox(QUEUE).send(tx, "rolled back", key="k")
+            tx.rollback()
+            Outbox(QUEUE).send(tx, "committed", key="k")
+
+    def use_inbox(self):
+        from waggle.inbox import InboxWorker
+
+        def handle(tx, message):
+            report("received", id=message.idempotency_key)
+            worker.stop()
+
+        worker = InboxWorker(OPTIONS["databaseUrl"], QUEUE, handle)
+        worker.run()
+
+    def use_testing(self):
+        client = RecordingClient()
+        client.queue(QUEUE).send("hello", transaction_id="one", key="k")
+        report_recorded(client)
+        for result in RESULTS:
+            report_decided(run_handler(self.follow, plan_with(result)))
 
     def send(self, message):
         try:
@@ -308,6 +442,8 @@ class BlockingProgram:
             if "sleepMs" in run and job.cancelled.wait(run["sleepMs"] / 1000):
                 report_cancelled(job)
                 raise job.cancel_reason
+            if "busyMs" in run:
+                time.sleep(run["busyMs"] / 1000)
             raise_result(run)
         finally:
             report_run("ended", job)

@@ -14,6 +14,7 @@ from psycopg.conninfo import make_conninfo
 from psycopg.rows import dict_row
 from psycopg.types.string import StrDumper, TextLoader
 from psycopg_pool import AsyncConnectionPool, ConnectionPool
+from worker_support import hold_loop_until
 
 from waggle import DeadLetter, RetryAfter, Snooze
 from waggle._inbox.driver import AsyncDriver, BlockingDriver
@@ -213,9 +214,11 @@ async def test_a_connection_is_not_closed_under_a_running_statement(box):
     statement = asyncio.create_task(connection.execute("select pg_sleep(5)"))
     await eventually(connection.lock.locked)
 
-    session = Session(connection, AsyncDriver(), 60)
+    driver = AsyncDriver()
+    driver.attach()
+    session = Session(connection, driver, 60)
     session.abort()
-    await Sessions(box.conninfo(), AsyncDriver(), 60).release(session)
+    await Sessions(box.conninfo(), driver, 60).release(session)
     assert statement.done()
     assert isinstance(statement.exception(), psycopg.OperationalError)
 
@@ -514,3 +517,30 @@ async def test_a_stop_abandons_a_hung_statement_and_strands_no_row(box, caplog, 
     assert stopped
     assert box.sql("select state from inbox") == [("pending",)]
     assert not caplog.records
+
+
+@only_async
+@pytest.mark.parametrize("has_pool", [False, True])
+async def test_a_claim_is_renewed_while_its_handler_holds_the_loop(box, has_pool):
+    async def handler(tx, message):
+        await write(tx, message)
+        hold_loop_until(lambda: box.sql("select 1 from inbox where now() > claimed_at + interval '1.2 s'"))
+
+    box.add("k")
+    box.start(handler, await box.pool(2) if has_pool else None, lease=1)
+    await box.until("state = 'processed' or attempt > 0")
+    assert box.sql("select state, attempt from inbox") == [("processed", 0)]
+
+
+@only_async
+async def test_a_row_is_completed_after_the_statement_that_its_handler_left_running(box):
+    statements = []
+
+    async def handler(tx, message):
+        statements.append(asyncio.create_task(tx.execute("select pg_sleep(0.1)")))
+        await eventually(tx.lock.locked)
+
+    box.add("k")
+    box.start(handler, lease=600, poll_interval=60)
+    await box.until(PROCESSED)
+    assert statements[0].exception() is None

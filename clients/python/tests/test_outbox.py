@@ -105,7 +105,7 @@ def test_prepares_no_statement_because_a_pooler_may_not_support_it(tx, name):
 
 
 def test_refuses_a_pool(database_url, name):
-    with pytest.raises(InvalidRequestError, match=r"not psycopg_pool\..*ConnectionPool; with SQLAlchemy"):
+    with pytest.raises(InvalidRequestError, match=r"not psycopg_pool\..*ConnectionPool"):
         Outbox(name).send(ConnectionPool(database_url, open=False), 1)
 
 
@@ -125,6 +125,6 @@ def test_checks_its_names_and_uses_its_schema(tx, name):
 
 
 def test_the_package_imports_without_psycopg():
-    program = "import sys; sys.modules['psycopg'] = None; import waggle"
+    program = "import sys; sys.modules['psycopg'] = None; import waggle.outbox, waggle.testing"
     environment = os.environ | {"PYTHONPATH": os.path.dirname(waggle.__path__[0])}
     assert subprocess.run([sys.executable, "-c", program], env=environment).returncode == 0

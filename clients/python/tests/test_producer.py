@@ -33,7 +33,7 @@ async def connect(*servers):
     try:
         yield client
     finally:
-        await client._transport.close()
+        await client._transport.aclose()
         await client._producer.stop()
 
 

@@ -315,7 +315,7 @@ async def test_a_key_does_not_move_on_after_a_refused_ack(rig, prefetching, resu
     async def handle(job):
         seen.append(job.data)
         if job.data == 1:
-            queue = rig.worker._active[1]._acks
+            queue = rig.worker._scheduler._engines[0]._acks
             await until(lambda: rig.acks() and not queue.in_flight)
 
     async with rig.working(handle):
@@ -387,3 +387,29 @@ async def test_skip_existing_starts_at_the_end(rig):
 def test_an_invalid_option_is_named(options):
     with pytest.raises(InvalidRequestError, match=next(iter(options))):
         AsyncWorker(AsyncClient("http://127.0.0.1:1"), "q", succeed, **options)
+
+
+@pytest.mark.parametrize(
+    ("error", "backoff", "expected"),
+    [
+        (ValueError(), None, True),
+        (None, None, True),
+        (ValueError(), lambda attempt: 1 / 0, True),
+        (ValueError(), lambda attempt: 60, None),
+        (RetryAfter(60), None, None),
+        (Snooze(60), None, None),
+    ],
+    ids=["default", "timeout", "broken function", "function", "retry after", "snooze"],
+)
+async def test_only_the_default_backoff_gives_way_to_the_queues(rig, error, backoff, expected):
+    rig.push(1)
+
+    async def handle(job):
+        rig.worker.stop()
+        if error is None:
+            await asyncio.Event().wait()
+        raise error
+
+    await rig.run(handle, backoff=backoff, handler_timeout=0.01)
+
+    assert [ack.get("preferQueueBackoff") for ack in rig.acks()] == [expected]

@@ -244,3 +244,10 @@ def test_the_example(urls, name):
         "receipt for order 2: 800 cents",
         "receipt for order 4: 4500 cents",
     ]
+
+
+@pytest.mark.parametrize("form", ["asyncio", "blocking"])
+def test_the_readme_programs_of_release_0_4_0(urls, name, form):
+    program = (PACKAGE / "tests" / "release-0.4.0" / f"hello_{form}.py").read_text()
+
+    assert "ana@example.com" in run_python(urls[0], "-c", program.replace('"emails"', repr(name)))

@@ -80,14 +80,15 @@ async def test_an_unconfirmed_renewal_cancels_the_handler(rig):
         assert isinstance(await handler.cancel_reason(), LeaseLostError)
 
 
-async def test_no_job_starts_after_a_handler_has_blocked_the_loop_beyond_the_lease(rig):
+async def test_no_job_starts_if_its_lease_is_lost_while_a_handler_holds_the_loop(rig):
     rig.push(1, 2, 3)
+    rig.intercept = lambda request: refuse_renewal(request) if request.is_extension else None
     leases = []
 
     async def handle(job):
         leases.append(job.lease_id)
         if len(leases) == 1:
-            time.sleep(1)  # noqa: ASYNC251
+            job.cancelled.wait(DEADLINE)
 
     async with rig.working(handle, lease=1):
         await until(lambda: len(leases) >= 3)

@@ -16,51 +16,57 @@ async def working(urls, queue="q", delivery="partition"):
     async with AsyncClient(urls) as client:
         worker = AsyncWorker(client, queue, succeed, group="g", delivery=delivery, handle_signals=False)
         running = asyncio.create_task(worker.run())
-        yield worker, running
+        yield worker
         await asyncio.wait_for(running, WAIT)
 
 
-async def stop_for_a_second(worker):
-    worker.stop()
-    await turns()
-    await asyncio.sleep(0.9)
-    await turns()
+async def stop_and_wait(worker, seconds):
+    """Wait on the worker's own loop, and return its engine."""
+    [engine] = worker._scheduler._engines
+
+    async def stop():
+        worker.stop()
+        await turns()
+        await asyncio.sleep(seconds)
+        await turns()
+
+    await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(stop(), engine._loop))
+    return engine
 
 
 @pytest.mark.parametrize("delivery", ["key", "message", "partition"])
 async def test_an_idle_worker_does_not_wait_for_a_hung_poll(delivery):
-    async with Server() as server, working(server.url, delivery=delivery) as (worker, running):
+    async with Server() as server, working(server.url, delivery=delivery) as worker:
         if delivery != "partition":
             (await server.next()).reply(body={"delivery": delivery})
         (await server.next()).reply(204, b"")
         poll = await server.next()
         assert int(parse_qs(urlsplit(poll.target).query)["timeout"][0]) <= 500
 
-        await stop_for_a_second(worker)
-        assert running.done()
+        engine = await stop_and_wait(worker, 0.9)
+        assert engine._finished.is_set()
 
 
 async def test_a_stopping_worker_polls_no_other_broker():
     async with Server() as server:
-        async with working([f"{server.url}/a", f"{server.url}/b"]) as (worker, _):
+        async with working([f"{server.url}/a", f"{server.url}/b"]) as worker:
             pop = await server.next()
-            worker.stop()
-            await turns()
+            await stop_and_wait(worker, 0)
             pop.reply(502)
         assert len(server.requests) == 1
 
 
 async def test_a_stop_hands_back_messages_that_arrive_slowly(rig):
     rig.push(1)
-    async with Server() as server, working(server.url, rig.queue) as (worker, _):
+    async with Server() as server, working(server.url, rig.queue) as worker:
         pop = await server.next()
         _, content_type, body = rig.forward(Request("GET", pop.target, {"accept": pop.headers["accept"]}, b""))
         head = f"HTTP/1.1 200 OK\r\nContent-Type: {content_type}\r\nContent-Length: {len(body)}\r\n\r\n"
         pop.writer.write(head.encode())
-        while not worker._active[1]._popping.progress.has_content:
+        while not worker._scheduler._engines[0]._popping.progress.has_content:
             await turns()
 
-        await stop_for_a_second(worker)
+        await stop_and_wait(worker, 0.9)
         pop.writer.write(body)
         ack = await server.next()
         assert b'"retry"' in ack.body

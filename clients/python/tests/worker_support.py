@@ -172,3 +172,11 @@ async def ignore_cancellation(release):
 
 async def succeed(job):
     pass
+
+
+def hold_loop_until(condition):
+    """Block as a library without asyncio would, and report whether the condition was reached."""
+    deadline = time.monotonic() + DEADLINE / 3
+    while not condition() and time.monotonic() < deadline:
+        time.sleep(0.005)
+    return bool(condition())

@@ -1,9 +1,18 @@
 // The brokers of a client, and the order in which a request tries them.
+import { lookup } from "node:dns";
 import { InvalidRequestError } from "./errors.js";
 import { murmur2 } from "./murmur2.js";
 
 /** How long requests prefer other brokers after one has failed. */
 const PASS_OVER_MS = 5000;
+
+const LOOKUP_INTERVAL_MS = 10_000;
+
+/** One result of resolving a host name. */
+export interface IpAddress {
+  address: string;
+  family: number;
+}
 
 /** How to write special characters in a URL. */
 export const ESCAPING = "percent-encode any password: @ as %40, / as %2F, ? as %3F, # as %23 and a comma as %2C";
@@ -18,7 +27,10 @@ export class Broker {
   readonly url: string;
   /** The running liveness check, which all waiting requests share. */
   livenessCheck: Promise<boolean> | undefined;
+  /** What the host name last resolved to; see `resolve`. */
+  addresses: IpAddress[] = [];
   readonly #basicCredentials: string;
+  #lookUpAt = 0;
   #downUntil = 0;
 
   /** `alias` replaces a secret address. */
@@ -47,6 +59,20 @@ export class Broker {
   /** Makes requests prefer other brokers for a while. */
   passOver(): void {
     this.#downUntil = performance.now() + PASS_OVER_MS;
+  }
+
+  /** Updates `addresses` in the background, unless they are recent. After a failure, the old ones remain. */
+  resolve(): void {
+    if (performance.now() < this.#lookUpAt) {
+      return;
+    }
+
+    this.#lookUpAt = Number.POSITIVE_INFINITY;
+    const host = new URL(this.address).hostname.replace(/^\[|\]$/g, "");
+    lookup(host, { all: true }, (error, addresses) => {
+      this.addresses = error ? this.addresses : addresses;
+      this.#lookUpAt = performance.now() + LOOKUP_INTERVAL_MS;
+    });
   }
 
   /** Records that the broker has responded. */

@@ -18,6 +18,18 @@ const BEGIN_HANDLER = `${BEGIN};
   select set_config('client_connection_check_interval', '1000', true)
     where current_setting('client_connection_check_interval', true) = '0' and version() like '%linux%'`;
 
+/**
+ * Returns the statements that commit a claim and begin the handler's transaction. They form one request, so that a held
+ * event loop cannot come between the claim and its lock. The TCP settings end that lock if the worker's host vanishes.
+ */
+export function commitAndBegin(table: InboxTable, id: string, leaseMs: number): string {
+  const probeSeconds = Math.ceil(leaseMs / 4000);
+  return `commit; ${BEGIN_HANDLER}; ${table.lock(id)};
+    set local tcp_keepalives_idle = ${probeSeconds};
+    set local tcp_keepalives_interval = ${probeSeconds};
+    set local tcp_keepalives_count = 3`;
+}
+
 /** A claimed row. */
 export interface InboxMessage<T = unknown> {
   /** The row's ID, as text. */
@@ -67,7 +79,7 @@ export class Claim<T, C extends InboxClient> {
   readonly #attempt: number;
   readonly #cancellation = new AbortController();
 
-  /** Takes the result of the claim statement. */
+  /** Takes the result of the claim statement, and a session that has run `commitAndBegin`. */
   constructor(context: ClaimContext<T, C>, session: Session<C>, row: string[]) {
     this.#context = context;
     this.#session = session;
@@ -81,7 +93,6 @@ export class Claim<T, C extends InboxClient> {
   async process(claimedAt: number): Promise<void> {
     try {
       const message = this.#decode();
-      await this.#session.query(BEGIN_HANDLER);
       await this.#call(message, claimedAt);
       await this.#complete();
     } catch (failure) {
@@ -142,13 +153,11 @@ export class Claim<T, C extends InboxClient> {
     message.signal.throwIfAborted();
   }
 
-  /** Cancels the handler if a renewal is refused, or if none is confirmed within the lease. Never rejects. */
+  /** Cancels the handler if a renewal is refused, or if one fails after the lease has passed. Never rejects. */
   async #renew(claimedAt: number, finished: AbortSignal): Promise<void> {
     const { leaseMs, sessions, table, warn } = this.#context;
-    const expire = (): void => this.#cancel(new LeaseLostError("the claim could not be renewed before it expired"));
-    let expiry = setTimeout(expire, claimedAt + leaseMs - performance.now());
-    finished.addEventListener("abort", () => clearTimeout(expiry));
 
+    let expiresAt = claimedAt + leaseMs;
     let due = claimedAt + leaseMs / 3;
     while (await pause(due - performance.now(), finished)) {
       if (this.#cancellation.signal.aborted) {
@@ -166,12 +175,17 @@ export class Claim<T, C extends InboxClient> {
           return;
         }
 
-        clearTimeout(expiry);
-        expiry = setTimeout(expire, sentAt + leaseMs - performance.now());
+        expiresAt = sentAt + leaseMs;
         due = sentAt + leaseMs / 3;
       } catch (error) {
-        if (!finished.aborted) {
-          warn("inbox claim not renewed", error);
+        if (finished.aborted) {
+          return;
+        }
+
+        warn("inbox claim not renewed", error);
+        if (performance.now() >= expiresAt) {
+          this.#cancel(new LeaseLostError("the claim could not be renewed before it expired"));
+          return;
         }
         due = performance.now() + leaseMs / 30;
       }

@@ -1,5 +1,7 @@
 /** The connections of an inbox worker, taken from the application's pool. */
+
 import { ClosedError, InvalidRequestError, UnavailableError } from "./errors.js";
+import { ResponseTimeout } from "./timeout.js";
 import { abortable, onAbort } from "./wait.js";
 
 /** The part of a `pg.PoolClient` that an inbox worker uses. */
@@ -91,9 +93,9 @@ export class Session<C extends InboxClient = InboxClient> {
 
     const config = { text, values, rowMode: "array", types: AS_TEXT };
     const client = this.client as unknown as { query(query: typeof config): Promise<TextResult> };
-    let timer: NodeJS.Timeout | undefined;
+    let timer: ResponseTimeout | undefined;
     const timeout = new Promise<never>((_, reject) => {
-      timer = setTimeout(() => {
+      timer = new ResponseTimeout(() => {
         reject(new UnavailableError(`PostgreSQL did not respond within ${this.#timeoutMs} ms`));
         this.destroy();
       }, this.#timeoutMs);
@@ -108,7 +110,7 @@ export class Session<C extends InboxClient = InboxClient> {
       }
       throw error;
     } finally {
-      clearTimeout(timer);
+      timer?.clear();
     }
   }
 

@@ -1,10 +1,16 @@
 /** Adapts the published inbox statements to the application's table. */
-import { readFileSync } from "node:fs";
+import { INBOX_SQL } from "./embedded.js";
 import { InvalidRequestError } from "./errors.js";
 import type { Session, TextResult } from "./inbox-session.js";
 
-const STATEMENTS = ["claim", "renew", "complete", "retry", "dead"] as const;
-type Statement = (typeof STATEMENTS)[number] | "postpone";
+const STATEMENTS = {
+  ...INBOX_SQL,
+  // A retry that counts no failure.
+  postpone: INBOX_SQL.retry.replace('"attempt" + 1', '"attempt"'),
+};
+
+/** The worker drops this condition, because `lock` keeps a claim beyond its time. The token shows a takeover. */
+const UNEXPIRED = ' and "lease_expires_at" > clock_timestamp()';
 
 const COLUMNS = `id payload headers state scheduled_at created_at claim_token lease_expires_at last_error source
   idempotency_key aggregate_id event_type correlation_id consumption attempt claimed_at processed_at updated_at`.split(
@@ -35,7 +41,6 @@ export class InboxTable {
   readonly name: string;
 
   readonly #columns: Map<string, string>;
-  readonly #published = new Map<Statement, string>();
   #hasUpdatedAt = false;
   #hasCorrelationId = false;
 
@@ -44,19 +49,11 @@ export class InboxTable {
     const parts = dot < 0 ? [name] : [name.slice(0, dot), name.slice(dot + 1)];
     this.name = parts.map(quote).join(".");
     this.#columns = mapColumns(mapping);
-
-    for (const statement of STATEMENTS) {
-      this.#published.set(statement, readFileSync(new URL(`../sql/${statement}.sql`, import.meta.url), "utf8"));
-    }
-
-    // A retry that counts no failure.
-    const retry = this.#published.get("retry") ?? "";
-    this.#published.set("postpone", retry.replace('"attempt" + 1', '"attempt"'));
   }
 
   /** Returns a statement for this table. A claim also returns the correlation ID. */
-  sql(statement: Statement): string {
-    let text = this.#published.get(statement) ?? "";
+  sql(statement: keyof typeof STATEMENTS): string {
+    let text = STATEMENTS[statement].replace(UNEXPIRED, "");
     if (this.#hasUpdatedAt) {
       text = text.replace("--+", "");
     }
@@ -64,6 +61,19 @@ export class InboxTable {
       text += this.#hasCorrelationId ? `, coalesce("correlation_id"::text, '')` : ", ''";
     }
 
+    return this.#rename(text);
+  }
+
+  /**
+   * Returns a statement without parameters that locks a row against claims, but not against renewals. The handler's
+   * transaction thus keeps its row while the event loop is held, and no renewal can be sent.
+   */
+  lock(id: string): string {
+    const literal = `E'${id.replace(/['\\]/g, "$&$&")}'`;
+    return `${this.#rename('select from "inbox" where "id"')} = ${literal} for key share`;
+  }
+
+  #rename(text: string): string {
     return text.replace(/"(\w+)"/g, (_, name: string) =>
       name === "inbox" ? this.name : quote(this.#columns.get(name) ?? name),
     );

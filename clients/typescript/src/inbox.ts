@@ -1,6 +1,6 @@
 /** Processes the rows of an inbox table. A handler's writes commit together with the completion of its row. */
 import { ClosedError, InvalidRequestError, UnavailableError, WaggleError } from "./errors.js";
-import { Claim, type ClaimContext, type InboxHandler, pause } from "./inbox-claim.js";
+import { Claim, type ClaimContext, commitAndBegin, type InboxHandler, pause } from "./inbox-claim.js";
 import { BEGIN, type InboxClient, type InboxPool, type Session, Sessions, sqlState } from "./inbox-session.js";
 import { InboxTable } from "./inbox-table.js";
 import { consoleLogger, type Logger, safeLogger } from "./worker/log.js";
@@ -221,7 +221,7 @@ export class InboxWorker<T = unknown, C extends InboxClient = InboxClient> {
       });
 
       if (row) {
-        await session.query("commit");
+        await session.query(commitAndBegin(table, row[0] ?? "", leaseMs));
       }
       return row;
     } catch (error) {

@@ -48,4 +48,5 @@ export type { Handler, Job } from "./worker/job.js";
 export type { LogFields, Logger } from "./worker/log.js";
 export type { Delivery, WorkerOptions } from "./worker/options.js";
 export { DeadLetter, HandlerTimeoutError, RetryAfter, Snooze } from "./worker/outcomes.js";
+export { type ServeOptions, WorkerPool, type WorkerPoolOptions } from "./worker/pool.js";
 export { type RunOptions, Worker } from "./worker/worker.js";

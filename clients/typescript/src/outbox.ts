@@ -2,6 +2,9 @@
 import { randomUUID } from "node:crypto";
 import { InvalidRequestError, TooLargeError } from "./errors.js";
 import { stringifyJson } from "./json.js";
+import { execute, type OutboxTarget } from "./outbox-drivers.js";
+
+export type { OrmTransaction, OutboxQuery, OutboxTarget, OutboxTransaction } from "./outbox-drivers.js";
 
 const MAX_NAME_BYTES = 1024;
 const MAX_KEY_BYTES = 1024;
@@ -13,14 +16,6 @@ const MAX_CALL_BYTES = 64 << 20;
 
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const SCHEMA = /^(?!pg_|public$|information_schema$)[a-z][a-z0-9_]{0,29}$/;
-
-/** The part of a `pg.Client` or `pg.PoolClient` that an outbox uses. */
-export interface OutboxTransaction {
-  query(text: string, values: unknown[]): Promise<unknown>;
-  getTransactionStatus?(): string | null;
-  /** Only a `pg.Pool` has this, and its queries run outside the transaction. */
-  totalCount?: never;
-}
 
 /** The options of an outbox. */
 export interface OutboxOptions {
@@ -84,15 +79,15 @@ export class Outbox<T = unknown> {
       order by place`;
   }
 
-  /** Inserts a message on a client that has begun a transaction. Resolves to the message's transaction ID. */
-  async send(tx: OutboxTransaction, data: T, options: OutboxSendOptions = {}): Promise<string> {
+  /** Inserts a message in a transaction of `pg` or an ORM. Resolves to the message's transaction ID. */
+  async send(tx: OutboxTarget, data: T, options: OutboxSendOptions = {}): Promise<string> {
     const row = rowOf({ ...options, data });
     await this.#write(tx, [row]);
     return row.id;
   }
 
   /** Inserts up to 64 MiB of messages in order, all or none. Resolves to their transaction IDs. */
-  async sendMany(tx: OutboxTransaction, messages: Iterable<OutboxMessage<T>>): Promise<string[]> {
+  async sendMany(tx: OutboxTarget, messages: Iterable<OutboxMessage<T>>): Promise<string[]> {
     const rows: Row[] = [];
     let size = 0;
     for (const message of messages) {
@@ -108,15 +103,8 @@ export class Outbox<T = unknown> {
     return rows.map((row) => row.id);
   }
 
-  async #write(tx: OutboxTransaction, rows: Row[]): Promise<void> {
-    if (typeof tx?.query !== "function" || "totalCount" in tx) {
-      throw new InvalidRequestError("an outbox needs the pg client that runs your transaction, not a pool");
-    }
-    if (tx.getTransactionStatus?.() === "I") {
-      throw new InvalidRequestError('the client is not in a transaction; await client.query("begin") first');
-    }
-
-    await tx.query(this.#insert, [
+  async #write(tx: OutboxTarget, rows: Row[]): Promise<void> {
+    await execute(tx, this.#insert, [
       this.#queue,
       rows.map((row) => row.id),
       rows.map((row) => row.key),

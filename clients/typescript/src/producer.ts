@@ -1,10 +1,12 @@
 // Batching, ordering and retries of sends.
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { OrderLostError, UnavailableError, WaggleError, withUnknownOutcome } from "./errors.js";
 import { abortedInFlight } from "./failure.js";
 import { type Message, type SendResult, SPREAD_PARTITIONS } from "./message.js";
 import { BATCH_BYTES, errorOfItem, type ItemResult, nextRequest, Pusher } from "./push.js";
 import { delayIgnoredError } from "./support.js";
+import { ResponseTimeout } from "./timeout.js";
 import type { Transport } from "./transport.js";
 import { backoffMs, onAbort, sleep } from "./wait.js";
 
@@ -140,12 +142,12 @@ export class Producer {
     }
 
     const stopListening = onAbort(signal, () => send.abort(signal as AbortSignal));
-    const deadline = setTimeout(() => send.fail(this.#timeoutError()), sendTimeoutMs);
+    const deadline = new ResponseTimeout(() => send.fail(this.#timeoutError()), sendTimeoutMs);
     this.#pending.add(send);
     this.#pendingBytes += send.bytes;
     send.cleanUp = () => {
       stopListening();
-      clearTimeout(deadline);
+      deadline.clear();
       this.#pending.delete(send);
       this.#pendingBytes -= send.bytes;
     };

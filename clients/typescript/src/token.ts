@@ -1,4 +1,5 @@
 import { InvalidRequestError, UnavailableError } from "./errors.js";
+import { ResponseTimeout } from "./timeout.js";
 import { abortable, sleep } from "./wait.js";
 
 /** The shortest time between two calls of the token function. */
@@ -13,6 +14,8 @@ export class TokenSource {
   readonly #timeoutMs: number;
   #current = "";
   #refreshing: Promise<string> | undefined;
+  /** When `refreshIfAging` replaces the token, by the wall clock. */
+  #agingAt = Number.POSITIVE_INFINITY;
   #refreshedAt = Number.NEGATIVE_INFINITY;
 
   constructor(token: Token | undefined, timeoutMs: number) {
@@ -46,6 +49,14 @@ export class TokenSource {
     return abortable(this.#refreshing, signal);
   }
 
+  /** Replaces a JWT in the background once half of its time has passed. After a failure, the token stays in use. */
+  refreshIfAging(): void {
+    if (Date.now() >= this.#agingAt) {
+      this.#agingAt = Number.POSITIVE_INFINITY;
+      this.replace(this.#current, undefined).catch(() => {});
+    }
+  }
+
   async #fetch(refresh: Exclude<Token, string>): Promise<string> {
     const waitMs = this.#refreshedAt + REFRESH_INTERVAL_MS - performance.now();
     if (waitMs > 0) {
@@ -53,16 +64,29 @@ export class TokenSource {
     }
 
     const timeout = new AbortController();
-    const timer = setTimeout(() => timeout.abort(new Error(`no result in ${this.#timeoutMs} ms`)), this.#timeoutMs);
+    const expire = (): void => timeout.abort(new Error(`no result in ${this.#timeoutMs} ms`));
+    const timer = new ResponseTimeout(expire, this.#timeoutMs);
     try {
       this.#current = checkToken(await abortable(Promise.resolve(refresh()), timeout.signal));
       return this.#current;
     } catch (cause) {
       throw new UnavailableError("the token function failed; see this error's cause", { code: "token_refresh", cause });
     } finally {
-      clearTimeout(timer);
+      timer.clear();
+      this.#agingAt = halfwayToExpiry(this.#current);
       this.#refreshedAt = performance.now();
     }
+  }
+}
+
+/** Returns infinity for a token that is not a JWT, never expires, or has expired. */
+function halfwayToExpiry(token: string): number {
+  try {
+    const claims = JSON.parse(Buffer.from(token.split(".")[1] ?? "", "base64url").toString());
+    const leftMs = claims.exp * 1000 - Date.now();
+    return leftMs > 0 ? Date.now() + leftMs / 2 : Number.POSITIVE_INFINITY;
+  } catch {
+    return Number.POSITIVE_INFINITY;
   }
 }
 

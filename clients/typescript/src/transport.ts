@@ -1,5 +1,6 @@
 // Sends requests to the brokers, with failover, timeouts and token refresh.
-import { type Broker, brokersOf, rankBrokers } from "./brokers.js";
+
+import { type Broker, brokersOf, type IpAddress, rankBrokers } from "./brokers.js";
 import { checkPositive, MAX_TIMER_MS } from "./check.js";
 import {
   ClosedError,
@@ -12,6 +13,7 @@ import {
 import { combineFailures, errorOfAttempt, isBrokerFailure, isClientSide } from "./failure.js";
 import { parseJson } from "./json.js";
 import { errorOfResponse } from "./refusal.js";
+import { ResponseTimeout } from "./timeout.js";
 import { type Token, TokenSource } from "./token.js";
 import { backoffMs, onAbort, sleep } from "./wait.js";
 
@@ -43,14 +45,17 @@ export interface TransportOptions {
   urls?: string | readonly string[] | undefined;
   /**
    * A bearer token, or a function that returns one. The function is called before the first request and after a 401,
-   * at most four times a second. The default is no token.
+   * at most four times a second. A worker also calls it halfway to the expiry of a JWT. The default is no token.
    */
   token?: Token | undefined;
   /** The tenant's UUID, for brokers with tenancy on. The default is none. */
   tenant?: string | undefined;
   /** The time limit of one attempt at one broker, including reading the response. The default is 30,000. */
   timeoutMs?: number | undefined;
-  /** Replaces the global fetch, for example to set a proxy or certificates. It must honour `signal` and `redirect`. */
+  /**
+   * Replaces the global fetch, for example to set a proxy or certificates. It must honour `signal` and `redirect`.
+   * Another thread cannot call it, so this client's workers renew their leases only from the event loop.
+   */
   fetch?: typeof fetch | undefined;
 }
 
@@ -99,6 +104,14 @@ export interface TransportResponse {
   repeated: boolean;
 }
 
+/** What another thread needs to send a request to one broker. */
+export interface Target {
+  url: string;
+  headers: Record<string, string>;
+  /** Empty if the host name has not been resolved. */
+  addresses: IpAddress[];
+}
+
 /** Sends the requests of one client. */
 export class Transport {
   readonly #brokers: Broker[];
@@ -108,6 +121,7 @@ export class Transport {
   readonly #fetch: typeof fetch | undefined;
   #livenessChecks = new AbortController();
   #closed = false;
+  #respond: ((request: TransportRequest) => TransportResponse) | undefined;
 
   constructor(options: TransportOptions) {
     const { urls = DEFAULT_URL, timeoutMs = DEFAULT_TIMEOUT_MS, tenant } = options;
@@ -125,6 +139,38 @@ export class Transport {
     this.#tenant = tenant;
     this.#timeoutMs = timeoutMs;
     this.#fetch = options.fetch;
+  }
+
+  /** Whether requests go to the brokers through the global fetch. */
+  get isDirect(): boolean {
+    return this.#fetch === undefined && this.#respond === undefined;
+  }
+
+  /** Has a function respond to all requests, in place of the brokers. */
+  divert(respond: (request: TransportRequest) => TransportResponse): void {
+    this.#respond = respond;
+  }
+
+  /** Keeps the token and the addresses of `targets` fresh, in the background. Another thread could not. */
+  refreshTargets(): void {
+    if (!this.isDirect) {
+      return;
+    }
+
+    this.#token.refreshIfAging();
+    for (const broker of this.#brokers) {
+      broker.resolve();
+    }
+  }
+
+  /** Returns where another thread can send the request, in order of preference. A closed client has no targets. */
+  targets(request: TransportRequest): Target[] {
+    const brokers = this.#closed ? [] : rankBrokers(this.#brokers, request.affinity, undefined);
+    return brokers.map((broker) => ({
+      url: broker.address + request.path,
+      headers: this.#headers(broker, request, this.#token.current),
+      addresses: broker.addresses,
+    }));
   }
 
   /** Refuses further requests. Running ones continue. */
@@ -147,6 +193,9 @@ export class Transport {
       throw new ClosedError("the client is closed; create a new one");
     }
     request.signal?.throwIfAborted();
+    if (this.#respond !== undefined) {
+      return this.#respond(request);
+    }
 
     const target = request.path + queryString(request.query);
     const failures = new Map<string, WaggleError>();
@@ -266,7 +315,8 @@ export class Transport {
    */
   #watch(broker: Broker, request: TransportRequest, attempt: AbortController): () => void {
     const timeoutMs = Math.min(request.timeoutMs ?? this.#timeoutMs, MAX_TIMER_MS);
-    const timeout = setTimeout(() => attempt.abort(new Error(`no response within ${timeoutMs} ms`)), timeoutMs);
+    const expire = (): void => attempt.abort(new Error(`no response within ${timeoutMs} ms`));
+    const timeout = new ResponseTimeout(expire, timeoutMs);
     const hasAlternative = this.#brokers.length > 1;
 
     const checkLiveness = async (): Promise<void> => {
@@ -287,7 +337,7 @@ export class Transport {
     });
 
     return () => {
-      clearTimeout(timeout);
+      timeout.clear();
       clearInterval(liveness);
       stopListening();
     };

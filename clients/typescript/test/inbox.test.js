@@ -15,7 +15,9 @@ import {
 } from "waggle";
 import { InboxWorker } from "waggle/inbox";
 import { Session } from "../dist/inbox-session.js";
+import { InboxTable } from "../dist/inbox-table.js";
 import { databaseUrl, uniqueName } from "./cluster.js";
+import { holdLoop } from "./worker-support.js";
 
 const admin = new pg.Pool({ connectionString: databaseUrl(), max: 4 });
 const ddl = execFileSync(process.env.WAGGLE_TEST_PROGRAM, ["inbox", "ddl"], { encoding: "utf8" });
@@ -416,3 +418,26 @@ for (const [what, level] of [
     assert.deepEqual(box.warnings, []);
   });
 }
+
+test("a handler that holds the event loop beyond its lease keeps its row", { timeout: 20_000 }, async (t) => {
+  const box = await setUp(t);
+  await box.add("k");
+  await box.sql('alter table inbox alter id type text; update inbox set id = $$it\'s a \\ "state"$$');
+
+  let claimed;
+  const handler = async (tx, message) => {
+    // Another worker's claim reaches the database while this process is held, after the lease has passed.
+    const claim = new InboxTable("inbox", {}).sql("claim").replaceAll("$1", "'s'").replaceAll("$2", "1000");
+    const other = await box.pool.connect();
+    claimed ??= other.query(`select pg_sleep(0.5); ${claim}`);
+    holdLoop(1000);
+
+    await claimed.finally(() => other.release());
+    await write(tx, message);
+  };
+  box.start(handler, { leaseMs: 300, maxAttempts: 1 });
+
+  await box.until("state in ('processed', 'dead')");
+  assert.equal((await claimed).at(-1).rowCount, 0);
+  assert.deepEqual(await box.effects(), ["k"]);
+});

@@ -2,7 +2,8 @@
 import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Client, DeadLetter, LeaseLostError, RetryAfter, Snooze, Worker } from "waggle";
+import { Client, DeadLetter, LeaseLostError, RetryAfter, Snooze, Worker, WorkerPool } from "waggle";
+import { features } from "./scenario-features.js";
 
 const REASON = "planned failure";
 
@@ -76,6 +77,15 @@ async function sendLoad(load) {
   report("loaded");
 }
 
+async function use(feature) {
+  try {
+    await features[feature]({ ...options, client, report, follow });
+    report("used");
+  } catch (error) {
+    reportFailure(error);
+  }
+}
+
 function obey(line) {
   const command = JSON.parse(line);
   if (command.release) {
@@ -86,6 +96,8 @@ function obey(line) {
     void sendLoad(command.load);
   } else if (command.endLoad) {
     loadEnded = true;
+  } else if (command.use) {
+    void use(command.use);
   }
 }
 
@@ -122,6 +134,10 @@ async function perform(run, job) {
   }
   if (run.sleepMs && !(await waitFor(sleep(run.sleepMs), job))) {
     throw job.signal.reason;
+  }
+  if (run.busyMs) {
+    await null;
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, run.busyMs);
   }
 
   switch (run.result) {
@@ -183,13 +199,24 @@ function chooseHandler() {
   return options.measure ? measure : follow;
 }
 
-async function work(inputEnded) {
-  const { backoffMs, ...workerOptions } = options.worker;
-  if (backoffMs) {
-    workerOptions.backoffMs = (attempt) => attempt * backoffMs;
+function workerOptionsOf({ backoffMs, ...others }) {
+  return backoffMs ? { ...others, backoffMs: (attempt) => attempt * backoffMs } : others;
+}
+
+function createWorker() {
+  if (!options.pool) {
+    return new Worker(client, options.queue, chooseHandler(), workerOptionsOf(options.worker));
   }
 
-  const worker = new Worker(client, options.queue, chooseHandler(), workerOptions);
+  const pool = new WorkerPool(client, { concurrency: options.pool.concurrency });
+  for (const { queue, priority, weight, worker } of options.pool.queues) {
+    pool.serve(queue, chooseHandler(), { ...workerOptionsOf(worker), priority, weight });
+  }
+  return pool;
+}
+
+async function work(inputEnded) {
+  const worker = createWorker();
   process.once("SIGTERM", () => worker.stop());
   void inputEnded.then(() => worker.stop());
 
@@ -206,7 +233,7 @@ async function work(inputEnded) {
 const input = createInterface({ input: process.stdin });
 input.on("line", obey);
 const inputEnded = new Promise((resolve) => input.once("close", resolve));
-await (options.worker ? work(inputEnded) : inputEnded);
+await (options.worker || options.pool ? work(inputEnded) : inputEnded);
 
 // The client is not closed: an idle one must let the process exit.
 process.stdin.destroy();

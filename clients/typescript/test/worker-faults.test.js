@@ -27,11 +27,11 @@ async function node(args, env = {}) {
   return promisify(execFile)(process.execPath, args, options);
 }
 
-/** Runs a program that has `client`, `queue` and `Worker`. */
+/** Runs a program that has `client`, `queue` and `Worker`. With its own fetch, it has no standby thread. */
 function runProgram(f, body) {
   const head = `
     import { Client, Worker } from "waggle";
-    const client = new Client({ urls: "${brokerUrls()[0]}" });
+    const client = new Client({ urls: "${brokerUrls()[0]}", fetch });
     const queue = "${f.queue}";`;
   return node(["--input-type=module", "--eval", head + body]);
 }

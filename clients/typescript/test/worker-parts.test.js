@@ -5,6 +5,7 @@ import { decodePop } from "../dist/worker/compact.js";
 import { Lease } from "../dist/worker/lease.js";
 import { consoleLogger } from "../dist/worker/log.js";
 import { Pace } from "../dist/worker/pace.js";
+import { Throttle } from "../dist/worker/throttle.js";
 
 const UUID = "00010203-0405-0607-0809-0a0b0c0d0e0f";
 const uuid = [...Buffer.from(UUID.replaceAll("-", ""), "hex")];
@@ -117,7 +118,9 @@ test("an ack request is bounded in count and in text", () => {
 });
 
 test("a lease is lost by the clock, before its timer fires", () => {
-  const lease = new Lease({}, { leaseMs: 1000 }, UUID, 1, performance.now() - 901);
+  const standby = { watch() {}, release() {} };
+  const context = { settings: { leaseMs: 1000 }, standby, throttle: new Throttle(performance.now()) };
+  const lease = new Lease(context, UUID, 1, { at: performance.now() - 901, heldMs: 0 });
   const isLost = lease.isLost();
   lease.settle(1);
 

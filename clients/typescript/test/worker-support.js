@@ -33,6 +33,11 @@ export function gate() {
   return Object.assign(promise, { open });
 }
 
+/** Holds the event loop, without using the processor. */
+export function holdLoop(ms) {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+}
+
 /** Resolves to the reason when the job's signal is aborted. */
 export async function aborted(job) {
   await until(() => job.signal.aborted);

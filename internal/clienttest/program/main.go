@@ -67,7 +67,7 @@ func run() error {
 		stop()
 	}()
 
-	if p.Worker == nil {
+	if p.Worker == nil && p.Pool == nil {
 		<-ctx.Done()
 		return nil
 	}
@@ -93,6 +93,8 @@ func (p *program) obey(ctx context.Context) {
 			go p.send(ctx, *command.Send)
 		case command.Load != nil:
 			go p.load(ctx, *command.Load)
+		case command.Use != "":
+			go p.use(ctx, command.Use)
 		case command.EndLoad:
 			p.loadEnded.Store(true)
 		}

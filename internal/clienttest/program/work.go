@@ -16,10 +16,9 @@ type job = worker.Message[clienttest.Plan]
 
 var errPlanned = errors.New(clienttest.Reason)
 
-func (p *program) work(ctx context.Context) error {
-	options := p.Worker
+func configOf(queue string, options *clienttest.Worker) worker.Config {
 	config := worker.Config{
-		Queue:          p.Queue,
+		Queue:          queue,
 		Group:          options.Group,
 		Delivery:       cmp.Or(client.DeliveryMode(options.Delivery), worker.PerKey),
 		Concurrency:    options.Concurrency,
@@ -34,6 +33,22 @@ func (p *program) work(ctx context.Context) error {
 	if options.BackoffMs > 0 {
 		config.Backoff = func(attempt int) time.Duration { return milliseconds(attempt * options.BackoffMs) }
 	}
+	return config
+}
+
+func (p *program) workInPool(ctx context.Context) error {
+	var queues []worker.Queue
+	for _, q := range p.Pool.Queues {
+		served := worker.Serve(configOf(q.Queue, &q.Worker), worker.Handle(p.follow))
+		queues = append(queues, served.WithPriority(q.Priority).WithWeight(cmp.Or(q.Weight, 1)))
+	}
+	return worker.RunPool(ctx, p.client, worker.PoolConfig{Concurrency: p.Pool.Concurrency}, queues...)
+}
+
+func (p *program) work(ctx context.Context) error {
+	if p.Pool != nil {
+		return p.workInPool(ctx)
+	}
 
 	handler := worker.Handle(p.follow)
 	switch {
@@ -42,7 +57,7 @@ func (p *program) work(ctx context.Context) error {
 	case p.Measure > 0:
 		handler = worker.Handle(p.measure)
 	}
-	return worker.Run(ctx, p.client, config, handler.OtherVersions())
+	return worker.Run(ctx, p.client, configOf(p.Queue, p.Worker), handler.OtherVersions())
 }
 
 // follow does what the job's plan says.
@@ -66,6 +81,7 @@ func (p *program) follow(ctx context.Context, j job) error {
 			return err
 		}
 	}
+	time.Sleep(milliseconds(run.BusyMs))
 
 	switch run.Result {
 	case "fail":

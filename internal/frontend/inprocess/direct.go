@@ -210,6 +210,7 @@ func (d Direct) Ack(ctx context.Context, group string, acks []client.Ack) ([]cli
 			return nil, failure("ack", http.StatusBadRequest, errors.New("offset must be an integer of 0 or more"))
 		}
 		items[i].Offset = a.Offset
+		items[i].PreferQueueBackoff = a.PreferQueueBackoff
 		if a.DelayMs != nil {
 			items[i].Delay = new(time.Duration(*a.DelayMs) * time.Millisecond)
 		}

@@ -6,6 +6,9 @@ import "strings"
 
 const infix = ".retry."
 
+// FailuresHeader counts the failures of a message in a retry queue. A replay removes it.
+const FailuresHeader = "waggle-failures"
+
 // Parents returns the queues whose retry queue has this name. There can be several, because the names of queues and
 // groups may contain the infix too.
 func Parents(name string) []string {

@@ -10,6 +10,7 @@ from ._schedules import AsyncSchedules, Schedule, ScheduleOptions, Schedules
 from ._timers import AsyncTimers, Timer, TimerResult, Timers
 from ._transaction import AsyncTransaction, Transaction, TransactionResult
 from ._worker.job import DeadLetter, HandlerTimeoutError, Job, RetryAfter, Snooze
+from ._worker.pools import AsyncWorkerPool, WorkerPool
 from ._worker.workers import AsyncWorker, Worker
 from .errors import (
     ClosedError,
@@ -38,6 +39,7 @@ __all__ = [
     "AsyncTimers",
     "AsyncTransaction",
     "AsyncWorker",
+    "AsyncWorkerPool",
     "Client",
     "ClosedError",
     "ConflictError",
@@ -77,4 +79,5 @@ __all__ = [
     "UnsupportedError",
     "WaggleError",
     "Worker",
+    "WorkerPool",
 ]

@@ -18,6 +18,7 @@ from typing import Any, TypeVar
 import httpx
 
 from ._json import loads
+from ._network import Network
 from ._refusal import printable
 from .errors import ClosedError, InvalidRequestError, UnavailableError
 
@@ -37,8 +38,6 @@ _CONNECT_TIMEOUT = 3.0
 # Counted from when the connection was begun, so that one that hangs does not delay the exit of a worker.
 _CONNECT_WAIT_AT_CLOSE = 0.8
 _ESCAPING = "percent-encode special characters in a password: @ as %40, / as %2F, ? as %3F, # as %23, a comma as %2C"
-# Servers commonly close idle connections after 5 s. A request that meets such a close has an unknown outcome.
-_LIMITS = httpx.Limits(max_connections=1, keepalive_expiry=4.0)
 
 
 @dataclass(frozen=True)
@@ -108,7 +107,7 @@ class Exchange:
 
     async def trace(self, event: str, _: object) -> None:
         """Receive httpcore's events."""
-        self.connecting = event == "connection.connect_tcp.started"
+        self.connecting = event in ("connection.connect_tcp.started", "connection.start_tls.started")
         if event != "http11.send_request_headers.started":
             return
         if self.abandoned:  # The caller has been told that nothing was sent.
@@ -140,6 +139,7 @@ class Broker:
     def reset(self) -> None:
         """Forget everything that belongs to an event loop."""
         self._idle: list[httpx.AsyncHTTPTransport] = []
+        self._network = Network()
         self._slots = asyncio.Semaphore(MAX_LIMITED_REQUESTS)
         self._tasks: set[asyncio.Task[Any]] = set()
         self._exchanges: dict[asyncio.Task[Response], Exchange] = {}
@@ -248,7 +248,7 @@ class Broker:
             content=exchange.body,
             extensions={"trace": exchange.trace, "timeout": {"connect": _CONNECT_TIMEOUT}},
         )
-        connection = self._idle.pop() if self._idle else httpx.AsyncHTTPTransport(verify=self._tls, limits=_LIMITS)
+        connection = self._idle.pop() if self._idle else self._network.connection(self._tls)
 
         try:
             response = await connection.handle_async_request(request)

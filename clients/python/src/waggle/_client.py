@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import functools
-import ssl
 import weakref
 from collections.abc import Awaitable, Callable, Sequence
+from ssl import SSLContext  # gevent may later replace it with a subclass
 from typing import Any, TypeVar
 
 from ._duration import Duration, seconds
@@ -13,9 +13,10 @@ from ._kv import KV, AsyncKV
 from ._loop import Loop
 from ._producer import Producer
 from ._queue import AsyncQueue, Queue
+from ._remote import RemoteTask
 from ._schedules import AsyncSchedules, Schedules
 from ._timers import AsyncTimers, Timers
-from ._token import TokenFunction
+from ._token import TokenFunction, TokenSource
 from ._transaction import AsyncTransaction, Transaction
 from ._transport import Transport
 from .errors import InvalidRequestError
@@ -44,20 +45,21 @@ class AsyncClient:
         token: str | TokenFunction | None = None,
         tenant: str | None = None,
         timeout: Duration = 30.0,
-        tls: ssl.SSLContext | None = None,
+        tls: SSLContext | None = None,
     ) -> None:
         if urls is None:
             urls = DEFAULT_URL
         if not urls:
             raise InvalidRequestError("urls is empty; give the URL of at least one broker")
-        if tls is not None and not isinstance(tls, ssl.SSLContext):
+        if tls is not None and not isinstance(tls, SSLContext):
             raise InvalidRequestError("tls must be an ssl.SSLContext, such as ssl.create_default_context(cafile=...)")
 
         timeout = seconds(timeout, "timeout")
         if timeout == 0:
             raise InvalidRequestError("timeout must be more than 0")
 
-        self._transport = Transport(urls.split(",") if isinstance(urls, str) else urls, token, tenant, timeout, tls)
+        urls = urls.split(",") if isinstance(urls, str) else list(urls)
+        self._transport = Transport(urls, TokenSource(token, timeout), tenant, timeout, tls)
         self._producer = Producer(self._transport)
 
     def queue(self, name: str) -> AsyncQueue[Any]:
@@ -90,7 +92,7 @@ class AsyncClient:
             await self._producer.drain()
         finally:
             await self._producer.stop()
-            await self._transport.close()
+            await self._transport.aclose()
 
     async def __aenter__(self) -> AsyncClient:
         return self
@@ -109,7 +111,7 @@ class Client:
         token: str | TokenFunction | None = None,
         tenant: str | None = None,
         timeout: Duration = 30.0,
-        tls: ssl.SSLContext | None = None,
+        tls: SSLContext | None = None,
     ) -> None:
         if urls and not isinstance(urls, str):
             urls = tuple(urls)  # A forked child reads them again.
@@ -153,6 +155,9 @@ class Client:
     @property
     def _async(self) -> AsyncClient:
         return self._loop.client
+
+    def _submit(self, function: Callable[[AsyncClient], Awaitable[T]]) -> RemoteTask[T]:
+        return self._loop.submit(lambda: function(self._async))
 
     def _call(self, function: Callable[[AsyncClient], Awaitable[T]]) -> T:
         return self._loop.call(lambda: function(self._async))

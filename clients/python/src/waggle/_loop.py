@@ -1,12 +1,15 @@
-"""The background event loop behind a blocking Client."""
+"""The client's own event loop, on which a blocking Client and every worker make their requests."""
 
 import asyncio
-import concurrent.futures
 import os
 import threading
 from collections.abc import Awaitable, Callable
-from typing import Generic, Protocol, TypeVar
+from typing import Any, Generic, Protocol, TypeVar
 
+from ._network import Resolver
+from ._promise import Promise
+from ._remote import RemoteTask
+from ._threads import start_thread, unpatched
 from .errors import ClosedError, InvalidRequestError
 
 T = TypeVar("T")
@@ -24,90 +27,163 @@ _running: set[object] = set()
 
 
 class Loop(Generic[C]):
-    """Runs coroutines on a thread that starts at the first call. Each process gets its own thread and client."""
+    """Gives each process its own client and LoopThread."""
 
     def __init__(self, create: Callable[[], C]) -> None:
         self._create = create
-        self._threads = {os.getpid(): _LoopThread(create())}
+        self._of_process: dict[int, tuple[C, LoopThread]] = {}
         self._closed = False
+        self._current()
 
     @property
     def client(self) -> C:
         """The asyncio client of this process."""
-        return self._current().client
+        return self._current()[0]
 
-    def submit(self, function: Callable[[], Awaitable[T]]) -> concurrent.futures.Future[T]:
-        """Start a coroutine function on the loop. Cancelling the future cancels its task."""
-        if self._closed:
-            raise ClosedError("the client is closed")
-        return self._current().submit(function)
+    def submit(self, function: Callable[[], Awaitable[T]]) -> RemoteTask[T]:
+        """See LoopThread."""
+        return self._open_thread().submit(function)
 
     def call(self, function: Callable[[], Awaitable[T]]) -> T:
-        """Run a coroutine function on the loop and wait for it. KeyboardInterrupt cancels it."""
-        if threading.current_thread() is self._current().thread:
-            raise InvalidRequestError(
-                "a blocking Client cannot be called from its own event loop; use a plain function"
-            )
-
-        future = self.submit(function)
-        try:
-            return future.result()
-        except concurrent.futures.CancelledError:
-            raise ClosedError("the client is closed", outcome_unknown=True) from None
-        finally:
-            future.cancel()
+        """See LoopThread."""
+        return self._open_thread().call(function)
 
     def close(self, wait: bool = True) -> None:
         """Close the client and end the thread."""
         self._closed = True
-        current = self._threads.get(os.getpid())
-        if current is not None:
-            current.stop(wait)
+        if os.getpid() in self._of_process:
+            self._current()[1].close(wait)
 
-    def _current(self) -> "_LoopThread[C]":
+    async def aclose(self) -> None:
+        """Do the same without blocking the caller's event loop."""
+        self._closed = True
+        await self._current()[1].aclose()
+
+    def _open_thread(self) -> "LoopThread":
+        if self._closed:
+            raise ClosedError("the client is closed")
+        return self._current()[1]
+
+    def _current(self) -> "tuple[C, LoopThread]":
         # No lock: another thread could hold it at a fork. setdefault is atomic.
         pid = os.getpid()
-        return self._threads.get(pid) or self._threads.setdefault(pid, _LoopThread(self._create()))
+        if pid not in self._of_process:
+            client = self._create()
+            self._of_process.setdefault(pid, (client, LoopThread(client)))
+        return self._of_process[pid]
 
 
-class _LoopThread(Generic[C]):
-    def __init__(self, client: C) -> None:
-        self.client = client
-        self.thread: threading.Thread | None = None
+class LoopThread:
+    """Runs coroutines on a thread that starts at the first call, and closes `client` at its end.
+
+    While Python refuses new threads, as 3.12 does at exit, the callers of `call` take turns at running the loop.
+    """
+
+    def __init__(self, client: _Closable | None = None) -> None:
+        self._client = client
         self._stop = asyncio.Event()
+        self._ended: Promise[None] = Promise()
 
         # The lock guards what follows. It is reentrant because a signal handler may use the client.
-        self._lock = threading.RLock()
+        self._lock = unpatched("_thread", "RLock")()
         self._loop: asyncio.AbstractEventLoop | None = None
+        self._thread: threading.Thread | None = None
+        self._has_thread = False
         self._stopping = False
 
-    def submit(self, function: Callable[[], Awaitable[T]]) -> concurrent.futures.Future[T]:
-        async def run() -> T:
-            return await function()
+    def submit(self, function: Callable[[], Awaitable[T]]) -> RemoteTask[T]:
+        """Start a coroutine function on the loop."""
+        with self._lock:
+            if not self._start():
+                raise InvalidRequestError(
+                    "Python refuses the thread that a worker needs; run the worker before the interpreter exits, "
+                    "or raise the system's limit on threads"
+                )
+            return RemoteTask(self._event_loop(), function)
+
+    def call(self, function: Callable[[], Awaitable[T]]) -> T:
+        """Run a coroutine function on the loop and wait for it. KeyboardInterrupt cancels it."""
+        if self._is_current():
+            raise InvalidRequestError(
+                "a blocking Client cannot be called from its own event loop; use a plain function"
+            )
 
         with self._lock:
-            if self._stopping:
-                raise ClosedError("the client is closed")
-            return asyncio.run_coroutine_threadsafe(run(), self._loop or self._start())
+            has_thread = self._start()
+            task = RemoteTask(self._event_loop(), function)
+            if not has_thread:
+                task.loop.run_until_complete(task.wait())
 
-    def stop(self, wait: bool) -> None:
+        try:
+            task.block()
+        finally:
+            task.cancel()
+        return task.client_result()
+
+    def close(self, wait: bool = True) -> None:
+        """Close the client, cancel the remaining tasks and end the thread."""
         with self._lock:
-            if self._loop is not None and not self._stopping:
-                self._loop.call_soon_threadsafe(self._stop.set)
+            is_first = not self._stopping
             self._stopping = True
+            if self._loop is not None and is_first:
+                self._loop.call_soon_threadsafe(self._stop.set)
+                if not self._has_thread:
+                    self._run()
 
-        if wait and self.thread is not None and self.thread is not threading.current_thread():
-            self.thread.join()
+        if wait and self._has_thread and not self._is_current():
+            self._ended.block()
+            if self._thread is not None:
+                self._thread.join()
 
-    def _start(self) -> asyncio.AbstractEventLoop:
-        loop = asyncio.new_event_loop()
-        self.thread = threading.Thread(target=self._run, args=(loop,), name="waggle-loop", daemon=True)
-        self.thread.start()
-        self._loop = loop
-        return loop
+    async def aclose(self) -> None:
+        """Do the same without blocking the caller's event loop."""
+        self.close(wait=False)
+        if self._has_thread:
+            await self._ended.wait()
+        self.close()
 
-    def _run(self, loop: asyncio.AbstractEventLoop) -> None:
-        _running.add(self)
+    def _is_current(self) -> bool:
+        try:
+            return asyncio.get_running_loop() is self._loop
+        except RuntimeError:
+            return False
+
+    def _start(self) -> bool:
+        """Report whether the loop has a thread."""
+        if self._stopping:
+            raise ClosedError("the client is closed")
+        if self._has_thread:
+            return True
+
+        # The thread creates the loop, because gevent ties a selector to the thread that creates it.
+        created: Promise[object] = Promise()
+        ready = unpatched("_thread", "allocate_lock")()
+        ready.acquire()
+
+        def run() -> None:
+            created.fulfill(self._event_loop)
+            self._has_thread = created.error is None
+            ready.release()
+            if created.error is None:
+                self._ended.fulfill(self._run)
+
+        try:
+            self._thread = start_thread(run, "waggle-loop")
+        except RuntimeError:
+            return False
+
+        ready.acquire()
+        created.result()
+        return True
+
+    def _event_loop(self) -> asyncio.AbstractEventLoop:
+        if self._loop is None:
+            self._loop = _EventLoop()
+            _running.add(self)
+        return self._loop
+
+    def _run(self) -> None:
+        loop = self._event_loop()
         try:
             loop.run_until_complete(self._serve())
             loop.run_until_complete(loop.shutdown_asyncgens())
@@ -117,7 +193,8 @@ class _LoopThread(Generic[C]):
 
     async def _serve(self) -> None:
         await self._stop.wait()
-        await self.client.aclose()
+        if self._client is not None:
+            await self._client.aclose()
 
         # Most calls now end with their own ClosedError, which says whether they may have been applied.
         others = asyncio.all_tasks() - {asyncio.current_task()}
@@ -125,3 +202,16 @@ class _LoopThread(Generic[C]):
             _, others = await asyncio.wait(others, timeout=0.1)
             for task in others:
                 task.cancel()
+
+
+class _EventLoop(asyncio.SelectorEventLoop):
+    """A loop on which psycopg and token functions resolve names without an executor."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._resolver = Resolver()
+
+    async def getaddrinfo(
+        self, host: Any, port: Any, *, family: int = 0, type: int = 0, proto: int = 0, flags: int = 0
+    ) -> Any:
+        return await self._resolver.getaddrinfo(host, port, family, type, proto, flags)

@@ -26,7 +26,7 @@ class QueueOptions(TypedDict, total=False):
     retry_limit: int | None
     """The failures allowed before a message is dead-lettered. Default 3."""
     retry_backoff_ms: int | None
-    """The delay after a message's first failure, unless the consumer sets one. Default 0."""
+    """The delay after a message's first failure, unless the handler or the worker's `backoff` sets one. Default 0."""
     retry_backoff_max_ms: int | None
     """The upper limit of that delay. Default 300,000."""
     delivery_limit: int | None

@@ -1,6 +1,7 @@
 """How a transaction tells a worker that it acks one of the worker's jobs.
 
-`commit()` calls `begin` before its request, and then either `settle` or `abort`, all on the client's event loop.
+`commit()` calls `begin` before its request, and then either `settle` or `abort`. The worker may read the fields
+in another thread, `pending` first.
 """
 
 from dataclasses import dataclass
@@ -24,8 +25,8 @@ def begin(job: object) -> None:
 def settle(job: object) -> None:
     """Record that the commit has acked the job."""
     settlement = _of(job)
-    settlement.pending -= 1
     settlement.settled = True
+    settlement.pending -= 1
 
 
 def abort(job: object) -> None:

@@ -1,14 +1,17 @@
 """The bearer token, and its replacement after a 401."""
 
 import asyncio
-import concurrent.futures
 import inspect
 import re
 import threading
 import time
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import TypeAlias
 
+from ._promise import in_thread
+from ._remote import RemoteTask
+from ._threads import Application
 from .errors import InvalidRequestError, UnavailableError
 
 TokenFunction: TypeAlias = Callable[[], str | Awaitable[str]]
@@ -32,7 +35,11 @@ class TokenSource:
     def __init__(self, token: str | TokenFunction | None, timeout: float) -> None:
         self.function = token if callable(token) else None
         self.current = header_text(token, "token") if token and not callable(token) else ""
-        self.refresh: asyncio.Task[Exception | None] | None = None
+        # The client's loop, on which an async function runs, because what it uses may belong to that loop.
+        self.home: asyncio.AbstractEventLoop | None = None
+        self.refresh: RemoteTask[Exception | None] | None = None
+        self._refresh_lock = threading.Lock()  # Requests may come from that loop and from a worker's thread.
+        self._application = Application()
         self._timeout = timeout
         self._next_call = 0.0
 
@@ -41,12 +48,13 @@ class TokenSource:
         if self.function is None or self.current != rejected:
             return self.current
 
-        if self.refresh is None or self.refresh.done():
-            self.refresh = asyncio.create_task(self._fetch(self.function))
-        refresh = self.refresh
+        with self._refresh_lock:
+            if self.refresh is None or self.refresh.done or self.refresh.loop.is_closed():
+                self.refresh = RemoteTask(asyncio.get_running_loop(), partial(self._fetch, self.function))
+            refresh = self.refresh
 
-        await asyncio.wait([refresh], timeout=REFRESH_INTERVAL + self._timeout)
-        if not refresh.done() or refresh.cancelled():
+        await refresh.wait(REFRESH_INTERVAL + self._timeout)
+        if not refresh.done or refresh.error is not None:
             raise UnavailableError("the token function did not return in time")
 
         failure = refresh.result()
@@ -58,9 +66,9 @@ class TokenSource:
         await asyncio.sleep(self._next_call - time.monotonic())
 
         try:
-            token = await _call_in_thread(function)
+            token = await self._call(function)
             if inspect.isawaitable(token):
-                token = await asyncio.wait_for(token, self._timeout)
+                token = await self._await_at_home(token)
             self.current = header_text(token, "the token")
         except Exception as failure:
             return failure
@@ -68,20 +76,20 @@ class TokenSource:
             self._next_call = time.monotonic() + REFRESH_INTERVAL
         return None
 
+    async def _call(self, function: TokenFunction) -> str | Awaitable[str]:
+        if inspect.iscoroutinefunction(function):
+            return function()
 
-async def _call_in_thread(function: TokenFunction) -> str | Awaitable[str]:
-    """Use a thread of its own: the default executor may be full, and would delay the exit if the function hangs."""
-    if inspect.iscoroutinefunction(function):
-        return function()
+        call = in_thread(function, "waggle-token", self._application.start_thread)
+        await call.wait()
+        if call.error is not None and not isinstance(call.error, Exception):  # SystemExit would end the loop
+            raise RuntimeError from call.error
+        return call.result()
 
-    result: concurrent.futures.Future[str | Awaitable[str]] = concurrent.futures.Future()
-    result.set_running_or_notify_cancel()
-
-    def run() -> None:
+    async def _await_at_home(self, token: Awaitable[str]) -> str:
+        task = RemoteTask(self.home or asyncio.get_running_loop(), lambda: asyncio.wait_for(token, self._timeout))
         try:
-            result.set_result(function())
-        except Exception as failure:
-            result.set_exception(failure)
-
-    threading.Thread(target=run, name="waggle-token", daemon=True).start()
-    return await asyncio.wrap_future(result)
+            await task.wait()
+        finally:
+            task.cancel()
+        return task.result()

@@ -6,13 +6,16 @@ import email.utils
 import hashlib
 import ssl
 import time
+import weakref
 from collections.abc import Mapping, Sequence
+from functools import partial
 from urllib.parse import quote, urlencode
 
 from ._broker import Broker, Exchange, Progress, Response, brokers_of
 from ._json import utf8
+from ._loop import Loop
 from ._refusal import error_of_response, is_early_token, is_from_broker, is_retryable_reason
-from ._token import TokenFunction, TokenSource, header_text
+from ._token import TokenSource, header_text
 from .errors import ClosedError, InvalidRequestError, UnavailableError, UnsupportedError, WaggleError
 
 __all__ = ["Response", "Transport", "error_of_response", "is_retryable_reason", "path_segment"]
@@ -34,20 +37,34 @@ def path_segment(name: str) -> str:
     return "%2E" * len(name) if name in (".", "..") else quote(encoded, safe="")
 
 
+@dataclasses.dataclass(slots=True)
+class _Route:
+    """Where and how often a request is tried. `Transport.request` describes the fields."""
+
+    repeatable: bool
+    timeout: float
+    affinity: str | None
+    prefer: str | None
+    pinned: bool
+    message_route: bool
+    rounds: int
+
+
 class Transport:
     """Sends each request to one broker after another until one serves it."""
 
     def __init__(
         self,
         urls: Sequence[str],
-        token: str | TokenFunction | None,
+        token: TokenSource,
         tenant: str | None,
         timeout: float,
         tls: ssl.SSLContext | None,
+        is_copy: bool = False,
     ) -> None:
         self.timeout = timeout
         self._brokers = brokers_of(list(urls), tls)
-        self._token = TokenSource(token, timeout)
+        self._token = token
         self._headers = {"user-agent": "waggle-python", "accept": "application/json"}
         if tenant is not None:
             self._headers["x-queen-tenant"] = header_text(tenant, "tenant")
@@ -55,6 +72,24 @@ class Transport:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._finalized_until = 0.0
         self._closed = False
+
+        # See `move_to_thread`.
+        self._is_copy = is_copy
+        self._copy = partial(Transport, urls, token, tenant, timeout, tls, is_copy=True)
+        self._thread: Loop[Transport] | None = None
+
+    def move_to_thread(self) -> "Loop[Transport]":
+        """Have a copy in a thread make all further requests, and return that thread.
+
+        A worker runs there, so that handlers that hold the application's loop delay no renewal and no ack. Their own
+        requests go there too, where they cannot time out or stall halfway because of another handler.
+        """
+        self.check_usable()
+        if self._thread is None:
+            self._thread = Loop(self._copy)
+            finalizer = weakref.finalize(self, self._thread.close, wait=False)
+            finalizer.atexit = False  # type: ignore[misc]  # The application's exit handlers may still send.
+        return self._thread
 
     async def request(
         self,
@@ -95,41 +130,16 @@ class Transport:
         self.check_usable()
         exchange = self._prepare(method, path + _query_string(query or {}), body, headers or {}, limited)
         exchange.progress = progress
+        route = _Route(repeatable, timeout or self.timeout, affinity, prefer, pinned, message_route, rounds)
+        if self._thread is None:
+            return await self._try_brokers(exchange, route)
 
-        failures: dict[str, WaggleError] = {}
-        unknown = False
-        for number in range(rounds):
-            if number > 0:
-                asked = max(failure.retry_after or 0 for failure in failures.values())
-                if asked > _MAX_PAUSE:
-                    break
-                await asyncio.sleep(max(asked, FIRST_PAUSE * 2 ** (number - 1)))
-
-            for broker in self._order(affinity, prefer):
-                if pinned and broker.url != prefer:
-                    continue
-
-                try:
-                    outcome = await self._attempt(broker, exchange, timeout or self.timeout, message_route)
-                except WaggleError as refusal:
-                    refusal.outcome_unknown |= unknown
-                    raise
-
-                if isinstance(outcome, Response):
-                    return dataclasses.replace(outcome, repeated=True) if unknown else outcome
-
-                failures[broker.url] = outcome
-                unknown |= outcome.outcome_unknown
-                if outcome.status == 429:  # Going to another broker would evade the rate limit.
-                    break
-
-                broker.pass_over()
-                if unknown and not repeatable:
-                    raise _summarize(failures, unknown)
-                if progress is not None and progress.is_last_attempt:
-                    raise _summarize(failures, unknown)
-
-        raise _summarize(failures, unknown)
+        task = self._thread.submit(partial(self._thread.client._try_brokers, exchange, route))
+        try:
+            await task.wait()
+        finally:
+            task.cancel()
+        return task.client_result()
 
     async def require_finalized(self, feature: str) -> None:
         """Raise UnsupportedError unless the database is finalized, which rules out brokers that ignore new fields."""
@@ -160,6 +170,8 @@ class Transport:
 
     def pass_over(self, url: str) -> None:
         """Have requests prefer other brokers than the one that gave a response."""
+        if self._thread is not None:
+            self._thread.client.pass_over(url)
         for broker in self._brokers:
             if broker.url == url:
                 broker.pass_over()
@@ -176,10 +188,14 @@ class Transport:
             raise InvalidRequestError("this AsyncClient belongs to another event loop; create one for each loop")
 
         self._loop = loop
+        if self._is_copy:  # It has only ever had this loop.
+            return
+
+        self._token.home = loop
         for broker in self._brokers:
             broker.reset()
 
-    async def close(self) -> None:
+    async def aclose(self) -> None:
         """End all requests with ClosedError and close the connections."""
         if self._closed:
             return
@@ -190,6 +206,44 @@ class Transport:
             self._token.refresh.cancel()
         for broker in self._brokers:
             await broker.close()
+        if self._thread is not None:
+            await self._thread.aclose()
+
+    async def _try_brokers(self, exchange: Exchange, route: _Route) -> Response:
+        failures: dict[str, WaggleError] = {}
+        unknown = False
+        for number in range(route.rounds):
+            if number > 0:
+                asked = max(failure.retry_after or 0 for failure in failures.values())
+                if asked > _MAX_PAUSE:
+                    break
+                await asyncio.sleep(max(asked, FIRST_PAUSE * 2 ** (number - 1)))
+
+            for broker in self._order(route.affinity, route.prefer):
+                if route.pinned and broker.url != route.prefer:
+                    continue
+
+                try:
+                    outcome = await self._attempt(broker, exchange, route.timeout, route.message_route)
+                except WaggleError as refusal:
+                    refusal.outcome_unknown |= unknown
+                    raise
+
+                if isinstance(outcome, Response):
+                    return dataclasses.replace(outcome, repeated=True) if unknown else outcome
+
+                failures[broker.url] = outcome
+                unknown |= outcome.outcome_unknown
+                if outcome.status == 429:  # Going to another broker would evade the rate limit.
+                    break
+
+                broker.pass_over()
+                if unknown and not route.repeatable:
+                    raise _summarize(failures, unknown)
+                if exchange.progress is not None and exchange.progress.is_last_attempt:
+                    raise _summarize(failures, unknown)
+
+        raise _summarize(failures, unknown)
 
     async def _check_health(self, url: str) -> None:
         try:

@@ -5,7 +5,7 @@ aggregate run in order. A handler that raises is rolled back and retried, and `D
 `Snooze` uses no attempt.
 """
 
-import asyncio
+import contextlib
 from collections.abc import Awaitable
 from typing import Any
 
@@ -14,6 +14,7 @@ from psycopg import AsyncConnection, Connection
 from ._inbox.claim import InboxMessage
 from ._inbox.driver import AsyncDriver, BlockingDriver
 from ._inbox.worker import BaseInboxWorker
+from ._loop import LoopThread
 
 __all__ = ["AsyncInboxWorker", "InboxMessage", "InboxWorker"]
 
@@ -21,24 +22,27 @@ __all__ = ["AsyncInboxWorker", "InboxMessage", "InboxWorker"]
 class AsyncInboxWorker(BaseInboxWorker[AsyncConnection[Any], Awaitable[object]]):
     """Runs an async handler for each row of a source. If a claim is lost, the handler's task is cancelled."""
 
-    _driver = AsyncDriver()
+    _driver_class = AsyncDriver
 
     async def run(self) -> None:
         """Work until `stop`, a signal or a cancellation, and then stop gracefully.
 
         It raises if the table cannot be used at the start, or if the pool is closed. Later outages are logged.
         """
-        await self._run()
+        with self._signals():
+            async with contextlib.aclosing(LoopThread()) as thread:
+                await self._start(thread).supervise(self.stop)
 
 
 class InboxWorker(BaseInboxWorker[Connection[Any], object]):
     """Runs a plain function in a thread for each row of a source. If a claim is lost, `message.cancelled` is set."""
 
-    _driver = BlockingDriver()
+    _driver_class = BlockingDriver
 
     def run(self) -> None:
         """Block until `stop` or a signal, and then stop gracefully.
 
         It raises if the table cannot be used at the start, or if the pool is closed. Later outages are logged.
         """
-        asyncio.run(self._run())
+        with self._signals(), contextlib.closing(LoopThread()) as thread:
+            self._start(thread).supervise_blocking(self.stop)

@@ -1,4 +1,7 @@
-"""Sends messages in the application's own PostgreSQL transaction, through the table waggle.outbox. Needs psycopg."""
+"""Sends messages in the application's own PostgreSQL transaction, through the table waggle.outbox.
+
+The transaction may be that of Django, SQLAlchemy or psycopg.
+"""
 
 import re
 import uuid
@@ -6,9 +9,7 @@ from collections.abc import Coroutine, Iterable, Mapping
 from dataclasses import KW_ONLY, dataclass
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from psycopg import AsyncConnection, AsyncRawCursor, Connection, RawCursor
-from psycopg.pq import TransactionStatus
-
+from ._database import Statement, execute, execute_async
 from ._eager import eager
 from ._json import dumps, utf8
 from .errors import InvalidRequestError, TooLargeError
@@ -29,8 +30,9 @@ _SCHEMA = re.compile(r"(?!pg_|public$|information_schema$)[a-z][a-z0-9_]{0,29}")
 
 _INSERT = """
     insert into "{schema}".outbox (id, topic, key, payload, headers, schema_version)
-    select id::uuid, $1::text, nullif(key, ''), payload::json, nullif(headers, '')::jsonb, nullif(version, '')::bigint
-    from unnest($2::text[], $3::text[], $4::text[], $5::text[], $6::text[])
+    select id::uuid, cast($1 as text), nullif(key, ''), payload::json, nullif(headers, '')::jsonb,
+      nullif(version, '')::bigint
+    from unnest(cast($2 as text[]), cast($3 as text[]), cast($4 as text[]), cast($5 as text[]), cast($6 as text[]))
       with ordinality as message (id, key, payload, headers, version, place)
     order by place"""
 
@@ -93,12 +95,14 @@ class _BaseOutbox(Generic[T]):
 class Outbox(_BaseOutbox[T]):
     """Sends messages to one queue if, and only if, the application's transaction commits.
 
+    `tx` is a Django connection, a SQLAlchemy Session or Connection, or a psycopg Connection.
+
     A message that the brokers could not deliver is refused before any SQL runs, so the transaction stays usable.
     """
 
     def send(
         self,
-        tx: Connection[Any],
+        tx: object,
         data: T,
         *,
         key: str | None = None,
@@ -112,23 +116,20 @@ class Outbox(_BaseOutbox[T]):
         )
         return self.send_many(tx, [message])[0]
 
-    def send_many(self, tx: Connection[Any], messages: Iterable[OutboxMessage[T]]) -> list[str]:
+    def send_many(self, tx: object, messages: Iterable[OutboxMessage[T]]) -> list[str]:
         """Insert up to 64 MiB of messages in order, all or none. Return their transaction IDs."""
-        _check_transaction(tx, Connection)
         columns = self._columns(messages)
-
-        with RawCursor(tx) as cursor:
-            cursor.execute(self._insert, [self._queue, *columns], prepare=False)
+        execute(tx, Statement(self._insert, [self._queue, *columns]))
         return columns[0]
 
 
 class AsyncOutbox(_BaseOutbox[T]):
-    """The asyncio form of `Outbox`."""
+    """The asyncio form of `Outbox`. `tx` is SQLAlchemy's AsyncSession or AsyncConnection, or that of psycopg."""
 
     @eager
     def send(
         self,
-        tx: AsyncConnection[Any],
+        tx: object,
         data: T,
         *,
         key: str | None = None,
@@ -143,33 +144,17 @@ class AsyncOutbox(_BaseOutbox[T]):
         return self._write_one(tx, self._columns([message]))
 
     @eager
-    def send_many(
-        self, tx: AsyncConnection[Any], messages: Iterable[OutboxMessage[T]]
-    ) -> Coroutine[Any, Any, list[str]]:
+    def send_many(self, tx: object, messages: Iterable[OutboxMessage[T]]) -> Coroutine[Any, Any, list[str]]:
         """Insert up to 64 MiB of messages in order, all or none. Return their transaction IDs."""
         return self._write(tx, self._columns(messages))
 
-    async def _write_one(self, tx: AsyncConnection[Any], columns: list[list[str]]) -> str:
+    async def _write_one(self, tx: object, columns: list[list[str]]) -> str:
         ids = await self._write(tx, columns)
         return ids[0]
 
-    async def _write(self, tx: AsyncConnection[Any], columns: list[list[str]]) -> list[str]:
-        _check_transaction(tx, AsyncConnection)
-
-        async with AsyncRawCursor(tx) as cursor:
-            await cursor.execute(self._insert, [self._queue, *columns], prepare=False)
+    async def _write(self, tx: object, columns: list[list[str]]) -> list[str]:
+        await execute_async(tx, Statement(self._insert, [self._queue, *columns]))
         return columns[0]
-
-
-def _check_transaction(tx: Connection[Any] | AsyncConnection[Any], expected: type) -> None:
-    if not isinstance(tx, expected):
-        actual = f"{type(tx).__module__}.{type(tx).__name__}"
-        raise InvalidRequestError(
-            f"this outbox needs the psycopg.{expected.__name__} that runs your transaction, not {actual}; "
-            "with SQLAlchemy, pass session.connection().connection.driver_connection"
-        )
-    if tx.autocommit and tx.info.transaction_status == TransactionStatus.IDLE:
-        raise InvalidRequestError("the connection is not in a transaction; send inside connection.transaction()")
 
 
 def _row_of(message: OutboxMessage[Any]) -> _Row:

@@ -13,6 +13,7 @@ import {
   errorOfResponse,
   pathSegment,
   readJson,
+  type Target,
   type Transport,
   type TransportRequest,
   type TransportResponse,
@@ -99,8 +100,14 @@ export class GroupApi {
     this.#groupPath = `/api/v1/consumer-groups/${pathSegment(settings.group)}/queues/${queue}`;
   }
 
+  /** Whether another thread can reach the brokers as the client does. */
+  get isDirect(): boolean {
+    return this.#transport.isDirect;
+  }
+
   /** Sends acks, a pop, or both in one request. */
   async exchange(acks: readonly Ack[], pop: PopLimits | undefined, cancellation: Cancellation): Promise<Exchange> {
+    this.#transport.refreshTargets();
     const response = await this.#transport.request({
       ...this.#exchangeRequest(acks, pop),
       headers: { accept: ACCEPT },
@@ -193,8 +200,23 @@ export class GroupApi {
 
   /** Renews a lease, and reports whether the broker agreed. */
   async extend(leaseId: string, signal: AbortSignal): Promise<boolean> {
+    this.#transport.refreshTargets();
+    const response = await this.#transport.request({ ...this.#renewalRequest(leaseId), signal });
+
+    const isValid = (body: { success: boolean; leaseId: string }): boolean =>
+      typeof body.success === "boolean" && body.leaseId === leaseId;
+    return this.#read(response, () => readJson(response, isValid)).success;
+  }
+
+  /** Returns the request of `extend` for another thread. */
+  describeRenewal(leaseId: string): { targets: Target[]; body: string; timeoutMs: number } {
+    const request = this.#renewalRequest(leaseId);
+    return { targets: this.#transport.targets(request), body: request.body, timeoutMs: request.timeoutMs };
+  }
+
+  #renewalRequest(leaseId: string): TransportRequest & { body: string; timeoutMs: number } {
     const { leaseMs, queue } = this.#settings;
-    const response = await this.#transport.request({
+    return {
       method: "POST",
       path: `/api/v1/lease/${leaseId}/extend`,
       body: JSON.stringify({ seconds: leaseMs / 1000 }),
@@ -203,12 +225,7 @@ export class GroupApi {
       timeoutMs: Math.min(Math.max(leaseMs / 4, MIN_RENEWAL_TIMEOUT_MS), ACK_TIMEOUT_MS),
       repeatable: true,
       messageRoute: true,
-      signal,
-    });
-
-    const isValid = (body: { success: boolean; leaseId: string }): boolean =>
-      typeof body.success === "boolean" && body.leaseId === leaseId;
-    return this.#read(response, () => readJson(response, isValid)).success;
+    };
   }
 
   /** Throws an UnsupportedError if the broker has no delivery modes. A pop there would give the group the wrong one. */

@@ -1,3 +1,4 @@
+import { types } from "node:util";
 import { InvalidRequestError } from "../errors.js";
 import { consoleLogger, type Logger, safeLogger } from "./log.js";
 
@@ -24,8 +25,8 @@ export interface WorkerOptions {
   /** How long running handlers may continue after a stop before `job.signal` is aborted. The default is 30,000. */
   stopTimeoutMs?: number | undefined;
   /**
-   * Returns the delay after a failed attempt, counted from 1. The default doubles from 1 s to 5 min, with jitter.
-   * The queue's `retryLimit` decides when the job is dead-lettered.
+   * Returns the delay after a failed attempt, counted from 1. The default is the queue's `retryBackoffMs`, or without
+   * one, 1 s doubling to 5 min. The queue's `retryLimit` decides when the job is dead-lettered.
    */
   backoffMs?: ((attempt: number) => number) | undefined;
   /** Starts a new group at the end of the queue. By default, it starts at the oldest message. */
@@ -58,7 +59,13 @@ export interface Settings {
   readonly logger: Logger;
 }
 
-const QUEUE_MODE = "__QUEUE_MODE__";
+/** The name of a queue's unnamed group. */
+export const QUEUE_MODE = "__QUEUE_MODE__";
+/** The default number of slots of a worker or pool. */
+export const DEFAULT_CONCURRENCY = 16;
+/** The most slots of a worker or pool. */
+export const MAX_CONCURRENCY = 1_000_000;
+
 const DELIVERIES: readonly unknown[] = ["key", "message", "partition"];
 
 /** Three weeks, which keeps every timer below the 2^31 ms at which Node.js fires it at once. */
@@ -76,7 +83,7 @@ export function settingsOf(queue: string, options: WorkerOptions): Settings {
     queue,
     group: options.group === "" ? QUEUE_MODE : (options.group ?? QUEUE_MODE),
     delivery: options.delivery ?? "key",
-    concurrency: options.concurrency ?? 16,
+    concurrency: options.concurrency ?? DEFAULT_CONCURRENCY,
     maxBytes: options.maxBytes ?? 64 * 1024 * 1024,
     leaseMs: options.leaseMs ?? 30_000,
     handlerTimeoutMs: options.handlerTimeoutMs,
@@ -107,7 +114,7 @@ function validate(settings: Settings): void {
   check(Array.isArray(topics) && topics.every((topic) => typeof topic === "string"), "topics must be a list of texts");
   check(typeof settings.filter === "string", 'filter must be a text, such as "@.payload.amount > 100"');
 
-  checkInteger("concurrency", settings.concurrency, 1, 1_000_000);
+  checkInteger("concurrency", settings.concurrency, 1, MAX_CONCURRENCY);
   checkInteger("maxBytes", settings.maxBytes, 1, Number.MAX_SAFE_INTEGER);
   checkInteger("stopTimeoutMs", settings.stopTimeoutMs, 0, MAX_DURATION_MS);
   checkInteger("leaseMs", leaseMs, 1000, MAX_DURATION_MS);
@@ -117,7 +124,15 @@ function validate(settings: Settings): void {
   }
 }
 
-function checkInteger(name: string, value: number, min: number, max: number): void {
+/** Throws an InvalidRequestError unless the value can be a handler. */
+export function checkHandler(handler: unknown): void {
+  check(typeof handler === "function", "the handler must be a function that takes a job");
+  // Calling a generator does not run its body, so every job would be completed unprocessed.
+  check(!types.isGeneratorFunction(handler), "the handler must not be a generator; use a plain or async function");
+}
+
+/** Throws an InvalidRequestError unless the option is an integer in the range. */
+export function checkInteger(name: string, value: number, min: number, max: number): void {
   check(Number.isInteger(value) && value >= min && value <= max, `${name} must be an integer from ${min} to ${max}`);
 }
 

@@ -50,6 +50,8 @@ export class HandlerTimeoutError extends Error {
 export interface Outcome {
   readonly status: "completed" | "failed" | "retry" | "dlq";
   readonly delayMs?: number;
+  /** Set if the delay is the client's default, which the queue's `retryBackoffMs` replaces. */
+  readonly preferQueueBackoff?: boolean;
   readonly error?: string;
   /** With `retry`, the delivery does not count. With partition delivery, failures count for this message alone. */
   readonly sequential?: boolean;

@@ -160,7 +160,7 @@ export class Runner<T> {
   #outcomeOfFailure(message: Message, call: Call<T>, ending: Ending): Outcome {
     if (ending.kind !== "threw") {
       const error = "handler timeout exceeded, and the handler ignored job.signal";
-      return { status: "failed", delayMs: this.#backoffMs(message.attempt), error };
+      return { status: "failed", ...this.#backoff(message.attempt), error };
     }
 
     const { thrown } = ending;
@@ -175,17 +175,19 @@ export class Runner<T> {
     const text = describe(thrown);
     const hidesTimeout = call.timeout !== undefined && !text.includes(call.timeout.message);
     const error = hidesTimeout ? boundText(`handler timeout exceeded: ${text}`) : text;
-    return { status: "failed", delayMs: this.#backoffMs(message.attempt), error };
+    return { status: "failed", ...this.#backoff(message.attempt), error };
   }
 
-  #backoffMs(attempt: number): number {
+  #backoff(attempt: number): Pick<Outcome, "delayMs" | "preferQueueBackoff"> {
     const { backoffMs, logger } = this.#shared.settings;
-    try {
-      return checkDelay(backoffMs(attempt));
-    } catch (error) {
-      logger.error("backoffMs failed; using the default", { error });
-      return checkDelay(defaultBackoffMs(attempt));
+    if (backoffMs !== defaultBackoffMs) {
+      try {
+        return { delayMs: checkDelay(backoffMs(attempt)) };
+      } catch (error) {
+        logger.error("backoffMs failed; using the default", { error });
+      }
     }
+    return { delayMs: checkDelay(defaultBackoffMs(attempt)), preferQueueBackoff: true };
   }
 
   /**

@@ -1,16 +1,19 @@
 import { UnavailableError, UnsupportedError, WaggleError } from "../errors.js";
+import { ResponseTimeout } from "../timeout.js";
+import { onAbort } from "../wait.js";
 import { AckQueue, type PendingAck } from "./acks.js";
 import { type Cancellation, type Exchange, type GroupApi, isPermanent, type PopLimits } from "./api.js";
 import { Budget } from "./budget.js";
 import { ABANDON_AFTER_MS } from "./call.js";
 import { MESSAGE_OVERHEAD } from "./compact.js";
 import type { Handler } from "./job.js";
-import { Lease, setTimeoutAt } from "./lease.js";
+import { Lease, type Sent, setTimeoutAt } from "./lease.js";
 import { exponentialDelayMs, type Settings } from "./options.js";
-import { Pace } from "./pace.js";
 import type { Delivered } from "./reply.js";
 import { type Run, runsOf } from "./run.js";
-import { Runner, TIME_SLICE_MS } from "./runner.js";
+import { Runner } from "./runner.js";
+import type { Slots, Source } from "./slots.js";
+import { Standby } from "./standby.js";
 
 const MAX_BATCH = 500;
 
@@ -29,35 +32,47 @@ const MAX_WAIT_MS = 1000;
 /** How long a stopping worker waits for a response that is due. */
 const RESPONSE_WAIT_MS = 3000;
 
-/**
- * Decides when to start handlers, ack and pop.
- *
- * Every change of state calls #advance, and #step acts on all of them once per turn of the event loop, so handlers
- * that finish together share a request. At most one pop and one set of acks are in flight, often as one request.
- */
-export class Scheduler<T> {
+/** A queue of a worker or pool. */
+export interface ServedQueue {
+  readonly api: GroupApi;
+  readonly settings: Settings;
+  readonly handler: Handler<never>;
+  readonly priority: number;
+  readonly weight: number;
+}
+
+/** Decides when one queue acks and pops. At most one pop and one set of acks are in flight, often as one request. */
+export class Scheduler implements Source {
+  readonly priority: number;
+  readonly weight: number;
+  readonly concurrency: number;
+  waitingSize = 0;
+  requested = 0;
+  granted = 0;
+  credit = 0;
+
   readonly #api: GroupApi;
   readonly #settings: Settings;
   readonly #stop: AbortController;
   readonly #acks: AckQueue;
   readonly #budget: Budget;
-  readonly #runner: Runner<T>;
-  readonly #pace = new Pace();
+  readonly #runner: Runner<never>;
+  readonly #slots: Slots;
+  readonly #standby: Standby;
   /** Cancel the requests with and without acks when a stop has waited long enough. */
   readonly #ackRequests = new AbortController();
   readonly #popRequests = new AbortController();
-  readonly #stopTimers: NodeJS.Timeout[] = [];
+  readonly #stopTimeouts: ResponseTimeout[] = [];
 
-  /** The runs that have not started, oldest first, and the capacity that they take. */
+  /** The runs that have not started, oldest first. */
   readonly #waiting: Run[] = [];
-  #waitingSize = 0;
 
   /** Set if the last pop failed or returned less than it asked for. The next one is a long poll. */
   #isIdle = false;
   #isPopping = false;
   /** Set if the messages of the running pop have begun to arrive. */
   #isReceiving = false;
-  #graceTimer: NodeJS.Timeout | undefined;
+  #grace: ResponseTimeout | undefined;
   #needsProbe: boolean;
   #averageSize = MESSAGE_OVERHEAD;
   #popFailures = 0;
@@ -66,14 +81,19 @@ export class Scheduler<T> {
   #popAt = 0;
   #ackAt = 0;
 
-  #isStepScheduled = false;
+  #abortTimer: NodeJS.Timeout | undefined;
   #wakeTimer: NodeJS.Timeout | undefined;
   #wakeAt = Number.POSITIVE_INFINITY;
   #refusal: unknown;
   #onDrained: (() => void) | undefined;
 
   /** The scheduler stops when `stop` is aborted, and aborts it if a broker refuses the worker. */
-  constructor(api: GroupApi, settings: Settings, handler: Handler<T>, stop: AbortController) {
+  constructor({ api, settings, handler, priority, weight }: ServedQueue, slots: Slots, stop: AbortController) {
+    this.priority = priority;
+    this.weight = weight;
+    this.concurrency = settings.concurrency;
+    this.#slots = slots;
+    this.#standby = new Standby(api, settings);
     this.#api = api;
     this.#settings = settings;
     this.#stop = stop;
@@ -84,26 +104,85 @@ export class Scheduler<T> {
       settings,
       acks: this.#acks,
       budget: this.#budget,
-      pace: this.#pace,
+      pace: this.#slots.pace,
       stopping: stop.signal,
-      advance: () => this.#advance(),
+      advance: () => this.#slots.advance(),
     });
+  }
+
+  get occupied(): number {
+    return this.#runner.occupied;
+  }
+
+  get waitingSince(): number {
+    return this.#waiting[0]?.receivedAt ?? Number.POSITIVE_INFINITY;
+  }
+
+  get isBacklogged(): boolean {
+    return !this.#isIdle && this.#canFetch();
   }
 
   /** Works until it is stopped and holds nothing. Rejects with the refusal that stopped it, if one did. */
   async run(): Promise<void> {
-    this.#stop.signal.addEventListener("abort", () => this.#beginStop(), { once: true });
+    onAbort(this.#stop.signal, () => this.#beginStop());
+    this.#standby.open();
     await new Promise<void>((resolve) => {
       this.#onDrained = resolve;
-      this.#advance();
+      this.#slots.add(this);
     });
 
-    for (const timer of [this.#wakeTimer, this.#graceTimer, ...this.#stopTimers]) {
-      clearTimeout(timer);
+    clearTimeout(this.#wakeTimer);
+    clearTimeout(this.#abortTimer);
+    for (const timeout of [this.#grace, ...this.#stopTimeouts]) {
+      timeout?.clear();
     }
+    await this.#standby.close();
+
     if (this.#refusal !== undefined) {
       throw this.#refusal;
     }
+  }
+
+  handBackOverdue(): void {
+    const isStopping = this.#stop.signal.aborted;
+    const cutoff = performance.now() - MAX_WAIT_MS;
+
+    for (let run = this.#waiting[0]; run && (isStopping || run.receivedAt <= cutoff); run = this.#waiting[0]) {
+      this.#dequeue(run);
+      this.#runner.handBack(run);
+      this.#slots.pace.reset(); // its estimate was wrong
+    }
+  }
+
+  startNext(): void {
+    const run = this.#waiting[0];
+    if (run !== undefined) {
+      this.#dequeue(run);
+      this.#runner.start(run);
+    }
+  }
+
+  heartbeat(handlers: number): void {
+    this.#standby.heartbeat(handlers);
+  }
+
+  proceed(): void {
+    if (this.#onDrained === undefined) {
+      return;
+    }
+    this.#send();
+
+    const holdsNothing = this.#waiting.length === 0 && this.#runner.active === 0 && this.#acks.isEmpty();
+    if (this.#stop.signal.aborted && holdsNothing && !this.#isPopping) {
+      this.#onDrained();
+      this.#onDrained = undefined;
+      return;
+    }
+    if (this.#stop.signal.aborted && holdsNothing) {
+      // Not earlier, because a handler can block the event loop while a response waits to be read.
+      this.#grace ??= new ResponseTimeout(() => this.#abandonSilentPop(), POP_GRACE_MS);
+    }
+    this.#setWakeTimer();
   }
 
   #beginStop(): void {
@@ -113,42 +192,12 @@ export class Scheduler<T> {
       this.#runner.abort();
     };
 
-    this.#stopTimers.push(
-      setTimeout(() => this.#popRequests.abort(), POLL_MS + RESPONSE_WAIT_MS),
-      setTimeout(abortHandlers, stopTimeoutMs),
-      setTimeout(() => this.#ackRequests.abort(), stopTimeoutMs + ABANDON_AFTER_MS + RESPONSE_WAIT_MS),
+    this.#abortTimer = setTimeout(abortHandlers, stopTimeoutMs);
+    this.#stopTimeouts.push(
+      new ResponseTimeout(() => this.#popRequests.abort(), POLL_MS + RESPONSE_WAIT_MS),
+      new ResponseTimeout(() => this.#ackRequests.abort(), stopTimeoutMs + ABANDON_AFTER_MS + RESPONSE_WAIT_MS),
     );
-    this.#advance();
-  }
-
-  #advance(): void {
-    if (this.#isStepScheduled || this.#onDrained === undefined) {
-      return;
-    }
-
-    this.#isStepScheduled = true;
-    setImmediate(() => {
-      this.#isStepScheduled = false;
-      this.#step();
-    });
-  }
-
-  #step(): void {
-    this.#handBackOverdue();
-    this.#startRuns();
-    this.#send();
-
-    const holdsNothing = this.#waiting.length === 0 && this.#runner.active === 0 && this.#acks.isEmpty();
-    if (this.#stop.signal.aborted && holdsNothing && !this.#isPopping) {
-      this.#onDrained?.();
-      this.#onDrained = undefined;
-      return;
-    }
-    if (this.#stop.signal.aborted && holdsNothing) {
-      // Not earlier, because a handler can block the event loop while a response waits to be read.
-      this.#graceTimer ??= setTimeout(() => this.#abandonSilentPop(), POP_GRACE_MS);
-    }
-    this.#setWakeTimer();
+    this.#slots.advance();
   }
 
   /** A broker that later finds the connection closed takes the messages back. */
@@ -160,7 +209,7 @@ export class Scheduler<T> {
 
   /** Wakes the scheduler when a delay ends or the oldest waiting run is overdue. */
   #setWakeTimer(): void {
-    const overdueAt = (this.#waiting[0]?.receivedAt ?? Number.POSITIVE_INFINITY) + MAX_WAIT_MS;
+    const overdueAt = this.waitingSince + MAX_WAIT_MS;
     const wakeAt = Math.min(overdueAt, ...[this.#popAt, this.#ackAt].filter((time) => time > 0));
     if (wakeAt >= this.#wakeAt) {
       return;
@@ -170,37 +219,13 @@ export class Scheduler<T> {
     this.#wakeAt = wakeAt;
     this.#wakeTimer = setTimeoutAt(wakeAt, () => {
       this.#wakeAt = Number.POSITIVE_INFINITY;
-      this.#advance();
+      this.#slots.advance();
     });
-  }
-
-  #handBackOverdue(): void {
-    const isStopping = this.#stop.signal.aborted;
-    const cutoff = performance.now() - MAX_WAIT_MS;
-
-    for (let run = this.#waiting[0]; run && (isStopping || run.receivedAt <= cutoff); run = this.#waiting[0]) {
-      this.#dequeue(run);
-      this.#runner.handBack(run);
-      this.#pace.reset(); // its estimate was wrong
-    }
-  }
-
-  #startRuns(): void {
-    const sliceEnd = performance.now() + TIME_SLICE_MS;
-
-    for (let run = this.#waiting[0]; run && this.#freeSlots() > 0; run = this.#waiting[0]) {
-      this.#dequeue(run);
-      this.#runner.start(run);
-      if (performance.now() > sliceEnd) {
-        this.#advance();
-        return;
-      }
-    }
   }
 
   #dequeue(first: Run): void {
     this.#waiting.shift();
-    this.#waitingSize -= this.#sizeOf(first);
+    this.waitingSize -= this.#sizeOf(first);
   }
 
   /** Capacity is counted in messages, or with partition delivery in partitions. */
@@ -208,8 +233,8 @@ export class Scheduler<T> {
     return this.#settings.delivery === "partition" ? 1 : run.messages.length;
   }
 
-  #freeSlots(): number {
-    return this.#settings.concurrency - this.#runner.occupied;
+  #canFetch(): boolean {
+    return !this.#stop.signal.aborted && this.#budget.allowance() > 0 && !this.#acks.isBacklogged();
   }
 
   #send(): void {
@@ -230,16 +255,15 @@ export class Scheduler<T> {
   }
 
   #duePop(): PopLimits | undefined {
-    const { delivery, concurrency, leaseMs } = this.#settings;
+    const { delivery, leaseMs } = this.#settings;
     const maxBytes = this.#budget.allowance();
-    if (this.#isPopping || this.#stop.signal.aborted || maxBytes === 0 || this.#acks.isBacklogged()) {
+    if (this.#isPopping || !this.#canFetch()) {
       return undefined;
     }
 
-    const prefetch = delivery === "partition" ? 0 : this.#pace.prefetch(concurrency);
-    const capacity = this.#freeSlots() + prefetch - this.#waitingSize;
+    const capacity = delivery === "partition" ? this.#slots.free() - this.waitingSize : this.#slots.popSize(this);
     // While much is waiting, a later pop will be larger, and is still in time.
-    if (capacity <= 0 || (capacity < this.#waitingSize / 2 && capacity < MAX_BATCH)) {
+    if (capacity <= 0 || (capacity < this.waitingSize / 2 && capacity < MAX_BATCH)) {
       return undefined;
     }
 
@@ -252,23 +276,28 @@ export class Scheduler<T> {
 
     // One slot runs a key's messages in turn, so it gets as many as it can finish soon.
     const batch = Math.min(fitting, capacity);
-    const perKey = delivery === "key" ? Math.min(Math.max(this.#pace.prefetch(1), 1), batch) : undefined;
+    const perKey = delivery === "key" ? Math.min(Math.max(this.#slots.pace.prefetch(1), 1), batch) : undefined;
     return { batch, partitions: undefined, perKey, maxBytes, waitMs };
   }
 
   async #exchange(pending: readonly PendingAck[], pop: PopLimits | undefined): Promise<void> {
     const hasAcks = pending.length > 0;
     this.#isPopping ||= pop !== undefined;
+    if (pop?.waitMs === 0) {
+      this.requested = pop.batch;
+      this.granted = Math.max(this.granted - pop.batch, 0);
+    }
 
     if (this.#needsProbe && !(await this.#probe())) {
       this.#isPopping = false;
-      this.#advance();
+      this.#slots.advance();
       return;
     }
 
     const acks = pending.map(({ ack }) => ack);
     const cancellation = hasAcks ? { signal: this.#ackRequests.signal } : this.#cancellationOfPop();
     const sentAt = performance.now();
+    const sent = { at: sentAt, heldMs: this.#slots.throttle.heldMs(sentAt) };
     let exchange: Exchange | undefined;
     let error: unknown;
     try {
@@ -287,15 +316,16 @@ export class Scheduler<T> {
 
     if (pop !== undefined) {
       this.#isPopping = false;
+      this.requested = 0;
       this.#isIdle = true;
       if (error === undefined) {
-        this.#finishPop(pop, exchange?.delivered, sentAt);
+        this.#finishPop(pop, exchange?.delivered, sent);
       } else if (exchange !== undefined || !hasAcks) {
         // Otherwise the acks may be why the request failed, and the pop is repeated alone.
         this.#failPop(error);
       }
     }
-    this.#advance();
+    this.#slots.advance();
   }
 
   #cancellationOfPop(): Cancellation {
@@ -333,18 +363,20 @@ export class Scheduler<T> {
     }
   }
 
-  #finishPop(pop: PopLimits, delivered: Delivered | undefined, sentAt: number): void {
+  #finishPop(pop: PopLimits, delivered: Delivered | undefined, sent: Sent): void {
     this.#popFailures = 0;
     if (pop.waitMs === 0) {
-      this.#pace.observePop(performance.now() - sentAt);
+      this.#slots.pace.observePop(performance.now() - sent.at);
     }
     if (delivered === undefined) {
-      this.#popAt = pop.waitMs > 0 ? sentAt + MIN_EMPTY_POLL_MS : 0;
+      this.#popAt = pop.waitMs > 0 ? sent.at + MIN_EMPTY_POLL_MS : 0;
       return;
     }
 
     const { leaseId, messages } = delivered;
-    const lease = new Lease(this.#api, this.#settings, leaseId, messages.length, sentAt);
+    const { throttle } = this.#slots;
+    const context = { api: this.#api, settings: this.#settings, standby: this.#standby, throttle };
+    const lease = new Lease(context, leaseId, messages.length, sent);
     if (lease.isLost()) {
       this.#settings.logger.warn("the pop took as long as its lease; handing its messages back", {});
     }
@@ -359,7 +391,7 @@ export class Scheduler<T> {
     const runs = runsOf(lease, messages, this.#settings.delivery);
     for (const run of runs) {
       this.#waiting.push(run);
-      this.#waitingSize += this.#sizeOf(run);
+      this.waitingSize += this.#sizeOf(run);
     }
 
     const isFull = messages.length >= pop.batch || bytes >= pop.maxBytes / 2 || runs.length === pop.partitions;

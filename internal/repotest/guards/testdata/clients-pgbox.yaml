@@ -148,29 +148,29 @@
   test: "tests/test_outbox.py::test_delivers_what_commits_exactly_and_in_order"
 
 - name: TypeScript outbox takes a pool
-  file: clients/typescript/src/outbox.ts
+  file: clients/typescript/src/outbox-drivers.ts
   old: " || \"totalCount\" in tx"
   new: ""
   package: clients/typescript
   test: "test/outbox.test.js::an outbox refuses a pool and a client outside a transaction"
 
 - name: Python outbox takes a pool
-  file: clients/python/src/waggle/outbox.py
-  old: "not isinstance(tx, expected)"
-  new: "False"
+  file: clients/python/src/waggle/_database.py
+  old: "_is(tx, \"psycopg\", \"Connection\")"
+  new: "True"
   package: clients/python
   test: "tests/test_outbox.py::test_refuses_a_pool"
 
 - name: TypeScript outbox sends outside a transaction
-  file: clients/typescript/src/outbox.ts
+  file: clients/typescript/src/outbox-drivers.ts
   old: "=== \"I\""
   new: "=== \"X\""
   package: clients/typescript
   test: "test/outbox.test.js::an outbox refuses a pool and a client outside a transaction"
 
 - name: Python outbox sends outside a transaction
-  file: clients/python/src/waggle/outbox.py
-  old: "if tx.autocommit and"
+  file: clients/python/src/waggle/_database.py
+  old: "if connection.autocommit and"
   new: "if False and"
   package: clients/python
   test: "tests/test_outbox.py::test_async_outbox_delivers_a_message_at_the_limits"

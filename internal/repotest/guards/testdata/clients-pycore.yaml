@@ -1,7 +1,7 @@
 # Guards of the Python client: transport, JSON, producer, transactions and the blocking form.
 - name: a write with an unknown outcome is repeated
   file: clients/python/src/waggle/_transport.py
-  old: "if unknown and not repeatable:"
+  old: "if unknown and not route.repeatable:"
   new: "if False:"
   package: clients/python
   test: "tests/test_transport.py::test_a_write_with_an_unknown_outcome_is_not_repeated"
@@ -85,7 +85,7 @@
   test: "tests/test_transport.py::test_retry_after_is_respected"
 - name: token refreshes are not shared
   file: clients/python/src/waggle/_token.py
-  old: "if self.refresh is None or self.refresh.done():"
+  old: "if self.refresh is None or self.refresh.done or self.refresh.loop.is_closed():"
   new: "if True:"
   package: clients/python
   test: "tests/test_transport.py::test_concurrent_requests_share_a_refresh"

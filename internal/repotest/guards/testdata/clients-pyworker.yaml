@@ -1,20 +1,20 @@
 # The rules of the Python worker.
 - name: more handlers run than concurrency allows
   file: clients/python/src/waggle/_worker/slots.py
-  old: "has_slot = self.running < self._options.concurrency"
-  new: "has_slot = True"
+  old: " and self.running < self._options.concurrency"
+  new: ""
   package: clients/python
-  test: "tests/test_worker.py::test_concurrency_is_a_limit_and_waiting_jobs_are_handed_back"
+  test: "tests/test_pool.py::test_a_queue_keeps_its_limit_while_slots_are_free"
 - name: a job waits for a slot indefinitely
   file: clients/python/src/waggle/_worker/slots.py
-  old: "run.lease.received + _MAX_WAIT"
-  new: "run.lease.received + 3600"
+  old: "self.waiting_since() + _MAX_WAIT"
+  new: "self.waiting_since() + 3600"
   package: clients/python
   test: "tests/test_worker.py::test_concurrency_is_a_limit_and_waiting_jobs_are_handed_back"
 - name: pops ignore max_bytes
   file: clients/python/src/waggle/_worker/engine.py
-  old: "if state.held_bytes >= options.max_bytes:"
-  new: "if False:"
+  old: "return state.held_bytes < options.max_bytes"
+  new: "return True"
   package: clients/python
   test: "tests/test_worker.py::test_the_worker_stops_popping_at_max_bytes"
 - name: one huge job stops all slots
@@ -115,8 +115,8 @@
   test: "tests/test_worker.py::test_a_payload_that_does_not_decode_is_dead_lettered_alone"
 - name: a plain function completes the jobs of an AsyncWorker
   file: clients/python/src/waggle/_worker/handlers.py
-  old: "return HandlerSetupError(NEEDS_ASYNC)"
-  new: "return None"
+  old: "raise HandlerSetupError(NEEDS_ASYNC)"
+  new: "return asyncio.sleep(0)"
   package: clients/python
   test: "tests/test_worker.py::test_a_plain_function_stops_an_async_worker_and_completes_nothing"
 - name: a coroutine that never ran completes its job
@@ -160,11 +160,11 @@
   old: "raise _NotStarted"
   new: "pass"
   package: clients/python
-  test: "tests/test_worker_faults.py::test_no_job_starts_after_a_handler_has_blocked_the_loop_beyond_the_lease"
+  test: "tests/test_worker_faults.py::test_no_job_starts_if_its_lease_is_lost_while_a_handler_holds_the_loop"
 - name: a lease is counted from its response
   file: clients/python/src/waggle/_worker/engine.py
-  old: "pop, sent, self._slots.cancel_lease"
-  new: "pop, time.monotonic(), self._slots.cancel_lease"
+  old: "pop, sent, self.slots.cancel_lease"
+  new: "pop, time.monotonic(), self.slots.cancel_lease"
   package: clients/python
   test: "tests/test_worker_faults.py::test_a_lease_is_counted_from_its_request"
 - name: a key starts while its abandoned handler runs
@@ -180,7 +180,7 @@
   package: clients/python
   test: "tests/test_worker_faults.py::test_an_abandoned_handler_keeps_its_slot"
 - name: an abandoned thread keeps the process alive
-  file: clients/python/src/waggle/_worker/handlers.py
+  file: clients/python/src/waggle/_threads.py
   old: "daemon=True"
   new: "daemon=False"
   package: clients/python
@@ -253,7 +253,7 @@
   test: "tests/test_worker_faults.py::test_a_job_that_a_transaction_acks_is_not_acked_again"
 - name: a commit in flight is taken for a lost lease
   file: clients/python/src/waggle/_worker/slots.py
-  old: "if call.job._settlement.pending:"
+  old: "if is_committing:"
   new: "if False:"
   package: clients/python
   test: "tests/test_worker_faults.py::test_a_lease_that_a_transaction_ends_is_not_lost"

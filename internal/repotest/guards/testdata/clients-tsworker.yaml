@@ -1,9 +1,9 @@
 - name: more handlers run than concurrency allows
-  file: clients/typescript/src/worker/scheduler.ts
-  old: "run && this.#freeSlots() > 0;"
-  new: "run;"
+  file: clients/typescript/src/worker/slots.ts
+  old: "source.occupied < source.concurrency"
+  new: "true"
   package: clients/typescript
-  test: "test/worker.test.js::completes each job once, within the concurrency"
+  test: "test/pool.test.js::prefetched jobs stay within their queue's cap"
 
 - name: a key's messages form separate runs
   file: clients/typescript/src/worker/run.ts
@@ -126,15 +126,15 @@
 
 - name: a lease expires only by its timer
   file: clients/typescript/src/worker/lease.ts
-  old: "performance.now() >= this.#trustedUntil"
+  old: "performance.now() >= this.#trustedUntil()"
   new: "false"
   package: clients/typescript
   test: "test/worker-parts.test.js::a lease is lost by the clock, before its timer fires"
 
 - name: a lease is trusted from when its response is read
   file: clients/typescript/src/worker/scheduler.ts
-  old: "messages.length, sentAt);"
-  new: "messages.length, performance.now());"
+  old: "messages.length, sent);"
+  new: "messages.length, { ...sent, at: performance.now() });"
   package: clients/typescript
   test: "test/worker-faults.test.js::a pop whose response is read after its lease has ended starts no job"
 
@@ -251,8 +251,8 @@
   test: "test/worker-faults.test.js::a pop that is refused after the acks ends the worker"
 
 - name: the worker pops before it stores its filter
-  file: clients/typescript/src/worker/worker.ts
-  old: "await declareFilter(this.#api, this.#settings, stopping);"
+  file: clients/typescript/src/worker/engine.ts
+  old: "await declareFilter(api, settings, stopping);"
   new: ""
   package: clients/typescript
   test: "test/worker.test.js::topics and filter are stored before the first pop"

@@ -55,7 +55,7 @@ class InboxMessage(Generic[T]):
     attempt: int
     """The number of this attempt, from 1."""
     cancelled: threading.Event = field(default_factory=threading.Event, repr=False)
-    """Set when the transaction has been rolled back, because the claim is lost or the stop has timed out."""
+    """Set when the transaction is rolled back, because the claim is lost or the stop has timed out."""
     cancel_reason: WaggleError | None = None
     """The cause of the cancellation: a LeaseLostError or a ClosedError."""
 
@@ -125,7 +125,7 @@ class Claim:
         """Run the handler and renew the claim meanwhile."""
         settings = self._settings
         handler = partial(settings.handler, self._session.connection, message)
-        task = asyncio.create_task(settings.driver.call(handler))
+        task = asyncio.create_task(settings.driver.call_handler(handler, self._session.connection))
         cancel = partial(self._cancel, message, task)
         settings.spawn(self._renew(claimed_at, task, cancel))
 
@@ -183,9 +183,10 @@ class Claim:
         if task.done() or message.cancelled.is_set():
             return
 
-        self._session.abort()
+        # A handler whose statement fails because of the abort must find the reason.
         message.cancel_reason = reason
         message.cancelled.set()
+        self._session.abort()
         # A thread cannot be interrupted, and keeps its place among the running handlers until it returns.
         if self._settings.driver.is_async:
             task.cancel()

@@ -183,7 +183,7 @@ class Sessions:
             await self._driver.close(connection)
 
         if not isinstance(self._database, str):
-            await self._driver.call(partial(self._database.putconn, connection))
+            await self._driver.call_application(partial(self._database.putconn, connection))
         elif is_reusable:
             self._idle.append(session)
 
@@ -246,7 +246,7 @@ class Sessions:
         elif self._database.closed:
             raise ClosedError("the pool is not open; keep it open while the inbox worker runs")
         else:
-            connection = await self._driver.call(self._database.getconn, undo=self._database.putconn)
+            connection = await self._driver.call_application(self._database.getconn, undo=self._database.putconn)
         return Session(connection, self._driver, self._timeout)
 
     def _reserve(self, session: Session) -> bool:

@@ -11,6 +11,8 @@ from typing import Any, ClassVar, Generic, TypeVar
 import psycopg
 
 from .._duration import Duration, seconds
+from .._loop import LoopThread
+from .._remote import RemoteTask
 from .._worker.signals import on_stop_signal
 from ..errors import ClosedError, InvalidRequestError, UnavailableError
 from .claim import Claim, InboxMessage, Settings, describe, wait_unless
@@ -32,7 +34,7 @@ _STOP_GRACE = 0.75
 class BaseInboxWorker(Generic[ConnectionT, ResultT]):
     """What the two forms of the inbox worker share."""
 
-    _driver: ClassVar[AsyncDriver]
+    _driver_class: ClassVar[type[AsyncDriver]]
 
     def __init__(
         self,
@@ -68,6 +70,7 @@ class BaseInboxWorker(Generic[ConnectionT, ResultT]):
             handle_signals: Whether SIGINT and SIGTERM stop a worker in the main thread. A second one ends the wait.
             logger: Receives warnings. The default is the logger "waggle".
         """
+        self._driver = self._driver_class()
         check_database(database, self._driver)
         if not isinstance(source, str) or not source or "\0" in source or not callable(handler):
             raise InvalidRequestError("an inbox worker needs the name of its source and a handler function")
@@ -94,6 +97,7 @@ class BaseInboxWorker(Generic[ConnectionT, ResultT]):
         )
 
         self._loop: asyncio.AbstractEventLoop | None = None
+        self._has_started = False
         self._stop_requested = False
         self._signalled = False
         self._stopping = asyncio.Event()
@@ -125,24 +129,32 @@ class BaseInboxWorker(Generic[ConnectionT, ResultT]):
         self._signalled = True
         self.stop()
 
-    async def _run(self) -> None:
-        if self._loop is not None:
+    def _signals(self) -> contextlib.AbstractContextManager[None]:
+        return on_stop_signal(self._interrupt) if self._handle_signals else contextlib.nullcontext()
+
+    def _start(self, thread: LoopThread) -> RemoteTask[None]:
+        if self._has_started:
             raise InvalidRequestError("an inbox worker runs once; create a new one")
+        self._has_started = True
+
+        self._driver.attach()
+        return thread.submit(self._run)
+
+    async def _run(self) -> None:
         self._loop = asyncio.get_running_loop()
         if self._stop_requested:
             return
 
         work = asyncio.create_task(self._work())
         cancellation = None
-        with on_stop_signal(self._interrupt) if self._handle_signals else contextlib.nullcontext():
-            while not work.done():
-                try:
-                    await asyncio.wait([work])
-                except asyncio.CancelledError as error:
-                    if cancellation is not None:
-                        self._settings.abandoning.set()
-                    cancellation = error
-                    self.stop()
+        while not work.done():
+            try:
+                await asyncio.wait([work])
+            except asyncio.CancelledError as error:
+                if cancellation is not None:
+                    self._settings.abandoning.set()
+                cancellation = error
+                self.stop()
 
         work.result()
         if cancellation is not None:

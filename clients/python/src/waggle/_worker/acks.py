@@ -72,6 +72,8 @@ class Acks:
         ack = _completion(run, run.messages[0])
         ack["status"] = rejection.status
         ack["delayMs"] = round(rejection.delay * 1000)
+        if rejection.is_default_delay:
+            ack["preferQueueBackoff"] = True
         if rejection.error:
             ack["error"] = rejection.error
         if not rejection.is_attempt or self._options.delivery == "partition":

@@ -40,6 +40,7 @@ class Ack(TypedDict, total=False):
     offset: int
     status: str
     delayMs: int
+    preferQueueBackoff: bool
     error: str
     sequential: bool
 

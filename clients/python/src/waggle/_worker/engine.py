@@ -1,4 +1,4 @@
-"""The worker's life cycle, and the decision when to send which request."""
+"""The life cycle of one queue in a worker, and the decision when to send which request."""
 
 import asyncio
 import logging
@@ -12,9 +12,9 @@ from . import group, slots
 from .acks import MAX_ACKS_PER_REQUEST, Acks, PendingAck
 from .api import Api, Exchange, PopRequest, describe, is_permanent
 from .compact import Pop
-from .handlers import Runner
 from .lease import Lease, split_into_runs
 from .options import Options, retry_delay
+from .shared import Shared
 
 _T = TypeVar("_T")
 
@@ -32,22 +32,23 @@ _LAST_REQUESTS = 5.0
 
 
 class Engine:
-    """One run of a worker. It has at most one pop and one request with acks in flight, which may be the same.
+    """Consumes one queue. It has at most one pop and one request with acks in flight, which may be the same."""
 
-    All state belongs to the event loop. Every change schedules `_advance`, which does whatever has become due.
-    """
-
-    def __init__(self, api: Api, options: Options, runner: Runner) -> None:
+    def __init__(self, api: Api, options: Options, shared: Shared) -> None:
         self._api = api
-        self._options = options
-        self._runner = runner
+        self.options = options
+        self._shared = shared
         self._loop = asyncio.get_running_loop()
         self._acks = Acks(options, self._settle)
-        self._slots = slots.Slots(options, runner, self._acks, self._changed, self._fail)
+        self.slots = slots.Slots(options, shared, self._acks)
         self._leases: set[Lease] = set()
         self._tasks: set[asyncio.Task[Any]] = set()
 
-        self._prepared = False
+        # The jobs that the scheduler allows the next pop to fetch, and the queue's standing in its round-robin.
+        self.granted = 0
+        self.credit = 0
+
+        self.prepared = False
         # Set once a broker has responded to the check of its release, or to a pop.
         self._broker_checked = False
         self._popping: PopRequest | None = None
@@ -57,12 +58,10 @@ class Engine:
         self._pop_failures = 0
         self._average_size = 1
 
-        self._advance_scheduled = False
         self._alarm: asyncio.TimerHandle | None = None
         self._stop_timer: asyncio.TimerHandle | None = None
         self._grace_timer: asyncio.TimerHandle | None = None
         self._finished = asyncio.Event()
-        self._fatal: BaseException | None = None
 
     async def run(self) -> None:
         """Work until a stop is complete. The first cancellation starts a stop, and the second cuts it short."""
@@ -76,19 +75,16 @@ class Engine:
         finally:
             await self._close()
 
-        if self._fatal is not None:
-            raise self._fatal
-
     def stop(self) -> None:
         """Start no more jobs, and give the running ones `stop_timeout`."""
-        if self._slots.stopping:
+        if self.slots.stopping:
             return
 
-        self._slots.stopping = True
+        self.slots.stopping = True
         if self._popping is not None:
             self._popping.progress.is_last_attempt = True
-        self._stop_timer = self._loop.call_later(self._options.stop_timeout, self.abort)
-        self._changed()
+        self._stop_timer = self._loop.call_later(self.options.stop_timeout, self.abort)
+        self._shared.changed()
 
     def abort(self) -> None:
         """Stop, and cancel the running handlers now."""
@@ -97,63 +93,36 @@ class Engine:
             return
 
         self._acks.may_retry = False
-        self._slots.cancel_all()
+        self.slots.cancel_all()
         if self._stop_timer is not None:
             self._stop_timer.cancel()
         self._stop_timer = self._loop.call_later(slots.ABANDON_AFTER + _LAST_REQUESTS, self._finished.set)
 
-    async def _close(self) -> None:
-        self._finished.set()
-        self.abort()
-        for pending in (self._alarm, self._stop_timer, self._grace_timer, *self._tasks):
-            if pending is not None:
-                pending.cancel()
-        for lease in self._leases:
-            lease.close()
-        self._runner.close()
+    @property
+    def reserved(self) -> int:
+        """The jobs that the queue is about to fetch. A long poll reserves none."""
+        if self._popping is None or self._popping.wait:
+            return self.granted
+        return self.granted + self._popping.batch
 
-        if self._tasks:
-            await asyncio.wait(self._tasks, timeout=_LAST_REQUESTS)
+    def has_backlog(self) -> bool:
+        """Report whether the queue can use a grant."""
+        return not self._idle and self._can_fetch()
 
-    def _fail(self, error: BaseException) -> None:
-        self._fatal = self._fatal or error
-        self.stop()
+    def headroom(self) -> int:
+        """Return how many more jobs the queue's own concurrency allows it to hold."""
+        concurrency = self.options.concurrency
+        prefetch = 0 if self.options.delivery == "partition" else self._shared.pace.prefetch(concurrency)
+        return concurrency - self.slots.running + prefetch - self.slots.waiting
 
-    def _spawn(self, coroutine: Coroutine[Any, Any, _T]) -> asyncio.Task[_T]:
-        task = self._loop.create_task(coroutine)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-        return task
-
-    async def _maintain_group(self) -> None:
-        await self._prepare()
-        await group.keep_filter(self._api, self._options)
-
-    async def _prepare(self) -> None:
-        await asyncio.sleep(self._pop_at - time.monotonic())
-        try:
-            self._broker_checked = await group.prepare(self._api, self._options)
-        except Exception as error:
-            self._fail(error)
-            return
-
-        self._prepared = True
-        self._changed()
-
-    def _changed(self) -> None:
-        """Schedule one `_advance` for all the changes of this turn of the loop, so that they share a request."""
-        if not self._advance_scheduled:
-            self._advance_scheduled = True
-            self._loop.call_soon(self._advance)
-
-    def _advance(self) -> None:
-        self._advance_scheduled = False
+    def advance(self, poll_size: int) -> None:
+        """Send the requests that are due. `poll_size` takes the place of a grant while the queue is idle."""
         if self._finished.is_set():
             return
 
-        overdue_at = self._slots.advance()
+        overdue_at = self.slots.overdue_at()
         now = time.monotonic()
-        pop = self._plan_pop() if now >= self._pop_at else None
+        pop = self._plan_pop(poll_size if self._idle else self.granted) if now >= self._pop_at else None
         acks_at = self._acks_due_at(with_pop=pop is not None)
         acks = self._acks.take() if acks_at is not None and now >= acks_at else []
 
@@ -164,14 +133,47 @@ class Engine:
         if acks or pop is not None:
             self._send(acks, pop)
 
-        if self._slots.stopping and not self._leases:
+        if self.slots.stopping and not self._leases:
             self._finish_after_pop()
 
         deadlines = [at for at in (overdue_at, acks_at, self._pop_at) if at is not None and at > now]
         if self._alarm is not None:
             self._alarm.cancel()
         if deadlines:
-            self._alarm = self._loop.call_later(min(deadlines) - now, self._changed)
+            self._alarm = self._loop.call_later(min(deadlines) - now, self._shared.changed)
+
+    async def _close(self) -> None:
+        self._finished.set()
+        self.abort()
+        for pending in (self._alarm, self._stop_timer, self._grace_timer, *self._tasks):
+            if pending is not None:
+                pending.cancel()
+        for lease in self._leases:
+            lease.close()
+
+        if self._tasks:
+            await asyncio.wait(self._tasks, timeout=_LAST_REQUESTS)
+
+    def _spawn(self, coroutine: Coroutine[Any, Any, _T]) -> asyncio.Task[_T]:
+        task = self._loop.create_task(coroutine)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    async def _maintain_group(self) -> None:
+        await self._prepare()
+        await group.keep_filter(self._api, self.options)
+
+    async def _prepare(self) -> None:
+        await asyncio.sleep(self._pop_at - time.monotonic())
+        try:
+            self._broker_checked = await group.prepare(self._api, self.options)
+        except Exception as error:
+            self._shared.fail(error)
+            return
+
+        self.prepared = True
+        self._shared.changed()
 
     def _finish_after_pop(self) -> None:
         """Let a long poll end by itself, because its response could be on the way."""
@@ -188,22 +190,24 @@ class Engine:
     def _acks_due_at(self, *, with_pop: bool) -> float | None:
         if self._acks.in_flight or not self._acks.pending:
             return None
-        if with_pop or not self._slots.waiting:
+        if with_pop or not self.slots.waiting:
             return self._acks.retry_at
         return max(self._acks.retry_at, self._acks.waiting_since + _ACK_LINGER)
 
-    def _plan_pop(self) -> PopRequest | None:
+    def _can_fetch(self) -> bool:
+        state, options = self.slots, self.options
+        if not self.prepared or state.stopping or len(self._acks.pending) >= _MAX_UNSENT_ACKS:
+            return False
+        return state.held_bytes < options.max_bytes
+
+    def _plan_pop(self, limit: int) -> PopRequest | None:
         """Return the pop that is due, if any."""
-        options, state = self._options, self._slots
-        if self._popping or not self._prepared or state.stopping or len(self._acks.pending) >= _MAX_UNSENT_ACKS:
+        options, state = self.options, self.slots
+        if self._popping or not self._can_fetch():
             return None
 
-        by_partition = options.delivery == "partition"
-        prefetch = 0 if by_partition else state.pace.prefetch(options.concurrency)
-        capacity = options.concurrency - state.running + prefetch - state.waiting
+        capacity = min(limit, self.headroom())
         if capacity <= 0 or capacity < min(state.waiting / 2, _MAX_BATCH):  # a later pop is larger, and still in time
-            return None
-        if state.held_bytes >= options.max_bytes:
             return None
 
         # Half of the limit is divided evenly among the slots, so that stalled handlers cannot take the others' room.
@@ -211,17 +215,18 @@ class Engine:
         half = options.max_bytes // 2
         allowance = max(half // options.concurrency, (half - state.held_bytes) // 8, 1)
         batch = min(max(allowance // self._average_size, 1), _MAX_BATCH)
-        if by_partition:
+        if options.delivery == "partition":
             return PopRequest(batch=batch, max_bytes=allowance, wait=self._idle, partitions=capacity)
 
         # One slot runs a key's messages in turn, so it gets as many as it can finish soon.
         batch = min(batch, capacity)
-        per_key = min(max(state.pace.prefetch(1), 1), batch) if options.delivery == "key" else None
+        per_key = min(max(self._shared.pace.prefetch(1), 1), batch) if options.delivery == "key" else None
         return PopRequest(batch=batch, max_bytes=allowance, wait=self._idle, per_key=per_key)
 
     def _send(self, acks: list[PendingAck], pop: PopRequest | None) -> None:
         if pop is not None:
             self._popping = pop
+            self.granted = max(self.granted - pop.batch, 0)
 
         received = partial(self._receive, acks, pop, time.monotonic())
         self._spawn(self._api.exchange([pending.ack for pending in acks], pop)).add_done_callback(received)
@@ -241,25 +246,25 @@ class Engine:
             self._acks.finish(acks, exchange.ack_failures)
         if pop is not None:
             self._finish_pop(pop, sent, exchange)
-        self._changed()
+        self._shared.changed()
 
     def _finish_pop(self, request: PopRequest, sent: float, exchange: Exchange) -> None:
         self._popping = None
         self._idle = True
         if not request.wait:
-            self._slots.pace.observe_pop(time.monotonic() - sent)
+            self._shared.pace.observe_pop(time.monotonic() - sent)
 
         error = exchange.pop_error
         self._pop_failures = 0 if error is None else self._pop_failures + 1
         self._broker_checked |= error is None
         if error is not None and is_permanent(error):
-            self._fail(error)
+            self._shared.fail(error)
         elif error is not None:
-            self._options.log(logging.WARNING, "pop failed; retrying: %s", describe(error))
+            self.options.log(logging.WARNING, "pop failed; retrying: %s", describe(error))
             asked = error.retry_after if isinstance(error, WaggleError) else None
             self._pop_at = time.monotonic() + max(retry_delay(self._pop_failures, longest=5), asked or 0)
             if not self._broker_checked:
-                self._prepared = False
+                self.prepared = False
                 self._spawn(self._prepare())
         elif exchange.pop is not None:
             self._hold(request, sent, exchange.pop)
@@ -267,13 +272,13 @@ class Engine:
             self._pop_at = sent + _MIN_EMPTY_POLL
 
     def _hold(self, request: PopRequest, sent: float, pop: Pop) -> None:
-        lease = Lease(self._api, self._options, pop, sent, self._slots.cancel_lease)
+        lease = Lease(self._api, self.options, pop, sent, self.slots.cancel_lease)
         self._leases.add(lease)
         if not lease.is_held():
-            self._options.log(logging.WARNING, "a pop took longer than the lease; handing its jobs back")
+            self.options.log(logging.WARNING, "a pop took longer than the lease; handing its jobs back")
 
-        runs = split_into_runs(self._options, lease, pop.messages)
-        self._slots.add(runs)
+        runs = split_into_runs(self.options, lease, pop.messages)
+        self.slots.add(runs)
 
         size = sum(message.size for message in pop.messages)
         self._average_size = size // len(pop.messages)

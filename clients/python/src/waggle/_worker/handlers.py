@@ -6,16 +6,16 @@ import contextvars
 import inspect
 import os
 import queue
-import threading
 import time
+from collections import deque
 from collections.abc import Awaitable, Callable, Hashable
+from dataclasses import dataclass
+from functools import partial
 from typing import Any, Protocol
 
+from .._threads import Action, Application
 from ..errors import InvalidRequestError
 from .job import Job
-
-# Receives what the handler raised, or None. It is called once, on the event loop.
-Done = Callable[[BaseException | None], None]
 
 # The subjects that have a running handler, and since when. All workers of the process share it, because a handler can
 # outlive its lease and even its worker. Each access is one atomic operation of the dict.
@@ -26,7 +26,7 @@ if hasattr(os, "register_at_fork"):
 
 
 class HandlerSetupError(InvalidRequestError):
-    """The handler is of the other worker's kind, or gets no thread. It stops the worker, since no job is at fault."""
+    """The handler is of the other worker's kind, or has nowhere to run. It stops the worker: no job is at fault."""
 
 
 NEEDS_ASYNC = "AsyncWorker needs a handler defined with async def; use Worker for a plain function"
@@ -40,111 +40,170 @@ def enter(subject: Hashable) -> float | None:
     return None if since is now else now - since
 
 
-class Runner(Protocol):
-    """Calls the handler, and frees the job's subject when the handler has returned."""
+@dataclass(eq=False, slots=True)
+class Invocation:
+    """One call of a handler."""
 
-    def start(self, job: Job[Any], subject: Hashable, begin: Callable[[], None], done: Done) -> Callable[[], object]:
-        """Call `begin` and, unless it raises, the handler straight after it. Return what interrupts the handler."""
+    handler: Callable[[Job[Any]], object]
+    job: Job[Any]
+    subject: Hashable
+    # Called straight before the handler, which does not run if this raises.
+    begin: Callable[[], None]
+    # Receives what the handler raised, or None, in any thread.
+    done: Callable[[BaseException | None], None]
+
+    def finish(self, error: BaseException | None) -> None:
+        """Free the subject and report the result."""
+        del _busy_since[self.subject]
+        self.done(error)
+
+
+class Runner(Protocol):
+    """Calls handlers. It is created where the application calls `run`, and used on the client's thread."""
+
+    def start(self, invocation: Invocation) -> Action:
+        """Have the handler called and the invocation finished. Return what tells the handler to give up."""
 
     def close(self) -> None:
         """Release what is idle, without waiting for handlers."""
 
 
 class TaskRunner:
-    """Runs each call of a coroutine function in its own task."""
+    """Runs each call of a coroutine function in its own task, on the application's event loop."""
 
-    def __init__(self, handler: Callable[[Job[Any]], Awaitable[object]]) -> None:
-        self._handler = handler
+    def __init__(self) -> None:
+        self._loop = asyncio.get_running_loop()
         self._context = contextvars.copy_context()
+        # The invocations of this turn of the client's loop, which pass to the application's together.
+        self._batch: list[Invocation] = []
+        # The unfinished invocations. Only the application's loop uses them.
+        self._tasks: dict[Invocation, asyncio.Task[None] | None] = {}
 
-    def start(self, job: Job[Any], subject: Hashable, begin: Callable[[], None], done: Done) -> Callable[[], object]:
+    def start(self, invocation: Invocation) -> Action:
         """See Runner."""
-
-        def finish(task: asyncio.Task[BaseException | None]) -> None:
-            del _busy_since[subject]
-            done(asyncio.CancelledError() if task.cancelled() else task.exception() or task.result())
-
-        task = self._context.copy().run(asyncio.create_task, self._call(job, begin))
-        task.add_done_callback(finish)
-        return task.cancel
+        if not self._batch:
+            asyncio.get_running_loop().call_soon(self._pass_batch)
+        self._batch.append(invocation)
+        return partial(self._interrupt, invocation)
 
     def close(self) -> None:
         """See Runner."""
 
-    async def _call(self, job: Job[Any], begin: Callable[[], None]) -> BaseException | None:
+    def _pass_batch(self) -> None:
+        batch = self._batch
+        self._batch = []
         try:
-            begin()
-            result = self._handler(job)
-            if not inspect.isawaitable(result):
-                return HandlerSetupError(NEEDS_ASYNC)
-            await result
-        except KeyboardInterrupt:
+            self._loop.call_soon_threadsafe(self._create_tasks, batch, context=self._context)
+        except RuntimeError:
+            for invocation in batch:
+                invocation.finish(HandlerSetupError("the worker's event loop is closed; await run() before closing it"))
+
+    def _interrupt(self, invocation: Invocation) -> None:
+        invocation.job.cancelled.set()
+        with contextlib.suppress(RuntimeError):  # the loop is closed
+            self._loop.call_soon_threadsafe(self._cancel_task, invocation)
+
+    def _create_tasks(self, batch: list[Invocation]) -> None:
+        for invocation in batch:
+            self._tasks[invocation] = None  # An eager task may finish before create_task returns.
+            task = self._loop.create_task(self._call(invocation))
+            if invocation in self._tasks:
+                self._tasks[invocation] = task
+                task.add_done_callback(partial(self._finish_interrupted, invocation))
+
+    def _cancel_task(self, invocation: Invocation) -> None:
+        task = self._tasks.get(invocation)
+        if task is not None:
+            task.cancel()
+
+    async def _call(self, invocation: Invocation) -> None:
+        failure = None
+        try:
+            invocation.begin()
+            await call_async(invocation.handler, invocation.job)
+        except (KeyboardInterrupt, asyncio.CancelledError):
             raise
         except BaseException as error:  # a SystemExit that leaves a task ends the event loop
-            return error
-        return None
+            failure = error
+
+        # Here, because the task's callbacks would wait for other handlers that hold the loop.
+        self._finish(invocation, failure)
+
+    def _finish_interrupted(self, invocation: Invocation, task: asyncio.Task[None]) -> None:
+        if invocation in self._tasks:
+            self._finish(invocation, asyncio.CancelledError() if task.cancelled() else task.exception())
+
+    def _finish(self, invocation: Invocation, failure: BaseException | None) -> None:
+        del self._tasks[invocation]
+        invocation.finish(failure)
 
 
 class ThreadRunner:
-    """Runs a plain function in daemon threads, which are started on demand and reused.
+    """Runs plain functions in daemon threads, which are started on demand and reused.
 
     ThreadPoolExecutor would not do: the interpreter joins its threads at exit, even those of abandoned handlers.
     """
 
-    def __init__(self, handler: Callable[[Job[Any]], object], context: contextvars.Context) -> None:
-        self._handler = handler
-        self._context = context
-        self._loop = asyncio.get_running_loop()
-        self._calls: queue.SimpleQueue[tuple[Job[Any], Hashable, Callable[[], None], Done] | None] = queue.SimpleQueue()
-        # Only the event loop uses the counts.
+    def __init__(self) -> None:
+        self._application = Application()
+        self._context = contextvars.copy_context()
+        self._invocations: queue.SimpleQueue[Invocation | None] = queue.SimpleQueue()
         self._threads = 0
-        self._unfinished = 0
+        # One entry for each thread without work. The threads append, and `start` pops.
+        self._idle: deque[None] = deque()
 
-    def start(self, job: Job[Any], subject: Hashable, begin: Callable[[], None], done: Done) -> Callable[[], object]:
+    def start(self, invocation: Invocation) -> Action:
         """See Runner."""
-        if self._unfinished == self._threads:
-            try:
-                threading.Thread(target=self._serve, name=f"waggle-handler-{self._threads}", daemon=True).start()
-            except RuntimeError:
-                del _busy_since[subject]
-                error = HandlerSetupError(f"the system allows only {self._threads} handler threads; lower concurrency")
-                self._loop.call_soon(done, error)
-                return job.cancelled.set
-            self._threads += 1
-
-        self._unfinished += 1
-        self._calls.put((job, subject, begin, done))
-        return job.cancelled.set
+        try:
+            self._reserve_thread()
+        except RuntimeError:
+            problem = f"the system allows only {self._threads} handler threads; lower concurrency"
+            invocation.finish(HandlerSetupError(problem))
+        else:
+            self._application.notify(self._invocations.put, invocation)
+        return partial(self._application.notify, invocation.job.cancelled.set)
 
     def close(self) -> None:
         """See Runner."""
         for _ in range(self._threads):
-            self._calls.put(None)
+            self._application.notify(self._invocations.put, None)
+
+    def _reserve_thread(self) -> None:
+        if self._idle:
+            self._idle.pop()
+            return
+
+        self._application.start_thread(self._serve, f"waggle-handler-{self._threads}")
+        self._threads += 1
 
     def _serve(self) -> None:
-        while call := self._calls.get():
-            self._call(*call)
-            del call  # an idle thread must not hold a payload
+        while invocation := self._invocations.get():
+            self._call(invocation)
+            del invocation  # an idle thread must not hold a payload
 
-    def _call(self, job: Job[Any], subject: Hashable, begin: Callable[[], None], done: Done) -> None:
+    def _call(self, invocation: Invocation) -> None:
         failure = None
         try:
-            begin()
-            _reject_lazy_result(self._context.copy().run(self._handler, job))
+            invocation.begin()
+            self._context.copy().run(call_plain, invocation.handler, invocation.job)
         except BaseException as error:
             failure = error
 
-        del _busy_since[subject]
-        with contextlib.suppress(RuntimeError):  # the loop is closed if the handler was abandoned long ago
-            self._loop.call_soon_threadsafe(self._finish, done, failure)
-
-    def _finish(self, done: Done, failure: BaseException | None) -> None:
-        self._unfinished -= 1
-        done(failure)
+        self._idle.append(None)
+        invocation.finish(failure)
 
 
-def _reject_lazy_result(result: object) -> None:
-    """Raise if the handler has only created a coroutine or generator, so that its body has not run."""
+def call_async(handler: Callable[[Job[Any]], object], job: Job[Any]) -> Awaitable[object]:
+    """Call an async handler. Raise if it turns out to be a plain function."""
+    result = handler(job)
+    if not inspect.isawaitable(result):
+        raise HandlerSetupError(NEEDS_ASYNC)
+    return result
+
+
+def call_plain(handler: Callable[[Job[Any]], object], job: Job[Any]) -> None:
+    """Call a plain handler. Raise if it has only created a coroutine or generator, so that its body has not run."""
+    result = handler(job)
     if result is None:
         return
 

@@ -36,7 +36,7 @@ class Lease:
         self._trust(sent)
 
     def is_held(self) -> bool:
-        """Report whether the lease certainly lasts. It reads the clock, because a blocked loop runs no timers."""
+        """Report whether the lease certainly lasts. It reads the clock, because a paused process runs no timers."""
         return time.monotonic() < self._trusted_until
 
     def close(self) -> None:

@@ -5,7 +5,7 @@ import math
 import random
 from collections.abc import Callable, Sequence
 from datetime import timedelta
-from typing import Literal
+from typing import Any, Literal
 
 from .._duration import seconds
 from ..errors import InvalidRequestError
@@ -15,32 +15,39 @@ Backoff = Callable[[int], float | timedelta]
 
 QUEUE_MODE = "__QUEUE_MODE__"
 MAX_DELAY = 24 * 60 * 60.0
+_MAX_WEIGHT = 1_000_000
 
 
 class Options:
-    """Validated options, with durations in seconds. `workers.BaseWorker` describes them."""
+    """Validated options, with durations in seconds. `workers.BaseWorker` and `pools.BasePool` describe them."""
 
     def __init__(
         self,
-        *,
         queue: str,
-        group: str | None,
-        delivery: Delivery,
-        concurrency: int,
-        max_bytes: int,
-        lease: float | timedelta,
-        handler_timeout: float | timedelta | None,
-        stop_timeout: float | timedelta,
-        backoff: Backoff | None,
-        skip_existing: bool,
-        topics: Sequence[str] | None,
-        filter: str | None,
-        logger: logging.Logger | None,
+        handler: Callable[[Any], object],
+        *,
+        group: str | None = None,
+        delivery: Delivery = "key",
+        concurrency: int = 16,
+        max_bytes: int = 64 << 20,
+        lease: float | timedelta = 30,
+        handler_timeout: float | timedelta | None = None,
+        stop_timeout: float | timedelta = 30,
+        backoff: Backoff | None = None,
+        skip_existing: bool = False,
+        topics: Sequence[str] | None = None,
+        filter: str | None = None,
+        logger: logging.Logger | None = None,
+        priority: int = 0,
+        weight: int = 1,
     ) -> None:
+        check_concurrency(concurrency)
+        _require(callable(handler), "the handler must be a function that takes a job")
+        _require(isinstance(priority, int), "priority must be an integer")
+        _require(isinstance(weight, int) and 1 <= weight <= _MAX_WEIGHT, "weight must be an integer from 1 to 1000000")
         _require(isinstance(queue, str) and queue != "", "queue must be the name of a queue")
         _require(group is None or isinstance(group, str), "group must be a string")
         _require(delivery in ("key", "message", "partition"), 'delivery must be "key", "message" or "partition"')
-        _require(isinstance(concurrency, int) and concurrency > 0, "concurrency must be a positive integer")
         _require(isinstance(max_bytes, int) and max_bytes > 0, "max_bytes must be a positive integer")
         _require(backoff is None or callable(backoff), "backoff must be a function from the attempt to a delay")
         _require(filter is None or isinstance(filter, str), "filter must be a string")
@@ -56,6 +63,9 @@ class Options:
             _require(handler_timeout > 0, "handler_timeout must be positive, or None for no timeout")
 
         self.queue = queue
+        self.handler = handler
+        self.priority = priority
+        self.weight = weight
         self.group = group or QUEUE_MODE
         self.delivery = delivery
         self.concurrency = concurrency
@@ -63,7 +73,7 @@ class Options:
         self.lease = int(lease)
         self.handler_timeout = handler_timeout
         self.stop_timeout = stop_timeout
-        self.backoff = backoff or default_backoff
+        self.backoff = backoff
         self.subscription_mode = "new" if skip_existing else "all"
         self.topics = list(topics or ())
         self.filter = filter or ""
@@ -74,6 +84,11 @@ class Options:
     def log(self, level: int, message: str, *args: object, error: BaseException | None = None) -> None:
         """Log a message with the worker's queue and group, and the traceback of `error`."""
         self.logger.log(level, "queue %r, group %r: " + message, self.queue, self.group, *args, exc_info=error)
+
+
+def check_concurrency(concurrency: int) -> None:
+    """Raise unless the value can be a number of slots."""
+    _require(isinstance(concurrency, int) and concurrency > 0, "concurrency must be a positive integer")
 
 
 def default_backoff(attempt: int) -> float:

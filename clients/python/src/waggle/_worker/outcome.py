@@ -8,7 +8,6 @@ from typing import Any, Literal
 from .._json import loads
 from .compact import Encoding, Message
 from .job import DeadLetter, HandlerTimeoutError, Job, RetryAfter, Snooze
-from .lease import Lease
 from .options import Options, default_backoff, delay_seconds
 
 _MAX_ERROR_BYTES = 4096
@@ -24,12 +23,14 @@ class Rejection:
     error: str = ""
     # False if the worker returns the job, which then does not count as delivered.
     is_attempt: bool = True
+    # True if the application chose no delay, so that the queue's back-off takes precedence.
+    is_default_delay: bool = False
 
 
 HAND_BACK = Rejection("retry", is_attempt=False)
 
 
-def make_job(options: Options, lease: Lease, message: Message) -> Job[Any] | Rejection:
+def make_job(options: Options, lease_id: str, group: str, message: Message) -> Job[Any] | Rejection:
     """Return the job for a message, or the dead-lettering of a message that does not decode."""
     try:
         data = _decode_payload(message)
@@ -53,8 +54,8 @@ def make_job(options: Options, lease: Lease, message: Message) -> Job[Any] | Rej
         partition=message.partition,
         created_at=created_at,
         partition_id=message.partition_id,
-        lease_id=lease.id,
-        group=lease.group,
+        lease_id=lease_id,
+        group=group,
         offset=message.offset,
     )
 
@@ -73,7 +74,7 @@ def rejection_for(options: Options, job: Job[Any], message: Message, error: Base
         rejection = Rejection("failed", error.delay, _error_text(error))
     else:
         cause = job.cancel_reason or error
-        rejection = Rejection("failed", _backoff(options, message.attempt), _error_text(cause))
+        rejection = _with_backoff(options, message.attempt, _error_text(cause))
 
     unexpected = None if isinstance(error, DeadLetter | RetryAfter) else error
     details = (message.transaction_id, message.attempt, rejection.error)
@@ -93,12 +94,13 @@ def _decode_payload(message: Message) -> Any:
             return None
 
 
-def _backoff(options: Options, attempt: int) -> float:
-    try:
-        return delay_seconds(options.backoff(attempt))
-    except Exception as error:
-        options.log(logging.ERROR, "the backoff function failed; using the default", error=error)
-        return default_backoff(attempt)
+def _with_backoff(options: Options, attempt: int, text: str) -> Rejection:
+    if options.backoff is not None:
+        try:
+            return Rejection("failed", delay_seconds(options.backoff(attempt)), text)
+        except Exception as error:
+            options.log(logging.ERROR, "the backoff function failed; using the default", error=error)
+    return Rejection("failed", default_backoff(attempt), text, is_default_delay=True)
 
 
 def _error_text(error: BaseException) -> str:

@@ -1,6 +1,8 @@
 """The handling of SIGINT and SIGTERM, which all workers of the main thread share."""
 
+import asyncio
 import contextlib
+import functools
 import os
 import signal
 import threading
@@ -36,6 +38,17 @@ def on_stop_signal(listener: Callable[[], None]) -> Iterator[None]:
 def _notify(number: int, frame: FrameType | None) -> None:
     for listener in list(_listeners):
         listener()
+
+    # A server that hosts the worker must stop too. An exit from here would cut the worker's stop short.
+    previous = _previous.get(signal.Signals(number))
+    if callable(previous) and previous is not _notify and not _is_of_asyncio_run(previous):
+        with contextlib.suppress(KeyboardInterrupt, SystemExit):
+            previous(number, frame)
+
+
+def _is_of_asyncio_run(handler: object) -> bool:
+    """Recognize the handler with which asyncio.run cancels its main task, from Python 3.11."""
+    return isinstance(handler, functools.partial) and getattr(handler.func, "__module__", "") == asyncio.run.__module__
 
 
 def _restore() -> None:

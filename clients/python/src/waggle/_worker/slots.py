@@ -17,6 +17,7 @@ from .lease import Lease, Run
 from .options import Options
 from .outcome import HAND_BACK, Rejection, make_job, rejection_for
 from .pace import Pace
+from .shared import Shared
 
 # How long a cancelled handler may take to return before it is abandoned.
 ABANDON_AFTER = 5.0
@@ -35,24 +36,19 @@ class _NotStarted(Exception):
 class _Call:
     run: Run
     job: Job[Any]
-    began: float
+    scheduled: float
+    # The handler's thread sets `began` and then reads `withdrawn`. The worker does the reverse, so one sees both.
+    began: float | None = None
+    withdrawn: bool = False
     interrupt: Callable[[], object] = lambda: None
     # The handler timeout, and after a cancellation the abandonment.
     timer: asyncio.TimerHandle | None = None
 
 
 class Slots:
-    """Runs at most `concurrency` handlers at once."""
+    """The running and waiting jobs of one queue."""
 
-    def __init__(
-        self,
-        options: Options,
-        runner: handlers.Runner,
-        acks: Acks,
-        on_change: Callable[[], None],
-        on_fatal: Callable[[Exception], None],
-    ) -> None:
-        self.pace = Pace()
+    def __init__(self, options: Options, shared: Shared, acks: Acks) -> None:
         # The occupied slots, the messages that wait for a slot, and the bytes of both.
         self.running = 0
         self.waiting = 0
@@ -60,41 +56,48 @@ class Slots:
         self.stopping = False
 
         self._options = options
-        self._runner = runner
+        self._shared = shared
         self._acks = acks
-        self._on_change = on_change
-        self._on_fatal = on_fatal
         self._loop = asyncio.get_running_loop()
         self._ready: deque[Run] = deque()
         # The calls whose result is still wanted.
         self._calls: set[_Call] = set()
 
     def add(self, runs: list[Run]) -> None:
-        """Queue runs for the next `advance`."""
+        """Queue runs until the scheduler starts them."""
         for run in runs:
             self._ready.append(run)
             self.waiting += len(run.messages)
             self.held_bytes += run.charge
 
-    def advance(self) -> float | None:
-        """Start or hand back the waiting runs. Return when the first remaining one becomes overdue."""
-        while self._ready:
-            run = self._ready[0]
-            overdue_at = run.lease.received + _MAX_WAIT
-            has_slot = self.running < self._options.concurrency
-            if not has_slot and not self.stopping and time.monotonic() < overdue_at:
-                return overdue_at
+    def can_start(self) -> bool:
+        """Report whether a run waits, and the queue's own concurrency allows it."""
+        return bool(self._ready) and self.running < self._options.concurrency
 
-            self._ready.popleft()
-            self.waiting -= len(run.messages)
-            if has_slot:
-                self.running += 1
-                self._step(run)
-            else:
-                self._acks.reject(run, HAND_BACK)
-                self.held_bytes -= run.charge
-                self.pace = Pace()  # the estimate was wrong
-        return None
+    def waiting_since(self) -> float:
+        """Return when the first waiting run arrived."""
+        return self._ready[0].lease.received
+
+    def overdue_at(self) -> float | None:
+        """Return when the first waiting run is handed back, if there is one."""
+        return self.waiting_since() + _MAX_WAIT if self._ready else None
+
+    def start_next(self) -> None:
+        """Give the first waiting run a slot."""
+        self.running += 1
+        self._shared.running += 1
+        self._step(self._take())
+
+    def hand_back_overdue(self) -> None:
+        """Hand back the runs that have waited too long, or all in a stop."""
+        while (overdue_at := self.overdue_at()) is not None:
+            if not self.stopping and time.monotonic() < overdue_at:
+                return
+
+            run = self._take()
+            self._acks.reject(run, HAND_BACK)
+            self.held_bytes -= run.charge
+            self._shared.pace = Pace()  # the estimate was wrong
 
     def cancel_lease(self, lease: Lease) -> None:
         """Cancel the handlers of a lost lease."""
@@ -106,6 +109,11 @@ class Slots:
         """Cancel all handlers, because a stop has run out of time."""
         for call in self._calls:
             self._cancel(call, ClosedError("the worker is stopping and stop_timeout has passed"), may_abandon=True)
+
+    def _take(self) -> Run:
+        run = self._ready.popleft()
+        self.waiting -= len(run.messages)
+        return run
 
     def _step(self, run: Run) -> None:
         """Call the handler for the run's next message, or end the run."""
@@ -119,7 +127,7 @@ class Slots:
         if not self._may_start(run) or run.messages[0] is run.deferred:
             return HAND_BACK
 
-        job = make_job(self._options, run.lease, run.messages[0])
+        job = make_job(self._options, run.lease.id, run.lease.group, run.messages[0])
         if isinstance(job, Rejection):
             return job
 
@@ -129,30 +137,37 @@ class Slots:
 
         call = _Call(run, job, time.monotonic())
         self._calls.add(call)
-        call.interrupt = self._runner.start(job, run.subject, partial(self._begin, run), partial(self._finish, call))
-        if self._options.handler_timeout is not None:
-            call.timer = self._loop.call_later(self._options.handler_timeout, self._time_out, call)
+        done = partial(self._shared.mailbox.post, self._finish, call)
+        call.interrupt = self._shared.runner.start(
+            handlers.Invocation(self._options.handler, job, run.subject, partial(self._begin, call), done)
+        )
+
+        timeout = self._options.handler_timeout
+        if timeout is not None:
+            call.timer = self._loop.call_later(timeout, self._time_out, call, timeout)
         return None
 
     def _may_start(self, run: Run) -> bool:
         return not self.stopping and not run.refused and run.lease.is_held()
 
-    def _begin(self, run: Run) -> None:
+    def _begin(self, call: _Call) -> None:
         """Check again in the handler's task or thread, since another handler may have blocked the process."""
-        if not self._may_start(run):
+        call.began = time.monotonic()
+        if call.withdrawn or not self._may_start(call.run):
             raise _NotStarted
 
     def _finish(self, call: _Call, error: BaseException | None) -> None:
         if call in self._calls:
-            self.pace.observe_call(time.monotonic() - call.began)
+            self._shared.pace.observe_call(time.monotonic() - call.scheduled)
             self._conclude(call, error)
 
         self._step(call.run)
-        self._on_change()
+        self._shared.changed()
 
     def _conclude(self, call: _Call, error: BaseException | None) -> None:
         """Queue the outcome of the call's message."""
         self._calls.remove(call)
+        del call.interrupt  # It refers back to the call, and the cycle would keep the payload in memory.
         if call.timer is not None:
             call.timer.cancel()
 
@@ -168,7 +183,7 @@ class Slots:
             self._acks.complete(run)
         elif isinstance(error, handlers.HandlerSetupError):
             self._acks.reject(run, HAND_BACK)
-            self._on_fatal(error)
+            self._shared.fail(error)
         elif isinstance(error, _NotStarted) or shut_down:
             self._acks.reject(run, HAND_BACK)
         else:
@@ -176,17 +191,33 @@ class Slots:
 
     def _vacate(self, run: Run) -> None:
         self.running -= 1
+        self._shared.running -= 1
         self.held_bytes -= run.charge
 
-    def _time_out(self, call: _Call) -> None:
-        reason = HandlerTimeoutError(f"the handler exceeded handler_timeout of {self._options.handler_timeout} s")
+    def _time_out(self, call: _Call, timeout: float) -> None:
+        """Count the timeout from the handler's start. A job that a held loop has not started is not at fault."""
+        if call.began is None and time.monotonic() - call.scheduled >= _MAX_WAIT:
+            call.withdrawn = True
+        began = call.began
+        if began is None and call.withdrawn:
+            self._conclude(call, _NotStarted())
+            self._shared.changed()
+            return
+
+        remaining = timeout if began is None else began + timeout - time.monotonic()
+        if remaining > 0:
+            call.timer = self._loop.call_later(remaining, self._time_out, call, timeout)
+            return
+
+        reason = HandlerTimeoutError(f"the handler exceeded handler_timeout of {timeout} s")
         self._cancel(call, reason, may_abandon=True)
 
     def _cancel_for_lost_lease(self, call: _Call) -> None:
         # A broker also refuses to renew a lease whose last job a transaction has acknowledged.
+        is_committing = call.job._settlement.pending
         if call not in self._calls or call.job._settlement.settled:
             return
-        if call.job._settlement.pending:
+        if is_committing:
             self._loop.call_later(0.05, self._cancel_for_lost_lease, call)
             return
 
@@ -198,7 +229,6 @@ class Slots:
         is_first = call.job.cancel_reason is None
         if is_first:
             call.job.cancel_reason = reason
-            call.job.cancelled.set()
             call.interrupt()
 
         if may_abandon and (is_first or call.timer is None):
@@ -214,4 +244,4 @@ class Slots:
         self._conclude(call, call.job.cancel_reason)
         if call.run.messages:
             self._acks.reject(call.run, HAND_BACK)
-        self._on_change()
+        self._shared.changed()

@@ -1,0 +1,89 @@
+"""Name resolution and connections that do not use the event loop's default executor.
+
+That executor belongs to the application, which may fill it. It also refuses work once the main thread has ended.
+"""
+
+import asyncio
+import contextlib
+import ipaddress
+import socket
+import ssl
+from functools import partial
+from typing import Any
+
+import httpcore
+import httpx
+
+from ._promise import Promise, in_thread
+from ._threads import unpatched
+
+# Servers commonly close idle connections after 5 s. A request that meets such a close has an unknown outcome.
+_KEEP_ALIVE = 4.0
+
+
+class Resolver:
+    """Looks names up in threads. Equal lookups share one, so a hung name server costs one thread per name."""
+
+    def __init__(self) -> None:
+        self._lookups: dict[tuple[object, ...], Promise[Any]] = {}
+
+    async def getaddrinfo(self, *arguments: object) -> Any:
+        """Return the result of socket.getaddrinfo."""
+        lookup = self._lookups.get(arguments)
+        if lookup is None:
+            lookup = in_thread(partial(unpatched("socket", "getaddrinfo"), *arguments), "waggle-resolver")
+            self._lookups[arguments] = lookup
+            lookup.listen(partial(self._lookups.pop, arguments))
+
+        await lookup.wait()
+        return lookup.result()
+
+
+class Network(httpcore.AsyncNetworkBackend):
+    """Opens the connections to one host."""
+
+    def __init__(self) -> None:
+        self._resolver = Resolver()
+        self._sockets: Any = httpcore.AnyIOBackend()
+        self._last_working = ""
+
+    def connection(self, tls: ssl.SSLContext) -> httpx.AsyncHTTPTransport:
+        """Return a transport with one connection, which it opens on demand."""
+        transport = httpx.AsyncHTTPTransport(verify=tls)
+        # httpx has no option for the backend.
+        transport._pool = httpcore.AsyncConnectionPool(
+            ssl_context=tls, max_connections=1, keepalive_expiry=_KEEP_ALIVE, network_backend=self
+        )
+        return transport
+
+    async def connect_tcp(self, host: str, port: int, timeout: float | None = None, *_: Any, **options: Any) -> Any:
+        """Try the host's addresses in turn, each for its share of the timeout."""
+        addresses = await self._addresses(host, timeout)
+        share = None if timeout is None else timeout / len(addresses)
+
+        for address in addresses:
+            try:
+                stream = await self._sockets.connect_tcp(address, port, share, **options)
+            except (httpcore.ConnectError, httpcore.ConnectTimeout):
+                if address == addresses[-1]:
+                    raise
+                continue
+
+            self._last_working = address
+            return stream
+
+    async def _addresses(self, host: str, limit: float | None) -> list[str]:
+        with contextlib.suppress(ValueError):
+            ipaddress.ip_address(host)
+            return [host]
+
+        try:
+            lookup = self._resolver.getaddrinfo(host.encode(), None, socket.AF_UNSPEC, socket.SOCK_STREAM)
+            entries = await asyncio.wait_for(lookup, limit)
+        except asyncio.TimeoutError:
+            raise httpcore.ConnectTimeout("the host name was not resolved in time") from None
+        except OSError as failure:
+            raise httpcore.ConnectError(str(failure)) from None
+
+        addresses = dict.fromkeys(address[0] for *_, address in entries)
+        return sorted(addresses, key=lambda address: address != self._last_working)

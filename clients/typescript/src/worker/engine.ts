@@ -1,0 +1,68 @@
+// The life cycle that workers and pools share.
+import { onAbort } from "../wait.js";
+import { declareFilter, hasFilter, watchFilter } from "./filter.js";
+import { check } from "./options.js";
+import { Scheduler, type ServedQueue } from "./scheduler.js";
+import { Slots } from "./slots.js";
+
+/** Works queues on shared slots, once. */
+export class Engine {
+  /** The queues, which must not change after `run`. */
+  readonly queues: ServedQueue[] = [];
+  /** The number of slots. */
+  readonly concurrency: number;
+
+  readonly #stop = new AbortController();
+  #running: Promise<void> | undefined;
+
+  constructor(concurrency: number) {
+    this.concurrency = concurrency;
+  }
+
+  /** Whether `run` has been called. */
+  get hasStarted(): boolean {
+    return this.#running !== undefined;
+  }
+
+  /** Works until it is stopped. If a queue is refused, all stop, and it rejects with the refusal. */
+  async run(signal: AbortSignal | undefined): Promise<void> {
+    check(!this.hasStarted, "run has already been called; create another Worker or WorkerPool");
+
+    this.#running = this.#work(signal);
+    await this.#running;
+  }
+
+  /** Resolves when the work has ended. Never rejects. */
+  async stop(): Promise<void> {
+    this.#stop.abort();
+    await Promise.allSettled([this.#running]);
+  }
+
+  async #work(signal: AbortSignal | undefined): Promise<void> {
+    const stopping = this.#stop.signal;
+    const stopListening = onAbort(signal, () => this.#stop.abort());
+    if (signal?.aborted) {
+      this.#stop.abort();
+    }
+
+    const slots = new Slots(this.concurrency);
+    const watching: Promise<void>[] = [];
+    try {
+      for (const { api, settings } of this.queues.filter((queue) => hasFilter(queue.settings))) {
+        await declareFilter(api, settings, stopping);
+        watching.push(watchFilter(api, settings, stopping));
+      }
+
+      if (!stopping.aborted) {
+        const running = this.queues.map((queue) => new Scheduler(queue, slots, this.#stop).run());
+        await Promise.allSettled(running);
+        await Promise.all(running);
+      }
+    } finally {
+      this.#stop.abort();
+      slots.close();
+      stopListening();
+      await Promise.all(watching);
+    }
+  }
+}

@@ -1,0 +1,147 @@
+// Renews leases on a thread of its own while the application's event loop cannot.
+//
+// A worker renews its leases itself, and tells the thread about each one. The thread sends a request only when a
+// renewal is overdue, as when a handler holds the event loop or a host name waits for libuv's thread pool. Both record
+// their renewals in shared memory. All workers of a process share the thread, which ends with the last of them.
+import { Worker as Thread } from "node:worker_threads";
+import { STANDBY_PROGRAM } from "../embedded.js";
+import type { Target } from "../transport.js";
+import type { GroupApi } from "./api.js";
+import { ABANDON_AFTER_MS } from "./call.js";
+import type { Settings } from "./options.js";
+
+/** The share of a lease after which its renewal is overdue. The worker's own is due after a quarter. */
+const OVERDUE_SHARE = 0.35;
+
+/** For how many handlers in a row the event loop may be held, each for `handlerTimeoutMs`. */
+const MAX_HANDLERS_IN_A_ROW = 16;
+
+/** Tells the thread how to renew a lease. */
+export interface Order {
+  readonly leaseId: string;
+  readonly leaseMs: number;
+  /** The age of the last renewal at which the thread sends one. */
+  readonly afterMs: number;
+  readonly targets: readonly Target[];
+  readonly body: string;
+  readonly timeoutMs: number;
+  /** When the last confirmed renewal was sent. */
+  readonly renewedAt: BigInt64Array;
+  /** When the process counts as hung, and the renewals end. */
+  readonly hungAt: BigInt64Array;
+}
+
+/** A time of the monotonic clock that both threads can read and write. */
+export class SharedTime {
+  readonly cell: BigInt64Array = new BigInt64Array(new SharedArrayBuffer(8));
+
+  constructor(time: number) {
+    this.set(time);
+  }
+
+  get(): number {
+    return Number(Atomics.load(this.cell, 0));
+  }
+
+  set(time: number): void {
+    Atomics.store(this.cell, 0, BigInt(Math.floor(time)));
+  }
+}
+
+/** The settings of the workers that use the thread. */
+const users = new Set<Settings>();
+let thread: Thread | undefined;
+
+/** One queue's use of the thread. Without a thread, its methods have no effect. */
+export class Standby {
+  readonly #api: GroupApi;
+  readonly #settings: Settings;
+  readonly #hungAt = new SharedTime(Number.MAX_SAFE_INTEGER);
+
+  constructor(api: GroupApi, settings: Settings) {
+    this.#api = api;
+    this.#settings = settings;
+  }
+
+  /** Starts the thread, unless it runs already or the client has a `fetch` that the thread would bypass. */
+  open(): void {
+    if (!this.#api.isDirect) {
+      return;
+    }
+
+    users.add(this.#settings);
+    try {
+      thread ??= startThread();
+    } catch (error) {
+      warnOfFailure(this.#settings, error);
+    }
+  }
+
+  /** Ends the thread if no other worker uses it. */
+  async close(): Promise<void> {
+    users.delete(this.#settings);
+    if (users.size === 0) {
+      const ending = thread;
+      thread = undefined;
+      await ending?.terminate();
+    }
+  }
+
+  /** Has the thread watch a lease. A further call passes on the current token and addresses. */
+  watch(leaseId: string, renewedAt: SharedTime): void {
+    if (thread === undefined || !users.has(this.#settings)) {
+      return;
+    }
+
+    const { leaseMs } = this.#settings;
+    const order: Order = {
+      ...this.#api.describeRenewal(leaseId),
+      leaseId,
+      leaseMs,
+      afterMs: leaseMs * OVERDUE_SHARE,
+      renewedAt: renewedAt.cell,
+      hungAt: this.#hungAt.cell,
+    };
+    thread.postMessage(order);
+  }
+
+  /** Ends the watch of a lease. */
+  release(leaseId: string): void {
+    thread?.postMessage(leaseId);
+  }
+
+  /** Notes that the event loop turns, with this many running handlers. */
+  heartbeat(handlers: number): void {
+    const { handlerTimeoutMs } = this.#settings;
+    if (handlerTimeoutMs !== undefined) {
+      const allowedMs = handlerTimeoutMs * Math.min(handlers, MAX_HANDLERS_IN_A_ROW);
+      this.#hungAt.set(performance.now() + allowedMs + ABANDON_AFTER_MS);
+    }
+  }
+}
+
+function startThread(): Thread {
+  const clockOrigin = Number(process.hrtime.bigint()) / 1e6 - performance.now();
+
+  // The thread must neither run the application's preloaded modules again, nor attach to its output streams.
+  const started = new Thread(STANDBY_PROGRAM, {
+    eval: true,
+    workerData: { clockOrigin },
+    execArgv: [],
+    env: { ...process.env, NODE_OPTIONS: "" },
+    stdout: true,
+    stderr: true,
+  });
+
+  started.on("error", (error) => {
+    for (const settings of users) {
+      warnOfFailure(settings, error);
+    }
+  });
+  started.unref();
+  return started;
+}
+
+function warnOfFailure({ logger }: Settings, error: unknown): void {
+  logger.warn("no thread for lease renewals; allow worker threads, or do not hold the event loop for long", { error });
+}

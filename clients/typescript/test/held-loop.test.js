@@ -1,0 +1,198 @@
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { text } from "node:stream/consumers";
+import { describe, test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { Client, Worker } from "waggle";
+import { ResponseTimeout } from "../dist/timeout.js";
+import { Standby } from "../dist/worker/standby.js";
+import { Throttle } from "../dist/worker/throttle.js";
+import { brokerUrls } from "./cluster.js";
+import { call, Fixture, holdLoop, until } from "./worker-support.js";
+
+const PROGRAM = fileURLToPath(new URL("held-loop-program.js", import.meta.url));
+const PERMISSIONS = process.allowedNodeEnvironmentFlags.has("--permission")
+  ? "--permission"
+  : "--experimental-permission";
+
+function start(f, settings, { flags = [], env = {} } = {}) {
+  const argument = JSON.stringify({ urls: brokerUrls()[0], queue: f.queue, ...settings });
+  const options = { env: { ...process.env, ...env }, stdio: ["ignore", "pipe", "inherit"], timeout: 40_000 };
+  const child = spawn(process.execPath, [...flags, PROGRAM, argument], options);
+  f.t.after(() => child.kill("SIGKILL"));
+
+  const lines = [];
+  createInterface(child.stdout).on("line", (line) => lines.push(line));
+  return { lines, exited: once(child, "close") };
+}
+
+async function assertAllCompleted(f, program) {
+  assert.deepEqual(await program.exited, [0, null]);
+  assert.deepEqual((await call("GET", `${f.groupPath}/messages`)).messages, []);
+}
+
+/** Starts a proxy that closes each connection, and returns its port. It awaits `observe` before each request. */
+async function startProxy(t, observe) {
+  const server = createServer(async (request, response) => {
+    const body = (await text(request)) || undefined;
+    await observe(request);
+
+    const headers = { accept: request.headers.accept };
+    const reply = await fetch(brokerUrls()[0] + request.url, { method: request.method, headers, body });
+    response.writeHead(reply.status, { "content-type": reply.headers.get("content-type") ?? "", connection: "close" });
+    response.end(Buffer.from(await reply.arrayBuffer()));
+  });
+  t.after(() => server.close());
+
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return server.address().port;
+}
+
+describe("a held event loop", { concurrency: 6 }, () => {
+  test("a hung process loses its job after the handler timeout", async (t) => {
+    const f = new Fixture(t);
+    await f.push({ payload: { holdMs: 600_000 } });
+    const { lines } = start(f, { options: { handlerTimeoutMs: 100, concurrency: 1 } });
+    await until(() => lines.length > 0);
+
+    const path = `/pop/queue/${f.queue}?consumerGroup=g&delivery=key&wait=true&timeout=1000`;
+    const message = await until(async () => (await call("GET", path))?.messages[0]);
+    assert.equal(message.deliveryAttempt, 2);
+  });
+
+  test("without threads, a worker falls back to one handler at a time", async (t) => {
+    const f = new Fixture(t);
+    await f.pushNumbers(8, () => ({ payload: { sleepMs: 200, holdMs: 450 } }));
+    const allowed = ["--allow-fs-read=*", "--allow-net"].filter((flag) =>
+      process.allowedNodeEnvironmentFlags.has(flag),
+    );
+    const program = start(f, { calls: 16 }, { flags: [PERMISSIONS, ...allowed, "--no-warnings"] });
+
+    await assertAllCompleted(f, program);
+    assert.match(program.lines[0], /no thread for lease renewals/);
+    assert.match(program.lines.join(), /one handler at a time/);
+  });
+
+  for (const [name, settings] of Object.entries({
+    "key delivery": {},
+    "message delivery": { options: { delivery: "message" } },
+    "partition delivery": { options: { delivery: "partition" } },
+    "a pool": { isPool: true },
+  })) {
+    test(`finished and running jobs keep their lease with ${name}`, async (t) => {
+      const f = new Fixture(t);
+      await f.push(...[0, 200, 3500].map((holdMs) => ({ payload: { sleepMs: 100, holdMs } })));
+      const { lines, exited } = start(f, { ...settings, calls: 3 });
+
+      assert.deepEqual(await exited, [0, null]);
+      assert.deepEqual(lines, Array(3).fill("attempt 1"));
+    });
+  }
+
+  test("a job whose pop is read after its lease runs once", async (t) => {
+    const f = new Fixture(t);
+    await f.push({ payload: { sleepMs: 500, holdMs: 4500 } });
+    let renewals = 0;
+    const pushDuringHold = async ({ url }) => {
+      if (url.includes("wait=true") && renewals === 0) {
+        await until(() => renewals > 0);
+        await f.push({ payload: {} });
+      }
+      renewals += Number(url.endsWith("/extend"));
+    };
+    const program = start(f, { urls: `127.0.0.1:${await startProxy(t, pushDuringHold)}`, calls: 2 });
+
+    await assertAllCompleted(f, program);
+    assert.equal(program.lines.filter((line) => line.startsWith("attempt")).length, 2);
+  });
+
+  test("a lease is renewed by host name while handlers fill the thread pool", async (t) => {
+    const folder = await mkdtemp(join(tmpdir(), "waggle-"));
+    t.after(() => rm(folder, { recursive: true }));
+    const pipe = join(folder, "pipe");
+    execFileSync("mkfifo", [pipe]);
+
+    const f = new Fixture(t);
+    await f.push({ payload: { pipe } });
+    let renewals = 0;
+    const port = await startProxy(t, ({ url }) => {
+      renewals += Number(url.endsWith("/extend"));
+    });
+    const program = start(f, { urls: `localhost:${port}`, calls: 1 }, { env: { UV_THREADPOOL_SIZE: "1" } });
+
+    await until(() => renewals >= 4);
+    await writeFile(pipe, "");
+    await assertAllCompleted(f, program);
+  });
+
+  test("the thread does not bypass a client's own fetch", async (t) => {
+    const f = new Fixture(t);
+    await f.push({ payload: { holdMs: 3200 } });
+    const { lines, exited } = start(f, { hasOwnFetch: true, calls: 1 });
+
+    await exited;
+    assert.match(lines.join(), /may be delivered again/);
+  });
+
+  test("a worker replaces a JWT before a broker refuses it", async (t) => {
+    const seen = new Set();
+    const port = await startProxy(t, ({ headers }) => seen.add(headers.authorization));
+    const token = () => `a.${Buffer.from(JSON.stringify({ exp: Date.now() / 1000 + 2 })).toString("base64url")}.c`;
+    const worker = new Worker(new Client({ urls: `127.0.0.1:${port}`, token }), new Fixture(t).queue, () => {});
+    void worker.run();
+
+    await until(() => seen.size > 1).finally(() => worker.stop());
+  });
+});
+
+test("a request does not time out because the event loop was held", async (t) => {
+  const port = await startProxy(t, () => holdLoop(1200));
+  const client = new Client({ urls: `127.0.0.1:${port}`, timeoutMs: 1000 });
+
+  const { sends } = await client.transaction().send(new Fixture(t).queue, 1).commit();
+  assert.equal(sends[0].status, "queued");
+});
+
+test("a timeout ends even if every turn is held", (t) => {
+  let now = 0;
+  t.mock.method(performance, "now", () => now);
+  const timers = t.mock.method(globalThis, "setTimeout", () => {});
+  const expire = t.mock.fn();
+  new ResponseTimeout(expire, 10);
+
+  for (let turn = 0; turn < 9; turn++) {
+    now += 1000;
+    timers.mock.calls[turn].arguments[0]();
+  }
+  assert.equal(expire.mock.callCount(), 1);
+});
+
+test("each running handler, up to 16, may hold the loop for its timeout", (t) => {
+  t.mock.method(performance, "now", () => 0);
+  const store = t.mock.method(Atomics, "store");
+  const standby = new Standby({}, { handlerTimeoutMs: 1000 });
+  const hungAt = (handlers) => {
+    standby.heartbeat(handlers);
+    return store.mock.calls.at(-1).result;
+  };
+
+  assert.deepEqual([1, 3, 100].map(hungAt), [6000n, 8000n, 21_000n]);
+});
+
+test("the throttle lasts until the loop is mostly free", () => {
+  const throttle = new Throttle(0);
+  throttle.turnOn(0, 1000);
+  throttle.tick(1000);
+  assert.equal(throttle.isOn, true);
+
+  for (let now = 1100; now <= 2000; now += 100) {
+    throttle.tick(now);
+  }
+  assert.equal(throttle.isOn, false);
+});

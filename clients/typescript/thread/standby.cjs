@@ -1,0 +1,105 @@
+// The program of the standby thread; see src/worker/standby.ts. After a change, run `npm run embed`.
+const { parentPort, workerData } = require("node:worker_threads");
+
+/** @import { Order } from "../src/worker/standby.js" */
+/** @import { LookupFunction } from "node:net" */
+
+const TICK_MS = 100;
+const MAX_RESPONSE_LENGTH = 4096;
+
+/** @typedef {{ order: Order, retryAt: number, failures: number }} Entry */
+/** @type {Map<string, Entry>} */
+const entries = new Map();
+
+/** Returns the time on the monotonic clock of the application's thread. */
+function now() {
+  return Number(process.hrtime.bigint()) / 1e6 - workerData.clockOrigin;
+}
+
+/** @param {Order | string} message a new or changed order, or the ID of a lease that has ended */
+function receive(message) {
+  if (typeof message === "string") {
+    entries.delete(message);
+    return;
+  }
+
+  const entry = entries.get(message.leaseId) ?? { order: message, retryAt: 0, failures: 0 };
+  entry.order = message;
+  entries.set(message.leaseId, entry);
+}
+
+function tick() {
+  for (const entry of entries.values()) {
+    if (isDue(entry)) {
+      void renew(entry);
+    }
+  }
+}
+
+/** @param {Entry} entry */
+function isDue({ order, retryAt }) {
+  const time = now();
+  const ageMs = time - Number(Atomics.load(order.renewedAt, 0));
+  const isHung = time > Number(Atomics.load(order.hungAt, 0));
+  return ageMs >= order.afterMs && ageMs < order.leaseMs && time >= retryAt && !isHung;
+}
+
+/**
+ * Asks one broker, and the next one after a failure. The worker's own renewals report failures.
+ * @param {Entry} entry
+ */
+async function renew(entry) {
+  const { order } = entry;
+  const sentAt = now();
+  entry.retryAt = Number.POSITIVE_INFINITY;
+
+  const reply = await post(order, entry.failures % order.targets.length).catch(() => undefined);
+  if (reply?.success === true && reply.leaseId === order.leaseId) {
+    Atomics.store(order.renewedAt, 0, BigInt(Math.floor(sentAt)));
+  } else {
+    entry.failures++;
+  }
+  entry.retryAt = sentAt + order.leaseMs / 20;
+}
+
+/**
+ * @param {Order} order
+ * @param {number} index selects the broker
+ * @returns {Promise<{ success?: unknown, leaseId?: unknown } | undefined>}
+ */
+async function post({ targets, body, timeoutMs }, index) {
+  const target = targets[index];
+  if (target === undefined) {
+    return undefined;
+  }
+
+  const { url, headers, addresses } = target;
+  const { request } = url.startsWith("https:") ? require("node:https") : require("node:http");
+  const options = { method: "POST", headers, lookup: lookupIn(addresses), signal: AbortSignal.timeout(timeoutMs) };
+  const response = await new Promise((resolve, reject) => request(url, options, resolve).on("error", reject).end(body));
+
+  let text = "";
+  for await (const chunk of response) {
+    text += chunk;
+    if (text.length > MAX_RESPONSE_LENGTH) {
+      return undefined;
+    }
+  }
+  return JSON.parse(text);
+}
+
+/**
+ * Returns a lookup that needs no thread of libuv's pool, or undefined if no address is known.
+ * @param {import("node:dns").LookupAddress[]} addresses
+ * @returns {LookupFunction | undefined}
+ */
+function lookupIn(addresses) {
+  const [first] = addresses;
+  if (first === undefined) {
+    return undefined;
+  }
+  return (_host, { all }, callback) => setImmediate(callback, null, all ? addresses : first.address, first.family);
+}
+
+parentPort?.on("message", receive);
+setInterval(tick, TICK_MS);
