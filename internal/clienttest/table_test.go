@@ -22,6 +22,7 @@ func TestEveryDocumentedFeatureHasAScenario(t *testing.T) {
 	require.NoError(t, err)
 	for row := range strings.Lines(table) {
 		cells := strings.Split(row, "|")
-		require.Contains(t, strings.Fields(string(scenarios)), strings.Trim(cells[len(cells)-2], " `"))
+		name := strings.Trim(cells[len(cells)-2], " `")
+		require.Contains(t, strings.Fields(string(scenarios)), strings.TrimPrefix(name, "internal/clienttest."))
 	}
 }

@@ -20,7 +20,7 @@ import (
 // productFiles returns the text of the files with an extension that are part of the product, by path.
 func productFiles(t *testing.T, extension string) map[string]string {
 	t.Helper()
-	skipped := []string{"bench/peers", "deploy", "examples", "pg/pgtest", "internal/testkit"}
+	skipped := []string{"bench/peers", "deploy", "examples", "pg/pgtest", "internal/testkit", "internal/clienttest"}
 	files := map[string]string{}
 
 	err := filepath.WalkDir(".", func(name string, entry fs.DirEntry, err error) error {

@@ -27,6 +27,7 @@ import (
 	"waggle/client"
 	"waggle/client/inbox"
 	"waggle/client/outbox"
+	"waggle/client/waggletest"
 	"waggle/client/worker"
 	"waggle/engine"
 	"waggle/engine/enginetest"

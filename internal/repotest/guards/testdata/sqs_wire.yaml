@@ -7,8 +7,8 @@
 
 - name: WithoutAttributes keeps the attributes
   file: broker/segment/attributes.go
-  old: "if m[0] != tagAttributes {"
-  new: "if true {"
+  old: "return tag == tagAttributes"
+  new: "return false"
   package: broker/segment
   test: TestWithoutAttributesKeepsEveryOtherField
 
