@@ -2,16 +2,20 @@
 
 import asyncio
 import contextlib
+import contextvars
 import signal
 import socket
+import sys
 import threading
+from types import SimpleNamespace
 
+import httpcore
 import pytest
 from scripted import WAIT, pop
 from test_worker_blocking import run_python
 from worker_support import succeed, until
 
-from waggle import AsyncClient, AsyncWorker, InvalidRequestError, UnavailableError, _broker
+from waggle import AsyncClient, AsyncWorker, InvalidRequestError, UnavailableError, _broker, _network
 from waggle.inbox import AsyncInboxWorker
 
 LATE_SEND = """
@@ -95,6 +99,29 @@ async def test_each_address_of_a_name_is_tried(rig, monkeypatch):
         assert await client.kv(rig.queue).get("k") is None
 
 
+async def test_a_silent_address_does_not_hold_up_the_next(rig, monkeypatch):
+    connect = httpcore.AnyIOBackend.connect_tcp
+
+    async def resolve(*_):
+        return [(socket.AF_INET6, ("::1", 0)), (socket.AF_INET, ("127.0.0.1", 0))]
+
+    async def drop_ipv6(backend, address, port, limit, **options):
+        if address == "::1":
+            await asyncio.sleep(limit)
+            raise httpcore.ConnectTimeout
+        return await connect(backend, address, port, limit, **options)
+
+    monkeypatch.setattr(_broker, "_CONNECT_TIMEOUT", 60)
+    monkeypatch.setattr(_network.Resolver, "getaddrinfo", resolve)
+    monkeypatch.setattr(httpcore.AnyIOBackend, "connect_tcp", drop_ipv6)
+    tasks = asyncio.all_tasks()
+
+    async with AsyncClient(by_name(rig.url)) as client:
+        assert await asyncio.wait_for(client.kv(rig.queue).get("k"), 10) is None
+
+    assert asyncio.all_tasks() == tasks
+
+
 async def test_a_closed_client_leaves_no_thread_and_no_task(rig):
     rig.push(1)
     threads = set(threading.enumerate())
@@ -107,25 +134,89 @@ async def test_a_closed_client_leaves_no_thread_and_no_task(rig):
     assert asyncio.all_tasks() == tasks
 
 
-async def test_the_hosts_signal_handler_is_called_and_cannot_cut_the_stop_short(rig):
+@pytest.mark.parametrize("action", ["os._exit(1)", "client.close()", "1 / 0", "sys.exit(1)"])
+def test_an_earlier_signal_handler_cannot_cut_the_stop_short(rig, action):
+    rig.push(1)
+    program = f"""
+import os, signal, sys, time, waggle
+signal.signal(signal.SIGTERM, lambda *_: {action})
+def handle(job):
+    os.kill(os.getpid(), signal.SIGTERM)
+    time.sleep(0.2)
+with waggle.Client({rig.url!r}) as client:
+    waggle.Worker(client, {rig.queue!r}, handle, group="g", concurrency=1).run()
+"""
+
+    run_python(rig.url, "-c", program)
+
+    assert rig.open_messages() == []
+
+
+async def test_a_signal_also_reaches_uvicorn(rig, monkeypatch):
     rig.push(1)
     received = []
 
-    def exit_host(number, frame):
-        received.append(number)
-        raise SystemExit
+    class Server:
+        def handle_exit(self, number, frame):
+            received.append(number)
 
     async def handle(job):
         signal.raise_signal(signal.SIGTERM)
 
-    before = signal.signal(signal.SIGTERM, exit_host)
+    monkeypatch.setitem(sys.modules, "uvicorn", SimpleNamespace(Server=Server))
+    server = Server()
+    before = signal.signal(signal.SIGTERM, server.handle_exit)
     try:
         await rig.run(handle)
     finally:
         after = signal.signal(signal.SIGTERM, before)
 
-    assert (received, after) == ([signal.SIGTERM], exit_host)
+    assert (received, after) == ([signal.SIGTERM], server.handle_exit)
     assert rig.open_messages() == []
+
+
+@pytest.mark.parametrize("failure", ["raises", "times out"])
+async def test_backoff_runs_on_the_applications_loop_and_in_its_context(rig, failure):
+    rig.push(1)
+    delay = contextvars.ContextVar("delay")
+    delay.set(60)
+    calls = []
+
+    def backoff(attempt):
+        calls.append((asyncio.get_running_loop(), delay.get()))
+        return delay.get()
+
+    async def handle(job):
+        rig.worker.stop()
+        if failure == "times out":
+            await asyncio.Event().wait()
+        raise ValueError
+
+    await rig.run(handle, backoff=backoff, handler_timeout=0.1)
+
+    assert calls == [(asyncio.get_running_loop(), 60)]
+
+
+def test_a_closed_event_loop_gives_its_jobs_back(rig):
+    rig.push(1)
+    program = f"""
+import asyncio, time, waggle
+async def handle(job):
+    loop.stop()
+    await asyncio.Event().wait()
+worker = waggle.AsyncWorker(waggle.AsyncClient({rig.url!r}), {rig.queue!r}, handle, group="g")
+loop = asyncio.new_event_loop()
+task = loop.create_task(worker.run())
+loop.run_forever()
+loop.close()
+deadline = time.monotonic() + 10
+while worker._scheduler is not None and time.monotonic() < deadline:
+    time.sleep(0.01)
+"""
+
+    run_python(rig.url, "-c", program)
+
+    assert rig.remaining() == [(1, 1)]
 
 
 def test_run_returns_after_a_sigint_under_asyncio_run(rig):

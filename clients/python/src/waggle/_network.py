@@ -8,6 +8,7 @@ import contextlib
 import ipaddress
 import socket
 import ssl
+from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any
 
@@ -19,6 +20,8 @@ from ._threads import unpatched
 
 # Servers commonly close idle connections after 5 s. A request that meets such a close has an unknown outcome.
 _KEEP_ALIVE = 4.0
+# How long an address may stay silent before the next one is tried too.
+_HEAD_START = 0.25
 
 
 class Resolver:
@@ -57,20 +60,40 @@ class Network(httpcore.AsyncNetworkBackend):
         return transport
 
     async def connect_tcp(self, host: str, port: int, timeout: float | None = None, *_: Any, **options: Any) -> Any:
-        """Try the host's addresses in turn, each for its share of the timeout."""
+        """Return a stream to one of the host's addresses."""
         addresses = await self._addresses(host, timeout)
-        share = None if timeout is None else timeout / len(addresses)
 
-        for address in addresses:
-            try:
-                stream = await self._sockets.connect_tcp(address, port, share, **options)
-            except (httpcore.ConnectError, httpcore.ConnectTimeout):
-                if address == addresses[-1]:
-                    raise
-                continue
+        async def connect(address: str) -> Any:
+            return await self._sockets.connect_tcp(address, port, timeout, **options)
 
-            self._last_working = address
-            return stream
+        if len(addresses) == 1:
+            return await connect(addresses[0])
+        return await self._race(addresses, connect)
+
+    async def _race(self, untried: list[str], connect: Callable[[str], Coroutine[Any, Any, Any]]) -> Any:
+        """Start the attempts one after another, and return the first stream or raise the last failure."""
+        attempts: dict[asyncio.Task[Any], str] = {}
+        try:
+            while True:
+                if untried:
+                    address = untried.pop(0)
+                    attempts[asyncio.create_task(connect(address))] = address
+
+                done, _ = await asyncio.wait(attempts, timeout=_HEAD_START, return_when=asyncio.FIRST_COMPLETED)
+                for attempt in done:
+                    address = attempts.pop(attempt)
+                    failure = attempt.exception()
+                    if failure is None:
+                        self._last_working = address
+                        return attempt.result()
+                    if not attempts and not untried:
+                        raise failure
+        finally:
+            for attempt in attempts:
+                attempt.cancel()
+            for result in await asyncio.gather(*attempts, return_exceptions=True):
+                if not isinstance(result, BaseException):
+                    await result.aclose()
 
     async def _addresses(self, host: str, limit: float | None) -> list[str]:
         with contextlib.suppress(ValueError):

@@ -109,7 +109,7 @@
   test: "tests/test_host.py::test_a_hung_name_server_costs_one_thread"
 - name: only the first address is tried
   file: clients/python/src/waggle/_network.py
-  old: "if address == addresses[-1]:"
+  old: "if not attempts and not untried:"
   new: "if True:"
   package: clients/python
   test: "tests/test_host.py::test_each_address_of_a_name_is_tried"
@@ -130,13 +130,31 @@
   old: "previous(number, frame)"
   new: "pass"
   package: clients/python
-  test: "tests/test_host.py::test_the_hosts_signal_handler_is_called_and_cannot_cut_the_stop_short"
-- name: SIGINT cancels the main task
+  test: "tests/test_host.py::test_a_signal_also_reaches_uvicorn"
+- name: an earlier signal handler cuts a stop short
   file: clients/python/src/waggle/_worker/signals.py
-  old: " and not _is_of_asyncio_run(previous)"
-  new: ""
+  old: "if _is_of_uvicorn(previous):"
+  new: "if callable(previous):"
   package: clients/python
-  test: "tests/test_host.py::test_run_returns_after_a_sigint_under_asyncio_run"
+  test: "tests/test_host.py::test_an_earlier_signal_handler_cannot_cut_the_stop_short"
+- name: an async worker calls backoff on another thread
+  file: clients/python/src/waggle/_worker/handlers.py
+  old: "is_async = True"
+  new: "is_async = False"
+  package: clients/python
+  test: "tests/test_host.py::test_backoff_runs_on_the_applications_loop_and_in_its_context"
+- name: a closed loop keeps its jobs
+  file: clients/python/src/waggle/_worker/handlers.py
+  old: "if self._loop.is_closed():"
+  new: "if False:"
+  package: clients/python
+  test: "tests/test_host.py::test_a_closed_event_loop_gives_its_jobs_back"
+- name: a silent address holds up the next
+  file: clients/python/src/waggle/_network.py
+  old: "timeout=_HEAD_START"
+  new: "timeout=None"
+  package: clients/python
+  test: "tests/test_host.py::test_a_silent_address_does_not_hold_up_the_next"
 - name: two loops use an inbox connection at once
   file: clients/python/src/waggle/_inbox/driver.py
   old: "if connection.lock.locked() and"

@@ -17,6 +17,9 @@ from .._threads import Action, Application
 from ..errors import InvalidRequestError
 from .job import Job
 
+# The seconds between checks whether the application has closed its event loop.
+_WATCH_INTERVAL = 1.0
+
 # The subjects that have a running handler, and since when. All workers of the process share it, because a handler can
 # outlive its lease and even its worker. Each access is one atomic operation of the dict.
 _busy_since: dict[Hashable, float] = {}
@@ -61,6 +64,8 @@ class Invocation:
 class Runner(Protocol):
     """Calls handlers. It is created where the application calls `run`, and used on the client's thread."""
 
+    is_async: bool
+
     def start(self, invocation: Invocation) -> Action:
         """Have the handler called and the invocation finished. Return what tells the handler to give up."""
 
@@ -71,32 +76,46 @@ class Runner(Protocol):
 class TaskRunner:
     """Runs each call of a coroutine function in its own task, on the application's event loop."""
 
+    is_async = True
+
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
         self._context = contextvars.copy_context()
         # The invocations of this turn of the client's loop, which pass to the application's together.
         self._batch: list[Invocation] = []
-        # The unfinished invocations. Only the application's loop uses them.
+        # The unfinished invocations. The client's loop adds them, and the application's owns them until it is closed.
         self._tasks: dict[Invocation, asyncio.Task[None] | None] = {}
+        self._watch: asyncio.TimerHandle | None = None
 
     def start(self, invocation: Invocation) -> Action:
         """See Runner."""
         if not self._batch:
             asyncio.get_running_loop().call_soon(self._pass_batch)
         self._batch.append(invocation)
+        self._tasks[invocation] = None
         return partial(self._interrupt, invocation)
 
     def close(self) -> None:
         """See Runner."""
+        if self._watch is not None:
+            self._watch.cancel()
 
     def _pass_batch(self) -> None:
         batch = self._batch
         self._batch = []
-        try:
+        with contextlib.suppress(RuntimeError):  # the loop is closed
             self._loop.call_soon_threadsafe(self._create_tasks, batch, context=self._context)
-        except RuntimeError:
-            for invocation in batch:
-                invocation.finish(HandlerSetupError("the worker's event loop is closed; await run() before closing it"))
+        if self._watch is None:
+            self._watch_loop()
+
+    def _watch_loop(self) -> None:
+        """End the invocations of a closed loop, whose leases would otherwise be renewed indefinitely."""
+        if self._loop.is_closed():
+            error = HandlerSetupError("the worker's event loop is closed; await run() before closing it")
+            for invocation in list(self._tasks):
+                self._finish(invocation, error)
+
+        self._watch = asyncio.get_running_loop().call_later(_WATCH_INTERVAL, self._watch_loop) if self._tasks else None
 
     def _interrupt(self, invocation: Invocation) -> None:
         invocation.job.cancelled.set()
@@ -105,9 +124,8 @@ class TaskRunner:
 
     def _create_tasks(self, batch: list[Invocation]) -> None:
         for invocation in batch:
-            self._tasks[invocation] = None  # An eager task may finish before create_task returns.
             task = self._loop.create_task(self._call(invocation))
-            if invocation in self._tasks:
+            if invocation in self._tasks:  # An eager task may finish before create_task returns.
                 self._tasks[invocation] = task
                 task.add_done_callback(partial(self._finish_interrupted, invocation))
 
@@ -134,8 +152,9 @@ class TaskRunner:
             self._finish(invocation, asyncio.CancelledError() if task.cancelled() else task.exception())
 
     def _finish(self, invocation: Invocation, failure: BaseException | None) -> None:
-        del self._tasks[invocation]
-        invocation.finish(failure)
+        if invocation in self._tasks:  # The task of a closed loop ends again when it is collected.
+            del self._tasks[invocation]
+            invocation.finish(failure)
 
 
 class ThreadRunner:
@@ -143,6 +162,8 @@ class ThreadRunner:
 
     ThreadPoolExecutor would not do: the interpreter joins its threads at exit, even those of abandoned handlers.
     """
+
+    is_async = False
 
     def __init__(self) -> None:
         self._application = Application()

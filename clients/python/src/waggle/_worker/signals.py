@@ -1,10 +1,9 @@
 """The handling of SIGINT and SIGTERM, which all workers of the main thread share."""
 
-import asyncio
 import contextlib
-import functools
 import os
 import signal
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from types import FrameType
@@ -39,16 +38,15 @@ def _notify(number: int, frame: FrameType | None) -> None:
     for listener in list(_listeners):
         listener()
 
-    # A server that hosts the worker must stop too. An exit from here would cut the worker's stop short.
-    previous = _previous.get(signal.Signals(number))
-    if callable(previous) and previous is not _notify and not _is_of_asyncio_run(previous):
-        with contextlib.suppress(KeyboardInterrupt, SystemExit):
-            previous(number, frame)
+    # uvicorn must stop too, and its handler only sets a flag. Another one might exit or close the client mid-job.
+    previous: Any = _previous.get(signal.Signals(number))
+    if _is_of_uvicorn(previous):
+        previous(number, frame)
 
 
-def _is_of_asyncio_run(handler: object) -> bool:
-    """Recognize the handler with which asyncio.run cancels its main task, from Python 3.11."""
-    return isinstance(handler, functools.partial) and getattr(handler.func, "__module__", "") == asyncio.run.__module__
+def _is_of_uvicorn(handler: object) -> bool:
+    server_class = getattr(sys.modules.get("uvicorn"), "Server", ())
+    return isinstance(getattr(handler, "__self__", None), server_class)
 
 
 def _restore() -> None:

@@ -12,6 +12,7 @@ from typing import Any
 from ..errors import ClosedError, LeaseLostError, WaggleError
 from . import handlers
 from .acks import Acks
+from .compact import Message
 from .job import HandlerTimeoutError, Job
 from .lease import Lease, Run
 from .options import Options
@@ -35,11 +36,14 @@ class _NotStarted(Exception):
 @dataclass(eq=False, slots=True)
 class _Call:
     run: Run
+    message: Message
     job: Job[Any]
     scheduled: float
     # The handler's thread sets `began` and then reads `withdrawn`. The worker does the reverse, so one sees both.
     began: float | None = None
     withdrawn: bool = False
+    # The ack of a failure, if the application's loop has chosen it.
+    rejection: Rejection | None = None
     interrupt: Callable[[], object] = lambda: None
     # The handler timeout, and after a cancellation the abandonment.
     timer: asyncio.TimerHandle | None = None
@@ -135,9 +139,9 @@ class Slots:
         if busy_for is not None:
             return Rejection("retry", min(max(busy_for, _MIN_BUSY_DELAY), _MAX_BUSY_DELAY), is_attempt=False)
 
-        call = _Call(run, job, time.monotonic())
+        call = _Call(run, run.messages[0], job, time.monotonic())
         self._calls.add(call)
-        done = partial(self._shared.mailbox.post, self._finish, call)
+        done = partial(self._report, call)
         call.interrupt = self._shared.runner.start(
             handlers.Invocation(self._options.handler, job, run.subject, partial(self._begin, call), done)
         )
@@ -155,6 +159,21 @@ class Slots:
         call.began = time.monotonic()
         if call.withdrawn or not self._may_start(call.run):
             raise _NotStarted
+
+    def _report(self, call: _Call, error: BaseException | None) -> None:
+        """Pass a result to the client's loop. An async worker's `backoff` runs first, on the application's."""
+        try:
+            if error is not None and self._shared.runner.is_async and self._has_failed(call, error):
+                call.rejection = rejection_for(self._options, call.job, call.message, error)
+        finally:
+            self._shared.mailbox.post(self._finish, call, error)
+
+    def _has_failed(self, call: _Call, error: BaseException) -> bool:
+        if call.job._settlement.settled or call not in self._calls:
+            return False
+        if isinstance(error, asyncio.CancelledError):  # Without a reason, it may be part of a stop; see `_conclude`.
+            return call.job.cancel_reason is not None
+        return not isinstance(error, _NotStarted | handlers.HandlerSetupError)
 
     def _finish(self, call: _Call, error: BaseException | None) -> None:
         if call in self._calls:
@@ -187,7 +206,7 @@ class Slots:
         elif isinstance(error, _NotStarted) or shut_down:
             self._acks.reject(run, HAND_BACK)
         else:
-            self._acks.reject(run, rejection_for(self._options, job, run.messages[0], error))
+            self._acks.reject(run, call.rejection or rejection_for(self._options, job, call.message, error))
 
     def _vacate(self, run: Run) -> None:
         self.running -= 1
