@@ -23,6 +23,10 @@ const BEGIN_HANDLER = `${BEGIN};
  * event loop cannot come between the claim and its lock. The TCP settings end that lock if the worker's host vanishes.
  */
 export function commitAndBegin(table: InboxTable, id: string, leaseMs: number): string {
+  if (!table.locksRows) {
+    return `commit; ${BEGIN_HANDLER}`;
+  }
+
   const probeSeconds = Math.ceil(leaseMs / 4000);
   return `commit; ${BEGIN_HANDLER}; ${table.lock(id)};
     set local tcp_keepalives_idle = ${probeSeconds};
@@ -153,11 +157,17 @@ export class Claim<T, C extends InboxClient> {
     message.signal.throwIfAborted();
   }
 
-  /** Cancels the handler if a renewal is refused, or if one fails after the lease has passed. Never rejects. */
+  /** Cancels the handler if a renewal is refused, or if none is confirmed within the lease. Never rejects. */
   async #renew(claimedAt: number, finished: AbortSignal): Promise<void> {
     const { leaseMs, sessions, table, warn } = this.#context;
+    const expire = (): void => this.#cancel(new LeaseLostError("the claim could not be renewed before it expired"));
 
+    // A locked row outlasts its lease, so it is given up only when a renewal fails after that.
     let expiresAt = claimedAt + leaseMs;
+    const scheduleExpiry = () => (table.locksRows ? undefined : setTimeout(expire, expiresAt - performance.now()));
+    let expiry = scheduleExpiry();
+    finished.addEventListener("abort", () => clearTimeout(expiry));
+
     let due = claimedAt + leaseMs / 3;
     while (await pause(due - performance.now(), finished)) {
       if (this.#cancellation.signal.aborted) {
@@ -176,6 +186,8 @@ export class Claim<T, C extends InboxClient> {
         }
 
         expiresAt = sentAt + leaseMs;
+        clearTimeout(expiry);
+        expiry = scheduleExpiry();
         due = sentAt + leaseMs / 3;
       } catch (error) {
         if (finished.aborted) {
@@ -184,7 +196,7 @@ export class Claim<T, C extends InboxClient> {
 
         warn("inbox claim not renewed", error);
         if (performance.now() >= expiresAt) {
-          this.#cancel(new LeaseLostError("the claim could not be renewed before it expired"));
+          expire();
           return;
         }
         due = performance.now() + leaseMs / 30;

@@ -9,7 +9,7 @@ const STATEMENTS = {
   postpone: INBOX_SQL.retry.replace('"attempt" + 1', '"attempt"'),
 };
 
-/** The worker drops this condition, because `lock` keeps a claim beyond its time. The token shows a takeover. */
+/** A locked row needs no such condition, because the lock keeps its claim. The token shows a takeover. */
 const UNEXPIRED = ' and "lease_expires_at" > clock_timestamp()';
 
 const COLUMNS = `id payload headers state scheduled_at created_at claim_token lease_expires_at last_error source
@@ -39,21 +39,27 @@ const INSPECT = `
 export class InboxTable {
   /** The quoted name, which may include a schema. */
   readonly name: string;
+  /** Whether a handler's transaction runs `lock`. */
+  readonly locksRows: boolean;
 
   readonly #columns: Map<string, string>;
   #hasUpdatedAt = false;
   #hasCorrelationId = false;
 
-  constructor(name: string, mapping: Readonly<Record<string, string>>) {
+  constructor(name: string, mapping: Readonly<Record<string, string>>, locksRows = false) {
     const dot = name.indexOf(".");
     const parts = dot < 0 ? [name] : [name.slice(0, dot), name.slice(dot + 1)];
     this.name = parts.map(quote).join(".");
+    this.locksRows = locksRows;
     this.#columns = mapColumns(mapping);
   }
 
   /** Returns a statement for this table. A claim also returns the correlation ID. */
   sql(statement: keyof typeof STATEMENTS): string {
-    let text = STATEMENTS[statement].replace(UNEXPIRED, "");
+    let text = STATEMENTS[statement];
+    if (this.locksRows) {
+      text = text.replace(UNEXPIRED, "");
+    }
     if (this.#hasUpdatedAt) {
       text = text.replace("--+", "");
     }

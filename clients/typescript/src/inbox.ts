@@ -28,6 +28,11 @@ export interface InboxWorkerOptions {
   maxAttempts?: number | undefined;
   /** How long a claim lasts. It is renewed while the handler runs. The default is 30,000. */
   leaseMs?: number | undefined;
+  /**
+   * Locks a row while its handler runs, so that the handler may hold the event loop for longer than `leaseMs`. A frozen
+   * process then keeps its rows until its connections close. The default is false.
+   */
+  lockRows?: boolean | undefined;
   /** The wait after finding no row. The default is 250. */
   pollIntervalMs?: number | undefined;
   /** The wait after a row's first failure. It doubles up to 5 minutes. The default is 1,000. */
@@ -72,7 +77,7 @@ export class InboxWorker<T = unknown, C extends InboxClient = InboxClient> {
     this.#logger = safeLogger(options.logger ?? consoleLogger, { source });
     this.#settings = {
       handler,
-      table: new InboxTable(options.table ?? "inbox", options.columnMapping ?? {}),
+      table: new InboxTable(options.table ?? "inbox", options.columnMapping ?? {}, options.lockRows),
       leaseMs: integer("leaseMs", options.leaseMs ?? 30_000, 100, MAX_DURATION_MS),
       maxAttempts: integer("maxAttempts", options.maxAttempts ?? 10, 1, 2 ** 30),
       retryDelayMs: integer("retryDelayMs", options.retryDelayMs ?? 1000, 0, MAX_DURATION_MS),

@@ -30,15 +30,19 @@ interface Shapes extends Partial<OutboxTransaction> {
   // Drizzle
   _?: { session?: { prepareQuery(query: object): { execute(): Promise<unknown> } } };
   rollback?: unknown;
-  // TypeORM
-  "@instanceof"?: symbol;
-  isTransactionActive?: boolean;
-  queryRunner?: { isTransactionActive: boolean };
 }
 
-/** Runs the statement, whose parameters must each occur once and in order. Refuses what is not a transaction. */
+/** Runs the statement, whose parameters must each occur once and in order. */
 export async function execute(target: OutboxTarget, text: string, values: unknown[]): Promise<unknown> {
   const tx: Shapes = Object(target);
+
+  // This comes first, because an application's own wrapper can have any other member. Sequelize's `query` differs.
+  if (typeof tx.query === "function" && tx.getQueryInterface === undefined && !("totalCount" in tx)) {
+    if (tx.getTransactionStatus?.() === "I") {
+      throw new InvalidRequestError('the client is not in a transaction; await client.query("begin") first');
+    }
+    return tx.query(text, values);
+  }
 
   if (typeof tx.raw === "function") {
     requireTransaction("Knex", tx.isTransaction);
@@ -61,16 +65,7 @@ export async function execute(target: OutboxTarget, text: string, values: unknow
     return callQuery(target, text, values);
   }
 
-  if ("@instanceof" in tx || "isTransactionActive" in tx) {
-    requireTransaction("TypeORM", (tx.queryRunner ?? tx).isTransactionActive);
-  }
-  if (typeof tx.query !== "function" || "totalCount" in tx) {
-    throw new InvalidRequestError("an outbox needs the pg client or ORM object that runs your transaction, not a pool");
-  }
-  if (tx.getTransactionStatus?.() === "I") {
-    throw new InvalidRequestError('the client is not in a transaction; await client.query("begin") first');
-  }
-  return tx.query(text, values);
+  throw new InvalidRequestError("an outbox needs the pg client or ORM object that runs your transaction, not a pool");
 }
 
 /** A lazy query that is not returned would never run, and the message would be lost without an error. */

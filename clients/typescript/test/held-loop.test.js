@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
+import { createServer as createSecureServer } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -38,8 +39,9 @@ async function assertAllCompleted(f, program) {
 }
 
 /** Starts a proxy that closes each connection, and returns its port. It awaits `observe` before each request. */
-async function startProxy(t, observe) {
-  const server = createServer(async (request, response) => {
+async function startProxy(t, observe, tls) {
+  const server = tls ? createSecureServer(tls) : createServer();
+  server.on("request", async (request, response) => {
     const body = (await text(request)) || undefined;
     await observe(request);
 
@@ -129,6 +131,23 @@ describe("a held event loop", { concurrency: 6 }, () => {
     await until(() => renewals >= 4);
     await writeFile(pipe, "");
     await assertAllCompleted(f, program);
+  });
+
+  test("the thread trusts the certificates of NODE_EXTRA_CA_CERTS", async (t) => {
+    const folder = await mkdtemp(join(tmpdir(), "waggle-"));
+    t.after(() => rm(folder, { recursive: true }));
+    const command = "req -x509 -newkey ed25519 -nodes -subj /CN=localhost -keyout key.pem -out cert.pem";
+    execFileSync("openssl", command.split(" "), { cwd: folder, stdio: "ignore" });
+    const certificate = join(folder, "cert.pem");
+    const tls = { key: await readFile(join(folder, "key.pem")), cert: await readFile(certificate) };
+
+    const f = new Fixture(t);
+    await f.push({ payload: { holdMs: 3500 } });
+    const urls = `https://localhost:${await startProxy(t, () => {}, tls)}`;
+    const program = start(f, { urls, calls: 1 }, { env: { NODE_EXTRA_CA_CERTS: certificate } });
+
+    await assertAllCompleted(f, program);
+    assert.deepEqual(program.lines, ["attempt 1"]);
   });
 
   test("the thread does not bypass a client's own fetch", async (t) => {

@@ -232,21 +232,23 @@ describe("inbox", { concurrency: 5, timeout: 120_000 }, () => {
     assert.deepEqual(await box.effects(), []);
   });
 
-  test("a claim that cannot be renewed cancels the handler", async (t) => {
-    const box = await setUp(t);
-    await box.add("k");
-    const ended = gate();
-    const handler = async (tx, { signal }) => {
-      const aborted = once(signal, "abort");
-      await tx.query("select from inbox for update").catch(() => {});
-      await aborted;
-      ended.open(signal.reason);
-    };
-    box.start(handler, { leaseMs: 2400, maxAttempts: 1 });
+  for (const lockRows of [false, true]) {
+    test(`a claim that cannot be renewed cancels the handler, with lockRows ${lockRows}`, async (t) => {
+      const box = await setUp(t);
+      await box.add("k");
+      const ended = gate();
+      const handler = async (tx, { signal }) => {
+        const aborted = once(signal, "abort");
+        await tx.query("select from inbox for update").catch(() => {});
+        await aborted;
+        ended.open(signal.reason);
+      };
+      box.start(handler, { leaseMs: 2400, maxAttempts: 1, lockRows });
 
-    assert.match((await ended).message, /could not be renewed/);
-    assert.match(box.warnings.join(), /lock timeout/);
-  });
+      assert.match((await ended).message, /could not be renewed/);
+      assert.match(box.warnings.join(), /lock timeout/);
+    });
+  }
 
   test("the writes of a handler whose claim was taken over do not commit", async (t) => {
     const box = await setUp(t);
@@ -419,25 +421,60 @@ for (const [what, level] of [
   });
 }
 
-test("a handler that holds the event loop beyond its lease keeps its row", { timeout: 20_000 }, async (t) => {
+/** Holds the event loop for a second. Resolves to the number of rows that another worker claims halfway through. */
+async function claimWhileHeld(box) {
+  const claim = new InboxTable("inbox", {}).sql("claim").replaceAll("$1", "'s'").replaceAll("$2", "1000");
+  const other = await box.pool.connect();
+  const claiming = other.query(`select pg_sleep(0.5); ${claim}`).finally(() => other.release());
+  holdLoop(1000);
+
+  return (await claiming).at(-1).rowCount;
+}
+
+test("with lockRows, a handler that holds the event loop keeps its row", { timeout: 20_000 }, async (t) => {
   const box = await setUp(t);
   await box.add("k");
   await box.sql('alter table inbox alter id type text; update inbox set id = $$it\'s a \\ "state"$$');
 
   let claimed;
   const handler = async (tx, message) => {
-    // Another worker's claim reaches the database while this process is held, after the lease has passed.
-    const claim = new InboxTable("inbox", {}).sql("claim").replaceAll("$1", "'s'").replaceAll("$2", "1000");
-    const other = await box.pool.connect();
-    claimed ??= other.query(`select pg_sleep(0.5); ${claim}`);
-    holdLoop(1000);
-
-    await claimed.finally(() => other.release());
+    claimed = await claimWhileHeld(box);
     await write(tx, message);
   };
-  box.start(handler, { leaseMs: 300, maxAttempts: 1 });
+  box.start(handler, { leaseMs: 300, maxAttempts: 1, lockRows: true });
 
   await box.until("state in ('processed', 'dead')");
-  assert.equal((await claimed).at(-1).rowCount, 0);
+  assert.equal(claimed, 0);
   assert.deepEqual(await box.effects(), ["k"]);
+});
+
+test("by default, another worker takes over the row of a frozen process", { timeout: 20_000 }, async (t) => {
+  const box = await setUp(t);
+  await box.add("k");
+  const claimed = gate();
+  box.start(() => claimWhileHeld(box).then(claimed.open), { leaseMs: 300, maxAttempts: 1 });
+
+  assert.equal(await claimed, 1);
+});
+
+test("by default, a handler can lock its row on another connection", { timeout: 20_000 }, async (t) => {
+  const box = await setUp(t);
+  await box.add("k");
+  box.start(() => box.sql("select from inbox for update nowait"), { maxAttempts: 1 });
+
+  await box.until("state in ('processed', 'dead')");
+  assert.deepEqual(box.warnings, []);
+});
+
+test("by default, a handler is cancelled when its claim ends during a hung renewal", { timeout: 20_000 }, async (t) => {
+  const box = await setUp(t);
+  await box.add("k");
+  await box.sql(`create function hang() returns trigger language plpgsql as
+    $$ begin perform pg_sleep(3); return new; end $$;
+    create trigger hang before update on inbox for each row
+      when (old.claim_token = new.claim_token) execute function hang()`);
+
+  const ended = gate();
+  box.start((_, { signal }) => sleep(1500).then(() => ended.open(signal.reason)), { leaseMs: 600 });
+  assert.ok((await ended) instanceof LeaseLostError);
 });

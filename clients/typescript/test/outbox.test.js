@@ -110,6 +110,25 @@ test("an outbox refuses a pool and a client outside a transaction", async (t) =>
   await assert.rejects(outbox.send(tx, 1), /not in a transaction/);
 });
 
+test("an outbox uses a query method, whatever else its object has", async (t) => {
+  const queue = uniqueName();
+  const tx = await begin(t);
+  const query = (text, values) => tx.query(text, values);
+  const wrappers = [
+    { query, raw: assert.fail },
+    { query, executeQuery: assert.fail },
+    { query, sequelize: {} },
+    { query, isTransactionActive: false },
+    { query, "@instanceof": Symbol.for("DataSource") },
+    Object.assign(() => assert.fail("called"), { query }),
+  ];
+  for (const wrapper of wrappers) {
+    await new Outbox(queue).send(wrapper, 1);
+  }
+
+  assert.equal((await tx.query("select from waggle.outbox where topic = $1", [queue])).rowCount, wrappers.length);
+});
+
 test("an outbox checks its names and uses its schema", async (t) => {
   for (const queue of ["", "a\n", "é".repeat(513), undefined]) {
     assert.throws(() => new Outbox(queue), InvalidRequestError);

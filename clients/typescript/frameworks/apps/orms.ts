@@ -9,7 +9,7 @@ import type { OutboxTarget } from "waggle/outbox";
 
 interface Database {
   transact(work: (tx: OutboxTarget) => Promise<void>): Promise<unknown>;
-  /** What an application could pass by mistake. */
+  /** What an application could pass by mistake, and an outbox refuses. */
   mistakes: unknown[];
   close(): Promise<void>;
 }
@@ -28,8 +28,7 @@ export const libraries: Record<string, (url: string) => Promise<Database>> = {
 
   async TypeORM(url) {
     const db = await new DataSource({ type: "postgres", url }).initialize();
-    const mistakes = [db, db.manager, db.createQueryRunner()];
-    return { transact: (work) => db.transaction((tx) => work(tx)), mistakes, close: () => db.destroy() };
+    return { transact: (work) => db.transaction((tx) => work(tx)), mistakes: [], close: () => db.destroy() };
   },
 
   async Drizzle(url) {

@@ -149,7 +149,7 @@
 
 - name: TypeScript outbox takes a pool
   file: clients/typescript/src/outbox-drivers.ts
-  old: " || \"totalCount\" in tx"
+  old: " && !(\"totalCount\" in tx)"
   new: ""
   package: clients/typescript
   test: "test/outbox.test.js::an outbox refuses a pool and a client outside a transaction"

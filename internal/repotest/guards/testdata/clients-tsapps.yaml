@@ -64,13 +64,19 @@
   old: " for key share"
   new: ""
   package: clients/typescript
-  test: "test/inbox.test.js::a handler that holds the event loop beyond its lease keeps its row"
+  test: "test/inbox.test.js::a handler that holds the event loop keeps its row"
 - name: a held inbox handler cannot complete its row
   file: clients/typescript/src/inbox-table.ts
   old: ".replace(UNEXPIRED, \"\")"
   new: ""
   package: clients/typescript
-  test: "test/inbox.test.js::a handler that holds the event loop beyond its lease keeps its row"
+  test: "test/inbox.test.js::a handler that holds the event loop keeps its row"
+- name: a frozen process keeps its inbox row by default
+  file: clients/typescript/src/inbox-table.ts
+  old: "locksRows = false"
+  new: "locksRows = true"
+  package: clients/typescript
+  test: "test/inbox.test.js::another worker takes over the row of a frozen process"
 - name: a pool reverses priorities
   file: clients/typescript/src/worker/slots.ts
   old: "b - a"
