@@ -32,7 +32,7 @@ type Ack struct {
 	// DelayMs, if not nil, replaces the queue's back-off after AckFailed or Retry. The maximum is 24 hours.
 	DelayMs *int64 `json:"delayMs,omitempty"`
 	// PreferQueueBackoff, with AckFailed, applies DelayMs only if the queue has no retryBackoffMs. Brokers up to 0.4.0
-	// ignore it, except that they refuse it in a transaction.
+	// ignore it.
 	PreferQueueBackoff bool `json:"preferQueueBackoff,omitempty"`
 	// Sequential, on a negative ack, says that the later messages of the lease were not started. Their delivery does not count as an
 	// attempt, and retryLimit counts per message.

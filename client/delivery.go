@@ -14,6 +14,9 @@ type DeliveryQuery struct {
 	Group         string
 	Partition     string
 	TransactionID string
+	// Brief leaves out the backlog, the partitions and the dead letters, whose cost grows with the queue. It cannot be
+	// combined with Partition.
+	Brief bool
 }
 
 // Delivery is all that decides whether the group is given messages. Times are by the database's clock.
@@ -167,6 +170,10 @@ func (c *Client) Delivery(ctx context.Context, q DeliveryQuery) (*Delivery, erro
 			values.Set(name, value)
 		}
 	}
+	if q.Brief {
+		values.Set("brief", "true")
+	}
+
 	got := new(Delivery)
 	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: "/api/v1/status/delivery?" + values.Encode(), key: q.Queue}, got)
 	if err != nil {

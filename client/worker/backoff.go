@@ -66,7 +66,7 @@ func (w *worker) backoffOptions(ctx context.Context) (firstMs, maxMs float64) {
 
 	ctx, cancel := context.WithTimeout(ctx, optionsTimeout)
 	defer cancel()
-	status, err := w.client.Delivery(ctx, client.DeliveryQuery{Queue: w.Queue, Group: w.Group})
+	status, err := w.client.Delivery(ctx, client.DeliveryQuery{Queue: w.Queue, Group: w.Group, Brief: true})
 	if err != nil {
 		w.Logger.WarnContext(ctx, "cannot read the queue's back-off; using the last known one", "error", err)
 		cache.expires = time.Now().Add(optionsRetry)

@@ -3,6 +3,10 @@ package worker_test
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"testing"
 	"time"
 
@@ -31,6 +35,25 @@ func TestRetryRules(t *testing.T) {
 			t.Run(transport+"/"+name, func(t *testing.T) { test(newFixture(t, c)) })
 		}
 	}
+}
+
+// The cost of the full delivery status grows with the queue, and failed messages wait for the read.
+func TestSetAsideNeedsOnlyTheBriefDeliveryStatus(t *testing.T) {
+	t.Parallel()
+	target, err := url.Parse(openEngine(t, pgtest.New(t, pgtest.Finalized())).URL())
+	require.NoError(t, err)
+
+	forward := httputil.NewSingleHostReverseProxy(target)
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/api/v1/status/delivery" && r.URL.Query().Get("brief") != "true" {
+			w.WriteHeader(http.StatusGatewayTimeout)
+			return
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	t.Cleanup(proxy.Close)
+
+	setAsideFollowsTheQueuesBackoff(newFixture(t, testkit.NewClient(t, proxy.URL)))
 }
 
 // backOffForHours gives the queue a back-off of one hour that doubles up to six, and the worker none.
