@@ -27,6 +27,8 @@ type state struct {
 	replays int
 	// claims counts the claims served, so that repeated messages go first in every other one.
 	claims int
+	// unreadIsOwed says that open messages have filled a claim, so the next begins with other partitions.
+	unreadIsOwed bool
 
 	rows   map[int64]*row
 	lastID int64
@@ -41,6 +43,10 @@ type partition struct {
 	// messages and leased leave out replayed messages, which have no part in the cursor.
 	messages list.List
 	leased   int
+	// inFlight counts all leased messages.
+	inFlight int
+	// shares counts its turns in fair claims, so that repeated messages go first in every other one.
+	shares int
 
 	ready [classes]messageHeap
 	turn  [classes]*list.Element
@@ -204,6 +210,7 @@ func (s *state) countLease(m *message, sign int) {
 	}
 
 	s.leased += sign
+	m.partition.inFlight += sign
 	if !m.replayed {
 		m.partition.leased += sign
 	}
