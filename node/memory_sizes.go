@@ -43,7 +43,7 @@ func memorySizesFor(provider memlimit.Provider, maxBodyBytes int64) memorySizes 
 		pushes:       int(buffer),
 		popResponses: int(buffer),
 		fetches:      int(max(buffer, 2*leastBuffer)), // so that one slow client cannot hold all of it
-		openMessages: int(2 * max(eighth, leastBuffer)),
+		openMessages: int(2 * max(eighth, buffer)),
 		frontend:     int(buffer),
 	}
 }

@@ -252,7 +252,8 @@ func (c *claimer) takeSuspect() error {
 // takeOrdinary leases open messages. Whenever they have filled a claim, partitions that have only unread ones go first
 // in the next. Otherwise one key's backlog would take every delivery that a limit allows.
 func (c *claimer) takeOrdinary() error {
-	if c.claim.Partition != 0 || c.claim.FillsKeys || c.isFull() {
+	opensOthers := c.claim.FillsKeys && !c.nearMaxOpen(0) // see openNextPartition
+	if c.claim.Partition != 0 || opensOthers || c.isFull() {
 		return c.takeReady(ordinary)
 	}
 

@@ -1,5 +1,7 @@
 package delivery
 
+import "slices"
+
 // In a fair group, the feed holds every partition with work, open or unread, and its order is that of their turns. A
 // claim gives the first partitions equal shares, and then shares out what they have left unused.
 
@@ -123,40 +125,39 @@ func (c *claimer) takeShare(w want) error {
 	withheld := c.limitRoom(w.messages)
 	defer c.restoreRoom(withheld)
 
-	p := c.partitions[w.partition]
-	if p == nil {
-		return c.visit(w, c.read)
+	shared := c.sharedClasses()
+	before, after := shared[:1], shared[1:]
+	if p := c.partitions[w.partition]; p != nil {
+		p.shares++
+		if p.shares%2 == 0 {
+			before, after = slices.Concat(after, before), nil
+		}
 	}
 
-	p.shares++
-	before, after := c.sharedClasses()[:1], c.sharedClasses()[1:]
-	if p.shares%2 == 0 {
-		before, after = append(after, ordinary), nil
-	}
-	if err := c.takeClassesIn(p, before); err != nil {
+	if err := c.takeClassesIn(w.partition, before); err != nil {
 		return err
 	}
 	if err := c.visit(w, c.read); err != nil {
 		return err
 	}
-	if err := c.takeClassesIn(p, after); err != nil {
+	if err := c.takeClassesIn(w.partition, after); err != nil {
 		return err
 	}
 
-	for _, class := range c.sharedClasses() {
-		if p.turn[class] != nil && c.allowedIn(p.id) > 0 {
-			c.claim.Feed.add(p.id) // the visit removes a partition without unread messages
+	for _, class := range shared {
+		if c.hasReadyIn(w.partition, class) && c.allowedIn(w.partition) > 0 {
+			c.claim.Feed.add(w.partition) // the visit removes a partition without unread messages
 		}
 	}
 	return nil
 }
 
-func (c *claimer) takeClassesIn(p *partition, wanted []class) error {
+func (c *claimer) takeClassesIn(partitionID int64, wanted []class) error {
 	for _, class := range wanted {
-		if p.turn[class] == nil || c.done() {
+		if !c.hasReadyIn(partitionID, class) || c.done() {
 			continue
 		}
-		if err := c.takeReadyIn(p.id, class); err != nil {
+		if err := c.takeReadyIn(partitionID, class); err != nil {
 			return err
 		}
 	}

@@ -49,7 +49,7 @@ func (c *claimer) readFeed(read func(partitionID int64, at *position) error) err
 
 // readUnlessReady leaves out a partition whose open messages must go first.
 func (c *claimer) readUnlessReady(partitionID int64, at *position) error {
-	if p := c.partitions[partitionID]; p != nil && p.turn[ordinary] != nil {
+	if c.hasReadyIn(partitionID, ordinary) {
 		return nil
 	}
 	return c.read(partitionID, at)

@@ -91,6 +91,12 @@ func (s *state) readyPartitions(limit int) []int64 {
 // hasReady reports whether an open message can be delivered.
 func (s *state) hasReady() bool { return len(s.readyPartitions(1)) > 0 }
 
+// hasReadyIn is hasReady for one partition and class.
+func (s *state) hasReadyIn(partitionID int64, class class) bool {
+	p := s.partitions[partitionID]
+	return p != nil && p.turn[class] != nil
+}
+
 // nextDue returns when the next lease or retry delay ends, or 0.
 func (s *state) nextDue() int64 {
 	m := s.timers.first()
