@@ -13,6 +13,9 @@ import (
 
 var errNoJobControl = fmt.Errorf("the status and cancellation of jobs are %w: upgrade all brokers", ErrUnsupported)
 
+// noSuchQueueText is how release 0.4.0 refuses a status request, whose path it takes for a queue's name.
+const noSuchQueueText = "the queue does not exist or has no such consumer group"
+
 // JobState is where a job stands in one consumer group.
 type JobState string
 
@@ -99,6 +102,12 @@ type JobAttempt struct {
 
 // JobStatus returns a job's status now. The error matches ErrNotFound if the job or its group does not exist.
 func (c *Client) JobStatus(ctx context.Context, job JobRef) (*JobStatus, error) {
+	return c.AwaitJobStatus(ctx, job, 0)
+}
+
+// AwaitJobStatus is JobStatus as one long poll of at most 5 minutes. It returns when the state is final, at the
+// timeout, or when the broker stops. JobHandle.Wait repeats it.
+func (c *Client) AwaitJobStatus(ctx context.Context, job JobRef, timeout time.Duration) (*JobStatus, error) {
 	query := url.Values{}
 	set(query, "id", job.ID)
 	set(query, "partition", job.Partition)
@@ -108,9 +117,20 @@ func (c *Client) JobStatus(ctx context.Context, job JobRef) (*JobStatus, error) 
 		query.Set("offset", strconv.FormatInt(*job.Offset, 10))
 	}
 
+	k := call{method: http.MethodGet, key: job.Queue, alive: hurry}
+	if timeout > 0 {
+		query.Set("wait", "true")
+		query.Set("timeout", strconv.FormatInt(timeout.Milliseconds(), 10))
+		k.timeout, k.alive = timeout+c.config.Timeout, waitingHurry
+	}
+	k.path = openMessagesPath(job.Queue, job.Group) + "/status?" + query.Encode()
+
 	status := new(JobStatus)
-	path := openMessagesPath(job.Queue, job.Group) + "/status?" + query.Encode()
-	if _, err := c.doJSON(ctx, call{method: http.MethodGet, path: path, key: job.Queue}, status); err != nil {
+	_, err := c.doJSON(ctx, k, status)
+	if refused, ok := errors.AsType[*Error](err); ok && refused.Message == noSuchQueueText {
+		return nil, errNoJobControl
+	}
+	if err != nil {
 		return nil, err
 	}
 	if status.State == "" {
