@@ -127,7 +127,8 @@ func (b *Batch) settle(ctx context.Context, job Job, ack client.Ack) error {
 // count commits the ack in the first of three ways that applies: as a job that leaves others, as the last, or alone.
 func (b *Batch) count(ctx context.Context, group string, ack client.Ack) (client.TransactionResult, error) {
 	commit := func(writes []client.KVOp, timer []client.TimerOp) (client.TransactionResult, error) {
-		return b.client.Transact(ctx, client.Transaction{Group: group, Ack: []client.Ack{ack}, KV: writes, Timers: timer})
+		transaction := client.Transaction{Group: group, Ack: []client.Ack{ack}, KV: writes, Timers: timer}
+		return b.client.Transact(ctx, transaction)
 	}
 
 	left, err := b.read(ctx, b.leftKey())
