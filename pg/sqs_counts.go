@@ -41,7 +41,8 @@ func (d *DB) CountSQSMessages(ctx context.Context, q SQSCountQuery) (SQSCounts, 
 	}
 
 	prefix := HeldTimerPrefix(q.QueueID)
-	rows, err := Read(ctx, d, pgx.RowToStructByPos[SQSCounts], withJobParts(statement("count_sqs_messages"), jobControl),
+	query := withJobParts(statement("count_sqs_messages"), jobControl)
+	rows, err := Read(ctx, d, pgx.RowToStructByPos[SQSCounts], query,
 		q.QueueID, q.Group, q.DelaySeconds, q.Compacted,
 		q.WithTimers, [16]byte(q.Queue.Tenant), q.Queue.Name, prefix, PrefixEnd(prefix))
 	if err != nil {
