@@ -164,6 +164,7 @@ func writeSettings(ctx context.Context, tx pgx.Tx, queue int64, before Group, se
 		if id, err = convertGroup(ctx, tx, queue, before); err != nil {
 			return err
 		}
+		before.Settings.JobSettings = JobSettings{} // the new row has the defaults
 	}
 
 	_, err := tx.Exec(ctx, statement("settings_write"),

@@ -56,7 +56,7 @@ func (t *Tx) load(ctx context.Context, tx *pg.BundleTx) error {
 	}
 
 	after := store.Since{Version: g.loading.head.Version, LastID: g.loading.lastID}
-	page, err := store.Load(ctx, tx.Tx(), g.form(), g.ID, after, rowsPerLoad)
+	page, err := store.Load(ctx, tx.Tx(), g.safeForm(), g.ID, after, rowsPerLoad)
 	if err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ func (g *Group) NewTx() *Tx {
 // newTx is called with stateMu held.
 func (g *Group) newTx() *Tx {
 	t := &Tx{group: g, lock: store.Lock{Group: g.ID, QueueVersion: g.queueVersion}}
-	t.lock.Form = g.form()
+	t.lock.Form = g.safeForm()
 	if g.state != nil {
 		t.lock.Since = &store.Since{Version: g.head.Version, LastID: g.state.lastID}
 	}
@@ -52,6 +52,13 @@ func (g *Group) newTx() *Tx {
 // form is called with stateMu held.
 func (g *Group) form() store.Form {
 	return store.Form{Stamped: g.engine.config.DB.HasStep(migration.Stamps), Tracked: g.jobs.Tracked()}
+}
+
+// safeForm is for reads that precede those of the settings, because `migrate down` may have dropped the columns.
+func (g *Group) safeForm() store.Form {
+	form := g.form()
+	form.Tracked = form.Tracked && g.engine.config.DB.HasStep(migration.JobControl)
+	return form
 }
 
 // Lock queues the statements that lock the group and read what has changed.
