@@ -26,11 +26,7 @@ type jobs struct {
 
 func setupJobs(t *testing.T, keys *seal.Keyring) jobs {
 	t.Parallel()
-	return openJobs(t, pgtest.New(t, pgtest.Finalized()).URL, keys)
-}
-
-func openJobs(t *testing.T, url string, keys *seal.Keyring) jobs {
-	env := featuretest.Open(t, url, keys).Env
+	env := featuretest.Open(t, pgtest.New(t, pgtest.Finalized()).URL, keys).Env
 	ids, err := wireid.NewCodec([]byte("key"))
 	require.NoError(t, err)
 

@@ -18,15 +18,9 @@ func (s *Server) extend(x *exchange) {
 		return
 	}
 	seconds := extendSeconds(b.data)
-	progress, err := readProgress(b.data)
 	b.release()
-	if err != nil {
-		x.fail(http.StatusBadRequest, err.Error(), "")
-		return
-	}
-
 	lease := x.names[0]
-	result, cancelled, err := s.extendLease(x, lease, seconds, progress)
+	result, err := s.parts.Broker.Extend(x.r.Context(), x.tenant, lease, seconds)
 	if err != nil {
 		s.logger.Warn("renew failed", zap.String("code", "WG0501"), zap.String("request_id", x.requestID()), zap.Error(err))
 		x.failServer(failureText("renew failed", err), err)
@@ -46,7 +40,7 @@ func (s *Server) extend(x *exchange) {
 				dst = append(dst, "null"...)
 			}
 		}
-		return append(appendCancelled(dst, cancelled), '}')
+		return append(dst, '}')
 	})
 }
 

@@ -159,11 +159,7 @@ func (s *Server) routes() []*route {
 		{pattern: "/metrics", methods: get(s.showMetrics)},
 		{pattern: "/metrics/prometheus", methods: get(s.prometheus)},
 	}
-	for name, routes := range s.features() {
-		if name == "jobs" { // the routes of groups would take their paths for names with slashes
-			all = append(routes, all...)
-			continue
-		}
+	for _, routes := range s.features() {
 		all = append(all, routes...)
 	}
 	for _, r := range all {

@@ -55,8 +55,7 @@ func (c *Client) Transact(ctx context.Context, t Transaction) (TransactionResult
 		Success bool
 		Results []operationResult
 	}
-	got, err := c.doJSON(ctx, k, &response)
-	switch {
+	switch _, err := c.doJSON(ctx, k, &response); {
 	case err != nil:
 		return TransactionResult{}, err
 	case !response.Success:
@@ -66,7 +65,6 @@ func (c *Client) Transact(ctx context.Context, t Transaction) (TransactionResult
 	}
 
 	result := splitResults(response.Results)
-	got.markDroppedResults(t.Ack, result.Ack)
 	if len(result.Push) == len(t.Push) && delayIgnored(t.Push, result.Push) {
 		return result, ErrDelayIgnored
 	}
@@ -87,10 +85,7 @@ func (t *Transaction) encode() ([]byte, error) {
 	body := append([]byte(`{"operations":[{"type":"push",`), pushes[1:]...)
 	for _, ack := range t.Ack {
 		ack.Status = cmp.Or(ack.Status, Completed)
-		encoded, err := marshalUnescaped(ackOperation{"ack", ack, t.Group})
-		if err != nil {
-			return nil, fmt.Errorf("encode ack: %w", err)
-		}
+		encoded, _ := json.Marshal(ackOperation{"ack", ack, t.Group}) // only strings and numbers
 		body = append(append(body, ','), encoded...)
 	}
 	riders, err := json.Marshal(struct {

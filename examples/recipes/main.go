@@ -23,7 +23,6 @@ var recipes = map[string]func(context.Context, *client.Client) error{
 	"limits":     limits,
 	"groups":     fanOutToGroups,
 	"split":      splitJob,
-	"batch":      afterAllJobs,
 }
 
 func main() {

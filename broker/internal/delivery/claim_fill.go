@@ -20,7 +20,7 @@ func (c *claimer) openNextPartition() error {
 	}
 
 	feed := c.claim.Feed
-	feed.resume(c.rules)
+	feed.resume(c.state)
 	next := feed.next(c.room, 1)
 	if len(next) == 0 {
 		return nil
@@ -55,7 +55,7 @@ func (c *claimer) openWindow(first *message) error {
 }
 
 func (c *claimer) canReadAhead() bool {
-	return !c.nearMaxOpen(0) && c.bytesAhead < maxFillBytes && !c.done()
+	return c.open < MaxReadAhead && c.bytesAhead < maxFillBytes && !c.done()
 }
 
 // readAhead opens the messages before the offset, and leases none.
@@ -66,11 +66,7 @@ func (c *claimer) readAhead(partitionID int64, at *position, before int64) error
 			return err
 		}
 
-		passes, err := c.passes(record)
-		if err != nil {
-			return err
-		}
-		if !passes {
+		if !c.passes(record) {
 			c.admit(record, status{})
 			c.bytesAhead += record.size()
 			c.scanned++

@@ -81,11 +81,10 @@ func (r *rules) changeOne(change *Change) Standing {
 	case !m.leased && r.keyed:
 		return Expired
 	case change.Settle:
-		r.complete(m, "")
+		r.settle(m)
+		r.freed = true
 		return Changed
 	case !m.leased && change.Remaining > 0 && r.atLimit():
-		return Expired
-	case !m.leased && change.Remaining > 0 && r.allowedIn(change.Partition) == 0:
 		return Expired
 	}
 

@@ -51,15 +51,11 @@ func (p progress) isAheadOf(other progress) bool {
 
 // inTargetOffsets translates the source's progress, and leaves out messages that were not copied.
 func (p progress) inTargetOffsets(c *checkpoint) progress {
-	return progress{next: c.translate(p.next), open: c.translateCopied(p.open)}
-}
-
-// translateCopied returns the target offsets of those source messages that were copied.
-func (c *checkpoint) translateCopied(offsets []int64) (translated []int64) {
-	for _, offset := range offsets {
+	translated := progress{next: c.translate(p.next)}
+	for _, offset := range p.open {
 		target := c.translate(offset)
 		if c.translate(offset+1) > target {
-			translated = append(translated, target)
+			translated.open = append(translated.open, target)
 		}
 	}
 	return translated

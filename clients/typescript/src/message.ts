@@ -59,7 +59,7 @@ export interface Message {
   /** The size that counts toward the limits of batches and waiting sends. */
   readonly bytes: number;
   readonly transactionId: string;
-  readonly key: string | undefined;
+  readonly hasKey: boolean;
   readonly isBinary: boolean;
   readonly isDelayed: boolean;
   /** Must not change once the message has been sent, because deduplication is per partition. */
@@ -79,7 +79,7 @@ export function encodeMessage(queue: string, data: unknown, options: MessageOpti
     json,
     bytes: Buffer.byteLength(json) + (partition?.length ?? 0) + OVERHEAD_BYTES,
     transactionId,
-    key: metadata.key,
+    hasKey: metadata.key !== undefined,
     isBinary: data instanceof Uint8Array,
     isDelayed,
     partition,

@@ -64,12 +64,7 @@ func pushKey(item *broker.PushItem) string {
 		target, _ = item.Metadata.RawKey()
 	}
 
-	return KeyOfPush(item.ByKey, target, item.TransactionID)
-}
-
-// KeyOfPush returns the timer key of a delayed push. The target is its message key if byKey, and else its partition.
-func KeyOfPush(byKey bool, target []byte, transactionID string) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%t %d %s%s", byKey, len(target), target, transactionID))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%t %d %s%s", item.ByKey, len(target), target, item.TransactionID))
 	return pushKeyPrefix + hex.EncodeToString(sum[:16])
 }
 

@@ -66,7 +66,6 @@ var routes = []route{
 	{"message", "Message", "messages", (*visit).message},
 	{"groups", "Consumer groups", "", (*visit).groups},
 	{"group", "Consumer group", "groups", (*visit).group},
-	{"job", "Job", "groups", (*visit).job},
 	{"dead-letters", "Dead letters", "", (*visit).deadLetters},
 	{"dead-letter", "Dead letter", "dead-letters", (*visit).deadLetter},
 	{"timers", "Timers", "", (*visit).timers},

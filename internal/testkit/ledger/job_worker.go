@@ -97,13 +97,7 @@ func (j *Jobs) notePop(pop span, request client.PopRequest, answer *client.PopAn
 
 		lease.jobs = append(lease.jobs, delivered)
 		lease.messageIDs = append(lease.messageIDs, m.ID)
-		j.history.partitions[delivered] = m.Partition
-
-		ack := answer.Ack(m)
-		if j.group.Controlled {
-			ack.Result = new(encode(receipt{Job: delivered, Lease: lease.id}))
-		}
-		leased = append(leased, leasedJob{job: delivered, ack: ack})
+		leased = append(leased, leasedJob{job: delivered, ack: answer.Ack(m)})
 	}
 	return &heldLease{jobLease: lease, messages: leased}
 }

@@ -10,9 +10,6 @@ const MAX_ACKS_PER_REQUEST = 2000;
 /** Bounds the variable parts of one request's acks, in UTF-16 units of at most six bytes of JSON each. */
 const MAX_TEXT_PER_REQUEST = 128 * 1024;
 
-/** The length of unconfirmed results at which the worker stops popping. */
-const MAX_RESULT_BACKLOG = 16 << 20;
-
 /** An ack that no broker has confirmed yet. */
 export interface PendingAck {
   readonly ack: Ack;
@@ -27,7 +24,6 @@ export interface PendingAck {
 export class AckQueue {
   readonly #settings: Settings;
   #unsent: PendingAck[] = [];
-  #resultBacklog = 0;
   #isSending = false;
   #retries = true;
 
@@ -38,7 +34,6 @@ export class AckQueue {
   /** Queues an ack. */
   add(pending: PendingAck): void {
     this.#unsent.push(pending);
-    this.#resultBacklog += resultLength(pending.ack);
   }
 
   /** Reports whether a request can be sent. */
@@ -53,7 +48,7 @@ export class AckQueue {
 
   /** Reports whether acks do not keep up, so that the worker must not pop. */
   isBacklogged(): boolean {
-    return this.#unsent.length >= 2 * MAX_ACKS_PER_REQUEST || this.#resultBacklog >= MAX_RESULT_BACKLOG;
+    return this.#unsent.length >= 2 * MAX_ACKS_PER_REQUEST;
   }
 
   /** Gives each ack only one more request. */
@@ -70,7 +65,7 @@ export class AckQueue {
         break;
       }
       count++;
-      text += ack.transactionId.length + (ack.error?.length ?? 0) + resultLength(ack);
+      text += ack.transactionId.length + (ack.error?.length ?? 0);
     }
 
     this.#isSending = true;
@@ -115,7 +110,6 @@ export class AckQueue {
         run.isRefused = true;
         dropped += pending.covers;
       }
-      this.#resultBacklog -= resultLength(pending.ack);
       run.lease.settle(pending.covers);
     }
 
@@ -134,10 +128,6 @@ export class AckQueue {
 interface Failure {
   error: unknown;
   isTemporary: boolean;
-}
-
-function resultLength(ack: Ack): number {
-  return ack.result?.text.length ?? 0;
 }
 
 function failureOf(result: AckResult | undefined): Failure {

@@ -1,5 +1,4 @@
 // The requests of one consumer group on one queue.
-
 import {
   ClosedError,
   DeliveryMismatchError,
@@ -10,8 +9,6 @@ import {
   UnsupportedError,
   WaggleError,
 } from "../errors.js";
-import { groupPath } from "../group.js";
-import { stringifyJson } from "../json.js";
 import {
   errorOfResponse,
   pathSegment,
@@ -24,9 +21,7 @@ import {
 import type { MessageName } from "./compact.js";
 import type { Settings } from "./options.js";
 import { HANDED_BACK, type Outcome } from "./outcomes.js";
-import type { Place, ProgressReport } from "./progress.js";
 import { ACCEPT, type AckResult, type Delivered, type Reply, readReply } from "./reply.js";
-import { DropLog } from "./reports.js";
 
 const ACK_TIMEOUT_MS = 15_000;
 const SETTINGS_TIMEOUT_MS = 5000;
@@ -55,15 +50,6 @@ export interface Exchange {
   readonly delivered: Delivered | undefined;
   /** Why the pop failed after the acks were applied. */
   readonly popError: WaggleError | undefined;
-}
-
-/** The response to a renewal. */
-export interface Renewal {
-  readonly leaseId: string;
-  /** Whether the broker has extended the lease. */
-  readonly success: boolean;
-  /** The lease's jobs that have been cancelled, if there are any. */
-  readonly cancelled?: readonly Place[];
 }
 
 /** How a request is ended early. */
@@ -100,19 +86,18 @@ export function isPermanent(error: unknown): boolean {
 
 /** Makes the requests of a worker, and checks their responses. */
 export class GroupApi {
-  /** Logs that results or progress are not stored. */
-  readonly dropLog: DropLog;
   readonly #transport: Transport;
   readonly #settings: Settings;
   readonly #popPath: string;
   readonly #groupPath: string;
 
   constructor(transport: Transport, settings: Settings) {
-    this.dropLog = new DropLog(settings.logger);
+    const queue = pathSegment(settings.queue);
+
     this.#transport = transport;
     this.#settings = settings;
-    this.#popPath = `/api/v1/pop/queue/${pathSegment(settings.queue)}`;
-    this.#groupPath = groupPath(settings.queue, settings.group);
+    this.#popPath = `/api/v1/pop/queue/${queue}`;
+    this.#groupPath = `/api/v1/consumer-groups/${pathSegment(settings.group)}/queues/${queue}`;
   }
 
   /** Whether another thread can reach the brokers as the client does. */
@@ -132,7 +117,6 @@ export class GroupApi {
       messageRoute: true,
       ...cancellation,
     });
-    this.dropLog.inspect(response.headers);
 
     const reply = this.#read(response, () => readReply(response, acks.length));
     const popError = await this.#checkPop(reply, response.url, cancellation.signal);
@@ -162,9 +146,7 @@ export class GroupApi {
     }
 
     const body = { consumerGroup: group, acknowledgments: acks, pop: pop && { queue, ...pop } };
-    // JSON.stringify is faster, but cannot include encoded values.
-    const encode = acks.some((ack) => ack.result !== undefined) ? stringifyJson : JSON.stringify;
-    return { method: "POST", path: "/api/v1/ack/batch", body: encode(body) };
+    return { method: "POST", path: "/api/v1/ack/batch", body: JSON.stringify(body) };
   }
 
   /** Returns why the pop failed, if it did. It hands back messages that the worker cannot use. */
@@ -216,34 +198,28 @@ export class GroupApi {
     }
   }
 
-  /** Renews a lease, and stores the progress of its jobs. */
-  async extend(leaseId: string, progress: readonly ProgressReport[], signal: AbortSignal): Promise<Renewal> {
+  /** Renews a lease, and reports whether the broker agreed. */
+  async extend(leaseId: string, signal: AbortSignal): Promise<boolean> {
     this.#transport.refreshTargets();
-    const response = await this.#transport.request({ ...this.#renewalRequest(leaseId, progress), signal });
-    this.dropLog.inspect(response.headers);
+    const response = await this.#transport.request({ ...this.#renewalRequest(leaseId), signal });
 
-    const isValid = (body: Renewal): boolean => typeof body.success === "boolean" && body.leaseId === leaseId;
-    return this.#read(response, () => readJson(response, isValid));
+    const isValid = (body: { success: boolean; leaseId: string }): boolean =>
+      typeof body.success === "boolean" && body.leaseId === leaseId;
+    return this.#read(response, () => readJson(response, isValid)).success;
   }
 
   /** Returns the request of `extend` for another thread. */
-  describeRenewal(
-    leaseId: string,
-    progress: readonly ProgressReport[],
-  ): { targets: Target[]; body: string; timeoutMs: number } {
-    const request = this.#renewalRequest(leaseId, progress);
+  describeRenewal(leaseId: string): { targets: Target[]; body: string; timeoutMs: number } {
+    const request = this.#renewalRequest(leaseId);
     return { targets: this.#transport.targets(request), body: request.body, timeoutMs: request.timeoutMs };
   }
 
-  #renewalRequest(
-    leaseId: string,
-    progress: readonly ProgressReport[],
-  ): TransportRequest & { body: string; timeoutMs: number } {
+  #renewalRequest(leaseId: string): TransportRequest & { body: string; timeoutMs: number } {
     const { leaseMs, queue } = this.#settings;
     return {
       method: "POST",
       path: `/api/v1/lease/${leaseId}/extend`,
-      body: stringifyJson({ seconds: leaseMs / 1000, progress: progress.length > 0 ? progress : undefined }),
+      body: JSON.stringify({ seconds: leaseMs / 1000 }),
       affinity: queue,
       // The lease must outlast an attempt at a frozen broker.
       timeoutMs: Math.min(Math.max(leaseMs / 4, MIN_RENEWAL_TIMEOUT_MS), ACK_TIMEOUT_MS),

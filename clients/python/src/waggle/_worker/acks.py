@@ -45,35 +45,31 @@ class Acks:
         self._on_settled = on_settled
         self._failures = 0
 
-    def complete(self, run: Run, result: str | None) -> None:
+    def complete(self, run: Run) -> None:
         """Complete the run's first message."""
-        ack = _completion(run, run.messages.popleft(), result)
+        message = run.messages.popleft()
         self._release_withheld(run)
 
         # A broker restarts a partition's count of failures only if a completion arrives together with the failure.
         if self._options.delivery == "partition" and run.messages:
-            run.withheld = ack
+            run.withheld = message
         else:
-            self._add(run, ack, 1)
+            self._add(run, _completion(run, message), 1)
 
-    def skip(self, run: Run, rejected: bool) -> None:
-        """Drop the run's first message, which a transaction has acknowledged. A negative ack ends the run."""
+    def skip(self, run: Run) -> None:
+        """Drop the run's first message, which a transaction has acknowledged."""
         run.messages.popleft()
         covered = 1 if run.withheld is None else 2
         run.withheld = None
-        if rejected:
-            covered += len(run.messages)
-            run.messages.clear()
-
         if self._options.delivery == "partition":
             run.transactions += 1
         self._on_settled(run.lease, covered)
 
-    def reject(self, run: Run, rejection: Rejection, result: str | None = None) -> None:
+    def reject(self, run: Run, rejection: Rejection) -> None:
         """End the run with a negative ack of its first message."""
         self._release_withheld(run)
 
-        ack = _completion(run, run.messages[0], result if rejection.status == "dlq" else None)
+        ack = _completion(run, run.messages[0])
         ack["status"] = rejection.status
         ack["delayMs"] = round(rejection.delay * 1000)
         if rejection.is_default_delay:
@@ -93,7 +89,6 @@ class Acks:
         while self.pending and len(taken) < MAX_ACKS_PER_REQUEST and text < _MAX_TEXT_PER_REQUEST:
             pending = self.pending.popleft()
             text += len(pending.ack["transactionId"]) + len(pending.ack.get("error", ""))
-            text += len(pending.ack.get("result", ""))
             taken.append(pending)
 
         self.in_flight = True
@@ -128,7 +123,7 @@ class Acks:
 
     def _release_withheld(self, run: Run) -> None:
         if run.withheld is not None:
-            self._add(run, run.withheld, 1)
+            self._add(run, _completion(run, run.withheld), 1)
             run.withheld = None
 
     def _add(self, run: Run, ack: Ack, covers: int) -> None:
@@ -137,7 +132,7 @@ class Acks:
         self.pending.append(PendingAck(ack, run, covers, run.transactions))
 
 
-def _completion(run: Run, message: Message, result: str | None) -> Ack:
+def _completion(run: Run, message: Message) -> Ack:
     ack: Ack = {
         "transactionId": message.transaction_id,
         "partitionId": message.partition_id,
@@ -146,6 +141,4 @@ def _completion(run: Run, message: Message, result: str | None) -> Ack:
     }
     if message.offset is not None:
         ack["offset"] = message.offset
-    if result is not None:
-        ack["result"] = result
     return ack

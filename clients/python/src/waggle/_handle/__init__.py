@@ -1,1 +1,0 @@
-"""Job handles: their string form, their requests and their waits."""
