@@ -22,6 +22,8 @@ type DeliveryQuestion struct {
 	TransactionID *string
 	// Brief leaves out the backlog, the partitions and the dead letters, whose cost grows with the queue.
 	Brief bool
+	// HighestMaxOpen is the highest maxOpen that fits in the broker's memory, or 0 if any does.
+	HighestMaxOpen int
 }
 
 // Delivery is all that decides whether a group is given the messages of a queue. Times are by the database's clock.
@@ -106,6 +108,12 @@ type DeliveryPartition struct {
 	NextUnread int64 `json:"nextUnread"`
 	// UnreadAt is when the message at NextUnread was pushed.
 	UnreadAt Moment `json:"unreadAt"`
+	// Ready counts the open messages that wait for a pop.
+	Ready int64 `json:"ready,omitempty"`
+	// Cancelled counts the cancelled messages from NextUnread on. They are not part of Pending.
+	Cancelled int64 `json:"cancelled,omitempty"`
+	// Stopped says that maxOpen keeps the group from reading the unread messages.
+	Stopped bool `json:"stopped,omitempty"`
 }
 
 // DeliveryLease holds the messages from Next up to To, which it leaves out.
@@ -151,6 +159,8 @@ type DeliveryMessage struct {
 	Removed  bool   `json:"removed"`
 	// Compacted says that compaction has removed it. Removed is then set too.
 	Compacted bool `json:"compacted,omitempty"`
+	// Cancelled says that the group has cancelled it. Once the group has passed it, only its history records that.
+	Cancelled bool `json:"cancelled,omitempty"`
 	// Open is nil unless it is one of the group's open messages.
 	Open *OpenMessage `json:"open,omitempty"`
 	// Blocker is the earliest open message of its key, if it waits behind that.
@@ -235,6 +245,10 @@ func (r *Reader) Delivery(ctx context.Context, tenant uuid.UUID, q DeliveryQuest
 		viewed := &pg.ViewedGroup{Queue: row.ID, ID: row.GroupID, Delivery: row.Delivery, Now: row.Now}
 		if q.Partition != nil && len(partitions) == 1 {
 			viewed.Partition = partitions[0].ID
+		}
+		d.Open = openLimits(row.MaxOpen, q.HighestMaxOpen)
+		if err := r.subtractDeliveryCancelled(ctx, tenant, q, d); err != nil {
+			return nil, err
 		}
 		if err := r.addOpen(ctx, tenant, d, viewed, partitions); err != nil {
 			return nil, failed("read open messages", err)

@@ -1,12 +1,12 @@
 package admin
 
 import (
+	"cmp"
 	"context"
-	"maps"
-	"slices"
 
 	"github.com/google/uuid"
 
+	"waggle/internal/lib/jobinfo"
 	"waggle/pg"
 )
 
@@ -16,10 +16,12 @@ type DeliveryOpen struct {
 	Total int64 `json:"total"`
 	// InFlight counts those that are leased, which maxInFlight limits.
 	InFlight int64 `json:"inFlight"`
-	// Limit is the highest possible Total. The caller sets it.
+	// Limit is the group's maxOpen, or HighestLimit if that is lower.
 	Limit int64 `json:"limit"`
-	// ReadAheadLimit is the Total from which a partition is not read past a busy key. The caller sets it.
+	// ReadAheadLimit is the Total from which only partitions with few waiting messages are read.
 	ReadAheadLimit int64 `json:"readAheadLimit"`
+	// HighestLimit is the highest maxOpen that fits in the broker's memory.
+	HighestLimit int64 `json:"highestLimit,omitempty"`
 	// Counts, like the remaining fields, cover the partitions that were asked for.
 	Counts OpenCounts `json:"counts"`
 	// Unread counts the messages that follow the open ones.
@@ -30,45 +32,135 @@ type DeliveryOpen struct {
 	NextRetry *OpenMessage `json:"nextRetry"`
 	// Blocker is the message with the most others behind it, or nil.
 	Blocker *OpenMessage `json:"blocker"`
+	// Cancelled counts the unread messages that are cancelled. They are not part of Unread.
+	Cancelled int64 `json:"cancelled,omitempty"`
+	// Stop describes the first of the listed partitions that Limit has stopped, or is nil.
+	Stop *DeliveryStop `json:"stop,omitempty"`
+}
+
+// DeliveryStop is a partition that maxOpen keeps its group from reading.
+type DeliveryStop struct {
+	// Partition is its name.
+	Partition string `json:"partition"`
+	// Counts are its open messages.
+	Counts OpenCounts `json:"counts"`
+	// Blocker is the one with the most others behind it, or nil.
+	Blocker *OpenMessage `json:"blocker,omitempty"`
+}
+
+// openLimits takes zero for the default of either value.
+func openLimits(maxOpen, highest int) *DeliveryOpen {
+	highest = min(cmp.Or(highest, jobinfo.HighestMaxOpen), jobinfo.HighestMaxOpen)
+	limit := min(cmp.Or(maxOpen, jobinfo.DefaultMaxOpen), highest)
+	return &DeliveryOpen{
+		Limit: int64(limit), ReadAheadLimit: int64(jobinfo.NearLimit(limit)), HighestLimit: int64(highest),
+	}
+}
+
+// stops reports whether the limit keeps the group from reading a partition.
+func (o *DeliveryOpen) stops(partition *openTally) bool {
+	waiting := partition.stored - partition.counts.Leased
+	return o.InFlight >= o.Limit || !jobinfo.MayOpen(int(o.Limit), int(o.Total), int(partition.stored), int(waiting))
+}
+
+// openSummary gathers what a Delivery shows of the open messages.
+type openSummary struct {
+	all openTally
+	// listed has the Delivery's partitions by ID.
+	listed map[int64]*openTally
+	// asked is the entry at askedAt, or nil.
+	asked   *openEntry
+	askedAt pg.OffsetPlace
+}
+
+func (s *openSummary) visit(entry *openEntry) {
+	s.all.add(entry)
+	if partition := s.listed[entry.row.Partition]; partition != nil {
+		partition.add(entry)
+	}
+	if entry.position() == s.askedAt {
+		s.asked = entry
+	}
+}
+
+func (s *openSummary) chosen() []*openEntry {
+	chosen := append(s.all.examples(), s.asked, s.askedBlocker())
+	for _, partition := range s.listed {
+		chosen = append(chosen, partition.examples()...)
+	}
+	return chosen
+}
+
+func (s *openSummary) askedBlocker() *openEntry {
+	if s.asked == nil {
+		return nil
+	}
+	return s.asked.head
+}
+
+// fill sets the numbers of d, and returns its fields for messages with the entries that belong there.
+func (s *openSummary) fill(d *Delivery, partitions []pg.DeliveryPartition) map[**OpenMessage]*openEntry {
+	open := d.Open
+	selected := cmp.Or(s.listed[s.askedAt.Partition], &s.all)
+	open.Total, open.InFlight, open.Counts = s.all.stored, s.all.counts.Leased, selected.counts
+	open.Unread = max(partitions[0].Unread-open.Cancelled, 0)
+
+	examples := map[**OpenMessage]*openEntry{
+		&open.NextExpiry: selected.nextExpiry, &open.NextRetry: selected.nextRetry, &open.Blocker: selected.busiest,
+	}
+	if d.Message != nil {
+		examples[&d.Message.Open] = s.asked
+		examples[&d.Message.Blocker] = s.askedBlocker()
+	}
+
+	for i := range partitions {
+		p, tally := &d.Partitions[i], s.listed[partitions[i].ID]
+		p.Ready = tally.counts.Ready
+		p.Stopped = p.NextUnread+p.Cancelled < p.End && open.stops(tally)
+		if p.Stopped && open.Stop == nil {
+			open.Stop = &DeliveryStop{Partition: p.Partition, Counts: tally.counts}
+			examples[&open.Stop.Blocker] = tally.busiest
+		}
+	}
+	return examples
 }
 
 // addOpen completes the facts of a group with key or message delivery. partitions are those that were read for d.
 func (r *Reader) addOpen(
 	ctx context.Context, tenant uuid.UUID, d *Delivery, group *pg.ViewedGroup, partitions []pg.DeliveryPartition,
 ) error {
-	d.Open = &DeliveryOpen{}
 	if len(partitions) == 0 {
 		return nil
 	}
-	d.Open.Unread = partitions[0].Unread
 
-	examples := map[**OpenMessage]*openEntry{}
-	lister, err := r.viewOpen(ctx, tenant, group, func(all openEntries) openEntries {
-		selected := all.within(group.Partition)
-		d.Open.Total, d.Open.InFlight, d.Open.Counts = all.stored(), all.count().Leased, selected.count()
+	summary := &openSummary{listed: map[int64]*openTally{}, askedAt: pg.OffsetPlace{Partition: group.Partition}}
+	for i := range partitions {
+		summary.listed[partitions[i].ID] = &openTally{}
+	}
+	if d.Message != nil {
+		summary.askedAt.Offset = d.Message.Offset
+	}
 
-		examples[&d.Open.NextExpiry] = selected.soonest(OpenLeased)
-		examples[&d.Open.NextRetry] = selected.soonest(OpenRetryWait)
-		examples[&d.Open.Blocker] = selected.busiest()
-		if d.Message != nil {
-			asked := selected.find(pg.OffsetPlace{Partition: group.Partition, Offset: d.Message.Offset})
-			examples[&d.Message.Open] = asked
-			if asked != nil && asked.state == OpenBehindKey {
-				examples[&d.Message.Blocker] = asked.head
-			}
-		}
-		return slices.Collect(maps.Values(examples))
-	})
+	whole := *group
+	whole.Partition = 0 // the limits count all partitions
+	lister, err := r.viewOpen(ctx, tenant, &whole, summary)
 	if err != nil {
 		return err
 	}
-
-	for field, entry := range examples {
+	for field, entry := range summary.fill(d, partitions) {
 		if *field, err = lister.describe(ctx, entry); err != nil {
 			return err
 		}
 	}
-	return nil
+
+	switch m := d.Message; {
+	case m == nil:
+	case m.Open != nil:
+		m.Cancelled = m.Open.Cancelling
+	default:
+		m.Cancelled, err = r.db.IsCancelled(ctx, group.ID, summary.askedAt, m.Offset < partitions[0].NextUnread)
+	}
+	return err
 }
 
 // rateBalance returns how many deliveries the group's rate limit allows now, or nil without a limit.

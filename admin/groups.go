@@ -57,6 +57,14 @@ type GroupSettings struct {
 	Topics topicpattern.List `json:"topics,omitzero"`
 	// Filter is the expression that a message must satisfy, or empty.
 	Filter string `json:"filter,omitempty"`
+	// MaxOpen limits the open messages. Zero means the default.
+	MaxOpen int `json:"maxOpen,omitempty"`
+	// Fair splits each pop evenly over the partitions with work.
+	Fair bool `json:"fair,omitempty"`
+	// MaxInFlightPerPartition limits the leased messages of each partition. Zero means no limit.
+	MaxInFlightPerPartition int `json:"maxInFlightPerPartition,omitempty"`
+	// HistorySeconds is how long attempts, results and progress are kept.
+	HistorySeconds int `json:"historySeconds,omitempty"`
 }
 
 // Lagging is a partition in which a group has had something to consume for a while.
@@ -126,6 +134,9 @@ func (r *Reader) Groups(ctx context.Context, tenant uuid.UUID) ([]Group, error) 
 	groups := make([]Group, len(rows))
 	for i := range rows {
 		groups[i] = groupOf(&rows[i])
+	}
+	if err := r.subtractGroupCancelled(ctx, tenant, groups); err != nil {
+		return nil, err
 	}
 	return groups, r.addGroupReplays(ctx, tenant, groups)
 }
@@ -198,6 +209,9 @@ func (r *Reader) Group(ctx context.Context, tenant uuid.UUID, name string) ([]Gr
 	if err := r.addKafkaGroup(ctx, tenant, storable(name), queues); err != nil {
 		return nil, err
 	}
+	if err := r.subtractPartitionCancelled(ctx, tenant, storable(name), queues); err != nil {
+		return nil, err
+	}
 	return queues, r.addPartitionReplays(ctx, tenant, storable(name), queues)
 }
 
@@ -224,6 +238,9 @@ func (r *Reader) Depth(ctx context.Context, tenant uuid.UUID, queue, group strin
 				Partition: *row.Partition, Pending: row.PartitionPending, Processing: row.PartitionProcessing,
 			})
 		}
+	}
+	if err := r.subtractDepthCancelled(ctx, tenant, queue, storable(group), depth); err != nil {
+		return nil, err
 	}
 	return depth, r.addDepthReplays(ctx, tenant, queue, storable(group), depth)
 }

@@ -55,6 +55,8 @@ type MessageInGroup struct {
 	Conflation bool `json:"conflation,omitempty"`
 	// Replayed marks a dead letter that was replayed for this group and is not settled yet.
 	Replayed bool `json:"replayed,omitempty"`
+	// Cancelling says that it was cancelled during its lease.
+	Cancelling bool `json:"cancelling,omitempty"`
 	// Attempt counts the deliveries of an unsettled message, where they are recorded.
 	Attempt int32 `json:"attempt,omitempty"`
 	// Until is the end of the lease or the retry delay.
@@ -93,7 +95,7 @@ type MessageGroups struct {
 
 const (
 	maxMessageGroups = 100
-	// messageGroupsTime ends a page early, because each group may have 150,000 open messages to read.
+	// messageGroupsTime ends a page early, because each group may have millions of open messages to read.
 	messageGroupsTime = 2 * time.Second
 )
 
@@ -146,6 +148,9 @@ func (r *Reader) messageGroups(
 			if err := r.addOpenState(ctx, tenant, m, g, &view); err != nil {
 				return nil, failed("read open messages", err)
 			}
+		}
+		if err := r.markCancelled(ctx, m.position(), g.ID, &view); err != nil {
+			return nil, failed("read cancellations", err)
 		}
 		page.Groups = append(page.Groups, view)
 	}
@@ -266,16 +271,16 @@ func (m *locatedMessage) setPartitionState(g *pg.MessagePosition, view *MessageI
 func (r *Reader) addOpenState(
 	ctx context.Context, tenant uuid.UUID, m *locatedMessage, g *pg.MessagePosition, view *MessageInGroup,
 ) error {
-	var entry *openEntry
-	group := &pg.ViewedGroup{Queue: m.at.QueueID, ID: g.ID, Delivery: g.Delivery, Now: g.Now}
-	lister, err := r.viewOpen(ctx, tenant, group, func(all openEntries) openEntries {
-		entry = all.find(m.position())
-		return openEntries{entry}
-	})
-	if err != nil || entry == nil {
+	at := m.position()
+	group := &pg.ViewedGroup{Queue: m.at.QueueID, ID: g.ID, Delivery: g.Delivery, Partition: at.Partition, Now: g.Now}
+	selection := &openSelection{from: at, limit: 1}
+	lister, err := r.viewOpen(ctx, tenant, group, selection)
+	if err != nil || len(selection.entries) == 0 || selection.entries[0].position() != at {
 		return err
 	}
 
+	entry := selection.entries[0]
+	view.Cancelling = entry.row.Cancelled
 	view.State, view.Attempt, view.Replayed = StateInGroup(entry.state), entry.row.Attempts, entry.row.Replayed
 	view.Until, view.BehindOffset = nil, nil
 	if lastError := lister.errors[entry.row.ID]; len(lastError) > 0 {
@@ -287,7 +292,7 @@ func (r *Reader) addOpenState(
 		view.Until = new(moment(entry.row.Due))
 	case OpenBehindKey:
 		view.BehindOffset = &entry.head.offset
-	case OpenReady:
+	case OpenReady, OpenCancelled:
 	}
 	return nil
 }

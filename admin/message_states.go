@@ -56,6 +56,8 @@ type standing struct {
 	letters map[int64]bool
 	// open has the open messages of the segments that were met.
 	open openIndex
+	// cancelled has their cancelled messages that a group has not read yet.
+	cancelled map[pg.GroupOffset]bool
 }
 
 // judgement is a message as its partition's groups see it together.
@@ -133,7 +135,8 @@ func (s *standing) views(offset int64) []GroupView {
 // statusFor returns a message's status for one group, and the end of its lease if it is processing.
 func (s *standing) statusFor(mark *pg.MessageMark, offset int64) (MessageStatus, time.Time) {
 	switch {
-	case offset <= mark.Committed:
+	case offset <= mark.Committed,
+		s.cancelled[pg.GroupOffset{Group: mark.GroupID, Partition: mark.Partition, Offset: offset}]:
 		return MessageCompleted, time.Time{}
 	case mark.LeasedTo != nil && offset <= *mark.LeasedTo:
 		return MessageProcessing, *mark.LeaseExpires
@@ -159,7 +162,9 @@ func (all standings) meet(ctx context.Context, db *pg.DB, segments []pg.SegmentR
 	var fresh []int64
 	for _, s := range segments {
 		if all[s.Partition] == nil {
-			all[s.Partition] = &standing{letters: map[int64]bool{}, open: openIndex{}}
+			all[s.Partition] = &standing{
+				letters: map[int64]bool{}, open: openIndex{}, cancelled: map[pg.GroupOffset]bool{},
+			}
 			fresh = append(fresh, s.Partition)
 		}
 	}
@@ -179,11 +184,14 @@ func (all standings) meet(ctx context.Context, db *pg.DB, segments []pg.SegmentR
 	for _, at := range letters {
 		all[at.Partition].letters[at.Offset] = true
 	}
+	if err := all.meetCancelled(ctx, db, segments); err != nil {
+		return err
+	}
 	return all.meetOpen(ctx, db, segments)
 }
 
-// meetOpen reads which messages of the segments are open for groups with key or message delivery.
-func (all standings) meetOpen(ctx context.Context, db *pg.DB, segments []pg.SegmentRef) error {
+// spansOf returns the offsets that the segments cover in each partition.
+func spansOf(segments []pg.SegmentRef) map[int64]pg.GroupRange {
 	spans := map[int64]pg.GroupRange{}
 	for _, s := range segments {
 		span, seen := spans[s.Partition]
@@ -193,9 +201,13 @@ func (all standings) meetOpen(ctx context.Context, db *pg.DB, segments []pg.Segm
 		span.High = max(span.High, s.Base+int64(s.Count))
 		spans[s.Partition] = span
 	}
+	return spans
+}
 
+// meetOpen reads which messages of the segments are open for groups with key or message delivery.
+func (all standings) meetOpen(ctx context.Context, db *pg.DB, segments []pg.SegmentRef) error {
 	var ranges []pg.GroupRange
-	for partition, span := range spans {
+	for partition, span := range spansOf(segments) {
 		for _, mark := range all[partition].groups {
 			low, high := max(span.Low, mark.Committed+1), min(span.High, mark.NextUnread)
 			if low < high {

@@ -54,6 +54,8 @@ type OpenMessage struct {
 	Blocks int64 `json:"blocks"`
 	// Replayed marks a dead letter that was replayed for this group.
 	Replayed bool `json:"replayed,omitempty"`
+	// Cancelling says that it was cancelled during its lease.
+	Cancelling bool `json:"cancelling,omitempty"`
 }
 
 // maxShownKey bounds KeyBase64, because a key in its wire form can have megabytes.
@@ -137,18 +139,19 @@ func (r *Reader) openMessages(
 		return page, failedOrNil("read the schema version", err)
 	}
 
-	var chosen openEntries
-	var more bool
-	lister, err := r.viewOpen(ctx, tenant, group, func(all openEntries) openEntries {
-		selected := all.within(group.Partition)
-		page.Counts = selected.count()
-		chosen, more = selected.from(start).firstIn(q.State, max(q.Limit, 1))
-		return chosen
-	})
+	selection := &openSelection{from: start, state: q.State, limit: max(q.Limit, 1)}
+	if q.State == OpenCancelled {
+		if err := r.selectCancelled(ctx, group, selection); err != nil {
+			return nil, failed("read cancellations", err)
+		}
+	}
+	lister, err := r.viewOpen(ctx, tenant, group, selection)
 	if err != nil {
 		return nil, failed("read open messages", err)
 	}
+	page.Counts = selection.tally.counts
 
+	chosen := selection.entries
 	for i, entry := range chosen {
 		message, err := lister.describe(ctx, entry)
 		if err != nil {
@@ -157,7 +160,7 @@ func (r *Reader) openMessages(
 		page.Messages = append(page.Messages, *message)
 
 		last := i == len(chosen)-1
-		if last && more || !last && lister.bytes >= maxBytes {
+		if last && selection.more || !last && lister.bytes >= maxBytes {
 			page.NextAfter = formatAfter(entry.position())
 			break
 		}
@@ -165,19 +168,37 @@ func (r *Reader) openMessages(
 	return page, nil
 }
 
-// firstIn returns up to limit entries in a state, or in any if that is empty, and whether more follow.
-func (all openEntries) firstIn(state OpenState, limit int) (first openEntries, more bool) {
-	for _, entry := range all {
-		if state != "" && entry.state != state {
-			continue
-		}
-		if len(first) == limit {
-			return first, true
-		}
-		first = append(first, entry)
-	}
-	return first, false
+// openSelection keeps up to limit entries from a position on, in a state or in any if that is empty.
+type openSelection struct {
+	from  pg.OffsetPlace
+	state OpenState
+	limit int
+
+	entries []*openEntry
+	// more says that others follow.
+	more bool
+	// tally also covers those that are not selected.
+	tally openTally
 }
+
+func (s *openSelection) visit(entry *openEntry) {
+	s.tally.add(entry)
+	if s.state == OpenCancelled {
+		return // see selectCancelled
+	}
+	if entry.compare(s.from) >= 0 && (s.state == "" || entry.state == s.state) {
+		s.keep(entry)
+	}
+}
+
+func (s *openSelection) keep(entry *openEntry) {
+	s.more = len(s.entries) == s.limit
+	if !s.more {
+		s.entries = append(s.entries, entry)
+	}
+}
+
+func (s *openSelection) chosen() []*openEntry { return s.entries }
 
 func formatAfter(last pg.OffsetPlace) string {
 	return fmt.Sprintf(cursorFormat, last.Partition, last.Offset)
@@ -213,21 +234,30 @@ type openLister struct {
 	bytes int
 }
 
-// viewOpen reads a group's open messages, and returns a lister for those that choose selects. Nil entries are ignored.
+// openVisitor sees each open message once, in order, and keeps a bounded number of them.
+type openVisitor interface {
+	visit(*openEntry)
+	// chosen returns those that may be described. Nil entries are ignored.
+	chosen() []*openEntry
+}
+
+// viewOpen scans a group's open messages, and returns a lister for those that the visitor has chosen.
 func (r *Reader) viewOpen(
-	ctx context.Context, tenant uuid.UUID, group *pg.ViewedGroup, choose func(openEntries) openEntries,
+	ctx context.Context, tenant uuid.UUID, group *pg.ViewedGroup, visitor openVisitor,
 ) (*openLister, error) {
 	lister := &openLister{reader: r, queue: group.Queue, group: group.ID}
 	var partitions []pg.SegmentRef
 
 	err := r.db.ViewOpenMessages(ctx, group.ID, func(view pg.OpenView) error {
-		rows, err := view.Rows(ctx)
+		scan := &openScan{group: group, visit: visitor.visit}
+		err := view.Each(ctx, group.Partition, scan.add)
 		if err != nil {
 			return err
 		}
+		scan.finish()
 
 		var ids []int64
-		for _, entry := range choose(classify(rows, group)) {
+		for _, entry := range visitor.chosen() {
 			if entry != nil {
 				ids = append(ids, entry.row.ID)
 				partitions = append(partitions, pg.SegmentRef{Partition: entry.row.Partition})
@@ -255,7 +285,7 @@ func (l *openLister) describe(ctx context.Context, entry *openEntry) (*OpenMessa
 	m := &OpenMessage{
 		PartitionID: l.reader.ids.Partition(row.Partition), Offset: entry.offset, State: entry.state,
 		Attempt: row.Attempts, Failures: row.Failures, Expiries: row.Expiries, Blocks: entry.behind,
-		LastError: strings.ToValidUTF8(string(l.errors[row.ID]), "\ufffd"),
+		LastError: strings.ToValidUTF8(string(l.errors[row.ID]), "\ufffd"), Cancelling: row.Cancelled,
 	}
 	switch entry.state {
 	case OpenLeased:
@@ -264,7 +294,7 @@ func (l *openLister) describe(ctx context.Context, entry *openEntry) (*OpenMessa
 		m.RetryAt = new(moment(row.Due))
 	case OpenBehindKey:
 		m.BehindOffset = new(entry.head.offset)
-	case OpenReady:
+	case OpenReady, OpenCancelled:
 	}
 	if at := l.places[row.Partition]; at != nil {
 		m.Partition = at.Partition

@@ -26,7 +26,11 @@ type jobs struct {
 
 func setupJobs(t *testing.T, keys *seal.Keyring) jobs {
 	t.Parallel()
-	env := featuretest.Open(t, pgtest.New(t, pgtest.Finalized()).URL, keys).Env
+	return openJobs(t, pgtest.New(t, pgtest.Finalized()).URL, keys)
+}
+
+func openJobs(t *testing.T, url string, keys *seal.Keyring) jobs {
+	env := featuretest.Open(t, url, keys).Env
 	ids, err := wireid.NewCodec([]byte("key"))
 	require.NoError(t, err)
 

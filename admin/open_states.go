@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"iter"
+	"maps"
+	"math"
 	"math/bits"
 	"slices"
 	"time"
@@ -24,6 +26,9 @@ const (
 	OpenBehindKey OpenState = "behind_key"
 	// OpenReady waits for a pop.
 	OpenReady OpenState = "ready"
+	// OpenCancelled is cancelled, but its group has not passed it yet. As a filter, it also selects such messages that
+	// are unread or still leased.
+	OpenCancelled OpenState = "cancelled"
 )
 
 // OpenCounts are numbers of open messages by state.
@@ -42,6 +47,8 @@ const (
 	// memberHashBytes is the size of a member's entry in a row's hashes. It begins with the hash of the key.
 	memberHashBytes = 16
 	keyDelivery     = "key"
+	// maxTrackedKeys bounds the memory of a scan. It exceeds the default maxOpen.
+	maxTrackedKeys = 200_000
 )
 
 // openEntry is one open message.
@@ -50,7 +57,7 @@ type openEntry struct {
 	offset int64
 	key    uint64
 	state  OpenState
-	// head is the earliest open message with the same key, or nil if this is the one.
+	// head is the earliest open message with the same key. It is set in the state OpenBehindKey.
 	head *openEntry
 	// behind counts the entries in the state OpenBehindKey that have this one as their head.
 	behind int64
@@ -65,45 +72,96 @@ func (e *openEntry) position() pg.OffsetPlace {
 	return pg.OffsetPlace{Partition: e.row.Partition, Offset: e.offset}
 }
 
-// openEntries are a group's open messages, ordered by partition and offset.
-type openEntries []*openEntry
-
-// classify expands a group's rows and gives each message its state. It leaves out those that retention has
-// removed, unless they are leased: these still hold their key and count towards maxInFlight.
-func classify(rows []pg.ViewedRow, group *pg.ViewedGroup) openEntries {
-	var entries openEntries
-	for i := range rows {
-		entries = entries.appendRow(&rows[i], group.Now)
-	}
-	slices.SortFunc(entries, func(a, b *openEntry) int { return a.compare(b.position()) })
-
-	if group.Delivery == keyDelivery {
-		entries.linkKeys()
-	}
-	return entries
+// openScan turns a group's rows, ordered by partition and first offset, into entries with their states, ordered by
+// partition and offset. It leaves out those that retention has removed, unless they are leased: these still hold their
+// key and count towards maxInFlight.
+type openScan struct {
+	group *pg.ViewedGroup
+	visit func(*openEntry)
+	// pending are the entries that a later row may precede, and reached is where the last row began.
+	pending []*openEntry
+	reached pg.OffsetPlace
+	// heads has the earliest entry of each key in that partition.
+	heads map[uint64]*openEntry
 }
 
-func (all openEntries) appendRow(row *pg.ViewedRow, now time.Time) openEntries {
-	state := OpenReady
-	if row.Due != nil && row.Due.After(now) {
-		state = OpenRetryWait
-		if row.Leased {
-			state = OpenLeased
-		}
-	}
+func (s *openScan) add(row pg.ViewedRow) {
+	s.advance(pg.OffsetPlace{Partition: row.Partition, Offset: row.First})
 
+	state := stateOfRow(&row, s.group.Now)
 	hashes := row.Hashes
+	row.Hashes = nil // entries keep the row
 	for offset := range memberOffsets(row.First, row.Members) {
-		entry := &openEntry{row: row, offset: offset, state: state}
+		entry := &openEntry{row: &row, offset: offset, state: state}
 		if len(hashes) >= memberHashBytes {
 			entry.key = binary.BigEndian.Uint64(hashes)
 			hashes = hashes[memberHashBytes:]
 		}
 		if offset >= row.Start || row.Replayed || state == OpenLeased {
-			all = append(all, entry)
+			s.pending = append(s.pending, entry)
 		}
 	}
-	return all
+}
+
+func (s *openScan) finish() { s.advance(pg.OffsetPlace{Partition: math.MaxInt64}) }
+
+// advance visits the entries before a position.
+func (s *openScan) advance(to pg.OffsetPlace) {
+	if to == s.reached {
+		return
+	}
+
+	slices.SortFunc(s.pending, func(a, b *openEntry) int { return cmp.Compare(a.offset, b.offset) })
+	passed, _ := slices.BinarySearchFunc(s.pending, to, (*openEntry).compare)
+	for _, entry := range s.pending[:passed] {
+		s.link(entry)
+		s.visit(entry)
+	}
+	s.pending = slices.Delete(s.pending, 0, passed)
+
+	if to.Partition != s.reached.Partition {
+		s.heads = map[uint64]*openEntry{}
+	}
+	s.reached = to
+}
+
+// link marks a ready message that follows another open message of its key.
+func (s *openScan) link(entry *openEntry) {
+	if entry.key == 0 || entry.state == OpenCancelled || s.group.Delivery != keyDelivery {
+		return
+	}
+
+	switch head := s.heads[entry.key]; {
+	case head == nil:
+		if len(s.heads) >= maxTrackedKeys {
+			s.evictKeys()
+		}
+		s.heads[entry.key] = entry
+	case entry.state == OpenReady:
+		entry.state, entry.head = OpenBehindKey, head
+		head.behind++
+	}
+}
+
+// evictKeys drops at least half of the keys, those that hold up the fewest messages. The next message of such a key
+// counts as ready.
+func (s *openScan) evictKeys() {
+	for few := int64(1); len(s.heads) > maxTrackedKeys/2; few *= 2 {
+		maps.DeleteFunc(s.heads, func(_ uint64, head *openEntry) bool { return head.behind < few })
+	}
+}
+
+func stateOfRow(row *pg.ViewedRow, now time.Time) OpenState {
+	waits := row.Due != nil && row.Due.After(now)
+	switch {
+	case waits && row.Leased:
+		return OpenLeased
+	case row.Cancelled:
+		return OpenCancelled
+	case waits:
+		return OpenRetryWait
+	}
+	return OpenReady
 }
 
 // memberOffsets yields the offsets that a row's bitmap stands for, in ascending order.
@@ -117,99 +175,46 @@ func memberOffsets(first, members int64) iter.Seq[int64] {
 	}
 }
 
-// linkKeys marks the ready messages that follow another open message of their key in their partition.
-func (all openEntries) linkKeys() {
-	type partitionKey struct {
-		partition int64
-		key       uint64
-	}
-	heads := map[partitionKey]*openEntry{}
+// openTally sums up the entries of a scan.
+type openTally struct {
+	counts OpenCounts
+	// stored counts the entries that maxOpen applies to.
+	stored int64
+	// nextExpiry and nextRetry end their state first, and busiest has the most messages behind it. Each may be nil.
+	nextExpiry, nextRetry, busiest *openEntry
+}
 
-	for _, entry := range all {
-		if entry.key == 0 {
-			continue
+func (t *openTally) add(entry *openEntry) {
+	switch entry.state {
+	case OpenLeased:
+		t.counts.Leased++
+		t.nextExpiry = sooner(t.nextExpiry, entry)
+	case OpenRetryWait:
+		t.counts.RetryWait++
+		t.nextRetry = sooner(t.nextRetry, entry)
+	case OpenBehindKey:
+		t.counts.BehindKey++
+		if t.busiest == nil || entry.head.behind > t.busiest.behind {
+			t.busiest = entry.head
 		}
+	case OpenReady:
+		t.counts.Ready++
+	case OpenCancelled:
+		return // the group's next round settles it
+	}
 
-		key := partitionKey{entry.row.Partition, entry.key}
-		entry.head = heads[key]
-		switch {
-		case entry.head == nil:
-			heads[key] = entry
-		case entry.state == OpenReady:
-			entry.state = OpenBehindKey
-			entry.head.behind++
-		}
+	if entry.row.ID >= 0 {
+		t.stored++
 	}
 }
 
-// from returns the entries at or after a position.
-func (all openEntries) from(at pg.OffsetPlace) openEntries {
-	i, _ := slices.BinarySearchFunc(all, at, (*openEntry).compare)
-	return all[i:]
+func (t *openTally) examples() []*openEntry {
+	return []*openEntry{t.nextExpiry, t.nextRetry, t.busiest}
 }
 
-// within returns the entries of a partition, or all of them for the ID 0.
-func (all openEntries) within(partition int64) openEntries {
-	if partition == 0 {
-		return all
+func sooner(best, entry *openEntry) *openEntry {
+	if best == nil || entry.row.Due.Before(*best.row.Due) {
+		return entry
 	}
-
-	rest := all.from(pg.OffsetPlace{Partition: partition})
-	later := rest.from(pg.OffsetPlace{Partition: partition + 1})
-	return rest[:len(rest)-len(later)]
-}
-
-// find returns nil if the message is not open.
-func (all openEntries) find(at pg.OffsetPlace) *openEntry {
-	rest := all.from(at)
-	if len(rest) == 0 || rest[0].position() != at {
-		return nil
-	}
-	return rest[0]
-}
-
-// stored counts the entries that the limit on open messages applies to.
-func (all openEntries) stored() (n int64) {
-	for _, entry := range all {
-		if entry.row.ID >= 0 {
-			n++
-		}
-	}
-	return n
-}
-
-func (all openEntries) count() (counts OpenCounts) {
-	for _, entry := range all {
-		switch entry.state {
-		case OpenLeased:
-			counts.Leased++
-		case OpenRetryWait:
-			counts.RetryWait++
-		case OpenBehindKey:
-			counts.BehindKey++
-		case OpenReady:
-			counts.Ready++
-		}
-	}
-	return counts
-}
-
-// soonest returns the entry in a state with a due time that ends first, or nil.
-func (all openEntries) soonest(state OpenState) (first *openEntry) {
-	for _, entry := range all {
-		if entry.state == state && (first == nil || entry.row.Due.Before(*first.row.Due)) {
-			first = entry
-		}
-	}
-	return first
-}
-
-// busiest returns the entry with the most messages behind it, or nil if none has any.
-func (all openEntries) busiest() (most *openEntry) {
-	for _, entry := range all {
-		if entry.behind > 0 && (most == nil || entry.behind > most.behind) {
-			most = entry
-		}
-	}
-	return most
+	return best
 }

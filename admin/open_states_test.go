@@ -22,16 +22,43 @@ func TestAKeyBlocksOnlyLaterMessagesOfItsPartition(t *testing.T) {
 	}
 	leased := row(1, 10, 0b11, 7, 7)
 	leased.Leased, leased.Due = true, new(past.Add(time.Second))
-	rows := []pg.ViewedRow{row(2, 0, 0b111, 7, 0, 0), row(1, 12, -1<<63|1, 8, 7), leased}
+	rows := []pg.ViewedRow{row(1, 10, 0b100, 8), leased, row(1, 12, -1<<63, 7), row(2, 0, 0b111, 7, 0, 0)}
 
 	var offsets []int64
 	var states []OpenState
-	for _, entry := range classify(rows, &pg.ViewedGroup{Delivery: "key", Now: past}) {
+	scan := &openScan{group: &pg.ViewedGroup{Delivery: "key", Now: past}, visit: func(entry *openEntry) {
 		offsets, states = append(offsets, entry.offset), append(states, entry.state)
+	}}
+	for _, r := range rows {
+		scan.add(r)
 	}
+	scan.finish()
 	require.Equal(t, []int64{10, 11, 12, 75, 0, 1, 2}, offsets)
 	want := []OpenState{OpenLeased, OpenLeased, OpenReady, OpenBehindKey, OpenReady, OpenReady, OpenReady}
 	require.Equal(t, want, states)
+}
+
+func TestAScanOfManyKeysIsBoundedAndFindsTheBusiest(t *testing.T) {
+	t.Parallel()
+	const rows, hotKey = maxTrackedKeys/60 + 1, 1
+	var tally openTally
+	scan := &openScan{group: &pg.ViewedGroup{Delivery: "key"}, visit: tally.add}
+
+	for n := range int64(rows) {
+		row := pg.ViewedRow{Partition: 1, First: n * 64, Members: -1, Hashes: make([]byte, 64*memberHashBytes)}
+		for i := range int64(64) {
+			binary.BigEndian.PutUint64(row.Hashes[i*memberHashBytes:], uint64(row.First+i+1))
+		}
+		binary.BigEndian.PutUint64(row.Hashes, hotKey)
+
+		scan.add(row)
+		require.LessOrEqual(t, len(scan.heads), maxTrackedKeys)
+		require.Len(t, scan.pending, 64)
+	}
+	scan.finish()
+
+	require.EqualValues(t, rows*64, tally.stored)
+	require.EqualValues(t, rows-1, tally.busiest.behind)
 }
 
 func TestAfterContinuesBehindItsPosition(t *testing.T) {

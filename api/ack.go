@@ -89,7 +89,7 @@ func (x *exchange) scanAckBatch(data []byte) (batch ackBatch, err error) {
 			}
 		case "pop":
 			batch.pop = x.scanPop(&scanner)
-		case "status", "leaseId", "delayMs", "preferQueueBackoff":
+		case "status", "leaseId", "delayMs", "preferQueueBackoff", "result":
 			x.warn("field", string(key), "is ignored here; set it in each acknowledgment")
 			scanner.Raw()
 		default:
@@ -136,6 +136,11 @@ func (x *exchange) scanAck(scanner *jsonwire.Scanner, previous *broker.AckItem) 
 		case "offset":
 			var err error
 			if item.Offset, err = readAckOffset(scanner.Raw()); err != nil {
+				scanner.Fail(err)
+			}
+		case "result":
+			var err error
+			if item.Result, err = readResult(scanner.Raw()); err != nil {
 				scanner.Fail(err)
 			}
 		case "delayMs":
@@ -211,6 +216,7 @@ func (x *exchange) ackStatus(text string) broker.AckStatus {
 
 func (s *Server) acknowledge(x *exchange, group string, items []broker.AckItem) {
 	results := s.applyAcks(x, group, items)
+	x.warnOfDroppedResults(items, results)
 	x.answer(http.StatusOK, func(dst []byte) []byte { return s.appendAckResults(dst, items, results) })
 }
 

@@ -30,6 +30,7 @@ func (s *Server) ackAndPop(x *exchange, batch *ackBatch) {
 		return
 	}
 
+	x.warnOfDroppedResults(batch.items, results)
 	encoded := takeBuffer()
 	defer encoded.release()
 	encoded.data = s.appendAckResults(encoded.data, batch.items, results)

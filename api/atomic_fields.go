@@ -49,7 +49,7 @@ var (
 		of: "an ack operation",
 		names: []string{
 			"type", "transactionId", "partitionId", "status", "leaseId", "error", "consumerGroup", "sequential",
-			"offset", "delayMs", "preferQueueBackoff",
+			"offset", "delayMs", "preferQueueBackoff", "result",
 		},
 		tolerated: poppedFields,
 	}

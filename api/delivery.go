@@ -17,6 +17,10 @@ func (s *Server) showDelivery(x *exchange) {
 		x.fail(http.StatusBadRequest, err.Error(), "")
 		return
 	}
+	if jobs := s.parts.JobLeases; jobs != nil {
+		asked.HighestMaxOpen = jobs.HighestMaxOpen()
+	}
+
 	delivery, err := s.parts.Reads.Delivery(x.r.Context(), x.tenant, asked)
 	switch {
 	case err != nil:
@@ -41,10 +45,6 @@ func (s *Server) showDelivery(x *exchange) {
 				lease.Consumer = new(admin.LeaseConsumer(consumer))
 			}
 		}
-	}
-
-	if open := delivery.Open; open != nil {
-		open.Limit, open.ReadAheadLimit = broker.MaxOpenMessages, broker.MaxReadAhead
 	}
 	x.marshal(delivery, nil)
 }

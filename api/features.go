@@ -27,6 +27,9 @@ func (s *Server) features() map[string][]*route {
 	if s.parts.Compaction != nil {
 		present["keys"] = s.keyRoutes()
 	}
+	if s.parts.Jobs != nil {
+		present["jobs"] = s.jobRoutes()
+	}
 	if s.parts.Connectors != nil {
 		present["connectors"] = s.connectorRoutes()
 	}

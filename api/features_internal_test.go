@@ -15,6 +15,7 @@ import (
 	"waggle/internal/feature/compaction"
 	"waggle/internal/feature/cron"
 	"waggle/internal/feature/ephemeral"
+	"waggle/internal/feature/job"
 	"waggle/internal/feature/kv"
 	"waggle/internal/feature/timer"
 )
@@ -24,6 +25,7 @@ func withAllFeatures() (*Server, []byte, error) {
 	s := &Server{parts: Parts{
 		KV: new(kv.Service), Timers: new(timer.Service), Schedules: new(cron.Service),
 		Ephemeral: new(ephemeral.Service), Compaction: new(compaction.Service), Connectors: struct{ Connectors }{},
+		Jobs: new(job.Service),
 	}}
 	document, err := openAPI("test", slices.Collect(maps.Keys(s.features()))...)
 	return s, document, err

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/lib/jobinfo"
 )
 
 // maxPerKey is the highest perKey of a pop. No response holds more messages.
@@ -41,6 +43,11 @@ type groupSettings struct {
 	Paused        bool            `json:"paused"`
 	Topics        []string        `json:"topics"`
 	Filter        string          `json:"filter"`
+
+	MaxOpen                 int  `json:"maxOpen"`
+	Fair                    bool `json:"fair"`
+	MaxInFlightPerPartition int  `json:"maxInFlightPerPartition"`
+	HistorySeconds          int  `json:"historySeconds"`
 }
 
 // showGroupSettings is GET /api/v1/consumer-groups/:group/queues/:queue.
@@ -87,6 +94,11 @@ func (s *Server) configureGroup(x *exchange) {
 		return
 	}
 
+	if jobs := s.parts.JobLeases; jobs != nil && settings.MaxOpen > jobs.HighestMaxOpen() {
+		x.warn("field", "maxOpen", fmt.Sprintf("counts as %d on this broker; give the brokers more memory",
+			jobs.HighestMaxOpen()))
+	}
+
 	s.logger.Info("consumer group configured", zap.Stringer("tenant", x.tenant), zap.String("group", x.names[0]),
 		zap.String("queue", request.Queue), zap.String("delivery", string(settings.Delivery)),
 		zap.Int("max_in_flight", settings.MaxInFlight), zap.Float64("rate_per_second", settings.RatePerSecond),
@@ -102,6 +114,11 @@ func (x *exchange) writeGroupSettings(settings broker.GroupSettings) {
 		Paused:        settings.Paused,
 		Topics:        append([]string{}, settings.Topics...),
 		Filter:        settings.Filter,
+
+		MaxOpen:                 cmp.Or(settings.MaxOpen, broker.MaxOpenMessages),
+		Fair:                    settings.Fair,
+		MaxInFlightPerPartition: settings.MaxInFlightPerPartition,
+		HistorySeconds:          settings.HistorySeconds,
 	}, nil)
 }
 
@@ -205,9 +222,33 @@ func (x *exchange) readGroupSetting(fields object, name string, request *broker.
 		}
 	case "subscriptionMode", "subscriptionFrom":
 	default:
-		x.warn("field", name,
-			"is ignored; the settings are delivery, maxInFlight, ratePerSecond, paused, topics and filter")
+		return x.readJobSetting(fields, name, request)
 	}
+	return nil
+}
+
+func (x *exchange) readJobSetting(fields object, name string, request *broker.ConfigureGroupRequest) error {
+	switch name {
+	case "maxOpen":
+		limit, err := fields.number(name, 0, 1, jobinfo.HighestMaxOpen)
+		request.MaxOpen = new(int(limit))
+		return err
+	case "fair":
+		fair, err := fields.flag(name, false)
+		request.Fair = &fair
+		return err
+	case "maxInFlightPerPartition":
+		limit, err := fields.number(name, 0, 0, math.MaxInt32)
+		request.MaxInFlightPerPartition = new(int(limit))
+		return err
+	case "historySeconds":
+		seconds, err := fields.number(name, 0, 0, jobinfo.MaxHistorySeconds)
+		request.HistorySeconds = new(int(seconds))
+		return err
+	}
+
+	x.warn("field", name, "is ignored; the settings are delivery, maxInFlight, ratePerSecond, paused, topics, filter, "+
+		"maxOpen, fair, maxInFlightPerPartition and historySeconds")
 	return nil
 }
 

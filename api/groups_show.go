@@ -55,7 +55,24 @@ func appendListedSettings(dst []byte, settings admin.GroupSettings) []byte {
 	if settings.Filter != "" {
 		dst = jsonwire.AppendString(append(dst, `,"filter":`...), settings.Filter)
 	}
-	return append(dst, '}')
+	return append(appendJobSettings(dst, settings), '}')
+}
+
+// appendJobSettings leaves out those that are at their default.
+func appendJobSettings(dst []byte, settings admin.GroupSettings) []byte {
+	if settings.MaxOpen > 0 {
+		dst = appendCount(dst, `,"maxOpen":`, int64(settings.MaxOpen))
+	}
+	if settings.Fair {
+		dst = append(dst, `,"fair":true`...)
+	}
+	if settings.MaxInFlightPerPartition > 0 {
+		dst = appendCount(dst, `,"maxInFlightPerPartition":`, int64(settings.MaxInFlightPerPartition))
+	}
+	if settings.HistorySeconds > 0 {
+		dst = appendCount(dst, `,"historySeconds":`, int64(settings.HistorySeconds))
+	}
+	return dst
 }
 
 func wholeSeconds(d time.Duration) int64 { return int64(d / time.Second) }

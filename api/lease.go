@@ -18,9 +18,15 @@ func (s *Server) extend(x *exchange) {
 		return
 	}
 	seconds := extendSeconds(b.data)
+	progress, err := readProgress(b.data)
 	b.release()
+	if err != nil {
+		x.fail(http.StatusBadRequest, err.Error(), "")
+		return
+	}
+
 	lease := x.names[0]
-	result, err := s.parts.Broker.Extend(x.r.Context(), x.tenant, lease, seconds)
+	result, cancelled, err := s.extendLease(x, lease, seconds, progress)
 	if err != nil {
 		s.logger.Warn("renew failed", zap.String("code", "WG0501"), zap.String("request_id", x.requestID()), zap.Error(err))
 		x.failServer(failureText("renew failed", err), err)
@@ -40,7 +46,7 @@ func (s *Server) extend(x *exchange) {
 				dst = append(dst, "null"...)
 			}
 		}
-		return append(dst, '}')
+		return append(appendCancelled(dst, cancelled), '}')
 	})
 }
 

@@ -68,9 +68,9 @@ func readOpenMessageQuery(group, queue string, q query) (admin.OpenMessageQuery,
 	}
 
 	switch asked.State {
-	case "", admin.OpenLeased, admin.OpenRetryWait, admin.OpenBehindKey, admin.OpenReady:
+	case "", admin.OpenLeased, admin.OpenRetryWait, admin.OpenBehindKey, admin.OpenReady, admin.OpenCancelled:
 	default:
-		return asked, errors.New("state must be leased, retry_wait, behind_key or ready")
+		return asked, errors.New("state must be leased, retry_wait, behind_key, ready or cancelled")
 	}
 	return asked, errors.Join(
 		parameters.err, checkGroup(group), checkName("queue", queue), checkOptional("partition", asked.Partition),

@@ -159,7 +159,11 @@ func (s *Server) routes() []*route {
 		{pattern: "/metrics", methods: get(s.showMetrics)},
 		{pattern: "/metrics/prometheus", methods: get(s.prometheus)},
 	}
-	for _, routes := range s.features() {
+	for name, routes := range s.features() {
+		if name == "jobs" { // the routes of groups would take their paths for names with slashes
+			all = append(routes, all...)
+			continue
+		}
 		all = append(all, routes...)
 	}
 	for _, r := range all {

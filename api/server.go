@@ -22,6 +22,7 @@ import (
 	"waggle/internal/feature/connector/inbound"
 	"waggle/internal/feature/cron"
 	"waggle/internal/feature/ephemeral"
+	"waggle/internal/feature/job"
 	"waggle/internal/feature/kv"
 	"waggle/internal/feature/timer"
 	"waggle/internal/lib/browser"
@@ -81,12 +82,15 @@ type Parts struct {
 	// SpoolRegistry may be nil.
 	SpoolRegistry SpoolRegistry
 	// The routes of a feature that is nil return 404. The features need Switches, and KV and Timers need each other.
-	Switches    switches.Board
-	Ephemeral   *ephemeral.Service
-	KV          *kv.Service
-	Timers      *timer.Service
-	Schedules   *cron.Service
-	Compaction  *compaction.Service
+	Switches   switches.Board
+	Ephemeral  *ephemeral.Service
+	KV         *kv.Service
+	Timers     *timer.Service
+	Schedules  *cron.Service
+	Compaction *compaction.Service
+	// Jobs serves the status and cancellation of single jobs, and JobLeases their progress. Both may be nil.
+	Jobs        *job.Service
+	JobLeases   JobLeases
 	Connectors  Connectors
 	Activity    ActivityReader
 	DeadLetters DeadLetterStore

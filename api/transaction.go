@@ -61,6 +61,11 @@ func (s *Server) transaction(x *exchange) {
 	case err != nil:
 		x.failBroker("transaction failed", err)
 	default:
+		for i := range results {
+			if t.Operations[i].Push == nil && t.Operations[i].Ack.Result != "" && !results[i].ResultStored {
+				x.warnOfDroppedResult()
+			}
+		}
 		x.answer(http.StatusOK, func(dst []byte) []byte {
 			dst = appendID(dst, `{"transactionId":`, call)
 			dst = append(dst, `,"success":true,"results":[`...)
@@ -310,6 +315,9 @@ func (x *exchange) readAckOperation(fields object) (o broker.Operation, err erro
 	o.Ack.Sequential = string(fields["sequential"]) == "true"
 	o.Ack.PreferQueueBackoff = string(fields["preferQueueBackoff"]) == "true"
 	if o.Ack.Offset, err = readAckOffset(fields["offset"]); err != nil {
+		return o, err
+	}
+	if o.Ack.Result, err = readResult(fields["result"]); err != nil {
 		return o, err
 	}
 	o.Ack.Delay, err = readDelay(fields["delayMs"])

@@ -521,10 +521,9 @@ func (b *Broker) Extend(ctx context.Context, tenant uuid.UUID, lease string, sec
 	if err != nil {
 		return ExtendResult{}, nil
 	}
-	if group, ok := wireid.ParseGroupLease(id); ok {
-		return pg.Reloaded(ctx, b.db, func(ctx context.Context) (ExtendResult, error) {
-			return b.extendMessages(ctx, tenant, group, id, seconds)
-		})
+	if _, ok := wireid.ParseGroupLease(id); ok {
+		result, _, err := b.ExtendJobs(ctx, tenant, lease, seconds, nil)
+		return result, err
 	}
 	cursor, ok := wireid.ParseLease(id)
 	if !ok {

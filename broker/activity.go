@@ -29,8 +29,6 @@ type activity struct {
 	lockedUntil atomic.Int64
 	// registrations counts those of groups that have ended here.
 	registrations atomic.Int64
-	// removals counts the retention runs that have not been followed by dropRemoved yet.
-	removals atomic.Int64
 }
 
 // totals count what this process has done since its start.
@@ -228,6 +226,6 @@ func (b *Broker) NoteRemoved(queue, expired, completed, evicted, steps int64) {
 	a.evicted.Add(evicted)
 	a.steps.Add(steps)
 	if expired+evicted > 0 {
-		b.dropRemovedSoon(queue, a)
+		b.dropRemovedSoon(queue)
 	}
 }

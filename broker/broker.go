@@ -63,6 +63,8 @@ type Config struct {
 	PushBytes int
 	// FetchBytes bounds the records that reads by offset hold; 0 takes the default.
 	FetchBytes int
+	// OpenMessageBytes bounds the cache of open messages; 0 takes the default.
+	OpenMessageBytes int
 	// SafeFloor is how old the safe point of changed partitions may be before it is called degraded; 0 takes the default.
 	SafeFloor time.Duration
 	// Limits bound what a tenant may have.
@@ -90,6 +92,8 @@ const (
 	defaultAnswerBytes = 256 << 20
 	defaultPushBytes   = 256 << 20
 	defaultFetchBytes  = 256 << 20
+
+	defaultOpenMessageBytes = 512 << 20
 	// admissionPatience is how long a push waits for its share of PushBytes.
 	admissionPatience = 2 * time.Second
 	defaultSafeFloor  = 30 * time.Second

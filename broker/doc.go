@@ -48,6 +48,7 @@
 //	configure.go options.go compaction.go         queue options (internal/options)
 //	groupadmin.go group_settings.go               seeks, deletion and settings of groups
 //	purge.go deadletters.go open_messages.go      operator requests for messages
+//	message_jobs.go                               status, cancellation and progress of single jobs
 //	sealing.go keep_sealed.go                     encryption
 //	connectors.go filter_compile.go               what destinations need
 //

@@ -12,6 +12,7 @@ import (
 
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/filter"
+	"waggle/internal/lib/jobinfo"
 	"waggle/internal/lib/migration"
 	"waggle/pg"
 )
@@ -31,9 +32,9 @@ const (
 
 // Limits of group settings.
 const (
-	// MaxOpenMessages is how many messages of a group can be leased, waiting for a retry or waiting behind their key.
+	// MaxOpenMessages is the default of GroupSettings.MaxOpen.
 	MaxOpenMessages = delivery.MaxOpen
-	// MaxReadAhead is the number of open messages from which a partition is no longer read past a busy key.
+	// MaxReadAhead is the number of open messages from which that default stops partitions with many waiting ones.
 	MaxReadAhead = delivery.MaxReadAhead
 	// MaxRatePerSecond is the highest rate limit.
 	MaxRatePerSecond = 1e9
@@ -53,6 +54,15 @@ type GroupSettings struct {
 	Topics []string
 	// Filter is an RFC 9535 logical expression that messages must satisfy, or empty.
 	Filter string
+	// MaxOpen limits the messages that are leased, waiting for a retry or waiting behind their key. Zero means
+	// MaxOpenMessages.
+	MaxOpen int
+	// Fair splits each pop evenly over the partitions with work.
+	Fair bool
+	// MaxInFlightPerPartition limits the leased messages of each partition. Zero means no limit.
+	MaxInFlightPerPartition int
+	// HistorySeconds is how long attempts, results and progress are kept. Zero keeps none.
+	HistorySeconds int
 }
 
 // InvalidFilterError refuses a group's topics or filter.
@@ -83,6 +93,15 @@ type ConfigureGroupRequest struct {
 	Topics *[]string
 	// Filter replaces the filter expression. An empty one removes it.
 	Filter *string
+
+	// MaxOpen is at most 5,000,000, and 0 for the default. It and the next three need key or message delivery.
+	MaxOpen *int
+	// Fair switches fairness between partitions on or off.
+	Fair *bool
+	// MaxInFlightPerPartition is 0 for no limit.
+	MaxInFlightPerPartition *int
+	// HistorySeconds is at most 30 days.
+	HistorySeconds *int
 }
 
 // DeliveryMismatchError refuses a request that does not fit the group's delivery mode.
@@ -112,7 +131,11 @@ func (b *Broker) ConfigureGroup(ctx context.Context, req ConfigureGroupRequest) 
 	if err := req.check(); err != nil {
 		return GroupSettings{}, err
 	}
-	if err := b.db.RequireStep(ctx, migration.OpenMessages); err != nil {
+	step := migration.OpenMessages
+	if req.mergeJobs(pg.JobSettings{}) != (pg.JobSettings{}) {
+		step = migration.JobControl
+	}
+	if err := b.db.RequireStep(ctx, step); err != nil {
 		return GroupSettings{}, unreachable(err)
 	}
 
@@ -186,7 +209,55 @@ func (r *ConfigureGroupRequest) check() error {
 	case r.Delivery != nil && *r.Delivery == PerPartition && r.MaxInFlight != nil && *r.MaxInFlight > 0:
 		return errPartitionInFlight
 	}
+
+	byPartition := r.Delivery != nil && *r.Delivery == PerPartition
+	if err := checkJobSettings(r.mergeJobs(pg.JobSettings{}), byPartition); err != nil {
+		return err
+	}
 	return r.checkFilter()
+}
+
+func checkJobSettings(jobs pg.JobSettings, byPartition bool) error {
+	const needsJobs = "needs key or message delivery: reset it, or change delivery"
+	for _, setting := range []struct {
+		name           string
+		value, highest int
+	}{
+		{"maxOpen", jobs.MaxOpen, jobinfo.HighestMaxOpen},
+		{"maxInFlightPerPartition", jobs.MaxInFlightPerPartition, math.MaxInt32},
+		{"historySeconds", jobs.HistorySeconds, jobinfo.MaxHistorySeconds},
+	} {
+		if setting.value < 0 || setting.value > setting.highest {
+			return invalidSetting(setting.name, fmt.Sprintf("must be between 0 and %d", setting.highest))
+		}
+		if byPartition && setting.value != 0 {
+			return invalidSetting(setting.name, needsJobs)
+		}
+	}
+
+	if byPartition && jobs.Fair {
+		return invalidSetting("fair", needsJobs)
+	}
+	return nil
+}
+
+func (r *ConfigureGroupRequest) mergeJobs(jobs pg.JobSettings) pg.JobSettings {
+	if r.MaxOpen != nil {
+		jobs.MaxOpen = *r.MaxOpen
+	}
+	if jobs.MaxOpen == MaxOpenMessages {
+		jobs.MaxOpen = 0
+	}
+	if r.Fair != nil {
+		jobs.Fair = *r.Fair
+	}
+	if r.MaxInFlightPerPartition != nil {
+		jobs.MaxInFlightPerPartition = *r.MaxInFlightPerPartition
+	}
+	if r.HistorySeconds != nil {
+		jobs.HistorySeconds = *r.HistorySeconds
+	}
+	return jobs
 }
 
 func (r *ConfigureGroupRequest) checkFilter() error {
@@ -237,7 +308,9 @@ func (r *ConfigureGroupRequest) merge(settings pg.GroupSettings) (pg.GroupSettin
 	if Delivery(settings.Delivery) == PerPartition && settings.MaxInFlight > 0 {
 		return settings, errPartitionInFlight
 	}
-	return settings, nil
+
+	settings.JobSettings = r.mergeJobs(settings.JobSettings)
+	return settings, checkJobSettings(settings.JobSettings, Delivery(settings.Delivery) == PerPartition)
 }
 
 var (
@@ -296,6 +369,8 @@ func settingsOf(group pg.Group) GroupSettings {
 		Delivery: Delivery(stored.Delivery), MaxInFlight: stored.MaxInFlight,
 		RatePerSecond: stored.RatePerSecond, Paused: stored.Paused,
 		Topics: decodeTopics(stored.Topics), Filter: stored.Filter,
+		MaxOpen: stored.MaxOpen, Fair: stored.Fair, MaxInFlightPerPartition: stored.MaxInFlightPerPartition,
+		HistorySeconds: stored.HistorySeconds,
 	}
 	if stored.Delivery == pg.DeliveryUnset {
 		settings.Delivery = PerPartition
@@ -366,6 +441,7 @@ func (b *Broker) chooseMode(ctx context.Context, q *queue, req PopRequest, start
 		settings.Delivery = string(req.mode())
 		if req.mode() == PerPartition {
 			settings.MaxInFlight = 0
+			settings.JobSettings = pg.JobSettings{}
 		}
 		return settings, nil
 	}

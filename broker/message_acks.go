@@ -12,6 +12,7 @@ import (
 	"waggle/broker/internal/ackrule"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
+	"waggle/internal/lib/jobinfo"
 	"waggle/pg"
 )
 
@@ -192,7 +193,7 @@ var verdicts = [...]delivery.Verdict{
 func deliveryAck(s *ackSet, item *AckItem, lease uuid.UUID) delivery.Ack {
 	ack := delivery.Ack{
 		Partition: s.partition.id, Offset: -1, TransactionID: item.TransactionID, Lease: lease,
-		Verdict: delivery.Failed, Error: item.Error, PreferQueueBackoff: item.PreferQueueBackoff,
+		Verdict: delivery.Failed, Error: item.Error, PreferQueueBackoff: item.PreferQueueBackoff, Result: item.Result,
 	}
 	if int(item.Status) < len(verdicts) {
 		ack.Verdict = verdicts[item.Status]
@@ -212,7 +213,10 @@ func deliveryAck(s *ackSet, item *AckItem, lease uuid.UUID) delivery.Ack {
 func (b *Broker) messageAckResult(q *queue, ack *delivery.Ack, acked delivery.Acked) AckResult {
 	switch acked.Outcome {
 	case delivery.Applied:
-		return AckResult{Success: true, DLQ: acked.DeadLettered, LeaseReleased: acked.LeaseReleased}
+		return AckResult{
+			Success: true, DLQ: acked.DeadLettered, LeaseReleased: acked.LeaseReleased,
+			ResultStored: acked.ResultStored,
+		}
 	case delivery.Settled:
 		if ack.Verdict == delivery.Completed {
 			return AckResult{Success: true, Noop: true}
@@ -236,25 +240,27 @@ func (b *Broker) messageAckResult(q *queue, ack *delivery.Ack, acked delivery.Ac
 
 // extendMessages renews a lease on single messages, if its group is the tenant's.
 func (b *Broker) extendMessages(ctx context.Context, tenant uuid.UUID, id int64, lease uuid.UUID, seconds int,
-) (ExtendResult, error) {
+	progress []jobinfo.Progress,
+) (delivery.Extended, error) {
 	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
 	defer cancel()
 
 	group, err := b.delivery.Find(ctx, id)
 	if err != nil || group == nil {
-		return ExtendResult{}, unreachable(err)
+		return delivery.Extended{}, unreachable(err)
 	}
 	queues, err := b.catalog.queuesByID(ctx, []int64{group.Queue})
 	if err != nil {
-		return ExtendResult{}, unreachable(err)
+		return delivery.Extended{}, unreachable(err)
 	}
 	if q := queues[group.Queue]; q == nil || q.tenant != tenant {
-		return ExtendResult{}, nil
+		return delivery.Extended{}, nil
 	}
 
-	extended, err := group.Extend(lease, time.Duration(min(max(seconds, 1), math.MaxInt32))*time.Second)
+	leaseTime := time.Duration(min(max(seconds, 1), math.MaxInt32)) * time.Second
+	extended, err := group.Extend(lease, leaseTime, b.placeProgress(progress)...)
 	if errors.Is(err, pg.ErrNoGroup) {
-		return ExtendResult{}, nil
+		return delivery.Extended{}, nil
 	}
-	return ExtendResult{Renewed: extended.Messages, ExpiresAt: extended.ExpiresAt}, unreachable(err)
+	return extended, unreachable(err)
 }

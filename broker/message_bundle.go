@@ -100,8 +100,8 @@ func (g *bundleGroup) decide(ctx context.Context, u *bundle, tx *pg.BundleTx) er
 		}
 	}
 
-	g.tx.Write(tx)
-	return nil
+	_, err = g.tx.Write(tx)
+	return err
 }
 
 func rejection(acked delivery.Acked, result AckResult) error {

@@ -1,12 +1,11 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
 	"time"
-
-	"go.uber.org/zap"
 
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/delivery/store"
@@ -25,6 +24,7 @@ func newDeliveryEngine(b *Broker) *delivery.Engine {
 		DB: b.db, Segments: b.tail, Run: b.runRound, Spawn: b.spawn, ErrClosed: errClosed,
 		Policy: b.deliveryPolicy, Decode: b.decode, Content: contentAt, Replay: b.replayContent,
 		Letter: b.messageLetter, Notify: b.roundEnded, Holdback: &b.clock.holdback, Tick: b.tick,
+		Keys: b.config.Keys, CacheBytes: cmp.Or(b.config.OpenMessageBytes, defaultOpenMessageBytes),
 	})
 }
 
@@ -55,6 +55,7 @@ func (b *Broker) deliveryPolicy(group delivery.GroupRef, document []byte) delive
 		Backoff:       func(failures int) time.Duration { return options.Backoff(failures, rand.Float64()) },
 		KeepsLetters:  options.KeepsLetters(),
 		SealsLetters:  options.EncryptionEnabled || options.EverEncrypted && b.config.Keys.CanSeal(),
+		LacksKey:      options.EncryptionEnabled && !b.config.Keys.CanSeal(),
 		DeliveryLimit: options.DeliveryLimit,
 		Delay:         time.Duration(options.DelayedProcessing) * time.Second,
 		Quiet:         time.Duration(options.WindowBuffer) * time.Second,
@@ -97,6 +98,8 @@ func (b *Broker) roundEnded(event *delivery.Event) {
 		b.metrics.deadLetters.Add(float64(counts.DeadLetters))
 		b.metrics.poisoned.Add(float64(counts.Poisoned))
 		b.metrics.filtered.Add(float64(counts.Filtered))
+		b.metrics.cancelled.Add(float64(counts.Cancelled))
+		b.metrics.recorded.Add(float64(counts.Recorded))
 		b.metrics.isolated.Add(float64(counts.Isolated))
 		b.metrics.retryDelays.Add(float64(counts.Delayed))
 		b.activities.of(event.Group.Queue).letters.Add(int64(counts.DeadLetters))
@@ -125,33 +128,25 @@ func (b *Broker) trimGroups() {
 
 // dropRemoved settles the queue's open messages that are no longer in the log.
 func (b *Broker) dropRemoved(ctx context.Context, queue int64) error {
-	groups, err := b.delivery.WithOpenMessages(ctx, queue)
-	if err != nil {
-		return err
+	leased, err := b.delivery.DropTruncated(ctx, queue)
+	if leased {
+		b.dropRemovedSoon(queue)
 	}
-
-	for _, group := range groups {
-		if err := group.DropRemoved(); err != nil {
-			return err
-		}
-	}
-	return nil
+	return err
 }
 
-// dropRemovedSoon runs dropRemoved in the background, one run at a time for each queue.
-func (b *Broker) dropRemovedSoon(queue int64, of *activity) {
-	if of.removals.Add(1) > 1 {
-		return
-	}
+// dropRemovedSoon is dropRemoved in the background.
+func (b *Broker) dropRemovedSoon(queue int64) {
+	b.delivery.Sweep(b.ctx, b.db.CurrentHistory(), queue, nil)
+}
 
-	b.spawn(func() {
-		for due := of.removals.Load(); due > 0; due = of.removals.Add(-due) {
-			ctx, cancel := context.WithTimeout(b.ctx, dbTimeout)
-			err := b.dropRemoved(ctx, queue)
-			cancel()
-			if err != nil { // a round also drops them before it would deliver them
-				b.log.Debug("removed open messages not dropped", zap.Int64("queue", queue), zap.Error(err))
-			}
-		}
-	})
+// NoteCompacted settles, in the background, the open messages that compaction has removed from one segment of a queue:
+// those from base+lows[i] up to, but not including, base+highs[i].
+func (b *Broker) NoteCompacted(history pg.History, queue int64, segment pg.Place, lows, highs []int) {
+	removals := make([]delivery.Removal, len(lows))
+	for i := range removals {
+		removals[i].Partition = segment.Partition
+		removals[i].Span = delivery.Span{First: segment.Base + int64(lows[i]), End: segment.Base + int64(highs[i])}
+	}
+	b.delivery.Sweep(b.ctx, history, queue, removals)
 }

@@ -30,6 +30,8 @@ type metrics struct {
 	retryDelays  prometheus.Counter
 	isolated     prometheus.Counter
 	poisoned     prometheus.Counter
+	cancelled    prometheus.Counter
+	recorded     prometheus.Counter
 	filtered     prometheus.Counter
 	givenBack    prometheus.Counter
 	rechecks     prometheus.Counter
@@ -88,6 +90,8 @@ func newMetrics(registerer prometheus.Registerer, b *Broker) *metrics {
 		retryDelays:  counter("retry_delays_total", "Acks that withheld a partition for a retry delay."),
 		isolated:     counter("isolated_deliveries_total", "Messages redelivered alone after a lease expired."),
 		filtered:     counter("filtered_messages_total", "Messages completed by a group's topics or filter."),
+		cancelled:    counter("cancelled_messages_total", "Messages that a group has settled by a cancellation."),
+		recorded:     counter("recorded_attempts_total", "Attempts added to the history of a group."),
 		poisoned:     counter("poison_messages_total", "Messages dead-lettered at the delivery limit."),
 		givenBack:    counter("leases_given_back_total", "Leases released because the client disconnected before the response started."),
 		rechecks:     counter("rechecks_total", "Database polls for waiting and empty pops."),

@@ -234,6 +234,9 @@ type AckItem struct {
 	Sequential bool
 	// Offset, if not nil, selects among messages with the same transaction ID. Partition delivery ignores it.
 	Offset *int64
+	// Result is validated JSON text of at most 64 KiB, or empty. It is stored if the ack holds the lease and settles
+	// the message, and the group has history.
+	Result string
 }
 
 // AckResult stands at the same index as its item. Error is empty on success.
@@ -249,6 +252,8 @@ type AckResult struct {
 	Skipped int64
 	// Cause is set if the ack could not be processed. It is zero for one that was rejected, for example for an expired lease.
 	Cause fault.Cause
+	// ResultStored says that the item's Result is in the group's history.
+	ResultStored bool
 }
 
 // ExtendResult tells how many cursors a lease extension renewed and the earliest of their new expiries.

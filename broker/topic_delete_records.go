@@ -58,7 +58,7 @@ func (b *Broker) DeleteRecords(ctx context.Context, tenant uuid.UUID, at TopicPa
 	}
 
 	// A retry delay ends with its message, so later messages may be ready now.
-	b.dropRemovedSoon(log.Queue, activity)
+	b.dropRemovedSoon(log.Queue)
 	b.HandleWake(&tenant, at.Topic, known.names[0].Partition)
 	b.hints.Wake(tenant, at.Topic, known.names[0].Partition)
 	return start, nil

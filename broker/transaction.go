@@ -32,6 +32,8 @@ type OperationResult struct {
 	MessageID     uuid.UUID
 	Duplicate     bool
 	DLQ           bool
+	// ResultStored says that the ack's Result is in the group's history.
+	ResultStored bool
 }
 
 // Transact commits the operations in one transaction of the database and then wakes who waits for what was pushed. An
@@ -91,6 +93,7 @@ func (u *bundle) results(operations []Operation, pushed []PushResult) []Operatio
 	for i, nextPush, nextAck := 0, 0, 0; i < len(operations); i++ {
 		if operations[i].Push == nil {
 			results[i] = OperationResult{TransactionID: u.acks[nextAck].TransactionID, DLQ: acked[nextAck].DLQ}
+			results[i].ResultStored = acked[nextAck].ResultStored
 			nextAck++
 			continue
 		}

@@ -21,6 +21,7 @@ type CLI struct {
 	Ack       AckCmd       `cmd:"" help:"Acknowledge messages by ID or from pop output."`
 	Queue     QueueCmd     `cmd:"" help:"Inspect, configure, pause, purge and delete queues."`
 	Group     GroupCmd     `cmd:"" help:"List, describe and delete consumer groups."`
+	Job       jobCmd       `cmd:"" help:"Show, wait for and cancel single jobs."`
 	Seek      SeekCmd      `cmd:"" help:"Move a consumer group backwards or forwards in a queue."`
 	DLQ       DLQCmd       `cmd:"" name:"dlq" help:"List, replay and delete dead letters."`
 	Timer     timerCmd     `cmd:"" help:"Inspect and cancel delayed messages."`

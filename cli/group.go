@@ -63,6 +63,9 @@ func summarizeSettings(settings client.GroupSettings) string {
 	if settings.RatePerSecond > 0 {
 		text += ", " + strconv.FormatFloat(settings.RatePerSecond, 'f', -1, 64) + "/s"
 	}
+	if jobs := show.JobSettings(settings); jobs != "" {
+		text += ", " + jobs
+	}
 	if settings.Filters() {
 		text += ", filtered"
 	}

@@ -12,9 +12,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"waggle/cli/internal/show"
 	"waggle/client"
+	"waggle/internal/lib/jobinfo"
 )
 
 // maxRate is the highest ratePerSecond that brokers accept.
@@ -37,6 +39,13 @@ type groupConfigureCmd struct {
 
 	Topics *string `env:"-" placeholder:"PATTERNS" help:"Deliver only these topics, such as 'order.*,user.**'."`
 	Filter *string `env:"-" placeholder:"EXPR" help:"Deliver only messages for which this JSONPath test holds."`
+
+	MaxOpen *int  `env:"-" placeholder:"N" help:"Limit on leased and waiting messages; 0 for the default, 150000."`
+	Fair    *bool `env:"-" negatable:"" help:"Split each pop evenly over the partitions with work."`
+
+	MaxInFlightPerPartition *int `env:"-" placeholder:"N" help:"Limit on each partition's leased messages; 0 for none."`
+
+	History *time.Duration `env:"-" placeholder:"AGE" help:"Keep attempts and results for up to 30d; 0 deletes them."`
 }
 
 // Help implements kong.HelpProvider.
@@ -46,6 +55,7 @@ creates the queue and the group if needed. Changes apply to the next pop on ever
 
     waggle group configure mailer --queue orders --delivery key --from beginning
     waggle group configure mailer --queue orders --max-in-flight 50 --rate 100
+    waggle group configure mailer --queue orders --fair --max-in-flight-per-partition 5 --history 7d
     waggle group configure review --queue orders --topics 'order.*' --filter '@.payload.amount > 1000'
 
 The group skips messages that fail --topics or --filter. An empty value, as in --filter '', removes the setting.`
@@ -81,19 +91,32 @@ func (c *groupConfigureCmd) Run(ctx context.Context, s *Session) error {
 
 func (c *groupConfigureCmd) check() error {
 	switch {
-	case c.MaxInFlight != nil && (*c.MaxInFlight < 0 || *c.MaxInFlight > math.MaxInt32):
+	case outside(c.MaxInFlight, math.MaxInt32):
 		return usageError("--max-in-flight %d: must be from 0 to %d", *c.MaxInFlight, math.MaxInt32)
 	case c.Rate != nil && (math.IsNaN(*c.Rate) || *c.Rate < 0 || *c.Rate > maxRate):
 		return usageError("--rate %v: must be from 0 to %d", *c.Rate, maxRate)
+	case outside(c.MaxOpen, jobinfo.HighestMaxOpen):
+		return usageError("--max-open %d: must be from 0 to %d", *c.MaxOpen, jobinfo.HighestMaxOpen)
+	case outside(c.MaxInFlightPerPartition, math.MaxInt32):
+		return usageError("--max-in-flight-per-partition %d: must be from 0 to %d",
+			*c.MaxInFlightPerPartition, math.MaxInt32)
+	case outside(c.History, jobinfo.MaxHistorySeconds*time.Second), c.History != nil && *c.History%time.Second != 0:
+		return usageError("--history %v: must be whole seconds, from 0 to 30d", *c.History)
 	case c.From != "" && c.Group == client.QueueModeGroup:
 		return usageError("--from requires a group: queue mode always starts at the first message")
 	}
 	return cmp.Or(checkName("--queue", c.Queue), checkName("group", c.Group))
 }
 
+// outside reports whether a flag is given, and is negative or above highest.
+func outside[T int | time.Duration](flag *T, highest T) bool {
+	return flag != nil && (*flag < 0 || *flag > highest)
+}
+
 func (c *groupConfigureCmd) changesSettings() bool {
 	return c.Delivery != nil || c.MaxInFlight != nil || c.Rate != nil || c.Paused != nil || c.From != "" ||
-		c.Topics != nil || c.Filter != nil
+		c.Topics != nil || c.Filter != nil ||
+		c.MaxOpen != nil || c.Fair != nil || c.MaxInFlightPerPartition != nil || c.History != nil
 }
 
 func (c *groupConfigureCmd) read(ctx context.Context, cl *client.Client) (client.GroupSettings, error) {
@@ -115,7 +138,10 @@ func (c *groupConfigureCmd) change(
 ) (client.GroupSettings, error) {
 	request := client.ConfigureGroupRequest{
 		Group: c.Group, Queue: c.Queue, MaxInFlight: c.MaxInFlight, RatePerSecond: c.Rate, Paused: c.Paused,
-		Filter: c.Filter,
+		Filter: c.Filter, MaxOpen: c.MaxOpen, Fair: c.Fair, MaxInFlightPerPartition: c.MaxInFlightPerPartition,
+	}
+	if c.History != nil {
+		request.HistorySeconds = new(int(c.History.Seconds()))
 	}
 	if c.Topics != nil {
 		request.Topics = new(splitTopics(*c.Topics))
@@ -142,6 +168,7 @@ func (c *groupConfigureCmd) change(
 			"waggle: --max-in-flight needs key or message delivery: choose one with --delivery or the first pop\n",
 		)
 	}
+	c.warnOfJobSettings(ctx, cl, log, settings)
 
 	switch {
 	case errors.Is(lookupErr, client.ErrNotFound):
@@ -151,6 +178,23 @@ func (c *groupConfigureCmd) change(
 			c.Group, c.seekCommand(cl, c.From))
 	}
 	return settings, nil
+}
+
+// warnOfJobSettings reports settings that are stored, but do not have their full effect.
+func (c *groupConfigureCmd) warnOfJobSettings(
+	ctx context.Context, cl *client.Client, log io.Writer, settings client.GroupSettings,
+) {
+	if text := show.JobSettings(settings); text != "" && !leasesMessages(settings.Delivery) {
+		printf(log, "waggle: these settings need key or message delivery, from --delivery or the first pop: %s\n", text)
+	}
+	if c.MaxOpen == nil || *c.MaxOpen <= client.DefaultMaxOpen {
+		return
+	}
+
+	state, err := cl.Delivery(ctx, client.DeliveryQuery{Queue: c.Queue, Group: c.Group})
+	if err == nil && state.Open != nil && state.Open.Limit < int64(*c.MaxOpen) {
+		printf(log, "waggle: --max-open counts as %d on this broker; give the brokers more memory\n", state.Open.Limit)
+	}
 }
 
 // reportNewGroup makes a misspelled name visible, and a default start position that skips the backlog.
@@ -205,6 +249,9 @@ func writeGroupSettings(w io.Writer, group string, byQueue map[string]client.Gro
 	table(w, rows)
 
 	for _, queue := range slices.Sorted(maps.Keys(byQueue)) {
+		if text := show.JobSettings(byQueue[queue]); text != "" {
+			printf(w, "On %s: %s\n", queue, text)
+		}
 		if settings := byQueue[queue]; settings.Filters() {
 			printf(w, "On %s, the group receives only messages that match %s\n", queue, show.Filter(settings))
 		}

@@ -17,7 +17,7 @@ type GroupMessagesCmd struct {
 	Group     string `arg:"" default:"__QUEUE_MODE__" help:"Group name. Omit for queue mode."`
 	Queue     string `env:"-" required:"" help:"Queue name."`
 	Partition string `env:"-" help:"Filter by partition."`
-	State     string `env:"-" help:"Filter by state: leased, retry_wait, behind_key or ready."`
+	State     string `env:"-" help:"Filter by state: leased, retry_wait, behind_key, ready or cancelled."`
 	Limit     int    `env:"-" default:"100" help:"Maximum number of messages to list, up to 1000."`
 	After     string `env:"-" help:"Continue a list. The previous page prints the value."`
 }
@@ -26,9 +26,9 @@ type GroupMessagesCmd struct {
 func (c *GroupMessagesCmd) Run(ctx context.Context, s *Session) error {
 	state := client.OpenState(strings.ReplaceAll(c.State, "-", "_"))
 	switch state {
-	case "", client.OpenLeased, client.OpenRetryWait, client.OpenBehindKey, client.OpenReady:
+	case "", client.OpenLeased, client.OpenRetryWait, client.OpenBehindKey, client.OpenReady, client.OpenCancelled:
 	default:
-		return usageError("--state %q: must be leased, retry_wait, behind_key or ready", c.State)
+		return usageError("--state %q: must be leased, retry_wait, behind_key, ready or cancelled", c.State)
 	}
 	if c.Limit < 1 || c.Limit > 1000 {
 		return usageError("--limit must be from 1 to 1000; use --after to list more")
@@ -62,6 +62,9 @@ func (c *GroupMessagesCmd) printPage(w io.Writer, page *client.OpenMessagePage) 
 	for i := range page.Messages {
 		m := &page.Messages[i]
 		state := string(m.State)
+		if m.Cancelling && m.State == client.OpenLeased {
+			state += " (cancelling)"
+		}
 		if m.Replayed {
 			state += " (replayed)"
 		}

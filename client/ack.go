@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/url"
 	"time"
 )
 
@@ -40,6 +39,9 @@ type Ack struct {
 	// Offset, if not nil, selects among messages with the same transaction ID. Message.Ack sets it with PerKey and
 	// PerMessage delivery. Partition delivery ignores it.
 	Offset *int64 `json:"offset,omitempty"`
+	// Result, if not nil, is JSON of at most 64 KiB for the job's status. It is stored if the ack has the LeaseID and
+	// settles the job, and the group has HistorySeconds. A larger one fails the whole request.
+	Result *json.RawMessage `json:"result,omitempty"`
 
 	// base is the URL of the broker that gave the lease, if known.
 	base string
@@ -59,6 +61,8 @@ type AckResult struct {
 	Detail string `json:"detail,omitempty"`
 	// Doubtful says of a refusal that an earlier try, whose answer was lost, may have acknowledged the message.
 	Doubtful bool `json:"-"`
+	// ResultDropped says of an ack with a Result that this result, or another of the same request, was not stored.
+	ResultDropped bool `json:"-"`
 }
 
 // Completed acknowledges every message of the answer. Such acks go to the broker that gave the answer, if it is there:
@@ -143,8 +147,8 @@ func (c *Client) ack(ctx context.Context, path, group string, acks []Ack, body a
 	if c.config.Direct != nil {
 		return c.config.Direct.Ack(ctx, group, acks)
 	}
-	to, want := acks[0], len(acks)
-	content, err := json.Marshal(body)
+	to := acks[0]
+	content, err := marshalUnescaped(body)
 	if err != nil {
 		return nil, fmt.Errorf("encode ack: %w", err)
 	}
@@ -165,17 +169,19 @@ func (c *Client) ack(ctx context.Context, path, group string, acks []Ack, body a
 	if err != nil {
 		return nil, fmt.Errorf("decode response to %s %s: %w", k.method, k.path, err)
 	}
-	return checkAckResults(results, want, got)
+	return checkAckResults(results, acks, got)
 }
 
 // checkAckResults verifies the number of results, and marks the refusals that a retry may have caused.
-func checkAckResults(results []AckResult, want int, got *answer) ([]AckResult, error) {
+func checkAckResults(results []AckResult, acks []Ack, got *answer) ([]AckResult, error) {
 	for i := range results {
 		results[i].Doubtful = got.again && !results[i].Success
 	}
-	if len(results) != want {
-		return nil, fmt.Errorf("ack of %d messages returned %d results", want, len(results))
+	if len(results) != len(acks) {
+		return nil, fmt.Errorf("ack of %d messages returned %d results", len(acks), len(results))
 	}
+
+	got.markDroppedResults(acks, results)
 	return results, nil
 }
 
@@ -193,10 +199,6 @@ func (c *Client) Extend(ctx context.Context, lease string, d time.Duration) (Ext
 	if c.config.Direct != nil {
 		return c.config.Direct.Extend(ctx, lease, d)
 	}
-	body := fmt.Appendf(nil, `{"seconds":%d}`, max(1, int64(d/time.Second)))
-	k := call{method: http.MethodPost, path: "/api/v1/lease/" + url.PathEscape(lease) + "/extend", body: body, key: lease, alive: hurry}
-	k.messages = true
-	var got Extension
-	_, err := c.doJSON(ctx, k, &got)
-	return got, err
+	renewal, err := c.ExtendJobs(ctx, lease, d, nil)
+	return renewal.Extension, err
 }

@@ -74,7 +74,7 @@ type ackPopResponse struct {
 }
 
 func (c *Client) sendAckAndPop(ctx context.Context, group string, acks []Ack, r PopRequest) (*ackPopResponse, error) {
-	body, err := json.Marshal(ackPopBody{Acks: acks, Group: group, Pop: newPopObject(r)})
+	body, err := marshalUnescaped(ackPopBody{Acks: acks, Group: group, Pop: newPopObject(r)})
 	if err != nil {
 		return nil, fmt.Errorf("encode ack: %w", err)
 	}
@@ -92,7 +92,7 @@ func (c *Client) sendAckAndPop(ctx context.Context, group string, acks []Ack, r 
 	if err != nil {
 		return nil, fmt.Errorf("decode response to %s %s: %w", k.method, k.path, err)
 	}
-	if response.results, err = checkAckResults(response.results, len(acks), from); err != nil {
+	if response.results, err = checkAckResults(response.results, acks, from); err != nil {
 		return nil, err
 	}
 

@@ -83,6 +83,8 @@ type answer struct {
 	from *server
 	// date is the header of that name.
 	date string
+	// warnings are the Waggle-Warning headers.
+	warnings []string
 	// takesDelay is set if the broker says that it takes delayed pushes.
 	takesDelay bool
 	// takesCompactPush is set if the broker says that it reads compact push requests.
@@ -269,6 +271,7 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 		return &answer{
 			status: resp.StatusCode, body: content, from: s, date: resp.Header.Get("Date"),
 			compact: mediaType == compact.MediaType || isV2, compactV2: isV2,
+			warnings:   resp.Header.Values("Waggle-Warning"),
 			instance:   resp.Header.Get(compact.BrokerHeader),
 			takesDelay: resp.Header.Get("Waggle-Delayed-Push") == "true", takesCompactPush: takesCompactPush,
 		}, nil

@@ -95,6 +95,12 @@ type DeliveryPartition struct {
 	NextUnread int64 `json:"nextUnread"`
 	// UnreadAt is when the message at NextUnread was pushed.
 	UnreadAt *time.Time `json:"unreadAt"`
+	// Ready counts the open messages that wait for a pop.
+	Ready int64 `json:"ready,omitempty"`
+	// Cancelled counts the cancelled messages from NextUnread on. They are not part of Pending.
+	Cancelled int64 `json:"cancelled,omitempty"`
+	// Stopped says that maxOpen keeps the group from reading the unread messages.
+	Stopped bool `json:"stopped,omitempty"`
 }
 
 // DeliveryLease holds what lies before the offset To.
@@ -133,6 +139,8 @@ type DeliveryMessage struct {
 	Removed  bool      `json:"removed"`
 	// Compacted says that compaction has removed it. Removed is then set too.
 	Compacted bool `json:"compacted,omitempty"`
+	// Cancelled says that the group has cancelled it. Once the group has passed it, only its history records that.
+	Cancelled bool `json:"cancelled,omitempty"`
 	// Open is nil unless it is one of the group's open messages.
 	Open *OpenMessage `json:"open,omitempty"`
 	// Blocker is the earliest open message of its key, if it waits behind that.
@@ -145,10 +153,12 @@ type DeliveryOpen struct {
 	Total int64 `json:"total"`
 	// InFlight counts those that are leased, which maxInFlight limits.
 	InFlight int64 `json:"inFlight"`
-	// Limit is the highest possible Total.
+	// Limit is the group's maxOpen, or HighestLimit if that is lower.
 	Limit int64 `json:"limit"`
-	// ReadAheadLimit is the Total from which a partition is not read past a busy key.
+	// ReadAheadLimit is the Total from which only partitions with few waiting messages are read.
 	ReadAheadLimit int64 `json:"readAheadLimit"`
+	// HighestLimit is the highest maxOpen that fits in the broker's memory. It is zero from brokers up to 0.4.0.
+	HighestLimit int64 `json:"highestLimit,omitempty"`
 	// Counts, like the remaining fields, cover the partitions that were asked for.
 	Counts OpenCounts `json:"counts"`
 	// Unread counts the messages that follow the open ones.
@@ -159,6 +169,20 @@ type DeliveryOpen struct {
 	NextRetry *OpenMessage `json:"nextRetry"`
 	// Blocker is the message with the most others behind it, or nil.
 	Blocker *OpenMessage `json:"blocker"`
+	// Cancelled counts the unread messages that are cancelled. They are not part of Unread.
+	Cancelled int64 `json:"cancelled,omitempty"`
+	// Stop describes the first of the listed partitions that Limit has stopped, or is nil.
+	Stop *DeliveryStop `json:"stop,omitempty"`
+}
+
+// DeliveryStop is a partition that maxOpen keeps its group from reading.
+type DeliveryStop struct {
+	// Partition is its name.
+	Partition string `json:"partition"`
+	// Counts are its open messages.
+	Counts OpenCounts `json:"counts"`
+	// Blocker is the one with the most others behind it, or nil.
+	Blocker *OpenMessage `json:"blocker,omitempty"`
 }
 
 // Delivery asks one broker. A queue or partition that there is not is an *Error with status 404 and the code

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Direct serves the message path without HTTP. Package engine implements it.
+// Direct serves the message path without HTTP. Package engine implements it. If it also has the method
+// Client.ExtendJobs, workers report progress and learn of cancellations through that.
 type Direct interface {
 	// Push needs to fill in only the status and cause of each result unless withIDs is set.
 	Push(ctx context.Context, items []Item, withIDs bool) ([]PushResult, error)

@@ -13,8 +13,13 @@ import (
 
 var (
 	errNoGroupSettings = fmt.Errorf("group settings are %w: upgrade all brokers", ErrUnsupported)
-	errNoFilters       = fmt.Errorf("group filters are %w: upgrade all brokers", ErrUnsupported)
+	errNoJobSettings   = fmt.Errorf("maxOpen, fair, maxInFlightPerPartition and historySeconds are %w: "+
+		"upgrade all brokers", ErrUnsupported)
+	errNoFilters = fmt.Errorf("group filters are %w: upgrade all brokers", ErrUnsupported)
 )
+
+// DefaultMaxOpen is the MaxOpen of a group that has not set one.
+const DefaultMaxOpen = 150_000
 
 // TopicList is a group's topic patterns in a form that keeps GroupSettings comparable. Its method Patterns returns them
 // as a slice, and IsZero reports whether there are none.
@@ -34,6 +39,14 @@ type GroupSettings struct {
 	Topics TopicList `json:"topics,omitzero"`
 	// Filter is the JSONPath expression that a message must satisfy, or empty.
 	Filter string `json:"filter,omitempty"`
+	// MaxOpen limits the messages that are leased or waiting. Zero means DefaultMaxOpen.
+	MaxOpen int `json:"maxOpen,omitempty"`
+	// Fair splits each pop evenly over the partitions with work.
+	Fair bool `json:"fair,omitempty"`
+	// MaxInFlightPerPartition limits the leased messages of each partition. Zero means no limit.
+	MaxInFlightPerPartition int `json:"maxInFlightPerPartition,omitempty"`
+	// HistorySeconds is how long attempts, results and progress are kept. Zero keeps none.
+	HistorySeconds int `json:"historySeconds,omitempty"`
 }
 
 // Filters reports whether the group skips messages, by Topics or by Filter.
@@ -65,6 +78,20 @@ type ConfigureGroupRequest struct {
 	// "@.payload.amount > 100". An empty text removes it. A message that fails Topics or Filter is completed for this
 	// group without being delivered.
 	Filter *string `json:"filter,omitempty"`
+
+	// MaxOpen is at most 5,000,000. Zero restores the default. It and the next three need PerKey or PerMessage.
+	MaxOpen *int `json:"maxOpen,omitempty"`
+	// Fair switches fairness between partitions on or off.
+	Fair *bool `json:"fair,omitempty"`
+	// MaxInFlightPerPartition is zero to remove the limit.
+	MaxInFlightPerPartition *int `json:"maxInFlightPerPartition,omitempty"`
+	// HistorySeconds is at most 30 days. Zero switches the history off and deletes it.
+	HistorySeconds *int `json:"historySeconds,omitempty"`
+}
+
+// ignored reports whether a setting was requested, and the broker has answered with another value.
+func ignored[T comparable](requested *T, stored T) bool {
+	return requested != nil && *requested != stored
 }
 
 // ConfigureGroup merges the settings and returns all of them. They apply to the next pop on every broker.
@@ -73,6 +100,9 @@ type ConfigureGroupRequest struct {
 // too old or the database upgrade is not finalized. It matches ErrInvalid, and names the position, if a topic pattern
 // or the filter is invalid.
 func (c *Client) ConfigureGroup(ctx context.Context, r ConfigureGroupRequest) (GroupSettings, error) {
+	if r.MaxOpen != nil && *r.MaxOpen == 0 {
+		r.MaxOpen = new(DefaultMaxOpen)
+	}
 	settings, err := c.callGroupSettings(ctx, http.MethodPut, r.Group, r.Queue, r)
 	if err != nil {
 		return settings, err
@@ -82,6 +112,12 @@ func (c *Client) ConfigureGroup(ctx context.Context, r ConfigureGroupRequest) (G
 	filterIgnored := r.Filter != nil && *r.Filter != "" && settings.Filter == ""
 	if topicsIgnored || filterIgnored {
 		return GroupSettings{}, errNoFilters
+	}
+
+	limitIgnored := ignored(r.MaxOpen, cmp.Or(settings.MaxOpen, DefaultMaxOpen)) ||
+		ignored(r.MaxInFlightPerPartition, settings.MaxInFlightPerPartition)
+	if limitIgnored || ignored(r.Fair, settings.Fair) || ignored(r.HistorySeconds, settings.HistorySeconds) {
+		return GroupSettings{}, errNoJobSettings
 	}
 	return settings, nil
 }
@@ -110,6 +146,8 @@ func (c *Client) callGroupSettings(ctx context.Context, method, group, queue str
 		return GroupSettings{}, err
 	case settings.Delivery == "":
 		return GroupSettings{}, errNoGroupSettings
+	case settings.MaxOpen == DefaultMaxOpen:
+		settings.MaxOpen = 0 // programs compare the settings with values that lack the field
 	}
 	return settings, nil
 }

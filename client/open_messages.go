@@ -24,6 +24,9 @@ const (
 	OpenBehindKey OpenState = "behind_key"
 	// OpenReady waits for a pop.
 	OpenReady OpenState = "ready"
+	// OpenCancelled is cancelled, but its group has not passed it yet. As a filter, it also selects such messages that
+	// are unread or still leased.
+	OpenCancelled OpenState = "cancelled"
 )
 
 // OpenMessage is a message that a group with key or message delivery has read but not settled.
@@ -66,6 +69,8 @@ type OpenMessage struct {
 	Blocks int64 `json:"blocks"`
 	// Replayed marks a dead letter that was replayed for this group.
 	Replayed bool `json:"replayed,omitempty"`
+	// Cancelling says that it was cancelled during its lease.
+	Cancelling bool `json:"cancelling,omitempty"`
 }
 
 // OpenCounts are numbers of open messages by state.

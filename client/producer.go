@@ -35,6 +35,8 @@ type producer struct {
 	// attempted are the sends of the running attempt, and items are all their items.
 	attempted []*send
 	items     []Item
+	// needsIDs is set if one of these sends has a receipt.
+	needsIDs bool
 
 	mu       sync.Mutex // guards what follows
 	waiting  []*send
@@ -50,6 +52,14 @@ type send struct {
 	// ignored is ErrDelayIgnored once a broker has stored an item without its delay.
 	ignored error
 	done    chan error
+	// receipt is nil unless the caller needs one.
+	receipt *receipt
+}
+
+// receipt says how the only item of a send was stored. It may be read once the send has succeeded.
+type receipt struct {
+	item   Item
+	result PushResult
 }
 
 func sizeOf(items []Item) (n int) {
@@ -63,7 +73,7 @@ func sizeOf(items []Item) (n int) {
 	return n
 }
 
-func (p *producer) send(ctx context.Context, items []Item) error {
+func (p *producer) send(ctx context.Context, items []Item, stored *receipt) error {
 	if len(items) == 0 || ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -75,6 +85,7 @@ func (p *producer) send(ctx context.Context, items []Item) error {
 	}
 
 	s := &send{ctx: ctx, deadline: time.Now().Add(sendTimeout), items: items, done: make(chan error, 1)}
+	s.receipt = stored
 	p.mu.Lock()
 	if p.waiting = append(p.waiting, s); !p.flushing {
 		p.flushing = true
@@ -179,8 +190,10 @@ func (p *producer) deliver(batch []*send) {
 // attempt sends one request and removes the stored items from the sends.
 func (p *producer) attempt(batch []*send) error {
 	p.items = p.items[:0]
+	p.needsIDs = false
 	for _, s := range batch {
 		p.items = append(p.items, s.items...)
+		p.needsIDs = p.needsIDs || s.receipt != nil
 	}
 	defer clear(p.items)
 
@@ -194,6 +207,9 @@ func (p *producer) attempt(batch []*send) error {
 	for _, s := range batch {
 		if p.delayed && delayIgnored(s.items, results[next:]) {
 			s.ignored = ErrDelayIgnored
+		}
+		if s.receipt != nil {
+			*s.receipt = receipt{item: s.items[0], result: results[next]}
 		}
 		s.items = slices.DeleteFunc(s.items, func(Item) bool {
 			next++

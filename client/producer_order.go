@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/google/uuid"
+
 	"waggle/internal/lib/compact"
 )
 
@@ -42,7 +44,7 @@ func (p *producer) pushInOrder(items []Item) ([]PushResult, error) {
 		return results, err
 	}
 	if direct := p.client.config.Direct; direct != nil {
-		return direct.Push(context.Background(), items, false)
+		return direct.Push(context.Background(), items, p.needsIDs)
 	}
 	s := &p.spooled
 	if s.bytes > 0 && time.Since(s.updated) > spooledTTL {
@@ -108,7 +110,7 @@ func (p *producer) move() error {
 	return nil
 }
 
-// pushTo fills in only the status, cause and timer key of each result.
+// pushTo fills in only the status, cause and timer key of each result, and its message ID if that is needed.
 func (p *producer) pushTo(to origin, items []Item) ([]PushResult, origin, error) {
 	k := call{key: p.queue, first: to.base, ifBroker: to.instance, compact: true, itemsLock: &p.reading}
 	got, err := p.client.sendPush(context.Background(), k, items)
@@ -118,14 +120,14 @@ func (p *producer) pushTo(to origin, items []Item) ([]PushResult, origin, error)
 	if err != nil {
 		return nil, to, err
 	}
-	results, err := readPush(got, len(items))
+	results, err := readPush(got, len(items), p.needsIDs)
 	if err == nil && errors.Is(notStored(results), ErrUnavailable) && to.instance == "" {
 		p.client.passOver(got.from)
 	}
 	return results, origin{got.instance, got.from.base}, err
 }
 
-func readCompactPush(body []byte, items int) ([]PushResult, error) {
+func readCompactPush(body []byte, items int, withIDs bool) ([]PushResult, error) {
 	r, results := compact.Reader{Rest: body}, make([]PushResult, items)
 	for i := range results {
 		if status := r.Field(); string(status) == string(Queued) {
@@ -133,7 +135,10 @@ func readCompactPush(body []byte, items int) ([]PushResult, error) {
 		} else {
 			results[i].Status = PushStatus(status)
 		}
-		r.ID()
+		id := r.ID()
+		if withIDs {
+			results[i].MessageID = uuid.UUID(id).String()
+		}
 		if results[i].Status == Scheduled {
 			results[i].TimerKey = string(r.Field())
 		}

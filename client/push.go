@@ -144,13 +144,13 @@ func (c *Client) push(ctx context.Context, items []Item) ([]PushResult, *server,
 	if err != nil {
 		return nil, nil, err
 	}
-	results, err := readPush(got, len(items))
+	results, err := readPush(got, len(items), true)
 	return results, got.from, err
 }
 
-func readPush(got *answer, items int) ([]PushResult, error) {
+func readPush(got *answer, items int, withIDs bool) ([]PushResult, error) {
 	if got.compact {
-		return readCompactPush(got.body, items)
+		return readCompactPush(got.body, items, withIDs)
 	}
 	decoded := make([]wirePushResult, 0, items)
 	if err := json.Unmarshal(got.body, &decoded); err != nil {

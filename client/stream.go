@@ -124,6 +124,27 @@ func (s *Stream[T]) Send(ctx context.Context, value T, options ...SendOption) er
 // The caller may reuse the items' memory as soon as it returns, also after a timeout.
 func (s *Stream[T]) SendItems(ctx context.Context, items ...Item) error {
 	items = slices.Clone(items)
+	s.address(items)
+	if !hasDelay(items) {
+		return s.producer.send(ctx, items, nil)
+	}
+
+	var immediate, delayed []Item
+	for i := range items {
+		if items[i].isDelayed() {
+			delayed = append(delayed, items[i])
+		} else {
+			immediate = append(immediate, items[i])
+		}
+	}
+	if err := s.producer.send(ctx, immediate, nil); err != nil {
+		return err
+	}
+	return s.delayed.send(ctx, delayed, nil)
+}
+
+// address gives the items their queue, transaction IDs and, where the ID decides it, partition.
+func (s *Stream[T]) address(items []Item) {
 	id := append(make([]byte, 0, 32), s.idPrefix...)
 	var ids textArena
 	for i := range items {
@@ -135,20 +156,4 @@ func (s *Stream[T]) SendItems(ctx context.Context, items ...Item) error {
 			item.TransactionID = ids.keep(strconv.AppendUint(id, s.ids.Add(1), 36))
 		}
 	}
-	if !hasDelay(items) {
-		return s.producer.send(ctx, items)
-	}
-
-	var immediate, delayed []Item
-	for i := range items {
-		if items[i].isDelayed() {
-			delayed = append(delayed, items[i])
-		} else {
-			immediate = append(immediate, items[i])
-		}
-	}
-	if err := s.producer.send(ctx, immediate); err != nil {
-		return err
-	}
-	return s.delayed.send(ctx, delayed)
 }

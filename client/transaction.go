@@ -55,7 +55,8 @@ func (c *Client) Transact(ctx context.Context, t Transaction) (TransactionResult
 		Success bool
 		Results []operationResult
 	}
-	switch _, err := c.doJSON(ctx, k, &response); {
+	got, err := c.doJSON(ctx, k, &response)
+	switch {
 	case err != nil:
 		return TransactionResult{}, err
 	case !response.Success:
@@ -65,6 +66,7 @@ func (c *Client) Transact(ctx context.Context, t Transaction) (TransactionResult
 	}
 
 	result := splitResults(response.Results)
+	got.markDroppedResults(t.Ack, result.Ack)
 	if len(result.Push) == len(t.Push) && delayIgnored(t.Push, result.Push) {
 		return result, ErrDelayIgnored
 	}
@@ -85,7 +87,10 @@ func (t *Transaction) encode() ([]byte, error) {
 	body := append([]byte(`{"operations":[{"type":"push",`), pushes[1:]...)
 	for _, ack := range t.Ack {
 		ack.Status = cmp.Or(ack.Status, Completed)
-		encoded, _ := json.Marshal(ackOperation{"ack", ack, t.Group}) // only strings and numbers
+		encoded, err := marshalUnescaped(ackOperation{"ack", ack, t.Group})
+		if err != nil {
+			return nil, fmt.Errorf("encode ack: %w", err)
+		}
 		body = append(append(body, ','), encoded...)
 	}
 	riders, err := json.Marshal(struct {

@@ -91,7 +91,7 @@ func TestLevels(t *testing.T) {
 			allowed[route] = admins
 		case contains(route, "/push"):
 			allowed[route] = writers
-		case contains(route, "DELETE /api/v1/messages", "PUT /api/v1/consumer-groups"):
+		case contains(route, "DELETE /api/v1/messages", "PUT /api/v1/consumer-groups", "/messages/cancel"):
 			allowed[route] = both
 		case contains(route, "GET /health", "GET /metrics"):
 			continue

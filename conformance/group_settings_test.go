@@ -7,7 +7,7 @@ import (
 )
 
 const groupSettingsForm = "{delivery:=partition|=key|=message,maxInFlight:int,ratePerSecond:any,paused:bool," +
-	"topics:any,filter:string}"
+	"topics:any,filter:string,maxOpen:int,fair:bool,maxInFlightPerPartition:int,historySeconds:int}"
 
 func groupSettingsPath(queue string) string { return "/api/v1/consumer-groups/g/queues/" + queue }
 
@@ -23,22 +23,24 @@ func TestGroupSettingsAreMerged(t *testing.T) {
 	s, q := plainServer.get(t), unique("settings")
 	s.get(t, groupSettingsPath(q)).is(t, 404, "{error:string}")
 
+	const others = `"topics":[],"filter":"",` +
+		`"maxOpen":150000,"fair":false,"maxInFlightPerPartition":0,"historySeconds":0}`
 	for _, step := range []struct {
 		change object
 		want   string
 	}{
-		{object{}, `{"delivery":"partition","maxInFlight":0,"ratePerSecond":0,"paused":false,"topics":[],"filter":""}`},
+		{object{}, `{"delivery":"partition","maxInFlight":0,"ratePerSecond":0,"paused":false,` + others},
 		{
 			object{"delivery": "key", "maxInFlight": 5},
-			`{"delivery":"key","maxInFlight":5,"ratePerSecond":0,"paused":false,"topics":[],"filter":""}`,
+			`{"delivery":"key","maxInFlight":5,"ratePerSecond":0,"paused":false,` + others,
 		},
 		{
 			object{"ratePerSecond": 0.25, "paused": true},
-			`{"delivery":"key","maxInFlight":5,"ratePerSecond":0.25,"paused":true,"topics":[],"filter":""}`,
+			`{"delivery":"key","maxInFlight":5,"ratePerSecond":0.25,"paused":true,` + others,
 		},
 		{
 			object{"maxInFlight": nil, "paused": nil},
-			`{"delivery":"key","maxInFlight":0,"ratePerSecond":0.25,"paused":false,"topics":[],"filter":""}`,
+			`{"delivery":"key","maxInFlight":0,"ratePerSecond":0.25,"paused":false,` + others,
 		},
 	} {
 		require.JSONEq(t, step.want, string(configureGroup(t, s, q, step.change).body))

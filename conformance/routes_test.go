@@ -30,6 +30,8 @@ var inScope = []string{
 	"DELETE /api/v1/consumer-groups/:group/queues/:queue", "POST /api/v1/consumer-groups/:group/queues/:queue/seek",
 	"POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek",
 	"GET /api/v1/consumer-groups/:group/queues/:queue", "PUT /api/v1/consumer-groups/:group/queues/:queue",
+	"GET /api/v1/consumer-groups/:group/queues/:queue/messages/status",
+	"POST /api/v1/consumer-groups/:group/queues/:queue/messages/cancel",
 	"GET /api/v1/status", "GET /api/v1/status/queues", "GET /api/v1/status/queues/:queue", "GET /api/v1/status/analytics",
 	"GET /api/v1/status/buffers", "GET /health", "GET /status", "GET /metrics", "GET /metrics/prometheus",
 	"GET /api/v1/system/maintenance", "POST /api/v1/system/maintenance", "GET /api/v1/system/maintenance/pop",
@@ -142,6 +144,9 @@ var ambiguous = []string{
 	"GET /api/v1/messages/:partitionId/:transactionId/retry", "DELETE /api/v1/messages/:partitionId/:transactionId/retry",
 	"GET /api/v1/consumer-groups/:group/subscription", "DELETE /api/v1/consumer-groups/:group/subscription",
 	"GET /api/v1/consumer-groups/:group/queues/:queue/seek",
+	"GET /api/v1/consumer-groups/:group/queues/:queue/messages/cancel",
+	"DELETE /api/v1/consumer-groups/:group/queues/:queue/messages/cancel",
+	"DELETE /api/v1/consumer-groups/:group/queues/:queue/messages/status",
 	"DELETE /api/v1/consumer-groups/:group/queues/:queue/seek", "DELETE /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek",
 	"GET /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek",
 }

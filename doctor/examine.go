@@ -69,6 +69,7 @@ func Examine(ctx context.Context, config Config) (*Report, error) {
 		facts.Missed = append(facts.Missed, "database not checked: neither --database-url nor --direct-url is set")
 	} else {
 		facts.askDatabase(ctx, &config)
+		facts.askAboutCrowded(ctx, &config)
 	}
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -332,7 +333,7 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 		return err
 	})
 	look("open messages", func(ctx context.Context) (err error) {
-		d.Crowded, err = e.CrowdedGroups(ctx, manyOpen, shown)
+		d.Crowded, err = e.CrowdedGroups(ctx, manyOpen(client.DefaultMaxOpen), shown)
 		return err
 	})
 	look("Kafka topics", func(ctx context.Context) (err error) {

@@ -32,6 +32,8 @@ type Facts struct {
 
 	// schema is that of the examined installation.
 	schema namespace.Name
+	// crowded has a broker's view of the groups in DatabaseFacts.Crowded.
+	crowded map[pg.CrowdedGroup]*client.DeliveryOpen
 }
 
 // Limits are the settings that findings depend on.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/broker"
 	"waggle/pg/pgtest"
 )
 
@@ -14,7 +13,6 @@ const defaultTenant = "00000000-0000-0000-0000-000000000001"
 
 func TestAGroupNearTheOpenMessageLimit(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, [2]int{broker.MaxReadAhead, broker.MaxOpenMessages}, [2]int{readAheadLimit, openMessageLimit})
 
 	// The attempts of a partition group are in the same column as the open messages of the other.
 	db := pgtest.New(t)
@@ -27,14 +25,9 @@ func TestAGroupNearTheOpenMessageLimit(t *testing.T) {
 	config := Config{LookAtDatabase: true, DirectURL: db.URL}
 	require.False(t, examine(t, config).Has("open-message-limit"))
 
-	for open, want := range map[int]string{
-		manyOpen: "it is approaching the limits", readAheadLimit: "it does not read past a busy key",
-		openMessageLimit: "it reads no further messages",
-	} {
-		execute(t, db.URL, fmt.Sprint("update waggle.cursor set attempt = ", open/2))
-		report := examine(t, config)
-		require.Contains(t, requireFinding(t, report, "open-message-limit").Text,
-			fmt.Sprintf("group ledger of queue bills has %d open messages: %s", open, want))
-		require.NotContains(t, fmt.Sprint(report.Findings), "group whole")
-	}
+	execute(t, db.URL, "update waggle.cursor set attempt = 50000")
+	report := examine(t, config)
+	require.Contains(t, requireFinding(t, report, "open-message-limit").Text,
+		"group ledger of queue bills has 100000 open messages, and maxOpen is 150000: from 125000 on")
+	require.NotContains(t, fmt.Sprint(report.Findings), "group whole")
 }

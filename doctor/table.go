@@ -210,9 +210,8 @@ var table = []Kind{
 	},
 	{
 		"open-message-limit", Warning,
-		"A group with key or message delivery has at least 100,000 open messages. At the limit, new messages wait.",
-		"Run `waggle why QUEUE --group GROUP` to find the key or the retries that cause it, " +
-			"and `waggle group messages GROUP --queue QUEUE` to list them.",
+		"A group's open messages have reached two thirds of its maxOpen, or that limit has stopped a partition.",
+		health.OpenLimitRemedy,
 	},
 	{
 		"kafka-hidden-partitions", Warning,

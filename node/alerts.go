@@ -6,7 +6,9 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/admin"
 	"waggle/broker"
+	"waggle/broker/wireid"
 	"waggle/internal/feature/alert"
 	"waggle/internal/feature/pushitem"
 	checks "waggle/internal/lib/health"
@@ -31,6 +33,7 @@ func (n *Node) startAlerts() {
 		StartID:  n.startID,
 		Local:    n.localHealth,
 		Mesh:     n.meshLiveness,
+		BusyKey:  n.busyKey,
 	})
 
 	reports := n.parts.start("alert reports", n.alerts.Report)
@@ -86,4 +89,24 @@ func (n *Node) meshLiveness() map[uuid.UUID]bool {
 		}
 	}
 	return liveness
+}
+
+// busyKey implements alert.Config.BusyKey.
+func (n *Node) busyKey(ctx context.Context, tenant uuid.UUID, queue, group, partition string) (checks.BusyKey, error) {
+	ids, err := wireid.NewCodec(n.installation.IDKey)
+	if err != nil {
+		return checks.BusyKey{}, err
+	}
+
+	reader := admin.NewReader(n.db, ids, broker.ResolveOptions).WithKeys(n.keys, n.logger)
+	asked := admin.DeliveryQuestion{Queue: queue, Group: group, Partition: &partition}
+	d, err := reader.Delivery(ctx, tenant, asked)
+	if err != nil || d == nil || d.Open == nil || d.Open.Blocker == nil {
+		return checks.BusyKey{}, err
+	}
+
+	m := d.Open.Blocker
+	return checks.BusyKey{
+		Text: m.Key, Base64: m.KeyBase64, Encrypted: m.Encrypted, Offset: m.Offset, Behind: m.Blocks,
+	}, nil
 }

@@ -86,7 +86,7 @@ func (n *Node) lead(ctx context.Context, term leader.Term) error {
 // deleteByAge names the jobs that would delete too much if the database's clock were ahead.
 var deleteByAge = []string{
 	"retention", "forget_ids", "registry", "metrics", "traces", "dead_letters", "kv_expiry", "source_keys",
-	"sqs_digests", "leases", "partitions",
+	"sqs_digests", "leases", "partitions", "job_history",
 }
 
 // guarded makes those jobs wait after a step forward of that clock.
@@ -134,6 +134,9 @@ func (n *Node) jobs(fenced *pg.Fenced) []leader.Job {
 		}},
 		{Name: "kv_expiry", Every: rarely, Timeout: rarely, Batch: func(ctx context.Context) (int64, bool, error) {
 			return n.features.Load().kv.Expire(ctx, fenced)
+		}},
+		{Name: "job_history", Every: rarely, Timeout: rarely, Batch: func(ctx context.Context) (int64, bool, error) {
+			return n.features.Load().jobs.Expire(ctx, fenced)
 		}},
 		{Name: "source_keys", Every: rarely, Timeout: rarely, Batch: func(ctx context.Context) (int64, bool, error) {
 			return n.features.Load().connectors.ExpireKeys(ctx, fenced)

@@ -13,6 +13,7 @@ import (
 	"waggle/internal/feature/compaction"
 	"waggle/internal/feature/connector/host"
 	"waggle/internal/feature/cron"
+	"waggle/internal/feature/job"
 	"waggle/internal/feature/kv"
 	"waggle/internal/feature/timer"
 	"waggle/mesh"
@@ -46,6 +47,7 @@ type features struct {
 	timers     *timer.Service
 	schedules  *cron.Service
 	compaction *compaction.Service
+	jobs       *job.Service
 	clock      *clock.Monitor
 	connectors *host.Host
 	// loops are woken by an invalidation of their name under the nil tenant, which earlier releases take for an unknown queue.
@@ -64,6 +66,7 @@ func (n *Node) startFeatures(ctx context.Context) (err error) {
 	limits, env := n.config.Features, n.featureEnv()
 	f := &features{kv: kv.New(env, cmp.Or(limits.KVKeys, 10_000_000)), timers: timer.New(env, cmp.Or(limits.Timers, 10_000_000))}
 	f.schedules = cron.New(env, f.timers, cmp.Or(limits.Schedules, 10_000))
+	f.jobs = job.New(env, f.timers)
 	f.compaction = compaction.New(env)
 	f.loops = map[string]*feature.Loop{"waggle:timers": f.timers.Loop, "waggle:schedules": f.schedules.Loop}
 	for name, loop := range f.loops {

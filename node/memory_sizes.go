@@ -21,6 +21,7 @@ const (
 type memorySizes struct {
 	dedup, httpBodies             int64
 	pushes, popResponses, fetches int
+	openMessages                  int
 	// frontend is the size of each request and response budget of Kafka and SQS.
 	frontend int
 }
@@ -42,6 +43,7 @@ func memorySizesFor(provider memlimit.Provider, maxBodyBytes int64) memorySizes 
 		pushes:       int(buffer),
 		popResponses: int(buffer),
 		fetches:      int(max(buffer, 2*leastBuffer)), // so that one slow client cannot hold all of it
+		openMessages: int(2 * max(eighth, buffer)),
 		frontend:     int(buffer),
 	}
 }

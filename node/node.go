@@ -311,7 +311,8 @@ func (n *Node) startBroker(ctx context.Context) error {
 		DedupBytes: int(n.config.DedupBytes), Limits: n.config.Limits, SubscriptionMode: n.config.SubscriptionMode, SafeFloor: n.config.SafeFloor,
 		Autopilot: broker.AutopilotMode(n.config.PopAutopilot), FloorRaised: n.hurryHeartbeat, Tracer: n.tracer,
 		PushBytes: n.memory.pushes, AnswerBytes: n.memory.popResponses, FetchBytes: n.memory.fetches,
-		PushesFailFast: n.config.SpoolDir != "",
+		OpenMessageBytes: n.memory.openMessages,
+		PushesFailFast:   n.config.SpoolDir != "",
 	}
 	if n.mesh != nil {
 		config.Hints, config.Interested = &hints{n.mesh}, n.mesh.Interested

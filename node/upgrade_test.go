@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/lib/migration"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/ledger"
 	"waggle/pg/pgtest"
@@ -85,6 +86,9 @@ func (u upgrade) run(t *testing.T) {
 	}
 	if u.step >= featureStep && u.step < deliveryStep {
 		t.Run("change a group to key delivery", u.keyDelivery)
+	}
+	if u.step >= deliveryStep && u.step < migration.JobControl {
+		t.Run("cancel jobs and roll back", u.jobControl)
 	}
 	if u.hasProtocols() {
 		t.Run("roll with Kafka, SQS and key groups", u.protocols)

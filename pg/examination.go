@@ -227,19 +227,6 @@ func (e *Examination) Unread(ctx context.Context, within time.Duration, limit in
 	return collect(ctx, e.conn, "examine_queues", pgx.RowToStructByPos[UnreadQueue], within.Seconds(), limit)
 }
 
-// CrowdedGroup is a group with key or message delivery that has many open messages.
-type CrowdedGroup struct {
-	// Tenant, Queue and Group name the group.
-	Tenant, Queue, Group string
-	// Open counts its open messages.
-	Open int64
-}
-
-// CrowdedGroups returns up to limit groups that have at least that many open messages, the fullest first.
-func (e *Examination) CrowdedGroups(ctx context.Context, open int64, limit int) ([]CrowdedGroup, error) {
-	return collect(ctx, e.conn, "examine_open", pgx.RowToStructByPos[CrowdedGroup], open, limit)
-}
-
 // Jobs returns every job that a leader has ever had.
 func (e *Examination) Jobs(ctx context.Context) ([]JobState, error) {
 	return collect(ctx, e.conn, "job_list", pgx.RowToStructByPos[JobState])

@@ -54,7 +54,8 @@ func findGroup(ctx context.Context, db runner, queue int64, name string) (g Grou
 	err = db.QueryRow(ctx, statement("find_group"), queue, name).
 		Scan(&g.ID, &g.Registered, &g.Start.Mode, &at, &g.Generation, &g.Conflation,
 			&g.Settings.Delivery, &g.Settings.MaxInFlight, &g.Settings.RatePerSecond, &g.Settings.Paused,
-			&g.Settings.Topics, &g.Settings.Filter)
+			&g.Settings.Topics, &g.Settings.Filter,
+			&g.Settings.MaxOpen, &g.Settings.Fair, &g.Settings.MaxInFlightPerPartition, &g.Settings.HistorySeconds)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return g, false, nil
 	}

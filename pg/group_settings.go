@@ -37,6 +37,20 @@ type GroupSettings struct {
 	Topics string
 	// Filter is the group's filter expression, or empty.
 	Filter string
+	// JobSettings are zero before schema step 23.
+	JobSettings
+}
+
+// JobSettings are the settings of a group with key or message delivery that schema step 23 has added.
+type JobSettings struct {
+	// MaxOpen is 0 for the default.
+	MaxOpen int
+	// Fair splits each pop evenly over the partitions.
+	Fair bool
+	// MaxInFlightPerPartition is 0 for no limit.
+	MaxInFlightPerPartition int
+	// HistorySeconds is 0 for no history.
+	HistorySeconds int
 }
 
 // TracksMessages reports whether the group with this row ID uses key or message delivery. A group gets a new ID when
@@ -150,6 +164,7 @@ func writeSettings(ctx context.Context, tx pgx.Tx, queue int64, before Group, se
 		if id, err = convertGroup(ctx, tx, queue, before); err != nil {
 			return err
 		}
+		before.Settings.JobSettings = JobSettings{} // the new row has the defaults
 	}
 
 	_, err := tx.Exec(ctx, statement("settings_write"),
@@ -157,6 +172,14 @@ func writeSettings(ctx context.Context, tx pgx.Tx, queue int64, before Group, se
 		cmp.Or(settings.Topics, "[]"), settings.Filter)
 	if err != nil {
 		return fmt.Errorf("write group settings: %w", err)
+	}
+
+	if jobs := settings.JobSettings; jobs != before.Settings.JobSettings {
+		_, err := tx.Exec(ctx, statement("settings_write_jobs"),
+			id, jobs.MaxOpen, jobs.Fair, jobs.MaxInFlightPerPartition, jobs.HistorySeconds)
+		if err != nil {
+			return fmt.Errorf("write job settings: %w", err)
+		}
 	}
 
 	var limited int
@@ -173,6 +196,10 @@ func writeSettings(ctx context.Context, tx pgx.Tx, queue int64, before Group, se
 func convertGroup(ctx context.Context, tx pgx.Tx, queue int64, g Group) (id int64, err error) {
 	if g.Conflation {
 		return 0, fmt.Errorf("%w: the group uses conflation; delete it, or use another group", ErrDeliveryChange)
+	}
+
+	if err := refuseCancellations(ctx, tx, g.ID); err != nil {
+		return 0, err
 	}
 
 	// The new ID locks the row exclusively, which waits for transactions that are creating cursors.

@@ -99,6 +99,9 @@ func seekPage(ctx context.Context, tx pgx.Tx, seek Seek, after string, first boo
 		_, err = tx.Exec(ctx, statement("seek_open_messages"), group, after, first, last)
 	}
 	if err == nil && partitions > 0 {
+		err = forgetCancellations(ctx, tx, group, nameRange{after, first, &last})
+	}
+	if err == nil && partitions > 0 {
 		err = returnReplays(ctx, tx, moved.Queue, []string{seek.Group}, nameRange{after, first, &last})
 	}
 	return moved, partitions, last, err
@@ -145,6 +148,9 @@ func (d *DB) DeleteGroup(ctx context.Context, queue QueueName, group string, row
 		}
 		moved.Cursors = int(tag.RowsAffected())
 		if err := deleteOpenMessages(ctx, tx, id); err != nil {
+			return err
+		}
+		if err := forgetCancellations(ctx, tx, id, allNames); err != nil {
 			return err
 		}
 		if err := returnReplays(ctx, tx, moved.Queue, []string{group}, allNames); err != nil {

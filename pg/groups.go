@@ -39,6 +39,11 @@ type ListedSettings struct {
 	// Topics and Filter select the group's messages. DescribeGroup sets them only in the first row of each queue.
 	Topics topicpattern.List
 	Filter string
+	// MaxOpen and the next three are as in JobSettings.
+	MaxOpen                 int
+	Fair                    bool
+	MaxInFlightPerPartition int
+	HistorySeconds          int
 }
 
 // ListGroups returns the groups of a tenant by name and queue, of all queues or of the one with the name.

@@ -30,13 +30,20 @@ func (d *DB) FindOpenGroup(ctx context.Context, q QueueName, group string, parti
 type OpenView struct {
 	tx    pgx.Tx
 	group int64
+	// jobControl says that the schema has step 23.
+	jobControl bool
 }
 
 // ViewOpenMessages calls read with a view that is valid until read returns. It needs schema step 16.
 func (d *DB) ViewOpenMessages(ctx context.Context, group int64, read func(OpenView) error) error {
+	jobControl, err := d.hasJobControl(ctx)
+	if err != nil {
+		return err
+	}
+
 	options := pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}
 	return pgx.BeginTxFunc(ctx, d.pool, options, func(tx pgx.Tx) error {
-		return read(OpenView{tx: tx, group: group})
+		return read(OpenView{tx: tx, group: group, jobControl: jobControl})
 	})
 }
 
@@ -60,15 +67,34 @@ type ViewedRow struct {
 	Hashes []byte
 	// Replayed says that the members are replayed dead letters, which retention does not remove.
 	Replayed bool
+	// Cancelled says that the members were cancelled during their lease.
+	Cancelled bool
 }
 
-// Rows returns all rows of the group, in no particular order.
-func (v OpenView) Rows(ctx context.Context) ([]ViewedRow, error) {
-	return collect(ctx, v.tx, "open_view_rows", func(row pgx.CollectableRow) (r ViewedRow, err error) {
-		err = row.Scan(&r.ID, &r.Partition, &r.First, &r.Members, &r.Start, &r.Leased,
-			&r.Attempts, &r.Failures, &r.Expiries, &r.Due, &r.Lease, &r.Hashes, &r.Replayed)
-		return r, err
-	}, v.group)
+// Each visits the rows of a partition, or of all for the ID 0, ordered by partition and first offset.
+func (v OpenView) Each(ctx context.Context, partition int64, visit func(ViewedRow)) error {
+	rows, err := v.tx.Query(ctx, withJobParts(statement("open_view_rows"), v.jobControl), v.group, partition)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+
+	for rows.Next() {
+		var r ViewedRow
+		err := rows.Scan(&r.ID, &r.Partition, &r.First, &r.Members, &r.Start, &r.Leased,
+			&r.Attempts, &r.Failures, &r.Expiries, &r.Due, &r.Lease, &r.Hashes, &r.Replayed, &r.Cancelled)
+		if err != nil {
+			return err
+		}
+		visit(r)
+	}
+	return rows.Err()
+}
+
+// Rows returns all rows of the group. There can be millions, so prefer Each.
+func (v OpenView) Rows(ctx context.Context) (rows []ViewedRow, err error) {
+	err = v.Each(ctx, 0, func(row ViewedRow) { rows = append(rows, row) })
+	return rows, err
 }
 
 // Errors returns the last errors of the rows by ID.
@@ -107,6 +133,10 @@ type OpenMembers struct {
 
 // OpenWithin returns all open messages in the ranges, and possibly some next to them. It needs schema step 16.
 func (d *DB) OpenWithin(ctx context.Context, ranges []GroupRange) ([]OpenMembers, error) {
+	return collect(ctx, d.pool, "open_view_ranges", pgx.RowToStructByPos[OpenMembers], rangeColumns(ranges)...)
+}
+
+func rangeColumns(ranges []GroupRange) []any {
 	var groups, partitions, low, high []int64
 	for _, r := range ranges {
 		groups = append(groups, r.Group)
@@ -114,5 +144,5 @@ func (d *DB) OpenWithin(ctx context.Context, ranges []GroupRange) ([]OpenMembers
 		low = append(low, r.Low)
 		high = append(high, r.High)
 	}
-	return collect(ctx, d.pool, "open_view_ranges", pgx.RowToStructByPos[OpenMembers], groups, partitions, low, high)
+	return []any{groups, partitions, low, high}
 }

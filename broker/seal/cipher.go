@@ -20,6 +20,7 @@ const (
 	labelDeadLetter = "waggle dead letter"
 	labelTimer      = "waggle timer"
 	labelSpool      = "waggle spool"
+	labelHistory    = "waggle job history"
 )
 
 // KeyError says that a body cannot be read or written because a key is missing. ID names it; it is empty where there is
@@ -73,6 +74,12 @@ func (r *Keyring) DeadLetter(queue, partition, offset int64, group string) *Ciph
 	place = binary.BigEndian.AppendUint64(place, uint64(offset))
 	place = binary.BigEndian.AppendUint32(place, uint32(len(group)))
 	return &Cipher{keys: r, label: labelDeadLetter, place: append(place, group...)}
+}
+
+// JobHistory is for the errors, results and progress of the messages that a bitmap selects from firstOffset on.
+func (r *Keyring) JobHistory(group, partition, firstOffset, members int64) *Cipher {
+	place := appendPlace(nil, group, partition)
+	return &Cipher{keys: r, label: labelHistory, place: appendPlace(place, firstOffset, members)}
 }
 
 // Spool is for one frame of a spool file that was written for the given installation.

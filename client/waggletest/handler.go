@@ -14,7 +14,8 @@ import (
 
 // RunHandler delivers an item to a handler once, as the given attempt, counted from 1. The item comes from
 // Recorder.Sent or Stream.Item. As in a worker, a panic is a failure, and a payload that does not decode is
-// dead-lettered. An invalid item has an outcome with only Err.
+// dead-lettered. An invalid item has an outcome with only Err. The outcome holds the result and the last progress that
+// the handler has set.
 func RunHandler(ctx context.Context, handler worker.Handler, item client.Item, attempt int) worker.Outcome {
 	message, err := messageOf(item)
 	if err != nil {
@@ -22,7 +23,7 @@ func RunHandler(ctx context.Context, handler worker.Handler, item client.Item, a
 	}
 
 	message.DeliveryAttempt = attempt
-	return worker.OutcomeOf(handler.Call(ctx, message))
+	return handler.Try(ctx, message)
 }
 
 func messageOf(item client.Item) (client.Message, error) {

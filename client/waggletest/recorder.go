@@ -39,8 +39,8 @@ func NewRecorder() *Recorder {
 	return r
 }
 
-// Client returns a client that opens no connection. It records streams' sends, pushes, and transactions that hold only
-// pushes and acks. Every other request fails at once with client.ErrInvalid.
+// Client returns a client that opens no connection. It records Send, Submit, Push, and transactions that hold only
+// pushes and acks. Every other request, also that of a job handle, fails at once with client.ErrInvalid.
 func (r *Recorder) Client() *client.Client { return r.client }
 
 // Sent returns copies of the messages for a queue, or for all queues if the name is empty, in the order of sending.

@@ -87,3 +87,18 @@ func TestPanicsAndBadPayloadsEndAsInAWorker(t *testing.T) {
 		require.False(t, outcome.HasDelay)
 	}
 }
+
+func TestASubmittedJobReportsItsResultAndProgress(t *testing.T) {
+	recorder := waggletest.NewRecorder()
+	job, err := client.NewStream[int](recorder.Client(), "q").Submit(t.Context(), "g", 21)
+	require.NoError(t, err)
+	_, err = job.Wait(t.Context())
+	require.ErrorContains(t, err, "enginetest")
+
+	double := worker.Handle(func(_ context.Context, m worker.Message[int]) error {
+		require.NoError(t, m.Progress("half"))
+		return m.SetResult(2 * m.Value)
+	})
+	outcome := waggletest.RunHandler(t.Context(), double, recorder.Sent("q")[0], 1)
+	require.Equal(t, worker.Outcome{Status: client.Completed, Result: "42", Progress: `"half"`}, outcome)
+}

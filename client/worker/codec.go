@@ -19,7 +19,7 @@ func HandleWithCodec[T any](codec client.Codec[T], handle func(context.Context, 
 		if err := d.decode(&messages[0], &value); err != nil {
 			return err
 		}
-		return handle(ctx, Message[T]{messages[0], value})
+		return handle(ctx, Message[T]{Message: messages[0], Value: value, reporter: reporterOf(ctx)})
 	}
 	return Handler{versions: []int64{0, 1}, call: call, readsBytes: !d.readsJSON}
 }
@@ -29,8 +29,10 @@ func HandleBatchWithCodec[T any](codec client.Codec[T], handle func(context.Cont
 	d := newDecoder(codec)
 	call := func(ctx context.Context, messages []client.Message) error {
 		batch := make([]Message[T], len(messages))
+		reporter := reporterOf(ctx)
 		for i := range messages {
 			batch[i].Message = messages[i]
+			batch[i].reporter = reporter
 			if err := d.decode(&messages[i], &batch[i].Value); err != nil {
 				return err
 			}

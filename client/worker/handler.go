@@ -17,12 +17,16 @@ import (
 type Message[T any] struct {
 	client.Message
 	Value T
+
+	// reporter is nil for a message that the application has built.
+	reporter reporter
 }
 
 // Func processes messages of one partition: exactly one, except for HandleBatch.
 type Func func(ctx context.Context, messages []client.Message) error
 
-// Middleware wraps handler calls, for example to log or trace them.
+// Middleware wraps handler calls, for example to log or trace them. The context that it passes on must derive from the
+// one it got, or results and progress are lost.
 type Middleware func(next Func) Func
 
 // Handler processes the messages of some schema versions: by default, version 1 and messages without a version. A message that no
@@ -57,6 +61,7 @@ func (h Handler) Versions(versions ...uint32) Handler {
 // Snooze and DeadLetter. A payload that does not decode as T is dead-lettered.
 //
 // The context carries the producer's trace. It is cancelled with the cause client.ErrLeaseLost if the lease is lost.
+// See also ErrJobCancelled.
 func Handle[T any](handle func(context.Context, Message[T]) error) Handler {
 	return HandleWithCodec(client.JSONCodec[T]{}, handle)
 }
@@ -150,6 +155,8 @@ type Outcome struct {
 	HasDelay bool
 	// Err is the result itself.
 	Err error
+	// Result and Progress are the JSON texts of the last SetResult and Progress, or empty. Only Handler.Try sets them.
+	Result, Progress string
 }
 
 // OutcomeOf interprets a handler's result, for example in a test or in middleware.

@@ -38,6 +38,9 @@ type jobStub struct {
 	refuse   func(client.Ack) bool
 	// noop, if set, selects the acks whose messages are reported as settled before.
 	noop func(client.Ack) bool
+	// failProgress, if set, can fail a renewal with progress. progress holds that of the others.
+	failProgress func() error
+	progress     journal[[]client.JobProgress]
 
 	mu sync.Mutex // guards what follows
 	// open holds the unsettled messages of each queue.
@@ -51,7 +54,8 @@ type jobStub struct {
 
 type stubJob struct {
 	client.Message
-	due time.Time
+	due       time.Time
+	cancelled bool
 }
 
 type stubAck struct {
@@ -268,7 +272,7 @@ func (b *jobStub) apply(ack client.Ack) bool {
 		}
 	}
 
-	if ack.Status == client.Completed || ack.Status == client.DeadLetter {
+	if ack.Status == client.Completed || ack.Status == client.DeadLetter || job.cancelled {
 		copy(jobs[1:], jobs[:at])
 		b.open[ack.PartitionID] = jobs[1:]
 	}

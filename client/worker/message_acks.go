@@ -33,7 +33,9 @@ func (s *source) isAckDue() bool { return len(s.acks) > 0 && !s.acking }
 // complete queues the acks of the run's first n messages.
 func (s *source) complete(r *run, n int) {
 	for i := range n {
-		s.acks = append(s.acks, pendingAck{ack: r.lease.answer.Ack(r.messages[i]), run: r, covers: 1})
+		ack := r.lease.answer.Ack(r.messages[i])
+		ack.Result = r.results[placeOf(&r.messages[i])]
+		s.acks = append(s.acks, pendingAck{ack: ack, run: r, covers: 1})
 	}
 	r.messages = r.messages[n:]
 }
@@ -43,6 +45,7 @@ func (s *source) reject(r *run, v verdict) {
 	if r.mixed {
 		parts := s.splitByKey(r.lease, r.messages)
 		for i := range parts {
+			parts[i].results = r.results
 			s.reject(&parts[i], v)
 		}
 		r.messages = nil
@@ -54,16 +57,23 @@ func (s *source) reject(r *run, v verdict) {
 	ack.DelayMs = new(min(max(v.delay, 0), maxDelay).Milliseconds())
 	ack.PreferQueueBackoff = v.isDefault
 	ack.Sequential = errors.Is(v.error, errHandedBack)
+	if v.status != client.Retry { // a failure may be the last
+		ack.Result = r.results[placeOf(&r.messages[0])]
+	}
 
 	// A Snooze has an error to show only if the handler wrapped it in one.
 	text := v.Error()
 	isSilent := v.status == client.Retry && text == errNoCause.Error()
 	if !ack.Sequential && !isSilent {
-		ack.Error = strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], "")
+		ack.Error = shortenError(text)
 	}
 
 	s.acks = append(s.acks, pendingAck{ack: ack, run: r, covers: len(r.messages)})
 	r.messages = nil
+}
+
+func shortenError(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], "")
 }
 
 // handBack returns the run's unfinished messages without counting a failure.
@@ -73,6 +83,9 @@ func (s *source) takeAcks() []pendingAck {
 	n, size := 0, 0
 	for n < min(len(s.acks), maxAcksPerRequest) && size < maxAckBytes {
 		size += len(s.acks[n].ack.TransactionID) + len(s.acks[n].ack.Error)
+		if result := s.acks[n].ack.Result; result != nil {
+			size += len(*result)
+		}
 		n++
 	}
 
@@ -87,6 +100,10 @@ func (s *source) finishAcks(work context.Context, e *exchange) {
 	var again, done []pendingAck
 	var dropped int
 	var cause error
+
+	if e.showsDroppedResults() {
+		s.warnOfDroppedReports()
+	}
 
 	done = e.acks[:0]
 	for i, a := range e.acks {
@@ -136,6 +153,20 @@ func (s *source) finishAcks(work context.Context, e *exchange) {
 
 	s.acking = false
 	s.pool.advance()
+}
+
+// showsDroppedResults ignores a warning that a failure explains: its result is dropped whenever the job is retried.
+func (e *exchange) showsDroppedResults() (dropped bool) {
+	for i := range min(len(e.results), len(e.acks)) {
+		if !e.results[i].ResultDropped {
+			continue
+		}
+		if e.acks[i].ack.Status == client.AckFailed {
+			return false
+		}
+		dropped = true
+	}
+	return dropped
 }
 
 // ackError returns why the ack at the index was not applied, and whether repeating it can help.

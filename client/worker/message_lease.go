@@ -19,14 +19,17 @@ type messageLease struct {
 	// ctx is the parent of the handlers' contexts. It ends when the lease does.
 	ctx context.Context //nolint:containedctx // the lease outlives the request that obtained it
 	end context.CancelCauseFunc
+	// Most leases end before either timer fires, and so never need a goroutine. Both are set before a handler starts.
+	renewal, overdue *time.Timer
+
+	progress      pendingProgress
+	cancellations cancellations
 
 	// The scheduler's mutex guards what follows.
 
 	// open counts the messages whose ack is still to be sent or confirmed.
-	open int
-	// Most leases end before either timer fires, and so never need a goroutine.
-	renewal, overdue *time.Timer
-	release          func()
+	open    int
+	release func()
 }
 
 func (s *source) newLease(work context.Context, answer *client.PopAnswer) *messageLease {
@@ -34,6 +37,7 @@ func (s *source) newLease(work context.Context, answer *client.PopAnswer) *messa
 		answer: answer, received: time.Now(), size: totalSize(answer.Messages), open: len(answer.Messages),
 	}
 	l.ctx, l.end = context.WithCancelCause(work)
+	l.progress.due = make(chan struct{}, 1)
 	return l
 }
 
@@ -42,12 +46,17 @@ func (s *source) hold(l *messageLease, runs []run) {
 	s.leases++
 	s.averageSize = l.size / l.open
 	l.release = s.budget.charge(l.answer.Messages)
-	l.renewal = time.AfterFunc(s.Lease/4, func() { s.renew(l.ctx, l.answer.LeaseID, l.received, l.end) })
+	l.renewal = time.AfterFunc(s.Lease/4, func() { s.renewJobs(l) })
 	l.overdue = time.AfterFunc(maxWait, func() { s.handBackOverdue(l) })
 
 	for i := range runs {
 		s.enqueue(&runs[i])
 	}
+}
+
+func (s *source) renewJobs(l *messageLease) {
+	extend := func() (client.Extension, error) { return s.extendJobs(l.ctx, l) }
+	s.renew(l.ctx, renewable{received: l.received, extend: extend, end: l.end, early: l.progress.due})
 }
 
 // handBackOverdue keeps the parts of a failed batch: handed back, they could fail as a batch for ever, uncounted.

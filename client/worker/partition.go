@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -155,9 +154,8 @@ func (p *partition) fail(ctx context.Context, err error) bool {
 		case <-p.stopping:
 		}
 	}
-	text := err.Error()
 	p.acknowledge(ctx, p.done+1, client.Ack{
-		Status: v.status, Error: strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], ""), DelayMs: new(v.delay.Milliseconds()), Sequential: true,
+		Status: v.status, Error: shortenError(err.Error()), DelayMs: new(v.delay.Milliseconds()), Sequential: true,
 		PreferQueueBackoff: v.isDefault,
 	})
 	return false

@@ -23,6 +23,8 @@ type run struct {
 	refused atomic.Bool
 	// abandoned, if not nil, is closed when a handler that ignored its context returns.
 	abandoned <-chan struct{}
+	// results are those of the last handler call.
+	results jobResults
 }
 
 func (s *source) runsOf(l *messageLease) []run {
@@ -92,11 +94,25 @@ func (s *source) step(r *run, h Handler) {
 		n++
 	}
 
+	call := s.newCall(r.lease, h.call, r.messages[:n])
+	h.call = call.run
+
 	began := time.Now()
 	abandoned, err := s.invoke(r.lease.ctx, h, r.messages[:n:n])
 	took := time.Since(began)
 	r.abandoned = abandoned
-	if err != nil {
+
+	results, settled := call.end()
+	r.results = results
+	if settled != nil && abandoned == nil {
+		n = s.dropSettled(r, n, settled)
+	}
+
+	switch {
+	case err == nil, n == 0:
+	case r.lease.cancellations.affect(call):
+		s.endCancelled(r, call)
+	default:
 		s.fail(r, n, err)
 	}
 
@@ -107,6 +123,7 @@ func (s *source) step(r *run, h Handler) {
 	if err == nil {
 		s.complete(r, n)
 	}
+	r.results = nil
 	if len(r.messages) > 0 {
 		s.pool.advance()
 	}
@@ -160,6 +177,7 @@ func (s *source) rejectFirst(r *run, n int, v verdict) {
 
 	for i := range parts {
 		if failed[parts[i].messages[0].Offset] {
+			parts[i].results = r.results
 			s.reject(&parts[i], v)
 		} else {
 			s.handBack(&parts[i])

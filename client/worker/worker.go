@@ -100,6 +100,8 @@ type worker struct {
 	stopping <-chan struct{}
 	// noHint is set if Delivery was chosen, Concurrency has been reached, or the hint about them has been logged.
 	noHint atomic.Bool
+	// warnedOfDrops is set once dropped results or progress have been logged.
+	warnedOfDrops atomic.Bool
 	// queueBackoff is used only with SetAside.
 	queueBackoff queueBackoff
 }

@@ -23,6 +23,7 @@ var recipes = map[string]func(context.Context, *client.Client) error{
 	"limits":     limits,
 	"groups":     fanOutToGroups,
 	"split":      splitJob,
+	"batch":      afterAllJobs,
 }
 
 func main() {

@@ -84,6 +84,10 @@ type Plan struct {
 // Run is one handler call. Its steps happen in the order of the fields. A cancellation ends Block and SleepMs, and the
 // handler then reports Cancelled and fails.
 type Run struct {
+	// Progress, if set, is reported as the job's progress.
+	Progress json.RawMessage `json:"progress,omitempty"`
+	// SetResult, if set, becomes the job's result.
+	SetResult json.RawMessage `json:"setResult,omitempty"`
 	// Block waits for the command Release.
 	Block bool `json:"block,omitempty"`
 	// IgnoreCancel continues with the next step after Block was cancelled.
@@ -91,6 +95,9 @@ type Run struct {
 	// TransactTo sends the job's transaction ID as a payload to this queue, and acknowledges the job in the same
 	// transaction. The handler reports Committed or Failed, and continues.
 	TransactTo string `json:"transactTo,omitempty"`
+	// Batch finishes the job in that batch or, with Fail, fails it with the text Reason. The handler reports Committed
+	// or Failed, and continues.
+	Batch *Batch `json:"batch,omitempty"`
 	// SleepMs is the duration of the work.
 	SleepMs int `json:"sleepMs,omitempty"`
 	// BusyMs yields to the event loop once, for as short a time as possible, and then holds the thread for this long.
@@ -104,7 +111,7 @@ type Run struct {
 // Reason is the text of every error that a plan asks for.
 const Reason = "planned failure"
 
-// Command has exactly one field set. Sends and loads run in the background.
+// Command has exactly one field set. All but Release and EndLoad run in the background.
 type Command struct {
 	// Release lets all blocked handlers continue, and later ones pass.
 	Release bool `json:"release,omitempty"`
@@ -116,6 +123,31 @@ type Command struct {
 	EndLoad bool `json:"endLoad,omitempty"`
 	// Use takes the fixed steps of a feature, and then reports Used or Failed.
 	Use Feature `json:"use,omitempty"`
+	// Submit sends one message as a job of the group Group, and reports Sent with its Handle, or Failed.
+	Submit *Message `json:"submit,omitempty"`
+	// Status restores a job from this handle's string, reads its status, and reports Answered or Failed.
+	Status string `json:"status,omitempty"`
+	// Cancel does the same with a cancellation. Its Answered has only Handle and State.
+	Cancel string `json:"cancel,omitempty"`
+	// Wait does the same with a wait of at least a minute, whose progress callback reports Progressed.
+	Wait string `json:"wait,omitempty"`
+	// StartBatch starts a batch with the default timeout and no pushes, and reports BatchStarted or Failed.
+	StartBatch *Batch `json:"startBatch,omitempty"`
+}
+
+// Group is the consumer group of submitted jobs.
+const Group = "workers"
+
+// Batch names a batch of jobs.
+type Batch struct {
+	// Name is its name.
+	Name string `json:"name"`
+	// FollowUp is the queue of its follow-up job.
+	FollowUp string `json:"followUp"`
+	// Total is the number of its jobs, in a Command.
+	Total int `json:"total"`
+	// Fail, in a Run, counts the job as failed.
+	Fail bool `json:"fail,omitempty"`
 }
 
 // Feature names a fixed sequence of calls. QUEUE stands for Options.Queue, and payloads in quotes are JSON strings.
@@ -180,7 +212,7 @@ type Kind string
 // The kinds of events, with the fields that they have besides Kind, At and CPUMs.
 const (
 	Started   Kind = "started"   // a handler began: ID, Key, Attempt
-	Cancelled Kind = "cancelled" // it noticed a cancellation: ID, and Error if the cause is a lost lease
+	Cancelled Kind = "cancelled" // it noticed a cancellation: ID, and Error for a lost lease or a cancelled job
 	Committed Kind = "committed" // its transaction committed: ID
 	Ended     Kind = "ended"     // it is about to return or fail: ID, Key, Attempt
 	Received  Kind = "received"  // ID, Key, Bytes, Binary, Headers, SchemaVersion
@@ -193,6 +225,10 @@ const (
 	Used      Kind = "used"      // the steps of a feature succeeded
 	Decided   Kind = "decided"   // a tested handler ended: the ack's status as ID, and the delay it chose as N, in ms
 	Stopped   Kind = "stopped"   // the worker ended: N handler calls if measured, and Error if it was refused
+
+	Answered     Kind = "answered"     // a call on a handle returned: Handle, State, Result, Progress, Outcomes
+	Progressed   Kind = "progressed"   // a wait saw new progress: Handle, Progress
+	BatchStarted Kind = "batchStarted" // the name as ID, and N 1, or 0 if the batch had been started before
 )
 
 // Event is something that a program saw.
@@ -211,7 +247,8 @@ type Event struct {
 	Attempt int `json:"attempt,omitempty"`
 	// N is a number of a load, or a count.
 	N int `json:"n,omitempty"`
-	// Error is the name of an error class in TypeScript and Python, such as LeaseLostError.
+	// Error is the name of an error class in TypeScript and Python, such as LeaseLostError. The cause of a
+	// cancelled job is reported as JobCancelledError.
 	Error string `json:"error,omitempty"`
 	// Bytes are the job's exact payload.
 	Bytes []byte `json:"bytes,omitempty"`
@@ -221,4 +258,14 @@ type Event struct {
 	Headers map[string]string `json:"headers,omitempty"`
 	// SchemaVersion is zero for a job without one.
 	SchemaVersion uint32 `json:"schemaVersion,omitempty"`
+	// Handle is the string of the submitted or restored handle, as the program's own client writes it.
+	Handle string `json:"handle,omitempty"`
+	// State is the job's state, as the broker names it.
+	State string `json:"state,omitempty"`
+	// Result is the job's result. It is null or absent if there is none.
+	Result json.RawMessage `json:"result,omitempty"`
+	// Progress is the job's progress, likewise.
+	Progress json.RawMessage `json:"progress,omitempty"`
+	// Outcomes are those of the job's attempts, oldest first.
+	Outcomes []string `json:"outcomes,omitempty"`
 }

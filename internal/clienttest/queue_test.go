@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	group = "workers"
+	group = Group
 	// shortLeaseMs is for scenarios that wait for an expiry. It leaves a busy machine time to renew.
 	shortLeaseMs = 3_000
 	// longLeaseMs is longer than any wait of a test, so an expiry cannot hide a job that was not handed back.

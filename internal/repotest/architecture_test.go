@@ -68,6 +68,7 @@ var mayImport = map[string][]string{
 	"internal/clienttest": {"client"},
 	// These have only tests, which use broker processes.
 	"internal/handofftest": nil,
+	"internal/jobtest":     nil,
 	"internal/restoretest": nil,
 	"internal/standbytest": nil,
 	"internal/triptest":    nil,

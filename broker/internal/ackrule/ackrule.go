@@ -63,6 +63,7 @@ type Result struct {
 	LeaseReleased, DLQ, Noop, Conflated bool
 	Skipped                             int64
 	Cause                               fault.Cause
+	ResultStored                        bool
 }
 
 // Decision is what an ack set does to its cursor.

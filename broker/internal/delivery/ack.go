@@ -1,10 +1,10 @@
 package delivery
 
 import (
-	"cmp"
-	"slices"
-	"strings"
 	"time"
+
+	"waggle/broker/internal/delivery/store"
+	"waggle/internal/lib/jobinfo"
 
 	"github.com/google/uuid"
 )
@@ -43,6 +43,21 @@ type Ack struct {
 	PreferQueueBackoff bool
 	// OnlyWaiting refuses a message that is leased.
 	OnlyWaiting bool
+	// Result is JSON text for the history, or empty.
+	Result string
+}
+
+var outcomes = [...]jobinfo.Outcome{
+	Completed: jobinfo.AttemptCompleted, Failed: jobinfo.AttemptFailed, Retry: jobinfo.AttemptRetry,
+	DeadLetter: jobinfo.AttemptDLQ, NotStarted: "",
+}
+
+// resultOf returns the result to store. Only the holder of the lease can write one.
+func (r *rules) resultOf(ack *Ack) string {
+	if !r.jobs.History || ack.Lease == uuid.Nil && ack.OneOf == nil {
+		return ""
+	}
+	return ack.Result
 }
 
 // allows reports whether the message is in the lease that the ack requires.
@@ -73,7 +88,7 @@ const (
 	Ambiguous
 	// StillLeased: the message is leased, and the ack has OnlyWaiting.
 	StillLeased
-	// TooFarAhead: reading up to the message would exceed MaxOpen.
+	// TooFarAhead: reading up to the message would exceed maxOpen.
 	TooFarAhead
 	// Unreadable: the message cannot be decoded.
 	Unreadable
@@ -89,6 +104,8 @@ type Acked struct {
 	DeadLettered bool
 	// LeaseReleased says that the ack's lease holds no more messages.
 	LeaseReleased bool
+	// ResultStored says that the ack has settled the message with its result.
+	ResultStored bool
 	// Err is set with Unreadable.
 	Err error
 }
@@ -115,8 +132,8 @@ func (r *rules) ack(acks []Ack) ([]Acked, error) {
 
 	for i, m := range targets {
 		if results[i].Outcome == Applied && acks[i].Verdict == Completed && !m.settled {
-			r.settle(m)
-			r.freed = true
+			r.complete(m, r.resultOf(&acks[i]))
+			results[i].ResultStored = r.resultOf(&acks[i]) != ""
 		}
 	}
 	if err := r.rejectAll(acks, negative, targets, results); err != nil {
@@ -212,6 +229,9 @@ func (r *rules) resolve(ack *Ack, acksInRequest int, target **message, result *A
 	}
 
 	result.Outcome = ack.outcomeFor(*target)
+	if result.Outcome == Applied && r.policy.LacksKey && r.resultOf(ack) != "" {
+		*result = Acked{Outcome: Unreadable, Err: errNoKey}
+	}
 	return nil
 }
 
@@ -259,7 +279,7 @@ func (r *rules) resolveNotOpen(ack *Ack, acksInRequest int, result *Acked) error
 		result.Outcome = Settled
 	case ack.Lease != uuid.Nil || ack.OneOf != nil || ack.Verdict != Completed:
 		result.Outcome = NotFound
-	case int64(r.open)+ack.Offset-at.next >= int64(MaxOpen+acksInRequest):
+	case int64(r.open)+ack.Offset-at.next >= int64(r.jobs.MaxOpen+acksInRequest):
 		result.Outcome = TooFarAhead
 	default:
 		return r.readThrough(ack, at, result)
@@ -292,162 +312,33 @@ func (r *rules) readThrough(ack *Ack, at *position, result *Acked) error {
 			return nil
 		}
 
-		var waiting status
-		if wait := r.untilVisible(record, at); wait > 0 {
-			r.setDue(&waiting, wait)
+		if err := r.openWaiting(record, at); err != nil {
+			return err
 		}
-		if r.find(ack.Partition, record.Offset) == nil { // else it is being replayed
-			r.admit(record, waiting)
-		}
-		r.markRead(ack.Partition, record.Offset)
-		r.freed = true
-		at.next = record.Offset + 1
+	}
+
+	if r.find(ack.Partition, ack.Offset) == nil {
+		result.Outcome = Settled // it has been cancelled
 	}
 	return nil
 }
 
-// rejectAll applies negative acks in offset order, so that only the first failure of a key is counted.
-func (r *rules) rejectAll(acks []Ack, negative []int, targets []*message, results []Acked) error {
-	slices.SortFunc(negative, func(a, b int) int {
-		return cmp.Or(
-			cmp.Compare(targets[a].offset, targets[b].offset),
-			cmp.Compare(severity(acks[b].Verdict), severity(acks[a].Verdict)),
-		)
-	})
-
-	var letters []*message
-	for _, i := range negative {
-		if acks[i].Verdict == DeadLetter || r.exhausts(&acks[i], targets[i]) && r.policy.KeepsLetters {
-			letters = append(letters, targets[i])
-		}
-	}
-	if err := r.log.expectMessages(letters); err != nil {
+// openWaiting reads past a record without leasing it.
+func (r *rules) openWaiting(record *Record, at *position) error {
+	cancelled, err := r.log.isCancelled(store.Place{Partition: record.Partition, Offset: record.Offset})
+	if err != nil {
 		return err
 	}
 
-	returned := map[*message]struct{}{}
-	for _, i := range negative {
-		m := targets[i]
-		_, handled := returned[m]
-		if handled && (acks[i].Verdict != DeadLetter || m.settled) {
-			continue
-		}
-		if m.settled {
-			results[i].Outcome = Settled
-			continue
-		}
-
-		later := m.laterInLease()
-		if err := r.reject(m, &acks[i], &results[i]); err != nil {
-			return err
-		}
-		if results[i].Outcome != Applied {
-			continue
-		}
-
-		returned[m] = struct{}{}
-		for _, follower := range later {
-			r.giveBack(follower)
-			returned[follower] = struct{}{}
-		}
+	var waiting status
+	if wait := r.untilVisible(record, at); wait > 0 {
+		r.setDue(&waiting, wait)
 	}
-	return nil
-}
-
-func severity(verdict Verdict) int {
-	return slices.Index([]Verdict{NotStarted, Retry, Failed, DeadLetter}, verdict)
-}
-
-// laterInLease returns the later messages of m's key that its lease holds.
-func (m *message) laterInLease() []*message {
-	if m.chain == nil || !m.leased {
-		return nil
+	if !cancelled && r.find(record.Partition, record.Offset) == nil { // else it is being replayed
+		r.admit(record, waiting)
 	}
-
-	var later []*message
-	for element := m.inChain.Next(); element != nil; element = element.Next() {
-		next := messageOf(element)
-		if !next.leased || next.lease != m.lease {
-			break
-		}
-		later = append(later, next)
-	}
-	return later
-}
-
-// exhausts reports whether the ack is a failure that is not retried.
-func (r *rules) exhausts(ack *Ack, m *message) bool {
-	return ack.Verdict == Failed && int(m.failures) >= r.policy.RetryLimit
-}
-
-// reject applies one negative ack.
-func (r *rules) reject(m *message, ack *Ack, result *Acked) error {
+	r.markRead(record.Partition, record.Offset)
 	r.freed = true
-	exhausted := r.exhausts(ack, m)
-	switch {
-	case ack.Verdict == NotStarted && m.leased:
-		r.giveBack(m)
-		r.delay(m, m.status, ack.delayOr(0))
-		return nil
-	case ack.Verdict != DeadLetter && !exhausted:
-		r.scheduleRetry(m, ack)
-		return nil
-	case exhausted && !r.policy.KeepsLetters:
-		r.settle(m)
-		return nil
-	case r.log.exhausted():
-		result.Outcome = Deferred
-		return nil
-	}
-
-	letters := r.counts.DeadLetters
-	err := r.deadLetter(m, cmp.Or(ack.Error, m.lastError, "Retries exhausted"))
-	if isUnreadable(err) {
-		*result = Acked{Outcome: Unreadable, Err: err}
-		return nil
-	}
-	result.DeadLettered = r.counts.DeadLetters > letters
-	return err
-}
-
-func (r *rules) scheduleRetry(m *message, ack *Ack) {
-	next := m.status
-	next.rejected = next.rejected || m.leased || ack.Verdict == Failed
-	next.leased = false
-	next.lease = uuid.Nil
-	next.due, next.stamp = 0, 0
-	if ack.Error != "" {
-		next.lastError = shorten(ack.Error)
-	}
-
-	var backoff time.Duration
-	if ack.Verdict == Failed {
-		next.failures++
-		backoff = r.policy.Backoff(int(next.failures))
-	}
-	r.delay(m, next, ack.delayOr(backoff))
-}
-
-func (a *Ack) delayOr(backoff time.Duration) time.Duration {
-	if a.Delay == nil || a.PreferQueueBackoff && backoff > 0 {
-		return backoff
-	}
-	return *a.Delay
-}
-
-// delay stores the status of a message that may be delivered again after the delay.
-func (r *rules) delay(m *message, next status, delay time.Duration) {
-	if delay > 0 {
-		r.setDue(&next, delay)
-		r.counts.Delayed++
-	}
-	r.update(m, next)
-}
-
-// shorten copies the start of an error text.
-func shorten(text string) string {
-	if len(text) > maxErrorBytes {
-		text = text[:maxErrorBytes]
-	}
-	return strings.Clone(strings.ToValidUTF8(text, ""))
+	at.next = record.Offset + 1
+	return nil
 }

@@ -108,6 +108,8 @@ type claimer struct {
 	from  map[int64]struct{}
 	// bytesAhead is the size of the messages that were opened to fill keys.
 	bytesAhead int
+	// atMaxBytes says that a message did not fit.
+	atMaxBytes bool
 }
 
 // claim leases messages that are already open before it reads new ones.
@@ -127,6 +129,11 @@ func (r *rules) claim(claim *Claim) (Claimed, error) {
 	if r.claims%2 == 0 {
 		steps = []func() error{c.takeSuspect, c.takeRepeated, c.openNextPartition, c.takeOrdinary, c.takeUnread}
 	}
+	if r.jobs.Fair && claim.Partition == 0 {
+		steps = []func() error{c.takeSuspect, c.takeFairly}
+	}
+
+	claim.Feed.fair = r.jobs.Fair
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return Claimed{}, err
@@ -137,29 +144,6 @@ func (r *rules) claim(claim *Claim) (Claimed, error) {
 	return c.result, nil
 }
 
-// allowed returns how many messages the group's settings allow now.
-func (r *rules) allowed() int {
-	if r.paused || r.policy.Paused {
-		return 0
-	}
-
-	allowed := r.rate.available()
-	if r.maxInFlight > 0 {
-		allowed = min(allowed, r.maxInFlight-r.leased)
-	}
-	return allowed
-}
-
-// atLimit reports whether the group has as many leased messages as it may.
-func (r *rules) atLimit() bool {
-	return r.leased >= MaxOpen || r.maxInFlight > 0 && r.leased >= r.maxInFlight
-}
-
-// reachesLimit reports whether, with some more leased messages, one would have to be settled before another is read.
-func (r *rules) reachesLimit(more int) bool {
-	return r.open+more >= MaxReadAhead || r.maxInFlight > 0 && r.leased+more >= r.maxInFlight
-}
-
 func (c *claimer) finish() {
 	c.result.At = c.now
 	c.result.AtLimit = len(c.taken) == 0 && c.atLimit()
@@ -168,8 +152,7 @@ func (c *claimer) finish() {
 	c.rate.take(len(c.taken))
 	if c.claim.AutoAck {
 		for _, m := range c.taken {
-			c.settle(m)
-			c.freed = true
+			c.complete(m, "")
 		}
 	}
 
@@ -200,6 +183,7 @@ func (c *claimer) accepts(partitionID int64) bool {
 func (c *claimer) fits(record *Record) bool {
 	if len(c.taken) > 0 && c.bytes+record.size() > c.claim.MaxBytes {
 		c.room = 0
+		c.atMaxBytes = true
 	}
 	return c.room > 0
 }
@@ -218,6 +202,11 @@ func (c *claimer) leasedStatus(next status) status {
 	next.attempts++
 	if next.firstDelivered == 0 {
 		next.firstDelivered = c.now.UnixMicro()
+	}
+
+	next.redelivered = 0
+	if c.jobs.History && next.attempts > 1 {
+		next.redelivered = c.now.UnixMicro()
 	}
 	return next
 }
@@ -260,7 +249,31 @@ func (c *claimer) takeSuspect() error {
 	return nil
 }
 
-func (c *claimer) takeOrdinary() error { return c.takeReady(ordinary) }
+// takeOrdinary leases open messages. Whenever they have filled a claim, partitions that have only unread ones go first
+// in the next. Otherwise one key's backlog would take every delivery that a limit allows.
+func (c *claimer) takeOrdinary() error {
+	opensOthers := c.claim.FillsKeys && !c.nearMaxOpen(0) // see openNextPartition
+	if c.claim.Partition != 0 || opensOthers || c.isFull() {
+		return c.takeReady(ordinary)
+	}
+
+	if c.unreadIsOwed {
+		c.unreadIsOwed = false
+		if err := c.readFeed(c.readUnlessReady); err != nil {
+			return err
+		}
+	}
+
+	taken := len(c.taken)
+	err := c.takeReady(ordinary)
+	c.unreadIsOwed = len(c.taken) > taken && c.isFull()
+	return err
+}
+
+// isFull reports whether the claim can take nothing from a further partition.
+func (c *claimer) isFull() bool {
+	return c.room == 0 || c.claim.Partitions > 0 && len(c.from) >= c.claim.Partitions
+}
 
 func (c *claimer) takeRepeated() error {
 	if err := c.takeReady(repeated); err != nil {
@@ -305,15 +318,23 @@ func (c *claimer) expectReady(batch []want, class class) error {
 
 	var messages []*message
 	for _, w := range batch {
-		for _, first := range c.partitions[w.partition].ready[class].items {
-			if len(messages) >= c.room {
-				break
-			}
-			messages = append(messages, first)
-			messages = append(messages, c.followers(first)...)
-		}
+		messages = append(messages, c.likelyIn(w.partition, class, c.room-len(messages))...)
 	}
 	return c.log.expectMessages(messages)
+}
+
+// likelyIn returns about limit open messages that the claim would take from a partition.
+func (c *claimer) likelyIn(partitionID int64, class class, limit int) []*message {
+	var messages []*message
+	limit = min(limit, c.allowedIn(partitionID))
+	for _, first := range c.partitions[partitionID].ready[class].items {
+		if len(messages) >= limit {
+			break
+		}
+		messages = append(messages, first)
+		messages = append(messages, c.followers(first)...)
+	}
+	return messages
 }
 
 // readyBatches lists the partitions to visit for a class, in batches that share a query.
@@ -330,7 +351,9 @@ func (c *claimer) readyBatches(class class) [][]want {
 	var wanted []want
 	turn := c.ready[class].Front()
 	for ; turn != nil && c.room > 0 && len(wanted) < c.room+partitionsPerQuery; turn = turn.Next() {
-		wanted = append(wanted, want{partition: turn.Value.(*partition).id})
+		if id := turn.Value.(*partition).id; c.allowedIn(id) > 0 {
+			wanted = append(wanted, want{partition: id})
+		}
 	}
 	return slices.Collect(slices.Chunk(wanted, min(max(c.room, 1), partitionsPerQuery)))
 }
@@ -347,6 +370,9 @@ func (c *claimer) takeReadyIn(partitionID int64, class class) error {
 		return nil
 	}
 	c.ready[class].MoveToBack(p.turn[class])
+
+	withheld := c.limitRoom(c.allowedIn(partitionID))
+	defer c.restoreRoom(withheld)
 
 	// The top of a heap is close to its sorted order.
 	ready := &p.ready[class]
@@ -378,8 +404,7 @@ func (c *claimer) takeKey(m *message) error {
 		}
 		// The filter may have changed since the message was read.
 		if record == nil || !m.replayed && c.filtersOut(record) {
-			c.settle(m)
-			c.freed = true
+			c.drop(m)
 			c.skipped = true
 			c.scanned++
 			return nil

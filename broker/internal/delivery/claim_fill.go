@@ -20,7 +20,7 @@ func (c *claimer) openNextPartition() error {
 	}
 
 	feed := c.claim.Feed
-	feed.resume(c.state)
+	feed.resume(c.rules)
 	next := feed.next(c.room, 1)
 	if len(next) == 0 {
 		return nil
@@ -55,7 +55,7 @@ func (c *claimer) openWindow(first *message) error {
 }
 
 func (c *claimer) canReadAhead() bool {
-	return c.open < MaxReadAhead && c.bytesAhead < maxFillBytes && !c.done()
+	return !c.nearMaxOpen(0) && c.bytesAhead < maxFillBytes && !c.done()
 }
 
 // readAhead opens the messages before the offset, and leases none.
@@ -66,7 +66,11 @@ func (c *claimer) readAhead(partitionID int64, at *position, before int64) error
 			return err
 		}
 
-		if !c.passes(record) {
+		passes, err := c.passes(record)
+		if err != nil {
+			return err
+		}
+		if !passes {
 			c.admit(record, status{})
 			c.bytesAhead += record.size()
 			c.scanned++

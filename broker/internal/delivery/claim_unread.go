@@ -3,23 +3,31 @@ package delivery
 import (
 	"time"
 
+	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/holdback"
 )
 
 // takeUnread reads the log, a partition at a time.
 func (c *claimer) takeUnread() error {
-	feed := c.claim.Feed
-	feed.resume(c.state)
-	if c.claim.Partition != 0 {
-		if feed.unread[c.claim.Partition] == nil || c.done() {
-			return nil
-		}
-		return c.visit(want{partition: c.claim.Partition, messages: c.room}, c.read)
+	if c.claim.Partition == 0 {
+		return c.readFeed(c.read)
 	}
+
+	c.claim.Feed.resume(c.rules)
+	if c.claim.Feed.unread[c.claim.Partition] == nil || c.done() {
+		return nil
+	}
+	return c.visit(want{partition: c.claim.Partition, messages: c.room}, c.read)
+}
+
+// readFeed visits the feed's partitions in turn, until the claim is done.
+func (c *claimer) readFeed(read func(partitionID int64, at *position) error) error {
+	feed := c.claim.Feed
+	feed.resume(c.rules)
 
 	// Every visit removes its partition from the feed or moves it to the back.
 	// The batches grow, in case most partitions turn out to be empty.
-	for left, least := feed.order.Len(), 1; left > 0 && c.canRead(); least = min(4*least, partitionsPerQuery) {
+	for left, least := feed.order.Len(), 1; left > 0 && !c.done(); least = min(4*least, partitionsPerQuery) {
 		batch := feed.next(c.room, least)
 		batch = batch[:min(len(batch), left)]
 		left -= len(batch)
@@ -28,10 +36,10 @@ func (c *claimer) takeUnread() error {
 		}
 
 		for _, w := range batch {
-			if !c.canRead() || !c.accepts(w.partition) {
+			if c.done() || !c.accepts(w.partition) {
 				return nil
 			}
-			if err := c.visit(w, c.read); err != nil {
+			if err := c.visit(w, read); err != nil {
 				return err
 			}
 		}
@@ -39,7 +47,13 @@ func (c *claimer) takeUnread() error {
 	return nil
 }
 
-func (c *claimer) canRead() bool { return c.open < MaxOpen && !c.done() }
+// readUnlessReady leaves out a partition whose open messages must go first.
+func (c *claimer) readUnlessReady(partitionID int64, at *position) error {
+	if c.hasReadyIn(partitionID, ordinary) {
+		return nil
+	}
+	return c.read(partitionID, at)
+}
 
 // visit reads one partition, and decides whether it stays in the feed.
 func (c *claimer) visit(w want, read func(partitionID int64, at *position) error) error {
@@ -69,9 +83,12 @@ func (c *claimer) visit(w want, read func(partitionID int64, at *position) error
 		c.scanned += partitionCost
 	}
 
-	if at.next >= at.end {
+	switch {
+	case at.next >= at.end:
 		feed.remove(w.partition)
-	} else if feed.unread[w.partition] != nil {
+	case !c.mayRead(w.partition):
+		feed.stall(w.partition)
+	case feed.unread[w.partition] != nil:
 		feed.rotate(w.partition, at.end-at.next)
 	}
 	return c.skipUnreadable(err)
@@ -79,17 +96,20 @@ func (c *claimer) visit(w want, read func(partitionID int64, at *position) error
 
 // read opens messages in offset order. It leases those whose key is free, and leaves the others waiting.
 func (c *claimer) read(partitionID int64, at *position) error {
-	for at.next < at.end && c.canRead() {
+	withheld := c.limitRoom(c.allowedIn(partitionID))
+	defer c.restoreRoom(withheld)
+
+	for at.next < at.end && !c.done() && c.mayOpen(partitionID) {
 		record, err := c.nextUnread(partitionID, at)
 		if record == nil {
 			return err
 		}
+		passes, err := c.passes(record)
 
 		switch {
-		case c.passes(record):
-		case !c.keyAllows(record) && c.open >= MaxReadAhead:
-			c.claim.Feed.stall(partitionID, record.key)
-			return nil
+		case err != nil:
+			return err
+		case passes:
 		case !c.keyAllows(record):
 			c.admit(record, status{})
 			c.scanned++
@@ -131,12 +151,21 @@ func (c *claimer) nextUnread(partitionID int64, at *position) (*Record, error) {
 }
 
 // passes reports whether the group moves past the record without opening it.
-func (c *claimer) passes(record *Record) bool {
+func (c *claimer) passes(record *Record) (bool, error) {
 	if c.replays > 0 && c.find(record.Partition, record.Offset) != nil {
 		c.scanned++ // after a seek, its replay stands for it
-		return true
+		return true, nil
 	}
-	return c.filtersOut(record)
+
+	if c.jobs.Cancels {
+		cancelled, err := c.log.isCancelled(store.Place{Partition: record.Partition, Offset: record.Offset})
+		if cancelled || err != nil {
+			c.skipped = true
+			c.scanned++
+			return true, err
+		}
+	}
+	return c.filtersOut(record), nil
 }
 
 // filtersOut reports whether the group's filter rejects the record, and counts it if so.

@@ -59,6 +59,9 @@ func (d *directRound) planAcks(r *rules) bool {
 	if len(d.acks) == 0 {
 		return true
 	}
+	if r.jobs.History {
+		return false
+	}
 
 	d.completed = map[*message]struct{}{}
 	rows := map[*row]struct{}{}
@@ -69,7 +72,7 @@ func (d *directRound) planAcks(r *rules) bool {
 		}
 
 		for _, m := range messages {
-			if _, twice := d.completed[m]; twice || m.replayed {
+			if _, twice := d.completed[m]; twice || m.replayed || m.cancelled {
 				return false
 			}
 			d.completed[m] = struct{}{}
@@ -191,11 +194,15 @@ func (g *Group) recordAt(entry *tail.Entry, partitionID, offset int64) *Record {
 func (r *rules) claimAll(claim *Claim, records []*Record) *store.DirectClaim {
 	write := &store.DirectClaim{
 		Token: rand.Int64(), Lease: claim.Lease, LeaseTime: claim.leaseTime(r.policy),
-		MaxLeased: cmp.Or(r.maxInFlight, MaxOpen), Keyed: r.keyed,
+		MaxLeased: r.lowestLeaseLimit(), Keyed: r.keyed,
 	}
 	heldBack := r.paused || r.policy.Paused || r.rate.rate > 0 || r.policy.Delay > 0 || r.policy.Quiet > 0
 	if heldBack || len(records) == 0 || claim.AutoAck || claim.Partition != 0 || write.LeaseTime < time.Second {
 		return nil
+	}
+
+	if r.nearMaxOpen(store.MaxDirectRows*rowSpan + MaxDirectClaim) {
+		return nil // the database counts only rows
 	}
 
 	bytes := 0

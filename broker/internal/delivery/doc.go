@@ -35,13 +35,19 @@
 //	rules.go                      the delivery rules, which do no I/O except through a messageLog:
 //	  claim.go claim_unread.go    choosing messages
 //	  claim_fill.go               reading ahead to fill a claim from one key, for SQS
-//	  ack.go lease.go expire.go   acks, extensions, expiry and retention
+//	  claim_fair.go limits.go     equal shares for partitions; limits on open and leased messages
+//	  ack.go reject.go            acks
+//	  lease.go expire.go          extensions, progress and expiry
+//	  cancel.go                   the state of one message, and its cancellation
+//	  history.go                  attempts and results
+//	  removed.go                  messages that retention or compaction has removed
 //	  receipt.go                  deletes and deadlines of single deliveries, for SQS
 //	replay.go                     replayed dead letters, which are open messages with their own body
 //	rate.go                       the rate limit
 //	feed.go                       partitions that may have unread messages
-//	log.go reader.go              access to the log within a transaction
+//	log.go reader*.go             access to the log within a transaction
 //	tx.go round.go engine.go      transactions, group commit and the cache of groups
+//	load.go                       filling that cache
 //	request.go                    what callers ask of a round
 //	direct.go direct_plan.go      direct rounds
 //	rider.go                      claims within a push

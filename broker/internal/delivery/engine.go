@@ -13,22 +13,27 @@ import (
 	"waggle/broker/internal/filter"
 	"waggle/broker/internal/holdback"
 	"waggle/broker/internal/tail"
+	"waggle/broker/seal"
 	"waggle/pg"
 )
 
 const (
 	// idleAfter is how long an unused group stays cached.
 	idleAfter = time.Minute
-	// maxCachedMessages bounds the open messages cached for all groups together, at about 400 bytes each.
-	maxCachedMessages = 600_000
+	// bytesPerMessage is about what an open message takes in the cache.
+	bytesPerMessage = 400
 )
 
-// Config connects an Engine to its broker. All fields are required.
+// Config connects an Engine to its broker. All fields but Keys are required.
 type Config struct {
 	// DB is used outside transactions.
 	DB *pg.DB
 	// Segments is the broker's segment cache.
 	Segments *tail.Cache
+	// CacheBytes bounds the cached open messages of all groups together.
+	CacheBytes int
+	// Keys encrypt the history.
+	Keys *seal.Keyring
 	// Holdback times the queue's delays where append times lie in the future.
 	Holdback *holdback.Notes
 	// Tick is told what the server's clock showed in each transaction.
@@ -59,8 +64,10 @@ type Config struct {
 type Engine struct {
 	config Config
 
-	mu     sync.Mutex // guards groups
+	mu     sync.Mutex // guards the rest
 	groups map[groupKey]*Group
+	// sweeps has an entry for each queue that is being swept.
+	sweeps map[groupKey]sweep
 }
 
 // groupKey keeps the groups of different histories apart. Those of past ones are evicted when they are idle.
@@ -103,6 +110,9 @@ type Group struct {
 	generation int64
 	// settings is the group's row as the last ordinary round read it.
 	settings store.Locked
+	// jobs are the settings of this generation.
+	jobs    store.JobSettings
+	loading partialLoad
 	// filter is that of this generation. filterErr is set instead if this build cannot compile it.
 	filter    *filter.Filter
 	filterErr error
@@ -112,7 +122,12 @@ type Group struct {
 }
 
 // New returns an engine without groups.
-func New(config Config) *Engine { return &Engine{config: config, groups: map[groupKey]*Group{}} }
+func New(config Config) *Engine {
+	return &Engine{config: config, groups: map[groupKey]*Group{}, sweeps: map[groupKey]sweep{}}
+}
+
+// HighestMaxOpen returns the value that replaces a higher maxOpen on this broker. One group gets half of the cache.
+func (e *Engine) HighestMaxOpen() int { return max(e.config.CacheBytes/bytesPerMessage/2, MaxOpen) }
 
 // Group returns the group, which need not exist any more.
 func (e *Engine) Group(ref GroupRef) *Group {
@@ -147,8 +162,8 @@ func (e *Engine) Find(ctx context.Context, id int64) (*Group, error) {
 	return e.Group(GroupRef{ID: id, Queue: queue, Name: name, History: pg.HistoryOf(ctx)}), nil
 }
 
-// WithOpenMessages returns the queue's groups that have open messages.
-func (e *Engine) WithOpenMessages(ctx context.Context, queue int64) ([]*Group, error) {
+// withOpenMessages returns the queue's groups that have open messages.
+func (e *Engine) withOpenMessages(ctx context.Context, queue int64) ([]*Group, error) {
 	ctx = pg.OneHistory(ctx)
 	names, err := store.GroupsWithOpenMessages(ctx, e.config.DB, queue)
 	if err != nil {
@@ -189,11 +204,14 @@ func (e *Engine) all() []*Group {
 func (e *Engine) Trim(now time.Time) {
 	cached := 0
 	for _, g := range e.evictIdle(now) {
-		cached += g.view.Load().open
-		if cached > maxCachedMessages && g.stateMu.TryLock() {
-			g.dropState()
-			g.stateMu.Unlock()
+		open := g.view.Load().open
+		fits := open == 0 || cached == 0 || (cached+open)*bytesPerMessage <= e.config.CacheBytes
+		if fits || !g.stateMu.TryLock() {
+			cached += open
+			continue
 		}
+		g.dropState()
+		g.stateMu.Unlock()
 	}
 }
 

@@ -3,6 +3,8 @@ package delivery
 import (
 	"errors"
 	"fmt"
+
+	"waggle/internal/lib/jobinfo"
 )
 
 // expire ends the leases and retry delays that are over.
@@ -22,8 +24,22 @@ func (r *rules) expire() error {
 	return nil
 }
 
-// expireLease dead-letters a message only if it was leased alone: otherwise another message may have caused the expiry.
 func (r *rules) expireLease(m *message) error {
+	if m.cancelled {
+		r.endCancelled(m, jobinfo.AttemptCancelled, "")
+		return nil
+	}
+
+	ended := r.ending(m, jobinfo.AttemptExpired)
+	letters := r.counts.DeadLetters
+	err := r.countExpiry(m)
+	ended.State = finalState(m, r.counts.DeadLetters > letters)
+	r.record(ended)
+	return err
+}
+
+// countExpiry dead-letters a message only if it was leased alone: otherwise another message may have caused the expiry.
+func (r *rules) countExpiry(m *message) error {
 	wasAlone := m.class() == suspect
 	limit := r.policy.DeliveryLimit
 
@@ -84,29 +100,10 @@ func (r *rules) locate(partitionID int64) (*position, error) {
 			break
 		}
 		if !m.leased {
-			r.settle(m)
-			r.freed = true
+			r.drop(m)
 		}
 	}
 	return at, nil
-}
-
-// dropRemoved runs locate for every partition with open messages.
-func (r *rules) dropRemoved() error {
-	wanted := make([]want, 0, len(r.partitions))
-	for id := range r.partitions {
-		wanted = append(wanted, want{partition: id})
-	}
-	if err := r.log.expectPartitions(wanted); err != nil {
-		return err
-	}
-
-	for _, w := range wanted {
-		if _, err := r.locate(w.partition); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func isUnreadable(err error) bool {

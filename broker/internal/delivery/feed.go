@@ -14,8 +14,10 @@ type Feed struct {
 	// The rest is used only by the group's rounds, which run one at a time.
 	order  list.List
 	unread map[int64]*list.Element
-	// stalled maps partitions that stopped at MaxReadAhead to the key of their next message.
-	stalled map[int64]uint64
+	// stalled are partitions that a limit keeps from being read.
+	stalled map[int64]struct{}
+	// fair is the group's setting as of the last claim, and awaitedCursors says that that claim was put off.
+	fair, awaitedCursors bool
 }
 
 // unreadPartition is an entry of Feed.order.
@@ -45,7 +47,7 @@ func (s Span) join(next Span) Span {
 
 // NewFeed returns an empty feed.
 func NewFeed() *Feed {
-	return &Feed{unread: map[int64]*list.Element{}, stalled: map[int64]uint64{}}
+	return &Feed{unread: map[int64]*list.Element{}, stalled: map[int64]struct{}{}}
 }
 
 // Offer notes that the partition may have unread messages. It is safe for concurrent use.
@@ -97,6 +99,8 @@ func (f *Feed) remove(partitionID int64) {
 	}
 }
 
+func (f *Feed) isEmpty() bool { return f.order.Len() == 0 && len(f.stalled) == 0 }
+
 // rotate gives the other partitions their turn first.
 func (f *Feed) rotate(partitionID, backlog int64) {
 	element := f.unread[partitionID]
@@ -104,15 +108,15 @@ func (f *Feed) rotate(partitionID, backlog int64) {
 	f.order.MoveToBack(element)
 }
 
-func (f *Feed) stall(partitionID int64, key uint64) {
+func (f *Feed) stall(partitionID int64) {
 	f.remove(partitionID)
-	f.stalled[partitionID] = key
+	f.stalled[partitionID] = struct{}{}
 }
 
 // resume returns the stalled partitions that can be read again.
-func (f *Feed) resume(s *state) {
-	for id, key := range f.stalled {
-		if s.open < MaxReadAhead || !s.keyIsBusy(id, key) {
+func (f *Feed) resume(r *rules) {
+	for id := range f.stalled {
+		if r.mayRead(id) {
 			f.add(id)
 		}
 	}
@@ -122,9 +126,18 @@ func (f *Feed) resume(s *state) {
 func (f *Feed) next(messages, least int) []want {
 	var wanted []want
 	missing := int64(messages)
+	share := missing
+	if f.fair {
+		least = max(least, messages)
+		share = missing/int64(max(f.order.Len(), 1)) + 1
+	}
+
 	for element := f.order.Front(); element != nil && (missing > 0 || len(wanted) < least); element = element.Next() {
 		p := element.Value.(*unreadPartition)
-		wanted = append(wanted, want{partition: p.id, messages: int(max(missing, 1))})
+		if !f.fair {
+			share = max(missing, 1)
+		}
+		wanted = append(wanted, want{partition: p.id, messages: int(share)})
 		missing -= max(p.backlog, 1)
 		if len(wanted) == partitionsPerQuery {
 			break

@@ -3,11 +3,18 @@ package delivery
 import (
 	"time"
 
+	"waggle/broker/internal/delivery/store"
+
 	"github.com/google/uuid"
 )
 
 // giveBack ends a message's lease as if it had not been delivered.
 func (r *rules) giveBack(m *message) {
+	if m.cancelled {
+		r.endCancelled(m, "", "")
+		return
+	}
+
 	next := m.status
 	next.leased = false
 	next.lease = uuid.Nil
@@ -42,6 +49,39 @@ type Extended struct {
 	Messages int
 	// ExpiresAt is when the first of them expires.
 	ExpiresAt time.Time
+	// Cancelled are those among them that have been cancelled.
+	Cancelled []store.Place
+	// ProgressDropped says that the group has no history, or that this broker cannot encrypt it.
+	ProgressDropped bool
+}
+
+// Progress is what a handler reports of a leased message.
+type Progress struct {
+	// Partition is the partition's row ID, and Offset the position in it.
+	Partition, Offset int64
+	// Value is JSON text.
+	Value string
+}
+
+// report records the progress of the messages that the lease holds. It returns false if none can be stored.
+func (r *rules) report(lease uuid.UUID, progress []Progress) bool {
+	if !r.jobs.History || r.policy.LacksKey {
+		return false
+	}
+
+	for _, reported := range progress {
+		m := r.find(reported.Partition, reported.Offset)
+		if _, held := r.leases[lease][m]; !held {
+			continue
+		}
+
+		if r.history.progress == nil {
+			r.history.progress = map[store.Place]entry{}
+		}
+		r.history.progress[m.place()] = entry{Place: m.place(), id: m.id, value: reported.Value}
+		r.cursor(m.partition.id) // makes the round commit
+	}
+	return true
 }
 
 // extend renews a lease. It never shortens one. If its stamp is in the future, the old lease counts as granted now.
@@ -61,6 +101,9 @@ func (r *rules) extend(lease uuid.UUID, leaseTime time.Duration) Extended {
 			result.ExpiresAt = expiresAt
 		}
 		result.Messages++
+		if m.cancelled {
+			result.Cancelled = append(result.Cancelled, m.place())
+		}
 	}
 	return result
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/delivery/store"
 	"waggle/broker/segment"
 )
 
@@ -78,6 +79,11 @@ type messageLog interface {
 	content(m *message) (*Record, error)
 	// deadLetter adds a dead letter to the transaction.
 	deadLetter(Letter) error
+	// isCancelled and cancel are for unread messages of a partition whose position has been read.
+	isCancelled(store.Place) (bool, error)
+	cancel(store.Place)
+	// awaitsReplay reports whether a replay of the message has yet to become an open message.
+	awaitsReplay(store.Place) (bool, error)
 
 	// expectPartitions and expectMessages announce later calls, so that they can share a query.
 	expectPartitions(wanted []want) error

@@ -8,14 +8,14 @@ import (
 
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/segment"
+	"waggle/internal/lib/jobinfo"
 )
 
 // Limits on a group's open messages.
 const (
-	// MaxOpen is the number of open messages at which nothing more is read.
-	MaxOpen = 150_000
-	// MaxReadAhead is the number of open messages from which a partition is not read past a busy key. The gap to
-	// MaxOpen keeps one key's backlog from stopping other partitions.
+	// MaxOpen is the default of a group's maxOpen.
+	MaxOpen = jobinfo.DefaultMaxOpen
+	// MaxReadAhead is jobinfo.NearLimit of MaxOpen.
 	MaxReadAhead = 125_000
 	// maxErrorBytes is how much of a negative ack's error text stays with an open message.
 	maxErrorBytes = 1024
@@ -34,16 +34,20 @@ type status struct {
 	rejected bool
 	// replayed says that the message is a replayed dead letter, whose body is not in the log.
 	replayed bool
-	attempts int32
-	failures int32
-	expiries int32
+	// cancelled says that the message is settled when its lease ends.
+	cancelled bool
+	attempts  int32
+	failures  int32
+	expiries  int32
 	// due is the end of the lease while leased, and otherwise the end of the retry delay.
 	due int64
 	// stamp is when due was set.
 	stamp          int64
 	firstDelivered int64
-	lease          uuid.UUID
-	lastError      string
+	// redelivered is the start of the latest lease, if that is not the first and the group has history.
+	redelivered int64
+	lease       uuid.UUID
+	lastError   string
 }
 
 // message is an open message.
@@ -145,4 +149,4 @@ func KeyHash(metadata segment.Metadata) uint64 {
 func hashKey(key []byte) uint64 { return max(xxhash.Sum64(key), 1) }
 
 // hashID is stored like hashKey.
-func hashID(transactionID string) uint64 { return xxhash.Sum64String(transactionID) }
+func hashID(transactionID string) uint64 { return jobinfo.HashID(transactionID) }

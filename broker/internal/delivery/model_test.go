@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/delivery/store"
 	"waggle/internal/testkit/longtest"
 )
 
@@ -23,6 +24,27 @@ type modelMessage struct {
 	lease                        uuid.UUID
 	leaseEnd, notBefore          time.Time
 	attempts, failures, expiries int
+
+	cancelled, completed bool
+	// outcomes are those of the attempts that have ended, each followed by a space.
+	outcomes string
+	result   string
+}
+
+// giveBack undoes a delivery.
+func (m *modelMessage) giveBack() {
+	m.lease = uuid.Nil
+	m.attempts--
+	m.settled = m.cancelled
+}
+
+func (m *modelMessage) complete(result string) {
+	m.settled, m.completed, m.result = true, true, result
+	m.outcomes += "completed "
+}
+
+func (m *modelMessage) place() store.Place {
+	return store.Place{Partition: m.partition, Offset: m.offset}
 }
 
 func (m *modelMessage) leased() bool { return m.lease != uuid.Nil && !m.settled }
@@ -65,11 +87,17 @@ func runModel(t *testing.T, seed uint64) {
 	m.policy.DeliveryLimit = m.oneOf(0, 1, 4)
 	m.policy.KeepsLetters = m.random.IntN(4) > 0
 
+	m.jobs = store.JobSettings{
+		MaxOpen: m.oneOf(MaxOpen, MaxOpen, 2, 40), Fair: m.random.IntN(2) == 0,
+		MaxInFlightPerPartition: m.oneOf(0, 0, 1, 4), History: seed%3 > 0, Cancels: seed%5 > 0,
+	}
+
 	for range 250 {
 		m.step()
 	}
 	m.drain()
 	m.checkRate()
+	m.checkHistory()
 
 	lettered := 0
 	for i := range m.messages {
@@ -126,6 +154,7 @@ func (m *model) transact(broker int, commit bool, work func(*rules)) {
 
 	if commit {
 		m.checkCursors()
+		m.checkMaxOpen()
 		return
 	}
 	m.messages = before
@@ -139,6 +168,13 @@ func (m *model) expire() {
 			continue
 		}
 		x.lease = uuid.Nil
+		if x.cancelled {
+			x.settled = true
+			x.outcomes += "cancelled "
+			continue
+		}
+
+		x.outcomes += "expired "
 		if m.policy.DeliveryLimit > 0 {
 			x.expiries++
 			x.lettered = x.expiries >= max(m.policy.DeliveryLimit, 3)
@@ -148,6 +184,11 @@ func (m *model) expire() {
 }
 
 func (m *model) request(broker int, r *rules) {
+	if m.jobs.Cancels && m.random.IntN(3) == 0 {
+		m.checkCancel(r)
+		return
+	}
+
 	kind := m.random.IntN(10)
 	if kind < 4 || len(m.leases) == 0 {
 		claim := m.newClaim(broker, m.oneOf(1, 3, 10, 100))
@@ -163,15 +204,16 @@ func (m *model) request(broker int, r *rules) {
 	switch kind {
 	case 4:
 		held := m.where(func(x *modelMessage) bool { return x.leased() && x.lease == lease })
-		require.Len(m.t, held, r.extend(lease, 90*time.Second).Messages)
+		extended := r.extend(lease, 90*time.Second)
+		require.Len(m.t, held, extended.Messages)
 		for _, x := range held {
+			require.Equal(m.t, x.cancelled, slices.Contains(extended.Cancelled, x.place()))
 			x.leaseEnd = m.now.Add(90 * time.Second)
 		}
 	case 5:
 		r.release(lease)
 		for _, x := range m.where(func(x *modelMessage) bool { return x.leased() && x.lease == lease }) {
-			x.lease = uuid.Nil
-			x.attempts--
+			x.giveBack()
 		}
 	default:
 		m.checkAcks(r, lease)
@@ -227,16 +269,20 @@ func (m *model) checkClaim(r *rules, claim *Claim) {
 		require.Len(m.t, taken, 1, "a suspect is leased alone")
 		require.Zero(m.t, suspectsLeased, "one suspect at a time")
 	} else if len(taken) < room {
-		m.checkNothingLeft(claim, suspectsLeased > 0)
+		m.checkNothingLeft(r, claim, suspectsLeased > 0)
 	}
 
 	for _, x := range taken {
-		x.settled = claim.AutoAck
+		if claim.AutoAck {
+			x.complete("")
+		}
 	}
 }
 
 func (m *model) checkDelivery(x *modelMessage, claim *Claim) {
 	require.False(m.t, x.settled, "delivered a settled message")
+	require.False(m.t, x.cancelled, "delivered a cancelled message")
+	require.False(m.t, m.isFull(x.partition), "exceeded maxInFlightPerPartition")
 	require.False(m.t, x.leased(), "delivered a leased message")
 	require.False(m.t, x.notBefore.After(m.now), "delivered before its retry delay")
 	require.True(m.t, claim.Partition == 0 || claim.Partition == x.partition)
@@ -252,18 +298,18 @@ func (m *model) checkDelivery(x *modelMessage, claim *Claim) {
 }
 
 // checkNothingLeft requires that a claim with room has left no message that it could have taken.
-func (m *model) checkNothingLeft(claim *Claim, suspectLeased bool) {
+func (m *model) checkNothingLeft(r *rules, claim *Claim, suspectLeased bool) {
 	for _, x := range m.where(func(x *modelMessage) bool { return !x.settled && !x.leased() }) {
 		if x.notBefore.After(m.now) || claim.Partition != 0 && claim.Partition != x.partition {
 			continue
 		}
-		if m.isSuspect(x) && suspectLeased {
+		if m.isSuspect(x) && suspectLeased || m.isFull(x.partition) || m.waitsForRoom(r, x) {
 			continue
 		}
 
 		chain := m.sameKey(x)
 		if chain[0] == x && !slices.ContainsFunc(chain, (*modelMessage).leased) {
-			require.FailNow(m.t, "a deliverable message was left", "%+v", *x)
+			require.FailNow(m.t, "a deliverable message was left", "%+v\n%+v\n%+v", *x, *claim, m.jobs)
 		}
 	}
 }
@@ -287,6 +333,7 @@ func (m *model) checkAcks(r *rules, lease uuid.UUID) {
 			Partition: x.partition, Offset: int64(m.oneOf(-1, int(x.offset))), Lease: lease,
 			TransactionID: strconv.FormatInt(x.offset, 10),
 			Verdict:       likelyVerdicts[m.random.IntN(len(likelyVerdicts))],
+			Result:        fmt.Sprint(m.random.IntN(1000)),
 		}
 		if m.random.IntN(5) == 0 {
 			acks[i].Delay = new(3 * time.Second)
@@ -306,7 +353,9 @@ func (m *model) checkAcks(r *rules, lease uuid.UUID) {
 	}
 
 	for x, ack := range verdicts {
-		x.settled = ack.Verdict == Completed
+		if ack.Verdict == Completed {
+			x.complete(ack.Result)
+		}
 	}
 	for _, x := range m.where(func(x *modelMessage) bool { return verdicts[x] != nil && !x.settled }) {
 		m.reject(x, verdicts[x])
@@ -318,26 +367,32 @@ func (m *model) checkAcks(r *rules, lease uuid.UUID) {
 }
 
 func (m *model) reject(x *modelMessage, ack *Ack) {
-	if !x.leased() && ack.Verdict != DeadLetter {
+	if x.settled || !x.leased() && ack.Verdict != DeadLetter {
 		return // an earlier failure of its key has returned it
 	}
 	for _, y := range m.sameKey(x) {
 		if y.offset > x.offset && y.leased() {
-			y.lease = uuid.Nil
-			y.attempts--
+			y.giveBack()
 		}
 	}
 
-	x.lease = uuid.Nil
-	if ack.Verdict == NotStarted {
-		x.attempts--
+	switch {
+	case ack.Verdict == NotStarted:
+		x.giveBack()
 		x.notBefore = m.now.Add(ack.delayOr(0))
 		return
+	case x.cancelled:
+		x.settled = true
+		x.outcomes += "cancelled "
+		return
+	case x.leased():
+		x.outcomes += map[Verdict]string{Failed: "failed ", Retry: "retry ", DeadLetter: "dlq "}[ack.Verdict]
 	}
 
+	x.lease = uuid.Nil
 	x.rejected = true
 	if ack.Verdict == DeadLetter || ack.Verdict == Failed && x.failures == m.policy.RetryLimit {
-		x.settled = true
+		x.settled, x.result = true, ack.Result
 		x.lettered = ack.Verdict == DeadLetter || m.policy.KeepsLetters
 		return
 	}
@@ -357,7 +412,7 @@ func (m *model) checkCursors() {
 	for id, cursor := range m.cursors {
 		lowest, open, leased := int64(-1), 0, 0
 		for _, x := range m.where(func(x *modelMessage) bool { return x.partition == id }) {
-			if x.offset > cursor.LastRead && (x.settled || x.attempts > 0) {
+			if x.offset > cursor.LastRead && (x.settled && !x.cancelled || x.attempts > 0) {
 				require.FailNow(m.t, "a delivered message counts as unread")
 			}
 			if x.settled || x.offset > cursor.LastRead {

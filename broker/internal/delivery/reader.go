@@ -27,6 +27,11 @@ type reader struct {
 	tx     pg.Tx
 	config *Config
 	group  GroupRef
+	form   store.Form
+	// newReplays says that some replays may not be open messages yet.
+	newReplays bool
+	// cancelled are the unread messages that the transaction has cancelled.
+	cancelled map[store.Place]struct{}
 	// maxQueries is 0 for a transaction that cannot be continued by another.
 	maxQueries int
 	queries    int
@@ -48,7 +53,8 @@ type readPartition struct {
 	ahead  []*listedSegment
 	behind []*listedSegment
 	// last is the segment of the most recent open message.
-	last *tail.Entry
+	last          *tail.Entry
+	cancellations cancellations
 }
 
 // listedSegment is a segment whose body may not have been loaded.
@@ -64,7 +70,7 @@ func (s *listedSegment) holds(offset int64) bool { return offset >= s.Base && of
 
 func newReader(ctx context.Context, tx pg.Tx, config *Config, group *Group) *reader {
 	return &reader{
-		ctx: ctx, tx: tx, config: config, group: group.GroupRef,
+		ctx: ctx, tx: tx, config: config, group: group.GroupRef, form: group.form(),
 		partitions: map[int64]*readPartition{}, used: map[*tail.Entry]struct{}{},
 	}
 }
@@ -101,7 +107,7 @@ func (r *reader) expectPartitions(wanted []want) error {
 
 	for batch := range slices.Chunk(missing, partitionsPerQuery) {
 		r.queries++
-		positions, err := store.ReadPositions(r.ctx, r.tx, r.group.ID, batch)
+		positions, err := store.ReadPositions(r.ctx, r.tx, r.form, r.group.ID, batch)
 		if err != nil {
 			return err
 		}
@@ -121,6 +127,7 @@ func (r *reader) keep(positions []store.Position) {
 		if p.gone || p.noCursor {
 			p.next = p.end
 		}
+		p.cancellations.first = found.FirstCancelled
 		p.ahead = r.list(found.Segments)
 		r.partitions[found.Partition] = p
 	}
@@ -180,7 +187,7 @@ func (r *reader) unread(partitionID int64) (*Record, error) {
 func (r *reader) listAhead(partitionID int64, p *readPartition) error {
 	wanted := []store.Wanted{{Partition: partitionID, From: p.next, Records: readAhead}}
 	r.queries++
-	positions, err := store.ReadPositions(r.ctx, r.tx, r.group.ID, wanted)
+	positions, err := store.ReadPositions(r.ctx, r.tx, r.form, r.group.ID, wanted)
 	if err != nil {
 		return err
 	}

@@ -81,10 +81,11 @@ func (r *rules) changeOne(change *Change) Standing {
 	case !m.leased && r.keyed:
 		return Expired
 	case change.Settle:
-		r.settle(m)
-		r.freed = true
+		r.complete(m, "")
 		return Changed
 	case !m.leased && change.Remaining > 0 && r.atLimit():
+		return Expired
+	case !m.leased && change.Remaining > 0 && r.allowedIn(change.Partition) == 0:
 		return Expired
 	}
 

@@ -24,6 +24,7 @@ func (g *Group) OpenReplays() error {
 // openReplays must run before the transaction settles any message.
 func (t *Tx) openReplays() error {
 	room := min(maxOpenReplays-t.rules.replays, replaysPerRound)
+	t.reader.newReplays = t.lock.Locked.NewReplays
 	if !t.lock.Locked.NewReplays || room <= 0 {
 		return nil
 	}
@@ -33,6 +34,7 @@ func (t *Tx) openReplays() error {
 	if err != nil {
 		return err
 	}
+	r.newReplays = len(replays) == room
 	for _, replay := range replays {
 		t.rules.openReplay(replay)
 	}
@@ -55,6 +57,14 @@ func (r *rules) openReplay(replay store.NewReplay) {
 		key: uint64(replay.KeyHash), id: hashID(replay.TransactionID),
 	}
 	r.admit(record, status{replayed: true})
+}
+
+func (r *reader) awaitsReplay(at store.Place) (bool, error) {
+	if !r.newReplays {
+		return false, nil
+	}
+	r.queries++
+	return store.HasReplay(r.ctx, r.tx, r.group.Name, at)
 }
 
 // replayContent returns nil if the replay no longer exists.

@@ -19,6 +19,8 @@ type request struct {
 	// items is its weight against roundItems.
 	items int
 	apply func(*rules) error
+	// partition, if not 0, is one whose position apply needs.
+	partition int64
 	// claim is set for claims, which run after the other requests.
 	claim   *Claim
 	claimed Claimed
@@ -37,8 +39,13 @@ func (g *Group) Ack(acks []Ack) ([]Acked, error) { return g.AckWith(acks, nil) }
 
 // AckWith is Ack, but first calls submit, whose requests then share the round or follow it.
 func (g *Group) AckWith(acks []Ack, submit func()) (results []Acked, err error) {
+	items := len(acks)
+	for i := range acks {
+		items += len(acks[i].Result) / bytesPerItem
+	}
+
 	err = g.await(&request{
-		items: len(acks),
+		items: items,
 		join:  submit,
 		apply: func(r *rules) (err error) {
 			results, err = r.ack(acks)
@@ -57,10 +64,16 @@ func (g *Group) AckWith(acks []Ack, submit func()) (results []Acked, err error) 
 	return results, nil
 }
 
-// Extend renews the messages that a lease still holds.
-func (g *Group) Extend(lease uuid.UUID, leaseTime time.Duration) (result Extended, err error) {
-	err = g.await(&request{items: 1, apply: func(r *rules) error {
+// Extend renews the messages that a lease still holds, and records their progress.
+func (g *Group) Extend(lease uuid.UUID, leaseTime time.Duration, progress ...Progress) (result Extended, err error) {
+	items := 1
+	for _, reported := range progress {
+		items += 1 + len(reported.Value)/bytesPerItem
+	}
+
+	err = g.await(&request{items: items, apply: func(r *rules) error {
 		result = r.extend(lease, leaseTime)
+		result.ProgressDropped = len(progress) > 0 && !r.report(lease, progress)
 		return nil
 	}})
 	if err != nil {
@@ -75,11 +88,6 @@ func (g *Group) Release(lease uuid.UUID) error {
 		r.release(lease)
 		return nil
 	}})
-}
-
-// DropRemoved settles the open messages that retention or a purge has removed.
-func (g *Group) DropRemoved() error {
-	return g.await(&request{items: 1, apply: (*rules).dropRemoved})
 }
 
 // Claim runs in the group's next round and then calls done, never on the caller's goroutine unless the broker is

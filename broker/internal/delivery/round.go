@@ -16,6 +16,8 @@ const (
 	roundTimeout = 10 * time.Second
 	// roundItems bounds the acks and claimed messages of a round. It always takes one request.
 	roundItems = 32 << 10
+	// bytesPerItem is how many bytes of results or progress count as one more item.
+	bytesPerItem = 512
 	// roundTries bounds the attempts of a round that meets deadlocks, held locks or broken connections.
 	roundTries = 12
 	// seedRetryDelay follows a failure to create cursors.
@@ -179,6 +181,10 @@ func (t *Tx) decide(ctx context.Context, tx *pg.BundleTx, requests []*request) e
 		return err
 	}
 
+	if err := t.reader.expectPartitions(namedPartitions(requests)); err != nil {
+		return err
+	}
+
 	t.reader.maxQueries = t.reader.queries + maxRoundQueries
 	for _, r := range requests {
 		if err := r.apply(t.rules); err != nil {
@@ -188,13 +194,24 @@ func (t *Tx) decide(ctx context.Context, tx *pg.BundleTx, requests []*request) e
 
 	drained := !t.rules.hasReady() && len(t.rules.needCursors) == 0
 	for _, r := range requests {
-		r.claimed.Drained = drained && r.claim != nil && r.claim.Feed.order.Len() == 0
+		r.claimed.Drained = drained && r.claim != nil && r.claim.Feed.isEmpty()
 	}
 
-	if !t.Write(tx) {
+	wrote, err := t.Write(tx)
+	if err == nil && !wrote {
 		return errNoChange
 	}
-	return nil
+	return err
+}
+
+func namedPartitions(requests []*request) []want {
+	var named []want
+	for _, r := range requests {
+		if r.partition != 0 {
+			named = append(named, want{partition: r.partition})
+		}
+	}
+	return named
 }
 
 // expect guesses which partitions the claims will use, so that they can be read together with the lock.
@@ -202,6 +219,9 @@ func (g *Group) expect(requests []*request) []store.Wanted {
 	var feed *Feed
 	messages := 0
 	wanted := map[int64]int{}
+	for _, w := range namedPartitions(requests) {
+		wanted[w.partition] = 0
+	}
 	for _, r := range requests {
 		switch {
 		case r.claim == nil:

@@ -9,11 +9,12 @@ import (
 	"slices"
 
 	"waggle/broker/internal/delivery/store"
+	"waggle/internal/lib/jobinfo"
 )
 
 const (
 	// rowSpan is how many consecutive offsets one row covers.
-	rowSpan = 64
+	rowSpan = jobinfo.RowSpan
 	// hashBytes is what a row stores for each member.
 	hashBytes = 16
 )
@@ -193,7 +194,7 @@ func (m *message) storedRow(id, firstOffset int64) store.Row {
 		Leased: m.leased, Rejected: m.rejected, Replayed: m.replayed,
 		Attempts: m.attempts, Failures: m.failures, Expiries: m.expiries,
 		Due: m.due, Stamp: m.stamp, FirstDelivered: m.firstDelivered,
-		Lease: m.lease, LastError: m.lastError,
+		Lease: m.lease, LastError: m.lastError, Cancelled: m.cancelled, Redelivered: m.redelivered,
 	}
 }
 
@@ -202,7 +203,7 @@ func statusOf(stored *store.Row) status {
 		leased: stored.Leased, rejected: stored.Rejected, replayed: stored.Replayed,
 		attempts: stored.Attempts, failures: stored.Failures, expiries: stored.Expiries,
 		due: stored.Due, stamp: stored.Stamp, firstDelivered: stored.FirstDelivered,
-		lease: stored.Lease, lastError: stored.LastError,
+		lease: stored.Lease, lastError: stored.LastError, cancelled: stored.Cancelled, redelivered: stored.Redelivered,
 	}
 }
 

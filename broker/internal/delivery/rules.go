@@ -3,6 +3,7 @@ package delivery
 import (
 	"time"
 
+	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/filter"
 	"waggle/broker/internal/holdback"
 )
@@ -17,8 +18,10 @@ type Policy struct {
 	Backoff func(failures int) time.Duration
 	// KeepsLetters says that a message without retries is dead-lettered instead of dropped.
 	KeepsLetters bool
-	// SealsLetters says that dead letters are encrypted.
+	// SealsLetters says that dead letters and history are encrypted.
 	SealsLetters bool
+	// LacksKey says that SealsLetters is set and this broker cannot encrypt.
+	LacksKey bool
 	// DeliveryLimit is the number of expiries after which a message is dead-lettered, or 0.
 	DeliveryLimit int
 	// Delay is the age from which a message is delivered.
@@ -44,11 +47,17 @@ type rules struct {
 	paused      bool
 	maxInFlight int
 	rate        bucket
+	// jobs has the MaxOpen that applies on this broker.
+	jobs store.JobSettings
 	// filter is nil for a group that receives everything.
 	filter *filter.Filter
 
 	// The rest accumulates the effects of the transaction.
 	counts Counts
+	// history is empty for a group without one.
+	history history
+	// awaitsCursors says that fair claims are put off until needCursors exist.
+	awaitsCursors bool
 	// freed says that a message may have become deliverable, now or after a retry delay.
 	freed bool
 	// hastened says that a lease ends sooner than the polls of other brokers would find out.
@@ -74,6 +83,10 @@ type Counts struct {
 	Delayed int
 	// Filtered messages were completed by the group's filter.
 	Filtered int
+	// Cancelled messages were settled by a cancellation.
+	Cancelled int
+	// Recorded attempts were added to the history.
+	Recorded int
 }
 
 // Letter is a message to dead-letter.

@@ -44,8 +44,10 @@ func TestBusyKeyIsReadAheadOnlyUpToTheLimit(t *testing.T) {
 	busyLease, busy = s.claim(10)
 	require.Equal(t, []int64{1}, offsetsOf(busy))
 	s.ack(busyLease, Completed, busy...)
+	busyLease, busy = s.claim(10)
+	s.ack(busyLease, Completed, busy...)
 	_, resumed := s.claim(10)
-	require.Equal(t, []int64{2, MaxReadAhead + 2}, offsetsOf(resumed))
+	require.Equal(t, []int64{3, MaxReadAhead + 2}, offsetsOf(resumed))
 }
 
 func TestOpenMessagesAreLimited(t *testing.T) {
@@ -142,7 +144,10 @@ func TestRetentionClosesWaitingMessagesAndFreesTheirKey(t *testing.T) {
 	s.ack(lease, Failed, first...)
 
 	s.start[1] = 2
-	s.round(0, func(r *rules) bool { return r.dropRemoved() == nil })
+	s.round(0, func(r *rules) bool {
+		_, err := r.dropTruncated()
+		return err == nil
+	})
 	_, rest := s.claim(10)
 	require.Equal(t, []int64{2}, offsetsOf(rest))
 }

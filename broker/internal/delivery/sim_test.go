@@ -21,17 +21,20 @@ type sim struct {
 	policy      Policy
 	maxInFlight int
 	rate        store.Locked
+	jobs        store.JobSettings
 	now         time.Time
 	// payload replaces that of every message, unless it is nil.
 	payload []byte
 
-	keys    map[int64][]string // by partition and offset; "" for no key
-	start   map[int64]int64
-	cursors map[int64]store.Cursor
-	rows    map[int64]store.Row
-	changes []store.Logged
-	letters []Letter
-	brokers []*simBroker
+	keys      map[int64][]string // by partition and offset; "" for no key
+	start     map[int64]int64
+	cursors   map[int64]store.Cursor
+	rows      map[int64]store.Row
+	changes   []store.Logged
+	letters   []Letter
+	history   []store.HistoryRow
+	cancelled []store.Place
+	brokers   []*simBroker
 }
 
 type simBroker struct {
@@ -42,7 +45,7 @@ type simBroker struct {
 
 func newSim(t *testing.T, keyed bool, brokers int) *sim {
 	s := &sim{
-		t: t, keyed: keyed, now: time.Unix(1_800_000_000, 0),
+		t: t, keyed: keyed, now: time.Unix(1_800_000_000, 0), jobs: store.JobSettings{MaxOpen: MaxOpen},
 		policy: Policy{
 			LeaseTime: time.Minute, RetryLimit: 2, KeepsLetters: true,
 			Backoff: func(failures int) time.Duration { return time.Duration(failures-1) * time.Second },
@@ -75,6 +78,7 @@ func (s *sim) round(broker int, work func(*rules) bool) {
 	log := &simLog{sim: s, positions: map[int64]*position{}}
 	r := &rules{
 		state: b.state, log: log, policy: &s.policy, now: s.now, maxInFlight: s.maxInFlight, rate: newBucket(&s.rate),
+		jobs: s.jobs,
 	}
 	require.NoError(s.t, r.expire())
 	commit := work(r)
@@ -89,6 +93,11 @@ func (s *sim) round(broker int, work func(*rules) bool) {
 	}
 
 	s.store(c)
+	if !c.empty() {
+		rows, _ := r.history.rows()
+		s.history = append(s.history, rows...)
+		s.cancelled = append(s.cancelled, log.cancelling...)
+	}
 	s.letters = append(s.letters, log.written...)
 	if r.rate.taken {
 		s.rate.RateTokens, s.rate.RateAt = r.rate.tokens, new(s.now)
@@ -192,9 +201,18 @@ func (s *sim) ack(lease uuid.UUID, verdict Verdict, messages ...Delivered) {
 // simLog is the messageLog of one transaction.
 type simLog struct {
 	*sim
-	positions map[int64]*position
-	written   []Letter
+	positions  map[int64]*position
+	written    []Letter
+	cancelling []store.Place
 }
+
+func (l *simLog) isCancelled(at store.Place) (bool, error) {
+	return slices.Contains(l.cancelled, at) || slices.Contains(l.cancelling, at), nil
+}
+
+func (l *simLog) cancel(at store.Place) { l.cancelling = append(l.cancelling, at) }
+
+func (l *simLog) awaitsReplay(store.Place) (bool, error) { return false, nil }
 
 func (l *simLog) deadLetter(letter Letter) error {
 	l.written = append(l.written, letter)

@@ -27,6 +27,8 @@ type state struct {
 	replays int
 	// claims counts the claims served, so that repeated messages go first in every other one.
 	claims int
+	// unreadIsOwed says that open messages have filled a claim, so the next begins with other partitions.
+	unreadIsOwed bool
 
 	rows   map[int64]*row
 	lastID int64
@@ -41,6 +43,10 @@ type partition struct {
 	// messages and leased leave out replayed messages, which have no part in the cursor.
 	messages list.List
 	leased   int
+	// inFlight counts all leased messages.
+	inFlight int
+	// shares counts its turns in fair claims, so that repeated messages go first in every other one.
+	shares int
 
 	ready [classes]messageHeap
 	turn  [classes]*list.Element
@@ -84,6 +90,12 @@ func (s *state) readyPartitions(limit int) []int64 {
 
 // hasReady reports whether an open message can be delivered.
 func (s *state) hasReady() bool { return len(s.readyPartitions(1)) > 0 }
+
+// hasReadyIn is hasReady for one partition and class.
+func (s *state) hasReadyIn(partitionID int64, class class) bool {
+	p := s.partitions[partitionID]
+	return p != nil && p.turn[class] != nil
+}
 
 // nextDue returns when the next lease or retry delay ends, or 0.
 func (s *state) nextDue() int64 {
@@ -204,6 +216,7 @@ func (s *state) countLease(m *message, sign int) {
 	}
 
 	s.leased += sign
+	m.partition.inFlight += sign
 	if !m.replayed {
 		m.partition.leased += sign
 	}

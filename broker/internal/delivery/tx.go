@@ -3,12 +3,13 @@ package delivery
 import (
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
 	"waggle/broker/internal/delivery/store"
-	"waggle/broker/internal/filter"
 	"waggle/internal/lib/migration"
 	"waggle/pg"
 )
@@ -41,11 +42,23 @@ func (g *Group) NewTx() *Tx {
 // newTx is called with stateMu held.
 func (g *Group) newTx() *Tx {
 	t := &Tx{group: g, lock: store.Lock{Group: g.ID, QueueVersion: g.queueVersion}}
-	t.lock.Stamped = g.engine.config.DB.HasStep(migration.Stamps)
+	t.lock.Form = g.safeForm()
 	if g.state != nil {
 		t.lock.Since = &store.Since{Version: g.head.Version, LastID: g.state.lastID}
 	}
 	return t
+}
+
+// form is called with stateMu held.
+func (g *Group) form() store.Form {
+	return store.Form{Stamped: g.engine.config.DB.HasStep(migration.Stamps), Tracked: g.jobs.Tracked()}
+}
+
+// safeForm is for reads that precede those of the settings, because `migrate down` may have dropped the columns.
+func (g *Group) safeForm() store.Form {
+	form := g.form()
+	form.Tracked = form.Tracked && g.engine.config.DB.HasStep(migration.JobControl)
+	return form
 }
 
 // Lock queues the statements that lock the group and read what has changed.
@@ -71,13 +84,15 @@ func (t *Tx) Begin(ctx context.Context, tx *pg.BundleTx) error {
 		return ErrRetry // another transaction replaced the cached options meanwhile
 	}
 
-	t.reader = newReader(ctx, tx.Tx(), &g.engine.config, g)
-	t.reader.keep(t.lock.Positions)
-	loaded := !t.catchUp()
-	if loaded {
+	if !t.catchUp() {
 		if err := t.load(ctx, tx); err != nil {
 			return err
 		}
+	}
+
+	t.reader = newReader(ctx, tx.Tx(), &g.engine.config, g)
+	if !t.lacksColumns() {
+		t.reader.keep(t.lock.Positions)
 	}
 
 	g.settings = *locked
@@ -94,16 +109,20 @@ func (t *Tx) newRules(log messageLog) *rules {
 	return &rules{
 		state: g.state, log: log, policy: &g.policy, now: locked.Now, holdback: g.engine.config.Holdback,
 		paused: locked.Paused, maxInFlight: locked.MaxInFlight, rate: newBucket(locked), filter: g.filter,
+		jobs: g.jobs,
 	}
 }
 
 // ErrRetry says that the transaction must be rolled back and run again.
-var ErrRetry = errors.New("the queue's options changed during the transaction")
+var ErrRetry = errors.New("the group or its queue's options are still being loaded")
+
+// lacksColumns reports whether the first round trip was made before the group got history or cancellations.
+func (t *Tx) lacksColumns() bool { return t.group.jobs.Tracked() && !t.lock.Tracked }
 
 // catchUp applies the changes of other brokers. It reports false if they do not continue the cached state.
 func (t *Tx) catchUp() bool {
 	g := t.group
-	if g.state == nil || t.lock.Since == nil || g.generation != t.lock.Locked.Generation {
+	if g.state == nil || t.lock.Since == nil || g.generation != t.lock.Locked.Generation || t.lacksColumns() {
 		return false
 	}
 
@@ -149,39 +168,20 @@ func changesAfter(head store.Head, changes []store.Logged) ([]store.Logged, bool
 	return nil, false
 }
 
-func (t *Tx) load(ctx context.Context, tx *pg.BundleTx) error {
-	g := t.group
-	g.dropState()
-
-	stored, err := store.Load(ctx, tx, g.ID)
-	if err != nil {
-		return err
-	}
-	loaded := newState(t.lock.Locked.Keyed)
-	loaded.splitsKeys = g.policy.SplitsKeys
-	if err := loaded.apply(nil, stored.Rows); err != nil {
-		return err
-	}
-
-	g.filter, g.filterErr = filter.Compile(stored.Topics, stored.Filter)
-	g.state = loaded
-	g.generation = t.lock.Locked.Generation
-	g.setHead(stored.Head)
-	t.caughtUp = true
-	return nil
-}
-
 // Ack applies the acks of one request.
 func (t *Tx) Ack(acks []Ack) ([]Acked, error) { return t.rules.ack(acks) }
 
 // Write queues the changes for the commit. It reports false if there are none.
-func (t *Tx) Write(tx *pg.BundleTx) bool {
+func (t *Tx) Write(tx *pg.BundleTx) (bool, error) {
 	g := t.group
 	t.change = g.state.flush()
 	if t.change.empty() {
-		return false
+		return false, nil
 	}
 
+	if len(t.reader.cancelled) > 0 {
+		store.QueueCancelled(tx, g.ID, slices.Collect(maps.Keys(t.reader.cancelled)))
+	}
 	for _, letter := range t.reader.letters {
 		tx.Bury(letter)
 	}
@@ -191,11 +191,11 @@ func (t *Tx) Write(tx *pg.BundleTx) bool {
 
 	t.change.Version = g.head.Version + 1
 	t.change.Token = rand.Int64()
-	t.change.Queue(tx, g.ID)
+	t.change.Queue(tx, g.form(), g.ID)
 	if t.rules.rate.taken {
 		store.QueueRate(tx, g.ID, t.rules.rate.tokens, t.rules.now)
 	}
-	return true
+	return true, t.writeHistory(tx)
 }
 
 // End keeps the changes to the cached state if the transaction committed, and undoes them otherwise.

@@ -17,11 +17,28 @@ type groupState struct {
 	settings client.GroupSettings
 	// partitions is indexed by name.
 	partitions map[string]progress
+	// cancelled has, by partition, the sorted offsets of the cancelled messages that the group has not passed.
+	cancelled map[string][]int64
 }
 
 // leasesMessages reports whether the group has key or message delivery.
 func (g groupState) leasesMessages() bool {
 	return g.settings.Delivery == client.PerKey || g.settings.Delivery == client.PerMessage
+}
+
+// awaitsMode reports whether the group's first pop has yet to choose its mode. It is then reported with partition
+// delivery, so that shows only if it has a setting that needs another mode.
+func (g groupState) awaitsMode() bool {
+	s := g.settings
+	hasLimit := s.MaxInFlight > 0 || s.MaxInFlightPerPartition > 0 || s.MaxOpen > 0
+	return !g.leasesMessages() && (hasLimit || s.Fair || s.HistorySeconds > 0)
+}
+
+func (g groupState) countOpen() (n int) {
+	for _, p := range g.partitions {
+		n += len(p.open)
+	}
+	return n
 }
 
 // groupReader reads a group on one side of the copy.
@@ -30,13 +47,19 @@ type groupReader struct {
 	queue, group string
 }
 
+// read lists the cancellations first: one that the group passes in the meantime is then part of its positions.
 func (r groupReader) read(ctx context.Context) (groupState, error) {
+	cancelled, err := r.listCancelled(ctx)
+	if err != nil {
+		return groupState{}, err
+	}
+
 	queues, err := r.client.Group(ctx, r.group)
 	if err != nil {
 		return groupState{}, err
 	}
 
-	state := groupState{settings: queues[r.queue].Settings, partitions: map[string]progress{}}
+	state := groupState{settings: queues[r.queue].Settings, partitions: map[string]progress{}, cancelled: cancelled}
 	for _, p := range queues[r.queue].Partitions {
 		state.partitions[p.Partition] = progress{next: p.TotalConsumed}
 	}
@@ -44,7 +67,7 @@ func (r groupReader) read(ctx context.Context) (groupState, error) {
 		return state, nil
 	}
 
-	open, err := r.listOpen(ctx, "")
+	open, err := r.listOpen(ctx, "", "")
 	if err != nil {
 		return state, err
 	}
@@ -64,7 +87,7 @@ func (r groupReader) readPartition(ctx context.Context, partition string) (progr
 		return progress{}, err
 	}
 
-	open, err := r.listOpen(ctx, partition)
+	open, err := r.listOpen(ctx, partition, "")
 	if err != nil {
 		return progress{}, err
 	}
@@ -91,10 +114,12 @@ func (r groupReader) position(ctx context.Context, partition string) (client.Del
 	return state.Partitions[0], nil
 }
 
-// listOpen returns the sorted offsets of the open messages by partition. An empty name selects all partitions.
-func (r groupReader) listOpen(ctx context.Context, partition string) (map[string][]int64, error) {
+// listOpen returns the sorted offsets of the open messages by partition. An empty name or state selects all.
+func (r groupReader) listOpen(ctx context.Context, partition string, state client.OpenState,
+) (map[string][]int64, error) {
 	open := map[string][]int64{}
 	query := client.OpenMessageQuery{Queue: r.queue, Group: r.group, Partition: partition, Limit: openPage}
+	query.State = state
 	for {
 		page, err := r.client.OpenMessages(ctx, query)
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/lib/jobinfo"
 )
 
 // ackBatch is how many messages one request completes.
@@ -63,10 +64,7 @@ func (g *groupCopy) run(ctx context.Context) error {
 
 	// Single messages can be completed only while the target has key or message delivery.
 	if g.source.leasesMessages() {
-		if err := g.copySettings(ctx); err != nil {
-			return err
-		}
-		return g.eachCopiedPartition(ctx, g.completeSettled)
+		return g.copyJobs(ctx)
 	}
 
 	sourceHasSettings := g.source.settings != client.GroupSettings{}
@@ -76,13 +74,37 @@ func (g *groupCopy) run(ctx context.Context) error {
 	switch {
 	case g.target.leasesMessages():
 		err = g.eachCopiedPartition(ctx, g.completeSettled)
-	case g.source.settings.MaxInFlight == 0: // otherwise it has yet to choose a mode, and register would choose one
+	case !g.source.awaitsMode(): // register would choose one
 		err = g.register(ctx)
 	}
 	if err != nil || !settingsDiffer {
 		return err
 	}
-	return g.copySettings(ctx)
+	return g.copySettings(ctx, g.source.settings)
+}
+
+// copyJobs copies the settings, settled messages and cancellations of a group with key or message delivery.
+func (g *groupCopy) copyJobs(ctx context.Context) error {
+	// A history would record the copy's acks as the jobs' outcomes. And the source can have more open messages than its
+	// maxOpen, which would make the target refuse those acks.
+	interim := g.source.settings
+	interim.HistorySeconds = g.target.settings.HistorySeconds
+	if interim.MaxOpen > 0 || g.source.countOpen() > client.DefaultMaxOpen {
+		interim.MaxOpen = jobinfo.HighestMaxOpen
+	}
+	if err := g.copySettings(ctx, interim); err != nil {
+		return err
+	}
+
+	if err := g.eachCopiedPartition(ctx, g.completeSettled); err != nil {
+		return err
+	}
+	if interim != g.source.settings {
+		if err := g.copySettings(ctx, g.source.settings); err != nil {
+			return err
+		}
+	}
+	return g.eachCopiedPartition(ctx, g.copyCancellations)
 }
 
 func (g *groupCopy) read(ctx context.Context) (err error) {
@@ -114,11 +136,11 @@ func (g *groupCopy) eachCopiedPartition(ctx context.Context, do func(context.Con
 }
 
 // afterSeek returns the target's progress after moveForward, and whether that takes a seek. A seek discards what the
-// group has settled from its offset on, so it is used only where there is nothing.
+// group has settled or cancelled from its offset on, so it is used only where there is nothing.
 func (g *groupCopy) afterSeek(partition string) (p progress, seeks bool) {
 	first := g.source.partitions[partition].firstUnsettled()
 	target := g.target.partitions[partition]
-	if first < target.next {
+	if first < target.next || len(g.target.cancelled[partition]) > 0 {
 		return target, false
 	}
 	return progress{next: first}, true
@@ -200,17 +222,18 @@ func (g *groupCopy) complete(ctx context.Context, acks []client.Ack) error {
 }
 
 // copySettings also registers a group that is new or gets key or message delivery, but no other that a seek created.
-func (g *groupCopy) copySettings(ctx context.Context) error {
-	settings := g.source.settings
+func (g *groupCopy) copySettings(ctx context.Context, settings client.GroupSettings) error {
 	request := client.ConfigureGroupRequest{
 		Group: g.group.Name, Queue: g.queue.Name,
 		MaxInFlight: &settings.MaxInFlight, RatePerSecond: &settings.RatePerSecond, Paused: &settings.Paused,
 		Topics: new(settings.Topics.Patterns()), Filter: &settings.Filter,
+		MaxOpen: &settings.MaxOpen, Fair: &settings.Fair, HistorySeconds: &settings.HistorySeconds,
+		MaxInFlightPerPartition: &settings.MaxInFlightPerPartition,
 	}
 	request.Mode, request.From = g.subscription()
 
 	// A group whose first pop will choose its mode is reported with partition delivery, so that is not always named.
-	if g.source.leasesMessages() || g.target.leasesMessages() && settings.MaxInFlight == 0 {
+	if g.source.leasesMessages() || g.target.leasesMessages() && !g.source.awaitsMode() {
 		request.Delivery = settings.Delivery
 	}
 

@@ -31,6 +31,7 @@ func TestCopyOfGroups(t *testing.T) {
 		"interrupted": anInterruptedCopyIsCompleted,
 		"pages":       func(p pair) { manyMessagesAreCopied(p, 2100, 2) },
 		"unsupported": aTargetWithoutSettingsIsRefused,
+		"cancelled":   cancelledJobsDoNotRunAtTheTarget,
 		"long": func(p pair) {
 			longtest.Require(p.T)
 			manyMessagesAreCopied(p, 200_000, 1000)
@@ -263,4 +264,38 @@ func aTargetWithoutSettingsIsRefused(p pair) {
 
 	_, err := p.target.Client().Queue(p.Context(), p.queue)
 	require.ErrorIs(p, err, client.ErrNotFound)
+}
+
+func (p pair) cancel(side *engine.Engine, ids ...string) {
+	for _, id := range ids {
+		job := client.JobRef{Queue: p.queue, Group: p.queue, Partition: "p", TransactionID: id}
+		_, err := side.Client().CancelJob(p.Context(), job)
+		require.NoError(p, err)
+	}
+}
+
+func cancelledJobsDoNotRunAtTheTarget(p pair) {
+	p.pushNumbers(p.source, "p", 100, 103, noKey)
+	_, err := p.source.Client().PurgeQueue(p.Context(), p.queue) // the offsets of the two sides differ
+	require.NoError(p, err)
+	p.configureGroup(p.source, client.ConfigureGroupRequest{
+		Delivery: client.PerMessage, Fair: new(true), MaxInFlightPerPartition: new(9), HistorySeconds: new(3600),
+	})
+	p.pushNumbers(p.source, "p", 0, 5, noKey)
+	p.complete(p.newCopy())
+	p.cancel(p.target, "1", "3")
+
+	p.work(p.source, among(0, 1, 2, 4))
+	p.pushNumbers(p.source, "p", 5, 9, noKey)
+	pop := client.PopRequest{Queue: p.queue, Group: p.queue, Batch: 1, Delivery: client.PerMessage}
+	_, err = p.source.Client().Pop(p.Context(), pop)
+	require.NoError(p, err)
+	p.cancel(p.source, "4", "5", "7") // waiting, leased and unread
+	p.configureGroup(p.source, client.ConfigureGroupRequest{MaxOpen: new(1)})
+
+	for range 2 {
+		p.complete(p.newCopy())
+	}
+	require.Equal(p, p.settings(p.source), p.settings(p.target))
+	require.ElementsMatch(p, []int{0, 2, 6, 8}, p.work(p.target, among()))
 }

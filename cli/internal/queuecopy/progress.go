@@ -51,11 +51,15 @@ func (p progress) isAheadOf(other progress) bool {
 
 // inTargetOffsets translates the source's progress, and leaves out messages that were not copied.
 func (p progress) inTargetOffsets(c *checkpoint) progress {
-	translated := progress{next: c.translate(p.next)}
-	for _, offset := range p.open {
+	return progress{next: c.translate(p.next), open: c.translateCopied(p.open)}
+}
+
+// translateCopied returns the target offsets of those source messages that were copied.
+func (c *checkpoint) translateCopied(offsets []int64) (translated []int64) {
+	for _, offset := range offsets {
 		target := c.translate(offset)
 		if c.translate(offset+1) > target {
-			translated.open = append(translated.open, target)
+			translated = append(translated, target)
 		}
 	}
 	return translated

@@ -62,6 +62,24 @@ func Filter(settings client.GroupSettings) string {
 	return strings.Join(parts, " and ")
 }
 
+// JobSettings names those of fair, maxInFlightPerPartition, maxOpen and historySeconds that are not at their default.
+func JobSettings(settings client.GroupSettings) string {
+	var parts []string
+	if settings.Fair {
+		parts = append(parts, "fair")
+	}
+	if settings.MaxInFlightPerPartition > 0 {
+		parts = append(parts, fmt.Sprintf("at most %d in flight per partition", settings.MaxInFlightPerPartition))
+	}
+	if settings.MaxOpen > 0 {
+		parts = append(parts, fmt.Sprintf("at most %d open", settings.MaxOpen))
+	}
+	if settings.HistorySeconds > 0 {
+		parts = append(parts, fmt.Sprint("history for ", time.Duration(settings.HistorySeconds)*time.Second))
+	}
+	return strings.Join(parts, ", ")
+}
+
 // Key returns an open message's key as text.
 func Key(m *client.OpenMessage) string {
 	switch {

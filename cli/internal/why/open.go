@@ -17,8 +17,8 @@ func (f *Facts) heldOpen() []Reason {
 	}
 
 	reasons := f.heldUnread()
-	if open.Counts.Ready > 0 && !f.paused() {
-		reasons = f.addReady(reasons, open.Counts.Ready)
+	if ready := open.Counts.Ready - f.readyInFullPartitions(); ready > 0 && !f.paused() {
+		reasons = f.addReady(reasons, ready)
 	}
 	if open.Blocker != nil {
 		reasons = append(reasons, f.behindKey(open.Counts.BehindKey, open.Blocker))
@@ -45,6 +45,8 @@ func (f *Facts) heldMessage(m *client.DeliveryMessage) []Reason {
 		return []Reason{f.behindKey(1, m.Blocker)}
 	case f.paused():
 		return nil
+	case f.isFull(&f.delivery.Partitions[0]):
+		return f.partitionLimit()
 	}
 	return f.addReady(nil, 1)
 }
@@ -54,15 +56,14 @@ func (f *Facts) heldUnread() []Reason {
 	// These messages wait like those of a partition group without a lease.
 	unread := slices.Clone(f.delivery.Partitions)
 	for i := range unread {
-		unread[i].Next, unread[i].OldestAt = unread[i].NextUnread, unread[i].UnreadAt
+		p := &unread[i]
+		p.Next, p.OldestAt = p.NextUnread+p.Cancelled, p.UnreadAt
 	}
-	reasons := f.holdsOf(unread)
-	if !f.atOpenLimit() {
-		return reasons
-	}
-
-	reasons = slices.DeleteFunc(reasons, func(r Reason) bool { return r.Name == "ready" })
-	return append([]Reason{f.openLimit()}, reasons...)
+	unread = slices.DeleteFunc(unread, func(p client.DeliveryPartition) bool {
+		name, _ := f.holdOf(&p)
+		return name == "ready" && (f.isStopped(&p) || f.isFull(&p))
+	})
+	return slices.Concat(f.openLimit(), f.partitionLimit(), f.holdsOf(unread))
 }
 
 // addReady counts open messages that the next pop can take, unless the reasons already say that some are available.
@@ -78,54 +79,11 @@ func (f *Facts) addReady(reasons []Reason, count int64) []Reason {
 	}
 	h := &hold{messages: count, worst: &f.delivery.Partitions[0]}
 	for i := range f.delivery.Partitions {
-		if p := &f.delivery.Partitions[i]; p.Pending > p.End-p.NextUnread {
+		if p := &f.delivery.Partitions[i]; p.Pending > unreadIn(p) && !f.isFull(p) {
 			h.partitions++
 		}
 	}
 	return append(reasons, f.throttle(f.describe(name, h)))
-}
-
-func (f *Facts) atOpenLimit() bool {
-	open := f.delivery.Open
-	pastKeys := f.delivery.Settings.Delivery == client.PerKey && open.Total >= open.ReadAheadLimit
-	return open.Unread > 0 && (open.Total >= open.Limit || pastKeys)
-}
-
-// openLimit names the state that most of the open messages are in.
-func (f *Facts) openLimit() Reason {
-	open := f.delivery.Open
-	counts := open.Counts
-
-	r := Reason{Name: "open_limit", Messages: open.Unread}
-	r.Text = fmt.Sprintf("%s has %d open messages and has stopped reading, because the limit is %d. %s not read yet.",
-		show.Group(f.delivery.Group), open.Total, open.Limit, messagesAre(open.Unread))
-	if open.Total < open.Limit {
-		r.Text = fmt.Sprintf("%s has %d open messages. From %d on, a partition is not read past a message "+
-			"whose key is busy. %s not read yet.",
-			show.Group(f.delivery.Group), open.Total, open.ReadAheadLimit, messagesAre(open.Unread))
-	}
-
-	switch most := max(counts.BehindKey, counts.RetryWait, counts.Leased, counts.Ready); {
-	case counts.BehindKey+counts.RetryWait+counts.Leased+counts.Ready < open.Total/2:
-		r.Remedy = "Most of them are in other partitions: run the command again without --partition."
-	case most == counts.BehindKey && open.Blocker != nil:
-		r.Partition = open.Blocker.Partition
-		r.Text += fmt.Sprintf(" The cause is %d messages behind their key, %d of them behind %s.",
-			most, open.Blocker.Blocks, keyOf(open.Blocker))
-		r.Remedy = "Reading resumes as they are settled. Fix or dead-letter the message that holds the key, " +
-			"or spread the messages over more keys."
-	case most == counts.RetryWait && open.NextRetry != nil:
-		r.Text += fmt.Sprintf(" The cause is %d messages that wait for a retry.", most)
-		r.Remedy = "Reading resumes as they are settled. Fix the consumer's errors, or shorten the delays: " +
-			"they come from retryBackoffMs or the ack's delayMs. A new value does not shorten a delay that has begun."
-	case most == counts.Leased:
-		r.Text += fmt.Sprintf(" The cause is %d leased messages.", most)
-		r.Remedy = "Reading resumes as they are settled. Acknowledge them, or pop smaller batches."
-	default:
-		r.Text += fmt.Sprintf(" The cause is %d messages that wait for their next delivery.", most)
-		r.Remedy = "Reading resumes as they are settled. Check that consumers are running and send acks."
-	}
-	return r
 }
 
 func (f *Facts) behindKey(count int64, blocker *client.OpenMessage) Reason {
@@ -178,7 +136,10 @@ func (f *Facts) stateOf(m *client.OpenMessage) string {
 		text = fmt.Sprintf("is leased for attempt %d until %s", m.Attempt, until)
 	case client.OpenRetryWait:
 		text = fmt.Sprintf("is due for attempt %d at %s", m.Attempt+1, until)
-	case client.OpenBehindKey, client.OpenReady:
+	case client.OpenBehindKey, client.OpenReady, client.OpenCancelled:
+	}
+	if m.Cancelling {
+		text += ", but has been cancelled"
 	}
 
 	if m.LastError != "" {

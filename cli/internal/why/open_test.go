@@ -66,6 +66,13 @@ func TestReasonsOfGroupSettingsAndOpenMessages(t *testing.T) {
 		f.delivery.Message.Open = &client.OpenMessage{State: client.OpenBehindKey}
 		f.delivery.Message.Blocker = f.delivery.Open.Blocker
 	}
+	perPartition := func(f *Facts) {
+		d := f.delivery
+		d.Settings.MaxInFlightPerPartition = 2
+		d.Partitions[0].Processing, d.Partitions[0].Ready = d.Open.Counts.Leased, d.Open.Counts.Ready
+	}
+	cancelled := func(f *Facts) { f.delivery.Message.Cancelled = true }
+	allCancelled := func(f *Facts) { f.delivery.Pending, f.delivery.Open.Cancelled = 0, 5 }
 
 	for name, row := range map[string]struct {
 		facts      *Facts
@@ -98,6 +105,14 @@ func TestReasonsOfGroupSettingsAndOpenMessages(t *testing.T) {
 		"too many retries": {
 			openFacts(counts{RetryWait: 150}, 5, perMessage), "open_limit retry_wait", "150 messages that wait for a",
 		},
+		"full partition": {
+			openFacts(counts{Leased: 2, Ready: 1}, 5, perPartition), "max_in_flight_per_partition in_flight",
+			"6 messages in partition acme must wait",
+		},
+		"partition has room": {openFacts(counts{Leased: 1}, 5, perPartition), "ready in_flight", "5 messages"},
+		"cancelled message":  {openFacts(stuck, 5, message(7), cancelled), "cancelled", `"t" was cancelled`},
+		"all cancelled":      {openFacts(counts{}, 5, allCancelled), "cancelled", "--state cancelled"},
+
 		"settled message":   {openFacts(stuck, 0, message(2)), "consumed", `has consumed message "t"`},
 		"unread message":    {openFacts(stuck, 5, message(7)), "ready", "ready for delivery"},
 		"blocked message":   {openFacts(stuck, 5, message(2), behind), "behind_key", "is due for attempt 2"},

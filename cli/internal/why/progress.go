@@ -25,6 +25,7 @@ func (f *Facts) leaseLength(lease *client.DeliveryLease) string {
 func IsRoutine(r Reason) bool {
 	return slices.Contains([]string{
 		"consumed", "ready", "leased", "in_flight", "behind_key", "idle_consumers", "uncommitted", "archiving",
+		"cancelled",
 	}, r.Name)
 }
 

@@ -122,7 +122,7 @@ func Explain(f *Facts) []Reason {
 		}
 		reasons = append(reasons, f.late()...)
 	}
-	return f.withFilter(reasons)
+	return f.withFilter(append(reasons, f.cancelledUnread()...))
 }
 
 func (f *Facts) missingName() Reason {
@@ -190,6 +190,8 @@ func (f *Facts) message() (reasons []Reason, waits bool) {
 	}
 	at, subscription := &d.Partitions[0], d.Subscription
 	switch {
+	case m.Cancelled:
+		return append(reasons, f.cancelledMessage(name)), false
 	case m.Compacted:
 		return append(reasons, f.compacted(name, m.PushedAt)), false
 	case m.Removed:
@@ -253,6 +255,8 @@ func (f *Facts) nothingWaits() (reasons []Reason) {
 	case f.isEmpty():
 		return append(reasons, f.removed("retention or a purge deleted everything ("+show.Messages(taken)+
 			"); the newest message was pushed at "+show.Time(newest)+"."))
+	case f.cancelledUnread() != nil:
+		return reasons
 	case skipped:
 		return append(reasons, f.beforeStart("the newest message was pushed at "+show.Time(newest)))
 	case d.Subscription.Mode == "" && f.kafka == nil:
@@ -331,9 +335,13 @@ func (f *Facts) consumed(text string) Reason {
 	if f.archive != nil {
 		return Reason{Name: "consumed", Text: text, Remedy: archivedRemedy}
 	}
+	causes := "An ack, a pop with autoAck or a seek advanced the cursor; which one is not recorded."
+	if f.delivery.Open != nil {
+		causes = "An ack, a pop with autoAck, a cancellation or a seek settles a message."
+	}
 	return Reason{
 		Name: "consumed", Text: text,
-		Remedy: "An ack, a pop with autoAck or a seek advanced the cursor; which one is not recorded. `" + f.seek("10m") +
+		Remedy: causes + " `" + f.seek("10m") +
 			"` redelivers all messages from the last ten minutes.",
 	}
 }

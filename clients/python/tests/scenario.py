@@ -12,14 +12,18 @@ import sys
 import threading
 import time
 import traceback
+from functools import partial
 from pathlib import Path
 
 from waggle import (
+    AsyncBatch,
     AsyncClient,
     AsyncWorker,
     AsyncWorkerPool,
+    Batch,
     Client,
     DeadLetter,
+    JobCancelledError,
     LeaseLostError,
     RetryAfter,
     Snooze,
@@ -31,6 +35,7 @@ from waggle.outbox import AsyncOutbox, Outbox
 from waggle.testing import AsyncRecordingClient, RecordingClient, run_async_handler, run_handler
 
 REASON = "planned failure"
+GROUP = "workers"
 OPTIONS = json.loads(sys.argv[-1])
 QUEUE = OPTIONS["queue"]
 RESULTS = ["", "fail", "retryAfter", "snooze", "deadLetter"]
@@ -58,8 +63,24 @@ def report_run(kind, job):
 
 
 def report_cancelled(job):
-    lost = isinstance(job.cancel_reason, LeaseLostError)
-    report("cancelled", id=job.transaction_id, error="LeaseLostError" if lost else None)
+    is_named = isinstance(job.cancel_reason, LeaseLostError | JobCancelledError)
+    report("cancelled", id=job.transaction_id, error=type(job.cancel_reason).__name__ if is_named else None)
+
+
+def report_status(handle, status):
+    outcomes = [attempt.outcome for attempt in status.attempts]
+    report(
+        "answered",
+        handle=str(handle),
+        state=status.state,
+        result=status.result,
+        progress=status.progress,
+        outcomes=outcomes,
+    )
+
+
+def report_progress(handle, value):
+    report("progressed", handle=str(handle), progress=value)
 
 
 def report_received(job):
@@ -125,6 +146,13 @@ def next_run(job):
     planned = job.data.get("runs", [])
     earlier = next(runs[job.transaction_id])
     return planned[earlier] if earlier < len(planned) else {}
+
+
+def set_reports(job, run):
+    if "progress" in run:
+        job.progress(run["progress"])
+    if "setResult" in run:
+        job.set_result(run["setResult"])
 
 
 def raise_result(run):
@@ -220,6 +248,10 @@ class AsyncProgram:
             load_ended.set()
         elif "use" in command:
             self.tasks.append(asyncio.create_task(self.use(command["use"])))
+        elif "startBatch" in command:
+            self.tasks.append(asyncio.create_task(self.start_batch(command["startBatch"])))
+        else:
+            self.tasks.append(asyncio.create_task(self.call_handle(command)))
 
     async def use(self, feature):
         try:
@@ -293,10 +325,13 @@ class AsyncProgram:
         run = next_run(job)
         report_run("started", job)
         try:
+            set_reports(job, run)
             if run.get("block"):
                 await self.wait(self.released.wait(), job, ignore_cancel=run.get("ignoreCancel"))
             if "transactTo" in run:
                 await self.transact(job, run["transactTo"])
+            if "batch" in run:
+                await self.count_in_batch(job, run["batch"])
             if "sleepMs" in run:
                 await self.wait(asyncio.sleep(run["sleepMs"] / 1000), job)
             if "busyMs" in run:
@@ -317,6 +352,42 @@ class AsyncProgram:
     async def transact(self, job, queue):
         try:
             await self.client.transaction().send(queue, job.transaction_id).ack(job).commit()
+            report("committed", id=job.transaction_id)
+        except WaggleError as error:
+            report_error("failed", error, id=job.transaction_id)
+
+    async def call_handle(self, command):
+        try:
+            match command:
+                case {"submit": message}:
+                    handle = await self.queue.submit(payload_of(message), group=GROUP, **send_options(message))
+                    report("sent", id=message.get("id"), handle=str(handle))
+                case {"status": text}:
+                    handle = self.client.job(text)
+                    report_status(handle, await handle.status())
+                case {"cancel": text}:
+                    handle = self.client.job(text)
+                    report("answered", handle=str(handle), state=await handle.cancel())
+                case {"wait": text}:
+                    handle = self.client.job(text)
+                    report_status(handle, await handle.wait(120, on_progress=partial(report_progress, handle)))
+        except Exception as error:
+            report_error("failed", error)
+
+    async def start_batch(self, given):
+        try:
+            is_new = await AsyncBatch(self.client, given["name"], given["followUp"]).start(given["total"])
+            report("batchStarted", id=given["name"], n=int(is_new))
+        except Exception as error:
+            report_error("failed", error)
+
+    async def count_in_batch(self, job, given):
+        batch = AsyncBatch(self.client, given["name"], given["followUp"])
+        try:
+            if given.get("fail"):
+                await batch.fail(job, REASON)
+            else:
+                await batch.finish(job)
             report("committed", id=job.transaction_id)
         except WaggleError as error:
             report_error("failed", error, id=job.transaction_id)
@@ -360,6 +431,10 @@ class BlockingProgram:
             load_ended.set()
         elif "use" in command:
             in_thread(self.use, command["use"])
+        elif "startBatch" in command:
+            in_thread(self.start_batch, command["startBatch"])
+        else:
+            in_thread(self.call_handle, command)
 
     def use(self, feature):
         try:
@@ -435,10 +510,13 @@ class BlockingProgram:
         run = next_run(job)
         report_run("started", job)
         try:
+            set_reports(job, run)
             if run.get("block"):
                 self.block(job, ignore_cancel=run.get("ignoreCancel"))
             if "transactTo" in run:
                 self.transact(job, run["transactTo"])
+            if "batch" in run:
+                self.count_in_batch(job, run["batch"])
             if "sleepMs" in run and job.cancelled.wait(run["sleepMs"] / 1000):
                 report_cancelled(job)
                 raise job.cancel_reason
@@ -461,6 +539,42 @@ class BlockingProgram:
     def transact(self, job, queue):
         try:
             self.client.transaction().send(queue, job.transaction_id).ack(job).commit()
+            report("committed", id=job.transaction_id)
+        except WaggleError as error:
+            report_error("failed", error, id=job.transaction_id)
+
+    def call_handle(self, command):
+        try:
+            match command:
+                case {"submit": message}:
+                    handle = self.queue.submit(payload_of(message), group=GROUP, **send_options(message))
+                    report("sent", id=message.get("id"), handle=str(handle))
+                case {"status": text}:
+                    handle = self.client.job(text)
+                    report_status(handle, handle.status())
+                case {"cancel": text}:
+                    handle = self.client.job(text)
+                    report("answered", handle=str(handle), state=handle.cancel())
+                case {"wait": text}:
+                    handle = self.client.job(text)
+                    report_status(handle, handle.wait(120, on_progress=partial(report_progress, handle)))
+        except Exception as error:
+            report_error("failed", error)
+
+    def start_batch(self, given):
+        try:
+            is_new = Batch(self.client, given["name"], given["followUp"]).start(given["total"])
+            report("batchStarted", id=given["name"], n=int(is_new))
+        except Exception as error:
+            report_error("failed", error)
+
+    def count_in_batch(self, job, given):
+        batch = Batch(self.client, given["name"], given["followUp"])
+        try:
+            if given.get("fail"):
+                batch.fail(job, REASON)
+            else:
+                batch.finish(job)
             report("committed", id=job.transaction_id)
         except WaggleError as error:
             report_error("failed", error, id=job.transaction_id)

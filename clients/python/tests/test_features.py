@@ -34,7 +34,7 @@ def take_job(url, queue):
 def settlements(monkeypatch):
     calls = []
     for step in ("begin", "settle", "abort"):
-        monkeypatch.setattr(_settlement, step, lambda _, step=step: calls.append(step))
+        monkeypatch.setattr(_settlement, step, lambda _, step=step, **options: calls.append(step))
     return calls
 
 

@@ -246,6 +246,14 @@ def test_the_example(urls, name):
     ]
 
 
+def test_the_example_of_a_result(urls, name):
+    *progress, last = run_python(urls[0], str(PACKAGE / "examples" / "report.py"), name).splitlines()
+
+    assert progress
+    assert set(progress) <= {"page 1 of 3", "page 2 of 3", "page 3 of 3"}
+    assert last == "completed {'file': 'sales.pdf'}"
+
+
 @pytest.mark.parametrize("form", ["asyncio", "blocking"])
 def test_the_readme_programs_of_release_0_4_0(urls, name, form):
     program = (PACKAGE / "tests" / "release-0.4.0" / f"hello_{form}.py").read_text()

@@ -1,5 +1,7 @@
 import { checkOptions, checkPositive, MAX_TIMER_MS } from "./check.js";
 import { ClosedError } from "./errors.js";
+import { JobHandle } from "./handle/handle.js";
+import { parseName } from "./handle/name.js";
 import { Kv } from "./kv.js";
 import type { Message, SendResult } from "./message.js";
 import { Producer, type ProducerSettings } from "./producer.js";
@@ -30,7 +32,6 @@ export class Client {
   readonly #settings: ProducerSettings;
   /** The busy producers by queue. Delayed messages cannot be spooled, and must not hold up others in an outage. */
   readonly #producers = { immediate: new Map<string, Producer>(), delayed: new Map<string, Producer>() };
-  readonly #closed = new AbortController();
   #closing: Promise<void> | undefined;
 
   /** Checks the options. It does not connect. */
@@ -42,7 +43,7 @@ export class Client {
       transport: this.#transport,
       sendTimeoutMs: checkPositive("sendTimeoutMs", options.sendTimeoutMs ?? 60_000, MAX_TIMER_MS),
       maxPendingBytes: checkPositive("maxPendingBytes", options.maxPendingBytes ?? 64 << 20),
-      closed: this.#closed.signal,
+      closed: this.#transport.closed,
     };
     this.schedules = new Schedules(this.#transport);
   }
@@ -50,6 +51,11 @@ export class Client {
   /** Returns a handle for sending to a queue. All handles of one name share their batches and order. */
   queue<T = unknown>(name: string): Queue<T> {
     return new Queue(name, this.#transport, (messages, signal) => this.#enqueue(name, messages, signal));
+  }
+
+  /** Restores a handle from its text, without a request. Throws an InvalidRequestError for any other text. */
+  job<Result = unknown, Progress = unknown>(text: string): JobHandle<Result, Progress> {
+    return new JobHandle(this.#transport, parseName(text));
   }
 
   /** Starts a transaction. Nothing is sent before its commit. */
@@ -69,7 +75,7 @@ export class Client {
 
   /**
    * Refuses new sends, waits for the earlier ones, and then refuses all calls with a ClosedError. Stop the workers
-   * first. It is idempotent and never rejects.
+   * first. It also ends the waits for jobs. It is idempotent and never rejects.
    */
   close(): Promise<void> {
     this.#closing ??= this.#drainAndClose();
@@ -81,7 +87,6 @@ export class Client {
     await Promise.all([...immediate.values(), ...delayed.values()].map((producer) => producer.drain()));
 
     this.#transport.close();
-    this.#closed.abort(new ClosedError("the client is closed; create a new one"));
   }
 
   #enqueue(queue: string, messages: Message[], signal: AbortSignal | undefined): Promise<SendResult[]> {

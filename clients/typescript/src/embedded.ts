@@ -139,9 +139,10 @@ const { parentPort, workerData } = require("node:worker_threads");
 /** @import { LookupFunction } from "node:net" */
 
 const TICK_MS = 100;
-const MAX_RESPONSE_LENGTH = 4096;
+/** Holds a response that lists every job of a lease as cancelled. */
+const MAX_RESPONSE_LENGTH = 128 * 1024;
 
-/** @typedef {{ order: Order, retryAt: number, failures: number }} Entry */
+/** @typedef {{ order: Order, retryAt: number, failures: number, lastNotice?: string }} Entry */
 /** @type {Map<string, Entry>} */
 const entries = new Map();
 
@@ -160,36 +161,51 @@ function receive(message) {
   const entry = entries.get(message.leaseId) ?? { order: message, retryAt: 0, failures: 0 };
   entry.order = message;
   entries.set(message.leaseId, entry);
+
+  // The worker sends progress again, so none has to wait for a running request.
+  if (message.progressBody !== undefined && Number.isFinite(entry.retryAt) && mayRenew(message)) {
+    void renew(entry, message.progressBody);
+  }
 }
 
 function tick() {
   for (const entry of entries.values()) {
     if (isDue(entry)) {
-      void renew(entry);
+      void renew(entry, entry.order.body);
     }
   }
 }
 
 /** @param {Entry} entry */
 function isDue({ order, retryAt }) {
-  const time = now();
-  const ageMs = time - Number(Atomics.load(order.renewedAt, 0));
-  const isHung = time > Number(Atomics.load(order.hungAt, 0));
-  return ageMs >= order.afterMs && ageMs < order.leaseMs && time >= retryAt && !isHung;
+  return ageMs(order) >= order.afterMs && now() >= retryAt && mayRenew(order);
+}
+
+/** @param {Order} order */
+function mayRenew(order) {
+  const isHung = now() > Number(Atomics.load(order.hungAt, 0));
+  return ageMs(order) < order.leaseMs && !isHung;
+}
+
+/** @param {Order} order */
+function ageMs(order) {
+  return now() - Number(Atomics.load(order.renewedAt, 0));
 }
 
 /**
  * Asks one broker, and the next one after a failure. The worker's own renewals report failures.
  * @param {Entry} entry
+ * @param {string} body
  */
-async function renew(entry) {
+async function renew(entry, body) {
   const { order } = entry;
   const sentAt = now();
   entry.retryAt = Number.POSITIVE_INFINITY;
 
-  const reply = await post(order, entry.failures % order.targets.length).catch(() => undefined);
+  const reply = await post({ ...order, body }, entry.failures % order.targets.length).catch(() => undefined);
   if (reply?.success === true && reply.leaseId === order.leaseId) {
     Atomics.store(order.renewedAt, 0, BigInt(Math.floor(sentAt)));
+    notify(entry, reply.cancelled);
   } else {
     entry.failures++;
   }
@@ -197,9 +213,27 @@ async function renew(entry) {
 }
 
 /**
+ * Tells the worker of cancelled jobs. It does not repeat a notice, which would pile up while the event loop is held.
+ * @param {Entry} entry
+ * @param {unknown} cancelled
+ */
+function notify(entry, cancelled) {
+  if (!Array.isArray(cancelled)) {
+    return;
+  }
+
+  const names = cancelled.map((job) => JSON.stringify(job));
+  const notice = names.sort().join();
+  if (notice !== entry.lastNotice) {
+    entry.lastNotice = notice;
+    workerData.notices.postMessage({ leaseId: entry.order.leaseId, cancelled: cancelled.filter(Boolean) });
+  }
+}
+
+/**
  * @param {Order} order
  * @param {number} index selects the broker
- * @returns {Promise<{ success?: unknown, leaseId?: unknown } | undefined>}
+ * @returns {Promise<{ success?: unknown, leaseId?: unknown, cancelled?: unknown } | undefined>}
  */
 async function post({ targets, body, timeoutMs }, index) {
   const target = targets[index];

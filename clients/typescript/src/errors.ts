@@ -138,6 +138,16 @@ export class OrderLostError extends WaggleError {
   override name = "OrderLostError";
 }
 
+/** A wait for a job has timed out. If its last request failed, `cause` and `code` say why. */
+export class WaitTimeoutError extends WaggleError {
+  override name = "WaitTimeoutError";
+}
+
+/** The reason of `job.signal` when the job has been cancelled, as by `JobHandle.cancel`. */
+export class JobCancelledError extends WaggleError {
+  override name = "JobCancelledError";
+}
+
 /** The client has been closed. */
 export class ClosedError extends WaggleError {
   override name = "ClosedError";

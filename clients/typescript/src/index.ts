@@ -1,3 +1,4 @@
+export { Batch, type BatchEnd, type BatchStartOptions } from "./batch.js";
 export { Client, type ClientOptions } from "./client.js";
 export {
   ClosedError,
@@ -8,6 +9,7 @@ export {
   type FailedPrecondition,
   ForbiddenError,
   InvalidRequestError,
+  JobCancelledError,
   LeaseLostError,
   NotFoundError,
   OrderLostError,
@@ -17,7 +19,12 @@ export {
   UnavailableError,
   UnsupportedError,
   WaggleError,
+  WaitTimeoutError,
 } from "./errors.js";
+export type { ConfigureGroupOptions, GroupChanges, GroupSettings } from "./group.js";
+export type { JobHandle } from "./handle/handle.js";
+export type { CancelState, FinalJobState, JobAttempt, JobState, JobStatus } from "./handle/status.js";
+export type { WaitOptions } from "./handle/waiter.js";
 export type {
   Kv,
   KvCreateOptions,
@@ -32,7 +39,7 @@ export type {
   PageOptions,
 } from "./kv.js";
 export type { MessageOptions, Metadata, SendResult } from "./message.js";
-export type { Queue, QueueChanges, QueueOptions, SendItem, SendOptions } from "./queue.js";
+export type { Queue, QueueChanges, QueueOptions, SendItem, SendOptions, SubmitOptions } from "./queue.js";
 export type { Schedule, ScheduleDefinition, ScheduleSummary, Schedules } from "./schedules.js";
 export type { ScheduledTimer, Timer, TimerListOptions, TimerOptions, TimerSummary, Timers } from "./timers.js";
 export type { Token } from "./token.js";

@@ -94,10 +94,11 @@ function restoreIntegers(value: unknown, marker: string): unknown {
 
 /**
  * Encodes a value as JSON.stringify does, and a bigint as an integer. It omits properties that are undefined, and
- * throws an InvalidRequestError for anything else that JSON.stringify would drop or change.
+ * throws an InvalidRequestError for anything else that JSON.stringify would drop or change. `reservedLevels` of
+ * the limit on nesting are left for the document that will hold the value.
  */
-export function stringifyJson(value: unknown): string {
-  return encode(value, "", 0);
+export function stringifyJson(value: unknown, reservedLevels = 0): string {
+  return encode(value, "", reservedLevels);
 }
 
 function encode(original: unknown, key: string, depth: number): string {
@@ -158,7 +159,7 @@ function encodeObject(value: object, depth: number): string {
     return value.text;
   }
   if (depth >= MAX_DEPTH) {
-    throw unencodable(`a value that is circular or has more than ${MAX_DEPTH} levels`, "flatten it");
+    throw unencodable(`a value that is circular or has more than ${MAX_DEPTH} levels in its request`, "flatten it");
   }
 
   const parts: string[] = [];

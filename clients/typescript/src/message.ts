@@ -59,7 +59,7 @@ export interface Message {
   /** The size that counts toward the limits of batches and waiting sends. */
   readonly bytes: number;
   readonly transactionId: string;
-  readonly hasKey: boolean;
+  readonly key: string | undefined;
   readonly isBinary: boolean;
   readonly isDelayed: boolean;
   /** Must not change once the message has been sent, because deduplication is per partition. */
@@ -79,7 +79,7 @@ export function encodeMessage(queue: string, data: unknown, options: MessageOpti
     json,
     bytes: Buffer.byteLength(json) + (partition?.length ?? 0) + OVERHEAD_BYTES,
     transactionId,
-    hasKey: metadata.key !== undefined,
+    key: metadata.key,
     isBinary: data instanceof Uint8Array,
     isDelayed,
     partition,

@@ -195,7 +195,7 @@ export class Producer {
 
     for (const send of this.#pending) {
       for (const { message } of send.entries) {
-        message.partition ??= message.hasKey ? undefined : partition;
+        message.partition ??= message.key === undefined ? partition : undefined;
       }
 
       batch.push(send);

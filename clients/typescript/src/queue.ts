@@ -1,16 +1,26 @@
 import { checkName, checkOptions } from "./check.js";
 import { InvalidRequestError, WaggleError, withUnknownOutcome } from "./errors.js";
 import { abortedInFlight } from "./failure.js";
+import { type ConfigureGroupOptions, configureGroup, type GroupSettings, groupName, groupPath } from "./group.js";
+import { JobHandle } from "./handle/handle.js";
+import { nameOfSent } from "./handle/name.js";
 import { stringifyJson } from "./json.js";
 import { encodeMessage, MESSAGE_OPTIONS, type Message, type MessageOptions, type SendResult } from "./message.js";
 import { printable } from "./refusal.js";
 import { type CallOptions, readJson, type Transport } from "./transport.js";
 
 const SEND_OPTIONS = [...MESSAGE_OPTIONS, "signal"];
+const SUBMIT_OPTIONS = [...SEND_OPTIONS, "group"];
 const ITEM_FIELDS = [...MESSAGE_OPTIONS, "data"];
 
 /** The options of a send. */
 export interface SendOptions extends MessageOptions, CallOptions {}
+
+/** The options of a submit. */
+export interface SubmitOptions extends SendOptions {
+  /** The consumer group that the handle follows. The default is the queue's unnamed group, as for a worker. */
+  group?: string | undefined;
+}
 
 /** One message of sendMany. */
 export interface SendItem<T> extends MessageOptions {
@@ -99,6 +109,20 @@ export class Queue<T = unknown> {
     return result as SendResult;
   }
 
+  /** Sends a message as `send` does, and returns a handle for one group's job. Every group still receives it. */
+  async submit<Result = unknown, Progress = unknown>(
+    data: T,
+    options: SubmitOptions = {},
+  ): Promise<JobHandle<Result, Progress>> {
+    checkOptions(options, SUBMIT_OPTIONS);
+    const group = groupName(options.group);
+    groupPath(this.name, group); // refuses names that no handle can have, before the job is sent
+
+    const message = encodeMessage(this.name, data, options);
+    const [result] = await this.#enqueue([message], options.signal);
+    return new JobHandle(this.#transport, nameOfSent(this.name, group, message, result as SendResult));
+  }
+
   /** Sends several messages in order. It is not atomic: if the error has `outcomeUnknown`, some may be stored. */
   async sendMany(items: Iterable<SendItem<T>>, options: CallOptions = {}): Promise<SendResult[]> {
     checkOptions(options, ["signal"]);
@@ -144,6 +168,11 @@ export class Queue<T = unknown> {
       throw new InvalidRequestError(`${message}; check the spelling and the broker's release`);
     }
     return body.options;
+  }
+
+  /** Changes a consumer group's settings, creates it and the queue if necessary, and returns all its settings. */
+  configureGroup(options: ConfigureGroupOptions): Promise<GroupSettings> {
+    return configureGroup(this.#transport, this.name, options);
   }
 }
 

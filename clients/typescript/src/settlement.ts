@@ -1,6 +1,9 @@
 // Tells a worker which of its jobs a transaction has acknowledged.
 
-const settled = new WeakSet<object>();
+/** The status of an ack in a transaction. */
+export type Settlement = "completed" | "dlq";
+
+const settled = new WeakMap<object, Settlement>();
 const commits = new WeakMap<object, Promise<unknown>>();
 
 /** Records that a transaction with the job's ack is being committed. A commit calls settle() before it ends. */
@@ -19,11 +22,16 @@ export function runningCommit(job: object): Promise<unknown> | undefined {
 }
 
 /** Records that a committed transaction has acknowledged the job. */
-export function settle(job: object): void {
-  settled.add(job);
+export function settle(job: object, status: Settlement): void {
+  settled.set(job, status);
 }
 
 /** Reports whether a committed transaction has acknowledged the job. */
 export function isSettled(job: object): boolean {
   return settled.has(job);
+}
+
+/** Returns how a committed transaction has acknowledged the job, if one has. */
+export function settlementOf(job: object): Settlement | undefined {
+  return settled.get(job);
 }

@@ -1,4 +1,5 @@
 // Sends, acks, key-value operations and timers that commit together or not at all.
+
 import { checkName, checkOptions } from "./check.js";
 import { DuplicateError, InvalidRequestError, LeaseLostError, type WaggleError } from "./errors.js";
 import { stringifyJson } from "./json.js";
@@ -12,10 +13,12 @@ import {
   type SendResult,
 } from "./message.js";
 import { errorOfReason, printable } from "./refusal.js";
-import { begin, isSettled, settle } from "./settlement.js";
+import { begin, isSettled, type Settlement, settle } from "./settlement.js";
 import { delayIgnoredError, requireFinalized } from "./support.js";
 import * as timers from "./timers.js";
 import { type CallOptions, readJson, type Transport } from "./transport.js";
+import { describe } from "./worker/outcomes.js";
+import { jobResults } from "./worker/reports.js";
 
 /** The fields of a worker's job that its ack needs. */
 export interface Ackable {
@@ -70,8 +73,8 @@ interface WireTransaction extends kv.WirePrecondition {
 export class Transaction {
   readonly #transport: Transport;
   readonly #messages: Message[] = [];
-  /** The JSON of each job's ack. */
-  readonly #acks = new Map<Ackable, string>();
+  /** Each job's ack without its result, which the handler may set until the commit. */
+  readonly #acks = new Map<Ackable, { status: Settlement; [field: string]: unknown }>();
   readonly #kv: string[] = [];
   readonly #timers: string[] = [];
   #affinity: string | undefined;
@@ -99,23 +102,12 @@ export class Transaction {
    * a copy. After the commit, the worker leaves the job alone, even if the handler throws.
    */
   ack(job: Ackable): this {
-    this.#checkOpen();
+    return this.#addAck(job, "completed", undefined);
+  }
 
-    // The broker does not check an ack that names no lease.
-    if (!job?.leaseId || !job.partitionId || typeof job.transactionId !== "string") {
-      throw new InvalidRequestError("ack needs the job that a worker passed to its handler");
-    }
-    if (isSettled(job)) {
-      throw new InvalidRequestError("an earlier transaction has acknowledged this job; ack it only once");
-    }
-
-    const { transactionId, partitionId, leaseId, offset } = job;
-    const ack = { type: "ack", status: "completed", transactionId, partitionId, leaseId, offset };
-    // With partition delivery, this keeps the job's earlier failures from counting against the next job.
-    const sequential = offset === undefined ? true : undefined;
-    this.#acks.set(job, stringifyJson({ ...ack, sequential, consumerGroup: job.group || undefined }));
-    this.#affinity ??= job.queue;
-    return this;
+  /** Is `ack`, but dead-letters the job. The reason is a text or an error. */
+  deadLetter(job: Ackable, reason: unknown): this {
+    return this.#addAck(job, "dlq", describe(reason));
   }
 
   /** Reads a key. It sees the earlier writes of this transaction. */
@@ -187,6 +179,26 @@ export class Transaction {
     return result;
   }
 
+  #addAck(job: Ackable, status: Settlement, error: string | undefined): this {
+    this.#checkOpen();
+
+    // The broker does not check an ack that names no lease.
+    if (!job?.leaseId || !job.partitionId || typeof job.transactionId !== "string") {
+      throw new InvalidRequestError("ack needs the job that a worker passed to its handler");
+    }
+    if (isSettled(job)) {
+      throw new InvalidRequestError("an earlier transaction has acknowledged this job; ack it only once");
+    }
+
+    const { transactionId, partitionId, leaseId, offset } = job;
+    const ack = { type: "ack", status, transactionId, partitionId, leaseId, offset, error };
+    // With partition delivery, this keeps the job's earlier failures from counting against the next job.
+    const sequential = offset === undefined ? true : undefined;
+    this.#acks.set(job, { ...ack, sequential, consumerGroup: job.group || undefined });
+    this.#affinity ??= job.queue;
+    return this;
+  }
+
   #add(operations: string[], operation: string): this {
     this.#checkOpen();
     operations.push(operation);
@@ -204,7 +216,8 @@ export class Transaction {
       await requireFinalized(this.#transport, { signal });
     }
 
-    const operations = [`{"type":"push","items":${itemsJson(this.#messages)}}`, ...this.#acks.values()];
+    const acks = [...this.#acks].map(([job, ack]) => stringifyJson({ ...ack, result: jobResults.get(job)?.json }));
+    const operations = [`{"type":"push","items":${itemsJson(this.#messages)}}`, ...acks];
     const response = await this.#transport.request({
       method: "POST",
       path: "/api/v1/transaction",
@@ -223,8 +236,9 @@ export class Transaction {
       throw errorOfRollback(body, firstKvIndex);
     }
 
-    for (const job of this.#acks.keys()) {
-      settle(job);
+    for (const [job, { status }] of this.#acks) {
+      settle(job, status);
+      jobResults.get(job)?.dropLog?.inspect(response.headers);
     }
     return body.results;
   }

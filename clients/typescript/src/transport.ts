@@ -120,7 +120,7 @@ export class Transport {
   readonly #timeoutMs: number;
   readonly #fetch: typeof fetch | undefined;
   #livenessChecks = new AbortController();
-  #closed = false;
+  readonly #closed = new AbortController();
   #respond: ((request: TransportRequest) => TransportResponse) | undefined;
 
   constructor(options: TransportOptions) {
@@ -146,6 +146,11 @@ export class Transport {
     return this.#fetch === undefined && this.#respond === undefined;
   }
 
+  /** Aborted with a ClosedError by `close`. */
+  get closed(): AbortSignal {
+    return this.#closed.signal;
+  }
+
   /** Has a function respond to all requests, in place of the brokers. */
   divert(respond: (request: TransportRequest) => TransportResponse): void {
     this.#respond = respond;
@@ -165,7 +170,7 @@ export class Transport {
 
   /** Returns where another thread can send the request, in order of preference. A closed client has no targets. */
   targets(request: TransportRequest): Target[] {
-    const brokers = this.#closed ? [] : rankBrokers(this.#brokers, request.affinity, undefined);
+    const brokers = this.closed.aborted ? [] : rankBrokers(this.#brokers, request.affinity, undefined);
     return brokers.map((broker) => ({
       url: broker.address + request.path,
       headers: this.#headers(broker, request, this.#token.current),
@@ -175,7 +180,7 @@ export class Transport {
 
   /** Refuses further requests. Running ones continue. */
   close(): void {
-    this.#closed = true;
+    this.#closed.abort(new ClosedError("the client is closed; create a new one"));
 
     // A check that has outlived its request would keep the process from exiting.
     this.#livenessChecks.abort();
@@ -189,7 +194,7 @@ export class Transport {
 
   /** Tries one broker after another until one accepts or refuses the request. */
   async request(request: TransportRequest): Promise<TransportResponse> {
-    if (this.#closed) {
+    if (this.closed.aborted) {
       throw new ClosedError("the client is closed; create a new one");
     }
     request.signal?.throwIfAborted();

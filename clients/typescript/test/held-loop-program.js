@@ -13,7 +13,7 @@ const print = (line) => writeSync(1, `${line}\n`);
 let sleeping;
 let ended = 0;
 
-async function handle({ data, attempt }) {
+async function handle({ data, attempt, progress, signal }) {
   print(`attempt ${attempt}`);
   sleeping ??= sleep(data.sleepMs ?? 0);
   await sleeping;
@@ -21,6 +21,13 @@ async function handle({ data, attempt }) {
     await readFile(data.pipe);
   }
   holdLoop(data.holdMs ?? 0);
+  while (data.holdUntilCancelled && !signal.aborted) {
+    progress("holding");
+    holdLoop(20);
+  }
+  if (data.holdUntilCancelled) {
+    print(signal.reason.name);
+  }
 
   ended++;
   if (ended === calls) {

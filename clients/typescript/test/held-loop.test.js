@@ -97,6 +97,19 @@ describe("a held event loop", { concurrency: 6 }, () => {
     });
   }
 
+  test("the thread carries progress and the cancellation of many jobs", async (t) => {
+    const f = new Fixture(t);
+    await f.keepHistory();
+    const submit = (_, n) => f.submit({ holdUntilCancelled: n === 0 }, { partition: "p" });
+    const [first, ...others] = await Promise.all(Array.from({ length: 80 }, submit));
+    const { lines } = start(f, { options: { concurrency: 80, leaseMs: 600_000 } });
+
+    await until(async () => (await first.status()).progress === "holding");
+    assert.deepEqual(await Promise.all(others.map((handle) => handle.cancel())), Array(79).fill("cancelling"));
+    await first.cancel();
+    await until(() => lines.includes("JobCancelledError"));
+  });
+
   test("a job whose pop is read after its lease runs once", async (t) => {
     const f = new Fixture(t);
     await f.push({ payload: { sleepMs: 500, holdMs: 4500 } });

@@ -2,10 +2,21 @@
 import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Client, DeadLetter, LeaseLostError, RetryAfter, Snooze, Worker, WorkerPool } from "waggle";
+import {
+  Batch,
+  Client,
+  DeadLetter,
+  JobCancelledError,
+  LeaseLostError,
+  RetryAfter,
+  Snooze,
+  Worker,
+  WorkerPool,
+} from "waggle";
 import { features } from "./scenario-features.js";
 
 const REASON = "planned failure";
+const GROUP = "workers";
 
 const options = JSON.parse(process.argv.at(-1));
 const client = new Client({ urls: options.urls, token: options.tokenFile ? readToken : options.token });
@@ -46,14 +57,52 @@ function payloadOf(message) {
   return message.json;
 }
 
+function sendOptionsOf({ id, key, headers, schemaVersion, delayMs }) {
+  return { transactionId: id, key, headers, schemaVersion, delayMs };
+}
+
 async function send(message) {
-  const { id, key, headers, schemaVersion, delayMs } = message;
-  const sendOptions = { transactionId: id, key, headers, schemaVersion, delayMs };
+  const { id } = message;
   try {
-    await client.queue(options.queue).send(payloadOf(message), sendOptions);
+    await client.queue(options.queue).send(payloadOf(message), sendOptionsOf(message));
     report("sent", { id });
   } catch (error) {
     reportFailure(error, { id });
+  }
+}
+
+async function submit(message) {
+  const { id } = message;
+  try {
+    const submitOptions = { ...sendOptionsOf(message), group: GROUP };
+    const handle = await client.queue(options.queue).submit(payloadOf(message), submitOptions);
+    report("sent", { id, handle });
+  } catch (error) {
+    reportFailure(error, { id });
+  }
+}
+
+/** Restores a handle, and reports the status that the call returns. */
+async function ask(text, call) {
+  try {
+    const handle = client.job(text);
+    const { state, result, progress, attempts } = await call(handle);
+    report("answered", { handle, state, result, progress, outcomes: attempts?.map(({ outcome }) => outcome) });
+  } catch (error) {
+    reportFailure(error, { handle: text });
+  }
+}
+
+function waitForJob(handle) {
+  return handle.wait({ timeoutMs: 120_000, onProgress: (progress) => report("progressed", { handle, progress }) });
+}
+
+async function startBatch({ name, followUp, total }) {
+  try {
+    const isNew = await new Batch(client, name, followUp).start(total);
+    report("batchStarted", { id: name, n: Number(isNew) });
+  } catch (error) {
+    reportFailure(error, { id: name });
   }
 }
 
@@ -98,6 +147,16 @@ function obey(line) {
     loadEnded = true;
   } else if (command.use) {
     void use(command.use);
+  } else if (command.submit) {
+    void submit(command.submit);
+  } else if (command.status) {
+    void ask(command.status, (handle) => handle.status());
+  } else if (command.cancel) {
+    void ask(command.cancel, async (handle) => ({ state: await handle.cancel() }));
+  } else if (command.wait) {
+    void ask(command.wait, waitForJob);
+  } else if (command.startBatch) {
+    void startBatch(command.startBatch);
   }
 }
 
@@ -109,16 +168,17 @@ async function waitFor(promise, { signal, transactionId }) {
   }
 
   if (signal.aborted) {
-    const error = signal.reason instanceof LeaseLostError ? signal.reason.name : undefined;
+    const isNamed = signal.reason instanceof LeaseLostError || signal.reason instanceof JobCancelledError;
+    const error = isNamed ? signal.reason.name : undefined;
     report("cancelled", { id: transactionId, error });
   }
   return !signal.aborted;
 }
 
-async function transact(job, queue) {
+async function transact(job, commit) {
   const id = job.transactionId;
   try {
-    await client.transaction().send(queue, id).ack(job).commit();
+    await commit();
     report("committed", { id });
   } catch (error) {
     reportFailure(error, { id });
@@ -126,11 +186,21 @@ async function transact(job, queue) {
 }
 
 async function perform(run, job) {
+  if (run.progress !== undefined) {
+    job.progress(run.progress);
+  }
+  if (run.setResult !== undefined) {
+    job.setResult(run.setResult);
+  }
   if (run.block && !(await waitFor(released, job)) && !run.ignoreCancel) {
     throw job.signal.reason;
   }
   if (run.transactTo) {
-    await transact(job, run.transactTo);
+    await transact(job, () => client.transaction().send(run.transactTo, job.transactionId).ack(job).commit());
+  }
+  if (run.batch) {
+    const batch = new Batch(client, run.batch.name, run.batch.followUp);
+    await transact(job, () => (run.batch.fail ? batch.fail(job, REASON) : batch.finish(job)));
   }
   if (run.sleepMs && !(await waitFor(sleep(run.sleepMs), job))) {
     throw job.signal.reason;

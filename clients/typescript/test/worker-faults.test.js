@@ -517,12 +517,23 @@ describe("worker", { concurrency: true }, () => {
     assert.equal(isAborted, false);
   });
 
+  let compiled;
+  async function runExample(name, queue) {
+    const tsc = new URL("../node_modules/.bin/tsc", import.meta.url).pathname;
+    const cwd = new URL("..", import.meta.url);
+    compiled ??= promisify(execFile)(tsc, ["--project", "examples", "--noCheck"], { cwd });
+    await compiled;
+    return node([`examples/dist/${name}.js`, queue], { WAGGLE_URL: brokerUrls()[0] });
+  }
+
+  test("the report example shows its job's progress and result, and exits", async (t) => {
+    const { stdout } = await runExample("report", new Fixture(t).queue);
+    assert.match(stdout, /^(page \d of 3\n)+completed: march\.pdf\n$/);
+  });
+
   test("the example sends each customer's emails in order, and exits", async (t) => {
     const f = new Fixture(t);
-    const tsc = new URL("../node_modules/.bin/tsc", import.meta.url).pathname;
-    await promisify(execFile)(tsc, ["--project", "examples", "--noCheck"], { cwd: new URL("..", import.meta.url) });
-
-    const { stdout } = await node(["examples/dist/emails.js", f.queue], { WAGGLE_URL: brokerUrls()[0] });
+    const { stdout } = await runExample("emails", f.queue);
     const lines = stdout.trim().split("\n");
 
     assert.deepEqual(

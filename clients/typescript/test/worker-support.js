@@ -104,6 +104,14 @@ export class Fixture {
     return this.push(...Array.from({ length: count }, (_, n) => ({ payload: n, ...fields(n) })));
   }
 
+  submit(data, options) {
+    return this.client.queue(this.queue).submit(data, { group: this.group, ...options });
+  }
+
+  keepHistory() {
+    return this.client.queue(this.queue).configureGroup({ group: this.group, delivery: "key", historySeconds: 600 });
+  }
+
   configure(options) {
     return call("POST", "/configure", { queue: this.queue, options });
   }

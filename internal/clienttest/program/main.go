@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/client/worker"
 	"waggle/internal/clienttest"
 )
 
@@ -95,6 +96,12 @@ func (p *program) obey(ctx context.Context) {
 			go p.load(ctx, *command.Load)
 		case command.Use != "":
 			go p.use(ctx, command.Use)
+		case command.Submit != nil:
+			go p.submit(ctx, *command.Submit)
+		case command.Status != "", command.Cancel != "", command.Wait != "":
+			go func() { reportOrFail(p.ask(ctx, command)) }()
+		case command.StartBatch != nil:
+			go p.startBatch(ctx, *command.StartBatch)
 		case command.EndLoad:
 			p.loadEnded.Store(true)
 		}
@@ -128,6 +135,8 @@ func errorName(err error) string {
 		return ""
 	case errors.Is(err, client.ErrLeaseLost):
 		return "LeaseLostError"
+	case errors.Is(err, worker.ErrJobCancelled):
+		return "JobCancelledError"
 	case errors.Is(err, client.ErrDeliveryMismatch):
 		return "DeliveryMismatchError"
 	case errors.Is(err, client.ErrUnsupported):

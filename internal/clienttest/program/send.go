@@ -10,7 +10,7 @@ import (
 	"waggle/internal/clienttest"
 )
 
-func (p *program) send(ctx context.Context, m clienttest.Message) {
+func optionsOf(m clienttest.Message) []client.SendOption {
 	options := []client.SendOption{
 		client.WithTransactionID(m.ID),
 		client.WithKey(m.Key),
@@ -20,23 +20,26 @@ func (p *program) send(ctx context.Context, m clienttest.Message) {
 	for name, value := range m.Headers {
 		options = append(options, client.WithHeader(name, value))
 	}
+	return options
+}
 
+// valueOf returns the payload of a message without Bytes.
+func valueOf(m clienttest.Message) any {
+	if m.Integer == "" {
+		return m.JSON
+	}
+	integer, _ := new(big.Int).SetString(m.Integer, 10) // an invalid one is sent as null
+	return map[string]*big.Int{"n": integer}
+}
+
+func (p *program) send(ctx context.Context, m clienttest.Message) {
 	var err error
-	switch {
-	case m.Bytes != nil:
-		err = p.bytes.Send(ctx, m.Bytes, options...)
-	case m.Integer != "":
-		integer, _ := new(big.Int).SetString(m.Integer, 10) // an invalid one is sent as null
-		err = p.values.Send(ctx, map[string]*big.Int{"n": integer}, options...)
-	default:
-		err = p.values.Send(ctx, m.JSON, options...)
+	if m.Bytes != nil {
+		err = p.bytes.Send(ctx, m.Bytes, optionsOf(m)...)
+	} else {
+		err = p.values.Send(ctx, valueOf(m), optionsOf(m)...)
 	}
-
-	if err != nil {
-		report(clienttest.Event{Kind: clienttest.Failed, ID: m.ID, Error: errorName(err)})
-		return
-	}
-	report(clienttest.Event{Kind: clienttest.Sent, ID: m.ID})
+	reportOrFail(clienttest.Event{Kind: clienttest.Sent, ID: m.ID}, err)
 }
 
 func (p *program) load(ctx context.Context, load clienttest.Load) {

@@ -67,6 +67,9 @@ func (p *program) follow(ctx context.Context, j job) error {
 	report(clienttest.Event{Kind: clienttest.Started, ID: id, Key: j.Key, Attempt: j.DeliveryAttempt})
 	defer report(clienttest.Event{Kind: clienttest.Ended, ID: id, Key: j.Key, Attempt: j.DeliveryAttempt})
 
+	if err := setReports(j, run); err != nil {
+		return err
+	}
 	if run.Block {
 		err := wait(ctx, id, p.released)
 		if err != nil && !run.IgnoreCancel {
@@ -75,6 +78,9 @@ func (p *program) follow(ctx context.Context, j job) error {
 	}
 	if run.TransactTo != "" {
 		p.transact(context.WithoutCancel(ctx), j, run.TransactTo)
+	}
+	if run.Batch != nil {
+		p.countInBatch(ctx, j, *run.Batch)
 	}
 	if run.SleepMs > 0 {
 		if err := wait(ctx, id, time.After(milliseconds(run.SleepMs))); err != nil {
@@ -118,7 +124,7 @@ func wait[T any](ctx context.Context, id string, ready <-chan T) error {
 
 	cause := context.Cause(ctx)
 	event := clienttest.Event{Kind: clienttest.Cancelled, ID: id}
-	if errors.Is(cause, client.ErrLeaseLost) {
+	if errors.Is(cause, client.ErrLeaseLost) || errors.Is(cause, worker.ErrJobCancelled) {
 		event.Error = errorName(cause)
 	}
 	report(event)

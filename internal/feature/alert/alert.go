@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"waggle/internal/feature"
+	"waggle/internal/lib/health"
 )
 
 // DefaultAfter is how long a problem must last unless configured otherwise.
@@ -35,10 +36,12 @@ const (
 	kindDeadTimers  = "dead-timers"
 	kindBrokerLost  = "broker-lost"
 	kindClockStep   = "clock-step"
+	kindOpenLimit   = "open-limit"
 )
 
 var kinds = []string{
 	kindDeadLetters, kindLag, kindConnector, kindOutbox, kindSpool, kindDeadTimers, kindBrokerLost, kindClockStep,
+	kindOpenLimit,
 }
 
 const (
@@ -72,6 +75,8 @@ type Config struct {
 	Local func(context.Context) Local
 	// Mesh returns the start IDs of the brokers that the mesh holds to be alive (true) or dead (false).
 	Mesh func() map[uuid.UUID]bool
+	// BusyKey returns the key that holds up the most messages of a group in a partition, or zero.
+	BusyKey func(ctx context.Context, tenant uuid.UUID, queue, group, partition string) (health.BusyKey, error)
 }
 
 // Service is one broker's part in the alerts.

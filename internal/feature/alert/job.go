@@ -61,6 +61,7 @@ func (s *Service) Job(fenced *pg.Fenced) *Job {
 		{kinds: []string{kindDeadTimers}, run: j.checkDeadTimers},
 		{kinds: []string{kindLag}, run: j.checkLag},
 		{kinds: []string{kindClockStep}, run: j.checkClock},
+		{kinds: []string{kindOpenLimit}, run: j.checkOpenLimit},
 	}
 
 	j.trackers = map[string]*tracker{}

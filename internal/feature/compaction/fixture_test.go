@@ -21,7 +21,6 @@ import (
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
-	"waggle/pg/schema"
 )
 
 const queueName = "prices"
@@ -66,25 +65,11 @@ func (f *fixture) peer(keys *seal.Keyring) *fixture { return openFixture(f.t, f.
 
 // lead begins a leadership term.
 func (f *fixture) lead() {
-	term := pg.Reign{StartID: uuid.New()}
-	session, err := pg.DialLeader(f.t.Context(), pg.LeaderConfig{
-		URL: f.plane.URL, Name: "leader", StartID: term.StartID, Lease: time.Hour,
-		Knows: pg.Knows{System: schema.BuildKnows, Record: schema.RecordKnows},
-	})
-	require.NoError(f.t, err)
-	f.resign = func() { session.Close() }
-	f.t.Cleanup(f.resign)
-
 	testkit.Eventually(f.t, "the leader's lock is free", func() bool {
 		return f.number(`select count(*) from pg_locks l join pg_database d on d.oid = l.database
 			where l.locktype = 'advisory' and d.datname = current_database()`) == 0
 	})
-	_, _, _, err = session.TryLock(f.t.Context(), false)
-	require.NoError(f.t, err)
-	term.Epoch, term.Timeline, _, err = session.Bump(f.t.Context())
-	require.NoError(f.t, err)
-
-	f.fenced = f.plane.Env.DB.Fenced(term)
+	f.fenced, f.resign = f.plane.Lead(f.t)
 	f.job = f.service.UnpacedJob(f.fenced)
 }
 

@@ -14,6 +14,7 @@ const maxRun = 1 << 30
 
 // removeRecords rewrites the segments whose superseded records have waited for the queue's delay.
 func (j *Job) removeRecords(ctx context.Context, q *queue) (int64, error) {
+	ctx = pg.OneHistory(ctx)
 	removals, err := store.DueRemovals(ctx, j.env.DB, q.ID, q.removeBefore(), j.limit(maxSegments))
 	if err != nil || len(removals) == 0 {
 		return 0, err
@@ -45,6 +46,8 @@ func (j *Job) removeRecords(ctx context.Context, q *queue) (int64, error) {
 
 	for _, i := range written {
 		r := &replacements[i]
+		rewritten := pg.Place{Partition: r.Partition, Base: r.Base}
+		j.env.Broker.NoteCompacted(pg.HistoryOf(ctx), q.Queue, rewritten, r.Lows, r.Highs)
 		j.metrics.removed.Add(float64(countPositions(&r.Removal)))
 		j.metrics.freed.Add(float64(max(r.Bytes-len(r.NewBody), 0)))
 	}

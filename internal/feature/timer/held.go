@@ -174,10 +174,15 @@ func (s *Service) CancelHeld(ctx context.Context, q broker.SQSQueue) error {
 
 	cancelled, err := s.env.DB.CancelHeldTimers(ctx, pg.QueueName{Tenant: q.Tenant(), Name: q.Name()}, q.ID())
 	if cancelled > 0 {
-		s.Gate.Add(q.Tenant(), -cancelled)
-		s.events.WithLabelValues(Cancelled).Add(float64(cancelled))
+		s.NoteCancelled(q.Tenant(), cancelled)
 	}
 	return err
+}
+
+// NoteCancelled counts timers that were deleted without an Operation.
+func (s *Service) NoteCancelled(tenant uuid.UUID, timers int64) {
+	s.Gate.Add(tenant, -timers)
+	s.events.WithLabelValues(Cancelled).Add(float64(timers))
 }
 
 // heldQueue returns the ID of the queue row that a held timer belongs to, or 0 for any other timer.

@@ -64,7 +64,12 @@ func pushKey(item *broker.PushItem) string {
 		target, _ = item.Metadata.RawKey()
 	}
 
-	sum := sha256.Sum256(fmt.Appendf(nil, "%t %d %s%s", item.ByKey, len(target), target, item.TransactionID))
+	return KeyOfPush(item.ByKey, target, item.TransactionID)
+}
+
+// KeyOfPush returns the timer key of a delayed push. The target is its message key if byKey, and else its partition.
+func KeyOfPush(byKey bool, target []byte, transactionID string) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%t %d %s%s", byKey, len(target), target, transactionID))
 	return pushKeyPrefix + hex.EncodeToString(sum[:16])
 }
 

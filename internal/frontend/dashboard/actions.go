@@ -82,6 +82,16 @@ var actions = map[string]action{
 		done: "The message was dead-lettered.", destructive: true,
 		run: func(v *visit) error { return v.actOnMessage(v.client.DeadLetterOpenMessage) },
 	},
+	"cancel-job": {
+		label: "Cancel job", done: "The job will not be delivered again.", destructive: true,
+		note: "This group will not receive the job again. A running handler is told at its next lease renewal, " +
+			"and may still complete it.",
+		run: func(v *visit) error { return v.actOnMessage(v.cancelJob) },
+	},
+	"retry-job": {
+		label: "Retry", note: "This replays the job's dead letter, for this group only.",
+		done: "The job will be delivered again.", fields: (*visit).showSelected, run: (*visit).replayLetters,
+	},
 	"seek-message": {
 		label: "Seek to it", done: "The group was moved.", destructive: true, run: (*visit).seekToMessage,
 		note: "This message becomes the group's next one in its partition. Unfinished messages before it are " +

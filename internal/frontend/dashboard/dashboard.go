@@ -66,6 +66,7 @@ var routes = []route{
 	{"message", "Message", "messages", (*visit).message},
 	{"groups", "Consumer groups", "", (*visit).groups},
 	{"group", "Consumer group", "groups", (*visit).group},
+	{"job", "Job", "groups", (*visit).job},
 	{"dead-letters", "Dead letters", "", (*visit).deadLetters},
 	{"dead-letter", "Dead letter", "dead-letters", (*visit).deadLetter},
 	{"timers", "Timers", "", (*visit).timers},

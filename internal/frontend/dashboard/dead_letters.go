@@ -100,6 +100,10 @@ func (v *visit) deadLetter() {
 	}
 	v.Title = "Dead letter " + l.ID
 	v.Buttons = []cell{link("Message and traces", messageHref(l.PartitionID, l.TransactionID))}
+	if settings, err := v.client.GroupSettings(v.ctx, l.Group, l.Queue); err == nil && leasesMessages(settings) {
+		target := []string{"queue", l.Queue, "group", l.Group, "partition", l.Partition, "letter", l.ID}
+		v.Buttons = append(v.Buttons, jobLink(target, l.PartitionID, "", l.TransactionID))
+	}
 	for _, action := range []string{"replay", "delete-letters"} {
 		v.Buttons = append(v.Buttons, v.button(action, "selected", l.ID, "back", href("dead-letters")))
 	}

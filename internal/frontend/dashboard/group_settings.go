@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"net/http"
@@ -36,9 +37,28 @@ func (v *visit) showSettings(d *client.Delivery) {
 		text(choose(settings.RatePerSecond > 0, "At most "+formatRate(settings.RatePerSecond), "No limit")),
 	)
 
+	if d.Open != nil {
+		v.showJobSettings(settings, d.Open.Limit)
+	}
 	if settings.Filters() {
 		v.showFilter(settings)
 	}
+}
+
+// showJobSettings adds the settings of key and message delivery. maxOpen is the limit that is in effect.
+func (v *visit) showJobSettings(settings client.GroupSettings, maxOpen int64) {
+	open := "At most " + number(maxOpen).Text
+	if int64(settings.MaxOpen) > maxOpen {
+		open += "; maxOpen of " + number(settings.MaxOpen).Text + " needs more memory"
+	}
+
+	perPartition := settings.MaxInFlightPerPartition
+	v.section("Job settings", "Open messages", "Leased per partition", "Fairness", "History").add(
+		text(open),
+		text(choose(perPartition > 0, "At most "+number(perPartition).Text, "No limit")),
+		text(choose(settings.Fair, "Between partitions", "Off")),
+		text(choose(settings.HistorySeconds > 0, seconds(float64(settings.HistorySeconds)).Text, "Off")),
+	)
 }
 
 // showFilter adds the settings by which a group skips messages.
@@ -90,6 +110,12 @@ func (v *visit) settingFields() (fields []field) {
 		Help: "Deliveries over all consumers; may be a fraction. 0 is off",
 	})
 
+	fields = append(fields, field{Type: "heading", Label: "With key or message delivery"})
+	for _, f := range jobSettingFields(settings) {
+		f.Label = f.Name
+		add(f)
+	}
+
 	fields = append(fields, field{Type: "heading", Label: "Skip messages that do not match"})
 	add(field{
 		Name: "topics", Label: "topics: one pattern per line, such as order.*", Type: "textarea",
@@ -100,6 +126,27 @@ func (v *visit) settingFields() (fields []field) {
 		Value: settings.Filter,
 	})
 	return fields
+}
+
+func jobSettingFields(settings client.GroupSettings) []field {
+	return []field{
+		{
+			Name: "fair", Value: strconv.FormatBool(settings.Fair), Choices: []string{"false", "true"},
+			Help: "Splits each pop evenly over the partitions with work",
+		},
+		{
+			Name: "maxInFlightPerPartition", Type: "number", Value: strconv.Itoa(settings.MaxInFlightPerPartition),
+			Help: "Leased messages of each partition. 0 is off",
+		},
+		{
+			Name: "maxOpen", Type: "number", Value: strconv.Itoa(cmp.Or(settings.MaxOpen, client.DefaultMaxOpen)),
+			Help: "Leased and waiting messages, up to 5,000,000. Brokers keep them in memory",
+		},
+		{
+			Name: "historySeconds", Type: "number", Value: strconv.Itoa(settings.HistorySeconds),
+			Help: "Keeps attempts, progress and results, for up to 30 days. 0 is off, and deletes them",
+		},
+	}
 }
 
 // changedSetting returns what was typed, and whether it differs from what the form showed.
@@ -122,12 +169,11 @@ func (v *visit) saveSettings() error {
 		request.Delivery = client.DeliveryMode(value)
 	}
 
-	if value, ok := v.changedSetting("maxInFlight"); ok {
-		limit, err := strconv.Atoi(value)
-		if err != nil {
-			return refuse(http.StatusBadRequest, "maxInFlight needs a whole number.")
-		}
-		request.MaxInFlight = &limit
+	if err := v.readWholeSettings(&request); err != nil {
+		return err
+	}
+	if value, ok := v.changedSetting("fair"); ok {
+		request.Fair = new(value == "true")
 	}
 
 	if value, ok := v.changedSetting("ratePerSecond"); ok {
@@ -145,6 +191,31 @@ func (v *visit) saveSettings() error {
 		request.Filter = &value
 	}
 	return v.configureGroup(request)
+}
+
+// readWholeSettings adds the changed settings that are whole numbers.
+func (v *visit) readWholeSettings(request *client.ConfigureGroupRequest) error {
+	for _, setting := range []struct {
+		name string
+		into **int
+	}{
+		{"maxInFlight", &request.MaxInFlight},
+		{"maxInFlightPerPartition", &request.MaxInFlightPerPartition},
+		{"maxOpen", &request.MaxOpen},
+		{"historySeconds", &request.HistorySeconds},
+	} {
+		value, changed := v.changedSetting(setting.name)
+		if !changed {
+			continue
+		}
+
+		n, err := strconv.Atoi(value)
+		if err != nil {
+			return refuse(http.StatusBadRequest, setting.name+" needs a whole number.")
+		}
+		*setting.into = &n
+	}
+	return nil
 }
 
 func nonEmptyLines(text string) []string {

@@ -22,17 +22,19 @@ type messageInGroup struct {
 	Group, State, DeadLetterID, Error     string
 	Delivery                              client.DeliveryMode
 	Kafka, Filtered, Conflation, Replayed bool
+	Cancelling                            bool
 	Attempt                               int
 	Until                                 *time.Time
 	BehindOffset                          int64
 }
 
-// stateBadges holds the states that openBadges lacks.
+// stateBadges holds the states of messages that are not open.
 var stateBadges = map[string]cell{
 	"unread":           badge("not read yet", ""),
 	"behind_partition": badge("behind its partition", ""),
 	"completed":        badge("completed", "good"),
 	"dead_letter":      badge("dead-lettered", "bad"),
+	"cancelled":        openBadges[client.OpenCancelled],
 	"skipped":          badge("skipped or completed", ""),
 	"before_start":     badge("before the group's start", ""),
 	"not_subscribed":   badge("not subscribed", ""),
@@ -70,7 +72,7 @@ func (g *messageInGroup) isSQS() bool {
 
 func (g *messageInGroup) isOpen() bool {
 	_, open := openBadges[client.OpenState(g.State)]
-	return open
+	return open && g.State != string(client.OpenCancelled)
 }
 
 func (g *messageInGroup) deliveryText() string {
@@ -87,6 +89,8 @@ func (g *messageInGroup) deliveryText() string {
 func (g *messageInGroup) badge() cell {
 	state := stateBadges[g.State]
 	switch {
+	case g.isOpen() && g.Cancelling:
+		state = cancellingBadge
 	case g.isOpen():
 		state = openBadges[client.OpenState(g.State)]
 	case g.Kafka && g.State == "unread":
@@ -154,7 +158,7 @@ func (g *messageInGroup) completedExplanation() string {
 	case g.Filtered || g.Conflation:
 		return "The broker does not record which messages a filter or conflation has skipped."
 	default:
-		return "Acknowledged, unless a seek skipped it or it was given up and has no dead letter."
+		return "Acknowledged, unless it was skipped by a seek, cancelled, or given up without a dead letter."
 	}
 }
 
@@ -164,7 +168,10 @@ func (v *visit) groupActions(m *message, page *messageGroups, g *messageInGroup)
 		"queue", m.Queue, "group", g.Group, "partition", m.Partition, "offset", strconv.FormatInt(page.Offset, 10),
 	}
 
-	if g.isOpen() && g.Delivery != client.PerPartition {
+	if g.Delivery != client.PerPartition {
+		all.Cells = append(all.Cells, jobLink(target, m.PartitionID, m.ID, m.TransactionID))
+	}
+	if g.isOpen() && !g.Cancelling && g.Delivery != client.PerPartition {
 		if g.State == string(client.OpenRetryWait) {
 			all.Cells = append(all.Cells, v.button("retry-message", target...))
 		}

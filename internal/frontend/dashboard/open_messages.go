@@ -15,6 +15,7 @@ var openBadges = map[client.OpenState]cell{
 	client.OpenRetryWait: badge("waits for retry", "warn"),
 	client.OpenBehindKey: badge("behind its key", ""),
 	client.OpenReady:     badge("ready", "good"),
+	client.OpenCancelled: badge("cancelled", ""),
 }
 
 // openMessages adds a page of the group's open messages.
@@ -44,6 +45,9 @@ func (v *visit) openMessages(queue, group string) {
 		}
 
 		state := openBadges[m.State]
+		if m.Cancelling && m.State == client.OpenLeased {
+			state = cancellingBadge
+		}
 		if m.Replayed {
 			state.Text += " (replayed)"
 		}
@@ -74,6 +78,11 @@ func (v *visit) stateLinks(s *section, counts client.OpenCounts) {
 
 func (v *visit) openActions(queue, group string, m *client.OpenMessage) (all cell) {
 	target := []string{"queue", queue, "group", group, "partition", m.Partition, "offset", fmt.Sprint(m.Offset)}
+	all.Cells = []cell{jobLink(target, m.PartitionID, m.ID, m.TransactionID)}
+	if m.Cancelling || m.State == client.OpenCancelled {
+		return all
+	}
+
 	if m.State == client.OpenRetryWait {
 		all.Cells = append(all.Cells, v.button("retry-message", target...))
 	}

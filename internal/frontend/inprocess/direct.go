@@ -209,6 +209,11 @@ func (d Direct) Ack(ctx context.Context, group string, acks []client.Ack) ([]cli
 		if a.Offset != nil && *a.Offset < 0 {
 			return nil, failure("ack", http.StatusBadRequest, errors.New("offset must be an integer of 0 or more"))
 		}
+		result, err := convertResult(a.Result)
+		if err != nil {
+			return nil, failure("ack", http.StatusBadRequest, err)
+		}
+		items[i].Result = result
 		items[i].Offset = a.Offset
 		items[i].PreferQueueBackoff = a.PreferQueueBackoff
 		if a.DelayMs != nil {
@@ -223,6 +228,7 @@ func (d Direct) Ack(ctx context.Context, group string, acks []client.Ack) ([]cli
 		results[i] = client.AckResult{
 			Index: i, TransactionID: acks[i].TransactionID, Success: r.Success, Error: r.Error, LeaseReleased: r.LeaseReleased, DLQ: r.DLQ, Noop: r.Noop,
 			Reason: r.Cause.Reason, Detail: r.Cause.Detail,
+			ResultDropped: items[i].Result != "" && r.Success && !r.Noop && !r.ResultStored,
 		}
 	}
 	return results, nil
@@ -234,5 +240,9 @@ func (d Direct) Extend(ctx context.Context, lease string, by time.Duration) (cli
 	if err != nil {
 		return client.Extension{}, failure("extend", http.StatusInternalServerError, err)
 	}
-	return client.Extension{LeaseID: lease, Success: r.Renewed > 0, Renewed: r.Renewed, ExpiresAt: r.ExpiresAt}, nil
+	return extensionOf(lease, r), nil
+}
+
+func extensionOf(lease string, r broker.ExtendResult) client.Extension {
+	return client.Extension{LeaseID: lease, Success: r.Renewed > 0, Renewed: r.Renewed, ExpiresAt: r.ExpiresAt}
 }

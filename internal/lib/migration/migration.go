@@ -28,4 +28,6 @@ const (
 	KafkaEpoch = 21
 	// Stamps adds the stamp columns of deadlines.
 	Stamps = 22
+	// JobControl adds the limits, cancellations and history of jobs.
+	JobControl = 23
 )

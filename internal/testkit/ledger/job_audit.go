@@ -21,6 +21,8 @@ type jobAudit struct {
 func (h *jobHistory) audit() []string {
 	a := &jobAudit{jobHistory: h, holds: h.holds(), earliestSettled: map[job]time.Duration{}}
 	a.checkReceipts()
+	a.checkCancellations()
+	a.checkEndings()
 	a.checkSettlements()
 	a.checkIdentities()
 	a.checkSettledStaysSettled()
@@ -28,6 +30,7 @@ func (h *jobHistory) audit() []string {
 	a.checkExclusive()
 	a.checkOrder()
 	a.checkInFlight()
+	a.checkInFlightPerPartition()
 	a.checkRate()
 	return a.violations
 }
@@ -84,10 +87,10 @@ func (a *jobAudit) checkSettlements() {
 			}
 			if dead && ack.mayHaveDeadLettered() {
 				explained[ack.job] = true
-				a.noteSettlement(ack)
+				a.noteSettlement(ack.job, ack.sent)
 			}
 			if !dead && ack.mayHaveCompleted() {
-				a.noteSettlement(ack)
+				a.noteSettlement(ack.job, ack.sent)
 			}
 		}
 	}
@@ -105,10 +108,10 @@ func (a *jobAudit) checkSettlements() {
 	}
 }
 
-func (a *jobAudit) noteSettlement(ack jobAck) {
-	earliest, found := a.earliestSettled[ack.job]
-	if !found || ack.sent < earliest {
-		a.earliestSettled[ack.job] = ack.sent
+func (a *jobAudit) noteSettlement(j job, at time.Duration) {
+	earliest, found := a.earliestSettled[j]
+	if !found || at < earliest {
+		a.earliestSettled[j] = at
 	}
 }
 
@@ -224,6 +227,24 @@ func (a *jobAudit) checkInFlight() {
 	peak, at := peakInFlight(a.holds)
 	if a.group.MaxInFlight > 0 && peak > a.group.MaxInFlight {
 		a.report("maxInFlight exceeded: %d messages were leased at %v, of %d allowed", peak, at, a.group.MaxInFlight)
+	}
+}
+
+func (a *jobAudit) checkInFlightPerPartition() {
+	limit := a.group.MaxInFlightPerPartition
+	if limit == 0 {
+		return
+	}
+
+	byPartition := map[string][]hold{}
+	for _, h := range a.holds {
+		partition := a.partitions[h.job]
+		byPartition[partition] = append(byPartition[partition], h)
+	}
+	for partition, holds := range byPartition {
+		if peak, at := peakInFlight(holds); peak > limit {
+			a.report("maxInFlightPerPartition exceeded: %d messages of %s were leased at %v", peak, partition, at)
+		}
 	}
 }
 

@@ -39,6 +39,11 @@ type jobHistory struct {
 	// stored holds the message ID of each acknowledged push.
 	stored map[job]string
 	leases []*jobLease
+	// partitions holds the partition of each delivered job.
+	partitions map[job]string
+	cancels    []jobCancel
+	// endings is read after the run, if the group is Controlled.
+	endings map[job]jobEnding
 
 	// deadLetters and receipts are read after the run. A receipt is pushed in the transaction that completes its job.
 	deadLetters []job

@@ -97,7 +97,13 @@ func (j *Jobs) notePop(pop span, request client.PopRequest, answer *client.PopAn
 
 		lease.jobs = append(lease.jobs, delivered)
 		lease.messageIDs = append(lease.messageIDs, m.ID)
-		leased = append(leased, leasedJob{job: delivered, ack: answer.Ack(m)})
+		j.history.partitions[delivered] = m.Partition
+
+		ack := answer.Ack(m)
+		if j.group.Controlled {
+			ack.Result = new(encode(receipt{Job: delivered, Lease: lease.id}))
+		}
+		leased = append(leased, leasedJob{job: delivered, ack: ack})
 	}
 	return &heldLease{jobLease: lease, messages: leased}
 }

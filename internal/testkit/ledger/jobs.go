@@ -39,6 +39,14 @@ type JobGroup struct {
 	RatePerSecond float64
 	// Trickle replaces the backlog with single pushes to a few keys, for which long polls wait on every broker.
 	Trickle bool
+	// MaxInFlightPerPartition is off if zero.
+	MaxInFlightPerPartition int
+	// MaxOpen is the default if zero. Clients cannot observe it, so Audit does not check it.
+	MaxOpen int
+	// Fair splits pops over the partitions.
+	Fair bool
+	// Controlled adds a history, a result to each completed job, and a client that cancels jobs.
+	Controlled bool
 }
 
 // Jobs drives a group with key or message delivery. Its workers complete, fail, retry, dead-letter and abandon
@@ -81,6 +89,8 @@ const (
 	eventRefused       jobEvent = "refused"
 	eventUnknown       jobEvent = "unknown"
 	eventSeveralOfAKey jobEvent = "leased with its key's previous message"
+	eventCancelled     jobEvent = "cancelled while it waited"
+	eventCancelling    jobEvent = "cancelled while it was leased"
 )
 
 // StartJobs configures the queue and the group, and starts a producer and the workers.
@@ -90,7 +100,7 @@ func StartJobs(t testing.TB, group JobGroup, urls []string) *Jobs {
 		group:     group,
 		began:     time.Now(),
 		cluster:   testkit.NewClient(t, urls...),
-		history:   jobHistory{group: group, stored: map[job]string{}},
+		history:   jobHistory{group: group, stored: map[job]string{}, partitions: map[job]string{}},
 		unsettled: map[job]bool{},
 		events:    map[jobEvent]int{},
 	}
@@ -109,6 +119,9 @@ func StartJobs(t testing.TB, group JobGroup, urls []string) *Jobs {
 	} else {
 		j.producing.Go(func() { j.produce(working, producing.Done()) })
 	}
+	if group.Controlled {
+		j.producing.Go(func() { j.cancelJobs(working, producing) })
+	}
 	for slot := range jobWorkers {
 		j.working.Go(func() { j.restartWorker(working, slot) })
 	}
@@ -124,6 +137,10 @@ func (j *Jobs) configure(t testing.TB) {
 	_, err := j.cluster.Configure(t.Context(), client.Configuration{Queue: j.group.Queue, Options: options})
 	require.NoError(t, err)
 
+	historySeconds := 0
+	if j.group.Controlled {
+		historySeconds = 3600
+	}
 	_, err = j.cluster.ConfigureGroup(t.Context(), client.ConfigureGroupRequest{
 		Queue:         j.group.Queue,
 		Group:         jobGroupName,
@@ -131,6 +148,11 @@ func (j *Jobs) configure(t testing.TB) {
 		Delivery:      j.group.Delivery,
 		MaxInFlight:   &j.group.MaxInFlight,
 		RatePerSecond: &j.group.RatePerSecond,
+
+		MaxInFlightPerPartition: &j.group.MaxInFlightPerPartition,
+		MaxOpen:                 &j.group.MaxOpen,
+		Fair:                    &j.group.Fair,
+		HistorySeconds:          &historySeconds,
 	})
 	require.NoError(t, err)
 }
@@ -165,6 +187,9 @@ func (j *Jobs) Drain(t testing.TB) {
 	if j.group.Delivery == client.PerKey {
 		required = append(required, eventSeveralOfAKey)
 	}
+	if j.group.Controlled {
+		required = []jobEvent{eventCompleted, eventFailed, eventTransaction, eventCancelled, eventCancelling}
+	}
 	if j.group.Trickle {
 		required = []jobEvent{eventCompleted} // the others are rare
 	}
@@ -189,6 +214,9 @@ func (j *Jobs) Audit(t testing.TB) {
 	j.working.Wait()
 	j.history.deadLetters = j.readDeadLetters(t)
 	j.history.receipts = j.readReceipts(t)
+	if j.group.Controlled {
+		j.history.endings = j.readEndings(t)
+	}
 
 	violations := j.history.audit()
 	for _, violation := range violations[:min(len(violations), 20)] {

@@ -58,6 +58,8 @@ var catalog = []sequence{
 		scanned("trace_name", "partition_id"),
 		scanned("touched", "partition_id"),
 		scanned("open_message", "partition_id"),
+		scanned("cancelled_message", "partition_id"),
+		scanned("message_history", "partition_id"),
 		scanned("compaction_partition", "partition_id"),
 		scanned("compaction_key", "partition_id"),
 		scanned("compaction_removal", "partition_id"),
@@ -66,6 +68,8 @@ var catalog = []sequence{
 	{table: "consumer_group", column: "id", baseline: true, holders: []holder{
 		indexed("open_message", "group_id"),
 		indexed("open_message_change", "group_id"),
+		indexed("cancelled_message", "group_id"),
+		indexed("message_history", "group_id"),
 		scanned("cursor", "group_id"),
 	}},
 	{table: "cursor", column: "id", baseline: true, holders: []holder{

@@ -6,6 +6,8 @@ select q.id, q.options, clock_timestamp(), g.id is not null, g.registered_at is 
        coalesce(nullif(j.fields ->> 'delivery', 'unset'), 'partition'), coalesce((j.fields ->> 'max_in_flight')::int, 0),
        coalesce((j.fields ->> 'rate_per_second')::float8, 0), coalesce((j.fields ->> 'paused')::boolean, false),
        j.fields ->> 'topics', coalesce(j.fields ->> 'filter', ''),
+       coalesce((j.fields ->> 'max_open')::int, 0), coalesce((j.fields ->> 'fair')::boolean, false),
+       coalesce((j.fields ->> 'max_in_flight_per_partition')::int, 0), coalesce((j.fields ->> 'history_seconds')::int, 0),
        coalesce((j.fields ->> 'rate_tokens')::float8, 0), (j.fields ->> 'rate_at')::timestamptz
 from waggle.queue q
 left join waggle.consumer_group g on g.queue_id = q.id and g.name = $3

@@ -8,7 +8,11 @@ with groups as materialized (
          coalesce((j.fields ->> 'max_in_flight')::int, 0) as max_in_flight,
          coalesce((j.fields ->> 'rate_per_second')::float8, 0) as rate,
          coalesce((j.fields ->> 'paused')::boolean, false) as paused,
-         j.fields ->> 'topics' as topics, coalesce(j.fields ->> 'filter', '') as filter
+         j.fields ->> 'topics' as topics, coalesce(j.fields ->> 'filter', '') as filter,
+         coalesce((j.fields ->> 'max_open')::int, 0) as max_open,
+         coalesce((j.fields ->> 'fair')::boolean, false) as fair,
+         coalesce((j.fields ->> 'max_in_flight_per_partition')::int, 0) as max_in_flight_per_partition,
+         coalesce((j.fields ->> 'history_seconds')::int, 0) as history_seconds
   from waggle.queue q
   join waggle.consumer_group g on g.queue_id = q.id and g.name = $2
   cross join lateral (select to_jsonb(g) as fields offset 0) j
@@ -21,7 +25,8 @@ select g.queue_name, g.conflation, p.name, coalesce(c.committed, -1) + 1,
                 and c.lease_expires_at > clock_timestamp(), false),
        g.delivery, g.max_in_flight, g.rate, g.paused,
        case when lag(g.id) over listing is distinct from g.id then g.topics end,
-       case when lag(g.id) over listing is distinct from g.id then g.filter else '' end
+       case when lag(g.id) over listing is distinct from g.id then g.filter else '' end,
+       g.max_open, g.fair, g.max_in_flight_per_partition, g.history_seconds
 from groups g
 left join (waggle.partition p left join waggle.log_start f on f.partition_id = p.id) on p.queue_id = g.queue_id
 left join waggle.cursor c on c.partition_id = p.id and c.group_id = g.id

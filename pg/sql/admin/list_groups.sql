@@ -10,7 +10,11 @@ with groups as materialized (
          coalesce((j.fields ->> 'max_in_flight')::int, 0) as max_in_flight,
          coalesce((j.fields ->> 'rate_per_second')::float8, 0) as rate,
          coalesce((j.fields ->> 'paused')::boolean, false) as paused,
-         j.fields ->> 'topics' as topics, coalesce(j.fields ->> 'filter', '') as filter
+         j.fields ->> 'topics' as topics, coalesce(j.fields ->> 'filter', '') as filter,
+         coalesce((j.fields ->> 'max_open')::int, 0) as max_open,
+         coalesce((j.fields ->> 'fair')::boolean, false) as fair,
+         coalesce((j.fields ->> 'max_in_flight_per_partition')::int, 0) as max_in_flight_per_partition,
+         coalesce((j.fields ->> 'history_seconds')::int, 0) as history_seconds
   from waggle.queue q join waggle.consumer_group g on g.queue_id = q.id
   cross join lateral (select to_jsonb(g) as fields offset 0) j
   where q.tenant = $1 and ($2::text is null or q.name = $2)
@@ -38,7 +42,8 @@ with groups as materialized (
 )
 select g.name, g.queue_name, coalesce(s.cursors, 0), coalesce(s.behind, 0), coalesce(s.records, 0),
        greatest(extract(epoch from clock_timestamp() - s.oldest)::float8 - g.held, 0), g.registered_at, g.start_mode, g.start_at, g.conflation,
-       g.delivery, g.max_in_flight, g.rate, g.paused, g.topics, g.filter
+       g.delivery, g.max_in_flight, g.rate, g.paused, g.topics, g.filter,
+       g.max_open, g.fair, g.max_in_flight_per_partition, g.history_seconds
 from groups g
 left join sums s on s.group_id = g.id
 order by g.name, g.queue_name

@@ -1,15 +1,15 @@
--- OpenView.Rows: all open messages of group $1 without their errors, each row with the first retained offset of its partition.
--- Replays that have no such row come with their negated ID. The limits on open messages and replays bound the result.
--- Needs schema step 16. Locks nothing.
+-- OpenView.Each: the open messages of group $1 in partition $2, or in all for 0, without their errors, each row with the first
+-- retained offset of its partition. Replays that have no such row come with their negated ID. Needs schema step 16. Locks nothing.
 select o.id, o.partition_id, o.first_offset, o.members, coalesce(f.live_offset, 0), o.leased, o.attempts, o.failures,
-       o.expiries, o.due_at, o.lease, o.hashes, o.replayed
+       o.expiries, o.due_at, o.lease, o.hashes, o.replayed, false /*jobs or o.cancelled jobs*/
 from waggle.open_message o
 left join waggle.log_start f on f.partition_id = o.partition_id
-where o.group_id = $1
+where o.group_id = $1 and $2::bigint in (0, o.partition_id)
 union all
 select -r.id, r.partition_id, r.record_offset, 1, 0, c.id is not null, r.attempts, r.failures, r.expiries,
-       coalesce(c.lease_expires_at, r.due_at), r.lease, int8send(r.key_hash) || int8send(0), true
+       coalesce(c.lease_expires_at, r.due_at), r.lease, int8send(r.key_hash) || int8send(0), true, false
 from waggle.consumer_group g
 join waggle.replay r on r.queue_id = g.queue_id and r.group_name = g.name and (g.id > 0 or r.due_at is not null)
 left join waggle.cursor c on c.partition_id = r.partition_id and c.group_id = g.id and c.lease = r.lease
-where g.id = $1
+where g.id = $1 and $2::bigint in (0, r.partition_id)
+order by 2, 3

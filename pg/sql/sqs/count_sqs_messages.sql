@@ -1,7 +1,7 @@
 -- CountSQSMessages: the visible, leased and delayed messages of queue $1 for its group named $2, given a delayedProcessing of $3
 -- seconds. If $5, the delayed ones include the held timers of tenant $6 and queue name $7, whose key prefix $8 ends below $9.
 -- Firing moves a message from its timer to the log in one transaction, so one statement counts it once. Always returns one row.
--- Locks nothing.
+-- A cancelled message counts only while it is leased. Locks nothing.
 --
 -- What the group has not read is a range of offsets in each partition, and what it has read but not settled is in open_message
 -- (schema step 16), so the cost grows with the partitions and the open messages, and with the logarithm of the backlog. Only a
@@ -56,7 +56,10 @@ with recursive consumer as materialized (
     from halving group by id
   ) h on h.id = l.id
 ), unread as (
-  select r.state, r.high - r.low - coalesce(gaps.offsets, 0) as messages
+  select r.state, greatest(r.high - r.low - coalesce(gaps.offsets, 0) /*jobs - (
+           select count(*) from waggle.cancelled_message m
+           where m.group_id = (select id from consumer) and m.partition_id = b.id and m.record_offset >= r.low and m.record_offset < r.high
+         ) jobs*/, 0) as messages
   from bounds b
   cross join lateral (values ('visible', b.first, b.ripe), ('delayed', b.ripe, b.next)) as r (state, low, high)
   cross join lateral (
@@ -75,7 +78,7 @@ with recursive consumer as materialized (
                                               else least(greatest(f.live_offset - o.first_offset, 0), 64)::int end) as messages
   from waggle.open_message o
   left join lateral (select f.live_offset from waggle.log_start f where f.partition_id = o.partition_id limit 1) f on true
-  where o.group_id = (select id from consumer)
+  where o.group_id = (select id from consumer) /*jobs and not (o.cancelled and o.due_at <= now()) jobs*/
 ), counted as (
   select state, messages from unread
   union all

@@ -8,8 +8,6 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
-
-	"waggle/internal/lib/stamps"
 )
 
 // MaxDirectRows is the most rows that a group may have for a direct write, which reads all of them.
@@ -18,8 +16,8 @@ const MaxDirectRows = 256
 var (
 	directLock         = statements.Text("direct_lock")
 	directLockSkipping = strings.ReplaceAll(directLock, "/*skip*/", "skip locked")
-	directAck          = stamps.Parse(statements.Text("direct_ack"))
-	directClaim        = stamps.Parse(statements.Text("direct_claim"))
+	directAck          = parseVariants(statements.Text("direct_ack"))
+	directClaim        = parseVariants(statements.Text("direct_claim"))
 )
 
 // Direct is a whole transaction on a group in one round trip. Each of its two writes happens only if the database
@@ -95,10 +93,10 @@ func (d *Direct) Queue(batch *pgx.Batch) {
 	shared := []any{d.Group, d.Cached, d.Since.LastID, MaxDirectRows}
 	trim := []any{trimEvery, keptChanges}
 	if d.Ack != nil {
-		batch.Queue(directAck.Text(d.Stamped), slices.Concat(shared, d.Ack.arguments(), trim)...)
+		batch.Queue(directAck.text(d.Form), slices.Concat(shared, d.Ack.arguments(), trim)...)
 	}
 	if d.Claim != nil {
-		batch.Queue(directClaim.Text(d.Stamped), slices.Concat(shared, d.Claim.arguments(), trim)...)
+		batch.Queue(directClaim.text(d.Form), slices.Concat(shared, d.Claim.arguments(), trim)...)
 	}
 	d.queueChanges(batch)
 }

@@ -20,6 +20,8 @@ with live as materialized (
   ) c
   where c.next = i.first
     and coalesce((select l.live_offset from waggle.log_start l where l.partition_id = i.partition_id), 0) <= i.first
+    /*tracked and not exists (select from waggle.cancelled_message m
+                              where m.group_id = $1 and m.partition_id = i.partition_id and m.record_offset >= i.first) tracked*/
 ), head as materialized (
   select c.version, c.last_id, clock_timestamp() as now from waggle.open_message_change c
   where c.group_id = $1 and current_setting('waggle.direct')::boolean

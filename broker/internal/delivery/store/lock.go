@@ -55,8 +55,8 @@ type Lock struct {
 	Since *Since
 	// Wanted are partitions whose positions are read too.
 	Wanted []Wanted
-	// Stamped says that the schema has stamps.Step.
-	Stamped bool
+	// Form is that of the cached settings.
+	Form
 
 	// Locked is nil afterwards if the group does not exist.
 	Locked *Locked
@@ -85,7 +85,7 @@ func (l *Lock) Queue(batch *pgx.Batch) {
 
 	if len(l.Wanted) > 0 {
 		arguments := positionArguments(l.Group, l.Wanted)
-		batch.Queue(statements.Text("read_positions"), arguments...).Query(func(rows pgx.Rows) (err error) {
+		batch.Queue(readPositions.text(l.Form), arguments...).Query(func(rows pgx.Rows) (err error) {
 			l.Positions, err = scanPositions(rows, l.Wanted)
 			return err
 		})
@@ -97,7 +97,7 @@ func (l *Lock) queueChanges(batch *pgx.Batch) {
 		l.Changes, err = pgx.CollectRows(rows, scanLogged)
 		return err
 	})
-	batch.Queue(readRows.Text(l.Stamped), l.Group, l.Since.LastID).Query(func(rows pgx.Rows) (err error) {
+	batch.Queue(readRows.text(l.Form), l.Group, l.Since.LastID).Query(func(rows pgx.Rows) (err error) {
 		l.Rows, err = pgx.CollectRows(rows, scanRow)
 		return err
 	})

@@ -17,6 +17,8 @@ const (
 	minSegments      = 4
 )
 
+var readPositions = parseVariants(statements.Text("read_positions"))
+
 // Wanted asks for a group's position in a partition, and for the segments that come next.
 type Wanted struct {
 	// Partition is the partition's row ID.
@@ -39,6 +41,8 @@ type Position struct {
 	Next, Start, End int64
 	// AppendedAt is the time of the last append.
 	AppendedAt time.Time
+	// FirstCancelled is the first unread offset that is cancelled, or -1.
+	FirstCancelled int64
 	// Segments are in offset order.
 	Segments []Segment
 }
@@ -59,8 +63,8 @@ type Segment struct {
 func (s *Segment) End() int64 { return s.Base + int64(s.Count) }
 
 // ReadPositions returns an entry for each of wanted.
-func ReadPositions(ctx context.Context, tx pg.Tx, group int64, wanted []Wanted) ([]Position, error) {
-	rows, err := tx.Query(ctx, statements.Text("read_positions"), positionArguments(group, wanted)...)
+func ReadPositions(ctx context.Context, tx pg.Tx, form Form, group int64, wanted []Wanted) ([]Position, error) {
+	rows, err := tx.Query(ctx, readPositions.text(form), positionArguments(group, wanted)...)
 	if err != nil {
 		return nil, fmt.Errorf("read positions: %w", err)
 	}
@@ -87,7 +91,7 @@ func scanPositions(rows pgx.Rows, wanted []Wanted) ([]Position, error) {
 	var appendedAt, createdAt pgtype.Timestamptz
 	columns := []any{
 		&index, &found.Exists, &found.HasCursor, &found.Next, &found.Start, &found.End, &appendedAt,
-		&s.Base, &createdAt, &s.Count, &s.Size,
+		&s.Base, &createdAt, &s.Count, &s.Size, &found.FirstCancelled,
 	}
 
 	_, err := pgx.ForEachRow(rows, columns, func() error {

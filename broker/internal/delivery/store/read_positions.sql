@@ -1,7 +1,8 @@
 -- Lock, ReadPositions: where group $1 stands in partitions $2, with the segments that hold the next $4 records from offset $3 or
 -- from its position, at most $5 of each partition. One row for each segment, and at least one for each partition. Locks nothing.
 select i.ord::int - 1, p.id is not null, c.next is not null, coalesce(c.next, 0), a.start, coalesce(n.next, 0), n.created_at,
-       coalesce(s.base_offset, 0), s.created_at, coalesce(s.count, 0), coalesce(s.size, 0)
+       coalesce(s.base_offset, 0), s.created_at, coalesce(s.count, 0), coalesce(s.size, 0),
+       coalesce(/*tracked x.record_offset, tracked*/ -1::bigint)
 from unnest($2::bigint[], $3::bigint[], $4::bigint[]) with ordinality as i (partition_id, first, records, ord)
 left join lateral (select p.id from waggle.partition p where p.id = i.partition_id limit 1) p on true
 left join lateral (
@@ -15,6 +16,11 @@ left join lateral (
   where s.partition_id = i.partition_id order by s.base_offset desc limit 1
 ) n on true
 cross join lateral (select coalesce(l.live_offset, 0) as start, greatest(c.next, l.live_offset, i.first) as first) a
+/*tracked left join lateral (
+  select x.record_offset from waggle.cancelled_message x
+  where x.group_id = $1 and x.partition_id = i.partition_id and x.record_offset >= a.first
+  order by x.record_offset limit 1
+) x on true tracked*/
 left join lateral (
   select s.base_offset, s.created_at, s.count, s.size from waggle.segment s
   where i.records > 0 and c.next is not null and a.first < n.next

@@ -1,15 +1,12 @@
 package store
 
 import (
-	"context"
-	"fmt"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"waggle/internal/lib/stamps"
 	"waggle/pg"
 )
 
@@ -21,8 +18,8 @@ const (
 )
 
 var (
-	insertRows = stamps.Parse(statements.Text("insert_rows"))
-	readRows   = stamps.Parse(statements.Text("read_rows"))
+	insertRows = parseVariants(statements.Text("insert_rows"))
+	readRows   = parseVariants(statements.Text("read_rows"))
 )
 
 // Row is a row of waggle.open_message. Schema step 16 describes the columns. Times are Unix microseconds, or 0.
@@ -55,6 +52,10 @@ type Row struct {
 	Lease uuid.UUID
 	// LastError is from the last negative ack that had one.
 	LastError string
+	// Cancelled says that the messages are settled when their lease ends.
+	Cancelled bool
+	// Redelivered is the start of the lease, if that is not the first and the group has history.
+	Redelivered int64
 }
 
 // Head identifies a change.
@@ -103,60 +104,28 @@ func scanLogged(row pgx.CollectableRow) (l Logged, err error) {
 }
 
 func scanRow(row pgx.CollectableRow) (r Row, err error) {
-	var due, stamp, firstDelivered *time.Time
+	var due, stamp, firstDelivered, redelivered *time.Time
 	var lease pgtype.UUID
 	var lastError []byte
 	err = row.Scan(&r.ID, &r.Partition, &r.FirstOffset, &r.Members, &r.Hashes, &r.Leased, &r.Rejected,
-		&r.Attempts, &r.Failures, &r.Expiries, &due, &firstDelivered, &lease, &lastError, &r.Replayed, &stamp)
+		&r.Attempts, &r.Failures, &r.Expiries, &due, &firstDelivered, &lease, &lastError, &r.Replayed, &stamp,
+		&r.Cancelled, &redelivered)
 
 	r.Due = micros(due)
 	r.Stamp = micros(stamp)
 	r.FirstDelivered = micros(firstDelivered)
+	r.Redelivered = micros(redelivered)
 	r.Lease = lease.Bytes
 	r.LastError = string(lastError)
 	return r, err
 }
 
-// Loaded is everything that a broker caches of a group.
-type Loaded struct {
-	// Head is the last change.
-	Head
-	// Rows are the open messages.
-	Rows []Row
-	// Topics are the group's topic patterns.
-	Topics []string
-	// Filter is its filter expression.
-	Filter string
-}
-
-// Load reads a locked group.
-func Load(ctx context.Context, tx *pg.BundleTx, group int64) (*Loaded, error) {
-	l := &Loaded{}
-	batch := &pgx.Batch{}
-	batch.Queue(statements.Text("read_head"), group).Query(func(found pgx.Rows) error {
-		_, err := pgx.ForEachRow(found, []any{&l.Version, &l.Token, &l.LastID}, func() error { return nil })
-		return err
-	})
-	batch.Queue(readRows.Text(tx.Stamped), group, 0).Query(func(found pgx.Rows) (err error) {
-		l.Rows, err = pgx.CollectRows(found, scanRow)
-		return err
-	})
-	batch.Queue(statements.Text("read_filter"), group).QueryRow(func(row pgx.Row) error {
-		return row.Scan(&l.Topics, &l.Filter)
-	})
-
-	if err := tx.Tx().SendBatch(ctx, batch).Close(); err != nil {
-		return nil, fmt.Errorf("load open messages: %w", err)
-	}
-	return l, nil
-}
-
 // Queue writes the change when the bundle commits. The group must be locked.
-func (c *Change) Queue(tx *pg.BundleTx, group int64) {
+func (c *Change) Queue(tx *pg.BundleTx, form Form, group int64) {
 	deleted := append([]int64{}, c.Deleted...) // nil would be sent as null
 	tx.Queue(statements.Text("write_change"), group, c.Version, c.Token, c.LastID, deleted)
 	if len(c.Inserted) > 0 {
-		tx.Queue(insertRows.Text(tx.Stamped), rowArguments(group, c.Inserted, tx.Stamped)...)
+		tx.Queue(insertRows.text(form), rowArguments(group, c.Inserted, form)...)
 	}
 	if c.Version%trimEvery == 0 && c.Version > keptChanges {
 		upTo := c.Version - keptChanges
@@ -183,7 +152,7 @@ func (c *Change) queueCursors(tx *pg.BundleTx, group int64) {
 	tx.Queue(statements.Text("write_cursors"), group, partitions, lastRead, lowestOpen, open, leased, leaseEnd)
 }
 
-func rowArguments(group int64, rows []Row, stamped bool) []any {
+func rowArguments(group int64, rows []Row, form Form) []any {
 	var ids, partitions, firstOffsets, members []int64
 	var hashes, lastErrors [][]byte
 	var leased, rejected, replayed []bool
@@ -214,8 +183,18 @@ func rowArguments(group int64, rows []Row, stamped bool) []any {
 		group, ids, partitions, firstOffsets, members, hashes, leased, rejected,
 		attempts, failures, expiries, due, firstDelivered, leases, lastErrors, replayed,
 	}
-	if stamped {
+	if form.Stamped || form.Tracked {
 		arguments = append(arguments, stamp)
 	}
-	return arguments
+	if !form.Tracked {
+		return arguments
+	}
+
+	var cancelled []bool
+	var redelivered []*time.Time
+	for i := range rows {
+		cancelled = append(cancelled, rows[i].Cancelled)
+		redelivered = append(redelivered, nullableTime(rows[i].Redelivered))
+	}
+	return append(arguments, cancelled, redelivered)
 }

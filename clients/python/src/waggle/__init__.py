@@ -1,7 +1,12 @@
 """Producers and workers for waggle, a message broker on PostgreSQL."""
 
+from ._batch import AsyncBatch, Batch
 from ._client import AsyncClient, Client
 from ._duration import Duration
+from ._group import GroupSettings
+from ._handle.handles import AsyncJobHandle, JobHandle
+from ._handle.status import CancelState, JobAttempt, JobState, JobStatus
+from ._handle.wait import WaitTimeoutError
 from ._kv import KV, AsyncKV, KVEntry, KVResult
 from ._message import Message, SendOptions, SendResult
 from ._page import Page
@@ -9,7 +14,7 @@ from ._queue import AsyncQueue, Queue, QueueOptions
 from ._schedules import AsyncSchedules, Schedule, ScheduleOptions, Schedules
 from ._timers import AsyncTimers, Timer, TimerResult, Timers
 from ._transaction import AsyncTransaction, Transaction, TransactionResult
-from ._worker.job import DeadLetter, HandlerTimeoutError, Job, RetryAfter, Snooze
+from ._worker.job import DeadLetter, HandlerTimeoutError, Job, JobCancelledError, RetryAfter, Snooze
 from ._worker.pools import AsyncWorkerPool, WorkerPool
 from ._worker.workers import AsyncWorker, Worker
 from .errors import (
@@ -32,7 +37,9 @@ from .errors import (
 
 __all__ = [
     "KV",
+    "AsyncBatch",
     "AsyncClient",
+    "AsyncJobHandle",
     "AsyncKV",
     "AsyncQueue",
     "AsyncSchedules",
@@ -40,6 +47,8 @@ __all__ = [
     "AsyncTransaction",
     "AsyncWorker",
     "AsyncWorkerPool",
+    "Batch",
+    "CancelState",
     "Client",
     "ClosedError",
     "ConflictError",
@@ -48,9 +57,15 @@ __all__ = [
     "DuplicateError",
     "Duration",
     "ForbiddenError",
+    "GroupSettings",
     "HandlerTimeoutError",
     "InvalidRequestError",
     "Job",
+    "JobAttempt",
+    "JobCancelledError",
+    "JobHandle",
+    "JobState",
+    "JobStatus",
     "KVEntry",
     "KVResult",
     "LeaseLostError",
@@ -78,6 +93,7 @@ __all__ = [
     "UnavailableError",
     "UnsupportedError",
     "WaggleError",
+    "WaitTimeoutError",
     "Worker",
     "WorkerPool",
 ]

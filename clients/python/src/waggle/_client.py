@@ -9,6 +9,8 @@ from ssl import SSLContext  # gevent may later replace it with a subclass
 from typing import Any, TypeVar
 
 from ._duration import Duration, seconds
+from ._handle.handles import AsyncJobHandle, JobHandle
+from ._handle.ref import parse_ref
 from ._kv import KV, AsyncKV
 from ._loop import Loop
 from ._producer import Producer
@@ -65,6 +67,10 @@ class AsyncClient:
     def queue(self, name: str) -> AsyncQueue[Any]:
         """Return a queue to send to. All sends of this client to one queue share their requests and their order."""
         return AsyncQueue(self, name)
+
+    def job(self, handle: str) -> AsyncJobHandle:
+        """Restore a job's handle from its string, without a request. Raises InvalidRequestError for other text."""
+        return AsyncJobHandle(self, parse_ref(handle))
 
     def transaction(self) -> AsyncTransaction:
         """Start a transaction. Nothing is sent before its `commit`."""
@@ -124,6 +130,10 @@ class Client:
     def queue(self, name: str) -> Queue[Any]:
         """Return a queue to send to. All sends of this client to one queue share their requests and their order."""
         return Queue(self, name)
+
+    def job(self, handle: str) -> JobHandle:
+        """Restore a job's handle from its string, without a request. Raises InvalidRequestError for other text."""
+        return JobHandle(self, parse_ref(handle))
 
     def transaction(self) -> Transaction:
         """Start a transaction. Nothing is sent before its `commit`."""

@@ -3,6 +3,7 @@
 import dataclasses
 import json
 import math
+import re
 from typing import Any, NoReturn
 
 from .errors import InvalidRequestError
@@ -13,12 +14,12 @@ MAX_DEPTH = 512
 _SCALARS = frozenset({str, int, float, bool, type(None)})
 
 
-def dumps(value: Any) -> str:
+def dumps(value: Any, max_depth: int = MAX_DEPTH) -> str:
     """Encode a value as compact JSON. A dataclass becomes an object, and a tuple an array.
 
     Raises InvalidRequestError for anything that JSON cannot hold exactly.
     """
-    _check_structure(value)
+    _check_structure(value, max_depth)
 
     try:
         text = _ENCODER.encode(value)
@@ -53,6 +54,16 @@ def loads(text: str | bytes | bytearray | memoryview) -> Any:
     raise InvalidRequestError(f"cannot decode JSON: {problem}")
 
 
+def with_member(encoded: str, name: str, value: str | None) -> str:
+    """Add an encoded value, unless it is None, to an encoded object that is not empty."""
+    return encoded if value is None else f'{encoded[:-1]},"{name}":{value}}}'
+
+
+def camel_case(name: str) -> str:
+    """Return the broker's name for an option."""
+    return re.sub(r"_(.)", lambda match: match[1].upper(), name)
+
+
 def utf8(text: str, name: str) -> bytes:
     """Encode text, or raise InvalidRequestError with the given name for it."""
     if not isinstance(text, str):
@@ -64,7 +75,7 @@ def utf8(text: str, name: str) -> bytes:
         raise InvalidRequestError(f"{name} has a lone surrogate, which UTF-8 cannot hold; remove it") from None
 
 
-def _check_structure(value: Any) -> None:
+def _check_structure(value: Any, max_depth: int) -> None:
     """Refuse deep nesting, and the keys that the json module would turn into strings."""
     pending = [(value, 1)]
     while pending:
@@ -79,8 +90,8 @@ def _check_structure(value: Any) -> None:
         else:
             children = _fields(node).values()
 
-        if depth > MAX_DEPTH:
-            raise InvalidRequestError(f"the value contains itself or has more than {MAX_DEPTH} levels; flatten it")
+        if depth > max_depth:
+            raise InvalidRequestError(f"the value contains itself or has more than {max_depth} levels; flatten it")
 
         for child in children:
             if type(child) not in _SCALARS:

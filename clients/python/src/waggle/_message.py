@@ -90,11 +90,14 @@ class Item:
     binary: bool
     placed: bool
     """Whether a key or a partition says where the message goes."""
+    key: str | None = None
+    partition: str | None = None
 
     def place(self, partition: int) -> None:
         """Give the message a partition unless it has one. Retries keep it, because deduplication is per partition."""
         if not self.placed:
             self.json = b'{"partition":"%d",%b' % (partition, self.json[1:])
+            self.partition = str(partition)
             self.placed = True
 
 
@@ -110,6 +113,8 @@ def encode_item(queue: str, message: Message[Any]) -> Item:
 
     placed = "key" in fields or "partition" in fields
     item = Item(json, transaction_id, delayed=bool(timing), binary=is_binary(message.data), placed=placed)
+    item.key = message.key or None
+    item.partition = message.partition or None
     if message.transaction_id is not None and not placed:
         item.place(partition_of(transaction_id))
     return item

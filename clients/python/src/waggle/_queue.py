@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Coroutine, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Generic, TypedDict, cast
 
 from ._eager import eager
-from ._json import dumps
+from ._group import GroupChange, GroupSettings, group_name
+from ._handle.handles import AsyncJobHandle, JobHandle
+from ._handle.ref import check_length, ref_of
+from ._json import camel_case, dumps
 from ._message import Item, Message, SendOptions, SendResult, T, check_name, encode_item
 from ._refusal import printable
 from .errors import InvalidRequestError, UnsupportedError
@@ -90,13 +92,24 @@ class AsyncQueue(Generic[T]):
         """Send messages in order. This is not atomic: after an error with `outcome_unknown`, some may be stored."""
         return self._client._producer.send(self.name, _encode_all(self.name, messages))
 
+    @eager
+    def submit(
+        self, data: T, *, group: str | None = None, **options: Unpack[SendOptions]
+    ) -> Coroutine[Any, Any, AsyncJobHandle]:
+        """Send a job as `send` does, and return a handle with which to follow or cancel it.
+
+        Every group receives the job. `group` is the one that the handle asks about, by default the unnamed one.
+        """
+        group = group_name(group)
+        return self._submit(group, _encode_job(self.name, group, Message(data, **options)))
+
     async def configure(self, **options: Unpack[QueueOptions]) -> QueueOptions:
         """Create the queue if needed, change the given options, and return all options."""
         unknown = options.keys() - QueueOptions.__annotations__.keys()
         if unknown:
             raise InvalidRequestError(f"unknown queue options {sorted(unknown)}; see waggle.QueueOptions")
 
-        body = dumps({"queue": self.name, "options": {_camel_case(name): value for name, value in options.items()}})
+        body = dumps({"queue": self.name, "options": {camel_case(name): value for name, value in options.items()}})
         response = await self._client._transport.request(
             "POST", "/api/v1/configure", body=body, affinity=self.name, repeatable=True, limited=True
         )
@@ -107,6 +120,21 @@ class AsyncQueue(Generic[T]):
                 "upgrade all brokers"
             )
         return response.read(_read_options)
+
+    @eager
+    def configure_group(
+        self, group: str | None = None, *, skip_existing: bool = False, **settings: Unpack[GroupSettings]
+    ) -> Coroutine[Any, Any, GroupSettings]:
+        """Create a consumer group if needed, change the given settings, and return all settings.
+
+        As for a worker, the default is the unnamed group, and a new group starts at the oldest message unless
+        `skip_existing` is set.
+        """
+        return GroupChange(self.name, group, skip_existing, settings).apply(self._client._transport)
+
+    async def _submit(self, group: str, item: Item) -> AsyncJobHandle:
+        result = await self._send_one(item)
+        return AsyncJobHandle(self._client, ref_of(self.name, group, item, result))
 
     async def _send_one(self, item: Item) -> SendResult:
         results = await self._client._producer.send(self.name, [item])
@@ -129,9 +157,29 @@ class Queue(Generic[T]):
         items = _encode_all(self.name, messages)  # Here, because an iterator may block or belong to this thread.
         return self._client._call(lambda client: client._producer.send(self.name, items))
 
+    def submit(self, data: T, *, group: str | None = None, **options: Unpack[SendOptions]) -> JobHandle:
+        """Send a job, and return a handle with which to follow or cancel it. See AsyncQueue.submit."""
+        group = group_name(group)
+        item = _encode_job(self.name, group, Message(data, **options))
+        result = self._client._call(lambda client: client.queue(self.name)._send_one(item))
+        return JobHandle(self._client, ref_of(self.name, group, item, result))
+
     def configure(self, **options: Unpack[QueueOptions]) -> QueueOptions:
         """Create the queue if needed, change the given options, and return all options."""
         return self._client._call(lambda client: client.queue(self.name).configure(**options))
+
+    def configure_group(
+        self, group: str | None = None, *, skip_existing: bool = False, **settings: Unpack[GroupSettings]
+    ) -> GroupSettings:
+        """Create or change a consumer group, and return all its settings. See AsyncQueue.configure_group."""
+        change = GroupChange(self.name, group, skip_existing, settings)
+        return self._client._call(lambda client: change.apply(client._transport))
+
+
+def _encode_job(queue: str, group: str, message: Message[Any]) -> Item:
+    item = encode_item(queue, message)
+    check_length(queue, group, item)
+    return item
 
 
 def _encode_all(queue: str, messages: Iterable[Message[Any]]) -> list[Item]:
@@ -144,9 +192,5 @@ def _encode_all(queue: str, messages: Iterable[Message[Any]]) -> list[Item]:
 
 
 def _read_options(fields: Mapping[str, Any]) -> QueueOptions:
-    names = {_camel_case(name): name for name in QueueOptions.__annotations__}
+    names = {camel_case(name): name for name in QueueOptions.__annotations__}
     return cast(QueueOptions, {names[name]: value for name, value in fields["options"].items() if name in names})
-
-
-def _camel_case(name: str) -> str:
-    return re.sub(r"_(.)", lambda match: match[1].upper(), name)

@@ -15,6 +15,8 @@ class Settlement:
     """The number of commits in flight."""
     settled: bool = False
     """Whether a commit has acked the job."""
+    rejected: bool = False
+    """Whether that ack was negative, and so has returned the later messages of the job's key or partition."""
 
 
 def begin(job: object) -> None:
@@ -22,9 +24,10 @@ def begin(job: object) -> None:
     _of(job).pending += 1
 
 
-def settle(job: object) -> None:
+def settle(job: object, rejected: bool) -> None:
     """Record that the commit has acked the job."""
     settlement = _of(job)
+    settlement.rejected = rejected
     settlement.settled = True
     settlement.pending -= 1
 

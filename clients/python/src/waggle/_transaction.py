@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from . import _kv, _settlement, _timers
 from ._duration import Duration
-from ._json import dumps
+from ._json import dumps, with_member
 from ._kv import KVResult
 from ._message import (
     Item,
@@ -22,8 +22,9 @@ from ._message import (
     partition_of,
 )
 from ._refusal import error_of_reason
+from ._reports import reports_of
 from ._timers import TimerResult
-from ._transport import Transport
+from ._transport import Response, Transport
 from .errors import InvalidRequestError, PreconditionError, WaggleError
 
 if TYPE_CHECKING:
@@ -59,6 +60,24 @@ class TransactionResult:
     """The results of `schedule_timer` and `cancel_timer`."""
 
 
+@dataclass(frozen=True)
+class _Ack:
+    job: Ackable
+    json: str
+    is_negative: bool
+
+    def encode(self) -> str:
+        """Add the result only now, so that the handler can set it at any time before the commit."""
+        return with_member(self.json, "result", reports_of(self.job).result)
+
+    def confirm(self, response: Response) -> None:
+        _settlement.settle(self.job, rejected=self.is_negative)
+
+        listener = reports_of(self.job).listener
+        if listener is not None:
+            listener.committed(response)
+
+
 class _Builder:
     """Collects encoded operations. Each method returns the transaction, so that calls can be chained.
 
@@ -67,8 +86,7 @@ class _Builder:
 
     def __init__(self) -> None:
         self._items: list[Item] = []
-        self._acks: list[str] = []
-        self._jobs: list[Ackable] = []
+        self._acks: list[_Ack] = []
         self._kv: list[str] = []
         self._timers: list[str] = []
         self._affinity: str | None = None
@@ -87,31 +105,8 @@ class _Builder:
         return self
 
     def ack(self, job: Ackable) -> Self:
-        """Complete a job. If its lease has ended, the transaction rolls back with LeaseLostError."""
-        self._check_open()
-        if not getattr(job, "lease_id", None):  # The broker would accept the ack without checking a lease.
-            raise InvalidRequestError("ack takes the Job that a worker gave to its handler")
-        if _settlement.is_settled(job):  # The broker could accept the ack, and apply the other operations twice.
-            raise InvalidRequestError("an earlier transaction has acknowledged this job; ack it only once")
-        if any(job is other for other in self._jobs):
-            return self
-
-        fields: dict[str, object] = {
-            "type": "ack",
-            "status": "completed",
-            "transactionId": job.transaction_id,
-            "partitionId": job.partition_id,
-            "leaseId": job.lease_id,
-            "consumerGroup": job.group,
-        }
-        if job.offset is not None:
-            fields["offset"] = job.offset
-        else:  # With partition delivery, this keeps the job's earlier failures from counting against the next job.
-            fields["sequential"] = True
-
-        self._acks.append(dumps(fields))
-        self._jobs.append(job)
-        return self
+        """Complete a job, with its result. If its lease has ended, the transaction rolls back with LeaseLostError."""
+        return self._add_ack(job, None)
 
     def kv_get(self, namespace: str, key: str) -> Self:
         """Read a key, after the transaction's earlier writes."""
@@ -169,6 +164,34 @@ class _Builder:
         self._timers.append(_timers.encode_cancel(queue, timer_key))
         return self
 
+    def _add_ack(self, job: Ackable, error: str | None) -> Self:
+        """Complete a job, or dead-letter it if there is an error."""
+        self._check_open()
+        if not getattr(job, "lease_id", None):  # The broker would accept the ack without checking a lease.
+            raise InvalidRequestError("ack takes the Job that a worker gave to its handler")
+        if _settlement.is_settled(job):  # The broker could accept the ack, and apply the other operations twice.
+            raise InvalidRequestError("an earlier transaction has acknowledged this job; ack it only once")
+        if any(job is ack.job for ack in self._acks):
+            return self
+
+        fields: dict[str, object] = {
+            "type": "ack",
+            "status": "completed" if error is None else "dlq",
+            "transactionId": job.transaction_id,
+            "partitionId": job.partition_id,
+            "leaseId": job.lease_id,
+            "consumerGroup": job.group,
+        }
+        if error:
+            fields["error"] = error
+        if job.offset is not None:
+            fields["offset"] = job.offset
+        else:  # With partition delivery, this keeps the job's earlier failures from counting against the next job.
+            fields["sequential"] = True
+
+        self._acks.append(_Ack(job, dumps(fields), is_negative=error is not None))
+        return self
+
     def _add_kv(self, op: str, namespace: str, key: str, **fields: object) -> Self:
         self._check_open()
         self._kv.append(_kv.encode_operation(op, namespace, key, **fields))
@@ -194,8 +217,8 @@ class _Builder:
         return result
 
     async def _apply(self, transport: Transport) -> TransactionResult:
-        for job in self._jobs:
-            _settlement.begin(job)
+        for ack in self._acks:
+            _settlement.begin(ack.job)
 
         try:
             response = await transport.request(
@@ -204,23 +227,24 @@ class _Builder:
                 body=self._encode(),
                 affinity=self._affinity,
                 repeatable=False,
-                limited=not self._jobs,  # An ack must arrive within its lease.
+                limited=not self._acks,  # An ack must arrive within its lease.
             )
             outcome = response.read(self._read)
             if isinstance(outcome, WaggleError):
                 raise outcome
         except BaseException:
-            for job in self._jobs:
-                _settlement.abort(job)
+            for ack in self._acks:
+                _settlement.abort(ack.job)
             raise
 
-        for job in self._jobs:
-            _settlement.settle(job)
+        for ack in self._acks:
+            ack.confirm(response)
         return outcome
 
     def _encode(self) -> str:
         items = b",".join(item.json for item in self._items).decode()
-        operations = ",".join([f'{{"type":"push","items":[{items}]}}', *self._acks])
+        acks = [ack.encode() for ack in self._acks]
+        operations = ",".join([f'{{"type":"push","items":[{items}]}}', *acks])
         return f'{{"operations":[{operations}],"kv":[{",".join(self._kv)}],"timers":[{",".join(self._timers)}]}}'
 
     def _read(self, body: Mapping[str, Any]) -> TransactionResult | WaggleError:
@@ -266,6 +290,22 @@ class AsyncTransaction(_Builder):
         other failure, `commit` may be called again.
         """
         return await self._commit(self._client._transport)
+
+    async def _commit_with(self, other: _Builder) -> TransactionResult:
+        """Append another transaction's operations and commit. After a rollback, that one can be used again."""
+        other._check_open()
+        self._items += other._items
+        self._acks += other._acks
+        self._kv += other._kv
+        self._timers += other._timers
+        self._affinity = self._affinity or other._affinity
+        self._needs_finalized |= other._needs_finalized
+
+        other._spent = True
+        try:
+            return await self.commit()
+        finally:
+            other._spent = self._spent
 
 
 class Transaction(_Builder):

@@ -12,6 +12,7 @@ from functools import partial
 from urllib.parse import quote, urlencode
 
 from ._broker import Broker, Exchange, Progress, Response, brokers_of
+from ._handle.slots import WaitSlots
 from ._json import utf8
 from ._loop import Loop
 from ._refusal import error_of_response, is_early_token, is_from_broker, is_retryable_reason
@@ -70,6 +71,7 @@ class Transport:
             self._headers["x-queen-tenant"] = header_text(tenant, "tenant")
 
         self._loop: asyncio.AbstractEventLoop | None = None
+        self._wait_slots = WaitSlots()
         self._finalized_until = 0.0
         self._closed = False
 
@@ -168,6 +170,11 @@ class Transport:
             )
         self._finalized_until = time.monotonic() + _FINALIZED_FOR
 
+    def wait_slots(self) -> WaitSlots:
+        """Return the slots that waits for jobs share on the running event loop."""
+        self.check_usable()
+        return self._wait_slots
+
     def pass_over(self, url: str) -> None:
         """Have requests prefer other brokers than the one that gave a response."""
         if self._thread is not None:
@@ -192,6 +199,7 @@ class Transport:
             return
 
         self._token.home = loop
+        self._wait_slots = WaitSlots()
         for broker in self._brokers:
             broker.reset()
 

@@ -1,12 +1,14 @@
 import { randomUUID } from "node:crypto";
 import { checkName, checkOptions } from "../check.js";
+import { parseJson, type RawJson } from "../json.js";
 import { encodeMessage, METADATA_OPTIONS, type Metadata } from "../message.js";
-import { isSettled } from "../settlement.js";
-import { Call } from "../worker/call.js";
+import { settlementOf } from "../settlement.js";
+import { Call, type Ending } from "../worker/call.js";
 import type { Message } from "../worker/compact.js";
 import { createJob, type Handler, type Job } from "../worker/job.js";
 import { checkHandler, checkInteger, QUEUE_MODE } from "../worker/options.js";
 import { requestedOutcome } from "../worker/outcomes.js";
+import { jobResults } from "../worker/reports.js";
 import { sentMessageOf, wireItemOf } from "./sent-message.js";
 
 const OPTIONS = [...METADATA_OPTIONS, "queue", "group", "transactionId", "attempt", "signal"];
@@ -33,6 +35,10 @@ export interface HandlerResult {
   readonly delayMs: number | undefined;
   /** What the handler threw, or undefined. */
   readonly error: unknown;
+  /** The last value of `job.setResult`, encoded and decoded. It is absent if the handler set none. */
+  readonly result?: unknown;
+  /** The values of `job.progress` in order, encoded and decoded. It is absent if the handler reported none. */
+  readonly progress?: readonly unknown[];
 }
 
 /** Calls a handler as a worker does, with data that has been encoded and decoded. Rejects only for bad arguments. */
@@ -41,19 +47,30 @@ export async function runHandler<T>(handler: Handler<T>, data: T, options: JobOp
   checkOptions(options, OPTIONS);
 
   const controller = new AbortController();
-  const job = jobOf(data, options, options.signal ?? controller.signal);
+  const progress: unknown[] = [];
+  const job = jobOf(data, options, options.signal ?? controller.signal, ({ text }) => progress.push(parseJson(text)));
   const ending = await new Call(handler, job, controller, undefined).ending;
 
+  const result = jobResults.get(job)?.json;
+  return {
+    ...decisionOf(job, ending),
+    ...(result && { result: parseJson(result.text) }),
+    ...(progress.length > 0 && { progress }),
+  };
+}
+
+function decisionOf(job: object, ending: Ending): HandlerResult {
   const error = ending.kind === "threw" ? ending.thrown : undefined;
-  if (ending.kind === "returned" || isSettled(job)) {
-    return { status: "completed", delayMs: undefined, error };
+  const settlement = settlementOf(job);
+  if (ending.kind === "returned" || settlement !== undefined) {
+    return { status: settlement ?? "completed", delayMs: undefined, error };
   }
 
   const requested = requestedOutcome(error);
   return { status: requested?.status ?? "failed", delayMs: requested?.delayMs, error };
 }
 
-function jobOf<T>(data: T, options: JobOptions, signal: AbortSignal): Job<T> {
+function jobOf<T>(data: T, options: JobOptions, signal: AbortSignal, onProgress: (value: RawJson) => void): Job<T> {
   const { queue = "test", group = QUEUE_MODE, attempt = 1 } = options;
   checkInteger("attempt", attempt, 1, Number.MAX_SAFE_INTEGER);
 
@@ -72,5 +89,5 @@ function jobOf<T>(data: T, options: JobOptions, signal: AbortSignal): Job<T> {
     payload: sent.bytes,
     size: encoded.bytes,
   };
-  return createJob(message, { queue, group, leaseId: randomUUID() }, signal);
+  return createJob(message, { queue, group, leaseId: randomUUID(), onProgress }, signal);
 }

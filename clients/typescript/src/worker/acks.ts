@@ -10,6 +10,9 @@ const MAX_ACKS_PER_REQUEST = 2000;
 /** Bounds the variable parts of one request's acks, in UTF-16 units of at most six bytes of JSON each. */
 const MAX_TEXT_PER_REQUEST = 128 * 1024;
 
+/** The length of unconfirmed results at which the worker stops popping. */
+const MAX_RESULT_BACKLOG = 16 << 20;
+
 /** An ack that no broker has confirmed yet. */
 export interface PendingAck {
   readonly ack: Ack;
@@ -24,6 +27,7 @@ export interface PendingAck {
 export class AckQueue {
   readonly #settings: Settings;
   #unsent: PendingAck[] = [];
+  #resultBacklog = 0;
   #isSending = false;
   #retries = true;
 
@@ -34,6 +38,7 @@ export class AckQueue {
   /** Queues an ack. */
   add(pending: PendingAck): void {
     this.#unsent.push(pending);
+    this.#resultBacklog += resultLength(pending.ack);
   }
 
   /** Reports whether a request can be sent. */
@@ -48,7 +53,7 @@ export class AckQueue {
 
   /** Reports whether acks do not keep up, so that the worker must not pop. */
   isBacklogged(): boolean {
-    return this.#unsent.length >= 2 * MAX_ACKS_PER_REQUEST;
+    return this.#unsent.length >= 2 * MAX_ACKS_PER_REQUEST || this.#resultBacklog >= MAX_RESULT_BACKLOG;
   }
 
   /** Gives each ack only one more request. */
@@ -65,7 +70,7 @@ export class AckQueue {
         break;
       }
       count++;
-      text += ack.transactionId.length + (ack.error?.length ?? 0);
+      text += ack.transactionId.length + (ack.error?.length ?? 0) + resultLength(ack);
     }
 
     this.#isSending = true;
@@ -110,6 +115,7 @@ export class AckQueue {
         run.isRefused = true;
         dropped += pending.covers;
       }
+      this.#resultBacklog -= resultLength(pending.ack);
       run.lease.settle(pending.covers);
     }
 
@@ -128,6 +134,10 @@ export class AckQueue {
 interface Failure {
   error: unknown;
   isTemporary: boolean;
+}
+
+function resultLength(ack: Ack): number {
+  return ack.result?.text.length ?? 0;
 }
 
 function failureOf(result: AckResult | undefined): Failure {

@@ -1,4 +1,5 @@
 // The requests of one consumer group on one queue.
+
 import {
   ClosedError,
   DeliveryMismatchError,
@@ -9,6 +10,8 @@ import {
   UnsupportedError,
   WaggleError,
 } from "../errors.js";
+import { groupPath } from "../group.js";
+import { stringifyJson } from "../json.js";
 import {
   errorOfResponse,
   pathSegment,
@@ -21,7 +24,9 @@ import {
 import type { MessageName } from "./compact.js";
 import type { Settings } from "./options.js";
 import { HANDED_BACK, type Outcome } from "./outcomes.js";
+import type { Place, ProgressReport } from "./progress.js";
 import { ACCEPT, type AckResult, type Delivered, type Reply, readReply } from "./reply.js";
+import { DropLog } from "./reports.js";
 
 const ACK_TIMEOUT_MS = 15_000;
 const SETTINGS_TIMEOUT_MS = 5000;
@@ -50,6 +55,15 @@ export interface Exchange {
   readonly delivered: Delivered | undefined;
   /** Why the pop failed after the acks were applied. */
   readonly popError: WaggleError | undefined;
+}
+
+/** The response to a renewal. */
+export interface Renewal {
+  readonly leaseId: string;
+  /** Whether the broker has extended the lease. */
+  readonly success: boolean;
+  /** The lease's jobs that have been cancelled, if there are any. */
+  readonly cancelled?: readonly Place[];
 }
 
 /** How a request is ended early. */
@@ -86,18 +100,19 @@ export function isPermanent(error: unknown): boolean {
 
 /** Makes the requests of a worker, and checks their responses. */
 export class GroupApi {
+  /** Logs that results or progress are not stored. */
+  readonly dropLog: DropLog;
   readonly #transport: Transport;
   readonly #settings: Settings;
   readonly #popPath: string;
   readonly #groupPath: string;
 
   constructor(transport: Transport, settings: Settings) {
-    const queue = pathSegment(settings.queue);
-
+    this.dropLog = new DropLog(settings.logger);
     this.#transport = transport;
     this.#settings = settings;
-    this.#popPath = `/api/v1/pop/queue/${queue}`;
-    this.#groupPath = `/api/v1/consumer-groups/${pathSegment(settings.group)}/queues/${queue}`;
+    this.#popPath = `/api/v1/pop/queue/${pathSegment(settings.queue)}`;
+    this.#groupPath = groupPath(settings.queue, settings.group);
   }
 
   /** Whether another thread can reach the brokers as the client does. */
@@ -117,6 +132,7 @@ export class GroupApi {
       messageRoute: true,
       ...cancellation,
     });
+    this.dropLog.inspect(response.headers);
 
     const reply = this.#read(response, () => readReply(response, acks.length));
     const popError = await this.#checkPop(reply, response.url, cancellation.signal);
@@ -146,7 +162,9 @@ export class GroupApi {
     }
 
     const body = { consumerGroup: group, acknowledgments: acks, pop: pop && { queue, ...pop } };
-    return { method: "POST", path: "/api/v1/ack/batch", body: JSON.stringify(body) };
+    // JSON.stringify is faster, but cannot include encoded values.
+    const encode = acks.some((ack) => ack.result !== undefined) ? stringifyJson : JSON.stringify;
+    return { method: "POST", path: "/api/v1/ack/batch", body: encode(body) };
   }
 
   /** Returns why the pop failed, if it did. It hands back messages that the worker cannot use. */
@@ -198,28 +216,34 @@ export class GroupApi {
     }
   }
 
-  /** Renews a lease, and reports whether the broker agreed. */
-  async extend(leaseId: string, signal: AbortSignal): Promise<boolean> {
+  /** Renews a lease, and stores the progress of its jobs. */
+  async extend(leaseId: string, progress: readonly ProgressReport[], signal: AbortSignal): Promise<Renewal> {
     this.#transport.refreshTargets();
-    const response = await this.#transport.request({ ...this.#renewalRequest(leaseId), signal });
+    const response = await this.#transport.request({ ...this.#renewalRequest(leaseId, progress), signal });
+    this.dropLog.inspect(response.headers);
 
-    const isValid = (body: { success: boolean; leaseId: string }): boolean =>
-      typeof body.success === "boolean" && body.leaseId === leaseId;
-    return this.#read(response, () => readJson(response, isValid)).success;
+    const isValid = (body: Renewal): boolean => typeof body.success === "boolean" && body.leaseId === leaseId;
+    return this.#read(response, () => readJson(response, isValid));
   }
 
   /** Returns the request of `extend` for another thread. */
-  describeRenewal(leaseId: string): { targets: Target[]; body: string; timeoutMs: number } {
-    const request = this.#renewalRequest(leaseId);
+  describeRenewal(
+    leaseId: string,
+    progress: readonly ProgressReport[],
+  ): { targets: Target[]; body: string; timeoutMs: number } {
+    const request = this.#renewalRequest(leaseId, progress);
     return { targets: this.#transport.targets(request), body: request.body, timeoutMs: request.timeoutMs };
   }
 
-  #renewalRequest(leaseId: string): TransportRequest & { body: string; timeoutMs: number } {
+  #renewalRequest(
+    leaseId: string,
+    progress: readonly ProgressReport[],
+  ): TransportRequest & { body: string; timeoutMs: number } {
     const { leaseMs, queue } = this.#settings;
     return {
       method: "POST",
       path: `/api/v1/lease/${leaseId}/extend`,
-      body: JSON.stringify({ seconds: leaseMs / 1000 }),
+      body: stringifyJson({ seconds: leaseMs / 1000, progress: progress.length > 0 ? progress : undefined }),
       affinity: queue,
       // The lease must outlast an attempt at a frozen broker.
       timeoutMs: Math.min(Math.max(leaseMs / 4, MIN_RENEWAL_TIMEOUT_MS), ACK_TIMEOUT_MS),

@@ -1,5 +1,6 @@
-import { parseJson } from "../json.js";
+import { parseJson, type RawJson } from "../json.js";
 import type { Message } from "./compact.js";
+import { type DropLog, encodeReport, jobResults } from "./reports.js";
 
 /** One delivery of a message to a handler. */
 export interface Job<T = unknown> {
@@ -35,26 +36,39 @@ export interface Job<T = unknown> {
   readonly offset: number | undefined;
   /**
    * Aborted when the handler should give up. The reason is a LeaseLostError if another worker may have the job, a
-   * HandlerTimeoutError after `handlerTimeoutMs`, and a ClosedError after `stopTimeoutMs`.
+   * JobCancelledError if it was cancelled, a HandlerTimeoutError after `handlerTimeoutMs`, and a ClosedError after
+   * `stopTimeoutMs`.
    */
   readonly signal: AbortSignal;
+  /**
+   * Sets the value that is stored if this call completes or dead-letters the job. The group needs `historySeconds`.
+   * It encodes the value at once, and throws a TooLargeError above 64 KiB of JSON.
+   */
+  setResult(value: unknown): void;
+  /**
+   * Reports progress without waiting. While the handler runs, its latest value is sent every 500 ms. The group needs
+   * `historySeconds`. It encodes the value at once, and throws a TooLargeError above 4 KiB of JSON.
+   */
+  progress(value: unknown): void;
 }
 
 /** Processes a job. Returning completes it, and throwing fails it; see also RetryAfter, Snooze and DeadLetter. */
 export type Handler<T = unknown> = (job: Job<T>) => unknown;
 
-/** Where a message was delivered. */
+/** Where a message was delivered, and where its reports go. */
 export interface Origin {
   readonly queue: string;
   readonly group: string;
   readonly leaseId: string;
+  readonly onProgress: (value: RawJson) => void;
+  readonly dropLog?: DropLog;
 }
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Returns the job for a message. Throws if the payload does not decode. */
 export function createJob<T>(message: Message, origin: Origin, signal: AbortSignal): Job<T> {
-  return {
+  const job: Omit<Job<T>, "setResult" | "progress"> = {
     data: decodePayload(message) as T,
     bytes: message.payload,
     key: message.key,
@@ -72,6 +86,16 @@ export function createJob<T>(message: Message, origin: Origin, signal: AbortSign
     offset: message.offset,
     signal,
   };
+
+  const setResult = (value: unknown): void => {
+    jobResults.set(job, { json: encodeReport("result", value), dropLog: origin.dropLog });
+  };
+  const progress = (value: unknown): void => origin.onProgress(encodeReport("progress", value));
+
+  // The methods are not enumerable, so that a handler can pass the fields to another thread or encode them.
+  Object.defineProperty(job, "setResult", { value: setResult, writable: true, configurable: true });
+  Object.defineProperty(job, "progress", { value: progress, writable: true, configurable: true });
+  return job as Job<T>;
 }
 
 function decodePayload(message: Message): unknown {

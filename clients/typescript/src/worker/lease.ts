@@ -1,12 +1,20 @@
 import { LeaseLostError } from "../errors.js";
+import type { RawJson } from "../json.js";
 import type { GroupApi } from "./api.js";
 import type { Settings } from "./options.js";
-import { SharedTime, type Standby } from "./standby.js";
+import { PendingProgress, type Place, placeKey } from "./progress.js";
+import { SharedTime, type Standby, type Watched } from "./standby.js";
 import type { Throttle } from "./throttle.js";
 
 /** The share of its duration for which a lease is trusted, counted from when the request for it was sent. */
 const TRUSTED_SHARE = 0.9;
 const RENEWALS_PER_LEASE = 4;
+
+/** The least time from a lease's last request to an early renewal, which carries progress. */
+const PROGRESS_INTERVAL_MS = 500;
+/** How late an early renewal may be before the standby thread sends it. */
+const PROGRESS_LATE_MS = 100;
+const NEVER = Number.POSITIVE_INFINITY;
 
 /** What the leases of one queue share. */
 export interface LeaseContext {
@@ -24,7 +32,10 @@ export interface Sent {
   readonly heldMs: number;
 }
 
-/** The lease of one pop. It renews itself until all its messages are settled or it is lost. */
+/**
+ * The lease of one pop. It renews itself until all its messages are settled or it is lost. Renewals take the progress
+ * of its jobs to the broker, and bring their cancellations back.
+ */
 export class Lease {
   readonly id: string;
   /** Called when the lease is lost. */
@@ -38,6 +49,18 @@ export class Lease {
   readonly #renewedAt: SharedTime;
   /** The throttle's `heldMs` at this thread's last confirmed request. */
   #heldMsBefore: number;
+  readonly #watched: Watched;
+  /** The jobs whose handlers run, each with the function that cancels it. */
+  readonly #running = new Map<Place, () => void>();
+  /** The placeKey of each cancelled job. */
+  readonly #cancelled = new Set<string>();
+  readonly #progress = new PendingProgress();
+  /** When this thread sent the pop or its last renewal. */
+  #sentAt: number;
+  /** When the next early renewal is due. */
+  #progressAt = NEVER;
+  /** Set if the last renewal failed. The next one has no progress, which may have been the cause. */
+  #isFailing = false;
   #unsettled: number;
   #isLost = false;
   #hasEnded = false;
@@ -55,10 +78,12 @@ export class Lease {
     this.#unsettled = messages;
     this.#renewedAt = new SharedTime(pop.at);
     this.#heldMsBefore = pop.heldMs;
+    this.#sentAt = pop.at;
+    this.#watched = { leaseId: id, renewedAt: this.#renewedAt, onCancelled: (jobs) => this.#cancel(jobs) };
 
-    this.#standby.watch(id, this.#renewedAt);
+    this.#standby.watch(this.#watched, []);
     this.#scheduleExpiry();
-    this.#scheduleRenewal(pop.at);
+    this.#scheduleRenewal();
   }
 
   /** Reports whether another worker may have the messages. It reads the clock, because timers can be late. */
@@ -67,6 +92,48 @@ export class Lease {
       this.#expire();
     }
     return this.#isLost;
+  }
+
+  /** Reports whether a renewal of either thread has found the job cancelled. */
+  isCancelled(job: Place): boolean {
+    this.#standby.receive();
+    return this.#cancelled.size > 0 && this.#cancelled.has(placeKey(job));
+  }
+
+  /** Notes that a job's handler starts. Until `leave`, the job can report progress and be cancelled. */
+  enter(job: Place, cancel: () => void): void {
+    this.#running.set(job, cancel);
+  }
+
+  /** Notes that a job's handler has ended or is abandoned. */
+  leave(job: Place): void {
+    this.#running.delete(job);
+    if (!this.#progress.isEmpty) {
+      this.#progress.delete(job);
+    }
+  }
+
+  /** Has an early renewal carry a job's progress. This also works while the handler holds the event loop. */
+  report(job: Place, value: RawJson): void {
+    if (this.#hasEnded || !this.#running.has(job)) {
+      return;
+    }
+    if (job.offset === undefined) {
+      this.#api.dropLog.note("progress", "it needs key or message delivery");
+      return;
+    }
+
+    const now = performance.now();
+    this.#progress.set(job, value);
+    if (this.#progressAt === NEVER) {
+      this.#progressAt = Math.max(now, this.#sentAt + PROGRESS_INTERVAL_MS);
+      this.#scheduleRenewal();
+    } else if (now > this.#progressAt + PROGRESS_LATE_MS && this.#standby.isOn && !this.#isFailing) {
+      this.#standby.watch(this.#watched, this.#progress.next());
+      this.#progressAt = now + PROGRESS_INTERVAL_MS;
+      this.#scheduleRenewal();
+    }
+    this.#standby.receive();
   }
 
   /** Notes that some messages need the lease no longer. */
@@ -89,34 +156,66 @@ export class Lease {
     });
   }
 
-  #scheduleRenewal(lastSentAt: number): void {
-    const dueAt = lastSentAt + this.#settings.leaseMs / RENEWALS_PER_LEASE;
+  /** A running renewal schedules the next one when it ends. */
+  #scheduleRenewal(): void {
+    if (this.#renewal !== undefined) {
+      return;
+    }
+
+    const regularAt = this.#sentAt + this.#settings.leaseMs / RENEWALS_PER_LEASE;
+    const dueAt = this.#isFailing ? regularAt : Math.min(regularAt, this.#progressAt);
+    clearTimeout(this.#renewalTimer);
     this.#renewalTimer = setTimeoutAt(dueAt, () => void this.#renew());
   }
 
   async #renew(): Promise<void> {
     const sentAt = performance.now();
     const heldMs = this.#throttle.heldMs(sentAt);
+    const progress = this.#isFailing ? [] : this.#progress.next();
     this.#renewal = new AbortController();
+    this.#sentAt = sentAt;
+    this.#progressAt = sentAt + PROGRESS_INTERVAL_MS;
 
     try {
-      const isExtended = await this.#api.extend(this.id, this.#renewal.signal);
-      if (!isExtended) {
+      const { success, cancelled } = await this.#api.extend(this.id, progress, this.#renewal.signal);
+      this.#isFailing = false;
+      if (!success) {
         this.#lose("the broker refused to renew it");
       } else {
         this.#renewedAt.set(Math.max(sentAt, this.#renewedAt.get()));
         this.#heldMsBefore = heldMs;
+        this.#progress.confirm(progress);
+        this.#cancel(cancelled ?? []);
       }
     } catch (error) {
+      this.#isFailing = true;
       if (!this.#hasEnded) {
         this.#settings.logger.warn("lease not renewed; retrying", { error });
       }
     }
 
     this.#renewal = undefined;
+    if (this.#progress.isEmpty) {
+      this.#progressAt = NEVER;
+    }
     if (!this.#hasEnded) {
-      this.#standby.watch(this.id, this.#renewedAt);
-      this.#scheduleRenewal(sentAt);
+      this.#standby.watch(this.#watched, []);
+      this.#scheduleRenewal();
+    }
+  }
+
+  #cancel(jobs: readonly Place[]): void {
+    if (jobs.length === 0) {
+      return;
+    }
+
+    for (const job of jobs) {
+      this.#cancelled.add(placeKey(job));
+    }
+    for (const [job, cancel] of this.#running) {
+      if (this.#cancelled.has(placeKey(job))) {
+        cancel();
+      }
     }
   }
 

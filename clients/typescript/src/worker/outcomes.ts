@@ -1,5 +1,7 @@
 // What a handler can throw, and the acks that follow from it.
+
 import { inspect } from "node:util";
+import type { RawJson } from "../json.js";
 
 const MAX_DELAY_MS = 24 * 60 * 60 * 1000;
 const MAX_TEXT_BYTES = 4096;
@@ -53,6 +55,8 @@ export interface Outcome {
   /** Set if the delay is the client's default, which the queue's `retryBackoffMs` replaces. */
   readonly preferQueueBackoff?: boolean;
   readonly error?: string;
+  /** What the handler has passed to `setResult`. */
+  readonly result?: RawJson;
   /** With `retry`, the delivery does not count. With partition delivery, failures count for this message alone. */
   readonly sequential?: boolean;
 }
@@ -62,6 +66,9 @@ export const COMPLETED: Outcome = { status: "completed" };
 
 /** Returns a message to the broker without using an attempt. */
 export const HANDED_BACK: Outcome = { status: "retry", delayMs: 0, sequential: true };
+
+/** Ends the attempt of a cancelled job. The broker settles such a job at any negative ack. */
+export const CANCELLED: Outcome = { status: "retry", delayMs: 0 };
 
 /** Returns the outcome that a thrown value asks for, or undefined for an ordinary failure. */
 export function requestedOutcome(thrown: unknown): Outcome | undefined {

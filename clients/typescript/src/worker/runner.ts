@@ -1,6 +1,7 @@
 import { setImmediate } from "node:timers/promises";
-import { ClosedError } from "../errors.js";
-import { isSettled } from "../settlement.js";
+import { ClosedError, JobCancelledError } from "../errors.js";
+import type { RawJson } from "../json.js";
+import { isSettled, settlementOf } from "../settlement.js";
 import type { AckQueue, PendingAck } from "./acks.js";
 import { ackOf } from "./api.js";
 import type { Budget } from "./budget.js";
@@ -9,8 +10,18 @@ import type { Message } from "./compact.js";
 import { createJob, type Handler, type Job } from "./job.js";
 import type { LogFields } from "./log.js";
 import { defaultBackoffMs, type Settings } from "./options.js";
-import { boundText, COMPLETED, checkDelay, describe, HANDED_BACK, type Outcome, requestedOutcome } from "./outcomes.js";
+import {
+  boundText,
+  CANCELLED,
+  COMPLETED,
+  checkDelay,
+  describe,
+  HANDED_BACK,
+  type Outcome,
+  requestedOutcome,
+} from "./outcomes.js";
 import type { Pace } from "./pace.js";
+import { type DropLog, jobResults } from "./reports.js";
 import type { Run } from "./run.js";
 
 /** How long the worker starts handlers before it lets the event loop send acks and renewals. */
@@ -30,6 +41,7 @@ const busySince = new Map<string, number>();
 export interface Shared {
   readonly settings: Settings;
   readonly acks: AckQueue;
+  readonly dropLog: DropLog;
   readonly budget: Budget;
   readonly pace: Pace;
   readonly stopping: AbortSignal;
@@ -99,6 +111,8 @@ export class Runner<T> {
 
       if (this.#shared.stopping.aborted || run.isRefused || run.lease.isLost() || message === run.deferred) {
         this.handBack(run);
+      } else if (run.lease.isCancelled(message)) {
+        this.handBack(run); // the broker settles it, and delivers the later ones again
       } else {
         lastCall = await this.#process(run, message);
       }
@@ -118,10 +132,12 @@ export class Runner<T> {
   async #process(run: Run, message: Message): Promise<Call<T> | undefined> {
     const { queue, group, handlerTimeoutMs, logger } = this.#shared.settings;
     const controller = new AbortController();
+    const onProgress = (value: RawJson): void => run.lease.report(message, value);
+    const origin = { queue, group, leaseId: run.lease.id, onProgress, dropLog: this.#shared.dropLog };
 
     let job: Job<T>;
     try {
-      job = createJob(message, { queue, group, leaseId: run.lease.id }, controller.signal);
+      job = createJob(message, origin, controller.signal);
     } catch {
       // The parser's error could quote the payload, and a dead letter's error is never encrypted.
       const error = `decode payload: invalid ${message.encoding === "json" ? "JSON" : "UTF-8"}`;
@@ -130,12 +146,20 @@ export class Runner<T> {
       return undefined;
     }
 
+    // A cancelled handler is not abandoned: its lease holds the key until it ends.
+    run.lease.enter(message, () => {
+      if (!isSettled(job)) {
+        controller.abort(new JobCancelledError("the job was cancelled"));
+      }
+    });
+
     const began = performance.now();
     const call = new Call(this.#handler, job, controller, handlerTimeoutMs);
     this.#calls.add(call);
     run.lease.listeners.add(call.onLeaseLost);
 
     const ending = await call.ending;
+    run.lease.leave(message);
     run.lease.listeners.delete(call.onLeaseLost);
     this.#calls.delete(call);
     this.#shared.pace.observeCall(performance.now() - began);
@@ -146,13 +170,15 @@ export class Runner<T> {
     }
 
     if (isSettled(job)) {
-      this.#skipSettled(run, message, ending);
+      this.#skipSettled(run, message, ending, settlementOf(job) === "dlq");
     } else if (ending.kind === "returned") {
-      this.#complete(run, message);
+      this.#complete(run, message, withResult(COMPLETED, job));
+    } else if (run.lease.isCancelled(message)) {
+      this.#reject(run, CANCELLED);
     } else if (this.#isAborted || run.lease.isLost()) {
       this.handBack(run); // the message is not at fault
     } else {
-      this.#reject(run, this.#outcomeOfFailure(message, call, ending));
+      this.#reject(run, withResult(this.#outcomeOfFailure(message, call, ending), job));
     }
     return call;
   }
@@ -194,8 +220,8 @@ export class Runner<T> {
    * In a partition, the latest completion waits for the next outcome. The broker restarts its count of failures only
    * if a failure arrives together with the completion before it.
    */
-  #complete(run: Run, message: Message): void {
-    const pending = { ack: ackOf(message, run.lease.id, COMPLETED), run, position: run.finished, covers: 1 };
+  #complete(run: Run, message: Message, outcome: Outcome): void {
+    const pending = { ack: ackOf(message, run.lease.id, outcome), run, position: run.finished, covers: 1 };
     this.#sendWithheld(run);
     this.#finish(run, 1);
 
@@ -221,14 +247,16 @@ export class Runner<T> {
   }
 
   /** Moves past a message that the handler's transaction has acknowledged. */
-  #skipSettled(run: Run, message: Message, ending: Ending): void {
+  #skipSettled(run: Run, message: Message, ending: Ending, isDeadLetter: boolean): void {
     if (ending.kind === "threw") {
       const fields = { ...fieldsOf(message), error: ending.thrown };
       this.#shared.settings.logger.warn("handler failed after its transaction acknowledged the job", fields);
     }
 
-    this.#finish(run, 1);
-    run.lease.settle(this.#withheld.delete(run) ? 2 : 1);
+    // Like any negative ack, a dead letter has returned the run's later messages to the broker.
+    const count = isDeadLetter ? run.messages.length : 1;
+    this.#finish(run, count);
+    run.lease.settle(this.#withheld.delete(run) ? count + 1 : count);
     if (this.#shared.settings.delivery === "partition") {
       run.completedByTransaction = run.finished;
     }
@@ -254,6 +282,13 @@ export class Runner<T> {
     run.finished += count;
     this.#shared.advance();
   }
+}
+
+/** Adds the job's result to an outcome that settles it. */
+function withResult(outcome: Outcome, job: object): Outcome {
+  const result = jobResults.get(job)?.json;
+  const settles = outcome.status === "completed" || outcome.status === "dlq";
+  return result !== undefined && settles ? { ...outcome, result } : outcome;
 }
 
 function fieldsOf(message: Message): LogFields {

@@ -103,6 +103,7 @@ export class Scheduler implements Source {
     this.#runner = new Runner(handler, {
       settings,
       acks: this.#acks,
+      dropLog: api.dropLog,
       budget: this.#budget,
       pace: this.#slots.pace,
       stopping: stop.signal,

@@ -3,12 +3,14 @@
 // A worker renews its leases itself, and tells the thread about each one. The thread sends a request only when a
 // renewal is overdue, as when a handler holds the event loop or a host name waits for libuv's thread pool. Both record
 // their renewals in shared memory. All workers of a process share the thread, which ends with the last of them.
-import { Worker as Thread } from "node:worker_threads";
+// It reports cancelled jobs through a port, which the worker can read without a turn of its event loop.
+import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker as Thread } from "node:worker_threads";
 import { STANDBY_PROGRAM } from "../embedded.js";
 import type { Target } from "../transport.js";
 import type { GroupApi } from "./api.js";
 import { ABANDON_AFTER_MS } from "./call.js";
 import type { Settings } from "./options.js";
+import type { Place, ProgressReport } from "./progress.js";
 
 /** The share of a lease after which its renewal is overdue. The worker's own is due after a quarter. */
 const OVERDUE_SHARE = 0.35;
@@ -24,11 +26,26 @@ export interface Order {
   readonly afterMs: number;
   readonly targets: readonly Target[];
   readonly body: string;
+  /** The body of one renewal with progress, which is due at once. */
+  readonly progressBody: string | undefined;
   readonly timeoutMs: number;
   /** When the last confirmed renewal was sent. */
   readonly renewedAt: BigInt64Array;
   /** When the process counts as hung, and the renewals end. */
   readonly hungAt: BigInt64Array;
+}
+
+/** The thread's report of a lease's cancelled jobs. */
+interface Notice {
+  readonly leaseId: string;
+  readonly cancelled: readonly Place[];
+}
+
+/** A lease that the thread watches. */
+export interface Watched {
+  readonly leaseId: string;
+  readonly renewedAt: SharedTime;
+  readonly onCancelled: (jobs: readonly Place[]) => void;
 }
 
 /** A time of the monotonic clock that both threads can read and write. */
@@ -50,7 +67,10 @@ export class SharedTime {
 
 /** The settings of the workers that use the thread. */
 const users = new Set<Settings>();
+const leases = new Map<string, Watched>();
 let thread: Thread | undefined;
+/** Receives the notices of the thread, and closes with it. */
+let notices: MessagePort | undefined;
 
 /** One queue's use of the thread. Without a thread, its methods have no effect. */
 export class Standby {
@@ -61,6 +81,11 @@ export class Standby {
   constructor(api: GroupApi, settings: Settings) {
     this.#api = api;
     this.#settings = settings;
+  }
+
+  /** Whether this queue has a thread. */
+  get isOn(): boolean {
+    return thread !== undefined && users.has(this.#settings);
   }
 
   /** Starts the thread, unless it runs already or the client has a `fetch` that the thread would bypass. */
@@ -83,30 +108,46 @@ export class Standby {
     if (users.size === 0) {
       const ending = thread;
       thread = undefined;
+      notices = undefined;
       await ending?.terminate();
     }
   }
 
-  /** Has the thread watch a lease. A further call passes on the current token and addresses. */
-  watch(leaseId: string, renewedAt: SharedTime): void {
-    if (thread === undefined || !users.has(this.#settings)) {
+  /** Has the thread watch a lease, and send any progress. A further call passes on the current token and addresses. */
+  watch(lease: Watched, progress: readonly ProgressReport[]): void {
+    if (!this.isOn) {
       return;
     }
 
+    const { leaseId, renewedAt } = lease;
     const { leaseMs } = this.#settings;
     const order: Order = {
-      ...this.#api.describeRenewal(leaseId),
+      ...this.#api.describeRenewal(leaseId, []),
+      progressBody: progress.length > 0 ? this.#api.describeRenewal(leaseId, progress).body : undefined,
       leaseId,
       leaseMs,
       afterMs: leaseMs * OVERDUE_SHARE,
       renewedAt: renewedAt.cell,
       hungAt: this.#hungAt.cell,
     };
-    thread.postMessage(order);
+    leases.set(leaseId, lease);
+    thread?.postMessage(order);
+  }
+
+  /** Delivers the notices that wait for the event loop. */
+  receive(): void {
+    while (notices !== undefined) {
+      const received = receiveMessageOnPort(notices);
+      if (received === undefined) {
+        return;
+      }
+      deliver(received.message);
+    }
   }
 
   /** Ends the watch of a lease. */
   release(leaseId: string): void {
+    leases.delete(leaseId);
     thread?.postMessage(leaseId);
   }
 
@@ -120,13 +161,19 @@ export class Standby {
   }
 }
 
+function deliver({ leaseId, cancelled }: Notice): void {
+  leases.get(leaseId)?.onCancelled(cancelled);
+}
+
 function startThread(): Thread {
+  const { port1, port2 } = new MessageChannel();
   const clockOrigin = Number(process.hrtime.bigint()) / 1e6 - performance.now();
 
   // The thread must neither run the application's preloaded modules again, nor attach to its output streams.
   const started = new Thread(STANDBY_PROGRAM, {
     eval: true,
-    workerData: { clockOrigin },
+    workerData: { clockOrigin, notices: port2 },
+    transferList: [port2],
     execArgv: [],
     env: { ...process.env, NODE_OPTIONS: "" },
     stdout: true,
@@ -139,6 +186,10 @@ function startThread(): Thread {
     }
   });
   started.unref();
+
+  notices = port1;
+  notices.on("message", deliver);
+  notices.unref();
   return started;
 }
 

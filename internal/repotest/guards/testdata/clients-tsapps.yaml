@@ -1,7 +1,7 @@
 # The TypeScript client with a held event loop, and its pool and back-off.
 - name: the standby thread learns of no lease
   file: clients/typescript/src/worker/standby.ts
-  old: "thread.postMessage(order);"
+  old: "thread?.postMessage(order);"
   new: ""
   package: clients/typescript
   test: "test/held-loop.test.js::keep their lease with"

@@ -351,8 +351,8 @@
 
 - name: a transaction's ack names no lease
   file: clients/typescript/src/transaction.ts
-  old: "status: \"completed\", transactionId, partitionId, leaseId,"
-  new: "status: \"completed\", transactionId, partitionId,"
+  old: "status, transactionId, partitionId, leaseId,"
+  new: "status, transactionId, partitionId,"
   package: clients/typescript
   test: "test/transaction.test.js::an ack under another lease rolls the transaction back"
 
@@ -365,7 +365,7 @@
 
 - name: a commit does not settle its jobs
   file: clients/typescript/src/transaction.ts
-  old: "settle(job);"
+  old: "settle(job, status);"
   new: ""
   package: clients/typescript
   test: "test/transaction.test.js::a transaction commits sends, an ack, key-value operations and timers"

@@ -27,7 +27,7 @@
   test: TestModel
 
 - name: maxInFlight is ignored
-  file: broker/internal/delivery/claim.go
+  file: broker/internal/delivery/limits.go
   old: "allowed = min(allowed, r.maxInFlight-r.leased)"
   new: "allowed = min(allowed, r.maxInFlight)"
   package: broker/internal/delivery
@@ -62,15 +62,15 @@
   test: TestOnlyTheMessageThatKeepsExpiringIsDeadLettered
 
 - name: a busy key is read ahead without limit
-  file: broker/internal/delivery/claim_unread.go
-  old: "c.open >= MaxReadAhead"
-  new: "c.open >= MaxOpen"
+  file: internal/lib/jobinfo/jobinfo.go
+  old: "waiting*fewShare <"
+  new: "0 <"
   package: broker/internal/delivery
   test: TestBusyKeyIsReadAheadOnlyUpToTheLimit
 
 - name: open messages are not limited
   file: broker/internal/delivery/claim_unread.go
-  old: "c.open < MaxOpen && "
+  old: " && c.mayOpen(partitionID)"
   new: ""
   package: broker/internal/delivery
   test: TestOpenMessagesAreLimited

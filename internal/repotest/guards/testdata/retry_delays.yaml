@@ -15,7 +15,7 @@
   test: TestRetryRules
 
 - name: a key ignores the queue's back-off
-  file: broker/internal/delivery/ack.go
+  file: broker/internal/delivery/reject.go
   old: " || a.PreferQueueBackoff && backoff > 0"
   new: ""
   package: client/worker

@@ -35,7 +35,7 @@
 
 - name: reading ahead ignores the limit on open messages
   file: broker/internal/delivery/claim_fill.go
-  old: "c.open < MaxReadAhead && "
+  old: "!c.nearMaxOpen(0) && "
   new: ""
   package: broker/internal/delivery
   test: TestFillingKeysLeavesRoomForOtherPartitions

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
 from .._json import loads
 from .._message import Message, encode_item, is_binary
+from .._reports import Reports
 from .._worker import compact
 from .._worker.handlers import HandlerSetupError, call_async, call_plain
 from .._worker.job import Job
@@ -53,6 +54,10 @@ class HandlerOutcome:
     """The seconds that the handler chose with RetryAfter or Snooze."""
     error: BaseException | None = None
     """What the handler raised."""
+    result: Any = None
+    """The value of `set_result` as a handle would return it. None unless the status is "completed" or "dlq"."""
+    progress: tuple[Any, ...] = ()
+    """All values of `progress`, in order."""
 
 
 def run_handler(handler: Callable[[Job[Any]], object], data: object, **options: Unpack[JobOptions]) -> HandlerOutcome:
@@ -64,7 +69,7 @@ def run_handler(handler: Callable[[Job[Any]], object], data: object, **options: 
         raise InvalidRequestError("run_handler needs a plain function; use run_async_handler for async def") from None
     except (Exception, SystemExit) as error:
         return delivery.outcome_of(error)
-    return HandlerOutcome("completed")
+    return delivery.outcome_of(None)
 
 
 async def run_async_handler(
@@ -78,7 +83,7 @@ async def run_async_handler(
         raise InvalidRequestError("run_async_handler needs async def; use run_handler for a plain function") from None
     except (Exception, SystemExit) as error:
         return delivery.outcome_of(error)
-    return HandlerOutcome("completed")
+    return delivery.outcome_of(None)
 
 
 class _Delivery:
@@ -102,13 +107,30 @@ class _Delivery:
             raise InvalidRequestError(f"a worker would dead-letter this payload: {job.error}")
         self.job = job
 
-    def outcome_of(self, error: BaseException) -> HandlerOutcome:
-        if self.job._settlement.settled:
-            return HandlerOutcome("completed", error=error)
+        self._progress: list[Any] = []
+        self._committed_result: str | None = None
+        job._reports.listener = self
+
+    def announce_progress(self, reports: Reports) -> None:
+        self._progress.append(loads(reports.take_progress()))
+
+    def committed(self, response: object) -> None:
+        self._committed_result = self.job._reports.result
+
+    def outcome_of(self, error: BaseException | None) -> HandlerOutcome:
+        is_settled = self.job._settlement.settled
+        text = self._committed_result if is_settled else self.job._reports.result
+        result = loads(text or "null")
+        progress = tuple(self._progress)
+        if error is None or is_settled:
+            return HandlerOutcome("completed", None, error, result, progress)
 
         rejection = rejection_for(self._options, self.job, self._message, error)
-        chose_delay = rejection.status != "dlq" and not rejection.is_default_delay
-        return HandlerOutcome(rejection.status, rejection.delay if chose_delay else None, error)
+        if rejection.status == "dlq":
+            return HandlerOutcome("dlq", None, error, result, progress)
+
+        delay = None if rejection.is_default_delay else rejection.delay
+        return HandlerOutcome(rejection.status, delay, error, None, progress)
 
 
 def _as_popped(queue: str, message: Message[Any], attempt: int) -> compact.Message:

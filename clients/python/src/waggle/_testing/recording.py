@@ -55,6 +55,9 @@ class _Recorder(Transport):
     def move_to_thread(self) -> NoReturn:
         raise _needs_broker("a worker")
 
+    def wait_slots(self) -> NoReturn:
+        raise _needs_broker("a wait for a job")
+
     def check_usable(self) -> None:
         if self._closed:
             raise ClosedError("the client is closed")
@@ -73,7 +76,7 @@ class _Recording:
     _recorder: _Recorder
 
     def sent(self, queue: str | None = None) -> list[SentMessage]:
-        """Return the messages of one queue or of all, in order. Those of committed transactions are included."""
+        """Return the messages of one queue or of all, in order. Those of `submit` and of commits are included."""
         return [message for message in self._recorder.messages if queue in (None, message.queue)]
 
     def clear(self) -> None:

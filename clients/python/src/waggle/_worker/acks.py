@@ -45,31 +45,35 @@ class Acks:
         self._on_settled = on_settled
         self._failures = 0
 
-    def complete(self, run: Run) -> None:
+    def complete(self, run: Run, result: str | None) -> None:
         """Complete the run's first message."""
-        message = run.messages.popleft()
+        ack = _completion(run, run.messages.popleft(), result)
         self._release_withheld(run)
 
         # A broker restarts a partition's count of failures only if a completion arrives together with the failure.
         if self._options.delivery == "partition" and run.messages:
-            run.withheld = message
+            run.withheld = ack
         else:
-            self._add(run, _completion(run, message), 1)
+            self._add(run, ack, 1)
 
-    def skip(self, run: Run) -> None:
-        """Drop the run's first message, which a transaction has acknowledged."""
+    def skip(self, run: Run, rejected: bool) -> None:
+        """Drop the run's first message, which a transaction has acknowledged. A negative ack ends the run."""
         run.messages.popleft()
         covered = 1 if run.withheld is None else 2
         run.withheld = None
+        if rejected:
+            covered += len(run.messages)
+            run.messages.clear()
+
         if self._options.delivery == "partition":
             run.transactions += 1
         self._on_settled(run.lease, covered)
 
-    def reject(self, run: Run, rejection: Rejection) -> None:
+    def reject(self, run: Run, rejection: Rejection, result: str | None = None) -> None:
         """End the run with a negative ack of its first message."""
         self._release_withheld(run)
 
-        ack = _completion(run, run.messages[0])
+        ack = _completion(run, run.messages[0], result if rejection.status == "dlq" else None)
         ack["status"] = rejection.status
         ack["delayMs"] = round(rejection.delay * 1000)
         if rejection.is_default_delay:
@@ -89,6 +93,7 @@ class Acks:
         while self.pending and len(taken) < MAX_ACKS_PER_REQUEST and text < _MAX_TEXT_PER_REQUEST:
             pending = self.pending.popleft()
             text += len(pending.ack["transactionId"]) + len(pending.ack.get("error", ""))
+            text += len(pending.ack.get("result", ""))
             taken.append(pending)
 
         self.in_flight = True
@@ -123,7 +128,7 @@ class Acks:
 
     def _release_withheld(self, run: Run) -> None:
         if run.withheld is not None:
-            self._add(run, _completion(run, run.withheld), 1)
+            self._add(run, run.withheld, 1)
             run.withheld = None
 
     def _add(self, run: Run, ack: Ack, covers: int) -> None:
@@ -132,7 +137,7 @@ class Acks:
         self.pending.append(PendingAck(ack, run, covers, run.transactions))
 
 
-def _completion(run: Run, message: Message) -> Ack:
+def _completion(run: Run, message: Message, result: str | None) -> Ack:
     ack: Ack = {
         "transactionId": message.transaction_id,
         "partitionId": message.partition_id,
@@ -141,4 +146,6 @@ def _completion(run: Run, message: Message) -> Ack:
     }
     if message.offset is not None:
         ack["offset"] = message.offset
+    if result is not None:
+        ack["result"] = result
     return ack

@@ -1,12 +1,14 @@
 """The worker's requests, and the checks of their responses."""
 
 import contextlib
-from collections.abc import Iterator
+import logging
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from typing import Any, TypedDict
 
 from .._broker import Progress
-from .._json import dumps, loads
+from .._group import group_path
+from .._json import dumps, loads, with_member
 from .._refusal import printable
 from .._transport import Response, Transport, error_of_response, is_retryable_reason, path_segment
 from ..errors import (
@@ -43,6 +45,16 @@ class Ack(TypedDict, total=False):
     preferQueueBackoff: bool
     error: str
     sequential: bool
+    # JSON text.
+    result: str
+
+
+@dataclass(frozen=True, slots=True)
+class Renewal:
+    """The response to the extension of a lease that still holds messages."""
+
+    # The partition IDs and offsets of those that have been cancelled.
+    cancelled: set[tuple[str, int | None]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,7 +124,8 @@ class Api:
         self._timeout = min(transport.timeout, _LONGEST_REQUEST)
         self._poll = min(options.lease / 3, _LONGEST_POLL)
         self._pop_path = f"/api/v1/pop/queue/{path_segment(options.queue)}"
-        self._group_path = f"/api/v1/consumer-groups/{path_segment(options.group)}/queues/{path_segment(options.queue)}"
+        self._group_path = group_path(options.queue, options.group)
+        self._warned: set[str] = set()
 
     async def exchange(self, acks: list[Ack], pop: PopRequest | None) -> Exchange:
         """Send acks, a pop or both. Failures are in the result."""
@@ -125,17 +138,36 @@ class Api:
         except Exception as error:
             return Exchange.failed(error, len(acks), pop)
 
-    async def extend(self, lease_id: str) -> bool:
-        """Renew a lease. Return False if the broker refuses."""
+    async def extend(self, lease_id: str, progress: Collection[str]) -> Renewal | None:
+        """Renew a lease, and send encoded entries of progress. Return None if the broker refuses."""
+        body = dumps({"seconds": self._options.lease})
+        if progress:
+            body = with_member(body, "progress", f"[{','.join(progress)}]")
+
         path = f"/api/v1/lease/{lease_id}/extend"
         timeout = min(max(self._options.lease / 4, 1), self._timeout)
-        response = await self._request("POST", path, {"seconds": self._options.lease}, timeout=timeout)
+        response = await self._request("POST", path, body, timeout=timeout)
 
         with self._reading(response):
             result = response.json()
             if result["leaseId"] != lease_id or not isinstance(result["success"], bool):
                 raise response.malformed()
-            return result["success"]
+            if not result["success"]:
+                return None
+            return Renewal({(job["partitionId"], job["offset"]) for job in result.get("cancelled") or ()})
+
+    def log_warnings(self, response: Response) -> None:
+        """Log that a broker has dropped a result or progress."""
+        for warning in response.headers.get_list("waggle-warning"):
+            for name in ("result", "progress"):
+                if f'field "{name}"' in warning:
+                    self.warn_once(name, printable(warning))
+
+    def warn_once(self, name: str, cause: str) -> None:
+        """Log why the "result" or "progress" of a job was dropped, unless that has happened before."""
+        if name not in self._warned:
+            self._warned.add(name)
+            self._options.log(logging.WARNING, "a job's %s was not stored; see configure_group: %s", name, cause)
 
     async def has_filter(self) -> bool:
         """Report whether the group has topics or a filter. Raise UnsupportedError if the broker is too old."""
@@ -147,21 +179,21 @@ class Api:
         options = self._options
         body = {"subscriptionMode": options.subscription_mode, "topics": options.topics, "filter": options.filter}
         try:
-            response = await self._request("PUT", self._group_path, body)
+            response = await self._request("PUT", self._group_path, dumps(body))
         except UnavailableError as error:
             if error.status == 405:
                 raise UnsupportedError(f"the broker does not support filters; {_UPGRADE}", status=405) from None
             if error.status != 409:
                 raise
             # This route has more conflicts than the message routes, whose rules tell a proxy's refusals apart.
-            response = await self._request("PUT", self._group_path, body, message_route=False)
+            response = await self._request("PUT", self._group_path, dumps(body), message_route=False)
 
         settings = _settings(response)
         if (options.topics and not settings.get("topics")) or (options.filter and not settings.get("filter")):
             raise UnsupportedError(f"the broker has ignored the filter; {_UPGRADE}")
 
     async def _ack(self, acks: list[Ack]) -> list[AckFailure | None]:
-        body = {"consumerGroup": self._options.group, "acknowledgments": acks}
+        body = _with_acks({"consumerGroup": self._options.group}, acks)
         response = await self._request("POST", "/api/v1/ack/batch", body)
         with self._reading(response):
             return self._ack_failures(response, response.json(), len(acks))
@@ -182,7 +214,7 @@ class Api:
 
     async def _ack_and_pop(self, acks: list[Ack], pop: PopRequest) -> Exchange:
         parameters = {"queue": self._options.queue, **self._parameters(pop)}
-        body = {"consumerGroup": self._options.group, "acknowledgments": acks, "pop": parameters}
+        body = _with_acks({"consumerGroup": self._options.group, "pop": parameters}, acks)
         response = await self._request("POST", "/api/v1/ack/batch", body, pops=True)
         with self._reading(response):
             return await self._read_acks_and_pop(response, len(acks))
@@ -293,7 +325,7 @@ class Api:
         self,
         method: str,
         path: str,
-        body: object = None,
+        body: str | None = None,
         *,
         query: dict[str, str | int] | None = None,
         timeout: float | None = None,
@@ -301,11 +333,11 @@ class Api:
         message_route: bool = True,
         progress: Progress | None = None,
     ) -> Response:
-        return await self._transport.request(
+        response = await self._transport.request(
             method,
             path,
             query=query,
-            body=None if body is None else dumps(body),
+            body=body,
             headers=_ACCEPT if pops else None,
             timeout=timeout or self._timeout,
             affinity=self._options.queue,
@@ -314,6 +346,21 @@ class Api:
             rounds=1,
             progress=progress,
         )
+        self.log_warnings(response)
+        return response
+
+
+def _with_acks(fields: dict[str, object], acks: list[Ack]) -> str:
+    """Encode a request. Acks without results take one call of the encoder, which is much faster."""
+    if not any("result" in ack for ack in acks):
+        return dumps({**fields, "acknowledgments": acks})
+    return with_member(dumps(fields), "acknowledgments", f"[{','.join(map(_encode_ack, acks))}]")
+
+
+def _encode_ack(ack: Ack) -> str:
+    fields = ack.copy()
+    result = fields.pop("result", None)
+    return with_member(dumps(fields), "result", result)
 
 
 def _decode_compact(response: Response) -> compact.Pop | None:

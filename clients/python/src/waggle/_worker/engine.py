@@ -272,7 +272,9 @@ class Engine:
             self._pop_at = sent + _MIN_EMPTY_POLL
 
     def _hold(self, request: PopRequest, sent: float, pop: Pop) -> None:
-        lease = Lease(self._api, self.options, pop, sent, self.slots.cancel_lease)
+        lease = Lease(
+            self._api, self.options, pop, sent, self.slots.cancel_lease, self.slots.cancel_jobs, self._shared.mailbox
+        )
         self._leases.add(lease)
         if not lease.is_held():
             self.options.log(logging.WARNING, "a pop took longer than the lease; handing its jobs back")

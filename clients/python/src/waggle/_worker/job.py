@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any, Generic
 
+from .._reports import Reports
 from .._settlement import Settlement
 from ..errors import WaggleError
 from .options import delay_seconds
@@ -57,9 +58,24 @@ class Job(Generic[T]):
     cancelled: threading.Event = field(default_factory=threading.Event, repr=False)
     """Set when the handler should give up. In asyncio, its task is also cancelled."""
     cancel_reason: WaggleError | None = field(default=None, repr=False)
-    """Why the job was cancelled: a LeaseLostError, a HandlerTimeoutError, or a ClosedError at the end of a stop."""
+    """Why: a JobCancelledError, a LeaseLostError, a HandlerTimeoutError, or a ClosedError at the end of a stop."""
 
     _settlement: Settlement = field(default_factory=Settlement, init=False, repr=False)
+    _reports: Reports = field(default_factory=Reports, init=False, repr=False)
+
+    def set_result(self, value: object) -> None:
+        """Set the JSON value that is stored when the job is completed, or given up with DeadLetter.
+
+        It is encoded at once, and raises TooLargeError above 64 KiB. The group needs `history_seconds`.
+        """
+        self._reports.set_result(value)
+
+    def progress(self, value: object) -> None:
+        """Report progress as a JSON value, without blocking. The latest is sent every 500 ms while the handler runs.
+
+        It is encoded at once, and raises TooLargeError above 4 KiB. The group needs `history_seconds`.
+        """
+        self._reports.set_progress(value)
 
     def raise_if_cancelled(self) -> None:
         """Raise `cancel_reason` if there is one. A cancelled handler that returns instead completes its job."""
@@ -96,6 +112,10 @@ class DeadLetter(Exception):
 
     def __str__(self) -> str:
         return str(self.reason or self.__cause__ or "the handler gave the job up")
+
+
+class JobCancelledError(WaggleError):
+    """The `cancel_reason` of a job that was cancelled through its handle, the command line or the dashboard."""
 
 
 class HandlerTimeoutError(WaggleError):

@@ -8,15 +8,32 @@ from collections import deque
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 
-from .api import Api, describe
+from .._broker import Response
+from .._remote import Mailbox
+from .._reports import Reports
+from ..errors import WaggleError
+from .api import Ack, Api, Renewal, describe
 from .compact import Message, Pop
 from .options import Options
+from .progress import UnsentProgress
+
+# Progress brings a renewal forward, to this many seconds after the pop or the previous renewal.
+_PROGRESS_INTERVAL = 0.5
 
 
 class Lease:
     """The hold on the messages of one pop. It is renewed until all of them are settled, or it is lost."""
 
-    def __init__(self, api: Api, options: Options, pop: Pop, sent: float, on_lost: Callable[["Lease"], None]) -> None:
+    def __init__(
+        self,
+        api: Api,
+        options: Options,
+        pop: Pop,
+        sent: float,
+        on_lost: Callable[["Lease"], None],
+        on_cancelled: Callable[["Lease"], None],
+        mailbox: Mailbox,
+    ) -> None:
         self.id = pop.lease_id
         self.group = pop.group
         self.received = time.monotonic()
@@ -26,23 +43,42 @@ class Lease:
         self._api = api
         self._options = options
         self._on_lost = on_lost
+        self._on_cancelled = on_cancelled
+        self._mailbox = mailbox
         self._loop = asyncio.get_running_loop()
         self._trusted_until = 0.0
         self._expiry: asyncio.TimerHandle | None = None
-        self._renewal: asyncio.Task[None] | None = None
+        self._cancelled: set[tuple[str, int | None]] = set()
+        self._progress = UnsentProgress()
 
-        # Most leases end before the first renewal, and so never need a task.
-        self._first_renewal = self._loop.call_later(sent + options.lease / 4 - self.received, self._start_renewal)
+        # Either the timer waits, or the task renews. Most leases end before they need a task.
+        self._timer: asyncio.TimerHandle | None = None
+        self._renewal: asyncio.Task[None] | None = None
+        self._renew_at = sent + options.lease / 4
+        self._progress_at = self.received + _PROGRESS_INTERVAL
+        self._schedule_renewal()
         self._trust(sent)
 
     def is_held(self) -> bool:
         """Report whether the lease certainly lasts. It reads the clock, because a paused process runs no timers."""
         return time.monotonic() < self._trusted_until
 
+    def is_cancelled(self, message: Message) -> bool:
+        """Report whether a renewal has named the message as cancelled. This is safe in any thread."""
+        return (message.partition_id, message.offset) in self._cancelled
+
+    def announce_progress(self, reports: Reports) -> None:
+        """See Listener."""
+        self._mailbox.post(self._queue_progress, reports)
+
+    def committed(self, response: Response) -> None:
+        """See Listener."""
+        self._mailbox.post(self._api.log_warnings, response)
+
     def close(self) -> None:
         """Stop the renewal."""
         self._trusted_until = 0
-        for pending in (self._first_renewal, self._renewal, self._expiry):
+        for pending in (self._timer, self._renewal, self._expiry):
             if pending is not None:
                 pending.cancel()
 
@@ -57,27 +93,56 @@ class Lease:
         self.close()
         self._on_lost(self)
 
+    def _queue_progress(self, reports: Reports) -> None:
+        if reports.offset is None:
+            self._api.warn_once("progress", "it needs key or message delivery")
+            return
+
+        self._progress.add([reports])
+        if self._renewal is None and self.is_held():
+            self._schedule_renewal()
+
+    def _schedule_renewal(self) -> None:
+        due = min(self._renew_at, self._progress_at) if self._progress else self._renew_at
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer = self._loop.call_later(due - time.monotonic(), self._start_renewal)
+
     def _start_renewal(self) -> None:
         self._renewal = self._loop.create_task(self._renew())
 
     async def _renew(self) -> None:
+        sent, renewed = await self._extend()
+        if not self._trusted_until:  # closed, and the HTTP library has swallowed the cancellation
+            return
+        if not renewed:
+            self._lose()
+            return
+
+        self._trust(sent)
+        self._renewal = None
+        self._renew_at = sent + self._options.lease / 4
+        self._progress_at = sent + _PROGRESS_INTERVAL
+        self._schedule_renewal()
+
+        if renewed.cancelled:
+            self._cancelled |= renewed.cancelled
+            self._on_cancelled(self)
+
+    async def _extend(self) -> tuple[float, Renewal | None]:
+        """Repeat the request until a broker responds. Return when it was sent, and the response."""
+        progress = self._progress.take()
         while True:
             sent = time.monotonic()
             try:
-                renewed = await self._api.extend(self.id)
+                return sent, await self._api.extend(self.id, progress.values())
             except Exception as error:
                 self._options.log(logging.WARNING, "lease not renewed; retrying: %s", describe(error))
-                await asyncio.sleep(min(self._options.lease / 10, 1))
-                continue
+                if isinstance(error, WaggleError) and error.retryable:
+                    self._progress.add(progress)
 
-            if not self._trusted_until:  # closed, and the HTTP library has swallowed the cancellation
-                return
-            if not renewed:
-                self._lose()
-                return
-
-            self._trust(sent)
-            await asyncio.sleep(sent + self._options.lease / 4 - time.monotonic())
+            progress = {}  # It may be why the request failed, and must not cost the lease.
+            await asyncio.sleep(min(self._options.lease / 10, 1))
 
 
 @dataclass(eq=False, slots=True)
@@ -93,8 +158,8 @@ class Run:
     charge: int = 0
     # Set if an ack failed or had no effect. The lease may no longer hold the key, which therefore must not move on.
     refused: bool = False
-    # With partition delivery, the last completed message if its ack is withheld; see Acks.complete.
-    withheld: Message | None = None
+    # With partition delivery, the ack of the last completed message if it is withheld; see Acks.complete.
+    withheld: Ack | None = None
     # With partition delivery, how many transactions have acked one of its messages, and with it all earlier ones.
     transactions: int = 0
     # The message that is handed back with the later ones instead of started; see _first_deferred.

@@ -8,12 +8,12 @@ from datetime import timedelta
 from typing import Any, Literal
 
 from .._duration import seconds
+from .._group import QUEUE_MODE
 from ..errors import InvalidRequestError
 
 Delivery = Literal["key", "message", "partition"]
 Backoff = Callable[[int], float | timedelta]
 
-QUEUE_MODE = "__QUEUE_MODE__"
 MAX_DELAY = 24 * 60 * 60.0
 _MAX_WEIGHT = 1_000_000
 

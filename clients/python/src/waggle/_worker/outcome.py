@@ -7,7 +7,7 @@ from typing import Any, Literal
 
 from .._json import loads
 from .compact import Encoding, Message
-from .job import DeadLetter, HandlerTimeoutError, Job, RetryAfter, Snooze
+from .job import DeadLetter, HandlerTimeoutError, Job, JobCancelledError, RetryAfter, Snooze
 from .options import Options, default_backoff, delay_seconds
 
 _MAX_ERROR_BYTES = 4096
@@ -62,6 +62,9 @@ def make_job(options: Options, lease_id: str, group: str, message: Message) -> J
 
 def rejection_for(options: Options, job: Job[Any], message: Message, error: BaseException) -> Rejection:
     """Return the ack for a handler that raised `error`, and log a failure."""
+    if isinstance(job.cancel_reason, JobCancelledError):
+        return Rejection("retry")  # The broker settles the job, and records a cancelled attempt.
+
     timed_out = isinstance(job.cancel_reason, HandlerTimeoutError)
     if job.cancel_reason is not None and not timed_out:
         return HAND_BACK  # the job is not at fault
@@ -69,12 +72,12 @@ def rejection_for(options: Options, job: Job[Any], message: Message, error: Base
         return Rejection("retry", error.delay)
 
     if isinstance(error, DeadLetter):
-        rejection = Rejection("dlq", error=_error_text(error))
+        rejection = Rejection("dlq", error=error_text(error))
     elif isinstance(error, RetryAfter):
-        rejection = Rejection("failed", error.delay, _error_text(error))
+        rejection = Rejection("failed", error.delay, error_text(error))
     else:
         cause = job.cancel_reason or error
-        rejection = _with_backoff(options, message.attempt, _error_text(cause))
+        rejection = _with_backoff(options, message.attempt, error_text(cause))
 
     unexpected = None if isinstance(error, DeadLetter | RetryAfter) else error
     details = (message.transaction_id, message.attempt, rejection.error)
@@ -103,14 +106,14 @@ def _with_backoff(options: Options, attempt: int, text: str) -> Rejection:
     return Rejection("failed", default_backoff(attempt), text, is_default_delay=True)
 
 
-def _error_text(error: BaseException) -> str:
+def error_text(error: BaseException | str) -> str:
     """Return bounded text that JSON and PostgreSQL can hold, whatever the exception does."""
     try:
         text = str(error)[:_MAX_ERROR_BYTES]
     except Exception:
         text = ""
 
-    if not isinstance(error, DeadLetter | RetryAfter):
+    if not isinstance(error, DeadLetter | RetryAfter | str):
         text = f"{type(error).__name__}: {text}" if text else type(error).__name__
 
     encoded = text.replace("\0", "\ufffd").encode(errors="replace")

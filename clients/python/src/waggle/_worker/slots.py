@@ -9,11 +9,12 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from .._reports import Reports
 from ..errors import ClosedError, LeaseLostError, WaggleError
 from . import handlers
 from .acks import Acks
 from .compact import Message
-from .job import HandlerTimeoutError, Job
+from .job import HandlerTimeoutError, Job, JobCancelledError
 from .lease import Lease, Run
 from .options import Options
 from .outcome import HAND_BACK, Rejection, make_job, rejection_for
@@ -47,6 +48,7 @@ class _Call:
     interrupt: Callable[[], object] = lambda: None
     # The handler timeout, and after a cancellation the abandonment.
     timer: asyncio.TimerHandle | None = None
+    awaits_abandonment: bool = False
 
 
 class Slots:
@@ -109,6 +111,17 @@ class Slots:
             if call.run.lease is lease:
                 self._cancel_for_lost_lease(call)
 
+    def cancel_jobs(self, lease: Lease) -> None:
+        """Cancel the handlers of a lease's cancelled jobs. Each keeps its lease, and so its key, until it returns."""
+        for call in self._calls:
+            if call.run.lease is not lease or not lease.is_cancelled(call.message):
+                continue
+
+            # `_begin` refuses a call that has not begun. If a commit fails, the next renewal names the job again.
+            settlement = call.job._settlement
+            if call.began is not None and not settlement.pending and not settlement.settled:
+                self._cancel(call, JobCancelledError("the job was cancelled"), may_abandon=False)
+
     def cancel_all(self) -> None:
         """Cancel all handlers, because a stop has run out of time."""
         for call in self._calls:
@@ -139,6 +152,7 @@ class Slots:
         if busy_for is not None:
             return Rejection("retry", min(max(busy_for, _MIN_BUSY_DELAY), _MAX_BUSY_DELAY), is_attempt=False)
 
+        job._reports = Reports(job.partition_id, job.offset, listener=run.lease)
         call = _Call(run, run.messages[0], job, time.monotonic())
         self._calls.add(call)
         done = partial(self._report, call)
@@ -157,7 +171,7 @@ class Slots:
     def _begin(self, call: _Call) -> None:
         """Check again in the handler's task or thread, since another handler may have blocked the process."""
         call.began = time.monotonic()
-        if call.withdrawn or not self._may_start(call.run):
+        if call.withdrawn or not self._may_start(call.run) or call.run.lease.is_cancelled(call.message):
             raise _NotStarted
 
     def _report(self, call: _Call, error: BaseException | None) -> None:
@@ -191,22 +205,24 @@ class Slots:
             call.timer.cancel()
 
         run, job = call.run, call.job
+        job._reports.listener = None
         # A loop that shuts down cancels the handlers' tasks together with the worker's.
         shut_down = self.stopping and isinstance(error, asyncio.CancelledError) and job.cancel_reason is None
 
         if job._settlement.settled:
-            self._acks.skip(run)
+            self._acks.skip(run, job._settlement.rejected)
             if error is not None:
                 self._options.log(logging.WARNING, "job %r failed after its commit", job.transaction_id, error=error)
         elif error is None:
-            self._acks.complete(run)
+            self._acks.complete(run, job._reports.result)
         elif isinstance(error, handlers.HandlerSetupError):
             self._acks.reject(run, HAND_BACK)
             self._shared.fail(error)
         elif isinstance(error, _NotStarted) or shut_down:
             self._acks.reject(run, HAND_BACK)
         else:
-            self._acks.reject(run, call.rejection or rejection_for(self._options, job, call.message, error))
+            rejection = call.rejection or rejection_for(self._options, job, call.message, error)
+            self._acks.reject(run, rejection, job._reports.result)
 
     def _vacate(self, run: Run) -> None:
         self.running -= 1
@@ -245,12 +261,12 @@ class Slots:
         self._cancel(call, reason, may_abandon=self._options.handler_timeout is not None)
 
     def _cancel(self, call: _Call, reason: WaggleError, *, may_abandon: bool) -> None:
-        is_first = call.job.cancel_reason is None
-        if is_first:
+        if call.job.cancel_reason is None:
             call.job.cancel_reason = reason
             call.interrupt()
 
-        if may_abandon and (is_first or call.timer is None):
+        if may_abandon and not call.awaits_abandonment:
+            call.awaits_abandonment = True
             if call.timer is not None:
                 call.timer.cancel()
             call.timer = self._loop.call_later(ABANDON_AFTER, self._abandon, call)

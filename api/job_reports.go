@@ -1,0 +1,126 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/google/uuid"
+
+	"waggle/broker"
+	"waggle/internal/lib/jobinfo"
+)
+
+// maxProgressReports bounds the progress of one lease extension.
+const maxProgressReports = 1000
+
+// JobLeases extends leases on single jobs. *broker.Broker implements it.
+type JobLeases interface {
+	// ExtendJobs is Broker.Extend that also records progress, and finds the cancelled jobs of the lease.
+	ExtendJobs(ctx context.Context, tenant uuid.UUID, lease string, seconds int, progress []jobinfo.Progress,
+	) (broker.ExtendResult, jobinfo.Renewal, error)
+	// HighestMaxOpen returns how many open messages of one group fit in the broker's memory.
+	HighestMaxOpen() int
+}
+
+// readResult copies the result of an ack. Null is none.
+func readResult(raw []byte) (string, error) {
+	if isAbsent(raw) {
+		return "", nil
+	}
+	if len(raw) > jobinfo.MaxResultBytes {
+		return "", fmt.Errorf("result must be at most %d bytes of JSON: store it elsewhere and return a reference",
+			jobinfo.MaxResultBytes)
+	}
+	return string(raw), nil
+}
+
+// warnOfDroppedResults is called with the outcome of acks, before their response.
+func (x *exchange) warnOfDroppedResults(items []broker.AckItem, results []broker.AckResult) {
+	for i := range results {
+		if items[i].Result != "" && results[i].Success && !results[i].Noop && !results[i].ResultStored {
+			x.warnOfDroppedResult()
+			return
+		}
+	}
+}
+
+func (x *exchange) warnOfDroppedResult() {
+	x.warn("field", "result",
+		"is dropped; it needs a group with historySeconds, and an ack that has the leaseId and settles the job")
+}
+
+// readProgress reads that field of a lease extension. A body that is not an object has none.
+func readProgress(data []byte) ([]jobinfo.Progress, error) {
+	body, ok := objectOf(data)
+	if !ok || isAbsent(body["progress"]) {
+		return nil, nil
+	}
+
+	reports, ok := arrayOf(body["progress"], maxProgressReports)
+	if !ok {
+		return nil, errors.New("progress must be an array of objects with partitionId, offset and value")
+	}
+	if len(reports) > maxProgressReports {
+		return nil, tooMany("progress", maxProgressReports)
+	}
+
+	progress := make([]jobinfo.Progress, len(reports))
+	for i, raw := range reports {
+		if err := readProgressReport(raw, &progress[i]); err != nil {
+			return nil, fmt.Errorf("progress[%d].%w", i, err)
+		}
+	}
+	return progress, nil
+}
+
+func readProgressReport(raw []byte, report *jobinfo.Progress) error {
+	fields, _ := objectOf(raw)
+	partitionID, _ := textOf(fields["partitionId"])
+	offset, _ := readAckOffset(fields["offset"])
+	value := fields["value"]
+
+	switch {
+	case uuid.Validate(partitionID) != nil:
+		return errors.New("partitionId is required and must be the UUID from the pop response")
+	case offset == nil:
+		return errors.New("offset is required and must be an integer of 0 or more")
+	case value == nil || len(value) > jobinfo.MaxProgressBytes:
+		return fmt.Errorf("value is required and must be at most %d bytes of JSON", jobinfo.MaxProgressBytes)
+	}
+
+	report.PartitionID, report.Offset, report.Value = partitionID, *offset, string(value)
+	return nil
+}
+
+// extendLease returns the cancelled jobs with the result.
+func (s *Server) extendLease(x *exchange, lease string, seconds int, progress []jobinfo.Progress,
+) (broker.ExtendResult, []jobinfo.Ref, error) {
+	if s.parts.JobLeases == nil {
+		result, err := s.parts.Broker.Extend(x.r.Context(), x.tenant, lease, seconds)
+		return result, nil, err
+	}
+
+	result, renewal, err := s.parts.JobLeases.ExtendJobs(x.r.Context(), x.tenant, lease, seconds, progress)
+	if renewal.ProgressDropped {
+		x.warn("field", "progress",
+			"is dropped; it needs a group with historySeconds and, on an encrypted queue, a broker with a key")
+	}
+	return result, renewal.Cancelled, err
+}
+
+// appendCancelled appends nothing for an empty list.
+func appendCancelled(dst []byte, cancelled []jobinfo.Ref) []byte {
+	if len(cancelled) == 0 {
+		return dst
+	}
+
+	dst = append(dst, `,"cancelled":[`...)
+	for i, job := range cancelled {
+		dst = appendSeparator(dst, i)
+		dst = appendField(dst, `{"partitionId":`, job.PartitionID)
+		dst = appendCount(dst, `,"offset":`, job.Offset)
+		dst = append(dst, '}')
+	}
+	return append(dst, ']')
+}

@@ -1,0 +1,179 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"waggle/broker/internal/delivery/store"
+	"waggle/internal/lib/jobinfo"
+	"waggle/pg"
+)
+
+// A cancelled message is never delivered again. One that waits is settled at once, and a leased one when its lease
+// ends. An unread one gets a row, which makes the group pass it.
+
+// Inspect returns where a message stands, as of the group's next round.
+func (g *Group) Inspect(ctx context.Context, at store.Place) (standing jobinfo.Standing, err error) {
+	err = g.awaitAt(ctx, at, func(r *rules) (err error) {
+		standing, err = r.inspect(at)
+		return err
+	})
+	return standing, err
+}
+
+// Cancel returns Cancelled, Cancelling, Settled, or nothing if there is no such message. The transaction ID may be
+// empty. Cancel needs migration.JobControl.
+func (g *Group) Cancel(ctx context.Context, at store.Place, transactionID string) (state jobinfo.State, err error) {
+	enable := &pg.Bundle{Locks: func(batch *pgx.Batch) { store.EnableCancels(batch, g.ID) }}
+	for {
+		var enabled bool
+		err = g.awaitAt(ctx, at, func(r *rules) (err error) {
+			enabled = r.jobs.Cancels
+			if enabled {
+				state, err = r.cancel(at, transactionID)
+			}
+			return err
+		})
+		if enabled || err != nil {
+			return state, err
+		}
+
+		err = g.engine.config.Run(ctx, enable, true)
+		if err != nil && !errors.Is(err, pg.ErrUnknownOutcome) {
+			return "", err
+		}
+	}
+}
+
+// awaitAt runs work on one message, in the first round that has not read too much.
+func (g *Group) awaitAt(ctx context.Context, at store.Place, work func(*rules) error) error {
+	for ctx.Err() == nil {
+		var deferred bool
+		err := g.await(&request{items: 1, partition: at.Partition, apply: func(r *rules) error {
+			deferred = r.log.exhausted()
+			if deferred {
+				return nil
+			}
+			return work(r)
+		}})
+		if err != nil || !deferred {
+			return err
+		}
+	}
+	return context.Cause(ctx)
+}
+
+func (r *rules) inspect(at store.Place) (jobinfo.Standing, error) {
+	position, err := r.locate(at.Partition)
+	if err != nil {
+		return jobinfo.Standing{}, err
+	}
+	if m := r.find(at.Partition, at.Offset); m != nil {
+		return m.standing(), nil
+	}
+
+	state, err := r.stateOfNotOpen(at, position)
+	return jobinfo.Standing{State: state}, err
+}
+
+func (m *message) standing() jobinfo.Standing {
+	standing := jobinfo.Standing{Attempt: int(m.attempts), Cancelling: m.cancelled, LastError: m.lastError}
+	switch {
+	case m.leased:
+		standing.State, standing.Due = jobinfo.Leased, time.UnixMicro(m.due)
+	case m.delayed:
+		standing.State, standing.Due = jobinfo.RetryWait, time.UnixMicro(m.due)
+	case m.heap == nil:
+		standing.State = jobinfo.BehindKey
+	default:
+		standing.State = jobinfo.Ready
+	}
+	return standing
+}
+
+// stateOfNotOpen returns Ready for a replay that waits in its table.
+func (r *rules) stateOfNotOpen(at store.Place, position *position) (jobinfo.State, error) {
+	replayed, err := r.log.awaitsReplay(at)
+	switch {
+	case err != nil:
+		return "", err
+	case replayed && !slices.Contains(r.edits.settledReplays, at):
+		return jobinfo.Ready, nil
+	case position.gone || at.Offset >= position.end:
+		return "", nil
+	case !position.isUnread(at.Offset):
+		return jobinfo.Settled, nil
+	}
+
+	cancelled, err := r.log.isCancelled(at)
+	if cancelled {
+		return jobinfo.Cancelled, err
+	}
+	return jobinfo.Unread, err
+}
+
+func (p *position) isUnread(offset int64) bool {
+	return offset >= p.next || p.noCursor && offset >= p.start
+}
+
+func (r *rules) cancel(at store.Place, transactionID string) (jobinfo.State, error) {
+	standing, err := r.inspect(at)
+	if err != nil || standing.State == "" || standing.State.Final() {
+		return standing.State, err
+	}
+
+	// After a seek, a message can be both unread and open as a replay.
+	position, err := r.log.position(at.Partition)
+	if err != nil {
+		return "", err
+	}
+	if position.isUnread(at.Offset) {
+		r.log.cancel(at)
+	}
+
+	m := r.find(at.Partition, at.Offset)
+	switch {
+	case m == nil:
+		r.cancelNotOpen(at, transactionID, standing.State == jobinfo.Ready)
+	case !m.leased:
+		r.endCancelled(m, "", "")
+	case !m.cancelled:
+		next := m.status
+		next.cancelled = true
+		r.update(m, next)
+		return jobinfo.Cancelling, nil
+	default:
+		return jobinfo.Cancelling, nil
+	}
+	return jobinfo.Cancelled, nil
+}
+
+func (r *rules) cancelNotOpen(at store.Place, transactionID string, isReplay bool) {
+	if isReplay {
+		r.edits.settledReplays = append(r.edits.settledReplays, at)
+	}
+	r.cursor(at.Partition) // makes the round commit
+	r.counts.Cancelled++
+
+	cancelled := entry{Place: at, Happening: store.Happening{State: jobinfo.Cancelled}}
+	if transactionID != "" {
+		cancelled.id = hashID(transactionID)
+	}
+	r.record(cancelled)
+}
+
+// endCancelled settles a cancelled message. The outcome is empty if no handler has started on it.
+func (r *rules) endCancelled(m *message, outcome jobinfo.Outcome, errorText string) {
+	ended := r.ending(m, outcome)
+	ended.State = jobinfo.Cancelled
+	ended.errorText = shorten(errorText)
+	r.record(ended)
+
+	r.settle(m)
+	r.freed = true
+	r.counts.Cancelled++
+}

@@ -1,0 +1,165 @@
+package delivery
+
+import "slices"
+
+// In a fair group, the feed holds every partition with work, open or unread, and its order is that of their turns. A
+// claim gives the first partitions equal shares, and then shares out what they have left unused.
+
+// takeFairly replaces all steps of a claim but takeSuspect.
+func (c *claimer) takeFairly() error {
+	feed := c.claim.Feed
+	feed.resume(c.rules)
+	c.enrollReady()
+
+	// The positions are read in growing batches, in case most partitions turn out to be empty.
+	spent := map[int64]bool{}
+	for least := 1; !c.done() && !c.awaitsCursors; least = min(4*least, partitionsPerQuery) {
+		turns := c.nextTurns(spent, max(c.room, least))
+		if len(turns) == 0 {
+			return nil
+		}
+		if err := c.expectShares(turns); err != nil {
+			return err
+		}
+		if err := c.awaitCursors(turns); err != nil || c.awaitsCursors {
+			return err
+		}
+
+		for _, w := range turns {
+			if c.done() || !c.accepts(w.partition) {
+				continue
+			}
+			taken := len(c.taken)
+			if err := c.skipUnreadable(c.takeShare(w)); err != nil {
+				return err
+			}
+			spent[w.partition] = len(c.taken)-taken < w.messages
+		}
+	}
+	return nil
+}
+
+// sharedClasses returns the classes of open messages that takeSuspect leaves.
+func (c *claimer) sharedClasses() []class {
+	if c.policy.DeliveryLimit > 0 {
+		return []class{ordinary, repeated}
+	}
+	return []class{ordinary, repeated, suspect}
+}
+
+// enrollReady adds partitions with open messages that can be delivered to the feed. If there are many, successive
+// claims add the others.
+func (c *claimer) enrollReady() {
+	for _, class := range c.sharedClasses() {
+		for _, batch := range c.readyBatches(class) {
+			for _, w := range batch {
+				c.claim.Feed.add(w.partition)
+				c.ready[class].MoveToBack(c.partitions[w.partition].turn[class])
+			}
+		}
+	}
+}
+
+// nextTurns returns up to limit partitions with their shares.
+func (c *claimer) nextTurns(spent map[int64]bool, limit int) []want {
+	var turns []want
+	element := c.claim.Feed.order.Front()
+	for ; element != nil && len(turns) < limit; element = element.Next() {
+		id := element.Value.(*unreadPartition).id
+		if !spent[id] && c.accepts(id) {
+			turns = append(turns, want{partition: id})
+		}
+	}
+
+	for i := range turns {
+		turns[i].messages = max(c.room/len(turns), 1)
+	}
+	return turns
+}
+
+// expectShares announces the partitions, and the open messages in their shares.
+func (c *claimer) expectShares(turns []want) error {
+	var wanted []want
+	var messages []*message
+	for _, w := range turns {
+		wanted = append(wanted, want{partition: w.partition, messages: w.messages + 1}) // one of the remainder
+		if c.partitions[w.partition] == nil {
+			continue
+		}
+		for _, class := range c.sharedClasses() {
+			messages = append(messages, c.likelyIn(w.partition, class, w.messages)...)
+		}
+	}
+
+	if err := c.log.expectPartitions(wanted); err != nil {
+		return err
+	}
+	return c.log.expectMessages(messages)
+}
+
+// awaitCursors puts the round's claims off if a partition is new to the group, so that it does not lose its turn. It
+// never does so twice in a row.
+func (c *claimer) awaitCursors(turns []want) error {
+	feed := c.claim.Feed
+	if feed.awaitedCursors || len(c.taken) > 0 {
+		feed.awaitedCursors = false
+		return nil
+	}
+
+	for _, w := range turns {
+		at, err := c.log.position(w.partition)
+		if err != nil {
+			return err
+		}
+		if at.noCursor && !at.gone {
+			c.needCursors = append(c.needCursors, w.partition)
+			c.awaitsCursors = true
+			feed.awaitedCursors = true
+		}
+	}
+	return nil
+}
+
+// takeShare gives one partition its turn.
+func (c *claimer) takeShare(w want) error {
+	withheld := c.limitRoom(w.messages)
+	defer c.restoreRoom(withheld)
+
+	shared := c.sharedClasses()
+	before, after := shared[:1], shared[1:]
+	if p := c.partitions[w.partition]; p != nil {
+		p.shares++
+		if p.shares%2 == 0 {
+			before, after = slices.Concat(after, before), nil
+		}
+	}
+
+	if err := c.takeClassesIn(w.partition, before); err != nil {
+		return err
+	}
+	if err := c.visit(w, c.read); err != nil {
+		return err
+	}
+	if err := c.takeClassesIn(w.partition, after); err != nil {
+		return err
+	}
+
+	for _, class := range shared {
+		if c.hasReadyIn(w.partition, class) && c.allowedIn(w.partition) > 0 {
+			c.claim.Feed.add(w.partition) // the visit removes a partition without unread messages
+		}
+	}
+	return nil
+}
+
+func (c *claimer) takeClassesIn(partitionID int64, wanted []class) error {
+	for _, class := range wanted {
+		if !c.hasReadyIn(partitionID, class) || c.done() {
+			continue
+		}
+		if err := c.takeReadyIn(partitionID, class); err != nil {
+			return err
+		}
+	}
+	return nil
+}

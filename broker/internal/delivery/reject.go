@@ -1,0 +1,184 @@
+package delivery
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"waggle/internal/lib/jobinfo"
+
+	"github.com/google/uuid"
+)
+
+// rejectAll applies negative acks in offset order, so that only the first failure of a key is counted.
+func (r *rules) rejectAll(acks []Ack, negative []int, targets []*message, results []Acked) error {
+	slices.SortFunc(negative, func(a, b int) int {
+		return cmp.Or(
+			cmp.Compare(targets[a].offset, targets[b].offset),
+			cmp.Compare(severity(acks[b].Verdict), severity(acks[a].Verdict)),
+		)
+	})
+
+	var letters []*message
+	for _, i := range negative {
+		if acks[i].Verdict == DeadLetter || r.exhausts(&acks[i], targets[i]) && r.policy.KeepsLetters {
+			letters = append(letters, targets[i])
+		}
+	}
+	if err := r.log.expectMessages(letters); err != nil {
+		return err
+	}
+
+	returned := map[*message]struct{}{}
+	for _, i := range negative {
+		m := targets[i]
+		_, handled := returned[m]
+		if handled && (acks[i].Verdict != DeadLetter || m.settled) {
+			continue
+		}
+		if m.settled {
+			results[i].Outcome = Settled
+			continue
+		}
+
+		later := m.laterInLease()
+		if err := r.reject(m, &acks[i], &results[i]); err != nil {
+			return err
+		}
+		if results[i].Outcome != Applied {
+			continue
+		}
+
+		returned[m] = struct{}{}
+		for _, follower := range later {
+			r.giveBack(follower)
+			returned[follower] = struct{}{}
+		}
+	}
+	return nil
+}
+
+func severity(verdict Verdict) int {
+	return slices.Index([]Verdict{NotStarted, Retry, Failed, DeadLetter}, verdict)
+}
+
+// laterInLease returns the later messages of m's key that its lease holds.
+func (m *message) laterInLease() []*message {
+	if m.chain == nil || !m.leased {
+		return nil
+	}
+
+	var later []*message
+	for element := m.inChain.Next(); element != nil; element = element.Next() {
+		next := messageOf(element)
+		if !next.leased || next.lease != m.lease {
+			break
+		}
+		later = append(later, next)
+	}
+	return later
+}
+
+// exhausts reports whether the ack is a failure that is not retried.
+func (r *rules) exhausts(ack *Ack, m *message) bool {
+	return ack.Verdict == Failed && int(m.failures) >= r.policy.RetryLimit
+}
+
+// reject applies one negative ack.
+func (r *rules) reject(m *message, ack *Ack, result *Acked) error {
+	switch {
+	case m.cancelled && ack.Verdict == NotStarted:
+		r.giveBack(m)
+		return nil
+	case m.cancelled:
+		r.endCancelled(m, jobinfo.AttemptCancelled, ack.Error)
+		return nil
+	}
+
+	ended := r.ending(m, outcomes[ack.Verdict])
+	err := r.retryOrGiveUp(m, ack, result)
+	if err != nil || result.Outcome != Applied || !r.jobs.History {
+		return err
+	}
+
+	ended.State = finalState(m, result.DeadLettered)
+	ended.errorText = shorten(ack.Error)
+	if m.settled {
+		ended.value = r.resultOf(ack)
+		result.ResultStored = ended.value != ""
+	}
+	r.record(ended)
+	return nil
+}
+
+func (r *rules) retryOrGiveUp(m *message, ack *Ack, result *Acked) error {
+	r.freed = true
+	exhausted := r.exhausts(ack, m)
+	switch {
+	case ack.Verdict == NotStarted && m.leased:
+		r.giveBack(m)
+		r.delay(m, m.status, ack.delayOr(0))
+		return nil
+	case ack.Verdict != DeadLetter && !exhausted:
+		r.scheduleRetry(m, ack)
+		return nil
+	case exhausted && !r.policy.KeepsLetters:
+		r.settle(m)
+		return nil
+	case r.log.exhausted():
+		result.Outcome = Deferred
+		return nil
+	}
+
+	letters := r.counts.DeadLetters
+	err := r.deadLetter(m, cmp.Or(ack.Error, m.lastError, "Retries exhausted"))
+	if isUnreadable(err) {
+		*result = Acked{Outcome: Unreadable, Err: err}
+		return nil
+	}
+	result.DeadLettered = r.counts.DeadLetters > letters
+	return err
+}
+
+func (r *rules) scheduleRetry(m *message, ack *Ack) {
+	next := m.status
+	next.rejected = next.rejected || m.leased || ack.Verdict == Failed
+	next.leased = false
+	next.lease = uuid.Nil
+	next.due, next.stamp = 0, 0
+	if ack.Error != "" {
+		next.lastError = shorten(ack.Error)
+	}
+
+	var backoff time.Duration
+	if ack.Verdict == Failed {
+		next.failures++
+		backoff = r.policy.Backoff(int(next.failures))
+	}
+	r.delay(m, next, ack.delayOr(backoff))
+}
+
+func (a *Ack) delayOr(backoff time.Duration) time.Duration {
+	if a.Delay == nil || a.PreferQueueBackoff && backoff > 0 {
+		return backoff
+	}
+	return *a.Delay
+}
+
+// delay stores the status of a message that may be delivered again after the delay.
+func (r *rules) delay(m *message, next status, delay time.Duration) {
+	if delay > 0 {
+		r.setDue(&next, delay)
+		r.counts.Delayed++
+	}
+	r.update(m, next)
+}
+
+// shorten copies the start of an error text.
+func shorten(text string) string {
+	if len(text) > maxErrorBytes {
+		text = text[:maxErrorBytes]
+	}
+	return strings.Clone(strings.ToValidUTF8(text, ""))
+}

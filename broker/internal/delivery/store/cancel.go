@@ -1,0 +1,37 @@
+package store
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"waggle/pg"
+)
+
+// EnableCancels sets JobSettings.Cancels. It needs migration.JobControl.
+func EnableCancels(batch *pgx.Batch, group int64) {
+	batch.Queue(statements.Text("enable_cancels"), group)
+}
+
+// ReadCancelled returns up to limit cancelled offsets of a partition, from the place on and in order.
+func ReadCancelled(ctx context.Context, tx pg.Tx, group int64, from Place, limit int) ([]int64, error) {
+	query := statements.Text("read_cancelled")
+	offsets, err := pg.Collect(ctx, tx, pgx.RowTo[int64], query, group, from.Partition, from.Offset, limit)
+	if err != nil {
+		return nil, fmt.Errorf("read cancellations: %w", err)
+	}
+	return offsets, nil
+}
+
+// QueueCancelled cancels unread messages of a locked group when the bundle commits.
+func QueueCancelled(tx *pg.BundleTx, group int64, places []Place) {
+	partitions, offsets := placeColumns(places)
+	tx.Queue(statements.Text("insert_cancelled"), group, partitions, offsets)
+}
+
+// HasReplay reports whether the group has a replay at the place.
+func HasReplay(ctx context.Context, tx pg.Tx, group string, at Place) (found bool, err error) {
+	err = tx.QueryRow(ctx, statements.Text("has_replay"), at.Partition, group, at.Offset).Scan(&found)
+	return found, err
+}

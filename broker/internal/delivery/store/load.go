@@ -1,0 +1,79 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"waggle/pg"
+)
+
+var readPage = parseVariants(strings.NewReplacer("/*page", "", "page*/", "").Replace(statements.Text("read_rows")))
+
+// JobSettings are the columns that schema step 23 has added to a group. They change only with its generation.
+type JobSettings struct {
+	// MaxOpen is 0 for the default.
+	MaxOpen int
+	// Fair is the group's setting.
+	Fair bool
+	// MaxInFlightPerPartition is 0 for no limit.
+	MaxInFlightPerPartition int
+	// History says that attempts, results and progress are recorded.
+	History bool
+	// Cancels says that messages may be cancelled.
+	Cancels bool
+}
+
+// Tracked reports whether the group's statements need Form.Tracked.
+func (s JobSettings) Tracked() bool { return s.History || s.Cancels }
+
+// Loaded is what a broker caches of a group, with one page of its rows.
+type Loaded struct {
+	// Head is the last change.
+	Head
+	// Changes are those from the version of the previous page on.
+	Changes []Logged
+	// Rows are sorted by ID.
+	Rows []Row
+	// Topics are the group's topic patterns.
+	Topics []string
+	// Filter is its filter expression.
+	Filter string
+	// Jobs are its other cached settings.
+	Jobs JobSettings
+}
+
+// Load reads a locked group with up to limit rows. after is zero for the first page, and otherwise has the version and
+// the last row of the previous one. The form may be a guess.
+func Load(ctx context.Context, tx pg.Tx, form Form, group int64, after Since, limit int) (*Loaded, error) {
+	l := &Loaded{}
+	batch := &pgx.Batch{}
+	batch.Queue(statements.Text("read_head"), group).Query(func(found pgx.Rows) error {
+		_, err := pgx.ForEachRow(found, []any{&l.Version, &l.Token, &l.LastID}, func() error { return nil })
+		return err
+	})
+	batch.Queue(readPage.text(form), group, after.LastID, limit).Query(func(found pgx.Rows) (err error) {
+		l.Rows, err = pgx.CollectRows(found, scanRow)
+		return err
+	})
+	batch.Queue(statements.Text("read_settings"), group).QueryRow(func(row pgx.Row) error {
+		j := &l.Jobs
+		return row.Scan(&l.Topics, &l.Filter, &j.MaxOpen, &j.Fair, &j.MaxInFlightPerPartition, &j.History, &j.Cancels)
+	})
+	if after.LastID > 0 {
+		batch.Queue(statements.Text("read_changes"), group, after.Version).Query(func(found pgx.Rows) (err error) {
+			l.Changes, err = pgx.CollectRows(found, scanLogged)
+			return err
+		})
+	}
+
+	if err := tx.SendBatch(ctx, batch).Close(); err != nil {
+		return nil, fmt.Errorf("load open messages: %w", err)
+	}
+	if l.Jobs.Tracked() && !form.Tracked && len(l.Rows) > 0 {
+		return Load(ctx, tx, Form{Tracked: true}, group, after, limit)
+	}
+	return l, nil
+}

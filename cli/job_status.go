@@ -1,0 +1,117 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"time"
+
+	"waggle/cli/internal/show"
+	"waggle/client"
+)
+
+// jobStatusCmd shows a job's status.
+type jobStatusCmd struct {
+	Remote
+	Name jobName `embed:""`
+
+	Wait    bool          `env:"-" help:"Wait until the job has ended."`
+	Timeout time.Duration `env:"-" help:"End --wait after this time. By default there is no limit."`
+}
+
+// Help implements kong.HelpProvider.
+func (c *jobStatusCmd) Help() string {
+	return `Attempts, progress and the result need a group with --history. Without it, an ended job is "settled".
+
+    waggle job status "$HANDLE" --wait --timeout 5m
+    waggle job status --queue mails --group mailer --key ann --transaction-id welcome-ann
+
+With --wait, the exit code is 1 at the timeout, and for a job that was dead-lettered, dropped or cancelled.`
+}
+
+// Run implements the command.
+func (c *jobStatusCmd) Run(ctx context.Context, s *Session) error {
+	if c.Timeout < 0 || c.Timeout > 0 && !c.Wait {
+		return usageError("--timeout requires --wait, and must not be negative")
+	}
+	cl, err := c.connect()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+
+	job, err := c.Name.resolve(cl)
+	if err != nil {
+		return err
+	}
+	status, err := c.read(ctx, job)
+	if err != nil {
+		return withSettingsExitCode(fmt.Errorf("read job status: %w", err))
+	}
+	if err := c.print(s.Stdout, status, func(w io.Writer) { writeJobStatus(w, status) }); err != nil {
+		return err
+	}
+
+	switch {
+	case !c.Wait, status.State == client.JobCompleted, status.State == client.JobSettled:
+		return nil
+	case status.State.Final():
+		return fmt.Errorf("the job ended as %s", status.State)
+	}
+	return fmt.Errorf("the job has not ended after %v: wait again, or find the cause with `waggle why`", c.Timeout)
+}
+
+// read returns the current status if a wait times out.
+func (c *jobStatusCmd) read(ctx context.Context, job namedJob) (*client.JobStatus, error) {
+	if !c.Wait {
+		return job.Status(ctx)
+	}
+	if c.Timeout == 0 {
+		return job.Wait(ctx)
+	}
+
+	waiting, endWait := context.WithTimeout(ctx, c.Timeout)
+	defer endWait()
+	status, err := job.Wait(waiting)
+	if err == nil || waiting.Err() == nil {
+		return status, err
+	}
+
+	const lastReadTimeout = 5 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, lastReadTimeout)
+	defer cancel()
+	return job.Status(ctx)
+}
+
+func writeJobStatus(w io.Writer, status *client.JobStatus) {
+	fields := [][]string{{"state", string(status.State)}}
+	add := func(present bool, name, value string) {
+		if present {
+			fields = append(fields, []string{name, value})
+		}
+	}
+	add(status.Cancelling, "cancelling", "true")
+	if status.Offset != nil {
+		fields = append(fields, []string{"partition", status.Partition}, []string{"offset", number(*status.Offset)})
+	}
+	add(status.Attempt > 0, "attempt", strconv.Itoa(status.Attempt))
+	add(!status.DueAt.IsZero(), "until", show.Time(status.DueAt))
+	add(status.LastError != "", "last error", status.LastError)
+	add(string(status.Progress) != "null", "progress", string(status.Progress))
+	add(string(status.Result) != "null", "result", string(status.Result))
+	table(w, fields)
+	if len(status.Attempts) == 0 {
+		return
+	}
+
+	rows := [][]string{{"ATTEMPT", "STARTED", "ENDED", "OUTCOME", "ERROR"}}
+	for _, a := range status.Attempts {
+		rows = append(rows, []string{
+			strconv.Itoa(a.Attempt), show.Time(a.StartedAt), show.Time(a.EndedAt), a.Outcome,
+			show.OrDash(show.ShortError(a.Error)),
+		})
+	}
+	printf(w, "\n")
+	table(w, rows)
+}

@@ -1,0 +1,152 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+)
+
+var errNoJobControl = fmt.Errorf("the status and cancellation of jobs are %w: upgrade all brokers", ErrUnsupported)
+
+// noSuchQueueText is how release 0.4.0 refuses a status request, whose path it takes for a queue's name.
+const noSuchQueueText = "the queue does not exist or has no such consumer group"
+
+// JobState is where a job stands in one consumer group.
+type JobState string
+
+// The states of a job that is not settled. JobCancelling is only a result of a cancellation.
+const (
+	JobDelayed    JobState = "delayed"
+	JobUnread     JobState = "unread"
+	JobReady      JobState = "ready"
+	JobBehindKey  JobState = "behind_key"
+	JobRetryWait  JobState = "retry_wait"
+	JobLeased     JobState = "leased"
+	JobCancelling JobState = "cancelling"
+)
+
+// The final states. JobSettled stands for any of the others if the group has no history of the job.
+const (
+	JobCompleted    JobState = "completed"
+	JobDeadLettered JobState = "dead_lettered"
+	JobDropped      JobState = "dropped"
+	JobCancelled    JobState = "cancelled"
+	JobSettled      JobState = "settled"
+)
+
+// Final reports whether only a seek or a replay can deliver the job again.
+func (s JobState) Final() bool {
+	return s == JobCompleted || s == JobDeadLettered || s == JobDropped || s == JobCancelled || s == JobSettled
+}
+
+// JobRef names a job by ID, by Partition and Offset, or by TransactionID with the Partition or Key of its push.
+type JobRef struct {
+	// Queue is required.
+	Queue string `json:"-"`
+	// Group uses key or message delivery. It is empty for queue mode.
+	Group string `json:"-"`
+	// ID is the message ID. That of a delayed or spooled job does not find it.
+	ID string `json:"id,omitempty"`
+	// Partition is the partition's name.
+	Partition string `json:"partition,omitempty"`
+	// Offset is the position in the partition.
+	Offset *int64 `json:"offset,omitempty"`
+	// Key selects the partition if that is empty.
+	Key string `json:"key,omitempty"`
+	// TransactionID selects the partition's latest message that has it.
+	TransactionID string `json:"transactionId,omitempty"`
+}
+
+// JobStatus is all that is known of a job. Result, Progress and Attempts need GroupSettings.HistorySeconds.
+type JobStatus struct {
+	// State is where the job stands.
+	State JobState `json:"state"`
+	// Result is JSON null unless the job was settled with one.
+	Result json.RawMessage `json:"result"`
+	// Progress is the last that a handler reported, or JSON null.
+	Progress json.RawMessage `json:"progress"`
+	// Attempts are the last 100 that have ended, oldest first.
+	Attempts []JobAttempt `json:"attempts"`
+	// Partition is empty for a job that has not reached the log.
+	Partition string `json:"partition,omitempty"`
+	// Offset is nil for such a job.
+	Offset *int64 `json:"offset,omitempty"`
+	// Attempt counts the deliveries of an open job.
+	Attempt int `json:"attempt,omitempty"`
+	// Cancelling says that a leased job has been cancelled.
+	Cancelling bool `json:"cancelling,omitempty"`
+	// DueAt is the end of the delay, the lease or the retry delay, or zero.
+	DueAt time.Time `json:"dueAt,omitzero"`
+	// LastError is from the last negative ack of an open job.
+	LastError string `json:"lastError,omitempty"`
+}
+
+// JobAttempt is one delivery that has ended.
+type JobAttempt struct {
+	// Attempt counts from 1, and again after a seek or a replay.
+	Attempt int `json:"attempt"`
+	// StartedAt is zero for a redelivery from before the history was switched on.
+	StartedAt time.Time `json:"startedAt,omitzero"`
+	// EndedAt is the time of the ack or the expiry.
+	EndedAt time.Time `json:"endedAt"`
+	// Outcome is the ack's status, "expired" or "cancelled".
+	Outcome string `json:"outcome"`
+	// Error is the ack's error, cut after 1 KiB.
+	Error string `json:"error"`
+}
+
+// JobStatus returns a job's status now. The error matches ErrNotFound if the job or its group does not exist.
+func (c *Client) JobStatus(ctx context.Context, job JobRef) (*JobStatus, error) {
+	return c.AwaitJobStatus(ctx, job, 0)
+}
+
+// AwaitJobStatus is JobStatus as one long poll of at most 5 minutes. It returns when the state is final, at the
+// timeout, or when the broker stops. JobHandle.Wait repeats it.
+func (c *Client) AwaitJobStatus(ctx context.Context, job JobRef, timeout time.Duration) (*JobStatus, error) {
+	query := url.Values{}
+	set(query, "id", job.ID)
+	set(query, "partition", job.Partition)
+	set(query, "key", job.Key)
+	set(query, "transactionId", job.TransactionID)
+	if job.Offset != nil {
+		query.Set("offset", strconv.FormatInt(*job.Offset, 10))
+	}
+
+	k := call{method: http.MethodGet, key: job.Queue, alive: hurry}
+	if timeout > 0 {
+		query.Set("wait", "true")
+		query.Set("timeout", strconv.FormatInt(timeout.Milliseconds(), 10))
+		k.timeout, k.alive = timeout+c.config.Timeout, waitingHurry
+	}
+	k.path = openMessagesPath(job.Queue, job.Group) + "/status?" + query.Encode()
+
+	status := new(JobStatus)
+	_, err := c.doJSON(ctx, k, status)
+	if refused, ok := errors.AsType[*Error](err); ok && refused.Message == noSuchQueueText {
+		return nil, errNoJobControl
+	}
+	if err != nil {
+		return nil, err
+	}
+	if status.State == "" {
+		return nil, errNoJobControl
+	}
+	return status, nil
+}
+
+// CancelJob keeps a job from being delivered again. It returns JobCancelled, JobCancelling while a handler may still
+// run, or JobSettled if the job was settled before.
+func (c *Client) CancelJob(ctx context.Context, job JobRef) (JobState, error) {
+	var status JobStatus
+	path := openMessagesPath(job.Queue, job.Group) + "/cancel"
+	err := c.sendJSON(ctx, call{method: http.MethodPost, path: path, key: job.Queue}, job, &status)
+	if refused, ok := errors.AsType[*Error](err); ok && refused.Status == http.StatusMethodNotAllowed {
+		return "", errNoJobControl
+	}
+	return status.State, err
+}

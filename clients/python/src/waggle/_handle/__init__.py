@@ -1,0 +1,1 @@
+"""Job handles: their string form, their requests and their waits."""

@@ -1,0 +1,78 @@
+"""The requests about one job."""
+
+import asyncio
+import time
+from typing import Any
+
+from .._duration import milliseconds
+from .._group import group_path
+from .._json import dumps
+from .._transport import Response, Transport
+from ..errors import UnsupportedError, WaggleError
+from .ref import JobRef
+from .status import CancelState, JobStatus, read_status
+
+POLL_INTERVAL = 0.5
+"""The shortest time between two requests of one call, in seconds."""
+SPOOL_WAIT = 30.0
+"""The seconds for which `status` and `cancel` wait for the replay of a spooled job."""
+
+# Release 0.4.0 takes the rest of the path for the name of a queue, and refuses it with this text.
+_OLD_BROKER_TEXT = "the queue does not exist or has no such consumer group"
+_UNSUPPORTED = (
+    "the broker does not support the status and cancellation of jobs; "
+    "upgrade all brokers to 0.5.0 or later, then run `waggle migrate finalize`"
+)
+
+
+async def status(transport: Transport, ref: JobRef) -> JobStatus:
+    """Return the job's status now."""
+    response = await _request_after_replay(transport, ref, "GET", "status", query=ref.request_fields())
+    return response.read(_read_status)
+
+
+async def cancel(transport: Transport, ref: JobRef) -> CancelState:
+    """Cancel the job."""
+    response = await _request_after_replay(transport, ref, "POST", "cancel", body=dumps(ref.request_fields()))
+    state: CancelState = response.read(lambda fields: fields["state"])
+    return state
+
+
+async def poll(transport: Transport, ref: JobRef, wait: float) -> JobStatus:
+    """Return the status once it is final, or after at most `wait` seconds. The caller limits and retries its polls."""
+    query: dict[str, str | int] = {**ref.request_fields(), "wait": wait > 0, "timeout": milliseconds(wait)}
+    response = await _request(transport, ref, "GET", "status", query=query, timeout=transport.timeout + wait, rounds=1)
+    return response.read(_read_status)
+
+
+def may_be_in_spool(ref: JobRef, error: WaggleError) -> bool:
+    """Report whether the replay of a spool can end the failure."""
+    return ref.spooled and error.code == "message_not_found"
+
+
+async def _request_after_replay(transport: Transport, ref: JobRef, method: str, route: str, **options: Any) -> Response:
+    deadline = time.monotonic() + SPOOL_WAIT
+    while True:
+        try:
+            return await _request(transport, ref, method, route, limited=True, **options)
+        except WaggleError as error:
+            if not may_be_in_spool(ref, error) or time.monotonic() >= deadline:
+                raise
+
+        await asyncio.sleep(POLL_INTERVAL)
+
+
+async def _request(transport: Transport, ref: JobRef, method: str, route: str, **options: Any) -> Response:
+    path = f"{group_path(ref.queue, ref.group)}/messages/{route}"
+    try:
+        return await transport.request(method, path, affinity=ref.queue, repeatable=True, **options)
+    except WaggleError as error:
+        if error.status == 405 or _OLD_BROKER_TEXT in str(error):
+            raise UnsupportedError(_UNSUPPORTED, status=error.status) from None
+        raise
+
+
+def _read_status(fields: dict[str, Any]) -> JobStatus:
+    if not fields.get("state"):  # Releases before 0.4.0 describe a group instead.
+        raise UnsupportedError(_UNSUPPORTED)
+    return read_status(fields)

@@ -1,0 +1,99 @@
+"""What brokers report of a job."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import Any, Literal, TypeAlias
+
+from .._duration import parse_optional_time, parse_time
+
+JobState: TypeAlias = Literal[
+    "delayed",
+    "unread",
+    "ready",
+    "behind_key",
+    "retry_wait",
+    "leased",
+    "completed",
+    "dead_lettered",
+    "dropped",
+    "cancelled",
+    "settled",
+]
+"""Where a job stands. The last five are final, and "settled" stands for any of them if there is no history."""
+
+CancelState: TypeAlias = Literal["cancelled", "cancelling", "settled"]
+"""The result of a cancellation. A job is "cancelling" while a worker holds it, and "settled" if it had ended before."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class JobAttempt:
+    """One delivery that has ended."""
+
+    attempt: int
+    """Counts from 1, and again after a seek or a replay."""
+    started_at: datetime | None
+    """None for a redelivery from before the history was switched on."""
+    ended_at: datetime
+    """The time of the ack or the expiry."""
+    outcome: Literal["completed", "failed", "retry", "dlq", "expired", "cancelled"]
+    """How it ended. Snooze gives "retry"."""
+    error: str
+    """The first 1 KiB of the error's text, or an empty string."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class JobStatus:
+    """All that is known of a job. `result`, `progress` and `attempts` need a group with `history_seconds`."""
+
+    state: JobState
+    """Where the job stands."""
+    result: Any = field(default=None, repr=False)
+    """The value of the handler's `set_result`, or None."""
+    progress: Any = field(default=None, repr=False)
+    """The last value of the handler's `progress` that reached a broker, or None."""
+    attempts: tuple[JobAttempt, ...] = ()
+    """The last 100 attempts that have ended, oldest first."""
+    partition: str | None = None
+    """The name of the partition. None while the job is delayed."""
+    offset: int | None = None
+    """The position in the partition. None while the job is delayed."""
+    attempt: int = 0
+    """The number of deliveries so far, until the job is final."""
+    cancelling: bool = False
+    """Whether the job is leased and has been cancelled."""
+    due_at: datetime | None = None
+    """The end of the delay, the lease or the retry delay."""
+    last_error: str | None = None
+    """The error of the last failure, until the job is final."""
+
+    @property
+    def final(self) -> bool:
+        """Whether only a seek or a replay can deliver the job again."""
+        return self.state in ("completed", "dead_lettered", "dropped", "cancelled", "settled")
+
+
+def read_status(fields: Mapping[str, Any]) -> JobStatus:
+    """Decode a response."""
+    return JobStatus(
+        state=fields["state"],
+        result=fields.get("result"),
+        progress=fields.get("progress"),
+        attempts=tuple(map(_read_attempt, fields.get("attempts") or ())),
+        partition=fields.get("partition"),
+        offset=fields.get("offset"),
+        attempt=fields.get("attempt", 0),
+        cancelling=fields.get("cancelling", False),
+        due_at=parse_optional_time(fields.get("dueAt")),
+        last_error=fields.get("lastError"),
+    )
+
+
+def _read_attempt(fields: Mapping[str, Any]) -> JobAttempt:
+    return JobAttempt(
+        attempt=fields["attempt"],
+        started_at=parse_optional_time(fields.get("startedAt")),
+        ended_at=parse_time(fields["endedAt"]),
+        outcome=fields["outcome"],
+        error=fields.get("error", ""),
+    )

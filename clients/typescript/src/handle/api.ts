@@ -1,0 +1,73 @@
+// The requests about one job.
+import { UnsupportedError, WaggleError } from "../errors.js";
+import { groupPath } from "../group.js";
+import { readJson, type Transport, type TransportRequest, type TransportResponse } from "../transport.js";
+import type { JobName } from "./name.js";
+import { type CancelState, type JobStatus, statusOf, type WireStatus } from "./status.js";
+
+/** The time that a broker allows itself beyond a wait. */
+const RESPONSE_MS = 15_000;
+
+/** A 0.4.0 broker takes the path of a status for a queue's name. Only this text tells that from a missing group. */
+const OLD_BROKER_TEXT = "the queue does not exist or has no such consumer group";
+
+/** Makes the requests of a job handle, and checks their responses. */
+export class JobApi<Result, Progress> {
+  readonly transport: Transport;
+  readonly name: JobName;
+  readonly #path: string;
+  readonly #selector: Record<string, string | undefined>;
+
+  constructor(transport: Transport, name: JobName) {
+    const { queue, group, id, partition, key, transactionId } = name;
+
+    this.transport = transport;
+    this.name = name;
+    this.#path = `${groupPath(queue, group)}/messages`;
+    this.#selector = { id, partition, key, transactionId };
+  }
+
+  /** Returns the status once it is final, or after `waitMs`, which may be 0. */
+  async status(waitMs: number, signal: AbortSignal | undefined): Promise<JobStatus<Result, Progress>> {
+    const wait = waitMs > 0 ? { wait: true, timeout: waitMs } : undefined;
+    const response = await this.#request({
+      method: "GET",
+      path: `${this.#path}/status`,
+      query: { ...this.#selector, ...wait },
+      timeoutMs: wait && waitMs + RESPONSE_MS,
+      signal,
+    });
+
+    const isValid = (body: WireStatus): boolean => body.state === undefined || Array.isArray(body.attempts);
+    const body = readJson(response, isValid);
+    if (body.state === undefined) {
+      throw tooOld(); // brokers up to 0.3.0 describe a group that does not exist
+    }
+    return statusOf(body);
+  }
+
+  /** Cancels the job. */
+  async cancel(signal: AbortSignal | undefined): Promise<CancelState> {
+    const body = JSON.stringify(this.#selector);
+    const response = await this.#request({ method: "POST", path: `${this.#path}/cancel`, body, signal });
+    return readJson<{ state: CancelState }>(response, ({ state }) => typeof state === "string").state;
+  }
+
+  /** Reports whether the error may only mean that the job's spool has not been replayed. */
+  mayBeInSpool(error: unknown): boolean {
+    return this.name.spooled === true && error instanceof WaggleError && error.code === "message_not_found";
+  }
+
+  async #request(request: Omit<TransportRequest, "repeatable">): Promise<TransportResponse> {
+    try {
+      return await this.transport.request({ ...request, affinity: this.name.queue, repeatable: true });
+    } catch (error) {
+      const isOld = error instanceof WaggleError && (error.status === 405 || error.message.includes(OLD_BROKER_TEXT));
+      throw isOld ? tooOld() : error;
+    }
+  }
+}
+
+function tooOld(): UnsupportedError {
+  return new UnsupportedError("a broker is too old for the status and cancellation of jobs; upgrade all brokers");
+}

@@ -1,0 +1,73 @@
+import { checkOptions } from "../check.js";
+import type { CallOptions, Transport } from "../transport.js";
+import { sleep } from "../wait.js";
+import { JobApi } from "./api.js";
+import { formatName, type JobName } from "./name.js";
+import type { CancelState, JobStatus } from "./status.js";
+import { POLL_INTERVAL_MS, Waiter, type WaitOptions } from "./waiter.js";
+
+/** How long status and cancel look for a job that was spooled. */
+const SPOOL_WAIT_MS = 30_000;
+
+/** One job of a consumer group with key or message delivery. Get one from `queue.submit` or `client.job`. */
+export class JobHandle<Result = unknown, Progress = unknown> {
+  /** The queue's name. */
+  readonly queue: string;
+  /** The consumer group. It is `__QUEUE_MODE__` for the unnamed one. */
+  readonly group: string;
+  readonly #api: JobApi<Result, Progress>;
+
+  constructor(transport: Transport, name: JobName) {
+    this.queue = name.queue;
+    this.group = name.group;
+    this.#api = new JobApi(transport, name);
+  }
+
+  /** Returns the job's status now. Throws a NotFoundError if the job or its group does not exist. */
+  async status(options: CallOptions = {}): Promise<JobStatus<Result, Progress>> {
+    return this.#outlastSpool((signal) => this.#api.status(0, signal), options);
+  }
+
+  /**
+   * Keeps the job from being delivered again, and aborts its handler's signal at the next lease renewal. A delayed job
+   * is cancelled for all groups. Throws a NotFoundError if the job or its group does not exist.
+   */
+  async cancel(options: CallOptions = {}): Promise<CancelState> {
+    return this.#outlastSpool((signal) => this.#api.cancel(signal), options);
+  }
+
+  /**
+   * Returns the status once its state is final, whether or not the job succeeded. It outlasts outages, and waits for a
+   * group that does not exist yet.
+   */
+  async wait(options: WaitOptions<Progress> = {}): Promise<JobStatus<Result, Progress>> {
+    return new Waiter(this.#api, options).run();
+  }
+
+  /** Returns the text for `client.job`, in any language. It is neither encrypted nor signed. */
+  toString(): string {
+    return formatName(this.#api.name);
+  }
+
+  /** Makes JSON hold the handle as its text. */
+  toJSON(): string {
+    return this.toString();
+  }
+
+  async #outlastSpool<T>(request: (signal: AbortSignal | undefined) => Promise<T>, options: CallOptions): Promise<T> {
+    checkOptions(options, ["signal"]);
+    const { signal } = options;
+    const deadline = performance.now() + SPOOL_WAIT_MS;
+
+    for (;;) {
+      try {
+        return await request(signal);
+      } catch (error) {
+        if (!this.#api.mayBeInSpool(error) || performance.now() >= deadline) {
+          throw error;
+        }
+      }
+      await sleep(POLL_INTERVAL_MS, signal);
+    }
+  }
+}

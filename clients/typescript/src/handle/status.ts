@@ -1,0 +1,88 @@
+// The status of a job, and its form in the HTTP API.
+
+const FINAL_STATES = ["completed", "dead_lettered", "dropped", "cancelled", "settled"] as const;
+
+/** A state that only a seek or a replay ends. `settled` stands for any other if the group has no history of the job. */
+export type FinalJobState = (typeof FINAL_STATES)[number];
+
+/** Where a job stands in one consumer group. */
+export type JobState = "delayed" | "unread" | "ready" | "behind_key" | "retry_wait" | "leased" | FinalJobState;
+
+/** `cancelling` means that a worker holds the job and may still complete it, and `settled` that it had ended before. */
+export type CancelState = "cancelled" | "cancelling" | "settled";
+
+/** One delivery that has ended. */
+export interface JobAttempt {
+  /** Counts from 1, and again after a seek or a replay. */
+  attempt: number;
+  /** Undefined for a redelivery from before the history was switched on. */
+  startedAt: Date | undefined;
+  /** The time of the ack or the expiry. */
+  endedAt: Date;
+  /** The ack's status, `expired` or `cancelled`. */
+  outcome: "completed" | "failed" | "retry" | "dlq" | "expired" | "cancelled";
+  /** The first 1 KiB of the ack's error, if it had one. */
+  error: string | undefined;
+}
+
+/** All that is known of a job. `result`, `progress` and `attempts` need a group with `historySeconds`. */
+export interface JobStatus<Result = unknown, Progress = unknown> {
+  /** Where the job stands. */
+  state: JobState;
+  /** The value of `job.setResult`, if the job was settled with one. It is not checked against its type. */
+  result: Result | undefined;
+  /** The last value of `job.progress` that reached a broker. It is not checked against its type. */
+  progress: Progress | undefined;
+  /** The last 100 deliveries that have ended, oldest first. */
+  attempts: JobAttempt[];
+  /** The partition's name, once the job has reached the log. */
+  partition: string | undefined;
+  /** The position in that partition. */
+  offset: number | undefined;
+  /** The number of deliveries of a job that has had one and is not settled. */
+  attempt: number | undefined;
+  /** Whether a leased job has been cancelled. */
+  cancelling: boolean;
+  /** The end of the delay, the lease or the retry delay. */
+  dueAt: Date | undefined;
+  /** The last error of a job that is not settled. */
+  lastError: string | undefined;
+}
+
+interface WireAttempt extends Omit<JobAttempt, "startedAt" | "endedAt"> {
+  startedAt: string | null;
+  endedAt: string;
+}
+
+/** A status as the broker sends it. */
+export interface WireStatus extends Omit<JobStatus, "attempts" | "cancelling" | "dueAt"> {
+  attempts: WireAttempt[];
+  cancelling?: boolean;
+  dueAt?: string;
+}
+
+/** Reports whether the state is a FinalJobState. */
+export function isFinal(state: JobState): boolean {
+  return FINAL_STATES.some((final) => final === state);
+}
+
+/** Converts a status. */
+export function statusOf<Result, Progress>(wire: WireStatus): JobStatus<Result, Progress> {
+  return {
+    state: wire.state,
+    result: (wire.result ?? undefined) as Result | undefined,
+    progress: (wire.progress ?? undefined) as Progress | undefined,
+    attempts: wire.attempts.map(attemptOf),
+    partition: wire.partition,
+    offset: wire.offset,
+    attempt: wire.attempt,
+    cancelling: wire.cancelling === true,
+    dueAt: wire.dueAt ? new Date(wire.dueAt) : undefined,
+    lastError: wire.lastError,
+  };
+}
+
+function attemptOf({ attempt, startedAt, endedAt, outcome, error }: WireAttempt): JobAttempt {
+  const start = startedAt ? new Date(startedAt) : undefined;
+  return { attempt, startedAt: start, endedAt: new Date(endedAt), outcome, error: error || undefined };
+}

@@ -1,0 +1,115 @@
+import { isDeepStrictEqual } from "node:util";
+import { checkOptions, checkPositive, MAX_TIMER_MS } from "../check.js";
+import { InvalidRequestError, NotFoundError, WaggleError, WaitTimeoutError } from "../errors.js";
+import { ResponseTimeout } from "../timeout.js";
+import type { CallOptions } from "../transport.js";
+import { abortable, onAbort, sleep } from "../wait.js";
+import type { JobApi } from "./api.js";
+import { pollsOf } from "./polls.js";
+import { isFinal, type JobStatus } from "./status.js";
+
+/** The least time from one request about a job to the next. */
+export const POLL_INTERVAL_MS = 500;
+
+/** Below the 30 s after which many proxies end a request. */
+const LONG_POLL_MS = 25_000;
+
+/** The options of `JobHandle.wait`. */
+export interface WaitOptions<Progress = unknown> extends CallOptions {
+  /** Ends the wait with a WaitTimeoutError, and leaves the job as it is. The default is no limit. */
+  timeoutMs?: number | undefined;
+  /** Called and awaited when the progress has changed, which is checked every 500 ms. Throwing ends the wait. */
+  onProgress?: ((progress: Progress) => unknown) | undefined;
+}
+
+/** One wait for a job's final state. */
+export class Waiter<Result, Progress> {
+  readonly #api: JobApi<Result, Progress>;
+  readonly #options: WaitOptions<Progress>;
+  readonly #ended = new AbortController();
+  /** Why the last poll failed, if it did. */
+  #failure: WaggleError | undefined;
+  #reported: Progress | undefined;
+
+  constructor(api: JobApi<Result, Progress>, options: WaitOptions<Progress>) {
+    checkOptions(options, ["timeoutMs", "onProgress", "signal"]);
+    if (options.timeoutMs !== undefined) {
+      checkPositive("timeoutMs", options.timeoutMs, MAX_TIMER_MS);
+    }
+    if (options.onProgress !== undefined && typeof options.onProgress !== "function") {
+      throw new InvalidRequestError("onProgress must be a function that takes the job's progress");
+    }
+
+    this.#api = api;
+    this.#options = { ...options };
+  }
+
+  /** Polls until the state is final, the time has passed, the caller aborts or the client is closed. */
+  async run(): Promise<JobStatus<Result, Progress>> {
+    const { signal, timeoutMs } = this.#options;
+    const { closed } = this.#api.transport;
+    signal?.throwIfAborted();
+
+    const ignoreCaller = onAbort(signal, () => this.#ended.abort(signal?.reason));
+    const ignoreClient = onAbort(closed, () => this.#ended.abort(closed.reason));
+    const deadline = timeoutMs === undefined ? undefined : new ResponseTimeout(() => this.#expire(), timeoutMs);
+    try {
+      return await this.#pollUntilFinal(this.#ended.signal);
+    } finally {
+      ignoreCaller();
+      ignoreClient();
+      deadline?.clear();
+    }
+  }
+
+  async #pollUntilFinal(signal: AbortSignal): Promise<JobStatus<Result, Progress>> {
+    for (;;) {
+      const nextAt = performance.now() + POLL_INTERVAL_MS;
+      const status = await this.#poll(signal);
+
+      await abortable(this.#report(status?.progress), signal);
+      if (status !== undefined && isFinal(status.state)) {
+        return status;
+      }
+      await sleep(Math.max(nextAt - performance.now(), this.#failure?.retryAfterMs ?? 0), signal);
+    }
+  }
+
+  /** Returns undefined after a failure that may pass. The next poll is then short, to learn at once if it has. */
+  async #poll(signal: AbortSignal): Promise<JobStatus<Result, Progress> | undefined> {
+    const { long, short } = pollsOf(this.#api.transport);
+    const isLong = long.isFree && this.#options.onProgress === undefined && this.#failure === undefined;
+    const semaphore = isLong ? long : short;
+
+    try {
+      const status = await semaphore.run(() => this.#api.status(isLong ? LONG_POLL_MS : 0, signal), signal);
+      this.#failure = undefined;
+      return status;
+    } catch (error) {
+      if (signal.aborted || !(error instanceof WaggleError) || !this.#mayPass(error)) {
+        throw error;
+      }
+      this.#failure = error;
+      return undefined;
+    }
+  }
+
+  #mayPass(error: WaggleError): boolean {
+    const isFromProxy = error instanceof NotFoundError && error.code === undefined;
+    return error.retryable || isFromProxy || error.code === "group_not_found" || this.#api.mayBeInSpool(error);
+  }
+
+  async #report(progress: Progress | undefined): Promise<void> {
+    if (progress !== undefined && !isDeepStrictEqual(progress, this.#reported)) {
+      this.#reported = progress;
+      await this.#options.onProgress?.(progress);
+    }
+  }
+
+  #expire(): void {
+    const cause = this.#failure;
+    const advice = cause?.message ?? "wait again, or cancel it";
+    const message = `the job was not seen to end within ${this.#options.timeoutMs} ms: ${advice}`;
+    this.#ended.abort(new WaitTimeoutError(message, { code: cause?.code, retryable: true, cause }));
+  }
+}

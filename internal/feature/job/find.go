@@ -1,0 +1,188 @@
+package job
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/google/uuid"
+
+	"waggle/broker"
+	"waggle/broker/segment"
+	"waggle/broker/wireid"
+	"waggle/internal/feature/job/store"
+	"waggle/internal/feature/timer"
+	"waggle/internal/lib/jobinfo"
+	"waggle/internal/lib/keyhash"
+	"waggle/internal/lib/migration"
+	"waggle/pg"
+)
+
+// anyAge is further back than any segment.
+const anyAge = 100 * 365 * 24 * time.Hour
+
+// Name is how a client names a job. Exactly one of ID, Offset and TransactionID is set.
+type Name struct {
+	// Tenant owns the queue.
+	Tenant uuid.UUID
+	// Queue and Group name the consumer group.
+	Queue, Group string
+	// ID is the message ID.
+	ID *uuid.UUID
+	// Offset is a position in Partition.
+	Offset *int64
+	// TransactionID selects the latest message that has it.
+	TransactionID *string
+	// Partition is as in the push, or as in a pop response.
+	Partition string
+	// Key, if not nil, selects the partition of a TransactionID instead.
+	Key *string
+}
+
+// timerKey returns the key that the job's timer would have, or nothing.
+func (n Name) timerKey() string {
+	switch {
+	case n.TransactionID == nil:
+		return ""
+	case n.Key != nil:
+		return timer.KeyOfPush(true, []byte(*n.Key), *n.TransactionID)
+	default:
+		return timer.KeyOfPush(false, []byte(n.Partition), *n.TransactionID)
+	}
+}
+
+// partitions returns the names of those that may hold the job, the likeliest first.
+func (n Name) partitions(storedOptions []byte) []string {
+	options, _ := broker.ParseOptions(storedOptions) // unreadable options count as defaults, as in a push
+	switch {
+	case n.Key != nil:
+		return []string{strconv.Itoa(keyhash.Partition([]byte(*n.Key), options.KeyPartitions))}
+	case n.TransactionID != nil && n.Partition == broker.DefaultPartition:
+		return slices.Compact([]string{options.DefaultPartition, n.Partition})
+	default:
+		return []string{n.Partition}
+	}
+}
+
+// located is a job that was found.
+type located struct {
+	jobinfo.Place
+	partitionName string
+	// seenAt is set by a search for a transaction ID.
+	seenAt time.Time
+	// timer replaces the other fields for a job that is delayed, or was cancelled while it was.
+	timer *jobinfo.Standing
+}
+
+// find reads the timer before the log. A timer fires in one transaction, so its job is found in one of them.
+func (s *Service) find(ctx context.Context, name Name) (located, error) {
+	if err := s.env.DB.RequireStep(ctx, migration.JobControl); err != nil {
+		return located{}, err
+	}
+	scope, err := store.FindScope(ctx, s.env.DB, name.Tenant, name.Queue, name.Group, name.timerKey())
+	switch {
+	case err != nil:
+		return located{}, err
+	case scope.Delivery == string(broker.PerPartition):
+		return located{}, ErrByPartition
+	case scope.DeliverAt != nil:
+		return located{timer: &jobinfo.Standing{State: jobinfo.Delayed, Due: *scope.DeliverAt}}, nil
+	}
+
+	job, err := s.findMessage(ctx, name, scope)
+	switch {
+	case err != nil && !errors.Is(err, ErrNoMessage):
+		return located{}, err
+	case scope.CancelledAt != nil && scope.CancelledAt.After(job.seenAt):
+		return located{timer: &jobinfo.Standing{State: jobinfo.Cancelled}}, nil
+	case !pg.TracksMessages(scope.Group):
+		return located{}, ErrNoGroup
+	}
+	return job, err
+}
+
+func (s *Service) findMessage(ctx context.Context, name Name, scope *store.Scope) (located, error) {
+	if scope.Queue == 0 {
+		return located{}, ErrNoMessage
+	}
+	job := located{Place: jobinfo.Place{Queue: scope.Queue, Group: scope.Group, GroupName: name.Group}}
+	if name.ID != nil {
+		return s.findByID(ctx, job, *name.ID)
+	}
+
+	for _, partition := range name.partitions(scope.Options) {
+		rows, err := s.env.DB.FindPartitions(ctx, []pg.PartitionName{{Queue: scope.Queue, Name: partition}})
+		if err != nil {
+			return located{}, err
+		}
+		if len(rows) == 0 {
+			continue
+		}
+
+		job.Partition, job.partitionName = rows[0].ID, partition
+		if name.Offset != nil {
+			job.Offset = *name.Offset
+			return job, nil
+		}
+
+		job.TransactionID = *name.TransactionID
+		if found, err := s.findByTransactionID(ctx, job); !errors.Is(err, ErrNoMessage) {
+			return found, err
+		}
+	}
+	return located{}, ErrNoMessage
+}
+
+// findByID follows an ID that encodes its place. Its time tells it from a message that took the place after a failover.
+func (s *Service) findByID(ctx context.Context, job located, id uuid.UUID) (located, error) {
+	place, ok := wireid.ParseMessage(id)
+	if !ok || job.Partition != 0 && job.Partition != place.Partition {
+		return located{}, ErrNoMessage
+	}
+
+	slot, err := store.FindSlot(ctx, s.env.DB, job.Queue, place.Partition, place.Offset)
+	if err != nil {
+		return located{}, err
+	}
+	if slot == nil || slot.CreatedAt != nil && slot.CreatedAt.UnixMilli() != place.Millis {
+		return located{}, ErrNoMessage
+	}
+
+	job.Partition, job.partitionName, job.Offset = place.Partition, slot.Partition, place.Offset
+	return job, nil
+}
+
+func (s *Service) findByTransactionID(ctx context.Context, job located) (located, error) {
+	if err := s.searches.Acquire(ctx, 1); err != nil {
+		return located{}, err
+	}
+	defer s.searches.Release(1)
+
+	hash := segment.HashOf(job.TransactionID)
+	query := pg.IDQuery{Partition: job.Partition, High: wireid.MaxOffset, Hash: hash[:]}
+	logged, err := s.env.DB.FindIDs(ctx, []pg.IDQuery{query}, anyAge)
+	if err != nil {
+		return located{}, err
+	}
+	if len(logged) > 0 {
+		job.Offset, job.seenAt = logged[0].Offset, logged[0].CreatedAt
+		return job, nil
+	}
+
+	recorded, err := store.FindInHistory(ctx, s.env.DB, job.Place)
+	if err != nil {
+		return located{}, err
+	}
+	if recorded != nil {
+		job.Offset, job.seenAt = recorded.Offset, recorded.At
+		return job, nil
+	}
+
+	id, err := uuid.Parse(job.TransactionID) // a message that was pushed without one shows its ID instead
+	if err != nil {
+		return located{}, ErrNoMessage
+	}
+	return s.findByID(ctx, job, id)
+}

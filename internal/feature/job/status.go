@@ -1,0 +1,194 @@
+package job
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"time"
+
+	"waggle/broker/segment"
+	"waggle/internal/feature"
+	"waggle/internal/feature/job/store"
+	"waggle/internal/lib/jobinfo"
+	"waggle/internal/lib/retry"
+	"waggle/pg"
+)
+
+const (
+	// MaxWait is the longest wait of one request.
+	MaxWait = 5 * time.Minute
+	// maxWaits bounds the requests that wait on one broker.
+	maxWaits = 10_000
+
+	// A wait polls at intervals that double from firstPoll to lastPoll. It does so at multiples of the interval, so
+	// that the waits of one group share their rounds.
+	firstPoll = 16 * time.Millisecond
+	lastPoll  = 256 * time.Millisecond
+	// timerPoll is the interval for a delayed job that is not due, whose polls are not shared.
+	timerPoll = 2 * time.Second
+)
+
+// Status is all that is known of a job, in the form of the HTTP API.
+type Status struct {
+	// State is where the job stands.
+	State jobinfo.State `json:"state"`
+	// Result is null unless the job was settled with one.
+	Result json.RawMessage `json:"result"`
+	// Progress is the last that a handler reported, or null.
+	Progress json.RawMessage `json:"progress"`
+	// Attempts are the latest that have ended, oldest first.
+	Attempts []Attempt `json:"attempts"`
+	// Partition is nil for a job that has not reached the log.
+	Partition *string `json:"partition,omitempty"`
+	// Offset is nil likewise.
+	Offset *int64 `json:"offset,omitempty"`
+	// Attempt counts the deliveries of an open job.
+	Attempt int `json:"attempt,omitempty"`
+	// Cancelling says that a leased job has been cancelled.
+	Cancelling bool `json:"cancelling,omitempty"`
+	// DueAt is the end of the delay, the lease or the retry delay.
+	DueAt time.Time `json:"dueAt,omitzero"`
+	// LastError is from the last negative ack of an open job.
+	LastError string `json:"lastError,omitempty"`
+}
+
+// Attempt is one delivery that has ended.
+type Attempt struct {
+	// Attempt counts from 1, and again after a seek or a replay.
+	Attempt int `json:"attempt"`
+	// StartedAt is nil for a redelivery from before the history was switched on.
+	StartedAt *time.Time `json:"startedAt"`
+	// EndedAt is the time of the ack or the expiry.
+	EndedAt time.Time `json:"endedAt"`
+	// Outcome is how it ended.
+	Outcome jobinfo.Outcome `json:"outcome"`
+	// Error is the beginning of the ack's error.
+	Error string `json:"error"`
+}
+
+// Wait says for how long Status waits for a final state. The zero value does not wait.
+type Wait struct {
+	// For is at most MaxWait.
+	For time.Duration
+	// Unless, if set, ends the wait once it reports true.
+	Unless func() bool
+}
+
+// Status returns the job's status once that is final, or at the end of the wait.
+func (s *Service) Status(ctx context.Context, name Name, wait Wait) (*Status, error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), wait.For+requestTimeout)
+	defer cancel()
+
+	if wait.For > 0 {
+		defer s.waits.Add(-1)
+		if s.waits.Add(1) > maxWaits {
+			return nil, ErrTooManyWaits
+		}
+	}
+
+	job, standing, err := s.poll(ctx, name, wait)
+	if err != nil {
+		return nil, err
+	}
+
+	status := &Status{
+		State: standing.State, Attempts: []Attempt{}, Attempt: standing.Attempt, Cancelling: standing.Cancelling,
+		DueAt: standing.Due.UTC(), LastError: standing.LastError,
+	}
+	if job.timer != nil {
+		return status, nil
+	}
+
+	// The history is read last. A round writes it with the state, so a settled job is never without its result.
+	status.Partition, status.Offset = &job.partitionName, &job.Offset
+	return status, s.addHistory(ctx, job.Place, status)
+}
+
+func (s *Service) poll(ctx context.Context, name Name, wait Wait) (job located, standing jobinfo.Standing, err error) {
+	end := time.Now().Add(wait.For)
+	for interval := firstPoll; ; interval = min(2*interval, lastPoll) {
+		if job.Partition == 0 {
+			if job, err = s.find(ctx, name); err != nil {
+				return job, standing, err
+			}
+		}
+
+		standing, err = s.inspect(ctx, job)
+		over := !time.Now().Before(end) || wait.Unless != nil && wait.Unless()
+		if err != nil || standing.State.Final() || over {
+			return job, standing, err
+		}
+
+		pause := time.Until(time.Now().Truncate(interval).Add(interval))
+		if standing.State == jobinfo.Delayed {
+			pause = max(pause, min(time.Until(standing.Due).Abs(), timerPoll))
+		}
+		if err := retry.Sleep(ctx, min(pause, time.Until(end))); err != nil {
+			return job, standing, err
+		}
+	}
+}
+
+func (s *Service) inspect(ctx context.Context, job located) (jobinfo.Standing, error) {
+	if job.timer != nil {
+		return *job.timer, nil
+	}
+	standing, err := s.env.Broker.InspectJob(ctx, job.Place)
+	return standing, refusal(standing.State, err)
+}
+
+func (s *Service) addHistory(ctx context.Context, job jobinfo.Place, status *Status) error {
+	rows, err := store.ReadHistory(ctx, s.env.DB, job)
+	if err != nil {
+		return err
+	}
+
+	for i := range rows {
+		row := &rows[i]
+		errorText, value, err := s.open(job, row)
+		if err != nil {
+			return err
+		}
+
+		if row.IsProgress {
+			status.Progress = value
+		}
+		if row.Attempt > 0 {
+			status.Attempts = append(status.Attempts, attemptOf(row, errorText))
+		}
+		if i == len(rows)-1 && status.State == jobinfo.Settled && row.State != "" {
+			status.State, status.Result = row.State, value
+		}
+	}
+
+	status.Attempts = status.Attempts[max(len(status.Attempts)-jobinfo.MaxAttempts, 0):]
+	return nil
+}
+
+func attemptOf(row *store.HistoryRow, errorText string) Attempt {
+	attempt := Attempt{Attempt: row.Attempt, EndedAt: row.EndedAt.UTC(), Outcome: row.Outcome, Error: errorText}
+	if row.StartedAt != nil {
+		attempt.StartedAt = new(row.StartedAt.UTC())
+	}
+	return attempt
+}
+
+// open returns the job's error text and value in a row. The value is nil if there is none.
+func (s *Service) open(job jobinfo.Place, row *store.HistoryRow) (string, json.RawMessage, error) {
+	body := row.Body
+	if row.Sealed {
+		cipher := s.env.Keys.JobHistory(job.Group, job.Partition, job.Offset-job.Offset%jobinfo.RowSpan, row.Members)
+		opened, err := segment.OpenPayload(body, cipher)
+		if err != nil {
+			return "", nil, feature.Refuse(http.StatusServiceUnavailable, "encryption_key_missing",
+				"the job's history cannot be read: "+err.Error()+"; check --encryption-keys-file of every broker")
+		}
+		body = opened
+	}
+
+	errorText, value, err := jobinfo.DecodeBody(body, row.Members, job.Offset)
+	if value == "" {
+		return errorText, nil, err
+	}
+	return errorText, json.RawMessage(value), err
+}

@@ -1,0 +1,14 @@
+-- ReadHistory: the progress and the last $5 other rows of group $1 for the message at offset $3 + $4 of partition $2. Locks nothing.
+select h.ordinal < 0, h.members, h.attempt, h.started_at, h.ended_at, h.outcome, h.state, h.sealed, h.body
+from waggle.consumer_group g
+cross join lateral (
+  select * from waggle.message_history h
+  where h.group_id = g.id and h.partition_id = $2 and h.first_offset = $3 and h.ordinal = -1 - $4::int
+  union all (
+    select * from waggle.message_history h
+    where h.group_id = g.id and h.partition_id = $2 and h.first_offset = $3 and h.ordinal > 0
+      and h.members & (1::bigint << $4::int) <> 0
+    order by h.ordinal desc limit $5::int)
+) h
+where g.id = $1 and h.recorded_at > now() - g.history_seconds * interval '1 second'
+order by h.ordinal

@@ -1,0 +1,181 @@
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"waggle/client"
+)
+
+var cancellingBadge = badge("cancelling", "warn")
+
+var jobStates = map[client.JobState]string{
+	client.JobUnread: "Not read yet", client.JobReady: "Ready", client.JobBehindKey: "Behind its key",
+	client.JobRetryWait: "Waits for retry", client.JobLeased: "Running", client.JobCompleted: "Completed",
+	client.JobDeadLettered: "Dead-lettered", client.JobDropped: "Dropped", client.JobCancelled: "Cancelled",
+	client.JobSettled: "Settled",
+}
+
+var outcomeTones = map[string]string{"completed": "good", "failed": "bad", "dlq": "bad", "expired": "warn"}
+
+// jobLink leads to a job's page. The target has its queue, group and partition, and its offset or dead letter. The IDs
+// lead from there to its message and dead letter, and may be empty.
+func jobLink(target []string, partitionID, id, transactionID string) cell {
+	ids := []string{"partitionId", partitionID, "id", id, "transactionId", transactionID}
+	return link("Job", href("job", slices.Concat(target, ids)...))
+}
+
+func (v *visit) job() {
+	offset, err := v.jobOffset()
+	if !v.ok(err) {
+		return
+	}
+	job := client.JobRef{
+		Queue: v.param("queue"), Group: v.param("group"), Partition: v.param("partition"), Offset: &offset,
+	}
+	status, err := v.client.JobStatus(v.ctx, job)
+	if !v.ok(err) {
+		return
+	}
+	settings, err := v.groupSettings()
+	if !v.ok(err) {
+		return
+	}
+
+	if status.State == client.JobSettled || status.State == client.JobDeadLettered {
+		v.showJobLetter(status)
+	}
+	v.showJobState(job, status)
+	v.showJobHistory(job, status, settings.HistorySeconds > 0)
+
+	s := v.section("Metadata", "Field", "Value")
+	s.add(text("Queue"), queueLink(job.Queue))
+	s.add(text("Group"), groupLink(job.Queue, job.Group))
+	s.addFields(nil, []stat{{"Partition", job.Partition}, {"Offset", number(offset).Text}})
+	if id := v.param("transactionId"); id != "" {
+		s.add(text("Message"), link(id, href("message",
+			"partitionId", v.param("partitionId"), "id", cmp.Or(v.param("id"), id), "transactionId", id)))
+	}
+}
+
+// jobOffset returns the offset in the address, or else that of the dead letter's message.
+func (v *visit) jobOffset() (int64, error) {
+	letter := v.param("letter")
+	if letter == "" {
+		offset, err := strconv.ParseInt(v.param("offset"), 10, 64)
+		if err != nil || v.param("queue") == "" || v.param("group") == "" {
+			return 0, refuse(http.StatusBadRequest, "Select a job on the page of its group, message or dead letter.")
+		}
+		return offset, nil
+	}
+
+	offset, inGroup, err := v.findInGroup(v.param("transactionId"))
+	if err != nil {
+		return 0, err
+	}
+	if inGroup.DeadLetterID != letter {
+		return 0, refuse(http.StatusNotFound, "The dead letter is gone, or a later message has its transaction ID. "+
+			"Find the job on the Messages page.")
+	}
+	v.next = v.here("offset", strconv.FormatInt(offset, 10), "letter", "") // this address outlasts a replay
+	return offset, nil
+}
+
+// findInGroup returns a message's offset, and its state in the page's group. That is zero if there is no such group.
+func (v *visit) findInGroup(id string) (int64, messageInGroup, error) {
+	name := []rune(v.param("group"))
+	after := string(name[:max(len(name)-1, 0)]) // groups are listed by name
+	for {
+		page, err := get[messageGroups](v, "status/message",
+			"partitionId", v.param("partitionId"), "id", id, "after", after, "limit", strconv.Itoa(pageSize))
+		for _, g := range page.Groups {
+			if g.Group == v.param("group") {
+				return page.Offset, g, err
+			}
+		}
+		if err != nil || page.NextAfter == "" {
+			return page.Offset, messageInGroup{}, err
+		}
+		after = page.NextAfter
+	}
+}
+
+// showJobLetter adds the buttons for a settled job's dead letter, and completes its status from that.
+func (v *visit) showJobLetter(status *client.JobStatus) {
+	// The IDs that timers and the spool assign are not indexed, and a transaction ID may have been used again.
+	for _, id := range slices.Compact([]string{v.param("id"), v.param("transactionId")}) {
+		if id == "" {
+			continue
+		}
+		offset, inGroup, err := v.findInGroup(id)
+		if errors.Is(err, client.ErrNotFound) || !v.ok(err) || offset != *status.Offset {
+			continue
+		}
+
+		if letter := inGroup.DeadLetterID; letter != "" {
+			status.State, status.LastError = client.JobDeadLettered, inGroup.Error
+			v.Buttons = append(v.Buttons,
+				link("Dead letter", href("dead-letter", "id", letter)), v.button("retry-job", "selected", letter))
+		}
+		return
+	}
+}
+
+func (v *visit) showJobState(job client.JobRef, status *client.JobStatus) {
+	v.Stats = []stat{{"State", choose(status.Cancelling, "Cancelling", jobStates[status.State])}}
+	if status.Attempt > 0 {
+		v.Stats = append(v.Stats, stat{"Deliveries", number(status.Attempt).Text})
+	}
+	if !status.DueAt.IsZero() {
+		label := choose(status.State == client.JobLeased, "Lease ends", "Next attempt")
+		v.Stats = append(v.Stats, stat{label, moment(&status.DueAt).Text})
+	}
+	if status.LastError != "" {
+		v.section("Last error").Code = visible(status.LastError)
+	}
+
+	offset := strconv.FormatInt(*job.Offset, 10)
+	target := []string{"queue", job.Queue, "group", job.Group, "partition", job.Partition, "offset", offset}
+	if status.State == client.JobRetryWait {
+		v.Buttons = append(v.Buttons, v.button("retry-message", target...))
+	}
+	if !status.State.Final() && !status.Cancelling {
+		v.Buttons = append(v.Buttons, v.button("cancel-job", target...))
+	}
+}
+
+func (v *visit) showJobHistory(job client.JobRef, status *client.JobStatus, recorded bool) {
+	if string(status.Result) != "null" {
+		v.section("Result").Code = visible(indented(status.Result))
+	}
+	if string(status.Progress) != "null" {
+		v.section("Progress").Code = visible(indented(status.Progress))
+	}
+
+	s := v.section("Attempts", "#Attempt", "Outcome", "Started", "Ended", "Duration", "Error").
+		orElse("No attempt has ended within the group's historySeconds.", "")
+	if !recorded {
+		s.orElse("The group keeps no attempts, progress or results. Set historySeconds to record them.", "")
+		s.Links = []cell{v.button("group-settings", "queue", job.Queue, "group", job.Group)}
+	}
+
+	for _, a := range slices.Backward(status.Attempts) {
+		duration := choose(a.StartedAt.IsZero(), "", a.EndedAt.Sub(a.StartedAt).Round(time.Millisecond).String())
+		s.add(number(a.Attempt), badge(a.Outcome, outcomeTones[a.Outcome]), moment(&a.StartedAt), moment(&a.EndedAt),
+			text(duration), text(visible(a.Error)))
+	}
+}
+
+func (v *visit) cancelJob(ctx context.Context, m client.OpenMessageRef) error {
+	job := client.JobRef{Queue: m.Queue, Group: m.Group, Partition: m.Partition, Offset: &m.Offset}
+	state, err := v.client.CancelJob(ctx, job)
+	if state == client.JobSettled {
+		return refuse(http.StatusConflict, "Nothing was cancelled: the job has already ended.")
+	}
+	return err
+}
