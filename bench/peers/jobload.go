@@ -141,7 +141,7 @@ func (r *jobRun) runMeasuredBacklog(ctx context.Context) (jobSample, error) {
 // runBacklog sends all jobs, and then runs workers until every job has succeeded and its completion is stored.
 func (r *jobRun) runBacklog(ctx context.Context, handler jobHandler, size int) (jobSample, error) {
 	sample := jobSample{jobs: size}
-	ledger := newJobLedger(handler, size, r.options.keys, r.scenario.variant == variantKeys)
+	ledger := newJobLedger(handler, size, r.options.keys, r.scenario.variant.keyed())
 	messages := ledger.messages()
 
 	before := r.cpu()

@@ -36,12 +36,13 @@ func (l jobLayout) share(handlers, worker int) int { return (handlers + worker) 
 
 // jobOptions are the flags of the job scenarios.
 type jobOptions struct {
-	scenarios string
-	size      int
-	handlers  int
-	keys      int
-	hold      time.Duration
-	profiles  string
+	scenarios  string
+	size       int
+	handlers   int
+	keys       int
+	partitions int
+	hold       time.Duration
+	profiles   string
 }
 
 func (o *jobOptions) register(flags *flag.FlagSet) {
@@ -50,6 +51,7 @@ func (o *jobOptions) register(flags *flag.FlagSet) {
 	flags.IntVar(&o.size, "size", 20_000, "with -jobs: number of jobs")
 	flags.IntVar(&o.handlers, "handlers", 500, "with -jobs: number of concurrent handlers")
 	flags.IntVar(&o.keys, "keys", 10_000, "with -jobs: number of keys in the keys variant")
+	flags.IntVar(&o.partitions, "customers", 0, "with -jobs: number of named partitions on waggle; 0 lets it choose")
 	flags.DurationVar(&o.hold, "hold", time.Minute, "with -jobs: age of the snapshot when its variant is measured")
 	flags.StringVar(&o.profiles, "profile", "", "with -jobs: directory for CPU profiles of the worker and the brokers")
 }
@@ -169,7 +171,9 @@ func (c *jobCase) measure(ctx context.Context, o options, server *postgres, roun
 	if c.system == jobsOnRiver {
 		run.queue, err = startRiverJobs(ctx, pool, jobLayout{queues: 1, workers: 1}, backlogPace)
 	} else {
-		run.queue, err = startWaggleJobs(ctx, o.waggle, server.url(jobDatabase), setupOf(c.scenario.variant))
+		setup := setupOf(c.scenario.variant)
+		setup.partitions = o.jobs.partitions
+		run.queue, err = startWaggleJobs(ctx, o.waggle, server.url(jobDatabase), setup)
 	}
 	if err != nil {
 		return jobSample{}, fmt.Errorf("start: %w", err)

@@ -37,9 +37,22 @@ const (
 	variantSpread   jobVariant = "spread"   // three brokers, each with its own producers and worker
 	variantBacklog  jobVariant = "backlog"  // backlogFactor times as many jobs
 	variantSnapshot jobVariant = "snapshot" // measured after jobs have flowed under a held snapshot
+	variantHistory  jobVariant = "history"  // keys, and the group keeps attempts and results
+	variantFair     jobVariant = "fair"     // keys, and the group is fair
+	variantBlocked  jobVariant = "blocked"  // keys, and blockedJobs wait in another partition
 )
 
-var jobVariants = []jobVariant{variantKeys, variantCluster, variantSpread, variantBacklog, variantSnapshot}
+var jobVariants = []jobVariant{
+	variantKeys, variantCluster, variantSpread, variantBacklog, variantSnapshot,
+	variantHistory, variantFair, variantBlocked,
+}
+
+// extendsKeys reports whether the variant changes one condition of variantKeys, instead of the plain case.
+func (v jobVariant) extendsKeys() bool {
+	return v == variantHistory || v == variantFair || v == variantBlocked
+}
+
+func (v jobVariant) keyed() bool { return v == variantKeys || v.extendsKeys() }
 
 const (
 	backlogFactor  = 10
@@ -50,7 +63,8 @@ const (
 // drifts.
 var allJobScenarios = []string{
 	"100ms", "100ms+keys", "slow", "slow+keys", "empty",
-	"failing", "failing+keys", "failing+cluster", "failing+spread", "failing+backlog", "failing+snapshot",
+	"failing", "failing+keys", "failing+history", "failing+fair", "failing+blocked",
+	"failing+cluster", "failing+spread", "failing+backlog", "failing+snapshot",
 }
 
 // jobScenario is a handler and a variant. Its name is HANDLER or HANDLER+VARIANT.
@@ -79,6 +93,9 @@ func parseJobScenarios(list string) ([]jobScenario, error) {
 		handler, known := jobHandlers[plain]
 		if !known || hasVariant && !slices.Contains(jobVariants, jobVariant(variant)) {
 			return nil, fmt.Errorf("unknown job scenario %q; %s", name, jobScenarioSyntax())
+		}
+		if jobVariant(variant).extendsKeys() {
+			plain += "+" + string(variantKeys)
 		}
 		scenarios = append(scenarios, jobScenario{name, plain, handler, jobVariant(variant)})
 	}

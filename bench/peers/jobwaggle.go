@@ -22,13 +22,17 @@ type waggleSetup struct {
 	clients int
 	// keyed gives jobs keys, and makes the workers use PerKey.
 	keyed bool
+	// variant selects the group's settings, and what the first queue holds at the start.
+	variant jobVariant
+	// partitions is how many the producers name, or 0 if the broker chooses.
+	partitions int
 }
 
 func setupOf(variant jobVariant) waggleSetup {
 	setup := waggleSetup{jobLayout: jobLayout{queues: 1, workers: 1}, brokers: 1, clients: 1}
+	setup.variant = variant
+	setup.keyed = variant.keyed()
 	switch variant {
-	case variantKeys:
-		setup.keyed = true
 	case variantCluster:
 		setup.brokers = clusterBrokers
 	case variantSpread:
@@ -73,6 +77,11 @@ func startWaggleJobs(ctx context.Context, program, databaseURL string, setup wag
 		w.clients = append(w.clients, c)
 		w.streams = append(w.streams, streams)
 	}
+
+	if err := w.applyVariant(ctx); err != nil {
+		w.stop()
+		return nil, err
+	}
 	return w, nil
 }
 
@@ -89,6 +98,9 @@ func (w *waggleJobs) send(ctx context.Context, producer int, batch []message) er
 		if w.setup.keyed {
 			item.Key = strconv.Itoa(m.key)
 		}
+		if w.setup.partitions > 0 {
+			item.Partition = strconv.Itoa(m.key % w.setup.partitions)
+		}
 		items[stream] = append(items[stream], item)
 	}
 
@@ -103,14 +115,22 @@ func (w *waggleJobs) send(ctx context.Context, producer int, batch []message) er
 func (w *waggleJobs) prepare(context.Context) error { return nil }
 
 func (w *waggleJobs) work(ctx context.Context, handlers int, handle func(context.Context, job) error) error {
-	handler := sdk.Handle(func(ctx context.Context, m sdk.Message[job]) error { return handle(ctx, m.Value) })
+	handler := sdk.Handle(func(ctx context.Context, m sdk.Message[job]) error {
+		if err := handle(ctx, m.Value); err != nil {
+			return err
+		}
+		if w.setup.variant == variantHistory {
+			return m.SetResult(m.Offset)
+		}
+		return nil
+	})
 
 	workers, ctx := errgroup.WithContext(ctx)
 	for queue := range w.setup.queues {
 		for i := range w.setup.workers {
 			config := sdk.Config{
 				Queue:       w.setup.queueName(queue),
-				Group:       "workers",
+				Group:       jobGroup,
 				Delivery:    sdk.PerMessage,
 				Concurrency: w.setup.share(handlers, i),
 				Backoff:     func(int) time.Duration { return 0 },
@@ -128,10 +148,12 @@ func (w *waggleJobs) work(ctx context.Context, handlers int, handle func(context
 // completed counts the messages up to the group's cursors. Offsets start at 0.
 func (w *waggleJobs) completed(ctx context.Context, conn *pgx.Conn) (int, error) {
 	const query = `select (select coalesce(sum(committed + 1), 0) from waggle.cursor),
-		(select count(*) from waggle.open_message), (select count(*) from waggle.dead_letter)`
+		(select count(*) from waggle.open_message m join waggle.partition p on p.id = m.partition_id
+			where p.name <> $1),
+		(select count(*) from waggle.dead_letter)`
 
 	var settled, open, dead int
-	if err := conn.QueryRow(ctx, query).Scan(&settled, &open, &dead); err != nil {
+	if err := conn.QueryRow(ctx, query, blockedPartition).Scan(&settled, &open, &dead); err != nil {
 		return 0, err
 	}
 	if open > 0 || dead > 0 {
