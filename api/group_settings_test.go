@@ -69,7 +69,8 @@ func TestGroupSettingsReachTheBroker(t *testing.T) {
 
 		w := f.do("PUT", settingsPath, body)
 		f.requireJSON(w, http.StatusOK,
-			`{"delivery":"key","maxInFlight":5,"ratePerSecond":0.5,"paused":false,"topics":[],"filter":""}`)
+			`{"delivery":"key","maxInFlight":5,"ratePerSecond":0.5,"paused":false,"topics":[],"filter":"",`+
+				`"maxOpen":150000,"fair":false,"maxInFlightPerPartition":0,"historySeconds":0}`)
 		require.Empty(t, w.Header().Values(warningHeader), body)
 
 		want.Tenant, want.Group, want.Queue = broker.DefaultTenant, "g", "q"

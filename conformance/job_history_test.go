@@ -213,7 +213,13 @@ func TestADeletedGroupLeavesNoJobHistoryOrCancellation(t *testing.T) {
 	q.ack(q.pop("batch=1", "a"), 0, "completed", object{"result": 1})
 	q.cancel("b", "cancelled")
 
+	// Without deleteMetadata, the group starts again with its settings and history, as after a seek.
 	q.s.delete(t, groupSettingsPath(q.name)).is(t, 200, "{success:true}")
+	q.status("a", "state:=unread,result:1")
+	q.status("b", "state:=unread")
+	q.cancel("b", "cancelled")
+
+	q.s.delete(t, groupSettingsPath(q.name)+"?deleteMetadata=true").is(t, 200, "{success:true}")
 	q = newJobQueueOn(t, q.s, q.name, nil)
 	q.status("a", "state:=unread,result:null")
 	q.pop("", "a", "b")

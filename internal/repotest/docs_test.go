@@ -441,7 +441,7 @@ var unexpectedStatus = regexp.MustCompile(`(?m)^HTTP (000|40[0-8]|4[1-9]\d|5\d\d
 // themselves or a container engine, run other tests, or start one more broker, are only parsed.
 var executed = []string{
 	"README.md", "docs/mesh.md", "docs/leader.md", "docs/upgrades.md", "docs/operations.md",
-	"docs/consumers.md", "docs/jobs.md", "docs/filters.md",
+	"docs/consumers.md", "docs/jobs.md", "docs/job-control.md", "docs/filters.md",
 }
 
 var notExecuted = regexp.MustCompile(`(?m)^(make|go test|docker|bin/waggle (serve|bench)) `)
@@ -473,6 +473,7 @@ func TestTheDocumentsRunAsWritten(t *testing.T) {
 		require.Contains(t, readme, expected)
 	}
 	require.Contains(t, outputs["docs/jobs.md"], `"template":"welcome"`)
+	require.Contains(t, outputs["docs/job-control.md"], `"result":{"pages":12}`)
 	require.Contains(t, outputs["docs/filters.md"], `"amount":2500`)
 	require.NotContains(t, outputs["docs/filters.md"], `"amount":40`)
 	requireFeaturePagesRun(t, c)
