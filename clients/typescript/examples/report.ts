@@ -2,13 +2,13 @@
 //
 //   npm run check && node examples/dist/report.js [QUEUE]
 import { setTimeout as sleep } from "node:timers/promises";
-import { Client, type Job, Worker } from "waggle";
+import { type ActiveJob, Client, Worker } from "waggle";
 
 type Order = { month: string; pages: number };
 type Report = { file: string };
 type Progress = { page: number; of: number };
 
-async function render(job: Job<Order>): Promise<void> {
+async function render(job: ActiveJob<Order>): Promise<void> {
   const { month, pages } = job.data;
   for (let page = 1; page <= pages; page++) {
     job.progress({ page, of: pages } satisfies Progress);

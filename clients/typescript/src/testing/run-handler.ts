@@ -5,7 +5,7 @@ import { encodeMessage, METADATA_OPTIONS, type Metadata } from "../message.js";
 import { settlementOf } from "../settlement.js";
 import { Call, type Ending } from "../worker/call.js";
 import type { Message } from "../worker/compact.js";
-import { createJob, type Handler, type Job } from "../worker/job.js";
+import { type ActiveHandler, type ActiveJob, createJob } from "../worker/job.js";
 import { checkHandler, checkInteger, QUEUE_MODE } from "../worker/options.js";
 import { requestedOutcome } from "../worker/outcomes.js";
 import { jobResults } from "../worker/reports.js";
@@ -42,7 +42,11 @@ export interface HandlerResult {
 }
 
 /** Calls a handler as a worker does, with data that has been encoded and decoded. Rejects only for bad arguments. */
-export async function runHandler<T>(handler: Handler<T>, data: T, options: JobOptions = {}): Promise<HandlerResult> {
+export async function runHandler<T>(
+  handler: ActiveHandler<T>,
+  data: T,
+  options: JobOptions = {},
+): Promise<HandlerResult> {
   checkHandler(handler);
   checkOptions(options, OPTIONS);
 
@@ -70,7 +74,12 @@ function decisionOf(job: object, ending: Ending): HandlerResult {
   return { status: requested?.status ?? "failed", delayMs: requested?.delayMs, error };
 }
 
-function jobOf<T>(data: T, options: JobOptions, signal: AbortSignal, onProgress: (value: RawJson) => void): Job<T> {
+function jobOf<T>(
+  data: T,
+  options: JobOptions,
+  signal: AbortSignal,
+  onProgress: (value: RawJson) => void,
+): ActiveJob<T> {
   const { queue = "test", group = QUEUE_MODE, attempt = 1 } = options;
   checkInteger("attempt", attempt, 1, Number.MAX_SAFE_INTEGER);
 

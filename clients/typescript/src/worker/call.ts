@@ -1,5 +1,5 @@
 import { isSettled, runningCommit } from "../settlement.js";
-import type { Handler, Job } from "./job.js";
+import type { ActiveHandler, ActiveJob } from "./job.js";
 import { HandlerTimeoutError } from "./outcomes.js";
 
 /** How long the worker waits for a handler that it has aborted, if it does not wait without limit. */
@@ -20,7 +20,7 @@ export class Call<T> {
   /** Set if `handlerTimeoutMs` has passed. */
   timeout: HandlerTimeoutError | undefined;
 
-  readonly #job: Job<T>;
+  readonly #job: ActiveJob<T>;
   readonly #controller: AbortController;
   readonly #hasTimeLimit: boolean;
   readonly #timers: NodeJS.Timeout[] = [];
@@ -28,7 +28,12 @@ export class Call<T> {
   #hasEnded = false;
 
   /** Starts the handler. The controller is that of the job's signal. */
-  constructor(handler: Handler<T>, job: Job<T>, controller: AbortController, timeoutMs: number | undefined) {
+  constructor(
+    handler: ActiveHandler<T>,
+    job: ActiveJob<T>,
+    controller: AbortController,
+    timeoutMs: number | undefined,
+  ) {
     this.#job = job;
     this.#controller = controller;
     this.#hasTimeLimit = timeoutMs !== undefined;
@@ -73,7 +78,7 @@ export class Call<T> {
     this.#controller.abort(reason);
   }
 
-  async #run(handler: Handler<T>): Promise<void> {
+  async #run(handler: ActiveHandler<T>): Promise<void> {
     let ending: Ending = { kind: "returned" };
     try {
       await handler(this.#job);

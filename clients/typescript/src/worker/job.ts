@@ -40,6 +40,10 @@ export interface Job<T = unknown> {
    * `stopTimeoutMs`.
    */
   readonly signal: AbortSignal;
+}
+
+/** The job that a worker or `runHandler` passes. Job has only its fields, so that a test can write one as a literal. */
+export interface ActiveJob<T = unknown> extends Job<T> {
   /**
    * Sets the value that is stored if this call completes or dead-letters the job. The group needs `historySeconds`.
    * It encodes the value at once, and throws a TooLargeError above 64 KiB of JSON.
@@ -55,6 +59,9 @@ export interface Job<T = unknown> {
 /** Processes a job. Returning completes it, and throwing fails it; see also RetryAfter, Snooze and DeadLetter. */
 export type Handler<T = unknown> = (job: Job<T>) => unknown;
 
+/** A Handler that may also report a result or progress. Workers take both kinds. */
+export type ActiveHandler<T = unknown> = (job: ActiveJob<T>) => unknown;
+
 /** Where a message was delivered, and where its reports go. */
 export interface Origin {
   readonly queue: string;
@@ -67,8 +74,8 @@ export interface Origin {
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Returns the job for a message. Throws if the payload does not decode. */
-export function createJob<T>(message: Message, origin: Origin, signal: AbortSignal): Job<T> {
-  const job: Omit<Job<T>, "setResult" | "progress"> = {
+export function createJob<T>(message: Message, origin: Origin, signal: AbortSignal): ActiveJob<T> {
+  const job: Job<T> = {
     data: decodePayload(message) as T,
     bytes: message.payload,
     key: message.key,
@@ -95,7 +102,7 @@ export function createJob<T>(message: Message, origin: Origin, signal: AbortSign
   // The methods are not enumerable, so that a handler can pass the fields to another thread or encode them.
   Object.defineProperty(job, "setResult", { value: setResult, writable: true, configurable: true });
   Object.defineProperty(job, "progress", { value: progress, writable: true, configurable: true });
-  return job as Job<T>;
+  return job as ActiveJob<T>;
 }
 
 function decodePayload(message: Message): unknown {

@@ -7,7 +7,7 @@ import { ackOf } from "./api.js";
 import type { Budget } from "./budget.js";
 import { Call, type Ending } from "./call.js";
 import type { Message } from "./compact.js";
-import { createJob, type Handler, type Job } from "./job.js";
+import { type ActiveHandler, type ActiveJob, createJob } from "./job.js";
 import type { LogFields } from "./log.js";
 import { defaultBackoffMs, type Settings } from "./options.js";
 import {
@@ -56,14 +56,14 @@ export class Runner<T> {
   /** The runs that have started, and still have unfinished messages. */
   active = 0;
 
-  readonly #handler: Handler<T>;
+  readonly #handler: ActiveHandler<T>;
   readonly #shared: Shared;
   readonly #calls = new Set<Call<T>>();
   /** The latest completion in each partition; see #complete. */
   readonly #withheld = new Map<Run, PendingAck>();
   #isAborted = false;
 
-  constructor(handler: Handler<T>, shared: Shared) {
+  constructor(handler: ActiveHandler<T>, shared: Shared) {
     this.#handler = handler;
     this.#shared = shared;
   }
@@ -135,7 +135,7 @@ export class Runner<T> {
     const onProgress = (value: RawJson): void => run.lease.report(message, value);
     const origin = { queue, group, leaseId: run.lease.id, onProgress, dropLog: this.#shared.dropLog };
 
-    let job: Job<T>;
+    let job: ActiveJob<T>;
     try {
       job = createJob(message, origin, controller.signal);
     } catch {

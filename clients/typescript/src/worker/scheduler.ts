@@ -6,7 +6,7 @@ import { type Cancellation, type Exchange, type GroupApi, isPermanent, type PopL
 import { Budget } from "./budget.js";
 import { ABANDON_AFTER_MS } from "./call.js";
 import { MESSAGE_OVERHEAD } from "./compact.js";
-import type { Handler } from "./job.js";
+import type { ActiveHandler } from "./job.js";
 import { Lease, type Sent, setTimeoutAt } from "./lease.js";
 import { exponentialDelayMs, type Settings } from "./options.js";
 import type { Delivered } from "./reply.js";
@@ -36,7 +36,7 @@ const RESPONSE_WAIT_MS = 3000;
 export interface ServedQueue {
   readonly api: GroupApi;
   readonly settings: Settings;
-  readonly handler: Handler<never>;
+  readonly handler: ActiveHandler<never>;
   readonly priority: number;
   readonly weight: number;
 }
