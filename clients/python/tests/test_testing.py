@@ -1,7 +1,7 @@
 """The recording clients, and handlers without a worker."""
 
 import socket
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 
 import pytest
@@ -121,3 +121,12 @@ async def test_a_mistake_in_the_test_is_raised():
         run_handler(repr, {1})
     with pytest.raises(waggle.InvalidRequestError, match="attempt"):
         run_handler(repr, 1, attempt=0)
+
+
+def test_a_job_with_replaced_data_still_reports():
+    def handle(job):
+        typed = replace(job, data=Order(**job.data))
+        typed.progress(1)
+        typed.set_result(2)
+
+    assert run_handler(handle, {"items": []}) == HandlerOutcome("completed", result=2, progress=(1,))

@@ -61,7 +61,8 @@ class Job(Generic[T]):
     """Why: a JobCancelledError, a LeaseLostError, a HandlerTimeoutError, or a ClosedError at the end of a stop."""
 
     _settlement: Settlement = field(default_factory=Settlement, init=False, repr=False)
-    _reports: Reports = field(default_factory=Reports, init=False, repr=False)
+    # This is an argument, so that `dataclasses.replace` passes it on.
+    _reports: Reports = field(default_factory=Reports, repr=False)
 
     def set_result(self, value: object) -> None:
         """Set the JSON value that is stored when the job is completed, or given up with DeadLetter.
