@@ -132,7 +132,7 @@ func (r *rules) ack(acks []Ack) ([]Acked, error) {
 
 	for i, m := range targets {
 		if results[i].Outcome == Applied && acks[i].Verdict == Completed && !m.settled {
-			r.complete(m, r.resultOf(&acks[i]))
+			r.completeOrSkip(m, &acks[i])
 			results[i].ResultStored = r.resultOf(&acks[i]) != ""
 		}
 	}
@@ -341,4 +341,20 @@ func (r *rules) openWaiting(record *Record, at *position) error {
 	r.freed = true
 	at.next = record.Offset + 1
 	return nil
+}
+
+// completeOrSkip applies a Completed ack. If no handler holds the message, the ack may come from an operator or a copy,
+// so the history must not claim that the job has succeeded.
+func (r *rules) completeOrSkip(m *message, ack *Ack) {
+	if m.leased {
+		r.complete(m, r.resultOf(ack))
+		return
+	}
+
+	skipped := r.ending(m, "")
+	skipped.State = jobinfo.Settled
+	r.record(skipped)
+
+	r.settle(m)
+	r.freed = true
 }

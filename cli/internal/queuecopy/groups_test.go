@@ -298,4 +298,9 @@ func cancelledJobsDoNotRunAtTheTarget(p pair) {
 	}
 	require.Equal(p, p.settings(p.source), p.settings(p.target))
 	require.ElementsMatch(p, []int{0, 2, 6, 8}, p.work(p.target, among()))
+
+	job := client.JobRef{Queue: p.queue, Group: p.queue, Partition: "p", TransactionID: "4"}
+	status, err := p.target.Client().JobStatus(p.Context(), job)
+	require.NoError(p, err)
+	require.Equal(p, client.JobSettled, status.State, "the job was cancelled at the source")
 }

@@ -54,7 +54,7 @@ const (
 	Cancelling State = "cancelling"
 )
 
-// The final states. Settled stands for any of the others if no history is left.
+// The final states. Settled stands for any of the others if the history does not say which.
 const (
 	Completed    State = "completed"
 	DeadLettered State = "dead_lettered"
