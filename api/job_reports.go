@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,9 @@ func readResult(raw []byte) (string, error) {
 		return "", fmt.Errorf("result must be at most %d bytes of JSON: store it elsewhere and return a reference",
 			jobinfo.MaxResultBytes)
 	}
+	if err := jobinfo.CheckNesting(raw); err != nil {
+		return "", fmt.Errorf("result %w", err)
+	}
 	return string(raw), nil
 }
 
@@ -50,9 +54,14 @@ func (x *exchange) warnOfDroppedResult() {
 		"is dropped; it needs a group with historySeconds, and an ack that has the leaseId and settles the job")
 }
 
-// readProgress reads that field of a lease extension. A body that is not an object has none.
+// readProgress reads that field of a lease extension. An invalid body is tolerated unless it mentions progress.
 func readProgress(data []byte) ([]jobinfo.Progress, error) {
 	body, ok := objectOf(data)
+	if !ok && bytes.Contains(data, []byte(`"progress"`)) {
+		if err := checkJSON(data); err != nil {
+			return nil, fmt.Errorf("progress must be in a valid JSON body: %w", err)
+		}
+	}
 	if !ok || isAbsent(body["progress"]) {
 		return nil, nil
 	}
@@ -87,6 +96,9 @@ func readProgressReport(raw []byte, report *jobinfo.Progress) error {
 		return errors.New("offset is required and must be an integer of 0 or more")
 	case value == nil || len(value) > jobinfo.MaxProgressBytes:
 		return fmt.Errorf("value is required and must be at most %d bytes of JSON", jobinfo.MaxProgressBytes)
+	}
+	if err := jobinfo.CheckNesting(value); err != nil {
+		return fmt.Errorf("value %w", err)
 	}
 
 	report.PartitionID, report.Offset, report.Value = partitionID, *offset, string(value)

@@ -207,6 +207,6 @@ func TestValuesThatABrokerWouldRefuseFailInTheHandler(t *testing.T) {
 	require.ErrorIs(t, m.Progress(strings.Repeat("x", 4<<10-1)), client.ErrTooLarge)
 	require.ErrorIs(t, m.SetResult(make(chan int)), client.ErrInvalid)
 
-	deep := strings.Repeat("[", 510) + strings.Repeat("]", 510)
+	deep := strings.Repeat("[", 501) + strings.Repeat("]", 501)
 	require.ErrorIs(t, m.SetResult(json.RawMessage(deep)), client.ErrInvalid)
 }

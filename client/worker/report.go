@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"sync"
 
 	"waggle/client"
@@ -60,9 +59,11 @@ func encodeReport(name string, value any, limit int) (json.RawMessage, error) {
 			"store it elsewhere and pass a reference", client.ErrTooLarge, name, len(encoded), limit)
 	}
 
-	// A request nests the value three levels deep.
-	if err := jsonscan.Check(slices.Concat([]byte("[[["), encoded, []byte("]]]"))); err != nil {
+	if err := jsonscan.Check(encoded); err != nil {
 		return nil, fmt.Errorf("%w: encode the %s: %w", client.ErrInvalid, name, err)
+	}
+	if err := jobinfo.CheckNesting(encoded); err != nil {
+		return nil, fmt.Errorf("%w: the %s %w", client.ErrInvalid, name, err)
 	}
 	return encoded, nil
 }

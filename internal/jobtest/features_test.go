@@ -31,6 +31,7 @@ func TestJobControlWithOtherFeatures(t *testing.T) {
 
 	t.Run("history expires", in.expiry)
 	t.Run("history is encrypted", in.encryption)
+	t.Run("every route has the same limit on nesting", in.nesting)
 	t.Run("retention frees a key and keeps a result", in.retention)
 	t.Run("an SQS consumer", func(t *testing.T) { in.sqsConsumer(t, "standard") })
 	t.Run("an SQS FIFO consumer", func(t *testing.T) { in.sqsConsumer(t, "ordered.fifo") })

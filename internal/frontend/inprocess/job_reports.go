@@ -90,5 +90,8 @@ func copyJSON(value json.RawMessage, limit int) (string, error) {
 	if len(value) > limit || jsonscan.Check(value) != nil {
 		return "", fmt.Errorf("must be at most %d bytes of valid JSON", limit)
 	}
+	if err := jobinfo.CheckNesting(value); err != nil {
+		return "", err
+	}
 	return string(bytes.TrimSpace(value)), nil
 }
