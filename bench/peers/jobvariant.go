@@ -53,7 +53,8 @@ func (w *waggleJobs) blockPartition(ctx context.Context) error {
 	}
 
 	// A waiting worker makes the group open as many of the others as maxOpen allows.
-	request.Wait = 3 * time.Second
+	request.Wait = true
+	request.Timeout = 3 * time.Second
 	_, err := w.clients[0].Pop(ctx, request)
 	return err
 }

@@ -42,6 +42,10 @@ func TestWritesInOneRoundTripKeepCancellations(t *testing.T) {
 	jobs := f.pop("done", "running")
 	f.cancel("done", jobinfo.Cancelling)
 	f.cancel("running", jobinfo.Cancelling)
+
+	// A later deadline puts both jobs in one row.
+	_, _, err := f.env.Broker.ExtendJobs(t.Context(), f.tenant, jobs["done"].Lease, 3600, nil)
+	require.NoError(t, err)
 	require.True(t, f.ack(jobs["done"]).Success)
 	require.Len(t, f.report(jobs["running"], "1").Cancelled, 1)
 	require.True(t, f.ack(jobs["running"]).Success)

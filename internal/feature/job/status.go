@@ -181,7 +181,7 @@ func (s *Service) open(job jobinfo.Place, row *store.HistoryRow) (string, json.R
 		opened, err := segment.OpenPayload(body, cipher)
 		if err != nil {
 			return "", nil, feature.Refuse(http.StatusServiceUnavailable, "encryption_key_missing",
-				"the job's history cannot be read: "+err.Error()+"; check --encryption-keys-file of every broker")
+				"the job's history cannot be read: %v; check --encryption-keys-file of every broker", err)
 		}
 		body = opened
 	}
