@@ -164,7 +164,6 @@ func writeSettings(ctx context.Context, tx pgx.Tx, queue int64, before Group, se
 		if id, err = convertGroup(ctx, tx, queue, before); err != nil {
 			return err
 		}
-		before.Settings.JobSettings = JobSettings{} // the new row has the defaults
 	}
 
 	_, err := tx.Exec(ctx, statement("settings_write"),
@@ -174,7 +173,8 @@ func writeSettings(ctx context.Context, tx pgx.Tx, queue int64, before Group, se
 		return fmt.Errorf("write group settings: %w", err)
 	}
 
-	if jobs := settings.JobSettings; jobs != before.Settings.JobSettings {
+	// The columns may not exist while both have the defaults.
+	if jobs := settings.JobSettings; jobs != (JobSettings{}) || jobs != before.Settings.JobSettings {
 		_, err := tx.Exec(ctx, statement("settings_write_jobs"),
 			id, jobs.MaxOpen, jobs.Fair, jobs.MaxInFlightPerPartition, jobs.HistorySeconds)
 		if err != nil {

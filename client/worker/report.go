@@ -94,8 +94,8 @@ func (d dropping) setProgress(client.JobPlace, json.RawMessage) { d.warnOfDroppe
 
 func (w *worker) warnOfDroppedReports() {
 	if !w.warnedOfDrops.Swap(true) {
-		w.Logger.Warn("results and progress are dropped; use PerKey or PerMessage delivery, " +
-			"and set the group's HistorySeconds")
+		w.Logger.WarnContext(context.Background(),
+			"results and progress are dropped; use PerKey or PerMessage delivery, and set the group's HistorySeconds")
 	}
 }
 
