@@ -15,7 +15,7 @@ RACE := $(shell command -v "$$($(GO) env CC)" >/dev/null 2>&1 && echo -race -gcf
 export GORACE ?= atexit_sleep_ms=0
 
 .DEFAULT_GOAL := help
-.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-kafka test-kubernetes test-leader test-net test-postgres test-restore test-sqs test-stress test-trips test-upgrade check fuzz bench bench-peers clean postgres
+.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-kafka test-kafka-java test-kubernetes test-leader test-net test-postgres test-restore test-sqs test-stress test-trips test-upgrade check fuzz bench bench-peers clean postgres
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name text; do \
@@ -95,6 +95,11 @@ test-kafka: postgres ## Test real Kafka clients, the snippets of docs/kafka.md a
 	@deploy/dev/ensure-kafka-clients.sh
 	WAGGLE_TEST_KAFKA=1 $(GO) test -count=1 -timeout 30m -parallel 6 -v \
 		-run '^(TestRealClients|TestTheDocumentedSnippetsRun|TestFranzGoIntegrationSuite)$$' ./internal/frontend/kafka/e2e
+
+test-kafka-java: postgres ## Test Kafka's Java clients, tools and frameworks, and compare with Apache Kafka. Installs them. ONLY=Streams selects tests.
+	$(if $(ONLY),,@deploy/dev/ensure-kafka-java.sh)
+	WAGGLE_TEST_KAFKA_JAVA=1 $(GO) test -count=1 -timeout 60m -p 1 -v -run '$(ONLY)' \
+		./internal/frontend/kafka/javatest/... $(wildcard ./internal/frontend/kafka/difftest) $(ARGS)
 
 test-sqs: postgres ## Test real SQS clients and the snippets of docs/sqs.md. Installs the clients.
 	@deploy/dev/ensure-sqs-clients.sh
