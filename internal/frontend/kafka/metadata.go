@@ -229,13 +229,9 @@ func (s *Server) metadataByID(ctx context.Context, c *call, ids []uuid.UUID) []m
 	return topics
 }
 
-// metadataEntries encodes the topics. Each partition has one replica, which is its leader.
+// metadataEntries encodes the topics. Each partition has the declared number of replicas, all in sync.
 func metadataEntries(brokers []Broker, topics []metadataTopic, version int16) []kmsg.MetadataResponseTopic {
-	replicas := make(map[int32][]int32, len(brokers))
-	for _, b := range brokers {
-		replicas[b.ID] = []int32{b.ID}
-	}
-
+	replicas := replicaLists(brokers)
 	entries := make([]kmsg.MetadataResponseTopic, len(topics))
 	for i, topic := range topics {
 		entry := &entries[i]
@@ -257,7 +253,7 @@ func metadataEntries(brokers []Broker, topics []metadataTopic, version int16) []
 			partition.Default() // sets the leader epoch to -1
 			partition.Partition = int32(number)
 			partition.Leader = owner(brokers, topic.Name, partition.Partition).ID
-			partition.Replicas = replicas[partition.Leader]
+			partition.Replicas = replicas[partition.Leader][:min(topic.Replicas, maxReplicas)]
 			partition.ISR = partition.Replicas
 		}
 	}

@@ -45,7 +45,7 @@ var (
 	errTopicEntries  = refuseTopic(kerr.InvalidRequest, "a request may name at most %d topics", topicMaxEntries)
 )
 
-// topicAPIs returns Metadata and the requests that administer topics.
+// topicAPIs returns Metadata and the requests that administer topics or describe the cluster.
 func (s *Server) topicAPIs() []api {
 	return []api{
 		s.metadataAPI(),
@@ -53,8 +53,12 @@ func (s *Server) topicAPIs() []api {
 		handle(kmsg.DeleteTopics, 0, 6, settled(s, s.deleteTopics)),
 		handle(kmsg.CreatePartitions, 0, 3, settled(s, s.createPartitions)),
 		handle(kmsg.DescribeConfigs, 0, 4, s.describeConfigs),
-		handle(kmsg.AlterConfigs, 0, 2, s.replaceConfigs),
+		handle(kmsg.AlterConfigs, 0, 2, settled(s, s.replaceConfigs)),
 		handle(kmsg.IncrementalAlterConfigs, 0, 1, settled(s, s.alterConfigs)),
+		handle(kmsg.AlterPartitionAssignments, 0, 0, settled(s, s.reassign)),
+		handle(kmsg.ListPartitionReassignments, 0, 0, listReassignments),
+		handle(kmsg.DescribeCluster, 0, 2, s.describeCluster),
+		handle(kmsg.DescribeACLs, 0, 3, describeACLs),
 	}
 }
 
