@@ -215,7 +215,7 @@ func TestADeletedGroupLeavesNoJobHistoryOrCancellation(t *testing.T) {
 
 	// Without deleteMetadata, the group starts again with its settings and history, as after a seek.
 	q.s.delete(t, groupSettingsPath(q.name)).is(t, 200, "{success:true}")
-	q.status("a", "state:=unread", "outcome:=completed")
+	q.status("a", "state:=unread", "completed")
 	q.status("b", "state:=unread")
 	q.cancel("b", "cancelled")
 
