@@ -11,6 +11,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/internal/feature/compaction"
+	"waggle/internal/feature/kafkatxn"
 	"waggle/leader"
 	"waggle/pg"
 	"waggle/pg/schema"
@@ -152,7 +153,11 @@ func (n *Node) jobs(fenced *pg.Fenced) []leader.Job {
 				return leases, more, err
 			}
 			groups, more, err := fenced.CleanKafkaGroups(ctx) // a job of its own would add to the idle load
-			return leases + groups, more, err
+			if err != nil || more {
+				return leases + groups, more, err
+			}
+			transactions, more, err := kafkatxn.Expire(ctx, n.featureEnv(), fenced)
+			return leases + groups + transactions, more, err
 		}},
 		{Name: "indexes", Every: rarely, Timeout: time.Hour, Batch: n.indexes(fenced)},
 		{Name: "records", Every: time.Minute, Batch: records.Run},

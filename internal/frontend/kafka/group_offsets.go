@@ -64,12 +64,12 @@ func (h *groupHandlers) fetchOffsets(ctx context.Context, c *call, request *kmsg
 	response := request.ResponseKind().(*kmsg.OffsetFetchResponse)
 	if request.Version >= 8 {
 		for _, wanted := range request.Groups {
-			response.Groups = append(response.Groups, h.offsetsOf(ctx, c, wanted, &room))
+			response.Groups = append(response.Groups, h.offsetsOf(ctx, c, wanted, request.RequireStable, &room))
 		}
 		return response
 	}
 
-	found := h.offsetsOf(ctx, c, groupOnlyFetched(request), &room)
+	found := h.offsetsOf(ctx, c, groupOnlyFetched(request), request.RequireStable, &room)
 	response.ErrorCode = found.ErrorCode
 	for _, topic := range found.Topics {
 		entry := kmsg.NewOffsetFetchResponseTopic()
@@ -100,7 +100,8 @@ func groupOnlyFetched(request *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestG
 }
 
 // offsetsOf answers for one group, and takes its size from room. Null topics ask for all committed offsets.
-func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.OffsetFetchRequestGroup, room *int,
+func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.OffsetFetchRequestGroup, stable bool,
+	room *int,
 ) kmsg.OffsetFetchResponseGroup {
 	var names []string
 	if wanted.Topics != nil {
@@ -114,6 +115,10 @@ func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.Offs
 	key, err := c.groupKey(wanted.Group, auth.ReadWrite)
 	if err == nil && *room < 0 {
 		err = kerr.PolicyViolation
+	}
+	var pending map[group.Partition]bool
+	if err == nil && stable {
+		pending, err = h.server.transactions.pendingOffsets(ctx, key)
 	}
 	if err == nil {
 		offsets, err = h.coordinator.Offsets(ctx, key, names)
@@ -139,9 +144,12 @@ func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.Offs
 			partition := groupNoOffset(number, found.ErrorCode)
 			offset, exists := committed[group.Partition{Topic: topic.Topic, Number: number}]
 			*room -= groupEntryBytes + len(offset.Metadata)
-			if exists && *room < 0 {
+			switch {
+			case pending[group.Partition{Topic: topic.Topic, Number: number}]:
+				partition.ErrorCode = kerr.UnstableOffsetCommit.Code
+			case exists && *room < 0:
 				partition.ErrorCode = kerr.PolicyViolation.Code
-			} else if exists {
+			case exists:
 				partition.Offset = offset.Offset
 				partition.Metadata = new(string(offset.Metadata))
 			}

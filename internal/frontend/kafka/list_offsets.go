@@ -63,12 +63,22 @@ func (s *Server) listOffsets(ctx context.Context, c *call, request *kmsg.ListOff
 		return refuse(kerr.InvalidRequest.Code)
 	}
 
+	unsettled, err := s.transactions.awaitEnds(ctx, c, request)
+	if err != nil {
+		s.log.Debug("kafka transaction lookup failed", zap.Error(err))
+		return refuse(kerr.NotLeaderForPartition.Code)
+	}
+
 	offsets, err := s.env.Broker.TopicOffsets(ctx, c.tenant, queries)
 	if err != nil {
 		s.log.Debug("kafka offset lookup failed", zap.Error(err))
 		return refuse(kerr.NotLeaderForPartition.Code)
 	}
 	for i, slot := range slots {
+		if code, found := unsettled[slot.asked]; found {
+			slot.answer.ErrorCode = code
+			continue
+		}
 		slot.fill(offsets[i], request.Version)
 	}
 	return response

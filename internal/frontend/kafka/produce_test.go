@@ -221,7 +221,7 @@ func TestCopiesThatRaceAreStoredOnce(t *testing.T) {
 	}
 }
 
-func TestInitProducerIDIssuesNewIDsAndRefusesTransactions(t *testing.T) {
+func TestInitProducerIDIssuesNewIDs(t *testing.T) {
 	p := newProducers(t, 1)
 	request := kmsg.NewPtrInitProducerIDRequest()
 	request.Version = 4
@@ -234,10 +234,6 @@ func TestInitProducerIDIssuesNewIDsAndRefusesTransactions(t *testing.T) {
 		ids[response.ProducerID] = true
 	}
 	require.Len(t, ids, 20)
-
-	request.TransactionalID = new("tx")
-	response := kafkatest.Do[*kmsg.InitProducerIDResponse](p.conns[0], request)
-	require.Equal(t, kerr.TransactionalIDAuthorizationFailed.Code, response.ErrorCode)
 }
 
 func TestBadProduceRequestsStoreNothing(t *testing.T) {

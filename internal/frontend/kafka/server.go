@@ -13,6 +13,7 @@ import (
 
 	"waggle/api/auth"
 	"waggle/internal/feature"
+	"waggle/internal/feature/kafkatxn"
 	"waggle/internal/frontend/kafka/memory"
 	"waggle/internal/lib/budget"
 	"waggle/internal/lib/retry"
@@ -39,6 +40,8 @@ type Config struct {
 	TenantClaim bool
 	// Limits bound connections. The zero value selects the defaults.
 	Limits Limits
+	// Transactions bound transactions, with the same rule.
+	Transactions kafkatxn.Limits
 }
 
 // Server is the Kafka listener of one broker.
@@ -47,6 +50,8 @@ type Server struct {
 	env    feature.Env
 	log    *zap.Logger
 	apis   map[int16]api
+	// transactions also take part in Produce, ListOffsets and OffsetFetch.
+	transactions *transactionHandlers
 
 	limits  Limits
 	metrics *listenerMetrics

@@ -106,8 +106,8 @@ func readHeader(raw []byte) (header kmsg.RecordBatch, failure *Failure) {
 		return header, Refuse(kerr.InvalidRecord, "send exactly one batch for each partition of a request")
 	case crc32.Checksum(raw[checksumEnd:], castagnoli) != uint32(header.CRC):
 		return header, Refuse(kerr.CorruptMessage, "the checksum of the batch is wrong")
-	case header.Attributes&transactionalBit != 0:
-		return header, ErrTransactions
+	case header.Attributes&transactionalBit != 0 && header.ProducerID < 0:
+		return header, Refuse(kerr.InvalidRecord, "a transactional batch needs a producer ID")
 	case header.Attributes&controlBit != 0:
 		return header, Refuse(kerr.InvalidRecord, "clients cannot write control batches")
 	case header.NumRecords > MaxRecords:
@@ -122,9 +122,10 @@ func readHeader(raw []byte) (header kmsg.RecordBatch, failure *Failure) {
 
 var errTooManyRecords = Refuse(kerr.MessageTooLarge, "a batch may have %d records; send smaller ones", MaxRecords)
 
-// ErrTransactions refuses anything that is part of a Kafka transaction.
-var ErrTransactions = Refuse(kerr.TransactionalIDAuthorizationFailed,
-	"transactions are not supported; remove transactional.id and use an idempotent producer")
+// isTransactional reads the mark of a batch, which is in the second byte after the checksum.
+func isTransactional(raw []byte) bool {
+	return len(raw) > checksumEnd+1 && raw[magicAt] == batchMagic && raw[checksumEnd+1]&transactionalBit != 0
+}
 
 // decoder converts one batch at a time.
 type decoder struct {

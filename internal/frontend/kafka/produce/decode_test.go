@@ -135,10 +135,10 @@ func TestMalformedBatchesAreRefused(t *testing.T) {
 			changed(func(b *kmsg.RecordBatch) { b.Attributes = 3 }),
 			changed(func(b *kmsg.RecordBatch) { b.Attributes = 4 }),
 		},
-		kerr.UnsupportedForMessageFormat:        {changed(func(b *kmsg.RecordBatch) { b.Magic = 3 })},
-		kerr.UnsupportedCompressionType:         {changed(func(b *kmsg.RecordBatch) { b.Attributes = 5 })},
-		kerr.TransactionalIDAuthorizationFailed: {changed(func(b *kmsg.RecordBatch) { b.Attributes = 16 })},
+		kerr.UnsupportedForMessageFormat: {changed(func(b *kmsg.RecordBatch) { b.Magic = 3 })},
+		kerr.UnsupportedCompressionType:  {changed(func(b *kmsg.RecordBatch) { b.Attributes = 5 })},
 		kerr.InvalidRecord: {
+			changed(func(b *kmsg.RecordBatch) { b.Attributes = 16 }),
 			bytes.Repeat(valid, 2),
 			kafkatest.Encode(kafkatest.Batch()),
 			changed(func(b *kmsg.RecordBatch) { b.Attributes = 32 }),

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"waggle/broker"
+	"waggle/internal/feature/kafkatxn"
 	"waggle/internal/lib/budget"
 )
 
@@ -32,19 +33,21 @@ type Log interface {
 
 // Service holds what the sessions of one listener share.
 type Service struct {
-	log      Log
-	decoding *budget.Budget // counts appends, not bytes
-	memory   *budget.Budget
-	workers  *semaphore.Weighted
+	log          Log
+	transactions *kafkatxn.Service
+	decoding     *budget.Budget // counts appends, not bytes
+	memory       *budget.Budget
+	workers      *semaphore.Weighted
 }
 
 // NewService returns a service that appends to log. memoryBytes bounds the decoded batches of all connections.
-func NewService(log Log, memoryBytes int64) *Service {
+func NewService(log Log, transactions *kafkatxn.Service, memoryBytes int64) *Service {
 	return &Service{
-		log:      log,
-		decoding: budget.New(int64(min(runtime.GOMAXPROCS(0), maxDecoding))),
-		memory:   budget.New(memoryBytes),
-		workers:  semaphore.NewWeighted(sharedWorkers),
+		log:          log,
+		transactions: transactions,
+		decoding:     budget.New(int64(min(runtime.GOMAXPROCS(0), maxDecoding))),
+		memory:       budget.New(memoryBytes),
+		workers:      semaphore.NewWeighted(sharedWorkers),
 	}
 }
 
@@ -62,7 +65,7 @@ func (s *Service) store(ctx context.Context, batches []*Batch) int {
 	}
 
 	first := batches[0]
-	results, err := s.log.Produce(ctx, broker.ProduceRequest{
+	results, err := s.write(ctx, first.transaction(), broker.ProduceRequest{
 		Tenant:    first.Tenant,
 		Queue:     first.Topic,
 		Partition: int(first.Partition),
@@ -79,6 +82,14 @@ func (s *Service) store(ctx context.Context, batches []*Batch) int {
 		}
 	}
 	return work.taken
+}
+
+func (s *Service) write(ctx context.Context, transaction string, request broker.ProduceRequest,
+) ([]broker.Produced, error) {
+	if transaction == "" {
+		return s.log.Produce(ctx, request)
+	}
+	return s.transactions.Stage(ctx, transaction, request)
 }
 
 // appendWork is the content of one append.
@@ -102,6 +113,9 @@ func (s *Service) admit(ctx context.Context, batches []*Batch) (appendWork, *Fai
 
 	work := appendWork{memory: s.memory.NewHold()}
 	for _, batch := range batches {
+		if batch.transaction() != batches[0].transaction() {
+			break
+		}
 		work.add(batch)
 		if batch.Failure != nil || work.bytes >= appendBytes {
 			break
@@ -117,6 +131,9 @@ func (s *Service) admit(ctx context.Context, batches []*Batch) (appendWork, *Fai
 func (w *appendWork) add(batch *Batch) {
 	w.taken++
 	decoded, failure := Decode(batch.Records, batch.Subject)
+	if failure == nil && batch.TransactionalID == "" && isTransactional(batch.Records) {
+		failure = errNoTransaction
+	}
 	if failure != nil {
 		batch.Failure = failure
 		return

@@ -46,7 +46,7 @@ func inSession(t *testing.T, run func(s *sessionTest)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		log := make(heldLog, 2*sessionWorkers)
-		run(&sessionTest{T: t, log: log, service: NewService(log, 256<<20)})
+		run(&sessionTest{T: t, log: log, service: NewService(log, nil, 256<<20)})
 	})
 }
 
