@@ -42,6 +42,7 @@ func (c *produceCall) encode() ([][]pg.Append, error) {
 			batches[i] = append(batches[i], pg.Append{
 				Partition: c.partition.id, Queue: c.queue.id, Version: c.queue.version, Format: c.queue.format,
 				Count: records.Len(), Size: records.Size(), IDs: records.IDs(), Body: body,
+				MaxTimestamp: records.MaxTimestamp(c.queue.format),
 			})
 		}
 	}

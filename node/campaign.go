@@ -145,6 +145,7 @@ func (n *Node) jobs(fenced *pg.Fenced) []leader.Job {
 		{Name: "archives", Every: time.Hour, Timeout: rarely, Batch: func(ctx context.Context) (int64, bool, error) {
 			return n.features.Load().connectors.CleanArchives(ctx, fenced)
 		}},
+		{Name: "timestamp_blocks", Every: time.Hour, Timeout: rarely, Batch: fenced.CleanTimestampBlocks},
 		{Name: "sqs_digests", Every: 2 * rarely, Timeout: rarely, Batch: fenced.ExpireSQSDigests},
 		{Name: "compaction", Every: compaction.Every, Batch: n.features.Load().compaction.Job(fenced).Run},
 		{Name: "leases", Every: rarely, Batch: func(ctx context.Context) (int64, bool, error) {

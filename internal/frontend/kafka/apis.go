@@ -61,7 +61,8 @@ func (s *Server) register(ctx context.Context) {
 	s.add(s.produceAPIs(ctx)...)
 
 	// Fetch.
-	s.add(s.fetchAPI(), handle(kmsg.ListOffsets, 0, 6, s.listOffsets))
+	s.add(s.fetchAPI(), handle(kmsg.ListOffsets, 0, 7, s.listOffsets))
+	s.add(handle(kmsg.OffsetForLeaderEpoch, 0, 4, s.offsetForLeaderEpoch))
 	s.add(handle(kmsg.DeleteRecords, 0, 2, settled(s, s.deleteRecords)))
 
 	// Groups.

@@ -23,13 +23,18 @@ func (h *groupHandlers) commit(ctx context.Context, c *call, request *kmsg.Offse
 	for _, topic := range request.Topics {
 		for _, p := range topic.Partitions {
 			partition := group.Partition{Topic: topic.Topic, Number: p.Partition}
-			offsets[partition] = group.Offset{Offset: p.Offset, Metadata: groupText(p.Metadata)}
+			offsets[partition] = group.Offset{
+				Offset: p.Offset, Metadata: groupText(p.Metadata), LeaderEpoch: p.LeaderEpoch,
+			}
 		}
 	}
 
 	var results map[group.Partition]error
-	key, forbidden := c.groupKey(request.Group, auth.ReadWrite)
-	if forbidden == nil {
+	key, failure := c.groupKey(request.Group, auth.ReadWrite)
+	if failure == nil {
+		ctx, failure = h.server.capOffsets(ctx, c, offsets)
+	}
+	if failure == nil {
 		who := groupIdentity(request.MemberID, request.InstanceID)
 		results = h.coordinator.Commit(ctx, key, who, request.Generation, offsets)
 	}
@@ -40,8 +45,8 @@ func (h *groupHandlers) commit(ctx context.Context, c *call, request *kmsg.Offse
 		entry.Topic = topic.Topic
 		for _, p := range topic.Partitions {
 			err := results[group.Partition{Topic: topic.Topic, Number: p.Partition}]
-			if forbidden != nil {
-				err = forbidden
+			if failure != nil {
+				err = failure
 			} else if errors.Is(err, pg.ErrUnknownOutcome) {
 				err = kerr.RequestTimedOut
 			}

@@ -14,6 +14,7 @@ import (
 	"waggle/api/auth"
 	"waggle/internal/feature"
 	"waggle/internal/feature/kafkatxn"
+	"waggle/internal/frontend/kafka/leaderepoch"
 	"waggle/internal/frontend/kafka/memory"
 	"waggle/internal/lib/budget"
 	"waggle/internal/lib/retry"
@@ -52,6 +53,7 @@ type Server struct {
 	apis   map[int16]api
 	// transactions also take part in Produce, ListOffsets and OffsetFetch.
 	transactions *transactionHandlers
+	epochs       *leaderepoch.Cache
 
 	limits  Limits
 	metrics *listenerMetrics
@@ -88,6 +90,7 @@ func newServer(config Config) (*Server, context.Context) {
 	s.limits = config.Limits.withDefaults()
 	s.budget = memory.NewBudget(s.limits.RequestBytes)
 	s.responseBudget = budget.New(int64(s.limits.ResponseBytes))
+	s.epochs = leaderepoch.NewCache(config.Env.DB)
 	s.logs = newListenerLogs()
 	return s, ctx
 }

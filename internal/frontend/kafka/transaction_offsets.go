@@ -40,17 +40,22 @@ func (h *groupHandlers) commitInTransaction(ctx context.Context, c *call, reques
 	for _, topic := range request.Topics {
 		for _, p := range topic.Partitions {
 			partition := group.Partition{Topic: topic.Topic, Number: p.Partition}
-			offsets[partition] = group.Offset{Offset: p.Offset, Metadata: groupText(p.Metadata)}
+			offsets[partition] = group.Offset{
+				Offset: p.Offset, Metadata: groupText(p.Metadata), LeaderEpoch: p.LeaderEpoch,
+			}
 		}
 	}
 
 	var key group.Key
 	var results map[group.Partition]error
-	sender, forbidden := c.transactionSender(request.TransactionalID, request.ProducerID, request.ProducerEpoch)
-	if forbidden == nil {
-		key, forbidden = c.groupKey(request.Group, auth.ReadWrite)
+	sender, failure := c.transactionSender(request.TransactionalID, request.ProducerID, request.ProducerEpoch)
+	if failure == nil {
+		key, failure = c.groupKey(request.Group, auth.ReadWrite)
 	}
-	if forbidden == nil {
+	if failure == nil {
+		ctx, failure = h.server.capOffsets(ctx, c, offsets)
+	}
+	if failure == nil {
 		who := groupIdentity(request.MemberID, request.InstanceID)
 		write := h.server.transactions.offsetWriter(sender)
 		results = h.coordinator.CommitInTransaction(ctx, key, who, request.Generation, offsets, write)
@@ -60,7 +65,7 @@ func (h *groupHandlers) commitInTransaction(ctx context.Context, c *call, reques
 	for _, topic := range request.Topics {
 		entry := kmsg.TxnOffsetCommitResponseTopic{Topic: topic.Topic}
 		for _, p := range topic.Partitions {
-			err := cmp.Or(forbidden, results[group.Partition{Topic: topic.Topic, Number: p.Partition}])
+			err := cmp.Or(failure, results[group.Partition{Topic: topic.Topic, Number: p.Partition}])
 			result := kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: h.code(err)}
 			entry.Partitions = append(entry.Partitions, result)
 		}

@@ -2,8 +2,19 @@
 -- kind: floor
 -- Kafka transactions, and searches by producer timestamp. Earlier builds would report offsets that a transaction is about to replace.
 
--- The highest timestamp of a segment's records, in milliseconds. Null means created_at.
+-- The highest timestamp of a segment's records, in milliseconds. If a record has none, created_at counts too, and the value is
+-- stored as its bitwise complement, which is negative. Null means created_at in formats 1 and 2, and unknown in later ones.
 alter table waggle.segment add column if not exists max_timestamp bigint;
+
+-- No record from first_offset and below next_offset has a timestamp above max_timestamp. Searches add the rows in order, without
+-- holes; see internal/frontend/kafka/timesearch. The leader deletes those whose records are gone.
+create table if not exists waggle.timestamp_block (
+  partition_id  bigint not null,
+  first_offset  bigint not null,
+  next_offset   bigint not null,
+  max_timestamp bigint not null,
+  primary key (partition_id, next_offset)
+);
 
 -- A transactional ID. id is a hash of tenant and name, and its advisory lock guards this row and those of the next two tables.
 -- previous_producer and previous_epoch are what the last InitProducerId named, or -1. changed_at is the last change of state or

@@ -103,6 +103,7 @@ type Segments struct {
 	counts, sizes            []int32
 	formats                  []int16
 	ids, bodies              [][]byte
+	timestamps               []int64
 }
 
 // Add puts a segment after those that are staged, and counts it there.
@@ -115,6 +116,7 @@ func (s *Segments) Add(to *Staged, segment *pg.Append) {
 	s.formats = append(s.formats, segment.Format)
 	s.ids = append(s.ids, append([]byte{}, segment.IDs...)) // nil would be stored as null
 	s.bodies = append(s.bodies, segment.Body)
+	s.timestamps = append(s.timestamps, segment.MaxTimestamp)
 
 	to.Records += int64(segment.Count)
 	to.Segments++
@@ -123,7 +125,8 @@ func (s *Segments) Add(to *Staged, segment *pg.Append) {
 
 // Insert stores the segments.
 func (s *Segments) Insert(batch *pgx.Batch) {
-	batch.Queue(sql("insert_segments"), s.stages, s.bases, s.positions, s.counts, s.sizes, s.formats, s.ids, s.bodies)
+	batch.Queue(sql("insert_segments"), s.stages, s.bases, s.positions, s.counts, s.sizes, s.formats, s.ids, s.bodies,
+		s.timestamps)
 }
 
 // Publish appends staged records to their partitions.

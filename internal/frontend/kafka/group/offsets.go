@@ -37,6 +37,9 @@ type Offset struct {
 	Offset int64
 	// Metadata may hold any bytes.
 	Metadata string
+	// LeaderEpoch is that of the last consumed record, if it is positive. It is not stored: sarama would send back
+	// what OffsetFetch returns with all its later offsets, which would then be capped at the end of that epoch.
+	LeaderEpoch int32
 }
 
 // OffsetWriter stores offsets, and has the results of store.Commit.

@@ -12,5 +12,6 @@ begin
   end if;
 
   drop table if exists waggle.kafka_transaction, waggle.kafka_transaction_partition, waggle.kafka_transaction_offset;
+  drop table if exists waggle.timestamp_block;
   alter table waggle.segment drop column if exists max_timestamp;
 end $$;
