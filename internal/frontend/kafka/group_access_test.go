@@ -159,7 +159,8 @@ func TestGroupRequestsNeedTheirRoles(t *testing.T) {
 		require.Equal(t, refused, b.code(consumer, request), "%T", request)
 		require.NotEqual(t, refused, b.code(admin, request), "%T", request)
 	}
-	require.Len(t, b.apis, len(requests)+len(groupTestDeletions()))
+	const ofProducers = 9 // Produce, InitProducerId and the requests of transactions
+	require.Len(t, b.apis, len(requests)+len(groupTestDeletions())+ofProducers)
 }
 
 func TestGroupsOfTenantsAreSeparate(t *testing.T) {

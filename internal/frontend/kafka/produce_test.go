@@ -240,12 +240,11 @@ func TestBadProduceRequestsStoreNothing(t *testing.T) {
 	p := newProducers(t, 1)
 	only := func(r *kmsg.ProduceRequest) *kmsg.ProduceRequestTopicPartition { return &r.Topics[0].Partitions[0] }
 	for want, change := range map[string]func(*kmsg.ProduceRequest){
-		"UNSUPPORTED_FOR_MESSAGE_FORMAT":        func(r *kmsg.ProduceRequest) { only(r).Records[16] = 3 },
-		"TRANSACTIONAL_ID_AUTHORIZATION_FAILED": func(r *kmsg.ProduceRequest) { r.TransactionID = new("tx") },
-		"INVALID_REQUIRED_ACKS":                 func(r *kmsg.ProduceRequest) { r.Acks = 2 },
-		"INVALID_TOPIC_EXCEPTION":               func(r *kmsg.ProduceRequest) { r.Topics[0].Topic = "a b" },
-		"UNKNOWN_TOPIC_OR_PARTITION":            func(r *kmsg.ProduceRequest) { only(r).Partition = 2 },
-		"CORRUPT_MESSAGE":                       func(r *kmsg.ProduceRequest) { only(r).Records = nil },
+		"UNSUPPORTED_FOR_MESSAGE_FORMAT": func(r *kmsg.ProduceRequest) { only(r).Records[16] = 3 },
+		"INVALID_REQUIRED_ACKS":          func(r *kmsg.ProduceRequest) { r.Acks = 2 },
+		"INVALID_TOPIC_EXCEPTION":        func(r *kmsg.ProduceRequest) { r.Topics[0].Topic = "a b" },
+		"UNKNOWN_TOPIC_OR_PARTITION":     func(r *kmsg.ProduceRequest) { only(r).Partition = 2 },
+		"CORRUPT_MESSAGE":                func(r *kmsg.ProduceRequest) { only(r).Records = nil },
 	} {
 		request := unsequenced("a")
 		change(request)
