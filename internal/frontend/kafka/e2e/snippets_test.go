@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"waggle/internal/testkit"
 )
@@ -69,6 +70,34 @@ func TestTheDocumentedSnippetsRun(t *testing.T) {
 		})
 	}
 	require.Equal(t, 7, snippets)
+
+	t.Run("transaction", func(t *testing.T) { runTransactionSnippet(t, c) })
+}
+
+// runTransactionSnippet runs the example of docs/kafka-transactions.md twice. Each run must copy the next record.
+func runTransactionSnippet(t *testing.T, c *cluster) {
+	page, err := os.ReadFile(testkit.Path(t, "docs/kafka-transactions.md"))
+	require.NoError(t, err)
+	code := snippetBlock.FindStringSubmatch(string(page))[2]
+	require.Contains(t, code, documentedKafka)
+	code = strings.ReplaceAll(code, documentedKafka, c.brokers[0].KafkaAddress())
+
+	c.createTopic(t, "greetings", 16)
+	for _, value := range []string{"hello", "again"} {
+		c.produce(t, &kgo.Record{Topic: "greetings", Key: []byte("acme"), Value: []byte(value)})
+	}
+	for range 2 {
+		command := exec.CommandContext(bounded(t), testkit.DebianPython, "-c", code)
+		command.Env = testkit.ClientEnvironment(t, "bin/kafka")
+		output, err := command.CombinedOutput()
+		require.NoError(t, err, "%s", output)
+	}
+
+	var shouts []string
+	for _, record := range c.read(t, "shouts", 2) {
+		shouts = append(shouts, string(record.Value))
+	}
+	require.ElementsMatch(t, []string{"HELLO", "AGAIN"}, shouts)
 }
 
 // runSnippet waits until the snippet has printed the record that it produced.
