@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -44,7 +43,7 @@ func recordValuesByKey(records []*kgo.Record) map[string][]string {
 	return values
 }
 
-// observer reads the state of a cluster that a framework uses.
+// observer reads the state of a cluster that a framework uses. Its first requests after a broker's crash can fail.
 type observer struct {
 	t       *testing.T
 	cluster *javatest.Cluster
@@ -95,13 +94,14 @@ func (o observer) awaitRecords(process *javatest.Process, topic string, count in
 	return o.cluster.Read(o.t, topic, stored)
 }
 
-// committed returns the sum of a group's committed offsets.
+// committed returns the sum of a group's committed offsets, or -1 if the request fails.
 func (o observer) committed(group string) int {
-	o.t.Helper()
 	request := kmsg.NewPtrOffsetFetchRequest()
 	request.Group = group
 	response, err := request.RequestWith(o.t.Context(), o.client)
-	require.NoError(o.t, err)
+	if err != nil || response.ErrorCode != 0 {
+		return -1
+	}
 
 	sum := 0
 	for _, topic := range response.Topics {
@@ -119,14 +119,14 @@ func (o observer) awaitCommitted(process *javatest.Process, group string, total 
 	require.Equal(o.t, total, o.committed(group))
 }
 
-// transactions returns the number of transactional IDs in a state.
+// transactions returns the number of transactional IDs in a state, or -1 if the request fails.
 func (o observer) transactions(state string) int {
-	o.t.Helper()
 	request := kmsg.NewPtrListTransactionsRequest()
 	request.StateFilters = []string{state}
 	response, err := request.RequestWith(o.t.Context(), o.client)
-	require.NoError(o.t, err)
-	require.NoError(o.t, kerr.ErrorForCode(response.ErrorCode))
+	if err != nil || response.ErrorCode != 0 {
+		return -1
+	}
 	return len(response.TransactionStates)
 }
 
