@@ -715,7 +715,7 @@ var table = []Code{
 	},
 	{
 		ID: "WG0930", Text: `a request of a Kafka transaction failed`,
-		Meaning: "The database did not answer, or a limit was reached. Logged at most once in 10 s.",
+		Meaning: "The database failed, the request was late, or it met a limit. Logged at most once in 10 s.",
 		Remedy:  "Correct the cause in `error`; see docs/kafka-transactions.md.",
 	},
 	{

@@ -29,6 +29,10 @@ func (s *Service) Init(ctx context.Context, sender Sender, timeout time.Duration
 		locked := store.Lock(first, []uuid.UUID{id}, false)
 		return func(second *pgx.Batch) error {
 			t = locked[id]
+			if err := sender.checkFresh(t); err != nil {
+				return err
+			}
+
 			switch {
 			case t == nil:
 				t = &store.Transaction{ID: id, Tenant: sender.Tenant, Name: sender.Name, Producer: newProducer()}

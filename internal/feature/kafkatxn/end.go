@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/broker"
-	"waggle/fault"
 	"waggle/internal/feature/kafkatxn/store"
 	"waggle/pg"
 )
@@ -94,7 +93,7 @@ func (c *commit) begin(first *pgx.Batch) decision {
 			return errLarge
 		case !c.started.IsZero() && !c.started.Equal(t.ChangedAt):
 			// The client may have committed through another broker, and begun its next transaction.
-			return fault.Cause{Reason: fault.Contention}
+			return errStale
 		}
 
 		c.appended = slices.DeleteFunc(*added, func(staged store.Staged) bool { return staged.Stage == 0 })

@@ -67,6 +67,7 @@ func TestASeekDiscardsThePendingOffsetsOfItsPartitions(t *testing.T) {
 
 	// This stands for a seek that has not committed yet.
 	p.sendOffset(8)
+	f.age("1 minute") // so that a long wait does not make the commit look late
 	release := f.hold("delete from waggle.kafka_transaction_offset")
 	f.conns[0].Send(p.endRequest(true))
 	release(1)

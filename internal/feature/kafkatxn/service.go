@@ -86,6 +86,10 @@ type Sender struct {
 	Key
 	// Producer is what Init has returned to it.
 	Producer store.Producer
+	// Arrived, unless zero, is when the broker read the request.
+	Arrived time.Time
+	// Gone, unless nil, is closed when the request's connection ends.
+	Gone <-chan struct{}
 }
 
 // WriteCursors adds the statements that commit a group's offsets. When they have run, the result has the ID of each
@@ -154,6 +158,9 @@ func asOwner(sender Sender, begin func(first *pgx.Batch) decision) work {
 		decide := begin(first)
 		return func(second *pgx.Batch) error {
 			if err := checkProducer(locked[id], sender.Producer); err != nil {
+				return err
+			}
+			if err := sender.checkFresh(locked[id]); err != nil {
 				return err
 			}
 			return decide(locked[id], second)

@@ -67,7 +67,10 @@ func (c *call) transactionKey(name string) kafkatxn.Key {
 
 // transactionSender returns a refusal if the sender may not produce.
 func (c *call) transactionSender(name string, producer int64, epoch int16) (kafkatxn.Sender, error) {
-	sender := kafkatxn.Sender{Key: c.transactionKey(name), Producer: store.Producer{ID: producer, Epoch: epoch}}
+	sender := kafkatxn.Sender{
+		Key: c.transactionKey(name), Producer: store.Producer{ID: producer, Epoch: epoch},
+		Arrived: c.arrived, Gone: c.gone,
+	}
 	if !c.may(auth.WriteOnly) {
 		return sender, kerr.TransactionalIDAuthorizationFailed
 	}

@@ -2,7 +2,7 @@
 select t.id, t.tenant, t.name, t.producer, t.epoch, t.previous_producer, t.previous_epoch, t.state, t.timeout, t.changed_at, t.groups,
        (t.state = 'Ongoing' and (t.changed_at + t.timeout < clock_timestamp()
          or t.groups <> '{}' and t.history <> (select max(e.epoch) from waggle.kafka_epoch e))) is true,
-       p.segments, p.bytes
+       p.segments, p.bytes, clock_timestamp()
 from waggle.kafka_transaction t
 cross join lateral (
   select coalesce(sum(p.segments), 0)::bigint as segments, coalesce(sum(p.bytes), 0)::bigint as bytes

@@ -64,12 +64,14 @@ type Transaction struct {
 	Overdue bool
 	// Segments and Bytes are staged.
 	Segments, Bytes int64
+	// ReadAt is the database's time when the row was read.
+	ReadAt time.Time
 }
 
 func scanTransaction(row pgx.CollectableRow) (*Transaction, error) {
 	t := &Transaction{}
 	err := row.Scan(&t.ID, &t.Tenant, &t.Name, &t.Producer.ID, &t.Producer.Epoch, &t.Previous.ID, &t.Previous.Epoch,
-		&t.State, &t.Timeout, &t.ChangedAt, &t.Groups, &t.Overdue, &t.Segments, &t.Bytes)
+		&t.State, &t.Timeout, &t.ChangedAt, &t.Groups, &t.Overdue, &t.Segments, &t.Bytes, &t.ReadAt)
 	return t, err
 }
 

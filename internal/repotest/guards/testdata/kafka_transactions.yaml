@@ -221,3 +221,24 @@
   new: "open[stage.Partition] = false"
   package: internal/feature/kafkatxn
   test: TestTheEndOfALogWaitsForTransactionsWithOffsets
+
+- name: a late commit ends the next transaction
+  file: internal/feature/kafkatxn/stale.go
+  old: "unchanged < waited"
+  new: "false"
+  package: internal/feature/kafkatxn
+  test: TestADelayedCommitSparesTheNextTransaction
+
+- name: a late initialization fences its own producer
+  file: internal/feature/kafkatxn/begin.go
+  old: "sender.checkFresh(t)"
+  new: "sender.checkFresh(nil)"
+  package: internal/feature/kafkatxn
+  test: TestADelayedInitSparesItsOwnProducer
+
+- name: a request of a closed connection commits
+  file: internal/frontend/kafka/transaction_apis.go
+  old: "Gone: c.gone"
+  new: "Gone: nil"
+  package: internal/feature/kafkatxn
+  test: TestARequestOfAClosedConnectionChangesNothing
