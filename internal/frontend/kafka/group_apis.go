@@ -47,7 +47,7 @@ func (s *Server) groupAPIs(ctx context.Context) []api {
 		handle(kmsg.OffsetFetch, 0, 8, h.fetchOffsets),
 		handle(kmsg.OffsetDelete, 0, 0, settled(s, h.deleteOffsets)),
 		handle(kmsg.DescribeGroups, 0, 5, h.describe),
-		handle(kmsg.ListGroups, 0, 4, h.list),
+		handle(kmsg.ListGroups, 0, 5, h.list),
 		handle(kmsg.DeleteGroups, 0, 2, settled(s, h.delete)),
 	}
 }

@@ -132,6 +132,10 @@ func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.Offs
 	found := kmsg.NewOffsetFetchResponseGroup()
 	found.Group = wanted.Group
 	found.ErrorCode = h.code(err)
+	if found.ErrorCode == kerr.CoordinatorNotAvailable.Code {
+		// Java consumers before 3.9 would throw that error out of poll().
+		found.ErrorCode = kerr.CoordinatorLoadInProgress.Code
+	}
 	if wanted.Topics == nil {
 		wanted.Topics = groupCommittedTopics(offsets)
 	}

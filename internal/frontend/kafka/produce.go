@@ -10,11 +10,12 @@ import (
 
 	"waggle/api/auth"
 	"waggle/internal/frontend/kafka/produce"
+	"waggle/internal/frontend/kafka/topicconfig"
 )
 
 // produceAPIs returns Produce and InitProducerId. Appends wait until ctx ends, whatever happens to their connection.
 func (s *Server) produceAPIs(ctx context.Context) []api {
-	service := produce.NewService(s.env.Broker, s.transactions.service, int64(s.limits.RequestBytes))
+	service := produce.NewService(s.env.Broker, s.transactions.service, s.topicLimits, int64(s.limits.RequestBytes))
 	start := func(_ context.Context, c *call, request kmsg.Request) pending {
 		return startProduce(ctx, service, c, request.(*kmsg.ProduceRequest))
 	}
@@ -22,6 +23,12 @@ func (s *Server) produceAPIs(ctx context.Context) []api {
 		{key: kmsg.Produce, min: 0, max: 9, start: start},
 		handle(kmsg.InitProducerID, 0, 4, s.initProducerID),
 	}
+}
+
+func (s *Server) topicLimits(ctx context.Context, target produce.Target, reload bool) (produce.Limits, error) {
+	partition := readablePartition(target.Topic, target.Partition)
+	settings, err := s.env.Broker.TopicSettings(ctx, target.Tenant, partition, reload)
+	return topicconfig.Limits(settings), err
 }
 
 func startProduce(ctx context.Context, service *produce.Service, c *call, request *kmsg.ProduceRequest) pending {

@@ -43,6 +43,8 @@ var (
 	errTopicRepeated = refuseTopic(kerr.InvalidRequest, "the request names this topic more than once")
 	errTopicRole     = refuseTopic(kerr.TopicAuthorizationFailed, "this request needs the read-write role")
 	errTopicEntries  = refuseTopic(kerr.InvalidRequest, "a request may name at most %d topics", topicMaxEntries)
+	errTopicName     = refuseTopic(kerr.InvalidTopicException,
+		"a topic name has 1 to %d letters, digits, '.', '_' or '-', and is not '.' or '..'", maxTopicName)
 )
 
 // topicAPIs returns Metadata and the requests that administer topics or describe the cluster.
@@ -86,6 +88,8 @@ func (s *Server) topicFailure(err error) (kind *kerr.Error, message string) {
 	switch {
 	case errors.As(err, &refusal):
 		return refusal.kind, refusal.message
+	case errors.As(err, &setting) && setting.Malformed:
+		return kerr.InvalidRequest, setting.Error()
 	case errors.As(err, &setting):
 		return kerr.InvalidConfig, setting.Error()
 	case errors.Is(err, broker.ErrTopicExists):
@@ -104,7 +108,7 @@ func (s *Server) topicFailure(err error) (kind *kerr.Error, message string) {
 		s.log.Error("kafka topic request failed", zap.String("code", "WG0910"), zap.Error(err))
 		return kerr.UnknownServerError, "internal error: see the broker's log"
 	}
-	// Administrative clients retry this code, and do not assume that nothing has changed.
+	// Administrative clients report this code as retriable, and do not assume that nothing has changed.
 	return kerr.RequestTimedOut, "the database did not complete the request: retry it"
 }
 

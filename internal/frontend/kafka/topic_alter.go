@@ -118,6 +118,9 @@ func (s *Server) alterResource(ctx context.Context, c *call, resource configReso
 	if resource.kind != kmsg.ConfigResourceTypeTopic {
 		return refuseTopic(kerr.InvalidRequest, "only topics can be altered: brokers are configured by their flags")
 	}
+	if !validTopic(resource.name) {
+		return errTopicName
+	}
 	defaults, err := s.env.Broker.TopicDefaults()
 	if err != nil {
 		return err

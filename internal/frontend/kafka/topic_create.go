@@ -39,8 +39,7 @@ func (s *Server) createTopic(ctx context.Context, c *call, topic kmsg.CreateTopi
 		return errTopicRole
 	}
 	if !validTopic(topic.Topic) {
-		return refuseTopic(kerr.InvalidTopicException,
-			"a topic name has 1 to %d letters, digits, '.', '_' or '-', and is not '.' or '..'", maxTopicName)
+		return errTopicName
 	}
 	partitions, err := topicPartitionCount(topic)
 	if err != nil {

@@ -3,6 +3,7 @@ package produce
 import (
 	"errors"
 	"hash/crc32"
+	"math"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -54,12 +55,21 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+// Decoded is a batch in stored form, with what the limits of its topic apply to.
+type Decoded struct {
+	broker.ProduceBatch
+	sentBytes int
+	// oldest and newest are the extreme timestamps. Without timestamps, they are within every limit.
+	oldest, newest int64
+}
+
 // Decode checks one record batch or message set, and converts it. The result shares no memory with raw. subject is
 // stored with each record.
-func Decode(raw []byte, subject string) (broker.ProduceBatch, *Failure) {
+func Decode(raw []byte, subject string) (Decoded, *Failure) {
 	d := decoders.Get().(*decoder)
 	defer d.recycle()
 	d.subject = subject
+	d.oldest = math.MaxInt64
 
 	var failure *Failure
 	switch {
@@ -72,9 +82,9 @@ func Decode(raw []byte, subject string) (broker.ProduceBatch, *Failure) {
 		failure = d.convertBatch(raw)
 	}
 	if failure != nil {
-		return broker.ProduceBatch{}, failure
+		return Decoded{}, failure
 	}
-	return d.batch, nil
+	return Decoded{ProduceBatch: d.batch, sentBytes: len(raw), oldest: d.oldest, newest: d.newest}, nil
 }
 
 func (d *decoder) convertBatch(raw []byte) *Failure {
@@ -132,6 +142,8 @@ type decoder struct {
 	subject string
 	batch   broker.ProduceBatch
 	stored  int
+	// oldest and newest are those of Decoded.
+	oldest, newest int64
 	// A message set declares neither its number of messages nor its size after decompression.
 	messages     int
 	decompressed int
@@ -264,6 +276,8 @@ func (d *decoder) storedForm(key, value []byte, timestamp int64) segment.Record 
 	}
 	if timestamp >= 0 {
 		metadata = metadata.WithTimestamp(timestamp)
+		d.oldest = min(d.oldest, timestamp)
+		d.newest = max(d.newest, timestamp)
 	}
 	d.metadata = metadata
 	return segment.Record{ProducerSub: d.subject, Payload: value, Metadata: metadata}

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/internal/frontend/kafka/kafkatest"
 	"waggle/internal/frontend/kafka/produce"
@@ -69,7 +68,7 @@ func randomBytes(random *rand.Rand) []byte {
 }
 
 // restore returns the records as a consumer gets them.
-func restore(t *testing.T, batch broker.ProduceBatch, subject string) (records []kmsg.Record) {
+func restore(t *testing.T, batch produce.Decoded, subject string) (records []kmsg.Record) {
 	for _, builder := range batch.Segments {
 		require.LessOrEqual(t, builder.Len(), segment.MaxRecords)
 		for i := range builder.Len() {

@@ -35,16 +35,18 @@ type Log interface {
 type Service struct {
 	log          Log
 	transactions *kafkatxn.Service
+	limits       LimitSource
 	decoding     *budget.Budget // counts appends, not bytes
 	memory       *budget.Budget
 	workers      *semaphore.Weighted
 }
 
 // NewService returns a service that appends to log. memoryBytes bounds the decoded batches of all connections.
-func NewService(log Log, transactions *kafkatxn.Service, memoryBytes int64) *Service {
+func NewService(log Log, transactions *kafkatxn.Service, limits LimitSource, memoryBytes int64) *Service {
 	return &Service{
 		log:          log,
 		transactions: transactions,
+		limits:       limits,
 		decoding:     budget.New(int64(min(runtime.GOMAXPROCS(0), maxDecoding))),
 		memory:       budget.New(memoryBytes),
 		workers:      semaphore.NewWeighted(sharedWorkers),
@@ -64,13 +66,7 @@ func (s *Service) store(ctx context.Context, batches []*Batch) int {
 		return work.taken
 	}
 
-	first := batches[0]
-	results, err := s.write(ctx, first.transaction(), broker.ProduceRequest{
-		Tenant:    first.Tenant,
-		Queue:     first.Topic,
-		Partition: int(first.Partition),
-		Batches:   work.decoded,
-	})
+	results, err := s.write(ctx, &work)
 	for i, batch := range work.valid {
 		switch {
 		case err != nil:
@@ -84,8 +80,21 @@ func (s *Service) store(ctx context.Context, batches []*Batch) int {
 	return work.taken
 }
 
-func (s *Service) write(ctx context.Context, transaction string, request broker.ProduceRequest,
-) ([]broker.Produced, error) {
+// write returns a result for each batch that it leaves in work.valid.
+func (s *Service) write(ctx context.Context, work *appendWork) ([]broker.Produced, error) {
+	first := work.valid[0]
+	accepted, err := s.withinLimits(ctx, first.Target, work)
+	if err != nil || len(accepted) == 0 {
+		return nil, err
+	}
+
+	request := broker.ProduceRequest{
+		Tenant:    first.Tenant,
+		Queue:     first.Topic,
+		Partition: int(first.Partition),
+		Batches:   accepted,
+	}
+	transaction := first.transaction()
 	if transaction == "" {
 		return s.log.Produce(ctx, request)
 	}
@@ -96,9 +105,9 @@ func (s *Service) write(ctx context.Context, transaction string, request broker.
 type appendWork struct {
 	// taken counts the valid batches and those that Decode refused.
 	taken int
-	// valid and decoded have the same indexes.
+	// valid and decoded have the same indexes, until withinLimits shortens valid.
 	valid   []*Batch
-	decoded []broker.ProduceBatch
+	decoded []Decoded
 	bytes   int64
 	memory  budget.Hold
 }

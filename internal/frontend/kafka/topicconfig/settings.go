@@ -74,7 +74,7 @@ var definitions = map[string]definition{
 	// Tuning, with Kafka's defaults.
 	"compression.type": {oneOf("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"), "producer", noCodec},
 
-	"compression.gzip.level": {integer(-1, 9), "-1", noCodec},
+	"compression.gzip.level": {gzipLevel, "-1", noCodec},
 	"compression.lz4.level":  {integer(1, 17), "9", noCodec},
 	"compression.zstd.level": {integer(-131072, 22), "3", noCodec},
 

@@ -17,7 +17,11 @@ import (
 const maxValueBytes = 4 << 10
 
 // Error refuses a setting. Its text names the setting and says what is accepted.
-type Error struct{ message string }
+type Error struct {
+	// Malformed says that the request is at fault, whatever its values.
+	Malformed bool
+	message   string
+}
 
 func (e *Error) Error() string { return e.message }
 
@@ -120,7 +124,7 @@ func Apply(current, defaults broker.Options, edits []Edit) (map[string]any, erro
 	edited := map[string]bool{}
 	for _, edit := range edits {
 		if edited[edit.Name] {
-			return nil, refuse(edit.Name, "is given more than once")
+			return nil, &Error{Malformed: true, message: fmt.Sprintf("%.100q is given more than once", edit.Name)}
 		}
 		edited[edit.Name] = true
 

@@ -21,8 +21,9 @@ type valueType struct {
 }
 
 var (
-	boolean = valueType{kmsg.ConfigTypeBoolean, "must be true or false", parseBoolean}
-	ratio   = valueType{kmsg.ConfigTypeDouble, "must be a number from 0 to 1", parseRatio}
+	boolean   = valueType{kmsg.ConfigTypeBoolean, "must be true or false", parseBoolean}
+	ratio     = valueType{kmsg.ConfigTypeDouble, "must be a number from 0 to 1", parseRatio}
+	gzipLevel = valueType{kmsg.ConfigTypeInt, "must be from 1 to 9, or -1", parseGzipLevel}
 
 	policyList    = list("must be delete, compact or compact,delete", `^(compact|delete)(,compact|,delete)?$`)
 	replicaList   = list("must be * or a list of partition:broker", `^(\*|\d+:\d+(,\d+:\d+)*)?$`)
@@ -67,6 +68,11 @@ func parseBoolean(value string) (string, bool) {
 func parseRatio(value string) (string, bool) {
 	number, err := strconv.ParseFloat(value, 64)
 	return value, err == nil && number >= 0 && number <= 1
+}
+
+func parseGzipLevel(value string) (string, bool) {
+	level, valid := integer(-1, 9).parse(value)
+	return level, valid && level != "0"
 }
 
 func parseVersion(value string) (string, bool) { return value, versionPattern.MatchString(value) }
