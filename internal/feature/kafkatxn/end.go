@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// largeSegments is the most that a commit moves on the connections that pops and acks share.
-	largeSegments = 2000
+	// largeRows is the most segments and offsets that a commit writes on the connections that pops and acks share.
+	largeRows = 2000
 	// largeTimeout bounds a larger commit. It outlasts the request, whose repetition then finds it done.
 	largeTimeout = 2 * time.Minute
 )
@@ -84,11 +84,16 @@ func (c *commit) begin(first *pgx.Batch) decision {
 	offsets := store.LockOffsets(first, c.sender.id())
 
 	return func(t *store.Transaction, second *pgx.Batch) error {
+		rows := t.Segments
+		for _, cursors := range *offsets {
+			rows += int64(len(cursors.Offsets))
+		}
+
 		c.repeated = t.State == store.Committed
 		switch {
 		case c.repeated:
 			return nil
-		case c.started.IsZero() && t.Segments > largeSegments:
+		case c.started.IsZero() && rows > largeRows:
 			c.started = t.ChangedAt
 			return errLarge
 		case !c.started.IsZero() && !c.started.Equal(t.ChangedAt):
