@@ -97,6 +97,12 @@ const (
 func (d *DB) Bundle(ctx context.Context, b *Bundle) error {
 	ctx, cancel := context.WithTimeout(ctx, bundleTimeout)
 	defer cancel()
+
+	version := d.version.Load()
+	return d.retryAfterRollback(ctx, version, d.bundle(ctx, b))
+}
+
+func (d *DB) bundle(ctx context.Context, b *Bundle) error {
 	b.stamped = d.stamped()
 	b.timestamps = d.storesTimestamps(b.Appends)
 	pool := d.bundles

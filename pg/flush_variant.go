@@ -2,6 +2,7 @@ package pg
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -113,4 +114,20 @@ func (f *Flush) withOptional(params ...[]byte) [][]byte {
 		params = append(params, int8s(f.Appends, func(a *Append) int64 { return a.MaxTimestamp }))
 	}
 	return params
+}
+
+// retryAfterRollback marks a failure as one to repeat if `migrate down` has dropped an optional column since the schema
+// had the given version. Otherwise writes would fail until the next heartbeat.
+func (d *DB) retryAfterRollback(ctx context.Context, version int64, failure error) error {
+	const undefinedColumn = "42703"
+	refusal, refused := errors.AsType[*pgconn.PgError](failure)
+	if !refused || refusal.Code != undefinedColumn {
+		return failure
+	}
+
+	current, err := d.SchemaVersion(ctx)
+	if err != nil || int64(current) >= version {
+		return failure
+	}
+	return fmt.Errorf("%w: %w", errRolledBack, failure)
 }

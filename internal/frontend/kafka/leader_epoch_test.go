@@ -93,7 +93,7 @@ func TestEpochsOfBatchesAndOffsets(t *testing.T) {
 
 	removal.Open(t, l.broker.URL, "t", "0").Remove(func(offset int64) bool { return offset >= 4 })
 	require.EqualValues(t, 4, l.fetch(0, 30).next, "removed records of a later epoch are not part of the batch")
-	require.EqualValues(t, 8, l.fetch(4, 30).next)
+	require.EqualValues(t, 8, fetchDo(t, l.conn, fetchRequest("t", 4))[0].next)
 }
 
 func TestEpochsFenceRequests(t *testing.T) {
@@ -196,6 +196,7 @@ func TestEpochsAndSearchesWaitForFinalize(t *testing.T) {
 
 	require.EqualValues(t, -1, l.current())
 	require.EqualValues(t, -1, l.fetch(0, 10).records[7].LeaderEpoch)
+	require.EqualValues(t, 8, l.end("t", 10, 10).EndOffset)
 	require.Zero(t, fetchListOffset(l.conn, 7, "old", 1500).Offset, "by append time")
 	require.Equal(t, kerr.UnsupportedVersion.Code, fetchListOffset(l.conn, 7, "old", -3).ErrorCode)
 
@@ -228,4 +229,13 @@ func TestEpochsAndTimestampsInATransaction(t *testing.T) {
 	stored, err := pg.ReadValue[int](t.Context(), l.broker.Env.DB, "select max(max_timestamp) from waggle.segment")
 	require.NoError(t, err)
 	require.Equal(t, 1234, stored)
+}
+
+func TestEpochsAndProduceSurviveARollbackUnderTheBroker(t *testing.T) {
+	l := newEpochLog(t)
+	produceAt(t, l.conn, "t", 1000)
+	l.exec("delete from waggle.schema_step where version > 22; alter table waggle.segment drop column max_timestamp")
+
+	produceAt(t, l.conn, "t", 2000)
+	require.EqualValues(t, 30, l.current())
 }

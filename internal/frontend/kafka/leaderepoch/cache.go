@@ -47,8 +47,7 @@ func (c *Cache) Reload(ctx context.Context) (Epochs, error) { return c.load(ctx,
 
 func (c *Cache) load(ctx context.Context, named int32) (Epochs, error) {
 	if named <= 0 && !c.db.HasStep(migration.KafkaTransactions) {
-		c.last.Store(nil)
-		return nil, nil
+		return c.beforeRollback(), nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
@@ -56,7 +55,7 @@ func (c *Cache) load(ctx context.Context, named int32) (Epochs, error) {
 
 	err := c.db.RequireStep(ctx, migration.KafkaTransactions)
 	if errors.Is(err, pg.ErrNotFinalized) {
-		return nil, nil
+		return c.beforeRollback(), nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the schema version: %w", err)
@@ -71,4 +70,13 @@ func (c *Cache) load(ctx context.Context, named int32) (Epochs, error) {
 		c.last.Store(&snapshot{epochs: epochs, history: history})
 	}
 	return epochs, nil
+}
+
+// beforeRollback returns the epochs for a schema that is not finalized: none, unless it has been. Clients that have
+// seen an epoch would stall without one.
+func (c *Cache) beforeRollback() Epochs {
+	if last := c.last.Load(); last != nil {
+		return last.epochs
+	}
+	return nil
 }

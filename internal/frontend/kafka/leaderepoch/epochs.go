@@ -67,6 +67,9 @@ func (e Epochs) Ended(epoch int32) bool {
 // End returns the highest known epoch up to the given one, and when it ended. The time is zero for the current epoch.
 // As in Kafka, an epoch before the first ends where that starts, and one after the current is None.
 func (e Epochs) End(epoch int32) (known int32, ended time.Time) {
+	if len(e) == 0 {
+		return max(epoch, None), time.Time{} // None would reset a consumer that has its epoch from another broker
+	}
 	if epoch < 0 || epoch > e.Current() {
 		return None, time.Time{}
 	}
