@@ -54,6 +54,7 @@ func TestMirrorMakerMovesATopicAndItsGroups(t *testing.T) {
 	waggle.awaitCommitted(second, "billing", len(sent))
 	require.Equal(t, contentByPartition(sent), contentByPartition(waggle.awaitRecords(second, "orders", len(sent))))
 	second.Stop(t)
+	require.Equal(t, []string{"orders"}, ordinaryTopics(t, apache), "MirrorMaker creates nothing on Kafka")
 
 	fresh := numberedRecords("orders", 600, 630)
 	cluster.Produce(t, fresh...)
@@ -143,6 +144,19 @@ func contentByPartition(records []*kgo.Record) map[int32][]string {
 		content[record.Partition] = append(content[record.Partition], text)
 	}
 	return content
+}
+
+func ordinaryTopics(t *testing.T, apache *javatest.Apache) []string {
+	response, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), apache.Client(t))
+	require.NoError(t, err)
+
+	var names []string
+	for _, topic := range response.Topics {
+		if !topic.IsInternal {
+			names = append(names, *topic.Topic)
+		}
+	}
+	return names
 }
 
 func retentionOfOrders(t *testing.T, cluster *javatest.Cluster) string {
