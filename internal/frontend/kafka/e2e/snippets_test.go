@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -66,12 +67,30 @@ func TestTheDocumentedSnippetsRun(t *testing.T) {
 			require.Contains(t, code, documentedKafka)
 			code := strings.NewReplacer(documentedKafka, c.brokers[0].KafkaAddress(), documentedHTTP, c.brokers[1].URL,
 				"greetings", "greetings-"+name, "readers", "readers-"+name).Replace(code)
+			if strings.Contains(code, " -Q ") {
+				runSearchSnippet(t, c, "greetings-"+name, code)
+				return
+			}
 			runSnippet(t, language, code)
 		})
 	}
-	require.Equal(t, 7, snippets)
+	require.Equal(t, 8, snippets)
 
 	t.Run("transaction", func(t *testing.T) { runTransactionSnippet(t, c) })
+}
+
+// runSearchSnippet requires that the search by time finds the first record of 2026.
+func runSearchSnippet(t *testing.T, c *cluster, topic, code string) {
+	c.createTopic(t, topic, 1)
+	for _, year := range []int{2025, 2026} {
+		c.produce(t, &kgo.Record{Topic: topic, Timestamp: time.Date(year, time.January, 1, 0, 0, 0, 0, time.UTC)})
+	}
+
+	command := exec.CommandContext(bounded(t), "sh", "-ec", code)
+	command.Env = testkit.ClientEnvironment(t, "bin/kafka")
+	output, err := command.CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	require.Contains(t, string(output), topic+" [0] offset 1\n")
 }
 
 // runTransactionSnippet runs the example of docs/kafka-transactions.md twice. Each run must copy the next record.
