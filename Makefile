@@ -15,7 +15,7 @@ RACE := $(shell command -v "$$($(GO) env CC)" >/dev/null 2>&1 && echo -race -gcf
 export GORACE ?= atexit_sleep_ms=0
 
 .DEFAULT_GOAL := help
-.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-kafka test-kafka-java test-kubernetes test-leader test-net test-postgres test-restore test-sqs test-stress test-trips test-upgrade check fuzz bench bench-peers clean postgres
+.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-kafka test-kafka-java test-kubernetes test-leader test-net test-postgres test-restore test-sqs test-stress test-trips test-upgrade check fuzz bench bench-kafka-java bench-peers clean postgres
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name text; do \
@@ -144,6 +144,10 @@ fuzz: ## Fuzz every target for FUZZTIME (30s). IN=./api/... selects packages. Fa
 
 bench: build postgres ## Benchmark push and drain. ARGS selects other scenarios.
 	bin/waggle bench budget $(or $(ARGS),--rows push1 --rows push1wide --rows push100 --rows drain100)
+
+bench-kafka-java: postgres ## Compare with Apache Kafka, using its performance tools. BASELINE=PATH adds another build; ARGS: see docs/kafka-java.md.
+	WAGGLE_TEST_KAFKA_JAVA=1 $(GO) test ./internal/frontend/kafka/javatest -run '^$$' -bench PerfTools -benchtime 1x \
+		-baseline='$(abspath $(BASELINE))' $(ARGS)
 
 bench-peers: build ## Compare with River, NATS, RabbitMQ, Redis and a plain table. ARGS passes flags.
 	cd bench/peers && $(GO) run . -waggle ../../bin/waggle $(ARGS)
