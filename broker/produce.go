@@ -9,7 +9,6 @@ import (
 
 	"waggle/broker/internal/producer"
 	"waggle/broker/segment"
-	"waggle/internal/lib/sequence"
 	"waggle/pg"
 )
 
@@ -87,8 +86,8 @@ type produceCall struct {
 	b *Broker
 	ProduceRequest
 	// sequences and verdicts have the indexes of Batches.
-	sequences []sequence.Batch
-	verdicts  []sequence.Verdict
+	sequences []producer.Batch
+	verdicts  []producer.Verdict
 	format    int16
 	bytes     int
 	// attempts counts those that have begun.
@@ -102,9 +101,9 @@ type produceCall struct {
 }
 
 func newProduceCall(b *Broker, request ProduceRequest) *produceCall {
-	call := &produceCall{b: b, ProduceRequest: request, sequences: make([]sequence.Batch, len(request.Batches))}
+	call := &produceCall{b: b, ProduceRequest: request, sequences: make([]producer.Batch, len(request.Batches))}
 	for i, batch := range request.Batches {
-		call.sequences[i] = sequence.Batch{Producer: batch.Producer, Epoch: batch.Epoch, Sequence: batch.Sequence}
+		call.sequences[i] = producer.Batch{Producer: batch.Producer, Epoch: batch.Epoch, Sequence: batch.Sequence}
 		call.format = max(call.format, batch.Format)
 		for _, records := range batch.Segments {
 			call.sequences[i].Count += int32(records.Len())
@@ -177,7 +176,7 @@ func (c *produceCall) store() ([]int64, error) {
 		done:      func() { close(done) },
 	}
 	for i, verdict := range c.verdicts {
-		if verdict.Outcome == sequence.New {
+		if verdict.Outcome == producer.New {
 			g.bytes += produced.add(c.sequences[i], c.Batches[i].Segments)
 		}
 	}
@@ -214,28 +213,28 @@ func (c *produceCall) results(offsets []int64) []Produced {
 	results := make([]Produced, len(c.verdicts))
 	for i, verdict := range c.verdicts {
 		switch verdict.Outcome {
-		case sequence.New:
+		case producer.New:
 			results[i].Offset = offsets[0]
 			offsets = offsets[1:]
-		case sequence.Stored:
+		case producer.Stored:
 			results[i].Offset = verdict.At
-		case sequence.Repeated:
+		case producer.Repeated:
 			results[i] = results[verdict.At]
-		case sequence.OutOfOrder:
+		case producer.OutOfOrder:
 			results[i].Err = ErrOutOfOrder
-		case sequence.OldEpoch:
+		case producer.OldEpoch:
 			results[i].Err = ErrProducerEpoch
 		}
 	}
 	return results
 }
 
-var pushStatuses = map[sequence.Outcome]PushStatus{
-	sequence.New:        Queued,
-	sequence.Stored:     Duplicate,
-	sequence.Repeated:   Duplicate,
-	sequence.OutOfOrder: Failed,
-	sequence.OldEpoch:   Failed,
+var pushStatuses = map[producer.Outcome]PushStatus{
+	producer.New:        Queued,
+	producer.Stored:     Duplicate,
+	producer.Repeated:   Duplicate,
+	producer.OutOfOrder: Failed,
+	producer.OldEpoch:   Failed,
 }
 
 // count adds the records to the metrics of pushes.

@@ -7,7 +7,6 @@ import (
 
 	"waggle/broker/internal/options"
 	"waggle/broker/internal/producer"
-	"waggle/internal/lib/sequence"
 )
 
 const (
@@ -31,9 +30,9 @@ func (o Options) ProducerWindow() time.Duration {
 
 // decide sets the verdicts. Only those of new batches are still to be confirmed, which their append does.
 func (c *produceCall) decide(ctx context.Context) error {
-	idempotent := func(batch sequence.Batch) bool { return batch.Producer >= 0 }
+	idempotent := func(batch producer.Batch) bool { return batch.Producer >= 0 }
 	if !slices.ContainsFunc(c.sequences, idempotent) {
-		c.verdicts = make([]sequence.Verdict, len(c.sequences))
+		c.verdicts = make([]producer.Verdict, len(c.sequences))
 		return nil
 	}
 
@@ -62,8 +61,8 @@ func (c *produceCall) decide(ctx context.Context) error {
 	return c.confirm(ctx)
 }
 
-func allNew(verdicts []sequence.Verdict) bool {
-	return !slices.ContainsFunc(verdicts, func(v sequence.Verdict) bool { return v.Outcome != sequence.New })
+func allNew(verdicts []producer.Verdict) bool {
+	return !slices.ContainsFunc(verdicts, func(v producer.Verdict) bool { return v.Outcome != producer.New })
 }
 
 // confirm checks what an append would have checked: that the queue is still the same, and that its log is durable.

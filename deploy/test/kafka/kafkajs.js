@@ -11,13 +11,9 @@ const kafka = new Kafka({
   logCreator: () => entry => console.error(JSON.stringify(entry.log)),
 })
 
-function readMessages() {
-  const lines = fs.readFileSync(0, 'utf8').trim().split('\n')
-  return lines.map(line => line.split(' ')).map(([key, value]) => ({ key, value }))
-}
-
 async function produce() {
-  const messages = readMessages()
+  const lines = fs.readFileSync(0, 'utf8').trim().split('\n')
+  const messages = lines.map(line => line.split(' ')).map(([key, value]) => ({ key, value }))
   const compression = { none: CompressionTypes.None, gzip: CompressionTypes.GZIP }[CODEC]
 
   const producer = kafka.producer({ idempotent: true, createPartitioner: Partitioners.DefaultPartitioner })
@@ -40,20 +36,9 @@ async function consume() {
 }
 
 async function transact() {
-  const messages = readMessages()
-  const producer = kafka.producer({
-    transactionalId: topic,
-    idempotent: true,
-    maxInFlightRequests: 1,
-    createPartitioner: Partitioners.DefaultPartitioner,
-  })
+  const producer = kafka.producer({ transactionalId: 'test', createPartitioner: Partitioners.DefaultPartitioner })
   await producer.connect()
-
-  for (const end of ['abort', 'commit']) {
-    const transaction = await producer.transaction()
-    await transaction.send({ topic, messages })
-    await transaction[end]()
-  }
+  await producer.transaction()
   await producer.disconnect()
 }
 

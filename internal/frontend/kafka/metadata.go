@@ -66,8 +66,6 @@ func (s *Server) metadata(ctx context.Context, c *call, request *kmsg.MetadataRe
 		return reply{}, err
 	}
 
-	epoch := s.metadataEpoch(ctx, topics)
-
 	var outcome reply
 	if size := limitPartitions(topics); size > metadataSmall {
 		if err := memory.Acquire(ctx, size); err != nil {
@@ -75,7 +73,7 @@ func (s *Server) metadata(ctx context.Context, c *call, request *kmsg.MetadataRe
 		}
 		outcome.release = func() { memory.Release(size) }
 	}
-	outcome.response = s.metadataResponse(request, topics, epoch)
+	outcome.response = s.metadataResponse(request, topics)
 	return outcome, nil
 }
 
@@ -95,7 +93,7 @@ func limitPartitions(topics []metadataTopic) int64 {
 	return int64(len(topics) + partitions)
 }
 
-func (s *Server) metadataResponse(request *kmsg.MetadataRequest, topics []metadataTopic, epoch int32) kmsg.Response {
+func (s *Server) metadataResponse(request *kmsg.MetadataRequest, topics []metadataTopic) kmsg.Response {
 	brokers := s.brokers()
 	response := request.ResponseKind().(*kmsg.MetadataResponse)
 	response.ClusterID = kmsg.StringPtr(s.config.ClusterID)
@@ -107,7 +105,7 @@ func (s *Server) metadataResponse(request *kmsg.MetadataRequest, topics []metada
 		response.Brokers = append(response.Brokers, entry)
 	}
 
-	response.Topics = metadataEntries(brokers, topics, epoch, request.Version)
+	response.Topics = metadataEntries(brokers, topics, request.Version)
 	return response
 }
 
@@ -231,10 +229,13 @@ func (s *Server) metadataByID(ctx context.Context, c *call, ids []uuid.UUID) []m
 	return topics
 }
 
-// metadataEntries encodes the topics. Each partition has the declared number of replicas, all in sync.
-func metadataEntries(brokers []Broker, topics []metadataTopic, epoch int32, version int16,
-) []kmsg.MetadataResponseTopic {
-	replicas := replicaLists(brokers)
+// metadataEntries encodes the topics. Each partition has one replica, which is its leader.
+func metadataEntries(brokers []Broker, topics []metadataTopic, version int16) []kmsg.MetadataResponseTopic {
+	replicas := make(map[int32][]int32, len(brokers))
+	for _, b := range brokers {
+		replicas[b.ID] = []int32{b.ID}
+	}
+
 	entries := make([]kmsg.MetadataResponseTopic, len(topics))
 	for i, topic := range topics {
 		entry := &entries[i]
@@ -253,11 +254,10 @@ func metadataEntries(brokers []Broker, topics []metadataTopic, epoch int32, vers
 		entry.Partitions = make([]kmsg.MetadataResponseTopicPartition, topic.Partitions)
 		for number := range entry.Partitions {
 			partition := &entry.Partitions[number]
-			partition.Default()
-			partition.LeaderEpoch = epoch
+			partition.Default() // sets the leader epoch to -1
 			partition.Partition = int32(number)
 			partition.Leader = owner(brokers, topic.Name, partition.Partition).ID
-			partition.Replicas = replicas[partition.Leader][:min(topic.Replicas, maxReplicas)]
+			partition.Replicas = replicas[partition.Leader]
 			partition.ISR = partition.Replicas
 		}
 	}

@@ -13,8 +13,6 @@ import (
 
 	"waggle/api/auth"
 	"waggle/internal/feature"
-	"waggle/internal/feature/kafkatxn"
-	"waggle/internal/frontend/kafka/leaderepoch"
 	"waggle/internal/frontend/kafka/memory"
 	"waggle/internal/lib/budget"
 	"waggle/internal/lib/retry"
@@ -41,8 +39,6 @@ type Config struct {
 	TenantClaim bool
 	// Limits bound connections. The zero value selects the defaults.
 	Limits Limits
-	// Transactions bound transactions, with the same rule.
-	Transactions kafkatxn.Limits
 }
 
 // Server is the Kafka listener of one broker.
@@ -51,9 +47,6 @@ type Server struct {
 	env    feature.Env
 	log    *zap.Logger
 	apis   map[int16]api
-	// transactions also take part in Produce, ListOffsets and OffsetFetch.
-	transactions *transactionHandlers
-	epochs       *leaderepoch.Cache
 
 	limits  Limits
 	metrics *listenerMetrics
@@ -90,7 +83,6 @@ func newServer(config Config) (*Server, context.Context) {
 	s.limits = config.Limits.withDefaults()
 	s.budget = memory.NewBudget(s.limits.RequestBytes)
 	s.responseBudget = budget.New(int64(s.limits.ResponseBytes))
-	s.epochs = leaderepoch.NewCache(config.Env.DB)
 	s.logs = newListenerLogs()
 	return s, ctx
 }

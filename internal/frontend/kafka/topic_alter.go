@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -67,11 +68,7 @@ func (s *Server) alterConfigs(ctx context.Context, c *call, request *kmsg.Increm
 	for _, entry := range topicEntries(request.Resources, key) {
 		err := entry.refusal
 		if err == nil {
-			var edits []topicconfig.Edit
-			for _, config := range entry.request.Configs {
-				edits = append(edits, topicconfig.Edit{Name: config.Name, Op: config.Op, Value: config.Value})
-			}
-			err = s.alterResource(ctx, c, key(entry.request), edits, request.ValidateOnly)
+			err = s.alterResource(ctx, c, entry.request, request.ValidateOnly)
 		}
 
 		result := kmsg.NewIncrementalAlterConfigsResponseResource()
@@ -85,51 +82,57 @@ func (s *Server) alterConfigs(ctx context.Context, c *call, request *kmsg.Increm
 
 // replaceConfigs serves AlterConfigs, which also resets the settings that it does not name.
 func (s *Server) replaceConfigs(ctx context.Context, c *call, request *kmsg.AlterConfigsRequest) kmsg.Response {
-	ctx, cancel := context.WithTimeout(ctx, topicConfigTimeout)
-	defer cancel()
+	incremental := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: request.ValidateOnly}
+	for _, resource := range request.Resources {
+		incremental.Resources = append(incremental.Resources, configReplacement(resource))
+	}
+	altered := settled(s, s.alterConfigs)(ctx, c, incremental).(*kmsg.IncrementalAlterConfigsResponse)
 
 	response := request.ResponseKind().(*kmsg.AlterConfigsResponse)
-	key := func(resource kmsg.AlterConfigsRequestResource) configResource {
-		return configResource{resource.ResourceType, resource.ResourceName}
-	}
-	for _, entry := range topicEntries(request.Resources, key) {
-		err := entry.refusal
-		if err == nil {
-			var edits []topicconfig.Edit
-			for _, config := range entry.request.Configs {
-				edits = append(edits, topicconfig.Edit{Name: config.Name, Value: config.Value})
-			}
-			err = s.alterResource(ctx, c, key(entry.request), topicconfig.ResetOthers(edits), request.ValidateOnly)
-		}
-
-		result := kmsg.NewAlterConfigsResponseResource()
-		result.ResourceType = entry.request.ResourceType
-		result.ResourceName = entry.request.ResourceName
-		result.ErrorCode, result.ErrorMessage = s.topicOutcome(err)
-		response.Resources = append(response.Resources, result)
+	for _, result := range altered.Resources {
+		response.Resources = append(response.Resources, kmsg.AlterConfigsResponseResource(result))
 	}
 	return response
 }
 
+// configReplacement returns the edits that leave a resource with exactly the given settings.
+func configReplacement(resource kmsg.AlterConfigsRequestResource) kmsg.IncrementalAlterConfigsRequestResource {
+	type edit = kmsg.IncrementalAlterConfigsRequestResourceConfig
+	edits := kmsg.NewIncrementalAlterConfigsRequestResource()
+	edits.ResourceType = resource.ResourceType
+	edits.ResourceName = resource.ResourceName
+
+	omitted := topicconfig.Alterable()
+	for _, config := range resource.Configs {
+		edits.Configs = append(edits.Configs, edit{Name: config.Name, Value: config.Value})
+		omitted = slices.DeleteFunc(omitted, func(name string) bool { return name == config.Name })
+	}
+	for _, name := range omitted {
+		edits.Configs = append(edits.Configs, edit{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
+	}
+	return edits
+}
+
 // alterResource applies all edits of one resource, or none.
-func (s *Server) alterResource(ctx context.Context, c *call, resource configResource, edits []topicconfig.Edit,
+func (s *Server) alterResource(ctx context.Context, c *call, resource kmsg.IncrementalAlterConfigsRequestResource,
 	validateOnly bool,
 ) error {
-	if resource.kind != kmsg.ConfigResourceTypeTopic {
+	if resource.ResourceType != kmsg.ConfigResourceTypeTopic {
 		return refuseTopic(kerr.InvalidRequest, "only topics can be altered: brokers are configured by their flags")
-	}
-	if !validTopic(resource.name) {
-		return errTopicName
 	}
 	defaults, err := s.env.Broker.TopicDefaults()
 	if err != nil {
 		return err
 	}
 
+	var edits []topicconfig.Edit
+	for _, config := range resource.Configs {
+		edits = append(edits, topicconfig.Edit{Name: config.Name, Op: config.Op, Value: config.Value})
+	}
 	apply := func(current broker.Options) (map[string]any, error) {
 		return topicconfig.Apply(current, defaults, edits)
 	}
-	return s.alterTopic(ctx, c, resource.name, validateOnly, apply)
+	return s.alterTopic(ctx, c, resource.ResourceName, validateOnly, apply)
 }
 
 // alterTopic sets the options that change returns for the topic's current ones.

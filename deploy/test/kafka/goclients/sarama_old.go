@@ -111,14 +111,10 @@ func (s oldSarama) transact(context.Context) error {
 	config.Net.MaxOpenRequests = 1
 	config.Producer.Idempotent = true
 	config.Producer.RequiredAcks = sarama.WaitForAll
-	config.Producer.Transaction.ID = topic
+	config.Producer.Transaction.ID = "test"
 	producer, err := sarama.NewSyncProducer(brokers, config)
 	if err != nil {
 		return err
 	}
-	return abortThenCommit(producer, func(key, value []byte) error {
-		message := sarama.ProducerMessage{Topic: topic, Key: sarama.ByteEncoder(key), Value: sarama.ByteEncoder(value)}
-		_, _, err := producer.SendMessage(&message)
-		return err
-	})
+	return producer.Close()
 }

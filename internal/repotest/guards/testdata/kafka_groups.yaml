@@ -9,7 +9,7 @@
 
 - name: a refused commit is kept
   file: internal/frontend/kafka/group/store/offsets.go
-  old: "func() bool { return allowed() }"
+  old: "func() bool { return allowed(group) }"
   new: "func() bool { return true }"
   package: internal/frontend/kafka/group
   test: TestOnlyTheCurrentGenerationCommits

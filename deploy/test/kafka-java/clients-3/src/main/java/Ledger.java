@@ -1,1 +1,0 @@
-../../../../kafka/src/main/java/Ledger.java

@@ -1,9 +1,0 @@
-package javatest_test
-
-import (
-	"testing"
-
-	"waggle/internal/testkit"
-)
-
-func TestMain(m *testing.M) { testkit.Main(m) }
