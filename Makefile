@@ -15,7 +15,7 @@ RACE := $(shell command -v "$$($(GO) env CC)" >/dev/null 2>&1 && echo -race -gcf
 export GORACE ?= atexit_sleep_ms=0
 
 .DEFAULT_GOAL := help
-.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-kafka test-kubernetes test-leader test-net test-postgres test-restore test-sqs test-stress test-trips test-upgrade check fuzz bench bench-peers clean postgres
+.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-kafka test-kafka-java test-kubernetes test-leader test-net test-postgres test-restore test-sqs test-stress test-trips test-upgrade check fuzz bench bench-kafka-java bench-peers clean postgres
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name text; do \
@@ -94,7 +94,12 @@ test-connectors: postgres ## Test the connectors against real servers and webhoo
 test-kafka: postgres ## Test real Kafka clients, the snippets of docs/kafka.md and franz-go's own suite. Installs the clients.
 	@deploy/dev/ensure-kafka-clients.sh
 	WAGGLE_TEST_KAFKA=1 $(GO) test -count=1 -timeout 30m -parallel 6 -v \
-		-run '^(TestRealClients|TestTheDocumentedSnippetsRun|TestFranzGoIntegrationSuite)$$' ./internal/frontend/kafka/e2e
+		-run '^(TestRealClients|TestLibrdkafkaTransactions|TestTheDocumentedSnippetsRun|TestFranzGoIntegrationSuite)$$' ./internal/frontend/kafka/e2e
+
+test-kafka-java: postgres ## Test Kafka's Java clients, tools and frameworks, and compare with Apache Kafka. Installs them. ONLY=Streams selects tests.
+	$(if $(ONLY),,@deploy/dev/ensure-kafka-java.sh)
+	WAGGLE_TEST_KAFKA_JAVA=1 $(GO) test -count=1 -timeout 60m -p 1 -v -run '$(ONLY)' \
+		./internal/frontend/kafka/javatest/... $(wildcard ./internal/frontend/kafka/difftest) $(ARGS)
 
 test-sqs: postgres ## Test real SQS clients and the snippets of docs/sqs.md. Installs the clients.
 	@deploy/dev/ensure-sqs-clients.sh
@@ -139,6 +144,10 @@ fuzz: ## Fuzz every target for FUZZTIME (30s). IN=./api/... selects packages. Fa
 
 bench: build postgres ## Benchmark push and drain. ARGS selects other scenarios.
 	bin/waggle bench budget $(or $(ARGS),--rows push1 --rows push1wide --rows push100 --rows drain100)
+
+bench-kafka-java: postgres ## Compare with Apache Kafka, using its performance tools. BASELINE=PATH adds another build; ARGS: see docs/kafka-java.md.
+	WAGGLE_TEST_KAFKA_JAVA=1 $(GO) test ./internal/frontend/kafka/javatest -run '^$$' -bench PerfTools -benchtime 1x \
+		-baseline='$(abspath $(BASELINE))' $(ARGS)
 
 bench-peers: build ## Compare with River, NATS, RabbitMQ, Redis and a plain table. ARGS passes flags.
 	cd bench/peers && $(GO) run . -waggle ../../bin/waggle $(ARGS)

@@ -211,6 +211,7 @@ func (u *bundle) once(ctx context.Context, held bool) error {
 			work.Appends = append(work.Appends, pg.Append{
 				Partition: p.partition.id, Queue: p.queue.id, Version: p.queue.version, Format: p.queue.format,
 				Known: p.known, Count: s.Len(), Size: s.Size(), IDs: s.IDs(), Body: body,
+				MaxTimestamp: s.MaxTimestamp(p.queue.format),
 			})
 		}
 	}

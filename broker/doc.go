@@ -104,6 +104,7 @@
 // Kafka and SQS:
 //
 //	produce.go produce_part.go produce_state.go   record batches and idempotent producers (internal/producer)
+//	produce_encode.go   the same batches, for Kafka transactions to store
 //	topic.go topic_list.go topic_admin.go         topics
 //	topic_group.go topic_delete_records.go        Kafka groups' cursors, and DeleteRecords
 //	sqs_queue.go sqs_admin.go sqs_counts.go       SQS queues

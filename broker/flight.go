@@ -135,6 +135,7 @@ func (f *flight) assemble() {
 				Partition: p.partition.id, Queue: p.queue.id, Version: p.queue.version, Format: p.queue.format,
 				Known: p.known, Count: b.Len(), Size: b.Size(), IDs: b.IDs(), Body: p.body(i),
 				Producers: p.producers.of(i), ProducersKnown: p.producers.known,
+				MaxTimestamp: b.MaxTimestamp(p.queue.format),
 			})
 		}
 		if !f.apart {

@@ -9,6 +9,7 @@ import (
 
 	"waggle/broker/internal/producer"
 	"waggle/broker/segment"
+	"waggle/internal/lib/sequence"
 	"waggle/pg"
 )
 
@@ -86,8 +87,8 @@ type produceCall struct {
 	b *Broker
 	ProduceRequest
 	// sequences and verdicts have the indexes of Batches.
-	sequences []producer.Batch
-	verdicts  []producer.Verdict
+	sequences []sequence.Batch
+	verdicts  []sequence.Verdict
 	format    int16
 	bytes     int
 	// attempts counts those that have begun.
@@ -101,9 +102,9 @@ type produceCall struct {
 }
 
 func newProduceCall(b *Broker, request ProduceRequest) *produceCall {
-	call := &produceCall{b: b, ProduceRequest: request, sequences: make([]producer.Batch, len(request.Batches))}
+	call := &produceCall{b: b, ProduceRequest: request, sequences: make([]sequence.Batch, len(request.Batches))}
 	for i, batch := range request.Batches {
-		call.sequences[i] = producer.Batch{Producer: batch.Producer, Epoch: batch.Epoch, Sequence: batch.Sequence}
+		call.sequences[i] = sequence.Batch{Producer: batch.Producer, Epoch: batch.Epoch, Sequence: batch.Sequence}
 		call.format = max(call.format, batch.Format)
 		for _, records := range batch.Segments {
 			call.sequences[i].Count += int32(records.Len())
@@ -176,7 +177,7 @@ func (c *produceCall) store() ([]int64, error) {
 		done:      func() { close(done) },
 	}
 	for i, verdict := range c.verdicts {
-		if verdict.Outcome == producer.New {
+		if verdict.Outcome == sequence.New {
 			g.bytes += produced.add(c.sequences[i], c.Batches[i].Segments)
 		}
 	}
@@ -213,28 +214,28 @@ func (c *produceCall) results(offsets []int64) []Produced {
 	results := make([]Produced, len(c.verdicts))
 	for i, verdict := range c.verdicts {
 		switch verdict.Outcome {
-		case producer.New:
+		case sequence.New:
 			results[i].Offset = offsets[0]
 			offsets = offsets[1:]
-		case producer.Stored:
+		case sequence.Stored:
 			results[i].Offset = verdict.At
-		case producer.Repeated:
+		case sequence.Repeated:
 			results[i] = results[verdict.At]
-		case producer.OutOfOrder:
+		case sequence.OutOfOrder:
 			results[i].Err = ErrOutOfOrder
-		case producer.OldEpoch:
+		case sequence.OldEpoch:
 			results[i].Err = ErrProducerEpoch
 		}
 	}
 	return results
 }
 
-var pushStatuses = map[producer.Outcome]PushStatus{
-	producer.New:        Queued,
-	producer.Stored:     Duplicate,
-	producer.Repeated:   Duplicate,
-	producer.OutOfOrder: Failed,
-	producer.OldEpoch:   Failed,
+var pushStatuses = map[sequence.Outcome]PushStatus{
+	sequence.New:        Queued,
+	sequence.Stored:     Duplicate,
+	sequence.Repeated:   Duplicate,
+	sequence.OutOfOrder: Failed,
+	sequence.OldEpoch:   Failed,
 }
 
 // count adds the records to the metrics of pushes.

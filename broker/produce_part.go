@@ -6,6 +6,7 @@ import (
 
 	"waggle/broker/internal/producer"
 	"waggle/broker/segment"
+	"waggle/internal/lib/sequence"
 	"waggle/pg"
 )
 
@@ -13,7 +14,7 @@ import (
 // own, so they stay in the builders that their caller made.
 type producedGroup struct {
 	// batches, segments and offsets have the same indexes.
-	batches  []producer.Batch
+	batches  []sequence.Batch
 	segments [][]*segment.Builder
 	// offsets count from the part's first record until the part is stored.
 	offsets []int64
@@ -23,7 +24,7 @@ type producedGroup struct {
 }
 
 // add returns the size of the batch.
-func (g *producedGroup) add(batch producer.Batch, segments []*segment.Builder) (bytes int) {
+func (g *producedGroup) add(batch sequence.Batch, segments []*segment.Builder) (bytes int) {
 	g.batches = append(g.batches, batch)
 	g.segments = append(g.segments, segments)
 	g.records += int(batch.Count)
@@ -178,7 +179,7 @@ func (k *producedPacker) join(piece *segment.Builder) (position int) {
 }
 
 // list notes a batch in the part's last segment.
-func (k *producedPacker) list(batch producer.Batch, position int) {
+func (k *producedPacker) list(batch sequence.Batch, position int) {
 	producers := &k.part.producers
 	for len(producers.batches) < len(k.part.builders) {
 		producers.batches = append(producers.batches, nil)

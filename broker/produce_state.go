@@ -7,6 +7,7 @@ import (
 
 	"waggle/broker/internal/options"
 	"waggle/broker/internal/producer"
+	"waggle/internal/lib/sequence"
 )
 
 const (
@@ -30,9 +31,9 @@ func (o Options) ProducerWindow() time.Duration {
 
 // decide sets the verdicts. Only those of new batches are still to be confirmed, which their append does.
 func (c *produceCall) decide(ctx context.Context) error {
-	idempotent := func(batch producer.Batch) bool { return batch.Producer >= 0 }
+	idempotent := func(batch sequence.Batch) bool { return batch.Producer >= 0 }
 	if !slices.ContainsFunc(c.sequences, idempotent) {
-		c.verdicts = make([]producer.Verdict, len(c.sequences))
+		c.verdicts = make([]sequence.Verdict, len(c.sequences))
 		return nil
 	}
 
@@ -61,8 +62,8 @@ func (c *produceCall) decide(ctx context.Context) error {
 	return c.confirm(ctx)
 }
 
-func allNew(verdicts []producer.Verdict) bool {
-	return !slices.ContainsFunc(verdicts, func(v producer.Verdict) bool { return v.Outcome != producer.New })
+func allNew(verdicts []sequence.Verdict) bool {
+	return !slices.ContainsFunc(verdicts, func(v sequence.Verdict) bool { return v.Outcome != sequence.New })
 }
 
 // confirm checks what an append would have checked: that the queue is still the same, and that its log is durable.

@@ -29,6 +29,29 @@ func (b *Broker) UseTopic(ctx context.Context, tenant uuid.UUID, name string, pa
 	return Topic{QueueID: q.id, Partitions: q.options.KeyPartitions}, nil
 }
 
+// TopicSettings returns Options.TopicSettings of a partition's queue, or ErrUnknownTopic. Unless reload is set, it
+// answers from the cache if it can, without checking the partition.
+func (b *Broker) TopicSettings(ctx context.Context, tenant uuid.UUID, at TopicPartition, reload bool) (string, error) {
+	key := queueKey{tenant, at.Topic}
+	if q := b.catalog.cached(key); q != nil && !reload {
+		return q.options.TopicSettings(), nil
+	}
+	if at.Partition < 0 || !storableName(at.Topic) {
+		return "", ErrUnknownTopic
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	defer cancel()
+	q, err := b.catalog.refresh(ctx, key)
+	if err != nil {
+		return "", err
+	}
+	if q == nil || at.Partition >= q.options.KeyPartitions {
+		return "", ErrUnknownTopic
+	}
+	return q.options.TopicSettings(), nil
+}
+
 // Topic is a queue as the Kafka protocol sees it.
 type Topic struct {
 	// QueueID is the ID of the queue's row. A queue that is deleted and created again has a new one.

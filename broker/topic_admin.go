@@ -15,6 +15,17 @@ import (
 // MaxTopicPartitions is the highest keyPartitions.
 const MaxTopicPartitions = options.MaxKeyPartitions
 
+// Besides options, TopicRequest.Change may return these keys. The broker only stores their values.
+const (
+	// TopicSettingsKey holds a map of strings, which Options.TopicSettings returns.
+	TopicSettingsKey = "kafkaSettings"
+	// TopicReplicasKey holds an int, which becomes TopicSummary.Replicas.
+	TopicReplicasKey = "kafkaReplicas"
+)
+
+// TopicSettings returns the JSON text of the settings that Kafka clients have declared, or nothing.
+func (o Options) TopicSettings() string { return (*options.Options)(&o).TopicSettings() }
+
 // ErrTopicExists refuses to create a topic whose name a queue already has.
 var ErrTopicExists = errors.New("topic already exists")
 
@@ -153,11 +164,16 @@ func (req TopicRequest) apply(document []byte) ([]byte, error) {
 		return nil, err
 	}
 
-	var members map[string]json.RawMessage
+	var members map[string]any
 	if err := json.Unmarshal(document, &members); err != nil {
 		return nil, fmt.Errorf("read queue options: %w", err)
 	}
-	members[options.TopicMarker] = json.RawMessage("true")
+	members[options.TopicMarker] = true
+	for _, key := range []string{TopicSettingsKey, TopicReplicasKey} {
+		if value, changed := changes[key]; changed {
+			members[key] = value
+		}
+	}
 	return json.Marshal(members)
 }
 

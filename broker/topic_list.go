@@ -22,6 +22,8 @@ type TopicSummary struct {
 	Partitions int
 	// Marked says that the queue has been used through the Kafka protocol.
 	Marked bool
+	// Replicas is the declared replication factor, or 1. It has no effect.
+	Replicas int
 }
 
 // TopicDetails is a topic with its queue's options.
@@ -105,6 +107,7 @@ func (b *Broker) topicDetails(row pg.Queue) TopicDetails {
 		ID:         b.ids.Queue(row.ID),
 		Partitions: options.KeyPartitions,
 		Marked:     options.Topic(),
+		Replicas:   options.TopicReplicas(),
 	}
 	return TopicDetails{TopicSummary: summary, Options: Options(options)}
 }

@@ -48,6 +48,8 @@ type ServeCmd struct {
 	KafkaAdvertise  string `help:"host:port for Kafka clients. Default: the advertised HTTP host and the Kafka port."`
 	KafkaAutoCreate bool   `default:"true" negatable:"" help:"Let Kafka Metadata requests create topics."`
 
+	KafkaTransactionMaxTimeout time.Duration `default:"1h" help:"Longest timeout of a Kafka transaction."`
+
 	SQSListen    string `help:"Listen address for Amazon SQS clients, such as :9324. Disabled by default."`
 	SQSAdvertise string `help:"Base URL of SQS queue URLs. Default: the scheme and host of each request."`
 	SQSRegion    string `default:"us-east-1" help:"Region in the ARNs of SQS queues."`
@@ -282,7 +284,7 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 	}
 	config.Kafka = node.KafkaConfig{
 		Listen: c.KafkaListen, Advertise: c.KafkaAdvertise,
-		Start: kafka.Frontend(c.KafkaAutoCreate), NodeID: kafka.NodeID,
+		Start: kafka.Frontend(c.KafkaAutoCreate, c.KafkaTransactionMaxTimeout), NodeID: kafka.NodeID,
 	}
 	config.SQS = node.SQSConfig{
 		Listen: c.SQSListen, Advertise: c.SQSAdvertise, Region: c.SQSRegion, KeysFile: c.SQSKeysFile,
@@ -296,6 +298,10 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 	var err error
 	if config.DefaultQueueOptions, err = queueDefaults(c.QueueDefaults); err != nil {
 		errs = append(errs, &node.ConfigError{Flag: "default-queue-options", Value: c.QueueDefaults, Cause: err.Error()})
+	}
+	if limit := c.KafkaTransactionMaxTimeout; limit <= 0 {
+		const flag = "kafka-transaction-max-timeout"
+		errs = append(errs, &node.ConfigError{Flag: flag, Value: limit.String(), Cause: "must be positive"})
 	}
 	c.JWT.apply(&config, &errs)
 	config.EncryptionKey, config.EncryptionKeysFile = c.EncryptionKey, c.EncryptionKeysFile

@@ -714,6 +714,16 @@ var table = []Code{
 		Remedy: "If this continues, correct the cause in `error`. `waggle doctor` lists missing privileges.",
 	},
 	{
+		ID: "WG0930", Text: `a request of a Kafka transaction failed`,
+		Meaning: "The database failed, the request was late, or it met a limit. Logged at most once in 10 s.",
+		Remedy:  "Correct the cause in `error`; see docs/kafka-transactions.md.",
+	},
+	{
+		ID: "WG0931", Text: `aborting a Kafka transaction that timed out or spans a failover`,
+		Meaning: "Its records and offsets are discarded, and its producer is fenced.",
+		Remedy:  "None if the producer has died. Otherwise raise its transaction.timeout.ms.",
+	},
+	{
 		ID: "WG0940", Text: `the SQS listener has stopped`,
 		Meaning: "Accepting connections failed permanently. HTTP is unaffected.",
 		Remedy:  "Fix the error in the log entry, and restart the broker.",

@@ -11,6 +11,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/internal/feature/compaction"
+	"waggle/internal/feature/kafkatxn"
 	"waggle/leader"
 	"waggle/pg"
 	"waggle/pg/schema"
@@ -144,6 +145,7 @@ func (n *Node) jobs(fenced *pg.Fenced) []leader.Job {
 		{Name: "archives", Every: time.Hour, Timeout: rarely, Batch: func(ctx context.Context) (int64, bool, error) {
 			return n.features.Load().connectors.CleanArchives(ctx, fenced)
 		}},
+		{Name: "timestamp_blocks", Every: time.Hour, Timeout: rarely, Batch: fenced.CleanTimestampBlocks},
 		{Name: "sqs_digests", Every: 2 * rarely, Timeout: rarely, Batch: fenced.ExpireSQSDigests},
 		{Name: "compaction", Every: compaction.Every, Batch: n.features.Load().compaction.Job(fenced).Run},
 		{Name: "leases", Every: rarely, Batch: func(ctx context.Context) (int64, bool, error) {
@@ -152,7 +154,11 @@ func (n *Node) jobs(fenced *pg.Fenced) []leader.Job {
 				return leases, more, err
 			}
 			groups, more, err := fenced.CleanKafkaGroups(ctx) // a job of its own would add to the idle load
-			return leases + groups, more, err
+			if err != nil || more {
+				return leases + groups, more, err
+			}
+			transactions, more, err := kafkatxn.Expire(ctx, n.featureEnv(), fenced)
+			return leases + groups + transactions, more, err
 		}},
 		{Name: "indexes", Every: rarely, Timeout: time.Hour, Batch: n.indexes(fenced)},
 		{Name: "records", Every: time.Minute, Batch: records.Run},

@@ -158,7 +158,7 @@ func TestKafkaSettingsAreValidated(t *testing.T) {
 	validate := func(change func(*node.Config)) error {
 		config := node.DefaultConfig("test")
 		config.DatabaseURL = "postgres://db.invalid/waggle"
-		config.Kafka = node.KafkaConfig{Listen: ":9092", Start: kafka.Frontend(true), NodeID: kafka.NodeID}
+		config.Kafka = node.KafkaConfig{Listen: ":9092", Start: kafka.Frontend(true, 0), NodeID: kafka.NodeID}
 		change(&config)
 		return config.Validate()
 	}

@@ -50,6 +50,9 @@ func (u upgrade) protocols(t *testing.T) {
 	done := migrate(t, testkit.Program(t), database.URL, "finalize")
 	require.Zero(t, done.code, done.stderr)
 
+	// Restarted brokers use the finalized schema at once, and give their clients leader epochs.
+	roll(testkit.Program(t))
+
 	down := migrate(t, testkit.Program(t), database.URL, "down", "--target-version="+strconv.Itoa(u.step))
 	require.Zero(t, down.code, "%+v", down)
 	load.awaitProgress(t)

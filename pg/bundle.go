@@ -34,6 +34,8 @@ type Bundle struct {
 	Borrowed bool
 
 	stamped bool
+	// timestamps says that the appends write segment.max_timestamp.
+	timestamps bool
 }
 
 // CursorName says which cursor is meant.
@@ -95,7 +97,14 @@ const (
 func (d *DB) Bundle(ctx context.Context, b *Bundle) error {
 	ctx, cancel := context.WithTimeout(ctx, bundleTimeout)
 	defer cancel()
+
+	version := d.version.Load()
+	return d.retryAfterRollback(ctx, version, d.bundle(ctx, b))
+}
+
+func (d *DB) bundle(ctx context.Context, b *Bundle) error {
 	b.stamped = d.stamped()
+	b.timestamps = d.storesTimestamps(b.Appends)
 	pool := d.bundles
 	if b.Borrowed {
 		pool = d.flushes
@@ -232,17 +241,28 @@ func (b *Bundle) queueAppends(batch *pgx.Batch, tx *BundleTx) {
 	}
 	n = len(b.Appends)
 	counts, sizes, hashes, bodies := make([]int, n), make([]int, n), make([][]byte, n), make([][]byte, n)
+	timestamps := make([]int64, n)
 	for i := range b.Appends {
 		a := &b.Appends[i]
 		counts[i], sizes[i], hashes[i], bodies[i] = a.Count, a.Size, a.IDs, a.Body
+		timestamps[i] = a.MaxTimestamp
 	}
+
+	text := statement("flush_append")
+	args := []any{ids, queues, versions, formats, known, number, before, counts, sizes, hashes, bodies, true}
+	if b.timestamps {
+		var noProducers [][]byte
+		text = appendWithTimestamps
+		args = append(args, noProducers, timestamps)
+	}
+
 	batch.Queue(statement("flush_lock_wait"), ids)
 	var part, outcome int
 	var base int64
 	var stamp time.Time
 	var count *int
 	var missed []byte
-	batch.Queue(statement("flush_append"), ids, queues, versions, formats, known, number, before, counts, sizes, hashes, bodies, true).
+	batch.Queue(text, args...).
 		Query(func(rows pgx.Rows) error {
 			_, err := pgx.ForEachRow(rows, []any{&part, &outcome, &base, &stamp, &count, &missed}, func() error {
 				a := &tx.Appendings[part]

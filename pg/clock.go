@@ -2,11 +2,7 @@ package pg
 
 import (
 	"context"
-	"fmt"
-	"maps"
 	"time"
-
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"waggle/internal/lib/migration"
 	"waggle/internal/lib/stamps"
@@ -40,40 +36,6 @@ var (
 	extendLease = stamps.Parse(statement("extend_lease"))
 	replayLease = stamps.Parse(statement("replay_lease"))
 	replayRetry = stamps.Parse(statement("replay_retry"))
-
-	stampedClaims = []statementName{"flush_claim_recalled", "flush_claim_one", "flush_claim_each", "flush_claim"}
 )
 
 func (d *DB) stamped() bool { return d.HasStep(migration.Stamps) }
-
-// The keys under which a connection keeps its flush statements with stamps, without and with producers.
-const stampedKey, stampedProducersKey = "prepared with stamps", "prepared with stamps and producers"
-
-// withStamps returns the statements of a flush with the claims replaced by those that write stamps, if the schema has
-// them. It can change while a connection is open, so they are prepared when a flush first needs them.
-func (f *Flush) withStamps(ctx context.Context, conn *pgconn.PgConn, plain preparedSet) (preparedSet, error) {
-	if !f.stamped || len(f.Claims) == 0 {
-		return plain, nil
-	}
-	key := stampedKey
-	if f.hasProducers() {
-		key = stampedProducersKey
-	}
-	if prepared, found := conn.CustomData()[key].(preparedSet); found {
-		return prepared, nil
-	}
-
-	prepared := maps.Clone(plain)
-	for _, name := range stampedClaims {
-		text := stamps.Parse(statement(name)).Text(true)
-		description, err := conn.Prepare(ctx, fmt.Sprintf("%s_stamped_%t", name, f.hasProducers()), text, nil)
-		if err != nil {
-			// Some of the names may be taken now, so a second attempt on this connection would fail for good.
-			_ = conn.Close(ctx)
-			return nil, fmt.Errorf("prepare %s: %w", name, err)
-		}
-		prepared[name] = description
-	}
-	conn.CustomData()[key] = prepared
-	return prepared, nil
-}

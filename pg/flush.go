@@ -41,6 +41,8 @@ type Append struct {
 	Producers ProducerBatches
 	// ProducersKnown is the offset below which the broker has checked the partition's Producers.
 	ProducersKnown int64
+	// MaxTimestamp is the result of segment.Builder.MaxTimestamp. With zero, searches by time decode the segment.
+	MaxTimestamp int64
 }
 
 // AppendOutcome is what became of a partition's segments.
@@ -195,8 +197,7 @@ type Flush struct {
 	// It is called at most once. Their results count only if Flushed.Extended is set.
 	BeforeCommit func([]Appending, *pgx.Batch)
 
-	// stamped says that the schema has stamps.Step.
-	stamped bool
+	variant variant
 }
 
 // Flushed holds an answer for each partition appended to, for each ack whose cursor was not skipped, and for each
@@ -239,7 +240,8 @@ var binaryFormat = []int16{1}
 func (d *DB) Flush(ctx context.Context, f *Flush) (*Flushed, error) {
 	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
 	defer cancel()
-	f.stamped = d.stamped()
+	version := d.version.Load()
+	f.variant = d.variantOf(f)
 	asked := time.Now()
 	conn, err := d.acquire(ctx, d.flushes, f.History)
 	if err != nil {
@@ -266,7 +268,7 @@ func (d *DB) Flush(ctx context.Context, f *Flush) (*Flushed, error) {
 	var refused *pgconn.PgError
 	switch {
 	case errors.As(err, &refused) && refused.Code[:2] != "57" && refused.Code[:2] != "08":
-		return nil, err
+		return nil, d.retryAfterRollback(ctx, version, err)
 	case xid == 0 && ctx.Err() != nil:
 		return nil, err
 	case xid == 0:
@@ -278,10 +280,7 @@ func (d *DB) Flush(ctx context.Context, f *Flush) (*Flushed, error) {
 
 // run returns the xid only while the outcome may be in doubt, from sending the commit on; of the result, then only the clock counts.
 func (f *Flush) run(ctx context.Context, conn *pgconn.PgConn, knows Knows) (*Flushed, int64, error) {
-	prepared, err := f.preparedFor(ctx, conn)
-	if err == nil {
-		prepared, err = f.withStamps(ctx, conn, prepared)
-	}
+	prepared, err := f.variant.prepared(ctx, conn)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -414,14 +413,11 @@ func (f *Flush) sendAppends(send func(preparedName, ...[]byte)) {
 		return
 	}
 	if len(f.Appends) == 1 && f.Company == Shared && !f.hasProducers() {
-		a := &f.Appends[0]
-		send("flush_append_one", int8Param(a.Partition), int8Param(a.Queue), int8Param(a.Version),
-			int4Param(int(a.Format)), int8Param(a.Known), int4Param(a.Count), int4Param(a.Size),
-			notNull(a.IDs), notNull(a.Body))
+		f.sendAppendOne(send)
 		return
 	}
 	number, before := f.layout(parts)
-	send("flush_append", f.withProducers(ids,
+	send("flush_append", f.withOptional(ids,
 		int8s(parts, func(p *appendPart) int64 { return p.Queue }),
 		int8s(parts, func(p *appendPart) int64 { return p.Version }),
 		int2s(parts, func(p *appendPart) int16 { return p.Format }),
@@ -435,13 +431,25 @@ func (f *Flush) sendAppends(send func(preparedName, ...[]byte)) {
 		boolParam(f.Company != Shared))...)
 }
 
+func (f *Flush) sendAppendOne(send func(preparedName, ...[]byte)) {
+	a := &f.Appends[0]
+	params := [][]byte{
+		int8Param(a.Partition), int8Param(a.Queue), int8Param(a.Version), int4Param(int(a.Format)), int8Param(a.Known),
+		int4Param(a.Count), int4Param(a.Size), notNull(a.IDs), notNull(a.Body),
+	}
+	if f.variant.timestamps {
+		params = append(params, int8Param(a.MaxTimestamp))
+	}
+	send("flush_append_one", params...)
+}
+
 // alone tells whether the cheap statement may write the partitions.
 func (f *Flush) alone(parts []appendPart) bool {
 	return f.Company == Alone && len(parts) == len(f.Appends)
 }
 
 func (f *Flush) sendAppendsAlone(send func(preparedName, ...[]byte), ids []byte) {
-	send("flush_append_alone", f.withProducers(ids,
+	send("flush_append_alone", f.withOptional(ids,
 		int8s(f.Appends, func(a *Append) int64 { return a.Queue }),
 		int8s(f.Appends, func(a *Append) int64 { return a.Version }),
 		int2s(f.Appends, func(a *Append) int16 { return a.Format }),

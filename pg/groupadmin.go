@@ -82,6 +82,9 @@ func seekPage(ctx context.Context, tx pgx.Tx, seek Seek, after string, first boo
 	if seek.QueueID != 0 && moved.Queue != seek.QueueID {
 		return moved, 0, last, ErrNoQueue
 	}
+	if err := forgetPendingOffsets(ctx, tx, moved.Queue, seek.Group, seek.Partition); err != nil {
+		return moved, 0, last, err
+	}
 	var group int64
 	if err := tx.QueryRow(ctx, statement("raise_generation"), moved.Queue, seek.Group).Scan(&group, &moved.Generation); err != nil {
 		return moved, 0, last, err
@@ -128,6 +131,9 @@ func (d *DB) DeleteGroup(ctx context.Context, queue QueueName, group string, row
 			return err
 		}
 		if moved.Queue, err = holdNamed(ctx, tx, queue); err != nil {
+			return err
+		}
+		if err := forgetPendingOffsets(ctx, tx, moved.Queue, group, nil); err != nil {
 			return err
 		}
 		hold := statementName("bump_generation")

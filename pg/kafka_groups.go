@@ -70,6 +70,16 @@ func evictKafkaGroup(ctx context.Context, tx pgx.Tx, tenant uuid.UUID, group str
 	return true, evictKafkaMembers(ctx, tx, tenant, []string{group})
 }
 
+// forgetPendingOffsets keeps open Kafka transactions from committing over a group's cursors. partition may be nil.
+func forgetPendingOffsets(ctx context.Context, tx pgx.Tx, queue int64, group string, partition *string) error {
+	var exist bool
+	if err := tx.QueryRow(ctx, statement("kafka_transactions_exist")).Scan(&exist); err != nil || !exist {
+		return err
+	}
+	_, err := tx.Exec(ctx, statement("kafka_forget_pending"), queue, group, partition)
+	return err
+}
+
 // evictKafkaConsumers is evictKafkaGroup for every group of a queue.
 func evictKafkaConsumers(ctx context.Context, tx pgx.Tx, queue int64) error {
 	exist, err := kafkaGroupsExist(ctx, tx)

@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"fmt"
 	"iter"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -95,50 +92,8 @@ type ProducerCheck struct {
 	Missed []ProducerSegment
 }
 
-// The column segment.producers exists only after finalize, so a connection prepares the statements that name it when
-// it first needs them. In the append statements, those parts are comments of the form /*+ ... +*/.
-var (
-	producerStatements = []statementName{"flush_producers", "flush_append", "flush_append_alone"}
-	uncommentProducers = strings.NewReplacer("/*+", "", "+*/", "")
-)
-
-// preparedProducersKey is where a connection keeps the descriptions of its statements for flushes with producers.
-const preparedProducersKey = "prepared with producers"
-
-// preparedFor returns the statements of a flush.
-func (f *Flush) preparedFor(ctx context.Context, conn *pgconn.PgConn) (preparedSet, error) {
-	usual, _ := conn.CustomData()[preparedKey].(preparedSet)
-	if !f.hasProducers() {
-		return usual, nil
-	}
-	if prepared, found := conn.CustomData()[preparedProducersKey].(preparedSet); found {
-		return prepared, nil
-	}
-
-	prepared := maps.Clone(usual)
-	for _, name := range producerStatements {
-		description, err := conn.Prepare(ctx, string(name)+"_2", uncommentProducers.Replace(statement(name)), nil)
-		if err != nil {
-			// Some of the names may be taken now, so a second attempt on this connection would fail for good.
-			_ = conn.Close(ctx)
-			return nil, fmt.Errorf("prepare %s: %w", name, err)
-		}
-		prepared[name] = description
-	}
-	conn.CustomData()[preparedProducersKey] = prepared
-	return prepared, nil
-}
-
 func (f *Flush) hasProducers() bool {
 	return slices.ContainsFunc(f.Appends, func(a Append) bool { return len(a.Producers) > 0 })
-}
-
-// withProducers adds the last parameter of an append statement, if the flush uses the variant that has it.
-func (f *Flush) withProducers(params ...[]byte) [][]byte {
-	if !f.hasProducers() {
-		return params
-	}
-	return append(params, byteas(f.Appends, func(a *Append) []byte { return a.Producers }))
 }
 
 func (f *Flush) sendProducerCheck(send func(preparedName, ...[]byte), parts []appendPart) {

@@ -25,6 +25,9 @@ func (t *BundleTx) Tx() Tx { return t.conn }
 // Queue sends a statement together with the commit, which saves a round trip.
 func (t *BundleTx) Queue(sql string, args ...any) { t.batch.Queue(sql, args...) }
 
+// Batch returns what Queue adds to, for statements whose results are needed.
+func (t *BundleTx) Batch() *pgx.Batch { return &t.batch }
+
 // Write runs a transaction behind the version gate. It retries after a deadlock, a lock timeout or a lost connection, so run must have
 // no other effects. If the connection breaks during the commit, it finds out the outcome or returns ErrUnknownOutcome.
 func (d *DB) Write(ctx context.Context, run func(Tx) error) error {

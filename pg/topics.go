@@ -15,7 +15,7 @@ type ListedTopic struct {
 	Name string
 	// Marked says that the queue has been used through the Kafka protocol.
 	Marked bool
-	// Options is an options document with at most keyPartitions.
+	// Options is an options document with at most keyPartitions and kafkaReplicas.
 	Options []byte
 }
 

@@ -33,6 +33,7 @@ var mayImport = map[string][]string{
 	// A front end checks tokens, and may keep the state of its protocol in a store package.
 	"internal/frontend": append([]string{"api", "api/auth", "client", "internal/feature", "pg"}, dataPlane...),
 	kafkaFixture:        {"internal/frontend", "internal/testkit"},
+	javaFixture:         {"internal/testkit", "pg"},
 	sqsFixture:          {"internal/frontend", "internal/testkit", "internal/feature"},
 	tenantLedger:        {"client", "internal/testkit", kafkaFixture, sqsFixture},
 	// api speaks HTTP and knows no SQL; of leader and mesh it gets what it needs through interfaces that it declares.
@@ -83,6 +84,9 @@ const kafkaFixture = "internal/frontend/kafka/kafkatest"
 // sqsFixture is the same for the SQS front end.
 const sqsFixture = "internal/frontend/sqs/sqstest"
 
+// javaFixture runs Java programs and Apache Kafka.
+const javaFixture = "internal/frontend/kafka/javatest"
+
 // tenantLedger is a workload that uses both fixtures.
 const tenantLedger = "internal/testkit/ledger/tenantledger"
 
@@ -95,7 +99,7 @@ var libraries = []string{"internal/lib", "fault"}
 func onlyForTests(folder string) bool {
 	top, _ := room(folder)
 	return top == "internal/testkit" || top == kafkaFixture || top == sqsFixture || top == tenantLedger ||
-		folder == "pg/pgtest" || folder == "mesh/meshtest"
+		top == javaFixture || folder == "pg/pgtest" || folder == "mesh/meshtest"
 }
 
 // meaningless are names that say nothing of what a package holds.

@@ -142,6 +142,7 @@ func withoutRedirections(words []string) []string {
 var plainCommands = []string{
 	".", "awk", "aws", "celery", "curl", "docker", "echo", "export", "kcat", "printf", "sed", "wc",
 	"node", "npm", "pip", "python",
+	"java", "deploy/dev/ensure-kafka-java.sh", "bin/connect-mirror-maker.sh", "bin/kafka-consumer-groups.sh",
 }
 
 var assignment = regexp.MustCompile(`^[A-Z_]+=`)

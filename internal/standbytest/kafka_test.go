@@ -61,6 +61,7 @@ func (c *cluster) testKafka(t *testing.T) {
 	}), noError, noError)
 
 	c.testKafkaGroups(t, topic)
+	c.testKafkaTransaction(t, topic)
 
 	c.repeat(t, "DeleteTopics", deleteTopic(topic), noError, "UNKNOWN_TOPIC_OR_PARTITION")
 }
@@ -93,4 +94,28 @@ func (c *cluster) testKafkaGroups(t *testing.T, topic string) {
 
 	require.Equal(t, noError, commit(t, c.first))
 	c.repeat(t, "DeleteGroups", deleteGroup(group), noError, "GROUP_ID_NOT_FOUND")
+}
+
+func (c *cluster) testKafkaTransaction(t *testing.T, topic string) {
+	id := "writer"
+	begin := &kmsg.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMillis: 600_000}
+	producer := kafkatest.Do[*kmsg.InitProducerIDResponse](kafkatest.Dial(t, c.first.KafkaAddress()), begin).ProducerID
+
+	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: producer}
+	add.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topic, Partitions: []int32{0}}}
+	c.repeat(t, "AddPartitionsToTxn", kafka(add, func(r *kmsg.AddPartitionsToTxnResponse) int16 {
+		return r.Topics[0].Partitions[0].ErrorCode
+	}), noError, noError)
+
+	batch := kafkatest.Batch(kafkatest.Values("b")...)
+	batch.Attributes = 1 << 4
+	batch.ProducerID, batch.ProducerEpoch, batch.FirstSequence = producer, 0, 0
+	produce := kafkatest.Produce(topic, 0, kafkatest.Encode(batch))
+	produce.TransactionID = &id
+	c.repeat(t, "transactional Produce", kafka(produce, func(r *kmsg.ProduceResponse) int16 {
+		return r.Topics[0].Partitions[0].ErrorCode
+	}), noError, noError)
+
+	end := &kmsg.EndTxnRequest{TransactionalID: id, ProducerID: producer, Commit: true}
+	c.repeat(t, "EndTxn", kafka(end, func(r *kmsg.EndTxnResponse) int16 { return r.ErrorCode }), noError, noError)
 }

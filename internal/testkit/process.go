@@ -15,7 +15,7 @@ import (
 type Process struct {
 	command *exec.Cmd
 	// Stdin ends a process that runs with --end-with-stdin when it is closed.
-	Stdin io.Closer
+	Stdin io.WriteCloser
 	// Log receives standard error.
 	Log *Log
 	// Done is closed when the process has ended.

@@ -73,7 +73,7 @@ func NewProxy(t testing.TB, address string) *Proxy {
 	target.Host = listener.Addr().String()
 	p.address = target.String()
 	p.running.Go(p.accept)
-	t.Cleanup(p.close)
+	t.Cleanup(p.Close)
 	return p
 }
 
@@ -227,7 +227,8 @@ func (p *Proxy) serve(client net.Conn) {
 	p.mu.Unlock()
 }
 
-func (p *Proxy) close() {
+// Close ends all connections and refuses new ones, as a server that is down does.
+func (p *Proxy) Close() {
 	p.mu.Lock()
 	p.ended = true
 	p.mu.Unlock()

@@ -58,6 +58,8 @@ type Options struct {
 	keyed, everCompacted, topic bool
 	sqs                         string
 	sqsDedupSince               int64
+	topicSettings               string
+	topicReplicas               int
 }
 
 // Markers are members of the stored document that brokers write, and users cannot.
@@ -100,6 +102,9 @@ func Parse(document []byte) (Options, error) {
 		Compacted bool `json:"everCompacted"`
 		Topic     bool `json:"kafka"`
 
+		Settings json.RawMessage `json:"kafkaSettings"`
+		Replicas int             `json:"kafkaReplicas"`
+
 		SQS        json.RawMessage `json:"sqs"`
 		DedupSince int64           `json:"sqsDedupSince"`
 	}{Options: Default}
@@ -107,6 +112,8 @@ func Parse(document []byte) (Options, error) {
 	stored.EverEncrypted, stored.keyed = stored.Ever, stored.Keyed
 	stored.everCompacted = stored.Compacted
 	stored.topic = stored.Topic
+	stored.topicSettings = string(stored.Settings)
+	stored.topicReplicas = stored.Replicas
 	stored.sqs = string(stored.SQS)
 	stored.sqsDedupSince = stored.DedupSince
 	stored.KeyPartitions = min(max(stored.KeyPartitions, 1), MaxKeyPartitions)
@@ -132,6 +139,12 @@ func (o *Options) EverCompacted() bool { return o.everCompacted }
 
 // Topic is set when the queue is first used through the Kafka protocol.
 func (o *Options) Topic() bool { return o.topic }
+
+// TopicSettings is the JSON text of the settings that Kafka clients have declared, or empty.
+func (o *Options) TopicSettings() string { return o.topicSettings }
+
+// TopicReplicas is the replication factor that Kafka clients have declared, or 1.
+func (o *Options) TopicReplicas() int { return max(o.topicReplicas, 1) }
 
 // SQS is the JSON text of the settings that only the SQS protocol uses.
 func (o *Options) SQS() string { return o.sqs }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"waggle/internal/lib/sequence"
 	"waggle/pg"
 )
 
@@ -17,6 +18,12 @@ const (
 	producerBytes = 200
 	stateBytes    = 400
 )
+
+type history struct {
+	sequence.History
+	// micros is the time of the last batch.
+	micros int64
+}
 
 // State is what is known of the producers of one partition. It is safe for concurrent use.
 type State struct {
@@ -53,11 +60,11 @@ func (s *State) Head() (offset int64, current time.Time) {
 
 // Check judges batches in order, each as if the New ones before it had been appended. The verdicts hold for the log
 // below the returned offset.
-func (s *State) Check(batches []Batch) (verdicts []Verdict, head int64) {
+func (s *State) Check(batches []sequence.Batch) (verdicts []sequence.Verdict, head int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	verdicts = make([]Verdict, len(batches))
+	verdicts = make([]sequence.Verdict, len(batches))
 	tentative := map[int64]history{}
 	for i, batch := range batches {
 		if batch.Producer < 0 {
@@ -68,9 +75,9 @@ func (s *State) Check(batches []Batch) (verdicts []Verdict, head int64) {
 		if known := s.producers[batch.Producer]; !found && known != nil {
 			h = *known
 		}
-		verdicts[i] = h.judge(batch)
-		if verdicts[i].Outcome == New && i < len(batches)-1 {
-			h.add(batch, Verdict{Outcome: Repeated, At: int64(i)})
+		verdicts[i] = h.Judge(batch)
+		if verdicts[i].Outcome == sequence.New && i < len(batches)-1 {
+			h.Add(batch, sequence.Verdict{Outcome: sequence.Repeated, At: int64(i)})
 			tentative[batch.Producer] = h
 		}
 	}
@@ -127,8 +134,8 @@ func (s *State) add(segment *pg.ProducerSegment) {
 			s.producers[stored.Producer] = h
 		}
 
-		batch := Batch{Epoch: stored.Epoch, Sequence: stored.Sequence, Count: stored.Count}
-		h.add(batch, Verdict{Outcome: Stored, At: segment.Base + int64(stored.Position)})
+		batch := sequence.Batch{Epoch: stored.Epoch, Sequence: stored.Sequence, Count: stored.Count}
+		h.Add(batch, sequence.Verdict{Outcome: sequence.Stored, At: segment.Base + int64(stored.Position)})
 		h.micros = micros
 	}
 }

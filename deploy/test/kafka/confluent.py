@@ -57,7 +57,16 @@ def consume():
 
 
 def transact():
-    Producer(config | {"transactional.id": "test"}).init_transactions()
+    records = [line.split() for line in sys.stdin.buffer]
+    producer = Producer(config | {"transactional.id": topic})
+    producer.init_transactions()
+
+    for end in (producer.abort_transaction, producer.commit_transaction):
+        producer.begin_transaction()
+        for key, value in records:
+            producer.produce(topic, key=key, value=value, on_delivery=delivered)
+        producer.flush()
+        end()
 
 
 {"produce": produce, "consume": consume, "transact": transact}[sys.argv[1]]()

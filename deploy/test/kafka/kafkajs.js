@@ -11,9 +11,13 @@ const kafka = new Kafka({
   logCreator: () => entry => console.error(JSON.stringify(entry.log)),
 })
 
-async function produce() {
+function readMessages() {
   const lines = fs.readFileSync(0, 'utf8').trim().split('\n')
-  const messages = lines.map(line => line.split(' ')).map(([key, value]) => ({ key, value }))
+  return lines.map(line => line.split(' ')).map(([key, value]) => ({ key, value }))
+}
+
+async function produce() {
+  const messages = readMessages()
   const compression = { none: CompressionTypes.None, gzip: CompressionTypes.GZIP }[CODEC]
 
   const producer = kafka.producer({ idempotent: true, createPartitioner: Partitioners.DefaultPartitioner })
@@ -36,9 +40,20 @@ async function consume() {
 }
 
 async function transact() {
-  const producer = kafka.producer({ transactionalId: 'test', createPartitioner: Partitioners.DefaultPartitioner })
+  const messages = readMessages()
+  const producer = kafka.producer({
+    transactionalId: topic,
+    idempotent: true,
+    maxInFlightRequests: 1,
+    createPartitioner: Partitioners.DefaultPartitioner,
+  })
   await producer.connect()
-  await producer.transaction()
+
+  for (const end of ['abort', 'commit']) {
+    const transaction = await producer.transaction()
+    await transaction.send({ topic, messages })
+    await transaction[end]()
+  }
   await producer.disconnect()
 }
 

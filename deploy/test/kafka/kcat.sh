@@ -17,6 +17,6 @@ consume)
 		-X heartbeat.interval.ms=500 -X check.crcs=true -G "$GROUP" "$TOPIC"
 	;;
 transact)
-	exec kcat "$@" -P -t "$TOPIC" -X transactional.id=test
+	exec kcat "$@" -P -t "$TOPIC" -K ' ' -X "transactional.id=$TOPIC"
 	;;
 esac

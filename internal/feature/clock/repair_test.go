@@ -94,6 +94,12 @@ var repairCases = []struct {
 			and deadline - now() between '0' and '1 minute' from waggle.kafka_group, waggle.kafka_member`,
 	},
 	{
+		name: "kafka_transactions", atOnce: true,
+		insert: `insert into waggle.kafka_transaction
+			select gen_random_uuid(), gen_random_uuid(), 'a', 1, 0, -1, -1, 'Ongoing', '1 minute', at, 0, '{}' from t`,
+		ended: "changed_at <= now() from waggle.kafka_transaction",
+	},
+	{
 		name: "progress", insert: "update waggle.statistics_pass set appended = at from t", atOnce: true,
 		ended: "appended <= now() from waggle.statistics_pass",
 	},

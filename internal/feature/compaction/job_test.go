@@ -269,7 +269,7 @@ func TestOutdatedStepsChangeNothing(t *testing.T) {
 	require.NoError(t, err)
 	rewrite := func(body []byte) []int {
 		replacement := store.Replacement{Removal: removals[0], NewBody: body, NewSize: removals[0].Size}
-		written, err := store.Rewrite(ctx, f.conn, index, []store.Replacement{replacement})
+		written, err := store.Rewrite(ctx, f.conn, index, []store.Replacement{replacement}, false)
 		require.NoError(t, err)
 		return written
 	}
@@ -398,4 +398,16 @@ func TestKeyPartitionsStayFixedBehindAnEmptyNewestRow(t *testing.T) {
 	request := broker.ConfigureRequest{Tenant: f.tenant, Queue: queueName, Options: map[string]any{"keyPartitions": 2}}
 	_, err := f.plane.Env.Broker.Configure(t.Context(), request)
 	require.ErrorIs(t, err, broker.ErrKeyedMessages)
+}
+
+func TestARewriteStoresTheHighestTimestampOfTheSurvivors(t *testing.T) {
+	f := newFixture(t, nil, nil)
+	items := []broker.PushItem{item("p", "a=1"), item("p", "a=2")}
+	items[0].Metadata = items[0].Metadata.WithTimestamp(9000)
+	items[1].Metadata = items[1].Metadata.WithTimestamp(100)
+	f.plane.Env.Broker.Push(t.Context(), broker.DefaultTenant, "", items)
+	require.EqualValues(t, 9000, f.number("select max_timestamp from waggle.segment"))
+
+	f.settle()
+	require.EqualValues(t, 100, f.number("select max_timestamp from waggle.segment"))
 }

@@ -6,6 +6,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/internal/feature/compaction/store"
+	"waggle/internal/lib/migration"
 	"waggle/pg"
 )
 
@@ -37,7 +38,7 @@ func (j *Job) removeRecords(ctx context.Context, q *queue) (int64, error) {
 	var written []int
 	changed, err := j.change(ctx, q, func(ctx context.Context, tx pg.Tx) (int64, error) {
 		var err error
-		written, err = store.Rewrite(ctx, tx, q.ID, replacements)
+		written, err = store.Rewrite(ctx, tx, q.ID, replacements, j.env.DB.HasStep(migration.KafkaTransactions))
 		return int64(len(replacements)), err
 	})
 	if err != nil {
@@ -97,6 +98,7 @@ func (j *Job) replace(q *queue, r *store.Removal, body []byte) (store.Replacemen
 
 	var packer segment.Packer
 	replacement.NewSize = survivors.Size()
+	replacement.MaxTimestamp = survivors.MaxTimestamp(r.Format)
 	if !segment.IsSealed(body) {
 		replacement.NewBody = packer.Body(survivors, r.Format)
 		return replacement, nil

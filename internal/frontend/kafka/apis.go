@@ -13,6 +13,8 @@ import (
 type api struct {
 	key      kmsg.Key
 	min, max int16
+	// step, unless 0, is the migration without which the request is not advertised.
+	step int
 	// start runs when the request has been read, in the order of arrival, and must not wait for the database.
 	// ctx ends when a reply closes the connection or the server stops. See longPolls for the requests that end sooner.
 	start func(ctx context.Context, c *call, request kmsg.Request) pending
@@ -55,10 +57,12 @@ func (s *Server) register(ctx context.Context) {
 	s.add(s.topicAPIs()...)
 
 	// Produce.
+	s.add(s.transactionAPIs()...)
 	s.add(s.produceAPIs(ctx)...)
 
 	// Fetch.
-	s.add(s.fetchAPI(), handle(kmsg.ListOffsets, 0, 6, s.listOffsets))
+	s.add(s.fetchAPI(), handle(kmsg.ListOffsets, 0, 7, s.listOffsets))
+	s.add(handle(kmsg.OffsetForLeaderEpoch, 0, 4, s.offsetForLeaderEpoch))
 	s.add(handle(kmsg.DeleteRecords, 0, 2, settled(s, s.deleteRecords)))
 
 	// Groups.
@@ -86,6 +90,10 @@ func (s *Server) versions(version int16) *kmsg.ApiVersionsResponse {
 	response := kmsg.NewPtrApiVersionsResponse()
 	response.Version = version
 	for _, key := range slices.Sorted(maps.Keys(s.apis)) {
+		if step := s.apis[key].step; step != 0 && !s.env.DB.HasStep(step) {
+			continue
+		}
+
 		entry := kmsg.NewApiVersionsResponseApiKey()
 		entry.ApiKey = key
 		entry.MinVersion = s.apis[key].min

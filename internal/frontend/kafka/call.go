@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"time"
+
 	"github.com/google/uuid"
 
 	"waggle/api/auth"
@@ -17,6 +19,9 @@ type call struct {
 	// clientID and host are untrusted text, for group descriptions and logs.
 	clientID string
 	host     string
+	// arrived is when the request was read. gone is closed when its connection stops reading.
+	arrived time.Time
+	gone    <-chan struct{}
 	// conn holds what lasts as long as the connection.
 	conn *conn
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/internal/frontend/kafka/fetchbatch"
+	"waggle/internal/frontend/kafka/leaderepoch"
 )
 
 const (
@@ -36,7 +38,9 @@ func (s *Server) fetchAPI() api {
 
 // fetchSlot pairs a partition of the request with its place in the response.
 type fetchSlot struct {
-	entry  broker.TopicFetchEntry
+	entry broker.TopicFetchEntry
+	// epoch is the leader epoch that the client takes for the current one.
+	epoch  int32
 	answer *kmsg.FetchResponseTopicPartition
 }
 
@@ -74,7 +78,7 @@ func (s *Server) fetch(ctx context.Context, c *call, request *kmsg.FetchRequest)
 	for i, slot := range slots {
 		read.Entries[i] = slot.entry
 	}
-	logs, release, err := s.env.Broker.FetchTopics(ctx, read)
+	logs, epochs, release, err := s.fetchLogs(ctx, read, slots)
 	if err != nil {
 		s.log.Debug("kafka fetch failed", zap.Error(err))
 		return refuse(kerr.NotLeaderForPartition.Code)
@@ -82,7 +86,7 @@ func (s *Server) fetch(ctx context.Context, c *call, request *kmsg.FetchRequest)
 
 	encoder := fetchEncoders.Get().(*fetchbatch.Encoder)
 	for i, slot := range slots {
-		slot.fill(&logs[i], encoder, read.MaxBytes, request.Version)
+		slot.fill(&logs[i], epochs, encoder, read.MaxBytes, request.Version)
 	}
 	return reply{response: response, scarce: s.env.Broker.FetchMemoryScarce, release: func() {
 		if encoder.Len() <= broker.MaxTopicFetchBytes {
@@ -91,6 +95,34 @@ func (s *Server) fetch(ctx context.Context, c *call, request *kmsg.FetchRequest)
 		}
 		release()
 	}}
+}
+
+// fetchLogs also returns the epochs after the read, which may have waited through a failover.
+func (s *Server) fetchLogs(ctx context.Context, read broker.TopicFetch, slots []fetchSlot,
+) (logs []broker.TopicLog, epochs leaderepoch.Epochs, release func(), err error) {
+	named := leaderepoch.None
+	for _, slot := range slots {
+		named = max(named, slot.epoch)
+	}
+	epochs, err = s.epochs.Get(ctx, named)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	if slices.ContainsFunc(slots, func(slot fetchSlot) bool { return epochs.Check(slot.epoch) != 0 }) {
+		read.MaxWait = 0
+	}
+
+	logs, release, err = s.env.Broker.FetchTopics(ctx, read)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+
+	epochs, err = s.epochs.Get(ctx, leaderepoch.None)
+	if err != nil {
+		release()
+		return nil, nil, nil, err
+	}
+	return logs, epochs, release, nil
 }
 
 // fetchSlots lays out the response in the order of the request. A repeated partition is answered once.
@@ -120,6 +152,7 @@ func fetchSlots(request *kmsg.FetchRequest, response *kmsg.FetchResponse) []fetc
 
 			slot := fetchSlot{answer: &answers.Partitions[len(answers.Partitions)-1]}
 			slot.entry.TopicPartition = readablePartition(topic.Topic, partition.Partition)
+			slot.epoch = partition.CurrentLeaderEpoch
 			slot.entry.Offset = partition.FetchOffset
 			slot.entry.MaxBytes = int(partition.PartitionMaxBytes)
 			slots = append(slots, slot)
@@ -132,13 +165,15 @@ func fetchSlots(request *kmsg.FetchRequest, response *kmsg.FetchResponse) []fetc
 }
 
 // fill answers one partition. The response's first record is sent even if it exceeds the limits.
-func (slot fetchSlot) fill(log *broker.TopicLog, encoder *fetchbatch.Encoder, maxBytes int, version int16) {
+func (slot fetchSlot) fill(
+	log *broker.TopicLog, epochs leaderepoch.Epochs, encoder *fetchbatch.Encoder, maxBytes int, version int16,
+) {
 	answer := slot.answer
-	answer.ErrorCode = readErrorCode(log.Err)
+	answer.ErrorCode = epochErrorCode(epochs, slot.epoch, log.Err)
 	if errors.Is(log.Err, broker.ErrUnreadable) && version >= fetchStorageErrorFrom {
 		answer.ErrorCode = kerr.KafkaStorageError.Code
 	}
-	if log.Err != nil {
+	if answer.ErrorCode != 0 {
 		return
 	}
 
@@ -146,14 +181,15 @@ func (slot fetchSlot) fill(log *broker.TopicLog, encoder *fetchbatch.Encoder, ma
 	answer.LastStableOffset = log.High
 	answer.LogStartOffset = log.Start
 
+	epoch := epochs.Cut(log)
 	limit := min(slot.entry.MaxBytes, maxBytes-encoder.Len())
 	switch {
 	case version < fetchbatch.BatchesFrom:
 		answer.RecordBatches = encoder.Messages(log, limit, version)
 	case len(log.Runs) > 0:
-		answer.RecordBatches = encoder.Records(log, limit)
+		answer.RecordBatches = encoder.Records(log, limit, epoch)
 	case log.Next > slot.entry.Offset:
-		answer.RecordBatches = encoder.Gap(slot.entry.Offset, log.Next, version)
+		answer.RecordBatches = encoder.Gap(slot.entry.Offset, log.Next, version, epoch)
 	}
 }
 

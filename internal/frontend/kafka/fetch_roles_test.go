@@ -25,15 +25,20 @@ func TestReadsAndDeletionsAreRefusedWithoutTheirRoleOrWhenTooLarge(t *testing.T)
 		c := &call{roles: roles}
 		fetched := s.fetch(t.Context(), c, &kmsg.FetchRequest{Topics: []kmsg.FetchRequestTopic{fetch}}).response
 		listed := s.listOffsets(t.Context(), c, &kmsg.ListOffsetsRequest{Topics: []kmsg.ListOffsetsRequestTopic{list}})
+		ends := &kmsg.OffsetForLeaderEpochRequest{Topics: []kmsg.OffsetForLeaderEpochRequestTopic{
+			{Topic: "t", Partitions: make([]kmsg.OffsetForLeaderEpochRequestTopicPartition, partitions)},
+		}}
+		ended := s.offsetForLeaderEpoch(t.Context(), c, ends)
 		return []int16{
+			ended.(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0].ErrorCode,
 			fetched.(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode,
 			listed.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].ErrorCode,
 		}
 	}
 
 	denied, invalid := kerr.TopicAuthorizationFailed.Code, kerr.InvalidRequest.Code
-	require.Equal(t, []int16{denied, denied}, codes(auth.RoleWriteOnly, 1))
-	require.Equal(t, []int16{invalid, invalid}, codes(auth.RoleReadOnly, maxReadPartitions+1))
+	require.Equal(t, []int16{denied, denied, denied}, codes(auth.RoleWriteOnly, 1))
+	require.Equal(t, []int16{invalid, invalid, invalid}, codes(auth.RoleReadOnly, maxReadPartitions+1))
 
 	writer := &call{roles: auth.RoleReadWrite}
 	deleted := s.deletePartitionRecords(t.Context(), writer, "t", kmsg.DeleteRecordsRequestTopicPartition{})

@@ -43,7 +43,7 @@ func TestFetch(t *testing.T) {
 			require.Equal(t, []kgo.RecordHeader{{Key: "h", Value: []byte{0xff}}, {Key: "h"}}, first.Headers)
 			require.EqualValues(t, 1234, first.Timestamp.UnixMilli())
 			require.EqualValues(t, -1, first.ProducerID)
-			require.EqualValues(t, -1, first.LeaderEpoch)
+			require.Positive(t, first.LeaderEpoch)
 			require.Equal(t, []byte{}, got.records[1].Value)
 			require.Nil(t, got.records[1].Key)
 			require.Nil(t, got.records[2].Value)

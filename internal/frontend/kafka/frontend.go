@@ -3,23 +3,27 @@ package kafka
 import (
 	"net"
 	"strconv"
+	"time"
 
+	"waggle/internal/feature/kafkatxn"
 	"waggle/internal/frontend"
 )
 
-// Frontend returns the function with which a node starts the listener. autoCreate is Config.AutoCreate.
-func Frontend(autoCreate bool) frontend.Start {
+// Frontend returns the function with which a node starts the listener. autoCreate is Config.AutoCreate, and
+// maxTimeout bounds the timeouts of transactions.
+func Frontend(autoCreate bool, maxTimeout time.Duration) frontend.Start {
 	return func(host frontend.Host, listener net.Listener) frontend.Server {
 		return Start(Config{
-			Env:         host.Env,
-			ClusterID:   host.ClusterID,
-			Self:        brokerAt(host.Address),
-			Peers:       func() []Broker { return brokersAt(host.Peers()) },
-			AutoCreate:  autoCreate,
-			TLS:         host.TLS,
-			Verifier:    host.Verifier,
-			TenantClaim: host.TenantClaim,
-			Limits:      Limits{RequestBytes: host.BudgetBytes, ResponseBytes: host.BudgetBytes},
+			Env:          host.Env,
+			ClusterID:    host.ClusterID,
+			Self:         brokerAt(host.Address),
+			Peers:        func() []Broker { return brokersAt(host.Peers()) },
+			AutoCreate:   autoCreate,
+			TLS:          host.TLS,
+			Verifier:     host.Verifier,
+			TenantClaim:  host.TenantClaim,
+			Limits:       Limits{RequestBytes: host.BudgetBytes, ResponseBytes: host.BudgetBytes},
+			Transactions: kafkatxn.Limits{Timeout: maxTimeout},
 		}, listener)
 	}
 }

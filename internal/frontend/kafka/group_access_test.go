@@ -26,6 +26,8 @@ func newGroupBench(t *testing.T, tenants ...uuid.UUID) *groupBench {
 	plane := featuretest.New(t)
 	s := &Server{env: plane.Env, log: plane.Env.Logger, apis: map[int16]api{}}
 	ctx, stop := context.WithCancel(t.Context())
+	s.add(s.transactionAPIs()...)
+	s.add(s.produceAPIs(ctx)...)
 	s.add(s.groupAPIs(ctx)...)
 	t.Cleanup(s.running.Wait)
 	t.Cleanup(stop)
@@ -119,6 +121,27 @@ func groupTestDeletions() []kmsg.Request {
 	}
 }
 
+func TestTransactionsNeedTheirRoles(t *testing.T) {
+	t.Parallel()
+	b := newGroupBench(t, uuid.Nil)
+	reader, writer := &call{roles: auth.RoleReadOnly}, &call{roles: auth.RoleWriteOnly}
+	refused := kerr.TransactionalIDAuthorizationFailed.Code
+
+	begin := &kmsg.InitProducerIDRequest{TransactionalID: new("a"), TransactionTimeoutMillis: 60_000}
+	require.Equal(t, refused, b.do(reader, begin).(*kmsg.InitProducerIDResponse).ErrorCode)
+	require.Zero(t, b.do(writer, begin).(*kmsg.InitProducerIDResponse).ErrorCode)
+	require.Equal(t, refused, b.do(reader, &kmsg.EndTxnRequest{TransactionalID: "a"}).(*kmsg.EndTxnResponse).ErrorCode)
+
+	add := &kmsg.AddOffsetsToTxnRequest{TransactionalID: "a", Group: "g"}
+	require.Equal(t, kerr.GroupAuthorizationFailed.Code, b.do(writer, add).(*kmsg.AddOffsetsToTxnResponse).ErrorCode)
+
+	commit := &kmsg.TxnOffsetCommitRequest{TransactionalID: "a", Group: "g"}
+	partitions := []kmsg.TxnOffsetCommitRequestTopicPartition{{}}
+	commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: partitions}}
+	result := b.do(writer, commit).(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0]
+	require.Equal(t, kerr.GroupAuthorizationFailed.Code, result.ErrorCode)
+}
+
 func TestGroupRequestsNeedTheirRoles(t *testing.T) {
 	t.Parallel()
 	b := newGroupBench(t, uuid.Nil)
@@ -136,7 +159,8 @@ func TestGroupRequestsNeedTheirRoles(t *testing.T) {
 		require.Equal(t, refused, b.code(consumer, request), "%T", request)
 		require.NotEqual(t, refused, b.code(admin, request), "%T", request)
 	}
-	require.Len(t, b.apis, len(requests)+len(groupTestDeletions()))
+	const ofProducers = 9 // Produce, InitProducerId and the requests of transactions
+	require.Len(t, b.apis, len(requests)+len(groupTestDeletions())+ofProducers)
 }
 
 func TestGroupsOfTenantsAreSeparate(t *testing.T) {

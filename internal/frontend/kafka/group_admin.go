@@ -13,6 +13,9 @@ import (
 	"waggle/internal/frontend/kafka/group/state"
 )
 
+// classicGroup is the type of every group.
+const classicGroup = "classic"
+
 func (h *groupHandlers) describe(ctx context.Context, c *call, request *kmsg.DescribeGroupsRequest) kmsg.Response {
 	ctx, cancel := context.WithTimeout(ctx, group.Timeout)
 	defer cancel()
@@ -54,7 +57,7 @@ func groupDescribe(entry *kmsg.DescribeGroupsResponseGroup, description group.De
 		member.MemberID = m.ID
 		member.InstanceID = groupNullable(m.InstanceID)
 		member.ClientID = m.ClientID
-		member.ClientHost = m.Host
+		member.ClientHost = "/" + m.Host // as Java prints an address
 		member.ProtocolMetadata = m.Metadata
 		member.MemberAssignment = m.Assignment
 		entry.Members = append(entry.Members, member)
@@ -83,6 +86,11 @@ func (h *groupHandlers) list(ctx context.Context, c *call, request *kmsg.ListGro
 		return response
 	}
 
+	isClassic := func(filter string) bool { return strings.EqualFold(filter, classicGroup) }
+	if len(request.TypesFilter) > 0 && !slices.ContainsFunc(request.TypesFilter, isClassic) {
+		return response
+	}
+
 	wanted := map[state.Phase]bool{}
 	for _, phase := range []state.Phase{state.Empty, state.Preparing, state.Completing, state.Stable} {
 		names := func(filter string) bool { return strings.EqualFold(filter, string(phase)) }
@@ -102,6 +110,7 @@ func (h *groupHandlers) list(ctx context.Context, c *call, request *kmsg.ListGro
 		entry.Group = listed.Name
 		entry.ProtocolType = listed.ProtocolType
 		entry.GroupState = string(listed.Phase)
+		entry.GroupType = classicGroup
 		response.Groups = append(response.Groups, entry)
 	}
 	return response

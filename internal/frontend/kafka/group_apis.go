@@ -13,6 +13,8 @@ import (
 	"waggle/api/auth"
 	"waggle/internal/frontend/kafka/group"
 	"waggle/internal/frontend/kafka/group/state"
+	"waggle/internal/lib/migration"
+	"waggle/pg"
 )
 
 // The types of key that FindCoordinator knows.
@@ -41,10 +43,11 @@ func (s *Server) groupAPIs(ctx context.Context) []api {
 		handle(kmsg.Heartbeat, 0, 4, h.heartbeat),
 		handle(kmsg.LeaveGroup, 0, 5, h.leave),
 		handle(kmsg.OffsetCommit, 0, 8, h.commit),
+		transactional(handle(kmsg.TxnOffsetCommit, 0, 3, h.commitInTransaction)),
 		handle(kmsg.OffsetFetch, 0, 8, h.fetchOffsets),
 		handle(kmsg.OffsetDelete, 0, 0, settled(s, h.deleteOffsets)),
 		handle(kmsg.DescribeGroups, 0, 5, h.describe),
-		handle(kmsg.ListGroups, 0, 4, h.list),
+		handle(kmsg.ListGroups, 0, 5, h.list),
 		handle(kmsg.DeleteGroups, 0, 2, settled(s, h.delete)),
 	}
 }
@@ -99,12 +102,12 @@ func (h *groupHandlers) findCoordinator(_ context.Context, c *call, request *kms
 	response := request.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	brokers := h.server.brokers()
 	for _, key := range request.CoordinatorKeys {
-		found := groupCoordinator(c, brokers, request.CoordinatorType, key)
+		found := h.coordinatorOf(c, brokers, request.CoordinatorType, key)
 		response.Coordinators = append(response.Coordinators, found)
 	}
 
 	// Versions before 4 ask for one key.
-	only := groupCoordinator(c, brokers, request.CoordinatorType, request.CoordinatorKey)
+	only := h.coordinatorOf(c, brokers, request.CoordinatorType, request.CoordinatorKey)
 	response.ErrorCode = only.ErrorCode
 	response.ErrorMessage = only.ErrorMessage
 	response.NodeID = only.NodeID
@@ -113,20 +116,21 @@ func (h *groupHandlers) findCoordinator(_ context.Context, c *call, request *kms
 	return response
 }
 
-func groupCoordinator(c *call, brokers []Broker, keyType int8, key string) kmsg.FindCoordinatorResponseCoordinator {
+func (h *groupHandlers) coordinatorOf(c *call, brokers []Broker, keyType int8, key string,
+) kmsg.FindCoordinatorResponseCoordinator {
 	found := kmsg.NewFindCoordinatorResponseCoordinator()
 	found.Key = key
 	found.NodeID = -1
 	found.Port = -1
 
 	switch {
-	case keyType == transactionKeyType:
-		found.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
-		found.ErrorMessage = new("waggle does not support transactions: remove transactional.id")
-	case keyType != groupKeyType:
+	case keyType != groupKeyType && keyType != transactionKeyType:
 		found.ErrorCode = kerr.InvalidRequest.Code
-		found.ErrorMessage = new("waggle only coordinates consumer groups")
-	case !c.may(auth.ReadWrite):
+		found.ErrorMessage = new("waggle only coordinates consumer groups and transactions")
+	case keyType == transactionKeyType && !h.server.env.DB.HasStep(migration.KafkaTransactions):
+		found.ErrorCode = h.server.transactions.code(c.transactionKey(key), pg.ErrNotFinalized, false)
+		found.ErrorMessage = new("transactions need `waggle migrate finalize`")
+	case keyType == groupKeyType && !c.may(auth.ReadWrite):
 		found.ErrorCode = kerr.GroupAuthorizationFailed.Code
 		found.ErrorMessage = new("consumer groups need the read-write role")
 	default:

@@ -23,13 +23,18 @@ func (h *groupHandlers) commit(ctx context.Context, c *call, request *kmsg.Offse
 	for _, topic := range request.Topics {
 		for _, p := range topic.Partitions {
 			partition := group.Partition{Topic: topic.Topic, Number: p.Partition}
-			offsets[partition] = group.Offset{Offset: p.Offset, Metadata: groupText(p.Metadata)}
+			offsets[partition] = group.Offset{
+				Offset: p.Offset, Metadata: groupText(p.Metadata), LeaderEpoch: p.LeaderEpoch,
+			}
 		}
 	}
 
 	var results map[group.Partition]error
-	key, forbidden := c.groupKey(request.Group, auth.ReadWrite)
-	if forbidden == nil {
+	key, failure := c.groupKey(request.Group, auth.ReadWrite)
+	if failure == nil {
+		ctx, failure = h.server.capOffsets(ctx, c, offsets)
+	}
+	if failure == nil {
 		who := groupIdentity(request.MemberID, request.InstanceID)
 		results = h.coordinator.Commit(ctx, key, who, request.Generation, offsets)
 	}
@@ -40,8 +45,8 @@ func (h *groupHandlers) commit(ctx context.Context, c *call, request *kmsg.Offse
 		entry.Topic = topic.Topic
 		for _, p := range topic.Partitions {
 			err := results[group.Partition{Topic: topic.Topic, Number: p.Partition}]
-			if forbidden != nil {
-				err = forbidden
+			if failure != nil {
+				err = failure
 			} else if errors.Is(err, pg.ErrUnknownOutcome) {
 				err = kerr.RequestTimedOut
 			}
@@ -64,12 +69,12 @@ func (h *groupHandlers) fetchOffsets(ctx context.Context, c *call, request *kmsg
 	response := request.ResponseKind().(*kmsg.OffsetFetchResponse)
 	if request.Version >= 8 {
 		for _, wanted := range request.Groups {
-			response.Groups = append(response.Groups, h.offsetsOf(ctx, c, wanted, &room))
+			response.Groups = append(response.Groups, h.offsetsOf(ctx, c, wanted, request.RequireStable, &room))
 		}
 		return response
 	}
 
-	found := h.offsetsOf(ctx, c, groupOnlyFetched(request), &room)
+	found := h.offsetsOf(ctx, c, groupOnlyFetched(request), request.RequireStable, &room)
 	response.ErrorCode = found.ErrorCode
 	for _, topic := range found.Topics {
 		entry := kmsg.NewOffsetFetchResponseTopic()
@@ -100,7 +105,8 @@ func groupOnlyFetched(request *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestG
 }
 
 // offsetsOf answers for one group, and takes its size from room. Null topics ask for all committed offsets.
-func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.OffsetFetchRequestGroup, room *int,
+func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.OffsetFetchRequestGroup, stable bool,
+	room *int,
 ) kmsg.OffsetFetchResponseGroup {
 	var names []string
 	if wanted.Topics != nil {
@@ -115,6 +121,10 @@ func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.Offs
 	if err == nil && *room < 0 {
 		err = kerr.PolicyViolation
 	}
+	var pending map[group.Partition]bool
+	if err == nil && stable {
+		pending, err = h.server.transactions.pendingOffsets(ctx, key)
+	}
 	if err == nil {
 		offsets, err = h.coordinator.Offsets(ctx, key, names)
 	}
@@ -122,6 +132,10 @@ func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.Offs
 	found := kmsg.NewOffsetFetchResponseGroup()
 	found.Group = wanted.Group
 	found.ErrorCode = h.code(err)
+	if found.ErrorCode == kerr.CoordinatorNotAvailable.Code {
+		// Java consumers before 3.9 would throw that error out of poll().
+		found.ErrorCode = kerr.CoordinatorLoadInProgress.Code
+	}
 	if wanted.Topics == nil {
 		wanted.Topics = groupCommittedTopics(offsets)
 	}
@@ -139,9 +153,12 @@ func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.Offs
 			partition := groupNoOffset(number, found.ErrorCode)
 			offset, exists := committed[group.Partition{Topic: topic.Topic, Number: number}]
 			*room -= groupEntryBytes + len(offset.Metadata)
-			if exists && *room < 0 {
+			switch {
+			case pending[group.Partition{Topic: topic.Topic, Number: number}]:
+				partition.ErrorCode = kerr.UnstableOffsetCommit.Code
+			case exists && *room < 0:
 				partition.ErrorCode = kerr.PolicyViolation.Code
-			} else if exists {
+			case exists:
 				partition.Offset = offset.Offset
 				partition.Metadata = new(string(offset.Metadata))
 			}

@@ -10,12 +10,17 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/frontend/kafka/leaderepoch"
+	"waggle/internal/frontend/kafka/timesearch"
+	"waggle/internal/lib/migration"
 )
 
 // Timestamps of a ListOffsets request.
 const (
 	listLatest   = -1
 	listEarliest = -2
+	// listHighestFrom is the first version that can ask for timesearch.Highest.
+	listHighestFrom = 7
 	// listMaxMillis is in the year 9999. Later times find nothing either, and PostgreSQL could not represent all.
 	listMaxMillis = 253402300799000
 )
@@ -42,11 +47,8 @@ func (s *Server) listOffsets(ctx context.Context, c *call, request *kmsg.ListOff
 			slot.answer.Partition = slot.asked.Partition
 			slots = append(slots, slot)
 
-			query := broker.OffsetQuery{TopicPartition: readablePartition(topic.Topic, slot.asked.Partition)}
-			if slot.asked.Timestamp >= 0 {
-				query.Since = time.UnixMilli(min(slot.asked.Timestamp, listMaxMillis))
-			}
-			queries = append(queries, query)
+			partition := readablePartition(topic.Topic, slot.asked.Partition)
+			queries = append(queries, broker.OffsetQuery{TopicPartition: partition})
 		}
 	}
 
@@ -63,23 +65,107 @@ func (s *Server) listOffsets(ctx context.Context, c *call, request *kmsg.ListOff
 		return refuse(kerr.InvalidRequest.Code)
 	}
 
-	offsets, err := s.env.Broker.TopicOffsets(ctx, c.tenant, queries)
+	unsettled, err := s.transactions.awaitEnds(ctx, c, request)
 	if err != nil {
+		s.log.Debug("kafka transaction lookup failed", zap.Error(err))
+		return refuse(kerr.NotLeaderForPartition.Code)
+	}
+
+	if err := s.fillOffsets(ctx, c, slots, queries, request.Version); err != nil {
 		s.log.Debug("kafka offset lookup failed", zap.Error(err))
 		return refuse(kerr.NotLeaderForPartition.Code)
 	}
-	for i, slot := range slots {
-		slot.fill(offsets[i], request.Version)
+	for _, slot := range slots {
+		if code, found := unsettled[slot.asked]; found {
+			*slot.answer = kmsg.NewListOffsetsResponseTopicPartition()
+			slot.answer.Partition = slot.asked.Partition
+			slot.answer.ErrorCode = code
+		}
 	}
 	return response
 }
 
-// fill answers one partition. Offset and timestamp stay -1 if no record is recent enough.
-func (slot listSlot) fill(offsets broker.TopicOffsets, version int16) {
-	answer := slot.answer
+// fillOffsets answers the slots. queries has their partitions at the same indexes.
+func (s *Server) fillOffsets(
+	ctx context.Context, c *call, slots []listSlot, queries []broker.OffsetQuery, version int16,
+) error {
+	named := leaderepoch.None
+	for _, slot := range slots {
+		named = max(named, slot.asked.CurrentLeaderEpoch)
+	}
+	epochs, err := s.epochs.Get(ctx, named)
+	if err != nil {
+		return err
+	}
+
+	rules := listRules{version: version, epochs: epochs, finalized: s.env.DB.HasStep(migration.KafkaTransactions)}
+	for i, slot := range slots {
+		queries[i].Since = rules.appendedSince(slot.asked.Timestamp)
+	}
+	offsets, err := s.offsetsIn(ctx, c, epochs, queries)
+	if err != nil {
+		return err
+	}
+
+	var searched []listSlot
+	var searches []timesearch.Query
+	for i, slot := range slots {
+		slot.fill(offsets[i], rules)
+		if slot.answer.ErrorCode == 0 && rules.searches(slot.asked.Timestamp) {
+			search := timesearch.Query{TopicPartition: queries[i].TopicPartition, Timestamp: slot.asked.Timestamp}
+			searched = append(searched, slot)
+			searches = append(searches, search)
+		}
+	}
+	if len(searches) == 0 {
+		return nil
+	}
+
+	results, err := timesearch.Find(ctx, s.env, c.tenant, searches)
+	for i, result := range results {
+		searched[i].fillFound(result, epochs)
+	}
+	return err
+}
+
+// listRules say how the timestamps of one request are answered.
+type listRules struct {
+	version int16
+	epochs  leaderepoch.Epochs
+	// finalized says that the schema supports package timesearch.
+	finalized bool
+}
+
+// searches reports whether a timestamp is looked up among those of the records. Otherwise a time means that of the
+// append, as it does on a 0.4.0 broker, and in Kafka for version 0.
+func (r listRules) searches(timestamp int64) bool {
+	if timestamp == timesearch.Highest {
+		return r.finalized && r.version >= listHighestFrom
+	}
+	return r.finalized && r.version > 0 && timestamp >= 0
+}
+
+// appendedSince returns the append time to look up for a timestamp, or zero for none.
+func (r listRules) appendedSince(timestamp int64) time.Time {
 	switch {
-	case offsets.Err != nil:
-		answer.ErrorCode = readErrorCode(offsets.Err)
+	case timestamp == listEarliest && len(r.epochs) > 1:
+		return time.UnixMilli(0) // for the epoch of the first record
+	case timestamp >= 0 && !r.searches(timestamp):
+		return time.UnixMilli(min(timestamp, listMaxMillis))
+	default:
+		return time.Time{}
+	}
+}
+
+// fill answers one partition, unless it needs a search. Offset and timestamp stay -1 if no record is recent enough.
+func (slot listSlot) fill(offsets broker.TopicOffsets, rules listRules) {
+	answer := slot.answer
+	answer.ErrorCode = epochErrorCode(rules.epochs, slot.asked.CurrentLeaderEpoch, offsets.Err)
+	if answer.ErrorCode != 0 || rules.searches(slot.asked.Timestamp) {
+		return
+	}
+
+	switch {
 	case slot.asked.Timestamp == listLatest:
 		answer.Offset = offsets.High
 	case slot.asked.Timestamp == listEarliest:
@@ -87,14 +173,31 @@ func (slot listSlot) fill(offsets broker.TopicOffsets, version int16) {
 	case slot.asked.Timestamp < 0:
 		// The other special timestamps belong to later versions.
 		answer.ErrorCode = kerr.UnsupportedVersion.Code
+		return
 	case !offsets.FoundAt.IsZero():
 		answer.Offset = offsets.Found
 		answer.Timestamp = offsets.FoundAt.UnixMilli()
-	case version == 0:
+	case rules.version == 0:
 		answer.Offset = offsets.High
 	}
 
-	if version == 0 && answer.ErrorCode == 0 && slot.asked.MaxNumOffsets > 0 {
+	answer.LeaderEpoch = rules.epochs.Current()
+	if !offsets.FoundAt.IsZero() {
+		answer.LeaderEpoch = rules.epochs.At(offsets.FoundAt)
+	}
+	if rules.version == 0 && slot.asked.MaxNumOffsets > 0 {
 		answer.OldStyleOffsets = []int64{answer.Offset}
 	}
+}
+
+// fillFound answers one partition with the result of its search.
+func (slot listSlot) fillFound(result timesearch.Result, epochs leaderepoch.Epochs) {
+	slot.answer.ErrorCode = readErrorCode(result.Err)
+	if result.Err != nil || result.Record == nil {
+		return
+	}
+
+	slot.answer.Offset = result.Record.Offset
+	slot.answer.Timestamp = result.Record.Timestamp
+	slot.answer.LeaderEpoch = epochs.At(result.Record.AppendedAt)
 }

@@ -6,9 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"waggle/broker"
 	"waggle/internal/frontend/kafka/kafkatest"
+	"waggle/pg"
 )
 
 func TestListOffsets(t *testing.T) {
@@ -47,4 +49,39 @@ func TestListOffsets(t *testing.T) {
 	fetchPush(t, b, "unwritten", 1, "1")
 	require.Zero(t, fetchListOffset(conn, 6, "unwritten", -1).Offset)
 	require.EqualValues(t, -1, fetchListOffset(conn, 6, "unwritten", 0).Offset)
+}
+
+// produceAt appends a batch with the given timestamps to partition 0, and creates the topic if necessary.
+func produceAt(t *testing.T, conn *kafkatest.Conn, topic string, timestamps ...int64) {
+	t.Helper()
+	creation := &kmsg.MetadataRequest{Version: 1, Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
+	require.Zero(t, kafkatest.Do[*kmsg.MetadataResponse](conn, creation).Topics[0].ErrorCode)
+
+	records := make([]kmsg.Record, len(timestamps))
+	for i, timestamp := range timestamps {
+		records[i].TimestampDelta64 = timestamp
+	}
+	request := kafkatest.Produce(topic, 0, kafkatest.Encode(kafkatest.Batch(records...)))
+	require.Zero(t, kafkatest.Do[*kmsg.ProduceResponse](conn, request).Topics[0].Partitions[0].ErrorCode)
+}
+
+func TestListOffsetsFindsMirroredHistory(t *testing.T) {
+	t.Parallel()
+	b := kafkatest.New(t, 1).Brokers[0]
+	conn := kafkatest.Dial(t, b.Address)
+	produceAt(t, conn, "history", 1000, 3000, 2000)
+	produceAt(t, conn, "history", 5000, 5000, 4000)
+
+	for timestamp, want := range map[int64][2]int64{
+		0: {0, 1000}, 2000: {1, 3000}, 3001: {3, 5000}, 5001: {-1, -1}, -3: {3, 5000},
+	} {
+		got := fetchListOffset(conn, 7, "history", timestamp)
+		require.Zero(t, got.ErrorCode)
+		require.Equal(t, want, [2]int64{got.Offset, got.Timestamp}, timestamp)
+	}
+
+	stored, err := pg.ReadValue[[]int64](t.Context(), b.Env.DB,
+		"select array_agg(max_timestamp order by base_offset) from waggle.segment")
+	require.NoError(t, err)
+	require.Equal(t, []int64{3000, 5000}, stored)
 }

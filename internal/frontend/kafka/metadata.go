@@ -66,6 +66,8 @@ func (s *Server) metadata(ctx context.Context, c *call, request *kmsg.MetadataRe
 		return reply{}, err
 	}
 
+	epoch := s.metadataEpoch(ctx, topics)
+
 	var outcome reply
 	if size := limitPartitions(topics); size > metadataSmall {
 		if err := memory.Acquire(ctx, size); err != nil {
@@ -73,7 +75,7 @@ func (s *Server) metadata(ctx context.Context, c *call, request *kmsg.MetadataRe
 		}
 		outcome.release = func() { memory.Release(size) }
 	}
-	outcome.response = s.metadataResponse(request, topics)
+	outcome.response = s.metadataResponse(request, topics, epoch)
 	return outcome, nil
 }
 
@@ -93,7 +95,7 @@ func limitPartitions(topics []metadataTopic) int64 {
 	return int64(len(topics) + partitions)
 }
 
-func (s *Server) metadataResponse(request *kmsg.MetadataRequest, topics []metadataTopic) kmsg.Response {
+func (s *Server) metadataResponse(request *kmsg.MetadataRequest, topics []metadataTopic, epoch int32) kmsg.Response {
 	brokers := s.brokers()
 	response := request.ResponseKind().(*kmsg.MetadataResponse)
 	response.ClusterID = kmsg.StringPtr(s.config.ClusterID)
@@ -105,7 +107,7 @@ func (s *Server) metadataResponse(request *kmsg.MetadataRequest, topics []metada
 		response.Brokers = append(response.Brokers, entry)
 	}
 
-	response.Topics = metadataEntries(brokers, topics, request.Version)
+	response.Topics = metadataEntries(brokers, topics, epoch, request.Version)
 	return response
 }
 
@@ -229,13 +231,10 @@ func (s *Server) metadataByID(ctx context.Context, c *call, ids []uuid.UUID) []m
 	return topics
 }
 
-// metadataEntries encodes the topics. Each partition has one replica, which is its leader.
-func metadataEntries(brokers []Broker, topics []metadataTopic, version int16) []kmsg.MetadataResponseTopic {
-	replicas := make(map[int32][]int32, len(brokers))
-	for _, b := range brokers {
-		replicas[b.ID] = []int32{b.ID}
-	}
-
+// metadataEntries encodes the topics. Each partition has the declared number of replicas, all in sync.
+func metadataEntries(brokers []Broker, topics []metadataTopic, epoch int32, version int16,
+) []kmsg.MetadataResponseTopic {
+	replicas := replicaLists(brokers)
 	entries := make([]kmsg.MetadataResponseTopic, len(topics))
 	for i, topic := range topics {
 		entry := &entries[i]
@@ -254,10 +253,11 @@ func metadataEntries(brokers []Broker, topics []metadataTopic, version int16) []
 		entry.Partitions = make([]kmsg.MetadataResponseTopicPartition, topic.Partitions)
 		for number := range entry.Partitions {
 			partition := &entry.Partitions[number]
-			partition.Default() // sets the leader epoch to -1
+			partition.Default()
+			partition.LeaderEpoch = epoch
 			partition.Partition = int32(number)
 			partition.Leader = owner(brokers, topic.Name, partition.Partition).ID
-			partition.Replicas = replicas[partition.Leader]
+			partition.Replicas = replicas[partition.Leader][:min(topic.Replicas, maxReplicas)]
 			partition.ISR = partition.Replicas
 		}
 	}

@@ -33,7 +33,7 @@ func TestMetadata(t *testing.T) {
 			leaders := map[int32]bool{}
 			for number, partition := range response.Topics[0].Partitions {
 				require.EqualValues(t, number, partition.Partition)
-				require.EqualValues(t, -1, partition.LeaderEpoch)
+				require.Equal(t, version >= 7, partition.LeaderEpoch > 0)
 				require.Equal(t, []int32{partition.Leader}, partition.ISR)
 				leaders[partition.Leader] = true
 			}

@@ -10,18 +10,25 @@ import (
 
 	"waggle/api/auth"
 	"waggle/internal/frontend/kafka/produce"
+	"waggle/internal/frontend/kafka/topicconfig"
 )
 
 // produceAPIs returns Produce and InitProducerId. Appends wait until ctx ends, whatever happens to their connection.
 func (s *Server) produceAPIs(ctx context.Context) []api {
-	service := produce.NewService(s.env.Broker, int64(s.limits.RequestBytes))
+	service := produce.NewService(s.env.Broker, s.transactions.service, s.topicLimits, int64(s.limits.RequestBytes))
 	start := func(_ context.Context, c *call, request kmsg.Request) pending {
 		return startProduce(ctx, service, c, request.(*kmsg.ProduceRequest))
 	}
 	return []api{
 		{key: kmsg.Produce, min: 0, max: 9, start: start},
-		handle(kmsg.InitProducerID, 0, 4, initProducerID),
+		handle(kmsg.InitProducerID, 0, 4, s.initProducerID),
 	}
+}
+
+func (s *Server) topicLimits(ctx context.Context, target produce.Target, reload bool) (produce.Limits, error) {
+	partition := readablePartition(target.Topic, target.Partition)
+	settings, err := s.env.Broker.TopicSettings(ctx, target.Tenant, partition, reload)
+	return topicconfig.Limits(settings), err
 }
 
 func startProduce(ctx context.Context, service *produce.Service, c *call, request *kmsg.ProduceRequest) pending {
@@ -35,10 +42,11 @@ func startProduce(ctx context.Context, service *produce.Service, c *call, reques
 
 		for _, partition := range topic.Partitions {
 			batches = append(batches, produce.Batch{
-				Target:  produce.Target{Tenant: c.tenant, Topic: topic.Topic, Partition: partition.Partition},
-				Subject: c.subject,
-				Records: partition.Records,
-				Failure: failure,
+				Target:          produce.Target{Tenant: c.tenant, Topic: topic.Topic, Partition: partition.Partition},
+				Subject:         c.subject,
+				TransactionalID: groupText(request.TransactionID),
+				Records:         partition.Records,
+				Failure:         failure,
 			})
 		}
 	}
@@ -61,8 +69,6 @@ func startProduce(ctx context.Context, service *produce.Service, c *call, reques
 // refuseProduce returns what is wrong with the whole request, or nil.
 func refuseProduce(c *call, request *kmsg.ProduceRequest) *produce.Failure {
 	switch {
-	case request.TransactionID != nil && *request.TransactionID != "":
-		return produce.ErrTransactions
 	case !c.may(auth.WriteOnly):
 		return produce.Refuse(kerr.TopicAuthorizationFailed, "producing needs a role that may write")
 	case request.Acks < -1 || request.Acks > 1:
@@ -98,15 +104,16 @@ func produceResult(batch *produce.Batch) kmsg.ProduceResponseTopicPartition {
 	return result
 }
 
-// initProducerID returns a random ID, so it needs no database, and a restored database cannot issue one twice.
-func initProducerID(_ context.Context, c *call, request *kmsg.InitProducerIDRequest) kmsg.Response {
+// initProducerID gives an idempotent producer a random ID, so it needs no database, and a restored database cannot
+// issue one twice.
+func (s *Server) initProducerID(ctx context.Context, c *call, request *kmsg.InitProducerIDRequest) kmsg.Response {
 	response := request.ResponseKind().(*kmsg.InitProducerIDResponse)
 	response.ProducerID = -1
 	response.ProducerEpoch = -1
 
 	switch {
 	case request.TransactionalID != nil && *request.TransactionalID != "":
-		response.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
+		s.transactions.initProducer(ctx, c, request, response)
 	case !c.may(auth.WriteOnly):
 		response.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 	default:

@@ -221,7 +221,7 @@ func TestCopiesThatRaceAreStoredOnce(t *testing.T) {
 	}
 }
 
-func TestInitProducerIDIssuesNewIDsAndRefusesTransactions(t *testing.T) {
+func TestInitProducerIDIssuesNewIDs(t *testing.T) {
 	p := newProducers(t, 1)
 	request := kmsg.NewPtrInitProducerIDRequest()
 	request.Version = 4
@@ -234,22 +234,17 @@ func TestInitProducerIDIssuesNewIDsAndRefusesTransactions(t *testing.T) {
 		ids[response.ProducerID] = true
 	}
 	require.Len(t, ids, 20)
-
-	request.TransactionalID = new("tx")
-	response := kafkatest.Do[*kmsg.InitProducerIDResponse](p.conns[0], request)
-	require.Equal(t, kerr.TransactionalIDAuthorizationFailed.Code, response.ErrorCode)
 }
 
 func TestBadProduceRequestsStoreNothing(t *testing.T) {
 	p := newProducers(t, 1)
 	only := func(r *kmsg.ProduceRequest) *kmsg.ProduceRequestTopicPartition { return &r.Topics[0].Partitions[0] }
 	for want, change := range map[string]func(*kmsg.ProduceRequest){
-		"UNSUPPORTED_FOR_MESSAGE_FORMAT":        func(r *kmsg.ProduceRequest) { only(r).Records[16] = 3 },
-		"TRANSACTIONAL_ID_AUTHORIZATION_FAILED": func(r *kmsg.ProduceRequest) { r.TransactionID = new("tx") },
-		"INVALID_REQUIRED_ACKS":                 func(r *kmsg.ProduceRequest) { r.Acks = 2 },
-		"INVALID_TOPIC_EXCEPTION":               func(r *kmsg.ProduceRequest) { r.Topics[0].Topic = "a b" },
-		"UNKNOWN_TOPIC_OR_PARTITION":            func(r *kmsg.ProduceRequest) { only(r).Partition = 2 },
-		"CORRUPT_MESSAGE":                       func(r *kmsg.ProduceRequest) { only(r).Records = nil },
+		"UNSUPPORTED_FOR_MESSAGE_FORMAT": func(r *kmsg.ProduceRequest) { only(r).Records[16] = 3 },
+		"INVALID_REQUIRED_ACKS":          func(r *kmsg.ProduceRequest) { r.Acks = 2 },
+		"INVALID_TOPIC_EXCEPTION":        func(r *kmsg.ProduceRequest) { r.Topics[0].Topic = "a b" },
+		"UNKNOWN_TOPIC_OR_PARTITION":     func(r *kmsg.ProduceRequest) { only(r).Partition = 2 },
+		"CORRUPT_MESSAGE":                func(r *kmsg.ProduceRequest) { only(r).Records = nil },
 	} {
 		request := unsequenced("a")
 		change(request)

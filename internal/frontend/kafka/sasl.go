@@ -82,6 +82,8 @@ func (c *conn) newCall(clientID string) *call {
 		roles:    c.session.roles,
 		clientID: clientID,
 		host:     c.host,
+		arrived:  time.Now(),
+		gone:     c.reading.Done(),
 		conn:     c,
 	}
 }

@@ -13,6 +13,8 @@ import (
 
 	"waggle/api/auth"
 	"waggle/internal/feature"
+	"waggle/internal/feature/kafkatxn"
+	"waggle/internal/frontend/kafka/leaderepoch"
 	"waggle/internal/frontend/kafka/memory"
 	"waggle/internal/lib/budget"
 	"waggle/internal/lib/retry"
@@ -39,6 +41,8 @@ type Config struct {
 	TenantClaim bool
 	// Limits bound connections. The zero value selects the defaults.
 	Limits Limits
+	// Transactions bound transactions, with the same rule.
+	Transactions kafkatxn.Limits
 }
 
 // Server is the Kafka listener of one broker.
@@ -47,6 +51,9 @@ type Server struct {
 	env    feature.Env
 	log    *zap.Logger
 	apis   map[int16]api
+	// transactions also take part in Produce, ListOffsets and OffsetFetch.
+	transactions *transactionHandlers
+	epochs       *leaderepoch.Cache
 
 	limits  Limits
 	metrics *listenerMetrics
@@ -83,6 +90,7 @@ func newServer(config Config) (*Server, context.Context) {
 	s.limits = config.Limits.withDefaults()
 	s.budget = memory.NewBudget(s.limits.RequestBytes)
 	s.responseBudget = budget.New(int64(s.limits.ResponseBytes))
+	s.epochs = leaderepoch.NewCache(config.Env.DB)
 	s.logs = newListenerLogs()
 	return s, ctx
 }

@@ -65,6 +65,16 @@ func entryResults(response kmsg.Response) (results []entryResult, retry *kerr.Er
 		for i := range r.Resources {
 			add(&r.Resources[i].ErrorCode, &r.Resources[i].ErrorMessage)
 		}
+	case *kmsg.AlterConfigsResponse:
+		for i := range r.Resources {
+			add(&r.Resources[i].ErrorCode, &r.Resources[i].ErrorMessage)
+		}
+	case *kmsg.AlterPartitionAssignmentsResponse:
+		for _, topic := range r.Topics {
+			for i := range topic.Partitions {
+				add(&topic.Partitions[i].ErrorCode, &topic.Partitions[i].ErrorMessage)
+			}
+		}
 	case *kmsg.DeleteRecordsResponse:
 		for _, topic := range r.Topics {
 			for i := range topic.Partitions {

@@ -43,9 +43,11 @@ var (
 	errTopicRepeated = refuseTopic(kerr.InvalidRequest, "the request names this topic more than once")
 	errTopicRole     = refuseTopic(kerr.TopicAuthorizationFailed, "this request needs the read-write role")
 	errTopicEntries  = refuseTopic(kerr.InvalidRequest, "a request may name at most %d topics", topicMaxEntries)
+	errTopicName     = refuseTopic(kerr.InvalidTopicException,
+		"a topic name has 1 to %d letters, digits, '.', '_' or '-', and is not '.' or '..'", maxTopicName)
 )
 
-// topicAPIs returns Metadata and the requests that administer topics.
+// topicAPIs returns Metadata and the requests that administer topics or describe the cluster.
 func (s *Server) topicAPIs() []api {
 	return []api{
 		s.metadataAPI(),
@@ -53,8 +55,12 @@ func (s *Server) topicAPIs() []api {
 		handle(kmsg.DeleteTopics, 0, 6, settled(s, s.deleteTopics)),
 		handle(kmsg.CreatePartitions, 0, 3, settled(s, s.createPartitions)),
 		handle(kmsg.DescribeConfigs, 0, 4, s.describeConfigs),
-		handle(kmsg.AlterConfigs, 0, 2, s.replaceConfigs),
+		handle(kmsg.AlterConfigs, 0, 2, settled(s, s.replaceConfigs)),
 		handle(kmsg.IncrementalAlterConfigs, 0, 1, settled(s, s.alterConfigs)),
+		handle(kmsg.AlterPartitionAssignments, 0, 0, settled(s, s.reassign)),
+		handle(kmsg.ListPartitionReassignments, 0, 0, listReassignments),
+		handle(kmsg.DescribeCluster, 0, 2, s.describeCluster),
+		handle(kmsg.DescribeACLs, 0, 3, describeACLs),
 	}
 }
 
@@ -82,6 +88,8 @@ func (s *Server) topicFailure(err error) (kind *kerr.Error, message string) {
 	switch {
 	case errors.As(err, &refusal):
 		return refusal.kind, refusal.message
+	case errors.As(err, &setting) && setting.Malformed:
+		return kerr.InvalidRequest, setting.Error()
 	case errors.As(err, &setting):
 		return kerr.InvalidConfig, setting.Error()
 	case errors.Is(err, broker.ErrTopicExists):
@@ -100,7 +108,7 @@ func (s *Server) topicFailure(err error) (kind *kerr.Error, message string) {
 		s.log.Error("kafka topic request failed", zap.String("code", "WG0910"), zap.Error(err))
 		return kerr.UnknownServerError, "internal error: see the broker's log"
 	}
-	// Administrative clients retry this code, and do not assume that nothing has changed.
+	// Administrative clients report this code as retriable, and do not assume that nothing has changed.
 	return kerr.RequestTimedOut, "the database did not complete the request: retry it"
 }
 

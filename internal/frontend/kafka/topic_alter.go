@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -68,7 +67,11 @@ func (s *Server) alterConfigs(ctx context.Context, c *call, request *kmsg.Increm
 	for _, entry := range topicEntries(request.Resources, key) {
 		err := entry.refusal
 		if err == nil {
-			err = s.alterResource(ctx, c, entry.request, request.ValidateOnly)
+			var edits []topicconfig.Edit
+			for _, config := range entry.request.Configs {
+				edits = append(edits, topicconfig.Edit{Name: config.Name, Op: config.Op, Value: config.Value})
+			}
+			err = s.alterResource(ctx, c, key(entry.request), edits, request.ValidateOnly)
 		}
 
 		result := kmsg.NewIncrementalAlterConfigsResponseResource()
@@ -82,57 +85,51 @@ func (s *Server) alterConfigs(ctx context.Context, c *call, request *kmsg.Increm
 
 // replaceConfigs serves AlterConfigs, which also resets the settings that it does not name.
 func (s *Server) replaceConfigs(ctx context.Context, c *call, request *kmsg.AlterConfigsRequest) kmsg.Response {
-	incremental := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: request.ValidateOnly}
-	for _, resource := range request.Resources {
-		incremental.Resources = append(incremental.Resources, configReplacement(resource))
-	}
-	altered := settled(s, s.alterConfigs)(ctx, c, incremental).(*kmsg.IncrementalAlterConfigsResponse)
+	ctx, cancel := context.WithTimeout(ctx, topicConfigTimeout)
+	defer cancel()
 
 	response := request.ResponseKind().(*kmsg.AlterConfigsResponse)
-	for _, result := range altered.Resources {
-		response.Resources = append(response.Resources, kmsg.AlterConfigsResponseResource(result))
+	key := func(resource kmsg.AlterConfigsRequestResource) configResource {
+		return configResource{resource.ResourceType, resource.ResourceName}
+	}
+	for _, entry := range topicEntries(request.Resources, key) {
+		err := entry.refusal
+		if err == nil {
+			var edits []topicconfig.Edit
+			for _, config := range entry.request.Configs {
+				edits = append(edits, topicconfig.Edit{Name: config.Name, Value: config.Value})
+			}
+			err = s.alterResource(ctx, c, key(entry.request), topicconfig.ResetOthers(edits), request.ValidateOnly)
+		}
+
+		result := kmsg.NewAlterConfigsResponseResource()
+		result.ResourceType = entry.request.ResourceType
+		result.ResourceName = entry.request.ResourceName
+		result.ErrorCode, result.ErrorMessage = s.topicOutcome(err)
+		response.Resources = append(response.Resources, result)
 	}
 	return response
 }
 
-// configReplacement returns the edits that leave a resource with exactly the given settings.
-func configReplacement(resource kmsg.AlterConfigsRequestResource) kmsg.IncrementalAlterConfigsRequestResource {
-	type edit = kmsg.IncrementalAlterConfigsRequestResourceConfig
-	edits := kmsg.NewIncrementalAlterConfigsRequestResource()
-	edits.ResourceType = resource.ResourceType
-	edits.ResourceName = resource.ResourceName
-
-	omitted := topicconfig.Alterable()
-	for _, config := range resource.Configs {
-		edits.Configs = append(edits.Configs, edit{Name: config.Name, Value: config.Value})
-		omitted = slices.DeleteFunc(omitted, func(name string) bool { return name == config.Name })
-	}
-	for _, name := range omitted {
-		edits.Configs = append(edits.Configs, edit{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
-	}
-	return edits
-}
-
 // alterResource applies all edits of one resource, or none.
-func (s *Server) alterResource(ctx context.Context, c *call, resource kmsg.IncrementalAlterConfigsRequestResource,
+func (s *Server) alterResource(ctx context.Context, c *call, resource configResource, edits []topicconfig.Edit,
 	validateOnly bool,
 ) error {
-	if resource.ResourceType != kmsg.ConfigResourceTypeTopic {
+	if resource.kind != kmsg.ConfigResourceTypeTopic {
 		return refuseTopic(kerr.InvalidRequest, "only topics can be altered: brokers are configured by their flags")
+	}
+	if !validTopic(resource.name) {
+		return errTopicName
 	}
 	defaults, err := s.env.Broker.TopicDefaults()
 	if err != nil {
 		return err
 	}
 
-	var edits []topicconfig.Edit
-	for _, config := range resource.Configs {
-		edits = append(edits, topicconfig.Edit{Name: config.Name, Op: config.Op, Value: config.Value})
-	}
 	apply := func(current broker.Options) (map[string]any, error) {
 		return topicconfig.Apply(current, defaults, edits)
 	}
-	return s.alterTopic(ctx, c, resource.ResourceName, validateOnly, apply)
+	return s.alterTopic(ctx, c, resource.name, validateOnly, apply)
 }
 
 // alterTopic sets the options that change returns for the topic's current ones.

@@ -39,10 +39,13 @@ func (s *Server) createTopic(ctx context.Context, c *call, topic kmsg.CreateTopi
 		return errTopicRole
 	}
 	if !validTopic(topic.Topic) {
-		return refuseTopic(kerr.InvalidTopicException,
-			"a topic name has 1 to %d letters, digits, '.', '_' or '-', and is not '.' or '..'", maxTopicName)
+		return errTopicName
 	}
 	partitions, err := topicPartitionCount(topic)
+	if err != nil {
+		return err
+	}
+	replicas, err := topicReplicaCount(topic)
 	if err != nil {
 		return err
 	}
@@ -59,6 +62,7 @@ func (s *Server) createTopic(ctx context.Context, c *call, topic kmsg.CreateTopi
 	if err != nil {
 		return err
 	}
+	options[broker.TopicReplicasKey] = replicas
 	if partitions > 0 {
 		options["keyPartitions"] = partitions
 	}
@@ -77,7 +81,7 @@ func (s *Server) createTopic(ctx context.Context, c *call, topic kmsg.CreateTopi
 		result.TopicID = created.ID
 	}
 	result.NumPartitions = int32(created.Partitions)
-	result.ReplicationFactor = 1
+	result.ReplicationFactor = int16(created.Replicas)
 	for _, setting := range topicconfig.Describe(created.Options, defaults) {
 		config := kmsg.NewCreateTopicsResponseTopicConfig()
 		config.Name = setting.Name
@@ -89,8 +93,7 @@ func (s *Server) createTopic(ctx context.Context, c *call, topic kmsg.CreateTopi
 	return nil
 }
 
-// topicPartitionCount returns the number of partitions that a new topic asks for, or -1 for the default. Replicas are
-// checked for form only, since PostgreSQL does the replication.
+// topicPartitionCount returns the number of partitions that a new topic asks for, or -1 for the default.
 func topicPartitionCount(topic kmsg.CreateTopicsRequestTopic) (int, error) {
 	count := int(topic.NumPartitions)
 	if len(topic.ReplicaAssignment) > 0 {
@@ -104,9 +107,6 @@ func topicPartitionCount(topic kmsg.CreateTopicsRequestTopic) (int, error) {
 	if count != -1 && (count < 1 || count > broker.MaxTopicPartitions) {
 		return 0, refuseTopic(kerr.InvalidPartitions,
 			"a topic has 1 to %d partitions, or -1 for the default", broker.MaxTopicPartitions)
-	}
-	if topic.ReplicationFactor != -1 && topic.ReplicationFactor < 1 {
-		return 0, refuseTopic(kerr.InvalidReplicationFactor, "the replication factor must be positive, or -1")
 	}
 
 	assigned := map[int32]bool{}

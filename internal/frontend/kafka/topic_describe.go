@@ -80,6 +80,8 @@ func (s *Server) describeResource(c *call, resource kmsg.DescribeConfigsRequestR
 		return s.describeBroker(resource.ResourceName, snapshot.defaults)
 	case !isTopic:
 		return nil, refuseTopic(kerr.InvalidRequest, "only topics and brokers have settings")
+	case !validTopic(resource.ResourceName):
+		return nil, errTopicName
 	}
 
 	topic, exists := snapshot.topics[resource.ResourceName]

@@ -30,4 +30,6 @@ const (
 	Stamps = 22
 	// JobControl adds the limits, cancellations and history of jobs.
 	JobControl = 23
+	// KafkaTransactions adds the tables of Kafka transactions, and segment.max_timestamp.
+	KafkaTransactions = 24
 )

@@ -25,6 +25,11 @@ func scanned(table, column string) holder {
 	return holder{table: table, column: column, statement: "highest"}
 }
 
+// staging is an indexed column that also holds the stages of Kafka transactions, which are random negative numbers.
+func staging(table, column string) holder {
+	return holder{table: table, column: column, statement: "highest_positive", indexed: true}
+}
+
 // allHolders begins with the identity column itself.
 func (s sequence) allHolders() []holder {
 	return append([]holder{indexed(s.table, s.column)}, s.holders...)
@@ -42,11 +47,12 @@ var catalog = []sequence{
 		indexed("sqs_digest", "queue_id"),
 		scanned("partition_stat", "queue_id"),
 		scanned("queue_metric", "queue_id"),
+		scanned("kafka_transaction_offset", "queue_id"),
 		{table: "timer", column: "timer_key", statement: "highest_in_timer_key"},
 	}},
 	{table: "partition", column: "id", baseline: true, holders: []holder{
-		indexed("purge", "partition_id"),
-		indexed("segment", "partition_id"),
+		staging("purge", "partition_id"),
+		staging("segment", "partition_id"),
 		indexed("log_start", "partition_id"),
 		indexed("cursor", "partition_id"),
 		indexed("dead_letter", "partition_id"),
@@ -55,6 +61,7 @@ var catalog = []sequence{
 		indexed("stream_state", "partition_id"),
 		indexed("partition_stat", "partition_id"),
 		indexed("archive", "partition_id"),
+		indexed("timestamp_block", "partition_id"),
 		scanned("trace_name", "partition_id"),
 		scanned("touched", "partition_id"),
 		scanned("open_message", "partition_id"),
@@ -64,6 +71,7 @@ var catalog = []sequence{
 		scanned("compaction_key", "partition_id"),
 		scanned("compaction_removal", "partition_id"),
 		scanned("compaction_empty", "partition_id"),
+		scanned("kafka_transaction_partition", "partition_id"),
 	}},
 	{table: "consumer_group", column: "id", baseline: true, holders: []holder{
 		indexed("open_message", "group_id"),

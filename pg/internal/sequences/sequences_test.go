@@ -73,6 +73,23 @@ func TestCatalogCoversTheSchema(t *testing.T) {
 		"logical replication needs logged tables with a primary key")
 }
 
+func TestStagedKafkaRecordsHoldNoPartitionID(t *testing.T) {
+	t.Parallel()
+	conn := connect(t, pgtest.New(t, pgtest.Finalized()).URL)
+	run(t, conn, `insert into waggle.purge (partition_id) values (-4000000000000000000);
+		insert into waggle.segment (partition_id, base_offset, created_at, count, format, ids, body)
+		values (-5000000000000000000, 0, 'epoch', 1, 1, '', '')`)
+
+	_, err := sequences.Advance(t.Context(), conn)
+	require.NoError(t, err)
+	require.EqualValues(t, 1, next(t, conn, "partition"))
+
+	run(t, conn, "update waggle.segment set partition_id = 7")
+	_, err = sequences.Advance(t.Context(), conn)
+	require.NoError(t, err)
+	require.Greater(t, next(t, conn, "partition"), int64(sequences.Margin))
+}
+
 func TestAdvancePassesIDsWhoseRowsAreGone(t *testing.T) {
 	t.Parallel()
 	conn := connect(t, pgtest.New(t, pgtest.Finalized(), pgtest.InSchema("moved")).URL)

@@ -6,7 +6,7 @@
 -- for each segment at or after a known head. Nothing here joins one list of the input with another (is true keeps the
 -- planner from making joins of the subqueries): it takes as long as the input is, whatever join it would choose.
 -- $12 false leaves the comparison to the caller, who is given the ids that are missed and must not commit before it.
--- The marked comments are part of the statement in a flush with idempotent producers (pg/producers.go).
+-- The marked comments are part of the statement in some flushes (pg/flush_variant.go).
 with head as materialized (
   select p.*, p.partition_id in (
            select l::bigint from unnest(string_to_array(nullif(current_setting('waggle.locked'), ''), ',')) l) as held,
@@ -29,8 +29,9 @@ with head as materialized (
   ) s
   where h.held and h.fresh and h.known >= 0 and h.known < h.next
 ), input as materialized (
-  select * from unnest($6::int[], $7::int[], $8::int[], $9::int[], $10::bytea[], $11::bytea[] /*+ , $13::bytea[] +*/)
-    as i (part, rel, count, size, ids, body /*+ , producers +*/)
+  select * from unnest($6::int[], $7::int[], $8::int[], $9::int[], $10::bytea[], $11::bytea[] /*+ , $13::bytea[] +*/
+                       /*time , $14::bigint[] time*/)
+    as i (part, rel, count, size, ids, body /*+ , producers +*/ /*time , max_timestamp time*/)
 ), clash as materialized (
   -- Grouped, not looked up: a subplan over the missed ids is not hashed when their number is overestimated, and then
   -- costs their product.
@@ -52,9 +53,10 @@ with head as materialized (
          array_agg(case when h.held and h.fresh and h.ord not in (select c.part from clash c) then h.next else -1 end) as bases
   from (select * from head order by ord) h
 ), appended as (
-  insert into waggle.segment (partition_id, base_offset, created_at, count, size, format, ids, body /*+ , producers +*/)
+  insert into waggle.segment (partition_id, base_offset, created_at, count, size, format, ids, body /*+ , producers +*/
+                              /*time , max_timestamp time*/)
   select f.ids[i.part], f.bases[i.part] + i.rel, f.stamps[i.part], i.count, i.size, ($4::smallint[])[i.part], i.ids, i.body
-         /*+ , nullif(i.producers, '') +*/
+         /*+ , nullif(i.producers, '') +*/ /*time , nullif(i.max_timestamp, 0) time*/
   from input i cross join fate f
   where f.bases[i.part] >= 0
 )

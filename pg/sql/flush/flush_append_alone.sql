@@ -1,13 +1,14 @@
 -- Flush (b) while nobody else seems to append to the same partitions: flush_append.sql for one segment a partition ($1 to $9, an
 -- entry each), at two thirds of its price. It writes where everything is as the broker knows it: the partition was locked by (a), its
 -- head is the known one (-1: any), the queue has the options and the write format. Answers what it wrote; the full statement says what was
--- the matter with the others. The marked comments are part of the statement in a flush with idempotent producers.
-insert into waggle.segment (partition_id, base_offset, created_at, count, size, format, ids, body /*+ , producers +*/)
+-- the matter with the others. The marked comments are part of the statement in some flushes (pg/flush_variant.go).
+insert into waggle.segment (partition_id, base_offset, created_at, count, size, format, ids, body /*+ , producers +*/
+                            /*time , max_timestamp time*/)
 select p.partition_id, coalesce(h.base_offset + h.count, 0), greatest(clock_timestamp(), h.created_at), p.count, p.size, p.format, p.ids, p.body
-       /*+ , nullif(p.producers, '') +*/
+       /*+ , nullif(p.producers, '') +*/ /*time , nullif(p.max_timestamp, 0) time*/
 from unnest($1::bigint[], $2::bigint[], $3::bigint[], $4::smallint[], $5::bigint[], $6::int[], $7::int[], $8::bytea[], $9::bytea[]
-            /*+ , $10::bytea[] +*/)
-  as p (partition_id, queue_id, version, format, known, count, size, ids, body /*+ , producers +*/)
+            /*+ , $10::bytea[] +*/ /*time , $11::bigint[] time*/)
+  as p (partition_id, queue_id, version, format, known, count, size, ids, body /*+ , producers +*/ /*time , max_timestamp time*/)
 cross join lateral (
   select from waggle.queue q where q.id = p.queue_id and q.version = p.version and q.write_format = p.format limit 1
 ) q

@@ -11,8 +11,8 @@ with head as materialized (
     select s.base_offset, s.count, s.created_at from waggle.segment s where s.partition_id = $1::bigint order by s.base_offset desc limit 1
   ) h on true
 ), appended as (
-  insert into waggle.segment (partition_id, base_offset, created_at, count, size, format, ids, body)
-  select $1, h.next, h.stamp, $6::int, $7::int, $4, $8::bytea, $9::bytea from head h where h.outcome = 0
+  insert into waggle.segment (partition_id, base_offset, created_at, count, size, format, ids, body /*time , max_timestamp time*/)
+  select $1, h.next, h.stamp, $6::int, $7::int, $4, $8::bytea, $9::bytea /*time , $10::bigint time*/ from head h where h.outcome = 0
 )
 select 0, h.outcome, h.next, h.stamp, null::int, null::bytea from head h
 union all

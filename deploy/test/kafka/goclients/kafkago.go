@@ -63,13 +63,3 @@ func kafkaGoConsume(ctx context.Context) error {
 		printRecord(message.Partition, message.Offset, message.Key, message.Value)
 	}
 }
-
-func kafkaGoTransact(ctx context.Context) error {
-	client := &kafka.Client{Addr: kafka.TCP(brokers...)}
-	request := &kafka.FindCoordinatorRequest{Key: "test", KeyType: kafka.CoordinatorKeyTypeTransaction}
-	response, err := client.FindCoordinator(ctx, request)
-	if err != nil {
-		return err
-	}
-	return response.Error
-}

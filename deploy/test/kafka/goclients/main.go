@@ -22,12 +22,11 @@ var (
 )
 
 var commands = map[string]func(context.Context) error{
-	"sarama produce":    saramaProduce,
-	"sarama consume":    saramaConsume,
-	"sarama transact":   saramaTransact,
-	"kafka-go produce":  kafkaGoProduce,
-	"kafka-go consume":  kafkaGoConsume,
-	"kafka-go transact": kafkaGoTransact,
+	"sarama produce":   saramaProduce,
+	"sarama consume":   saramaConsume,
+	"sarama transact":  saramaTransact,
+	"kafka-go produce": kafkaGoProduce,
+	"kafka-go consume": kafkaGoConsume,
 
 	"sarama-1.38 produce":        oldSaramaDefault.produce,
 	"sarama-1.38 consume":        oldSaramaDefault.consume,
@@ -58,6 +57,39 @@ func readRecords(add func(key, value []byte)) error {
 		add([]byte(key), []byte(value))
 	}
 	return lines.Err()
+}
+
+// transactionalProducer is a producer of either sarama release.
+type transactionalProducer interface {
+	BeginTxn() error
+	AbortTxn() error
+	CommitTxn() error
+	Close() error
+}
+
+// abortThenCommit sends standard input in an aborted transaction and in a committed one, and closes the producer.
+func abortThenCommit(producer transactionalProducer, send func(key, value []byte) error) error {
+	type record struct{ key, value []byte }
+	var records []record
+	err := readRecords(func(key, value []byte) { records = append(records, record{key, value}) })
+	if err != nil {
+		return err
+	}
+
+	for _, end := range []func() error{producer.AbortTxn, producer.CommitTxn} {
+		if err := producer.BeginTxn(); err != nil {
+			return err
+		}
+		for _, r := range records {
+			if err := send(r.key, r.value); err != nil {
+				return err
+			}
+		}
+		if err := end(); err != nil {
+			return err
+		}
+	}
+	return producer.Close()
 }
 
 func printRecord(partition int, offset int64, key, value []byte) {

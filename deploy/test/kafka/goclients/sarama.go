@@ -80,10 +80,14 @@ func (saramaPrinter) ConsumeClaim(session sarama.ConsumerGroupSession, claim sar
 
 func saramaTransact(context.Context) error {
 	config := saramaConfig()
-	config.Producer.Transaction.ID = "test"
+	config.Producer.Transaction.ID = topic
 	producer, err := sarama.NewSyncProducer(brokers, config)
 	if err != nil {
 		return err
 	}
-	return producer.Close()
+	return abortThenCommit(producer, func(key, value []byte) error {
+		message := sarama.ProducerMessage{Topic: topic, Key: sarama.ByteEncoder(key), Value: sarama.ByteEncoder(value)}
+		_, _, err := producer.SendMessage(&message)
+		return err
+	})
 }

@@ -111,10 +111,14 @@ func (s oldSarama) transact(context.Context) error {
 	config.Net.MaxOpenRequests = 1
 	config.Producer.Idempotent = true
 	config.Producer.RequiredAcks = sarama.WaitForAll
-	config.Producer.Transaction.ID = "test"
+	config.Producer.Transaction.ID = topic
 	producer, err := sarama.NewSyncProducer(brokers, config)
 	if err != nil {
 		return err
 	}
-	return producer.Close()
+	return abortThenCommit(producer, func(key, value []byte) error {
+		message := sarama.ProducerMessage{Topic: topic, Key: sarama.ByteEncoder(key), Value: sarama.ByteEncoder(value)}
+		_, _, err := producer.SendMessage(&message)
+		return err
+	})
 }

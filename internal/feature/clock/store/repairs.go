@@ -31,6 +31,7 @@ var Repairs = []Repair{
 	{Name: "replays", migration: migration.Stamps},
 	{Name: "rates", migration: 16},
 	{Name: "kafka_groups", migration: 18},
+	{Name: "kafka_transactions", migration: migration.KafkaTransactions},
 	{Name: "timers", migration: migration.Stamps},
 	{Name: "timer_retries", migration: 13},
 	{Name: "kv", migration: 13},

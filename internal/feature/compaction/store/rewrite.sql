@@ -2,12 +2,14 @@
 -- format $5 and body length $6 that the job has read. A length of 0 stands for a segment that had no body any more.
 -- Deletes their removals of index $1 if those still hold the positions $9, queues segments with a time $10 for merging, and
 -- tells the statistics. Returns the input rows that it wrote, counted from 0. Locks the segment rows.
+-- The marked comment stores the highest timestamps $11, if the schema has that column.
 with input as materialized (
   select * from unnest($2::bigint[], $3::bigint[], $4::int[], $5::smallint[], $6::int[], $7::int[], $8::bytea[], $9::text[],
-                       $10::timestamptz[])
-    with ordinality as i (partition_id, base_offset, old_size, format, old_bytes, size, body, positions, merge_at, ord)
+                       $10::timestamptz[], $11::bigint[])
+    with ordinality as i (partition_id, base_offset, old_size, format, old_bytes, size, body, positions, merge_at, max_timestamp, ord)
 ), written as (
   update waggle.segment s set size = i.size, body = i.body
+    /*time , max_timestamp = coalesce(nullif(i.max_timestamp, 0), s.max_timestamp) time*/
   from input i
   cross join lateral (
     select o.ctid as place from waggle.segment o where o.partition_id = i.partition_id and o.base_offset = i.base_offset limit 1

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -29,18 +30,27 @@ type Replacement struct {
 	// NewSize and NewBody are to be stored. NewBody is nil if no record survives.
 	NewSize int
 	NewBody []byte
+	// MaxTimestamp describes the survivors, as in pg.Append.
+	MaxTimestamp int64
 	// MergeAt is when a segment without survivors may lose its ID hashes. It is nil for the others.
 	MergeAt *time.Time
 }
 
+var uncommentTimestamps = strings.NewReplacer("/*time", "", "time*/", "")
+
 // Rewrite stores the replacements whose segments are unchanged, and returns their indexes. The others stay due.
-func Rewrite(ctx context.Context, tx pg.Tx, index int64, rows []Replacement) ([]int, error) {
+// timestamps says that the schema has segment.max_timestamp.
+func Rewrite(ctx context.Context, tx pg.Tx, index int64, rows []Replacement, timestamps bool) ([]int, error) {
 	partitions := column(rows, func(r *Replacement) int64 { return r.Partition })
 	if err := lockCounters(ctx, tx, partitions); err != nil {
 		return nil, err
 	}
 
-	return pg.Collect(ctx, tx, pgx.RowTo[int], sql("rewrite"), index, partitions,
+	text := sql("rewrite")
+	if timestamps {
+		text = uncommentTimestamps.Replace(text)
+	}
+	return pg.Collect(ctx, tx, pgx.RowTo[int], text, index, partitions,
 		column(rows, func(r *Replacement) int64 { return r.Base }),
 		column(rows, func(r *Replacement) int { return r.Size }),
 		column(rows, func(r *Replacement) int16 { return r.Format }),
@@ -48,7 +58,8 @@ func Rewrite(ctx context.Context, tx pg.Tx, index int64, rows []Replacement) ([]
 		column(rows, func(r *Replacement) int { return r.NewSize }),
 		column(rows, func(r *Replacement) []byte { return r.NewBody }),
 		column(rows, func(r *Replacement) string { return r.Positions }),
-		column(rows, func(r *Replacement) *time.Time { return r.MergeAt }))
+		column(rows, func(r *Replacement) *time.Time { return r.MergeAt }),
+		column(rows, func(r *Replacement) int64 { return r.MaxTimestamp }))
 }
 
 // lockCounters keeps retention and the statistics pass away from the partitions until the transaction ends.

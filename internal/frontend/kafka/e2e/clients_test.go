@@ -30,7 +30,7 @@ func TestRealClients(t *testing.T) {
 		{"rebalance", open, (*session).sharesPartitions},
 		{"seek", open, (*session).followsASeek},
 		{"gaps", open, (*session).readsPastGaps},
-		{"transaction", open, (*session).reportsRefusedTransactions},
+		{"transaction", open, (*session).abortsAndCommits},
 		{"sasl", secured, (*session).authenticates},
 	}
 
@@ -43,6 +43,27 @@ func TestRealClients(t *testing.T) {
 					scenario.run(&session{T: t, driver: d, cluster: scenario.cluster, topic: topic})
 				})
 			}
+		})
+	}
+}
+
+func TestLibrdkafkaTransactions(t *testing.T) {
+	requireRealClients(t)
+	c := startCluster(t, 3)
+	script := testkit.Path(t, "deploy/test/kafka/confluent_transactions.py")
+	librdkafka := driver{command: []string{testkit.DebianPython, script}}
+
+	for _, scenario := range []string{"commit", "abort", "offsets", "stale_member", "fencing"} {
+		t.Run(scenario, func(t *testing.T) {
+			t.Parallel()
+			c.createTopic(t, scenario, 1)
+			s := &session{T: t, driver: librdkafka, cluster: c, topic: scenario}
+			s.feed(nil, scenario)
+
+			records := c.read(t, scenario, 1)
+			require.Len(t, records, 1)
+			require.Equal(t, "committed", string(records[0].Value))
+			require.JSONEq(t, `"committed"`, string(testkit.ReceiveMessages(t, c.http, scenario, 1)[0].Data))
 		})
 	}
 }
@@ -188,17 +209,23 @@ func (s *session) readsPastGaps() {
 	second.stop()
 }
 
-func (s *session) reportsRefusedTransactions() {
+func (s *session) abortsAndCommits() {
 	if s.driver.noTransactions {
 		s.Skip("the client has no transactions")
 	}
-	s.cluster.createTopic(s.T, s.topic, 1)
+	s.cluster.createTopic(s.T, s.topic, 3)
 
-	// A client that kept retrying would be killed, and have the exit code -1.
-	command := s.command("transact")
-	output, _ := command.CombinedOutput()
-	require.Equal(s, 1, command.ProcessState.ExitCode(), "%s", output)
-	require.Regexp(s, `(?i)transactional.id.authorization.failed|does not support transactions`, string(output))
+	// The second process takes over the transactional ID of the first.
+	first := inputLines("first", 40)
+	second := inputLines("second", 40)
+	s.feed(first, "transact")
+	s.feed(second, "transact")
+
+	sent := slices.Concat(first, second)
+	member := s.consume()
+	require.Equal(s, valuesByKey(sent), valuesByKey(member.next(len(sent))))
+	s.cluster.awaitCommitted(s.T, s.topic, len(sent))
+	member.stop()
 }
 
 func (s *session) authenticates() {

@@ -16,6 +16,7 @@ func TestTheLogAndAGroupSurviveCrashes(t *testing.T) {
 	r := startCrashRun(t)
 	r.inflict(r.killBroker, r.crashDatabase, r.killAllBrokers, r.restartDatabase)
 	r.load.Finish(t)
+	r.counter.finish(t)
 }
 
 func TestTheLogAndAGroupSurviveManyCrashes(t *testing.T) {
@@ -29,15 +30,17 @@ func TestTheLogAndAGroupSurviveManyCrashes(t *testing.T) {
 		r.inflict(faults...)
 	}
 	r.load.Finish(t)
+	r.counter.finish(t)
 }
 
-// crashRun is three brokers on a database of their own, under the load of idempotent producers and of a group that
-// keeps rebalancing.
+// crashRun is three brokers on a database of their own, under the load of idempotent producers, a transactional
+// one, and a group that keeps rebalancing.
 type crashRun struct {
 	*testing.T
 	cluster *cluster
 	server  *pgtest.Server
 	load    *kafkaledger.Load
+	counter *counter
 }
 
 func startCrashRun(t *testing.T) *crashRun {
@@ -46,6 +49,7 @@ func startCrashRun(t *testing.T) *crashRun {
 	r := &crashRun{T: t, server: pgtest.NewServer(t, slowCommits)}
 	r.cluster = startClusterOn(t, pgtest.New(t, pgtest.On(r.server), pgtest.Finalized()).URL, 3)
 	r.load = kafkaledger.Start(t, kafkaledger.Config{Topic: "ledger"}, r.cluster.brokers.KafkaAddresses())
+	r.counter = startCounter(t, r.cluster)
 	return r
 }
 
@@ -53,6 +57,7 @@ func startCrashRun(t *testing.T) *crashRun {
 func (r *crashRun) inflict(faults ...func()) {
 	for _, fault := range faults {
 		r.load.AwaitProgress(r)
+		r.counter.awaitProgress(r.T)
 		testkit.Pause(0, 200*time.Millisecond)
 		fault()
 	}

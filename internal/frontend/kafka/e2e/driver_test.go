@@ -19,7 +19,7 @@ type driver struct {
 	// command is the program and its first arguments.
 	command []string
 	codecs  []string
-	// noTransactions is set for a client that has none.
+	// noTransactions is set for a client without a transactional producer.
 	noTransactions bool
 }
 
@@ -51,7 +51,7 @@ func drivers(t *testing.T) []driver {
 			codecs:         all[:4],
 			noTransactions: true,
 		},
-		{name: "kafka-go", command: []string{goClients, "kafka-go"}, codecs: all},
+		{name: "kafka-go", command: []string{goClients, "kafka-go"}, codecs: all, noTransactions: true},
 	}
 }
 
@@ -92,10 +92,16 @@ func (s *session) command(verb string, settings ...string) *exec.Cmd {
 // produce sends lines of key and value.
 func (s *session) produce(codec string, lines []string) {
 	s.Helper()
-	command := s.command("produce", "CODEC="+codec)
+	s.feed(lines, "produce", "CODEC="+codec)
+}
+
+// feed runs a command to its end, with the lines as its standard input.
+func (s *session) feed(lines []string, verb string, settings ...string) {
+	s.Helper()
+	command := s.command(verb, settings...)
 	command.Stdin = strings.NewReader(strings.Join(lines, "\n") + "\n")
 	output, err := command.CombinedOutput()
-	require.NoError(s, err, "produce with %s: %s", codec, output)
+	require.NoError(s, err, "%s %v: %s", verb, settings, output)
 }
 
 // consumer is a running member of the session's group.

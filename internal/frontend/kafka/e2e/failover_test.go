@@ -3,6 +3,7 @@ package e2e_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"strings"
 	"sync"
 	"testing"
@@ -76,6 +77,8 @@ type failoverRun struct {
 	standby  *pgtest.Standby
 	service  *pgtest.Proxy
 	members  map[string]*kgo.Client
+	// readers are the members, and a consumer without a group, which only leader epochs protect.
+	readers map[string]*kgo.Client
 }
 
 // startFailoverRun returns when each group has committed the kept records, and the standby has all that.
@@ -98,6 +101,9 @@ func startFailoverRun(t *testing.T) *failoverRun {
 		r.join(kind+"-commit", append(options, kgo.HeartbeatInterval(5*time.Minute))...)
 	}
 
+	r.readers = maps.Clone(r.members)
+	r.readers["(none)"] = r.cluster.client(t, kgo.ConsumeTopics(failoverTopic))
+
 	r.awaitRead("kept", keptRecords)
 	for _, member := range r.members {
 		require.NoError(t, member.CommitUncommittedOffsets(bounded(t)))
@@ -112,11 +118,11 @@ func (r *failoverRun) join(group string, options ...kgo.Opt) {
 	r.members[group] = r.cluster.client(r.T, options...)
 }
 
-// awaitRead polls until every group has read all records of a kind.
+// awaitRead polls until every reader has read all records of a kind.
 func (r *failoverRun) awaitRead(kind string, count int) {
 	r.Helper()
 	ctx := bounded(r.T)
-	for group, member := range r.members {
+	for group, member := range r.readers {
 		seen := map[string]bool{}
 		for len(seen) < count && ctx.Err() == nil {
 			for _, record := range member.PollFetches(ctx).Records() {
@@ -137,7 +143,7 @@ func (r *failoverRun) readAhead(produce func(...*kgo.Record)) {
 	r.awaitRead("lost", lostRecords)
 
 	produce(numbered("buffered", 1)...)
-	for _, member := range r.members {
+	for _, member := range r.readers {
 		eventually(r.T, "a record is buffered", func() bool { return member.BufferedFetchRecords() > 0 })
 	}
 }

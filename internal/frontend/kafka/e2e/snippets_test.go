@@ -8,8 +8,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"waggle/internal/testkit"
 )
@@ -65,10 +67,56 @@ func TestTheDocumentedSnippetsRun(t *testing.T) {
 			require.Contains(t, code, documentedKafka)
 			code := strings.NewReplacer(documentedKafka, c.brokers[0].KafkaAddress(), documentedHTTP, c.brokers[1].URL,
 				"greetings", "greetings-"+name, "readers", "readers-"+name).Replace(code)
+			if strings.Contains(code, " -Q ") {
+				runSearchSnippet(t, c, "greetings-"+name, code)
+				return
+			}
 			runSnippet(t, language, code)
 		})
 	}
-	require.Equal(t, 7, snippets)
+	require.Equal(t, 8, snippets)
+
+	t.Run("transaction", func(t *testing.T) { runTransactionSnippet(t, c) })
+}
+
+// runSearchSnippet requires that the search by time finds the first record of 2026.
+func runSearchSnippet(t *testing.T, c *cluster, topic, code string) {
+	c.createTopic(t, topic, 1)
+	for _, year := range []int{2025, 2026} {
+		c.produce(t, &kgo.Record{Topic: topic, Timestamp: time.Date(year, time.January, 1, 0, 0, 0, 0, time.UTC)})
+	}
+
+	command := exec.CommandContext(bounded(t), "sh", "-ec", code)
+	command.Env = testkit.ClientEnvironment(t, "bin/kafka")
+	output, err := command.CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	require.Contains(t, string(output), topic+" [0] offset 1\n")
+}
+
+// runTransactionSnippet runs the example of docs/kafka-transactions.md twice. Each run must copy the next record.
+func runTransactionSnippet(t *testing.T, c *cluster) {
+	page, err := os.ReadFile(testkit.Path(t, "docs/kafka-transactions.md"))
+	require.NoError(t, err)
+	code := snippetBlock.FindStringSubmatch(string(page))[2]
+	require.Contains(t, code, documentedKafka)
+	code = strings.ReplaceAll(code, documentedKafka, c.brokers[0].KafkaAddress())
+
+	c.createTopic(t, "greetings", 16)
+	for _, value := range []string{"hello", "again"} {
+		c.produce(t, &kgo.Record{Topic: "greetings", Key: []byte("acme"), Value: []byte(value)})
+	}
+	for range 2 {
+		command := exec.CommandContext(bounded(t), testkit.DebianPython, "-c", code)
+		command.Env = testkit.ClientEnvironment(t, "bin/kafka")
+		output, err := command.CombinedOutput()
+		require.NoError(t, err, "%s", output)
+	}
+
+	var shouts []string
+	for _, record := range c.read(t, "shouts", 2) {
+		shouts = append(shouts, string(record.Value))
+	}
+	require.ElementsMatch(t, []string{"HELLO", "AGAIN"}, shouts)
 }
 
 // runSnippet waits until the snippet has printed the record that it produced.

@@ -1,6 +1,6 @@
 // Package fetchbatch encodes stored segments as the record batches of a Fetch response. It does no I/O.
 //
-// Each partition gets one uncompressed batch of magic 2, without a producer or leader epoch. Removed records are gaps
+// Each partition gets one uncompressed batch of magic 2, without a producer. Removed records are gaps
 // between offsets. The batch's last offset also covers the removed records that follow its last record, as in a batch
 // that Kafka has compacted. Clients from before Kafka 0.11 get uncompressed messages of magic 0 or 1 instead. Those
 // cannot express a gap, so such a consumer keeps its position until a later record arrives.

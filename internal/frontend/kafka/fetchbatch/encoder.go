@@ -56,6 +56,7 @@ type Encoder struct {
 type batch struct {
 	start              int
 	attributes         uint16
+	epoch              int32
 	base               int64
 	firstTime, maxTime int64
 	count              int
@@ -81,8 +82,8 @@ func (e *Encoder) Len() int { return len(e.buffer) }
 
 // Records returns a batch of as many records of the log as fit into limit bytes. The first record since Reset
 // is included whatever its size, so that a consumer always advances. The result may be empty, but is never nil.
-func (e *Encoder) Records(log *broker.TopicLog, limit int) []byte {
-	e.batch = batch{start: len(e.buffer)}
+func (e *Encoder) Records(log *broker.TopicLog, limit int, leaderEpoch int32) []byte {
+	e.batch = batch{start: len(e.buffer), epoch: leaderEpoch}
 	for _, run := range log.Runs {
 		appended := run.CreatedAt.UnixMilli()
 		for i := run.From; i < run.Segment.Len(); i++ {
@@ -106,8 +107,8 @@ func (e *Encoder) Records(log *broker.TopicLog, limit int) []byte {
 }
 
 // Gap returns a batch that moves a consumer from offset to next without giving it a record.
-func (e *Encoder) Gap(offset, next int64, fetchVersion int16) []byte {
-	e.batch = batch{start: len(e.buffer)}
+func (e *Encoder) Gap(offset, next int64, fetchVersion int16, leaderEpoch int32) []byte {
+	e.batch = batch{start: len(e.buffer), epoch: leaderEpoch}
 	r := record{offset: offset - 1, timestamp: noTimestamp}
 	if fetchVersion >= markersFrom {
 		e.batch.attributes = markerAttributes
@@ -188,7 +189,7 @@ func (e *Encoder) finish(next int64) []byte {
 	out := e.buffer[b.start:len(e.buffer):len(e.buffer)]
 	binary.BigEndian.PutUint64(out, uint64(b.base))
 	binary.BigEndian.PutUint32(out[lengthAt:], uint32(len(out)-epochAt))
-	binary.BigEndian.PutUint32(out[epochAt:], math.MaxUint32)
+	binary.BigEndian.PutUint32(out[epochAt:], uint32(b.epoch))
 	out[magicAt] = magic
 	binary.BigEndian.PutUint16(out[attributesAt:], b.attributes)
 	binary.BigEndian.PutUint32(out[lastOffsetAt:], uint32(min(next-1-b.base, math.MaxInt32-1)))

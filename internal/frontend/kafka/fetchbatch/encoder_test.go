@@ -80,7 +80,7 @@ func TestAClientDecodesAPrefixAndContinuesAtTheNextRecord(t *testing.T) {
 		log, want := randomLog(random)
 		limit := random.IntN(8000)
 		encoder.Reset()
-		batch := encoder.Records(log, limit)
+		batch := encoder.Records(log, limit, -1)
 		got, next := decode(t, batch, 0)
 
 		require.NotEmpty(t, got)
@@ -107,7 +107,7 @@ func TestABatchEndsBeforeItsOffsetsOverflow(t *testing.T) {
 	far.Base += 1 << 32
 	log.Runs = append(log.Runs[:1], far)
 
-	got, next := decode(t, new(Encoder).Records(log, math.MaxInt), 0)
+	got, next := decode(t, new(Encoder).Records(log, math.MaxInt, -1), 0)
 	require.LessOrEqual(t, len(got), far.Segment.Len())
 	require.Equal(t, log.Runs[0].Base+math.MaxInt32, next)
 }
@@ -116,7 +116,7 @@ func TestAGapShowsNoRecord(t *testing.T) {
 	t.Parallel()
 	for _, version := range []int16{4, 12} {
 		for _, offset := range []int64{0, 7} {
-			got, next := decode(t, new(Encoder).Gap(offset, 100, version), offset)
+			got, next := decode(t, new(Encoder).Gap(offset, 100, version, -1), offset)
 			require.Empty(t, got)
 			require.EqualValues(t, 100, next)
 		}
@@ -128,6 +128,6 @@ func TestEncodingAllocatesNothing(t *testing.T) {
 	var encoder Encoder
 	require.Zero(t, testing.AllocsPerRun(10, func() {
 		encoder.Reset()
-		encoder.Records(log, math.MaxInt)
+		encoder.Records(log, math.MaxInt, -1)
 	}))
 }

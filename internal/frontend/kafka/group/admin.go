@@ -119,7 +119,7 @@ func (c *Coordinator) DeleteOffsets(ctx context.Context, key Key, partitions []P
 	if err != nil {
 		return nil, err
 	}
-	_, unknown, err := c.findQueues(ctx, key, partitions)
+	_, unknown, err := FindQueues(ctx, c.broker, key.Tenant, partitions)
 	if err != nil {
 		return nil, err
 	}

@@ -76,7 +76,7 @@ func New(env feature.Env) *Coordinator {
 		}),
 		commits: metrics.NewCounterVec(prometheus.CounterOpts{
 			Name: "waggle_kafka_commits_total",
-			Help: "OffsetCommit requests by result: ok, refused or failed.",
+			Help: "OffsetCommit and TxnOffsetCommit requests by result: ok, refused or failed.",
 		}, []string{"result"}),
 	}
 

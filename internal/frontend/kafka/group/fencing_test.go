@@ -203,10 +203,10 @@ func TestOutageCausesNoRebalanceAndHidesNoCommit(t *testing.T) {
 	requireCode(t, kerr.CoordinatorNotAvailable, first.commit(0, 6))
 	for _, version := range []int16{1, 7} {
 		fetched := kafkatest.Do[*kmsg.OffsetFetchResponse](first.Conn, fetchRequest(version, 0))
-		requireCode(t, kerr.CoordinatorNotAvailable, fetched.Topics[0].Partitions[0].ErrorCode)
+		requireCode(t, kerr.CoordinatorLoadInProgress, fetched.Topics[0].Partitions[0].ErrorCode)
 	}
 	all := kafkatest.Do[*kmsg.OffsetFetchResponse](first.Conn, &kmsg.OffsetFetchRequest{Version: 7, Group: groupID})
-	requireCode(t, kerr.CoordinatorNotAvailable, all.ErrorCode)
+	requireCode(t, kerr.CoordinatorLoadInProgress, all.ErrorCode)
 
 	// The outage has lasted longer than the sessions.
 	f.exec(`alter table waggle.away rename to kafka_member`)

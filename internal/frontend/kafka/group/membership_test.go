@@ -226,8 +226,8 @@ func TestFindCoordinator(t *testing.T) {
 	single.Version, single.CoordinatorType, batched.CoordinatorType = 3, 1, 1
 	first = kafkatest.Do[*kmsg.FindCoordinatorResponse](f.dial(), single)
 	second = kafkatest.Do[*kmsg.FindCoordinatorResponse](f.dial(), batched)
-	requireCode(t, kerr.TransactionalIDAuthorizationFailed, first.ErrorCode)
-	requireCode(t, kerr.TransactionalIDAuthorizationFailed, second.Coordinators[1].ErrorCode)
+	require.Positive(t, first.Port)
+	require.Equal(t, first.Port, second.Coordinators[0].Port)
 }
 
 func TestLargestGroupRebalances(t *testing.T) {

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"waggle/broker"
+	"waggle/internal/feature/kafkatxn"
+	txnstore "waggle/internal/feature/kafkatxn/store"
 	"waggle/internal/frontend/kafka/group/state"
 	"waggle/internal/frontend/kafka/group/store"
 	"waggle/internal/frontend/kafka/topicname"
@@ -25,12 +28,8 @@ const (
 // errUnsettled makes the client try again.
 var errUnsettled = errors.New("the group or its cursors keep changing")
 
-// Partition is a partition of a topic.
-type Partition struct {
-	// Topic and Number are as the client sent them.
-	Topic  string
-	Number int32
-}
+// Partition is a partition of a topic, as the client named it.
+type Partition = txnstore.Partition
 
 // Offset is what a client commits.
 type Offset struct {
@@ -38,13 +37,21 @@ type Offset struct {
 	Offset int64
 	// Metadata may hold any bytes.
 	Metadata string
+	// LeaderEpoch is that of the last consumed record, if it is positive. It is not stored: sarama would send back
+	// what OffsetFetch returns with all its later offsets, which would then be capped at the end of that epoch.
+	LeaderEpoch int32
 }
 
-// commit is an OffsetCommit request in progress.
+// OffsetWriter stores offsets, and has the results of store.Commit.
+type OffsetWriter func(context.Context, txnstore.Cursors, kafkatxn.GroupFence) ([]int64, error)
+
+// commit is an OffsetCommit or TxnOffsetCommit request in progress.
 type commit struct {
-	key        Key
-	who        state.Identity
-	generation int32
+	key Key
+	who state.Identity
+	// check returns nil if the sender may commit.
+	check func(*state.Group) error
+	write OffsetWriter
 	// left has the offsets that are neither written nor refused.
 	left map[Partition]Offset
 	// queues has the queue ID of each topic in left.
@@ -57,10 +64,26 @@ type commit struct {
 func (c *Coordinator) Commit(ctx context.Context, key Key, who state.Identity, generation int32,
 	offsets map[Partition]Offset,
 ) map[Partition]error {
+	check := func(g *state.Group) error { return g.CheckCommit(who, generation) }
+	write := func(ctx context.Context, cursors txnstore.Cursors, fence kafkatxn.GroupFence) ([]int64, error) {
+		return store.Commit(ctx, c.db, cursors, fence)
+	}
+	return c.commitAll(ctx, &commit{key: key, who: who, check: check, write: write}, offsets)
+}
+
+// CommitInTransaction is Commit for offsets that write adds to a transaction.
+func (c *Coordinator) CommitInTransaction(ctx context.Context, key Key, who state.Identity, generation int32,
+	offsets map[Partition]Offset, write OffsetWriter,
+) map[Partition]error {
+	check := func(g *state.Group) error { return g.CheckTransactionalCommit(who, generation) }
+	return c.commitAll(ctx, &commit{key: key, who: who, check: check, write: write}, offsets)
+}
+
+func (c *Coordinator) commitAll(ctx context.Context, request *commit, offsets map[Partition]Offset,
+) map[Partition]error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 
-	request := &commit{key: key, who: who, generation: generation}
 	request.left = map[Partition]Offset{}
 	request.results = map[Partition]error{}
 	for partition, offset := range offsets {
@@ -98,7 +121,7 @@ func (c *Coordinator) commit(ctx context.Context, request *commit) error {
 		return err
 	}
 
-	queues, unknown, err := c.findQueues(ctx, request.key, request.partitions())
+	queues, unknown, err := FindQueues(ctx, c.broker, request.key.Tenant, request.partitions())
 	if err != nil {
 		return err
 	}
@@ -132,20 +155,13 @@ func (c *Coordinator) commit(ctx context.Context, request *commit) error {
 // writeOffsets writes the offsets whose cursors exist, if the sender may commit.
 func (c *Coordinator) writeOffsets(ctx context.Context, request *commit) (allowed bool, err error) {
 	partitions := request.partitions()
-	cursors := make([]store.Cursor, len(partitions))
-	for i, partition := range partitions {
+	cursors := txnstore.Cursors{Group: request.key.Name}
+	for _, partition := range partitions {
 		offset := request.left[partition]
-		cursors[i] = store.Cursor{
-			QueueID:   request.queues[partition.Topic],
-			Partition: partition.Number,
-			Offset:    offset.Offset,
-			Metadata:  offset.Metadata,
-		}
+		cursors.Add(request.queues[partition.Topic], partition.Number, offset.Offset, offset.Metadata)
 	}
 
-	written, err := store.Commit(ctx, c.db, request.key, request.who.MemberID, cursors, func(g *state.Group) bool {
-		return g.CheckCommit(request.who, request.generation) == nil
-	})
+	written, err := request.write(ctx, cursors, store.Fence(request.key, request.who.MemberID, request.check))
 	if err != nil || written == nil {
 		return false, err
 	}
@@ -165,7 +181,7 @@ func (c *Coordinator) checkCommit(ctx context.Context, request *commit) error {
 	if err != nil {
 		return err
 	}
-	return snapshot.CheckCommit(request.who, request.generation)
+	return request.check(snapshot.Group)
 }
 
 // seedLeft creates the cursors of the offsets that are left, or refuses those offsets.
@@ -180,9 +196,9 @@ func (c *Coordinator) seedLeft(ctx context.Context, request *commit) error {
 		request.queues[name] = topic.QueueID
 		for _, number := range numbers {
 			if err != nil {
-				request.refuse(Partition{name, number}, err)
+				request.refuse(Partition{Topic: name, Number: number}, err)
 			} else if int(number) >= topic.Partitions {
-				request.refuse(Partition{name, number}, kerr.UnknownTopicOrPartition)
+				request.refuse(Partition{Topic: name, Number: number}, kerr.UnknownTopicOrPartition)
 			}
 		}
 	}
@@ -202,12 +218,12 @@ func (r *commit) refuse(partition Partition, err error) {
 	delete(r.left, partition)
 }
 
-// findQueues returns the queue ID of each topic that exists, perhaps from the cache, and the partitions that do not.
-func (c *Coordinator) findQueues(ctx context.Context, key Key, partitions []Partition,
+// FindQueues returns the queue ID of each topic that exists, perhaps from the cache, and the partitions that do not.
+func FindQueues(ctx context.Context, b *broker.Broker, tenant uuid.UUID, partitions []Partition,
 ) (queues map[string]int64, unknown []Partition, err error) {
 	queues = map[string]int64{}
 	for name, numbers := range byTopic(partitions) {
-		topic, err := c.findTopic(ctx, key, name, slices.Max(numbers))
+		topic, err := findTopic(ctx, b, tenant, name, slices.Max(numbers))
 		if err != nil && !errors.Is(err, broker.ErrUnknownTopic) {
 			return nil, nil, err
 		}
@@ -215,7 +231,7 @@ func (c *Coordinator) findQueues(ctx context.Context, key Key, partitions []Part
 		queues[name] = topic.QueueID
 		for _, number := range numbers {
 			if number < 0 || int(number) >= topic.Partitions {
-				unknown = append(unknown, Partition{name, number})
+				unknown = append(unknown, Partition{Topic: name, Number: number})
 			}
 		}
 	}
@@ -223,14 +239,15 @@ func (c *Coordinator) findQueues(ctx context.Context, key Key, partitions []Part
 }
 
 // findTopic reads the topic again if the cached one lacks the highest partition that is wanted.
-func (c *Coordinator) findTopic(ctx context.Context, key Key, name string, highest int32) (broker.Topic, error) {
+func findTopic(ctx context.Context, b *broker.Broker, tenant uuid.UUID, name string, highest int32,
+) (broker.Topic, error) {
 	if !topicname.Valid(name) {
 		return broker.Topic{}, broker.ErrUnknownTopic
 	}
 
-	topic, err := c.broker.UseTopic(ctx, key.Tenant, name, int(highest))
+	topic, err := b.UseTopic(ctx, tenant, name, int(highest))
 	if errors.Is(err, broker.ErrUnknownTopic) && highest != 0 {
-		return c.broker.UseTopic(ctx, key.Tenant, name, 0)
+		return b.UseTopic(ctx, tenant, name, 0)
 	}
 	return topic, err
 }

@@ -3,6 +3,7 @@ package produce
 import (
 	"errors"
 	"hash/crc32"
+	"math"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -54,12 +55,21 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+// Decoded is a batch in stored form, with what the limits of its topic apply to.
+type Decoded struct {
+	broker.ProduceBatch
+	sentBytes int
+	// oldest and newest are the extreme timestamps. Without timestamps, they are within every limit.
+	oldest, newest int64
+}
+
 // Decode checks one record batch or message set, and converts it. The result shares no memory with raw. subject is
 // stored with each record.
-func Decode(raw []byte, subject string) (broker.ProduceBatch, *Failure) {
+func Decode(raw []byte, subject string) (Decoded, *Failure) {
 	d := decoders.Get().(*decoder)
 	defer d.recycle()
 	d.subject = subject
+	d.oldest = math.MaxInt64
 
 	var failure *Failure
 	switch {
@@ -72,9 +82,9 @@ func Decode(raw []byte, subject string) (broker.ProduceBatch, *Failure) {
 		failure = d.convertBatch(raw)
 	}
 	if failure != nil {
-		return broker.ProduceBatch{}, failure
+		return Decoded{}, failure
 	}
-	return d.batch, nil
+	return Decoded{ProduceBatch: d.batch, sentBytes: len(raw), oldest: d.oldest, newest: d.newest}, nil
 }
 
 func (d *decoder) convertBatch(raw []byte) *Failure {
@@ -106,8 +116,8 @@ func readHeader(raw []byte) (header kmsg.RecordBatch, failure *Failure) {
 		return header, Refuse(kerr.InvalidRecord, "send exactly one batch for each partition of a request")
 	case crc32.Checksum(raw[checksumEnd:], castagnoli) != uint32(header.CRC):
 		return header, Refuse(kerr.CorruptMessage, "the checksum of the batch is wrong")
-	case header.Attributes&transactionalBit != 0:
-		return header, ErrTransactions
+	case header.Attributes&transactionalBit != 0 && header.ProducerID < 0:
+		return header, Refuse(kerr.InvalidRecord, "a transactional batch needs a producer ID")
 	case header.Attributes&controlBit != 0:
 		return header, Refuse(kerr.InvalidRecord, "clients cannot write control batches")
 	case header.NumRecords > MaxRecords:
@@ -122,15 +132,18 @@ func readHeader(raw []byte) (header kmsg.RecordBatch, failure *Failure) {
 
 var errTooManyRecords = Refuse(kerr.MessageTooLarge, "a batch may have %d records; send smaller ones", MaxRecords)
 
-// ErrTransactions refuses anything that is part of a Kafka transaction.
-var ErrTransactions = Refuse(kerr.TransactionalIDAuthorizationFailed,
-	"transactions are not supported; remove transactional.id and use an idempotent producer")
+// isTransactional reads the mark of a batch, which is in the second byte after the checksum.
+func isTransactional(raw []byte) bool {
+	return len(raw) > checksumEnd+1 && raw[magicAt] == batchMagic && raw[checksumEnd+1]&transactionalBit != 0
+}
 
 // decoder converts one batch at a time.
 type decoder struct {
 	subject string
 	batch   broker.ProduceBatch
 	stored  int
+	// oldest and newest are those of Decoded.
+	oldest, newest int64
 	// A message set declares neither its number of messages nor its size after decompression.
 	messages     int
 	decompressed int
@@ -263,6 +276,8 @@ func (d *decoder) storedForm(key, value []byte, timestamp int64) segment.Record 
 	}
 	if timestamp >= 0 {
 		metadata = metadata.WithTimestamp(timestamp)
+		d.oldest = min(d.oldest, timestamp)
+		d.newest = max(d.newest, timestamp)
 	}
 	d.metadata = metadata
 	return segment.Record{ProducerSub: d.subject, Payload: value, Metadata: metadata}

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/internal/frontend/kafka/kafkatest"
 	"waggle/internal/frontend/kafka/produce"
@@ -69,7 +68,7 @@ func randomBytes(random *rand.Rand) []byte {
 }
 
 // restore returns the records as a consumer gets them.
-func restore(t *testing.T, batch broker.ProduceBatch, subject string) (records []kmsg.Record) {
+func restore(t *testing.T, batch produce.Decoded, subject string) (records []kmsg.Record) {
 	for _, builder := range batch.Segments {
 		require.LessOrEqual(t, builder.Len(), segment.MaxRecords)
 		for i := range builder.Len() {
@@ -135,10 +134,10 @@ func TestMalformedBatchesAreRefused(t *testing.T) {
 			changed(func(b *kmsg.RecordBatch) { b.Attributes = 3 }),
 			changed(func(b *kmsg.RecordBatch) { b.Attributes = 4 }),
 		},
-		kerr.UnsupportedForMessageFormat:        {changed(func(b *kmsg.RecordBatch) { b.Magic = 3 })},
-		kerr.UnsupportedCompressionType:         {changed(func(b *kmsg.RecordBatch) { b.Attributes = 5 })},
-		kerr.TransactionalIDAuthorizationFailed: {changed(func(b *kmsg.RecordBatch) { b.Attributes = 16 })},
+		kerr.UnsupportedForMessageFormat: {changed(func(b *kmsg.RecordBatch) { b.Magic = 3 })},
+		kerr.UnsupportedCompressionType:  {changed(func(b *kmsg.RecordBatch) { b.Attributes = 5 })},
 		kerr.InvalidRecord: {
+			changed(func(b *kmsg.RecordBatch) { b.Attributes = 16 }),
 			bytes.Repeat(valid, 2),
 			kafkatest.Encode(kafkatest.Batch()),
 			changed(func(b *kmsg.RecordBatch) { b.Attributes = 32 }),

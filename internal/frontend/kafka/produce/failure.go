@@ -8,6 +8,7 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/feature/kafkatxn"
 )
 
 // Failure is why a batch was not stored.
@@ -28,10 +29,35 @@ func Refuse(kind *kerr.Error, format string, arguments ...any) *Failure {
 var (
 	errOverloaded = Refuse(kerr.NotLeaderForPartition, "the broker is overloaded; retry")
 	errDiscarded  = Refuse(kerr.NotLeaderForPartition, "an earlier batch on this connection failed; retry in order")
+
+	errNoTransaction = Refuse(kerr.TransactionalIDAuthorizationFailed, "a transactional batch needs a transactional ID")
 )
 
-// failureOf translates an error of broker.Produce.
+// TransactionRefusal returns Kafka's error for a refusal of package kafkatxn, and nil for any other error.
+func TransactionRefusal(err error) *kerr.Error {
+	switch {
+	case errors.Is(err, kafkatxn.ErrName):
+		return kerr.InvalidRequest
+	case errors.Is(err, kafkatxn.ErrTimeout):
+		return kerr.InvalidTransactionTimeout
+	case errors.Is(err, kafkatxn.ErrUnknownProducer):
+		return kerr.InvalidProducerIDMapping
+	case errors.Is(err, kafkatxn.ErrFenced):
+		return kerr.InvalidProducerEpoch
+	case errors.Is(err, kafkatxn.ErrState):
+		return kerr.InvalidTxnState
+	case errors.Is(err, kafkatxn.ErrLimit):
+		return kerr.PolicyViolation
+	}
+	return nil
+}
+
+// failureOf translates an error of appending or staging.
 func failureOf(err error) *Failure {
+	if kind := TransactionRefusal(err); kind != nil {
+		return Refuse(kind, "%v", err)
+	}
+
 	switch {
 	case errors.Is(err, broker.ErrUnknownTopic):
 		return Refuse(kerr.UnknownTopicOrPartition, "the topic or partition does not exist")

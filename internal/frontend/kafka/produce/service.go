@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"waggle/broker"
+	"waggle/internal/feature/kafkatxn"
 	"waggle/internal/lib/budget"
 )
 
@@ -32,19 +33,23 @@ type Log interface {
 
 // Service holds what the sessions of one listener share.
 type Service struct {
-	log      Log
-	decoding *budget.Budget // counts appends, not bytes
-	memory   *budget.Budget
-	workers  *semaphore.Weighted
+	log          Log
+	transactions *kafkatxn.Service
+	limits       LimitSource
+	decoding     *budget.Budget // counts appends, not bytes
+	memory       *budget.Budget
+	workers      *semaphore.Weighted
 }
 
 // NewService returns a service that appends to log. memoryBytes bounds the decoded batches of all connections.
-func NewService(log Log, memoryBytes int64) *Service {
+func NewService(log Log, transactions *kafkatxn.Service, limits LimitSource, memoryBytes int64) *Service {
 	return &Service{
-		log:      log,
-		decoding: budget.New(int64(min(runtime.GOMAXPROCS(0), maxDecoding))),
-		memory:   budget.New(memoryBytes),
-		workers:  semaphore.NewWeighted(sharedWorkers),
+		log:          log,
+		transactions: transactions,
+		limits:       limits,
+		decoding:     budget.New(int64(min(runtime.GOMAXPROCS(0), maxDecoding))),
+		memory:       budget.New(memoryBytes),
+		workers:      semaphore.NewWeighted(sharedWorkers),
 	}
 }
 
@@ -61,13 +66,7 @@ func (s *Service) store(ctx context.Context, batches []*Batch) int {
 		return work.taken
 	}
 
-	first := batches[0]
-	results, err := s.log.Produce(ctx, broker.ProduceRequest{
-		Tenant:    first.Tenant,
-		Queue:     first.Topic,
-		Partition: int(first.Partition),
-		Batches:   work.decoded,
-	})
+	results, err := s.write(ctx, &work)
 	for i, batch := range work.valid {
 		switch {
 		case err != nil:
@@ -81,13 +80,34 @@ func (s *Service) store(ctx context.Context, batches []*Batch) int {
 	return work.taken
 }
 
+// write returns a result for each batch that it leaves in work.valid.
+func (s *Service) write(ctx context.Context, work *appendWork) ([]broker.Produced, error) {
+	first := work.valid[0]
+	accepted, err := s.withinLimits(ctx, first.Target, work)
+	if err != nil || len(accepted) == 0 {
+		return nil, err
+	}
+
+	request := broker.ProduceRequest{
+		Tenant:    first.Tenant,
+		Queue:     first.Topic,
+		Partition: int(first.Partition),
+		Batches:   accepted,
+	}
+	transaction := first.transaction()
+	if transaction == "" {
+		return s.log.Produce(ctx, request)
+	}
+	return s.transactions.Stage(ctx, transaction, request)
+}
+
 // appendWork is the content of one append.
 type appendWork struct {
 	// taken counts the valid batches and those that Decode refused.
 	taken int
-	// valid and decoded have the same indexes.
+	// valid and decoded have the same indexes, until withinLimits shortens valid.
 	valid   []*Batch
-	decoded []broker.ProduceBatch
+	decoded []Decoded
 	bytes   int64
 	memory  budget.Hold
 }
@@ -102,6 +122,9 @@ func (s *Service) admit(ctx context.Context, batches []*Batch) (appendWork, *Fai
 
 	work := appendWork{memory: s.memory.NewHold()}
 	for _, batch := range batches {
+		if batch.transaction() != batches[0].transaction() {
+			break
+		}
 		work.add(batch)
 		if batch.Failure != nil || work.bytes >= appendBytes {
 			break
@@ -117,6 +140,9 @@ func (s *Service) admit(ctx context.Context, batches []*Batch) (appendWork, *Fai
 func (w *appendWork) add(batch *Batch) {
 	w.taken++
 	decoded, failure := Decode(batch.Records, batch.Subject)
+	if failure == nil && batch.TransactionalID == "" && isTransactional(batch.Records) {
+		failure = errNoTransaction
+	}
 	if failure != nil {
 		batch.Failure = failure
 		return

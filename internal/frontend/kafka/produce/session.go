@@ -25,6 +25,8 @@ type Batch struct {
 	Target
 	// Subject is stored with each record.
 	Subject string
+	// TransactionalID is that of the request, or empty. It counts only for a batch that is marked as transactional.
+	TransactionalID string
 	// Records is the record batch as it was sent. It must stay unchanged until Request.Wait has returned.
 	Records []byte
 
@@ -34,6 +36,14 @@ type Batch struct {
 	Failure *Failure
 
 	request *Request
+}
+
+// transaction returns the ID that stages the batch, or nothing if it is appended at once.
+func (b *Batch) transaction() string {
+	if !isTransactional(b.Records) {
+		return ""
+	}
+	return b.TransactionalID
 }
 
 // Request is some batches that were started together.

@@ -3,6 +3,7 @@ package produce
 import (
 	"context"
 	"errors"
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -35,6 +36,10 @@ func (l heldLog) Produce(_ context.Context, request broker.ProduceRequest) ([]br
 	return make([]broker.Produced, len(request.Batches)), err
 }
 
+func noLimits(context.Context, Target, bool) (Limits, error) {
+	return Limits{Bytes: MaxBatchBytes, Before: math.MaxInt64, After: math.MaxInt64}, nil
+}
+
 type sessionTest struct {
 	*testing.T
 	log     heldLog
@@ -46,7 +51,7 @@ func inSession(t *testing.T, run func(s *sessionTest)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		log := make(heldLog, 2*sessionWorkers)
-		run(&sessionTest{T: t, log: log, service: NewService(log, 256<<20)})
+		run(&sessionTest{T: t, log: log, service: NewService(log, nil, noLimits, 256<<20)})
 	})
 }
 

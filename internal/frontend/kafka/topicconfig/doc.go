@@ -1,12 +1,14 @@
 // Package topicconfig translates between Kafka's topic settings and queue options. It does no I/O.
 //
-// A setting is of one of three kinds:
+// A setting is of one of four kinds:
 //
-//   - A mapped setting is stored in queue options. Times are rounded up to seconds, so nothing is deleted early.
+//   - A mapped setting sets queue options. Times are rounded up to seconds, so nothing is deleted early.
+//   - A limit is checked for each batch of a Kafka producer.
 //   - A fixed setting describes behavior that cannot change. Only values that describe it truly are accepted.
-//   - A tuning setting concerns Kafka's replicas or log files. It is checked, has no effect and is not stored.
+//   - A tuning setting concerns what does not exist here, such as replicas or log files, and has no effect.
 //
-// Every other setting is refused.
+// Every value that a client sets is also stored as it was declared, because tools compare what they read with their
+// declaration. Options can change over HTTP, so a declared mapped value is reported only while the options match it.
 //
 // Kafka applies retention.ms only if cleanup.policy includes delete. A topic whose policy is compact alone therefore
 // keeps its retentionSeconds, with retentionEnabled off.

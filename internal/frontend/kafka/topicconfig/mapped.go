@@ -1,7 +1,6 @@
 package topicconfig
 
 import (
-	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -24,9 +23,6 @@ const (
 	policyDelete  = "delete"
 )
 
-// Alterable returns the names of the settings that have an effect.
-func Alterable() []string { return slices.Sorted(maps.Keys(mappedValues(broker.Options{}))) }
-
 // mappedValues returns the mapped settings that describe a queue's options.
 func mappedValues(options broker.Options) map[string]string {
 	values := map[string]string{
@@ -48,49 +44,40 @@ func mappedValues(options broker.Options) map[string]string {
 	return values
 }
 
+// inEffect returns what mappedValues reports after a mapped setting has been set to a value.
+func inEffect(name, value string) string {
+	switch name {
+	case cleanupPolicy:
+		return strings.Join(slices.Sorted(slices.Values(splitList(value))), ",")
+	case retention:
+		if seconds := retentionSeconds(value); seconds > 0 {
+			return formatMillis(seconds)
+		}
+		return "-1"
+	default:
+		return formatMillis(delaySeconds(value))
+	}
+}
+
 // mappedOptions returns the queue options to set for the edited settings. values holds every mapped setting.
-func mappedOptions(current broker.Options, values map[string]string, edited map[string]bool) (map[string]any, error) {
+func mappedOptions(current broker.Options, values map[string]string, edited map[string]bool) map[string]any {
 	options := map[string]any{}
 	if edited[cleanupPolicy] || edited[retention] {
-		if err := setCleanup(options, current, values); err != nil {
-			return nil, err
-		}
+		setCleanup(options, current, values)
 	}
-
-	durations := []struct{ setting, option string }{
-		{deleteRetention, "tombstoneSeconds"},
-		{compactionLag, "compactionDelaySeconds"},
+	if edited[deleteRetention] {
+		options["tombstoneSeconds"] = delaySeconds(values[deleteRetention])
 	}
-	for _, duration := range durations {
-		if !edited[duration.setting] {
-			continue
-		}
-		millis, err := parseNumber(duration.setting, values[duration.setting], 0)
-		if err != nil {
-			return nil, err
-		}
-		options[duration.option] = min(ceilSeconds(millis), math.MaxInt32)
+	if edited[compactionLag] {
+		options["compactionDelaySeconds"] = delaySeconds(values[compactionLag])
 	}
-	return options, nil
+	return options
 }
 
 // setCleanup sets the options for cleanup.policy and retention.ms, which depend on each other.
-func setCleanup(options map[string]any, current broker.Options, values map[string]string) error {
+func setCleanup(options map[string]any, current broker.Options, values map[string]string) {
 	policy := splitList(values[cleanupPolicy])
-	unknown := func(member string) bool { return member != policyCompact && member != policyDelete }
-	if len(policy) == 0 || slices.ContainsFunc(policy, unknown) {
-		return refuse(cleanupPolicy, "must be delete, compact or compact,delete")
-	}
-	millis, err := parseNumber(retention, values[retention], -1)
-	if err != nil {
-		return err
-	}
-
-	// The option's 0 means unlimited, so the shortest retention is one second.
-	seconds := max(ceilSeconds(millis), 1)
-	if millis == -1 || seconds > math.MaxInt32 {
-		seconds = 0
-	}
+	seconds := retentionSeconds(values[retention])
 
 	compacts := slices.Contains(policy, policyCompact)
 	enabled := seconds > 0 || current.RetentionEnabled
@@ -105,8 +92,19 @@ func setCleanup(options map[string]any, current broker.Options, values map[strin
 	if enabled && !current.RetentionEnabled {
 		options["completedRetentionSeconds"] = 0
 	}
-	return nil
 }
+
+// retentionSeconds converts retention.ms. The option's 0 means unlimited, so the shortest retention is one second.
+func retentionSeconds(value string) int {
+	millis := numberOf(value)
+	seconds := max(ceilSeconds(millis), 1)
+	if millis == -1 || seconds > math.MaxInt32 {
+		return 0
+	}
+	return int(seconds)
+}
+
+func delaySeconds(value string) int { return int(min(ceilSeconds(numberOf(value)), math.MaxInt32)) }
 
 func ceilSeconds(millis int64) int64 {
 	seconds := millis / 1000
@@ -117,15 +115,3 @@ func ceilSeconds(millis int64) int64 {
 }
 
 func formatMillis(seconds int) string { return strconv.FormatInt(int64(seconds)*1000, 10) }
-
-// splitList returns the members of a comma-separated list.
-func splitList(list string) []string {
-	var members []string
-	for member := range strings.SplitSeq(list, ",") {
-		member = strings.TrimSpace(member)
-		if member != "" {
-			members = append(members, member)
-		}
-	}
-	return members
-}

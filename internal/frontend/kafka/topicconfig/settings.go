@@ -1,10 +1,10 @@
 package topicconfig
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -12,105 +12,109 @@ import (
 )
 
 // noLimit is how Kafka writes an unlimited duration.
-var noLimit = strconv.FormatInt(math.MaxInt64, 10)
+const noLimit = "9223372036854775807"
+
+// The names of the settings that are not mapped, and that code refers to.
+const (
+	maxMessageBytes     = "max.message.bytes"
+	timestampAfter      = "message.timestamp.after.max.ms"
+	timestampBefore     = "message.timestamp.before.max.ms"
+	timestampDifference = "message.timestamp.difference.max.ms"
+	maxCompactionLag    = "max.compaction.lag.ms"
+)
+
+// The reasons why a setting cannot matter.
+const (
+	noCodec      = "Has no effect: the broker compresses what it stores, and consumers receive uncompressed batches."
+	noFiles      = "Has no effect: there are no log files."
+	noFlush      = "Has no effect: every write is committed to disk."
+	noFormat     = "Has no effect: each client receives the format that it asks for."
+	noReplicas   = "Has no effect: PostgreSQL does the replication."
+	noShareGroup = "Has no effect: there are no share groups."
+	noThreshold  = "Has no effect: compaction runs continuously, and waits only for min.compaction.lag.ms."
+	noTiers      = "Has no effect without remote.storage.enable."
+)
 
 // definition describes a setting that is accepted.
 type definition struct {
-	kind kmsg.ConfigType
-	// value is reported for a setting that is not mapped. If it is empty, the setting is not reported.
-	value string
-	// check validates a value of a setting that is not mapped. It is nil for a mapped setting.
-	check func(name, value string) error
+	valueType
+	// fallback is the value of a setting that is not mapped, until it is set.
+	fallback string
 	// documentation is shown by tools.
 	documentation string
 }
 
+// retired lists the settings that Kafka 4 has removed. They are reported only if they are set.
+var retired = []string{"message.downconversion.enable", "message.format.version", timestampDifference}
+
+// definitions has every topic setting of Kafka 3 and 4.
 var definitions = map[string]definition{
-	cleanupPolicy: {
-		kind:          kmsg.ConfigTypeList,
-		documentation: "delete, compact or both. compact is the queue option compaction.",
-	},
-	retention: {
-		kind:          kmsg.ConfigTypeLong,
-		documentation: "The queue option retentionSeconds. -1 is unlimited.",
-	},
-	deleteRetention: {kind: kmsg.ConfigTypeLong, documentation: "The queue option tombstoneSeconds."},
-	compactionLag:   {kind: kmsg.ConfigTypeLong, documentation: "The queue option compactionDelaySeconds."},
+	// Mapped.
+	cleanupPolicy:   {policyList, "", "delete, compact or both. compact is the queue option compaction."},
+	retention:       {long(-1), "", "The queue option retentionSeconds. -1 is unlimited."},
+	deleteRetention: {long(0), "", "The queue option tombstoneSeconds."},
+	compactionLag:   {long(0), "", "The queue option compactionDelaySeconds."},
 
-	"compression.type": fixed(kmsg.ConfigTypeString,
-		"producers may use any codec, and consumers receive uncompressed batches", "producer", "uncompressed"),
-	"max.compaction.lag.ms": fixed(kmsg.ConfigTypeLong, "compaction runs continuously, without a deadline", noLimit),
-	"max.message.bytes": fixed(kmsg.ConfigTypeInt,
-		"every topic accepts batches of up to 8 MiB", strconv.Itoa(produce.MaxBatchBytes)),
-	"message.timestamp.after.max.ms":      fixed(kmsg.ConfigTypeLong, "timestamps are not checked", noLimit),
-	"message.timestamp.before.max.ms":     fixed(kmsg.ConfigTypeLong, "timestamps are not checked", noLimit),
-	"message.timestamp.difference.max.ms": fixed(kmsg.ConfigTypeLong, "timestamps are not checked", noLimit),
-	"message.timestamp.type": fixed(kmsg.ConfigTypeString,
-		"records keep the producer's timestamp", "CreateTime"),
-	"remote.storage.enable": fixed(kmsg.ConfigTypeBoolean, "all records are stored in PostgreSQL", "false"),
-	"retention.bytes":       fixed(kmsg.ConfigTypeLong, "retention is by time only (retention.ms)", "-1"),
-
-	"min.insync.replicas": {
-		kind:          kmsg.ConfigTypeInt,
-		value:         "1",
-		check:         atLeast(1),
-		documentation: "Has no effect: PostgreSQL does the replication.",
+	// Limits.
+	maxMessageBytes: {
+		integer(0, produce.MaxBatchBytes), strconv.Itoa(produce.MaxBatchBytes),
+		"The largest batch that a Kafka producer may send.",
 	},
-	"follower.replication.throttled.replicas": {check: anyValue},
-	"leader.replication.throttled.replicas":   {check: anyValue},
-	"unclean.leader.election.enable":          {check: boolean},
+	timestampAfter:      {long(0), noLimit, "How far a producer's timestamp may be ahead of the broker's clock."},
+	timestampBefore:     {long(0), noLimit, "How far a producer's timestamp may be behind the broker's clock."},
+	timestampDifference: {long(0), noLimit, "How far a producer's timestamp may differ from the broker's clock."},
 
-	"file.delete.delay.ms":      {check: atLeast(0)},
-	"flush.messages":            {check: atLeast(1)},
-	"flush.ms":                  {check: atLeast(0)},
-	"index.interval.bytes":      {check: atLeast(0)},
-	"min.cleanable.dirty.ratio": {check: ratio},
-	"preallocate":               {check: boolean},
-	"segment.bytes":             {check: atLeast(1)},
-	"segment.index.bytes":       {check: atLeast(1)},
-	"segment.jitter.ms":         {check: atLeast(0)},
-	"segment.ms":                {check: atLeast(1)},
+	// Fixed. The second size is Kafka's default, which means that the topic adds no limit.
+	"max.decompressed.message.bytes": fixed(kmsg.ConfigTypeInt,
+		"every topic accepts 64 MiB after decompression", strconv.Itoa(produce.MaxPlainBytes), "2147483639"),
+	"message.timestamp.type": fixed(kmsg.ConfigTypeString, "records keep the producer's timestamp", "CreateTime"),
+	"remote.storage.enable":  fixed(kmsg.ConfigTypeBoolean, "all records are stored in PostgreSQL", "false"),
+	"retention.bytes":        fixed(kmsg.ConfigTypeLong, "retention is by time only (retention.ms)", "-1"),
+
+	// Tuning, with Kafka's defaults.
+	"compression.type": {oneOf("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"), "producer", noCodec},
+
+	"compression.gzip.level": {gzipLevel, "-1", noCodec},
+	"compression.lz4.level":  {integer(1, 17), "9", noCodec},
+	"compression.zstd.level": {integer(-131072, 22), "3", noCodec},
+
+	"follower.replication.throttled.replicas": {replicaList, "", noReplicas},
+	"leader.replication.throttled.replicas":   {replicaList, "", noReplicas},
+	"min.insync.replicas":                     {integer(1, math.MaxInt32), "1", noReplicas},
+	"unclean.leader.election.enable":          {boolean, "false", noReplicas},
+
+	"file.delete.delay.ms": {long(0), "60000", noFiles},
+	"flush.messages":       {long(1), noLimit, noFlush},
+	"flush.ms":             {long(0), noLimit, noFlush},
+	"index.interval.bytes": {integer(0, math.MaxInt32), "4096", noFiles},
+	"preallocate":          {boolean, "false", noFiles},
+	"segment.bytes":        {integer(1, math.MaxInt32), "1073741824", noFiles},
+	"segment.index.bytes":  {integer(1, math.MaxInt32), "10485760", noFiles},
+	"segment.jitter.ms":    {long(0), "0", noFiles},
+	"segment.ms":           {long(1), "604800000", noFiles},
+
+	maxCompactionLag:            {long(1), noLimit, noThreshold},
+	"min.cleanable.dirty.ratio": {ratio, "0.5", noThreshold},
+
+	"local.retention.bytes":        {long(-2), "-2", noTiers},
+	"local.retention.ms":           {long(-2), "-2", noTiers},
+	"remote.copy.lag.bytes":        {long(-1), "-1", noTiers},
+	"remote.copy.lag.ms":           {long(-1), "0", noTiers},
+	"remote.log.copy.disable":      {boolean, "false", noTiers},
+	"remote.log.delete.on.disable": {boolean, "false", noTiers},
+
+	"errors.deadletterqueue.group.enable": {boolean, "false", noShareGroup},
+	"message.downconversion.enable":       {boolean, "true", noFormat},
+	"message.format.version":              {formatVersion, "3.0-IV1", noFormat},
 }
 
-// fixed defines a setting that accepts only the given values, and reports the first.
+// names lists the keys of definitions in order.
+var names = slices.Sorted(maps.Keys(definitions))
+
+// fixed defines a setting that accepts only the given values, and reports the first until it is set.
 func fixed(kind kmsg.ConfigType, reason string, accepted ...string) definition {
-	check := func(name, value string) error {
-		if !slices.Contains(accepted, value) {
-			return refuse(name, "can only be %s: %s", strings.Join(accepted, " or "), reason)
-		}
-		return nil
-	}
-	return definition{kind: kind, value: accepted[0], check: check, documentation: "Cannot change: " + reason + "."}
+	values := oneOf(accepted...)
+	values.kind = kind
+	values.rule += ": " + reason
+	return definition{values, accepted[0], "Cannot change: " + reason + "."}
 }
-
-func atLeast(lowest int64) func(name, value string) error {
-	return func(name, value string) error {
-		_, err := parseNumber(name, value, lowest)
-		return err
-	}
-}
-
-func parseNumber(name, value string, lowest int64) (int64, error) {
-	number, err := strconv.ParseInt(value, 10, 64)
-	if err != nil || number < lowest {
-		return 0, refuse(name, "must be a whole number of at least %d", lowest)
-	}
-	return number, nil
-}
-
-func boolean(name, value string) error {
-	if !strings.EqualFold(value, "true") && !strings.EqualFold(value, "false") {
-		return refuse(name, "must be true or false")
-	}
-	return nil
-}
-
-func ratio(name, value string) error {
-	number, err := strconv.ParseFloat(value, 64)
-	if err != nil || math.IsNaN(number) || number < 0 || number > 1 {
-		return refuse(name, "must be a number from 0 to 1")
-	}
-	return nil
-}
-
-func anyValue(_, _ string) error { return nil }

@@ -1,6 +1,8 @@
 package topicconfig
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,11 +13,15 @@ import (
 	"waggle/broker"
 )
 
-// maxValueBytes bounds the value of a setting.
-const maxValueBytes = 32 << 10
+// maxValueBytes bounds the value of a setting, which is stored in the queue's row.
+const maxValueBytes = 4 << 10
 
 // Error refuses a setting. Its text names the setting and says what is accepted.
-type Error struct{ message string }
+type Error struct {
+	// Malformed says that the request is at fault, whatever its values.
+	Malformed bool
+	message   string
+}
 
 func (e *Error) Error() string { return e.message }
 
@@ -31,7 +37,7 @@ type Setting struct {
 	Default string
 	// Type says how to read the value.
 	Type kmsg.ConfigType
-	// Source says whether the value is the default.
+	// Source says whether the value is set on the topic.
 	Source kmsg.ConfigSource
 	// ReadOnly is set if the value cannot change.
 	ReadOnly bool
@@ -41,32 +47,52 @@ type Setting struct {
 
 // Describe returns the settings of a queue, by name. defaults are the options of a new topic.
 func Describe(current, defaults broker.Options) []Setting {
-	values, defaultValues := mappedValues(current), mappedValues(defaults)
+	declared, defaultValues := declaredValues(current), mappedValues(defaults)
+	values := mappedValues(current)
+	maps.Copy(values, declared)
 
-	var settings []Setting
-	for _, name := range slices.Sorted(maps.Keys(definitions)) {
+	settings := make([]Setting, 0, len(names))
+	for _, name := range names {
+		_, isDeclared := declared[name]
+		if !isDeclared && slices.Contains(retired, name) {
+			continue
+		}
+
 		defined := definitions[name]
 		setting := Setting{
 			Name:          name,
-			Value:         defined.value,
-			Default:       defined.value,
+			Value:         cmp.Or(values[name], defined.fallback),
+			Default:       cmp.Or(defaultValues[name], defined.fallback),
 			Type:          defined.kind,
 			Source:        kmsg.ConfigSourceDefaultConfig,
-			ReadOnly:      true,
 			Documentation: defined.documentation,
 		}
-		if value, mapped := values[name]; mapped {
-			setting.Value, setting.Default, setting.ReadOnly = value, defaultValues[name], false
-		}
-		if setting.Value != setting.Default {
+		if isDeclared || setting.Value != setting.Default {
 			setting.Source = kmsg.ConfigSourceDynamicTopicConfig
 		}
-
-		if setting.Value != "" {
-			settings = append(settings, setting)
-		}
+		settings = append(settings, setting)
 	}
 	return settings
+}
+
+// declaredValues returns the settings that clients have set, without those that the options no longer match.
+func declaredValues(options broker.Options) map[string]string {
+	declared := parseDeclared(options.TopicSettings())
+	for name, value := range mappedValues(options) {
+		if inEffect(name, declared[name]) != value {
+			delete(declared, name)
+		}
+	}
+	return declared
+}
+
+// parseDeclared reads stored settings. Empty or unreadable text has none.
+func parseDeclared(text string) map[string]string {
+	var declared map[string]string
+	if json.Unmarshal([]byte(text), &declared) != nil || declared == nil {
+		return map[string]string{}
+	}
+	return declared
 }
 
 // Edit changes one setting.
@@ -79,56 +105,80 @@ type Edit struct {
 	Value *string
 }
 
+// ResetOthers adds a deletion for each setting that the edits do not name.
+func ResetOthers(edits []Edit) []Edit {
+	for _, name := range names {
+		if !slices.ContainsFunc(edits, func(edit Edit) bool { return edit.Name == name }) {
+			edits = append(edits, Edit{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
+		}
+	}
+	return edits
+}
+
 // Apply returns the queue options to set for the edits, or an *Error. defaults are the options of a new topic.
 func Apply(current, defaults broker.Options, edits []Edit) (map[string]any, error) {
-	values, defaultValues := mappedValues(current), mappedValues(defaults)
+	declared, defaultValues := declaredValues(current), mappedValues(defaults)
+	values := mappedValues(current)
+	maps.Copy(values, declared)
+
 	edited := map[string]bool{}
 	for _, edit := range edits {
-		defined, known := definitions[edit.Name]
-		if !known {
-			return nil, refuse(edit.Name, "is not supported: the settings that have an effect are %s",
-				strings.Join(Alterable(), ", "))
-		}
 		if edited[edit.Name] {
-			return nil, refuse(edit.Name, "is given more than once")
+			return nil, &Error{Malformed: true, message: fmt.Sprintf("%.100q is given more than once", edit.Name)}
 		}
 		edited[edit.Name] = true
 
-		value, err := edit.result(values[edit.Name], defaultValues[edit.Name])
+		if edit.Op == kmsg.IncrementalAlterConfigOpDelete {
+			values[edit.Name] = defaultValues[edit.Name]
+			delete(declared, edit.Name)
+			continue
+		}
+		value, err := edit.result(values[edit.Name])
 		if err != nil {
 			return nil, err
 		}
-		if defined.check == nil {
-			values[edit.Name] = value
-		} else if edit.Op != kmsg.IncrementalAlterConfigOpDelete {
-			if err := defined.check(edit.Name, value); err != nil {
-				return nil, err
-			}
-		}
+		values[edit.Name] = value
+		declared[edit.Name] = value
 	}
-	return mappedOptions(current, values, edited)
+
+	if numberOf(cmp.Or(declared[compactionLag], "0")) > numberOf(cmp.Or(declared[maxCompactionLag], noLimit)) {
+		return nil, refuse(compactionLag, "must not exceed %s", maxCompactionLag)
+	}
+
+	options := mappedOptions(current, values, edited)
+	options[broker.TopicSettingsKey] = declared
+	return options, nil
 }
 
-// result returns the setting's value after the edit.
-func (e Edit) result(current, defaultValue string) (string, error) {
-	if e.Op == kmsg.IncrementalAlterConfigOpDelete {
-		return defaultValue, nil
+// result returns the setting's value after an edit other than a deletion.
+func (e Edit) result(current string) (string, error) {
+	defined, known := definitions[e.Name]
+	if !known {
+		return "", refuse(e.Name, "is not a topic setting of Apache Kafka: remove it")
 	}
 	if e.Value == nil || len(*e.Value) > maxValueBytes {
 		return "", refuse(e.Name, "needs a value of at most %d bytes", maxValueBytes)
 	}
 
 	value := strings.TrimSpace(*e.Value)
-	isList := e.Name == cleanupPolicy
+	isList := defined.kind == kmsg.ConfigTypeList
 	switch {
-	case e.Op == kmsg.IncrementalAlterConfigOpSet:
-		return value, nil
 	case e.Op == kmsg.IncrementalAlterConfigOpAppend && isList:
-		return current + "," + value, nil
+		value = current + "," + value
 	case e.Op == kmsg.IncrementalAlterConfigOpSubtract && isList:
-		removed := func(member string) bool { return slices.Contains(splitList(value), member) }
-		return strings.Join(slices.DeleteFunc(splitList(current), removed), ","), nil
-	default:
+		removed := splitList(value)
+		isRemoved := func(member string) bool { return slices.Contains(removed, member) }
+		value = strings.Join(slices.DeleteFunc(splitList(current), isRemoved), ",")
+	case e.Op != kmsg.IncrementalAlterConfigOpSet:
 		return "", refuse(e.Name, "does not support operation %d: set or delete it", e.Op)
 	}
+
+	stored, valid := defined.parse(value)
+	if !valid {
+		return "", refuse(e.Name, "%s", defined.rule)
+	}
+	if len(stored) > maxValueBytes {
+		return "", refuse(e.Name, "would have more than %d bytes: remove some of its members", maxValueBytes)
+	}
+	return stored, nil
 }

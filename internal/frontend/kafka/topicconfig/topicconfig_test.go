@@ -37,9 +37,14 @@ func edits(text string) []topicconfig.Edit {
 type queue map[string]any
 
 func (q queue) options(t testing.TB) broker.Options {
-	document, err := json.Marshal(q)
+	plain := maps.Clone(q)
+	delete(plain, broker.TopicSettingsKey)
+	document, err := json.Marshal(plain)
 	require.NoError(t, err)
 	_, err = broker.ParseQueueDefaults(string(document)) // checks each option's range
+	require.NoError(t, err)
+
+	document, err = json.Marshal(q)
 	require.NoError(t, err)
 	options, err := broker.ParseOptions(document)
 	require.NoError(t, err)
@@ -70,17 +75,17 @@ func TestCleanupPolicyAndRetention(t *testing.T) {
 		deletesAfter int
 	}{
 		{"", "delete", "-1", 0},
-		{"retention.ms=0", "delete", "1000", 1},
-		{"retention.ms=1001", "delete", "2000", 2},
-		{"retention.ms=9223372036854775807", "delete", "-1", 0},
+		{"retention.ms=0", "delete", "0", 1},
+		{"retention.ms=1001", "delete", "1001", 2},
+		{"retention.ms=9223372036854775807", "delete", "9223372036854775807", 0},
 		{"retention.ms=5000; retention.ms=-1", "delete", "-1", 0},
 		{"retention.ms=5000; retention.ms", "delete", "-1", 0},
 		{"cleanup.policy=compact retention.ms=5000", "compact", "5000", 0},
 		{"cleanup.policy=compact; retention.ms=5000", "compact", "5000", 0},
 		{"retention.ms=5000; cleanup.policy=compact", "compact", "5000", 0},
-		{"cleanup.policy=delete,compact; retention.ms=5000", "compact,delete", "5000", 5},
+		{"cleanup.policy=delete,compact; retention.ms=5000", "delete,compact", "5000", 5},
 		{"cleanup.policy=compact retention.ms=5000; cleanup.policy", "delete", "5000", 5},
-		{"retention.ms=5000; cleanup.policy+=compact", "compact,delete", "5000", 5},
+		{"retention.ms=5000; cleanup.policy+=compact", "delete,compact", "5000", 5},
 		{"retention.ms=5000 cleanup.policy=compact,delete; cleanup.policy-=delete", "compact", "5000", 0},
 	} {
 		q := queue{}
@@ -112,18 +117,32 @@ func TestRetentionLeavesCompletedRetentionAsItWas(t *testing.T) {
 	require.Equal(t, 5, active.options(t).CompletedRetentionSeconds)
 }
 
-func TestOnlyMappedSettingsAreStored(t *testing.T) {
+func TestChangedOptionsReplaceDeclaredValues(t *testing.T) {
 	t.Parallel()
 	q := queue{}
-	require.NoError(t, q.apply(t, edits("delete.retention.ms=1 min.compaction.lag.ms=0 min.insync.replicas=2 "+
-		"segment.ms=100 min.cleanable.dirty.ratio=0.01 retention.bytes=-1 message.timestamp.type=CreateTime flush.ms")))
-	require.Equal(t, queue{"tombstoneSeconds": int64(1), "compactionDelaySeconds": int64(0)}, q)
+	require.NoError(t, q.apply(t, edits("delete.retention.ms=1 min.compaction.lag.ms=1001 cleanup.policy=compact")))
+	require.Equal(t, 1, q.options(t).TombstoneSeconds)
+	require.Equal(t, 2, q.options(t).CompactionDelaySeconds)
+
+	q["tombstoneSeconds"], q["compaction"] = 7, false
+	require.NoError(t, q.apply(t, edits("retention.ms=-1")))
+	require.Subset(t, q.settings(t), map[string]string{
+		"delete.retention.ms": "7000", "min.compaction.lag.ms": "1001", "cleanup.policy": "delete",
+	})
+}
+
+func TestAListCannotGrowWithoutBound(t *testing.T) {
+	t.Parallel()
+	q := queue{}
+	add := "leader.replication.throttled.replicas+=" + strings.Repeat("1", 3000)
+	require.NoError(t, q.apply(t, edits(add+":1")))
+	require.ErrorContains(t, q.apply(t, edits(add+":2")), "more than 4096 bytes")
 }
 
 func TestRefusalsNameTheSettingAndWhatIsAccepted(t *testing.T) {
 	t.Parallel()
 	for request, want := range map[string]string{
-		"colour=blue":                          `"colour" is not supported: the settings that have an effect are`,
+		"colour=blue":                          `"colour" is not a topic setting`,
 		"retention.ms=-2":                      "at least -1",
 		"retention.ms=1h":                      "whole number",
 		"retention.ms+=1":                      "set or delete it",
@@ -131,11 +150,14 @@ func TestRefusalsNameTheSettingAndWhatIsAccepted(t *testing.T) {
 		"cleanup.policy=archive":               "must be delete, compact or",
 		"cleanup.policy-=delete":               "must be delete, compact or",
 		"retention.bytes=1000":                 "can only be -1",
-		"max.message.bytes=1000":               "can only be 8388608",
+		"max.message.bytes=8388609":            "from 0 to 8388608",
 		"message.timestamp.type=LogAppendTime": "can only be CreateTime",
-		"compression.type=gzip":                "can only be producer or uncompressed",
-		"min.insync.replicas=0":                "at least 1",
+		"compression.type=brotli":              "can only be producer or uncompressed",
+		"min.insync.replicas=0":                "from 1 to",
 		"min.cleanable.dirty.ratio=NaN":        "from 0 to 1",
+
+		"min.compaction.lag.ms=2 max.compaction.lag.ms=1": "must not exceed",
+		"leader.replication.throttled.replicas=\x00":      "list of partition:broker",
 	} {
 		err := queue{}.apply(t, edits(request))
 		require.ErrorAs(t, err, new(*topicconfig.Error), request)
@@ -158,6 +180,7 @@ func checkEdits(t *testing.T, q queue, text string) {
 	copied := queue{}
 	require.NoError(t, copied.apply(t, all))
 	require.Equal(t, described, copied.settings(t))
+	require.Equal(t, described, copied[broker.TopicSettingsKey])
 }
 
 func TestDescribedSettingsCanBeWrittenBack(t *testing.T) {

@@ -33,12 +33,38 @@ func TestMessagesCrossBetweenSQSAndOtherProtocols(t *testing.T) {
 		"keys and headers into SQS":   crossingHeadersIntoSQS,
 		"the largest SQS attributes":  crossingLargestAttributes,
 		"a redriven message's source": crossingRedrive,
+		"Kafka transactions":          crossingTransactions,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, c)
 		})
 	}
+}
+
+func crossingTransactions(t *testing.T, c *crossingCluster) {
+	const queue = "crossing-transactions"
+	url := c.createQueue(t, queue)
+	ctx := crossingContext(t)
+	begin := func(value string) *kgo.Client {
+		producer := c.kafka(t, kgo.TransactionalID(value), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		require.NoError(t, producer.BeginTransaction())
+		require.NoError(t, producer.ProduceSync(ctx, &kgo.Record{Topic: queue, Value: []byte(value)}).FirstErr())
+		return producer
+	}
+	commit := func(producer *kgo.Client, want string) {
+		require.NoError(t, producer.EndTransaction(ctx, kgo.TryCommit))
+		overSQS, overHTTP := c.receiveInOrder(t, url, 1), c.popInOrder(t, queue, 1)
+		require.Len(t, overSQS, 1)
+		require.Len(t, overHTTP, 1)
+		require.Equal(t, want, aws.ToString(overSQS[0].Body))
+		require.Equal(t, want, string(overHTTP[0].Bytes()))
+	}
+
+	slow := begin("slow")
+	require.NoError(t, begin("aborted").EndTransaction(ctx, kgo.TryAbort))
+	commit(begin("quick"), "quick")
+	commit(slow, "slow")
 }
 
 func crossingBodiesFromSQS(t *testing.T, c *crossingCluster) {

@@ -9,7 +9,7 @@
 
 - name: a refused commit is kept
   file: internal/frontend/kafka/group/store/offsets.go
-  old: "func() bool { return allowed(group) }"
+  old: "func() bool { return allowed() }"
   new: "func() bool { return true }"
   package: internal/frontend/kafka/group
   test: TestOnlyTheCurrentGenerationCommits

@@ -76,14 +76,14 @@
   test: TestRowsOfAKafkaTopicLastForItsProducers
 
 - name: an old epoch is accepted
-  file: broker/internal/producer/history.go
+  file: internal/lib/sequence/history.go
   old: "case batch.Epoch < h.epoch:"
   new: "case false:"
   package: internal/frontend/kafka
   test: TestProducerSequencesAreCheckedOnEveryBroker
 
 - name: a new epoch starts anywhere
-  file: broker/internal/producer/history.go
+  file: internal/lib/sequence/history.go
   old: "return expect(batch, 0)"
   new: "return expect(batch, batch.Sequence)"
   package: internal/frontend/kafka

@@ -166,6 +166,15 @@ func (g *Group) CheckCommit(who Identity, generation int32) error {
 	return nil
 }
 
+// CheckTransactionalCommit is CheckCommit for a transaction, which may commit in any phase, and without a member.
+func (g *Group) CheckTransactionalCommit(who Identity, generation int32) error {
+	if who == (Identity{}) && generation < 0 {
+		return nil
+	}
+	_, err := g.current(who, generation)
+	return err
+}
+
 // Leave removes a member. An administrator may name a static member by its instance ID alone.
 func (g *Group) Leave(who Identity, now time.Time) error {
 	if static := g.static(who.InstanceID); static != nil && who.MemberID == "" {

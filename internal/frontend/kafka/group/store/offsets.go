@@ -6,6 +6,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/feature/kafkatxn"
+	txnstore "waggle/internal/feature/kafkatxn/store"
 	"waggle/internal/frontend/kafka/group/state"
 	"waggle/pg"
 )
@@ -13,50 +15,40 @@ import (
 // ErrTooManyOffsets means that the offsets of a group exceed the size that was allowed.
 var ErrTooManyOffsets = errors.New("the group's offsets are too large for one response")
 
-// Cursor is a group's offset in a partition.
-type Cursor struct {
-	// QueueID is the row of a queue of the group's tenant.
-	QueueID int64
-	// Partition is the partition's number.
-	Partition int32
-	// Offset is the next record to consume.
-	Offset int64
-	// Metadata is the client's, and may hold any bytes.
-	Metadata string
-}
-
-// Commit writes offsets, each for a different partition, in a transaction of two round trips. It commits if allowed
-// accepts the group, which has only its phase, its generation and the named member, if there is one.
+// Commit writes offsets in a transaction of two round trips, if the fence allows it.
 //
 // It returns the partition ID for each offset that was written, and zero where the group has no cursor or does not use
 // partition delivery. It returns nil if the commit was not allowed.
-func Commit(ctx context.Context, db *pg.DB, key Key, member string, cursors []Cursor,
-	allowed func(*state.Group) bool,
-) ([]int64, error) {
-	var queues, offsets []int64
-	var numbers []int32
-	var metadata [][]byte
-	for _, cursor := range cursors {
-		queues = append(queues, cursor.QueueID)
-		numbers = append(numbers, cursor.Partition)
-		offsets = append(offsets, cursor.Offset)
-		metadata = append(metadata, []byte(cursor.Metadata))
-	}
-
-	var group *state.Group
+func Commit(ctx context.Context, db *pg.DB, cursors txnstore.Cursors, fence kafkatxn.GroupFence) ([]int64, error) {
+	var allowed func() bool
 	var written []int64
 	queue := func(batch *pgx.Batch) {
-		group = queueFence(batch, key, member)
-		written = make([]int64, len(cursors))
-		batch.Queue(sql("commit_rewind"), key.Name, queues, numbers, offsets)
-		batch.Queue(sql("commit_cursors"), key.Name, queues, numbers, offsets, metadata).Query(scanWritten(written))
+		allowed = fence(batch)
+		written = WriteCursors(batch, cursors)
 	}
 
-	err := db.WriteBatch(ctx, queue, func() bool { return allowed(group) })
-	if err != nil || !allowed(group) {
+	err := db.WriteBatch(ctx, queue, func() bool { return allowed() })
+	if err != nil || !allowed() {
 		return nil, err
 	}
 	return written, nil
+}
+
+// WriteCursors implements kafkatxn.WriteCursors.
+func WriteCursors(batch *pgx.Batch, c txnstore.Cursors) []int64 {
+	written := make([]int64, len(c.Queues))
+	batch.Queue(sql("commit_rewind"), c.Group, c.Queues, c.Numbers, c.Offsets)
+	batch.Queue(sql("commit_cursors"), c.Group, c.Queues, c.Numbers, c.Offsets, c.Metadata).Query(scanWritten(written))
+	return written
+}
+
+// Fence allows a commit if check accepts the group, which has only its phase, its generation and the named member, if
+// there is one.
+func Fence(key Key, member string, check func(*state.Group) error) kafkatxn.GroupFence {
+	return func(batch *pgx.Batch) func() bool {
+		group := queueFence(batch, key, member)
+		return func() bool { return check(group) == nil }
+	}
 }
 
 // queueFence share-locks a group. The result is filled in when the batch is sent.

@@ -1,6 +1,10 @@
-package producer
+// Package sequence checks the sequence numbers of a Kafka producer in one partition, and recognizes repeated batches.
+package sequence
 
-import "math"
+import (
+	"encoding/binary"
+	"math"
+)
 
 // kept is how many batches of a producer are recognized when they come again. Clients have at most five in flight.
 const kept = 5
@@ -41,13 +45,11 @@ type Verdict struct {
 	At int64
 }
 
-// history is the last batches of one producer, all of one epoch. The zero value is an unknown producer.
-type history struct {
+// History is the last batches of one producer, all of one epoch. The zero value is an unknown producer.
+type History struct {
 	epoch   int16
 	n       int
 	batches [kept]entry
-	// micros is the time of the last batch.
-	micros int64
 }
 
 // entry is a batch and the verdict for a copy of it.
@@ -56,7 +58,8 @@ type entry struct {
 	again           Verdict
 }
 
-func (h *history) judge(batch Batch) Verdict {
+// Judge decides about the next batch.
+func (h *History) Judge(batch Batch) Verdict {
 	switch {
 	case h.n == 0:
 		// The producer's earlier batches may have expired, and librdkafka treats a refusal as fatal.
@@ -83,7 +86,8 @@ func expect(batch Batch, sequence int32) Verdict {
 	return Verdict{Outcome: New}
 }
 
-func (h *history) add(batch Batch, again Verdict) {
+// Add notes a New batch, and the verdict for a copy of it.
+func (h *History) Add(batch Batch, again Verdict) {
 	if batch.Epoch != h.epoch {
 		h.epoch = batch.Epoch
 		h.n = 0
@@ -95,4 +99,38 @@ func (h *history) add(batch Batch, again Verdict) {
 
 	h.batches[h.n] = entry{sequence: batch.Sequence, count: batch.Count, again: again}
 	h.n++
+}
+
+// Last returns the sequence number of the last record, or -1 if there is none.
+func (h *History) Last() int32 {
+	if h.n == 0 {
+		return -1
+	}
+	last := h.batches[h.n-1]
+	return (last.sequence + last.count - 1) & math.MaxInt32
+}
+
+const encodedEntry = 16
+
+// Encode returns the sequence number, count and offset of each batch, in big-endian order. All must be Stored.
+func (h *History) Encode() []byte {
+	encoded := make([]byte, 0, h.n*encodedEntry)
+	for _, e := range h.batches[:h.n] {
+		encoded = binary.BigEndian.AppendUint32(encoded, uint32(e.sequence))
+		encoded = binary.BigEndian.AppendUint32(encoded, uint32(e.count))
+		encoded = binary.BigEndian.AppendUint64(encoded, uint64(e.again.At))
+	}
+	return encoded
+}
+
+// Decode reverses Encode, for batches of the given epoch.
+func Decode(encoded []byte, epoch int16) History {
+	var h History
+	for rest := encoded; len(rest) >= encodedEntry; rest = rest[encodedEntry:] {
+		batch := Batch{Epoch: epoch}
+		batch.Sequence = int32(binary.BigEndian.Uint32(rest))
+		batch.Count = int32(binary.BigEndian.Uint32(rest[4:]))
+		h.Add(batch, Verdict{Outcome: Stored, At: int64(binary.BigEndian.Uint64(rest[8:]))})
+	}
+	return h
 }

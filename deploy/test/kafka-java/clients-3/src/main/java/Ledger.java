@@ -1,0 +1,1 @@
+../../../../kafka/src/main/java/Ledger.java

@@ -1,0 +1,11 @@
+// Package kafkatxn implements Kafka's transactions. The Kafka front end translates their requests and errors.
+//
+// Records are staged as rows of the log's table, under a negative partition ID. The commit moves them to the ends of
+// their partitions and writes the consumer offsets, in one database transaction. Consumers of every protocol
+// therefore see only committed records, without knowing about transactions. An abort hands the rows to the leader's
+// purge job.
+//
+// Brokers keep no state, so any of them serves any request. Each request takes the advisory lock of its transactional
+// ID first. Staging shares that lock, and locks one row for each partition. A refused request changes nothing, except
+// that it aborts an overdue transaction.
+package kafkatxn

@@ -1,0 +1,15 @@
+-- AddOffsets, under lock.sql and the group's fence: stores offsets of group $2 for the transaction of $1, where the group has a cursor.
+-- Returns the partition's ID for each in order, or 0 without a cursor.
+with wanted as materialized (
+  select i.*, (
+    select p.id from waggle.consumer_group g, waggle.partition p, waggle.cursor c
+    where g.queue_id = i.queue_id and g.name = $2 and g.id > 0 and p.queue_id = i.queue_id and p.name = i.number::text
+      and c.partition_id = p.id and c.group_id = g.id) as partition_id
+  from unnest($3::bigint[], $4::int[], $5::bigint[], $6::bytea[]) with ordinality as i (queue_id, number, next, metadata, n)
+), stored as (
+  insert into waggle.kafka_transaction_offset (transaction_id, group_name, queue_id, number, next_offset, metadata)
+  select $1::uuid, $2::text, w.queue_id, w.number, w.next, w.metadata from wanted w where w.partition_id is not null
+  on conflict (transaction_id, group_name, queue_id, number) do update
+  set next_offset = excluded.next_offset, metadata = excluded.metadata
+)
+select coalesce(w.partition_id, 0) from wanted w order by w.n

@@ -1,0 +1,133 @@
+package pg
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"waggle/internal/lib/migration"
+	"waggle/internal/lib/stamps"
+)
+
+// variant says which optional columns the statements of a flush write. Brokers also run on schemas without them, so
+// the SQL files name them in marked comments. The schema can change while a connection is open, so it prepares a
+// variant when it first needs it.
+type variant struct {
+	// producers is for segment.producers, in comments of the form /*+ ... +*/.
+	producers bool
+	// timestamps is for segment.max_timestamp, in /*time ... time*/. It implies producers, whose parameter comes first.
+	timestamps bool
+	// stamps is for the stamps of leases; see package stamps.
+	stamps bool
+}
+
+var (
+	producerStatements = []statementName{"flush_producers", "flush_append", "flush_append_alone", "flush_append_one"}
+	stampedClaims      = []statementName{"flush_claim_recalled", "flush_claim_one", "flush_claim_each", "flush_claim"}
+
+	uncommentProducers  = strings.NewReplacer("/*+", "", "+*/", "")
+	uncommentTimestamps = strings.NewReplacer("/*+", "", "+*/", "", "/*time", "", "time*/", "")
+
+	// appendWithTimestamps is for bundles.
+	appendWithTimestamps = uncommentTimestamps.Replace(statement("flush_append"))
+)
+
+// variantsKey is where a connection keeps the variants that it has prepared.
+const variantsKey = "prepared variants"
+
+func (d *DB) variantOf(f *Flush) variant {
+	timestamps := d.storesTimestamps(f.Appends)
+	return variant{
+		producers:  timestamps || f.hasProducers(),
+		timestamps: timestamps,
+		stamps:     d.stamped() && len(f.Claims) > 0,
+	}
+}
+
+func (d *DB) storesTimestamps(appends []Append) bool {
+	hasTimestamp := func(a Append) bool { return a.MaxTimestamp != 0 }
+	return d.HasStep(migration.KafkaTransactions) && slices.ContainsFunc(appends, hasTimestamp)
+}
+
+// prepared returns the variant's statements on a flush connection.
+func (v variant) prepared(ctx context.Context, conn *pgconn.PgConn) (preparedSet, error) {
+	plain, _ := conn.CustomData()[preparedKey].(preparedSet)
+	if v == (variant{}) {
+		return plain, nil
+	}
+
+	variants, found := conn.CustomData()[variantsKey].(map[variant]preparedSet)
+	if !found {
+		variants = map[variant]preparedSet{}
+		conn.CustomData()[variantsKey] = variants
+	}
+	if prepared, found := variants[v]; found {
+		return prepared, nil
+	}
+
+	prepared := maps.Clone(plain)
+	for name, text := range v.texts() {
+		description, err := conn.Prepare(ctx, fmt.Sprintf("%s_%d", name, len(variants)), text, nil)
+		if err != nil {
+			// Some of the names may be taken now, so a second attempt on this connection would fail for good.
+			_ = conn.Close(ctx)
+			return nil, fmt.Errorf("prepare %s: %w", name, err)
+		}
+		prepared[name] = description
+	}
+	variants[v] = prepared
+	return prepared, nil
+}
+
+// texts returns the statements that replace the plain ones.
+func (v variant) texts() map[statementName]string {
+	uncomment := uncommentProducers
+	if v.timestamps {
+		uncomment = uncommentTimestamps
+	}
+
+	texts := map[statementName]string{}
+	if v.producers {
+		for _, name := range producerStatements {
+			texts[name] = uncomment.Replace(statement(name))
+		}
+	}
+	if v.stamps {
+		for _, name := range stampedClaims {
+			texts[name] = stamps.Parse(statement(name)).Text(true)
+		}
+	}
+	return texts
+}
+
+// withOptional adds the last parameters of an append statement, if the flush uses a variant that has them.
+func (f *Flush) withOptional(params ...[]byte) [][]byte {
+	if f.variant.producers {
+		params = append(params, byteas(f.Appends, func(a *Append) []byte { return a.Producers }))
+	}
+	if f.variant.timestamps {
+		params = append(params, int8s(f.Appends, func(a *Append) int64 { return a.MaxTimestamp }))
+	}
+	return params
+}
+
+// retryAfterRollback marks a failure as one to repeat if `migrate down` has dropped an optional column since the schema
+// had the given version. Otherwise writes would fail until the next heartbeat.
+func (d *DB) retryAfterRollback(ctx context.Context, version int64, failure error) error {
+	const undefinedColumn = "42703"
+	refusal, refused := errors.AsType[*pgconn.PgError](failure)
+	if !refused || refusal.Code != undefinedColumn {
+		return failure
+	}
+
+	current, err := d.SchemaVersion(ctx)
+	if err != nil || int64(current) >= version {
+		return failure
+	}
+	return fmt.Errorf("%w: %w", errRolledBack, failure)
+}
