@@ -88,9 +88,26 @@ func TestATopicReadsBackAsDeclared(t *testing.T) {
 			c.requireReplicas("a", 3)
 			live = append(live, NewBroker("a", port))
 		}
+	})
 
-		tooMany := kmsg.CreateTopicsRequestTopic{Topic: "b", NumPartitions: 1, ReplicationFactor: maxReplicas + 1}
-		requireTopicCode(t, kerr.InvalidReplicationFactor, c.create(tooMany).ErrorCode)
+	t.Run("a factor above the limit is lowered", func(t *testing.T) {
+		c := newTopicClient(t, plane.Env)
+		created := c.create(kmsg.CreateTopicsRequestTopic{Topic: "a", NumPartitions: 1, ReplicationFactor: 32767})
+		requireTopicCode(t, nil, created.ErrorCode)
+		require.EqualValues(t, maxReplicas, created.ReplicationFactor)
+		c.requireReplicas("a", maxReplicas)
+	})
+
+	t.Run("a new topic may be assigned to any replicas", func(t *testing.T) {
+		for factor, first := range map[int][]int32{1: {}, 2: {1, 1}, maxReplicas: make([]int32, maxReplicas+1)} {
+			c := newTopicClient(t, plane.Env)
+			topic := kmsg.CreateTopicsRequestTopic{Topic: "a", NumPartitions: -1, ReplicationFactor: -1}
+			topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{
+				{Partition: 0, Replicas: first}, {Partition: 1, Replicas: []int32{1}},
+			}
+			requireTopicCode(t, nil, c.create(topic).ErrorCode)
+			c.requireReplicas("a", factor)
+		}
 	})
 
 	t.Run("a reassignment of all partitions changes the factor", func(t *testing.T) {

@@ -49,26 +49,18 @@ func checkReplicas(ids []int32, count int) error {
 	return nil
 }
 
-// topicReplicaCount returns the replication factor that a new topic asks for.
+// topicReplicaCount returns the replication factor of a new topic. Release 0.4.0 accepted every positive factor and
+// any lists of replicas, so those are brought into range instead of being refused.
 func topicReplicaCount(topic kmsg.CreateTopicsRequestTopic) (int, error) {
-	if len(topic.ReplicaAssignment) > 0 {
-		count := len(topic.ReplicaAssignment[0].Replicas)
-		for _, assignment := range topic.ReplicaAssignment {
-			if err := checkReplicas(assignment.Replicas, count); err != nil {
-				return 0, err
-			}
-		}
-		return count, nil
+	count := int(topic.ReplicationFactor)
+	if count != -1 && count < 1 {
+		return 0, refuseTopic(kerr.InvalidReplicationFactor, "the replication factor must be positive, or -1")
 	}
 
-	if topic.ReplicationFactor == -1 {
-		return 1, nil
+	if len(topic.ReplicaAssignment) > 0 {
+		count = len(topic.ReplicaAssignment[0].Replicas)
 	}
-	if topic.ReplicationFactor < 1 || topic.ReplicationFactor > maxReplicas {
-		return 0, refuseTopic(kerr.InvalidReplicationFactor,
-			"the replication factor is from 1 to %d, or -1 for the default", maxReplicas)
-	}
-	return int(topic.ReplicationFactor), nil
+	return min(max(count, 1), maxReplicas), nil
 }
 
 // reassign serves AlterPartitionReassignments, with which tools change a replication factor.

@@ -118,7 +118,9 @@ func (s *session) settings() {
 	described := s.do(description("declared")).(*kmsg.DescribeConfigsResponse)
 	var names []string
 	for _, config := range described.Resources[0].Configs {
-		names = append(names, config.Name)
+		if config.Name != "message.timestamp.difference.max.ms" { // only waggle reports it
+			names = append(names, config.Name)
+		}
 	}
 	slices.Sort(names)
 	for _, name := range names {

@@ -7,7 +7,7 @@
 //   - A fixed setting describes behavior that cannot change. Only values that describe it truly are accepted.
 //   - A tuning setting concerns what does not exist here, such as replicas or log files, and has no effect.
 //
-// Every value that a client sets is also stored as it was declared, because tools compare what they read with their
+// A value of up to 4 KiB is also stored as it was declared, because tools compare what they read with their
 // declaration. Options can change over HTTP, so a declared mapped value is reported only while the options match it.
 //
 // Kafka applies retention.ms only if cleanup.policy includes delete. A topic whose policy is compact alone therefore

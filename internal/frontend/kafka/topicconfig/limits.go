@@ -21,7 +21,17 @@ func Limits(settings string) produce.Limits {
 func limitsOf(declared map[string]string) produce.Limits {
 	return produce.Limits{
 		Bytes:  int(numberOf(cmp.Or(declared[maxMessageBytes], definitions[maxMessageBytes].fallback))),
-		Before: numberOf(cmp.Or(declared[timestampBefore], declared[timestampDifference], noLimit)),
-		After:  numberOf(cmp.Or(declared[timestampAfter], declared[timestampDifference], noLimit)),
+		Before: timestampLimit(declared, timestampBefore),
+		After:  timestampLimit(declared, timestampAfter),
 	}
+}
+
+// timestampLimit returns the limit in one direction. While that has its default value, declared or not, the limit for
+// both directions applies.
+func timestampLimit(declared map[string]string, name string) int64 {
+	limit := cmp.Or(declared[name], noLimit)
+	if limit == noLimit {
+		limit = cmp.Or(declared[timestampDifference], noLimit)
+	}
+	return numberOf(limit)
 }

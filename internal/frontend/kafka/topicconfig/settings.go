@@ -2,7 +2,6 @@ package topicconfig
 
 import (
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 
@@ -44,8 +43,9 @@ type definition struct {
 	documentation string
 }
 
-// retired lists the settings that Kafka 4 has removed. They are reported only if they are set.
-var retired = []string{"message.downconversion.enable", "message.format.version", timestampDifference}
+// retired lists the settings that are reported only if they are set, because Kafka 4 has removed them. It has also
+// removed timestampDifference, but release 0.4.0 reported that.
+var retired = []string{"message.downconversion.enable", "message.format.version"}
 
 // definitions has every topic setting of Kafka 3 and 4.
 var definitions = map[string]definition{
@@ -80,16 +80,16 @@ var definitions = map[string]definition{
 
 	"follower.replication.throttled.replicas": {replicaList, "", noReplicas},
 	"leader.replication.throttled.replicas":   {replicaList, "", noReplicas},
-	"min.insync.replicas":                     {integer(1, math.MaxInt32), "1", noReplicas},
+	"min.insync.replicas":                     {wideInteger(1), "1", noReplicas},
 	"unclean.leader.election.enable":          {boolean, "false", noReplicas},
 
 	"file.delete.delay.ms": {long(0), "60000", noFiles},
 	"flush.messages":       {long(1), noLimit, noFlush},
 	"flush.ms":             {long(0), noLimit, noFlush},
-	"index.interval.bytes": {integer(0, math.MaxInt32), "4096", noFiles},
+	"index.interval.bytes": {wideInteger(0), "4096", noFiles},
 	"preallocate":          {boolean, "false", noFiles},
-	"segment.bytes":        {integer(1, math.MaxInt32), "1073741824", noFiles},
-	"segment.index.bytes":  {integer(1, math.MaxInt32), "10485760", noFiles},
+	"segment.bytes":        {wideInteger(1), "1073741824", noFiles},
+	"segment.index.bytes":  {wideInteger(1), "10485760", noFiles},
 	"segment.jitter.ms":    {long(0), "0", noFiles},
 	"segment.ms":           {long(1), "604800000", noFiles},
 

@@ -3,6 +3,7 @@ package topicconfig
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,8 +14,15 @@ import (
 	"waggle/broker"
 )
 
-// maxValueBytes bounds the value of a setting, which is stored in the queue's row.
-const maxValueBytes = 4 << 10
+const (
+	// maxValueBytes bounds the value of a setting in a request.
+	maxValueBytes = 32 << 10
+	// maxStoredBytes bounds it in the queue's row and in responses. Only tuning settings have longer valid values.
+	maxStoredBytes = 4 << 10
+)
+
+// errNotStored marks a tuning value that resets its setting. It cannot be refused, because release 0.4.0 accepted it.
+var errNotStored = errors.New("the value is accepted but not stored")
 
 // Error refuses a setting. Its text names the setting and says what is accepted.
 type Error struct {
@@ -134,6 +142,10 @@ func Apply(current, defaults broker.Options, edits []Edit) (map[string]any, erro
 			continue
 		}
 		value, err := edit.result(values[edit.Name])
+		if errors.Is(err, errNotStored) {
+			delete(declared, edit.Name)
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -150,7 +162,7 @@ func Apply(current, defaults broker.Options, edits []Edit) (map[string]any, erro
 	return options, nil
 }
 
-// result returns the setting's value after an edit other than a deletion.
+// result returns the setting's value after an edit other than a deletion. Its error is an *Error or errNotStored.
 func (e Edit) result(current string) (string, error) {
 	defined, known := definitions[e.Name]
 	if !known {
@@ -174,11 +186,17 @@ func (e Edit) result(current string) (string, error) {
 	}
 
 	stored, valid := defined.parse(value)
-	if !valid {
+	isSet := e.Op == kmsg.IncrementalAlterConfigOpSet
+	tooLong := len(stored) > maxStoredBytes
+	switch {
+	case !valid && isSet && strings.HasSuffix(e.Name, ".throttled.replicas"):
+		return "", errNotStored
+	case !valid:
 		return "", refuse(e.Name, "%s", defined.rule)
-	}
-	if len(stored) > maxValueBytes {
-		return "", refuse(e.Name, "would have more than %d bytes: remove some of its members", maxValueBytes)
+	case tooLong && isSet:
+		return "", errNotStored
+	case tooLong:
+		return "", refuse(e.Name, "would have more than %d bytes: remove some of its members", maxStoredBytes)
 	}
 	return stored, nil
 }

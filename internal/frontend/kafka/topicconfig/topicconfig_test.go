@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -139,6 +140,46 @@ func TestAListCannotGrowWithoutBound(t *testing.T) {
 	require.ErrorContains(t, q.apply(t, edits(add+":2")), "more than 4096 bytes")
 }
 
+func TestWhatRelease040AcceptedIsAccepted(t *testing.T) {
+	t.Parallel()
+	const highest = "9223372036854775807"
+	for _, test := range []struct{ name, value, reported string }{
+		{"min.insync.replicas", highest, highest},
+		{"index.interval.bytes", highest, highest},
+		{"segment.bytes", highest, highest},
+		{"segment.index.bytes", highest, highest},
+		{"retention.ms", strings.Repeat("0", 32<<10-1) + "5", "5"},
+		{"cleanup.policy", strings.Repeat("compact,", 4<<10), "compact"},
+		{"min.cleanable.dirty.ratio", "0." + strings.Repeat("1", 5000), "0.5"},
+		{"leader.replication.throttled.replicas", "0:" + strings.Repeat("1", 5000), ""},
+		{"leader.replication.throttled.replicas", "none", ""},
+		{"follower.replication.throttled.replicas", "\x00", ""},
+	} {
+		q := queue{}
+		require.NoError(t, q.apply(t, edits("leader.replication.throttled.replicas=*")))
+		if assert.NoError(t, q.apply(t, edits(test.name+"="+test.value))) {
+			assert.Equal(t, test.reported, q.settings(t)[test.name], test.name)
+		}
+	}
+	require.Equal(t, highest, queue{}.settings(t)["message.timestamp.difference.max.ms"])
+
+	tooLong := "retention.ms=" + strings.Repeat("0", 32<<10+1)
+	require.ErrorContains(t, queue{}.apply(t, edits(tooLong)), "at most 32768 bytes")
+}
+
+func TestWritingSettingsBackKeepsTheTimestampLimits(t *testing.T) {
+	t.Parallel()
+	q := queue{}
+	require.NoError(t, q.apply(t, edits("message.timestamp.difference.max.ms=5 message.timestamp.after.max.ms=7")))
+
+	for name, value := range q.settings(t) {
+		require.NoError(t, q.apply(t, edits(name+"="+value)))
+	}
+	limits := topicconfig.Limits(q.options(t).TopicSettings())
+	require.EqualValues(t, 5, limits.Before)
+	require.EqualValues(t, 7, limits.After)
+}
+
 func TestRefusalsNameTheSettingAndWhatIsAccepted(t *testing.T) {
 	t.Parallel()
 	for request, want := range map[string]string{
@@ -153,11 +194,11 @@ func TestRefusalsNameTheSettingAndWhatIsAccepted(t *testing.T) {
 		"max.message.bytes=8388609":            "from 0 to 8388608",
 		"message.timestamp.type=LogAppendTime": "can only be CreateTime",
 		"compression.type=brotli":              "can only be producer or uncompressed",
-		"min.insync.replicas=0":                "from 1 to",
+		"min.insync.replicas=0":                "at least 1",
 		"min.cleanable.dirty.ratio=NaN":        "from 0 to 1",
 
 		"min.compaction.lag.ms=2 max.compaction.lag.ms=1": "must not exceed",
-		"leader.replication.throttled.replicas=\x00":      "list of partition:broker",
+		"leader.replication.throttled.replicas+=\x00":     "list of partition:broker",
 	} {
 		err := queue{}.apply(t, edits(request))
 		require.ErrorAs(t, err, new(*topicconfig.Error), request)

@@ -45,6 +45,13 @@ func long(lowest int64) valueType {
 	return valueType{kmsg.ConfigTypeLong, rule, integer(lowest, math.MaxInt64).parse}
 }
 
+// wideInteger is for a setting that has 32 bits in Kafka, and for which release 0.4.0 accepted 64.
+func wideInteger(lowest int64) valueType {
+	values := long(lowest)
+	values.kind = kmsg.ConfigTypeInt
+	return values
+}
+
 func oneOf(accepted ...string) valueType {
 	parse := func(value string) (string, bool) { return value, slices.Contains(accepted, value) }
 	return valueType{kmsg.ConfigTypeString, "can only be " + strings.Join(accepted, " or "), parse}
@@ -86,9 +93,11 @@ func numberOf(value string) int64 {
 // splitList returns the distinct members of a comma-separated list, in order.
 func splitList(list string) []string {
 	var members []string
+	seen := map[string]bool{}
 	for member := range strings.SplitSeq(list, ",") {
 		member = strings.TrimSpace(member)
-		if member != "" && !slices.Contains(members, member) {
+		if member != "" && !seen[member] {
+			seen[member] = true
 			members = append(members, member)
 		}
 	}

@@ -35,8 +35,8 @@
 
 - name: the replication factor has no limit
   file: internal/frontend/kafka/topic_replicas.go
-  old: " || topic.ReplicationFactor > maxReplicas"
-  new: ""
+  old: "min(max(count, 1), maxReplicas)"
+  new: "max(count, 1)"
   package: internal/frontend/kafka
   test: TestATopicReadsBackAsDeclared
 
@@ -56,7 +56,7 @@
 
 - name: a list setting grows without bound
   file: internal/frontend/kafka/topicconfig/topicconfig.go
-  old: "len(stored) > maxValueBytes"
+  old: "len(stored) > maxStoredBytes"
   new: "false"
   package: internal/frontend/kafka/topicconfig
   test: TestAListCannotGrowWithoutBound
