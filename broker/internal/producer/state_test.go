@@ -45,7 +45,10 @@ func TestAListIsJudgedLikeItsBatchesOneByOne(t *testing.T) {
 			batches := make([]sequence.Batch, 1+random.IntN(12))
 			for i := range batches {
 				epoch := int16(random.IntN(12) / 10)
-				batches[i] = sequence.Batch{random.Int64N(3) - 1, epoch, random.Int32N(4), 1 + random.Int32N(2)}
+				batches[i] = sequence.Batch{
+					Producer: random.Int64N(3) - 1, Epoch: epoch,
+					Sequence: random.Int32N(4), Count: 1 + random.Int32N(2),
+				}
 			}
 
 			together, _ := s.Check(batches)

@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/uuid"
@@ -148,4 +150,20 @@ func TestATopicReadsBackAsDeclared(t *testing.T) {
 		acls := topicDo[*kmsg.DescribeACLsResponse](c, &kmsg.DescribeACLsRequest{})
 		requireTopicCode(t, kerr.SecurityDisabled, acls.ErrorCode)
 	})
+}
+
+func TestDescribedSettingsAreBounded(t *testing.T) {
+	t.Parallel()
+	c := newTopicClient(t, featuretest.New(t).Env)
+	const setting = "leader.replication.throttled.replicas"
+	c.mustCreate("a", 1, setting, "0:"+strings.Repeat("1", 4000))
+
+	request := topicDescribing(1, kmsg.ConfigResourceTypeTopic, "a")
+	request.Resources[0].ConfigNames = []string{setting}
+	request.Resources = slices.Repeat(request.Resources, 4500)
+	resources := topicDo[*kmsg.DescribeConfigsResponse](c, request).Resources
+
+	require.Len(t, resources[4000].Configs, 1)
+	requireTopicCode(t, kerr.InvalidRequest, resources[4499].ErrorCode)
+	require.Empty(t, resources[4499].Configs)
 }

@@ -13,6 +13,11 @@ import (
 	"waggle/internal/frontend/kafka/topicconfig"
 )
 
+// maxDescribedBytes bounds the values in a DescribeConfigs response. Ordinary topics have under 1 KiB each.
+const maxDescribedBytes = 16 << 20
+
+var errDescribedBytes = refuseTopic(kerr.InvalidRequest, "the response is too large; describe fewer topics at once")
+
 // configSnapshot holds what one DescribeConfigs request has read.
 type configSnapshot struct {
 	defaults broker.Options
@@ -27,17 +32,22 @@ func (s *Server) describeConfigs(ctx context.Context, c *call, request *kmsg.Des
 
 	snapshot := s.readConfigs(ctx, c, request.Resources)
 	response := request.ResponseKind().(*kmsg.DescribeConfigsResponse)
+	size := 0
 	for _, resource := range request.Resources {
 		result := kmsg.NewDescribeConfigsResponseResource()
 		result.ResourceType = resource.ResourceType
 		result.ResourceName = resource.ResourceName
 
 		settings, err := s.describeResource(c, resource, snapshot)
+		if size > maxDescribedBytes {
+			settings, err = nil, errDescribedBytes
+		}
 		result.ErrorCode, result.ErrorMessage = s.topicOutcome(err)
 		for _, setting := range settings {
 			// As in Kafka, an empty list of names selects all settings, like a null one.
 			if len(resource.ConfigNames) == 0 || slices.Contains(resource.ConfigNames, setting.Name) {
 				result.Configs = append(result.Configs, describedConfig(setting, request))
+				size += len(setting.Value)
 			}
 		}
 		response.Resources = append(response.Resources, result)

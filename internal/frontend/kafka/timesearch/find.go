@@ -23,7 +23,7 @@ import (
 	"waggle/pg"
 )
 
-// Highest, as the timestamp of a Query, asks for the first record with the highest timestamp. The value is Kafka's.
+// Highest is a Query timestamp that asks for the first record with the highest timestamp. The value is Kafka's.
 const Highest = -3
 
 const (

@@ -74,3 +74,10 @@
   new: "false"
   package: internal/frontend/kafka
   test: TestEveryRequestHasAnOutageErrorThatJavaClientsHandle
+
+- name: described settings are unbounded
+  file: internal/frontend/kafka/topic_describe.go
+  old: "size > maxDescribedBytes"
+  new: "size < 0"
+  package: internal/frontend/kafka
+  test: TestDescribedSettingsAreBounded
