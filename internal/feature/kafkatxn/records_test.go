@@ -212,3 +212,22 @@ func TestLimitsRefuseAdditionsButNoCommit(t *testing.T) {
 	f.requireCommitted(-1)
 	require.NoError(t, other.add(0))
 }
+
+func TestAFirstBatchThatReachesTwoBrokersMakesOneStage(t *testing.T) {
+	f := newFixture(t, kafkatxn.Limits{})
+	p := f.producer("a")
+	require.NoError(t, p.add(0))
+
+	request := p.batch(0, "1")
+	release := f.hold("select from waggle.kafka_transaction_partition for update")
+	f.conns[0].Send(request)
+	f.conns[1].Send(request)
+	release(2)
+	for _, conn := range f.conns {
+		require.Zero(t, conn.Receive(request).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
+	}
+
+	require.NoError(t, p.end(true))
+	require.Equal(t, []string{"1"}, f.popped())
+	f.requireNothingLeft()
+}

@@ -108,7 +108,7 @@
   old: "for no key update"
   new: ""
   package: internal/feature/kafkatxn
-  test: TestRequestsThatReachTwoBrokersAtOnceCountOnce
+  test: TestAFirstBatchThatReachesTwoBrokersMakesOneStage
 
 - name: commit and abort overlap
   file: internal/feature/kafkatxn/service.go
