@@ -156,6 +156,7 @@ func (s *session) sharesPartitions() {
 	s.cluster.awaitCommitted(s.T, s.topic, 8)
 
 	first.stop()
+	s.awaitAssigned(1) // a record that arrives during the rebalance may be delivered twice
 	require.ElementsMatch(s, s.fill(4), second.next(4))
 	second.stop()
 }
