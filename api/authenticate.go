@@ -30,12 +30,18 @@ func (x *exchange) authenticate(found *route) bool {
 	if x.server.settings.TenantClaim != "" && found.needsTenantClaim() {
 		return x.authenticateTenant(found)
 	}
-	return x.acceptIdentity(x.server.parts.Auth.Check(x.r.Context(), x.r.Method, x.path, x.r.Header[authorizationHeader]))
+	if x.server.parts.Auth.Exempt(x.r.Method, x.path) {
+		return true
+	}
+	return x.admit(auth.LevelOf(x.r.Method, x.path))
 }
 
-// acceptIdentity records the caller, or responds with the refusal and returns false.
-func (x *exchange) acceptIdentity(id *auth.Identity, refusal *auth.Refusal) bool {
+// admit records the caller of a request of the level, or responds with the refusal and returns false.
+func (x *exchange) admit(level auth.Level) bool {
+	id, refusal := x.server.parts.Auth.Admit(x.r.Context(), level, x.r.Header[authorizationHeader])
 	if refusal == nil {
+		x.identity = id
+		x.access = id.Access(level)
 		x.producerSub = id.Subject
 		x.writeOnly = id.Roles.May(auth.WriteOnly) && !id.Roles.May(auth.ReadWrite)
 		return true

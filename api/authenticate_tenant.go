@@ -22,10 +22,10 @@ func (x *exchange) authenticateTenant(found *route) bool {
 	if level == auth.Public {
 		level = auth.ReadOnly
 	}
-	id, refusal := x.server.parts.Auth.Authorize(x.r.Context(), level, x.r.Header[authorizationHeader])
-	if !x.acceptIdentity(id, refusal) {
+	if !x.admit(level) {
 		return false
 	}
+	id := x.identity
 	if id.Tenant == operatorClaim {
 		return true
 	}

@@ -11,7 +11,9 @@ import (
 	"github.com/google/uuid"
 	"go.opentelemetry.io/otel/trace"
 
+	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/lib/grant"
 	"waggle/internal/lib/poison"
 )
 
@@ -30,6 +32,10 @@ type exchange struct {
 	producerSub string
 	// writeOnly is set if the caller's token may push, but not change what others have written.
 	writeOnly bool
+	// identity is the caller; nil if the request needed no credential.
+	identity *auth.Identity
+	// access is what the caller may do in this request. It is restricted if no role allows the route.
+	access grant.Set
 
 	id      string
 	started time.Time

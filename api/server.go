@@ -27,6 +27,7 @@ import (
 	"waggle/internal/feature/timer"
 	"waggle/internal/lib/browser"
 	"waggle/internal/lib/budget"
+	"waggle/internal/lib/grant"
 	"waggle/internal/lib/switches"
 )
 
@@ -200,7 +201,7 @@ func (s *Server) Trusted(tenant uuid.UUID) http.Handler {
 }
 
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, trusted *uuid.UUID) {
-	x := &exchange{server: s, w: w, r: r, started: time.Now()}
+	x := &exchange{server: s, w: w, r: r, started: time.Now(), access: grant.All()}
 	s.metrics.inFlight.Inc()
 	defer s.finish(x)
 	x.limitBody()
@@ -222,6 +223,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, trusted *uuid.UUI
 		w.Header().Set("Allow", found.allow)
 		x.fail(http.StatusMethodNotAllowed, "Method Not Allowed", "")
 	case found.scoped && trusted == nil && !x.resolveTenant():
+	case !x.authorize():
 	default:
 		x.checkQuery()
 		handle(x)

@@ -114,7 +114,7 @@ func (s *Settings) role(name string) (role Roles) {
 // identity is what a good token says. Until is when it stops being good, in seconds since 1970 and with the clock skew in
 // it.
 func (s *Settings) identity(c claims) *Identity {
-	id := &Identity{Subject: c.text("sub"), Roles: s.roles(c), until: math.Inf(1)}
+	id := &Identity{Subject: c.text("sub"), Roles: s.roles(c), Grants: s.grants(c), until: math.Inf(1)}
 	if s.TenantClaim != "" {
 		parent, name := c.locate(s.TenantClaim)
 		id.Tenant = parent.text(name)

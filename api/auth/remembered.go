@@ -1,9 +1,12 @@
 package auth
 
 import (
+	"context"
 	"crypto/sha256"
 	"sync"
 	"time"
+
+	"waggle/internal/lib/grant"
 )
 
 // Identity is who a request comes from: the token's sub and its roles.
@@ -12,7 +15,11 @@ type Identity struct {
 	// Tenant is the value of Settings.TenantClaim; empty if the claim is missing or not a string.
 	Tenant string
 	Roles  Roles
-	until  float64
+	// Grants add to Roles. Use Access to decide about a request.
+	Grants grant.Set
+	// Validity ends when the credential is revoked. It is nil for one that cannot be revoked.
+	Validity context.Context
+	until    float64
 }
 
 // maxRemembered bounds the verified tokens that are kept.

@@ -40,13 +40,15 @@ type Settings struct {
 	SkipPaths []string
 	// TenantClaim is the name or dotted path of the claim that selects the tenant; empty for none.
 	TenantClaim string
+	// GrantsClaim is the name or dotted path of the claim that lists grants; empty for none.
+	GrantsClaim string
 }
 
 // DefaultSettings lack only a key.
 func DefaultSettings() Settings {
 	return Settings{
 		Algorithm: "HS256", JWKSRefresh: time.Hour, JWKSTimeout: 5 * time.Second, ClockSkew: 30 * time.Second,
-		RolesClaim: "role", RolesArrayClaim: "roles",
+		RolesClaim: "role", RolesArrayClaim: "roles", GrantsClaim: "waggle_grants",
 		RoleAdmin: "admin", RoleReadWrite: "read-write", RoleReadOnly: "read-only", RoleWriteOnly: "write-only",
 		SkipPaths: []string{"/health", "/metrics/prometheus", "/metrics", "/"},
 	}

@@ -169,14 +169,10 @@ var anyone = &Identity{}
 
 // Check decides about one request: its method, its path as it was sent, and its Authorization headers.
 func (v *Verifier) Check(ctx context.Context, method, path string, headers []string) (*Identity, *Refusal) {
-	if v.settings.skips(path) {
+	if v.Exempt(method, path) {
 		return anyone, nil
 	}
-	level := LevelOf(method, path)
-	if level == Public {
-		return anyone, nil
-	}
-	return v.Authorize(ctx, level, headers)
+	return v.Authorize(ctx, LevelOf(method, path), headers)
 }
 
 // Authorize requires a valid token whose roles satisfy the level. Unlike Check, it exempts no path.

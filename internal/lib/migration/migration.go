@@ -32,4 +32,6 @@ const (
 	JobControl = 23
 	// KafkaTransactions adds the tables of Kafka transactions, and segment.max_timestamp.
 	KafkaTransactions = 24
+	// Teams adds API keys, the audit trail, size limits and the activity of groups.
+	Teams = 25
 )

@@ -2,7 +2,10 @@
 // QUEUE to QUEUE.retry.GROUP, so these messages need the encryption of QUEUE.
 package retryqueue
 
-import "strings"
+import (
+	"iter"
+	"strings"
+)
 
 const infix = ".retry."
 
@@ -13,10 +16,19 @@ const FailuresHeader = "waggle-failures"
 // groups may contain the infix too.
 func Parents(name string) []string {
 	var parents []string
-	for i := range len(name) {
-		if strings.HasPrefix(name[i:], infix) {
-			parents = append(parents, name[:i])
-		}
+	for parent := range Origins(name) {
+		parents = append(parents, parent)
 	}
 	return parents
+}
+
+// Origins yields each queue and group whose retry queue has this name.
+func Origins(name string) iter.Seq2[string, string] {
+	return func(yield func(string, string) bool) {
+		for i := range len(name) {
+			if strings.HasPrefix(name[i:], infix) && !yield(name[:i], name[i+len(infix):]) {
+				return
+			}
+		}
+	}
 }
