@@ -30,6 +30,8 @@ type JWTFlags struct {
 	RoleReadOnly    string `env:"JWT_ROLE_READ_ONLY" default:"read-only" help:"Role with read-only access."`
 	RoleWriteOnly   string `env:"JWT_ROLE_WRITE_ONLY" default:"write-only" help:"Role with push-only access."`
 
+	PreviousSecret string `secret:"" help:"Secret that is accepted beside --jwt-secret during a rotation."`
+
 	GrantsClaim string `default:"waggle_grants" help:"Claim that lists grants. Use dots for a nested claim."`
 
 	TenantClaim string `env:"JWT_TENANT_CLAIM" help:"Claim that holds the tenant UUID, or * for an operator. Use dots for a nested claim. Cluster-wide routes and metrics then require an operator token."`
@@ -61,6 +63,7 @@ func (f *JWTFlags) apply(config *node.Config, errs *[]error) {
 	s.RoleAdmin, s.RoleReadWrite, s.RoleReadOnly, s.RoleWriteOnly = f.RoleAdmin, f.RoleReadWrite, f.RoleReadOnly, f.RoleWriteOnly
 	s.TenantClaim = f.TenantClaim
 	s.GrantsClaim = f.GrantsClaim
+	s.PreviousSecret = f.PreviousSecret
 	s.SkipPaths = nil
 	for _, path := range f.SkipPaths {
 		if path = strings.TrimSpace(path); path != "" {

@@ -30,11 +30,23 @@ var (
 	badPublicKey         = &Refusal{http.StatusInternalServerError, "JWT public key cannot be used", "no_key"}
 )
 
+// The refusals of API keys.
+var (
+	apiKeyUnknown  = &Refusal{http.StatusUnauthorized, "Unknown or revoked API key", "invalid_api_key"}
+	apiKeyExpired  = &Refusal{http.StatusUnauthorized, "API key has expired", "expired"}
+	apiKeyRequired = &Refusal{http.StatusUnauthorized, "Not an API key; JWTs need --jwt-enabled", "bad_header"}
+	apiKeysOff     = &Refusal{http.StatusUnauthorized, "API keys need a broker with --api-keys", "bad_header"}
+
+	apiKeysNotLoaded = &Refusal{
+		http.StatusServiceUnavailable, "API keys cannot be checked until the database is available", "api_keys_pending",
+	}
+)
+
 // Reasons lists every Reason that a refusal can have.
 func Reasons() []string {
 	return []string{
 		tokenRequired.Reason, badHeader.Reason, unsupportedAlgorithm.Reason, badSignature.Reason, expired.Reason,
 		notYetValid.Reason, issuedInFuture.Reason, wrongIssuer.Reason, wrongAudience.Reason, unknownKey.Reason,
-		noPermission.Reason, noSecret.Reason,
+		noPermission.Reason, noSecret.Reason, apiKeyUnknown.Reason, apiKeysNotLoaded.Reason,
 	}
 }

@@ -12,12 +12,13 @@ import (
 // Identity is who a request comes from: the token's sub and its roles.
 type Identity struct {
 	Subject string
-	// Tenant is the value of Settings.TenantClaim; empty if the claim is missing or not a string.
+	// Tenant is the value of Settings.TenantClaim; empty if the claim is missing or not a string. For an API key it
+	// is a UUID or *. Use Verifier.TenantOf to decide about a request.
 	Tenant string
 	Roles  Roles
 	// Grants add to Roles. Use Access to decide about a request.
 	Grants grant.Set
-	// Validity ends when the credential is revoked. It is nil for one that cannot be revoked.
+	// Validity ends when an API key is revoked or expires, or its secret is retired. It is nil for a JWT.
 	Validity context.Context
 	until    float64
 }

@@ -42,6 +42,8 @@ type Settings struct {
 	TenantClaim string
 	// GrantsClaim is the name or dotted path of the claim that lists grants; empty for none.
 	GrantsClaim string
+	// PreviousSecret is accepted beside Secret during a rotation; empty for none.
+	PreviousSecret string
 }
 
 // DefaultSettings lack only a key.
@@ -89,6 +91,9 @@ func family(algorithm string) string { return algorithm[:2] }
 func (s *Settings) Validate(refuse func(setting, value, cause string)) {
 	if algorithms(s.Algorithm) == nil {
 		refuse("algorithm", s.Algorithm, "must be auto or one of "+strings.Join(known, ", "))
+	}
+	if s.PreviousSecret != "" && s.Secret == "" {
+		refuse("previous-secret", "...", "requires --jwt-secret")
 	}
 	if s.JWKSURL != "" {
 		u, err := secreturl.Parse(s.JWKSURL)

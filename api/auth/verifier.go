@@ -10,6 +10,8 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 	"go.uber.org/zap"
+
+	"waggle/internal/lib/keyset"
 )
 
 // Verifier decides about requests. It is safe for concurrent use.
@@ -26,6 +28,10 @@ type Verifier struct {
 	warnings  []string
 	// fixed remembers tokens as long as the keys do not come from outside.
 	fixed *remembered
+
+	// apiKeys is nil unless API keys are accepted. With keysOnly, the fields for JWTs are not set.
+	apiKeys  *keyset.Set
+	keysOnly bool
 }
 
 // source is where the key of an algorithm comes from.
@@ -224,6 +230,13 @@ const maxSubject = 1024
 
 // identify verifies a token, or remembers it.
 func (v *Verifier) identify(ctx context.Context, token string) (*Identity, *Refusal) {
+	if keyset.IsSecret(token) {
+		return v.identifyKey(ctx, token)
+	}
+	if v.keysOnly {
+		return nil, apiKeyRequired
+	}
+
 	now := v.now()
 	memory, set := v.fixed, (*keySet)(nil)
 	if v.published != nil {
@@ -268,6 +281,9 @@ func (v *Verifier) key(ctx context.Context, t *jwt.Token, set *keySet) (any, *ke
 		return nil, nil, unsupportedAlgorithm
 	case from.missing != nil:
 		return nil, nil, from.missing
+	case from.kind == fromSecret && v.settings.PreviousSecret != "":
+		secrets := []jwt.VerificationKey{v.secret, []byte(v.settings.PreviousSecret)}
+		return jwt.VerificationKeySet{Keys: secrets}, nil, nil
 	case from.kind == fromSecret:
 		return v.secret, nil, nil
 	case from.kind == fromPublicKey:

@@ -1,0 +1,46 @@
+package auth
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	"waggle/internal/lib/keyset"
+)
+
+// keyRoles has the fixed names of the roles of API keys. Settings rename roles only in JWTs.
+var keyRoles = map[string]Roles{
+	"admin": RoleAdmin, "read-write": RoleReadWrite, "read-only": RoleReadOnly, "write-only": RoleWriteOnly,
+}
+
+// NewForKeys returns a verifier that accepts API keys and no JWT. See Settings.SkipPaths for the paths.
+func NewForKeys(keys *keyset.Set, skipPaths []string) *Verifier {
+	return &Verifier{settings: Settings{SkipPaths: skipPaths}, apiKeys: keys, keysOnly: true}
+}
+
+// AcceptKeys makes the verifier accept API keys beside JWTs. Call it before the first request.
+func (v *Verifier) AcceptKeys(keys *keyset.Set) { v.apiKeys = keys }
+
+// IsKey reports whether the caller has presented an API key.
+func (id *Identity) IsKey() bool { return id.Validity != nil }
+
+func (v *Verifier) identifyKey(ctx context.Context, secret string) (*Identity, *Refusal) {
+	if v.apiKeys == nil {
+		return nil, apiKeysOff
+	}
+
+	key, validity, err := v.apiKeys.Find(ctx, secret)
+	switch {
+	case errors.Is(err, keyset.ErrNotLoaded):
+		return nil, apiKeysNotLoaded
+	case errors.Is(err, keyset.ErrExpired):
+		return nil, apiKeyExpired
+	case err != nil:
+		return nil, apiKeyUnknown
+	}
+
+	return &Identity{
+		Subject: key.Name, Tenant: key.Tenant, Roles: keyRoles[key.Role], Grants: key.Grants, Validity: validity,
+		until: math.Inf(1), // presenting the key again would not extend it
+	}, nil
+}
