@@ -16,15 +16,6 @@ const (
 	CompactedCacheAge = tail.CompactedAge
 )
 
-// compactionNotFinalizedError is ErrNotFinalized for the option compaction.
-type compactionNotFinalizedError struct{}
-
-func (compactionNotFinalizedError) Error() string {
-	return "compaction needs a finalized database: run `waggle migrate finalize`"
-}
-
-func (compactionNotFinalizedError) Is(target error) bool { return target == ErrNotFinalized }
-
 // admitCompaction refuses to enable compaction before its migration. The other two options do nothing alone.
 func (b *Broker) admitCompaction(ctx context.Context, sent map[string]any) error {
 	if sent["compaction"] != true {
@@ -33,7 +24,7 @@ func (b *Broker) admitCompaction(ctx context.Context, sent map[string]any) error
 
 	err := b.db.RequireStep(ctx, migration.Compaction)
 	if errors.Is(err, pg.ErrNotFinalized) {
-		return compactionNotFinalizedError{}
+		return optionNotFinalizedError("compaction")
 	}
 	return err
 }

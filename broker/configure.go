@@ -74,6 +74,9 @@ func (b *Broker) admitOptions(ctx context.Context, sent map[string]any) error {
 	if err := b.admitCompaction(ctx, sent); err != nil {
 		return err
 	}
+	if err := b.admitSizeLimit(ctx, sent); err != nil {
+		return err
+	}
 
 	names, step := options.Youngest(sent)
 	if len(names) == 0 {

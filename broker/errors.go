@@ -15,6 +15,15 @@ var ErrVersionConflict = errors.New("ifVersion does not match the current versio
 // ErrNotFinalized refuses an option whose state the database cannot hold yet.
 var ErrNotFinalized = errors.New("deliveryLimit needs a finalized database: run `waggle migrate finalize`")
 
+// optionNotFinalizedError is ErrNotFinalized for the option that it names.
+type optionNotFinalizedError string
+
+func (e optionNotFinalizedError) Error() string {
+	return string(e) + " needs a finalized database: run `waggle migrate finalize`"
+}
+
+func (optionNotFinalizedError) Is(target error) bool { return target == ErrNotFinalized }
+
 // OptionNotKnownError refuses options that a live broker does not know: it would do something else with the data.
 type OptionNotKnownError struct {
 	Options []string

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"waggle/internal/lib/queuesize"
 )
 
 // optionUnit returns the unit of a queue option that holds a duration, or zero for any other option.
@@ -25,6 +27,12 @@ func optionValue(name, text string) (json.RawMessage, error) {
 		return json.RawMessage("null"), nil
 	case json.Valid([]byte(text)):
 		return json.RawMessage(text), nil
+	case name == "maxBytes":
+		bytes, err := queuesize.Parse(text)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(bytes)
 	case unit != 0:
 		d, err := readDuration(text)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"waggle/internal/lib/migration"
+	"waggle/internal/lib/queuesize"
 )
 
 // configuredLeaseTime is what configure writes when the caller names none; a queue made by a push has 60.
@@ -51,6 +52,8 @@ var optionRules = map[string]func(any) (any, bool){
 	"compaction":                  boolean,
 	"compactionDelaySeconds":      wholeNumber(0, math.MaxInt32),
 	"tombstoneSeconds":            wholeNumber(0, math.MaxInt32),
+	"maxBytes":                    byteSize,
+	"whenFull":                    fullPolicy,
 }
 
 // Since has, for each option that older releases would ignore to the harm of data, the migration that a build knows if
@@ -179,7 +182,7 @@ func Merge(stored []byte, created, replace bool, sent map[string]any) (document 
 			kept, ok := rule(value)
 			if !ok {
 				invalid = append(invalid, key)
-				reasons = append(reasons, fmt.Sprintf("%s cannot be %v", key, value))
+				reasons = append(reasons, fmt.Sprintf("%s cannot be %v%s", key, value, valueHints[key]))
 				continue
 			}
 			merged[key] = kept
@@ -197,6 +200,14 @@ func Merge(stored []byte, created, replace bool, sent map[string]any) (document 
 		merged[everCompacted] = true
 	}
 	slices.Sort(ignored)
+	if limit, _ := integer(merged["maxBytes"]); limit == 0 {
+		delete(merged, "maxBytes") // the leader finds limited queues by this key
+		delete(merged, queuesize.FullMarker)
+	}
+
 	document, err = json.Marshal(merged)
-	return document, ignored, err
+	if err != nil {
+		return nil, nil, err
+	}
+	return document, ignored, checkLimit(document)
 }

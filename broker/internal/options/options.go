@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"waggle/internal/lib/queuesize"
 )
 
 // Options are a queue's settings as the data plane uses them. The zero value is never used: see Default.
@@ -50,6 +52,10 @@ type Options struct {
 	CompactionDelaySeconds int `json:"compactionDelaySeconds"`
 	// TombstoneSeconds is how long a null payload is kept after the older values of its key are gone.
 	TombstoneSeconds int `json:"tombstoneSeconds"`
+	// MaxBytes limits the stored size, with an estimate of row and index overhead. 0 is no limit.
+	MaxBytes int64 `json:"maxBytes"`
+	// WhenFull is "reject" or "dropOldest".
+	WhenFull string `json:"whenFull"`
 	// EverEncrypted says that the log may hold sealed segments whatever EncryptionEnabled says now. It is no option: it
 	// is written when encryption is first switched on, and never taken away.
 	EverEncrypted bool `json:"-"`
@@ -60,6 +66,7 @@ type Options struct {
 	sqsDedupSince               int64
 	topicSettings               string
 	topicReplicas               int
+	fullAt                      int64
 }
 
 // Markers are members of the stored document that brokers write, and users cannot.
@@ -89,7 +96,7 @@ const (
 var Default = Options{
 	LeaseTime: 60, RetryLimit: 3, RetryDelay: 1000, TTL: 3600, DeadLetterQueue: true, DLQAfterMaxRetries: true,
 	DedupWindowSeconds: 3600, RetentionSinkHoldMaxSeconds: 604800, KeyPartitions: 16, RetryBackoffMaxMs: 300_000,
-	CompactionDelaySeconds: 60, TombstoneSeconds: 86400, DefaultPartition: DefaultPartition,
+	CompactionDelaySeconds: 60, TombstoneSeconds: 86400, DefaultPartition: DefaultPartition, WhenFull: queuesize.Reject,
 }
 
 // Parse reads a stored options document. Keys that this build does not know stay in the document.
@@ -107,6 +114,8 @@ func Parse(document []byte) (Options, error) {
 
 		SQS        json.RawMessage `json:"sqs"`
 		DedupSince int64           `json:"sqsDedupSince"`
+
+		FullAt int64 `json:"fullAt"`
 	}{Options: Default}
 	err := json.Unmarshal(document, &stored)
 	stored.EverEncrypted, stored.keyed = stored.Ever, stored.Keyed
@@ -116,6 +125,7 @@ func Parse(document []byte) (Options, error) {
 	stored.topicReplicas = stored.Replicas
 	stored.sqs = string(stored.SQS)
 	stored.sqsDedupSince = stored.DedupSince
+	stored.fullAt = stored.FullAt
 	stored.KeyPartitions = min(max(stored.KeyPartitions, 1), MaxKeyPartitions)
 	if err != nil {
 		return stored.Options, fmt.Errorf("read queue options: %w", err)
