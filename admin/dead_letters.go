@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/segment"
+	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
 
@@ -69,6 +70,9 @@ func (r *Reader) DeadLetter(ctx context.Context, tenant uuid.UUID, id int64) (*D
 	if row == nil {
 		return nil, nil
 	}
+	if err := grant.Require(ctx, grant.ToInspect(row.Queue)); err != nil {
+		return nil, err
+	}
 	return &r.lettersOf([]pg.ListedDeadLetter{*row})[0], nil
 }
 
@@ -78,6 +82,9 @@ func (r *Reader) DeleteDeadLetter(ctx context.Context, tenant uuid.UUID, id int6
 	defer cancel()
 	letter, err := r.DeadLetter(ctx, tenant, id)
 	if letter == nil {
+		return nil, err
+	}
+	if err := grant.Require(ctx, grant.ToManage(letter.Queue)); err != nil {
 		return nil, err
 	}
 	if deleted, err := r.db.DeleteDeadLetter(ctx, id); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
+	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
 
@@ -273,6 +274,9 @@ func (r *Reader) places(ctx context.Context, tenant uuid.UUID, segments []pg.Seg
 	}
 	places := make(map[int64]*place, len(rows))
 	for _, row := range rows {
+		if err := grant.Require(ctx, grant.ToInspect(row.Queue)); err != nil {
+			return nil, err
+		}
 		p := &place{MessagePlace: row, wire: r.ids.Partition(row.PartitionID)}
 		if p.config, err = r.queueConfig(row.Options); err != nil {
 			return nil, err

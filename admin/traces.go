@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/segment"
+	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
 
@@ -49,6 +50,11 @@ func (r *Reader) Traces(ctx context.Context, tenant, partition uuid.UUID, transa
 	rows, err := r.db.TracesOfMessage(ctx, tenant, id, hash[:], text, maxTraces, maxPageBytes)
 	if err != nil {
 		return nil, failed("list traces", err)
+	}
+	if len(rows) > 0 {
+		if err := grant.Require(ctx, grant.ToInspect(rows[0].Queue)); err != nil {
+			return nil, err
+		}
 	}
 	return r.traces(rows), nil
 }

@@ -216,6 +216,9 @@ func (x *exchange) ackStatus(text string) broker.AckStatus {
 
 func (s *Server) acknowledge(x *exchange, group string, items []broker.AckItem) {
 	results := s.applyAcks(x, group, items)
+	if x.acksLackGrant(results) {
+		return
+	}
 	x.warnOfDroppedResults(items, results)
 	x.answer(http.StatusOK, func(dst []byte) []byte { return s.appendAckResults(dst, items, results) })
 }

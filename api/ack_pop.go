@@ -10,6 +10,7 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
+	"waggle/internal/lib/grant"
 )
 
 // ackAndPop serves a batch of acks that carries a pop. Once an ack may have been applied, the response has status 200
@@ -20,6 +21,9 @@ func (s *Server) ackAndPop(x *exchange, batch *ackBatch) {
 		x.fail(http.StatusBadRequest, "pop: "+err.Error(), "")
 		return
 	}
+	if !x.mayPop(&request) {
+		return
+	}
 
 	results, answer, err := s.applyAcksAndPop(x, batch, request)
 	if answer != nil {
@@ -27,6 +31,9 @@ func (s *Server) ackAndPop(x *exchange, batch *ackBatch) {
 	}
 	if x.clientGone() {
 		x.abandonPop(answer)
+		return
+	}
+	if x.acksLackGrant(results) {
 		return
 	}
 
@@ -64,7 +71,7 @@ func (s *Server) applyAcksAndPop(x *exchange, batch *ackBatch, request broker.Po
 	}
 
 	results := s.applyAcks(x, batch.group, batch.items)
-	if x.clientGone() {
+	if x.clientGone() || len(results) > 0 && results[0].Cause.Reason == grant.Reason {
 		return results, nil, nil
 	}
 	if slices.ContainsFunc(results, func(r broker.AckResult) bool { return r.Cause.Reason != "" }) {

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"waggle/api/auth"
+	"waggle/internal/lib/grant"
 )
 
 const (
@@ -18,9 +19,12 @@ const (
 	reasonTenantClaim    = "invalid_tenant_claim"
 	reasonTenantMismatch = "tenant_mismatch"
 	reasonOperator       = "operator_required"
+	reasonRole           = "role_required"
 )
 
-var forbiddenReasons = []string{reasonHost, reasonOrigin, reasonTenantClaim, reasonTenantMismatch, reasonOperator}
+var forbiddenReasons = []string{
+	reasonHost, reasonOrigin, reasonTenantClaim, reasonTenantMismatch, reasonOperator, reasonRole, grant.Reason,
+}
 
 var bearerChallenge = []string{"Bearer"}
 

@@ -11,12 +11,13 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
+	"waggle/internal/lib/grant"
 )
 
 // configure is POST /api/v1/configure.
 func (s *Server) configure(x *exchange) {
 	request, ok := parseBody(x, readConfigure)
-	if !ok {
+	if !ok || !x.may(grant.ToConfigure(request.Queue)) {
 		return
 	}
 	request.Tenant = x.tenant

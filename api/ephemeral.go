@@ -10,6 +10,7 @@ import (
 	"waggle/broker"
 	"waggle/internal/feature"
 	"waggle/internal/feature/ephemeral"
+	"waggle/internal/lib/grant"
 	"waggle/internal/lib/switches"
 )
 
@@ -40,6 +41,9 @@ func (s *Server) ephemeralRoutes() []*route {
 			if e.read(path != "queues"); e.invalid() != nil {
 				return e.invalid()
 			}
+			if err := e.authorizeQueue(path); err != nil {
+				return err
+			}
 			if err := e.service.Admit(x.tenant); err != nil {
 				return err
 			}
@@ -67,6 +71,22 @@ func (e *ephemeralRequest) read(needsQueue bool) {
 	if needsQueue && e.name.Queue == "" {
 		e.fields.note(errors.New("queue is required"))
 	}
+}
+
+// authorizeQueue applies the grants of a durable queue to the ephemeral queue of the same name.
+func (e *ephemeralRequest) authorizeQueue(path string) error {
+	queue := e.name.Queue
+	switch path {
+	case "queues": // the list is filtered
+		return nil
+	case "push":
+		return e.access.Check(grant.ToProduce(queue))
+	case "pop", "ack":
+		return e.access.Check(grant.ToConsume(queue, e.parameter("group")))
+	case "queues/:queue/depth":
+		return e.access.Check(grant.ToInspect(queue))
+	}
+	return e.access.Check(grant.ToManage(queue))
 }
 
 // parameter reads a name from the body of a POST, and otherwise from the query string.
@@ -157,7 +177,12 @@ func (e *ephemeralRequest) delete() (err error) {
 }
 
 func (e *ephemeralRequest) list() error {
-	listing := e.service.List(e.tenant)
+	listing := ephemeral.Listing{Queues: []ephemeral.Summary{}}
+	for _, queue := range e.service.List(e.tenant).Queues {
+		if e.access.Allows(grant.ToInspect(queue.Queue)) {
+			listing.Add(queue)
+		}
+	}
 	if err := askPeers(e, func(peer ephemeral.Listing) { listing.Add(peer.Queues...) }); err != nil {
 		return err
 	}

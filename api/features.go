@@ -92,6 +92,9 @@ func (f family) invalidf(reason, format string, args ...any) error {
 
 // fail responds with 503 only if nothing was applied.
 func (f family) fail(x *exchange, err error) {
+	if x.lacksGrant(err) {
+		return
+	}
 	var refusal *feature.Error
 	if !errors.As(err, &refusal) {
 		cause := broker.CauseOf(err)

@@ -10,6 +10,7 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
+	"waggle/internal/lib/grant"
 )
 
 const (
@@ -28,6 +29,11 @@ func (s *Server) fetch(x *exchange) {
 	request, ok := parseBody(x, readFetch)
 	if !ok {
 		return
+	}
+	for i := range request.Entries {
+		if !x.may(grant.ToFetch(request.Entries[i].Queue)) {
+			return
+		}
 	}
 	request.Tenant = x.tenant
 	answers, release, err := s.parts.Broker.Fetch(x.r.Context(), request)
@@ -185,6 +191,9 @@ func (s *Server) changedPartitions(x *exchange) {
 	}
 	var asked []broker.ChangedEntry
 	for i := range entries {
+		if !x.may(grant.ToFetch(entries[i].Queue)) {
+			return
+		}
 		if !entries[i].badCursor {
 			asked = append(asked, entries[i].ChangedEntry)
 		}

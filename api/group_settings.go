@@ -84,7 +84,7 @@ func (s *Server) configureGroup(x *exchange) {
 	}
 
 	request, ok := parseBody(x, x.readGroupSettings)
-	if !ok {
+	if !ok || !x.may(needToConfigure(request)) {
 		return
 	}
 

@@ -27,6 +27,9 @@ func (s *Server) extend(x *exchange) {
 
 	lease := x.names[0]
 	result, cancelled, err := s.extendLease(x, lease, seconds, progress)
+	if x.lacksGrant(err) {
+		return
+	}
 	if err != nil {
 		s.logger.Warn("renew failed", zap.String("code", "WG0501"), zap.String("request_id", x.requestID()), zap.Error(err))
 		x.failServer(failureText("renew failed", err), err)

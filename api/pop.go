@@ -45,6 +45,8 @@ func (s *Server) pop(x *exchange, request broker.PopRequest) {
 			return append(dst, `,"messages":[]}`...)
 		})
 		return
+	case !x.mayPop(&request):
+		return
 	}
 	answer, err := s.parts.Broker.Pop(x.r.Context(), request)
 	if answer != nil {
@@ -164,6 +166,9 @@ func refuseConflation(request *broker.PopRequest) string {
 // failBroker answers an error of the data plane in the words of the contract and logs what it was. An error that has words
 // of its own for clients has been logged where it arose, as often as an operator wants to read it.
 func (x *exchange) failBroker(text string, err error) {
+	if x.lacksGrant(err) {
+		return
+	}
 	x.failServer(x.brokerFailureText(text, err), err)
 }
 

@@ -37,6 +37,9 @@ func (s *Server) push(x *exchange) {
 	for _, name := range d.unknownInItems {
 		x.warnUnknownPushField(name, pushItemFields)
 	}
+	if !x.mayPush(items) {
+		return
+	}
 	if len(items) == 0 {
 		s.pushNothing(x)
 		return

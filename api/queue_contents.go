@@ -10,6 +10,7 @@ import (
 
 	"waggle/admin"
 	"waggle/broker"
+	"waggle/internal/lib/grant"
 )
 
 // Purger removes a queue's messages. *broker.Broker implements it.
@@ -25,7 +26,7 @@ type VersionCounter interface {
 // purgeQueue is POST /api/v1/purge.
 func (s *Server) purgeQueue(x *exchange) {
 	queue, ok := parseBody(x, readPurge)
-	if !ok {
+	if !ok || !x.may(grant.ToManage(queue)) {
 		return
 	}
 	if s.parts.Purger == nil {

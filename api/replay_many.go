@@ -15,6 +15,7 @@ import (
 
 	"waggle/admin"
 	"waggle/broker"
+	"waggle/internal/lib/grant"
 )
 
 // maxErrorContains bounds the text that a bulk replay searches for, in bytes.
@@ -46,6 +47,9 @@ func (s *Server) replayMany(x *exchange) {
 	b.release()
 	if err != nil {
 		x.fail(http.StatusBadRequest, err.Error(), "")
+		return
+	}
+	if !x.may(grant.ToManage(request.Queue)) {
 		return
 	}
 	replayer, ok := s.parts.Broker.(bulkReplayer)

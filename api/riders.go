@@ -47,6 +47,9 @@ func (x *exchange) readRiders(body object, t *broker.Transaction) (r riders, err
 		if err != nil {
 			return r, err
 		}
+		if err := x.authorizeTimers(operations); err != nil {
+			return r, err
+		}
 		if r.timers, err = parts.Timers.Prepare(ctx, x.tenant, x.producerSub, operations); err != nil {
 			return r, err
 		}
@@ -80,6 +83,7 @@ func (x *exchange) failRiders(call uuid.UUID, r riders, err error) {
 	var failed *kv.PreconditionError
 	var refusal *feature.Error
 	switch cause := broker.CauseOf(err); {
+	case x.lacksGrant(err):
 	case errors.As(err, &failed):
 		x.answer(http.StatusOK, func(dst []byte) []byte {
 			dst = appendRollback(dst, call, &broker.Rollback{Reason: "kv_precondition", Text: err.Error()})

@@ -12,6 +12,7 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
+	"waggle/internal/lib/grant"
 )
 
 const (
@@ -57,6 +58,9 @@ func (s *Server) registerStream(x *exchange) {
 	q, reset, err := readStreamQuery(fields)
 	if err != nil {
 		x.fail(http.StatusBadRequest, err.Error(), "")
+		return
+	}
+	if !x.may(grant.ToConsume(q.SourceQueue, grant.EveryGroup)) {
 		return
 	}
 	q.Tenant = x.tenant
@@ -191,6 +195,9 @@ func (s *Server) cycle(x *exchange) {
 	c, err := x.readCycle(fields)
 	if err != nil {
 		x.fail(http.StatusBadRequest, err.Error(), "")
+		return
+	}
+	if !x.mayPush(c.Pushes) {
 		return
 	}
 	c.Tenant, c.ProducerSub = x.tenant, x.producerSub

@@ -11,6 +11,7 @@ import (
 	"waggle/broker"
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer"
+	"waggle/internal/lib/grant"
 	"waggle/internal/lib/payload"
 )
 
@@ -31,9 +32,8 @@ func (s *Server) runTimers(x *exchange, body []byte) error {
 		return err
 	}
 
-	// The other routes that change timers, including transactions, need the read-write role.
-	for i := range operations {
-		operations[i].OwnOnly = x.writeOnly
+	if err := x.authorizeTimers(operations); err != nil {
+		return err
 	}
 
 	results, err := s.parts.Timers.Do(x.r.Context(), x.tenant, x.producerSub, operations)
@@ -82,7 +82,11 @@ func (s *Server) cancelTimer(x *exchange, _ []byte) error {
 		return err
 	}
 	message := broker.PushItem{Queue: id.Queue, TransactionID: parseQuery(x.r.URL.RawQuery).loose("txn")}
-	results, err := s.parts.Timers.Do(x.r.Context(), x.tenant, x.producerSub, []timer.Operation{{Cancel: true, Key: id.Key, Message: message}})
+	cancel := []timer.Operation{{Cancel: true, Key: id.Key, Message: message}}
+	if err := x.authorizeTimers(cancel); err != nil {
+		return err
+	}
+	results, err := s.parts.Timers.Do(x.r.Context(), x.tenant, x.producerSub, cancel)
 	if err != nil {
 		return err
 	}
@@ -98,11 +102,15 @@ func (s *Server) showTimer(x *exchange, _ []byte) error {
 	if err != nil {
 		return err
 	}
+	ownOnly := !x.access.Allows(grant.ToInspect(id.Queue))
+	if ownOnly && !x.access.Allows(grant.ToProduce(id.Queue)) {
+		return x.access.Check(grant.ToInspect(id.Queue))
+	}
 	t, err := s.parts.Timers.Get(x.r.Context(), id)
 	if err != nil {
 		return err
 	}
-	if t == nil {
+	if t == nil || ownOnly && string(t.ProducerSub) != x.producerSub {
 		x.json(http.StatusOK, []byte(`{"found":false}`))
 		return nil
 	}

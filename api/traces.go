@@ -38,6 +38,7 @@ func (s *Server) writeTrace(x *exchange) {
 	request.Tenant = x.tenant
 	id, err := s.parts.Broker.Trace(x.r.Context(), request)
 	switch {
+	case x.lacksGrant(err):
 	case errors.Is(err, broker.ErrNoMessage):
 		x.answer(http.StatusNotFound, func(dst []byte) []byte {
 			return append(dst, `{"success":false,"error":"Message not found"}`...)

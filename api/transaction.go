@@ -13,6 +13,7 @@ import (
 	"waggle/broker/segment"
 	"waggle/internal/feature"
 	"waggle/internal/feature/pushitem"
+	"waggle/internal/lib/grant"
 )
 
 // maxOperations bounds the push items and acks of one transaction.
@@ -42,6 +43,11 @@ func (s *Server) transaction(x *exchange) {
 	if err != nil {
 		x.answerRollback(http.StatusBadRequest, call, &broker.Rollback{Reason: reasonBadRequest, Text: err.Error()})
 		return
+	}
+	for _, operation := range t.Operations {
+		if operation.Push != nil && !x.may(grant.ToProduce(operation.Push.Queue)) {
+			return
+		}
 	}
 	t.Tenant, t.ProducerSub = x.tenant, x.producerSub
 	riders, err := x.readRiders(body, &t.Transaction)

@@ -13,6 +13,8 @@ import (
 	"waggle/broker/internal/ackrule"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
+	"waggle/fault"
+	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
 
@@ -70,7 +72,12 @@ func (b *Broker) ackInCurrentHistory(
 	results := make([]AckResult, len(items))
 	ctx = pg.InHistory(ctx, b.db.CurrentHistory())
 	sets := b.ownedSets(ctx, tenant, items, results)
+	access := grant.From(ctx)
 	for _, s := range sets {
+		if need := grant.ToConsume(s.queue.name, group); !access.Allows(need) {
+			refusal := AckResult{Error: grant.Reason, Cause: fault.Cause{Reason: grant.Reason, Detail: need.String()}}
+			return slices.Repeat([]AckResult{refusal}, len(items))
+		}
 		s.submit = submit
 	}
 	byPartition := b.ackMessageLeases(ctx, group, sets, items, results)

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/wireid"
+	"waggle/internal/lib/grant"
 )
 
 // claimWait bounds how long acks wait for the claim of their pop, which needs no query unless a cache was evicted.
@@ -29,6 +30,9 @@ func (b *Broker) AckAndPop(ctx context.Context, group string, items []AckItem, r
 		submit = sync.OnceFunc(func() { early.start(popping, b, req) })
 	}
 	results := b.ack(ctx, req.Tenant, group, items, submit)
+	if len(results) > 0 && results[0].Cause.Reason == grant.Reason && early.done == nil {
+		return results, nil, nil
+	}
 
 	if req.Wait && slices.ContainsFunc(results, func(r AckResult) bool { return r.Cause.Reason != "" }) {
 		req.Wait = false

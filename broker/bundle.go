@@ -15,6 +15,7 @@ import (
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/fault"
+	"waggle/internal/lib/grant"
 	"waggle/internal/lib/retry"
 	"waggle/pg"
 )
@@ -472,6 +473,8 @@ func (u *bundle) failure(err error) error {
 	switch {
 	case errors.As(err, &rollback):
 		return rollback
+	case errors.As(err, new(*grant.MissingError)):
+		return err
 	case errors.As(err, &closed):
 		return &Rollback{Reason: ReasonDatabase, Text: closed.ClientText(), Cause: CauseOf(err)}
 	case CauseOf(err).Reason == fault.MigrationRequired:

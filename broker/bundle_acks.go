@@ -9,6 +9,7 @@ import (
 
 	"waggle/broker/internal/ackrule"
 	"waggle/broker/internal/delivery"
+	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
 
@@ -73,6 +74,9 @@ func (u *bundle) own(ctx context.Context) error {
 	for _, s := range u.sets {
 		if s.partition == nil || s.queue == nil || s.queue.tenant != u.tenant {
 			return rejected(errNotOwned)
+		}
+		if err := grant.Require(ctx, grant.ToConsume(s.queue.name, s.group)); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
 
@@ -46,7 +47,11 @@ func (b *Broker) discover(ctx context.Context, call *popCall) ([]*readySet, erro
 	patience := time.Now().Add(registerPatience)
 	var sets []*readySet
 	var slow func() (*readySet, error)
+	access := grant.From(ctx)
 	for _, row := range rows {
+		if !access.Allows(grant.ToConsume(row.Name, req.Group)) {
+			continue
+		}
 		q, req := b.catalog.storeFound(pg.HistoryOf(ctx), row.Queue, before), call.req
 		if q.made.After(call.arrived) {
 			b.startBefore(&req)

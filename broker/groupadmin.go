@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
 
@@ -99,6 +100,11 @@ func (b *Broker) DeleteGroup(ctx context.Context, tenant uuid.UUID, group string
 		queues = []string{*queue}
 	} else if queues, err = b.db.GroupsNamed(ctx, tenant, group); err != nil {
 		return out, unreachable(err)
+	}
+	for _, name := range queues {
+		if err := grant.Require(ctx, grant.ToManage(name)); err != nil {
+			return out, err
+		}
 	}
 	for _, name := range queues {
 		moved, err := b.db.DeleteGroup(ctx, pg.QueueName{Tenant: tenant, Name: name}, group, registration)

@@ -12,6 +12,7 @@ import (
 	"waggle/broker/internal/ackrule"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
+	"waggle/internal/lib/grant"
 	"waggle/internal/lib/jobinfo"
 	"waggle/pg"
 )
@@ -255,6 +256,9 @@ func (b *Broker) extendMessages(ctx context.Context, tenant uuid.UUID, id int64,
 	}
 	if q := queues[group.Queue]; q == nil || q.tenant != tenant {
 		return delivery.Extended{}, nil
+	}
+	if err := grant.Require(ctx, grant.ToConsume(queues[group.Queue].name, group.Name)); err != nil {
+		return delivery.Extended{}, err
 	}
 
 	leaseTime := time.Duration(min(max(seconds, 1), math.MaxInt32)) * time.Second

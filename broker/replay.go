@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/wireid"
+	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
 
@@ -73,6 +74,9 @@ func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (Replayed, error) 
 	} else if item.Queue, err = b.replayQueue(ctx, r.Tenant, letter); err != nil {
 		return Replayed{}, unavailable(err)
 	}
+	if err := grant.Require(ctx, grant.ToProduce(item.Queue)); err != nil {
+		return Replayed{}, err
+	}
 	if r.Partition != nil {
 		item.Partition = *r.Partition
 	}
@@ -124,7 +128,7 @@ func (b *Broker) findLetter(ctx context.Context, r ReplayRequest) (*pg.ListedDea
 	case letter == nil:
 		return nil, ErrNoDeadLetter
 	}
-	return letter, nil
+	return letter, grant.Require(ctx, grant.ToManage(letter.Queue))
 }
 
 // newestLetter finds the dead letter of a message.

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
 
@@ -83,6 +84,9 @@ func (b *Broker) streamState(ctx context.Context, r StateRequest) ([]StateRow, e
 	defer cancel()
 	query, owner, err := b.streamPlace(ctx, r.Tenant, r.QueryID, r.PartitionID)
 	if err != nil {
+		return nil, err
+	}
+	if err := grant.Require(ctx, grant.ToInspectGroup(owner.queue.name, grant.EveryGroup)); err != nil {
 		return nil, err
 	}
 	filter := pg.StateFilter{Query: query, Partition: owner.partition.id, RipeUpTo: r.RipeUpTo, Limit: maxStateRows + 1, MaxBytes: maxStateBytes}
@@ -185,6 +189,10 @@ func (b *Broker) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 func (b *Broker) cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 	query, owner, err := b.streamPlace(ctx, c.Tenant, c.QueryID, c.PartitionID)
 	if err != nil {
+		return CycleAnswer{}, err
+	}
+	// The state of a query belongs to no single group.
+	if err := grant.Require(ctx, grant.ToConsume(owner.queue.name, grant.EveryGroup)); err != nil {
 		return CycleAnswer{}, err
 	}
 	writes, deletes, err := lastOps(c.State)

@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"time"
 
+	"waggle/internal/lib/grant"
+
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 )
 
 // Cursor is a cursor as an ack sees it. BatchEnd is -1 without a lease.
@@ -193,7 +196,11 @@ func (d *DB) ExtendLease(ctx context.Context, tenant, lease uuid.UUID, cursor in
 	var at *time.Time
 	err = d.write(ctx, func(tx pgx.Tx) error {
 		row := tx.QueryRow(ctx, extendLease.Text(d.stamped()), [16]byte(lease), cursor, [16]byte(tenant), seconds)
-		return row.Scan(&renewed, &at)
+		var queue, group pgtype.Text
+		if err := row.Scan(&renewed, &at, &queue, &group); err != nil || renewed == 0 {
+			return err
+		}
+		return grant.Require(ctx, grant.ToConsume(queue.String, group.String))
 	})
 	if err != nil {
 		return 0, expires, fmt.Errorf("extend lease: %w", err)

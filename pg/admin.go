@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"waggle/internal/lib/grant"
+
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 )
@@ -22,12 +24,16 @@ type ListedQueue struct {
 
 // ListQueues returns the queues of a tenant, newest first, or only the one with the name.
 func (d *DB) ListQueues(ctx context.Context, tenant uuid.UUID, name *string) ([]ListedQueue, error) {
-	return collect(ctx, d.pool, "list_queues", pgx.RowToStructByPos[ListedQueue], [16]byte(tenant), name)
+	var granted []string
+	if name == nil { // the caller has authorized a queue that it names
+		granted = grant.Inspectable(ctx)
+	}
+	return collect(ctx, d.pool, "list_queues", pgx.RowToStructByPos[ListedQueue], [16]byte(tenant), name, granted)
 }
 
 // ListAllQueues returns the queues of all tenants, newest first.
 func (d *DB) ListAllQueues(ctx context.Context) ([]ListedQueue, error) {
-	return collect(ctx, d.pool, "list_queues", pgx.RowToStructByPos[ListedQueue], nil, nil)
+	return collect(ctx, d.pool, "list_queues", pgx.RowToStructByPos[ListedQueue], nil, nil, nil)
 }
 
 // ListedPartition is a partition row as people see it.
@@ -106,7 +112,7 @@ type ListedDeadLetter struct {
 // MaxBytes, but has at least one row if there is one.
 func (d *DB) ListDeadLetters(ctx context.Context, page DeadLetterPage) ([]ListedDeadLetter, error) {
 	return collect(ctx, d.pool, "list_dead_letters", pgx.RowToStructByPos[ListedDeadLetter],
-		[16]byte(page.Tenant), page.Queue, page.Group, page.Limit, page.Offset, page.MaxBytes)
+		[16]byte(page.Tenant), page.Queue, page.Group, page.Limit, page.Offset, page.MaxBytes, grant.Inspectable(ctx))
 }
 
 // GroupLag is how far a group is behind in a queue.

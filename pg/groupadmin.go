@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"waggle/internal/lib/grant"
+
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 )
@@ -177,7 +179,14 @@ func (d *DB) DeleteGroup(ctx context.Context, queue QueueName, group string, row
 // counts them.
 func (d *DB) Resubscribe(ctx context.Context, tenant uuid.UUID, group string, at time.Time) (rows int, err error) {
 	err = d.write(ctx, func(tx pgx.Tx) error {
-		held, err := collect(ctx, tx, "hold_groups_named", pgx.RowTo[int64], [16]byte(tenant), group)
+		authorized := func(row pgx.CollectableRow) (id int64, err error) {
+			var queue string
+			if err := row.Scan(&id, &queue); err != nil {
+				return 0, err
+			}
+			return id, grant.Require(ctx, grant.ToManage(queue))
+		}
+		held, err := collect(ctx, tx, "hold_groups_named", authorized, [16]byte(tenant), group)
 		if err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/lib/grant"
 	"waggle/internal/lib/topicpattern"
 )
 
@@ -48,7 +49,8 @@ type ListedSettings struct {
 
 // ListGroups returns the groups of a tenant by name and queue, of all queues or of the one with the name.
 func (d *DB) ListGroups(ctx context.Context, tenant uuid.UUID, queue *string) ([]ListedGroup, error) {
-	return collect(ctx, d.pool, "list_groups", pgx.RowToStructByPos[ListedGroup], [16]byte(tenant), queue)
+	return collect(ctx, d.pool, "list_groups", pgx.RowToStructByPos[ListedGroup], [16]byte(tenant), queue,
+		grant.Inspectable(ctx))
 }
 
 // LaggingPartition is a partition in which a group has had something to consume for a while.
@@ -64,7 +66,8 @@ type LaggingPartition struct {
 
 // ListLagging returns the partitions of a tenant in which a group is behind by that time or more, the worst first.
 func (d *DB) ListLagging(ctx context.Context, tenant uuid.UUID, behind time.Duration, limit int) ([]LaggingPartition, error) {
-	return collect(ctx, d.pool, "list_lagging", pgx.RowToStructByPos[LaggingPartition], [16]byte(tenant), behind.Seconds(), limit)
+	return collect(ctx, d.pool, "list_lagging", pgx.RowToStructByPos[LaggingPartition],
+		[16]byte(tenant), behind.Seconds(), limit, grant.Inspectable(ctx))
 }
 
 // GroupPlace is where a group stands in a partition. Partition is nil for a queue that has none.
@@ -81,7 +84,8 @@ type GroupPlace struct {
 
 // DescribeGroup returns where the group stands in the partitions of its queues.
 func (d *DB) DescribeGroup(ctx context.Context, tenant uuid.UUID, group string, limit int) ([]GroupPlace, error) {
-	return collect(ctx, d.pool, "describe_group", pgx.RowToStructByPos[GroupPlace], [16]byte(tenant), group, limit)
+	return collect(ctx, d.pool, "describe_group", pgx.RowToStructByPos[GroupPlace], [16]byte(tenant), group, limit,
+		grant.Inspectable(ctx))
 }
 
 // DepthRow is what a group has before it in a queue, and in one of its partitions. Partition is nil for a queue that has

@@ -7,6 +7,8 @@ import (
 	"math"
 	"time"
 
+	"waggle/internal/lib/grant"
+
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 )
@@ -22,7 +24,8 @@ type MessageFilter struct {
 
 // MessagePartitions returns up to limit partitions that the filter means.
 func (d *DB) MessagePartitions(ctx context.Context, f MessageFilter, limit int) ([]int64, error) {
-	return collect(ctx, d.pool, "message_partitions", pgx.RowTo[int64], [16]byte(f.Tenant), f.Queue, f.Partition, f.Namespace, f.Task, limit)
+	return collect(ctx, d.pool, "message_partitions", pgx.RowTo[int64],
+		[16]byte(f.Tenant), f.Queue, f.Partition, f.Namespace, f.Task, limit, grant.Inspectable(ctx))
 }
 
 // SegmentRef is a stored segment without its content. Bytes is the length of its body.
@@ -58,7 +61,7 @@ func (d *DB) MessageSegments(ctx context.Context, w SegmentWindow) ([]SegmentRef
 	}
 	f := w.Filter
 	return collect(ctx, d.pool, "message_segments_by_time", pgx.RowToStructByPos[SegmentRef], w.From, w.Before, at, partition, base,
-		w.Limit, [16]byte(f.Tenant), f.Queue, f.Partition, f.Namespace, f.Task)
+		w.Limit, [16]byte(f.Tenant), f.Queue, f.Partition, f.Namespace, f.Task, grant.Inspectable(ctx))
 }
 
 // MessagePlace is where a message lies. Options is a JSON object with the options that were ever set.
@@ -112,7 +115,8 @@ func (d *DB) MessageLetters(ctx context.Context, segments []SegmentRef) ([]Offse
 
 // MessageMode tells whether queue mode is a group of the queues that the filter means, and how many named groups are.
 func (d *DB) MessageMode(ctx context.Context, f MessageFilter) (queueMode bool, groups int64, err error) {
-	err = d.pool.QueryRow(ctx, statement("message_mode"), [16]byte(f.Tenant), f.Queue, f.Namespace, f.Task).Scan(&queueMode, &groups)
+	err = d.pool.QueryRow(ctx, statement("message_mode"), [16]byte(f.Tenant), f.Queue, f.Namespace, f.Task,
+		grant.Inspectable(ctx)).Scan(&queueMode, &groups)
 	if err != nil {
 		return false, 0, fmt.Errorf("read modes: %w", err)
 	}
@@ -162,7 +166,15 @@ func (d *DB) FindBuried(ctx context.Context, tenant uuid.UUID, partition int64, 
 
 // DeleteBuried removes every dead letter of the message and counts them.
 func (d *DB) DeleteBuried(ctx context.Context, tenant uuid.UUID, partition int64, transactionID string, messageID uuid.UUID) (rows int64, err error) {
-	rows, err = d.execCount(ctx, "delete_buried", partition, [16]byte(tenant), transactionID, [16]byte(messageID))
+	err = d.write(ctx, func(tx pgx.Tx) error {
+		queues, err := collect(ctx, tx, "delete_buried", pgx.RowTo[string],
+			partition, [16]byte(tenant), transactionID, [16]byte(messageID))
+		rows = int64(len(queues))
+		if err != nil || rows == 0 {
+			return err
+		}
+		return grant.Require(ctx, grant.ToManage(queues[0]))
+	})
 	if err != nil {
 		return 0, fmt.Errorf("delete dead letters of a message: %w", err)
 	}

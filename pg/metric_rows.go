@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"waggle/internal/lib/grant"
+
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 )
@@ -118,7 +120,7 @@ func (d *DB) QueueSeries(ctx context.Context, f SeriesFilter) ([]QueuePoint, err
 		err = row.Scan(into...)
 		return p, err
 	}, f.Minutes, f.From, f.To, f.Step, (*[16]byte)(f.Tenant), f.Queue, f.Namespace, f.Task,
-		f.ByQueue, f.ByBroker, f.Queues)
+		f.ByQueue, f.ByBroker, f.Queues, grant.Inspectable(ctx))
 }
 
 // BrokerPoint is a bucket of one broker's series.

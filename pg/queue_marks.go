@@ -3,6 +3,8 @@ package pg
 import (
 	"context"
 
+	"waggle/internal/lib/grant"
+
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 )
@@ -17,7 +19,7 @@ type Paused struct {
 
 // ListPaused returns the paused queues and groups of a tenant, by name.
 func (d *DB) ListPaused(ctx context.Context, tenant uuid.UUID) ([]Paused, error) {
-	return collect(ctx, d.pool, "list_paused", pgx.RowToStructByPos[Paused], [16]byte(tenant))
+	return collect(ctx, d.pool, "list_paused", pgx.RowToStructByPos[Paused], [16]byte(tenant), grant.Inspectable(ctx))
 }
 
 // QueueDeadLetters is the number of a queue's dead letters.
@@ -30,5 +32,6 @@ type QueueDeadLetters struct {
 
 // DeadLettersByQueue returns an entry for each of the tenant's queues that has dead letters.
 func (d *DB) DeadLettersByQueue(ctx context.Context, tenant uuid.UUID) ([]QueueDeadLetters, error) {
-	return collect(ctx, d.pool, "dead_letters_by_queue", pgx.RowToStructByPos[QueueDeadLetters], [16]byte(tenant))
+	return collect(ctx, d.pool, "dead_letters_by_queue", pgx.RowToStructByPos[QueueDeadLetters], [16]byte(tenant),
+		grant.Inspectable(ctx))
 }

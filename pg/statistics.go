@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/lib/grant"
 	"waggle/internal/lib/retry"
 )
 
@@ -431,5 +432,6 @@ type Liveness struct {
 
 // PartitionLiveness lists the tenant's queues with most partitions as of the last pass, limit of them at most.
 func (d *DB) PartitionLiveness(ctx context.Context, tenant uuid.UUID, limit int) ([]Liveness, error) {
-	return collect(ctx, d.pool, "partition_liveness", pgx.RowToStructByPos[Liveness], tenant, limit)
+	return collect(ctx, d.pool, "partition_liveness", pgx.RowToStructByPos[Liveness], tenant, limit,
+		grant.Inspectable(ctx))
 }

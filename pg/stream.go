@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"waggle/internal/lib/grant"
+
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 )
@@ -38,7 +40,12 @@ func (d *DB) RegisterStream(ctx context.Context, q StreamQuery, reset bool, limi
 	err = d.write(ctx, func(tx pgx.Tx) error {
 		for range 2 { // somebody else may make it between the look and the insert
 			r = StreamRegistration{}
-			err := tx.QueryRow(ctx, statement("stream_query_lock"), [16]byte(q.Tenant), q.Name).Scan(&r.ID, &r.ConfigHash)
+			var source string
+			row := tx.QueryRow(ctx, statement("stream_query_lock"), [16]byte(q.Tenant), q.Name)
+			err := row.Scan(&r.ID, &r.ConfigHash, &source)
+			if err == nil {
+				err = grant.Require(ctx, grant.ToConsume(source, grant.EveryGroup))
+			}
 			switch {
 			case err == nil && reset:
 				r.Reset, r.ConfigHash = true, q.ConfigHash

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"waggle/internal/lib/grant"
+
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 )
@@ -30,10 +32,14 @@ func (d *DB) WriteTrace(ctx context.Context, t NewTrace) (owned bool, err error)
 	}
 	err = d.write(ctx, func(tx pgx.Tx) error {
 		var written int
+		var queue string
 		err := tx.QueryRow(ctx, statement("write_trace"), [16]byte(t.ID), t.Partition, [16]byte(t.Tenant), t.TransactionHash,
-			t.TransactionID, t.Group, t.EventType, t.Data, t.Names).Scan(&written)
+			t.TransactionID, t.Group, t.EventType, t.Data, t.Names).Scan(&written, &queue)
 		owned = written > 0
-		return err
+		if err != nil || !owned {
+			return err
+		}
+		return grant.Require(ctx, grant.ToConsume(queue, t.Group))
 	})
 	if err != nil {
 		return false, fmt.Errorf("write trace: %w", err)

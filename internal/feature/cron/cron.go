@@ -19,6 +19,7 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/cron/store"
 	"waggle/internal/feature/timer"
+	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
 
@@ -90,6 +91,9 @@ func (d *Definition) check() (expression, error) {
 
 // Put creates or replaces a schedule. Replacing it with the same timing neither skips nor repeats a tick.
 func (s *Service) Put(ctx context.Context, tenant uuid.UUID, producerSub string, d Definition) (*Schedule, error) {
+	if err := grant.Require(ctx, grant.ToManage(d.Message.Queue)); err != nil {
+		return nil, err
+	}
 	e, err := d.check()
 	if err != nil {
 		return nil, err
@@ -108,7 +112,11 @@ func (s *Service) Put(ctx context.Context, tenant uuid.UUID, producerSub string,
 		Tenant: tenant, Name: d.Name, Cron: d.Cron, Timezone: d.Timezone, CatchUp: d.CatchUp,
 		Queue: t.Queue, Partition: t.Partition, ProducerSub: t.ProducerSub, Content: t.Content, Size: t.Size, Sealed: t.Sealed,
 	}
-	if err := s.store(ctx, schedule, e, &d); err != nil {
+	err = s.store(ctx, schedule, e, &d)
+	if errors.Is(err, store.ErrCreatedMeanwhile) {
+		err = s.store(ctx, schedule, e, &d)
+	}
+	if err != nil {
 		return nil, err
 	}
 
@@ -157,6 +165,9 @@ func (s *Service) Get(ctx context.Context, tenant uuid.UUID, name string) (sched
 	if schedule, err = store.Get(ctx, s.env.DB, tenant, name); schedule == nil {
 		return nil, message, cmp.Or[error](err, errNotFound)
 	}
+	if err := grant.Require(ctx, grant.ToInspect(schedule.Queue)); err != nil {
+		return nil, message, err
+	}
 	if err := s.describe(ctx, tenant, schedule); err != nil {
 		return nil, message, err
 	}
@@ -194,6 +205,9 @@ func (s *Service) Delete(ctx context.Context, tenant uuid.UUID, name string) (ex
 func (s *Service) RunNow(ctx context.Context, tenant uuid.UUID, producerSub, name string) (*timer.Result, error) {
 	_, message, err := s.Get(ctx, tenant, name)
 	if err != nil {
+		return nil, err
+	}
+	if err := grant.Require(ctx, grant.ToManage(message.Queue)); err != nil {
 		return nil, err
 	}
 	message.TransactionID = "schedule:" + name + ":run:" + uuid.NewString()

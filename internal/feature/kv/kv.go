@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,6 +17,7 @@ import (
 
 	"waggle/internal/feature"
 	"waggle/internal/feature/kv/store"
+	"waggle/internal/lib/grant"
 	"waggle/internal/lib/migration"
 	"waggle/internal/lib/switches"
 	"waggle/pg"
@@ -50,6 +52,12 @@ func New(env feature.Env, maxKeys int64) *Service {
 
 // Prepare admits the operations. The request is a broker.Rider.
 func (s *Service) Prepare(ctx context.Context, tenant uuid.UUID, operations []Operation) (r *Request, err error) {
+	for i := range operations {
+		if err := grant.Require(ctx, grant.ToUseKV(operations[i].Namespace)); err != nil {
+			return nil, err
+		}
+	}
+
 	if s.env.Switches.Current().Has(switches.KVDisabled) {
 		return nil, ErrDisabled
 	}
@@ -92,7 +100,10 @@ func (s *Service) Namespaces(ctx context.Context, tenant uuid.UUID) ([]store.Nam
 	if _, err := s.Prepare(ctx, tenant, nil); err != nil {
 		return nil, err
 	}
-	return store.Namespaces(ctx, s.env.DB, tenant)
+	namespaces, err := store.Namespaces(ctx, s.env.DB, tenant)
+	access := grant.From(ctx)
+	hidden := func(namespace store.Namespace) bool { return !access.Allows(grant.ToUseKV(namespace.Name)) }
+	return slices.DeleteFunc(namespaces, hidden), err
 }
 
 // Expire is the leader job that removes expired rows.

@@ -1,6 +1,9 @@
 package grant
 
-import "cmp"
+import (
+	"cmp"
+	"strings"
+)
 
 // Need is the permission that an operation requires. The zero value is met only by All.
 type Need struct {
@@ -73,7 +76,10 @@ func ToUseKV(namespace string) Need {
 func (n Need) String() string {
 	text := n.named.String() + ":" + n.name
 	if n.named == Consume && n.group != "" {
-		text += "@" + n.group
+		return text + "@" + n.group
+	}
+	if n.named == Consume && strings.Contains(n.name, "@") {
+		return text + "@" + EveryGroup
 	}
 	return text
 }

@@ -118,3 +118,6 @@ func From(ctx context.Context) Set {
 	}
 	return All()
 }
+
+// Require returns a *MissingError unless the request's set meets the need.
+func Require(ctx context.Context, need Need) error { return From(ctx).Check(need) }

@@ -32,3 +32,6 @@ func Origins(name string) iter.Seq2[string, string] {
 		}
 	}
 }
+
+// Name returns the name of a group's retry queue.
+func Name(queue, group string) string { return queue + infix + group }

@@ -2,6 +2,7 @@
 -- most $3 rows. A queue without partitions is a row without one. Two index probes a partition; locks nothing.
 -- Key and message delivery are counted as in measure_lag.sql, and the settings are read as in list_groups.sql.
 -- The topics and the filter can be long, so only the first row of a queue has them.
+-- $4 limits the queues; see grant.Inspectable.
 with groups as materialized (
   select g.id, g.queue_id, q.name as queue_name, g.conflation, g.registered_at,
          coalesce(nullif(j.fields ->> 'delivery', 'unset'), 'partition') as delivery,
@@ -17,6 +18,7 @@ with groups as materialized (
   join waggle.consumer_group g on g.queue_id = q.id and g.name = $2
   cross join lateral (select to_jsonb(g) as fields offset 0) j
   where q.tenant = $1
+    and ($4::text[] is null or q.name like any ($4))
 )
 select g.queue_name, g.conflation, p.name, coalesce(c.committed, -1) + 1,
        greatest(coalesce(n.next, 0) - greatest(a.first, case when g.id < 0 then c.attempt_offset - c.attempt + 1 end), 0),

@@ -2,6 +2,7 @@
 -- group that only pops single partitions is behind only where it has a cursor. Two index probes a partition, one more
 -- where a group is several segments behind; locks nothing. How long a queue holds messages back does not count.
 -- Key and message delivery are counted as in measure_lag.sql. The settings have no columns before schema step 16.
+-- $3 limits the queues; see grant.Inspectable.
 with groups as materialized (
   select g.id, g.queue_id, g.name, q.name as queue_name, g.registered_at, g.start_mode, g.start_at, g.conflation,
          greatest(case when jsonb_typeof(q.options -> 'delayedProcessing') = 'number' then (q.options ->> 'delayedProcessing')::float8 end,
@@ -18,6 +19,7 @@ with groups as materialized (
   from waggle.queue q join waggle.consumer_group g on g.queue_id = q.id
   cross join lateral (select to_jsonb(g) as fields offset 0) j
   where q.tenant = $1 and ($2::text is null or q.name = $2)
+    and ($3::text[] is null or q.name like any ($3))
 ), sums as materialized (
   select g.id as group_id, count(c.id) as cursors, count(*) filter (where a.first < h.next) as behind,
          sum(h.next - greatest(a.first, case when g.id < 0 then c.attempt_offset - c.attempt + 1 end))

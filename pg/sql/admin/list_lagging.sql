@@ -1,6 +1,7 @@
 -- ListLagging: the partitions in which a group of tenant $1 has had something to consume for $2 s or longer, the
 -- longest first, at most $3. Costs what list_groups.sql does; locks nothing.
 -- Key and message delivery are counted as in measure_lag.sql.
+-- $4 limits the queues; see grant.Inspectable.
 with groups as materialized (
   select g.id, g.queue_id, g.name, q.name as queue_name, g.registered_at,
          make_interval(secs => greatest(
@@ -8,6 +9,7 @@ with groups as materialized (
            case when jsonb_typeof(q.options -> 'windowBuffer') = 'number' then (q.options ->> 'windowBuffer')::float8 end, 0)) as held
   from waggle.queue q join waggle.consumer_group g on g.queue_id = q.id
   where q.tenant = $1
+    and ($4::text[] is null or q.name like any ($4))
 ), heads as materialized (
   select p.id, p.queue_id, p.name, coalesce(f.live_offset, 0) as first, n.next
   from waggle.partition p

@@ -1,6 +1,7 @@
 -- MessageSegments, for many partitions: as message_segments.sql, found by the index on created_at. Filters as in
 -- message_partitions.sql, $7 to $11. What lies within the time and is not meant is passed over: a queue with few
 -- messages among many of others takes as long as those. Locks nothing.
+-- $12 limits the queues; see grant.Inspectable.
 select s.partition_id, s.base_offset, s.count, s.created_at, octet_length(s.body),
        greatest((select l.live_offset from waggle.log_start l where l.partition_id = s.partition_id) - s.base_offset, 0)
 from waggle.segment s
@@ -10,5 +11,6 @@ where s.created_at >= $1::timestamptz and s.created_at < $2::timestamptz and s.c
   and (s.created_at, s.partition_id, s.base_offset) < ($3::timestamptz, $4::bigint, $5::bigint) and s.body is not null
   and q.tenant = $7 and ($8::text is null or q.name = $8) and ($9::text is null or p.name = $9)
   and ($10::text is null or q.namespace = $10) and ($11::text is null or q.task = $11)
+  and ($12::text[] is null or q.name like any ($12))
 order by s.created_at desc, s.partition_id desc, s.base_offset desc
 limit $6::int

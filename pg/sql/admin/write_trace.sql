@@ -1,5 +1,5 @@
 -- WriteTrace: a trace $1 of the message $5 (hash $4) in partition $2, if that belongs to tenant $3. That the message
--- exists is not checked. Answers how many were written. Locks nothing that exists.
+-- exists is not checked. Answers how many were written, and the queue. Locks nothing that exists.
 with place as materialized (
   select p.id, p.name as partition_name, q.name as queue_name, clock_timestamp() as now
   from waggle.partition p
@@ -16,4 +16,4 @@ with place as materialized (
   select $3::uuid, n.name, p.now, $1::uuid, p.id, $4::bytea
   from place p cross join unnest($9::text[]) as n (name)
 )
-select count(*) from place
+select count(*), coalesce(min(queue_name), '') from place

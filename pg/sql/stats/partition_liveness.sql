@@ -1,5 +1,6 @@
 -- PartitionLiveness: of the $2 queues of tenant $1 with most partitions, how many partitions were written to lately, by the
 -- counters of the last pass. Reads all counters of the tenant's partitions and no segment. Locks nothing.
+-- $3 limits the queues; see grant.Inspectable.
 select q.name, q.namespace, q.task, count(*),
        count(*) filter (where s.newest > now() - interval '1 hour'),
        count(*) filter (where s.newest > now() - interval '1 day'),
@@ -10,6 +11,7 @@ from waggle.queue q
 join waggle.partition_stat s on s.queue_id = q.id
 join waggle.partition p on p.id = s.partition_id
 where q.tenant = $1::uuid
+  and ($3::text[] is null or q.name like any ($3))
 group by q.id
 order by count(*) desc, q.name
 limit $2::int

@@ -1,5 +1,6 @@
 -- QueueSeries: sums of the rows of $1 minutes from $2 to $3 in buckets of $4 minutes, of tenant $5 (null: all), queue $6, namespace
 -- $7, task $8 and queues $11 where given; by queue if $9 and by broker if $10, else of all. Locks nothing.
+-- $12 limits the queues; see grant.Inspectable.
 with rows as (
   select * from waggle.queue_metric
   where minutes = $1::smallint and bucket >= $2::timestamptz and bucket < $3::timestamptz
@@ -22,5 +23,6 @@ from rows m
 join waggle.queue q on q.id = m.queue_id
 where ($5::uuid is null or q.tenant = $5::uuid) and ($6::text is null or q.name = $6::text)
   and ($7::text is null or q.namespace = $7::text) and ($8::text is null or q.task = $8::text) and ($11::text[] is null or q.name = any($11::text[]))
+  and ($12::text[] is null or q.name like any ($12))
 group by 1, 2, 3
 order by 1 desc, 2, 3

@@ -4,11 +4,13 @@ package store
 import (
 	"context"
 	"embed"
+	"errors"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/lib/grant"
 	"waggle/internal/lib/sqlfs"
 	"waggle/pg"
 )
@@ -34,12 +36,24 @@ type Schedule struct {
 	LastError   string `db:"-"`
 }
 
+// ErrCreatedMeanwhile says that Put could not authorize a replacement, because it did not see the schedule. A new
+// transaction will.
+var ErrCreatedMeanwhile = errors.New("the schedule was created concurrently; repeat the request")
+
 var scanSchedule = pgx.RowToAddrOfStructByPos[Schedule]
 
 // Put stores the definition and fills in NextAt and LastAt. NextAt is nil if it has to be computed, from the returned time on.
 func Put(ctx context.Context, tx pg.Tx, s *Schedule) (from time.Time, created bool, err error) {
+	var previous *string
 	err = tx.QueryRow(ctx, sql("put"), s.Tenant, s.Name, s.Cron, s.Timezone, s.CatchUp, s.Queue, s.Partition, s.ProducerSub, s.Content, s.Size, s.Sealed).
-		Scan(&s.NextAt, &s.LastAt, &from, &created)
+		Scan(&s.NextAt, &s.LastAt, &from, &created, &previous)
+	switch {
+	case err != nil || created:
+	case previous != nil:
+		err = grant.Require(ctx, grant.ToManage(*previous))
+	case grant.From(ctx).Restricted():
+		err = ErrCreatedMeanwhile
+	}
 	return from, created, err
 }
 
@@ -59,7 +73,7 @@ func Get(ctx context.Context, db *pg.DB, tenant uuid.UUID, name string) (*Schedu
 
 // List returns schedules by name, without content.
 func List(ctx context.Context, db *pg.DB, tenant uuid.UUID, after string, limit int) ([]*Schedule, error) {
-	return pg.Read(ctx, db, scanSchedule, sql("list"), tenant, after, limit)
+	return pg.Read(ctx, db, scanSchedule, sql("list"), tenant, after, limit, grant.Inspectable(ctx))
 }
 
 // Due locks and returns a batch of due schedules.
@@ -80,12 +94,15 @@ func Delete(ctx context.Context, db *pg.DB, tenant uuid.UUID, name string) (exis
 		if err != nil || !existed {
 			return err
 		}
+		if err := grant.Require(ctx, grant.ToManage(queues[0])); err != nil {
+			return err
+		}
 
 		deleted := &Schedule{Tenant: tenant, Name: name, Queue: queues[0]}
 		_, err = Prune(ctx, tx, []Retention{{Schedule: deleted}}, 0)
 		return err
 	})
-	return existed, err
+	return existed && err == nil, err
 }
 
 // Count counts a tenant's schedules.

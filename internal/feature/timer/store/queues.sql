@@ -1,4 +1,5 @@
 -- Queues: up to $3 queues after $2 that have timers, found by skipping through the primary key. Each count stops at $4. Locks nothing.
+-- $5 limits the queues; see grant.Inspectable.
 with recursive names as (
   (select queue from waggle.timer where tenant = $1 and queue > $2 order by queue limit 1)
   union all
@@ -8,5 +9,5 @@ with recursive names as (
 select queue,
   (select count(*) from (select from waggle.timer t where t.tenant = $1 and t.queue = page.queue order by t.timer_key limit $4) timers),
   (select count(*) from (select from waggle.timer t where t.tenant = $1 and t.queue = page.queue and t.due_at is null limit $4) dead)
-from (select queue from names limit $3) page
+from (select queue from names where $5::text[] is null or queue like any ($5) limit $3) page
 order by queue

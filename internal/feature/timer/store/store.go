@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/lib/grant"
 	"waggle/internal/lib/sqlfs"
 	"waggle/internal/lib/stamps"
 	"waggle/pg"
@@ -199,12 +200,13 @@ type Queue struct {
 
 // Queues returns the queues that follow the given one.
 func Queues(ctx context.Context, db *pg.DB, after ID, limit int) ([]Queue, error) {
-	return pg.Read(ctx, db, pgx.RowToStructByPos[Queue], sql("queues"), after.Tenant, after.Queue, limit, MaxCount)
+	return pg.Read(ctx, db, pgx.RowToStructByPos[Queue], sql("queues"), after.Tenant, after.Queue, limit, MaxCount,
+		grant.Inspectable(ctx))
 }
 
 // CountDead counts the dead timers of a tenant.
 func CountDead(ctx context.Context, db *pg.DB, tenant uuid.UUID) (int64, error) {
-	return pg.ReadValue[int64](ctx, db, sql("count_dead"), tenant, MaxCount)
+	return pg.ReadValue[int64](ctx, db, sql("count_dead"), tenant, MaxCount, grant.Inspectable(ctx))
 }
 
 // Count counts the timers of a queue whose keys have the prefix.
