@@ -26,18 +26,29 @@ func (x *exchange) authorize() bool {
 	check := routeResources[method+" "+x.pattern]
 	if check == nil {
 		level := max(auth.LevelOf(method, x.path), auth.ReadOnly)
-		return x.forbid(reasonRole, fmt.Sprintf("no grant allows this route; use a credential with the %s role", level))
+		x.deny(reasonRole, fmt.Sprintf("no grant allows this route; use a credential with the %s role", level))
+		return false
 	}
 
 	x.r = x.r.WithContext(grant.With(x.r.Context(), x.access))
 	return !x.lacksGrant(check(x))
 }
 
+// deny responds with 403. Released clients need this error text: they take any other for a proxy's, and retry.
+func (x *exchange) deny(code, detail string) {
+	x.server.metrics.refused.WithLabelValues(code).Inc()
+	x.answer(http.StatusForbidden, func(dst []byte) []byte {
+		dst = appendField(dst, `{"error":"Insufficient permissions","code":`, code)
+		dst = appendField(dst, `,"detail":`, detail)
+		return append(dst, '}')
+	})
+}
+
 // lacksGrant responds with 403 and returns true if the error is a missing grant.
 func (x *exchange) lacksGrant(err error) bool {
 	missing, refused := errors.AsType[*grant.MissingError](err)
 	if refused {
-		x.forbid(grant.Reason, missing.Error())
+		x.deny(grant.Reason, missing.Error())
 	}
 	return refused
 }

@@ -87,3 +87,30 @@ func writeToken(t *testing.T, file string, expiry time.Time) string {
 	require.NoError(t, os.Rename(file+".new", file))
 	return token
 }
+
+func TestProducersAndWorkersNeedOnlyTheirGrant(t *testing.T) {
+	scenario(t)
+	eachQueueWithTokens(t, func(t *testing.T, q *queue) {
+		start := func(granted string, worker *Worker) *process {
+			claims := jwt.MapClaims{"sub": "test", "waggle_grants": []string{granted}}
+			token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(secret))
+			require.NoError(t, err)
+
+			options := q.options(worker)
+			options.Token = token
+			return q.subject.start(t, options)
+		}
+
+		producer := start("produce:"+q.name, nil)
+		producer.do(Command{Send: &Message{ID: "delayed", Key: "a", DelayMs: 1, JSON: json.RawMessage(`{}`)}})
+		producer.await(1, Sent)
+		producer.finish()
+
+		start("consume:"+q.name+"@other", &Worker{}).requireRefusal("ForbiddenError")
+
+		worker := start("consume:"+q.name+"@"+group, &Worker{Filter: "@.key == 'a'"})
+		worker.await(1, Ended)
+		q.awaitCompleted()
+		worker.stop()
+	})
+}

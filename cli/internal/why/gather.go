@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"sync"
 	"time"
 
@@ -79,8 +80,8 @@ func Gather(ctx context.Context, cl *client.Client, asked client.DeliveryQuery, 
 		}
 	}
 	if _, facts.mesh, err = cl.MeshMembers(ctx); err != nil {
-		if denied, ok := errors.AsType[*client.Error](err); ok && denied.Code == "operator_required" {
-			return facts, nil // a tenant token cannot list the other brokers
+		if denied, ok := errors.AsType[*client.Error](err); ok && denied.Status == http.StatusForbidden {
+			return facts, nil // a tenant token or a grant cannot list the other brokers
 		}
 		return nil, fmt.Errorf("list mesh members: %w", err)
 	}
