@@ -6,15 +6,20 @@ import (
 	"slices"
 	"testing"
 
+	"waggle/admin"
+
 	"github.com/stretchr/testify/require"
 )
 
 func TestEveryRouteOfATenantDeclaresItsResource(t *testing.T) {
 	s, _, err := withAllFeatures()
 	require.NoError(t, err)
+	reader := new(admin.Reader)
+	s.parts.DeadLetters, s.parts.Messages = reader, reader
+	s.parts.Activity = struct{ ActivityReader }{}
 	declared := slices.Sorted(maps.Keys(routeResources))
 
-	for _, r := range slices.Concat(s.routes(), s.activityRoutes(), s.deadLetterRoutes(), s.messageByIDRoutes()) {
+	for _, r := range s.routes() {
 		for method := range r.methods {
 			operation := method + " " + r.pattern
 			switch {
