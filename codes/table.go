@@ -681,6 +681,12 @@ var table = []Code{
 		Remedy:  "Raise the limit on open files (`ulimit -n`), or reduce the number of clients.",
 	},
 	{
+		ID: "WG0906", Text: `a Kafka client lacks a grant`,
+		Meaning: "A request was refused, and `grant` names what it needs. For a group, that can be a topic " +
+			"which another team reads under the same group ID. Logged at most once in 10 s.",
+		Remedy: "Add the grant to the credential, or use another group ID.",
+	},
+	{
 		ID: "WG0910", Text: `kafka topic request failed`,
 		Meaning: "Creating, changing or deleting a topic failed unexpectedly. The client got `UNKNOWN_SERVER_ERROR`.",
 		Remedy:  "Fix the error in the log entry, or report it.",

@@ -74,7 +74,7 @@ func (d *DB) SeekGroup(ctx context.Context, seek Seek, size int) (moved Moved, e
 
 func seekPage(ctx context.Context, tx pgx.Tx, seek Seek, after string, first bool, size int) (moved Moved, partitions int, last string, err error) {
 	last = after
-	hasKafka, err := evictKafkaGroup(ctx, tx, seek.Queue.Tenant, seek.Group)
+	hasKafka, err := evictKafkaGroup(ctx, tx, seek.Queue, seek.Group)
 	if err != nil {
 		return moved, 0, last, err
 	}
@@ -129,7 +129,7 @@ func (d *DB) GroupsNamed(ctx context.Context, tenant uuid.UUID, group string) ([
 // raised. ErrNoQueue or ErrNoGroup when there is nothing to delete.
 func (d *DB) DeleteGroup(ctx context.Context, queue QueueName, group string, row bool) (moved Moved, err error) {
 	err = d.write(ctx, func(tx pgx.Tx) (err error) {
-		if _, err := evictKafkaGroup(ctx, tx, queue.Tenant, group); err != nil {
+		if _, err := evictKafkaGroup(ctx, tx, queue, group); err != nil {
 			return err
 		}
 		if moved.Queue, err = holdNamed(ctx, tx, queue); err != nil {

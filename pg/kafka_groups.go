@@ -61,13 +61,14 @@ func kafkaGroupsExist(ctx context.Context, tx pgx.Tx) (exist bool, err error) {
 }
 
 // evictKafkaGroup removes the members of a Kafka group, so that none can commit over cursors that the transaction
-// moves. It must come before any other lock. It reports whether the schema has Kafka groups.
-func evictKafkaGroup(ctx context.Context, tx pgx.Tx, tenant uuid.UUID, group string) (exist bool, err error) {
+// moves. It must come before any other lock. It reports whether the schema has Kafka groups. A group whose members
+// subscribe only to other queues is spared.
+func evictKafkaGroup(ctx context.Context, tx pgx.Tx, queue QueueName, group string) (exist bool, err error) {
 	exist, err = kafkaGroupsExist(ctx, tx)
 	if err != nil || !exist {
 		return false, err
 	}
-	return true, evictKafkaMembers(ctx, tx, tenant, []string{group})
+	return true, evictKafkaMembers(ctx, tx, queue.Tenant, queue.Name, []string{group})
 }
 
 // forgetPendingOffsets keeps open Kafka transactions from committing over a group's cursors. partition may be nil.
@@ -88,12 +89,14 @@ func evictKafkaConsumers(ctx context.Context, tx pgx.Tx, queue int64) error {
 	}
 
 	var tenant [16]byte
+	var name string
 	var groups []string
-	err = forEach(ctx, tx, "kafka_groups_of_queue", []any{queue}, []any{&tenant, &groups}, func() error { return nil })
+	into := []any{&tenant, &name, &groups}
+	err = forEach(ctx, tx, "kafka_groups_of_queue", []any{queue}, into, func() error { return nil })
 	if err != nil || len(groups) == 0 {
 		return err
 	}
-	return evictKafkaMembers(ctx, tx, tenant, groups)
+	return evictKafkaMembers(ctx, tx, tenant, name, groups)
 }
 
 // evictAllKafkaMembers sends every Kafka group back to its committed offsets, and returns how many had members. It
@@ -115,7 +118,7 @@ func evictAllKafkaMembers(ctx context.Context, tx pgx.Tx) (evicted int, err erro
 
 	batch := &pgx.Batch{}
 	for _, t := range tenants {
-		batch.Queue(statement("kafka_evict_groups"), t.Tenant, t.Groups)
+		batch.Queue(statement("kafka_evict_groups"), t.Tenant, t.Groups, nil)
 		batch.Queue(statement("kafka_evict_members"), t.Tenant, t.Groups)
 		evicted += len(t.Groups)
 	}
@@ -128,10 +131,10 @@ func evictAllKafkaMembers(ctx context.Context, tx pgx.Tx) (evicted int, err erro
 	return evicted, nil
 }
 
-func evictKafkaMembers(ctx context.Context, tx pgx.Tx, tenant [16]byte, groups []string) error {
+func evictKafkaMembers(ctx context.Context, tx pgx.Tx, tenant [16]byte, queue string, groups []string) error {
 	batch := &pgx.Batch{}
 	batch.Queue(statement("kafka_turn"), tenant, groups, false)
-	batch.Queue(statement("kafka_evict_groups"), tenant, groups)
+	batch.Queue(statement("kafka_evict_groups"), tenant, groups, queue)
 	batch.Queue(statement("kafka_evict_members"), tenant, groups)
 	if err := tx.SendBatch(ctx, batch).Close(); err != nil {
 		return fmt.Errorf("evict Kafka members: %w", err)

@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/api/auth"
+	"waggle/internal/lib/grant"
 )
 
 // call describes the sender of one request.
@@ -16,6 +17,8 @@ type call struct {
 	subject string
 	// roles has every role without authentication.
 	roles auth.Roles
+	// grants add to the roles. They are empty in a request whose type declares no resource.
+	grants grant.Set
 	// clientID and host are untrusted text, for group descriptions and logs.
 	clientID string
 	host     string

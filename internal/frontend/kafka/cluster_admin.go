@@ -34,6 +34,6 @@ func (s *Server) describeCluster(_ context.Context, _ *call, request *kmsg.Descr
 func describeACLs(_ context.Context, _ *call, request *kmsg.DescribeACLsRequest) kmsg.Response {
 	response := request.ResponseKind().(*kmsg.DescribeACLsResponse)
 	response.ErrorCode = kerr.SecurityDisabled.Code
-	response.ErrorMessage = new("there are no ACLs: the roles of a token decide what it may do")
+	response.ErrorMessage = new("there are no ACLs: the roles and grants of a credential decide what it may do")
 	return response
 }

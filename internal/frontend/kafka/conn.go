@@ -88,6 +88,7 @@ func (s *Server) serve(ctx context.Context, socket net.Conn) {
 	defer ignoreStop()
 
 	c.run(ctx)
+	c.stopWatching()
 	s.reportClose(c.host, context.Cause(c.reading))
 	c.linger()
 	_ = socket.Close()

@@ -162,7 +162,7 @@ func (c *conn) startRequest(ctx context.Context, request *started) (err error) {
 		ctx = c.reading
 	}
 	request.correlation = header.Correlation
-	request.finish = a.start(ctx, c.newCall(header.ClientID), decoded)
+	request.finish = a.start(ctx, c.newCall(a.key, header.ClientID), decoded)
 	return nil
 }
 

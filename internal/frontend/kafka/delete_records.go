@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"waggle/api/auth"
+	"waggle/internal/lib/grant"
 )
 
 // The timeout of a DeleteRecords request is kept within these bounds. A retry continues where the request stopped.
@@ -39,7 +40,7 @@ func (s *Server) deletePartitionRecords(
 	answer := kmsg.NewDeleteRecordsResponseTopicPartition()
 	answer.Partition = asked.Partition
 	answer.LowWatermark = -1
-	if !c.may(auth.Admin) {
+	if !c.allows(auth.Admin, grant.ToManage(topic)) {
 		answer.ErrorCode = kerr.TopicAuthorizationFailed.Code
 		return answer
 	}

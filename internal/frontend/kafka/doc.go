@@ -8,4 +8,6 @@
 //
 // When a client closes or half-closes, or the server drains, reading stops and long polls end. All other requests that
 // have been read still finish. limits.go and the packages decode and memory bound what a connection may cost.
+//
+// A sender without the role that a request needs is judged by its grants. grants.go declares what each type checks.
 package kafka

@@ -16,6 +16,7 @@ import (
 	"waggle/broker"
 	"waggle/internal/frontend/kafka/fetchbatch"
 	"waggle/internal/frontend/kafka/leaderepoch"
+	"waggle/internal/lib/grant"
 )
 
 const (
@@ -52,15 +53,15 @@ func (s *Server) fetch(ctx context.Context, c *call, request *kmsg.FetchRequest)
 		return reply{response: response}
 	}
 
-	slots := fetchSlots(request, response)
+	slots, forbidden := fetchSlots(c, request, response)
 	refuse := func(code int16) reply {
 		for _, slot := range slots {
 			slot.answer.ErrorCode = code
 		}
 		return reply{response: response}
 	}
-	if !c.may(auth.ReadOnly) {
-		return refuse(kerr.TopicAuthorizationFailed.Code)
+	if forbidden && len(slots) == 0 {
+		return reply{response: response}
 	}
 	if len(slots) > maxReadPartitions {
 		return refuse(kerr.InvalidRequest.Code)
@@ -74,6 +75,9 @@ func (s *Server) fetch(ctx context.Context, c *call, request *kmsg.FetchRequest)
 		MaxBytes: min(int(request.MaxBytes), broker.MaxTopicFetchBytes),
 		MinBytes: int(request.MinBytes),
 		MaxWait:  time.Duration(request.MaxWaitMillis) * time.Millisecond,
+	}
+	if forbidden {
+		read.MaxWait = 0
 	}
 	for i, slot := range slots {
 		read.Entries[i] = slot.entry
@@ -126,10 +130,11 @@ func (s *Server) fetchLogs(ctx context.Context, read broker.TopicFetch, slots []
 }
 
 // fetchSlots lays out the response in the order of the request. A repeated partition is answered once.
-func fetchSlots(request *kmsg.FetchRequest, response *kmsg.FetchResponse) []fetchSlot {
-	var slots []fetchSlot
+// One that the sender may not read is refused and gets no slot. forbidden says that there is such a partition.
+func fetchSlots(c *call, request *kmsg.FetchRequest, response *kmsg.FetchResponse) (slots []fetchSlot, forbidden bool) {
 	seen := map[broker.TopicPartition]bool{}
 	for _, topic := range request.Topics {
+		allowed := c.allows(auth.ReadOnly, grant.ToFetch(topic.Topic))
 		answers := kmsg.NewFetchResponseTopic()
 		answers.Topic = topic.Topic
 		answers.Partitions = make([]kmsg.FetchResponseTopicPartition, 0, len(topic.Partitions))
@@ -151,6 +156,11 @@ func fetchSlots(request *kmsg.FetchRequest, response *kmsg.FetchResponse) []fetc
 			answers.Partitions = append(answers.Partitions, answer)
 
 			slot := fetchSlot{answer: &answers.Partitions[len(answers.Partitions)-1]}
+			if !allowed {
+				slot.answer.ErrorCode = kerr.TopicAuthorizationFailed.Code
+				forbidden = true
+				continue
+			}
 			slot.entry.TopicPartition = readablePartition(topic.Topic, partition.Partition)
 			slot.epoch = partition.CurrentLeaderEpoch
 			slot.entry.Offset = partition.FetchOffset
@@ -161,7 +171,7 @@ func fetchSlots(request *kmsg.FetchRequest, response *kmsg.FetchResponse) []fetc
 			response.Topics = append(response.Topics, answers)
 		}
 	}
-	return slots
+	return slots, forbidden
 }
 
 // fill answers one partition. The response's first record is sent even if it exceeds the limits.

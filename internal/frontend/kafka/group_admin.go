@@ -24,7 +24,7 @@ func (h *groupHandlers) describe(ctx context.Context, c *call, request *kmsg.Des
 	response := request.ResponseKind().(*kmsg.DescribeGroupsResponse)
 	for _, name := range request.Groups {
 		var description group.Description
-		key, err := c.groupKey(name, auth.ReadWrite)
+		ctx, key, err := c.useGroup(ctx, name, inspectGroup)
 		if err == nil && room < 0 {
 			err = kerr.PolicyViolation
 		}
@@ -38,7 +38,7 @@ func (h *groupHandlers) describe(ctx context.Context, c *call, request *kmsg.Des
 		if err == nil {
 			room -= groupDescribe(&entry, description)
 		}
-		if err == nil && request.IncludeAuthorizedOperations {
+		if err == nil && request.IncludeAuthorizedOperations && c.may(auth.ReadWrite) {
 			entry.AuthorizedOperations = groupOperations(c)
 		}
 		response.Groups = append(response.Groups, entry)
@@ -81,7 +81,7 @@ func (h *groupHandlers) list(ctx context.Context, c *call, request *kmsg.ListGro
 	defer cancel()
 
 	response := request.ResponseKind().(*kmsg.ListGroupsResponse)
-	if !c.may(auth.ReadWrite) {
+	if !c.mayTry(auth.ReadWrite) {
 		response.ErrorCode = kerr.GroupAuthorizationFailed.Code
 		return response
 	}
@@ -98,7 +98,7 @@ func (h *groupHandlers) list(ctx context.Context, c *call, request *kmsg.ListGro
 	}
 
 	brokers := h.server.brokers()
-	groups, err := h.coordinator.List(ctx, c.tenant)
+	groups, err := h.coordinator.List(c.restrictGroups(ctx, inspectGroup), c.tenant)
 	response.ErrorCode = h.code(err)
 	for _, listed := range groups {
 		coordinated := owner(brokers, listed.Name, -1).ID == h.server.config.Self.ID
@@ -122,7 +122,7 @@ func (h *groupHandlers) delete(ctx context.Context, c *call, request *kmsg.Delet
 
 	response := request.ResponseKind().(*kmsg.DeleteGroupsResponse)
 	for _, name := range request.Groups {
-		key, err := c.groupKey(name, auth.Admin)
+		ctx, key, err := c.useGroup(ctx, name, manageGroup)
 		if err == nil {
 			err = h.coordinator.Delete(ctx, key)
 		}

@@ -10,7 +10,6 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
-	"waggle/api/auth"
 	"waggle/internal/frontend/kafka/group"
 	"waggle/internal/frontend/kafka/group/state"
 	"waggle/internal/lib/migration"
@@ -69,14 +68,6 @@ func (h *groupHandlers) code(err error) int16 {
 	return kerr.CoordinatorNotAvailable.Code
 }
 
-// groupKey returns the sender's group of that name, or a refusal if the sender lacks the role.
-func (c *call) groupKey(name string, level auth.Level) (group.Key, error) {
-	if !c.may(level) {
-		return group.Key{}, kerr.GroupAuthorizationFailed
-	}
-	return group.Key{Tenant: c.tenant, Name: name}, nil
-}
-
 func groupIdentity(memberID string, instanceID *string) state.Identity {
 	return state.Identity{MemberID: memberID, InstanceID: groupText(instanceID)}
 }
@@ -106,6 +97,10 @@ func (h *groupHandlers) findCoordinator(_ context.Context, c *call, request *kms
 		response.Coordinators = append(response.Coordinators, found)
 	}
 
+	if len(request.CoordinatorKeys) > 0 {
+		return response
+	}
+
 	// Versions before 4 ask for one key.
 	only := h.coordinatorOf(c, brokers, request.CoordinatorType, request.CoordinatorKey)
 	response.ErrorCode = only.ErrorCode
@@ -130,9 +125,9 @@ func (h *groupHandlers) coordinatorOf(c *call, brokers []Broker, keyType int8, k
 	case keyType == transactionKeyType && !h.server.env.DB.HasStep(migration.KafkaTransactions):
 		found.ErrorCode = h.server.transactions.code(c.transactionKey(key), pg.ErrNotFinalized, false)
 		found.ErrorMessage = new("transactions need `waggle migrate finalize`")
-	case keyType == groupKeyType && !c.may(auth.ReadWrite):
+	case keyType == groupKeyType && !c.mayUseGroup(key, inspectGroup):
 		found.ErrorCode = kerr.GroupAuthorizationFailed.Code
-		found.ErrorMessage = new("consumer groups need the read-write role")
+		found.ErrorMessage = new("consumer groups need the read-write role, or a grant consume:TOPIC@GROUP")
 	default:
 		coordinator := owner(brokers, key, -1)
 		found.NodeID = coordinator.ID

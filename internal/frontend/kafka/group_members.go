@@ -8,14 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"waggle/api/auth"
 	"waggle/internal/frontend/kafka/group"
 	"waggle/internal/frontend/kafka/group/state"
 )
 
 func (h *groupHandlers) join(ctx context.Context, c *call, request *kmsg.JoinGroupRequest) kmsg.Response {
 	var joined group.Joined
-	key, err := c.groupKey(request.Group, auth.ReadWrite)
+	ctx, key, err := c.useGroup(ctx, request.Group, consumeGroup)
 	if err == nil {
 		joined, err = h.coordinator.Join(ctx, key, groupJoinOf(c, request))
 	}
@@ -78,7 +77,7 @@ func (h *groupHandlers) sync(ctx context.Context, c *call, request *kmsg.SyncGro
 	}
 
 	var synced group.Synced
-	key, err := c.groupKey(request.Group, auth.ReadWrite)
+	ctx, key, err := c.useGroup(ctx, request.Group, consumeGroup)
 	if err == nil {
 		synced, err = h.coordinator.Sync(ctx, key, sync)
 	}
@@ -92,7 +91,7 @@ func (h *groupHandlers) sync(ctx context.Context, c *call, request *kmsg.SyncGro
 }
 
 func (h *groupHandlers) heartbeat(ctx context.Context, c *call, request *kmsg.HeartbeatRequest) kmsg.Response {
-	key, err := c.groupKey(request.Group, auth.ReadWrite)
+	ctx, key, err := c.useGroup(ctx, request.Group, consumeGroup)
 	if err == nil {
 		err = h.coordinator.Heartbeat(ctx, key, groupIdentity(request.MemberID, request.InstanceID), request.Generation)
 	}
@@ -113,7 +112,7 @@ func (h *groupHandlers) leave(ctx context.Context, c *call, request *kmsg.LeaveG
 	}
 
 	var refusals []error
-	key, err := c.groupKey(request.Group, auth.ReadWrite)
+	ctx, key, err := c.useGroup(ctx, request.Group, consumeGroup)
 	if err == nil {
 		refusals, err = h.coordinator.Leave(ctx, key, leaving)
 	}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -10,6 +11,7 @@ import (
 	"waggle/api/auth"
 	"waggle/internal/frontend/kafka/group"
 	"waggle/internal/frontend/kafka/group/store"
+	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
 
@@ -30,7 +32,7 @@ func (h *groupHandlers) commit(ctx context.Context, c *call, request *kmsg.Offse
 	}
 
 	var results map[group.Partition]error
-	key, failure := c.groupKey(request.Group, auth.ReadWrite)
+	ctx, key, failure := c.useGroup(ctx, request.Group, consumeGroup)
 	if failure == nil {
 		ctx, failure = h.server.capOffsets(ctx, c, offsets)
 	}
@@ -117,7 +119,7 @@ func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.Offs
 	}
 
 	var offsets []store.Offset
-	key, err := c.groupKey(wanted.Group, auth.ReadWrite)
+	ctx, key, err := c.useGroup(ctx, wanted.Group, inspectGroup)
 	if err == nil && *room < 0 {
 		err = kerr.PolicyViolation
 	}
@@ -146,6 +148,7 @@ func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.Offs
 	}
 
 	for _, topic := range wanted.Topics {
+		allowed := c.allows(auth.ReadWrite, grant.ToInspectGroup(topic.Topic, wanted.Group))
 		entry := kmsg.NewOffsetFetchResponseGroupTopic()
 		entry.Topic = topic.Topic
 		for _, number := range topic.Partitions {
@@ -154,6 +157,8 @@ func (h *groupHandlers) offsetsOf(ctx context.Context, c *call, wanted kmsg.Offs
 			offset, exists := committed[group.Partition{Topic: topic.Topic, Number: number}]
 			*room -= groupEntryBytes + len(offset.Metadata)
 			switch {
+			case !allowed:
+				partition.ErrorCode = cmp.Or(found.ErrorCode, kerr.TopicAuthorizationFailed.Code)
 			case pending[group.Partition{Topic: topic.Topic, Number: number}]:
 				partition.ErrorCode = kerr.UnstableOffsetCommit.Code
 			case exists && *room < 0:
@@ -208,7 +213,7 @@ func (h *groupHandlers) deleteOffsets(ctx context.Context, c *call, request *kms
 	}
 
 	var refusals map[group.Partition]error
-	key, err := c.groupKey(request.Group, auth.Admin)
+	ctx, key, err := c.useGroup(ctx, request.Group, manageGroup)
 	if err == nil {
 		refusals, err = h.coordinator.DeleteOffsets(ctx, key, partitions)
 	}

@@ -13,6 +13,7 @@ import (
 	"waggle/broker"
 	"waggle/internal/frontend/kafka/group"
 	"waggle/internal/frontend/kafka/leaderepoch"
+	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
 
@@ -27,15 +28,15 @@ type epochSlot struct {
 func (s *Server) offsetForLeaderEpoch(ctx context.Context, c *call, request *kmsg.OffsetForLeaderEpochRequest,
 ) kmsg.Response {
 	response := request.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
-	slots := epochSlots(request, response)
+	slots := epochSlots(c, request, response)
 	refuse := func(code int16) kmsg.Response {
 		for _, slot := range slots {
 			slot.answer.ErrorCode = code
 		}
 		return response
 	}
-	if !c.may(auth.ReadOnly) {
-		return refuse(kerr.TopicAuthorizationFailed.Code)
+	if len(slots) == 0 {
+		return response
 	}
 	if len(slots) > maxReadPartitions {
 		return refuse(kerr.InvalidRequest.Code)
@@ -48,9 +49,12 @@ func (s *Server) offsetForLeaderEpoch(ctx context.Context, c *call, request *kms
 	return response
 }
 
-func epochSlots(request *kmsg.OffsetForLeaderEpochRequest, response *kmsg.OffsetForLeaderEpochResponse) []epochSlot {
+// epochSlots lays out the response. A partition that the sender may not read is refused and gets no slot.
+func epochSlots(c *call, request *kmsg.OffsetForLeaderEpochRequest, response *kmsg.OffsetForLeaderEpochResponse,
+) []epochSlot {
 	var slots []epochSlot
 	for _, topic := range request.Topics {
+		allowed := c.allows(auth.ReadOnly, grant.ToFetch(topic.Topic))
 		answers := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		answers.Topic = topic.Topic
 		answers.Partitions = make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, len(topic.Partitions))
@@ -61,6 +65,10 @@ func epochSlots(request *kmsg.OffsetForLeaderEpochRequest, response *kmsg.Offset
 			slot.partition = readablePartition(topic.Topic, slot.asked.Partition)
 			slot.answer.Default()
 			slot.answer.Partition = slot.asked.Partition
+			if !allowed {
+				slot.answer.ErrorCode = kerr.TopicAuthorizationFailed.Code
+				continue
+			}
 			slots = append(slots, slot)
 		}
 	}
@@ -174,7 +182,7 @@ func (s *Server) capOffsets(ctx context.Context, c *call, offsets map[group.Part
 	var partitions []group.Partition
 	var queries []broker.OffsetQuery
 	for partition, offset := range offsets {
-		if epochs.Ended(offset.LeaderEpoch) {
+		if epochs.Ended(offset.LeaderEpoch) && c.sees(partition.Topic) {
 			query := broker.OffsetQuery{TopicPartition: readablePartition(partition.Topic, partition.Number)}
 			_, query.Since = epochs.End(offset.LeaderEpoch)
 			partitions = append(partitions, partition)

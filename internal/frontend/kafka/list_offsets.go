@@ -12,6 +12,7 @@ import (
 	"waggle/broker"
 	"waggle/internal/frontend/kafka/leaderepoch"
 	"waggle/internal/frontend/kafka/timesearch"
+	"waggle/internal/lib/grant"
 	"waggle/internal/lib/migration"
 )
 
@@ -36,6 +37,7 @@ func (s *Server) listOffsets(ctx context.Context, c *call, request *kmsg.ListOff
 	var slots []listSlot
 	var queries []broker.OffsetQuery
 	for _, topic := range request.Topics {
+		allowed := c.allows(auth.ReadOnly, grant.ToFetch(topic.Topic))
 		answers := kmsg.NewListOffsetsResponseTopic()
 		answers.Topic = topic.Topic
 		answers.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, len(topic.Partitions))
@@ -45,6 +47,10 @@ func (s *Server) listOffsets(ctx context.Context, c *call, request *kmsg.ListOff
 			slot := listSlot{asked: &topic.Partitions[i], answer: &answers.Partitions[i]}
 			slot.answer.Default()
 			slot.answer.Partition = slot.asked.Partition
+			if !allowed {
+				slot.answer.ErrorCode = kerr.TopicAuthorizationFailed.Code
+				continue
+			}
 			slots = append(slots, slot)
 
 			partition := readablePartition(topic.Topic, slot.asked.Partition)
@@ -58,8 +64,8 @@ func (s *Server) listOffsets(ctx context.Context, c *call, request *kmsg.ListOff
 		}
 		return response
 	}
-	if !c.may(auth.ReadOnly) {
-		return refuse(kerr.TopicAuthorizationFailed.Code)
+	if len(slots) == 0 {
+		return response
 	}
 	if len(slots) > maxReadPartitions {
 		return refuse(kerr.InvalidRequest.Code)

@@ -14,6 +14,7 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/lib/grant"
 )
 
 const (
@@ -133,13 +134,13 @@ func (s *Server) metadataTopics(ctx context.Context, c *call, request *kmsg.Meta
 	}
 
 	asksToCreate := request.Version < 4 || request.AllowAutoTopicCreation
-	creates := asksToCreate && s.config.AutoCreate && c.may(auth.WriteOnly)
+	creates := asksToCreate && s.config.AutoCreate
 	byName := s.metadataByName(ctx, c, topicsDistinct(names), creates)
 	return slices.Concat(byName, s.metadataByID(ctx, c, topicsDistinct(ids))), nil
 }
 
 func (s *Server) metadataOfAll(ctx context.Context, c *call) ([]metadataTopic, error) {
-	if !c.hasAnyRole() {
+	if !c.hasAnyRole() && c.grants.Empty() {
 		return nil, nil
 	}
 
@@ -155,6 +156,7 @@ func (s *Server) metadataOfAll(ctx context.Context, c *call) ([]metadataTopic, e
 		listed = listed[:metadataMaxTopics]
 	}
 
+	listed = slices.DeleteFunc(listed, func(topic broker.TopicSummary) bool { return !c.sees(topic.Name) })
 	topics := make([]metadataTopic, len(listed))
 	for i, summary := range listed {
 		topics[i].TopicSummary = summary
@@ -172,7 +174,8 @@ func (s *Server) metadataByName(ctx context.Context, c *call, names []string, cr
 		details, exists := found[name]
 
 		switch {
-		case !c.hasAnyRole():
+		case !c.sees(name):
+			c.reportMissing(grant.ToSee(name))
 			topic.refusal = kerr.TopicAuthorizationFailed
 		case !validTopic(name):
 			topic.refusal = kerr.InvalidTopicException
@@ -180,7 +183,7 @@ func (s *Server) metadataByName(ctx context.Context, c *call, names []string, cr
 			topic.refusal = kerr.LeaderNotAvailable
 		case exists:
 			topic.TopicSummary = details.TopicSummary
-		case creates:
+		case creates && c.allows(auth.WriteOnly, grant.ToProduce(name)):
 			*topic = s.metadataCreate(ctx, c, name)
 		default:
 			topic.refusal = kerr.UnknownTopicOrPartition
@@ -217,11 +220,11 @@ func (s *Server) metadataByID(ctx context.Context, c *call, ids []uuid.UUID) []m
 		details, exists := found[id]
 
 		switch {
-		case !c.hasAnyRole():
+		case !c.hasAnyRole() && c.grants.Empty():
 			topic.refusal = kerr.TopicAuthorizationFailed
 		case err != nil:
 			topic.refusal = kerr.LeaderNotAvailable
-		case exists && validTopic(details.Name):
+		case exists && validTopic(details.Name) && c.sees(details.Name):
 			topic.TopicSummary = details.TopicSummary
 		default:
 			topic.refusal = kerr.UnknownTopicID

@@ -135,6 +135,7 @@ type listenerLogs struct {
 	closes         map[closeReason]*rate.Sometimes
 	refusals       *recentRefusals
 	authentication *rate.Sometimes
+	grants         *rate.Sometimes
 	panics         *rate.Sometimes
 	accepts        *rate.Sometimes
 }
@@ -144,6 +145,7 @@ func newListenerLogs() listenerLogs {
 		closes:         map[closeReason]*rate.Sometimes{},
 		refusals:       &recentRefusals{},
 		authentication: &rate.Sometimes{Interval: logEvery},
+		grants:         &rate.Sometimes{Interval: logEvery},
 		panics:         &rate.Sometimes{Interval: logEvery},
 		accepts:        &rate.Sometimes{Interval: logEvery},
 	}

@@ -11,6 +11,7 @@ import (
 	"waggle/api/auth"
 	"waggle/internal/frontend/kafka/produce"
 	"waggle/internal/frontend/kafka/topicconfig"
+	"waggle/internal/lib/grant"
 )
 
 // produceAPIs returns Produce and InitProducerId. Appends wait until ctx ends, whatever happens to their connection.
@@ -33,18 +34,21 @@ func (s *Server) topicLimits(ctx context.Context, target produce.Target, reload 
 
 func startProduce(ctx context.Context, service *produce.Service, c *call, request *kmsg.ProduceRequest) pending {
 	refusal := refuseProduce(c, request)
+	scope := c.producerScope()
+	transaction := c.storedTransaction(groupText(request.TransactionID))
 	var batches []produce.Batch
 	for _, topic := range request.Topics {
 		failure := refusal
-		if failure == nil && !validTopic(topic.Topic) {
-			failure = produce.Refuse(kerr.InvalidTopicException, "the topic name is not valid")
+		if failure == nil {
+			failure = refuseProduceTo(c, topic.Topic)
 		}
 
 		for _, partition := range topic.Partitions {
 			batches = append(batches, produce.Batch{
 				Target:          produce.Target{Tenant: c.tenant, Topic: topic.Topic, Partition: partition.Partition},
 				Subject:         c.subject,
-				TransactionalID: groupText(request.TransactionID),
+				ProducerScope:   scope,
+				TransactionalID: transaction,
 				Records:         partition.Records,
 				Failure:         failure,
 			})
@@ -69,10 +73,21 @@ func startProduce(ctx context.Context, service *produce.Service, c *call, reques
 // refuseProduce returns what is wrong with the whole request, or nil.
 func refuseProduce(c *call, request *kmsg.ProduceRequest) *produce.Failure {
 	switch {
-	case !c.may(auth.WriteOnly):
+	case !c.mayTry(auth.WriteOnly):
 		return produce.Refuse(kerr.TopicAuthorizationFailed, "producing needs a role that may write")
 	case request.Acks < -1 || request.Acks > 1:
 		return produce.Refuse(kerr.InvalidRequiredAcks, "acks must be 0, 1 or all")
+	}
+	return nil
+}
+
+// refuseProduceTo returns what is wrong with one topic of the request, or nil.
+func refuseProduceTo(c *call, topic string) *produce.Failure {
+	if !validTopic(topic) {
+		return produce.Refuse(kerr.InvalidTopicException, "the topic name is not valid")
+	}
+	if need := grant.ToProduce(topic); !c.allows(auth.WriteOnly, need) {
+		return produce.Refuse(kerr.TopicAuthorizationFailed, "the credential lacks the grant %s", need)
 	}
 	return nil
 }
@@ -114,7 +129,7 @@ func (s *Server) initProducerID(ctx context.Context, c *call, request *kmsg.Init
 	switch {
 	case request.TransactionalID != nil && *request.TransactionalID != "":
 		s.transactions.initProducer(ctx, c, request, response)
-	case !c.may(auth.WriteOnly):
+	case !c.mayProduceSome():
 		response.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 	default:
 		var random [8]byte

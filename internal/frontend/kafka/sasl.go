@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/lib/grant"
 )
 
 // sessionState is where a connection stands in the SASL exchange.
@@ -39,6 +41,9 @@ type session struct {
 	tenant  uuid.UUID
 	subject string
 	roles   auth.Roles
+	grants  grant.Set
+	// unwatch, unless nil, undoes watchValidity.
+	unwatch func() bool
 }
 
 // saslRefusal is a failed authentication.
@@ -47,6 +52,8 @@ type saslRefusal struct {
 	reason string
 	// text is sent to the client. It never contains the token.
 	text string
+	// temporary says that the broker cannot check the credential yet.
+	temporary bool
 }
 
 const (
@@ -75,11 +82,12 @@ func (s *session) allows(key kmsg.Key) bool {
 
 func isSASL(key kmsg.Key) bool { return key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate }
 
-func (c *conn) newCall(clientID string) *call {
+func (c *conn) newCall(key kmsg.Key, clientID string) *call {
 	return &call{
 		tenant:   c.session.tenant,
 		subject:  c.session.subject,
 		roles:    c.session.roles,
+		grants:   c.session.grantsFor(key),
 		clientID: clientID,
 		host:     c.host,
 		arrived:  time.Now(),
@@ -145,7 +153,8 @@ func (c *conn) saslHandshake(request *kmsg.SASLHandshakeRequest) reply {
 		return reply{response: response, closes: true}
 	}
 	if c.server.config.Verifier == nil {
-		return refuse(kerr.IllegalSaslState, saslBadMechanism, "the client uses SASL, but --jwt-enabled is off")
+		text := "the client uses SASL, but --jwt-enabled is off, and so is --api-keys"
+		return refuse(kerr.IllegalSaslState, saslBadMechanism, text)
 	}
 
 	response.SupportedMechanisms = saslMechanisms
@@ -183,7 +192,7 @@ func (c *conn) saslAuthenticate(ctx context.Context, request *kmsg.SASLAuthentic
 	case refusal == nil:
 		response.SessionLifetimeMillis = lifetime.Milliseconds()
 		return reply{response: response}
-	case !c.server.config.Verifier.Ready():
+	case refusal.temporary || !c.server.config.Verifier.Ready():
 		// Clients give up after a refusal, but retry after a closed connection.
 		c.failSession(refusal)
 		return reply{closes: true}
@@ -237,14 +246,17 @@ func (c *conn) authenticate(ctx context.Context, message []byte) (time.Duration,
 	session.tenant = tenant
 	session.subject = identity.Subject
 	session.roles = identity.Roles
+	session.grants = identity.Grants
+	c.watchValidity(identity.Validity)
 	return c.server.config.Verifier.RenewWithin(identity), nil
 }
 
-// verify checks a token. Each handler checks the roles that it needs.
+// verify checks a token. Each handler checks the roles or grants that it needs.
 func (c *conn) verify(ctx context.Context, token string) (*auth.Identity, *saslRefusal) {
 	identity, refusal := c.server.config.Verifier.Authorize(ctx, auth.Public, []string{token})
 	if refusal != nil {
-		return nil, &saslRefusal{reason: refusal.Reason, text: refusal.Text}
+		temporary := refusal.Status == http.StatusServiceUnavailable
+		return nil, &saslRefusal{reason: refusal.Reason, text: refusal.Text, temporary: temporary}
 	}
 	return identity, nil
 }

@@ -41,7 +41,6 @@ func refuseTopic(kind *kerr.Error, format string, args ...any) error {
 
 var (
 	errTopicRepeated = refuseTopic(kerr.InvalidRequest, "the request names this topic more than once")
-	errTopicRole     = refuseTopic(kerr.TopicAuthorizationFailed, "this request needs the read-write role")
 	errTopicEntries  = refuseTopic(kerr.InvalidRequest, "a request may name at most %d topics", topicMaxEntries)
 	errTopicName     = refuseTopic(kerr.InvalidTopicException,
 		"a topic name has 1 to %d letters, digits, '.', '_' or '-', and is not '.' or '..'", maxTopicName)
@@ -64,7 +63,7 @@ func (s *Server) topicAPIs() []api {
 	}
 }
 
-// hasAnyRole reports whether the sender may read Metadata.
+// hasAnyRole reports whether the sender may read the Metadata of every topic.
 func (c *call) hasAnyRole() bool { return c.may(auth.ReadOnly) || c.may(auth.WriteOnly) }
 
 // topicContext limits a request to the time that it asks for, within bounds.

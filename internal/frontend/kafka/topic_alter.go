@@ -9,6 +9,7 @@ import (
 	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/internal/frontend/kafka/topicconfig"
+	"waggle/internal/lib/grant"
 )
 
 func (s *Server) createPartitions(ctx context.Context, c *call, request *kmsg.CreatePartitionsRequest) kmsg.Response {
@@ -136,8 +137,8 @@ func (s *Server) alterResource(ctx context.Context, c *call, resource configReso
 func (s *Server) alterTopic(ctx context.Context, c *call, name string, validateOnly bool,
 	change func(broker.Options) (map[string]any, error),
 ) error {
-	if !c.may(auth.ReadWrite) {
-		return errTopicRole
+	if err := c.checkTopic(auth.ReadWrite, grant.ToConfigure(name)); err != nil {
+		return err
 	}
 	if !validTopic(name) {
 		return broker.ErrUnknownTopic

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,6 +10,7 @@ import (
 	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/internal/frontend/kafka/topicconfig"
+	"waggle/internal/lib/grant"
 )
 
 func (s *Server) createTopics(ctx context.Context, c *call, request *kmsg.CreateTopicsRequest) kmsg.Response {
@@ -35,8 +37,8 @@ func (s *Server) createTopics(ctx context.Context, c *call, request *kmsg.Create
 func (s *Server) createTopic(ctx context.Context, c *call, topic kmsg.CreateTopicsRequestTopic, validateOnly bool,
 	result *kmsg.CreateTopicsResponseTopic,
 ) error {
-	if !c.may(auth.ReadWrite) {
-		return errTopicRole
+	if err := s.checkCreation(ctx, c, topic); err != nil {
+		return err
 	}
 	if !validTopic(topic.Topic) {
 		return errTopicName
@@ -91,6 +93,31 @@ func (s *Server) createTopic(ctx context.Context, c *call, topic kmsg.CreateTopi
 		result.Configs = append(result.Configs, config)
 	}
 	return nil
+}
+
+// checkCreation returns nil if the sender may create the topic. A producer may create what Metadata would create for
+// it. Frameworks declare their topics at startup, so any grant for a topic is enough to learn that it exists.
+func (s *Server) checkCreation(ctx context.Context, c *call, topic kmsg.CreateTopicsRequestTopic) error {
+	need := grant.ToConfigure(topic.Topic)
+	hasDefaults := topic.NumPartitions == -1 && topic.ReplicationFactor <= 1 &&
+		len(topic.ReplicaAssignment) == 0 && len(topic.Configs) == 0
+	if hasDefaults && s.config.AutoCreate {
+		need = grant.ToProduce(topic.Topic)
+	}
+	if c.may(auth.ReadWrite) || c.grants.Allows(need) {
+		return nil
+	}
+
+	if c.grants.Allows(grant.ToSee(topic.Topic)) {
+		_, err := s.resolveTopic(ctx, c, topicReference{name: topic.Topic, named: true})
+		if err == nil {
+			return broker.ErrTopicExists
+		}
+		if !errors.Is(err, broker.ErrUnknownTopic) {
+			return err
+		}
+	}
+	return c.checkTopic(auth.ReadWrite, need)
 }
 
 // topicPartitionCount returns the number of partitions that a new topic asks for, or -1 for the default.

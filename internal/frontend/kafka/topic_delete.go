@@ -10,6 +10,7 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/lib/grant"
 )
 
 var errTopicID = refuseTopic(kerr.UnknownTopicID, "no topic has this ID")
@@ -57,14 +58,14 @@ func (s *Server) deleteTopics(ctx context.Context, c *call, request *kmsg.Delete
 
 // deleteTopic deletes a topic's queue. It returns the reference, completed if the topic was found.
 func (s *Server) deleteTopic(ctx context.Context, c *call, reference topicReference) (topicReference, error) {
-	if !c.may(auth.Admin) {
+	if !c.mayTry(auth.Admin) {
 		return reference, refuseTopic(kerr.TopicAuthorizationFailed, "deleting a topic needs the admin role")
 	}
 	if reference.named == (reference.id != uuid.Nil) {
 		return reference, refuseTopic(kerr.InvalidRequest, "give either the name of a topic or its ID")
 	}
 
-	topic, err := s.resolveTopic(ctx, c, reference)
+	topic, err := s.topicToDelete(ctx, c, reference)
 	if err != nil {
 		return reference, err
 	}
@@ -81,7 +82,23 @@ func (s *Server) deleteTopic(ctx context.Context, c *call, reference topicRefere
 	return topicReference{name: topic.Name, named: true, id: topic.ID}, nil
 }
 
-// resolveTopic reads a topic of the sender's tenant. A queue whose name Kafka forbids counts as missing.
+// topicToDelete checks a name before it looks for the topic, so that a refusal does not tell whether that exists.
+func (s *Server) topicToDelete(ctx context.Context, c *call, reference topicReference) (broker.TopicDetails, error) {
+	if reference.named {
+		if err := c.checkTopic(auth.Admin, grant.ToManage(reference.name)); err != nil {
+			return broker.TopicDetails{}, err
+		}
+	}
+
+	topic, err := s.resolveTopic(ctx, c, reference)
+	if err != nil {
+		return topic, err
+	}
+	return topic, c.checkTopic(auth.Admin, grant.ToManage(topic.Name))
+}
+
+// resolveTopic reads a topic of the sender's tenant. A queue whose name Kafka forbids counts as missing, and so
+// does one that the sender may not see.
 func (s *Server) resolveTopic(ctx context.Context, c *call, reference topicReference) (broker.TopicDetails, error) {
 	var topic broker.TopicDetails
 	if reference.named {
@@ -98,7 +115,7 @@ func (s *Server) resolveTopic(ctx context.Context, c *call, reference topicRefer
 		topic = found[reference.id]
 	}
 
-	if !validTopic(topic.Name) {
+	if !validTopic(topic.Name) || !c.sees(topic.Name) {
 		return broker.TopicDetails{}, reference.missing()
 	}
 	return topic, nil

@@ -11,6 +11,7 @@ import (
 	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/internal/frontend/kafka/topicconfig"
+	"waggle/internal/lib/grant"
 )
 
 // maxDescribedBytes bounds the values in a DescribeConfigs response. Ordinary topics have under 1 KiB each.
@@ -79,10 +80,14 @@ func (s *Server) readConfigs(ctx context.Context, c *call, resources []kmsg.Desc
 func (s *Server) describeResource(c *call, resource kmsg.DescribeConfigsRequestResource, snapshot *configSnapshot,
 ) ([]topicconfig.Setting, error) {
 	isTopic := resource.ResourceType == kmsg.ConfigResourceTypeTopic
+	if isTopic {
+		if err := c.checkTopic(auth.ReadWrite, grant.ToSee(resource.ResourceName)); err != nil {
+			return nil, err
+		}
+	}
+
 	switch {
-	case !c.may(auth.ReadWrite) && isTopic:
-		return nil, errTopicRole
-	case !c.may(auth.ReadWrite):
+	case !c.mayTry(auth.ReadWrite):
 		return nil, refuseTopic(kerr.ClusterAuthorizationFailed, "this request needs the read-write role")
 	case snapshot.err != nil:
 		return nil, snapshot.err

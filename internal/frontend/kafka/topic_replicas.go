@@ -117,7 +117,7 @@ func replicaChange(assignment []kmsg.AlterPartitionAssignmentsRequestTopicPartit
 // listReassignments lists none, because a reassignment completes at once.
 func listReassignments(_ context.Context, c *call, request *kmsg.ListPartitionReassignmentsRequest) kmsg.Response {
 	response := request.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
-	if !c.may(auth.ReadOnly) {
+	if !c.mayTry(auth.ReadOnly) {
 		response.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 	}
 	return response

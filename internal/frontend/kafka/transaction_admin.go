@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,7 +22,7 @@ var transactionStates = []string{
 }
 
 // mayDescribeTransactions includes write-only, because a producer such as Flink's lists what it must abort.
-func (c *call) mayDescribeTransactions() bool { return c.may(auth.ReadOnly) || c.may(auth.WriteOnly) }
+func (c *call) mayDescribeTransactions() bool { return c.may(auth.ReadOnly) || c.mayTransact() }
 
 // readCode is code for reads. Java's admin client gives up after the errors that producers retry.
 func (h *transactionHandlers) readCode(key kafkatxn.Key, err error) int16 {
@@ -54,12 +55,17 @@ func (h *transactionHandlers) list(ctx context.Context, c *call, request *kmsg.L
 	listed, err := h.service.List(ctx, c.tenant, states, request.ProducerIDFilters)
 	response.ErrorCode = h.readCode(c.transactionKey(""), err)
 	brokers := h.server.brokers()
+	scope := c.producerScope()
 	for _, t := range listed {
-		if owner(brokers, t.Name, -1).ID != h.server.config.Self.ID {
+		name, own := strings.CutPrefix(t.Name, scope)
+		if !own && !c.may(auth.ReadOnly) {
+			continue
+		}
+		if owner(brokers, name, -1).ID != h.server.config.Self.ID {
 			continue
 		}
 		response.TransactionStates = append(response.TransactionStates, kmsg.ListTransactionsResponseTransactionState{
-			TransactionalID: t.Name, ProducerID: t.Producer, TransactionState: string(t.State),
+			TransactionalID: name, ProducerID: t.Producer, TransactionState: string(t.State),
 		})
 	}
 	return response
@@ -89,6 +95,10 @@ func (h *transactionHandlers) describeOne(ctx context.Context, c *call,
 		return kerr.CoordinatorLoadInProgress
 	}
 	t, added, err := h.service.Describe(ctx, c.transactionKey(entry.TransactionalID))
+	if err == nil && t == nil && c.may(auth.ReadOnly) && c.producerScope() != "" {
+		// The sender has a scope for producing, but its role shows it the other IDs too.
+		t, added, err = h.service.Describe(ctx, kafkatxn.Key{Tenant: c.tenant, Name: entry.TransactionalID})
+	}
 	if err != nil {
 		return err
 	}
@@ -105,6 +115,7 @@ func (h *transactionHandlers) describeOne(ctx context.Context, c *call,
 		entry.StartTimestamp = t.ChangedAt.UnixMilli()
 	}
 
+	added = slices.DeleteFunc(added, func(p store.Staged) bool { return !c.sees(p.Topic) })
 	*room -= len(added)
 	for i, p := range added {
 		if i == 0 || added[i-1].Topic != p.Topic {
@@ -120,6 +131,9 @@ func (h *transactionHandlers) describeProducers(ctx context.Context, c *call, re
 ) kmsg.Response {
 	var partitions []store.Partition
 	for _, topic := range request.Topics {
+		if !c.sees(topic.Topic) {
+			continue
+		}
 		for _, number := range topic.Partitions {
 			partitions = append(partitions, store.Partition{Topic: topic.Topic, Number: number})
 		}
@@ -128,6 +142,11 @@ func (h *transactionHandlers) describeProducers(ctx context.Context, c *call, re
 
 	response := request.ResponseKind().(*kmsg.DescribeProducersResponse)
 	for _, topic := range request.Topics {
+		code := code
+		if !c.sees(topic.Topic) {
+			code = kerr.TopicAuthorizationFailed.Code
+		}
+
 		entry := kmsg.DescribeProducersResponseTopic{Topic: topic.Topic}
 		for _, number := range topic.Partitions {
 			partition := store.Partition{Topic: topic.Topic, Number: number}
@@ -145,8 +164,8 @@ func (h *transactionHandlers) describeProducers(ctx context.Context, c *call, re
 // producersOf returns the partitions that have producers or an error, or else an error code for all.
 func (h *transactionHandlers) producersOf(ctx context.Context, c *call, partitions []store.Partition,
 ) (map[store.Partition]kmsg.DescribeProducersResponseTopicPartition, int16) {
-	if !c.mayDescribeTransactions() {
-		return nil, kerr.TopicAuthorizationFailed.Code
+	if len(partitions) == 0 {
+		return nil, 0
 	}
 
 	var writers []store.Writer

@@ -18,6 +18,7 @@ import (
 	"waggle/internal/frontend/kafka/group"
 	groupstore "waggle/internal/frontend/kafka/group/store"
 	"waggle/internal/frontend/kafka/produce"
+	"waggle/internal/lib/grant"
 	"waggle/internal/lib/migration"
 	"waggle/pg"
 )
@@ -62,7 +63,7 @@ func timed[R kmsg.Request](handler func(context.Context, *call, R) kmsg.Response
 }
 
 func (c *call) transactionKey(name string) kafkatxn.Key {
-	return kafkatxn.Key{Tenant: c.tenant, Name: name}
+	return kafkatxn.Key{Tenant: c.tenant, Name: c.storedTransaction(name)}
 }
 
 // transactionSender returns a refusal if the sender may not produce.
@@ -71,7 +72,7 @@ func (c *call) transactionSender(name string, producer int64, epoch int16) (kafk
 		Key: c.transactionKey(name), Producer: store.Producer{ID: producer, Epoch: epoch},
 		Arrived: c.arrived, Gone: c.gone,
 	}
-	if !c.may(auth.WriteOnly) {
+	if !c.mayTransact() {
 		return sender, kerr.TransactionalIDAuthorizationFailed
 	}
 	return sender, nil
@@ -145,12 +146,16 @@ func (h *transactionHandlers) addPartitions(ctx context.Context, c *call, reques
 		}
 	}
 
+	var forbidden map[string]bool
 	var unknown map[store.Partition]bool
 	sender, err := c.transactionSender(request.TransactionalID, request.ProducerID, request.ProducerEpoch)
 	if err == nil {
+		forbidden = c.forbiddenTargets(request.Topics)
+	}
+	if err == nil && len(forbidden) == 0 {
 		unknown, err = h.unknownPartitions(ctx, c, partitions)
 	}
-	if len(unknown) > 0 {
+	if len(forbidden) > 0 || len(unknown) > 0 {
 		err = kerr.OperationNotAttempted
 	}
 	if err == nil {
@@ -163,6 +168,9 @@ func (h *transactionHandlers) addPartitions(ctx context.Context, c *call, reques
 		entry := kmsg.AddPartitionsToTxnResponseTopic{Topic: topic.Topic}
 		for _, number := range topic.Partitions {
 			result := kmsg.AddPartitionsToTxnResponseTopicPartition{Partition: number, ErrorCode: code}
+			if forbidden[topic.Topic] {
+				result.ErrorCode = kerr.TopicAuthorizationFailed.Code
+			}
 			if unknown[store.Partition{Topic: topic.Topic, Number: number}] {
 				result.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			}
@@ -171,6 +179,17 @@ func (h *transactionHandlers) addPartitions(ctx context.Context, c *call, reques
 		response.Topics = append(response.Topics, entry)
 	}
 	return response
+}
+
+// forbiddenTargets returns the topics that the sender may not produce to.
+func (c *call) forbiddenTargets(topics []kmsg.AddPartitionsToTxnRequestTopic) map[string]bool {
+	forbidden := map[string]bool{}
+	for _, topic := range topics {
+		if !c.allows(auth.WriteOnly, grant.ToProduce(topic.Topic)) {
+			forbidden[topic.Topic] = true
+		}
+	}
+	return forbidden
 }
 
 func (h *transactionHandlers) unknownPartitions(ctx context.Context, c *call, partitions []store.Partition,

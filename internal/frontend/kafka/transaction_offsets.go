@@ -14,13 +14,14 @@ import (
 	"waggle/internal/feature/kafkatxn/store"
 	"waggle/internal/frontend/kafka/group"
 	"waggle/internal/frontend/kafka/produce"
+	"waggle/internal/lib/grant"
 )
 
 func (h *transactionHandlers) addGroup(ctx context.Context, c *call, request *kmsg.AddOffsetsToTxnRequest,
 ) kmsg.Response {
 	sender, err := c.transactionSender(request.TransactionalID, request.ProducerID, request.ProducerEpoch)
-	if err == nil {
-		_, err = c.groupKey(request.Group, auth.ReadWrite)
+	if err == nil && !c.mayUseGroup(request.Group, consumeGroup) {
+		err = kerr.GroupAuthorizationFailed
 	}
 	if err == nil {
 		err = group.CheckID(request.Group)
@@ -50,7 +51,7 @@ func (h *groupHandlers) commitInTransaction(ctx context.Context, c *call, reques
 	var results map[group.Partition]error
 	sender, failure := c.transactionSender(request.TransactionalID, request.ProducerID, request.ProducerEpoch)
 	if failure == nil {
-		key, failure = c.groupKey(request.Group, auth.ReadWrite)
+		ctx, key, failure = c.useGroup(ctx, request.Group, consumeGroup)
 	}
 	if failure == nil {
 		ctx, failure = h.server.capOffsets(ctx, c, offsets)
@@ -99,6 +100,9 @@ func (h *transactionHandlers) awaitEnds(ctx context.Context, c *call, request *k
 	const readUncommitted = 0
 	asked := map[*kmsg.ListOffsetsRequestTopicPartition]store.Partition{}
 	for _, topic := range request.Topics {
+		if !c.allows(auth.ReadOnly, grant.ToFetch(topic.Topic)) {
+			continue
+		}
 		for i, p := range topic.Partitions {
 			if request.IsolationLevel == readUncommitted && p.Timestamp == listLatest && validTopic(topic.Topic) {
 				asked[&topic.Partitions[i]] = store.Partition{Topic: topic.Topic, Number: p.Partition}

@@ -1,7 +1,14 @@
 -- SeekGroup, DeleteGroup, EmptyQueue, after kafka_turn.sql, and evictAllKafkaMembers: empties the Kafka groups $2 of tenant $1.
 -- Locks their rows in name order, which waits for commits in progress.
+--
+-- Unless the queue name $3 is null, a group is spared if all its members subscribe only to other topics: it may be another team's.
+-- A subscription has six bytes and then the topics, each after its length.
 with held as materialized (
-  select g.name from waggle.kafka_group g where g.tenant = $1 and g.name = any ($2::text[]) order by g.name for update
+  select g.name from waggle.kafka_group g where g.tenant = $1 and g.name = any ($2::text[])
+    and (select bool_and((length(m.metadata[1]) > 6 and position(
+                  int2send(least(octet_length($3::text), 250)::smallint) || convert_to($3, 'UTF8') in m.metadata[1]) = 0) is true)
+         from waggle.kafka_member m where m.tenant = g.tenant and m.group_name = g.name and not m.pending) is not true
+  order by g.name for update
 )
 update waggle.kafka_group g
 set phase = 'Empty', generation = g.generation % 2147483647 + 1, protocol_type = '', protocol = '', leader = '', assigned = false,

@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"slices"
 
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -39,7 +40,7 @@ func (c *Coordinator) Describe(ctx context.Context, key Key) (Description, error
 		return Description{}, err
 	}
 	if snapshot.ProtocolType == "" {
-		topics, err := store.Topics(ctx, c.db, key)
+		topics, err := c.topicsOf(ctx, key)
 		if len(topics) == 0 {
 			return Description{Phase: state.Dead}, err
 		}
@@ -60,6 +61,9 @@ func (c *Coordinator) List(ctx context.Context, tenant uuid.UUID) ([]store.Liste
 	if err != nil {
 		return nil, err
 	}
+
+	groups = slices.DeleteFunc(groups, permitOf(ctx).hides)
+	ctx = Restrict(ctx, nil) // applying deadlines needs no grant
 
 	checks := 0
 	for i, group := range groups {
@@ -83,12 +87,15 @@ func (c *Coordinator) Delete(ctx context.Context, key Key) error {
 	if err := CheckID(key.Name); err != nil {
 		return err
 	}
-	topics, err := store.Topics(ctx, c.db, key)
+	topics, err := c.topicsOf(ctx, key)
 	if err != nil {
 		return err
 	}
 
 	_, err = c.transition(ctx, key, func(ctx context.Context, tx *store.Tx) error {
+		if err := permitOf(ctx).checkTopics(key.Name, tx.Topics...); err != nil {
+			return err
+		}
 		if tx.Phase != state.Empty {
 			return kerr.NonEmptyGroup
 		}
@@ -115,11 +122,12 @@ func (c *Coordinator) DeleteOffsets(ctx context.Context, key Key, partitions []P
 	if err := CheckID(key.Name); err != nil {
 		return nil, err
 	}
-	topics, err := store.Topics(ctx, c.db, key)
+	topics, err := c.topicsOf(ctx, key)
 	if err != nil {
 		return nil, err
 	}
-	_, unknown, err := FindQueues(ctx, c.broker, key.Tenant, partitions)
+	forbidden := func(p Partition) bool { return permitOf(ctx).checkTopics(key.Name, p.Topic) != nil }
+	_, unknown, err := FindQueues(ctx, c.broker, key.Tenant, slices.DeleteFunc(slices.Clone(partitions), forbidden))
 	if err != nil {
 		return nil, err
 	}
@@ -143,6 +151,8 @@ func (c *Coordinator) DeleteOffsets(ctx context.Context, key Key, partitions []P
 		var numbers []int32
 		for _, partition := range partitions {
 			switch {
+			case forbidden(partition):
+				refusals[partition] = kerr.TopicAuthorizationFailed
 			case refusals[partition] != nil:
 			case subscribed[partition.Topic]:
 				refusals[partition] = kerr.GroupSubscribedToTopic

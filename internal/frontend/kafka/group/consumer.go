@@ -103,6 +103,9 @@ func (c *Coordinator) seedAssigned(ctx context.Context, key Key, request *state.
 	if len(topics) == 0 {
 		return nil
 	}
+	if err := permitOf(ctx).checkTopics(key.Name, topics...); err != nil {
+		return err
+	}
 
 	offsets, err := c.Offsets(ctx, key, topics)
 	if err != nil {

@@ -132,7 +132,8 @@ func isRefusal(err error) bool {
 }
 
 // transition applies a group's overdue deadlines and then a request, and returns the result. What has changed is also
-// stored if apply returns a refusal. apply may be called several times.
+// stored if apply returns a refusal. apply may be called several times. It is not called if the request's permit
+// does not cover the group.
 func (c *Coordinator) transition(ctx context.Context, key Key,
 	apply func(context.Context, *store.Tx) error,
 ) (*store.Snapshot, error) {
@@ -144,17 +145,21 @@ func (c *Coordinator) transition(ctx context.Context, key Key,
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 
+	permit := permitOf(ctx)
 	var after *store.Snapshot
 	var token int64
 	var generation int32
 	var expired int
 	var refusal error
-	err = store.Update(ctx, c.db, key, func(tx *store.Tx) error {
+	err = store.Update(ctx, c.db, key, permit != nil, func(tx *store.Tx) error {
 		token = tx.Token
 		generation = tx.Generation
 		expired = tx.Advance(c.clock(tx.Now))
 
-		refusal = apply(ctx, tx)
+		refusal = permit.checkGroup(key.Name, tx.Group)
+		if refusal == nil {
+			refusal = apply(ctx, tx)
+		}
 		if refusal != nil && !isRefusal(refusal) {
 			return refusal
 		}
@@ -187,7 +192,8 @@ func (c *Coordinator) current(ctx context.Context, key Key) (*store.Snapshot, er
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 
-	snapshot, err := store.Load(ctx, c.db, key)
+	permit := permitOf(ctx)
+	snapshot, err := store.Load(ctx, c.db, key, permit != nil)
 	if err != nil {
 		c.noteFailure(err)
 		return nil, err
@@ -195,7 +201,7 @@ func (c *Coordinator) current(ctx context.Context, key Key) (*store.Snapshot, er
 	if snapshot.Due() {
 		return c.advance(ctx, key)
 	}
-	return snapshot, nil
+	return snapshot, permit.checkGroup(key.Name, snapshot.Group)
 }
 
 // clock translates the end of the last outage to the database's time.

@@ -19,6 +19,10 @@
 // sender and writes the cursors in one transaction, so it precedes a rebalance or a seek, or is refused. It only
 // updates cursors. The leader's sync creates them, and so does a commit that finds one missing, before it tries again.
 //
+// # Grants
+//
+// A request whose context comes from Restrict reaches only the groups and topics of its Permit.
+//
 // # Errors
 //
 // Refusals are errors of the kerr package. Any other error means that the database did not answer.

@@ -40,9 +40,11 @@ func (c *Coordinator) renew(ctx context.Context, key Key, memberID string) (*sta
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 
+	permit := permitOf(ctx)
 	beat := &heartbeat{done: make(chan struct{})}
 	beat.Key = detach(key)
 	beat.MemberID = strings.Clone(memberID)
+	beat.Restricted = permit != nil
 	c.heartbeats.add(beat)
 	select {
 	case <-beat.done:
@@ -54,7 +56,7 @@ func (c *Coordinator) renew(ctx context.Context, key Key, memberID string) (*sta
 		return nil, beat.err
 	}
 	if beat.renewal.Group != nil && !beat.renewal.Due {
-		return beat.renewal.Group, nil
+		return beat.renewal.Group, permit.checkGroup(key.Name, beat.renewal.Group)
 	}
 
 	snapshot, err := c.transition(ctx, key, func(_ context.Context, tx *store.Tx) error {

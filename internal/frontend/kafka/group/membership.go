@@ -97,6 +97,9 @@ func (c *Coordinator) checkJoin(ctx context.Context, key Key, request *state.Joi
 			return kerr.InconsistentGroupProtocol
 		}
 	}
+	if err := permitOf(ctx).checkMembers(key.Name, request.ProtocolType, request.Metadata...); err != nil {
+		return err
+	}
 	if request.ProtocolType != consumerProtocol {
 		return nil
 	}

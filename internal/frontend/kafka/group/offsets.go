@@ -84,9 +84,14 @@ func (c *Coordinator) commitAll(ctx context.Context, request *commit, offsets ma
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 
+	permit := permitOf(ctx)
 	request.left = map[Partition]Offset{}
 	request.results = map[Partition]error{}
 	for partition, offset := range offsets {
+		if permit.checkTopics(request.key.Name, partition.Topic) != nil {
+			request.results[partition] = kerr.TopicAuthorizationFailed
+			continue
+		}
 		if len(offset.Metadata) > MaxOffsetMetadata {
 			request.results[partition] = kerr.OffsetMetadataTooLarge
 		} else {
@@ -161,7 +166,7 @@ func (c *Coordinator) writeOffsets(ctx context.Context, request *commit) (allowe
 		cursors.Add(request.queues[partition.Topic], partition.Number, offset.Offset, offset.Metadata)
 	}
 
-	written, err := request.write(ctx, cursors, store.Fence(request.key, request.who.MemberID, request.check))
+	written, err := request.write(ctx, cursors, request.fence(permitOf(ctx), cursors.Queues))
 	if err != nil || written == nil {
 		return false, err
 	}
@@ -203,6 +208,20 @@ func (c *Coordinator) seedLeft(ctx context.Context, request *commit) error {
 		}
 	}
 	return nil
+}
+
+// fence returns the check of the sender, who commits to the queues.
+func (r *commit) fence(permit *Permit, queues []int64) kafkatxn.GroupFence {
+	if permit == nil {
+		return store.Fence(r.key, r.who.MemberID, nil, r.check)
+	}
+
+	return store.Fence(r.key, r.who.MemberID, queues, func(g *state.Group) error {
+		if err := permit.checkGroup(r.key.Name, g); err != nil {
+			return err
+		}
+		return r.check(g)
+	})
 }
 
 func (r *commit) partitions() []Partition {
@@ -270,5 +289,7 @@ func (c *Coordinator) Offsets(ctx context.Context, key Key, topics []string) ([]
 
 	topics = slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return !topicname.Valid(name) })
 	offsets, err := store.Offsets(ctx, c.db, key, topics, broker.DefaultTopicPartitions(), MaxResponseBytes)
+	permit := permitOf(ctx)
+	offsets = slices.DeleteFunc(offsets, func(o store.Offset) bool { return !permit.allows(o.Topic, key.Name) })
 	return offsets, c.explain(key, err)
 }

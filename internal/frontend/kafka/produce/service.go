@@ -148,6 +148,7 @@ func (w *appendWork) add(batch *Batch) {
 		return
 	}
 
+	decoded.Producer = batch.storedProducer(decoded.Producer)
 	w.valid = append(w.valid, batch)
 	w.decoded = append(w.decoded, decoded)
 	for _, records := range decoded.Segments {

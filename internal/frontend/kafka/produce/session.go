@@ -2,6 +2,8 @@ package produce
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"runtime/debug"
 	"sync"
@@ -25,6 +27,8 @@ type Batch struct {
 	Target
 	// Subject is stored with each record.
 	Subject string
+	// ProducerScope, unless empty, keeps the sender's producer IDs apart from those of all other scopes.
+	ProducerScope string
 	// TransactionalID is that of the request, or empty. It counts only for a batch that is marked as transactional.
 	TransactionalID string
 	// Records is the record batch as it was sent. It must stay unchanged until Request.Wait has returned.
@@ -44,6 +48,16 @@ func (b *Batch) transaction() string {
 		return ""
 	}
 	return b.TransactionalID
+}
+
+// storedProducer returns the ID under which the batch's sequence is kept. Another scope cannot choose the same one,
+// and so cannot fence the producer or have its batches dropped as repeats. A transaction keeps its own sequences.
+func (b *Batch) storedProducer(sent int64) int64 {
+	if b.ProducerScope == "" || sent < 0 || b.transaction() != "" {
+		return sent
+	}
+	hash := sha256.Sum256(binary.BigEndian.AppendUint64([]byte(b.ProducerScope), uint64(sent)))
+	return int64(binary.BigEndian.Uint64(hash[:]) >> 1)
 }
 
 // Request is some batches that were started together.

@@ -65,6 +65,9 @@ type Group struct {
 	NotBefore time.Time
 	// Members are in order of arrival.
 	Members []*Member
+	// Topics are those in which Kafka clients have set the group's offsets or, if there are none, as after a seek,
+	// those in which it exists. They are loaded only for a sender whose grants must be checked.
+	Topics []string
 }
 
 // Member is one client of a group.
@@ -90,6 +93,8 @@ type Member struct {
 	Synced bool
 	// SeenAt is the time of the last heartbeat.
 	SeenAt time.Time
+	// Subscription is the stored metadata of the preferred protocol. It is loaded like Group.Topics.
+	Subscription []byte
 
 	// The remaining fields are results of a transition, to be stored. They are never loaded.
 

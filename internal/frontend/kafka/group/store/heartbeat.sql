@@ -1,14 +1,15 @@
 -- Heartbeat: renews the sessions of the members ($1, $2, $3), and returns their groups' state by position. Members that are
 -- unknown, or locked by another transaction, are left out. It never waits, so it needs no lock order.
+-- $4 says whose subscriptions are wanted.
 --
 -- If a group's check is due, and its only deadlines are sessions of which none has ended, the check is postponed to the
 -- first of them (state.Group.NextCheck). A group that has been written since the snapshot has another check_at, and may
 -- have members that the snapshot lacks.
 with held as materialized (
-  select i.n, i.tenant, i.group_name, i.id, m.instance_id, m.pending
-  from unnest($1::uuid[], $2::text[], $3::text[]) with ordinality as i (tenant, group_name, id, n)
+  select i.n, i.tenant, i.group_name, i.id, m.instance_id, m.pending, m.subscription
+  from unnest($1::uuid[], $2::text[], $3::text[], $4::boolean[]) with ordinality as i (tenant, group_name, id, restricted, n)
   cross join lateral (
-    select m.instance_id, m.pending from waggle.kafka_member m
+    select m.instance_id, m.pending, case when i.restricted then m.metadata[1] end as subscription from waggle.kafka_member m
     where m.tenant = i.tenant and m.group_name = i.group_name and m.id = i.id
     for no key update skip locked
   ) m
@@ -37,7 +38,8 @@ with held as materialized (
 ), postponed as (
   update waggle.kafka_group g set check_at = q.first_end from quiet q where g.tenant = q.tenant and g.name = q.name
 )
-select h.n - 1, g.phase, g.generation, coalesce(q.first_end, g.check_at) <= clock_timestamp(), h.instance_id, h.pending
+select h.n - 1, g.phase, g.generation, coalesce(q.first_end, g.check_at) <= clock_timestamp(), h.instance_id, h.pending,
+       g.protocol_type, h.subscription
 from held h
 cross join lateral (select * from waggle.kafka_group g where g.tenant = h.tenant and g.name = h.group_name limit 1) g
 left join quiet q on q.tenant = h.tenant and q.name = h.group_name

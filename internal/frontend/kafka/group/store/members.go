@@ -38,11 +38,13 @@ type Beat struct {
 	// Key and MemberID name the sender.
 	Key      Key
 	MemberID string
+	// Restricted asks for the member's subscription.
+	Restricted bool
 }
 
 // Renewal is the result of a Beat.
 type Renewal struct {
-	// Group has only its phase, its generation and the sender. It is nil if the member is unknown or was locked.
+	// Group has only its phase, generation, protocol type and the sender. It is nil if that is unknown or was locked.
 	Group *state.Group
 	// Due says that a deadline of the group may have passed.
 	Due bool
@@ -52,10 +54,12 @@ type Renewal struct {
 func Heartbeat(ctx context.Context, db *pg.DB, beats []Beat) ([]Renewal, error) {
 	var tenants []uuid.UUID
 	var groups, members []string
+	var restricted []bool
 	for _, beat := range beats {
 		tenants = append(tenants, beat.Key.Tenant)
 		groups = append(groups, beat.Key.Name)
 		members = append(members, beat.MemberID)
+		restricted = append(restricted, beat.Restricted)
 	}
 
 	var renewals []Renewal
@@ -66,7 +70,8 @@ func Heartbeat(ctx context.Context, db *pg.DB, beats []Beat) ([]Renewal, error) 
 			var due bool
 			member := &state.Member{}
 			group := &state.Group{Members: []*state.Member{member}}
-			err := rows.Scan(&i, &group.Phase, &group.Generation, &due, &member.InstanceID, &member.Pending)
+			err := rows.Scan(&i, &group.Phase, &group.Generation, &due, &member.InstanceID, &member.Pending,
+				&group.ProtocolType, &member.Subscription)
 			if err != nil {
 				return err
 			}
@@ -76,7 +81,9 @@ func Heartbeat(ctx context.Context, db *pg.DB, beats []Beat) ([]Renewal, error) 
 		}
 		return rows.Err()
 	}
-	queue := func(batch *pgx.Batch) { batch.Queue(sql("heartbeat"), tenants, groups, members).Query(scan) }
+	queue := func(batch *pgx.Batch) {
+		batch.Queue(sql("heartbeat"), tenants, groups, members, restricted).Query(scan)
+	}
 
 	err := db.WriteIdempotent(ctx, queue)
 	return renewals, err
@@ -110,6 +117,8 @@ type Listed struct {
 	ProtocolType string
 	// Due says that the group has members, and that one of their deadlines may have passed.
 	Due bool
+	// Topics are those in which the group has a row.
+	Topics []string
 }
 
 // List returns a tenant's groups by name, except for the hidden one.

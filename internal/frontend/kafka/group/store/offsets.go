@@ -43,16 +43,17 @@ func WriteCursors(batch *pgx.Batch, c txnstore.Cursors) []int64 {
 }
 
 // Fence allows a commit if check accepts the group, which has only its phase, its generation and the named member, if
-// there is one.
-func Fence(key Key, member string, check func(*state.Group) error) kafkatxn.GroupFence {
+// there is one. granted is nil, or has the IDs of the queues to which a restricted sender commits. The group then also
+// has what is needed to check the sender's grants.
+func Fence(key Key, member string, granted []int64, check func(*state.Group) error) kafkatxn.GroupFence {
 	return func(batch *pgx.Batch) func() bool {
-		group := queueFence(batch, key, member)
+		group := queueFence(batch, key, member, granted)
 		return func() bool { return check(group) == nil }
 	}
 }
 
 // queueFence share-locks a group. The result is filled in when the batch is sent.
-func queueFence(batch *pgx.Batch, key Key, memberID string) *state.Group {
+func queueFence(batch *pgx.Batch, key Key, memberID string, granted []int64) *state.Group {
 	group := &state.Group{Phase: state.Empty}
 	pg.AwaitKafkaTurn(batch, key.Tenant, key.Name, true)
 
@@ -60,6 +61,11 @@ func queueFence(batch *pgx.Batch, key Key, memberID string) *state.Group {
 		_, err := pgx.ForEachRow(rows, []any{&group.Phase, &group.Generation}, func() error { return nil })
 		return err
 	})
+
+	if granted != nil {
+		batch.Queue(sql("commit_restricted"), key.Tenant, key.Name, memberID, granted).QueryRow(scanRestricted(group))
+		return group
+	}
 
 	batch.Queue(sql("commit_member"), key.Tenant, key.Name, memberID).Query(func(rows pgx.Rows) error {
 		member := &state.Member{}
@@ -70,6 +76,17 @@ func queueFence(batch *pgx.Batch, key Key, memberID string) *state.Group {
 		return err
 	})
 	return group
+}
+
+func scanRestricted(group *state.Group) func(pgx.Row) error {
+	return func(row pgx.Row) error {
+		m := &state.Member{}
+		err := row.Scan(&m.ID, &m.InstanceID, &m.Pending, &m.Subscription, &group.ProtocolType, &group.Topics)
+		if m.ID != "" {
+			group.Members = append(group.Members, m)
+		}
+		return err
+	}
 }
 
 func scanWritten(written []int64) func(pgx.Rows) error {

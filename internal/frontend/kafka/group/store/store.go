@@ -49,9 +49,9 @@ type Snapshot struct {
 // Due reports whether a deadline may have passed.
 func (s *Snapshot) Due() bool { return s.Token != 0 && !s.Now.Before(s.CheckAt) }
 
-// Load reads a group without a lock.
-func Load(ctx context.Context, db *pg.DB, key Key) (*Snapshot, error) {
-	rows, err := pg.Read(ctx, db, scanGroupRow, sql("read_group"), key.Tenant, key.Name)
+// Load reads a group without a lock. restricted adds its topics and the subscriptions of its members.
+func Load(ctx context.Context, db *pg.DB, key Key, restricted bool) (*Snapshot, error) {
+	rows, err := pg.Read(ctx, db, scanGroupRow, sql("read_group"), key.Tenant, key.Name, restricted)
 	if err != nil {
 		return nil, err
 	}
@@ -63,14 +63,16 @@ type Tx struct {
 	*Snapshot
 	tx  pg.Tx
 	key Key
+	// restricted is as for Load.
+	restricted bool
 	// stored is the group as it is in the database.
 	stored *state.Group
 }
 
-// Update runs a transaction under the group's lock. run may be called several times.
-func Update(ctx context.Context, db *pg.DB, key Key, run func(*Tx) error) error {
+// Update runs a transaction under the group's lock. run may be called several times. restricted is as for Load.
+func Update(ctx context.Context, db *pg.DB, key Key, restricted bool, run func(*Tx) error) error {
 	return db.Write(ctx, func(tx pg.Tx) error {
-		t := &Tx{tx: tx, key: key}
+		t := &Tx{tx: tx, key: key, restricted: restricted}
 		batch := &pgx.Batch{}
 		pg.AwaitKafkaTurn(batch, key.Tenant, key.Name, false)
 		batch.Queue(sql("lock_group"), key.Tenant, key.Name)
@@ -134,7 +136,7 @@ func (t *Tx) Metadata(ctx context.Context) ([][]byte, error) {
 
 // read sends the batch, and reads the group after it.
 func (t *Tx) read(ctx context.Context, batch *pgx.Batch) error {
-	batch.Queue(sql("read_group"), t.key.Tenant, t.key.Name).Query(func(rows pgx.Rows) error {
+	batch.Queue(sql("read_group"), t.key.Tenant, t.key.Name, t.restricted).Query(func(rows pgx.Rows) error {
 		found, err := pgx.CollectRows(rows, scanGroupRow)
 		t.Snapshot = snapshotOf(found)
 		t.stored = t.Clone()
@@ -186,7 +188,7 @@ func scanGroupRow(row pgx.CollectableRow) (*groupRow, error) {
 		&g.Phase, &g.Generation, &g.ProtocolType, &g.Protocol, &g.Leader, &g.Assigned,
 		(*zeronull.Timestamptz)(&g.Deadline), (*zeronull.Timestamptz)(&g.NotBefore),
 		&m.ID, &m.InstanceID, &m.ClientID, &m.Host, &m.Session, &m.Rebalance, &m.Protocols, &m.Digest, &m.Size,
-		&m.Pending, &m.Joined, &m.Synced, (*zeronull.Timestamptz)(&m.SeenAt))
+		&m.Pending, &m.Joined, &m.Synced, (*zeronull.Timestamptz)(&m.SeenAt), &m.Subscription, &g.Topics)
 	return r, err
 }
 
