@@ -30,6 +30,7 @@ var (
 	errHost   = protocol.AccessDenied.Errorf(
 		"the host name in the request is not allowed; add it to the broker's --allowed-hosts (WAGGLE_ALLOWED_HOSTS)",
 	)
+	errRevoked  = protocol.InvalidClientTokenID.Errorf("the API key was revoked or has expired; use a valid one")
 	errLongHost = protocol.InvalidParameterValue.Errorf(
 		"the Host header is longer than %d bytes; send the host name and port of the endpoint", maxHostBytes,
 	)
@@ -243,7 +244,8 @@ func (x *exchange) baseURL() string {
 	return "http://" + host
 }
 
-// run carries out the action. A receive that is still waiting after Drain returns no messages.
+// run carries out the action. A receive that is still waiting after Drain returns no messages. One whose API key is
+// revoked meanwhile is refused.
 func (x *exchange) run(caller *action.Caller, input any) (action.Result, *protocol.Error) {
 	if _, receives := input.(*protocol.ReceiveMessage); !receives {
 		return x.server.do(x.r.Context(), caller, input)
@@ -253,8 +255,18 @@ func (x *exchange) run(caller *action.Caller, input any) (action.Result, *protoc
 	defer cancel()
 	stop := context.AfterFunc(x.server.polling, cancel)
 	defer stop()
+	if caller.Validity != nil {
+		unwatch := context.AfterFunc(caller.Validity, cancel)
+		defer unwatch()
+	}
 
 	result, refusal := x.server.do(ctx, caller, input)
+	if caller.Validity != nil && caller.Validity.Err() != nil {
+		if result.Done != nil {
+			result.Done(false)
+		}
+		return action.Result{}, errRevoked
+	}
 	if refusal != nil && !refusal.Code.SenderFault() && x.server.polling.Err() != nil {
 		return action.Result{Output: &protocol.Received{}}, nil
 	}

@@ -30,8 +30,8 @@ const (
 type Config struct {
 	// Verifier checks session tokens. If it is nil, authentication is off.
 	Verifier *auth.Verifier
-	// TenantClaim says that --jwt-tenant-claim is set. Without it, all tokens use the default tenant. An access key
-	// always uses its own tenant.
+	// TenantClaim says that --jwt-tenant-claim is set. Without it, all JWTs use the default tenant. An access key
+	// or API key always uses its own tenant.
 	TenantClaim bool
 	// KeysFile is the path of the access keys, or empty for none.
 	KeysFile string
@@ -144,11 +144,11 @@ func (a *Authenticator) keyClaim(r *http.Request, query url.Values) (claim, *pro
 	if !known {
 		// The ID is not quoted, because it is the secret if the client has the two swapped.
 		return claim{}, protocol.InvalidClientTokenID.Errorf(
-			"the access key ID is unknown; use a key of --sqs-keys-file, or a JWT as the session token",
+			"the access key ID is unknown; use a key of --sqs-keys-file, or an API key or JWT as the session token",
 		)
 	}
 
-	caller := action.Caller{Tenant: key.tenant, Subject: key.subject, Roles: key.role}
+	caller := action.Caller{Tenant: key.tenant, Subject: key.subject, Roles: key.role, Grants: key.grants}
 	return claim{caller: caller, signature: claimed, secret: key.secret}, nil
 }
 
@@ -160,7 +160,10 @@ func (a *Authenticator) tokenCaller(r *http.Request, token string) (action.Calle
 	}
 
 	caller := action.Caller{Tenant: broker.DefaultTenant, Subject: identity.Subject, Roles: identity.Roles}
-	if !a.config.TenantClaim || identity.Tenant == operatorClaim {
+	caller.Grants = identity.Grants
+	caller.Validity = identity.Validity
+	hasTenant := a.config.TenantClaim || identity.IsKey()
+	if !hasTenant || identity.Tenant == operatorClaim {
 		return caller, nil
 	}
 
@@ -176,6 +179,8 @@ func (a *Authenticator) tokenCaller(r *http.Request, token string) (action.Calle
 
 func (a *Authenticator) tokenRefusal(refusal *auth.Refusal) *protocol.Error {
 	switch {
+	case refusal.Status == http.StatusServiceUnavailable:
+		return protocol.ServiceUnavailable.Errorf("%s; retry the request", refusal.Text)
 	case !a.config.Verifier.Ready():
 		// SDKs retry a 503, but give up after a 403.
 		return protocol.ServiceUnavailable.Errorf("the broker has not fetched the JWKS yet; retry the request")
@@ -183,7 +188,7 @@ func (a *Authenticator) tokenRefusal(refusal *auth.Refusal) *protocol.Error {
 		return protocol.InternalFailure.Errorf("%s; see the broker's startup log", refusal.Text)
 	default:
 		return protocol.InvalidClientTokenID.Errorf(
-			"the session token was refused (%s); send a valid JWT, or an access key without a session token",
+			"the session token was refused (%s); send a valid API key or JWT, or an access key without a session token",
 			refusal.Text,
 		)
 	}

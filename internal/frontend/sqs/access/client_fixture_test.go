@@ -20,6 +20,7 @@ import (
 	"waggle/internal/frontend/sqs"
 	"waggle/internal/frontend/sqs/access"
 	"waggle/internal/frontend/sqs/sqstest"
+	"waggle/internal/testkit/keytest"
 )
 
 const (
@@ -29,8 +30,11 @@ const (
 )
 
 // listener is a broker that requires credentials. Each role has a key of that name in ownTenant, and the key "other"
-// is an admin of otherTenant.
-type listener struct{ endpoint string }
+// is an admin of otherTenant. The key "mailer" has only grants.
+type listener struct {
+	endpoint string
+	keys     *keytest.Keys
+}
 
 func newListener(t *testing.T) listener {
 	t.Helper()
@@ -40,6 +44,8 @@ func newListener(t *testing.T) listener {
 	for _, role := range []string{"read-only", "write-only", "read-write", "admin"} {
 		fmt.Fprintf(&text, line, role, role, ownTenant)
 	}
+	fmt.Fprintf(&text, "  mailer: {secret: %s, subject: mailer, tenant: %s, grants: [produce:mail*]}\n",
+		secret, ownTenant)
 	path := filepath.Join(t.TempDir(), "keys.yaml")
 	require.NoError(t, os.WriteFile(path, []byte(text.String()), 0o600))
 
@@ -47,11 +53,13 @@ func newListener(t *testing.T) listener {
 	settings.Secret = secret
 	settings.TenantClaim = "tenant"
 	verifier := auth.New(settings, zap.NewNop())
+	keys := keytest.New()
+	verifier.AcceptKeys(keys.Set)
 	authenticator, err := access.New(access.Config{Verifier: verifier, TenantClaim: true, KeysFile: path})
 	require.NoError(t, err)
 
 	cluster := sqstest.New(t, 1, func(config *sqs.Config) { config.Authenticate = authenticator.Authenticate })
-	return listener{endpoint: cluster.Brokers[0].Endpoint}
+	return listener{endpoint: cluster.Brokers[0].Endpoint, keys: keys}
 }
 
 func (l listener) client(t *testing.T, keyID, keySecret, token string) *sdk.Client {

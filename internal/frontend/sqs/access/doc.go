@@ -1,9 +1,9 @@
-// Package access identifies the senders of SQS requests. Package action checks their roles.
+// Package access identifies the senders of SQS requests. Package action checks their roles and grants.
 //
 // Without a verifier, every request has all roles in the default tenant. With one, a request needs either of these:
 //
-//   - A JWT as its session token. The token alone decides: the signature is ignored, and a refused token does not fall
-//     back to an access key.
+//   - An API key or JWT as its session token. The token alone decides: the signature is ignored, and a refused token
+//     does not fall back to an access key.
 //   - An AWS Signature Version 4, in the Authorization header or a presigned URL, made with a key of the keys file.
 //
 // A signature covers the method, path, query, body, Host and X-Amz-Target, which are all that select the action and its

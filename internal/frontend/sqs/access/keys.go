@@ -12,6 +12,7 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/lib/grant"
 )
 
 const (
@@ -36,6 +37,7 @@ type key struct {
 	secret  string
 	subject string
 	role    auth.Roles
+	grants  grant.Set
 	tenant  uuid.UUID
 }
 
@@ -96,6 +98,13 @@ func parseKey(of entry) (key, error) {
 
 	k := key{tenant: broker.DefaultTenant}
 	for _, setting := range settings {
+		if setting.name == "grants" {
+			k.grants, err = parseGrants(setting)
+			if err != nil {
+				return key{}, err
+			}
+			continue
+		}
 		if err := k.set(setting.name, setting.value.Value); err != nil {
 			return key{}, lineError(setting.line, err.Error())
 		}
@@ -106,13 +115,13 @@ func parseKey(of entry) (key, error) {
 		return key{}, lineError(of.line, "this key has no secret; add `secret:` below it")
 	case k.subject == "":
 		return key{}, lineError(of.line, "this key has no subject; add `subject:` with the name of its user")
-	case k.role == 0:
-		return key{}, lineError(of.line, "this key has no role; add `role:` below it")
+	case k.role == 0 && k.grants.Empty():
+		return key{}, lineError(of.line, "this key has no role; add `role:` or `grants:` below it")
 	}
 	return k, nil
 }
 
-// set applies one setting. The value is empty if it is a list or a mapping, which no setting accepts.
+// set applies a setting other than grants. The value is empty if it is a list or a mapping, which none accepts.
 func (k *key) set(name, value string) error {
 	if strings.Contains(value, "${") || name == "secret" && strings.HasPrefix(value, "file:") {
 		// Taken literally, the connectors file's notation would be a secret that is easy to guess.
@@ -144,7 +153,7 @@ func (k *key) set(name, value string) error {
 		}
 		k.tenant = tenant
 	default:
-		return errors.New("unknown setting; a key has secret, subject, role and tenant, each followed by `: `")
+		return errors.New("unknown setting; a key has secret, subject, role, grants and tenant, each followed by `: `")
 	}
 	return nil
 }

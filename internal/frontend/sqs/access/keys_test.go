@@ -94,6 +94,12 @@ func TestMistakesInTheKeysFileAreNamed(t *testing.T) {
 		{edited(ownTenant, keySecret), "line 6: the tenant must be a UUID"},
 		{edited(ownTenant, ""), "line 6: the tenant must be a UUID"},
 		{edited("role: ", "role:\u00a0"), "line 5: a no-break space"},
+		{edited("role: read-write", "grants: []"), "line 2: this key has no role"},
+		{edited("role: read-write", "grants: produce:a"), "line 5: `grants` must be a list"},
+		{edited("role: read-write", "grants: [produce: a]"), "line 5: a grant is"},
+		{edited("role: read-write", "grants: ['produce:${Q}']"), "line 5: ${VARIABLE} is not expanded"},
+		{edited("role: read-write", "grants:\n    - produce:a\n    - "+keySecret), "line 7: a grant is"},
+		{edited("role: read-write", "grants: ["+strings.Repeat("kv:a,", 257)+"]"), "line 5: a key has at most 256"},
 		{edited("tenant", "tennant"), "line 6: unknown setting"},
 		{edited("    tenant", "  tenant"), "line 6: an access key ID needs"},
 		{"keys: {a: {secret:" + keySecret + ", role: admin}}", "line 1: unknown setting"},
@@ -164,7 +170,7 @@ func checkParsed(t *testing.T, text string) {
 		require.Regexp(t, validKeyID, id)
 		require.GreaterOrEqual(t, len(k.secret), minSecretBytes)
 		require.NotEmpty(t, k.subject)
-		require.NotZero(t, k.role)
+		require.True(t, k.role != 0 || !k.grants.Empty())
 	}
 }
 

@@ -25,11 +25,8 @@ func levelOf(input any) auth.Level {
 }
 
 func (s *Service) dispatch(ctx context.Context, caller *Caller, input any) (Result, error) {
-	if caller.Roles == 0 {
-		return Result{}, protocol.AccessDenied.Errorf("these credentials have no role")
-	}
-	if level := levelOf(input); !caller.Roles.May(level) {
-		return Result{}, protocol.AccessDenied.Errorf("this action needs credentials with the role %s", level)
+	if err := caller.authorize(input); err != nil {
+		return Result{}, err
 	}
 
 	switch in := input.(type) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/fault"
 	"waggle/internal/frontend/sqs/protocol"
@@ -101,6 +102,11 @@ func (s *Service) adoptQueue(ctx context.Context, caller *Caller, in *protocol.C
 		}
 	}
 
+	// A new group holds retention back, so only those who may receive register it.
+	if !caller.access(auth.ReadWrite).Allows(toReceive(q.Name())) {
+		return true, nil
+	}
+
 	err = s.broker.RegisterSQSGroup(ctx, q.SQSQueue, groupMode(q.Name()))
 	if errors.Is(err, broker.ErrUnknownQueue) {
 		return false, nil
@@ -110,6 +116,10 @@ func (s *Service) adoptQueue(ctx context.Context, caller *Caller, in *protocol.C
 
 // createNewQueue returns false if another request has created the queue first.
 func (s *Service) createNewQueue(ctx context.Context, caller *Caller, in *protocol.CreateQueue) (bool, error) {
+	if err := caller.check(auth.ReadWrite, toCreate(in)); err != nil {
+		return false, err
+	}
+
 	c := s.newConfig(in.QueueName)
 	c.settings.Tags = in.Tags
 	if err := c.apply(in.Attributes); err != nil {

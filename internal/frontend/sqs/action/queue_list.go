@@ -3,10 +3,14 @@ package action
 import (
 	"context"
 	"encoding/base64"
+	"math"
+	"slices"
 	"strings"
 
+	"waggle/api/auth"
 	"waggle/internal/frontend/sqs/action/store"
 	"waggle/internal/frontend/sqs/protocol"
+	"waggle/internal/lib/grant"
 )
 
 const maxListedQueues = 1000
@@ -74,11 +78,18 @@ func (s *Service) listPage(ctx context.Context, caller *Caller, listing store.Li
 ) (urls []string, token string, err error) {
 	size := listing.Limit
 	listing.Limit++ // one more shows whether there is another page
+	access := caller.access(auth.ReadOnly)
+	if access.Restricted() {
+		// The page is cut after the filter, so that its token names no other queue. The tenant's quota bounds the rows.
+		listing.Limit = math.MaxInt32
+	}
+
 	names, err := store.ListQueues(ctx, s.Env.DB, listing)
 	if err != nil {
 		return nil, "", err
 	}
 
+	names = slices.DeleteFunc(names, func(name string) bool { return !access.Allows(grant.ToSee(name)) })
 	if len(names) > size {
 		names = names[:size]
 		if page.MaxResults != nil {

@@ -10,8 +10,10 @@ import (
 	"slices"
 	"strings"
 
+	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/internal/frontend/sqs/protocol"
+	"waggle/internal/lib/grant"
 )
 
 const (
@@ -88,11 +90,14 @@ func (c *queueConfig) setRedrive(value string) error {
 	return nil
 }
 
-// checkRedriveTarget refuses a dead-letter queue that the caller does not have, or that does not allow this source.
+// checkRedriveTarget refuses a dead-letter queue that the caller cannot send to, or that does not allow this source.
 func (s *Service) checkRedriveTarget(ctx context.Context, caller *Caller, c *queueConfig) error {
 	name := c.settings.DeadLetterQueue
 	if name == "" {
 		return nil
+	}
+	if err := caller.check(auth.WriteOnly, grant.ToProduce(name)); err != nil {
+		return err
 	}
 
 	target, err := s.readQueue(ctx, caller, name)

@@ -19,6 +19,7 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer"
 	"waggle/internal/frontend/sqs/protocol"
+	"waggle/internal/lib/grant"
 )
 
 // Config is what a Service is made of.
@@ -65,6 +66,10 @@ type Caller struct {
 	Subject string
 	// Roles has every role without authentication.
 	Roles auth.Roles
+	// Grants add to Roles.
+	Grants grant.Set
+	// Validity ends when the API key is revoked or expires. It is nil for other credentials.
+	Validity context.Context
 	// BaseURL begins the queue URLs of the response. It has no trailing slash.
 	BaseURL string
 }

@@ -52,7 +52,7 @@ func inputOf(action string) (structure, *Error) {
 	case "":
 		return nil, MissingAction.Errorf("the request needs the header X-Amz-Target or the parameter Action")
 	case "AddPermission", "RemovePermission":
-		return nil, UnsupportedOperation.Errorf("%s is not supported; give access keys or tokens a role", action)
+		return nil, UnsupportedOperation.Errorf("%s is not supported; give credentials a role or grants", action)
 	case "StartMessageMoveTask", "CancelMessageMoveTask", "ListMessageMoveTasks":
 		return nil, UnsupportedOperation.Errorf("%s is not supported; receive the messages and send them again", action)
 	default:
