@@ -33,7 +33,7 @@ func (s *Server) topicLimits(ctx context.Context, target produce.Target, reload 
 }
 
 func startProduce(ctx context.Context, service *produce.Service, c *call, request *kmsg.ProduceRequest) pending {
-	refusal := refuseProduce(c, request)
+	refusal := refuseProduce(request)
 	scope := c.producerScope()
 	transaction := c.storedTransaction(groupText(request.TransactionID))
 	var batches []produce.Batch
@@ -71,11 +71,8 @@ func startProduce(ctx context.Context, service *produce.Service, c *call, reques
 }
 
 // refuseProduce returns what is wrong with the whole request, or nil.
-func refuseProduce(c *call, request *kmsg.ProduceRequest) *produce.Failure {
-	switch {
-	case !c.mayTry(auth.WriteOnly):
-		return produce.Refuse(kerr.TopicAuthorizationFailed, "producing needs a role that may write")
-	case request.Acks < -1 || request.Acks > 1:
+func refuseProduce(request *kmsg.ProduceRequest) *produce.Failure {
+	if request.Acks < -1 || request.Acks > 1 {
 		return produce.Refuse(kerr.InvalidRequiredAcks, "acks must be 0, 1 or all")
 	}
 	return nil
@@ -87,7 +84,8 @@ func refuseProduceTo(c *call, topic string) *produce.Failure {
 		return produce.Refuse(kerr.InvalidTopicException, "the topic name is not valid")
 	}
 	if need := grant.ToProduce(topic); !c.allows(auth.WriteOnly, need) {
-		return produce.Refuse(kerr.TopicAuthorizationFailed, "the credential lacks the grant %s", need)
+		return produce.Refuse(kerr.TopicAuthorizationFailed,
+			"producing needs a role that may write, or the grant %s", need)
 	}
 	return nil
 }

@@ -42,6 +42,8 @@ type session struct {
 	subject string
 	roles   auth.Roles
 	grants  grant.Set
+	// validity is nil unless the token is an API key.
+	validity context.Context
 	// unwatch, unless nil, undoes watchValidity.
 	unwatch func() bool
 }
@@ -103,7 +105,7 @@ func (c *conn) checkToken(ctx context.Context, key kmsg.Key) error {
 		return nil
 	}
 
-	_, refusal := c.verify(ctx, c.session.token)
+	refusal := c.verifyAgain(ctx, c.session.token, c.session.validity)
 	if refusal == nil {
 		return nil
 	}
@@ -114,13 +116,13 @@ func (c *conn) checkToken(ctx context.Context, key kmsg.Key) error {
 // tokenRecheck returns a second check for a request that must wait for its turn, or nil. Without it, a client could
 // queue long polls that are served for minutes after its token has expired. Produce is served on arrival.
 func (c *conn) tokenRecheck(ctx context.Context, key kmsg.Key) func() error {
-	token := c.session.token
+	token, validity := c.session.token, c.session.validity
 	if token == "" || c.unfinished.Load() == 0 || key == kmsg.Produce || isSASL(key) {
 		return nil
 	}
 
 	return func() error {
-		_, refusal := c.verify(ctx, token)
+		refusal := c.verifyAgain(ctx, token, validity)
 		if refusal == nil {
 			return nil
 		}

@@ -60,7 +60,8 @@ func parseOAuthBearer(message string) (credentials, *saslRefusal) {
 	return credentials{}, &saslRefusal{reason: saslBadMessage, text: "the OAUTHBEARER message is malformed"}
 }
 
-// tenant selects the tenant of a verified token. The PLAIN user takes the place of the header x-queen-tenant.
+// tenant selects the tenant of a verified token. The PLAIN user takes the place of the header x-queen-tenant. An
+// API key has a tenant even without tenantClaim.
 func (c credentials) tenant(identity *auth.Identity, tenantClaim bool) (uuid.UUID, *saslRefusal) {
 	refuse := func(text string) (uuid.UUID, *saslRefusal) {
 		return uuid.Nil, &saslRefusal{reason: saslBadTenant, text: text}
@@ -69,7 +70,9 @@ func (c credentials) tenant(identity *auth.Identity, tenantClaim bool) (uuid.UUI
 	claimed, claimsTenant := parseTenant(identity.Tenant)
 
 	switch {
-	case !tenantClaim, identity.Tenant == operatorClaim && c.user == "":
+	case identity.IsKey() && identity.Tenant == operatorClaim && !namesTenant:
+		return broker.DefaultTenant, nil
+	case !tenantClaim && !identity.IsKey(), identity.Tenant == operatorClaim && c.user == "":
 		return broker.DefaultTenant, nil
 	case identity.Tenant == operatorClaim && namesTenant:
 		return named, nil

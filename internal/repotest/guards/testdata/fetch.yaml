@@ -63,22 +63,22 @@
 
 - name: a fetch needs no role
   file: internal/frontend/kafka/fetch.go
-  old: c.may(auth.ReadOnly)
-  new: c.may(auth.Public)
+  old: "c.allows(auth.ReadOnly"
+  new: "c.allows(auth.Public"
   package: internal/frontend/kafka
   test: TestReadsAndDeletionsAreRefusedWithoutTheirRoleOrWhenTooLarge
 
 - name: listing offsets needs no role
   file: internal/frontend/kafka/list_offsets.go
-  old: c.may(auth.ReadOnly)
-  new: c.may(auth.Public)
+  old: "c.allows(auth.ReadOnly"
+  new: "c.allows(auth.Public"
   package: internal/frontend/kafka
   test: TestReadsAndDeletionsAreRefusedWithoutTheirRoleOrWhenTooLarge
 
 - name: deleting records needs no admin role
   file: internal/frontend/kafka/delete_records.go
-  old: c.may(auth.Admin)
-  new: c.may(auth.ReadWrite)
+  old: "c.allows(auth.Admin"
+  new: "c.allows(auth.ReadWrite"
   package: internal/frontend/kafka
   test: TestReadsAndDeletionsAreRefusedWithoutTheirRoleOrWhenTooLarge
 

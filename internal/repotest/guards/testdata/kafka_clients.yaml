@@ -1,14 +1,14 @@
 - name: a read-only token produces
   file: internal/frontend/kafka/produce.go
-  old: "case !c.may(auth.WriteOnly):\n\t\treturn produce.Refuse("
-  new: "case false:\n\t\treturn produce.Refuse("
+  old: "c.allows(auth.WriteOnly"
+  new: "c.allows(auth.Public"
   package: internal/frontend/kafka
   test: TestProducingNeedsARoleThatMayWrite
 
 - name: a read-only token gets a producer ID
   file: internal/frontend/kafka/produce.go
-  old: "case !c.may(auth.WriteOnly):\n\t\tresponse.ErrorCode"
-  new: "case false:\n\t\tresponse.ErrorCode"
+  old: "case !c.mayProduceSome():"
+  new: "case false:"
   package: internal/frontend/kafka
   test: TestProducingNeedsARoleThatMayWrite
 

@@ -44,7 +44,7 @@
 
 - name: a seek keeps the members
   file: pg/kafka_groups.go
-  old: "return true, evictKafkaMembers(ctx, tx, tenant, []string{group})"
+  old: "return true, evictKafkaMembers(ctx, tx, queue.Tenant, queue.Name, []string{group})"
   new: "return true, nil"
   package: internal/frontend/kafka/group
   test: TestWhateverMovesCursorsEvictsMembers
@@ -169,9 +169,9 @@
   test: TestGroupsOfTenantsAreSeparate
 
 - name: group requests need no role
-  file: internal/frontend/kafka/group_apis.go
-  old: "if !c.may(level) {"
-  new: "if false {"
+  file: internal/frontend/kafka/group_grants.go
+  old: "c.may(use.level) ||"
+  new: "true ||"
   package: internal/frontend/kafka
   test: TestGroupRequestsNeedTheirRoles
 

@@ -79,8 +79,8 @@
 
 - name: the ends of epochs need no role
   file: internal/frontend/kafka/leader_epoch.go
-  old: "!c.may(auth.ReadOnly)"
-  new: "!c.may(auth.ReadOnly) && false"
+  old: "c.allows(auth.ReadOnly"
+  new: "c.allows(auth.Public"
   package: internal/frontend/kafka
   test: TestReadsAndDeletionsAreRefusedWithoutTheirRoleOrWhenTooLarge
 

@@ -56,8 +56,8 @@
 
 - name: the user selects the tenant without a claim setting
   file: internal/frontend/kafka/sasl_credentials.go
-  old: 'case !tenantClaim, '
-  new: 'case '
+  old: "case !tenantClaim && !identity.IsKey(), "
+  new: "case "
   package: internal/frontend/kafka
   test: TestWithoutATenantClaimAllUseTheDefaultTenant
 

@@ -134,16 +134,16 @@
   test: TestBrokenFileKeepsTheKeysAndIsLoggedOnce
 
 - name: credentials without a role look up queues
-  file: internal/frontend/sqs/action/dispatch.go
-  old: "caller.Roles == 0"
-  new: "false"
+  file: internal/frontend/sqs/action/grants.go
+  old: "return protocol.AccessDenied.Errorf(\"these credentials have no role and no grants\")"
+  new: "return nil"
   package: internal/frontend/sqs/access
   test: TestEachActionNeedsItsRole
 
 - name: roles are not checked
-  file: internal/frontend/sqs/action/dispatch.go
-  old: "!caller.Roles.May(level)"
-  new: "false"
+  file: internal/frontend/sqs/action/grants.go
+  old: " && c.Roles.May(level)"
+  new: ""
   package: internal/frontend/sqs/access
   test: TestEachActionNeedsItsRole
 

@@ -21,8 +21,8 @@
 
 - name: a read-only token creates topics
   file: internal/frontend/kafka/metadata.go
-  old: " && c.may(auth.WriteOnly)"
-  new: " && c.may(auth.Public)"
+  old: "c.allows(auth.WriteOnly"
+  new: "c.allows(auth.Public"
   package: internal/frontend/kafka
   test: TestMetadata
 
@@ -70,21 +70,21 @@
 
 - name: any role alters topics
   file: internal/frontend/kafka/topic_alter.go
-  old: "c.may(auth.ReadWrite)"
-  new: "c.may(auth.Public)"
+  old: "c.checkTopic(auth.ReadWrite"
+  new: "c.checkTopic(auth.Public"
   package: internal/frontend/kafka
   test: TestTopicRequestsNeedTheirRoles
 
 - name: read-write deletes topics
   file: internal/frontend/kafka/topic_delete.go
-  old: "c.may(auth.Admin)"
-  new: "c.may(auth.ReadWrite)"
+  old: "\tif !c.mayTry(auth.Admin) {"
+  new: "\tif c.may(auth.ReadWrite) {\n\t\tc = &call{tenant: c.tenant, roles: auth.RoleAdmin}\n\t}\n\tif !c.mayTry(auth.Admin) {"
   package: internal/frontend/kafka
   test: TestTopicRequestsNeedTheirRoles
 
 - name: any role describes brokers
   file: internal/frontend/kafka/topic_describe.go
-  old: "case !c.may(auth.ReadWrite):"
+  old: "case !c.mayTry(auth.ReadWrite):"
   new: "case false:"
   package: internal/frontend/kafka
   test: TestTopicRequestsNeedTheirRoles
