@@ -25,11 +25,13 @@ func (s *Server) ackAndPop(x *exchange, batch *ackBatch) {
 		return
 	}
 
+	release := x.cancelWithKey()
+	defer release()
 	results, answer, err := s.applyAcksAndPop(x, batch, request)
 	if answer != nil {
 		defer answer.Release()
 	}
-	if x.clientGone() {
+	if x.clientGone() && !x.keyHasEnded() {
 		x.abandonPop(answer)
 		return
 	}
@@ -43,6 +45,12 @@ func (s *Server) ackAndPop(x *exchange, batch *ackBatch) {
 	encoded.data = s.appendAckResults(encoded.data, batch.items, results)
 
 	switch {
+	case x.keyHasEnded():
+		if answer != nil {
+			s.parts.Broker.GiveBack(answer)
+		}
+		failure := popFailure{status: keyEnded.Status, text: keyRefusalText, code: keyEnded.Reason}
+		x.writeAcksAndPopFailure(encoded.data, failure)
 	case err != nil:
 		x.writeAcksAndPopFailure(encoded.data, x.popFailure(err))
 	case isEmptyPop(answer):

@@ -37,7 +37,10 @@ func (x *exchange) authenticate(found *route) bool {
 	if x.server.parts.Auth.Exempt(x.r.Method, x.path) {
 		return true
 	}
-	return x.admit(auth.LevelOf(x.r.Method, x.path))
+	if !x.admit(auth.LevelOf(x.r.Method, x.path)) {
+		return false
+	}
+	return !found.needsTenantClaim() || x.confine(found)
 }
 
 // admit records the caller of a request of the level, or responds with the refusal and returns false.
@@ -50,12 +53,24 @@ func (x *exchange) admit(level auth.Level) bool {
 		x.writeOnly = id.Roles.May(auth.WriteOnly) && !id.Roles.May(auth.ReadWrite)
 		return true
 	}
+	x.refuseCredential(refusal)
+	return false
+}
+
+// refuseCredential counts the refusal and responds with it.
+func (x *exchange) refuseCredential(refusal *auth.Refusal) {
 	x.server.metrics.refused.WithLabelValues(refusal.Reason).Inc()
+	x.suggestRetry(refusal.Status)
 	if refusal.Status == http.StatusUnauthorized {
 		x.w.Header()[challengeHeader] = bearerChallenge
 	}
+
+	if refusal.Reason == auth.ReasonAPIKey {
+		body := map[string]string{"error": keyRefusalText, "code": refusal.Reason, "detail": refusal.Text}
+		x.show(refusal.Status, body, nil)
+		return
+	}
 	x.fail(refusal.Status, refusal.Text, "")
-	return false
 }
 
 // forbid counts the rejection, responds with 403 and returns false.

@@ -6,11 +6,8 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/api/auth"
+	"waggle/broker"
 )
-
-// operatorClaim is the tenant claim of a token that may use every tenant and the cluster-wide routes.
-// It is explicit so that a token issued without the claim gains nothing.
-const operatorClaim = "*"
 
 // needsTenantClaim reports whether a route may expose tenant or cluster state. New routes do unless they opt out.
 func (r *route) needsTenantClaim() bool { return r != unmatched && !r.stub && !r.probe && !r.neutral }
@@ -22,28 +19,55 @@ func (x *exchange) authenticateTenant(found *route) bool {
 	if level == auth.Public {
 		level = auth.ReadOnly
 	}
-	if !x.admit(level) {
-		return false
-	}
+	return x.admit(level) && x.confine(found)
+}
+
+// confine keeps an admitted request within its credential's tenant, or responds with 403 and returns false.
+func (x *exchange) confine(found *route) bool {
 	id := x.identity
-	if id.Tenant == operatorClaim {
+	tenant, reach := x.server.parts.Auth.TenantOf(id)
+	if reach == auth.AnyTenant || reach == auth.Unbound {
 		return true
 	}
+
 	claim := x.server.settings.TenantClaim
-	tenant, valid := parseTenant(id.Tenant)
-	if !valid {
+	if reach == auth.NoTenant {
 		return x.forbid(reasonTenantClaim, "the token's "+claim+" claim is missing or invalid; it must be a tenant UUID, or * for an operator")
 	}
 	if !found.scoped {
-		return x.forbid(reasonOperator, "this route is cluster-wide; use an operator token, whose "+claim+" claim is *")
+		return x.readsOwnCluster(tenant) || x.requireOperator()
 	}
 	for _, value := range x.r.Header[tenantHeader] {
 		if !blank(value) && !strings.EqualFold(value, id.Tenant) {
-			return x.forbid(reasonTenantMismatch, "x-queen-tenant differs from the token's "+claim+" claim; omit the header or use that tenant's token")
+			return x.refuseOtherTenant()
 		}
 	}
 	x.tenant, x.tenantFromToken = tenant, true
 	return true
+}
+
+// readsOwnCluster reports whether a key of the default tenant only reads, on a broker that is not set up for tenants.
+// A JWT with the same role may do so there, and the metrics are public.
+func (x *exchange) readsOwnCluster(tenant uuid.UUID) bool {
+	hasTenants := x.server.settings.Tenancy || x.server.settings.TenantClaim != ""
+	return !hasTenants && tenant == broker.DefaultTenant && auth.LevelOf(x.r.Method, x.path) == auth.ReadOnly
+}
+
+func (x *exchange) requireOperator() bool {
+	credential := "token, whose " + x.server.settings.TenantClaim + " claim is *"
+	if x.hasKey() {
+		credential = "key, which is created with --operator"
+	}
+	return x.forbid(reasonOperator, "this route is cluster-wide; use an operator "+credential)
+}
+
+func (x *exchange) refuseOtherTenant() bool {
+	own := "the token's " + x.server.settings.TenantClaim + " claim"
+	if x.hasKey() {
+		own = "the API key's tenant"
+	}
+	return x.forbid(reasonTenantMismatch,
+		"x-queen-tenant differs from "+own+"; omit the header or use that tenant's token")
 }
 
 // parseTenant accepts only the hyphenated form of a UUID; uuid.Parse also takes forms of other lengths.

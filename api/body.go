@@ -63,6 +63,9 @@ func (x *exchange) limitBody() {
 func (x *exchange) readBody() *body {
 	b, err := x.fetchBody()
 	switch {
+	case err == nil && x.keyHasEnded(): // a slow upload must not outlast a revocation
+		b.release()
+		x.refuseCredential(keyEnded)
 	case err == nil:
 		// The deadline would also end the wait for the client's going away.
 		_ = http.NewResponseController(x.w).SetReadDeadline(time.Time{})

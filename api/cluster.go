@@ -25,6 +25,9 @@ func (s *Server) showCluster(x *exchange) {
 		if claims := s.parts.Auth.UncheckedClaims(); len(claims) > 0 {
 			dst = appendStrings(dst, `,"uncheckedClaims":`, claims)
 		}
+		if s.parts.Auth.AcceptsKeys() {
+			dst = append(dst, `,"apiKeys":true`...)
+		}
 		return append(s.appendSpool(dst), '}')
 	})
 }

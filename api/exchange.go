@@ -176,7 +176,7 @@ func (x *exchange) resolveTenant() bool {
 		return true
 	}
 	x.tenant = broker.DefaultTenant
-	if !x.server.settings.Tenancy && x.server.settings.TenantClaim == "" {
+	if !x.server.settings.Tenancy && x.server.settings.TenantClaim == "" && !x.hasKey() {
 		return true
 	}
 	values := x.r.Header[tenantHeader]

@@ -24,6 +24,9 @@ func (s *Server) features() map[string][]*route {
 	if s.parts.Schedules != nil {
 		present["schedules"] = s.scheduleRoutes()
 	}
+	if s.parts.APIKeys != nil {
+		present["api_keys"] = s.apiKeyRoutes()
+	}
 	if s.parts.Compaction != nil {
 		present["keys"] = s.keyRoutes()
 	}

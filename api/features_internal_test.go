@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/feature"
+	"waggle/internal/feature/apikey"
 	"waggle/internal/feature/compaction"
 	"waggle/internal/feature/cron"
 	"waggle/internal/feature/ephemeral"
@@ -23,7 +24,7 @@ import (
 // withAllFeatures returns a server that lists every route but cannot serve any, and its OpenAPI document.
 func withAllFeatures() (*Server, []byte, error) {
 	s := &Server{parts: Parts{
-		KV: new(kv.Service), Timers: new(timer.Service), Schedules: new(cron.Service),
+		KV: new(kv.Service), Timers: new(timer.Service), Schedules: new(cron.Service), APIKeys: new(apikey.Service),
 		Ephemeral: new(ephemeral.Service), Compaction: new(compaction.Service), Connectors: struct{ Connectors }{},
 		Jobs: new(job.Service),
 	}}

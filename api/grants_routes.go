@@ -76,6 +76,12 @@ var routeResources = map[string]routeResource{
 	"GET /api/v1/traces/names":                                roleOnly,
 	"GET /api/v1/traces/by-name/:traceName":                   roleOnly,
 
+	// API keys.
+	"GET /api/v1/api-keys":               roleOnly,
+	"POST /api/v1/api-keys":              roleOnly,
+	"POST /api/v1/api-keys/:name/rotate": roleOnly,
+	"DELETE /api/v1/api-keys/:name":      roleOnly,
+
 	// Groups in all queues.
 	"GET /api/v1/consumer-groups":                      filtered,
 	"GET /api/v1/consumer-groups/lagging":              filtered,

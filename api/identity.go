@@ -3,6 +3,7 @@ package api
 import (
 	"net/http"
 
+	"waggle/api/auth"
 	"waggle/api/jsonwire"
 	"waggle/broker"
 )
@@ -11,8 +12,7 @@ import (
 // with them this broker keeps no sessions, and a dashboard has to bring its own.
 func (s *Server) showIdentity(x *exchange) {
 	if s.parts.Auth != nil {
-		x.w.Header()[challengeHeader] = bearerChallenge
-		x.fail(http.StatusUnauthorized, "auth_required", "auth_required")
+		s.showKeyIdentity(x)
 		return
 	}
 	x.answer(http.StatusOK, func(dst []byte) []byte {
@@ -24,6 +24,34 @@ func (s *Server) showIdentity(x *exchange) {
 		dst = appendField(dst, `,"status":"active","cell_slug":`, s.settings.ServerID)
 		return append(dst, `}],"act_cluster_header":"x-queen-act-cluster","role":"admin","cluster":null,"standalone":true}`...)
 	})
+}
+
+// keyIdentity is the response of /auth/me for an API key.
+type keyIdentity struct {
+	Name     string   `json:"user_id"`
+	Tenant   string   `json:"tenant_id"`
+	Operator bool     `json:"is_operator"`
+	Role     string   `json:"role"`
+	Grants   []string `json:"grants"`
+}
+
+// showKeyIdentity describes the caller's API key, which unlike a JWT cannot be decoded. Other callers get 401.
+func (s *Server) showKeyIdentity(x *exchange) {
+	var id *auth.Identity
+	if s.parts.Auth.AcceptsKeys() {
+		id, _ = s.parts.Auth.Authorize(x.r.Context(), auth.Public, x.r.Header[authorizationHeader])
+	}
+	if id == nil || !id.IsKey() {
+		x.w.Header()[challengeHeader] = bearerChallenge
+		x.fail(http.StatusUnauthorized, "auth_required", "auth_required")
+		return
+	}
+
+	tenant, reach := s.parts.Auth.TenantOf(id)
+	x.show(http.StatusOK, keyIdentity{
+		Name: id.Subject, Tenant: tenant.String(), Operator: reach == auth.AnyTenant, Role: id.KeyRole(),
+		Grants: id.Grants.Strings(),
+	}, nil)
 }
 
 const loginPage = `<!doctype html>

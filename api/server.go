@@ -18,6 +18,7 @@ import (
 
 	"waggle/api/auth"
 	"waggle/fault"
+	"waggle/internal/feature/apikey"
 	"waggle/internal/feature/compaction"
 	"waggle/internal/feature/connector/inbound"
 	"waggle/internal/feature/cron"
@@ -102,6 +103,8 @@ type Parts struct {
 	Maintenance Maintenance
 	// Auth decides about every request. It may be nil: then everybody may do everything.
 	Auth *auth.Verifier
+	// APIKeys may be nil. Its routes refuse all requests unless Auth accepts API keys.
+	APIKeys *apikey.Service
 	// AllowedOrigins lists the web origins that may send cross-origin requests; default none.
 	AllowedOrigins []string
 	// AllowedHosts lists the names accepted in the Host header; default all.
@@ -226,7 +229,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, trusted *uuid.UUI
 	case !x.authorize():
 	default:
 		x.checkQuery()
-		handle(x)
+		x.whileValid(handle)
 	}
 }
 

@@ -33,6 +33,7 @@ type CLI struct {
 	Inbox     inboxCmd     `cmd:"" help:"Create inbox tables."`
 	Connector connectorCmd `cmd:"" help:"Inspect and test outboxes, sources and destinations."`
 	Copy      copyCmd      `cmd:"" help:"Copy queues to another deployment."`
+	APIKey    apiKeyCmd    `cmd:"" name:"api-key" help:"Create, list, rotate and revoke API keys."`
 	Migrate   MigrateCmd   `cmd:"" help:"Inspect and migrate the database schema."`
 	Leader    LeaderCmd    `cmd:"" help:"Inspect and control the leader and its maintenance jobs."`
 	Why       WhyCmd       `cmd:"" help:"Diagnose why a queue's messages are not being delivered."`

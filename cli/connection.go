@@ -13,8 +13,8 @@ import (
 // Connection are the flags of every command that talks to a cluster.
 type Connection struct {
 	URL    []string `name:"url" sep:"," default:"http://127.0.0.1:6632" help:"Broker URLs, comma-separated or repeated. Requests fail over to the next URL."`
-	Token  string   `secret:"" help:"Bearer token."`
-	Tenant string   `help:"Tenant, for brokers that run with --tenancy-header."`
+	Token  string   `secret:"" help:"Bearer token: an API key or a JWT."`
+	Tenant string   `help:"Tenant UUID, for operators and for brokers that run with --tenancy-header."`
 }
 
 // connect makes the client; bad flags are usage errors.

@@ -53,7 +53,7 @@ type ServeCmd struct {
 	SQSListen    string `help:"Listen address for Amazon SQS clients, such as :9324. Disabled by default."`
 	SQSAdvertise string `help:"Base URL of SQS queue URLs. Default: the scheme and host of each request."`
 	SQSRegion    string `default:"us-east-1" help:"Region in the ARNs of SQS queues."`
-	SQSKeysFile  string `help:"File with SQS access keys, reloaded when it changes. Requires --jwt-enabled."`
+	SQSKeysFile  string `help:"File with SQS access keys, reloaded when it changes. Requires authentication."`
 
 	Mesh          string   `default:"on" enum:"on,off" help:"Gossip with peer brokers: on or off."`
 	MeshListen    string   `default:":6633" help:"Gossip listen address (TCP and UDP)."`
@@ -105,6 +105,8 @@ type ServeCmd struct {
 	FeatureRate    int      `default:"200000" help:"Maximum key-value, timer, schedule or ephemeral operations per second, for each tenant on this broker."`
 	FeatureTenants []string `sep:"," help:"Tenants that may use the key-value store, timers, schedules and ephemeral queues. Default: all."`
 	EphemeralBytes int64    `default:"268435456" help:"Memory limit for the ephemeral queues on this broker, in bytes."`
+
+	APIKeys bool `name:"api-keys" env:"-" help:"Require an API key, or a JWT with --jwt-enabled. It has no variable."`
 
 	JWT                JWTFlags `embed:"" prefix:"jwt-"`
 	EncryptionKey      string   `env:"QUEEN_ENCRYPTION_KEY" secret:"" help:"Key for queues with encryptionEnabled: 32 bytes, hex or base64."`
@@ -188,7 +190,7 @@ func serveError(err error) error {
 func (c *ServeCmd) settings(s *Session) (node.Config, []UnknownVariable, error) {
 	config, err := c.config(s.Version)
 	unknown, errUnknown := UnknownVariables(s.Environ)
-	errs := []error{err, errUnknown}
+	errs := []error{err, errUnknown, c.checkAPIKeysVariable(s)}
 	if c.Check {
 		errs = append(errs, config.CheckTokens())
 		for _, u := range unknown {
@@ -303,6 +305,7 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 		const flag = "kafka-transaction-max-timeout"
 		errs = append(errs, &node.ConfigError{Flag: flag, Value: limit.String(), Cause: "must be positive"})
 	}
+	config.APIKeys = c.APIKeys
 	c.JWT.apply(&config, &errs)
 	config.EncryptionKey, config.EncryptionKeysFile = c.EncryptionKey, c.EncryptionKeysFile
 	if err := config.Validate(); err != nil {

@@ -90,6 +90,8 @@ type Cluster struct {
 	UncheckedClaims []string `json:"uncheckedClaims,omitempty"`
 	// Spool is that of the responding broker, or nil if it has none.
 	Spool *SpoolStatus `json:"spool,omitempty"`
+	// APIKeys reports whether the responding broker runs with --api-keys.
+	APIKeys bool `json:"apiKeys,omitempty"`
 }
 
 // Member is one broker of a Cluster.

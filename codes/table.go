@@ -104,7 +104,8 @@ var table = []Code{
 	{
 		ID: "WG0041", Text: `authentication is off: whoever reaches this address may do everything; --jwt-enabled turns it on`,
 		Meaning: `Authentication is disabled and the listener is reachable from other hosts.`,
-		Remedy:  `Enable token authentication, or restrict access to a proxy or trusted hosts; see [authentication](authentication.md).`,
+		Remedy: "Set `--api-keys` or `--jwt-enabled`, or restrict access to a proxy or trusted hosts; " +
+			"see [authentication](authentication.md).",
 	},
 	{
 		ID: "WG0042", Text: `authentication is not set up well`,
@@ -135,6 +136,26 @@ var table = []Code{
 		ID: "WG0047", Text: `tokens issued for other applications may be accepted; set --jwt-issuer and --jwt-audience`,
 		Meaning: `Keys come from a JWKS URL, but the issuer or audience is not checked. Providers sign many applications' tokens with the same keys.`,
 		Remedy:  "Set both `--jwt-issuer` and `--jwt-audience`; see [authentication](authentication.md#jwks).",
+	},
+	{
+		ID: "WG0048", Text: `API keys have not been loaded yet`,
+		Meaning: "The broker started during a database outage, and responds to API keys with 503 (`/health/ready`).",
+		Remedy:  "Restore the database. Until then, keep the other brokers running: they still know the keys.",
+	},
+	{
+		ID: "WG0049", Text: `API keys cannot be read; the last ones stay valid`,
+		Meaning: "The poll for changed keys failed. New keys and revocations do not apply here until it succeeds.",
+		Remedy:  "Restore this broker's access to the database. The log entry contains the cause.",
+	},
+	{
+		ID: "WG0050", Text: `the cluster has API keys, but this broker runs without --api-keys`,
+		Meaning: "Without `--jwt-enabled`, this broker gives every client full access. With it, it refuses the keys.",
+		Remedy:  "Add `--api-keys` to its command line, or revoke the keys if you no longer use them.",
+	},
+	{
+		ID: "WG0051", Text: `API keys went back to an earlier state; revoked keys may be valid again`,
+		Meaning: "A restore or failover has undone the changes to keys after the time in the log entry.",
+		Remedy:  "Check `waggle api-key list`, and repeat the lost revocations, rotations and creations.",
 	},
 	{
 		ID: "WG0053", Text: `waggle.… could not be locked within …`,

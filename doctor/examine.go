@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -165,6 +166,9 @@ func askBroker(ctx context.Context, broker *client.Client) (BrokerFacts, *client
 		return b, nil, nil
 	}
 	cluster, err := broker.Cluster(ctx)
+	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Status == http.StatusUnauthorized {
+		b.refusal = refused.Message
+	}
 	if err != nil {
 		return b, nil, err
 	}

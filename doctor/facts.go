@@ -58,6 +58,9 @@ type BrokerFacts struct {
 	Members    []client.MeshMember
 	// OrphanedSpools are those of the whole cluster.
 	OrphanedSpools []client.OrphanedSpool
+
+	// refusal is the text of a 401.
+	refusal string
 }
 
 // asked has the names and URLs of the brokers that were asked.

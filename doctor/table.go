@@ -21,6 +21,11 @@ var table = []Kind{
 		health.BrokerLostRemedy,
 	},
 	{
+		"authentication-mixed", Problem,
+		"A broker lacks the [authentication](authentication.md) that others require. It may give anyone full access.",
+		"Start every broker with the same --api-keys and --jwt-enabled flags.",
+	},
+	{
 		"jwt-claims-unchecked", Warning, "A broker uses a [JWKS URL](authentication.md#jwks) without checking the token's issuer or audience.",
 		"Set --jwt-issuer and --jwt-audience on every broker.",
 	},

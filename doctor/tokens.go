@@ -1,14 +1,37 @@
 package doctor
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
-// tokens finds brokers that may accept tokens issued for other applications.
+// tokens finds brokers that lack authentication, or that may accept tokens issued for other applications.
 func tokens(f *Facts) []Finding {
-	var out []Finding
+	out := mixedAuthentication(f)
 	for _, b := range f.Brokers {
 		if b.Cluster != nil && len(b.Cluster.UncheckedClaims) > 0 {
 			out = append(out, found("jwt-claims-unchecked", "%s uses a JWKS URL without checking %s, so it may accept other applications' tokens",
 				b.URL, strings.Join(b.Cluster.UncheckedClaims, " or ")))
+		}
+	}
+	return out
+}
+
+// mixedAuthentication finds brokers that differ in --api-keys, or in whether they accept the examiner's credential.
+func mixedAuthentication(f *Facts) []Finding {
+	withKeys := slices.IndexFunc(f.Brokers, func(b BrokerFacts) bool { return b.Cluster != nil && b.Cluster.APIKeys })
+	refusing := slices.IndexFunc(f.Brokers, func(b BrokerFacts) bool { return b.refusal != "" })
+
+	var out []Finding
+	for _, b := range f.Brokers {
+		switch {
+		case b.Cluster == nil:
+		case withKeys >= 0 && !b.Cluster.APIKeys:
+			out = append(out, found("authentication-mixed", "%s runs without --api-keys, but %s runs with it",
+				b.URL, f.Brokers[withKeys].URL))
+		case refusing >= 0:
+			out = append(out, found("authentication-mixed", "%s serves a request that %s refuses (%s)",
+				b.URL, f.Brokers[refusing].URL, f.Brokers[refusing].refusal))
 		}
 	}
 	return out

@@ -12,8 +12,8 @@ import (
 
 // checkAccess validates the settings that decide which tenants and web pages a request may act for.
 func (c *Config) checkAccess(refuse func(string, any, string)) {
-	if c.JWT.TenantClaim != "" && !c.JWTEnabled {
-		refuse("jwt-tenant-claim", c.JWT.TenantClaim, "requires --jwt-enabled")
+	if c.JWT.TenantClaim != "" && !c.authenticates() {
+		refuse("jwt-tenant-claim", c.JWT.TenantClaim, "requires --jwt-enabled or --api-keys")
 	}
 	if c.Tenancy && !c.TrustedProxy && c.JWT.TenantClaim == "" {
 		refuse("tenancy-header", true, "any client could set the tenant header; set --trusted-proxy "+
@@ -23,8 +23,9 @@ func (c *Config) checkAccess(refuse func(string, any, string)) {
 	if err != nil {
 		refuse("allowed-origins", strings.Join(c.AllowedOrigins, ","), err.Error())
 	}
-	if origins.AllowsAll() && !c.JWTEnabled {
-		refuse("allowed-origins", "*", "would give every web page full access; list the origins or set --jwt-enabled")
+	if origins.AllowsAll() && !c.authenticates() {
+		refuse("allowed-origins", "*",
+			"would give every web page full access; list the origins or set --jwt-enabled or --api-keys")
 	}
 	if c.hosts, err = browser.ParseHosts(c.AllowedHosts); err != nil {
 		refuse("allowed-hosts", strings.Join(c.AllowedHosts, ","), err.Error())

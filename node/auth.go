@@ -12,6 +12,10 @@ import (
 // startAuth makes what decides about requests and keeps its keys fresh; nil without tokens, and then it says so, once, if
 // others than this machine can reach the listener.
 func (n *Node) startAuth() *auth.Verifier {
+	if n.config.APIKeys && !n.config.JWTEnabled {
+		n.verifier = auth.NewForKeys(n.apiKeys.Keys(), n.config.JWT.SkipPaths)
+		return n.verifier
+	}
 	if !n.config.JWTEnabled {
 		if n.listener != nil && !isLoopback(n.listener.Addr()) {
 			n.logger.Warn("authentication is off: whoever reaches this address may do everything; --jwt-enabled turns it on", zap.String("code", "WG0041"),
@@ -20,6 +24,9 @@ func (n *Node) startAuth() *auth.Verifier {
 		return nil
 	}
 	verifier := auth.New(n.config.JWT, n.logger)
+	if n.config.APIKeys {
+		verifier.AcceptKeys(n.apiKeys.Keys())
+	}
 	for _, warning := range verifier.Warnings() {
 		n.logger.Warn("authentication is not set up well", zap.String("code", "WG0042"), zap.String("cause", warning))
 	}

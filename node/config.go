@@ -127,6 +127,8 @@ type Config struct {
 	// JWTEnabled makes requests need a token; JWT says of what kind.
 	JWTEnabled bool
 	JWT        auth.Settings
+	// APIKeys makes requests need an API key or, with JWTEnabled, a token. The database must be finalized.
+	APIKeys bool
 	// EncryptionKey is a key, EncryptionKeysFile the path of a list of them; Validate reads both.
 	EncryptionKey      string
 	EncryptionKeysFile string
@@ -174,6 +176,9 @@ type ConfigError struct {
 }
 
 func (e *ConfigError) Error() string {
+	if e.Flag == apiKeysFlag {
+		return fmt.Sprintf("--%s: %s", e.Flag, e.Cause)
+	}
 	variable := "WAGGLE_" + strings.ToUpper(strings.ReplaceAll(e.Flag, "-", "_"))
 	return fmt.Sprintf("--%s (%s) %q: %s", e.Flag, variable, e.Value, e.Cause)
 }

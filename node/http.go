@@ -83,6 +83,8 @@ func (n *Node) serve(ctx context.Context) error {
 	features := n.features.Load()
 	plane, spool := n.dataPlane()
 	handler, err := api.New(n.apiSettings(), api.Parts{
+		APIKeys: n.apiKeys,
+
 		Auth: n.authOnce(), Spool: spool, SpoolRegistry: n.db, Switches: (*maintenance)(n), Ephemeral: n.ephemeral,
 		Connectors: n.connectors(), KV: features.kv, Timers: features.timers, Schedules: features.schedules,
 		Broker: plane, Reads: reader, Purger: n.broker, Versions: reader, Activity: reader, DeadLetters: reader, Messages: reader, Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),

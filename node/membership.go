@@ -294,6 +294,7 @@ func (h *meshHandler) Invalidate(items []mesh.Invalidation) {
 			(*Node)(h).hurryHeartbeat()
 		}
 		h.features.Load().wake(&items[i])
+		(*Node)(h).hintAPIKeys(&items[i])
 		tenant := tenantOf(items[i].Tenant, items[i].TenantKnown)
 		if items[i].OptionsChanged || items[i].Deleted {
 			b.HandleInvalidation(tenant, items[i].Queue)

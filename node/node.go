@@ -22,6 +22,7 @@ import (
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
 	"waggle/internal/feature/alert"
+	"waggle/internal/feature/apikey"
 	"waggle/internal/feature/ephemeral"
 	"waggle/internal/feature/spool"
 	"waggle/internal/lib/chans"
@@ -69,6 +70,7 @@ type Node struct {
 	spoolOnly *spoolOnlyHandler
 	// verifier is set before the first request is served; nil without tokens.
 	verifier     *auth.Verifier
+	apiKeys      *apikey.Service // idle without Config.APIKeys
 	heartbeatNow chan struct{}
 	// settingsMu holds the reading of the cluster's switches and what follows from it together.
 	settingsMu sync.Mutex
@@ -143,6 +145,9 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	if err := n.startBroker(ctx); err != nil {
 		return err
 	}
+	if err := n.startAPIKeys(ctx); err != nil {
+		return err
+	}
 	if n.mesh != nil {
 		n.mesh.Join()
 	}
@@ -205,6 +210,7 @@ func (n *Node) openDatabase(ctx context.Context) error {
 		return &DatabaseError{err}
 	}
 	n.db = db
+	n.apiKeys = apikey.New(db, n.logger, n.announceAPIKeys)
 	n.parts.undo("database", func(context.Context) error { db.Close(); return nil })
 	if err := n.spoolUntilDatabase(ctx); err != nil {
 		return err
@@ -352,6 +358,7 @@ func (n *Node) settings() []zap.Field {
 		zap.String("http", address), zap.String("url", n.httpURL), zap.Bool("tls", n.certificate != nil),
 		zap.Stringer("cluster_id", n.installation.ClusterID), zap.Int("lanes", n.config.Lanes), zap.Int64("dedup_bytes", n.config.DedupBytes), zap.Int("pool", n.config.Pool),
 		zap.Bool("tenancy", n.config.Tenancy || n.config.JWT.TenantClaim != ""), zap.Bool("jwt", n.config.JWTEnabled),
+		zap.Bool("api_keys", n.config.APIKeys),
 		zap.Int("max_connections", n.config.MaxConnections), zap.Bool("never_lead", n.config.NeverLead),
 		zap.Duration("drain_delay", n.config.DrainDelay), zap.String("subscription_mode", n.config.SubscriptionMode),
 		zap.String("encryption_key", n.keys.Current()), zap.String("spool_dir", n.config.SpoolDir),

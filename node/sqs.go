@@ -25,7 +25,7 @@ type SQSConfig struct {
 	Advertise string
 	// Region appears in ARNs.
 	Region string
-	// KeysFile is the path of a file with access keys; empty for none. It needs Config.JWTEnabled.
+	// KeysFile is the path of a file with access keys; empty for none. It needs authentication to be on.
 	KeysFile string
 	// Protocol serves the listener.
 	Protocol frontend.SQS
@@ -73,8 +73,8 @@ func (c *Config) checkSQSKeys() error {
 	if c.SQS.KeysFile == "" {
 		return nil
 	}
-	if !c.JWTEnabled {
-		return errors.New("requires --jwt-enabled, without which all credentials are accepted")
+	if !c.authenticates() {
+		return errors.New("requires --jwt-enabled or --api-keys, without which all credentials are accepted")
 	}
 	return c.SQS.Protocol.CheckKeys(c.SQS.KeysFile)
 }

@@ -90,6 +90,9 @@ func (u upgrade) run(t *testing.T) {
 	if u.step >= deliveryStep && u.step < migration.JobControl {
 		t.Run("cancel jobs and roll back", u.jobControl)
 	}
+	if u.hasProtocols() && u.step < migration.Teams {
+		t.Run("roll back with restricted credentials", u.credentials)
+	}
 	if u.hasProtocols() {
 		t.Run("roll with Kafka, SQS and key groups", u.protocols)
 		t.Run("stored data opens whole", u.storedData)

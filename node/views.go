@@ -119,6 +119,9 @@ func (h *health) Database(ctx context.Context) error {
 // Readiness implements api.Health.
 func (h *health) Readiness() api.Readiness {
 	readiness := *h.readiness.Load()
+	if readiness.Ready && (*Node)(h).awaitsAPIKeys() {
+		return api.Readiness{Code: "WG0048", Reason: "API keys have not been loaded yet"}
+	}
 	if readiness.Ready && h.verifier != nil && !h.verifier.Ready() {
 		return api.Readiness{Code: "WG0045", Reason: "keys for tokens have not been fetched yet"}
 	}

@@ -21,6 +21,19 @@ func NewForKeys(keys *keyset.Set, skipPaths []string) *Verifier {
 // AcceptKeys makes the verifier accept API keys beside JWTs. Call it before the first request.
 func (v *Verifier) AcceptKeys(keys *keyset.Set) { v.apiKeys = keys }
 
+// AcceptsKeys reports whether the verifier accepts API keys. A nil Verifier does not.
+func (v *Verifier) AcceptsKeys() bool { return v != nil && v.apiKeys != nil }
+
+// KeyRole returns the name of an API key's role, or an empty string if it has none.
+func (id *Identity) KeyRole() string {
+	for name, role := range keyRoles {
+		if id.Roles == role {
+			return name
+		}
+	}
+	return ""
+}
+
 // IsKey reports whether the caller has presented an API key.
 func (id *Identity) IsKey() bool { return id.Validity != nil }
 

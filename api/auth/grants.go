@@ -29,6 +29,9 @@ func (id *Identity) Access(level Level) grant.Set {
 
 // Exempt reports whether a request needs no credential, because its path is public or skipped.
 func (v *Verifier) Exempt(method, path string) bool {
+	if within(path, "/api/v1/api-keys") { // a skipped prefix must not let anyone make credentials
+		return false
+	}
 	return v.settings.skips(path) || LevelOf(method, path) == Public
 }
 

@@ -92,7 +92,9 @@ func levelBelow(method, below string) Level {
 	switch {
 	case within(below, "system"), below == "stats/refresh", below == "cluster/mesh/keys/rotate", within(below, "cluster") && method != http.MethodGet:
 		return Admin
-	case below == "purge", within(below, "api-keys"):
+	case within(below, "api-keys"):
+		return Admin
+	case below == "purge":
 		return Admin
 	case below == "push":
 		return WriteOnly

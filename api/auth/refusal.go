@@ -30,12 +30,15 @@ var (
 	badPublicKey         = &Refusal{http.StatusInternalServerError, "JWT public key cannot be used", "no_key"}
 )
 
+// ReasonAPIKey is the Reason of every 401 for an API key.
+const ReasonAPIKey = "invalid_api_key"
+
 // The refusals of API keys.
 var (
-	apiKeyUnknown  = &Refusal{http.StatusUnauthorized, "Unknown or revoked API key", "invalid_api_key"}
-	apiKeyExpired  = &Refusal{http.StatusUnauthorized, "API key has expired", "expired"}
-	apiKeyRequired = &Refusal{http.StatusUnauthorized, "Not an API key; JWTs need --jwt-enabled", "bad_header"}
-	apiKeysOff     = &Refusal{http.StatusUnauthorized, "API keys need a broker with --api-keys", "bad_header"}
+	apiKeyUnknown  = &Refusal{http.StatusUnauthorized, "Unknown or revoked API key", ReasonAPIKey}
+	apiKeyExpired  = &Refusal{http.StatusUnauthorized, "API key has expired", ReasonAPIKey}
+	apiKeyRequired = &Refusal{http.StatusUnauthorized, "Not an API key; JWTs need --jwt-enabled", ReasonAPIKey}
+	apiKeysOff     = &Refusal{http.StatusUnauthorized, "API keys need a broker with --api-keys", ReasonAPIKey}
 
 	apiKeysNotLoaded = &Refusal{
 		http.StatusServiceUnavailable, "API keys cannot be checked until the database is available", "api_keys_pending",

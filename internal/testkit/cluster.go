@@ -24,7 +24,7 @@ type Member struct {
 	*Process
 	// Name is the name of the broker, and URL its HTTP address.
 	Name, URL string
-	// Environ holds the settings of its next start.
+	// Environ holds the settings of its next start. One that begins with two dashes is passed as a flag.
 	Environ []string
 	// Build is the program that it runs; empty for the one under test.
 	Build string
@@ -37,7 +37,17 @@ func (m *Member) Launch(t testing.TB) {
 	if program == "" {
 		program = Program(t)
 	}
-	m.Process = StartProgram(t, program, m.Environ, nil, "serve", "--end-with-stdin")
+
+	var environ []string
+	arguments := []string{"serve", "--end-with-stdin"}
+	for _, setting := range m.Environ {
+		if strings.HasPrefix(setting, "--") {
+			arguments = append(arguments, setting)
+		} else {
+			environ = append(environ, setting)
+		}
+	}
+	m.Process = StartProgram(t, program, environ, nil, arguments...)
 }
 
 // AwaitListening waits until the broker logs that it serves requests.

@@ -73,6 +73,9 @@ var actions = map[string]action{
 		fields: (*visit).newScheduleFields, run: (*visit).createSchedule,
 		result: func(v *visit) string { return href("schedule", "name", v.param("name")) },
 	},
+	"create-api-key": createAPIKeyAction,
+	"rotate-api-key": rotateAPIKeyAction,
+	"revoke-api-key": revokeAPIKeyAction,
 	"retry-message": {
 		label: "Retry now", note: "This ends the message's retry delay.", done: "The retry delay was ended.",
 		run: func(v *visit) error { return v.actOnMessage(v.client.RetryOpenMessage) },
@@ -155,7 +158,7 @@ func (v *visit) button(name string, pairs ...string) cell {
 // target describes what an action applies to, for the form and the log.
 func (v *visit) target() string {
 	var parts []string
-	names := []string{"queue", "group", "partition", "offset", "name", "namespace", "key", "turn", "to", "time"}
+	names := []string{"queue", "group", "partition", "offset", "name", "namespace", "key", "turn", "to", "time", "tenant"}
 	for _, name := range names {
 		if value := v.param(name); value != "" {
 			parts = append(parts, fmt.Sprintf("%s %.300q", name, value))
@@ -175,16 +178,21 @@ func (v *visit) act() {
 		return
 	}
 	if v.posted() {
-		if v.ok(a.run(v)) {
+		subject := v.subject() // the action may revoke the user's own key
+		if v.ok(a.run(v)) && !v.final {
 			if a.result != nil {
 				v.r.Form.Set("back", a.result(v))
 			}
 			v.next = v.back("done", name)
 		}
 		v.logger.Info("dashboard action", zap.String("action", name), zap.String("target", v.target()), zap.Int("status", cmp.Or(v.status, http.StatusOK)),
-			zap.String("subject", shorten(v.subject(), 200)), zap.String("remote", v.r.RemoteAddr), zap.String("forwarded_for", shorten(v.r.Header.Get("X-Forwarded-For"), 200)),
+			zap.String("subject", shorten(subject, 200)), zap.String("remote", v.r.RemoteAddr),
+			zap.String("forwarded_for", shorten(v.r.Header.Get("X-Forwarded-For"), 200)),
 			zap.String("tenant_header", shorten(v.r.Header.Get(client.TenantHeader), 200)), zap.String("options", shorten(v.changes, 2000)),
 			zap.String("selected", shorten(strings.Join(v.r.Form["selected"], " "), 4000)))
+	}
+	if v.final { // the action has built a page of its own
+		return
 	}
 	v.Title, v.Subtitle = a.label, v.target()
 	v.Form = &form{Note: a.note, Submit: strings.Replace(a.label, "Edit", "Save", 1), Cancel: v.back(), Class: choose(a.destructive, "destructive", "")}

@@ -77,6 +77,7 @@ var routes = []route{
 	{"key", "Key", "kv", (*visit).key},
 	{"ephemeral", "Ephemeral queues", "", (*visit).ephemeral},
 	{"connectors", "Outboxes and connectors", "", (*visit).connectors},
+	{"api-keys", "API keys", "", (*visit).apiKeys},
 	{"cluster", "Cluster", "", (*visit).cluster},
 	{"do", "Confirm", "do", (*visit).act},
 	{"sign-in", "Sign in", "sign-in", (*visit).signIn},

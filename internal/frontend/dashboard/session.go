@@ -1,8 +1,11 @@
 package dashboard
 
 import (
+	"encoding/json"
 	"net/http"
 	"strings"
+
+	"waggle/internal/lib/keyset"
 
 	"github.com/golang-jwt/jwt/v5"
 )
@@ -20,9 +23,12 @@ func (v *visit) setCookie(token string, maxAge int) {
 }
 
 func (v *visit) signIn() {
-	v.Form = &form{Note: "Paste a JWT with at least the read-only role.", Submit: "Sign in", Fields: []field{{Name: "token", Label: "Token", Type: "password"}}}
-	if strings.Count(withoutBearer(v.r.Header.Get("Authorization")), ".") == 2 {
-		v.Form.Note += " This request already has a JWT in its Authorization header, which takes precedence. " +
+	v.Form = &form{
+		Note: "Paste a JWT or an API key, with at least the read-only role or an inspect grant.", Submit: "Sign in",
+		Fields: []field{{Name: "token", Label: "Token", Type: "password"}},
+	}
+	if isCredential(withoutBearer(v.r.Header.Get("Authorization"))) {
+		v.Form.Note += " This request already has a token in its Authorization header, which takes precedence. " +
 			"If the broker does not accept that one, make the proxy remove the header."
 	}
 	if !v.posted() {
@@ -44,10 +50,36 @@ func (v *visit) signOut() {
 
 // subject names the user in the log. The API verifies the token.
 func (v *visit) subject() string {
+	if keyset.IsSecret(v.token) {
+		return v.keyName()
+	}
+
 	var claims jwt.RegisteredClaims
 	_, _, _ = jwt.NewParser().ParseUnverified(v.token, &claims)
 	return claims.Subject
 }
+
+// keyName asks the API whose key the user has. It is empty if the key is not valid.
+func (v *visit) keyName() string {
+	request, err := http.NewRequestWithContext(v.ctx, http.MethodGet, "http://"+localHost+"/auth/me", http.NoBody)
+	if err != nil {
+		return ""
+	}
+	response, err := v.RoundTrip(request)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = response.Body.Close() }()
+
+	var identity struct {
+		Name string `json:"user_id"`
+	}
+	_ = json.NewDecoder(response.Body).Decode(&identity) // a refusal has no name
+	return identity.Name
+}
+
+// isCredential tells a JWT or an API key from what a proxy sends for its own login.
+func isCredential(token string) bool { return strings.Count(token, ".") == 2 || keyset.IsSecret(token) }
 
 func withoutBearer(header string) string {
 	if scheme, token, _ := strings.Cut(strings.TrimSpace(header), " "); strings.EqualFold(scheme, "Bearer") {

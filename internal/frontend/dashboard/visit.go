@@ -41,7 +41,7 @@ type visit struct {
 
 func (d *dashboard) begin(w http.ResponseWriter, r *http.Request, name string) (v *visit, end func()) {
 	v = &visit{dashboard: d, w: w, r: r, name: name, token: withoutBearer(r.Header.Get("Authorization"))}
-	if cookie, err := r.Cookie(cookieName); err == nil && strings.Count(v.token, ".") != 2 { // a JWT from a proxy takes precedence
+	if cookie, err := r.Cookie(cookieName); err == nil && !isCredential(v.token) { // a proxy's takes precedence
 		v.token, v.SignedIn = cookie.Value, true
 	}
 	timeout, scheme := pageTimeout, "http://"

@@ -1,6 +1,6 @@
 - name: access keys are ignored without authentication
   file: node/sqs.go
-  old: 'if !c.JWTEnabled {'
+  old: 'if !c.authenticates() {'
   new: 'if false {'
   package: node
   test: TestSQSSettingsAreValidated

@@ -2,7 +2,13 @@
 do $$
 begin
   -- API keys.
-  perform 1;
+  if to_regclass('waggle.api_key') is not null then
+    lock table waggle.api_key_version, waggle.api_key;
+    if exists (select from waggle.api_key) then
+      raise exception 'API keys exist, and earlier builds cannot check them: move their clients to JWTs, and revoke the keys';
+    end if;
+  end if;
+  drop table if exists waggle.api_key_version, waggle.api_key;
 
   -- Audit trail.
   perform 2;

@@ -1,0 +1,162 @@
+# API keys.
+
+- name: a tenant lists other tenants' API keys
+  file: internal/feature/apikey/store/list.sql
+  old: "or tenant = $1"
+  new: "or true"
+  package: internal/feature/apikey
+  test: TestATenantsAdminReachesOnlyItsKeys
+
+- name: a tenant lists operator keys
+  file: internal/feature/apikey/store/list.sql
+  old: "or not operator"
+  new: "or true"
+  package: internal/feature/apikey
+  test: TestATenantsAdminReachesOnlyItsKeys
+
+- name: a tenant changes another tenant's API key
+  file: internal/feature/apikey/store/get.sql
+  old: "tenant = $1"
+  new: "(tenant = $1 or true)"
+  package: internal/feature/apikey
+  test: TestATenantsAdminReachesOnlyItsKeys
+
+- name: a tenant changes an operator key
+  file: internal/feature/apikey/admin.go
+  old: " || key.Operator && !a.scope.Cluster"
+  new: ""
+  package: internal/feature/apikey
+  test: TestATenantsAdminReachesOnlyItsKeys
+
+- name: a tenant creates an operator key
+  file: internal/feature/apikey/rules.go
+  old: "request.Operator && !scope.Cluster"
+  new: "false"
+  package: internal/feature/apikey
+  test: TestATenantsAdminReachesOnlyItsKeys
+
+- name: a tenant's admin key is an operator key
+  file: internal/feature/apikey/rules.go
+  old: "scope.Cluster && request.Role"
+  new: "request.Role"
+  package: internal/feature/apikey
+  test: TestATenantsAdminReachesOnlyItsKeys
+
+- name: a tenant's API keys are unlimited
+  file: internal/feature/apikey/admin.go
+  old: "own >= maxKeysPerTenant"
+  new: "own < 0"
+  package: internal/feature/apikey
+  test: TestKeysAreLimited
+
+- name: a cluster's API keys are unlimited
+  file: internal/feature/apikey/admin.go
+  old: " || all >= maxKeys"
+  new: ""
+  package: internal/feature/apikey
+  test: TestKeysAreLimited
+
+- name: the grants of an API key are unlimited
+  file: internal/feature/apikey/rules.go
+  old: ")) > maxGrantBytes"
+  new: ")) < 0"
+  package: internal/feature/apikey
+  test: TestInvalidKeysAreRefused
+
+- name: earlier secrets are unlimited
+  file: internal/feature/apikey/rules.go
+  old: "len(kept) > maxRetiring"
+  new: "false"
+  package: internal/feature/apikey
+  test: TestRepeatedRotationsKeepTheOverlap
+
+- name: a rotation extends a secret
+  file: internal/feature/apikey/rules.go
+  old: "secret.Until.After(overlapEnd)"
+  new: "true"
+  package: internal/feature/apikey
+  test: TestARotationExtendsNoSecret
+
+- name: a version of the API keys repeats after a restore
+  file: internal/feature/apikey/store/advance.sql
+  old: "greatest(v.version + 1, excluded.version)"
+  new: "v.version + 1"
+  package: internal/feature/apikey
+  test: TestThePollFollowsARestore
+
+- name: the poll ignores an earlier version of the API keys
+  file: internal/feature/apikey/service.go
+  old: "*loaded == mark"
+  new: "loaded.Version >= mark.Version"
+  package: internal/feature/apikey
+  test: TestThePollFollowsARestore
+
+- name: unknown API keys flood the database
+  file: internal/feature/apikey/service.go
+  old: "retry.Sleep(ctx, pollGap)"
+  new: "retry.Sleep(ctx, 0)"
+  package: internal/feature/apikey
+  test: TestRequestsCostNoStatementsOfTheirOwn
+
+- name: a revocation leaves the validity open
+  file: internal/lib/keyset/keyset.go
+  old: "if after[hash] == nil {"
+  new: "if after[hash] == nil && false {"
+  package: internal/lib/keyset
+  test: TestValidityEndsWithItsSecret
+
+- name: an expiry leaves the validity open
+  file: internal/lib/keyset/keyset.go
+  old: "time.Until(key.Until), made.end"
+  new: "time.Until(key.Until), func() {}"
+  package: internal/lib/keyset
+  test: TestValidityEndsWithItsSecret
+
+- name: an API key's tenant needs the tenant claim
+  file: api/auth/tenant.go
+  old: "!id.IsKey() && "
+  new: ""
+  package: internal/feature/apikey
+  test: TestKeysInACluster
+
+- name: a skipped path covers API keys
+  file: api/auth/grants.go
+  old: "within(path, \"/api/v1/api-keys\")"
+  new: "false"
+  package: api/auth
+  test: TestKeyRoutesCannotBeSkipped
+
+- name: a tenant names another in a request for API keys
+  file: api/api_keys.go
+  old: "!scope.Cluster && tenant != scope.Tenant"
+  new: "false"
+  package: internal/feature/apikey
+  test: TestKeysInACluster
+
+- name: a proxy's tenant manages all API keys
+  file: api/api_keys.go
+  old: " && !x.server.settings.Tenancy"
+  new: ""
+  package: internal/feature/apikey
+  test: TestKeysInACluster
+
+- name: a tenant's API key reads the cluster
+  file: api/authenticate_tenant.go
+  old: "tenant == broker.DefaultTenant"
+  new: "(true || tenant == broker.DefaultTenant)"
+  package: internal/feature/apikey
+  test: TestKeysInACluster
+
+- name: the default tenant's API key changes the cluster
+  file: api/authenticate_tenant.go
+  old: " && auth.LevelOf(x.r.Method, x.path) == auth.ReadOnly"
+  new: ""
+  package: internal/feature/apikey
+  test: TestKeysInACluster
+
+- name: a long poll outlasts its API key
+  file: api/authenticate_validity.go
+  old: "x.identity.Validity, cancel"
+  new: "x.identity.Validity, func() {}"
+  package: internal/feature/apikey
+  test: TestKeysInACluster
