@@ -11,6 +11,7 @@ import (
 
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
+	"waggle/internal/lib/queuesize"
 	"waggle/pg"
 )
 
@@ -57,6 +58,8 @@ type QueueSummary struct {
 	Messages      int64
 	Pending       int64
 	Processing    int64
+	// MaxBytes is the size limit, or 0.
+	MaxBytes int64
 }
 
 // Counts are the numbers of a partition or a queue. Total = Pending + Processing + Completed: all that is retained.
@@ -118,6 +121,7 @@ func (r *Reader) Queues(ctx context.Context, tenant uuid.UUID) ([]QueueSummary, 
 	queues := make([]QueueSummary, len(rows))
 	for i := range rows {
 		queues[i].QueueIdentity = r.identify(&rows[i])
+		queues[i].MaxBytes = queuesize.PolicyOf(rows[i].Options).MaxBytes
 		if n := byQueue[rows[i].ID]; n != nil {
 			queues[i].Partitions, queues[i].RetainedBytes = n.Partitions, n.Bytes
 			queues[i].Segments, queues[i].Messages = n.Segments, n.Messages

@@ -31,6 +31,7 @@ func (s *Server) configure(x *exchange) {
 		s.failConfigure(x, fmt.Errorf("encode options: %w", err))
 		return
 	}
+	x.warnOfOptions(answer.Warnings)
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		dst = appendID(dst, `{"configured":true,"queueId":`, answer.QueueID)
 		dst = appendField(dst, `,"partitionId":null,"queue":`, request.Queue)
@@ -40,6 +41,9 @@ func (s *Server) configure(x *exchange) {
 		dst = append(dst, options...)
 		dst = appendCount(dst, `,"optionsVersion":`, answer.OptionsVersion)
 		dst = appendStrings(dst, `,"ignored":`, answer.Ignored)
+		if len(answer.Warnings) > 0 {
+			dst = appendStrings(dst, `,"warnings":`, answer.Warnings)
+		}
 		return append(dst, '}')
 	})
 }

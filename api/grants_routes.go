@@ -46,6 +46,7 @@ var routeResources = map[string]routeResource{
 	"GET /api/v1/status/dead-letters":             filtered,
 	"GET /api/v1/status/protocols":                queueParameter(grant.ToInspect),
 	"GET /api/v1/status/versions":                 queueParameter(grant.ToInspect),
+	"GET /api/v1/status/size":                     queueParameter(grant.ToInspect),
 	"GET /api/v1/status/analytics":                filtered,
 	"GET /api/v1/analytics/activity":              filtered,
 	"GET /api/v1/analytics/queue-lag":             filtered,

@@ -94,6 +94,7 @@ func (s *Server) configureGroup(x *exchange) {
 		return
 	}
 
+	x.warnOfGroupSettings(settings)
 	if jobs := s.parts.JobLeases; jobs != nil && settings.MaxOpen > jobs.HighestMaxOpen() {
 		x.warn("field", "maxOpen", fmt.Sprintf("counts as %d on this broker; give the brokers more memory",
 			jobs.HighestMaxOpen()))

@@ -73,6 +73,8 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	check(200, "GET", "/api/v1/status/delivery", "/api/v1/status/delivery?queue=bills&group=ledger&partition=acme&transactionId=t-1", "")
 	check(200, "GET", "/api/v1/status/delivery", "/api/v1/status/delivery?queue=bills", "")
 	check(200, "GET", "/api/v1/status/versions", "/api/v1/status/versions?queue=bills", "")
+	check(200, "GET", "/api/v1/status/size", "/api/v1/status/size?queue=bills", "")
+	check(404, "GET", "/api/v1/status/size", "/api/v1/status/size?queue=none", "")
 	check(400, "GET", "/api/v1/status/versions", "/api/v1/status/versions?queue=bills&cursor=x", "")
 	check(404, "POST", "/api/v1/purge", "/api/v1/purge", `{"queue":"empty"}`)
 	check(200, "POST", "/api/v1/configure", "/api/v1/configure", `{"queue":"empty"}`)

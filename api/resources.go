@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/admin"
+	"waggle/internal/lib/queuesize"
 )
 
 // listQueues is GET /api/v1/resources/queues. Its parameter stats=cached changes nothing: the numbers are always those of
@@ -27,6 +28,10 @@ func appendQueueSummary(dst []byte, queue *admin.QueueSummary) []byte {
 	dst = appendQueueHead(dst, &queue.QueueIdentity)
 	dst = appendCount(dst, `,"partitions":`, queue.Partitions)
 	dst = appendCount(dst, `,"retainedBytes":`, queue.RetainedBytes)
+	dst = appendCount(dst, `,"storedBytes":`, queuesize.Stored(queue.RetainedBytes, queue.Segments, queue.Messages))
+	if queue.MaxBytes > 0 {
+		dst = appendCount(dst, `,"maxBytes":`, queue.MaxBytes)
+	}
 	dst = appendSegments(dst, queue.Segments, queue.Messages)
 	dst = appendCount(dst, `,"messages":{"total":`, queue.Messages)
 	dst = appendCount(dst, `,"pending":`, queue.Pending)
@@ -65,6 +70,7 @@ func appendQueueDetail(dst []byte, queue *admin.QueueDetail) []byte {
 	dst = append(dst, `,"totals":`...)
 	dst = appendCounts(dst, &queue.Totals)
 	dst = appendCount(dst, `,"retainedBytes":`, queue.RetainedBytes)
+	dst = appendCount(dst, `,"storedBytes":`, queuesize.Stored(queue.RetainedBytes, queue.Segments, queue.Totals.Total))
 	dst = appendSegments(dst, queue.Segments, queue.Totals.Total)
 	return append(dst, '}')
 }

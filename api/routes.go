@@ -84,6 +84,7 @@ func (s *Server) routes() []*route {
 		{pattern: "/api/v1/status/dead-letters", scoped: true, methods: look(s.showDeadLetterCounts)},
 		{pattern: "/api/v1/status/protocols", scoped: true, methods: look(s.showProtocols)},
 		{pattern: "/api/v1/status/versions", scoped: true, methods: look(s.showVersions)},
+		{pattern: "/api/v1/status/size", scoped: true, methods: look(s.showQueueSize)},
 		{pattern: "/api/v1/status/analytics", scoped: true, methods: look(s.showAnalytics)},
 		{pattern: "/api/v1/status/buffers", methods: get(s.showBuffers)},
 		{pattern: "/api/v1/analytics/queue-lag", scoped: true, methods: look(s.showQueueLag)},

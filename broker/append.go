@@ -29,6 +29,8 @@ type AppendRequest struct {
 	KeepDuplicates bool
 	// NoWait fails with fault.Contention instead of waiting for a lock that is held for long.
 	NoWait bool
+	// IgnoreSizeLimit is for messages that have been acknowledged. Otherwise a full queue gives a *QueuesFullError.
+	IgnoreSizeLimit bool
 	// Prepare, if set, adds statements to the first round trip of each attempt, after those that lock the partitions.
 	// Their results are there when Claim runs.
 	Prepare func(*pgx.Batch)
@@ -43,6 +45,7 @@ func (b *Broker) Append(ctx context.Context, request AppendRequest) error {
 	results := make([]PushResult, len(request.Messages))
 	u := &bundle{b: b, dropDuplicates: true, keepDuplicates: request.KeepDuplicates, noWait: request.NoWait, also: request.Claim}
 	u.prepare = request.Prepare
+	u.ignoreSizeLimit = request.IgnoreSizeLimit
 	u.resolve = func(ctx context.Context) ([]*pushGroup, error) {
 		return b.resolveAccepted(ctx, request.Messages, results)
 	}

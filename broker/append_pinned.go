@@ -130,7 +130,12 @@ func (b *Broker) resolvePinned(
 
 // ReservePartitions creates those of the queue's partitions that are missing, so that a tenant limit refuses a message
 // when it is accepted rather than when it is appended. It may return ErrQueueChanged if the queue has been deleted.
+// It also refuses a full queue.
 func (b *Broker) ReservePartitions(ctx context.Context, q SQSQueue, names []string) error {
+	if err := b.checkRoom(q.queue, ErrQueueChanged); err != nil {
+		return err
+	}
+
 	var keys []partitionKey
 	for _, name := range names {
 		if !storableName(name) {

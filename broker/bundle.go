@@ -34,8 +34,10 @@ type bundle struct {
 	holding  map[leasedPlace][]uuid.UUID
 	// dropDuplicates leaves out what is stored already, instead of giving the bundle up.
 	dropDuplicates bool
-	// keepDuplicates and noWait are those of AppendRequest.
-	keepDuplicates, noWait bool
+	// keepDuplicates, noWait and ignoreSizeLimit are those of AppendRequest.
+	keepDuplicates, noWait, ignoreSizeLimit bool
+	// delayed has the pushes that riders turn into timers.
+	delayed []*IDLookup
 	// alwaysSealed encrypts the pushes whatever the options of their queues are.
 	alwaysSealed bool
 	// resolve returns the groups to append, before each attempt. The default is resolvePushes.
@@ -189,6 +191,9 @@ func (u *bundle) once(ctx context.Context, held bool) error {
 		return err
 	}
 	if err := u.confirm(ctx); err != nil {
+		return err
+	}
+	if err := u.refuseIfFull(); err != nil {
 		return err
 	}
 	if err := u.peek(ctx); err != nil {
@@ -477,7 +482,7 @@ func (u *bundle) failure(err error) error {
 		return err
 	case errors.As(err, &closed):
 		return &Rollback{Reason: ReasonDatabase, Text: closed.ClientText(), Cause: CauseOf(err)}
-	case CauseOf(err).Reason == fault.MigrationRequired:
+	case CauseOf(err).Reason == fault.MigrationRequired, CauseOf(err).Reason == fault.QueueFull:
 		return &Rollback{Reason: ReasonDatabase, Text: err.Error(), Cause: CauseOf(err)}
 	case errors.Is(err, pg.ErrHistoryChanged) && !errors.Is(err, pg.ErrUnknownOutcome):
 		return Unavailable(err)

@@ -33,6 +33,7 @@ type queue struct {
 	version   int64
 	format    int16
 	made      time.Time
+	readAt    time.Time // on this broker's clock
 	activity  *activity
 	// groupLimits has the partition-delivery groups that have settings or pending replays, by ID.
 	groupLimits map[int64]groupLimit
@@ -196,7 +197,7 @@ func (c *catalog) store(history pg.History, row pg.Queue, generation uint64) *qu
 	q := &queue{
 		queueKey: queueKey{row.Tenant, row.Name}, id: row.ID, wire: c.b.ids.Queue(row.ID), namespace: row.Namespace,
 		task: row.Task, options: options, version: row.Version, format: row.WriteFormat, made: row.Made, activity: c.b.activities.of(row.ID),
-		groupLimits: parseGroupLimits(row.Options), history: history,
+		groupLimits: parseGroupLimits(row.Options), history: history, readAt: time.Now(),
 	}
 	if options.EverCompacted() {
 		c.b.tail.MarkCompacted(row.ID)

@@ -30,6 +30,7 @@ func (b *Broker) Configure(ctx context.Context, req ConfigureRequest) (Configure
 	fresh := newQueue(key)
 	fresh.Namespace, fresh.Task = "", ""
 	var ignored []string
+	var before []byte
 	row, err := b.db.ConfigureWith(ctx, fresh, func(tx pg.ConfigureTx, stored pg.Queue, created bool) (pg.Queue, error) {
 		if req.CreateOnly && !created {
 			return stored, ErrQueueExists
@@ -46,7 +47,7 @@ func (b *Broker) Configure(ctx context.Context, req ConfigureRequest) (Configure
 		if req.Task != nil {
 			stored.Task = storableText(*req.Task)
 		}
-		before := stored.Options
+		before = stored.Options
 		var err error
 		sent := b.config.QueueDefaults.values().For(req.Options, created, req.Replace)
 		stored.Options, ignored, err = mergeOptions(stored.Options, created, req.Replace, sent)
@@ -64,7 +65,7 @@ func (b *Broker) Configure(ctx context.Context, req ConfigureRequest) (Configure
 	b.hints.Invalidate(req.Tenant, req.Queue, row.Version)
 	return ConfigureAnswer{
 		QueueID: q.wire, Namespace: q.namespace, Task: q.task, Options: q.options.Echo(), OptionsVersion: q.version,
-		Ignored: ignored,
+		Ignored: ignored, Warnings: optionWarnings(before, &q.options, req.Options),
 	}, nil
 }
 

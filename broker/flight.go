@@ -84,6 +84,7 @@ func (f *flight) prepare() {
 		p.partition.fresh = false
 		p.answerChecks(f.l)
 		p.dropMisrouted()
+		p.refuseIfFull(f.l)
 		p.checkProducers()
 		if len(p.groups) == 0 {
 			continue

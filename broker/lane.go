@@ -75,6 +75,11 @@ func newLane(b *Broker, budget int) *lane {
 func (l *lane) wake() { chans.Signal(l.signal) }
 
 func (l *lane) push(g *pushGroup) {
+	if g.check == nil && l.b.expireFull(g.queue) {
+		g.fail(errReroute)
+		return
+	}
+
 	l.mu.Lock()
 	if l.stopped {
 		l.mu.Unlock()

@@ -18,6 +18,9 @@ func (b *Broker) EncodeProduce(ctx context.Context, request ProduceRequest) ([][
 	call := newProduceCall(b, request)
 	for range maxPlacings {
 		err := b.db.Reloading(ctx, call.resolve)
+		if err == nil {
+			err = b.checkRoom(call.queue, errReroute)
+		}
 		if errors.Is(err, errReroute) {
 			continue
 		}

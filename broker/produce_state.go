@@ -45,7 +45,7 @@ func (c *produceCall) decide(ctx context.Context) error {
 
 	// An append reads what its state lacks while it holds the partition's lock, so that must be little.
 	_, current := c.state.Head()
-	if c.attempts == 1 && began.Sub(current) < catchUpAfter {
+	if c.attempts == 1 && began.Sub(current) < catchUpAfter && !c.queue.full() { // a refusal confirms nothing
 		c.verdicts, _ = c.state.Check(c.sequences)
 		if allNew(c.verdicts) {
 			return nil

@@ -157,7 +157,9 @@ func (b *Broker) store(ctx context.Context, tenant uuid.UUID, groups []*namedGro
 	}
 	pending.Wait()
 	for _, g := range ready {
-		g.queue.activity.pushed(len(g.records))
+		if g.cause.Reason != fault.QueueFull && g.cause != errReroute {
+			g.queue.activity.pushed(len(g.records))
+		}
 	}
 }
 

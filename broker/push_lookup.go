@@ -72,6 +72,14 @@ func (b *Broker) StartLookup(ctx context.Context, tenant uuid.UUID, items []Push
 		return nil, firstCause(named)
 	}
 
+	expired := false
+	for _, g := range l.groups {
+		expired = b.expireFull(g.queue) || expired
+	}
+	if expired {
+		return nil, ErrLookupOutdated
+	}
+
 	err := b.checkWindows(ctx, l.groups)
 	if errors.Is(err, errAgain) {
 		return nil, ErrLookupOutdated

@@ -287,4 +287,6 @@ type ConfigureAnswer struct {
 	OptionsVersion int64
 	// Ignored lists sent keys that this build does not know.
 	Ignored []string
+	// Warnings name the options that have no effect, each with its remedy.
+	Warnings []string
 }

@@ -60,6 +60,7 @@ func (b *Broker) Transact(ctx context.Context, t Transaction) ([]OperationResult
 	u := &bundle{
 		b: b, tenant: t.Tenant, acks: acks, sets: ackSets(acks, groups, required), required: required, also: t.applyRiders,
 	}
+	u.delayed = t.delayedPushes()
 	u.push(items, pushed, t.ProducerSub)
 	err := b.db.Reloading(ctx, func(ctx context.Context) error {
 		if err := u.own(ctx); err != nil {

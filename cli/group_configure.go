@@ -187,6 +187,9 @@ func (c *groupConfigureCmd) warnOfJobSettings(
 	if text := show.JobSettings(settings); text != "" && !leasesMessages(settings.Delivery) {
 		printf(log, "waggle: these settings need key or message delivery, from --delivery or the first pop: %s\n", text)
 	}
+	if leasesMessages(settings.Delivery) {
+		printOptionWarnings(log, settings.Warnings())
+	}
 	if c.MaxOpen == nil || *c.MaxOpen <= client.DefaultMaxOpen {
 		return
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/client"
+	"waggle/internal/lib/queuesize"
 )
 
 // QueueCmd groups the commands about queues.
@@ -49,11 +51,14 @@ func (c *QueueListCmd) Run(ctx context.Context, s *Session) error {
 		printf(s.Stderr, "waggle: counts for %d of %d queues are from the last statistics pass; run `waggle queue describe QUEUE` for current counts\n", cached, len(queues))
 	}
 	return c.print(s.Stdout, orEmpty(queues), func(w io.Writer) {
-		rows := [][]string{{"QUEUE", "NAMESPACE", "TASK", "PARTITIONS", "MESSAGES", "PENDING", "PROCESSING", "CREATED"}}
+		rows := [][]string{
+			{"QUEUE", "NAMESPACE", "TASK", "PARTITIONS", "MESSAGES", "PENDING", "PROCESSING", "CREATED", "SIZE"},
+		}
 		for _, q := range queues {
 			rows = append(rows, []string{
 				q.Name, show.OrDash(q.Namespace), show.OrDash(q.Task), number(q.Partitions), number(q.Messages.Total),
 				number(q.Messages.Pending), number(q.Messages.Processing), show.Time(q.CreatedAt),
+				queuesize.Usage(cmp.Or(q.StoredBytes, q.RetainedBytes), q.MaxBytes),
 			})
 		}
 		table(w, rows)
@@ -69,11 +74,16 @@ type QueueDescribeCmd struct {
 
 // Run implements the command.
 func (c *QueueDescribeCmd) Run(ctx context.Context, s *Session) error {
+	var notes []string
 	send := func(cl *client.Client) (client.QueueDetail, error) {
 		q, err := cl.Queue(ctx, c.Queue)
+		if err == nil {
+			notes = queueNotes(ctx, cl, q, c.words(cl))
+		}
 		return q, named("describe queue", err)
 	}
 	return request(c, s, send, func(w io.Writer, q client.QueueDetail) {
+		limit, _ := q.Options["maxBytes"].(float64)
 		table(w, [][]string{
 			{"queue", q.Name},
 			{"id", q.ID},
@@ -82,6 +92,7 @@ func (c *QueueDescribeCmd) Run(ctx context.Context, s *Session) error {
 			{"created", show.Time(q.CreatedAt)},
 			{"retained bytes", number(q.RetainedBytes)},
 			{"segments", number(q.Segments.Segments)},
+			{"size", queuesize.Usage(cmp.Or(q.StoredBytes, q.RetainedBytes), int64(limit))},
 		})
 		if len(q.Options) > 0 {
 			fmt.Fprintln(w)
@@ -93,6 +104,10 @@ func (c *QueueDescribeCmd) Run(ctx context.Context, s *Session) error {
 			rows = append(rows, append(countCells(p.Name, p.Stats), momentOrDash(p.NewestMessage)))
 		}
 		table(w, append(rows, append(countCells("(all)", q.Totals), "")))
+		for _, note := range notes {
+			fmt.Fprintln(w)
+			printf(w, "%s\n", note)
+		}
 	})
 }
 
@@ -165,6 +180,7 @@ func (c *QueueConfigureCmd) Run(ctx context.Context, s *Session) error {
 	}); err != nil {
 		return err
 	}
+	printOptionWarnings(s.Stderr, got.Warnings)
 	return ignoredOptions(&got)
 }
 

@@ -37,6 +37,7 @@ func recount(ctx context.Context, cl *client.Client, queues []client.QueueSummar
 		}
 		q.Partitions, q.RetainedBytes, q.Segments = int64(len(current.Partitions)), current.RetainedBytes, current.Segments
 		q.Messages = client.MessageSummary{Total: current.Totals.Total, Pending: current.Totals.Pending, Processing: current.Totals.Processing}
+		q.StoredBytes = current.StoredBytes
 		cached--
 	}
 	return cached

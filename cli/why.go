@@ -46,7 +46,7 @@ func (c *WhyCmd) Run(ctx context.Context, s *Session) error {
 		Group   string           `json:"group"`
 		Reasons []why.Reason     `json:"reasons"`
 		Facts   *client.Delivery `json:"facts"`
-	}{c.Queue, c.Group, why.Explain(facts), facts.Delivery()}
+	}{c.Queue, c.Group, append(why.Explain(facts), why.ExplainSize(facts)...), facts.Delivery()}
 	return c.print(s.Stdout, answer, func(w io.Writer) {
 		gap := ""
 		if d := facts.Delivery(); d != nil && d.Subscription != nil { // of one that never popped the reason says it all

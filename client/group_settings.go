@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"waggle/internal/lib/ineffective"
 	"waggle/internal/lib/topicpattern"
 )
 
@@ -51,6 +52,15 @@ type GroupSettings struct {
 
 // Filters reports whether the group skips messages, by Topics or by Filter.
 func (s GroupSettings) Filters() bool { return !s.Topics.IsZero() || s.Filter != "" }
+
+// Warnings names the settings that have no effect, each with its remedy.
+func (s GroupSettings) Warnings() []string {
+	return ineffective.Group{
+		Delivery: string(s.Delivery), MaxInFlight: s.MaxInFlight, MaxOpen: s.MaxOpen,
+		MaxInFlightPerPartition: s.MaxInFlightPerPartition, HistorySeconds: s.HistorySeconds,
+		Fair: s.Fair,
+	}.Warnings()
+}
 
 // ConfigureGroupRequest changes the settings that it names, and keeps the others.
 type ConfigureGroupRequest struct {

@@ -34,6 +34,8 @@ type Configured struct {
 	OptionsVersion int64          `json:"optionsVersion"`
 	// Ignored lists the options that the broker does not know.
 	Ignored []string `json:"ignored"`
+	// Warnings name the options that have no effect, each with its remedy.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Configure creates the queue if it is missing and sets its options.
@@ -88,6 +90,10 @@ type QueueSummary struct {
 	RetainedBytes int64          `json:"retainedBytes"`
 	Segments      SegmentCounts  `json:"segments"`
 	Messages      MessageSummary `json:"messages"`
+	// StoredBytes is RetainedBytes with an estimate of row and index overhead. Brokers up to 0.4.0 report 0.
+	StoredBytes int64 `json:"storedBytes"`
+	// MaxBytes is the limit on StoredBytes, or 0.
+	MaxBytes int64 `json:"maxBytes,omitempty"`
 }
 
 // SegmentCounts counts what is stored.
@@ -137,6 +143,8 @@ type QueueDetail struct {
 	// EverEncrypted is set if the queue may hold encrypted messages, whatever its options are now. Brokers up to 0.3.0
 	// do not report it.
 	EverEncrypted bool `json:"everEncrypted,omitempty"`
+	// StoredBytes is as in QueueSummary.
+	StoredBytes int64 `json:"storedBytes"`
 }
 
 // Queues lists the tenant's queues, newest first.

@@ -27,6 +27,8 @@ var (
 	ErrForbidden = errors.New("forbidden")
 	ErrNotFound  = errors.New("not found")
 	ErrConflict  = errors.New("conflict")
+	// ErrQueueFull means that the queue has reached its size limit. The client does not retry a push that gets it.
+	ErrQueueFull = errors.New("queue is full")
 	// ErrClosed means that the embedded broker has stopped.
 	ErrClosed = errors.New("the embedded broker has stopped")
 	// ErrUnsupported means that the broker is too old for a feature, or that the database upgrade is not finalized.
@@ -50,6 +52,7 @@ var statusErrors = map[int]error{
 var reasonErrors = map[string]error{
 	fault.OutcomeUnknown: ErrOutcomeUnknown, fault.MigrationRequired: ErrUnsupported, fault.InvalidName: ErrInvalid, fault.TenantLimit: ErrForbidden,
 	"duplicate": ErrDuplicate, "ack_rejected": ErrLeaseLost, "kv_precondition": ErrPrecondition,
+	fault.QueueFull: ErrQueueFull,
 }
 
 func reasonIs(reason string, target error) bool {
@@ -63,6 +66,8 @@ func (e *Error) Is(target error) bool {
 		return true
 	case target == ErrTokenExpired:
 		return e.Status == http.StatusUnauthorized && e.Message == tokenExpired
+	case target == ErrQueueFull:
+		return e.Code == fault.QueueFull || e.Reason == fault.QueueFull
 	case target == ErrDeliveryMismatch:
 		return e.Code == codeDeliveryMismatch
 	case target == ErrUnsupported && e.Code == fault.MigrationRequired:

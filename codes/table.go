@@ -631,6 +631,16 @@ var table = []Code{
 		Remedy: "Check the server's time, and let NTP or chrony slew the clock. See docs/clock.md.",
 	},
 	{
+		ID: "WG0806", Text: `queue is full`,
+		Meaning: "The queue has reached its `maxBytes`. Sends fail, and the outbox, timers and sources wait.",
+		Remedy:  "Run `waggle queue describe QUEUE` to see what holds retention back, or raise the limit.",
+	},
+	{
+		ID: "WG0807", Text: `unconsumed messages dropped`,
+		Meaning: "A queue with `whenFull=dropOldest` has lost messages that a group had not consumed.",
+		Remedy:  "Add consumers, delete unused groups, or raise `maxBytes`.",
+	},
+	{
 		ID: "WG0810", Text: `connector failed`,
 		Meaning: "An outbox, source or destination failed and will retry, or its table has a setting that hides " +
 			"or reorders rows. Logged once a minute.",

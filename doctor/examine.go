@@ -68,6 +68,7 @@ func Examine(ctx context.Context, config Config) (*Report, error) {
 	}
 	if !config.LookAtDatabase {
 		facts.Missed = append(facts.Missed, "database not checked: neither --database-url nor --direct-url is set")
+		facts.askAboutSizes(ctx, &config)
 	} else {
 		facts.askDatabase(ctx, &config)
 		facts.askAboutCrowded(ctx, &config)
@@ -340,6 +341,7 @@ func (d *DatabaseFacts) read(ctx context.Context, e *pg.Examination, f *Facts, c
 		d.Crowded, err = e.CrowdedGroups(ctx, manyOpen(client.DefaultMaxOpen), shown)
 		return err
 	})
+	look("queue sizes", func(ctx context.Context) error { return f.readSizes(ctx, e) })
 	look("Kafka topics", func(ctx context.Context) (err error) {
 		d.HiddenPartitions, err = e.HiddenPartitions(ctx, maxHiddenPartitions, shown)
 		return err

@@ -8,6 +8,7 @@ import (
 	"waggle/client"
 	"waggle/internal/lib/health"
 	"waggle/internal/lib/namespace"
+	"waggle/internal/lib/queuesize"
 	"waggle/pg"
 	"waggle/pg/schema"
 )
@@ -34,6 +35,8 @@ type Facts struct {
 	schema namespace.Name
 	// crowded has a broker's view of the groups in DatabaseFacts.Crowded.
 	crowded map[pg.CrowdedGroup]*client.DeliveryOpen
+	// sizes are those of the fullest and the largest queues.
+	sizes []*queuesize.Report
 }
 
 // Limits are the settings that findings depend on.
@@ -127,7 +130,7 @@ type DatabaseFacts struct {
 var rules = []func(*Facts) []Finding{
 	reach, installation, server, access, termination, gate, poolers, locks, leadership, jobs, mesh,
 	connectors, spools, tokens, versions, clocks, clockSteps, connections, speed, holders, slots, tables,
-	sequences, openMessages, hiddenPartitions, kafkaAddresses, queues, missed,
+	sequences, openMessages, hiddenPartitions, kafkaAddresses, queues, sizes, missed,
 }
 
 // judge runs the rules.

@@ -219,6 +219,36 @@ var table = []Kind{
 		health.OpenLimitRemedy,
 	},
 	{
+		"queue-full", Problem,
+		"A queue has reached its [`maxBytes`](sizes.md), and sends to it fail.",
+		health.FullRemedy,
+	},
+	{
+		"queue-nearly-full", Warning,
+		"A queue with `whenFull=reject` has reached 80% of its `maxBytes`.",
+		health.FullRemedy,
+	},
+	{
+		"queue-only-grows", Warning,
+		"A queue without retention or a size limit stores over 100 MiB, and grows by that much per day.",
+		health.GrowthRemedy,
+	},
+	{
+		"queue-without-retention", Remark,
+		"A queue without retention or a size limit grows by 1 MiB or more per day.",
+		health.GrowthRemedy,
+	},
+	{
+		"retention-held-back", Warning,
+		"A group has kept messages for over a minute beyond `completedRetentionSeconds`.",
+		health.HolderRemedy,
+	},
+	{
+		"retention-waits", Remark,
+		"Completed retention waits for a group, such as a default group that one pop created, or for a first group.",
+		health.HolderRemedy,
+	},
+	{
 		"kafka-hidden-partitions", Warning,
 		"A queue that Kafka clients use has messages outside partitions 0 to `keyPartitions` − 1. " +
 			"Only HTTP consumers receive them.",

@@ -19,6 +19,7 @@ const (
 	Draining                = "draining"
 	BrokerOutdated          = "broker_outdated"
 	TenantLimit             = "tenant_limit"
+	QueueFull               = "queue_full"
 	InvalidName             = "invalid_name"
 	Encryption              = "encryption"
 	MigrationRequired       = "migration_required"
@@ -47,6 +48,7 @@ var reasons = map[string]struct {
 	Draining:                {"broker is draining", true},
 	BrokerOutdated:          {"broker is too old for the database schema", true},
 	TenantLimit:             {"tenant limit reached", false},
+	QueueFull:               {"queue is full", false},
 	InvalidName:             {"invalid name", false},
 	Encryption:              {"encryption key missing or wrong", false},
 	MigrationRequired:       {"database migration required", false},

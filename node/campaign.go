@@ -71,7 +71,7 @@ func (n *Node) lead(ctx context.Context, term leader.Term) error {
 	return n.db.EachHistory(ctx, func(history context.Context) error {
 		loops, stop := context.WithCancel(history)
 		defer stop()
-		ended := n.features.Load().lead(loops)
+		ended := n.features.Load().lead(loops, fenced)
 
 		err := n.runner.Run(history, fenced, n.guarded(n.jobs(fenced)))
 		if history.Err() != nil {

@@ -15,8 +15,10 @@ import (
 	"waggle/internal/feature/cron"
 	"waggle/internal/feature/job"
 	"waggle/internal/feature/kv"
+	"waggle/internal/feature/sizelimit"
 	"waggle/internal/feature/timer"
 	"waggle/mesh"
+	"waggle/pg"
 )
 
 // FeatureLimits bound each tenant's use of the key-value store, timers, schedules and ephemeral queues. A zero field selects its default.
@@ -47,6 +49,7 @@ type features struct {
 	timers     *timer.Service
 	schedules  *cron.Service
 	compaction *compaction.Service
+	sizes      *sizelimit.Service
 	jobs       *job.Service
 	clock      *clock.Monitor
 	connectors *host.Host
@@ -68,6 +71,7 @@ func (n *Node) startFeatures(ctx context.Context) (err error) {
 	f.schedules = cron.New(env, f.timers, cmp.Or(limits.Schedules, 10_000))
 	f.jobs = job.New(env, f.timers)
 	f.compaction = compaction.New(env)
+	f.sizes = sizelimit.New(env)
 	f.loops = map[string]*feature.Loop{"waggle:timers": f.timers.Loop, "waggle:schedules": f.schedules.Loop}
 	for name, loop := range f.loops {
 		if n.mesh != nil {
@@ -100,9 +104,9 @@ func (f *features) wake(item *mesh.Invalidation) {
 	}
 }
 
-// lead starts the leader's loops, and returns a channel that is closed when they have ended. They need no fencing, so
-// the end of a term does not wait for that.
-func (f *features) lead(ctx context.Context) <-chan struct{} {
+// lead starts the leader's loops, and returns a channel that is closed when they have ended. They are fenced or need
+// no fence, so the end of a term does not wait for that.
+func (f *features) lead(ctx context.Context, fenced *pg.Fenced) <-chan struct{} {
 	ended := make(chan struct{})
 	f.running.Go(func() {
 		var loops sync.WaitGroup
@@ -110,6 +114,7 @@ func (f *features) lead(ctx context.Context) <-chan struct{} {
 		loops.Go(func() { f.clock.Run(ctx) })
 		loops.Go(func() { f.timers.Run(ctx) })
 		loops.Go(func() { f.schedules.Run(ctx) })
+		loops.Go(func() { f.sizes.Run(ctx, fenced) })
 		loops.Wait()
 		close(ended)
 	})

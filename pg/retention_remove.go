@@ -12,23 +12,26 @@ type taking struct {
 	Deleted, Emptied, Moved     int64
 	Expired, Completed, Evicted int64
 	More                        bool
+	// Unconsumed counts the removed messages beyond the slowest cursor.
+	Unconsumed int64
 }
 
 // removeSegments locks the partitions and removes up to limit segments from each, according to its rules.
 func removeSegments(ctx context.Context, tx pgx.Tx, lock statementName, due []overdue, limit int) (takings []taking, err error) {
-	var partitions, queues, versions []int64
+	var partitions, queues, versions, below []int64
 	var retention, completed, maxWait []*float64
 	var ids []float64
 	for _, d := range due {
 		partitions, queues, versions = append(partitions, d.partition), append(queues, d.queue), append(versions, d.rules.version)
 		retention, completed = append(retention, d.rules.retention), append(completed, d.rules.completed)
 		maxWait, ids = append(maxWait, d.rules.maxWait), append(ids, d.rules.ids)
+		below = append(below, d.rules.below)
 	}
 	batch := &pgx.Batch{}
 	batch.Queue(statement(lock), partitions)
 	batch.Queue(statement("retention_counters"))
 	batch.Queue(statement("retention_empty"), partitions, queues, retention, completed, maxWait, ids, versions, limit,
-		int64(retentionBytes)).Query(func(rows pgx.Rows) (err error) {
+		int64(retentionBytes), below).Query(func(rows pgx.Rows) (err error) {
 		takings, err = pgx.CollectRows(rows, pgx.RowToStructByPos[taking])
 		return err
 	})

@@ -15,6 +15,8 @@ type retentionRules struct {
 	completed *float64
 	// maxWait gives up what is older than that and not consumed.
 	maxWait *float64
+	// below is no time: it gives up the segments of one partition that end below this offset.
+	below int64
 	// ids is how long the ids of a segment outlive its body.
 	ids float64
 	// version is the one of the options that these rules were read from.

@@ -22,6 +22,7 @@ func TestLevelOfFeatureRoutes(t *testing.T) {
 		"DELETE /api/v1/dlq/1":              ReadWrite,
 		"GET /api/v1/resources/messages/id": ReadOnly,
 		"GET /api/v1/status/versions":       ReadOnly,
+		"GET /api/v1/status/size":           ReadOnly,
 		"POST /inbox/source":                Public,
 		"GET /inbox/source":                 ReadWrite,
 		"POST /inboxes":                     ReadWrite,

@@ -295,3 +295,34 @@ groups:
           summary: The database's clock of cluster {{ $labels.job }} stepped by {{ $value }} s.
           description: Check the database server's time now. After a step forward, deletions by age wait for at most an hour. Let NTP or chrony slew the clock, and set it before PostgreSQL starts.
           runbook: docs/clock.md#what-to-do
+
+  - name: waggle-sizes
+    rules:
+      - alert: WaggleQueueNearlyFull
+        expr: |
+          max by (job, tenant, queue) (waggle_queue_stored_bytes)
+            / max by (job, tenant, queue) (waggle_queue_max_bytes{when_full="reject"}) >= 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Queue {{ $labels.queue }} is at {{ $value | humanizePercentage }} of its size limit.
+          description: At the limit, sends fail. `waggle queue describe QUEUE` shows which group holds retention back. Let it catch up, shorten the retention, or raise the limit.
+          runbook: docs/sizes.md#a-full-queue
+      - alert: WaggleQueueOnlyGrows
+        expr: |
+          4 * max by (job, tenant, queue) (delta(waggle_queue_stored_bytes[6h])) > 100 * 1024 * 1024
+            and max by (job, tenant, queue) (waggle_queue_stored_bytes) > 100 * 1024 * 1024
+            and max by (job, tenant, queue) (waggle_queue_unbounded) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Queue {{ $labels.queue }} keeps everything, and grows by {{ $value | humanize1024 }}B per day.
+          description: Consumed messages stay until the disk is full. Run `waggle queue configure QUEUE retentionEnabled=true completedRetentionSeconds=1d`, or set a size limit.
+          runbook: docs/sizes.md#queues-that-only-grow
+      - alert: WaggleMessagesDropped
+        expr: sum by (job) (increase(waggle_queue_dropped_messages_total[10m])) > 0
+        labels: {severity: info}
+        annotations:
+          summary: A queue at its size limit has dropped unconsumed messages.
+          description: The log entry `unconsumed messages dropped` names the queue. Add consumers, delete unused groups, or raise the limit.
+          runbook: docs/sizes.md#dropping-the-oldest

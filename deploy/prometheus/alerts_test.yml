@@ -8,6 +8,14 @@ tests:
   - name: a cluster that is well
     interval: 10s
     input_series:
+      - series: 'waggle_queue_stored_bytes{job="waggle", instance="a", tenant="t", queue="orders"}'
+        values: '700x400'
+      - series: 'waggle_queue_max_bytes{job="waggle", instance="a", tenant="t", queue="orders", when_full="reject"}'
+        values: '1000x400'
+      - series: 'waggle_queue_unbounded{job="waggle", instance="a", tenant="t", queue="logs"}'
+        values: '1x400'
+      - series: 'waggle_queue_dropped_messages_total{job="waggle", instance="a"}'
+        values: '0x400'
       # Three brokers for two hours. They are restarted one by one after 20 minutes; b leads before, a after.
       - series: 'up{job="waggle", instance="a"}'
         values: '1x119 0x1 1x597'
@@ -638,3 +646,43 @@ tests:
       - expr: count by (alertname) (ALERTS{alertname="WaggleDatabaseClockStepped", alertstate="firing"})
         eval_time: 4m
         exp_samples: [{labels: '{alertname="WaggleDatabaseClockStepped"}', value: 1}]
+
+  - name: WaggleQueueNearlyFull
+    interval: 1m
+    input_series:
+      - series: 'waggle_queue_stored_bytes{job="waggle", instance="a", tenant="t", queue="orders"}'
+        values: '800x20'
+      - series: 'waggle_queue_max_bytes{job="waggle", instance="a", tenant="t", queue="orders", when_full="reject"}'
+        values: '1000x20'
+      - series: 'waggle_queue_stored_bytes{job="waggle", instance="a", tenant="t", queue="logs"}'
+        values: '1000x20'
+      - series: 'waggle_queue_max_bytes{job="waggle", instance="a", tenant="t", queue="logs", when_full="dropOldest"}'
+        values: '1000x20'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleQueueNearlyFull", alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="WaggleQueueNearlyFull"}', value: 1}]
+
+  - name: WaggleQueueOnlyGrows
+    interval: 1m
+    input_series:
+      - series: 'waggle_queue_stored_bytes{job="waggle", instance="a", tenant="t", queue="orders"}'
+        values: '0+50000000x80'
+      - series: 'waggle_queue_stored_bytes{job="waggle", instance="a", tenant="t", queue="logs"}'
+        values: '0+50000000x80'
+      - series: 'waggle_queue_unbounded{job="waggle", instance="a", tenant="t", queue="logs"}'
+        values: '1x80'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleQueueOnlyGrows", alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{alertname="WaggleQueueOnlyGrows"}', value: 1}]
+
+  - name: WaggleMessagesDropped
+    interval: 1m
+    input_series:
+      - series: 'waggle_queue_dropped_messages_total{job="waggle", instance="a"}'
+        values: '0x3 5x10'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleMessagesDropped", alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="WaggleMessagesDropped"}', value: 1}]

@@ -61,7 +61,7 @@ var walks = []struct {
 	}},
 	{"inspect:{q}", "produce:{q} consume:{q} kv:{q}", []string{
 		"GET resources/queues/{q}", "GET status/queues/{q}", "GET status/delivery?queue={q}&group=g",
-		"GET status/protocols?queue={q}&group=g", "GET status/versions?queue={q}",
+		"GET status/protocols?queue={q}&group=g", "GET status/versions?queue={q}", "GET status/size?queue={q}",
 		"GET analytics/dlq-signatures?queue={q}", "GET messages?queue={q}", "GET dlq?queue={q}",
 		"GET resources/messages/{message}", "GET status/message?partitionId={partition}&id=t0",
 		"GET messages/{partition}/t0", "GET dlq/{letter}", "GET traces/{partition}/t0",

@@ -184,6 +184,9 @@ func TestEachPanelHasSomethingToShow(t *testing.T) {
 	defer calls.Close()
 	ctx := t.Context()
 	go func() { _, _ = calls.Pop(ctx, client.PopRequest{Queue: "empty", Wait: true, Timeout: time.Minute}) }()
+	limit := map[string]any{"maxBytes": "1GiB", "whenFull": "dropOldest"}
+	_, err = calls.Configure(ctx, client.Configuration{Queue: "unread", Options: limit})
+	require.NoError(t, err)
 	// Brokers measure lag at the first scrape, and not again for half a minute.
 	c.work(ctx, t, calls)
 	server := c.startPrometheus(t, program)

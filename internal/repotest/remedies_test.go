@@ -83,6 +83,7 @@ func TestRemediesNameWhatExists(t *testing.T) {
 	})
 	t.Run("options", func(t *testing.T) {
 		known := map[string]bool{"humanizeDuration": true, "humanizePercentage": true} // Prometheus's templates
+		known["humanize1024"] = true
 		var remedies []productText
 		for _, p := range texts {
 			if match := declaredOption.FindStringSubmatch(p.text); match != nil {

@@ -202,6 +202,8 @@ func Merge(stored []byte, created, replace bool, sent map[string]any) (document 
 	slices.Sort(ignored)
 	if limit, _ := integer(merged["maxBytes"]); limit == 0 {
 		delete(merged, "maxBytes") // the leader finds limited queues by this key
+	}
+	if merged["maxBytes"] == nil || merged["whenFull"] == queuesize.DropOldest {
 		delete(merged, queuesize.FullMarker)
 	}
 

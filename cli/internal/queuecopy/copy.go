@@ -58,6 +58,7 @@ func (q *Queue) prepare(ctx context.Context) (err error) {
 	case len(target.Partitions) == 0:
 		options := maps.Clone(q.source.Options)
 		options["retentionEnabled"], options["maxWaitTimeSeconds"] = false, 0
+		options["maxBytes"] = 0
 		delete(options, "defaultPartition") // until Finish, so that the partition Default is copied to itself
 		if err := q.configure(ctx, options); err != nil {
 			return err

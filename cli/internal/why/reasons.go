@@ -47,6 +47,8 @@ type Facts struct {
 	parked int
 	// archive is set if the group belongs to an s3 destination.
 	archive *client.Connector
+	// size is set if the queue has a limit or completed retention.
+	size *client.QueueSize
 	// kafka is set if the group has no pops, and belongs to Kafka clients.
 	kafka *client.KafkaMembership
 }
@@ -291,6 +293,9 @@ func (f *Facts) deadLettered() Reason {
 }
 
 func (f *Facts) removed(text string) Reason {
+	if f.size != nil && f.size.Policy.Drops() {
+		text += " The queue also drops its oldest messages at maxBytes."
+	}
 	return Reason{
 		Name: "removed", Text: text,
 		Remedy: fmt.Sprintf("retentionSeconds is %d, completedRetentionSeconds %d, maxWaitTimeSeconds %d; "+

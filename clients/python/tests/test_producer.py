@@ -204,6 +204,13 @@ async def test_retries_end(server, client, monkeypatch):
     assert (error.reason, error.retryable, error.outcome_unknown) == ("spool_full", True, False)
 
 
+async def test_a_send_to_a_full_queue_fails_at_once(server, client):
+    send = start(client, 1)
+    (await server.next()).accept("failed", cause="queue_full")
+    error = await failure_of(send)
+    assert (type(error), error.retryable, error.outcome_unknown) == (waggle.QueueFullError, False, False)
+
+
 async def test_a_refusal_after_a_lost_response_leaves_the_outcome_unknown(server, client):
     send = start(client, 1)
     (await server.next()).drop()

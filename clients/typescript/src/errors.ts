@@ -72,6 +72,11 @@ export class ForbiddenError extends WaggleError {
   override name = "ForbiddenError";
 }
 
+/** The queue has reached its `maxBytes`. The client does not retry: send again once retention has made room. */
+export class QueueFullError extends WaggleError {
+  override name = "QueueFullError";
+}
+
 /** The named resource does not exist. */
 export class NotFoundError extends WaggleError {
   override name = "NotFoundError";

@@ -14,6 +14,7 @@ export {
   NotFoundError,
   OrderLostError,
   PreconditionError,
+  QueueFullError,
   TooLargeError,
   UnauthorizedError,
   UnavailableError,

@@ -68,6 +68,10 @@ export interface QueueOptions {
   completedRetentionSeconds: number;
   /** Deletes messages that have waited this long. The default, 0, keeps them. */
   maxWaitTimeSeconds: number;
+  /** Limits the stored size. `configure` also takes a size such as "1GiB". The default, 0, is no limit. */
+  maxBytes: number;
+  /** At that limit, "reject" (the default, which needs retention) fails sends, and "dropOldest" removes messages. */
+  whenFull: "reject" | "dropOldest";
   /** Keeps only the latest message of each key. The default is false. */
   compaction: boolean;
   /** Compaction keeps younger messages. The default is 60. */
@@ -79,7 +83,9 @@ export interface QueueOptions {
 }
 
 /** Changes to a queue's options. An absent option keeps its value, and null restores the default. */
-export type QueueChanges = { [Name in keyof QueueOptions]?: QueueOptions[Name] | null | undefined };
+export type QueueChanges = {
+  [Name in keyof QueueOptions]?: (Name extends "maxBytes" ? number | string : QueueOptions[Name]) | null | undefined;
+};
 
 /** Hands messages that are all delayed, or all not, to the queue's producer. */
 export type Enqueue = (messages: Message[], signal: AbortSignal | undefined) => Promise<SendResult[]>;
@@ -160,12 +166,15 @@ export class Queue<T = unknown> {
       repeatable: true,
     });
 
-    type Configured = { configured: boolean; options: QueueOptions; ignored?: string[] };
+    type Configured = { configured: boolean; options: QueueOptions; ignored?: string[]; warnings?: string[] };
     const body = readJson<Configured>(response, ({ configured }) => configured === true);
     if (body.ignored?.length) {
       const names = printable(body.ignored.join(", "));
       const message = `the broker does not know the queue options ${names}, and applied only the others`;
       throw new InvalidRequestError(`${message}; check the spelling and the broker's release`);
+    }
+    for (const warning of body.warnings ?? []) {
+      console.warn(printable(`waggle: queue ${this.name}: ${warning}`));
     }
     return body.options;
   }

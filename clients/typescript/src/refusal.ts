@@ -6,6 +6,7 @@ import {
   ForbiddenError,
   InvalidRequestError,
   NotFoundError,
+  QueueFullError,
   TooLargeError,
   UnauthorizedError,
   UnavailableError,
@@ -19,6 +20,7 @@ const MAX_RETRY_AFTER_MS = 60_000;
 /** Reasons that a later release adds are taken as temporary. */
 const PERMANENT_REASONS = new Map<string | undefined, typeof WaggleError>([
   ["tenant_limit", ForbiddenError],
+  ["queue_full", QueueFullError],
   ["invalid_name", InvalidRequestError],
   ["migration_required", UnsupportedError],
   ["encryption", WaggleError],

@@ -227,6 +227,13 @@ test("only failed items are retried, ahead of later sends", async (t) => {
   assert.deepEqual(payloads(server), [[1, 2], [2], [3]]);
 });
 
+test("a send to a full queue fails at once", async (t) => {
+  const server = await serve(t, (request) => pushReply(request, () => ({ status: "failed", cause: "queue_full" })));
+
+  await assert.rejects(mockQueue(server).send(1), { name: "QueueFullError", retryable: false, outcomeUnknown: false });
+  assert.deepEqual(payloads(server), [[1]]);
+});
+
 test("a partly stored sendMany reports an unknown outcome", async (t) => {
   const result = (item) => (item.payload === 2 ? { status: "failed", cause: "tenant_limit" } : {});
   const queue = mockQueue(await serve(t, (request) => pushReply(request, result)));

@@ -37,11 +37,13 @@ const (
 	kindBrokerLost  = "broker-lost"
 	kindClockStep   = "clock-step"
 	kindOpenLimit   = "open-limit"
+	kindQueueSize   = "queue-size"
+	kindQueueGrowth = "queue-growth"
 )
 
 var kinds = []string{
 	kindDeadLetters, kindLag, kindConnector, kindOutbox, kindSpool, kindDeadTimers, kindBrokerLost, kindClockStep,
-	kindOpenLimit,
+	kindOpenLimit, kindQueueSize, kindQueueGrowth,
 }
 
 const (

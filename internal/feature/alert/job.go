@@ -62,6 +62,7 @@ func (s *Service) Job(fenced *pg.Fenced) *Job {
 		{kinds: []string{kindLag}, run: j.checkLag},
 		{kinds: []string{kindClockStep}, run: j.checkClock},
 		{kinds: []string{kindOpenLimit}, run: j.checkOpenLimit},
+		{kinds: []string{kindQueueSize, kindQueueGrowth}, run: j.checkSizes},
 	}
 
 	j.trackers = map[string]*tracker{}

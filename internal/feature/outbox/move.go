@@ -38,14 +38,16 @@ func (r *run) move(
 			all = append(all, routed{Source: row, Message: broker.Accepted{PushItem: m, Tenant: cmp.Or(r.Config.Tenant, broker.DefaultTenant)}})
 		}
 	}
+	hold := r.newHold(left)
 	mover := relay.Mover[*store.Row]{
 		Broker:  r.Env.Broker,
 		Take:    take,
 		Ordered: true,
+		Full:    hold.apply,
 		Moved:   func([]routed) {},
 		Failed:  func(rows []routed, cause fault.Cause) { r.recordFailure(left, rows, cause) },
 	}
-	return left, mover.Move(ctx, all)
+	return left, mover.Move(ctx, hold.apply(nil, all))
 }
 
 // recordFailure sets the outcome of rows that were not stored.

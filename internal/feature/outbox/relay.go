@@ -89,7 +89,7 @@ func (r *Relay) Run(ctx context.Context) {
 		case err != nil:
 			state.scan, state.checked = scan{}, time.Time{}
 			return time.Second, nil
-		case n >= largeBatch:
+		case n >= largeBatch, state.skipsMore:
 			return 0, nil
 		case time.Since(lastRow) < busyFor:
 			return busyPoll, nil
@@ -100,6 +100,7 @@ func (r *Relay) Run(ctx context.Context) {
 
 // step polls once.
 func (r *run) step(ctx context.Context) (relayed int, err error) {
+	r.skipsMore = false
 	if r.Table.Own == nil && !r.Env.DB.HasStep(migration.Outbox) {
 		r.check(ctx)
 		return 0, nil

@@ -35,6 +35,10 @@ type scan struct {
 	locked store.Skip
 	// refusal is the error that keeps a locked topic from being stored, if there is one.
 	refusal error
+	// full has the queues that were at their size limit since the last rescan.
+	full map[string]bool
+	// skipsMore says that the last poll has added to locked for them, so that the next one reaches further rows.
+	skipsMore bool
 	// bulky lists the topics whose large rows have filled a batch, and passAt is when other topics may next pass them.
 	bulky  []string
 	passAt time.Time
@@ -89,6 +93,7 @@ func (s *scan) poll(from int64, skip store.Skip) store.Poll {
 func (s *scan) rescan(ctx context.Context, table store.Table) error {
 	s.from, s.rescanned = 0, time.Now()
 	s.locked, s.refusal, s.bulky = store.Skip{}, nil, nil
+	s.full = nil
 	s.recent, s.earlier = 0, s.recent
 
 	last, err := table.Last(ctx)

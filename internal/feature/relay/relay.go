@@ -41,6 +41,9 @@ type Mover[T any] struct {
 	Failed func([]Row[T], fault.Cause)
 	// Orphaned is called for each row whose message has the QueueID of a deleted queue. Only such messages need it.
 	Orphaned func(Row[T])
+	// Full is called with queues that have reached their size limit. It returns the rows to go on with, of which none
+	// may be for those queues. The others stay in their table.
+	Full func([]pg.QueueName, []Row[T]) []Row[T]
 }
 
 var errNotTaken = errors.New("rows changed concurrently")
@@ -64,6 +67,9 @@ func (m *Mover[T]) Move(ctx context.Context, rows []Row[T]) error {
 	}
 	if gone, ok := errors.AsType[*broker.QueuesGoneError](err); ok {
 		return m.Move(ctx, m.withoutOrphans(rows, gone.Indexes))
+	}
+	if full, ok := errors.AsType[*broker.QueuesFullError](err); ok {
+		return m.Move(ctx, m.Full(full.Queues, rows))
 	}
 	cause := broker.CauseOf(err)
 	ofContent := cause.Reason == fault.DatabaseError || cause.Reason == fault.Internal

@@ -82,7 +82,8 @@ func (p *pass) commit(ctx context.Context, b batch) error {
 	}
 
 	err := p.spool.Append(pg.FailFast(ctx), broker.AppendRequest{
-		Messages: messages,
+		Messages:        messages,
+		IgnoreSizeLimit: true,
 		Claim: func(_ context.Context, tx *pg.BundleTx) error {
 			return tx.AdvanceSpool(p.header.id, p.stored.String(), next.String())
 		},

@@ -49,7 +49,11 @@ func (s *Service) step(ctx context.Context) (time.Duration, error) {
 	if !s.Firing() {
 		return pollEvery, nil
 	}
-	due, err := store.Due(ctx, s.env.DB, fireTimers, fireBytes)
+	full, err := s.full.current(ctx, s.env.DB)
+	if err != nil {
+		return 0, err
+	}
+	due, err := store.Due(ctx, s.env.DB, fireTimers, fireBytes, full...)
 	if err != nil {
 		return 0, err
 	}
@@ -77,6 +81,7 @@ func (s *Service) fire(ctx context.Context, due []*Timer, skew time.Duration) (r
 	mover := relay.Mover[*Timer]{
 		Broker:   s.env.Broker,
 		Take:     take,
+		Full:     s.full.hold,
 		Failed:   func(rows []row, cause fault.Cause) { failed[cause] = append(failed[cause], timersOf(rows)...) },
 		Orphaned: func(r row) { orphans = append(orphans, r.Source) },
 		Moved: func(rows []row) {
@@ -86,7 +91,7 @@ func (s *Service) fire(ctx context.Context, due []*Timer, skew time.Duration) (r
 	}
 	for round, rows := range inRounds(rows) {
 		mover.KeepDuplicates = !firesPushes(round)
-		if err = mover.Move(ctx, rows); err != nil {
+		if err = mover.Move(ctx, s.full.hold(nil, rows)); err != nil {
 			break
 		}
 	}

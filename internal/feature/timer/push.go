@@ -150,6 +150,9 @@ func (s *Service) pushBatch(
 	ctx context.Context, tenant uuid.UUID, producerSub string, pushes []Push,
 ) ([]PushResult, fault.Cause) {
 	r, err := s.attemptPushes(ctx, tenant, producerSub, pushes, func(r *pushRequest) error {
+		if err := r.lookup.CheckRoom(); err != nil {
+			return err
+		}
 		if r.room < int64(len(pushes)) { // a refusal would roll back the whole group
 			return s.pushes.CommitAlone(ctx, r)
 		}

@@ -86,6 +86,9 @@ func (r *pushRequest) Apply(ctx context.Context, tx *pg.BundleTx) error {
 	return nil
 }
 
+// Lookup lets the transaction check the size limits of the queues.
+func (r *pushRequest) Lookup() *broker.IDLookup { return r.lookup }
+
 // Committed implements broker.Rider.
 func (r *pushRequest) Committed() {
 	r.service.Gate.Add(r.tenant, r.added)

@@ -46,6 +46,7 @@ type Service struct {
 	holds    *feature.Group[*holdRequest]
 	events   *prometheus.CounterVec
 	lateness prometheus.Histogram
+	full     fullQueues
 }
 
 // New returns a service that allows each tenant maxTimers timers.

@@ -37,6 +37,7 @@ func (v *visit) showSettings(d *client.Delivery) {
 		text(choose(settings.RatePerSecond > 0, "At most "+formatRate(settings.RatePerSecond), "No limit")),
 	)
 
+	v.showWarnings(settings.Warnings())
 	if d.Open != nil {
 		v.showJobSettings(settings, d.Open.Limit)
 	}

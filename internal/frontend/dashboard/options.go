@@ -40,6 +40,8 @@ var optionGroups = []struct {
 		{"retentionSeconds", "Delete messages at this age, consumed or not. 0 keeps them"},
 		{"completedRetentionSeconds", "Delete consumed messages at this age. 0 keeps them"},
 		{"maxWaitTimeSeconds", "Delete messages that have waited this long. 0 keeps them"},
+		{"maxBytes", "Size limit, such as 500MB or 1GiB. 0 is no limit"},
+		{"whenFull", "At that limit, reject sends (needs retention) or drop the oldest messages, consumed or not"},
 		{"deadLetterRetentionSeconds", "Delete dead letters at this age. 0 uses the broker's setting"},
 		{"dedupWindowSeconds", "How long a repeated transaction ID is dropped. 0 is off"},
 		{"encryptionEnabled", "Encrypt new messages. The brokers need a key"},
@@ -79,6 +81,7 @@ func (v *visit) optionFields() (fields []field) {
 			case string:
 				f.Value = value
 			}
+			adaptSizeField(&f, current[o.name])
 			fields = append(fields, f, field{Name: "old." + o.name, Type: "hidden", Value: f.Value})
 		}
 	}
@@ -91,7 +94,7 @@ func (v *visit) saveOptions() error {
 		for _, o := range group.options {
 			switch value := v.r.PostForm.Get("new." + o.name); {
 			case value == v.r.PostForm.Get("old."+o.name):
-			case o.name == "defaultPartition":
+			case o.name == "defaultPartition", o.name == "maxBytes", o.name == "whenFull":
 				changed[o.name] = json.RawMessage(jsonwire.AppendString(nil, value))
 			case json.Valid([]byte(value)):
 				changed[o.name] = json.RawMessage(value)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"waggle/client"
+	"waggle/internal/lib/ineffective"
 )
 
 const pushCommand = `echo '{"hello":"world"}' | waggle push orders`
@@ -20,7 +21,7 @@ var queueColumns = map[string]func(queueRow) int64{
 	"In progress":  func(q queueRow) int64 { return q.Messages.Processing },
 	"Dead letters": func(q queueRow) int64 { return q.deadLetters },
 	"Partitions":   func(q queueRow) int64 { return q.Partitions },
-	"Size":         func(q queueRow) int64 { return q.RetainedBytes },
+	"Size":         func(q queueRow) int64 { return cmp.Or(q.StoredBytes, q.RetainedBytes) },
 	"Name":         func(queueRow) int64 { return 0 },
 }
 
@@ -68,7 +69,7 @@ func (v *visit) queues() {
 	for i, spark := range v.sparklines(names) {
 		q := queues[i]
 		s.add(queueLink(q.Name), spark, number(q.Messages.Pending), number(q.Messages.Processing), letters.cell(q.Name),
-			number(q.Partitions), size(q.RetainedBytes))
+			number(q.Partitions), queueSize(q.QueueSummary))
 	}
 }
 
@@ -115,8 +116,10 @@ func (v *visit) queue() {
 	if slices.ContainsFunc(groups, func(g client.GroupSummary) bool { return g.Name == sqsGroup }) {
 		v.showProtocols(name, sqsGroup)
 	}
+	v.showWarnings(ineffective.QueueOptions(d.Options, nil))
 	v.charts(name)
 	v.groupTable("Consumer groups", groups)
+	v.showSize(name)
 	if measured {
 		v.partitionTable(d)
 	} else {

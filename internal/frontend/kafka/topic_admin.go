@@ -91,6 +91,8 @@ func (s *Server) topicFailure(err error) (kind *kerr.Error, message string) {
 		return kerr.InvalidRequest, setting.Error()
 	case errors.As(err, &setting):
 		return kerr.InvalidConfig, setting.Error()
+	case errors.As(err, new(*broker.InvalidOptionError)): // such as no retention for a queue with a size limit
+		return kerr.InvalidConfig, err.Error()
 	case errors.Is(err, broker.ErrTopicExists):
 		return kerr.TopicAlreadyExists, "the topic already exists"
 	case errors.Is(err, broker.ErrUnknownTopic):

@@ -27,6 +27,11 @@ func Stored(bodyBytes, segments, messages int64) int64 {
 	return int64(PageFactor * float64(bodyBytes+SegmentOverhead*segments+MessageOverhead*messages))
 }
 
+// Weights returns the arguments of a statement that computes Stored: the three weights, and then the others.
+func Weights(others ...any) []any {
+	return append([]any{PageFactor, SegmentOverhead, MessageOverhead}, others...)
+}
+
 var sizePattern = regexp.MustCompile(`^([0-9]{1,20}(?:\.[0-9]{1,20})?) ?([A-Za-z]{0,3})$`)
 
 var units = map[string]int64{
@@ -75,4 +80,12 @@ func Format(bytes int64) string {
 		unit++
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%.1f", size), ".0") + " " + binaryUnits[unit]
+}
+
+// Usage is Format with the limit, if there is one: "512 MiB of 1 GiB".
+func Usage(bytes, limit int64) string {
+	if limit == 0 {
+		return Format(bytes)
+	}
+	return Format(bytes) + " of " + Format(limit)
 }

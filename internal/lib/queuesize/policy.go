@@ -1,5 +1,7 @@
 package queuesize
 
+import "encoding/json"
+
 // The values of the option whenFull.
 const (
 	// Reject refuses new messages. It is the default.
@@ -21,7 +23,20 @@ type Policy struct {
 	MaxWaitTimeSeconds        int    `json:"maxWaitTimeSeconds"`
 	Compaction                bool   `json:"compaction"`
 	// FullAt is the size at which the leader found the queue full, or 0. Users cannot set it.
-	FullAt int64 `json:"fullAt"`
+	FullAt int64 `json:"fullAt,omitempty"`
+}
+
+// PolicyOf reads a stored options document. Unreadable options count as their defaults, as they do in the broker.
+func PolicyOf(document []byte) Policy {
+	policy := Policy{WhenFull: Reject}
+	_ = json.Unmarshal(document, &policy)
+	return policy
+}
+
+// WaitsForGroups reports whether retention removes messages sooner once all groups have consumed them.
+func (p Policy) WaitsForGroups() bool {
+	sooner := p.RetentionSeconds == 0 || p.CompletedRetentionSeconds < p.RetentionSeconds
+	return p.RetentionEnabled && p.CompletedRetentionSeconds > 0 && sooner
 }
 
 // Rejects reports whether the queue has a limit at which it refuses messages.

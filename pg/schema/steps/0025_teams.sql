@@ -31,10 +31,6 @@ create table if not exists waggle.api_key_version (
 
 select 2;
 
--- Sizes of queues.
-
-select 3;
-
 -- Activity of groups.
 
 select 4;

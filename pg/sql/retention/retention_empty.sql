@@ -2,6 +2,7 @@
 -- partitions among $1 (queues $2): older than $3 s; or older than $4 s and consumed by all groups; or older than $5 s while something that
 -- old is not consumed. Times rise within a partition, so that is a prefix of the log. At most $8 segments of each, and no more once
 -- $9 bytes of bodies are reached by all together, which take turns; nothing when the queue's options are no longer those of version $7.
+-- Segments that end below the offset $10 are given up too, for a size limit.
 -- Rows older than $6 s are deleted, except the partition's last one; of the others only the body goes: their ids are
 -- still needed. Then raises log_start, and moves cursors that have fallen behind it and have no live lease.
 -- What the counters of the partition include of it is noted there, under the lock that retention_counters took.
@@ -10,11 +11,11 @@
 with clock as materialized (
   select clock_timestamp() as now
 ), part as materialized (
-  select i.partition_id, c.now - make_interval(secs => i.retention) as retention,
+  select i.partition_id, i.below, c.now - make_interval(secs => i.retention) as retention,
          c.now - make_interval(secs => i.completed) as completed, c.now - make_interval(secs => i.max_wait) as max_wait,
          c.now - make_interval(secs => i.ids) as ids, a.live, a.newest, a.counted, a.version = i.version as known, u.upto, w.created_at as waiting
-  from clock c, unnest($1::bigint[], $2::bigint[], $3::float8[], $4::float8[], $5::float8[], $6::float8[], $7::bigint[])
-    as i (partition_id, queue_id, retention, completed, max_wait, ids, version)
+  from clock c, unnest($1::bigint[], $2::bigint[], $3::float8[], $4::float8[], $5::float8[], $6::float8[], $7::bigint[], $10::bigint[])
+    as i (partition_id, queue_id, retention, completed, max_wait, ids, version, below)
   cross join lateral (
     select coalesce((select l.live_offset from waggle.log_start l where l.partition_id = i.partition_id), 0) as live,
            (select s.base_offset from waggle.segment s where s.partition_id = i.partition_id order by s.base_offset desc limit 1) as newest,
@@ -40,6 +41,7 @@ with clock as materialized (
   where (i.partition_id in (select l::bigint from unnest(string_to_array(nullif(current_setting('waggle.locked'), ''), ',')) l)) is true
 ), due as materialized (
   select p.partition_id, p.live, p.counted, f.base_offset, f.last, f.bytes, f.messages,
+         least(f.messages, greatest(f.last - coalesce(p.upto, -1), 0)) as unconsumed,
          case when f.created_at < p.retention then 1 when f.created_at < p.completed and f.last <= p.upto then 2 else 3 end as cause,
          f.created_at < p.ids and f.base_offset <> p.newest as forget,
          sum(f.bytes) over (order by f.turn, p.partition_id) - f.bytes < $9::bigint as fits
@@ -56,7 +58,7 @@ with clock as materialized (
     order by s.base_offset limit $8::int
   ) f
   where p.known and (f.created_at < p.retention or f.created_at < p.completed and f.last <= p.upto
-                     or f.created_at < p.max_wait and p.waiting < p.max_wait)
+                     or f.created_at < p.max_wait and p.waiting < p.max_wait or f.last < p.below)
 ), taken as materialized (
   select * from due d where d.fits
 ), deleted as (
@@ -108,7 +110,8 @@ with clock as materialized (
 select d.partition_id, sum(d.deleted) as deleted, sum(d.emptied) as emptied,
        (select count(*) from moved m where m.partition_id = d.partition_id) as moved,
        coalesce(sum(d.messages) filter (where d.cause = 1), 0) as expired, coalesce(sum(d.messages) filter (where d.cause = 2), 0) as completed,
-       coalesce(sum(d.messages) filter (where d.cause = 3), 0) as evicted, bool_or(d.more) as more
+       coalesce(sum(d.messages) filter (where d.cause = 3), 0) as evicted, bool_or(d.more) as more,
+       (select coalesce(sum(t.unconsumed), 0) from taken t where t.partition_id = d.partition_id) as unconsumed
 from (
   select t.partition_id, 1 as deleted, 0 as emptied, t.messages, t.cause, false as more from deleted t
   union all

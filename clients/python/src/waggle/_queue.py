@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Coroutine, Iterable, Mapping
-from typing import TYPE_CHECKING, Any, Generic, TypedDict, cast
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypedDict, cast
 
 from ._eager import eager
 from ._group import GroupChange, GroupSettings, group_name
@@ -61,6 +62,10 @@ class QueueOptions(TypedDict, total=False):
     """Deletes messages of this age once all groups have consumed them. Default 0, for never."""
     max_wait_time_seconds: int | None
     """Deletes messages that have waited this long. Default 0, for never."""
+    max_bytes: int | str | None
+    """Limits the stored size: bytes, or a size such as "1GiB". Default 0, for no limit."""
+    when_full: Literal["reject", "dropOldest"] | None
+    """At that limit, fail sends (the default, which needs retention), or remove the oldest messages."""
     compaction: bool | None
     """Keeps only the latest message of each key. Default false."""
     compaction_delay_seconds: int | None
@@ -119,6 +124,8 @@ class AsyncQueue(Generic[T]):
                 f"the broker does not know the queue options {printable(ignored)}, and applied only the others; "
                 "upgrade all brokers"
             )
+        for warning in response.read(lambda fields: [str(text) for text in fields.get("warnings") or ()]):
+            logging.getLogger("waggle").warning("queue %r: %s", self.name, printable(warning))
         return response.read(_read_options)
 
     @eager

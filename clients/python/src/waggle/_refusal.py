@@ -23,6 +23,7 @@ _REASON_ERRORS: dict[str | None, type[errors.WaggleError]] = {
     "migration_required": errors.UnsupportedError,
     "invalid_name": errors.InvalidRequestError,
     "tenant_limit": errors.ForbiddenError,
+    "queue_full": errors.QueueFullError,
     "duplicate": errors.DuplicateError,
     "ack_rejected": errors.LeaseLostError,
     "kv_precondition": errors.PreconditionError,

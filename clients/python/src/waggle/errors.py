@@ -68,6 +68,10 @@ class ForbiddenError(WaggleError):
     """The token lacks a role, or a quota is exceeded."""
 
 
+class QueueFullError(WaggleError):
+    """The queue has reached its `max_bytes`. The client does not retry: send again once retention has made room."""
+
+
 class NotFoundError(WaggleError):
     """The resource does not exist."""
 

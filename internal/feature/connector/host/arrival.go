@@ -38,6 +38,8 @@ type arrival struct {
 	skipped bool
 	// transformFailed says that Error comes from the source's transform.
 	transformFailed bool
+	// spooled says that the sender has been told that the message is stored.
+	spooled bool
 	// keepDead makes a dead letter of an HTTP request with an Error, which is otherwise refused.
 	keepDead bool
 }

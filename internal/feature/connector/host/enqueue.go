@@ -44,6 +44,7 @@ func (s *source) enqueue(ctx context.Context, received []arrival) (int, error) {
 			}
 			return err
 		}}
+		request.IgnoreSizeLimit = received[0].spooled
 		for _, digest := range digests {
 			request.Messages = append(request.Messages, messages[digest])
 		}

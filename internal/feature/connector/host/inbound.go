@@ -137,7 +137,9 @@ func (s *source) refusalFor(err error) error {
 
 	s.report(0, err)
 	detail := "the message may not have been stored; send it again"
-	if cause := broker.CauseOf(err); cause.Reason == fault.MigrationRequired {
+	if cause := broker.CauseOf(err); cause.Reason == fault.QueueFull { // senders must not learn its name
+		detail = "the queue is full (queue_full); send the message again later"
+	} else if cause.Reason == fault.MigrationRequired {
 		detail = "the message was not stored: " + cause.Detail
 	}
 	return feature.Refuse(http.StatusServiceUnavailable, "source_unavailable", "%s", detail)

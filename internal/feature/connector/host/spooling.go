@@ -161,6 +161,7 @@ func (h *Host) Replay(ctx context.Context, messages []broker.Accepted) error {
 		if err != nil {
 			return err
 		}
+		received.spooled = true
 		bySource[s] = append(bySource[s], received)
 	}
 

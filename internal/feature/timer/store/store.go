@@ -5,6 +5,7 @@ import (
 	"context"
 	"embed"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -235,8 +236,19 @@ type Batch struct {
 }
 
 // Due returns a batch of due timers. Tenants get equal shares.
-func Due(ctx context.Context, db *pg.DB, limit, maxBytes int) (Batch, error) {
-	rows, err := pg.ReadIndexed(ctx, db, scanDue, sql("due"), limit, maxBytes)
+// It passes over the timers of the queues in except.
+func Due(ctx context.Context, db *pg.DB, limit, maxBytes int, except ...pg.QueueName) (Batch, error) {
+	query, arguments := sql("due"), []any{limit, maxBytes}
+	if len(except) > 0 {
+		tenants, names := make([]uuid.UUID, len(except)), make([]string, len(except))
+		for i, queue := range except {
+			tenants[i], names[i] = queue.Tenant, queue.Name
+		}
+		query = strings.ReplaceAll(query, "/*except*/", sql("due_except"))
+		arguments = append(arguments, tenants, names)
+	}
+
+	rows, err := pg.ReadIndexed(ctx, db, scanDue, query, arguments...)
 	if err != nil {
 		return Batch{}, err
 	}

@@ -69,7 +69,7 @@ var definitions = map[string]definition{
 		"every topic accepts 64 MiB after decompression", strconv.Itoa(produce.MaxPlainBytes), "2147483639"),
 	"message.timestamp.type": fixed(kmsg.ConfigTypeString, "records keep the producer's timestamp", "CreateTime"),
 	"remote.storage.enable":  fixed(kmsg.ConfigTypeBoolean, "all records are stored in PostgreSQL", "false"),
-	"retention.bytes":        fixed(kmsg.ConfigTypeLong, "retention is by time only (retention.ms)", "-1"),
+	"retention.bytes":        fixed(kmsg.ConfigTypeLong, "use retention.ms, or the queue option maxBytes", "-1"),
 
 	// Tuning, with Kafka's defaults.
 	"compression.type": {oneOf("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"), "producer", noCodec},

@@ -105,7 +105,7 @@ func (s *Service) refusal(err error) *protocol.Error {
 
 	cause := broker.CauseOf(err)
 	switch {
-	case cause.Reason == fault.TenantLimit:
+	case cause.Reason == fault.TenantLimit, cause.Reason == fault.QueueFull:
 		return protocol.OverLimit.Errorf("%v", cause)
 	case cause.Reason == fault.Internal:
 		s.Env.Logger.Error("an SQS action failed", zap.String("code", "WG0950"), zap.Error(err))

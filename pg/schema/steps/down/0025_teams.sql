@@ -14,7 +14,11 @@ begin
   perform 2;
 
   -- Sizes of queues.
-  perform 3;
+  lock table waggle.queue in share mode;
+  if exists (select from waggle.queue where options ? 'maxBytes') then
+    raise exception 'queue % has a size limit that earlier releases ignore: run `waggle queue configure QUEUE maxBytes=0`',
+      (select quote_literal(min(name)) from waggle.queue where options ? 'maxBytes');
+  end if;
 
   -- Activity of groups.
   perform 4;

@@ -4,6 +4,8 @@ select q.id, g.id, g.name, g.registered_at is not null and g.delivery = 'partiti
        coalesce(least(
          case when q.options @> '{"retentionEnabled": true}' and o.retention > 0 then o.retention end,
          case when o.max_wait > 0 then o.max_wait end,
+         -- A size limit can remove a message at any age. A minute keeps the default interval, and shortens longer ones.
+         case when q.options ? 'maxBytes' and q.options @> '{"whenFull": "dropOldest"}' then 60 end,
          case when q.options @> '{"compaction": true}' then greatest(coalesce(o.compaction, 60), 1) end), 0)
 from waggle.queue q
 join waggle.consumer_group g on g.queue_id = q.id and g.name = $3

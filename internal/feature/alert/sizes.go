@@ -1,0 +1,45 @@
+package alert
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/google/uuid"
+
+	"waggle/internal/lib/health"
+	"waggle/internal/lib/queuesize"
+	"waggle/pg"
+)
+
+// checkSizes finds the queues that are near their limit, and those that only grow.
+func (j *Job) checkSizes(ctx context.Context, _ Settings, _ *state) (map[string]*observation, error) {
+	mayGrowFast := func(r *queuesize.Report) bool { return r.Policy.Unbounded() && r.StoredBytes >= health.FastGrowth }
+	reports, err := j.service.env.DB.QueueSizes(ctx, pg.SizeQuery{Limit: maxListed, Growth: mayGrowFast})
+	if err != nil {
+		return nil, err
+	}
+
+	limits, growth := newObservation(), newObservation()
+	for _, r := range reports {
+		tenant, err := uuid.Parse(r.Tenant)
+		if err != nil {
+			return nil, fmt.Errorf("read tenant: %w", err)
+		}
+
+		size, subject := health.Size{Report: r}, tenantSubject(tenant, r.Queue)
+		limits.add(subject, size.CheckLimit())
+		if size.GrowsFast() {
+			growth.add(subject, size.CheckGrowth())
+		} else {
+			growth.add(subject, nil)
+		}
+	}
+
+	// The fullest and the largest come first, so the queues that were left out are healthy if the last one is.
+	if len(reports) == maxListed {
+		last := reports[maxListed-1]
+		limits.partial = last.NearlyFull()
+		growth.partial = last.NearlyFull() || last.StoredBytes >= health.FastGrowth
+	}
+	return map[string]*observation{kindQueueSize: limits, kindQueueGrowth: growth}, nil
+}

@@ -1,0 +1,40 @@
+-- Oldest: the prefixes of the logs of queue $4 that hold its oldest segments, as many as it has above $5 bytes. It reads about $6
+-- segments of the $7 partitions that begin earliest, and stops at the time from which it may have missed older ones.
+--
+-- The size and the segments come from one snapshot, and the size leaves out what has been removed since it was counted. Two
+-- leaders therefore choose the same segments, and never twice as many. $1 to $3 are queuesize.Weights. Locks nothing.
+with logs as materialized (
+  select p.id, coalesce(l.live_offset, 0) as live, f.base_offset, f.created_at,
+         (select s.bytes - s.gone_bytes + $2::bigint * (s.segments - s.gone_segments) + $3::bigint * (s.messages - s.gone_messages)
+          from waggle.partition_stat s where s.partition_id = p.id and s.start = coalesce(l.live_offset, 0)) as weight
+  from waggle.partition p
+  left join lateral (select l.live_offset from waggle.log_start l where l.partition_id = p.id limit 1) l on true
+  cross join lateral (
+    select s.base_offset, s.created_at from waggle.segment s
+    where s.partition_id = p.id and s.base_offset + s.count > coalesce(l.live_offset, 0)
+      and s.base_offset >= coalesce((select max(b.base_offset) from waggle.segment b
+                                     where b.partition_id = p.id and b.base_offset <= l.live_offset), 0)
+    order by s.base_offset limit 1
+  ) f
+  where p.queue_id = $4::bigint
+), plan as materialized (
+  select excess, least($6::int / partitions, greatest(excess / $2, 0)::bigint + 1) as share
+  from (select sum(weight) - $5::bigint / $1::float8 as excess, greatest(least(count(*), $7::int), 1) as partitions from logs) l
+), seen as materialized (
+  select l.id, n.*
+  from (select * from logs order by created_at limit $7::int) l
+  cross join lateral (
+    select s.base_offset + s.count as next, s.created_at, row_number() over (order by s.base_offset) as place,
+           coalesce(octet_length(s.body) + $2 + $3 * (s.base_offset + s.count - greatest(s.base_offset, l.live)), 0) as weight
+    from waggle.segment s
+    where s.partition_id = l.id and s.base_offset >= l.base_offset
+    order by s.base_offset limit (select share from plan)
+  ) n
+), ranked as (
+  select s.id, s.next, s.created_at, sum(s.weight) over (order by s.created_at, s.id, s.next) - s.weight as before
+  from seen s
+  where s.created_at <= least('infinity',
+    (select created_at from logs order by created_at offset $7::int limit 1),
+    (select min(created_at) from seen, plan where place = share))
+)
+select id, max(next) from ranked where before < (select excess from plan) group by id order by min(created_at)

@@ -1,0 +1,24 @@
+-- Outdated: if any queue has a size limit, one row with the partitions of such queues whose counters do not fit their logs.
+-- It looks at the segments that the statistics job has not passed, up to a minute back, and at the newest $1 partitions that
+-- were touched. That job finds the rest. Locks nothing.
+with limited as materialized (
+  select q.id from waggle.queue q where q.options ? 'maxBytes'
+), changed as materialized (
+  select s.partition_id from waggle.segment s
+  where s.created_at >= (select greatest(least(coalesce(p.appended, '-infinity'), now() - interval '5 seconds'),
+                                         now() - interval '1 minute') from waggle.statistics_pass p)
+    and s.created_at <= now()
+  union
+  (select t.partition_id from waggle.touched t order by t.id desc limit $1::int)
+)
+select array(
+  select p.id
+  from changed c
+  cross join lateral (select p.id, p.queue_id from waggle.partition p where p.id = c.partition_id limit 1) p
+  left join lateral (select * from waggle.partition_stat s where s.partition_id = p.id limit 1) s on true
+  where case when p.queue_id in (select id from limited) then
+    s.partition_id is null or s.gone_bytes <> 0
+    or s.start <> coalesce((select l.live_offset from waggle.log_start l where l.partition_id = p.id), 0)
+    or (select n.base_offset from waggle.segment n where n.partition_id = p.id order by n.base_offset desc limit 1) >= s.next end
+  order by s.counted_at nulls first)
+where exists (select from limited)
