@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/segment"
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
@@ -87,7 +88,12 @@ func (r *Reader) DeleteDeadLetter(ctx context.Context, tenant uuid.UUID, id int6
 	if err := grant.Require(ctx, grant.ToManage(letter.Queue)); err != nil {
 		return nil, err
 	}
-	if deleted, err := r.db.DeleteDeadLetter(ctx, id); err != nil {
+
+	change := audit.Change{Tenant: tenant, Action: "dlq.delete", Queue: letter.Queue, Details: audit.Values{"id": id}}
+	ctx, work := audit.Begin(ctx, change)
+	deleted, err := r.db.DeleteDeadLetter(ctx, id)
+	work.End(ctx, err)
+	if err != nil {
 		return nil, failed("delete dead letter", err)
 	} else if !deleted {
 		return nil, nil

@@ -11,6 +11,7 @@ import (
 	"waggle/client"
 	"waggle/internal/feature"
 	"waggle/internal/feature/connector/inbound"
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/budget"
 )
 
@@ -86,6 +87,7 @@ func (s *Server) retryOutbox(x *exchange, _ []byte) error {
 		return connectorFamily.invalid("bad_name", err)
 	}
 	retried, err := s.parts.Connectors.Retry(x.r.Context(), x.names[0], id)
+	x.recordOutbox("outbox.retry", retried, audit.Values{"id": id}, err)
 	return x.result(map[string]int64{"retried": retried}, err)
 }
 

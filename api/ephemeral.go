@@ -10,6 +10,7 @@ import (
 	"waggle/broker"
 	"waggle/internal/feature"
 	"waggle/internal/feature/ephemeral"
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/grant"
 	"waggle/internal/lib/switches"
 )
@@ -150,7 +151,9 @@ func (e *ephemeralRequest) reset() error {
 		Dropped int64  `json:"dropped"`
 	}
 	dropped, _ := e.service.Reset(e.name, false)
-	if err := askPeers(e, func(peer response) { dropped += peer.Dropped }); err != nil {
+	err := askPeers(e, func(peer response) { dropped += peer.Dropped })
+	e.recordDrop("ephemeral.reset", dropped > 0, audit.Values{"messages": dropped}, err)
+	if err != nil {
 		return err
 	}
 	return e.respond(http.StatusOK, response{e.name.Queue, dropped})
@@ -170,7 +173,11 @@ func (e *ephemeralRequest) delete() (err error) {
 		return storageError("ephemeral_delete_failed", err)
 	}
 	_, existed := e.service.Reset(e.name, true)
-	if err := askPeers(e, func(peer response) { existed = existed || peer.Deleted }); err != nil {
+	err = askPeers(e, func(peer response) { existed = existed || peer.Deleted })
+	if !declared { // otherwise Undeclare has recorded it
+		e.recordDrop("ephemeral.delete", existed, nil, err)
+	}
+	if err != nil {
 		return err
 	}
 	return e.respond(http.StatusOK, response{e.name.Queue, existed || declared, declared})

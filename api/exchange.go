@@ -26,6 +26,8 @@ type exchange struct {
 	pattern string
 	names   []string
 	tenant  uuid.UUID
+	// embedded is set for a caller in the same process.
+	embedded bool
 	// tenantFromToken is set when the token's claim has selected the tenant.
 	tenantFromToken bool
 	// producerSub is the sub of the caller's token; empty without one. It is stamped on whatever the request writes.

@@ -21,6 +21,9 @@ func (s *Server) features() map[string][]*route {
 	if s.hasRiders() {
 		present["kv"], present["timers"] = s.kvRoutes(), s.timerRoutes()
 	}
+	if s.parts.Audit != nil {
+		present["audit"] = s.auditRoutes()
+	}
 	if s.parts.Schedules != nil {
 		present["schedules"] = s.scheduleRoutes()
 	}

@@ -13,6 +13,7 @@ import (
 
 	"waggle/internal/feature"
 	"waggle/internal/feature/apikey"
+	"waggle/internal/feature/audittrail"
 	"waggle/internal/feature/compaction"
 	"waggle/internal/feature/cron"
 	"waggle/internal/feature/ephemeral"
@@ -25,6 +26,7 @@ import (
 func withAllFeatures() (*Server, []byte, error) {
 	s := &Server{parts: Parts{
 		KV: new(kv.Service), Timers: new(timer.Service), Schedules: new(cron.Service), APIKeys: new(apikey.Service),
+		Audit:     new(audittrail.Service),
 		Ephemeral: new(ephemeral.Service), Compaction: new(compaction.Service), Connectors: struct{ Connectors }{},
 		Jobs: new(job.Service),
 	}}

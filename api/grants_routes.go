@@ -72,6 +72,7 @@ var routeResources = map[string]routeResource{
 	"POST /api/v1/dlq/replay":                                 inHandler,
 	"POST /api/v1/dlq/:id/replay":                             behindID,
 	"POST /api/v1/dlq/:id/replay/group":                       behindID,
+	"GET /api/v1/audit":                                       roleOnly,
 	"POST /api/v1/traces":                                     behindID,
 	"GET /api/v1/traces/:partitionId/:transactionId":          behindID,
 	"GET /api/v1/traces/names":                                roleOnly,

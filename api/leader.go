@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"waggle/api/jsonwire"
+	"waggle/internal/lib/audit"
 )
 
 // LeaderControl is how operators steer the leader and its jobs, through whichever broker they ask.
@@ -99,6 +100,9 @@ func (x *exchange) caller() Caller {
 // stepDown is POST /api/v1/system/cluster/leader/step-down.
 func (s *Server) stepDown(x *exchange) {
 	name, err := s.parts.Cluster.StepDown(x.r.Context(), x.caller())
+	if name != "" { // also with an error, if the client did not wait for the end of the term
+		x.record(audit.Change{Cluster: true, Action: "leader.step-down", Target: name})
+	}
 	if x.failSteering(err) {
 		return
 	}
@@ -112,6 +116,7 @@ func (s *Server) runJob(x *exchange) {
 	if x.failSteering(s.parts.Cluster.RunJob(x.r.Context(), x.names[0], x.caller())) {
 		return
 	}
+	x.record(audit.Change{Cluster: true, Action: "leader.run-job", Target: x.names[0]})
 	x.answer(http.StatusOK, func(dst []byte) []byte {
 		return append(jsonwire.AppendString(append(dst, `{"job":`...), x.names[0]), `,"due":"now"}`...)
 	})

@@ -8,6 +8,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/feature"
+	"waggle/internal/lib/audit"
 )
 
 // replayingConnectors are Connectors whose outboxes can relay sent rows again.
@@ -37,5 +38,11 @@ func (s *Server) replayOutbox(x *exchange, body []byte) error {
 			"replayId (a UUID) and cursor"
 		return connectorFamily.invalidf("bad_body", format, err)
 	}
-	return x.result(outboxes.ReplayOutbox(x.r.Context(), x.names[0], replay))
+
+	result, err := outboxes.ReplayOutbox(x.r.Context(), x.names[0], replay)
+	if !replay.DryRun {
+		replay.Cursor = ""
+		x.recordOutbox("outbox.replay", result.Replayed, audit.Values{"selection": replay}, err)
+	}
+	return x.result(result, err)
 }

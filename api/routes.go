@@ -169,6 +169,7 @@ func (s *Server) routes() []*route {
 	}
 	for _, r := range all {
 		s.settleChanges(r)
+		s.auditChanges(r)
 	}
 	return all
 }

@@ -19,6 +19,7 @@ import (
 	"waggle/api/auth"
 	"waggle/fault"
 	"waggle/internal/feature/apikey"
+	"waggle/internal/feature/audittrail"
 	"waggle/internal/feature/compaction"
 	"waggle/internal/feature/connector/inbound"
 	"waggle/internal/feature/cron"
@@ -97,6 +98,8 @@ type Parts struct {
 	Activity    ActivityReader
 	DeadLetters DeadLetterStore
 	Messages    MessageFinder
+	// Audit records administrative changes. It may be nil.
+	Audit *audittrail.Service
 	// Process is what /metrics shows.
 	Process Process
 	// Maintenance holds the switches of the whole cluster.
@@ -213,6 +216,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, trusted *uuid.UUI
 	x.pattern, x.names = found.pattern, names
 	if trusted != nil {
 		x.tenant = *trusted
+		x.embedded = true
 	} else if !x.checkBrowser(found) || s.parts.Auth != nil && !x.authenticate(found) {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/internal/feature/spool"
+	"waggle/internal/lib/audit"
 )
 
 // Spool controls a broker's disk spool.
@@ -91,7 +92,14 @@ func (s *Server) replaySpool(x *exchange) {
 	if !x.requireSpool() {
 		return
 	}
-	if err := s.parts.Spool.Retry(x.r.Context(), cluster); err != nil {
+
+	kept := s.spoolStatus().KeptFiles
+	err := s.parts.Spool.Retry(x.r.Context(), cluster)
+	if kept > 0 || cluster != uuid.Nil { // both take effect even if the scan fails
+		details := audit.Values{"files": kept, "clusterId": cluster}
+		x.record(audit.Change{Cluster: true, Action: "spool.replay", Target: s.settings.ServerID, Details: details})
+	}
+	if err != nil {
 		x.failBroker("spool directory scan failed", err)
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/internal/feature/spool"
+	"waggle/internal/lib/audit"
 )
 
 // SpoolRegistry tracks the spool directories of all brokers.
@@ -57,6 +58,7 @@ func (s *Server) forgetSpool(x *exchange) {
 	} else if err := s.parts.SpoolRegistry.UnregisterSpool(x.r.Context(), id); err != nil {
 		x.failBroker("cannot forget the spool", err)
 	} else {
+		x.record(audit.Change{Cluster: true, Action: "spool.forget", Target: id.String(), Old: orphans[at]})
 		x.marshal(orphans[at], nil)
 	}
 }

@@ -31,7 +31,7 @@ func (b *Broker) Configure(ctx context.Context, req ConfigureRequest) (Configure
 	fresh.Namespace, fresh.Task = "", ""
 	var ignored []string
 	var before []byte
-	row, err := b.db.ConfigureWith(ctx, fresh, func(tx pg.ConfigureTx, stored pg.Queue, created bool) (pg.Queue, error) {
+	row, err := b.writeQueue(ctx, fresh, func(tx pg.ConfigureTx, stored pg.Queue, created bool) (pg.Queue, error) {
 		if req.CreateOnly && !created {
 			return stored, ErrQueueExists
 		}

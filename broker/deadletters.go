@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/internal/lib/audit"
 	"waggle/pg"
 )
 
@@ -71,6 +72,11 @@ func (b *Broker) deleteDeadLetters(ctx context.Context, name pg.QueueName, row i
 ) (letters int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, groupTimeout)
 	defer cancel()
+
+	ctx, work := audit.Begin(ctx, audit.Change{
+		Tenant: name.Tenant, Action: "dlq.purge", Queue: name.Name, Details: audit.Values{"group": group},
+	})
+	defer func() { work.End(ctx, err) }()
 
 	for {
 		n, err := b.db.DeleteDeadLettersOfRow(ctx, name, row, group, deadLetterBatch)

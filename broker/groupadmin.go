@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
@@ -50,6 +51,9 @@ func (b *Broker) Seek(ctx context.Context, req SeekRequest) (cursors int, err er
 	seek := pg.Seek{
 		Queue: pg.QueueName{Tenant: req.Tenant, Name: req.Queue}, Group: req.Group, Partition: req.Partition, ToEnd: req.ToEnd, At: req.At, Offset: req.Offset,
 	}
+	ctx, work := audit.Begin(ctx, req.change())
+	defer func() { work.End(ctx, err) }()
+
 	moved, err := b.db.SeekGroup(ctx, seek, pg.SeekPageSize)
 	if moved.Cursors > 0 { // some may have been moved before a failure
 		b.cursorsMoved(req.Tenant, req.Queue, req.Group, moved, false)

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/delivery"
+	"waggle/internal/lib/audit"
 	"waggle/pg"
 )
 
@@ -28,15 +29,15 @@ type OpenMessageRef struct {
 // RetryOpenMessage ends the message's retry delay. It returns ErrNotFound if the message is not open, and
 // ErrMessageLeased while a consumer holds it.
 func (b *Broker) RetryOpenMessage(ctx context.Context, ref OpenMessageRef) error {
-	return b.ackOpenMessage(ctx, ref, delivery.Ack{Verdict: delivery.Retry, OnlyWaiting: true})
+	return b.ackOpenMessage(ctx, ref, "job.retry", delivery.Ack{Verdict: delivery.Retry, OnlyWaiting: true})
 }
 
 // DeadLetterOpenMessage dead-letters the message, even if it is leased. It returns ErrNotFound if it is not open.
 func (b *Broker) DeadLetterOpenMessage(ctx context.Context, ref OpenMessageRef) error {
-	return b.ackOpenMessage(ctx, ref, delivery.Ack{Verdict: delivery.DeadLetter})
+	return b.ackOpenMessage(ctx, ref, "job.dead-letter", delivery.Ack{Verdict: delivery.DeadLetter})
 }
 
-func (b *Broker) ackOpenMessage(ctx context.Context, ref OpenMessageRef, ack delivery.Ack) error {
+func (b *Broker) ackOpenMessage(ctx context.Context, ref OpenMessageRef, action string, ack delivery.Ack) error {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), dbTimeout)
 	defer cancel()
 
@@ -56,6 +57,9 @@ func (b *Broker) ackOpenMessage(ctx context.Context, ref OpenMessageRef, ack del
 		return ErrNotFound
 	}
 
+	ctx, work := audit.Begin(ctx, ref.change(action, name))
+	defer func() { work.End(ctx, err) }()
+
 	ack.Partition = partitions[0].ID
 	ack.Offset = ref.Offset
 	owner := delivery.GroupRef{ID: group.ID, Queue: queue, Name: name, History: pg.HistoryOf(ctx)}
@@ -69,6 +73,7 @@ func (b *Broker) ackOpenMessage(ctx context.Context, ref OpenMessageRef, ack del
 
 	switch results[0].Outcome {
 	case delivery.Applied:
+		audit.CountCommitted(ctx, "jobs", 1)
 		return nil
 	case delivery.StillLeased:
 		return ErrMessageLeased

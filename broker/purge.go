@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/internal/lib/audit"
 	"waggle/pg"
 )
 
@@ -17,7 +18,7 @@ const purgeTimeout = 5 * time.Minute
 // deduplication window stay. Pending replays become dead letters again. Delayed SQS messages are removed too.
 // SQS sends can use the deduplication IDs of the removed messages again.
 // It returns ErrNotFound if there is no such queue.
-func (b *Broker) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) (int64, error) {
+func (b *Broker) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) (_ int64, err error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), purgeTimeout)
 	defer cancel()
 	if !storableName(name) {
@@ -32,6 +33,9 @@ func (b *Broker) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) 
 	if q == nil {
 		return 0, ErrNotFound
 	}
+
+	ctx, work := audit.Begin(ctx, audit.Change{Tenant: tenant, Action: "queue.purge", Queue: name})
+	defer func() { work.End(ctx, err) }()
 
 	// Delayed SQS messages go first, so that one which fires meanwhile is removed from the log.
 	held, err := b.db.CancelHeldTimers(ctx, pg.QueueName{Tenant: tenant, Name: name}, q.id)

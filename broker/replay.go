@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/wireid"
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
@@ -47,7 +48,7 @@ var ErrNoDeadLetter = errors.New("no such dead letter")
 //
 // With ScopeGroup nothing is appended, and the result describes the original message. Its errors then include
 // ErrReplayRefused and pg.ErrNotFinalized.
-func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (Replayed, error) {
+func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (_ Replayed, err error) {
 	ctx = pg.OneHistory(ctx)
 	if err := r.check(); err != nil {
 		return Replayed{}, err
@@ -56,6 +57,10 @@ func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (Replayed, error) 
 	if err != nil {
 		return Replayed{}, err
 	}
+
+	ctx, work := audit.Begin(ctx, r.change(letter))
+	defer func() { work.End(ctx, err) }()
+
 	if r.Scope == ScopeGroup {
 		return b.replayForGroup(ctx, r.Tenant, letter)
 	}
@@ -94,8 +99,10 @@ func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (Replayed, error) 
 		if errors.Is(err, ErrNoDeadLetter) {
 			return Replayed{}, err
 		}
+		audit.NoteFailure(ctx, err)
 		return Replayed{}, u.failure(err)
 	}
+	audit.CountCommitted(ctx, "deadLetters", 1)
 	u.countPushes()
 	b.metrics.pushed(pushed)
 	out := Replayed{

@@ -14,6 +14,7 @@ import (
 
 	"waggle/broker/internal/delivery"
 	"waggle/broker/segment"
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retryqueue"
 	"waggle/pg"
@@ -134,7 +135,10 @@ func (b *Broker) ReplayMany(ctx context.Context, r ReplayManyRequest) (counts Re
 	}
 
 	if !r.DryRun {
-		if counts.Replayed, err = b.replaySelected(ctx, &r, selection); err != nil {
+		ctx, work := audit.Begin(ctx, r.change())
+		counts.Replayed, err = b.replaySelected(ctx, &r, selection)
+		work.End(ctx, err)
+		if err != nil {
 			return counts, err
 		}
 	}

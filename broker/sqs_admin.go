@@ -219,10 +219,11 @@ func (b *Broker) writeSQSQueue(ctx context.Context, key queueKey,
 	document func(row pg.Queue, created bool) ([]byte, error),
 ) (*queue, error) {
 	ctx = pg.OneHistory(ctx)
-	row, err := b.db.Configure(ctx, newQueue(key), func(row pg.Queue, created bool) (_ pg.Queue, err error) {
+	merge := func(_ pg.ConfigureTx, row pg.Queue, created bool) (_ pg.Queue, err error) {
 		row.Options, err = document(row, created)
 		return row, err
-	})
+	}
+	row, err := b.writeQueue(ctx, newQueue(key), merge)
 	if err != nil {
 		return nil, unreachable(err)
 	}

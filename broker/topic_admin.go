@@ -131,7 +131,7 @@ func (b *Broker) writeTopic(ctx context.Context, req TopicRequest,
 	}
 
 	key := queueKey{req.Tenant, req.Name}
-	row, err := b.db.ConfigureWith(ctx, newQueue(key), merge)
+	row, err := b.writeQueue(ctx, newQueue(key), merge)
 	if errors.Is(err, errValidated) {
 		return b.topicDetails(validated), nil
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/internal/lib/audit"
 	"waggle/pg"
 )
 
@@ -43,6 +44,12 @@ func (b *Broker) DeleteRecords(ctx context.Context, tenant uuid.UUID, at TopicPa
 	if offset <= log.Start {
 		return log.Start, nil
 	}
+
+	ctx, work := audit.Begin(ctx, audit.Change{
+		Tenant: tenant, Action: "queue.delete-records", Queue: at.Topic,
+		Details: audit.Values{"partition": known.names[0].Partition, "before": offset},
+	})
+	defer func() { work.End(ctx, err) }()
 
 	var start int64
 	activity := b.activities.of(log.Queue)

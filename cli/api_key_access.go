@@ -10,9 +10,12 @@ import (
 
 	"github.com/google/uuid"
 
+	"go.uber.org/zap"
+
 	"waggle/client"
 	"waggle/internal/feature"
 	"waggle/internal/feature/apikey"
+	"waggle/internal/feature/audittrail"
 	"waggle/internal/lib/migration"
 	"waggle/pg"
 	"waggle/pg/schema"
@@ -114,6 +117,7 @@ func (a *keyAccess) useDatabase(ctx context.Context, s *Session, scope apikey.Sc
 		return err
 	}
 
+	ctx = audittrail.Direct(ctx, address, zap.NewNop()) // the terminal is no log, and the table always has the entry
 	err = run(ctx, apikey.NewAdmin(db, scope))
 	if refused, ok := errors.AsType[*feature.Error](err); ok {
 		return keyRefusal(refused.Status, err)

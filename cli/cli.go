@@ -37,6 +37,7 @@ type CLI struct {
 	Migrate   MigrateCmd   `cmd:"" help:"Inspect and migrate the database schema."`
 	Leader    LeaderCmd    `cmd:"" help:"Inspect and control the leader and its maintenance jobs."`
 	Why       WhyCmd       `cmd:"" help:"Diagnose why a queue's messages are not being delivered."`
+	Audit     auditCmd     `cmd:"" help:"List administrative changes and who made them."`
 	Health    HealthCmd    `cmd:"" help:"Check broker health."`
 	Doctor    DoctorCmd    `cmd:"" help:"Check the brokers and database for problems and suggest fixes."`
 	Mesh      MeshCmd      `cmd:"" help:"Inspect the gossip mesh and rotate its encryption key."`

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc/grpclog"
 
+	"waggle/internal/feature/audittrail"
 	"waggle/internal/lib/logbuffer"
 )
 
@@ -52,6 +53,7 @@ func (p *processLogs) buffer(out io.Writer) io.Writer {
 	defer p.mu.Unlock()
 
 	buffer := logbuffer.New(out, logBufferBytes, droppedNotice)
+	buffer.Prefer(`"msg":"` + audittrail.LogMessage)
 	p.buffers = append(p.buffers, buffer)
 	return buffer
 }

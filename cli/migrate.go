@@ -131,7 +131,7 @@ func (c *MigrateUpCmd) Run(ctx context.Context, s *Session) error {
 		_, err = io.WriteString(s.Stdout, script)
 		return err
 	}
-	result, err := m.Up(ctx, c.TargetVersion)
+	result, err := m.Up(c.audited(ctx, s), c.TargetVersion)
 	if err != nil {
 		return databaseError(err)
 	}
@@ -166,12 +166,12 @@ func (c *MigrateFinalizeCmd) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	defer m.Close(ctx)
-	done, err := m.Finalize(ctx, c.TargetVersion, c.DryRun)
+	done, err := m.Finalize(c.audited(ctx, s), c.TargetVersion, c.DryRun)
 	if err != nil {
 		return c.blocked(s, err)
 	}
 	if c.RecordFormat != 0 {
-		if err := m.SetRecordFormat(ctx, c.RecordFormat, c.DryRun); err != nil {
+		if err := m.SetRecordFormat(c.audited(ctx, s), c.RecordFormat, c.DryRun); err != nil {
 			return c.blocked(s, err)
 		}
 	}
@@ -260,7 +260,7 @@ func (c *MigrateDownCmd) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	defer m.Close(ctx)
-	result, err := m.Down(ctx, c.TargetVersion)
+	result, err := m.Down(c.audited(ctx, s), c.TargetVersion)
 	if refusal, ok := errors.AsType[*schema.GroupSettingsError](err); ok {
 		return c.printConfiguredGroups(s, refusal)
 	}
@@ -296,7 +296,7 @@ func (c *MigrateNewIdentityCmd) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	defer m.Close(ctx)
-	before, after, err := m.NewIdentity(ctx)
+	before, after, err := m.NewIdentity(c.audited(ctx, s))
 	if err != nil {
 		return c.blocked(s, err)
 	}
@@ -417,7 +417,7 @@ func (m *Migrator) move(ctx context.Context, s *Session, chosen *Chosen, format 
 		return err
 	}
 	defer opened.Close(ctx)
-	moved, err := by(opened, ctx, queues, format)
+	moved, err := by(opened, m.audited(ctx, s), queues, format)
 	if err != nil {
 		return m.blocked(s, err)
 	}

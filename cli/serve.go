@@ -78,6 +78,7 @@ type ServeCmd struct {
 	RetentionInterval string        `env:"RETENTION_INTERVAL" default:"5s" help:"Interval between retention runs, as a duration or in milliseconds."`
 
 	TraceRetention       time.Duration `default:"720h" help:"How long traces are kept."`
+	AuditRetention       time.Duration `default:"90d" help:"How long audit entries are kept. 0 keeps all."`
 	DLQRetention         time.Duration `name:"dlq-retention" default:"0s" help:"How long dead letters are kept; 0 keeps them indefinitely."`
 	PartitionCleanupDays int           `env:"PARTITION_CLEANUP_DAYS" default:"30" help:"Days without a write before a partition emptied by retention is deleted; 0 disables cleanup."`
 
@@ -263,6 +264,7 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 	config.NeverLead, config.DrainDelay = c.NeverLead, c.DrainDelay
 	config.RetentionInterval = duration("retention-interval", c.RetentionInterval)
 	config.TraceRetention, config.DeadLetterRetention = c.TraceRetention, c.DLQRetention
+	config.AuditRetention = c.AuditRetention
 	config.PartitionIdle = time.Duration(c.PartitionCleanupDays) * 24 * time.Hour
 	config.StatsInterval = duration("stats-interval", c.StatsInterval)
 	config.MetricsFlush = duration("metrics-flush", c.MetricsFlush)

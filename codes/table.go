@@ -594,6 +594,17 @@ var table = []Code{
 		Remedy:  "Correct the client as `warning` says. Its responses carry the same text in the `Waggle-Warning` header.",
 	},
 	{
+		ID: "WG0542", Text: `audit entry delayed`,
+		Meaning: "A change was made and logged, but its entry could not be stored yet. The broker keeps trying.",
+		Remedy:  "Check the database, and keep the broker running until it is back.",
+	},
+	{
+		ID: "WG0543", Text: `audit entry not stored`,
+		Meaning: "A change was made, but its entry is missing from `waggle audit` or incomplete there. " +
+			"The database was unavailable until the process stopped, or 256 entries were already waiting.",
+		Remedy: "Keep this log line, which holds the whole entry, and check the database.",
+	},
+	{
 		ID: "WG0601", Text: `lag pass failed`,
 		Meaning: `Consumer lag could not be measured. Metrics show the previous measurement.`,
 		Remedy:  `Check the database.`,

@@ -5,12 +5,14 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/internal/feature/audittrail"
 	"waggle/internal/lib/namespace"
 	"waggle/node"
 	"waggle/pg/schema"
 )
 
-func withMigration[T any](ctx context.Context, c Config, do func(*schema.Migration) (T, error)) (result T, err error) {
+func withMigration[T any](ctx context.Context, c Config, do func(context.Context, *schema.Migration) (T, error),
+) (result T, err error) {
 	name, err := namespace.Parse(c.Schema)
 	if err != nil {
 		return result, &node.ConfigError{Flag: "schema", Value: c.Schema, Cause: err.Error()}
@@ -22,7 +24,7 @@ func withMigration[T any](ctx context.Context, c Config, do func(*schema.Migrati
 		return result, err
 	}
 	defer m.Close(ctx)
-	return do(m)
+	return do(audittrail.Direct(ctx, url, newLogger(c.Logger)), m)
 }
 
 // SchemaStatus returns the database's schema version, the pending migrations and the live brokers, like `waggle migrate status`.
@@ -42,17 +44,21 @@ func Finalize(ctx context.Context, databaseURL string) (schema.Finalized, error)
 
 // SchemaStatus is the function SchemaStatus for the installation that DatabaseURL and Schema select.
 func (c Config) SchemaStatus(ctx context.Context) (*schema.Status, error) {
-	return withMigration(ctx, c, func(m *schema.Migration) (*schema.Status, error) { return m.Status(ctx, build()) })
+	return withMigration(ctx, c, func(ctx context.Context, m *schema.Migration) (*schema.Status, error) {
+		return m.Status(ctx, build())
+	})
 }
 
 // Migrate is the function Migrate for the installation that DatabaseURL and Schema select.
 func (c Config) Migrate(ctx context.Context) (schema.Result, error) {
-	return withMigration(ctx, c, func(m *schema.Migration) (schema.Result, error) { return m.Up(ctx, 0) })
+	return withMigration(ctx, c, func(ctx context.Context, m *schema.Migration) (schema.Result, error) {
+		return m.Up(ctx, 0)
+	})
 }
 
 // Finalize is the function Finalize for the installation that DatabaseURL and Schema select.
 func (c Config) Finalize(ctx context.Context) (schema.Finalized, error) {
-	return withMigration(ctx, c, func(m *schema.Migration) (schema.Finalized, error) {
+	return withMigration(ctx, c, func(ctx context.Context, m *schema.Migration) (schema.Finalized, error) {
 		return m.Finalize(ctx, 0, false)
 	})
 }

@@ -87,7 +87,7 @@ func (n *Node) lead(ctx context.Context, term leader.Term) error {
 // deleteByAge names the jobs that would delete too much if the database's clock were ahead.
 var deleteByAge = []string{
 	"retention", "forget_ids", "registry", "metrics", "traces", "dead_letters", "kv_expiry", "source_keys",
-	"sqs_digests", "leases", "partitions", "job_history",
+	"sqs_digests", "leases", "partitions", "job_history", "audit",
 }
 
 // guarded makes those jobs wait after a step forward of that clock.
@@ -162,6 +162,7 @@ func (n *Node) jobs(fenced *pg.Fenced) []leader.Job {
 		}},
 		{Name: "indexes", Every: rarely, Timeout: time.Hour, Batch: n.indexes(fenced)},
 		{Name: "records", Every: time.Minute, Batch: records.Run},
+		n.auditJob(fenced),
 		n.rotationJob(fenced),
 		n.alertJob(fenced),
 		{Name: "partitions", Every: time.Hour, Batch: func(ctx context.Context) (int64, bool, error) {

@@ -18,6 +18,7 @@ import (
 	"waggle/broker"
 	"waggle/broker/seal"
 	"waggle/internal/feature/alert"
+	"waggle/internal/feature/audittrail"
 	"waggle/internal/feature/connector"
 	"waggle/internal/lib/browser"
 	"waggle/internal/lib/pgconnect"
@@ -105,6 +106,8 @@ type Config struct {
 	MetricsRetention  time.Duration
 	// TraceRetention is how long traces are kept.
 	TraceRetention time.Duration
+	// AuditRetention is how long entries of the audit trail are kept. Zero keeps all.
+	AuditRetention time.Duration
 	// DeadLetterRetention is how long dead letters are kept, zero for ever.
 	DeadLetterRetention time.Duration
 	// PartitionIdle is after how long without a write an emptied partition is taken away, zero for never.
@@ -161,9 +164,10 @@ func DefaultConfig(version string) Config {
 		MeshFrameMax: mesh.FrameMax, DrainDelay: 5 * time.Second, RetentionInterval: 5 * time.Second,
 		StatsInterval: 10 * time.Second, MetricsFlush: time.Minute, MetricsRetention: 90 * 24 * time.Hour,
 		TraceRetention: 30 * 24 * time.Hour, PartitionIdle: 30 * 24 * time.Hour,
-		SpoolBytes:   defaultSpoolBytes,
-		AlertAfter:   alert.DefaultAfter,
-		MaxBodyBytes: 64 << 20, Limits: broker.DefaultLimits, PopTimeout: 30 * time.Second, SafeFloor: 30 * time.Second, SubscriptionMode: "new", PopAutopilot: "on",
+		AuditRetention: audittrail.DefaultRetention,
+		SpoolBytes:     defaultSpoolBytes,
+		AlertAfter:     alert.DefaultAfter,
+		MaxBodyBytes:   64 << 20, Limits: broker.DefaultLimits, PopTimeout: 30 * time.Second, SafeFloor: 30 * time.Second, SubscriptionMode: "new", PopAutopilot: "on",
 		JWT: auth.DefaultSettings(),
 	}
 }
@@ -258,6 +262,9 @@ func (c *Config) Validate() error {
 	}
 	if c.PartitionIdle < 0 {
 		refuse("partition-cleanup-days", int(c.PartitionIdle/(24*time.Hour)), "must not be negative")
+	}
+	if c.AuditRetention != 0 && c.AuditRetention < time.Minute {
+		refuse("audit-retention", c.AuditRetention, "must be 0 or at least 1m")
 	}
 	if c.TraceRetention < time.Minute {
 		refuse("trace-retention", c.TraceRetention, "must be at least 1m")

@@ -61,7 +61,7 @@ type features struct {
 func (n *Node) featureEnv() feature.Env {
 	return feature.Env{
 		DB: n.db, Broker: n.broker, Keys: n.keys, Switches: (*maintenance)(n), Logger: n.logger, Registerer: n.registry,
-		Tenants: n.config.Features.Tenants, Rate: cmp.Or(n.config.Features.Rate, 200_000),
+		Tenants: n.config.Features.Tenants, Rate: cmp.Or(n.config.Features.Rate, 200_000), Audit: n.audit.Trail(),
 	}
 }
 

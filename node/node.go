@@ -23,6 +23,7 @@ import (
 	"waggle/broker/wireid"
 	"waggle/internal/feature/alert"
 	"waggle/internal/feature/apikey"
+	"waggle/internal/feature/audittrail"
 	"waggle/internal/feature/ephemeral"
 	"waggle/internal/feature/spool"
 	"waggle/internal/lib/chans"
@@ -86,6 +87,9 @@ type Node struct {
 	draining  atomic.Bool
 	stopped   atomic.Bool
 	readiness atomic.Pointer[api.Readiness]
+
+	// audit is nil until the database is open.
+	audit *audittrail.Service
 }
 
 // New checks the configuration. Nothing is started or opened.
@@ -162,6 +166,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	n.parts.undo("activity", activity.stop)
 	heartbeat := n.parts.start("registry", n.heartbeat)
 	n.parts.undo("registry heartbeat", heartbeat.stop)
+	n.startAudit()
 	if err := n.startFeatures(ctx); err != nil {
 		return err
 	}

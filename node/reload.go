@@ -68,6 +68,7 @@ func (n *Node) reloadConnectors(ctx context.Context, connectors *host.Host) {
 
 	n.reloads.file = connectors.File()
 	n.warnOfSettings(n.reloads.file)
+	n.auditReload(ctx, changes)
 	n.logger.Info("connectors file reloaded", zap.String("fingerprint", n.reloads.file.Fingerprint),
 		zap.Strings("added", firstNames(changes.Added)), zap.Strings("changed", firstNames(changes.Changed)),
 		zap.Strings("removed", firstNames(changes.Removed)))

@@ -274,6 +274,9 @@ func (d *DB) DeleteQueueRow(ctx context.Context, name QueueName, only int64) (id
 			id = 0
 			return nil
 		}
+		if err := auditQueueDeletion(ctx, tx, id); err != nil {
+			return err
+		}
 		if err := d.rememberIfEncrypted(ctx, tx, id); err != nil {
 			return err
 		}

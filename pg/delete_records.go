@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/audit"
 )
 
 // ErrPartitionGone means that a partition was deleted during the call.
@@ -17,7 +19,7 @@ var ErrPartitionGone = errors.New("the partition was deleted")
 // The start may fall inside a segment, whose body then stays until all of it is deleted.
 func (d *DB) DeleteRecords(ctx context.Context, history History, partition, offset int64) (int64, error) {
 	for {
-		var start, high int64
+		var start, high, removed int64
 		err := d.write(ctx, func(tx pgx.Tx) error {
 			if serverOf(tx.Conn()).history != history {
 				return errOtherHistory
@@ -27,8 +29,10 @@ func (d *DB) DeleteRecords(ctx context.Context, history History, partition, offs
 			batch.Queue(statement("flush_lock_wait"), []int64{partition})
 			batch.Queue(statement("retention_counters"))
 			raise := batch.Queue(statement("delete_records"), partition, offset, emptySegments)
-			raise.QueryRow(func(row pgx.Row) error { return row.Scan(&start, &high) })
-			return tx.SendBatch(ctx, batch).Close()
+			raise.QueryRow(func(row pgx.Row) error { return row.Scan(&start, &high, &removed) })
+			err := tx.SendBatch(ctx, batch).Close()
+			audit.Count(tx, "messages", removed)
+			return err
 		})
 
 		switch {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/audit"
 )
 
 // emptySegments limits the segments of one partition that a transaction of EmptyQueue removes.
@@ -50,6 +52,9 @@ func (d *DB) EmptyQueue(ctx context.Context, queue int64, keepIDs time.Duration)
 				return err
 			}
 			takings, err = removeSegments(ctx, tx, "flush_lock_wait", due, emptySegments)
+			for _, t := range takings {
+				audit.Count(tx, "messages", t.Expired)
+			}
 			return err
 		})
 		if err != nil {

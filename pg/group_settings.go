@@ -89,7 +89,10 @@ func (d *DB) ConfigureGroup(ctx context.Context, queue int64, name string, start
 			return err
 		}
 		g, _, err = findGroup(ctx, tx, queue, name)
-		return err
+		if err != nil {
+			return err
+		}
+		return auditGroupSettings(ctx, tx, queue, name, before, g, created)
 	})
 	return g, err
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/audit"
 )
 
 // Seek says where the cursors of a group are to stand.
@@ -54,6 +56,7 @@ func (d *DB) SeekGroup(ctx context.Context, seek Seek, size int) (moved Moved, e
 		from := after
 		err := d.write(ctx, func(tx pgx.Tx) (err error) {
 			page, partitions, after, err = seekPage(ctx, tx, seek, from, first, size)
+			audit.Count(tx, "partitions", int64(page.Cursors))
 			if err == nil && partitions == 0 && first {
 				err = ErrNoPartition
 			}
@@ -155,6 +158,9 @@ func (d *DB) DeleteGroup(ctx context.Context, queue QueueName, group string, row
 			return err
 		}
 		moved.Cursors = int(tag.RowsAffected())
+		if err := auditGroupDeletion(ctx, tx, queue, group, moved, row); err != nil {
+			return err
+		}
 		if err := deleteOpenMessages(ctx, tx, id); err != nil {
 			return err
 		}
@@ -188,6 +194,9 @@ func (d *DB) Resubscribe(ctx context.Context, tenant uuid.UUID, group string, at
 		}
 		held, err := collect(ctx, tx, "hold_groups_named", authorized, [16]byte(tenant), group)
 		if err != nil {
+			return err
+		}
+		if err := auditResubscription(ctx, tx, held, at); err != nil {
 			return err
 		}
 		tag, err := tx.Exec(ctx, statement("resubscribe"), held, at)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/migration"
 
 	"github.com/jackc/pgx/v5"
@@ -40,7 +41,9 @@ func (d *DB) CancelHeldTimers(ctx context.Context, name QueueName, queue int64) 
 		err := d.write(ctx, func(tx pgx.Tx) error {
 			row := tx.QueryRow(ctx, statement("cancel_held_timers"),
 				[16]byte(name.Tenant), name.Name, prefix, after, PrefixEnd(prefix), heldBatch)
-			return row.Scan(&count, &last)
+			err := row.Scan(&count, &last)
+			audit.Count(tx, "delayedMessages", count)
+			return err
 		})
 		if err != nil {
 			return cancelled, err

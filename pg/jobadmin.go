@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/audit"
 )
 
 // JobState is what the database remembers of one of the leader's jobs.
@@ -37,10 +39,12 @@ func (d *DB) ListJobs(ctx context.Context) ([]JobState, error) {
 // SwitchJob switches a job on or off, whoever leads.
 func (d *DB) SwitchJob(ctx context.Context, name string, on bool) error {
 	err := d.write(ctx, func(tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, statement("job_switch"), name, on)
-		if err == nil && tag.RowsAffected() == 0 {
+		var was bool
+		err := tx.QueryRow(ctx, statement("job_switch"), name, on).Scan(&was)
+		if errors.Is(err, pgx.ErrNoRows) {
 			return ErrNoJob
 		}
+		audit.Stage(tx, switchChange("leader.switch-job", name, was, on))
 		return err
 	})
 	if err != nil {

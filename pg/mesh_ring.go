@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/lib/audit"
 	"waggle/pg/schema"
 )
 
@@ -80,6 +81,7 @@ func (d *DB) RequestRotation(ctx context.Context, by string) (started bool, err 
 				return err
 			}
 			started = true
+			audit.Stage(tx, audit.Change{Cluster: true, Action: "mesh.rotate-key"})
 		}
 		_, err = tx.Exec(ctx, statement("mesh_ring_due"), RotationJob)
 		return err

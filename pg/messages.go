@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/grant"
 
 	"github.com/google/uuid"
@@ -173,6 +174,9 @@ func (d *DB) DeleteBuried(ctx context.Context, tenant uuid.UUID, partition int64
 		if err != nil || rows == 0 {
 			return err
 		}
+
+		details := audit.Values{"transactionId": transactionID, "deadLetters": rows}
+		audit.Stage(tx, audit.Change{Tenant: tenant, Action: "dlq.delete", Queue: queues[0], Details: details})
 		return grant.Require(ctx, grant.ToManage(queues[0]))
 	})
 	if err != nil {
@@ -189,7 +193,7 @@ func (d *DB) DeleteDeadLetters(ctx context.Context, queue QueueName, group *stri
 // DeleteDeadLettersOfRow is DeleteDeadLetters, but spares a queue whose row ID is not only. With 0, any ID matches.
 func (d *DB) DeleteDeadLettersOfRow(ctx context.Context, queue QueueName, only int64, group *string, limit int,
 ) (rows int64, err error) {
-	rows, err = d.execCount(ctx, "delete_dead_letters", [16]byte(queue.Tenant), queue.Name, group, limit, only)
+	rows, err = d.removeLetters(ctx, "delete_dead_letters", [16]byte(queue.Tenant), queue.Name, group, limit, only)
 	if err != nil {
 		return 0, fmt.Errorf("delete dead letters: %w", err)
 	}

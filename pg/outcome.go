@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"waggle/internal/lib/audit"
 )
 
 // ErrUnknownOutcome says that nobody can tell any more whether the flush was committed.
-var ErrUnknownOutcome = errors.New("commit outcome is unknown")
+var ErrUnknownOutcome = audit.ErrUnknownOutcome
 
 // outcomePatience is how long a lost commit is asked for while the server is still busy with it.
 const outcomePatience = 15 * time.Second

@@ -16,7 +16,7 @@ func (d *DB) FindDeadLetter(ctx context.Context, tenant uuid.UUID, id int64) (*L
 
 // DeleteDeadLetter deletes a dead letter of any tenant, and reports whether it existed.
 func (d *DB) DeleteDeadLetter(ctx context.Context, id int64) (deleted bool, err error) {
-	rows, err := d.execCount(ctx, "take_dead_letter", id)
+	rows, err := d.removeLetters(ctx, "take_dead_letter", id)
 	return rows > 0, err
 }
 

@@ -7,6 +7,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/audit"
 )
 
 // LetterFilter selects dead letters of one queue.
@@ -114,6 +116,7 @@ func (d *DB) ReplayForGroups(ctx context.Context, queue int64, letters []ReplayL
 		if err := tx.QueryRow(ctx, statement("replay_move"), ids, hashes).Scan(&result.Replayed); err != nil {
 			return err
 		}
+		audit.Count(tx, "deadLetters", int64(result.Replayed))
 		_, err = tx.Exec(ctx, statement("settings_publish"), queue)
 		return err
 	})

@@ -10,6 +10,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/audit"
 )
 
 // StreamQuery is a registered stream query.
@@ -49,6 +51,7 @@ func (d *DB) RegisterStream(ctx context.Context, q StreamQuery, reset bool, limi
 			switch {
 			case err == nil && reset:
 				r.Reset, r.ConfigHash = true, q.ConfigHash
+				audit.Stage(tx, q.change("stream.reset"))
 				if _, err := tx.Exec(ctx, statement("stream_query_update"), [16]byte(r.ID), q.SourceQueue, q.SinkQueue, q.ConfigHash); err != nil {
 					return err
 				}
@@ -64,6 +67,7 @@ func (d *DB) RegisterStream(ctx context.Context, q StreamQuery, reset bool, limi
 				q.ConfigHash, limit).Scan(&r.ID)
 			if err == nil {
 				r.Fresh, r.ConfigHash = true, q.ConfigHash
+				audit.Stage(tx, q.change("stream.create"))
 				return nil
 			}
 			if !errors.Is(err, pgx.ErrNoRows) {

@@ -24,6 +24,9 @@ func (d *DB) SetSwitches(ctx context.Context, on, off switches.Set) (now switche
 			if !(on | off).Has(1 << i) {
 				continue
 			}
+			if err := auditSwitch(ctx, tx, name, on.Has(1<<i)); err != nil {
+				return err
+			}
 			if _, err := tx.Exec(ctx, statement("setting_write"), name, on.Has(1<<i)); err != nil {
 				return err
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/pgconnect"
 	"waggle/internal/lib/retry"
 	"waggle/pg/internal/lineage"
@@ -74,13 +75,18 @@ func (d *DB) writeOnce(ctx context.Context, run func(pgx.Tx) error) (broken bool
 		return false, err
 	}
 	defer conn.Release()
+
+	var audited audit.Pending
+	defer func() { audited.End(err) }()
+
 	var gate gated
 	done := false
 	err = pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
 		if err := gate.scan(tx.QueryRow(ctx, statement("flush_gate"), d.knows.System, d.knows.Record)); err != nil {
 			return err
 		}
-		if err := run(tx); err != nil {
+		var err error
+		if audited, err = audit.Run(ctx, tx, run); err != nil {
 			return gate.settleRollback(ctx, conn, err)
 		}
 		if gate.standbys {

@@ -94,6 +94,8 @@ func levelBelow(method, below string) Level {
 		return Admin
 	case within(below, "api-keys"):
 		return Admin
+	case below == "audit":
+		return Admin
 	case below == "purge":
 		return Admin
 	case below == "push":

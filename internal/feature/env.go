@@ -9,6 +9,7 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/seal"
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/switches"
 	"waggle/pg"
 )
@@ -26,6 +27,8 @@ type Env struct {
 	Tenants []uuid.UUID
 	// Rate limits each feature's operations per second and tenant on this broker.
 	Rate int
+	// Audit records administrative changes. It may be nil.
+	Audit audit.Trail
 }
 
 // Transact runs a transaction with the broker's lock timeouts and retries. run may be called several times.

@@ -20,7 +20,7 @@ import (
 var mayImport = map[string][]string{
 	".":        {"cli"},
 	"cli":      {"node", "bench", "client", "codes", "doctor", "pg", "internal/frontend", "internal/feature"},
-	"engine":   {"node", "client", "pg"},
+	"engine":   {"node", "client", "pg", "internal/feature"},
 	"examples": {"engine", "client"},
 	// doctor examines a deployment from outside.
 	"doctor": {"client", "pg"},
@@ -69,6 +69,7 @@ var mayImport = map[string][]string{
 	"internal/clienttest": {"client"},
 	// These have only tests, which use broker processes.
 	"internal/handofftest": nil,
+	"internal/audittest":   nil,
 	"internal/jobtest":     nil,
 	"internal/restoretest": nil,
 	"internal/standbytest": nil,

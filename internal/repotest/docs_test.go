@@ -442,7 +442,7 @@ var unexpectedStatus = regexp.MustCompile(`(?m)^HTTP (000|40[0-8]|4[1-9]\d|5\d\d
 // themselves or a container engine, run other tests, or start one more broker, are only parsed.
 var executed = []string{
 	"README.md", "docs/mesh.md", "docs/leader.md", "docs/upgrades.md", "docs/operations.md",
-	"docs/consumers.md", "docs/jobs.md", "docs/job-control.md", "docs/filters.md",
+	"docs/consumers.md", "docs/jobs.md", "docs/job-control.md", "docs/filters.md", "docs/audit.md",
 }
 
 var notExecuted = regexp.MustCompile(`(?m)^(make|go test|docker|bin/waggle (serve|bench)) `)

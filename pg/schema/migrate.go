@@ -281,6 +281,7 @@ func (m *Migration) Up(ctx context.Context, target int) (Result, error) {
 		return Result{}, err
 	}
 	defer a.releaseLock(ctx)
+	defer m.auditMove(ctx, "schema.up", at)
 	if target != 0 && target < at.current {
 		return Result{}, &RefusedError{fmt.Sprintf("the database is already at step %d; use `migrate down` to downgrade", at.current)}
 	}
@@ -332,6 +333,7 @@ func (m *Migration) Finalize(ctx context.Context, target int, dryRun bool) (Fina
 		return done, err
 	}
 	defer a.releaseLock(ctx)
+	defer m.auditMove(ctx, "schema.finalize", at)
 	done.Result = Result{Before: at.current, After: at.current}
 	if err := at.heldBelow(target); err != nil {
 		return done, err
@@ -396,6 +398,7 @@ func (m *Migration) Down(ctx context.Context, target int) (Result, error) {
 		return Result{}, err
 	}
 	defer a.releaseLock(ctx)
+	defer m.auditMove(ctx, "schema.down", at)
 	result := Result{Before: at.current, After: at.current}
 	switch {
 	case at.current < target:

@@ -70,6 +70,7 @@ func (m *Migration) moveRecords(ctx context.Context, queues Queues, format int, 
 	if err != nil {
 		return nil, fmt.Errorf("migrate queues to record format %d: %w", format, err)
 	}
+	auditFormats(ctx, queues, len(moved), format)
 	m.options.Logger.Info("record format of queues changed", zap.Int("format", format), zap.Int("queues", len(moved)))
 	return moved, nil
 }
@@ -82,6 +83,10 @@ func (m *Migration) SetRecordFormat(ctx context.Context, format int, dryRun bool
 	}
 	if dryRun {
 		return m.recordsBlocked(ctx, m.conn, format)
+	}
+	before, err := m.Status(ctx, ThisBuild(m.options.Build))
+	if err != nil {
+		return err
 	}
 	a, err := m.begin(ctx)
 	if err != nil {
@@ -99,6 +104,7 @@ func (m *Migration) SetRecordFormat(ctx context.Context, format int, dryRun bool
 	if err != nil {
 		return fmt.Errorf("set record format %d for new queues: %w", format, err)
 	}
+	auditSetting(ctx, "schema.record-format", "recordFormat", before.Database.RecordFormat, format)
 	m.options.Logger.Info("record format of new queues chosen", zap.Int("format", format))
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/broker/internal/delivery/store"
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/jobinfo"
 	"waggle/pg"
 )
@@ -30,14 +31,17 @@ func (g *Group) Inspect(ctx context.Context, at store.Place) (standing jobinfo.S
 func (g *Group) Cancel(ctx context.Context, at store.Place, transactionID string) (state jobinfo.State, err error) {
 	enable := &pg.Bundle{Locks: func(batch *pgx.Batch) { store.EnableCancels(batch, g.ID) }}
 	for {
-		var enabled bool
+		var enabled, changed bool
 		err = g.awaitAt(ctx, at, func(r *rules) (err error) {
 			enabled = r.jobs.Cancels
 			if enabled {
-				state, err = r.cancel(at, transactionID)
+				state, changed, err = r.cancel(at, transactionID)
 			}
 			return err
 		})
+		if changed && err == nil {
+			audit.CountCommitted(ctx, "jobs", 1)
+		}
 		if enabled || err != nil {
 			return state, err
 		}
@@ -120,16 +124,16 @@ func (p *position) isUnread(offset int64) bool {
 	return offset >= p.next || p.noCursor && offset >= p.start
 }
 
-func (r *rules) cancel(at store.Place, transactionID string) (jobinfo.State, error) {
+func (r *rules) cancel(at store.Place, transactionID string) (state jobinfo.State, changed bool, err error) {
 	standing, err := r.inspect(at)
 	if err != nil || standing.State == "" || standing.State.Final() {
-		return standing.State, err
+		return standing.State, false, err
 	}
 
 	// After a seek, a message can be both unread and open as a replay.
 	position, err := r.log.position(at.Partition)
 	if err != nil {
-		return "", err
+		return "", false, err
 	}
 	if position.isUnread(at.Offset) {
 		r.log.cancel(at)
@@ -145,11 +149,11 @@ func (r *rules) cancel(at store.Place, transactionID string) (jobinfo.State, err
 		next := m.status
 		next.cancelled = true
 		r.update(m, next)
-		return jobinfo.Cancelling, nil
+		return jobinfo.Cancelling, true, nil
 	default:
-		return jobinfo.Cancelling, nil
+		return jobinfo.Cancelling, false, nil
 	}
-	return jobinfo.Cancelled, nil
+	return jobinfo.Cancelled, true, nil
 }
 
 func (r *rules) cancelNotOpen(at store.Place, transactionID string, isReplay bool) {

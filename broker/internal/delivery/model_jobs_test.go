@@ -17,7 +17,7 @@ func (m *model) checkCancel(r *rules) {
 	}
 
 	x := candidates[m.random.IntN(len(candidates))]
-	state, err := r.cancel(x.place(), "")
+	state, _, err := r.cancel(x.place(), "")
 	require.NoError(m.t, err)
 	switch {
 	case x.settled && x.cancelled:

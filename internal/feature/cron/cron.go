@@ -19,6 +19,7 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/cron/store"
 	"waggle/internal/feature/timer"
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
@@ -27,6 +28,7 @@ const (
 	// maxPayloadBytes is low because catching up copies the payload up to maxCatchUp times in one transaction.
 	maxPayloadBytes = 64 << 10
 	pollEvery       = 2 * time.Second
+	runTimeout      = time.Minute
 )
 
 var (
@@ -35,6 +37,9 @@ var (
 	errExists   = feature.Refuse(http.StatusConflict, "schedule_exists",
 		"the schedule already exists; omit createOnly to replace it")
 )
+
+// errRaced repeats a Put that another one has overtaken, so that it sees the schedule which it replaces.
+var errRaced = errors.New("the schedule was created concurrently")
 
 // Schedule is a stored schedule.
 type Schedule = store.Schedule
@@ -113,7 +118,7 @@ func (s *Service) Put(ctx context.Context, tenant uuid.UUID, producerSub string,
 		Queue: t.Queue, Partition: t.Partition, ProducerSub: t.ProducerSub, Content: t.Content, Size: t.Size, Sealed: t.Sealed,
 	}
 	err = s.store(ctx, schedule, e, &d)
-	if errors.Is(err, store.ErrCreatedMeanwhile) {
+	for errors.Is(err, errRaced) && ctx.Err() == nil {
 		err = s.store(ctx, schedule, e, &d)
 	}
 	if err != nil {
@@ -130,8 +135,17 @@ func (s *Service) store(ctx context.Context, schedule *Schedule, e expression, d
 		return err
 	}
 	var created bool
+	var audited audit.Pending
 	err = s.env.Transact(ctx, func(ctx context.Context, tx *pg.BundleTx) (err error) {
 		if err := timer.RequireEncryption(ctx, tx.Tx(), timerOf(schedule, time.Time{})); err != nil {
+			return err
+		}
+
+		old, err := store.Lock(ctx, tx.Tx(), schedule.Tenant, schedule.Name)
+		if old != nil {
+			err = grant.Require(ctx, grant.ToManage(old.Queue))
+		}
+		if err != nil {
 			return err
 		}
 
@@ -141,6 +155,8 @@ func (s *Service) store(ctx context.Context, schedule *Schedule, e expression, d
 			return err
 		case created && room == 0:
 			return errQuota
+		case old == nil && !created:
+			return errRaced
 		case d.CreateOnly && !created:
 			return errExists
 		case d.Paused:
@@ -149,8 +165,11 @@ func (s *Service) store(ctx context.Context, schedule *Schedule, e expression, d
 			schedule.NextAt = orNil(e.resume(from, schedule.LastAt))
 		}
 		store.Advance(tx, schedule)
-		return nil
+		audited, err = audit.Insert(ctx, tx.Tx(), s.change(old, schedule, d.Message))
+		return err
 	})
+	audited.End(err)
+
 	if s.Loop.Expect(0); err == nil && created {
 		s.gate.Add(schedule.Tenant, 1)
 	}
@@ -211,9 +230,19 @@ func (s *Service) RunNow(ctx context.Context, tenant uuid.UUID, producerSub, nam
 		return nil, err
 	}
 	message.TransactionID = "schedule:" + name + ":run:" + uuid.NewString()
+
+	// The commit goes on if the client leaves, and the audit trail needs its result.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), runTimeout)
+	defer cancel()
+	ctx, work := audit.Begin(ctx, audit.Change{
+		Tenant: tenant, Action: "schedule.run", Queue: message.Queue, Target: name,
+	})
+	defer func() { work.End(ctx, err) }()
+
 	results, err := s.timers.Do(ctx, tenant, producerSub, []timer.Operation{{Key: message.TransactionID, Message: message}})
 	if err != nil {
 		return nil, err
 	}
+	audit.CountCommitted(ctx, "messages", 1)
 	return &results[0], nil
 }

@@ -19,6 +19,7 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/job/store"
 	"waggle/internal/feature/timer"
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/jobinfo"
 	"waggle/internal/lib/migration"
 	"waggle/pg"
@@ -63,9 +64,18 @@ func New(env feature.Env, timers *timer.Service) *Service {
 }
 
 // Cancel keeps a job from being delivered again. It returns Cancelled, Cancelling or Settled.
-func (s *Service) Cancel(ctx context.Context, name Name) (jobinfo.State, error) {
+func (s *Service) Cancel(ctx context.Context, name Name) (_ jobinfo.State, err error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), requestTimeout)
 	defer cancel()
+
+	details := audit.Values{"id": name.ID, "offset": name.Offset, "transactionId": name.TransactionID}
+	if name.ID == nil && name.Key == nil {
+		details["partition"] = name.Partition
+	}
+	ctx, work := audit.Begin(ctx, audit.Change{
+		Tenant: name.Tenant, Action: "job.cancel", Queue: name.Queue, Target: name.Group, Details: details,
+	})
+	defer func() { work.End(ctx, err) }()
 
 	for {
 		job, err := s.find(ctx, name)

@@ -78,6 +78,7 @@ var routes = []route{
 	{"ephemeral", "Ephemeral queues", "", (*visit).ephemeral},
 	{"connectors", "Outboxes and connectors", "", (*visit).connectors},
 	{"api-keys", "API keys", "", (*visit).apiKeys},
+	{"audit", "Audit trail", "", (*visit).auditTrail},
 	{"cluster", "Cluster", "", (*visit).cluster},
 	{"do", "Confirm", "do", (*visit).act},
 	{"sign-in", "Sign in", "sign-in", (*visit).signIn},

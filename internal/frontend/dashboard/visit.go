@@ -14,6 +14,7 @@ import (
 	"waggle/client"
 	"waggle/fault"
 	"waggle/internal/frontend/inprocess"
+	"waggle/internal/lib/audit"
 )
 
 // localHost stands for this broker in API calls.
@@ -58,7 +59,7 @@ func (d *dashboard) begin(w http.ResponseWriter, r *http.Request, name string) (
 
 // RoundTrip sends an API request as the user, to this broker or to a peer.
 func (v *visit) RoundTrip(r *http.Request) (*http.Response, error) {
-	r = r.Clone(r.Context())
+	r = r.Clone(audit.Through(r.Context(), audit.Dashboard))
 	if r.Header.Del("Authorization"); v.token != "" {
 		r.Header.Set("Authorization", "Bearer "+v.token)
 	}
@@ -69,6 +70,7 @@ func (v *visit) RoundTrip(r *http.Request) (*http.Response, error) {
 		return v.peers.RoundTrip(r)
 	}
 	r.Host, r.RemoteAddr = v.r.Host, v.r.RemoteAddr
+	r.Header[audit.ForwardedForHeader] = v.r.Header[audit.ForwardedForHeader]
 	return inprocess.Transport{Handler: v.api, Stopped: v.ctx.Err}.RoundTrip(r)
 }
 

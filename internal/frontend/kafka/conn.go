@@ -45,6 +45,9 @@ type conn struct {
 	finished   chan struct{}
 	// respondedAt is when the last request finished, or nil before the first.
 	respondedAt atomic.Pointer[time.Time]
+
+	// standalone has the groups that it has committed to without being a member. Only handlers use it.
+	standalone map[string]bool
 }
 
 // started is a request that waits for its turn to respond.

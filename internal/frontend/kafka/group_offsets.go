@@ -37,8 +37,7 @@ func (h *groupHandlers) commit(ctx context.Context, c *call, request *kmsg.Offse
 		ctx, failure = h.server.capOffsets(ctx, c, offsets)
 	}
 	if failure == nil {
-		who := groupIdentity(request.MemberID, request.InstanceID)
-		results = h.coordinator.Commit(ctx, key, who, request.Generation, offsets)
+		results = h.commitAudited(ctx, c, request, key, offsets)
 	}
 
 	response := request.ResponseKind().(*kmsg.OffsetCommitResponse)

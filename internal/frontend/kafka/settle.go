@@ -22,11 +22,12 @@ type entryResult struct {
 
 // settled makes the handler of an administrative change wait for the database's synchronous standbys, because it may
 // find from a plain read that nothing is left to do. If they do not confirm, the client is told to retry.
+// Its changes go to the audit trail.
 func settled[R kmsg.Request](s *Server, handler func(context.Context, *call, R) kmsg.Response,
 ) func(context.Context, *call, R) kmsg.Response {
 	return func(ctx context.Context, c *call, request R) kmsg.Response {
 		ctx, settle := s.env.DB.SettleAfter(ctx)
-		response := handler(ctx, c, request)
+		response := handler(s.audited(ctx, c), c, request)
 
 		results, retry := entryResults(response)
 		done := slices.DeleteFunc(results, func(r entryResult) bool { return !slices.Contains(doneCodes, *r.code) })

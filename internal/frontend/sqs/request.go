@@ -16,6 +16,7 @@ import (
 	"waggle/broker"
 	"waggle/internal/frontend/sqs/action"
 	"waggle/internal/frontend/sqs/protocol"
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/browser"
 	"waggle/internal/lib/budget"
 )
@@ -147,6 +148,7 @@ func (x *exchange) read() (action.Caller, any, *protocol.Error) {
 		}
 	}
 	caller.BaseURL = x.baseURL()
+	caller.Origin = audit.Sender(x.r, audit.SQS)
 
 	request, refusal := x.encoding.Decode(x.r, body)
 	x.action = request.Action

@@ -9,8 +9,10 @@
 //		return nil
 //	})
 //
-// A change that is not one transaction calls [Record] afterwards. Without an actor both do nothing, so the data plane
-// and the broker's own maintenance leave no entries. Package audittrail logs and stores the entries.
+// A change in several transactions uses [Begin], and one outside the database calls [Record] afterwards. Without an
+// actor they all do nothing, so the data plane and the broker's own maintenance leave no entries.
+//
+// Package audittrail logs and stores the entries.
 package audit
 
 import (
@@ -33,6 +35,8 @@ const (
 	Embedded  Via = "embedded"
 	// Database is a command that connects to PostgreSQL itself.
 	Database Via = "database"
+	// Signal is a signal to the broker's process.
+	Signal Via = "signal"
 )
 
 // Actor is the caller who requests a change.
@@ -41,6 +45,8 @@ type Actor struct {
 	Subject string
 	// Address is where the request came from.
 	Address string
+	// ForwardedFor is the X-Forwarded-For header, which is not verified.
+	ForwardedFor string
 	// Via is the interface that it used.
 	Via Via
 }
@@ -56,12 +62,11 @@ const (
 	Unknown Outcome = "unknown"
 )
 
-// Values are settings or facts by name.
-type Values = map[string]any
-
 // Change describes one administrative change. It must hold no payload and no secret. Its texts need not be valid or
 // short: the trail sees to both.
 type Change struct {
+	// ID is set by Begin, so that each report of the work updates one entry.
+	ID uuid.UUID
 	// Tenant owns the target. It is ignored if Cluster is set.
 	Tenant uuid.UUID
 	// Cluster marks a change that belongs to no tenant, and that only operators may see.
@@ -91,7 +96,7 @@ type Tx interface {
 type Trail interface {
 	// Record takes a change that has been made. It works with a cancelled context too.
 	Record(ctx context.Context, actor Actor, change Change)
-	// Insert stores changes in their own transaction. The caller calls ended unless that was rolled back.
+	// Insert stores changes in the transaction that makes them. ended logs them, and may be nil.
 	Insert(ctx context.Context, tx Tx, actor Actor, changes []Change) (ended func(Outcome), err error)
 }
 
@@ -101,6 +106,9 @@ type requestKey struct{}
 type request struct {
 	trail Trail
 	actor Actor
+	// change is from Attach and work from Begin. Both may be nil.
+	change *Change
+	work   *Work
 }
 
 func requestOf(ctx context.Context) *request {
@@ -115,6 +123,9 @@ func WithActor(ctx context.Context, trail Trail, actor Actor) context.Context {
 	}
 	return context.WithValue(ctx, requestKey{}, &request{trail: trail, actor: actor})
 }
+
+// Active reports whether changes are recorded, for callers that need a statement to describe one.
+func Active(ctx context.Context) bool { return requestOf(ctx) != nil }
 
 // Record reports a change that has been made. Prefer Stage, whose entry also survives a crash.
 func Record(ctx context.Context, change Change) {

@@ -29,6 +29,8 @@ type Writer struct {
 	out    io.Writer
 	limit  int
 	notice func(lines int) []byte
+	// marker is from Prefer, or nil.
+	marker []byte
 
 	// slowAt is when a write last waited for long.
 	slowAt atomic.Pointer[time.Time]
@@ -37,6 +39,9 @@ type Writer struct {
 	// entries wait to be written, and size is their charge against the limit.
 	entries [][]byte
 	size    int
+	// preferred are older than entries, which have displaced them. preferredSize is their charge.
+	preferred     [][]byte
+	preferredSize int
 	// unreported counts the lines that were dropped since the last notice.
 	unreported int
 	// drained is closed when the goroutine that writes has ended. It is nil while none runs.
@@ -50,6 +55,10 @@ type Writer struct {
 func New(out io.Writer, limit int, notice func(lines int) []byte) *Writer {
 	return &Writer{out: out, limit: limit, notice: notice}
 }
+
+// Prefer gives the lines that contain the marker a second buffer of the same size, so that other lines cannot displace
+// them. Call it before the first write.
+func (w *Writer) Prefer(marker string) { w.marker = []byte(marker) }
 
 // Write takes one or more whole lines, and never fails. If the buffer was empty, it waits a moment for the reader, so
 // that a line normally survives a crash right after it, and keeps its place among the process's other output.
@@ -85,7 +94,7 @@ func (w *Writer) enqueue(lines []byte) bool {
 	w.entries = append(w.entries, bytes.Clone(lines))
 	w.size += len(lines) + entryOverhead
 	for w.size > w.limit {
-		w.drop(w.takeOldest())
+		w.displace(w.takeOldest())
 	}
 
 	if w.drained != nil {
@@ -120,6 +129,30 @@ func (w *Writer) takeOldest() []byte {
 	return oldest
 }
 
+func (w *Writer) displace(lines []byte) {
+	charge := len(lines) + entryOverhead
+	if w.marker == nil || !bytes.Contains(lines, w.marker) || w.preferredSize+charge > w.limit {
+		w.drop(lines)
+		return
+	}
+
+	w.preferred = append(w.preferred, lines)
+	w.preferredSize += charge
+}
+
+// takeNext returns the oldest lines of both buffers. entries is never empty before preferred is.
+func (w *Writer) takeNext() []byte {
+	if len(w.preferred) == 0 {
+		return w.takeOldest()
+	}
+
+	next := w.preferred[0]
+	w.preferred[0] = nil
+	w.preferred = w.preferred[1:]
+	w.preferredSize -= len(next) + entryOverhead
+	return next
+}
+
 func (w *Writer) drop(lines []byte) {
 	count := max(bytes.Count(lines, []byte("\n")), 1)
 	w.unreported += count
@@ -132,7 +165,7 @@ func (w *Writer) drain() {
 	defer w.mu.Unlock()
 
 	for len(w.entries) > 0 {
-		lines := w.takeOldest()
+		lines := w.takeNext()
 		if missing := w.unreported; missing > 0 && w.send(w.notice(missing)) {
 			w.unreported -= missing
 		}

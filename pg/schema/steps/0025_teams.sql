@@ -29,7 +29,27 @@ create table if not exists waggle.api_key_version (
 
 -- Audit trail.
 
-select 2;
+-- tenant is null for a change to the whole cluster. Entries hold names, because they outlive what they describe.
+create table if not exists waggle.audit_entry (
+  id            uuid primary key,
+  recorded_at   timestamptz not null,
+  tenant        uuid,
+  subject       text not null,
+  address       text not null,
+  forwarded_for text not null,
+  via           text not null,
+  action        text not null,
+  queue         text not null,
+  target        text not null,
+  outcome       text not null,
+  old_settings  jsonb,
+  new_settings  jsonb,
+  details       jsonb
+);
+
+create index if not exists audit_entry_tenant on waggle.audit_entry (tenant, recorded_at, id);
+
+create index if not exists audit_entry_age on waggle.audit_entry (recorded_at);
 
 -- Activity of groups.
 

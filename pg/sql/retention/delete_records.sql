@@ -1,5 +1,5 @@
 -- DeleteRecords, after flush_lock_wait and retention_counters: raises the log start of partition $1 towards offset $2.
--- An offset beyond the end changes nothing. Answers the new start and the end.
+-- An offset beyond the end changes nothing. Answers the new start, the end, and how far the start has moved.
 --
 -- Segments that end at or below the new start lose their bodies; retention deletes the rows once their IDs have expired.
 -- After $3 segments the start stops at the last of them, so no row below the start keeps a body. A segment that holds the
@@ -50,4 +50,4 @@ with log as materialized (
       attempt_offset = -1, attempt = 0, retry = 0
   where c.id = any (array(select b.id from behind b))
 )
-select g.start, g.next from goal g
+select g.start, g.next, g.start - g.live from goal g

@@ -4,12 +4,12 @@ package store
 import (
 	"context"
 	"embed"
-	"errors"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/grant"
 	"waggle/internal/lib/sqlfs"
 	"waggle/pg"
@@ -36,24 +36,20 @@ type Schedule struct {
 	LastError   string `db:"-"`
 }
 
-// ErrCreatedMeanwhile says that Put could not authorize a replacement, because it did not see the schedule. A new
-// transaction will.
-var ErrCreatedMeanwhile = errors.New("the schedule was created concurrently; repeat the request")
+// Settings returns what the audit trail may show, which is not the message.
+func (s *Schedule) Settings() audit.Values {
+	return audit.Values{
+		"cron": s.Cron, "timezone": s.Timezone, "catchUp": s.CatchUp, "queue": s.Queue, "partition": s.Partition,
+		"paused": s.NextAt == nil,
+	}
+}
 
 var scanSchedule = pgx.RowToAddrOfStructByPos[Schedule]
 
 // Put stores the definition and fills in NextAt and LastAt. NextAt is nil if it has to be computed, from the returned time on.
 func Put(ctx context.Context, tx pg.Tx, s *Schedule) (from time.Time, created bool, err error) {
-	var previous *string
 	err = tx.QueryRow(ctx, sql("put"), s.Tenant, s.Name, s.Cron, s.Timezone, s.CatchUp, s.Queue, s.Partition, s.ProducerSub, s.Content, s.Size, s.Sealed).
-		Scan(&s.NextAt, &s.LastAt, &from, &created, &previous)
-	switch {
-	case err != nil || created:
-	case previous != nil:
-		err = grant.Require(ctx, grant.ToManage(*previous))
-	case grant.From(ctx).Restricted():
-		err = ErrCreatedMeanwhile
-	}
+		Scan(&s.NextAt, &s.LastAt, &from, &created)
 	return from, created, err
 }
 
@@ -65,6 +61,15 @@ func Advance(tx *pg.BundleTx, s *Schedule) {
 // Get returns nil if there is no such schedule.
 func Get(ctx context.Context, db *pg.DB, tenant uuid.UUID, name string) (*Schedule, error) {
 	found, err := pg.Read(ctx, db, scanSchedule, sql("get"), tenant, name)
+	if len(found) == 0 {
+		return nil, err
+	}
+	return found[0], nil
+}
+
+// Lock is Get for a transaction that changes the schedule.
+func Lock(ctx context.Context, tx pg.Tx, tenant uuid.UUID, name string) (*Schedule, error) {
+	found, err := pg.Collect(ctx, tx, scanSchedule, sql("lock"), tenant, name)
 	if len(found) == 0 {
 		return nil, err
 	}
@@ -89,16 +94,19 @@ func LockPage(ctx context.Context, tx pg.Tx, after *Schedule) ([]*Schedule, erro
 // Delete removes a schedule and its failed ticks, and reports whether it existed.
 func Delete(ctx context.Context, db *pg.DB, tenant uuid.UUID, name string) (existed bool, err error) {
 	err = db.Write(ctx, func(tx pg.Tx) error {
-		queues, err := pg.Collect(ctx, tx, pgx.RowTo[string], sql("delete"), tenant, name)
-		existed = len(queues) > 0
+		found, err := pg.Collect(ctx, tx, scanSchedule, sql("delete"), tenant, name)
+		existed = len(found) > 0
 		if err != nil || !existed {
 			return err
 		}
-		if err := grant.Require(ctx, grant.ToManage(queues[0])); err != nil {
+		if err := grant.Require(ctx, grant.ToManage(found[0].Queue)); err != nil {
 			return err
 		}
 
-		deleted := &Schedule{Tenant: tenant, Name: name, Queue: queues[0]}
+		deleted := found[0]
+		audit.Stage(tx, audit.Change{
+			Tenant: tenant, Action: "schedule.delete", Queue: deleted.Queue, Target: name, Old: deleted.Settings(),
+		})
 		_, err = Prune(ctx, tx, []Retention{{Schedule: deleted}}, 0)
 		return err
 	})

@@ -1,2 +1,2 @@
--- Delete. Locks the declaration.
-delete from waggle.setting where name = 'ephemeral:' || $1::text || ':' || $2::text
+-- Delete: answers the options. Locks the declaration.
+delete from waggle.setting where name = 'ephemeral:' || $1::text || ':' || $2::text returning value

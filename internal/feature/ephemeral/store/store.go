@@ -4,10 +4,12 @@ package store
 import (
 	"context"
 	"embed"
+	"encoding/json"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/sqlfs"
 	"waggle/pg"
 )
@@ -31,7 +33,13 @@ func Load(ctx context.Context, db *pg.DB) ([]Declaration, error) {
 // Save creates or replaces a declaration.
 func Save(ctx context.Context, db *pg.DB, d Declaration) error {
 	return db.Write(ctx, func(tx pg.Tx) error {
-		_, err := tx.Exec(ctx, sql("save"), d.Tenant.String(), d.Queue, d.Options)
+		old, err := pg.Collect(ctx, tx, pgx.RowTo[json.RawMessage], sql("save"), d.Tenant.String(), d.Queue, d.Options)
+		if len(old) > 0 {
+			audit.Stage(tx, audit.Change{
+				Tenant: d.Tenant, Action: "ephemeral.configure", Queue: d.Queue,
+				Old: old[0], New: json.RawMessage(d.Options),
+			})
+		}
 		return err
 	})
 }
@@ -39,8 +47,11 @@ func Save(ctx context.Context, db *pg.DB, d Declaration) error {
 // Delete reports whether the declaration existed.
 func Delete(ctx context.Context, db *pg.DB, tenant uuid.UUID, queue string) (existed bool, err error) {
 	err = db.Write(ctx, func(tx pg.Tx) error {
-		tag, err := tx.Exec(ctx, sql("delete"), tenant.String(), queue)
-		existed = tag.RowsAffected() > 0
+		old, err := pg.Collect(ctx, tx, pgx.RowTo[json.RawMessage], sql("delete"), tenant.String(), queue)
+		existed = len(old) > 0
+		if existed {
+			audit.Stage(tx, audit.Change{Tenant: tenant, Action: "ephemeral.delete", Queue: queue, Old: old[0]})
+		}
 		return err
 	})
 	return existed, err

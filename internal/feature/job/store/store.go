@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/jobinfo"
 	"waggle/internal/lib/sqlfs"
 	"waggle/pg"
@@ -78,6 +79,7 @@ func CancelTimer(ctx context.Context, db *pg.DB, tenant uuid.UUID, queue, timerK
 	err = db.Write(ctx, func(tx pg.Tx) error {
 		tag, err := tx.Exec(ctx, sql("cancel_timer"), [16]byte(tenant), queue, timerKey)
 		found = tag.RowsAffected() > 0
+		audit.Count(tx, "jobs", tag.RowsAffected())
 		return err
 	})
 	return found, err

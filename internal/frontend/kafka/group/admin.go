@@ -10,6 +10,7 @@ import (
 	"waggle/broker"
 	"waggle/internal/frontend/kafka/group/state"
 	"waggle/internal/frontend/kafka/group/store"
+	"waggle/internal/lib/audit"
 )
 
 const (
@@ -108,6 +109,9 @@ func (c *Coordinator) Delete(ctx context.Context, key Key) error {
 		return err
 	}
 
+	if len(topics) == 0 { // otherwise each topic gets an entry
+		audit.Record(ctx, audit.Change{Tenant: key.Tenant, Action: "group.delete", Target: key.Name})
+	}
 	for _, topic := range topics {
 		if _, err := c.broker.DeleteGroup(ctx, key.Tenant, key.Name, &topic, true); err != nil {
 			return err

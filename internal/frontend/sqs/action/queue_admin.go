@@ -12,6 +12,7 @@ import (
 	"waggle/broker"
 	"waggle/fault"
 	"waggle/internal/frontend/sqs/protocol"
+	"waggle/internal/lib/audit"
 )
 
 var errNoQueueName = protocol.MissingParameter.Errorf("the request must contain the parameter QueueName")
@@ -200,11 +201,15 @@ func (s *Service) deleteQueue(ctx context.Context, caller *Caller, in *protocol.
 	return &protocol.Empty{}, nil
 }
 
-func (s *Service) purgeQueue(ctx context.Context, caller *Caller, in *protocol.PurgeQueue) (*protocol.Empty, error) {
+func (s *Service) purgeQueue(ctx context.Context, caller *Caller, in *protocol.PurgeQueue,
+) (_ *protocol.Empty, err error) {
 	q, err := s.readTarget(ctx, caller, in.Target)
 	if err != nil {
 		return nil, err
 	}
+
+	ctx, work := audit.Begin(ctx, audit.Change{Tenant: caller.Tenant, Action: "queue.purge", Queue: q.Name()})
+	defer func() { work.End(ctx, err) }()
 
 	// The delays go first: a message that falls due in between is then in the log, where the seek skips it.
 	if err := s.Timers.CancelHeld(ctx, q.SQSQueue); err != nil {

@@ -19,6 +19,7 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer"
 	"waggle/internal/frontend/sqs/protocol"
+	"waggle/internal/lib/audit"
 	"waggle/internal/lib/grant"
 )
 
@@ -72,6 +73,8 @@ type Caller struct {
 	Validity context.Context
 	// BaseURL begins the queue URLs of the response. It has no trailing slash.
 	BaseURL string
+	// Origin is where the request came from, for the audit trail.
+	Origin audit.Actor
 }
 
 // Result is the outcome of an action that has succeeded.

@@ -6,6 +6,7 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/frontend/sqs/protocol"
+	"waggle/internal/lib/audit"
 )
 
 // changesQueue reports whether the action is an administrative change.
@@ -25,6 +26,10 @@ func (s *Service) dispatchSettled(ctx context.Context, caller *Caller, input any
 	if !changesQueue(input) {
 		return s.dispatch(ctx, caller, input)
 	}
+
+	actor := caller.Origin
+	actor.Subject = caller.Subject
+	ctx = audit.WithActor(ctx, s.Env.Audit, actor)
 
 	ctx, settle := s.Env.DB.SettleAfter(ctx)
 	result, err := s.dispatch(ctx, caller, input)

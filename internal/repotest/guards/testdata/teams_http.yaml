@@ -104,16 +104,16 @@
   test: TestListsShowOnlyWhatIsGranted
 
 - name: "cron store store skips Manage of previous"
-  file: internal/feature/cron/store/store.go
-  old: "grant.Require(ctx, grant.ToManage(*previous)"
-  new: "grant.Require(grant.With(ctx, grant.All()), grant.ToManage(*previous)"
+  file: internal/feature/cron/cron.go
+  old: "grant.Require(ctx, grant.ToManage(old.Queue)"
+  new: "grant.Require(grant.With(ctx, grant.All()), grant.ToManage(old.Queue)"
   package: internal/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "cron store store skips Manage of queues"
   file: internal/feature/cron/store/store.go
-  old: "grant.Require(ctx, grant.ToManage(queues[0])"
-  new: "grant.Require(grant.With(ctx, grant.All()), grant.ToManage(queues[0])"
+  old: "grant.Require(ctx, grant.ToManage(found[0].Queue)"
+  new: "grant.Require(grant.With(ctx, grant.All()), grant.ToManage(found[0].Queue)"
   package: internal/granttest
   test: TestEveryRouteNeedsItsGrant
 
@@ -314,8 +314,8 @@
   test: TestGrantsConfineATeam
 
 - name: "a concurrent schedule is taken over"
-  file: internal/feature/cron/store/store.go
-  old: "case grant.From(ctx).Restricted():"
+  file: internal/feature/cron/cron.go
+  old: "case old == nil && !created:"
   new: "case false:"
   package: internal/granttest
   test: TestGrantsConfineATeam

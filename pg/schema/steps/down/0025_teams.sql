@@ -10,8 +10,13 @@ begin
   end if;
   drop table if exists waggle.api_key_version, waggle.api_key;
 
-  -- Audit trail.
-  perform 2;
+  -- Audit trail. A table with rows is kept, so that a rollback erases no evidence.
+  if to_regclass('waggle.audit_entry') is not null then
+    lock table waggle.audit_entry;
+    if not exists (select from waggle.audit_entry) then
+      drop table waggle.audit_entry;
+    end if;
+  end if;
 
   -- Sizes of queues.
   lock table waggle.queue in share mode;

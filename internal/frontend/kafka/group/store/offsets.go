@@ -9,6 +9,7 @@ import (
 	"waggle/internal/feature/kafkatxn"
 	txnstore "waggle/internal/feature/kafkatxn/store"
 	"waggle/internal/frontend/kafka/group/state"
+	"waggle/internal/lib/audit"
 	"waggle/pg"
 )
 
@@ -144,8 +145,19 @@ func Offsets(ctx context.Context, db *pg.DB, key Key, topics []string, defaultPa
 func (t *Tx) DeleteOffsets(ctx context.Context, topics []string, numbers []int32) error {
 	batch := &pgx.Batch{}
 	batch.Queue(sql("delete_offsets_queues"), t.key.Tenant, t.key.Name, topics)
-	batch.Queue(sql("delete_offsets"), t.key.Tenant, t.key.Name, topics, numbers)
+	batch.Queue(sql("delete_offsets"), t.key.Tenant, t.key.Name, topics, numbers).Query(t.auditDeletedOffsets)
 	return t.tx.SendBatch(ctx, batch).Close()
+}
+
+func (t *Tx) auditDeletedOffsets(rows pgx.Rows) error {
+	change := audit.Change{Tenant: t.key.Tenant, Action: "group.delete-offsets", Target: t.key.Name}
+	var partitions int
+	_, err := pgx.ForEachRow(rows, []any{&change.Queue, &partitions}, func() error {
+		change.Details = audit.Values{"partitions": partitions}
+		audit.Stage(t.tx, change)
+		return nil
+	})
+	return err
 }
 
 // Topics returns the topics in which a group has a row, with partition delivery.
