@@ -105,20 +105,23 @@ func (r *Reader) lettersOf(rows []pg.ListedDeadLetter) []DeadLetter {
 	metadata := r.openLetters(rows)
 	letters := make([]DeadLetter, len(rows))
 	for i := range rows {
-		row := &rows[i]
-		var pushed time.Time
-		if row.PushedAt != nil {
-			pushed = *row.PushedAt
-		}
-		letters[i] = DeadLetter{
-			ID: row.ID, TransactionID: row.TransactionID, PartitionID: r.ids.Partition(row.PartitionID),
-			Queue: row.Queue, Partition: row.Partition, Group: row.Group,
-			Error: strings.ToValidUTF8(string(row.Error), "\ufffd"), RetryCount: int(row.RetryCount),
-			Metadata: metadata[i],
-			Payload:  row.Payload, IsEncrypted: row.Sealed, ProducerSub: row.ProducerSub, FailedAt: row.FailedAt, PushedAt: pushed,
-		}
+		letters[i] = r.letterOf(&rows[i], metadata[i], rows[i].Payload)
 	}
 	return letters
+}
+
+func (r *Reader) letterOf(row *pg.ListedDeadLetter, metadata segment.Metadata, payload []byte) DeadLetter {
+	var pushed time.Time
+	if row.PushedAt != nil {
+		pushed = *row.PushedAt
+	}
+	return DeadLetter{
+		ID: row.ID, TransactionID: row.TransactionID, PartitionID: r.ids.Partition(row.PartitionID),
+		Queue: row.Queue, Partition: row.Partition, Group: row.Group,
+		Error: strings.ToValidUTF8(string(row.Error), "\ufffd"), RetryCount: int(row.RetryCount),
+		Metadata: metadata, Payload: payload, IsEncrypted: row.Sealed,
+		ProducerSub: row.ProducerSub, FailedAt: row.FailedAt, PushedAt: pushed,
+	}
 }
 
 func given(text string) *string {

@@ -125,9 +125,14 @@ const (
 
 // Groups lists the groups of a tenant by name and queue.
 func (r *Reader) Groups(ctx context.Context, tenant uuid.UUID) ([]Group, error) {
+	return r.groupsOf(ctx, tenant, nil)
+}
+
+// groupsOf is Groups for one queue, or for all if that is nil.
+func (r *Reader) groupsOf(ctx context.Context, tenant uuid.UUID, queue *string) ([]Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	rows, err := r.db.ListGroups(ctx, tenant, nil)
+	rows, err := r.db.ListGroups(ctx, tenant, queue)
 	if err != nil {
 		return nil, failed("list groups", err)
 	}

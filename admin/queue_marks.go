@@ -12,6 +12,8 @@ type Paused struct {
 	Queues []string `json:"queues"`
 	// Groups are the groups that are paused themselves.
 	Groups []PausedGroup `json:"groups"`
+	// PopsPaused says that pop maintenance pauses everything.
+	PopsPaused bool `json:"popsPaused,omitempty"`
 }
 
 // PausedGroup is a paused consumer group.
@@ -32,6 +34,11 @@ func (r *Reader) Paused(ctx context.Context, tenant uuid.UUID) (Paused, error) {
 	}
 
 	paused := Paused{Queues: []string{}, Groups: []PausedGroup{}}
+	paused.PopsPaused, err = r.db.PopMaintenance(ctx)
+	if err != nil {
+		return Paused{}, failed("read pop maintenance", err)
+	}
+
 	for _, row := range rows {
 		if row.Group == nil {
 			paused.Queues = append(paused.Queues, row.Queue)

@@ -24,6 +24,7 @@ func (s *Server) activityRoutes() []*route {
 	}
 	return []*route{
 		{pattern: "/api/v1/analytics/activity", scoped: true, methods: read(s.showActivity)},
+		{pattern: "/api/v1/status/pending", scoped: true, methods: read(s.showPending)},
 		{pattern: "/api/v1/resources/totals", scoped: true, methods: read(func(x *exchange) { x.marshal(s.parts.Activity.Totals(x.r.Context(), x.tenant)) })},
 	}
 }

@@ -42,7 +42,10 @@ func (s *Server) showDelivery(x *exchange) {
 	for i := range delivery.Partitions {
 		if lease := delivery.Partitions[i].Lease; lease != nil {
 			if consumer, known := s.parts.Broker.LeasedTo(lease.ID); known {
-				lease.Consumer = new(admin.LeaseConsumer(consumer))
+				lease.Consumer = &admin.LeaseConsumer{
+					Address: consumer.Address, ForwardedFor: consumer.ForwardedFor,
+					UserAgent: consumer.UserAgent, Subject: consumer.Subject,
+				}
 			}
 		}
 	}

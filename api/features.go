@@ -42,8 +42,11 @@ func (s *Server) features() map[string][]*route {
 	if s.parts.Activity != nil {
 		present["activity"] = s.activityRoutes()
 	}
+	if s.parts.GroupActivity != nil {
+		present["group_activity"] = s.groupActivityRoutes()
+	}
 	if s.parts.DeadLetters != nil {
-		present["dead_letter"] = s.deadLetterRoutes()
+		present["dead_letter"] = append(s.deadLetterRoutes(), s.deadLetterSearchRoute())
 	}
 	if s.parts.Messages != nil {
 		present["message_by_id"] = s.messageByIDRoutes()

@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/lib/jobinfo"
+	"waggle/internal/lib/tally"
 )
 
 // maxProgressReports bounds the progress of one lease extension.
@@ -113,7 +114,8 @@ func (s *Server) extendLease(x *exchange, lease string, seconds int, progress []
 		return result, nil, err
 	}
 
-	result, renewal, err := s.parts.JobLeases.ExtendJobs(x.r.Context(), x.tenant, lease, seconds, progress)
+	ctx := tally.WithSender(x.r.Context(), x.r, x.producerSub)
+	result, renewal, err := s.parts.JobLeases.ExtendJobs(ctx, x.tenant, lease, seconds, progress)
 	if renewal.ProgressDropped {
 		x.warn("field", "progress",
 			"is dropped; it needs a group with historySeconds and, on an encrypted queue, a broker with a key")

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker"
+	"waggle/internal/lib/tally"
 )
 
 // The three forms of a pop.
@@ -90,6 +91,9 @@ func (x *exchange) consumer() broker.Consumer {
 	}
 	if named := x.r.Header["User-Agent"]; len(named) > 0 {
 		c.UserAgent = named[0]
+	}
+	if named := x.r.Header[tally.NameHeader]; len(named) > 0 {
+		c.Name = named[0]
 	}
 	return c
 }

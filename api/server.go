@@ -100,6 +100,8 @@ type Parts struct {
 	Messages    MessageFinder
 	// Audit records administrative changes. It may be nil.
 	Audit *audittrail.Service
+	// GroupActivity reports the recent jobs and workers of a group.
+	GroupActivity groupActivityReader
 	// Process is what /metrics shows.
 	Process Process
 	// Maintenance holds the switches of the whole cluster.

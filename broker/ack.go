@@ -23,6 +23,7 @@ const dbTimeout = 10 * time.Second
 
 // ackSet is what one request says of one partition under one lease.
 type ackSet struct {
+	group         string
 	partitionText string
 	leaseText     string
 	// lease is zero when leaseText is empty or no lease id at all.
@@ -78,6 +79,7 @@ func (b *Broker) ackInCurrentHistory(
 			refusal := AckResult{Error: grant.Reason, Cause: fault.Cause{Reason: grant.Reason, Detail: need.String()}}
 			return slices.Repeat([]AckResult{refusal}, len(items))
 		}
+		s.group = group
 		s.submit = submit
 	}
 	byPartition := b.ackMessageLeases(ctx, group, sets, items, results)
@@ -344,6 +346,7 @@ func (b *Broker) finishSlow(s *ackSet, cursor pg.Cursor, d ackrule.Decision, res
 		results[i] = AckResult(d.Results[k])
 	}
 	b.countDecision(s.queue, &d)
+	b.tallyDecision(s, cursor.Group, cursor.Lease, d.Ended)
 	b.conflated(s.queue, stateOf(cursor), d)
 	if d.Release {
 		b.leases.end(cursor.Lease, cursor.ID)
@@ -545,6 +548,9 @@ func (b *Broker) Extend(ctx context.Context, tenant uuid.UUID, lease string, sec
 	})
 	if err != nil {
 		return ExtendResult{}, unreachable(err)
+	}
+	if result.Renewed > 0 {
+		b.tallyRenewal(id)
 	}
 	return result, nil
 }

@@ -244,6 +244,7 @@ func (b *Broker) finishFast(j *fastAck, items []AckItem, results []AckResult) {
 	for k, i := range j.set.indexes {
 		results[i] = AckResult(d.Results[k])
 	}
+	b.tallyDecision(j.set, j.cursor.Group, j.set.lease, d.Ended)
 	b.conflated(j.set.queue, state, d)
 	if !d.Release {
 		b.leases.advance(j.set.lease, j.cursor.ID, d.Committed)

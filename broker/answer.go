@@ -14,6 +14,7 @@ import (
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
 	"waggle/internal/lib/retry"
+	"waggle/internal/lib/tally"
 	"waggle/pg"
 )
 
@@ -88,6 +89,9 @@ func (b *Broker) answer(ctx context.Context, outcome popOutcome) (*PopAnswer, er
 		if len(part.Messages) == 0 { // only without a lease
 			continue
 		}
+		if c.AfterExpiry {
+			b.tally.Add(job.queue.group(req.Group), tally.Counts{Failed: int64(part.Repeated)})
+		}
 		held = append(held, hold)
 		out.Parts = append(out.Parts, part)
 		size += part.size()
@@ -113,6 +117,7 @@ func (b *Broker) answer(ctx context.Context, outcome popOutcome) (*PopAnswer, er
 		b.leases.add(out.Lease, req.Consumer, held)
 	}
 	job.queue.activity.popped(out.Parts, b.clock.micros())
+	b.tallyPop(job.queue, &job.call.req, out.Parts)
 	out.handed = &handedOut{b: b, bytes: size, parts: held}
 	b.watch.took(size)
 	return out, nil

@@ -21,6 +21,7 @@ import (
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
 	"waggle/internal/lib/budget"
+	"waggle/internal/lib/tally"
 	"waggle/pg"
 )
 
@@ -145,6 +146,7 @@ type Broker struct {
 	// unknown bounds the hints whose partitions are being asked for.
 	unknown    chan struct{}
 	activities *activities
+	tally      tally.Sheet
 	touched    *touched
 	// failures counts flushes that the database did not take, bundled transactions that it did, both since they were
 	// last asked for.
@@ -252,6 +254,7 @@ func (b *Broker) forget() {
 		l.forget()
 	}
 	b.activities.forget()
+	b.tally.Reset()
 	b.watch.forget()
 	for _, name := range b.logs.Queues() {
 		b.logs.Hint(&name.Tenant, name.Queue, "")

@@ -16,7 +16,6 @@ import (
 // bundleSet is what a bundle says of one cursor. Its indexes point into the bundle's acks.
 type bundleSet struct {
 	ackSet
-	group string
 	// required stand for acks which name no lease.
 	required requiredLeases
 
@@ -46,7 +45,7 @@ func ackSets(acks []AckItem, groups []string, required requiredLeases) []*bundle
 		}
 		s := byKey[k]
 		if s == nil {
-			s = &bundleSet{ackSet: ackSet{partitionText: k.partition}, group: k.group, required: required}
+			s = &bundleSet{ackSet: ackSet{partitionText: k.partition, group: k.group}, required: required}
 			byKey[k] = s
 			sets = append(sets, s)
 		}

@@ -116,5 +116,6 @@
 //
 //	metrics.go batching.go                        Prometheus metrics, and flush statistics
 //	activity.go touched.go                        counts per queue, and partitions to recount
+//	tally.go                                      jobs and workers per group
 //	tracing.go trace.go                           OpenTelemetry spans, and message traces
 package broker

@@ -58,6 +58,7 @@ func (m *leaseMemory) forget() {
 
 func (h *heldLease) cost() int {
 	n := 250 + len(h.consumer.ForwardedFor) + len(h.consumer.UserAgent) + len(h.consumer.Subject)
+	n += len(h.consumer.Name)
 	for i := range h.parts {
 		n += 120 + len(h.parts[i].ids)
 	}

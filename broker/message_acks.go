@@ -14,6 +14,7 @@ import (
 	"waggle/broker/wireid"
 	"waggle/internal/lib/grant"
 	"waggle/internal/lib/jobinfo"
+	"waggle/internal/lib/tally"
 	"waggle/pg"
 )
 
@@ -98,9 +99,13 @@ func (b *Broker) ackMessages(ctx context.Context, id int64, name string, sets []
 		}
 		if err != nil {
 			b.failMessageAcks(pending, results, err)
-			return
+			break
 		}
 		pending = again
+	}
+
+	for _, s := range sets {
+		b.tallyMessages(s, items, results)
 	}
 }
 
@@ -265,6 +270,9 @@ func (b *Broker) extendMessages(ctx context.Context, tenant uuid.UUID, id int64,
 	extended, err := group.Extend(lease, leaseTime, b.placeProgress(progress)...)
 	if errors.Is(err, pg.ErrNoGroup) {
 		return delivery.Extended{}, nil
+	}
+	if extended.Messages > 0 {
+		b.tally.See(tally.Group{Queue: group.Queue, Name: group.Name}, tally.Sender(ctx))
 	}
 	return extended, unreachable(err)
 }

@@ -47,6 +47,7 @@ func (b *Broker) answerMessages(ctx context.Context, job *claimJob) (*PopAnswer,
 	}
 
 	job.queue.activity.popped(out.Parts, b.clock.micros())
+	b.tallyPop(job.queue, &job.call.req, out.Parts)
 	out.handed = &handedOut{b: b, bytes: size, group: claim.group.GroupRef, claimed: &claim.claimed}
 	b.watch.took(size)
 	return out, nil

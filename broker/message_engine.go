@@ -12,6 +12,7 @@ import (
 	"waggle/broker/internal/options"
 	"waggle/broker/internal/tail"
 	"waggle/internal/lib/chans"
+	"waggle/internal/lib/tally"
 	"waggle/pg"
 )
 
@@ -103,6 +104,8 @@ func (b *Broker) roundEnded(event *delivery.Event) {
 		b.metrics.isolated.Add(float64(counts.Isolated))
 		b.metrics.retryDelays.Add(float64(counts.Delayed))
 		b.activities.of(event.Group.Queue).letters.Add(int64(counts.DeadLetters))
+		group := tally.Group{Queue: event.Group.Queue, Name: event.Group.Name}
+		b.tally.Add(group, tally.Counts{Failed: int64(counts.Failed)})
 	}
 
 	b.watch.roundEnded(event)

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/internal/lib/tally"
 	"waggle/pg"
 )
 
@@ -96,7 +97,7 @@ func (b *Broker) reviewFailed(q *queue, err error) error {
 func (b *Broker) reviewRedelivery(ctx context.Context, j *claimJob, p *partition, c *pg.Claiming) (v verdict, err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dbTimeout)
 	defer cancel()
-	set := &ackSet{queue: j.queue, partition: p}
+	set := &ackSet{group: j.set.name, queue: j.queue, partition: p}
 	var cursor pg.Cursor
 	var attempt int
 	var d ackrule.Decision
@@ -130,6 +131,7 @@ func (b *Broker) reviewRedelivery(ctx context.Context, j *claimJob, p *partition
 	case v == deadLetter:
 		c.Outcome = pg.Empty
 		b.metrics.poisoned.Inc()
+		b.tally.Add(j.queue.group(j.set.name), tally.Counts{Failed: 1})
 		b.touched.add(p.id)
 		b.finishSlow(set, cursor, d, nil)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"waggle/internal/lib/retry"
+	"waggle/internal/lib/tally"
 	"waggle/pg"
 )
 
@@ -142,6 +143,10 @@ func (b *Broker) popOnce(ctx context.Context, req *PopRequest, arrived, deadline
 	}
 	if len(sets) == 0 && !req.Discovery {
 		return b.nothing(*req, sets), nil
+	}
+	if !req.Discovery {
+		visit := b.tally.Enter(tally.Group{Queue: sets[0].key.queue, Name: req.Group}, req.Consumer.worker())
+		defer visit.Leave()
 	}
 	if replay, err := b.popReplay(ctx, call, sets); replay != nil || err != nil {
 		return replay, err

@@ -321,6 +321,7 @@ func (b *Broker) replayAnswer(attempt *replayClaim, p *partition, taken *takenRe
 	}
 	out.handed = &handedOut{b: b, bytes: part.size(), parts: []heldPart{held}, replay: true}
 	q.activity.popped(out.Parts, b.clock.micros())
+	b.tallyPop(q, req, out.Parts)
 	b.watch.took(part.size())
 
 	b.watch.replayDelivered(s, part.Attempt)

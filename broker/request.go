@@ -132,6 +132,8 @@ type Consumer struct {
 	UserAgent    string
 	// Subject is that of the token.
 	Subject string
+	// Name is what the process calls itself, if it says so.
+	Name string
 }
 
 // conflates says that the request asks for conflation.

@@ -7,6 +7,7 @@ import (
 
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
+	"waggle/internal/lib/tally"
 	"waggle/pg"
 )
 
@@ -75,6 +76,7 @@ func (b *Broker) ChangeSQS(ctx context.Context, q SQSQueue, changes []SQSHandleC
 		}
 	}
 	b.countDeletes(q.queue, changes, outcomes)
+	b.tally.See(q.queue.group(SQSGroup), tally.Sender(ctx))
 	return outcomes, nil
 }
 
@@ -115,6 +117,9 @@ func (b *Broker) changeInGroup(ctx context.Context, q *queue, id int64, g *group
 	}
 	for k, standing := range standings {
 		outcomes[g.indexes[k]] = SQSOutcome(standing)
+		if standing == delivery.Changed && g.changes[k].Settle {
+			b.tallyEnded(q.group(SQSGroup), g.changes[k].Lease, 1, tally.Counts{Completed: 1})
+		}
 	}
 	return err
 }

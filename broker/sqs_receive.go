@@ -7,6 +7,7 @@ import (
 
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
+	"waggle/internal/lib/tally"
 )
 
 // maxSQSReceiveBytes holds ten messages of the largest size that SQS allows, with their metadata.
@@ -67,6 +68,9 @@ func (r *SQSReceived) GiveBack() { r.answer.handed.b.GiveBack(r.answer) }
 // and *DeliveryMismatchError.
 func (b *Broker) ReceiveSQS(ctx context.Context, receive SQSReceive) (*SQSReceived, error) {
 	q := receive.Queue.queue
+	visit := b.tally.Enter(q.group(SQSGroup), tally.Sender(ctx))
+	defer visit.Leave()
+
 	answer, err := b.Pop(ctx, PopRequest{
 		Tenant: q.tenant, Queue: q.name, Group: SQSGroup, SubscriptionMode: "all", Delivery: receive.Delivery,
 		Batch: receive.Batch, PerKey: receive.Batch, MaxBytes: maxSQSReceiveBytes,

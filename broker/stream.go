@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker/internal/ackrule"
 	"waggle/internal/lib/grant"
+	"waggle/internal/lib/tally"
 	"waggle/pg"
 )
 
@@ -205,7 +206,8 @@ func (b *Broker) cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 	answer := CycleAnswer{Queue: owner.queue.name}
 	var source *bundleSet
 	if c.Ack != nil {
-		source = &bundleSet{ackSet: *owner, group: storableText(c.Group)}
+		source = &bundleSet{ackSet: *owner}
+		source.group = storableText(c.Group)
 		u.sets = []*bundleSet{source}
 	}
 	u.also = func(ctx context.Context, tx *pg.BundleTx) error {
@@ -308,8 +310,11 @@ func (s *bundleSet) lastAcked(ctx context.Context, tx *pg.AckTx, ack *CycleAck, 
 const errPartialAckUnnamed = "the batch may skip offsets, so a partial ack needs the transactionId of its last message"
 
 // mayHaveGaps reports whether a lease can cover offsets that were not delivered, so that a count gives no offset.
-func (s *bundleSet) mayHaveGaps() bool {
-	return s.queue.options.EverCompacted() || s.queue.groupLimits[s.cursor.Group].Filter != ""
+func (s *bundleSet) mayHaveGaps() bool { return s.queue.skipsOffsets(s.cursor.Group) }
+
+// skipsOffsets reports whether the group may pass offsets without a delivery.
+func (q *queue) skipsOffsets(group int64) bool {
+	return q.options.EverCompacted() || q.groupLimits[group].Filter != ""
 }
 
 // countCycle notes what a committed cycle said of the messages that were handed out: how many are done, or that all come again.
@@ -320,6 +325,7 @@ func (s *bundleSet) countCycle(b *Broker, ok bool) {
 		done, failed = 0, s.cursor.BatchEnd-handed
 	}
 	s.queue.activity.acked(done, failed)
+	b.tallyEnded(s.queue.group(s.group), s.cursor.Lease, done+failed, tally.Counts{Completed: done, Failed: failed})
 	b.metrics.acks["success"].Add(float64(done))
 	b.metrics.acks["failed"].Add(float64(failed))
 }

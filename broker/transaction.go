@@ -90,6 +90,7 @@ func (u *bundle) results(operations []Operation, pushed []PushResult) []Operatio
 		}
 	}
 	u.b.metrics.acked(acked)
+	u.tallyAcks(acked)
 	results := make([]OperationResult, len(operations))
 	for i, nextPush, nextAck := 0, 0, 0; i < len(operations); i++ {
 		if operations[i].Push == nil {

@@ -24,11 +24,17 @@ type DLQListCmd struct {
 	Group  string `help:"Filter by consumer group."`
 	Limit  int    `env:"-" default:"100" help:"Maximum number of dead letters to list."`
 	Offset int    `env:"-" help:"Number of dead letters to skip."`
+
+	// Contains makes the list a search.
+	Contains string `env:"-" help:"Search for this text in the error, payload, key, headers or transaction ID."`
 }
 
 // Run implements the command.
 func (c *DLQListCmd) Run(ctx context.Context, s *Session) error {
 	send := func(cl *client.Client) ([]client.DeadLetterMessage, error) {
+		if c.Contains != "" {
+			return c.search(ctx, cl, s)
+		}
 		letters, err := cl.DeadLetters(ctx, client.DeadLetterQuery{
 			Queue: c.Queue, Group: c.Group, Limit: c.Limit, Offset: c.Offset,
 		})

@@ -11,6 +11,7 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/client"
+	"waggle/internal/lib/health"
 )
 
 // GroupCmd groups the commands about consumer groups.
@@ -35,18 +36,27 @@ type GroupListCmd struct {
 
 // Run implements the command.
 func (c *GroupListCmd) Run(ctx context.Context, s *Session) error {
+	var pausedQueues []string
+	var allPaused bool
 	send := func(cl *client.Client) ([]client.GroupSummary, error) {
 		groups, err := cl.Groups(ctx)
+		if err == nil && !c.JSON {
+			pausedQueues, allPaused, _ = cl.PausedQueues(ctx) // brokers up to 0.3.0 cannot tell
+		}
 		groups = slices.DeleteFunc(groups, func(g client.GroupSummary) bool {
 			return c.Queue != "" && g.Queue != c.Queue
 		})
 		return orEmpty(groups), named("list groups", err)
 	}
 	return request(c, s, send, func(w io.Writer, shown []client.GroupSummary) {
-		rows := [][]string{{"GROUP", "QUEUE", "STATE", "PARTITIONS", "BEHIND", "LAG", "WAITING", "MODE", "DELIVERY"}}
+		rows := [][]string{
+			{"GROUP", "QUEUE", "STATE", "PARTITIONS", "BEHIND", "PENDING", "WAITING", "MODE", "DELIVERY"},
+		}
 		for _, g := range shown {
+			paused := allPaused || g.Settings.Paused || slices.Contains(pausedQueues, g.Queue)
+			state := health.Lag{Messages: g.TotalLag, Seconds: g.MaxTimeLag}.State(paused)
 			rows = append(rows, []string{
-				g.Name, g.Queue, g.State, number(g.Members), number(g.PartitionsWithLag), number(g.TotalLag),
+				g.Name, g.Queue, state, number(g.Members), number(g.PartitionsWithLag), number(g.TotalLag),
 				seconds(g.MaxTimeLag), show.OrDash(g.SubscriptionMode), show.OrDash(summarizeSettings(g.Settings)),
 			})
 		}
@@ -93,7 +103,7 @@ func (c *GroupLaggingCmd) Run(ctx context.Context, s *Session) error {
 		return orEmpty(lagging), named("list lagging partitions", err)
 	}
 	return request(c, s, send, func(w io.Writer, lagging []client.LaggingPartition) {
-		rows := [][]string{{"GROUP", "QUEUE", "PARTITION", "LAG", "WAITING"}}
+		rows := [][]string{{"GROUP", "QUEUE", "PARTITION", "PENDING", "WAITING"}}
 		for _, l := range lagging {
 			rows = append(rows, []string{l.Group, l.Queue, l.Partition, number(l.OffsetLag), seconds(l.TimeLagSeconds)})
 		}
@@ -118,7 +128,7 @@ func (c *GroupDescribeCmd) Run(ctx context.Context, s *Session) error {
 		return queues, named("describe group", err)
 	}
 	return request(c, s, send, func(w io.Writer, queues map[string]client.GroupQueue) {
-		rows := [][]string{{"QUEUE", "PARTITION", "CONSUMED", "LAG", "WAITING", "LEASED"}}
+		rows := [][]string{{"QUEUE", "PARTITION", "CONSUMED", "PENDING", "WAITING", "LEASED"}}
 		for _, queue := range slices.Sorted(maps.Keys(queues)) {
 			for _, p := range queues[queue].Partitions {
 				rows = append(rows, []string{

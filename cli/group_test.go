@@ -29,14 +29,14 @@ func TestGroupCommands(t *testing.T) {
 		`{"name":"h","queueName":"other","members":1,"state":"Dead","subscriptionMode":""}]`)
 	got := run(t, "", "group", "list", "bills", "--url", f.URL)
 	requireCode(t, ExitDone, got)
-	require.Contains(t, got.stdout, "GROUP  QUEUE  STATE   PARTITIONS  BEHIND  LAG  WAITING  MODE  DELIVERY\n"+
-		"g      bills  Stable  3           1       7    1m1s     new   key, at most 5 in flight, 0.5/s, paused\n")
+	require.Contains(t, got.stdout, "GROUP  QUEUE  STATE   PARTITIONS  BEHIND  PENDING  WAITING  MODE  DELIVERY\n"+
+		"g      bills  Paused  3           1       7        1m1s     new   key, at most 5 in flight, 0.5/s, paused\n")
 	require.NotContains(t, got.stdout, "other")
-	require.Equal(t, []string{"GET /api/v1/consumer-groups "}, *asked)
+	require.Equal(t, []string{"GET /api/v1/consumer-groups ", "GET /api/v1/status/paused "}, *asked)
 
 	f, asked = noting(t, `[{"consumer_group":"g","queue_name":"bills","partition_name":"p","offset_lag":7,"time_lag_seconds":90}]`)
 	got = run(t, "", "group", "lagging", "--min-lag", "90s", "--url", f.URL)
-	require.Contains(t, got.stdout, "g      bills  p          7    1m30s")
+	require.Contains(t, got.stdout, "g      bills  p          7        1m30s")
 	require.Equal(t, []string{"GET /api/v1/consumer-groups/lagging?minLagSeconds=90 "}, *asked)
 
 	f, asked = noting(t, `{"bills":{"conflation":false,"partitions":[{"partition":"p","totalConsumed":5,"offsetLag":2,"timeLagSeconds":3,"leaseActive":true}]}}`)

@@ -50,6 +50,9 @@ func (c *QueueListCmd) Run(ctx context.Context, s *Session) error {
 	if cached := recount(ctx, cl, queues); cached > 0 {
 		printf(s.Stderr, "waggle: counts for %d of %d queues are from the last statistics pass; run `waggle queue describe QUEUE` for current counts\n", cached, len(queues))
 	}
+	if !c.JSON {
+		usePending(ctx, cl, queues)
+	}
 	return c.print(s.Stdout, orEmpty(queues), func(w io.Writer) {
 		rows := [][]string{
 			{"QUEUE", "NAMESPACE", "TASK", "PARTITIONS", "MESSAGES", "PENDING", "PROCESSING", "CREATED", "SIZE"},
@@ -74,11 +77,15 @@ type QueueDescribeCmd struct {
 
 // Run implements the command.
 func (c *QueueDescribeCmd) Run(ctx context.Context, s *Session) error {
+	var pending string
 	var notes []string
 	send := func(cl *client.Client) (client.QueueDetail, error) {
 		q, err := cl.Queue(ctx, c.Queue)
 		if err == nil {
 			notes = queueNotes(ctx, cl, q, c.words(cl))
+		}
+		if err == nil && !c.JSON {
+			pending = describePending(ctx, cl, &q)
 		}
 		return q, named("describe queue", err)
 	}
@@ -90,6 +97,7 @@ func (c *QueueDescribeCmd) Run(ctx context.Context, s *Session) error {
 			{"namespace", show.OrDash(q.Namespace)},
 			{"task", show.OrDash(q.Task)},
 			{"created", show.Time(q.CreatedAt)},
+			{"pending", pending},
 			{"retained bytes", number(q.RetainedBytes)},
 			{"segments", number(q.Segments.Segments)},
 			{"size", queuesize.Usage(cmp.Or(q.StoredBytes, q.RetainedBytes), int64(limit))},
@@ -99,7 +107,7 @@ func (c *QueueDescribeCmd) Run(ctx context.Context, s *Session) error {
 			table(w, optionRows(q.Options))
 		}
 		fmt.Fprintln(w)
-		rows := [][]string{{"PARTITION", "MESSAGES", "PENDING", "PROCESSING", "COMPLETED", "DEAD", "NEWEST"}}
+		rows := [][]string{{"PARTITION", "MESSAGES", "UNLEASED", "PROCESSING", "COMPLETED", "DEAD", "NEWEST"}}
 		for _, p := range q.Partitions {
 			rows = append(rows, append(countCells(p.Name, p.Stats), momentOrDash(p.NewestMessage)))
 		}

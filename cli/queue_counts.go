@@ -42,3 +42,36 @@ func recount(ctx context.Context, cl *client.Client, queues []client.QueueSummar
 	}
 	return cached
 }
+
+// measurePending returns nil if the broker is too old or too slow.
+func measurePending(ctx context.Context, cl *client.Client, queue string) map[string]client.QueuePending {
+	ctx, cancel := context.WithTimeout(ctx, recountTimeout)
+	defer cancel()
+	measured, _ := cl.Pending(ctx, queue)
+	return measured
+}
+
+// usePending gives the queues the figures that `group list`, `why` and the dashboard show. These include leased
+// messages and replays, unlike the field of the API.
+func usePending(ctx context.Context, cl *client.Client, queues []client.QueueSummary) {
+	measured := measurePending(ctx, cl, "")
+	for i := range queues {
+		messages := &queues[i].Messages
+		messages.Pending += messages.Processing
+		if current, found := measured[queues[i].Name]; found {
+			messages.Pending, messages.Processing = current.Pending, current.Processing
+		}
+	}
+}
+
+// describePending returns that figure for one queue, with the group that it belongs to.
+func describePending(ctx context.Context, cl *client.Client, q *client.QueueDetail) string {
+	current, found := measurePending(ctx, cl, q.Name)[q.Name]
+	switch {
+	case !found:
+		return number(q.Totals.Pending + q.Totals.Processing)
+	case current.Group == "" || current.Pending == 0:
+		return number(current.Pending)
+	}
+	return number(current.Pending) + " for group " + current.Group
+}

@@ -229,6 +229,7 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 		req.Header.Set("Content-Type", "application/json")
 	}
 	req.Header.Set("User-Agent", "waggle-go") // with the default, brokers report failed push items in the 0.2.0 format
+	req.Header.Set("Waggle-Worker", processName())
 	req.Header.Set("Accept", "application/json")
 	if k.compact {
 		req.Header.Set("Accept", compact.MediaType+", "+compact.MediaTypeV2+", application/json")

@@ -280,6 +280,11 @@ var table = []Code{
 		Look:    `select cluster_id, former_ids, system_identifier, database_oid from waggle.installation`,
 	},
 	{
+		ID: "WG0109", Text: `activity of consumer groups not written`,
+		Meaning: `The charts of consumer groups lack some of this broker's figures. Messages are not affected.`,
+		Remedy:  `See the logged error. After a database error, the counts are written with the next ones.`,
+	},
+	{
 		ID: "WG0110", Text: `broker cannot write to the database`,
 		Meaning: "Writes keep failing, so `/health` and `/health/ready` return 503. `reason` gives the cause.",
 		Remedy:  "Fix the database error in the log entry, or run `waggle doctor`. The broker becomes ready again without a restart.",

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/internal/feature/groupstats"
 	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
@@ -43,6 +44,21 @@ func (n *Node) flushActivity(ctx context.Context, meter *meter) {
 		n.broker.GiveBackCounts(self.DBErrors, self.Transactions)
 		n.logger.Warn("what was done is not written, it will be with the next minute", zap.String("code", "WG0104"), zap.Error(err))
 	}
+
+	if err := groupstats.Flush(ctx, n.db, n.broker.Tally(), n.config.MetricsFlush); err != nil {
+		n.logger.Warn("activity of consumer groups not written", zap.String("code", "WG0109"), zap.Error(err))
+	}
+}
+
+// cleanMetrics is a batch of the job that deletes the old activity of queues, brokers and groups.
+func (n *Node) cleanMetrics(ctx context.Context, fenced *pg.Fenced) (rows int64, more bool, err error) {
+	rows, more, err = fenced.CleanMetrics(ctx, n.config.MetricsRetention)
+	if err != nil || more {
+		return rows, more, err
+	}
+
+	ofGroups, more, err := groupstats.Expire(ctx, n.db, fenced)
+	return rows + ofGroups, more, err
 }
 
 // meter measures this process between two readings.

@@ -125,7 +125,7 @@ func (n *Node) jobs(fenced *pg.Fenced) []leader.Job {
 		{Name: "statistics", Every: n.config.StatsInterval, Batch: statistics.Batch},
 		{Name: "roll_up", Every: 10 * time.Minute, Timeout: 10 * time.Minute, Batch: fenced.RollUpMetrics},
 		{Name: "metrics", Every: 10 * time.Minute, Batch: func(ctx context.Context) (int64, bool, error) {
-			return fenced.CleanMetrics(ctx, n.config.MetricsRetention)
+			return n.cleanMetrics(ctx, fenced)
 		}},
 		{Name: "traces", Every: rarely, Batch: func(ctx context.Context) (int64, bool, error) {
 			return fenced.CleanTraces(ctx, n.config.TraceRetention)

@@ -16,3 +16,22 @@ func (d *DB) SegmentTimeFloor(ctx context.Context, before time.Time, count int) 
 	}
 	return rows[0], nil
 }
+
+// DeadLetterScan selects the next dead letters of a search.
+type DeadLetterScan struct {
+	// Queues are row IDs.
+	Queues []int64
+	// Group is nil for all groups.
+	Group *string
+	// FailedAt and ID are those of the last dead letter that was read. FailedAt is nil at the start.
+	FailedAt *time.Time
+	ID       int64
+	// Limit and MaxBytes bound the page.
+	Limit, MaxBytes int
+}
+
+// ScanDeadLetters returns a page, newest first. It is empty only at the end.
+func (d *DB) ScanDeadLetters(ctx context.Context, scan DeadLetterScan) ([]ListedDeadLetter, error) {
+	return collect(ctx, d.pool, "scan_dead_letters", pgx.RowToStructByPos[ListedDeadLetter],
+		scan.Queues, scan.Group, scan.FailedAt, scan.ID, scan.Limit, scan.MaxBytes)
+}

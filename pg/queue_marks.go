@@ -35,3 +35,18 @@ func (d *DB) DeadLettersByQueue(ctx context.Context, tenant uuid.UUID) ([]QueueD
 	return collect(ctx, d.pool, "dead_letters_by_queue", pgx.RowToStructByPos[QueueDeadLetters], [16]byte(tenant),
 		grant.Inspectable(ctx))
 }
+
+// QueueLoad describes a group of a queue, or a queue without groups.
+type QueueLoad struct {
+	// Queue and Group are names. Group is empty if the queue has none.
+	Queue, Group string
+	// Partitions counts those of the queue.
+	Partitions int64
+	// Stored counts the messages of a queue without groups, and Leased those that the group's consumers hold.
+	Stored, Leased int64
+}
+
+// QueueLoads reads every partition of the queues.
+func (d *DB) QueueLoads(ctx context.Context, queues []int64) ([]QueueLoad, error) {
+	return collect(ctx, d.pool, "queue_loads", pgx.RowToStructByPos[QueueLoad], queues)
+}

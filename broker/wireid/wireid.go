@@ -99,10 +99,12 @@ func LeaseTime(id uuid.UUID) (at time.Time, ok bool) {
 	return time.UnixMilli(int64(millis)), ok
 }
 
-// GroupLease mints the ID of a lease on single messages. It is a UUIDv8 that starts with the group's row ID.
+// GroupLease mints the ID of a lease on single messages. It is a UUIDv8 that starts with the group's row ID, has 42
+// random bits, and ends with the low 32 bits of the time in milliseconds.
 func GroupLease(group int64) uuid.UUID {
 	var id uuid.UUID
-	rand.Read(id[6:]) // never fails
+	rand.Read(id[6:12]) // never fails
+	binary.BigEndian.PutUint32(id[12:], uint32(time.Now().UnixMilli()))
 
 	var number [8]byte
 	binary.BigEndian.PutUint64(number[:], uint64(-group))
@@ -116,6 +118,18 @@ func GroupLease(group int64) uuid.UUID {
 func ParseGroupLease(id uuid.UUID) (group int64, ok bool) {
 	group = -int64(binary.BigEndian.Uint64(id[:8]) >> 16)
 	return group, id.Version() == 8 && id.Variant() == uuid.RFC4122 && group != 0
+}
+
+// LeaseAge returns how long ago Lease or GroupLease minted the ID. The age of a group lease wraps after 24 days, and is
+// random if release 0.4.0 minted it.
+func LeaseAge(id uuid.UUID, now time.Time) (age time.Duration, ok bool) {
+	if _, isGroupLease := ParseGroupLease(id); isGroupLease {
+		millis := int32(uint32(now.UnixMilli()) - binary.BigEndian.Uint32(id[12:]))
+		return time.Duration(millis) * time.Millisecond, true
+	}
+
+	minted, ok := LeaseTime(id)
+	return now.Sub(minted), ok
 }
 
 type kind byte

@@ -62,6 +62,7 @@ var walks = []struct {
 	{"inspect:{q}", "produce:{q} consume:{q} kv:{q}", []string{
 		"GET resources/queues/{q}", "GET status/queues/{q}", "GET status/delivery?queue={q}&group=g",
 		"GET status/protocols?queue={q}&group=g", "GET status/versions?queue={q}", "GET status/size?queue={q}",
+		"GET analytics/group-activity?queue={q}&group=g", "GET resources/dead-letters?queue={q}",
 		"GET analytics/dlq-signatures?queue={q}", "GET messages?queue={q}", "GET dlq?queue={q}",
 		"GET resources/messages/{message}", "GET status/message?partitionId={partition}&id=t0",
 		"GET messages/{partition}/t0", "GET dlq/{letter}", "GET traces/{partition}/t0",
@@ -104,6 +105,7 @@ var preparations = map[string]string{
 
 // lists name every queue or namespace that the credential may inspect.
 var lists = []string{
+	"GET status/pending", "GET resources/dead-letters",
 	"GET resources/queues", "GET resources/namespaces", "GET status/queues", "GET status/paused",
 	"GET status/dead-letters", "GET analytics/queue-lag", "GET analytics/queue-ops",
 	"GET analytics/queue-parked-replicas", "GET analytics/retention?groupBy=queue", "GET analytics/workload",

@@ -86,6 +86,8 @@ type Decision struct {
 	Signal int64
 	// ReplayBuried says that a replay has become a dead letter again.
 	ReplayBuried bool
+	// Ended is for statistics.
+	Ended Ended
 	// Results answers the items in order.
 	Results []Result
 }
@@ -99,6 +101,7 @@ func Decide(o *options.Options, c Cursor, items []Item) Decision {
 	}
 
 	d := decideAck(c, items, o.RetryLimit, o.KeepsLetters())
+	d.Ended = countEnded(c, items, &d)
 	d.Recount = sequential && d.Signalled
 	if d.Recount {
 		d.Signal = firstSignal(c, items)

@@ -30,6 +30,7 @@ func (r *rules) expireLease(m *message) error {
 		return nil
 	}
 
+	r.counts.Failed++
 	ended := r.ending(m, jobinfo.AttemptExpired)
 	letters := r.counts.DeadLetters
 	err := r.countExpiry(m)

@@ -97,7 +97,11 @@ func (r *rules) reject(m *message, ack *Ack, result *Acked) error {
 	}
 
 	ended := r.ending(m, outcomes[ack.Verdict])
+	failed := m.leased && (ack.Verdict == Failed || ack.Verdict == DeadLetter)
 	err := r.retryOrGiveUp(m, ack, result)
+	if failed && result.Outcome == Applied {
+		r.counts.Failed++
+	}
 	if err != nil || result.Outcome != Applied || !r.jobs.History {
 		return err
 	}

@@ -73,6 +73,8 @@ type rules struct {
 
 // Counts are events for metrics.
 type Counts struct {
+	// Failed attempts were rejected by their consumer, or their lease expired.
+	Failed int
 	// DeadLetters includes Poisoned.
 	DeadLetters int
 	// Poisoned messages reached the delivery limit.

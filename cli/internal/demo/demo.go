@@ -57,6 +57,11 @@ func Run(ctx context.Context, urls []string) error {
 		_, err := c.KV(ctx, client.KVIncr("demo-emails", cmp.Or(m.Key, "digest"), 1))
 		return err
 	})
+	running.Go(func() error { return runShipping(ctx, c) })
+	running.Go(func() error {
+		sendShipments(ctx, c)
+		return nil
+	})
 	placed := client.NewStream[order](c, orders)
 	for n := 1; retry.Sleep(ctx, time.Duration(110+70*math.Sin(float64(n)/400))*time.Millisecond) == nil; n++ {
 		_ = placed.Send(ctx, order{n, 500 + rand.IntN(20_000)}, client.WithKey(fmt.Sprint("customer-", rand.IntN(40)))) // the demo outlasts an outage
@@ -65,10 +70,13 @@ func Run(ctx context.Context, urls []string) error {
 }
 
 func prepare(ctx context.Context, c *client.Client) error {
-	for _, queue := range []string{orders, emails} {
+	for _, queue := range []string{orders, emails, shipments} {
 		if _, err := c.Configure(ctx, client.Configuration{Queue: queue, Options: map[string]any{"retentionEnabled": true, "retentionSeconds": 3600}}); err != nil {
 			return err
 		}
+	}
+	if err := prepareShipping(ctx, c); err != nil {
+		return err
 	}
 	_, err := c.PutSchedule(ctx, client.Schedule{Name: "demo-digest", Cron: "*/5 * * * *", Queue: emails, Payload: []byte("{}")})
 	return err

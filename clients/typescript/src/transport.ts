@@ -1,5 +1,6 @@
 // Sends requests to the brokers, with failover, timeouts and token refresh.
 
+import { hostname } from "node:os";
 import { type Broker, brokersOf, type IpAddress, rankBrokers } from "./brokers.js";
 import { checkPositive, MAX_TIMER_MS } from "./check.js";
 import {
@@ -296,6 +297,7 @@ export class Transport {
 
   #headers(broker: Broker, request: TransportRequest, token: string): Record<string, string> {
     const headers: Record<string, string> = { accept: "application/json", "user-agent": "waggle-typescript" };
+    headers["waggle-worker"] = processName();
     if (request.body !== undefined) {
       headers["content-type"] = "application/json";
     }
@@ -449,4 +451,16 @@ export function transportOf(client: object): Transport {
     throw new InvalidRequestError("expected a waggle Client; create one with new Client({ urls })");
   }
   return transport;
+}
+
+let cachedProcessName: string | undefined;
+
+/** Tells this process from the other workers of a group on the dashboard. */
+function processName(): string {
+  try {
+    cachedProcessName ??= `${encodeURIComponent(hostname())}:${process.pid}`;
+  } catch {
+    cachedProcessName = `:${process.pid}`; // a sandbox may hide the host's name
+  }
+  return cachedProcessName;
 }

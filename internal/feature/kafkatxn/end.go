@@ -62,7 +62,7 @@ type commit struct {
 	// The rest describes the last attempt. moved has the results of writeCursors.
 	repeated bool
 	appended []store.Staged
-	moved    [][]int64
+	moved    []Written
 }
 
 // Commit appends the records and commits the offsets of the open transaction, atomically. Records for a deleted topic
@@ -133,6 +133,8 @@ func (c *commit) announce() {
 		c.env.Broker.AnnounceProduced(c.sender.Tenant, at, int(staged.Records))
 	}
 
-	moved := slices.DeleteFunc(slices.Concat(c.moved...), func(id int64) bool { return id == 0 })
-	c.env.Broker.TouchPartitions(moved)
+	for _, written := range c.moved {
+		written.Count(c.env.Broker.Tally())
+		c.env.Broker.TouchPartitions(slices.DeleteFunc(written.Partitions, func(id int64) bool { return id == 0 }))
+	}
 }

@@ -18,6 +18,7 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/kafkatxn/store"
 	"waggle/internal/lib/migration"
+	"waggle/internal/lib/tally"
 	"waggle/pg"
 )
 
@@ -92,9 +93,25 @@ type Sender struct {
 	Gone <-chan struct{}
 }
 
-// WriteCursors adds the statements that commit a group's offsets. When they have run, the result has the ID of each
-// partition that was written, or 0.
-type WriteCursors func(*pgx.Batch, store.Cursors) []int64
+// WriteCursors adds the statements that commit a group's offsets. The result is filled in when they run.
+type WriteCursors func(*pgx.Batch, store.Cursors) Written
+
+// Written is what became of each offset of a commit.
+type Written struct {
+	// Cursors are the offsets.
+	Cursors store.Cursors
+	// Partitions has row IDs, and 0 where the group has no cursor or does not use partition delivery.
+	Partitions []int64
+	// Passed has the number of records by which each cursor advanced.
+	Passed []int64
+}
+
+// Count adds the passed records to the group's completed jobs. It is called after the commit.
+func (w Written) Count(sheet *tally.Sheet) {
+	for i, passed := range w.Passed {
+		sheet.Add(tally.Group{Queue: w.Cursors.Queues[i], Name: w.Cursors.Group}, tally.Counts{Completed: passed})
+	}
+}
 
 // Service serves the transactions that reach one broker. It is safe for concurrent use.
 type Service struct {

@@ -1,7 +1,6 @@
 package dashboard
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -9,12 +8,15 @@ import (
 	"time"
 )
 
-// activity is a bucket of /api/v1/analytics/activity.
+// activity is a bucket of /api/v1/analytics/activity, or of group-activity.
 type activity struct {
 	At                                       time.Time
 	Minutes                                  int
 	Queue                                    string
 	Pushed, Delivered, DeadLetters, MaxLagMs float64
+
+	Completed, Failed, Retried, Workers float64
+	AvgDurationMs, MaxDurationMs        float64
 }
 
 type chart struct {
@@ -35,7 +37,8 @@ func pointsOf(lines []line, values [][]float64, start time.Time, step time.Durat
 	width := 100 / float64(len(points)-1)
 	for i := range points {
 		left, right := max((float64(i)-0.5)*width, 0), min((float64(i)+0.5)*width, 100)
-		points[i] = point{math.Round(left*100) / 100, math.Round((right-left)*100) / 100, start.Add(time.Duration(i) * step).Format("15:04")}
+		at := start.Add(time.Duration(i) * step).Format(timeLayout(time.Duration(len(points)) * step))
+		points[i] = point{math.Round(left*100) / 100, math.Round((right-left)*100) / 100, at}
 		for k, l := range lines {
 			points[i].Text += fmt.Sprintf(", %s: %s", l.Label, number(int64(math.Round(values[k][i]))).Text)
 		}
@@ -84,36 +87,72 @@ func axisTop(values []float64) float64 {
 	return math.Ceil(highest/unit) * unit
 }
 
-// charts shows the traffic of one queue, or of all.
-func (v *visit) charts(queue string) {
-	span, now := 15*time.Minute, time.Now().UTC()
-	var ranges []cell
-	for _, name := range []string{"15m", "1h", "6h", "24h"} {
-		current := name == cmp.Or(v.param("range"), "15m")
-		if ranges = append(ranges, cell{Text: name, Href: v.here("range", name), Current: current}); current {
-			span, _ = time.ParseDuration(name)
+// timeLayout includes the day where the time alone would be ambiguous.
+func timeLayout(span time.Duration) string {
+	return choose(span > 12*time.Hour, "Jan 2 15:04", "15:04")
+}
+
+var chartRanges = []struct {
+	name string
+	span time.Duration
+}{
+	{"15m", 15 * time.Minute},
+	{"1h", time.Hour},
+	{"6h", 6 * time.Hour},
+	{"24h", 24 * time.Hour},
+	{"7d", 7 * 24 * time.Hour},
+}
+
+// chartRange returns the span that the user has chosen, and the links that choose one.
+func (v *visit) chartRange() (span time.Duration, links []cell) {
+	chosen := 0
+	for i, r := range chartRanges {
+		links = append(links, link(r.name, v.here("range", r.name)))
+		if r.name == v.param("range") {
+			chosen = i
 		}
 	}
+	links[chosen].Current = true
+	return chartRanges[chosen].span, links
+}
+
+// plot is the activity of the span before now.
+type plot struct {
+	points []activity
+	now    time.Time
+	span   time.Duration
+}
+
+func (p plot) draw(title string, lines ...line) chart {
+	top, values := 0.0, make([][]float64, len(lines))
+	for i, l := range lines {
+		values[i] = series(p.points, p.now, p.span, l.value)
+		top = max(top, axisTop(values[i]))
+	}
+	for i := range lines {
+		lines[i].Points = polyline(values[i], top)
+	}
+
+	start, layout := p.now.Add(-p.span), timeLayout(p.span)
+	c := chart{
+		Title: title, Top: number(int64(top)).Text, From: start.Format(layout), To: p.now.Format(layout), Lines: lines,
+	}
+	if len(p.points) > 0 {
+		step := time.Duration(p.points[0].Minutes) * time.Minute
+		c.Points = pointsOf(lines, values, start.Truncate(step), step)
+	}
+	return c
+}
+
+// charts shows the traffic of one queue, or of all.
+func (v *visit) charts(queue string) {
+	span, ranges := v.chartRange()
+	now := time.Now().UTC()
 	points, err := get[[]activity](v, "analytics/activity", "queue", queue, "from", now.Add(-span).Format(time.RFC3339), "to", now.Format(time.RFC3339))
 	if !v.ok(err) {
 		return
 	}
-	draw := func(title string, lines ...line) chart {
-		top, values := 0.0, make([][]float64, len(lines))
-		for i, l := range lines {
-			values[i] = series(points, now, span, l.value)
-			top = max(top, axisTop(values[i]))
-		}
-		for i := range lines {
-			lines[i].Points = polyline(values[i], top)
-		}
-		c := chart{Title: title, Top: number(int64(top)).Text, From: now.Add(-span).Format("15:04"), To: now.Format("15:04"), Lines: lines}
-		if len(points) > 0 {
-			step := time.Duration(points[0].Minutes) * time.Minute
-			c.Points = pointsOf(lines, values, now.Add(-span).Truncate(step), step)
-		}
-		return c
-	}
+	draw := plot{points: points, now: now, span: span}.draw
 	s := v.section("Activity")
 	s.Links, s.Charts = ranges, []chart{
 		draw("Messages per minute", line{"pushed", "blue", "", pushed}, line{"delivered", "good dashed", "", func(a activity) float64 { return a.Delivered / float64(a.Minutes) }}),

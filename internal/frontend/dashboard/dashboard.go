@@ -149,6 +149,9 @@ func (d *dashboard) servePage(w http.ResponseWriter, r *http.Request, name strin
 	if routes[at].show(v); v.status == http.StatusUnauthorized && name != "sign-in" {
 		v.next = href("sign-in", "back", v.here())
 	}
+	if v.posted() {
+		v.forgetCounts()
+	}
 	if v.next != "" {
 		redirect(w, v.next)
 		return

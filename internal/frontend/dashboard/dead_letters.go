@@ -28,6 +28,11 @@ func signature(l *client.DeadLetterMessage) string {
 func (v *visit) deadLetters() {
 	skip, _ := strconv.Atoi(v.param("skip"))
 	query := client.DeadLetterQuery{Queue: v.filter("queue", "Queue"), Group: v.filter("group", "Group"), Limit: letterSample, Offset: max(skip, 0)}
+	if contains := v.filter("search", "Error or message contains"); contains != "" {
+		v.searchDeadLetters(query.Queue, query.Group, contains)
+		return
+	}
+
 	letters, err := v.client.DeadLetters(v.ctx, query)
 	if !v.ok(err) {
 		return
@@ -75,7 +80,7 @@ func (v *visit) sampleLinks(s *section, query client.DeadLetterQuery, shown int)
 	}
 }
 
-func (v *visit) letterTable(letters []client.DeadLetterMessage) {
+func (v *visit) letterTable(letters []client.DeadLetterMessage) *section {
 	s := v.section("Messages", "Select", "Failed", "Queue", "Group", "Error", "Payload").orElse("None has this error.", "")
 	s.Back, s.Bulk = v.here(), []field{{Label: "Replay selected", Value: "replay"}, {Label: "Delete selected", Value: "delete-letters"}}
 	if len(letters) > pageSize {
@@ -91,6 +96,7 @@ func (v *visit) letterTable(letters []client.DeadLetterMessage) {
 		s.add(cell{Text: "Select " + l.ID, Check: l.ID}, at, queueLink(l.Queue), groupLink(l.Queue, l.Group),
 			text(shorten(l.Error, 200)), payloadPreview(l.Data, l.Wire))
 	}
+	return s
 }
 
 func (v *visit) deadLetter() {

@@ -8,37 +8,27 @@ import (
 	"waggle/internal/lib/health"
 )
 
-// The states of a group on its page.
-const (
-	stateUnknown   = "Not started"
-	statePaused    = "Paused"
-	stateIdle      = "Idle"
-	stateKeepingUp = "Keeping up"
-	stateWaiting   = "Waiting"
-	stateBehind    = "Behind"
-	stateStuck     = "Stuck"
-)
+// stateUnknown is the state of a group that does not exist yet, and is therefore in no list.
+const stateUnknown = "Not started"
+
+var stateTones = map[string]string{
+	health.StateKeepingUp: "good", health.StateBehind: "warn", health.StatePaused: "warn",
+}
 
 // groupState judges a group whose oldest message has been due for the given time.
-func groupState(d *client.Delivery, reasons []Reason, waited time.Duration) string {
-	blocked := slices.ContainsFunc(reasons, func(r Reason) bool { return r.Blocks })
-	late := waited > health.MaxWait
-
-	switch {
-	case d.Subscription == nil:
+func groupState(d *client.Delivery, waited time.Duration) string {
+	if d.Subscription == nil {
 		return stateUnknown
-	case d.PopsPaused || d.Settings.Paused || d.Options["paused"] == true:
-		return statePaused
-	case d.Pending == 0:
-		return stateIdle
-	case late && blocked:
-		return stateStuck
-	case late:
-		return stateBehind
-	case blocked && d.Processing == 0:
-		return stateWaiting
 	}
-	return stateKeepingUp
+	paused := d.PopsPaused || d.Settings.Paused || d.Options["paused"] == true
+	return health.Lag{Messages: d.Pending, Seconds: waited.Seconds()}.State(paused)
+}
+
+// stateBadge is groupState for a group in a list.
+func (v *visit) stateBadge(g *client.GroupSummary) cell {
+	paused := v.paused().all || v.paused().groupMark(g.Queue, g.Name) != ""
+	state := health.Lag{Messages: g.TotalLag, Seconds: g.MaxTimeLag}.State(paused)
+	return badge(state, stateTones[state])
 }
 
 // longestWait returns for how long the group's oldest message has been due. The queue's own delay does not count.
@@ -54,10 +44,11 @@ func (v *visit) longestWait(d *client.Delivery) time.Duration {
 		}
 	}
 
-	// Only the partitions with the largest backlog are listed, and the oldest message may be in another one.
+	// Only the partitions with the largest backlog are listed, and the oldest message may be in another one, or
+	// be a replay.
 	listed := len(d.Partitions)
-	if longest > health.MaxWait || int64(listed) >= d.PartitionCount || listed == 0 ||
-		d.Partitions[listed-1].Pending == 0 {
+	complete := int64(listed) >= d.PartitionCount || listed == 0 || d.Partitions[listed-1].Pending == 0
+	if longest > health.MaxWait || complete && d.PendingReplays == 0 {
 		return longest
 	}
 	for _, g := range v.groupsByLag() {
@@ -68,13 +59,14 @@ func (v *visit) longestWait(d *client.Delivery) time.Duration {
 	return longest
 }
 
-// showReasons explains a group that is stuck or behind in full, and any other only where something is unusual.
+// showReasons explains a group that is behind in full, and any other only where something is unusual.
 func (v *visit) showReasons(state string, reasons []Reason) {
 	title := "Notes"
-	switch state {
-	case stateStuck:
-		title = "Why is this stuck?"
-	case stateBehind:
+	blocked := slices.ContainsFunc(reasons, func(r Reason) bool { return r.Blocks })
+	switch {
+	case state == health.StateBehind && blocked:
+		title = "Why is this behind? Deliveries are blocked"
+	case state == health.StateBehind:
 		title = "Why is this behind?"
 	default:
 		reasons = slices.DeleteFunc(reasons, func(r Reason) bool { return r.Routine && !r.Blocks })

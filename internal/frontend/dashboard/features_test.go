@@ -115,7 +115,7 @@ func TestTheQueuePageLeavesManyPartitionsToTheGroupPage(t *testing.T) {
 		testkit.Connections(t, database, 1)[0],
 		`insert into waggle.partition (queue_id, name) select id, i from waggle.queue, generate_series(1, 10000) i`,
 	)
-	require.Regexp(t, `slowest group</dt><dd>2</dd>.*Partitions</dt><dd>10,001</dd>`, page("queue?queue=q"))
+	require.Regexp(t, `Pending</dt><dd>2</dd>.*Partitions</dt><dd>10,001</dd>`, page("queue?queue=q"))
 	require.NotContains(t, page("queue?queue=q"), ">busy<")
 	require.Contains(t, page("group?queue=q&group=g"), ">busy<")
 }

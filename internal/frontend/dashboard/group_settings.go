@@ -21,17 +21,17 @@ func formatRate(perSecond float64) string { return strconv.FormatFloat(perSecond
 // showSettings adds a group's settings, and the buttons that change them.
 func (v *visit) showSettings(d *client.Delivery) {
 	settings := d.Settings
-	s := v.section("Settings", "State", "Delivery", "Leased messages", "Deliveries per second")
+	s := v.section("Settings", "Paused", "Delivery", "Leased messages", "Deliveries per second")
 	for _, action := range []string{choose(settings.Paused, "resume-group", "pause-group"), "group-settings"} {
 		s.Links = append(s.Links, v.button(action, "queue", d.Queue, "group", d.Group))
 	}
 
-	state := badge("active", "good")
+	paused := text("No")
 	if settings.Paused || d.Options["paused"] == true {
-		state = badge(choose(settings.Paused, markPaused, markQueuePaused), "warn")
+		paused = badge(choose(settings.Paused, markPaused, markQueuePaused), "warn")
 	}
 	s.add(
-		state,
+		paused,
 		text("By "+string(settings.Delivery)),
 		text(choose(settings.MaxInFlight > 0, "At most "+number(settings.MaxInFlight).Text, "No limit")),
 		text(choose(settings.RatePerSecond > 0, "At most "+formatRate(settings.RatePerSecond), "No limit")),

@@ -33,21 +33,14 @@ func (v *visit) groups() {
 	groups := slices.DeleteFunc(v.groupsByLag(), func(g client.GroupSummary) bool {
 		return !matches(g.Name, search) && !matches(g.Queue, search)
 	})
-	v.groupTable("By lag", groups)
+	v.groupTable("Longest wait first", groups)
 }
 
 func (v *visit) groupTable(title string, groups []client.GroupSummary) {
-	s := v.section(title+v.lagNote, "Group", "Queue", "Delivery", "State", "#Lag", "#Oldest").
+	s := v.section(title+v.lagNote, "Group", "Queue", "Delivery", "State", "#Pending", "#Oldest").
 		orElse("No groups found. A pop creates its group:", "waggle pop orders --group billing")
 	for _, g := range paged(v, s, groups) {
-		state := choose(g.MaxTimeLag >= 5, badge("backlog", ""), badge("keeping up", "good"))
-		if checkLag(g) != nil {
-			state = badge("behind", "warn")
-		}
-		if mark := v.paused().groupMark(g.Queue, g.Name); mark != "" {
-			state = badge(mark, "warn")
-		}
-		s.add(groupLink(g.Queue, g.Name), queueLink(g.Queue), text(string(g.Settings.Delivery)), state,
+		s.add(groupLink(g.Queue, g.Name), queueLink(g.Queue), text(string(g.Settings.Delivery)), v.stateBadge(&g),
 			number(g.TotalLag), seconds(g.MaxTimeLag))
 	}
 }
@@ -64,7 +57,7 @@ func (v *visit) group() {
 		return
 	}
 
-	state := groupState(d, reasons, v.longestWait(d))
+	state := groupState(d, v.longestWait(d))
 	counts := client.Counts{Pending: d.Pending, Processing: d.Processing, DeadLetter: d.DeadLetters.Count}
 	v.Stats = append([]stat{{"State", state}}, countStats(counts)...)
 	v.Buttons = []cell{
@@ -78,6 +71,7 @@ func (v *visit) group() {
 			v.button("seek", "queue", queue, "group", group),
 			v.button("delete-group", "queue", queue, "group", group, "back", queueLink(queue).Href))
 		v.showProtocols(queue, group)
+		v.groupActivity(queue, group)
 		v.showSettings(d)
 	}
 	if leasesMessages(d.Settings) || d.PendingReplays > 0 {
@@ -96,6 +90,5 @@ func (v *visit) deleteGroup() error {
 	}
 
 	_, err := v.client.DeleteGroup(v.ctx, v.param("group"), v.param("queue"), true)
-	v.lag.forget(v.lagKey("consumer-groups"))
 	return err
 }

@@ -50,9 +50,20 @@ func (v *visit) lagKey(path string) string {
 	return fmt.Sprintf("%s %q %q", path, v.token, v.r.Header.Values(client.TenantHeader))
 }
 
+// forgetCounts makes the user's next pages show the effect of an action.
+func (v *visit) forgetCounts() {
+	for _, path := range []string{"consumer-groups", "status/pending", "status/dead-letters"} {
+		v.lag.forget(v.lagKey(path))
+	}
+}
+
 // getLag is get for a route that measures lag, or is as expensive.
 func getLag[T any](v *visit, path string) (result T, err error) {
 	key := v.lagKey(path)
+	if v.r.Header.Get("Cache-Control") == "no-cache" { // a forced reload
+		v.lag.forget(key)
+	}
+
 	list, found := v.lag.get(key)
 	if found {
 		_, err = get[struct{}](v, "dlq", "limit", "1") // a cheap request with the same access rules

@@ -35,7 +35,7 @@ type operator struct {
 // read returns the text of a page.
 func (o operator) read(page string) string {
 	o.Helper()
-	got := testkit.Call(o, http.MethodGet, o.broker.URL+"/ui/"+page, "")
+	got := testkit.Call(o, http.MethodGet, o.broker.URL+"/ui/"+page, "", "Cache-Control", "no-cache")
 	require.Equal(o, http.StatusOK, got.Status, got.Body)
 	return html.UnescapeString(tagsAndSpaces.ReplaceAllString(got.Body, " "))
 }
@@ -104,7 +104,7 @@ func (o operator) age(queue string) {
 func TestDashboardManagesQueuesAndGroups(t *testing.T) {
 	t.Parallel()
 	database := pgtest.New(t, pgtest.Finalized()).URL
-	m := testkit.StartKafkaCluster(t, database, 1)[0]
+	m := testkit.StartKafkaCluster(t, database, 1, "WAGGLE_ENCRYPTION_KEY="+strings.Repeat("ab", 32))[0]
 
 	// A broker cannot have both Kafka and the tenant header.
 	shared := testkit.NewMember(t, "shared", database, "QUEEN_TENANCY_HEADER=true", "QUEEN_KV_TRUSTED_PROXY=true")
@@ -117,6 +117,7 @@ func TestDashboardManagesQueuesAndGroups(t *testing.T) {
 		"saves changed settings": savesChangedSettings, "deletes one group": deletesOneGroup,
 		"seeks one partition": seeksOnePartition, "asks only a stuck group why": asksOnlyAStuckGroupWhy,
 		"shows SQS counts": showsSQSCounts, "shows Kafka members": showsKafkaMembers,
+		"shows one pending figure": showsOnePendingFigure, "searches dead letters": searchesDeadLetters,
 	} {
 		t.Run(name, func(t *testing.T) { test(operator{t, m, testkit.NewClient(t, m.URL), database, shared.URL}) })
 	}
@@ -158,8 +159,8 @@ func marksWhatIsPaused(o operator) {
 	o.submit(200, "pause-group&queue=halt-b&group=second")
 	require.Regexp(o, `halt-a paused .* halt-b `, o.read("queues?search=halt"))
 	require.NotContains(o, o.read("queues?search=halt"), "halt-b paused")
-	require.Contains(o, o.read("groups?search=halt"), "first halt-a paused partition queue paused")
-	require.Contains(o, o.read("groups?search=halt"), "second halt-b key paused")
+	require.Contains(o, o.read("groups?search=halt"), "first halt-a paused partition Paused")
+	require.Contains(o, o.read("groups?search=halt"), "second halt-b key Paused")
 	require.Contains(o, o.read("messages?queue=halt-a"), "halt-a paused")
 	require.Contains(o, o.read("group?queue=halt-a&group=first"), "State Paused")
 
@@ -251,12 +252,13 @@ func asksOnlyAStuckGroupWhy(o operator) {
 		expect := func(state string) {
 			o.Helper()
 			page := o.read("group?group=g&queue=" + queue)
+			state, blocked := strings.CutSuffix(state, ", blocked")
 			require.Contains(o, page, "State "+state, mode)
-			require.Equal(o, state == "Stuck", strings.Contains(page, "Why is this stuck?"), page)
+			require.Equal(o, blocked, strings.Contains(page, "Deliveries are blocked"), page)
 		}
 
 		o.fill(queue, "g", mode, "p")
-		expect("Waiting")
+		expect("Keeping up")
 		ack := o.pop(queue, "g").Messages[0].Ack()
 		expect("Keeping up")
 		o.age(queue)
@@ -276,7 +278,7 @@ func asksOnlyAStuckGroupWhy(o operator) {
 		if mode == client.PerMessage {
 			expect("Behind") // no message waits for the postponed one
 		} else {
-			expect("Stuck")
+			expect("Behind, blocked")
 		}
 
 		o.submit(200, "seek&group=g&queue="+queue, "to", "end")

@@ -19,10 +19,13 @@ func (v *visit) overview() {
 	if !v.ok(err) {
 		return
 	}
-	v.Stats = append([]stat{{"Queues", number(all.Queues).Text}}, countStats(all.Messages)...)
+	pending := v.measurePending()
+	v.Subtitle = pending.note
+	v.Stats = append([]stat{{"Queues", number(all.Queues).Text}}, countStats(pending.total(all.Messages))...)
 	s := v.section("Needs attention", "Area", "Finding").orElse("Nothing needs attention.", "")
 	if all.Queues == 0 {
-		s.orElse("There are no queues yet. Push a first message:", pushCommand)
+		none := choose(v.token == "", "There are no queues yet.", "There are no queues that you may inspect.")
+		s.orElse(none+" Push a first message:", pushCommand)
 	}
 	v.clusterFindings(s)
 	if all.StatsAge > attentionSeconds {
@@ -34,8 +37,7 @@ func (v *visit) overview() {
 	addFinding(s, badge("Timers", "bad"), dead.Check(), href("timers"))
 	groups := v.groupsByLag()
 	for _, g := range groups[:min(len(groups), 5)] {
-		area := choose(v.paused().groupMark(g.Queue, g.Name) == "", "Lag", "Paused")
-		addFinding(s, badge(area, "warn"), checkLag(g), groupLink(g.Queue, g.Name).Href)
+		addFinding(s, v.stateBadge(&g), checkLag(g), groupLink(g.Queue, g.Name).Href)
 	}
 	v.charts("")
 	v.groupTable("Groups furthest behind", groups[:min(len(groups), 5)])

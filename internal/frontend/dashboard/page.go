@@ -31,6 +31,11 @@ type page struct {
 // Refreshes reports whether the page keeps itself up to date.
 func (p *page) Refreshes() bool { return p.Form == nil && !p.final }
 
+// NeedsScript reports whether the page refreshes, or has rows to select.
+func (p *page) NeedsScript() bool {
+	return p.Refreshes() || slices.ContainsFunc(p.Sections, func(s *section) bool { return s.Bulk != nil })
+}
+
 type stat struct{ Label, Value string }
 
 type section struct {

@@ -12,7 +12,7 @@ const maxShownPartitions = 50
 // partitionTable lists the partitions in which a group is furthest behind.
 func (v *visit) partitionTable(d *client.Delivery) {
 	shown := d.Partitions[:min(len(d.Partitions), maxShownPartitions)]
-	title := fmt.Sprintf("Partitions: %d of %s, by backlog of %s",
+	title := fmt.Sprintf("Partitions: %d of %s, by pending messages of %s",
 		len(shown), number(d.PartitionCount).Text, groupName(d.Group))
 
 	columns := []string{"#Next offset", "#End offset", "#Retries", "Oldest pending", "Leased until", "Consumer"}
@@ -22,7 +22,7 @@ func (v *visit) partitionTable(d *client.Delivery) {
 		cells = openPartitionCells
 	}
 
-	columns = append([]string{"Partition", "#Backlog"}, columns...)
+	columns = append([]string{"Partition", "#Pending"}, columns...)
 	if d.Subscription != nil {
 		columns = append(columns, "Action")
 	}

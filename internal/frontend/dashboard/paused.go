@@ -3,6 +3,8 @@ package dashboard
 import (
 	"net/url"
 	"slices"
+
+	"waggle/internal/lib/health"
 )
 
 // The marks of a queue or group that delivers nothing.
@@ -14,6 +16,8 @@ type groupKey struct{ Queue, Group string }
 type pausedSet struct {
 	queues map[string]bool
 	groups map[groupKey]bool
+	// all is set during pop maintenance.
+	all bool
 }
 
 // paused asks the API once per page. Unlike the list of groups, the answer is never cached.
@@ -23,12 +27,13 @@ func (v *visit) paused() *pausedSet {
 	}
 
 	list, err := get[struct {
-		Queues []string
-		Groups []groupKey
+		Queues     []string
+		Groups     []groupKey
+		PopsPaused bool
 	}](v, "status/paused")
 	v.permitted(err)
 
-	v.pausedSet = &pausedSet{queues: map[string]bool{}, groups: map[groupKey]bool{}}
+	v.pausedSet = &pausedSet{queues: map[string]bool{}, groups: map[groupKey]bool{}, all: list.PopsPaused}
 	for _, queue := range list.Queues {
 		v.pausedSet.queues[queue] = true
 	}
@@ -83,7 +88,7 @@ func (v *visit) markOf(c cell, row []cell) string {
 		}
 		mark := v.paused().groupMark(queue, group)
 		inStateColumn := slices.ContainsFunc(row, func(other cell) bool {
-			return other.Text == mark && other.Class == badge(mark, "warn").Class
+			return (other.Text == mark || other.Text == health.StatePaused) && other.Class == badge(mark, "warn").Class
 		})
 		if !inStateColumn {
 			return mark

@@ -43,6 +43,11 @@ func (v *visit) queues() {
 	if !v.ok(err) {
 		return
 	}
+	pending := v.measurePending()
+	v.Subtitle = pending.note
+	for i := range all {
+		pending.update(&all[i])
+	}
 	letters := v.countDeadLetters()
 	queues := findQueues(all, letters, search)
 
@@ -89,19 +94,25 @@ func (v *visit) queue() {
 	}
 	groups := slices.DeleteFunc(v.groupsByLag(), func(g client.GroupSummary) bool { return g.Queue != name })
 	if len(groups) > 0 {
-		slowest = groups[0]
+		slowest = slices.MaxFunc(groups, func(a, b client.GroupSummary) int {
+			return cmp.Or(cmp.Compare(a.TotalLag, b.TotalLag), cmp.Compare(b.Name, a.Name))
+		})
 	}
 	measured := d.PartitionCount <= manyPartitions || len(groups) == 0
-	if d.Pending = slowest.TotalLag; measured {
+	if measured {
 		if d, err = v.client.Delivery(v.ctx, client.DeliveryQuery{Queue: name, Group: slowest.Name}); !v.ok(err) {
 			return
 		}
+	}
+	if len(groups) > 0 {
+		d.Pending = slowest.TotalLag // as in the table of groups, which was read a moment earlier
 	}
 	paused := d.Options["paused"] == true
 	v.Title, v.Subtitle = name, "Queue"
 	v.Stats = []stat{
 		{"State", choose(paused || d.PopsPaused, "Paused", "Active")},
-		{"Pending, slowest group", number(d.Pending).Text},
+		{"Pending", number(d.Pending).Text},
+		{"In progress", choose(measured, number(min(d.Processing, d.Pending)).Text, "–")},
 		{"Partitions", number(d.PartitionCount).Text},
 		{"Groups", number(len(groups)).Text},
 	}

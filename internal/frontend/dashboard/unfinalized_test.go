@@ -40,12 +40,13 @@ func TestDashboardWorksBeforeTheDatabaseIsFinalized(t *testing.T) {
 
 	message := "message?partitionId=" + m.PartitionID + "&id=" + m.TransactionID
 	for page, want := range map[string]string{
-		"":                        "Groups furthest behind",
-		"queues":                  "Dead letters",
-		"queue?queue=q":           "Consumer groups",
-		"groups":                  "holder q partition",
-		"group?queue=q&group=sqs": "Backlog",
-		"dead-letters":            "needle",
+		"":                         "Groups furthest behind",
+		"queues":                   "Dead letters",
+		"queue?queue=q":            "Consumer groups",
+		"groups":                   "holder q partition",
+		"group?queue=q&group=sqs":  "recorded once the upgrade is finalized.* Partition Pending",
+		"dead-letters":             "needle",
+		"dead-letters?search=eedl": "1 found in 1 searched",
 		"messages?payload=needle&state=dead+letter":  "needle",
 		"do?action=group-settings&queue=q&group=sqs": "maxInFlight",
 		message: "elsewhere partition not subscribed .* holder partition leased .* sqs partition dead-lettered",

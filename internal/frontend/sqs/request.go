@@ -19,6 +19,7 @@ import (
 	"waggle/internal/lib/audit"
 	"waggle/internal/lib/browser"
 	"waggle/internal/lib/budget"
+	"waggle/internal/lib/tally"
 )
 
 var (
@@ -249,11 +250,12 @@ func (x *exchange) baseURL() string {
 // run carries out the action. A receive that is still waiting after Drain returns no messages. One whose API key is
 // revoked meanwhile is refused.
 func (x *exchange) run(caller *action.Caller, input any) (action.Result, *protocol.Error) {
+	ctx := tally.WithSender(x.r.Context(), x.r, caller.Subject)
 	if _, receives := input.(*protocol.ReceiveMessage); !receives {
-		return x.server.do(x.r.Context(), caller, input)
+		return x.server.do(ctx, caller, input)
 	}
 
-	ctx, cancel := context.WithCancel(x.r.Context())
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stop := context.AfterFunc(x.server.polling, cancel)
 	defer stop()

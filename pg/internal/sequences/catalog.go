@@ -41,6 +41,8 @@ var catalog = []sequence{
 		indexed("partition", "queue_id"),
 		indexed("consumer_group", "queue_id"),
 		indexed("dead_letter", "queue_id"),
+		indexed("group_metric", "queue_id"),
+		indexed("group_worker", "queue_id"),
 		indexed("replay", "queue_id"),
 		indexed("queue_stat", "queue_id"),
 		indexed("compaction_index", "queue_id"),

@@ -53,4 +53,33 @@ create index if not exists audit_entry_age on waggle.audit_entry (recorded_at);
 
 -- Activity of groups.
 
-select 4;
+create table if not exists waggle.group_metric (
+  queue_id        bigint not null,
+  bucket          timestamptz not null,
+  completed       bigint not null,
+  failed          bigint not null,
+  retried         bigint not null,
+  timed           bigint not null,
+  duration_sum_ms bigint not null,
+  duration_max_ms bigint not null,
+  workers         integer not null,
+  minutes         integer not null,
+  group_name      text collate "C" not null,
+  primary key (queue_id, group_name, minutes, bucket)
+) with (fillfactor = 80);
+
+create index if not exists group_metric_age on waggle.group_metric (minutes, bucket);
+
+create table if not exists waggle.group_worker (
+  queue_id   bigint not null,
+  digest     bigint not null,
+  since      timestamptz not null,
+  seen_at    timestamptz not null,
+  expires_at timestamptz not null,
+  group_name text collate "C" not null,
+  name       text not null,
+  host       text not null,
+  client     text not null,
+  subject    text not null,
+  primary key (queue_id, group_name, digest)
+) with (fillfactor = 50);

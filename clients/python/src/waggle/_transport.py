@@ -4,6 +4,8 @@ import asyncio
 import dataclasses
 import email.utils
 import hashlib
+import os
+import socket
 import ssl
 import time
 import weakref
@@ -67,6 +69,7 @@ class Transport:
         self._brokers = brokers_of(list(urls), tls)
         self._token = token
         self._headers = {"user-agent": "waggle-python", "accept": "application/json"}
+        self._host = quote(socket.gethostname(), errors="replace")
         if tenant is not None:
             self._headers["x-queen-tenant"] = header_text(tenant, "tenant")
 
@@ -264,6 +267,7 @@ class Transport:
         self, method: str, target: str, body: str | bytes | None, headers: Mapping[str, str], limited: bool
     ) -> Exchange:
         merged = dict(self._headers)
+        merged["waggle-worker"] = f"{self._host}:{os.getpid()}"  # the process may have forked
         if body is not None:
             merged["content-type"] = "application/json"
         merged.update((name.lower(), value) for name, value in headers.items())

@@ -9,6 +9,7 @@ import (
 
 	"waggle/internal/feature/connector/archive/store"
 	"waggle/internal/lib/retry"
+	"waggle/internal/lib/tally"
 )
 
 const (
@@ -95,6 +96,8 @@ func (a *Archiver) write(ctx context.Context, lease *store.Lease, p store.Partit
 		return 0, fmt.Errorf("acknowledge messages: %w", err)
 	}
 	a.Env.Broker.TouchPartitions([]int64{p.ID})
+	group := tally.Group{Queue: lease.QueueID(), Name: a.Group}
+	a.Env.Broker.Tally().Add(group, tally.Counts{Completed: int64(o.messages)})
 	a.Archived(o.messages)
 	a.noteRemoved(p, o)
 	return o.end, nil

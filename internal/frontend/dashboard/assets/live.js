@@ -50,4 +50,4 @@ async function tick() {
 document.addEventListener("change", ({ target }) => {
   if (target.id === "all") all("[name=selected]").forEach((box) => (box.checked = target.checked));
 });
-setTimeout(tick, interval);
+if (one("#follow")) setTimeout(tick, interval);

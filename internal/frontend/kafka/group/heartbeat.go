@@ -7,6 +7,7 @@ import (
 
 	"waggle/internal/frontend/kafka/group/state"
 	"waggle/internal/frontend/kafka/group/store"
+	"waggle/internal/lib/tally"
 )
 
 // heartbeatStall is how long the statement of heartbeats, which waits for no lock, may take without counting as an
@@ -107,6 +108,9 @@ func (c *Coordinator) record(ctx context.Context, batch []*heartbeat) {
 			beat.renewal = renewals[i]
 			beat.renewal.Due = renewals[i].Due && !checked[beat.Key]
 			checked[beat.Key] = true
+		}
+		if beat.renewal.Group != nil {
+			c.broker.Tally().Heartbeat(tally.KafkaGroup(beat.Key))
 		}
 		close(beat.done)
 	}

@@ -42,7 +42,7 @@ type Offset struct {
 	LeaderEpoch int32
 }
 
-// OffsetWriter stores offsets, and has the results of store.Commit.
+// OffsetWriter stores offsets, and returns kafkatxn.Written.Partitions, or nil if the fence refuses.
 type OffsetWriter func(context.Context, txnstore.Cursors, kafkatxn.GroupFence) ([]int64, error)
 
 // commit is an OffsetCommit or TxnOffsetCommit request in progress.
@@ -66,7 +66,9 @@ func (c *Coordinator) Commit(ctx context.Context, key Key, who state.Identity, g
 ) map[Partition]error {
 	check := func(g *state.Group) error { return g.CheckCommit(who, generation) }
 	write := func(ctx context.Context, cursors txnstore.Cursors, fence kafkatxn.GroupFence) ([]int64, error) {
-		return store.Commit(ctx, c.db, cursors, fence)
+		written, err := store.Commit(ctx, c.db, cursors, fence)
+		written.Count(c.broker.Tally())
+		return written.Partitions, err
 	}
 	return c.commitAll(ctx, &commit{key: key, who: who, check: check, write: write}, offsets)
 }

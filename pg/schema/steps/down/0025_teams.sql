@@ -26,5 +26,5 @@ begin
   end if;
 
   -- Activity of groups.
-  perform 4;
+  drop table if exists waggle.group_metric, waggle.group_worker;
 end $$;

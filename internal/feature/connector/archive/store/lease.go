@@ -31,6 +31,9 @@ func Claim(ctx context.Context, env feature.Env, g Group, p Partition, length ti
 		g.Name, p.CreatedAt, p.Start, p.End)
 }
 
+// QueueID returns the row ID of the partition's queue.
+func (l *Lease) QueueID() int64 { return l.group.QueueID }
+
 // Extend makes the lease end after length, which may be sooner than before.
 func (l *Lease) Extend(ctx context.Context, length time.Duration) error {
 	return l.write(ctx, "extend", l.partition, l.group.Name, l.holder, length.Seconds())

@@ -1,6 +1,7 @@
 -- Commit, under commit_fence.sql: writes the offsets $4 and metadata $5 to the cursors of group $1 in the partitions ($2, $3),
 -- and ends their leases. A cursor stops at the log's end, and a negative offset leaves it where it is. Locks the cursors in
--- partition order, and creates none. Returns the position and partition ID of each offset that was written.
+-- partition order, and creates none. Returns the position and partition ID of each offset that was written, and the
+-- records that it passed. A first commit that lies before the seeded cursor is counted from the log start.
 with wanted as materialized (
   select i.n, i.next, i.metadata, k.partition_id, k.group_id,
          coalesce((select s.base_offset + s.count from waggle.segment s
@@ -14,10 +15,11 @@ with wanted as materialized (
   ) k
   order by k.partition_id
 ), held as materialized (
-  select w.n, w.next, w.metadata, c.id, case when w.next < 0 then c.committed else least(w.next, w.log_end) - 1 end as committed
+  select w.n, w.next, w.metadata, c.id, case when w.next < 0 then c.committed else least(w.next, w.log_end) - 1 end as committed,
+         c.committed as previous, c.kafka_offset < 0 as is_first
   from wanted w
   cross join lateral (
-    select c.id, c.committed from waggle.cursor c where c.partition_id = w.partition_id and c.group_id = w.group_id
+    select c.id, c.committed, c.kafka_offset from waggle.cursor c where c.partition_id = w.partition_id and c.group_id = w.group_id
     for no key update
   ) c
 )
@@ -26,4 +28,7 @@ set committed = h.committed, kafka_committed = h.committed, kafka_offset = h.nex
     batch_end = null, lease = null, lease_expires_at = null, attempt_offset = -1, attempt = 0, retry = 0
 from held h
 where c.id = h.id
-returning h.n - 1, c.partition_id
+returning h.n - 1, c.partition_id,
+  greatest(h.committed - case when h.is_first and h.committed < h.previous
+    then coalesce((select l.live_offset from waggle.log_start l where l.partition_id = c.partition_id), 0) - 1
+    else h.previous end, 0)

@@ -18,11 +18,11 @@ var ErrTooManyOffsets = errors.New("the group's offsets are too large for one re
 
 // Commit writes offsets in a transaction of two round trips, if the fence allows it.
 //
-// It returns the partition ID for each offset that was written, and zero where the group has no cursor or does not use
-// partition delivery. It returns nil if the commit was not allowed.
-func Commit(ctx context.Context, db *pg.DB, cursors txnstore.Cursors, fence kafkatxn.GroupFence) ([]int64, error) {
+// It returns the zero value if the commit was not allowed.
+func Commit(ctx context.Context, db *pg.DB, cursors txnstore.Cursors, fence kafkatxn.GroupFence,
+) (kafkatxn.Written, error) {
 	var allowed func() bool
-	var written []int64
+	var written kafkatxn.Written
 	queue := func(batch *pgx.Batch) {
 		allowed = fence(batch)
 		written = WriteCursors(batch, cursors)
@@ -30,14 +30,15 @@ func Commit(ctx context.Context, db *pg.DB, cursors txnstore.Cursors, fence kafk
 
 	err := db.WriteBatch(ctx, queue, func() bool { return allowed() })
 	if err != nil || !allowed() {
-		return nil, err
+		return kafkatxn.Written{}, err
 	}
 	return written, nil
 }
 
 // WriteCursors implements kafkatxn.WriteCursors.
-func WriteCursors(batch *pgx.Batch, c txnstore.Cursors) []int64 {
-	written := make([]int64, len(c.Queues))
+func WriteCursors(batch *pgx.Batch, c txnstore.Cursors) kafkatxn.Written {
+	count := len(c.Queues)
+	written := kafkatxn.Written{Cursors: c, Partitions: make([]int64, count), Passed: make([]int64, count)}
 	batch.Queue(sql("commit_rewind"), c.Group, c.Queues, c.Numbers, c.Offsets)
 	batch.Queue(sql("commit_cursors"), c.Group, c.Queues, c.Numbers, c.Offsets, c.Metadata).Query(scanWritten(written))
 	return written
@@ -90,11 +91,12 @@ func scanRestricted(group *state.Group) func(pgx.Row) error {
 	}
 }
 
-func scanWritten(written []int64) func(pgx.Rows) error {
+func scanWritten(written kafkatxn.Written) func(pgx.Rows) error {
 	return func(rows pgx.Rows) error {
-		var i, partition int64
-		_, err := pgx.ForEachRow(rows, []any{&i, &partition}, func() error {
-			written[i] = partition
+		var i, partition, passed int64
+		_, err := pgx.ForEachRow(rows, []any{&i, &partition, &passed}, func() error {
+			written.Partitions[i] = partition
+			written.Passed[i] = passed
 			return nil
 		})
 		return err

@@ -1,0 +1,147 @@
+package admin
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/segment"
+	"waggle/pg"
+)
+
+// The limits of one search in dead letters, and of each page that it reads.
+const (
+	letterScanCount = 100_000
+	letterScanBytes = 32 << 20
+	letterScanTime  = 2 * time.Second
+	letterPageCount = 1000
+	letterPageBytes = 4 << 20
+)
+
+// DeadLetterSearch selects dead letters by their content.
+type DeadLetterSearch struct {
+	// Queue and Group are names, or empty for all.
+	Queue, Group string
+	// Contains is a part of the error, payload, key, transaction ID, or a header. Comparisons are of bytes.
+	Contains []byte
+	// After is the NextAfter of the previous result.
+	After string
+	// Limit is the most dead letters to return. Below 1 counts as 1.
+	Limit int
+}
+
+// FoundDeadLetters is what one scan found, and how far it came.
+type FoundDeadLetters struct {
+	// Letters are the matches, newest failure first. There can be none although NextAfter is set.
+	Letters []DeadLetter
+	// Scanned counts the dead letters that were examined.
+	Scanned int64
+	// Unreadable counts those that could not be decrypted. Only their error and transaction ID were compared.
+	Unreadable int64
+	// NextAfter continues the scan. It is empty once the oldest dead letter has been examined.
+	NextAfter string
+}
+
+// SearchDeadLetters scans a bounded part of the tenant's dead letters. It compares in the broker, because the database
+// cannot read encrypted payloads. Its errors include ErrBadAfter.
+func (r *Reader) SearchDeadLetters(ctx context.Context, tenant uuid.UUID, search DeadLetterSearch,
+) (found FoundDeadLetters, err error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), queryTimeout)
+	defer cancel()
+
+	scan := pg.DeadLetterScan{Group: given(search.Group), Limit: letterPageCount, MaxBytes: letterPageBytes}
+	scan.FailedAt, scan.ID, err = parseLetterPosition(search.After)
+	if err != nil {
+		return found, err
+	}
+	scan.Queues, err = r.inspectableQueues(ctx, tenant, search.Queue)
+	if err != nil {
+		return found, err
+	}
+
+	began := time.Now()
+	for read := 0; ; {
+		rows, err := r.db.ScanDeadLetters(ctx, scan)
+		if err != nil {
+			return found, failed("search dead letters", err)
+		}
+		if len(rows) == 0 {
+			return found, nil
+		}
+
+		for i := range rows {
+			spent := found.Scanned >= letterScanCount || read >= letterScanBytes
+			if spent || len(found.Letters) >= max(search.Limit, 1) {
+				found.NextAfter = letterPosition(*scan.FailedAt, scan.ID)
+				return found, nil
+			}
+			read += r.examineLetter(&rows[i], search.Contains, &found)
+			scan.FailedAt, scan.ID = &rows[i].FailedAt, rows[i].ID
+		}
+
+		if time.Since(began) >= letterScanTime {
+			found.NextAfter = letterPosition(*scan.FailedAt, scan.ID)
+			return found, nil
+		}
+	}
+}
+
+// examineLetter adds a dead letter to the result if it matches, and returns its size.
+func (r *Reader) examineLetter(row *pg.ListedDeadLetter, sought []byte, found *FoundDeadLetters) int {
+	found.Scanned++
+	matches := bytes.Contains(row.Error, sought) || strings.Contains(row.TransactionID, string(sought))
+
+	metadata, payload, err := r.openLetter(row)
+	if err != nil {
+		found.Unreadable++
+		payload = closedPayload
+	}
+	if matches || err == nil && contentContains(metadata, payload, sought) {
+		found.Letters = append(found.Letters, r.letterOf(row, metadata, payload))
+	}
+	return len(row.Error) + max(len(row.Payload), len(payload))
+}
+
+func contentContains(metadata segment.Metadata, payload, sought []byte) bool {
+	if key, _ := metadata.RawKey(); bytes.Contains(key, sought) {
+		return true
+	}
+	for name, value := range metadata.RawHeaders() {
+		if bytes.Contains(name, sought) || bytes.Contains(value, sought) {
+			return true
+		}
+	}
+	for _, attribute := range metadata.Attributes().Message {
+		if strings.Contains(attribute.Name, string(sought)) || bytes.Contains(attribute.Value, sought) {
+			return true
+		}
+	}
+
+	filter := ContentFilter{Contains: sought}
+	return filter.matches(metadata, payload)
+}
+
+func letterPosition(failedAt time.Time, id int64) string {
+	return fmt.Sprintf("%d_%d", failedAt.UnixMicro(), id)
+}
+
+// parseLetterPosition reverses letterPosition. The time is nil for an empty text.
+func parseLetterPosition(text string) (*time.Time, int64, error) {
+	if text == "" {
+		return nil, 0, nil
+	}
+
+	const timeBits = 58 // within the range of PostgreSQL's timestamps
+	timeText, idText, _ := strings.Cut(text, "_")
+	micros, timeErr := strconv.ParseUint(timeText, 10, timeBits)
+	id, idErr := strconv.ParseInt(idText, 10, 64)
+	if timeErr != nil || idErr != nil {
+		return nil, 0, ErrBadAfter
+	}
+	return new(time.UnixMicro(int64(micros))), id, nil
+}

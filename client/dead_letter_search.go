@@ -1,0 +1,50 @@
+package client
+
+import (
+	"context"
+	"encoding/base64"
+	"net/http"
+	"net/url"
+	"strconv"
+)
+
+// DeadLetterSearch selects dead letters by their content.
+type DeadLetterSearch struct {
+	// Queue and Group are names, or empty for all.
+	Queue, Group string
+	// Contains is a part of the error, payload, key, transaction ID, or a header, of up to 4,096 bytes. Case matters.
+	Contains string
+	// After is the NextAfter of the previous result.
+	After string
+	// Limit is the most dead letters to return. The default is 100.
+	Limit int
+}
+
+// FoundDeadLetters is what one scan found, and how far it came.
+type FoundDeadLetters struct {
+	// Messages are the matches, newest failure first. There can be none although NextAfter is set.
+	Messages []DeadLetterMessage `json:"messages"`
+	// Scanned counts the dead letters that were examined.
+	Scanned int64 `json:"scanned"`
+	// Unreadable counts those that the broker could not decrypt.
+	Unreadable int64 `json:"unreadable"`
+	// NextAfter continues the scan. It is empty once the oldest dead letter has been examined.
+	NextAfter string `json:"nextAfter"`
+}
+
+// SearchDeadLetters scans a bounded part of the dead letters. Brokers up to 0.4.0 return ErrNotFound.
+func (c *Client) SearchDeadLetters(ctx context.Context, search DeadLetterSearch) (FoundDeadLetters, error) {
+	query := url.Values{}
+	set(query, "queue", search.Queue)
+	set(query, "consumerGroup", search.Group)
+	set(query, "containsBase64", base64.StdEncoding.EncodeToString([]byte(search.Contains)))
+	set(query, "after", search.After)
+	if search.Limit > 0 {
+		query.Set("limit", strconv.Itoa(search.Limit))
+	}
+
+	var found FoundDeadLetters
+	path := "/api/v1/resources/dead-letters?" + query.Encode()
+	_, err := c.doJSON(ctx, call{method: http.MethodGet, path: path}, &found)
+	return found, err
+}

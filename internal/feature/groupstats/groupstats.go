@@ -1,0 +1,50 @@
+// Package groupstats stores and reads the recent activity of consumer groups: completed, failed and retried jobs, their
+// duration, and the connected workers.
+//
+// Each broker counts on a tally.Sheet, and adds it to rows that all brokers share, in one transaction per interval.
+// The figures are statistics, not a ledger: a broker that is killed loses its last interval.
+package groupstats
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"waggle/internal/feature/groupstats/store"
+	"waggle/internal/lib/migration"
+	"waggle/internal/lib/tally"
+	"waggle/pg"
+)
+
+// workerGrace is how long a worker may be silent, beyond the interval of the writes, and still count as connected.
+const workerGrace = 30 * time.Second
+
+// Flush stores what the sheet has collected, and sends nothing if that is nothing. It is called once per interval.
+// After a failure, the counts stay on the sheet.
+func Flush(ctx context.Context, db *pg.DB, sheet *tally.Sheet, interval time.Duration) error {
+	ctx = pg.InHistory(ctx, db.CurrentHistory())
+	batch := sheet.Take()
+	if !db.HasStep(migration.Teams) {
+		return nil
+	}
+
+	err := store.Write(ctx, db, batch, interval+workerGrace)
+	if err != nil && db.IsCurrent(pg.HistoryOf(ctx)) && !errors.Is(err, pg.ErrUnknownOutcome) {
+		for group, counts := range batch.Counts {
+			sheet.Add(group, *counts)
+		}
+	}
+	if err == nil && batch.Dropped > 0 {
+		return fmt.Errorf("%d updates did not fit in memory; lower --metrics-flush, or add brokers", batch.Dropped)
+	}
+	return err
+}
+
+// Expire is a batch of the leader's job. It deletes old activity, which includes that of deleted queues.
+func Expire(ctx context.Context, db *pg.DB, fenced *pg.Fenced) (rows int64, more bool, err error) {
+	if !db.HasStep(migration.Teams) {
+		return 0, false, nil
+	}
+	return store.Expire(ctx, fenced, fineSpan+time.Hour, MaxSpan+24*time.Hour)
+}

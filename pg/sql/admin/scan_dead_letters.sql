@@ -1,0 +1,25 @@
+-- ScanDeadLetters: up to $5 dead letters of the queues $1, of group $2 if given, that precede ($3, $4), newest first. The
+-- page ends early, but not before its first row, where payloads and errors would exceed $6 bytes. Locks nothing.
+with newest as materialized (
+  select d.id
+  from unnest($1::bigint[]) as q (id)
+  cross join lateral (
+    select d.id, d.failed_at from waggle.dead_letter d
+    where d.queue_id = q.id and (d.failed_at, d.id) < (coalesce($3::timestamptz, 'infinity'), $4::bigint)
+      and ($2::text is null or d.group_name = $2)
+    order by d.failed_at desc, d.id desc limit $5
+  ) d
+  order by d.failed_at desc, d.id desc limit $5
+), sized as (
+  select d.*, sum(s.size) over (order by d.failed_at desc, d.id desc) - s.size as before
+  from waggle.dead_letter d
+  cross join lateral (select octet_length(d.payload) + coalesce(octet_length(d.error), 0) as size) s
+  where d.id = any (array(select id from newest))
+)
+select d.id, q.name, coalesce(p.name, ''), d.partition_id, d.group_name, d.transaction_id, coalesce(d.producer_sub, ''),
+       d.payload, d.error, d.retry_count, d.failed_at, d.queue_id, d.record_offset, d.sealed, d.pushed_at
+from sized d
+join waggle.queue q on q.id = d.queue_id
+left join waggle.partition p on p.id = d.partition_id
+where d.before < $6
+order by d.failed_at desc, d.id desc
