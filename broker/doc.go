@@ -46,6 +46,7 @@
 //
 //	catalog.go partitions.go                      the cache of queues and partitions
 //	configure.go options.go compaction.go         queue options (internal/options)
+//	audit.go                                      what the audit trail records of changes
 //	size_limit.go                                 refusals of full queues
 //	groupadmin.go group_settings.go               seeks, deletion and settings of groups
 //	purge.go deadletters.go open_messages.go      operator requests for messages

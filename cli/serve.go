@@ -78,7 +78,7 @@ type ServeCmd struct {
 	RetentionInterval string        `env:"RETENTION_INTERVAL" default:"5s" help:"Interval between retention runs, as a duration or in milliseconds."`
 
 	TraceRetention       time.Duration `default:"720h" help:"How long traces are kept."`
-	AuditRetention       time.Duration `default:"90d" help:"How long audit entries are kept. 0 keeps all."`
+	AuditRetention       time.Duration `default:"2160h" help:"How long audit entries are kept. 0 keeps all."`
 	DLQRetention         time.Duration `name:"dlq-retention" default:"0s" help:"How long dead letters are kept; 0 keeps them indefinitely."`
 	PartitionCleanupDays int           `env:"PARTITION_CLEANUP_DAYS" default:"30" help:"Days without a write before a partition emptied by retention is deleted; 0 disables cleanup."`
 
