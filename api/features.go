@@ -30,6 +30,9 @@ func (s *Server) features() map[string][]*route {
 	if s.parts.APIKeys != nil {
 		present["api_keys"] = s.apiKeyRoutes()
 	}
+	if s.parts.Declarations != nil {
+		present["declarations"] = s.declarationRoutes()
+	}
 	if s.parts.Compaction != nil {
 		present["keys"] = s.keyRoutes()
 	}

@@ -108,7 +108,11 @@ func (s *Server) configureGroup(x *exchange) {
 }
 
 func (x *exchange) writeGroupSettings(settings broker.GroupSettings) {
-	x.marshal(groupSettings{
+	x.marshal(shownSettings(settings), nil)
+}
+
+func shownSettings(settings broker.GroupSettings) groupSettings {
+	return groupSettings{
 		Delivery:      settings.Delivery,
 		MaxInFlight:   settings.MaxInFlight,
 		RatePerSecond: settings.RatePerSecond,
@@ -120,7 +124,7 @@ func (x *exchange) writeGroupSettings(settings broker.GroupSettings) {
 		Fair:                    settings.Fair,
 		MaxInFlightPerPartition: settings.MaxInFlightPerPartition,
 		HistorySeconds:          settings.HistorySeconds,
-	}, nil)
+	}
 }
 
 func (s *Server) failConfigureGroup(x *exchange, err error) {

@@ -43,20 +43,10 @@ func (s *Server) scheduleRoutes() []*route {
 
 func (s *Server) putSchedule(x *exchange, body []byte) error {
 	fields, err := scheduleFamily.object(body)
-	r := fieldReader{fields, err}
-	for name := range fields {
-		if !slices.Contains(scheduleFields, name) { // a misspelled timezone would fire at the wrong time
-			r.note(fmt.Errorf("unknown field %.64q; the fields are %s", name, strings.Join(scheduleFields, ", ")))
-		}
+	if err != nil {
+		return err
 	}
-	d := cron.Definition{
-		Name: x.names[0], Cron: r.text("cron", ""), Timezone: cmp.Or(r.text("timezone", ""), "UTC"), CatchUp: keyword(r.text("catchUp", "last")),
-		Paused: r.flag("paused"), CreateOnly: r.flag("createOnly"), Message: r.destination(),
-	}
-	if r.err != nil {
-		return scheduleFamily.invalid("bad_body", r.err)
-	}
-	d.Message.Payload, err = optionalPayload(d.Message.Metadata, fields["payload"], fields["payloadBase64"])
+	d, err := readSchedule(x.names[0], fields)
 	if err != nil {
 		return scheduleFamily.invalid("bad_body", err)
 	}
@@ -65,6 +55,25 @@ func (s *Server) putSchedule(x *exchange, body []byte) error {
 		return err
 	}
 	return x.answerSchedule(schedule, d.Message)
+}
+
+func readSchedule(name string, fields object) (d cron.Definition, err error) {
+	r := fieldReader{object: fields}
+	for name := range fields {
+		if !slices.Contains(scheduleFields, name) { // a misspelled timezone would fire at the wrong time
+			r.note(fmt.Errorf("unknown field %.64q; the fields are %s", name, strings.Join(scheduleFields, ", ")))
+		}
+	}
+	d = cron.Definition{
+		Name: name, Cron: r.text("cron", ""), Timezone: cmp.Or(r.text("timezone", ""), "UTC"),
+		CatchUp: keyword(r.text("catchUp", "last")),
+		Paused:  r.flag("paused"), CreateOnly: r.flag("createOnly"), Message: r.destination(),
+	}
+	if r.err != nil {
+		return d, r.err
+	}
+	d.Message.Payload, err = optionalPayload(d.Message.Metadata, fields["payload"], fields["payloadBase64"])
+	return d, err
 }
 
 func (s *Server) showSchedule(x *exchange, _ []byte) error {

@@ -76,6 +76,8 @@ type Parts struct {
 	// Purger and Versions may be nil: their routes then return 404.
 	Purger   Purger
 	Versions VersionCounter
+	// Declarations serves `waggle export` and `waggle apply`. It may be nil, and needs Schedules.
+	Declarations Declarations
 	// AckPopper may be nil: a pop that acks carry then follows them in a transaction of its own.
 	AckPopper AckPopper
 	// Settler may be nil: administrative responses then do not wait for synchronous standbys.

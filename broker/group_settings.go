@@ -128,15 +128,8 @@ func (b *Broker) ConfigureGroup(ctx context.Context, req ConfigureGroupRequest) 
 	defer cancel()
 
 	req.Group = cmp.Or(req.Group, QueueMode)
-	if err := req.check(); err != nil {
+	if err := b.admitGroupSettings(ctx, &req); err != nil {
 		return GroupSettings{}, err
-	}
-	step := migration.OpenMessages
-	if req.mergeJobs(pg.JobSettings{}) != (pg.JobSettings{}) {
-		step = migration.JobControl
-	}
-	if err := b.db.RequireStep(ctx, step); err != nil {
-		return GroupSettings{}, unreachable(err)
 	}
 
 	for range maxBeginnings {
@@ -144,15 +137,33 @@ func (b *Broker) ConfigureGroup(ctx context.Context, req ConfigureGroupRequest) 
 		if errors.Is(err, pg.ErrNoQueue) {
 			continue
 		}
-		if errors.Is(err, pg.ErrTooManyGroupLimits) {
-			err = &InvalidOptionError{Invalid: []string{"paused", "ratePerSecond"}, Reason: err.Error()}
-		}
-		if errors.Is(err, pg.ErrFilterConflates) {
-			err = &InvalidOptionError{Invalid: []string{"topics", "filter"}, Reason: err.Error()}
-		}
-		return settingsOf(group), unreachable(err)
+		return settingsOf(group), groupSettingsError(err)
 	}
 	return GroupSettings{}, errContention
+}
+
+// admitGroupSettings refuses invalid values, and settings whose migration is missing.
+func (b *Broker) admitGroupSettings(ctx context.Context, req *ConfigureGroupRequest) error {
+	if err := req.check(); err != nil {
+		return err
+	}
+
+	step := migration.OpenMessages
+	if req.mergeJobs(pg.JobSettings{}) != (pg.JobSettings{}) {
+		step = migration.JobControl
+	}
+	return unreachable(b.db.RequireStep(ctx, step))
+}
+
+// groupSettingsError names the settings that the database has refused.
+func groupSettingsError(err error) error {
+	switch {
+	case errors.Is(err, pg.ErrTooManyGroupLimits):
+		return &InvalidOptionError{Invalid: []string{"paused", "ratePerSecond"}, Reason: err.Error()}
+	case errors.Is(err, pg.ErrFilterConflates):
+		return &InvalidOptionError{Invalid: []string{"topics", "filter"}, Reason: err.Error()}
+	}
+	return unreachable(err)
 }
 
 func (b *Broker) configureGroupOnce(ctx context.Context, req *ConfigureGroupRequest) (pg.Group, error) {

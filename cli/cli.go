@@ -32,6 +32,8 @@ type CLI struct {
 	Outbox    outboxCmd    `cmd:"" help:"Create outbox tables, retry failed rows and replay sent ones."`
 	Inbox     inboxCmd     `cmd:"" help:"Create inbox tables."`
 	Connector connectorCmd `cmd:"" help:"Inspect and test outboxes, sources and destinations."`
+	Export    exportCmd    `cmd:"" help:"Print queues, groups and schedules as YAML."`
+	Apply     applyCmd     `cmd:"" help:"Create and change queues, groups and schedules from a YAML file."`
 	Copy      copyCmd      `cmd:"" help:"Copy queues to another deployment."`
 	APIKey    apiKeyCmd    `cmd:"" name:"api-key" help:"Create, list, rotate and revoke API keys."`
 	Migrate   MigrateCmd   `cmd:"" help:"Inspect and migrate the database schema."`

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"waggle/codes"
-	"waggle/internal/feature/connector"
+	"waggle/internal/lib/yamlfile"
 )
 
 // The exit codes of every command.
@@ -45,7 +45,7 @@ func (e *ExitError) Unwrap() error { return e.Err }
 
 var operatorCode = regexp.MustCompile(`\bWG\d{4}\b`)
 
-// report prints err and returns the exit code for it. All but the errors in a connectors file share one line.
+// report prints err and returns the exit code for it. All but the errors in a YAML file share one line.
 func report(w io.Writer, err error) int {
 	if err == nil {
 		return ExitDone
@@ -75,16 +75,16 @@ func report(w io.Writer, err error) int {
 	return code
 }
 
-// reportFileErrors prints each error in a connectors file on its own line, in the form that editors can follow. It
+// reportFileErrors prints each error in a YAML file on its own line, in the form that editors can follow. It
 // returns the other errors.
 func reportFileErrors(w io.Writer, err error) error {
-	if _, found := errors.AsType[*connector.FileError](err); !found {
+	if _, found := errors.AsType[*yamlfile.Error](err); !found {
 		return err
 	}
 
 	var others []error
 	for _, part := range separate(err) {
-		if _, found := errors.AsType[*connector.FileError](part); found {
+		if _, found := errors.AsType[*yamlfile.Error](part); found {
 			printf(w, "%s\n", part)
 		} else {
 			others = append(others, part)

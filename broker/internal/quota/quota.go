@@ -116,3 +116,22 @@ func (l *Limiter) take(c *counting, more pg.TenantCounts) bool {
 	c.has = sum
 	return true
 }
+
+// Fits is Admit without counting the additions.
+func (l *Limiter) Fits(ctx context.Context, tenant uuid.UUID, more pg.TenantCounts) error {
+	known := l.remembered(tenant)
+	if known == nil || time.Since(known.at) > refusalFor {
+		var err error
+		if known, err = l.count(ctx, tenant); err != nil {
+			return err
+		}
+	}
+
+	l.mu.Lock()
+	trial := *known
+	l.mu.Unlock()
+	if !l.take(&trial, more) {
+		return ErrExceeded
+	}
+	return nil
+}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"waggle/internal/lib/yamlfile"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -36,7 +38,7 @@ destinations:
 func errorsOf(text string) []string {
 	_, errs := parse([]byte(text), noVariables)
 	var lines []string
-	for _, err := range inFile("f", errs) {
+	for _, err := range yamlfile.InFile("f", errs) {
 		lines = append(lines, err.Error())
 	}
 	return lines

@@ -17,6 +17,7 @@ import (
 	"waggle/internal/lib/secreturl"
 	"waggle/internal/lib/textfile"
 	"waggle/internal/lib/usertable"
+	"waggle/internal/lib/yamlfile"
 )
 
 // BuiltIn is the name under which waggle.outbox is listed.
@@ -37,15 +38,15 @@ func Load(path string, getenv func(string) string, options ...Option) (*File, []
 
 	file, errs := parse(text, getenv, options...)
 	if file != nil {
-		inFile(path, file.Warnings)
+		yamlfile.InFile(path, file.Warnings)
 	}
-	return file, inFile(path, errs)
+	return file, yamlfile.InFile(path, errs)
 }
 
 func parse(text []byte, getenv func(string) string, options ...Option) (*File, []error) {
-	documents, err := readDocuments(text)
+	documents, err := yamlfile.Documents(text)
 	if err != nil {
-		return nil, []error{syntaxError(text, err)}
+		return nil, []error{err}
 	}
 
 	f, d := &File{Fingerprint: fmt.Sprintf("%.8x", sha256.Sum256(text))}, newDecoder(getenv)
@@ -68,8 +69,8 @@ func parse(text []byte, getenv func(string) string, options ...Option) (*File, [
 	f.secrets, f.Digests = d.secrets, d.digests
 	f.mask = secreturl.NewMask(d.urls...)
 	d.errs = slices.DeleteFunc(d.errs, d.isIrrelevant)
-	f.Warnings = firstByLine(d.warnings, "warnings")
-	return f, firstByLine(d.errs, "errors")
+	f.Warnings = yamlfile.FirstByLine(d.warnings, "warnings")
+	return f, yamlfile.FirstByLine(d.errs, "errors")
 }
 
 // Mask returns an error's text without the file's secrets.

@@ -6,22 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"waggle/internal/lib/textfile"
+	"waggle/internal/lib/yamlfile"
 )
 
 // minFraction is the smallest number that a key with fractions takes. As a rate per second, it is one in 11 days.
 const minFraction = 0.000001
 
-var (
-	scalarKinds = []reflect.Kind{reflect.String, reflect.Int, reflect.Float64, reflect.Bool}
-	variable    = regexp.MustCompile(`\$\{(\w+)(:-[^}]*)?\}`)
-)
+var scalarKinds = []reflect.Kind{reflect.String, reflect.Int, reflect.Float64, reflect.Bool}
 
 // scalar decodes a single value.
 func (d *decoder) scalar(path string, node *yaml.Node, into any) error {
@@ -65,8 +62,8 @@ func (d *decoder) scalar(path string, node *yaml.Node, into any) error {
 }
 
 func (d *decoder) expandVariables(text string) (expanded string, err error) {
-	expanded = variable.ReplaceAllStringFunc(text, func(match string) string {
-		parts := variable.FindStringSubmatch(match)
+	expanded = yamlfile.Variable.ReplaceAllStringFunc(text, func(match string) string {
+		parts := yamlfile.Variable.FindStringSubmatch(match)
 		if d.getenv(parts[1]) == "" && parts[2] == "" {
 			err = fmt.Errorf("the variable %s is not set", parts[1])
 		}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"waggle/internal/lib/yamlfile"
+
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -111,11 +113,11 @@ func TestTheFirstSpellingOfAColumnIsUsed(t *testing.T) {
 func TestTheListOfWarningsIsBounded(t *testing.T) {
 	t.Parallel()
 	var headers []string
-	for i := range maxErrors + 5 {
+	for i := range yamlfile.MaxErrors + 5 {
 		headers = append(headers, fmt.Sprintf("h%d: ''", i))
 	}
 
 	warnings := parseAbbreviated(t, "HTTP, headers: {"+strings.Join(headers, ", ")+"}").Warnings
-	require.Len(t, warnings, maxErrors+1)
-	require.ErrorContains(t, warnings[maxErrors], "too many warnings; 5 more")
+	require.Len(t, warnings, yamlfile.MaxErrors+1)
+	require.ErrorContains(t, warnings[yamlfile.MaxErrors], "too many warnings; 5 more")
 }

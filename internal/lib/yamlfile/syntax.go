@@ -1,4 +1,5 @@
-package connector
+// Package yamlfile reads the YAML files that operators write, and reports their mistakes by line.
+package yamlfile
 
 import (
 	"bytes"
@@ -14,6 +15,8 @@ import (
 var (
 	lineOfText    = regexp.MustCompile(`[^\r\n]*(\r\n|\r|\n|$)`)
 	libraryPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
+	// Variable matches ${NAME} and ${NAME:-default}.
+	Variable = regexp.MustCompile(`\$\{(\w+)(:-[^}]*)?\}`)
 	// bracketedPath matches a JSONPath with brackets, such as $.items[0].
 	bracketedPath = regexp.MustCompile(`\$[\w.]*(\[[^\]\s]*\][\w.]*)+`)
 	// noBreakSpace matches one where YAML needs a space. Text that is copied from a web page often has them.
@@ -21,7 +24,15 @@ var (
 	reservedStart = regexp.MustCompile("[:,[-] *[@`%]")
 )
 
-// readDocuments returns the top-level value of each YAML document that is not empty.
+// Documents returns the top-level value of each YAML document that is not empty, or the first syntax error.
+func Documents(text []byte) ([]*yaml.Node, *Error) {
+	documents, err := readDocuments(text)
+	if err != nil {
+		return nil, syntaxError(text, err)
+	}
+	return documents, nil
+}
+
 func readDocuments(text []byte) ([]*yaml.Node, error) {
 	var values []*yaml.Node
 	documents := yaml.NewDecoder(bytes.NewReader(text))
@@ -45,7 +56,7 @@ func readDocuments(text []byte) ([]*yaml.Node, error) {
 //
 // The library's line number is absent for some errors, and for others belongs to the start of the enclosing block. So
 // the line is found by searching for the shortest beginning of the text that has the same error.
-func syntaxError(text []byte, err error) *FileError {
+func syntaxError(text []byte, err error) *Error {
 	lines := lineOfText.FindAll(text, -1)
 	complaint := complaintAbout(lines)
 	index := sort.Search(len(lines)-1, func(i int) bool { return complaintAbout(lines[:i+1]) == complaint })
@@ -59,7 +70,7 @@ func syntaxError(text []byte, err error) *FileError {
 	if hint := syntaxHint(problem, lines[:index+1]); hint != "" {
 		cause += "; " + hint
 	}
-	return &FileError{Line: index + 1, Cause: cause}
+	return &Error{Line: index + 1, Cause: cause}
 }
 
 // complaintAbout returns the library's error, or "". It adds a first line, on which the library reports no position.
@@ -86,7 +97,7 @@ func syntaxHint(problem string, lines [][]byte) string {
 		return "this line has a no-break space (U+00A0)"
 	case len(lines) > 1 && noBreakSpace.Match(lines[len(lines)-2]):
 		return "the line above has a no-break space (U+00A0)"
-	case inBrackets && isCausedBy(variable, lines):
+	case inBrackets && isCausedBy(Variable, lines):
 		return "inside { } and [ ], ${VARIABLE} needs quotes"
 	case inBrackets && isCausedBy(bracketedPath, lines):
 		return "inside { } and [ ], a path with brackets needs quotes"

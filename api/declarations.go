@@ -1,0 +1,165 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/google/uuid"
+
+	"waggle/broker"
+	"waggle/client"
+	"waggle/internal/feature"
+	"waggle/internal/lib/grant"
+)
+
+const (
+	// declarationPage is small, because each schedule has a payload and each group may have a filter.
+	declarationPage = 100
+	// destinationGroup begins the name of a destination's group.
+	destinationGroup = "destination:"
+	destinationNote  = "the connectors file declares this group"
+)
+
+var errDeclarationKind = errors.New("kind must be queue, group or schedule")
+
+// Declarations lists and previews the configuration of queues and groups. *broker.Broker implements it.
+type Declarations interface {
+	DeclaredQueues(ctx context.Context, tenant uuid.UUID, after string, limit int) ([]broker.DeclaredQueue, error)
+	DeclaredGroups(ctx context.Context, tenant uuid.UUID, queue, group string, n int) ([]broker.DeclaredGroup, error)
+	PreviewQueue(ctx context.Context, request broker.ConfigureRequest, earlier int64,
+	) (before, after broker.DeclaredQueue, err error)
+	PreviewGroup(ctx context.Context, request broker.ConfigureGroupRequest, earlier int64) (broker.GroupPreview, error)
+}
+
+func (s *Server) declarationRoutes() []*route {
+	list := s.inTurn(s.listDeclarations)
+	return []*route{
+		{
+			pattern: "/api/v1/resources/declarations", scoped: true,
+			methods: map[string]handler{http.MethodGet: list, http.MethodHead: list},
+		},
+		{pattern: "/api/v1/configure/preview", scoped: true, methods: map[string]handler{http.MethodPost: s.preview}},
+	}
+}
+
+// declarationLister reads the page that follows a position, and returns what the caller may see of it. It moves the
+// position to the end of the page, and reports whether more may follow.
+type declarationLister func(after *client.Declaration) (visible []client.Declaration, more bool, err error)
+
+// listDeclarations is GET /api/v1/resources/declarations. It has no cursor, which could name a hidden queue.
+func (s *Server) listDeclarations(x *exchange) {
+	q := parseQuery(x.r.URL.RawQuery)
+	after := client.Declaration{Queue: q.loose("afterQueue"), Name: q.loose("afterName")}
+	list := map[string]declarationLister{
+		client.DeclaredQueue:    x.declaredQueues,
+		client.DeclaredGroup:    x.declaredGroups,
+		client.DeclaredSchedule: x.declaredSchedules,
+	}[cmp.Or(q.loose("kind"), client.DeclaredQueue)]
+
+	err := errors.Join(checkName("afterQueue", after.Queue), checkStoredName("afterName", after.Name))
+	if list == nil {
+		err = errDeclarationKind
+	}
+	if err != nil {
+		x.fail(http.StatusBadRequest, err.Error(), "")
+		return
+	}
+
+	var page []client.Declaration
+	for more := true; more && len(page) == 0; {
+		if page, more, err = list(&after); err != nil {
+			x.failDeclaration(err)
+			return
+		}
+	}
+	x.marshal(append([]client.Declaration{}, page...), nil)
+}
+
+// checkStoredName allows the control characters that a group's name may have.
+func checkStoredName(what, name string) error {
+	if len(name) > maxName || !utf8.ValidString(name) || strings.Contains(name, "\x00") {
+		return fmt.Errorf("%s must be at most %d bytes of UTF-8 without NUL characters", what, maxName)
+	}
+	return nil
+}
+
+func (x *exchange) failDeclaration(err error) {
+	if refusal, ok := errors.AsType[*feature.Error](err); ok {
+		x.fail(refusal.Status, refusal.Detail, refusal.Code)
+		return
+	}
+	x.failBroker("read configuration failed", err)
+}
+
+func (x *exchange) declaredQueues(after *client.Declaration) (visible []client.Declaration, more bool, err error) {
+	queues, err := x.server.parts.Declarations.DeclaredQueues(x.r.Context(), x.tenant, after.Queue, declarationPage)
+	for _, q := range queues {
+		after.Queue = q.Name
+		d := client.Declaration{Kind: client.DeclaredQueue, Queue: q.Name, Settings: settingsObject(q.Options)}
+		if q.HasProtocolSettings {
+			d.Note = "settings that only Kafka or SQS clients use are not shown, and apply keeps them"
+		}
+		if x.access.Allows(grant.ToInspect(q.Name)) {
+			visible = append(visible, d)
+		}
+	}
+	return visible, len(queues) == declarationPage, err
+}
+
+func (x *exchange) declaredGroups(after *client.Declaration) (visible []client.Declaration, more bool, err error) {
+	source := x.server.parts.Declarations
+	groups, err := source.DeclaredGroups(x.r.Context(), x.tenant, after.Queue, after.Name, declarationPage)
+	for _, g := range groups {
+		after.Queue, after.Name = g.Queue, g.Name
+		if x.access.Allows(grant.ToInspect(g.Queue)) {
+			visible = append(visible, declaredGroup(g))
+		}
+	}
+	return visible, len(groups) == declarationPage, err
+}
+
+func declaredGroup(g broker.DeclaredGroup) client.Declaration {
+	d := client.Declaration{Kind: client.DeclaredGroup, Queue: g.Queue, Name: g.Name}
+	d.Settings = withoutDefaults(groupObject(g.Settings), groupObject(broker.GroupSettings{}))
+
+	switch {
+	case strings.HasPrefix(g.Name, destinationGroup):
+		d.Note = destinationNote
+	case g.Conflation:
+		d.Note = "it uses conflation, which only its first pop can choose"
+	case !g.Registered:
+		d.Note = "it reads only the partitions that its consumers name"
+	}
+	d.Omitted = d.Note != ""
+	return d
+}
+
+func groupObject(settings broker.GroupSettings) object {
+	fields := settingsObject(shownSettings(settings))
+	if settings.Delivery == "" {
+		fields["delivery"] = json.RawMessage("null")
+	}
+	return fields
+}
+
+// settingsObject encodes each member of a map or struct.
+func settingsObject(settings any) object {
+	encoded, _ := json.Marshal(settings) // settings are texts, flags and finite numbers
+	fields, _ := objectOf(encoded)
+	return fields
+}
+
+func withoutDefaults(settings, defaults object) object {
+	maps.DeleteFunc(settings, func(name string, value json.RawMessage) bool {
+		return bytes.Equal(value, defaults[name])
+	})
+	return settings
+}

@@ -1,0 +1,137 @@
+package api
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"waggle/api/jsonwire"
+	"waggle/broker"
+	"waggle/client"
+	"waggle/internal/feature"
+	"waggle/internal/feature/cron"
+	"waggle/internal/lib/grant"
+)
+
+// scheduleDefaults returns every setting of a schedule.
+func scheduleDefaults() object {
+	return settingsObject(map[string]any{
+		"cron": nil, "timezone": "UTC", "catchUp": "last", "paused": false, "queue": nil, "partition": nil,
+		"payloadJSON": "{}", "key": nil, "headers": nil, "schemaVersion": nil, "wire": nil,
+	})
+}
+
+// scheduleObject returns the settings from which readDeclaredSchedule makes the same schedule again.
+func scheduleObject(d cron.Definition) object {
+	m := d.Message
+	text := appendField(nil, `{"cron":`, d.Cron)
+	text = appendField(text, `,"timezone":`, d.Timezone)
+	text = appendField(text, `,"catchUp":`, d.CatchUp)
+	text = appendFlag(text, `,"paused":`, d.Paused)
+	text = appendField(text, `,"queue":`, m.Queue)
+	text = jsonwire.AppendString(append(text, `,"payloadJSON":`...), appendData(nil, m.Metadata, m.Payload))
+
+	_, hasKey := m.Metadata.RawKey()
+	if !m.ByKey && (hasKey || m.Partition != broker.DefaultPartition) {
+		text = appendField(text, `,"partition":`, m.Partition)
+	}
+
+	given, _ := objectOf(append(appendMetadata(text, m.Metadata), '}'))
+	settings := scheduleDefaults()
+	maps.Copy(settings, given)
+	return settings
+}
+
+// readDeclaredSchedule puts the given settings over the current ones.
+func readDeclaredSchedule(name string, current, given object) (cron.Definition, error) {
+	fields := maps.Clone(current)
+	maps.Copy(fields, given)
+
+	r := fieldReader{object: fields}
+	fields["payload"] = json.RawMessage(strings.TrimSpace(r.text("payloadJSON", "{}")))
+	if r.err != nil || checkJSON(slices.Concat([]byte("["), fields["payload"], []byte("]"))) != nil ||
+		!json.Valid(fields["payload"]) {
+		return cron.Definition{}, errors.New("payloadJSON must be a string that holds valid JSON")
+	}
+
+	delete(fields, "payloadJSON")
+	return readSchedule(name, fields)
+}
+
+// storedSchedule returns nil if there is none of that name.
+func (x *exchange) storedSchedule(name string) (*cron.Definition, error) {
+	s, message, err := x.server.parts.Schedules.Get(x.r.Context(), x.tenant, name)
+	if refusal, ok := errors.AsType[*feature.Error](err); ok && refusal.Status == http.StatusNotFound {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &cron.Definition{
+		Name: name, Cron: s.Cron, Timezone: s.Timezone, CatchUp: s.CatchUp, Paused: s.NextAt == nil, Message: message,
+	}, nil
+}
+
+func (x *exchange) declaredSchedules(after *client.Declaration) (visible []client.Declaration, more bool, err error) {
+	schedules, more, err := x.server.parts.Schedules.List(x.r.Context(), x.tenant, after.Name, declarationPage)
+	if refusal, ok := errors.AsType[*feature.Error](err); ok && refusal.Code == "feature_gated" {
+		return nil, false, nil
+	}
+
+	for _, listed := range schedules {
+		after.Name = listed.Name
+		if !x.access.Allows(grant.ToInspect(listed.Queue)) {
+			continue
+		}
+
+		stored, err := x.storedSchedule(listed.Name)
+		if err != nil {
+			return nil, false, err
+		}
+		if stored != nil && x.access.Allows(grant.ToInspect(stored.Message.Queue)) {
+			visible = append(visible, client.Declaration{
+				Kind: client.DeclaredSchedule, Name: listed.Name,
+				Settings: withoutDefaults(scheduleObject(*stored), scheduleDefaults()),
+			})
+		}
+	}
+	return visible, more, err
+}
+
+func (x *exchange) previewSchedule(r *previewRequest, p *client.Preview) error {
+	if r.Name == "" || len(r.Name) > maxScheduleName || checkName("name", r.Name) != nil {
+		return invalidSetting("", fmt.Errorf("a name has 1 to %d bytes, without control characters", maxScheduleName))
+	}
+
+	stored, err := x.storedSchedule(r.Name)
+	if err != nil {
+		return err
+	}
+	p.Before = scheduleDefaults()
+	created := int64(r.Earlier) + 1
+	if stored != nil {
+		if err := x.access.Check(grant.ToManage(stored.Message.Queue)); err != nil {
+			return err
+		}
+		p.Exists, p.Before, created = true, scheduleObject(*stored), 0
+	}
+
+	r.dropUnknown(p)
+	d, err := readDeclaredSchedule(r.Name, p.Before, r.Settings)
+	if err != nil {
+		return invalidSetting(leadingSetting(err, p.Before), err)
+	}
+	if err := x.access.Check(grant.ToManage(d.Message.Queue)); err != nil {
+		return err
+	}
+
+	p.After = scheduleObject(d)
+	if len(p.Changed()) == 0 {
+		return nil
+	}
+	return x.server.parts.Schedules.Preview(x.r.Context(), x.tenant, d, created)
+}

@@ -1,0 +1,124 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"waggle/cli/internal/declared"
+	"waggle/client"
+)
+
+var errRemoves = errors.New("nothing was changed, because some changes can remove stored messages; confirm with --yes")
+
+type applyCmd struct {
+	Remote
+	// File is a list so that a second -f is refused instead of replacing the first.
+	File   []string `short:"f" env:"-" required:"" sep:"none" help:"YAML file, or - for standard input."`
+	DryRun bool     `env:"-" help:"Check the file and print the changes, but make none."`
+	Yes    bool     `env:"-" help:"Also make changes that can remove stored messages."`
+}
+
+// Help implements kong.HelpProvider.
+func (c *applyCmd) Help() string {
+	return `The file has the form that "waggle export" prints; see docs/apply.md. All of it is checked before the first
+change. What it does not name keeps its value, and no queue, group or schedule is deleted.`
+}
+
+// Run implements the command.
+func (c *applyCmd) Run(ctx context.Context, s *Session) error {
+	file, err := c.read(s.Stdin)
+	if err != nil {
+		return Fail(ExitUsage, err)
+	}
+
+	cl, err := c.connect()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+
+	changes, err := file.Plan(ctx, cl)
+	if file.Err() != nil {
+		return Fail(ExitUsage, err)
+	}
+	if err != nil {
+		return withSettingsExitCode(err)
+	}
+	for _, warning := range file.Warnings() {
+		printf(s.Stderr, "waggle: warning: %s\n", warning)
+	}
+
+	if c.Output.Output == "json" {
+		err := c.apply(ctx, cl, changes, io.Discard)
+		return errors.Join(err, c.print(s.Stdout, changes, nil))
+	}
+	if err := c.print(s.Stdout, nil, func(w io.Writer) { writeChanges(w, changes) }); err != nil {
+		return err
+	}
+	return c.apply(ctx, cl, changes, s.Stdout)
+}
+
+func (c *applyCmd) read(stdin io.Reader) (*declared.File, error) {
+	if len(c.File) != 1 {
+		return nil, errors.New("give one --file, and run the command again for each other file")
+	}
+
+	name, in := "stdin", stdin
+	if c.File[0] != "-" {
+		file, err := os.Open(c.File[0])
+		if err != nil {
+			return nil, err
+		}
+		defer func() { _ = file.Close() }()
+		name, in = c.File[0], file
+	}
+
+	content, err := io.ReadAll(io.LimitReader(in, declared.MaxFileBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	return declared.Parse(name, content), nil
+}
+
+// apply makes the changes if the flags allow it, and writes the outcome.
+func (c *applyCmd) apply(ctx context.Context, cl *client.Client, changes []declared.Change, w io.Writer) error {
+	removes := slices.ContainsFunc(changes, func(change declared.Change) bool { return len(change.Removes) > 0 })
+	switch {
+	case len(changes) == 0:
+		printf(w, "no changes\n")
+		return nil
+	case c.DryRun && removes:
+		printf(w, "dry run: nothing was changed; the lines with ! need --yes\n")
+		return nil
+	case c.DryRun:
+		printf(w, "dry run: nothing was changed\n")
+		return nil
+	case removes && !c.Yes:
+		return Fail(ExitRefused, errRemoves)
+	}
+
+	err := declared.Apply(ctx, cl, changes)
+	if err == nil {
+		printf(w, "changes applied: %d\n", len(changes))
+		return nil
+	}
+
+	done := slices.IndexFunc(changes, func(change declared.Change) bool { return !change.Applied })
+	for i := range done {
+		printf(w, "applied: %s\n", changes[i].Title())
+	}
+	return fmt.Errorf("stopped after %d of %d changes: %w; run the command again for the rest", done, len(changes), err)
+}
+
+func writeChanges(w io.Writer, changes []declared.Change) {
+	for i := range changes {
+		printf(w, "%s\n", changes[i].Title())
+		for _, line := range changes[i].Details() {
+			printf(w, "  %s\n", line)
+		}
+	}
+}
