@@ -55,6 +55,8 @@ type Delivery struct {
 	Open *DeliveryOpen `json:"open,omitempty"`
 	// PendingReplays counts the replayed dead letters among Pending, or those of the message that was asked for.
 	PendingReplays int64 `json:"pendingReplays,omitempty"`
+	// ReplayLagSeconds is the time since the oldest pending replay was requested.
+	ReplayLagSeconds float64 `json:"replayLagSeconds,omitempty"`
 }
 
 // Subscription is how a group began.

@@ -32,6 +32,8 @@ type DeliveryOpen struct {
 	NextRetry *OpenMessage `json:"nextRetry"`
 	// Blocker is the message with the most others behind it, or nil.
 	Blocker *OpenMessage `json:"blocker"`
+	// Redelivered is the message with the most deliveries that ended without a failed ack, or nil.
+	Redelivered *OpenMessage `json:"redelivered,omitempty"`
 	// Cancelled counts the unread messages that are cancelled. They are not part of Unread.
 	Cancelled int64 `json:"cancelled,omitempty"`
 	// Stop describes the first of the listed partitions that Limit has stopped, or is nil.
@@ -107,6 +109,7 @@ func (s *openSummary) fill(d *Delivery, partitions []pg.DeliveryPartition) map[*
 
 	examples := map[**OpenMessage]*openEntry{
 		&open.NextExpiry: selected.nextExpiry, &open.NextRetry: selected.nextRetry, &open.Blocker: selected.busiest,
+		&open.Redelivered: selected.redelivered,
 	}
 	if d.Message != nil {
 		examples[&d.Message.Open] = s.asked

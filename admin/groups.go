@@ -186,7 +186,7 @@ func (r *Reader) Lagging(ctx context.Context, tenant uuid.UUID, behind time.Dura
 			Lag: row.Records, TimeLag: seconds(row.Seconds), Oldest: row.Oldest,
 		}
 	}
-	return lagging, nil
+	return r.withLaggingReplays(ctx, tenant, lagging, behind)
 }
 
 // Group describes where a group stands, queue by queue; nothing for a group that there is not.

@@ -182,6 +182,8 @@ type openTally struct {
 	stored int64
 	// nextExpiry and nextRetry end their state first, and busiest has the most messages behind it. Each may be nil.
 	nextExpiry, nextRetry, busiest *openEntry
+	// redelivered has the most deliveries that ended without a failed ack, or is nil.
+	redelivered *openEntry
 }
 
 func (t *openTally) add(entry *openEntry) {
@@ -206,10 +208,25 @@ func (t *openTally) add(entry *openEntry) {
 	if entry.row.ID >= 0 {
 		t.stored++
 	}
+	if entry.unfailed() > t.redelivered.unfailed() {
+		t.redelivered = entry
+	}
+}
+
+// unfailed counts the deliveries that ended without a failed ack. It is zero for nil, and for a message whose consumer
+// has asked for a delay.
+func (e *openEntry) unfailed() int32 {
+	switch {
+	case e == nil, e.state == OpenRetryWait:
+		return 0
+	case e.state == OpenLeased:
+		return e.row.Attempts - e.row.Failures - 1
+	}
+	return e.row.Attempts - e.row.Failures
 }
 
 func (t *openTally) examples() []*openEntry {
-	return []*openEntry{t.nextExpiry, t.nextRetry, t.busiest}
+	return []*openEntry{t.nextExpiry, t.nextRetry, t.busiest, t.redelivered}
 }
 
 func sooner(best, entry *openEntry) *openEntry {

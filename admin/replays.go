@@ -1,8 +1,11 @@
 package admin
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -38,6 +41,7 @@ func (c replayCounts) sum() (total pg.PendingReplayCount) {
 		total.Leased += count.Leased
 		total.IdlePartitions += count.IdlePartitions
 		total.ReadyPartitions += count.ReadyPartitions
+		total.Seconds = max(total.Seconds, count.Seconds)
 	}
 	return total
 }
@@ -53,6 +57,10 @@ func (r *Reader) addGroupReplays(ctx context.Context, tenant uuid.UUID, groups [
 		replays := counts[replayPlace{queue: g.Queue, group: g.Name}]
 		g.Lag += replays.Count
 		g.Behind += replays.IdlePartitions
+		g.TimeLag = max(g.TimeLag, seconds(replays.Seconds))
+		if g.State == GroupStable && g.TimeLag > laggingAfter {
+			g.State = GroupLagging
+		}
 	}
 	return nil
 }
@@ -68,10 +76,43 @@ func (r *Reader) addPartitionReplays(ctx context.Context, tenant uuid.UUID, grou
 			p := &q.Partitions[i]
 			replays := counts[replayPlace{q.Queue, group, p.Partition}]
 			p.Lag += replays.Count
+			p.TimeLag = max(p.TimeLag, seconds(replays.Seconds))
 			p.LeaseActive = p.LeaseActive || replays.Leased > 0
 		}
 	}
 	return nil
+}
+
+// withLaggingReplays also lists the partitions in which only replays have waited that long, with those replays.
+func (r *Reader) withLaggingReplays(ctx context.Context, tenant uuid.UUID, lagging []Lagging, behind time.Duration,
+) ([]Lagging, error) {
+	counts, err := r.countReplays(ctx, tenant, pg.PendingReplayFilter{ByPartition: true})
+	if len(counts) == 0 {
+		return lagging, err
+	}
+
+	for i := range lagging {
+		l := &lagging[i]
+		place := replayPlace{l.Queue, l.Group, l.Partition}
+		replays := counts[place]
+		delete(counts, place)
+
+		l.Lag += replays.Count
+		if age := seconds(replays.Seconds); age > l.TimeLag {
+			l.TimeLag, l.Oldest = age, replays.Oldest
+		}
+	}
+	for _, c := range counts {
+		if seconds(c.Seconds) >= behind {
+			lagging = append(lagging, Lagging{
+				Group: c.Group, Queue: c.Queue, Partition: c.Partition, PartitionID: r.ids.Partition(c.PartitionID),
+				Lag: c.Count, TimeLag: seconds(c.Seconds), Oldest: c.Oldest,
+			})
+		}
+	}
+
+	slices.SortStableFunc(lagging, func(a, b Lagging) int { return cmp.Compare(b.TimeLag, a.TimeLag) })
+	return lagging[:min(len(lagging), maxLagging)], nil
 }
 
 func (r *Reader) addDepthReplays(ctx context.Context, tenant uuid.UUID, queue, group string, depth *Depth) error {
@@ -106,6 +147,7 @@ func (r *Reader) addDeliveryReplays(ctx context.Context, tenant uuid.UUID, q Del
 	total := counts.sum()
 	d.Pending += total.Count
 	d.Processing += total.Leased
+	d.ReplayLagSeconds = total.Seconds
 	for i := range d.Partitions {
 		p := &d.Partitions[i]
 		replays := counts[replayPlace{q.Queue, group, p.Partition}]

@@ -164,6 +164,9 @@ func (r *previewRequest) invalidProblems(invalid *broker.InvalidOptionError, kno
 			remedy = "use true or false"
 		}
 		text := fmt.Sprintf("cannot be %.100s; %s", r.Settings[name], remedy)
+		if len(invalid.Invalid) == 1 && strings.Contains(invalid.Reason, " (use ") {
+			text = strings.TrimPrefix(invalid.Reason, "invalid options: "+name+" ")
+		}
 		values = append(values, client.PreviewFinding{Setting: name, Text: text})
 	}
 

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 
 	"go.uber.org/zap"
 
@@ -136,7 +138,24 @@ func (s *Server) replay(x *exchange, request broker.ReplayRequest, gone func([]b
 	case err != nil:
 		s.failReplay(x, err)
 	default:
+		if request.Scope == "" && request.Queue == nil {
+			x.warnOfOtherGroups(&r)
+		}
 		x.answer(http.StatusOK, func(dst []byte) []byte { return appendReplayed(dst, &r, request.Scope) })
+	}
+}
+
+// warnOfOtherGroups warns that the default scope has repeated the work of groups that did not fail the message.
+func (x *exchange) warnOfOtherGroups(r *broker.Replayed) {
+	source := x.server.parts.Declarations
+	if source == nil || r.Duplicate || r.Group == "" || strings.HasPrefix(r.Group, destinationGroup) {
+		return
+	}
+
+	groups, _ := source.DeclaredGroups(x.r.Context(), x.tenant, r.Queue, "", 2) // the replay stands without its warning
+	if slices.ContainsFunc(groups, func(g broker.DeclaredGroup) bool { return g.Queue == r.Queue && g.Name != r.Group }) {
+		x.w.Header().Add(warningHeader, `other groups of the queue receive the message again; `+
+			`"scope":"group" replays only for the group that failed`)
 	}
 }
 

@@ -111,6 +111,7 @@ func (c *applyCmd) apply(ctx context.Context, cl *client.Client, changes []decla
 	for i := range done {
 		printf(w, "applied: %s\n", changes[i].Title())
 	}
+	printf(w, "stopped at: %s\n", changes[done].Title())
 	return fmt.Errorf("stopped after %d of %d changes: %w; run the command again for the rest", done, len(changes), err)
 }
 

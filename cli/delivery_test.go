@@ -141,7 +141,7 @@ func anUnsafeChangeOfModeIsRefused(q jobQueue) {
 
 func aMismatchNamesTheFlag(q jobQueue) {
 	q.configure(ExitDone, "--delivery key")
-	got := q.run(ExitRefused, "", "pop QUEUE --group QUEUE --follow")
+	got := q.run(ExitRefused, "", "pop QUEUE --group QUEUE --follow --delivery partition")
 	require.Contains(q, got.stderr, "has key delivery: use --delivery key, or change the mode with "+
 		"`waggle group configure mismatch --queue mismatch --url "+q.url+" --delivery partition`")
 }

@@ -93,6 +93,7 @@ func (c *DLQReplayCmd) check() error {
 func (c *DLQReplayCmd) replayIDs(ctx context.Context, s *Session, cl *client.Client, audience *replayAudience) error {
 	moved := []client.Replayed{}
 	for _, id := range c.IDs {
+		stays := c.staysInQueue(ctx, cl, id)
 		got, err := cl.ReplayDeadLetter(ctx, client.Replay{
 			ID: id, Queue: c.Queue, Partition: c.Partition, Scope: c.scope(),
 		})
@@ -103,7 +104,7 @@ func (c *DLQReplayCmd) replayIDs(ctx context.Context, s *Session, cl *client.Cli
 
 		moved = append(moved, got)
 		audience.warnIfCompacted(ctx, got.Queue)
-		if got.Group != "" && c.Queue == "" {
+		if got.Group != "" && stays {
 			audience.warn(ctx, got.Queue, got.Group)
 		}
 	}
@@ -123,6 +124,15 @@ func (c *DLQReplayCmd) replayIDs(ctx context.Context, s *Session, cl *client.Cli
 	return err
 }
 
+// staysInQueue reports whether a dead letter is replayed into its own queue. The replay reports any failure.
+func (c *DLQReplayCmd) staysInQueue(ctx context.Context, cl *client.Client, id string) bool {
+	if c.Queue == "" {
+		return true
+	}
+	letter, err := cl.DeadLetter(ctx, id)
+	return err == nil && letter.Queue == c.Queue
+}
+
 // showIDs is the dry run of replayIDs.
 func (c *DLQReplayCmd) showIDs(ctx context.Context, s *Session, cl *client.Client, audience *replayAudience) error {
 	letters := []client.DeadLetterMessage{}
@@ -135,7 +145,7 @@ func (c *DLQReplayCmd) showIDs(ctx context.Context, s *Session, cl *client.Clien
 
 		letters = append(letters, letter)
 		audience.warnIfCompacted(ctx, cmp.Or(c.Queue, letter.Queue))
-		if c.Queue == "" {
+		if c.Queue == "" || c.Queue == letter.Queue {
 			audience.warn(ctx, letter.Queue, letter.Group)
 		}
 	}

@@ -203,12 +203,13 @@ func (c *groupConfigureCmd) warnOfJobSettings(
 // reportNewGroup makes a misspelled name visible, and a default start position that skips the backlog.
 func (c *groupConfigureCmd) reportNewGroup(ctx context.Context, cl *client.Client, log io.Writer) {
 	printf(log, "waggle: created group %s on queue %s\n", c.Group, c.Queue)
-	if c.From != "" {
+	state, err := cl.Delivery(ctx, client.DeliveryQuery{Queue: c.Queue, Group: c.Group})
+	if err != nil {
 		return
 	}
 
-	state, err := cl.Delivery(ctx, client.DeliveryQuery{Queue: c.Queue, Group: c.Group})
-	if err != nil || state.Subscription == nil || state.Subscription.Mode != "new" || state.PartitionCount == 0 {
+	noteNewGroup(log, state, c.words(cl))
+	if c.From != "" || state.Subscription == nil || state.Subscription.Mode != "new" || state.PartitionCount == 0 {
 		return
 	}
 	printf(log, "waggle: it starts at the end of the queue; run `%s` to include earlier messages\n",

@@ -70,9 +70,12 @@ type PopCmd struct {
 	Verbose    bool          `short:"v" env:"-" help:"Report failed requests on standard error, including those that succeed on retry."`
 
 	// Delivery is the group's mode. The group's first pop sets it.
-	Delivery string `enum:"partition,key,message" default:"partition" help:"Delivery mode: partition, key or message."`
+	Delivery string `enum:"partition,key,message" default:"partition" help:"Omit to use an existing group's mode."`
 	// PerKey is zero for the broker's default.
 	PerKey int `help:"With --delivery key: maximum number of messages of one key per request. Defaults to 1."`
+
+	// followsGroup is set if neither a flag nor a variable gave Delivery.
+	followsGroup bool
 }
 
 // popLine is one line of output; ack reads it back.
@@ -107,6 +110,9 @@ not an error.
 A message that is not JSON, or has a binary key or headers, also has the field wire.
 "waggle push --messages" restores it.
 
+A pop consumes, and creates its group. To only look at messages, use "waggle tail".
+
+--delivery is partition, key or message. An existing group has its mode already, and a new one gets partition.
 With --delivery key or message, a lease holds single messages, and each line also has the fields delivery and offset.`
 }
 
@@ -132,8 +138,19 @@ func (c *PopCmd) Run(ctx context.Context, s *Session) error {
 	if err := p.checkDeliverySupport(ctx); err != nil {
 		return err
 	}
-	p.reportMissingQueue(ctx)
-	if err := p.run(ctx, request); err != nil {
+	if c.PerKey > 0 {
+		p.followGroup(ctx, &request)
+		if request.Delivery != client.PerKey {
+			return errPerKey
+		}
+	}
+
+	p.reportCreations(ctx)
+	err = p.run(ctx, request)
+	if errors.Is(err, client.ErrDeliveryMismatch) && p.followGroup(ctx, &request) {
+		err = p.run(ctx, request)
+	}
+	if err != nil {
 		return p.explainRefusal(ctx, err)
 	}
 	if p.unacknowledged > 0 {
@@ -160,8 +177,8 @@ func (c *PopCmd) request() (client.PopRequest, error) {
 		return r, usageError("--limit %d: must not be negative", c.Limit)
 	case c.PerKey < 0 || c.PerKey > maxPerKey:
 		return r, usageError("--per-key %d: must be from 1 to %d", c.PerKey, maxPerKey)
-	case c.PerKey > 0 && r.Delivery != client.PerKey:
-		return r, usageError("--per-key requires --delivery key")
+	case c.PerKey > 0 && r.Delivery != client.PerKey && !c.followsGroup:
+		return r, errPerKey
 	case c.Ack && c.AutoAck:
 		return r, usageError("--ack and --auto-ack are mutually exclusive")
 	case c.From != "" && c.Group == "":

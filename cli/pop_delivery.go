@@ -5,12 +5,39 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+
+	"github.com/alecthomas/kong"
 
 	"waggle/client"
 )
 
 // maxPerKey is the highest perKey that brokers accept.
 const maxPerKey = 10_000
+
+var errPerKey = usageError("--per-key requires --delivery key")
+
+// AfterApply implements kong's hook. The path has the flags that were given or come from variables.
+func (c *PopCmd) AfterApply(command *kong.Context) error {
+	c.followsGroup = !slices.ContainsFunc(command.Path, func(p *kong.Path) bool {
+		return p.Flag != nil && p.Flag.Name == "delivery"
+	})
+	return nil
+}
+
+// followGroup gives the request the mode of the existing group, unless the user chose one. It reports whether it did.
+func (p *popper) followGroup(ctx context.Context, request *client.PopRequest) bool {
+	if !p.command.followsGroup {
+		return false
+	}
+
+	settings, err := p.client.GroupSettings(ctx, request.Group, request.Queue)
+	if err != nil {
+		return false
+	}
+	request.Delivery = settings.Delivery
+	return true
+}
 
 // leasesMessages reports whether leases hold single messages instead of partitions.
 func leasesMessages(mode client.DeliveryMode) bool {

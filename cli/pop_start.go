@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"time"
 
+	"waggle/cli/internal/why"
 	"waggle/client"
 )
 
@@ -47,9 +49,9 @@ func resolveStart(ctx context.Context, cl *client.Client, queue, group, value st
 	return "", at.UTC().Truncate(time.Microsecond).Format(time.RFC3339Nano), nil
 }
 
-// reportMissingQueue must run before the first pop, which can create the queue. It leaves other failures to that pop, and has
-// its own client so that they do not affect the choice of broker.
-func (p *popper) reportMissingQueue(ctx context.Context) {
+// reportCreations must run before the first pop, which can create the queue and the group. It leaves failures to that
+// pop, and has its own client so that they do not affect the choice of broker.
+func (p *popper) reportCreations(ctx context.Context) {
 	c := p.command
 	cl, err := c.connect()
 	if err != nil {
@@ -58,9 +60,20 @@ func (p *popper) reportMissingQueue(ctx context.Context) {
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(ctx, queueCheckTimeout)
 	defer cancel()
-	// Naming a partition keeps the query cheap on a large queue.
-	_, err = cl.Delivery(ctx, client.DeliveryQuery{Queue: c.Queue, Group: c.Group, Partition: cmp.Or(c.Partition, "Default")})
+
+	state, err := cl.Delivery(ctx, client.DeliveryQuery{Queue: c.Queue, Group: c.Group, Brief: true})
 	if failure, ok := errors.AsType[*client.Error](err); ok && failure.Code == "queue_not_found" {
 		printf(p.stderr, "waggle: queue %s did not exist; check the name with `waggle queue list`\n", c.Queue)
+		state = &client.Delivery{Queue: c.Queue, Group: cmp.Or(c.Group, client.QueueModeGroup)}
+	}
+	if state != nil && state.Subscription == nil {
+		noteNewGroup(p.stderr, state, c.words(cl))
+	}
+}
+
+// noteNewGroup says what it means for retention that a command creates the group of state.
+func noteNewGroup(stderr io.Writer, state *client.Delivery, connection []string) {
+	for _, line := range why.NewGroupNotice(state, connection) {
+		printf(stderr, "waggle: %s\n", line)
 	}
 }

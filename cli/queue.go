@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"waggle/cli/internal/value"
+
 	"waggle/cli/internal/show"
 	"waggle/client"
 	"waggle/internal/lib/queuesize"
@@ -216,11 +218,11 @@ func parseOptions(pairs []string) (map[string]any, error) {
 		if _, twice := options[name]; twice {
 			return nil, usageError("option %q is given twice", name)
 		}
-		value, err := optionValue(name, text)
+		raw, err := value.Option(name, text)
 		if err != nil {
 			return nil, usageError("option %s: %v", name, err)
 		}
-		options[name] = value
+		options[name] = raw
 	}
 	return options, nil
 }

@@ -41,6 +41,9 @@ func (c *SeekCmd) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return fmt.Errorf("seek: %w", err)
 	}
+	if failed == nil && before.Subscription == nil {
+		noteNewGroup(s.Stderr, before, c.words(cl))
+	}
 	answer := struct {
 		Queue      string `json:"queue"`
 		Group      string `json:"group"`

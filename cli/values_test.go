@@ -11,6 +11,8 @@ import (
 	"testing/quick"
 	"time"
 
+	"waggle/cli/internal/value"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -22,7 +24,7 @@ func TestQueueOptionValues(t *testing.T) {
 		"retentionEnabled=TRUE": "true", "deadLetterQueue=False": "false", "retentionSinkHold=TRUE": `"TRUE"`, "other=7d": `"7d"`,
 	} {
 		name, text, _ := strings.Cut(pair, "=")
-		got, err := optionValue(name, text)
+		got, err := value.Option(name, text)
 		require.NoError(t, err, pair)
 		require.Equal(t, want, string(got), pair)
 	}

@@ -57,6 +57,8 @@ type Delivery struct {
 	Open *DeliveryOpen `json:"open,omitempty"`
 	// PendingReplays counts the replayed dead letters among Pending, or those of the message that was asked for.
 	PendingReplays int64 `json:"pendingReplays,omitempty"`
+	// ReplayLagSeconds is the time since the oldest pending replay was requested.
+	ReplayLagSeconds float64 `json:"replayLagSeconds,omitempty"`
 }
 
 // Subscription is how a group began. Mode is all, new or timestamp, or empty for one that only popped single partitions.
@@ -169,6 +171,8 @@ type DeliveryOpen struct {
 	NextRetry *OpenMessage `json:"nextRetry"`
 	// Blocker is the message with the most others behind it, or nil.
 	Blocker *OpenMessage `json:"blocker"`
+	// Redelivered is the message with the most deliveries that ended without a failed ack, or nil.
+	Redelivered *OpenMessage `json:"redelivered,omitempty"`
 	// Cancelled counts the unread messages that are cancelled. They are not part of Unread.
 	Cancelled int64 `json:"cancelled,omitempty"`
 	// Stop describes the first of the listed partitions that Limit has stopped, or is nil.

@@ -130,7 +130,10 @@ func (d *DB) MeasureLag(ctx context.Context, limit int) (lags []GroupLag, groups
 	if err != nil {
 		return nil, 0, err
 	}
-	return lags, groups, d.addReplayLag(ctx, lags)
+
+	replays, err := d.PendingReplays(ctx, PendingReplayFilter{})
+	lags = withReplayLag(lags, replays, limit)
+	return lags, max(groups, len(lags)), err
 }
 
 func measureLag(ctx context.Context, db querier, limit int) (lags []GroupLag, groups int, err error) {

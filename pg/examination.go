@@ -240,7 +240,17 @@ func (e *Examination) Brokers(ctx context.Context) ([]Broker, error) {
 // Lag returns the groups that are furthest behind.
 func (e *Examination) Lag(ctx context.Context, limit int) ([]GroupLag, error) {
 	lags, _, err := measureLag(ctx, e.conn, limit)
-	return lags, err
+	if err != nil {
+		return nil, err
+	}
+
+	var hasReplays bool
+	err = e.conn.QueryRow(ctx, statement("replay_table_exists")).Scan(&hasReplays)
+	if !hasReplays {
+		return lags, err
+	}
+	replays, err := pendingReplays(ctx, e.conn, PendingReplayFilter{})
+	return withReplayLag(lags, replays, limit), err
 }
 
 // Speed is the median time of a trip to the server, and of a small transaction that reaches its disk.

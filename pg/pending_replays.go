@@ -1,8 +1,11 @@
 package pg
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"time"
 
 	"waggle/internal/lib/migration"
 
@@ -42,6 +45,12 @@ type PendingReplayCount struct {
 	// IdlePartitions counts the partitions in which the group has nothing but replays to do, and ReadyPartitions those
 	// of them with a replay that is not leased.
 	IdlePartitions, ReadyPartitions int64
+	// PartitionID is the row ID of Partition.
+	PartitionID int64
+	// Oldest is when the first of them was replayed.
+	Oldest time.Time
+	// Seconds is the time since then. It is zero before schema step 25.
+	Seconds float64
 }
 
 // PendingReplays omits groups and partitions that have none. It runs at any schema step.
@@ -50,25 +59,37 @@ func (d *DB) PendingReplays(ctx context.Context, f PendingReplayFilter) ([]Pendi
 	if !exists {
 		return nil, err
 	}
-	return collect(ctx, d.pool, "pending_replays", pgx.RowToStructByPos[PendingReplayCount],
+	return pendingReplays(ctx, d.pool, f)
+}
+
+func pendingReplays(ctx context.Context, db querier, f PendingReplayFilter) ([]PendingReplayCount, error) {
+	return collect(ctx, db, "pending_replays", pgx.RowToStructByPos[PendingReplayCount],
 		f.Tenant, f.Queue, f.Group, f.Partition, f.TransactionID, f.ByPartition)
 }
 
-// addReplayLag adds pending replays to the records of each group. A replay has no age.
-func (d *DB) addReplayLag(ctx context.Context, lags []GroupLag) error {
-	replays, err := d.PendingReplays(ctx, PendingReplayFilter{})
-	if err != nil {
-		return err
+// withReplayLag adds pending replays to the groups that are furthest behind, and selects those again. A group that
+// only its replays bring into the list shows only them.
+func withReplayLag(lags []GroupLag, replays []PendingReplayCount, limit int) []GroupLag {
+	index := map[GroupLag]int{}
+	for i, l := range lags {
+		index[GroupLag{Tenant: l.Tenant, Queue: l.Queue, Group: l.Group}] = i
 	}
 
-	counts := map[GroupLag]int64{}
 	for _, r := range replays {
-		counts[GroupLag{Tenant: r.Tenant, Queue: r.Queue, Group: r.Group}] = r.Count
+		group := GroupLag{Tenant: r.Tenant, Queue: r.Queue, Group: r.Group}
+		i, listed := index[group]
+		if !listed {
+			i = len(lags)
+			lags = append(lags, group)
+		}
+		lags[i].Records += r.Count
+		lags[i].Seconds = max(lags[i].Seconds, r.Seconds)
 	}
-	for i, l := range lags {
-		lags[i].Records += counts[GroupLag{Tenant: l.Tenant, Queue: l.Queue, Group: l.Group}]
-	}
-	return nil
+
+	slices.SortStableFunc(lags, func(a, b GroupLag) int {
+		return cmp.Or(cmp.Compare(b.Seconds, a.Seconds), cmp.Compare(b.Records, a.Records))
+	})
+	return lags[:min(len(lags), limit)]
 }
 
 // ViewedReplay describes a pending replay.

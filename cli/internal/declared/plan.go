@@ -67,7 +67,7 @@ func (f *File) preview(ctx context.Context, cl *client.Client, it item, earlier 
 	preview, err := cl.PreviewDeclaration(ctx, it.Declaration, earlier)
 	ofItem := []int{http.StatusBadRequest, http.StatusForbidden, http.StatusRequestEntityTooLarge}
 	if refusal, ok := errors.AsType[*client.Error](err); ok && slices.Contains(ofItem, refusal.Status) {
-		f.fail(it.place, "%s", refusal.Message)
+		f.fail(it.place, "%s", cmp.Or(refusal.Detail, refusal.Message))
 		return preview, nil
 	}
 

@@ -119,6 +119,7 @@ func Explain(f *Facts) []Reason {
 	}
 	if waits {
 		reasons = append(reasons, f.held()...)
+		reasons = append(reasons, f.unlimitedDeliveries()...)
 		if d.DeadLetters.Newest != nil && f.asked.TransactionID == "" {
 			reasons = append(reasons, f.deadLettered())
 		}

@@ -105,7 +105,7 @@ func TestReasonsFollowFromFacts(t *testing.T) {
 		},
 		"comes again": {
 			factsOf(0, 5, func(f *Facts) { f.delivery.Partitions[0].Deliveries = 2 }),
-			[]string{"ready", "retried"},
+			[]string{"ready", "retried", "no_delivery_limit"},
 		},
 		"the first was given up": {factsOf(1, 5, buried), []string{"ready", "dead_lettered"}},
 		"consumed":               {factsOf(5, 5), []string{"consumed"}},

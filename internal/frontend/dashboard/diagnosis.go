@@ -37,7 +37,7 @@ func (v *visit) longestWait(d *client.Delivery) time.Duration {
 	buffered, _ := d.Options["windowBuffer"].(float64)
 	held := time.Duration(max(delayed, buffered)) * time.Second
 
-	var longest time.Duration
+	longest := time.Duration(d.ReplayLagSeconds) * time.Second
 	for i := range d.Partitions {
 		if oldest := d.Partitions[i].OldestAt; oldest != nil {
 			longest = max(longest, d.At.Sub(*oldest)-held)

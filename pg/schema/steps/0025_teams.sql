@@ -2,6 +2,10 @@
 -- kind: floor
 -- API keys, the audit trail, size limits and the activity of groups. Earlier builds would ignore the limits and record no changes.
 
+-- When a dead letter became a pending replay, for its group's lag. Existing ones count from the migration.
+
+alter table waggle.replay add column if not exists replayed_at timestamptz not null default now();
+
 -- API keys.
 
 -- hash is the SHA-256 of the newest secret. retiring lists the hashes of earlier ones, each with the time until which it is valid.

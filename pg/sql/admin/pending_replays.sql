@@ -1,12 +1,15 @@
 -- PendingReplays: counts the replays of tenant $1, queue $2, group $3 and partition $4 with the transaction or message ID $5; null
 -- selects all. One row for each group, or with $6 for each group and partition. An idle partition is one in which the group has nothing
 -- unfinished in the log. Leases of key and message delivery are counted whatever $5 is. Needs schema step 16. Locks nothing.
+-- Before step 25 the table has no replayed_at, and that name means the null of before_step.
 with replays as materialized (
   select q.tenant, q.name as queue, g.id as group_id, g.name as group_name, r.partition_id, count(*) as count,
-         array_agg(r.lease) filter (where r.lease is not null) as leases
+         array_agg(r.lease) filter (where r.lease is not null) as leases, min(r.since) as since
   from waggle.queue q
   join waggle.consumer_group g on g.queue_id = q.id
-  join waggle.replay r on r.queue_id = q.id and r.group_name = g.name
+  cross join (select null::timestamptz as replayed_at) before_step
+  join lateral (select queue_id, group_name, partition_id, lease, transaction_id, message_id, replayed_at as since
+                from waggle.replay) r on r.queue_id = q.id and r.group_name = g.name
   where ($1::uuid is null or q.tenant = $1) and ($2::text is null or q.name = $2) and ($3::text is null or g.name = $3)
     and ($5::text is null or r.transaction_id = $5 or r.message_id::text = $5)
   group by q.id, g.id, r.partition_id
@@ -16,7 +19,7 @@ with replays as materialized (
   where o.group_id in (select group_id from replays) and o.replayed and o.leased and o.due_at > clock_timestamp()
   group by o.group_id, o.partition_id
 ), places as (
-  select r.tenant, r.queue, r.group_name, p.name as partition, r.count,
+  select r.tenant, r.queue, r.group_name, p.name as partition, p.id as partition_id, r.count, r.since,
          least(r.count, case when c.lease = any (r.leases) and c.lease_expires_at > clock_timestamp() then 1
                              else coalesce(o.leased, 0) end) as leased,
          greatest(c.committed + 1, f.live_offset, 0) >= coalesce(n.next, 0) as idle
@@ -30,6 +33,7 @@ with replays as materialized (
   where $4::text is null or p.name = $4
 )
 select tenant, queue, group_name, case when $6::boolean then partition else '' end, sum(count)::bigint, sum(leased)::bigint,
-       count(*) filter (where idle), count(*) filter (where idle and count > leased)
+       count(*) filter (where idle), count(*) filter (where idle and count > leased), min(partition_id),
+       coalesce(min(since), now()), greatest(extract(epoch from clock_timestamp() - min(since))::float8, 0)
 from places
 group by 1, 2, 3, 4

@@ -1,8 +1,10 @@
-package cli
+package value
 
 import (
 	"encoding/json"
 	"fmt"
+	"math"
+	"strconv"
 	"strings"
 	"time"
 
@@ -20,8 +22,8 @@ func optionUnit(name string) time.Duration {
 	return 0
 }
 
-// optionValue converts a typed value to JSON. An empty value is null, which restores the default.
-func optionValue(name, text string) (json.RawMessage, error) {
+// Option converts a typed value to JSON. An empty value is null, which restores the default.
+func Option(name, text string) (json.RawMessage, error) {
 	switch unit := optionUnit(name); {
 	case text == "":
 		return json.RawMessage("null"), nil
@@ -34,7 +36,7 @@ func optionValue(name, text string) (json.RawMessage, error) {
 		}
 		return json.Marshal(bytes)
 	case unit != 0:
-		d, err := readDuration(text)
+		d, err := Duration(text)
 		if err != nil {
 			return nil, err
 		}
@@ -47,4 +49,27 @@ func optionValue(name, text string) (json.RawMessage, error) {
 		return json.Marshal(strings.EqualFold(text, "true"))
 	}
 	return json.Marshal(text)
+}
+
+// FormatOption writes a number in the largest unit that Option reads back exactly.
+func FormatOption(name string, number int64) string {
+	if name == "maxBytes" && number > 0 {
+		return queuesize.Exact(number)
+	}
+
+	unit := optionUnit(name)
+	if unit == 0 || number <= 0 || number > math.MaxInt32 {
+		return strconv.FormatInt(number, 10)
+	}
+
+	d := time.Duration(number) * unit
+	for _, larger := range []struct {
+		size   time.Duration
+		suffix string
+	}{{24 * time.Hour, "d"}, {time.Hour, "h"}, {time.Minute, "m"}, {time.Second, "s"}} {
+		if d%larger.size == 0 {
+			return fmt.Sprintf("%d%s", d/larger.size, larger.suffix)
+		}
+	}
+	return fmt.Sprintf("%dms", d.Milliseconds())
 }
