@@ -136,7 +136,7 @@ func declaredGroup(g broker.DeclaredGroup) client.Declaration {
 	case g.Conflation:
 		d.Note = "it uses conflation, which only its first pop can choose"
 	case !g.Registered:
-		d.Note = "it reads only the partitions that its consumers name"
+		d.Note = "its consumers choose their partitions and start, as Kafka clients do"
 	}
 	d.Omitted = d.Note != ""
 	return d

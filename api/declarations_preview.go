@@ -66,8 +66,7 @@ func (s *Server) preview(x *exchange) {
 
 	var preview client.Preview
 	for err := check(&request, &preview); err != nil; err = check(&request, &preview) {
-		if errors.As(err, new(*grant.MissingError)) {
-			x.forbid("no_permission", err.Error())
+		if x.lacksGrant(err) {
 			return
 		}
 

@@ -53,8 +53,8 @@ func readDeclaredSchedule(name string, current, given object) (cron.Definition, 
 
 	r := fieldReader{object: fields}
 	fields["payload"] = json.RawMessage(strings.TrimSpace(r.text("payloadJSON", "{}")))
-	if r.err != nil || checkJSON(slices.Concat([]byte("["), fields["payload"], []byte("]"))) != nil ||
-		!json.Valid(fields["payload"]) {
+	inBody := slices.Concat([]byte("["), fields["payload"], []byte("]")) // as deep as in the request that stores it
+	if r.err != nil || !json.Valid(fields["payload"]) || checkJSON(inBody) != nil {
 		return cron.Definition{}, errors.New("payloadJSON must be a string that holds valid JSON")
 	}
 
@@ -76,6 +76,7 @@ func (x *exchange) storedSchedule(name string) (*cron.Definition, error) {
 	}, nil
 }
 
+// declaredSchedules leaves the grants to the service.
 func (x *exchange) declaredSchedules(after *client.Declaration) (visible []client.Declaration, more bool, err error) {
 	schedules, more, err := x.server.parts.Schedules.List(x.r.Context(), x.tenant, after.Name, declarationPage)
 	if refusal, ok := errors.AsType[*feature.Error](err); ok && refusal.Code == "feature_gated" {
@@ -84,15 +85,11 @@ func (x *exchange) declaredSchedules(after *client.Declaration) (visible []clien
 
 	for _, listed := range schedules {
 		after.Name = listed.Name
-		if !x.access.Allows(grant.ToInspect(listed.Queue)) {
-			continue
-		}
-
 		stored, err := x.storedSchedule(listed.Name)
 		if err != nil {
 			return nil, false, err
 		}
-		if stored != nil && x.access.Allows(grant.ToInspect(stored.Message.Queue)) {
+		if stored != nil {
 			visible = append(visible, client.Declaration{
 				Kind: client.DeclaredSchedule, Name: listed.Name,
 				Settings: withoutDefaults(scheduleObject(*stored), scheduleDefaults()),

@@ -28,6 +28,8 @@ var routeResources = map[string]routeResource{
 
 	// Queues.
 	"POST /api/v1/configure":                    inHandler,
+	"POST /api/v1/configure/preview":            inHandler,
+	"GET /api/v1/resources/declarations":        filtered,
 	"POST /api/v1/purge":                        inHandler,
 	"GET /api/v1/resources/queues":              filtered,
 	"GET /api/v1/resources/queues/:queue":       queueInPath(0, grant.ToInspect),

@@ -48,6 +48,7 @@
 //	configure.go options.go compaction.go         queue options (internal/options)
 //	audit.go                                      what the audit trail records of changes
 //	size_limit.go                                 refusals of full queues
+//	declarations.go                               lists and previews for `waggle export` and `waggle apply`
 //	groupadmin.go group_settings.go               seeks, deletion and settings of groups
 //	purge.go deadletters.go open_messages.go      operator requests for messages
 //	message_jobs.go                               status, cancellation and progress of single jobs

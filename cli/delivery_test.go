@@ -227,7 +227,7 @@ func TestDeliveryFlagsAreChecked(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	for command, want := range map[string]string{
-		"pop q --per-key 2":                              "--per-key requires --delivery key",
+		"pop q --delivery message --per-key 2":           "--per-key requires --delivery key",
 		"pop q --delivery key --per-key 10001":           "from 1 to 10000",
 		"pop q --delivery keys":                          "--delivery",
 		"ack a b --partition-id p --offset 1":            "one value for each",

@@ -109,8 +109,10 @@ func TestReplayAndDeleteDeadLetters(t *testing.T) {
 	requireCode(t, ExitDone, got)
 	require.Contains(t, got.stdout, "7 moved to bills/p as m\n")
 	require.Equal(t, []string{
+		"GET /api/v1/dlq/7 ", // whether it stays in its queue
 		`POST /api/v1/dlq/7/replay {"queue":"again"}`,
 		"GET /api/v1/resources/queues/bills ", // whether it is compacted
+		"GET /api/v1/dlq/8 ",
 		`POST /api/v1/dlq/8/replay {"queue":"again"}`,
 	}, *asked)
 

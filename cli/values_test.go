@@ -92,7 +92,7 @@ func TestPopReportsMissingQueue(t *testing.T) {
 			fmt.Fprintf(w, `{"error":"not found","code":%q}`, code)
 			return true
 		}
-		require.Equal(t, outcome{stderr: want}, run(t, "", "pop", "q", "--url", f.URL))
+		require.Equal(t, outcome{stderr: want}, run(t, "", "pop", "q", "--group", "g", "--url", f.URL))
 	}
 }
 

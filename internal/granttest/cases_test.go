@@ -75,6 +75,10 @@ var walks = []struct {
 	}},
 	{"manage:{q}", notManage, []string{
 		`POST configure {"queue":"{q}","retryLimit":7}`, `PUT ` + group + ` {"paused":false}`,
+		`POST configure/preview {"kind":"queue","queue":"{q}"}`,
+		`POST configure/preview {"kind":"group","queue":"{q}","name":"g"}`,
+		`POST configure/preview {"kind":"schedule","name":"new","settings":{"cron":"@daily","queue":"{q}"}}`,
+		`POST configure/preview {"kind":"schedule","name":"{q}","settings":{"queue":"own"}}`,
 		`POST dlq/replay {"queue":"{q}"}`, "DELETE dlq?queue={q}",
 		"POST " + jobs + "/retry" + job, "POST " + jobs + "/dead-letter" + job, "POST " + jobs + "/cancel" + job,
 		`POST ` + group + `/seek {"toEnd":true}`, "POST " + group + "/partitions/p/seek",
@@ -112,6 +116,7 @@ var lists = []string{
 	"GET analytics/partition-liveness", "GET analytics/activity?queues=%5B%22team_a%22,%22team-a%22%5D",
 	"GET messages", "GET resources/messages", "GET dlq", "GET consumer-groups", "GET consumer-groups/g",
 	"GET consumer-groups/lagging?minLagSeconds=0", "GET resources/kv/namespaces", "GET resources/timers",
+	"GET resources/declarations", "GET resources/declarations?kind=group", "GET resources/declarations?kind=schedule",
 	"GET schedules", "GET ephemeral/queues",
 }
 

@@ -1,7 +1,7 @@
 -- One statement, so that nothing changes between the checks and the drops.
 do $$
 begin
-  alter table waggle.replay drop column if exists replayed_at;
+  alter table if exists waggle.replay drop column if exists replayed_at;
 
   -- API keys.
   if to_regclass('waggle.api_key') is not null then
