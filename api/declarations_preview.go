@@ -15,6 +15,7 @@ import (
 	"waggle/fault"
 	"waggle/internal/feature"
 	"waggle/internal/lib/grant"
+	"waggle/internal/lib/ineffective"
 	"waggle/internal/lib/spelling"
 )
 
@@ -226,6 +227,7 @@ func (x *exchange) previewQueue(r *previewRequest, p *client.Preview) error {
 	before, after, err := x.server.parts.Declarations.PreviewQueue(x.r.Context(), request, int64(r.Earlier))
 	p.Exists, p.Version = before.Version != 0, before.Version
 	p.Before, p.After = settingsObject(before.Options), settingsObject(after.Options)
+	p.Warnings = findingsOf(ineffective.QueueOptions(after.Options, request.Options))
 	r.dropUnknown(p)
 	return err
 }
@@ -263,12 +265,16 @@ func checkDeclaredGroup(name string) error {
 	return checkStoredName("the group's name", name)
 }
 
-func (x *exchange) groupWarnings(s broker.GroupSettings) (warnings []client.PreviewFinding) {
-	needsJobs := s.Fair || max(s.MaxInFlight, s.MaxOpen, s.MaxInFlightPerPartition, s.HistorySeconds) > 0
-	if needsJobs && s.Delivery == "" {
-		const text = "some settings need key or message delivery, and a first pop without it resets them; set delivery"
-		warnings = append(warnings, client.PreviewFinding{Text: text})
+// findingsOf takes warnings that begin with their setting.
+func findingsOf(warnings []string) (findings []client.PreviewFinding) {
+	for _, text := range warnings {
+		findings = append(findings, client.PreviewFinding{Setting: leadingWord.FindString(text), Text: text})
 	}
+	return findings
+}
+
+func (x *exchange) groupWarnings(s broker.GroupSettings) []client.PreviewFinding {
+	warnings := findingsOf(ineffectiveSettings(s))
 	if jobs := x.server.parts.JobLeases; jobs != nil && s.MaxOpen > jobs.HighestMaxOpen() {
 		text := fmt.Sprintf("counts as %d on this broker; give the brokers more memory", jobs.HighestMaxOpen())
 		warnings = append(warnings, client.PreviewFinding{Setting: "maxOpen", Text: text})

@@ -15,9 +15,13 @@ func (x *exchange) warnOfOptions(warnings []string) {
 }
 
 func (x *exchange) warnOfGroupSettings(s broker.GroupSettings) {
-	x.warnOfOptions(ineffective.Group{
+	x.warnOfOptions(ineffectiveSettings(s))
+}
+
+func ineffectiveSettings(s broker.GroupSettings) []string {
+	return ineffective.Group{
 		Delivery: string(s.Delivery), MaxInFlight: s.MaxInFlight, MaxOpen: s.MaxOpen,
 		MaxInFlightPerPartition: s.MaxInFlightPerPartition, HistorySeconds: s.HistorySeconds,
 		Fair: s.Fair,
-	}.Warnings())
+	}.Warnings()
 }

@@ -224,7 +224,8 @@ func limitsCoverTheWholeFile(s tenantSite) {
 
 func optionsWithoutEffectWarn(s tenantSite) {
 	for range 2 {
-		got := s.apply(ExitDone, "queues:\n q:\n  options:\n   ttl: 1h\n")
+		got := s.apply(ExitDone, "queues:\n q:\n  options:\n   ttl: 1h\nschedules: {s: {cron: '@daily', queue: Q}}")
+		require.Contains(s, got.stderr, "stdin:5: schedules.s.queue: this queue does not exist")
 		require.Contains(s, got.stderr, "stdin:4: queues.q.options.ttl: ttl has no effect")
 	}
 }

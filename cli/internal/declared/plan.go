@@ -58,6 +58,7 @@ func (f *File) Plan(ctx context.Context, cl *client.Client) ([]Change, error) {
 	if err := f.Err(); err != nil {
 		return nil, err
 	}
+	f.warnOfUnknownQueues(ctx, cl, queues)
 	slices.SortStableFunc(changes, func(a, b Change) int { return a.stage() - b.stage() })
 	return changes, nil
 }
@@ -78,6 +79,21 @@ func (f *File) preview(ctx context.Context, cl *client.Client, it item, earlier 
 		f.warn(cmp.Or(it.settings[warning.Setting], it.place), warning.Text)
 	}
 	return preview, err
+}
+
+// warnOfUnknownQueues makes a misspelled queue of a schedule visible. A failed lookup only loses the warning.
+func (f *File) warnOfUnknownQueues(ctx context.Context, cl *client.Client, inFile map[string]client.Preview) {
+	for _, it := range f.items {
+		queue := settings(it.Settings).text("queue")
+		if _, named := inFile[queue]; named || queue == "" {
+			continue
+		}
+
+		preview, err := cl.PreviewDeclaration(ctx, client.Declaration{Kind: client.DeclaredQueue, Queue: queue}, 0)
+		if err == nil && !preview.Exists {
+			f.warn(it.settings["queue"], "this queue does not exist, and the first tick will create it; check the name")
+		}
+	}
 }
 
 func holdsRetention(queue client.Preview) bool {
