@@ -153,7 +153,8 @@ func (x *exchange) warnOfOtherGroups(r *broker.Replayed) {
 	}
 
 	groups, _ := source.DeclaredGroups(x.r.Context(), x.tenant, r.Queue, "", 2) // the replay stands without its warning
-	if slices.ContainsFunc(groups, func(g broker.DeclaredGroup) bool { return g.Queue == r.Queue && g.Name != r.Group }) {
+	isOther := func(g broker.DeclaredGroup) bool { return g.Queue == r.Queue && g.Name != r.Group }
+	if slices.ContainsFunc(groups, isOther) {
 		x.w.Header().Add(warningHeader, `other groups of the queue receive the message again; `+
 			`"scope":"group" replays only for the group that failed`)
 	}

@@ -58,7 +58,8 @@ func whyNamesACrashingJob(s tenantSite) {
 	for range 2 {
 		for _, mode := range modes {
 			require.NotContains(s, s.do("why q --group "+mode).stdout, "crashing")
-			require.NotEmpty(s, s.do("pop q --wait --from beginning --lease 1s --group "+mode+" --delivery "+mode).stdout)
+			got := s.do("pop q --wait --from beginning --lease 1s --group " + mode + " --delivery " + mode)
+			require.NotEmpty(s, got.stdout)
 		}
 	}
 

@@ -94,8 +94,9 @@ func requireRoundTrip(t *testing.T, name, payload string) {
 func TestExportsAreReadBackExactly(t *testing.T) {
 	t.Parallel()
 	pieces := []string{
-		"", "no", "1e3", "<<", "\n", "\r", "\t", "\x1b[2J", "\x7f", "\u0085", "\u202e", "\u2028", "\ufeff", "\u00a0", " ",
-		"~", "null", "*a", "&a", "#", ": ", "'", `"`, `\`, "é", "😀", "_1", "2031-04-05", "---", strings.Repeat("a ", 600),
+		"", "no", "1e3", "<<", "\n", "\r", "\t", "\x1b[2J", "\x7f", "\u0085", "\u202e", "\u2028", "\ufeff", "\u00a0",
+		"~", "null", "*a", "&a", "#", ": ", "'", `"`, `\`, "é", "😀", "_1", "2031-04-05", "---",
+		" ", strings.Repeat("a ", 600),
 	}
 	payloads := []string{
 		"123456789012345678901234567890", "1e999", "-0", "1.10", "null", "[]", "{}", "true", `"\ud800"`, `"\u00e9"`,

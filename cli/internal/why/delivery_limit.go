@@ -22,7 +22,8 @@ func (f *Facts) unlimitedDeliveries() []Reason {
 		Text: fmt.Sprintf("%d deliveries of the message at %s ended without completing or failing it. "+
 			"It may be crashing its worker, or outlasting its lease.", unfailed(m), nameOf(m)),
 		Remedy: "retryLimit counts only failed acks, so this repeats indefinitely. `" +
-			f.queueCommand("queue configure", "deliveryLimit=5") + "` dead-letters a message whose leases keep expiring.",
+			f.queueCommand("queue configure", "deliveryLimit=5") +
+			"` dead-letters a message whose leases keep expiring.",
 	}
 	if f.delivery.Group == sqsGroup {
 		r.Remedy = "For SQS clients, this repeats until retention unless the queue has a RedrivePolicy."

@@ -48,8 +48,8 @@
   test: TestListsOfSecretsAreChecked
 
 - name: any number of errors is listed
-  file: internal/feature/connector/file_error.go
-  old: i == maxErrors
+  file: internal/lib/yamlfile/error.go
+  old: i == MaxErrors
   new: "false"
   package: internal/feature/connector
   test: TestTheListOfErrorsIsBounded
@@ -69,7 +69,7 @@
   test: TestAliasesCannotMultiplyTheWork
 
 - name: control characters reach the terminal
-  file: internal/feature/connector/file_error.go
+  file: internal/lib/yamlfile/error.go
   old: return printable(text)
   new: return text
   package: internal/feature/connector
