@@ -89,7 +89,8 @@ func (n *Node) serve(ctx context.Context) error {
 		Auth: n.authOnce(), Spool: spool, SpoolRegistry: n.db, Switches: (*maintenance)(n), Ephemeral: n.ephemeral,
 		Connectors: n.connectors(), KV: features.kv, Timers: features.timers, Schedules: features.schedules,
 		GroupActivity: groupstats.Reader{DB: n.db}, Declarations: n.broker,
-		Broker:        plane, Reads: reader, Purger: n.broker, Versions: reader, Activity: reader, DeadLetters: reader, Messages: reader, Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
+
+		Broker: plane, Reads: reader, Purger: n.broker, Versions: reader, Activity: reader, DeadLetters: reader, Messages: reader, Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
 		Maintenance: (*maintenance)(n), Process: queen, Draining: n.draining.Load, Gatherer: n.registry, Registerer: n.registry, Logger: n.logger,
 		Tracer: n.tracer, AllowedOrigins: n.config.AllowedOrigins, AllowedHosts: n.allowedHosts(), Audit: n.audit,
 		Compaction: features.compaction, Settler: n.db, AckPopper: n.broker, Jobs: features.jobs, JobLeases: n.broker,

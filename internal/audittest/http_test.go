@@ -20,7 +20,7 @@ var exemptRoutes = []string{
 	"POST push", "POST ack", "POST ack/batch", "POST transaction", "POST lease/{}/extend", "POST fetch",
 	"POST partitions/changed", "POST /streams/v1/state/get", "POST /streams/v1/cycle", "POST traces",
 	"POST timers", "DELETE timers/{}/{}", "POST kv", "PUT kv/{}/{}", "DELETE kv/{}/{}", "POST resources/kv/list",
-	"POST /inbox/{}", "POST ephemeral/push", "POST ephemeral/ack",
+	"POST /inbox/{}", "POST ephemeral/push", "POST ephemeral/ack", "POST configure/preview",
 	"POST /internal/api/notify", "POST stats/refresh", "POST /auth/logout",
 }
 
