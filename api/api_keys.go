@@ -21,7 +21,7 @@ const (
 
 // A key that was made without authentication would be a back door once authentication is on.
 var errAPIKeysOff = feature.Refuse(http.StatusConflict, "api_keys_disabled",
-	"this broker runs without --api-keys; create the first key with `waggle api-key create NAME --database-url URL`")
+	"this broker runs without --api-keys; to create the first key, give the api-key command --database-url")
 
 type apiKeyHandler func(x *exchange, keys *apikey.Admin, body []byte) (response any, err error)
 

@@ -159,10 +159,11 @@ func keyRefusal(status int, err error) error {
 
 // checkAPIKeysVariable keeps a broker from serving without the authentication that its operator meant to turn on.
 func (c *ServeCmd) checkAPIKeysVariable(s *Session) error {
-	value := newEnvironment(s.Environ).values[variableName("api-keys")]
+	name := variableName("api-keys")
+	value := newEnvironment(s.Environ).values[name]
 	if c.APIKeys || slices.Contains([]string{"", "0", "false"}, value) {
 		return nil
 	}
-	return errors.New("WAGGLE_API_KEYS has no effect; pass --api-keys on the command line, " +
+	return errors.New(name + " has no effect; pass --api-keys on the command line, " +
 		"where an earlier release cannot ignore it after a rollback")
 }

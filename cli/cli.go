@@ -121,7 +121,9 @@ func parse(s *Session) (command *kong.Context, code int) {
 	parser, err := kong.New(
 		&CLI{},
 		kong.Name("waggle"),
-		kong.Description("A message broker on PostgreSQL. Every setting is available as a flag and as an environment variable. The target of a command, such as a queue, must be given on the command line."),
+		kong.Description("A message broker on PostgreSQL. "+
+			"Every setting except --api-keys is available as a flag and as an environment variable. "+
+			"The target of a command, such as a queue, must be given on the command line."),
 		kong.Writers(s.Stdout, s.Stderr),
 		kong.Exit(func(code int) { panic(exited(code)) }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, FlagsLast: true}),

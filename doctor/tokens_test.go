@@ -30,3 +30,10 @@ func TestJWKSWithoutAudienceIsReported(t *testing.T) {
 	finding := saying(t, config, "jwt-claims-unchecked", "without checking aud,")
 	require.Contains(t, finding.Text, config.URLs[1])
 }
+
+func TestAnOpenBrokerBesideAProtectedOneIsReported(t *testing.T) {
+	t.Parallel()
+	protected := func(c *node.Config) { c.APIKeys = true }
+	config := Config{URLs: startBrokers(t, pgtest.New(t, pgtest.Finalized()).URL, protected, func(*node.Config) {})}
+	saying(t, config, "authentication-mixed", config.URLs[1]+" serves a request that "+config.URLs[0]+" refuses")
+}

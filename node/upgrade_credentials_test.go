@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"syscall"
 	"testing"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -31,11 +32,20 @@ func (u upgrade) credentials(t *testing.T) {
 	require.NoError(t, err)
 	admin := testkit.SignToken(t, signer, "admin", "")
 
+	m.Environ = append(m.Environ, "--api-keys") // Kafka clients may be sent to either broker
+	replace(t, m, testkit.Program(t))
 	protected := testkit.NewMember(t, "protected", database, "--api-keys")
+	protected.EnableKafka(t)
+	protected.EnableSQS(t)
 	protected.Restart(t)
 	require.Equal(t, http.StatusCreated, pushAs(t, protected, key, "mine"))
 	require.Equal(t, http.StatusCreated, pushAs(t, m, token, "mine"))
 	require.Equal(t, http.StatusCreated, pushAs(t, m, admin, "theirs"))
+
+	everything := []string{"HTTP push", "HTTP pop", "SQS send", "Kafka produce"}
+	owner := testkit.APIKey(t, database, "create", "owner", "--grant=manage:theirs")
+	require.Equal(t, everything, allowedFor(t, protected, owner))
+	require.Empty(t, allowedFor(t, protected, key))
 
 	// While a key exists, the old release cannot start, even without the flag.
 	target := "--target-version=" + strconv.Itoa(u.step)
@@ -43,6 +53,7 @@ func (u upgrade) credentials(t *testing.T) {
 	u.refused(t, database)
 
 	testkit.APIKey(t, database, "revoke", "mailer")
+	testkit.APIKey(t, database, "revoke", "owner")
 	down := migrate(t, testkit.Program(t), database, "down", target)
 	require.Zero(t, down.code, down.stderr)
 	testkit.Eventually(t, "a new broker that is left running refuses the key", func() bool {
@@ -65,13 +76,11 @@ func (u upgrade) credentials(t *testing.T) {
 		require.Contains(t, old.Log.String(), cause)
 	}
 
+	protected.Signal(syscall.SIGTERM)
+	require.Zero(t, protected.ExitCode(t, testkit.Timeout))
+	m.Environ = m.Environ[:len(m.Environ)-1]
 	replace(t, m, u.old)
-	if !u.finalized { // the Kafka and SQS listeners need it
-		require.Zero(t, migrate(t, u.old, database, "up").code)
-		require.Zero(t, migrate(t, u.old, database, "finalize").code)
-		replace(t, m, u.old)
-	}
-	require.Equal(t, []string{"HTTP push", "HTTP pop", "SQS send", "Kafka produce"}, allowedFor(t, m, admin))
+	require.Equal(t, everything, allowedFor(t, m, admin))
 	require.Empty(t, allowedFor(t, m, key))
 	require.Empty(t, allowedFor(t, m, token))
 }

@@ -160,7 +160,7 @@ func (a *Admin) changeKey(ctx context.Context, name string, run func(pg.Tx, *sto
 	return err
 }
 
-// checkRoom refuses a name that is taken, and a key beyond the limits. Tenants cannot keep operators from making theirs.
+// checkRoom refuses a name that is taken, and a key beyond the limits. Operator keys have a reserve.
 func checkRoom(ctx context.Context, tx pg.Tx, key *store.Key) error {
 	existing, err := store.Get(ctx, tx, key.Tenant, key.Name)
 	if err != nil {

@@ -189,7 +189,9 @@ func TestARotationExtendsNoSecret(t *testing.T) {
 	for i := range 2000 {
 		now = after(now, random.Int64N(20))
 		before := secretsOf([]*store.Key{&key})
-		request := client.RotateAPIKeyRequest{OverlapSeconds: random.Int64N(99), ExpiresInSeconds: random.Int64N(3) * 40}
+		request := client.RotateAPIKeyRequest{
+			OverlapSeconds: random.Int64N(99), ExpiresInSeconds: random.Int64N(3) * 40,
+		}
 		rotated := key
 		if renew(&rotated, request, now) != nil {
 			continue

@@ -1,8 +1,11 @@
 package apikey_test
 
 import (
+	"bufio"
 	"bytes"
+	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
@@ -69,6 +72,7 @@ func TestKeysInACluster(t *testing.T) {
 	t.Run("credentials", s.credentials)
 	t.Run("tenants", s.tenants)
 	t.Run("waiting requests", s.waitingRequests)
+	t.Run("a slow upload", s.slowUpload)
 	t.Run("dashboard", s.dashboard)
 	t.Run("a broker without the flag", s.withoutTheFlag)
 	require.NotContains(t, s.keysOnly.Log.String()+s.proxied.Log.String(), "wgk_")
@@ -127,7 +131,10 @@ var secretPattern = regexp.MustCompile(`wgk_\w+`)
 func (s site) waitingRequests(t *testing.T) {
 	const wait = "wait=true&timeout=300000"
 	expect(t, 201, s.keysOnly, s.root, `POST /api/v1/push {"items":[{"queue":"log","payload":1}]}`)
+	expect(t, 200, s.keysOnly, s.root,
+		"GET /api/v1/pop/queue/log?consumerGroup=g&delivery=message&subscriptionMode=all&leaseSeconds=600")
 	requests := [][3]string{
+		{"GET", "/api/v1/consumer-groups/g/queues/log/messages/status?partition=Default&offset=0&wait=true"},
 		{"GET", "/api/v1/pop/queue/idle?" + wait},
 		{"GET", "/api/v1/ephemeral/pop?queue=idle&" + wait},
 		{"POST", "/api/v1/fetch", `{"maxWaitMs":30000,"entries":[{"queue":"log","partition":"Default","offset":1}]}`},
@@ -159,6 +166,31 @@ func (s site) waitingRequests(t *testing.T) {
 		}
 		expect(t, 401, s.proxied, secret, "POST /api/v1/push "+item)
 	}
+}
+
+func (s site) slowUpload(t *testing.T) {
+	secret := s.manage(t, "create slow --role write-only")
+	conn, err := net.Dial("tcp", strings.TrimPrefix(s.keysOnly.URL, "http://"))
+	require.NoError(t, err)
+	defer func() { _ = conn.Close() }()
+	responses := bufio.NewReader(conn)
+	send := func(text string) int {
+		_, err := io.WriteString(conn, text)
+		require.NoError(t, err)
+		response, err := http.ReadResponse(responses, nil)
+		require.NoError(t, err)
+		require.NoError(t, response.Body.Close())
+		return response.StatusCode
+	}
+
+	const head = "POST /api/v1/push HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\n" +
+		"Authorization: %s\r\nContent-Length: %d\r\n\r\n"
+	require.Equal(t, http.StatusContinue, send(fmt.Sprintf(head, secret, len(item))))
+	s.manage(t, "revoke slow")
+	testkit.Eventually(t, "the key is refused", func() bool {
+		return testkit.Call(t, "GET", s.keysOnly.URL+"/auth/me", "", "Authorization", secret).Status == 401
+	})
+	require.Equal(t, http.StatusUnauthorized, send(item))
 }
 
 func (s site) dashboard(t *testing.T) {

@@ -158,7 +158,9 @@ func (v *visit) button(name string, pairs ...string) cell {
 // target describes what an action applies to, for the form and the log.
 func (v *visit) target() string {
 	var parts []string
-	names := []string{"queue", "group", "partition", "offset", "name", "namespace", "key", "turn", "to", "time", "tenant"}
+	names := []string{
+		"queue", "group", "partition", "offset", "name", "namespace", "key", "turn", "to", "time", "tenant",
+	}
 	for _, name := range names {
 		if value := v.param(name); value != "" {
 			parts = append(parts, fmt.Sprintf("%s %.300q", name, value))

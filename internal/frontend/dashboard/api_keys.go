@@ -36,7 +36,7 @@ func (v *visit) apiKeys() {
 	keys, err := v.client.APIKeys(v.ctx)
 	if refused, ok := errors.AsType[*client.Error](err); ok && isFeatureOff(refused) {
 		v.section("API keys are off").orElse("Create the first key, and then start every broker with --api-keys:",
-			"waggle api-key create admin --role admin --database-url URL")
+			"waggle api-key create admin --role admin --database-url postgres://HOST/DATABASE")
 		return
 	}
 	if !v.ok(err) {
@@ -80,7 +80,7 @@ func apiKeyExpiry(key client.APIKey) cell {
 	if key.OverlapEndsAt.IsZero() {
 		return expiry
 	}
-	return cell{Cells: []cell{expiry, badge("old secret until "+moment(&key.OverlapEndsAt).Text, "warn")}}
+	return text(expiry.Text + " (old secret: " + moment(&key.OverlapEndsAt).Text + ")")
 }
 
 func (v *visit) newAPIKeyFields() []field {

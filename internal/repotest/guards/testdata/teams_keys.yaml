@@ -160,3 +160,10 @@
   new: "x.identity.Validity, func() {}"
   package: internal/feature/apikey
   test: TestKeysInACluster
+
+- name: an upload outlasts its API key
+  file: api/body.go
+  old: "err == nil && x.keyHasEnded()"
+  new: "false"
+  package: internal/feature/apikey
+  test: TestKeysInACluster
