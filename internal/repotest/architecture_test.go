@@ -68,6 +68,7 @@ var mayImport = map[string][]string{
 	// Its Go program uses only the SDK, as an application does.
 	"internal/clienttest": {"client"},
 	// These have only tests, which use broker processes.
+	"internal/granttest":   nil,
 	"internal/handofftest": nil,
 	"internal/audittest":   nil,
 	"internal/jobtest":     nil,

@@ -79,7 +79,8 @@ func TestRemediesNameWhatExists(t *testing.T) {
 				known[p.text] = true
 			}
 		}
-		checkNames(t, texts, namedRoute, known)
+		isTable := func(p productText) bool { return p.file == "api/grants_routes.go" } // its keys are not messages
+		checkNames(t, slices.DeleteFunc(slices.Clone(texts), isTable), namedRoute, known)
 	})
 	t.Run("options", func(t *testing.T) {
 		known := map[string]bool{"humanizeDuration": true, "humanizePercentage": true} // Prometheus's templates
