@@ -229,6 +229,10 @@ func (l *live) requireUnfinished(group string, pending, leased float64) {
 
 	lags, _, err := l.db.MeasureLag(l.Context(), 10)
 	require.NoError(l, err)
+	for i := range lags {
+		require.Equal(l, lags[i].Records > 0, lags[i].Seconds > 0, "a replay has an age")
+		lags[i].Seconds = 0
+	}
 	require.Contains(l, lags, pg.GroupLag{
 		Tenant: broker.DefaultTenant, Queue: "orders", Group: group, Records: int64(pending),
 	})
