@@ -139,7 +139,6 @@ var open = []string{
 
 // closed are the prefixes of the routes that no grant opens.
 var closed = []string{
-	"/api/v1/api-keys",
 	"/api/v1/system/", "/api/v1/cluster", "/internal/", "/api/v1/stats/refresh", "/status$", "/api/v1/status$",
 	"/api/v1/status/buffers", "/api/v1/analytics/system-metrics", "/api/v1/analytics/worker-metrics",
 	"/api/v1/analytics/postgres-stats", "/api/v1/traces/names", "/api/v1/traces/by-name/",

@@ -70,27 +70,24 @@ func TestGrantsAddNoStatement(t *testing.T) {
 	tap := wiretap.New(t, pgtest.New(t, pgtest.Finalized()).URL)
 	s := siteOn(t, tap.URL())
 
-	// The fewest statements of any run are those without the broker's background work.
-	fewest := func(run func()) int {
-		var counts []int
-		for range 20 {
-			tap.Take()
-			run()
-			counts = append(counts, tap.Take().Statements())
-		}
-		return slices.Min(counts)
-	}
+	values := s.newTeam(t, "q")
+	key := s.credential(t, "manage:* kv:q")
 
-	counts := map[string][]int{}
-	for name, token := range map[string]string{"role": s.admin, "grants": s.credential(t, "manage:grants*")} {
-		c := s.client(t, token)
-		counts[name] = []int{
-			fewest(func() { runJob(t, c, name, client.PerPartition) }),
-			fewest(func() { s.succeeds(t, token, "GET dlq") }),
+	for _, request := range []string{
+		`POST push {"items":[` + ownItem + `]}`, "POST lease/{lease}/extend {}", "GET dlq", "GET dlq/{letter}",
+		`POST ack {"consumerGroup":"g","partitionId":"{partition}","transactionId":"t0"}`,
+		`POST fetch {"entries":[{"queue":"{q}","partition":"p"}]}`, writeTrace, putKey, registerQuery,
+	} {
+		// The fewest statements of any run are those without the broker's background work.
+		counts := map[string][]int{}
+		for _, token := range slices.Repeat([]string{s.admin, key}, 20) {
+			tap.Take()
+			s.succeeds(t, token, values.fill(request))
+			counts[token] = append(counts[token], tap.Take().Statements())
 		}
+		require.Positive(t, slices.Min(counts[key]), request)
+		require.Equal(t, slices.Min(counts[s.admin]), slices.Min(counts[key]), request)
 	}
-	require.NotContains(t, counts["role"], 0)
-	require.Equal(t, counts["role"], counts["grants"])
 }
 
 // BenchmarkGrants alternates between a role and 20 grants on one broker, and reports the ratio of their times.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/golang-jwt/jwt/v5"
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/testkit"
@@ -26,7 +27,7 @@ type site struct {
 func newSite(t testing.TB) site { return siteOn(t, pgtest.New(t, pgtest.Finalized()).URL) }
 
 func siteOn(t testing.TB, database string) site {
-	m := testkit.NewMember(t, "broker", database, "JWT_ENABLED=true", "JWT_SECRET="+secret)
+	m := testkit.NewMember(t, "broker", database, "JWT_ENABLED=true", "JWT_SECRET="+secret, "--api-keys")
 	m.Launch(t)
 	m.AwaitListening(t)
 	return site{url: m.URL, database: database, admin: sign(t, jwt.MapClaims{"sub": "admin", "role": "admin"})}
@@ -38,9 +39,11 @@ func sign(t testing.TB, claims jwt.MapClaims) string {
 	return token
 }
 
-// credential returns a token without a role. Spaces separate the grants.
+// credential returns a new API key without a role. Spaces separate the grants.
 func (s site) credential(t testing.TB, grants string) string {
-	return sign(t, jwt.MapClaims{"sub": "restricted", "waggle_grants": strings.Fields(grants)})
+	key, err := json.Marshal(map[string]any{"name": uuid.NewString(), "grants": strings.Fields(grants)})
+	require.NoError(t, err)
+	return field(t, s.succeeds(t, s.admin, "POST api-keys "+string(key)), "secret")
 }
 
 // call sends "METHOD PATH BODY". A path without a leading slash is below /api/v1.

@@ -73,7 +73,7 @@ func checkOtherRoutes(t *testing.T, s site) {
 			if isClosed {
 				got := s.call(t, everything, method+" "+placeholder.ReplaceAllString(path, "x"))
 				assert.Equal(t, http.StatusForbidden, got.Status, "%s %s", method, path)
-				assert.Contains(t, got.Body, "role_required")
+				assert.Regexp(t, "(role|operator)_required", got.Body)
 				continue
 			}
 
