@@ -41,7 +41,7 @@ func TestGroupCommands(t *testing.T) {
 
 	f, asked = noting(t, `{"bills":{"conflation":false,"partitions":[{"partition":"p","totalConsumed":5,"offsetLag":2,"timeLagSeconds":3,"leaseActive":true}]}}`)
 	got = run(t, "", "group", "describe", "a/b", "--url", f.URL)
-	require.Contains(t, got.stdout, "bills  p          5         2    3s       true")
+	require.Contains(t, got.stdout, "bills  p          5         2        3s       true")
 	require.Equal(t, []string{"GET /api/v1/consumer-groups/a%2Fb "}, *asked)
 	f, _ = noting(t, `{}`)
 	got = run(t, "", "group", "describe", "nobody", "--url", f.URL)

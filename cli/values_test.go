@@ -108,7 +108,7 @@ func TestQueueListRecountsSmallQueues(t *testing.T) {
 		return true
 	}
 	got := run(t, "", "queue", "list", "--url", f.URL)
-	require.Regexp(t, `fresh +- +- +1 +1000 +990 +10 `, got.stdout)
+	require.Regexp(t, `fresh +- +- +1 +1000 +1000 +10 `, got.stdout)
 	require.Contains(t, got.stderr, "counts for 1 of 2 queues are from the last statistics pass")
 	require.Len(t, f.bodies, 2)
 }

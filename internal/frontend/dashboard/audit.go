@@ -47,9 +47,10 @@ func (v *visit) auditTrail() {
 	s.Links = periods
 	v.nextAfter(s, page.Truncated, page.NextAfter)
 	for _, e := range page.Rows {
-		s.add(moment(&e.Time), v.auditFilter("subject", e.Subject), text(e.Via+" "+audittrail.Origin(e)),
+		at := text(moment(&e.Time).Text) // may wrap, to leave room for the change
+		s.add(at, v.auditFilter("subject", e.Subject), text(e.Via+" "+audittrail.Origin(e)),
 			v.auditFilter("action", e.Action), v.auditFilter("queue", e.Queue), text(e.Target),
-			text(audittrail.Describe(e)))
+			cell{Text: text(audittrail.Describe(e)).Text, Class: "mono"})
 	}
 }
 

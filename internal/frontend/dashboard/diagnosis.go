@@ -44,11 +44,10 @@ func (v *visit) longestWait(d *client.Delivery) time.Duration {
 		}
 	}
 
-	// Only the partitions with the largest backlog are listed, and the oldest message may be in another one, or
-	// be a replay.
+	// Only the partitions with the largest backlog are listed, and the oldest message may be in another one.
 	listed := len(d.Partitions)
 	complete := int64(listed) >= d.PartitionCount || listed == 0 || d.Partitions[listed-1].Pending == 0
-	if longest > health.MaxWait || complete && d.PendingReplays == 0 {
+	if longest > health.MaxWait || complete {
 		return longest
 	}
 	for _, g := range v.groupsByLag() {

@@ -13,7 +13,7 @@ import (
 func (o operator) agree(queue, state string, pending, leased int) {
 	o.Helper()
 	row := fmt.Sprintf(` g %s (paused )?\w+ %s %d `, queue, state, pending)
-	figures := fmt.Sprintf("Pending %d In progress %d ", pending, leased)
+	figures := fmt.Sprintf("Pending %d Processing %d ", pending, leased)
 
 	assert.Contains(o, o.read("queues?search="+queue), fmt.Sprintf("per minute %d %d ", pending, leased))
 	assert.Regexp(o, figures+".*"+row, o.read("queue?queue="+queue))

@@ -18,7 +18,7 @@ type queueRow struct {
 
 var queueColumns = map[string]func(queueRow) int64{
 	"Pending":      func(q queueRow) int64 { return q.Messages.Pending },
-	"In progress":  func(q queueRow) int64 { return q.Messages.Processing },
+	"Processing":   func(q queueRow) int64 { return q.Messages.Processing },
 	"Dead letters": func(q queueRow) int64 { return q.deadLetters },
 	"Partitions":   func(q queueRow) int64 { return q.Partitions },
 	"Size":         func(q queueRow) int64 { return cmp.Or(q.StoredBytes, q.RetainedBytes) },
@@ -58,7 +58,7 @@ func (v *visit) queues() {
 	})
 
 	s := v.section(number(len(queues)).Text+" found"+letters.note,
-		"Name", "Pushes, last hour", "#Pending", "#In progress", "#Dead letters", "#Partitions", "#Size").
+		"Name", "Pushes, last hour", "#Pending", "#Processing", "#Dead letters", "#Partitions", "#Size").
 		orElse("A push creates its queue:", pushCommand)
 	for i, column := range s.Head {
 		if queueColumns[column.Text] != nil {
@@ -112,7 +112,7 @@ func (v *visit) queue() {
 	v.Stats = []stat{
 		{"State", choose(paused || d.PopsPaused, "Paused", "Active")},
 		{"Pending", number(d.Pending).Text},
-		{"In progress", choose(measured, number(min(d.Processing, d.Pending)).Text, "–")},
+		{"Processing", choose(measured, number(min(d.Processing, d.Pending)).Text, "–")},
 		{"Partitions", number(d.PartitionCount).Text},
 		{"Groups", number(len(groups)).Text},
 	}

@@ -53,7 +53,7 @@ func TestEveryPageAndFormWorksWithGrants(t *testing.T) {
 	t.Parallel()
 	const secret = "a long and random secret for this test"
 	database := pgtest.New(t, pgtest.Finalized()).URL
-	m := testkit.StartCluster(t, database, 1, "JWT_ENABLED=true", "JWT_SECRET="+secret)[0]
+	m := testkit.StartCluster(t, database, 1, "JWT_ENABLED=true", "JWT_SECRET="+secret, "--api-keys")[0]
 	sign := func(claims jwt.MapClaims) string {
 		signed, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(secret))
 		require.NoError(t, err)
