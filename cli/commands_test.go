@@ -318,7 +318,8 @@ func TestQueueCommands(t *testing.T) {
 	list := answering(t, 200, `{"queues":[{"id":"i","name":"bills","namespace":"n","partitions":3,"messages":{"total":120,"pending":20,"processing":10}}]}`)
 	got := run(t, "", "queue", "list", "--url", list.URL)
 	requireCode(t, ExitDone, got)
-	require.Equal(t, []string{"bills", "n", "-", "3", "120", "30", "10", "-"}, strings.Fields(strings.Split(got.stdout, "\n")[1]))
+	require.Equal(t, []string{"bills", "n", "-", "3", "120", "30", "10", "-", "0", "B"},
+		strings.Fields(strings.Split(got.stdout, "\n")[1]))
 	got = run(t, "", "queue", "list", "--url", list.URL, "--output", "json")
 	require.Contains(t, got.stdout, `"pending": 20`)
 	got = run(t, "", "queue", "list", "--url", answering(t, 200, `{"queues":[]}`).URL, "--output", "json")
