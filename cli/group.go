@@ -40,7 +40,7 @@ func (c *GroupListCmd) Run(ctx context.Context, s *Session) error {
 	var allPaused bool
 	send := func(cl *client.Client) ([]client.GroupSummary, error) {
 		groups, err := cl.Groups(ctx)
-		if err == nil && !c.JSON {
+		if err == nil && c.Output.Output != "json" {
 			pausedQueues, allPaused, _ = cl.PausedQueues(ctx) // brokers up to 0.3.0 cannot tell
 		}
 		groups = slices.DeleteFunc(groups, func(g client.GroupSummary) bool {

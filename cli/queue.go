@@ -52,7 +52,7 @@ func (c *QueueListCmd) Run(ctx context.Context, s *Session) error {
 	if cached := recount(ctx, cl, queues); cached > 0 {
 		printf(s.Stderr, "waggle: counts for %d of %d queues are from the last statistics pass; run `waggle queue describe QUEUE` for current counts\n", cached, len(queues))
 	}
-	if !c.JSON {
+	if c.Output.Output != "json" {
 		usePending(ctx, cl, queues)
 	}
 	return c.print(s.Stdout, orEmpty(queues), func(w io.Writer) {
@@ -86,7 +86,7 @@ func (c *QueueDescribeCmd) Run(ctx context.Context, s *Session) error {
 		if err == nil {
 			notes = queueNotes(ctx, cl, q, c.words(cl))
 		}
-		if err == nil && !c.JSON {
+		if err == nil && c.Output.Output != "json" {
 			pending = describePending(ctx, cl, &q)
 		}
 		return q, named("describe queue", err)

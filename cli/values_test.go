@@ -110,5 +110,5 @@ func TestQueueListRecountsSmallQueues(t *testing.T) {
 	got := run(t, "", "queue", "list", "--url", f.URL)
 	require.Regexp(t, `fresh +- +- +1 +1000 +1000 +10 `, got.stdout)
 	require.Contains(t, got.stderr, "counts for 1 of 2 queues are from the last statistics pass")
-	require.Len(t, f.bodies, 2)
+	require.Len(t, f.bodies, 3, "the list, the small queue and the pending messages")
 }

@@ -69,7 +69,11 @@ func checkSpool(broker string, s *client.SpoolStatus) []*health.Finding {
 }
 
 func countStats(c client.Counts) []stat {
-	return []stat{{"Pending", number(c.Pending).Text}, {"Processing", number(c.Processing).Text}, {"Dead letters", number(c.DeadLetter).Text}}
+	return []stat{
+		{"Pending", number(c.Pending).Text},
+		{"Processing", number(c.Processing).Text},
+		{"Dead letters", number(c.DeadLetter).Text},
+	}
 }
 
 func (v *visit) clusterFindings(s *section) {

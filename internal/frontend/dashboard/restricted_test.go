@@ -189,7 +189,7 @@ func (m member) submit(name string, found map[string]string) testkit.Response {
 		"create-queue":    "queue=ours-2",
 		"create-schedule": "name=second&cron=@yearly&queue=ours-2&payload=1",
 		"create-api-key":  "role=admin",
-		"rotate-api-key":  "overlap=1h",
+		"rotate-api-key":  "minutes=60",
 	}
 	page := cmp.Or(found[name], "do?queue=ours&group=g&name=ours&namespace=ours&key=k&action="+name)
 	if letter := map[string]string{"replay": "1", "retry-job": "2", "delete-letters": "3"}[name]; letter != "" {
