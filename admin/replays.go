@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
 
@@ -102,7 +103,12 @@ func (r *Reader) withLaggingReplays(ctx context.Context, tenant uuid.UUID, laggi
 			l.TimeLag, l.Oldest = age, replays.Oldest
 		}
 	}
+
+	access := grant.From(ctx)
 	for _, c := range counts {
+		if !access.Allows(grant.ToInspect(c.Queue)) {
+			continue
+		}
 		if seconds(c.Seconds) >= behind {
 			lagging = append(lagging, Lagging{
 				Group: c.Group, Queue: c.Queue, Partition: c.Partition, PartitionID: r.ids.Partition(c.PartitionID),

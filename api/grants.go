@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"waggle/api/auth"
 	"waggle/broker"
@@ -93,9 +94,17 @@ func (x *exchange) authorizeTimers(operations []timer.Operation) error {
 		if err := x.access.Check(grant.ToProduce(queue)); err != nil {
 			return err
 		}
-		operations[i].OwnOnly = !x.identity.Grants.Allows(grant.ToConfigure(queue))
+		operations[i].OwnOnly = !x.identity.Grants.Allows(grant.ToConfigure(queue)) && !x.sharesBatch(&operations[i])
 	}
 	return nil
+}
+
+// sharesBatch reports whether the operation sets the timer of an SDK's batch, whose counter the caller may change.
+// The worker that finishes the last job replaces that timer, which another subject has set.
+func (x *exchange) sharesBatch(operation *timer.Operation) bool {
+	const namespace, keyPrefix = "batch", "batch:" // as in client/worker
+	setsBatch := !operation.Cancel && strings.HasPrefix(operation.Key, keyPrefix)
+	return setsBatch && x.identity.Grants.Allows(grant.ToUseKV(namespace))
 }
 
 // needToConfigure lets a group's members set what a worker declares: where the group starts, and its filter.

@@ -103,7 +103,9 @@ func (s *Server) showTimer(x *exchange, _ []byte) error {
 		return err
 	}
 	ownOnly := !x.access.Allows(grant.ToInspect(id.Queue))
-	if ownOnly && !x.access.Allows(grant.ToProduce(id.Queue)) {
+	// Without a subject, the caller would also own the timers that were stored without authentication.
+	hasOwn := x.producerSub != "" && x.access.Allows(grant.ToProduce(id.Queue))
+	if ownOnly && !hasOwn {
 		return x.access.Check(grant.ToInspect(id.Queue))
 	}
 	t, err := s.parts.Timers.Get(x.r.Context(), id)

@@ -81,10 +81,17 @@ func TestGrantsKeepGroupsApart(t *testing.T) {
 	workers := namedAssets("workers")
 	workers.protocolType = "connect"
 	team.expect(errGroupDenied, workers, kmsg.JoinGroup)
-	cluster.team(t, "connect", "consume:configs@work*").expect(nil, workers, kmsg.JoinGroup, kmsg.SyncGroup)
+	connect := cluster.team(t, "connect", "consume:configs@work*")
+	connect.expect(nil, workers, kmsg.JoinGroup, kmsg.SyncGroup)
 	team.expect(errGroupDenied, workers, kmsg.DescribeGroups, kmsg.Heartbeat, kmsg.LeaveGroup)
 	listed, _ := team.run(own, kmsg.ListGroups)
 	require.NotContains(t, listed, "workers")
+
+	t.Log("a group of the same name in the team's queue does not lock its members out")
+	_, err = plane.Env.Broker.AddTopicGroup(t.Context(), tenant, "a", "workers", []int32{0})
+	require.NoError(t, err)
+	connect.expect(nil, workers, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.LeaveGroup)
+	team.expect(errGroupDenied, workers, kmsg.DescribeGroups, kmsg.DeleteGroups)
 }
 
 func TestGrantsKeepTopicsAndProducersApart(t *testing.T) {

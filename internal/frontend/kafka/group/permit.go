@@ -92,7 +92,10 @@ func (p *Permit) checkGroup(name string, g *state.Group) error {
 	if p == nil {
 		return nil
 	}
-	if len(g.Topics) > 0 && len(p.allowed(name, g.Topics)) == 0 {
+
+	// A group of another protocol reads no topic, so its name in one is another group's.
+	readsTopics := g.ProtocolType == "" || g.ProtocolType == consumerProtocol
+	if readsTopics && len(g.Topics) > 0 && len(p.allowed(name, g.Topics)) == 0 {
 		return p.checkTopics(name, g.Topics...)
 	}
 
