@@ -29,8 +29,10 @@ func TestQueueListHasTheShapeOfTheContract(t *testing.T) {
 	const head = `"id":"8d0b5a2e-1111-4222-8333-944444444444","name":`
 	f.requireJSON(f.do("GET", "/api/v1/resources/queues?stats=cached", ""), http.StatusOK, `{"queues":[{`+head+
 		`"bills","namespace":"bills","task":"","createdAt":"2031-04-05T06:07:08.123Z","partitions":3,"retainedBytes":5120,`+
+		`"storedBytes":8251,`+
 		`"segments":{"segments":4,"messages":120},"messages":{"total":120,"pending":20,"processing":10}},{`+head+
 		`"\"","namespace":"","task":"","createdAt":"2031-04-05T06:07:08.123Z","partitions":0,"retainedBytes":0,`+
+		`"storedBytes":0,`+
 		`"segments":{"segments":0,"messages":0},"messages":{"total":0,"pending":0,"processing":0}}]}`)
 	f.err = errors.New("timeout")
 	f.requireJSON(f.do("GET", "/api/v1/resources/queues", ""), http.StatusInternalServerError, `{"error":"list queues failed","reason":"internal"}`)
@@ -56,7 +58,8 @@ func TestQueueDetailHasTheShapeOfTheContract(t *testing.T) {
 			`"oldestMessage":"2031-04-05T06:07:08.123Z","newestMessage":"2031-04-05T06:07:09.123Z"},`+
 			`{"id":"5c0e6a0e-7a0b-4a4e-9c55-0f6c4a1f2b77","name":"b","createdAt":"2031-04-05T06:07:08.123Z",`+
 			`"stats":{"total":0,"pending":0,"processing":0,"completed":0,"failed":null,"deadLetter":0},"oldestMessage":null,"newestMessage":null}],`+
-			`"totals":{"total":5,"pending":2,"processing":1,"completed":2,"failed":null,"deadLetter":4},"retainedBytes":9,"segments":{"segments":1,"messages":5}}`)
+			`"totals":{"total":5,"pending":2,"processing":1,"completed":2,"failed":null,"deadLetter":4},`+
+			`"retainedBytes":9,"storedBytes":258,"segments":{"segments":1,"messages":5}}`)
 	require.Equal(t, "a/b c", f.looked)
 	f.looked = ""
 	f.requireJSON(f.do("GET", "/api/v1/resources/queues/a%00b", ""), http.StatusNotFound, `{"error":"Queue not found"}`)

@@ -88,7 +88,6 @@ func TestOptionalRoutesUseTheTenantOfTheToken(t *testing.T) {
 	for _, c := range []struct{ method, path, body, allowed, refused string }{
 		{"POST", "purge", `{"queue":"q"}`, "admin", "read-write"},
 		{"GET", "status/versions?queue=q", "", "read-only", "write-only"},
-		{"GET", "status/size?queue=q", "", "read-only", "write-only"},
 		{"GET", "dlq/1", "", "read-only", "write-only"},
 		{"DELETE", "dlq/1", "", "read-write", "read-only"},
 		{"GET", "resources/messages/" + uuid.NewString(), "", "read-only", "write-only"},

@@ -170,7 +170,7 @@ func (s *Service) dropOldest(ctx context.Context, fenced *pg.Fenced, q store.Que
 		total.Steps += removed.Steps
 		return left, err
 	}
-	_, err = inBatches(prefixes, dropBatch, time.Now().Add(phaseTime/2), remove)
+	_, err = inBatches(prefixes, dropBatch, time.Now().Add(phaseTime), remove)
 	if total.Completed+total.Evicted == 0 {
 		return false, err
 	}

@@ -161,6 +161,27 @@ func TestDropOldestKeepsTheNewestOfAllPartitions(t *testing.T) {
 	require.ElementsMatch(t, pushed[50:], f.Consume(t, tenant, "q"))
 }
 
+func TestOneReadFindsTheOldestOfABusyPartitionAmongQuietOnes(t *testing.T) {
+	f := newFixture(t, options{"maxBytes": "1GiB", "whenFull": "dropOldest"})
+	testkit.RunSQL(t, f.conn, `with p as (insert into waggle.partition (queue_id, name)
+			select id, generate_series(0, 1100) from waggle.queue returning id, name)
+		insert into waggle.segment (partition_id, base_offset, created_at, count, format, ids, body)
+		select id, n, clock_timestamp(), 1, 1, '', 'x'
+		from p, generate_series(0, case name when '0' then 900 else 0 end) n order by n`)
+	f.step()
+	f.configure(options{"maxBytes": 1})
+	_, drop, err := store.Due(t.Context(), f.Env.DB)
+	require.NoError(t, err)
+
+	prefixes, err := store.Oldest(t.Context(), f.Env.DB, drop[0])
+	require.NoError(t, err)
+	var messages int64
+	for _, p := range prefixes {
+		messages += p.Below
+	}
+	require.EqualValues(t, 2001, messages)
+}
+
 func TestDropOldestCountsUnconsumedMessagesAndKeyGroupsGoOn(t *testing.T) {
 	f := newFixture(t, options{"maxBytes": 250, "whenFull": "dropOldest"})
 	f.push(0, "1", "2", "3", "4", "5")

@@ -22,7 +22,7 @@ const (
 	HolderRemedy = "Start the group's consumers. If it is no longer used, run " +
 		"`waggle group delete GROUP --queue QUEUE`."
 
-	defaultGroupRemedy = "One pop without a group creates it. If no consumer uses it, run " +
+	defaultGroupRemedy = "It serves pops with no group, and one such pop creates it. If no consumer uses it, run " +
 		"`waggle group delete GROUP --queue QUEUE`, and look at messages with `waggle tail QUEUE`."
 	noGroupsRemedy = "Start a consumer, or run `waggle queue configure QUEUE retentionSeconds=7d` to delete by age."
 )

@@ -1,14 +1,18 @@
 -- Oldest: the prefixes of the logs of queue $4 that hold its oldest segments, as many as it has above $5 bytes. It reads about $6
 -- segments of the $7 partitions that begin earliest, and stops at the time from which it may have missed older ones.
+-- So that this time is late, a partition gets a share by its length, or a larger one if it is among the very earliest.
 --
 -- The size and the segments come from one snapshot, and the size leaves out what has been removed since it was counted. Two
 -- leaders therefore choose the same segments, and never twice as many. $1 to $3 are queuesize.Weights. Locks nothing.
 with logs as materialized (
   select p.id, coalesce(l.live_offset, 0) as live, f.base_offset, f.created_at,
-         (select s.bytes - s.gone_bytes + $2::bigint * (s.segments - s.gone_segments) + $3::bigint * (s.messages - s.gone_messages)
-          from waggle.partition_stat s where s.partition_id = p.id and s.start = coalesce(l.live_offset, 0)) as weight
+         c.segments, c.bytes + $2::bigint * c.segments + $3::bigint * c.messages as weight
   from waggle.partition p
   left join lateral (select l.live_offset from waggle.log_start l where l.partition_id = p.id limit 1) l on true
+  left join lateral (
+    select s.bytes - s.gone_bytes as bytes, s.segments - s.gone_segments as segments, s.messages - s.gone_messages as messages
+    from waggle.partition_stat s where s.partition_id = p.id and s.start = coalesce(l.live_offset, 0) limit 1
+  ) c on true
   cross join lateral (
     select s.base_offset, s.created_at from waggle.segment s
     where s.partition_id = p.id and s.base_offset + s.count > coalesce(l.live_offset, 0)
@@ -18,23 +22,27 @@ with logs as materialized (
   ) f
   where p.queue_id = $4::bigint
 ), plan as materialized (
-  select excess, least($6::int / partitions, greatest(excess / $2, 0)::bigint + 1) as share
-  from (select sum(weight) - $5::bigint / $1::float8 as excess, greatest(least(count(*), $7::int), 1) as partitions from logs) l
+  select sum(weight) - $5::bigint / $1::float8 as excess, greatest(sum(segments), 1) as segments from logs
+), shares as materialized (
+  select l.*, 1 + floor(least(p.excess / $2, 1 + greatest(
+           $6::int * l.segments / p.segments, $6 / 10 / row_number() over (order by l.created_at))))::bigint as share
+  from logs l, plan p
+  where p.excess > 0
+  order by l.created_at limit $7::int
 ), seen as materialized (
-  select l.id, n.*
-  from (select * from logs order by created_at limit $7::int) l
+  select l.id, l.share, n.*
+  from shares l
   cross join lateral (
     select s.base_offset + s.count as next, s.created_at, row_number() over (order by s.base_offset) as place,
            coalesce(octet_length(s.body) + $2 + $3 * (s.base_offset + s.count - greatest(s.base_offset, l.live)), 0) as weight
-    from waggle.segment s
-    where s.partition_id = l.id and s.base_offset >= l.base_offset
-    order by s.base_offset limit (select share from plan)
+    from (select * from waggle.segment s where s.partition_id = l.id and s.base_offset >= l.base_offset
+          order by s.base_offset limit l.share) s
   ) n
 ), ranked as (
   select s.id, s.next, s.created_at, sum(s.weight) over (order by s.created_at, s.id, s.next) - s.weight as before
   from seen s
   where s.created_at <= least('infinity',
     (select created_at from logs order by created_at offset $7::int limit 1),
-    (select min(created_at) from seen, plan where place = share))
+    (select min(created_at) from seen where place = share))
 )
 select id, max(next) from ranked where before < (select excess from plan) group by id order by min(created_at)

@@ -21,7 +21,7 @@ var sql = sqlfs.MustLoad(files).Text
 const (
 	maxTouched                       = 20_000
 	maxDue                           = 10_000
-	oldestSegments, oldestPartitions = 20_000, 1000
+	oldestSegments, oldestPartitions = 40_000, 20_000
 )
 
 // Queue is one version of a queue with a limit.
