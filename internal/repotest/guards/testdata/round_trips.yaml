@@ -35,7 +35,7 @@
 
 - name: due timers that did not fit wait for the next poll
   file: internal/feature/timer/store/due.sql
-  old: "where due_at is not null\n                   order by due_at offset (select count(*) from batch)"
+  old: "where due_at is not null /*except*/\n                   order by due_at offset (select count(*) from batch)"
   new: "where due_at > now() order by due_at"
   package: internal/feature/timer
   test: TestRoundTrips/a_batch_that_leaves_timers_out_is_followed_at_once
