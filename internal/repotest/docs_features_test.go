@@ -20,6 +20,7 @@ var featureOutputs = map[string][]string{
 	"docs/metadata.md":   {`"key":"ann","headers":{"origin":"shop"},"schemaVersion":2`, "2        __QUEUE_MODE__  1"},
 	"docs/push-files.md": {"dry run: format csv, would store 2, refused 0", "stored 2, duplicates 0"},
 	"docs/replay.md":     {"replayed 1 dead letters of newsletters with scope group; 0 remaining\n{\"to\":\"ana\"}"},
+	"docs/sizes.md":      {"0 B of 1 GiB"},
 	"docs/timers.md":     {`{"order":7}`, `"status":"scheduled"`},
 }
 

@@ -487,7 +487,7 @@ func TestTheDocumentsRunAsWritten(t *testing.T) {
 var (
 	metricHelp = regexp.MustCompile(`(?m)^# HELP (waggle_\w+) `)
 	metricName = regexp.MustCompile(`\bwaggle_(?:broker|mesh|leader|pg|http|admin|build|spool|kv|timer|schedule|` +
-		`ephemeral|connector|outbox|alerts?|compaction|kafka|sqs|database|log|status)_\w+\b`)
+		`ephemeral|connector|outbox|alerts?|compaction|kafka|sqs|queue|database|log|status)_\w+\b`)
 )
 
 // The tables of metrics in the operations guide hold what brokers export, no more and no less.
