@@ -61,7 +61,11 @@ func (f *fixture) testKafka(t *testing.T) {
 		return `"Group":"kg","Topics":[{"Topic":"k","Partitions":[{"Offset":` + offset + `}]}]`
 	}
 	once(kmsg.OffsetCommit, at("1"), "group.set-offsets k/kg partition 0: 1")
-	once(kmsg.OffsetCommit, at("3"), "") // only a consumer commits again
+	once(kmsg.OffsetCommit, at("0"), "") // only a consumer commits again
+	conn.ClientID = "consumer-admin-events-1"
+	once(kmsg.OffsetCommit, at("2"), "")
+	conn.ClientID = "adminclient-1"
+	once(kmsg.OffsetCommit, at("3"), "group.set-offsets k/kg partition 0: 2 -> 3")
 	conn = f.dialKafka(t)
 	once(kmsg.OffsetCommit, at("0"), "group.set-offsets k/kg partition 0: 3 -> 0")
 

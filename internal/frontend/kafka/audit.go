@@ -27,7 +27,10 @@ func (c *call) mayResetOffsets(request *kmsg.OffsetCommitRequest) bool {
 	if request.MemberID != "" {
 		return false
 	}
-	return !c.conn.standalone[request.Group] || strings.Contains(strings.ToLower(c.clientID), "admin")
+
+	isConsumer := strings.HasPrefix(c.clientID, "consumer-") // Java's default, which continues with the group's name
+	isAdmin := !isConsumer && strings.Contains(strings.ToLower(c.clientID), "admin")
+	return !c.conn.standalone[request.Group] || isAdmin
 }
 
 // noteStandalone follows a commit from outside the group that has succeeded.

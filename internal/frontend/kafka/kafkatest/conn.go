@@ -1,6 +1,7 @@
 package kafkatest
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -20,6 +21,8 @@ const responseTimeout = time.Minute
 type Conn struct {
 	net.Conn
 	t testing.TB
+	// ClientID is sent with each request. The default is "test".
+	ClientID string
 }
 
 // Dial connects to a listener. The connection closes when the test ends.
@@ -34,7 +37,7 @@ func Dial(t testing.TB, address string) *Conn {
 // Send writes a request in the version that is set in it.
 func (c *Conn) Send(request kmsg.Request) {
 	c.t.Helper()
-	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("test"))
+	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID(cmp.Or(c.ClientID, "test")))
 	_, err := c.Write(formatter.AppendRequest(nil, request, 1))
 	require.NoError(c.t, err)
 }
