@@ -105,6 +105,32 @@ func TestFailedTicksAreBounded(t *testing.T) {
 	require.Equal(t, 9+3+2, f.tick(), "the two new ticks still fire")
 }
 
+func TestTicksThatWaitForAFullQueueAreBounded(t *testing.T) {
+	t.Parallel()
+	f, full, open := newFixture(t), uuid.New(), uuid.New()
+	for tenant, limit := range map[uuid.UUID]int{full: 100, open: 101} {
+		options := map[string]any{"maxBytes": limit, "retentionEnabled": true, "retentionSeconds": 60}
+		request := broker.ConfigureRequest{Tenant: tenant, Queue: "q", Options: options}
+		_, err := f.env.Broker.Configure(t.Context(), request)
+		require.NoError(t, err)
+
+		f.put(tenant, rare("s"))
+		f.failTicks(tenant, "s", 1, maxCatchUp+4, false)
+		f.makeDue(tenant, "s")
+	}
+	f.database.Administer(t, `update waggle.timer set last_error = null`)
+	f.database.Administer(t, `update waggle.queue set options = options || '{"fullAt": 100}'`)
+
+	f.tick()
+	const oldest = `select (extract(epoch from min(deliver_at)) - 1e9)::int from waggle.timer where tenant = $1`
+	for tenant, want := range map[uuid.UUID]int{full: 6, open: 1} {
+		tick, err := pg.ReadValue[int](t.Context(), f.env.DB, oldest, tenant)
+		require.NoError(t, err)
+		require.Equal(t, want, tick)
+	}
+	require.EqualValues(t, 5, testutil.ToFloat64(f.dropped))
+}
+
 // withKey starts another broker on the same database, with an encryption key.
 func (f fixture) withKey() fixture {
 	keys, err := seal.ParseKeys("first " + strings.Repeat("11", seal.KeySize))
