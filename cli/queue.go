@@ -115,7 +115,7 @@ func (c *QueueDescribeCmd) Run(ctx context.Context, s *Session) error {
 		}
 		table(w, append(rows, append(countCells("(all)", q.Totals), "")))
 		for _, note := range notes {
-			fmt.Fprintln(w)
+			_, _ = fmt.Fprintln(w)
 			printf(w, "%s\n", note)
 		}
 	})

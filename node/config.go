@@ -167,7 +167,8 @@ func DefaultConfig(version string) Config {
 		AuditRetention: audittrail.DefaultRetention,
 		SpoolBytes:     defaultSpoolBytes,
 		AlertAfter:     alert.DefaultAfter,
-		MaxBodyBytes:   64 << 20, Limits: broker.DefaultLimits, PopTimeout: 30 * time.Second, SafeFloor: 30 * time.Second, SubscriptionMode: "new", PopAutopilot: "on",
+		MaxBodyBytes:   64 << 20, Limits: broker.DefaultLimits, PopTimeout: 30 * time.Second,
+		SafeFloor: 30 * time.Second, SubscriptionMode: "new", PopAutopilot: "on",
 		JWT: auth.DefaultSettings(),
 	}
 }

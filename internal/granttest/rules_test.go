@@ -39,7 +39,8 @@ func TestGrantsConfineATeam(t *testing.T) {
 		} {
 			require.Equal(t, http.StatusNotFound, s.call(t, owner, theirs.fill(request)).Status)
 		}
-		got := s.call(t, owner, theirs.fill(`POST ack {"consumerGroup":"jobs","leaseId":"{jobLease}",`)+mine.fill(ack)+"}")
+		theirLease := theirs.fill(`POST ack {"consumerGroup":"jobs","leaseId":"{jobLease}",`)
+		got := s.call(t, owner, theirLease+mine.fill(ack)+"}")
 		require.Contains(t, got.Body, `"success":false`)
 	})
 

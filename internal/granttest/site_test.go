@@ -123,9 +123,10 @@ func (s site) newTeam(t testing.TB, queue string) team {
 	values["jobLease"] = field(t, do(pop+"jobs&delivery=key"), "leaseId")
 
 	values["query"] = field(t, do(registerQuery), "query_id")
-	for _, request := range []string{writeTrace, putKey, putSchedule, pushEphemeral, "POST timers " + timerOf("theirs")} {
+	for _, request := range []string{writeTrace, putKey, putSchedule, pushEphemeral} {
 		do(request)
 	}
+	do("POST timers " + timerOf("theirs"))
 	return values
 }
 

@@ -16,7 +16,8 @@ func optionUnit(name string) time.Duration {
 	switch {
 	case strings.HasSuffix(name, "Ms"), name == "minPopWaitTime", name == "retryDelay":
 		return time.Millisecond
-	case strings.HasSuffix(name, "Seconds"), name == "leaseTime", name == "delayedProcessing", name == "windowBuffer", name == "ttl":
+	case strings.HasSuffix(name, "Seconds"), name == "leaseTime", name == "delayedProcessing",
+		name == "windowBuffer", name == "ttl":
 		return time.Second
 	}
 	return 0

@@ -29,7 +29,8 @@ func (v *visit) overview() {
 	}
 	v.clusterFindings(s)
 	if all.StatsAge > attentionSeconds {
-		s.add(badge("Stale", "warn"), link("The counts are "+seconds(all.StatsAge).Text+" old; check the leader's jobs", href("cluster")))
+		s.add(badge("Stale", "warn"),
+			link("The counts are "+seconds(all.StatsAge).Text+" old; check the leader's jobs", href("cluster")))
 	}
 	addFinding(s, badge("Dead letters", "bad"), health.DeadLetters(nil, all.Messages.DeadLetter), href("dead-letters"))
 	timers, _ := v.client.TimerQueues(v.ctx, "", 1) // fails where the feature is unavailable

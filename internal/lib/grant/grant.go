@@ -24,7 +24,7 @@ const (
 	MaxBytes = 1100
 	// DefaultGroup is the group of consumers that name none.
 	DefaultGroup = "__QUEUE_MODE__"
-	// EveryGroup, as the group of a need, is met only by a grant that does not limit the group.
+	// EveryGroup is the group of a need that only a grant for all groups meets.
 	EveryGroup = "*"
 	// Reason is the error code of a refusal.
 	Reason = "missing_grant"

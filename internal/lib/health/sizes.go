@@ -9,9 +9,12 @@ import (
 	"waggle/internal/lib/queuesize"
 )
 
-// SlowGrowth is the bytes per day from which a queue that keeps everything is mentioned, and FastGrowth those
-// from which it needs attention, once it is also that large.
-const SlowGrowth, FastGrowth = 1 << 20, 100 << 20
+const (
+	// SlowGrowth is the growth in bytes per day from which a queue that keeps everything gets a remark.
+	SlowGrowth = 1 << 20
+	// FastGrowth is the size, and the growth in bytes per day, from which it gets a warning.
+	FastGrowth = 100 << 20
+)
 
 // The remedies of the findings about sizes.
 const (
