@@ -143,6 +143,8 @@ func errorName(err error) string {
 		return "UnsupportedError"
 	case errors.Is(err, client.ErrUnauthorized):
 		return "UnauthorizedError"
+	case errors.Is(err, client.ErrForbidden):
+		return "ForbiddenError"
 	case errors.Is(err, client.ErrInvalid):
 		return "InvalidRequestError"
 	}
