@@ -36,9 +36,25 @@ func (s Shell) Write(name, content string) {
 // Run checks the exit code and returns all output.
 func (s Shell) Run(exit int, stdin, arguments string) string {
 	s.Helper()
-	command := exec.CommandContext(s.Context(), Program(s), strings.Fields(arguments)...)
-	command.Dir, command.Env, command.Stdin = s.Dir, []string{"WAGGLE_URL=" + s.URL}, strings.NewReader(stdin)
+	command := s.command(stdin, arguments)
 	output, _ := command.CombinedOutput()
 	require.Equal(s, exit, command.ProcessState.ExitCode(), "%s: %s", arguments, output)
 	return string(output)
+}
+
+// Output requires success and returns only the standard output, as a pipe would pass it on.
+func (s Shell) Output(arguments string) string {
+	s.Helper()
+	var notices strings.Builder
+	command := s.command("", arguments)
+	command.Stderr = &notices
+	output, err := command.Output()
+	require.NoError(s, err, "%s: %s", arguments, &notices)
+	return string(output)
+}
+
+func (s Shell) command(stdin, arguments string) *exec.Cmd {
+	command := exec.CommandContext(s.Context(), Program(s), strings.Fields(arguments)...)
+	command.Dir, command.Env, command.Stdin = s.Dir, []string{"WAGGLE_URL=" + s.URL}, strings.NewReader(stdin)
+	return command
 }
