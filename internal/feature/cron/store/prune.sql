@@ -1,10 +1,10 @@
 -- Prune: removes failed ticks of the schedules with the tenants $1, names $2 and queues $3, except for the newest $4 dead ones
 -- and the newest $5 that are still retried. Looks at up to $6 per schedule. The key of a tick is 'schedule:NAME:' and a time of
 -- 20 characters, so the length excludes schedules whose names are longer. Runs after the schedule locks and skips locked timers.
--- The due ticks of a full queue count as retried.
+-- The due ticks of a full queue count as retried, unless $5 is 0: those of a deleted schedule still fire.
 with schedules as materialized (
   select s.*, (select q.options -> 'fullAt' >= q.options -> 'maxBytes' from waggle.queue q
-               where q.tenant = s.tenant and q.name = s.queue) as is_full
+               where q.tenant = s.tenant and q.name = s.queue) and $5::int > 0 as is_full
   from unnest($1::uuid[], $2::text[], $3::text[], $4::int[]) as s (tenant, name, queue, dead_kept)
 ), failed as (
   select s.tenant, s.queue, s.is_full, t.timer_key, case when t.dead then s.dead_kept else $5::int end as kept,
