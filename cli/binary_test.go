@@ -53,7 +53,7 @@ func rawBytesComeBack(s testkit.Shell, _ *client.Client) {
 	require.Equal(s, `{"base64":"H4sIAP8K"} "" "null" [1] `,
 		strings.ReplaceAll(s.Run(0, "", "tail raw --data-only"), "\n", " "))
 	require.Equal(s, gzipStart+"null[1]", s.Run(0, "", "tail raw --raw"))
-	require.Equal(s, gzipStart, s.Output("pop raw --raw --limit 1 --ack"))
+	require.Equal(s, gzipStart, s.Stdout("pop raw --raw --limit 1 --ack"))
 
 	s.Run(0, "123", "push raw --format raw --max-line 3")
 	require.Contains(s, s.Run(1, "1234", "push raw --format raw --max-line 3"), "longer than --max-line 3")
@@ -81,7 +81,7 @@ func printedMessagesCanBePushedAgain(s testkit.Shell, c *client.Client) {
 
 	s.Run(0, s.Run(0, "", "tail first --all"), "push tailed --messages")
 	require.Equal(s, want, items("tailed"))
-	s.Run(0, s.Output("pop first --ack"), "push popped --messages")
+	s.Run(0, s.Stdout("pop first --ack"), "push popped --messages")
 	require.Equal(s, want, items("popped"))
 
 	s.Run(0, exactMessages, "push changed --messages --key other --header h=3")
@@ -129,7 +129,7 @@ func binaryKeysCanBeReadAndDeleted(s testkit.Shell, _ *client.Client) {
 
 func deadLettersAndTimersKeepTheirBytes(s testkit.Shell, c *client.Client) {
 	s.Run(0, gzipStart, "push letters --format raw")
-	s.Run(0, s.Output("pop letters"), "ack --status dlq")
+	s.Run(0, s.Stdout("pop letters"), "ack --status dlq")
 
 	var letters []client.DeadLetterMessage
 	require.NoError(s, json.Unmarshal([]byte(s.Run(0, "", "dlq list letters --json")), &letters))

@@ -25,7 +25,7 @@ func TestPushingFiles(t *testing.T) {
 	require.Contains(t, advice, "in a new file")
 	require.NotContains(t, advice, "--from")
 	require.Equal(t, "1\n2\n3\n6\n7\n", s.Run(0, "", "tail q --all --data-only"))
-	require.Contains(t, s.Run(0, "\ufeff"+s.Output("pop q"), "ack"), "acknowledged 5")
+	require.Contains(t, s.Run(0, "\ufeff"+s.Stdout("pop q"), "ack"), "acknowledged 5")
 	require.Contains(t, s.Run(1, `{"data":"`+strings.Repeat("x", 8<<20), "ack"), "--max-line")
 }
 

@@ -130,7 +130,7 @@ func TestStreamKeepsItsOrderWhenTheSpoolingBrokerDies(t *testing.T) {
 	brokers[0].Restart(t)
 	s.Run(0, "", "spool maintenance off")
 	s.Run(0, "", "spool replay")
-	require.Equal(t, "0\n1\n2\n3\n4\n5\n", s.Output("pop q --limit 100 --ack --data-only"))
+	require.Equal(t, "0\n1\n2\n3\n4\n5\n", s.Stdout("pop q --limit 100 --ack --data-only"))
 }
 
 func BenchmarkSDKOnThreeBrokers(b *testing.B) {

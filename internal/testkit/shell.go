@@ -42,8 +42,8 @@ func (s Shell) Run(exit int, stdin, arguments string) string {
 	return string(output)
 }
 
-// Output requires success and returns only the standard output, as a pipe would pass it on.
-func (s Shell) Output(arguments string) string {
+// Stdout requires success and returns only the standard output, as a pipe would pass it on.
+func (s Shell) Stdout(arguments string) string {
 	s.Helper()
 	var notices strings.Builder
 	command := s.command("", arguments)
