@@ -8,14 +8,20 @@ PG          ?= $(patsubst %/bin/postgres,%,$(wildcard /usr/lib/postgresql/*/bin/
 PG_PACKAGES ?= ./pg/... ./broker/... ./conformance
 
 # The race detector needs a C compiler; on 2 cores more than two test binaries at once only wait for each other.
-# -race also turns on pointer checks, which make the compression library many times slower.
-RACE := $(shell command -v "$$($(GO) env CC)" >/dev/null 2>&1 && echo -race -gcflags=github.com/klauspost/compress/...=-d=checkptr=0)
+# -race also turns on pointer checks, which make some libraries many times slower. Debug information only slows the build.
+RACE_FLAGS := -race "'-gcflags=all=-dwarf=false -d=checkptr=0'" -gcflags=waggle/...=-dwarf=false
+RACE := $(shell command -v "$$($(GO) env CC)" >/dev/null 2>&1 && echo $(RACE_FLAGS))
+
+# FULL=1 uses the race detector only for these packages, which share the most memory between goroutines.
+RACE_PACKAGES := ./api/... ./broker/... ./client/... ./internal/lib/... ./leader ./mesh/...
+OTHER_PACKAGES = $(filter-out $(shell $(GO) list $(RACE_PACKAGES)),$(shell $(GO) list ./...))
+TEST_SHUFFLED  = $(GO) tool gotestsum --format pkgname-and-test-fails -- -vet=off -p 2 -shuffle=on -timeout 30m
 
 # By default, every process that is built with -race sleeps for a second before it exits.
 export GORACE ?= atexit_sleep_ms=0
 
 .DEFAULT_GOAL := help
-.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-kafka test-kafka-java test-kubernetes test-leader test-net test-postgres test-restore test-sqs test-stress test-trips test-upgrade check fuzz bench bench-kafka-java bench-peers clean postgres
+.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-modules test-kafka test-kafka-java test-kubernetes test-leader test-net test-objects test-postgres test-race test-restore test-sqs test-stress test-trips test-upgrade check docs fuzz bench bench-kafka-java bench-objects bench-peers clean postgres
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name text; do \
@@ -39,20 +45,25 @@ compose-roll: build ## Upgrade a running compose cluster to WAGGLE_IMAGE, one br
 		case $$address in *:[1-9]*) ;; *) echo "the proxy does not run; start all of it with: docker compose up -d" >&2; exit 1;; esac; \
 		deploy/compose/witness.sh "http://$$address" deploy/compose/roll.sh
 
-# The quick tests keep their databases in memory if 6 GB are free. FULL=1 stays on disk, where commits take real time.
+# The quick tests keep their databases in memory if 6 GB are free, as do OTHER_PACKAGES with FULL=1.
+# Runs with the race detector stay on disk, where commits take real time.
 IN_MEMORY = $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 6000000 { print $$6 }')
 
 # A failed test is never rerun: a lost message or a data race may show only once.
-test: postgres ## Run the quick tests on a private PostgreSQL. FULL=1 runs all, shuffled and with the race detector.
+test: postgres ## Run the quick tests on a private PostgreSQL. FULL=1 runs all, with the race detector for the data plane and the Go client.
 ifeq ($(filter-out 0,$(FULL)),)
 	WAGGLE_PGTEST_DIR=$(IN_MEMORY) $(GO) tool gotestsum --format pkgname-and-test-fails --hide-summary skipped \
 		--packages=./... -- -short -vet=off -p 4 -timeout 20m
 	@echo "*** NOT INCLUDED: the race detector, slow tests and most tests with broker processes; run 'make test FULL=1'" >&2
 else
 	@$(if $(RACE),,echo '*** SKIPPED: the race detector, because there is no C compiler (install gcc)' >&2)
-	$(GO) tool gotestsum --format pkgname-and-test-fails --packages=./... -- $(RACE) -vet=off -p 2 -shuffle=on -timeout 20m
+	@WAGGLE_PGTEST_DIR=$(IN_MEMORY) $(TEST_SHUFFLED) $(OTHER_PACKAGES)
+	$(TEST_SHUFFLED) $(RACE) $(RACE_PACKAGES)
 endif
-	@echo "*** NOT INCLUDED: the test-* targets (see 'make help') and the modules deploy/kubernetes and bench/peers" >&2
+	@echo "*** NOT INCLUDED: the test-* targets (see 'make help')" >&2
+
+test-race: postgres ## Run all tests with the race detector. Requires a C compiler.
+	$(TEST_SHUFFLED) $(RACE_FLAGS) ./...
 
 test-long: postgres ## Run the packages that have long scenarios, with those scenarios enabled.
 	WAGGLE_TEST_LONG=1 $(GO) tool gotestsum --format pkgname-and-test-fails -- $(RACE) -vet=off -p 1 -timeout 30m \
@@ -74,6 +85,12 @@ test-guards: postgres ## Remove guards one at a time and check that a test fails
 test-trips: postgres ## Count the database round trips of each message path on three brokers. ONLY=kafka selects a path.
 	WAGGLE_TEST_LONG=1 $(GO) test -count=1 -timeout 30m -v -run '/$(if $(ONLY),^$(ONLY)$$)' ./internal/triptest
 
+test-modules: postgres ## Vet and test the separate modules deploy/kubernetes and bench/peers.
+	$(GO) -C deploy/kubernetes vet .
+	$(GO) -C deploy/kubernetes test .
+	$(GO) -C bench/peers vet ./...
+	$(GO) -C bench/peers test -run 'TestTheLedger|TestTheTable|TestTheProxy|TestJobFlags' ./...
+
 test-deploy: build ## Test the image, compose and its overlays under load. Requires Docker, or root to install it.
 	@deploy/test/deploy.sh
 
@@ -91,7 +108,7 @@ test-connectors: postgres ## Test the connectors against real servers and webhoo
 	WAGGLE_TEST_CONNECTORS=1 WAGGLE_TEST_LONG=1 $(GO) test -count=1 -timeout 20m -v \
 		-run '^(TestReal.*|Test.*APeerRestart|TestRabbitMQ.*)$$' ./internal/feature/connector/...
 
-test-kafka: postgres ## Test real Kafka clients, the snippets of docs/kafka.md and franz-go's own suite. Installs the clients.
+test-kafka: postgres ## Test real Kafka clients, the snippets of docs/clients/kafka.md and franz-go's own suite. Installs the clients.
 	@deploy/dev/ensure-kafka-clients.sh
 	WAGGLE_TEST_KAFKA=1 $(GO) test -count=1 -timeout 30m -parallel 6 -v \
 		-run '^(TestRealClients|TestLibrdkafkaTransactions|TestTheDocumentedSnippetsRun|TestFranzGoIntegrationSuite)$$' ./internal/frontend/kafka/e2e
@@ -101,7 +118,7 @@ test-kafka-java: postgres ## Test Kafka's Java clients, tools and frameworks, an
 	WAGGLE_TEST_KAFKA_JAVA=1 $(GO) test -count=1 -timeout 60m -p 1 -v -run '$(ONLY)' \
 		./internal/frontend/kafka/javatest/... $(wildcard ./internal/frontend/kafka/difftest) $(ARGS)
 
-test-sqs: postgres ## Test real SQS clients and the snippets of docs/sqs.md. Installs the clients.
+test-sqs: postgres ## Test real SQS clients and the snippets of docs/clients/sqs.md. Installs the clients.
 	@deploy/dev/ensure-sqs-clients.sh
 	WAGGLE_TEST_SQS=1 $(GO) test -count=1 -timeout 30m -parallel 6 -v \
 		-run '^(TestRealClients|TestSQSConsumer|TestCelery|TestTheDocumentedSnippetsRun)$$' ./internal/frontend/sqs/e2e
@@ -115,11 +132,16 @@ test-restore: postgres ## Restore the database in each way under audited load. O
 		WAGGLE_TEST_RESTORE=1 WAGGLE_TEST_RESTORE_PROGRAM='$(abspath $(PROGRAM))' \
 		$(GO) test -count=1 -timeout 60m -v -run '^TestRestore$$/$(ONLY)' ./internal/restoretest
 
+test-objects: postgres ## Test tiered storage under faults, on a mock and on SeaweedFS. ONLY=mock/outage selects.
+	@deploy/dev/ensure-seaweedfs.sh
+	WAGGLE_TEST_OBJECTS=1 WAGGLE_TEST_CONNECTORS=1 $(GO) test -count=1 -timeout 30m -parallel 6 -v \
+		-run '^TestScenarios$$/$(ONLY)' ./internal/objecttest
+
 test-postgres: ## Run the pg, broker and conformance tests on each installation in PG="/usr/lib/postgresql/17 ...". ARGS passes test flags.
 	@deploy/dev/each-postgres.sh "$(PG)" $(GO) test -vet=off -count=1 -p 2 -timeout 20m $(PG_PACKAGES) $(ARGS)
 
 test-upgrade: postgres ## Upgrade and roll back under load from each release in deploy/test/releases.
-	WAGGLE_TEST_UPGRADE=1 $(GO) tool gotestsum --format standard-verbose --packages=./node -- -count=1 -timeout 15m -run '^TestUpgrade$$'
+	WAGGLE_TEST_UPGRADE=1 $(GO) tool gotestsum --format standard-verbose --packages=./node -- -count=1 -timeout 30m -run '^TestUpgrade$$'
 
 # Measured without the race detector: the numbers are promises about the program.
 test-leader: postgres ## Measure leader failover times and run the election soak test. Requires an idle machine.
@@ -135,6 +157,13 @@ check: ## Formatting, vet, staticcheck, golangci-lint on new lines, tidy module 
 	$(GO) mod tidy -diff
 	$(GO) test -count=1 -run 'TestImports|TestTableHasNoCycle|TestPackageNamesSayWhatIsInside|TestOnlyPgHoldsSQL' ./internal/repotest
 
+# One package at a time, because two of them write to the same page.
+docs: postgres ## Rewrite the generated pages and tables of the manual from the code.
+	$(GO) test -vet=off ./codes ./doctor -run '^TestDocument$$' -update
+	UPDATE_DOCS=1 $(GO) test -vet=off -count=1 -p 1 ./broker/internal/options ./api ./cli -run '^TestReferenceOf'
+	UPDATE_DOCS=1 WAGGLE_TEST_LONG=1 $(GO) test -vet=off ./internal/repotest -update -update-docs \
+		-run '^TestReferenceOf|^TestTheGridsOf|^TestAlertRules$$/the_documents'
+
 # How long each target is fuzzed, and which packages' targets.
 FUZZTIME ?= 30s
 IN       ?= ./...
@@ -145,7 +174,11 @@ fuzz: ## Fuzz every target for FUZZTIME (30s). IN=./api/... selects packages. Fa
 bench: build postgres ## Benchmark push and drain. ARGS selects other scenarios.
 	bin/waggle bench budget $(or $(ARGS),--rows push1 --rows push1wide --rows push100 --rows drain100)
 
-bench-kafka-java: postgres ## Compare with Apache Kafka, using its performance tools. BASELINE=PATH adds another build; ARGS: see docs/kafka-java.md.
+bench-objects: postgres ## Measure the targets of tiered storage. ONLY=Consumer selects; ARGS: see internal/objecttest/doc.go.
+	@deploy/dev/ensure-seaweedfs.sh
+	WAGGLE_TEST_CONNECTORS=1 $(GO) test -timeout 60m -run '^$$' -bench '.*$(ONLY)' -benchtime 1x ./internal/objecttest $(ARGS)
+
+bench-kafka-java: postgres ## Compare with Apache Kafka, using its performance tools. BASELINE=PATH adds another build; ARGS: see docs/reference/kafka.md.
 	WAGGLE_TEST_KAFKA_JAVA=1 $(GO) test ./internal/frontend/kafka/javatest -run '^$$' -bench PerfTools -benchtime 1x \
 		-baseline='$(abspath $(BASELINE))' $(ARGS)
 

@@ -2,7 +2,7 @@
 #
 #   docker compose up
 #
-# docs/containers.md says how to scale, upgrade and extend it. Both `docker compose` and docker-compose 1.29 read this file.
+# docs/operate/containers.md says how to scale, upgrade and extend it. Both `docker compose` and docker-compose 1.29 read this file.
 
 services:
   postgres:
@@ -62,7 +62,7 @@ services:
       broker:
         condition: service_healthy
     ports:
-      # Nobody is asked for a token as long as the brokers are not told to (docs/authentication.md).
+      # Nobody is asked for a token as long as the brokers are not told to (docs/operate/authentication.md).
       - ${PROXY_ADDRESS:-127.0.0.1}:${PROXY_PORT:-6632}:6632
     volumes:
       - ./deploy/haproxy/haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro

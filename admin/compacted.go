@@ -51,13 +51,13 @@ func (r *Reader) newRemovals(ctx context.Context, tenant uuid.UUID, page []pg.Se
 
 // of returns a flag for each record of the page's i-th segment. It is nil if the queue is not compacted, or the
 // segment cannot be opened.
-func (r *removals) of(ctx context.Context, i int) ([]bool, error) {
+func (r *removals) of(ctx context.Context, bodies *bodyReader, i int) ([]bool, error) {
 	if _, compacted := r.queues[r.page[i].Partition]; !compacted {
 		return nil, nil
 	}
 
 	if _, done := r.flags[i]; !done {
-		if err := r.readFrom(ctx, i); err != nil {
+		if err := r.readFrom(ctx, bodies, i); err != nil {
 			return nil, err
 		}
 	}
@@ -65,7 +65,7 @@ func (r *removals) of(ctx context.Context, i int) ([]bool, error) {
 }
 
 // readFrom reads the next batch of compacted segments, starting with the page's segment first.
-func (r *removals) readFrom(ctx context.Context, first int) error {
+func (r *removals) readFrom(ctx context.Context, bodies *bodyReader, first int) error {
 	var indexes []int
 	var batch []pg.SegmentRef
 	size := 0
@@ -81,6 +81,7 @@ func (r *removals) readFrom(ctx context.Context, first int) error {
 		return err
 	}
 
+	bodies.resolve(ctx, stored) // a segment that stays unreadable is listed with its error
 	clear(r.flags)
 	for k, i := range indexes {
 		r.flags[i] = r.flagsOf(batch[k].Partition, &stored[k])
@@ -113,7 +114,7 @@ func (r *Reader) markCompacted(ctx context.Context, queue, partition int64, m *D
 	}
 
 	m.Compacted = stored.Body == nil
-	if !m.Compacted {
+	if !m.Compacted && r.resolveOne(ctx, &stored, decorationWait) == nil {
 		opened, err := r.openRecord(queue, partition, &stored, int(m.Offset-stored.Base))
 		m.Compacted = err == nil && opened.Removed(0) // tryToOpen reports what cannot be opened
 	}

@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
+	"waggle/internal/lib/objectref"
 	"waggle/pg"
 )
 
@@ -22,6 +23,8 @@ type DeliveryQuestion struct {
 	TransactionID *string
 	// Brief leaves out the backlog, the partitions and the dead letters, whose cost grows with the queue.
 	Brief bool
+	// CheckObjects also reads the next tiered messages of each partition, which can take some seconds.
+	CheckObjects bool
 	// HighestMaxOpen is the highest maxOpen that fits in the broker's memory, or 0 if any does.
 	HighestMaxOpen int
 }
@@ -116,6 +119,8 @@ type DeliveryPartition struct {
 	Cancelled int64 `json:"cancelled,omitempty"`
 	// Stopped says that maxOpen keeps the group from reading the unread messages.
 	Stopped bool `json:"stopped,omitempty"`
+	// Unreadable is set if CheckObjects has found that the next messages cannot be read.
+	Unreadable *UnreadableRange `json:"unreadable,omitempty"`
 }
 
 // DeliveryLease holds the messages from Next up to To, which it leaves out.
@@ -224,6 +229,11 @@ func (r *Reader) Delivery(ctx context.Context, tenant uuid.UUID, q DeliveryQuest
 	if err := r.tryToOpen(ctx, d, row, partitions); err != nil {
 		return nil, failed("read messages", err)
 	}
+	if q.CheckObjects {
+		if err := r.checkObjects(ctx, d, row, partitions); err != nil {
+			return nil, failed("check objects", err)
+		}
+	}
 	letters, err := r.db.DeliveryLetters(ctx, row.ID, group, q.Partition, storableOrNil(q.TransactionID))
 	if err != nil {
 		return nil, failed("count dead letters", err)
@@ -289,7 +299,7 @@ func (r *Reader) tryToOpen(ctx context.Context, d *Delivery, queue *pg.DeliveryQ
 		if err != nil {
 			return err
 		}
-		if !found || !segment.IsSealed(stored.Body) {
+		if !found || !segment.IsSealed(stored.Body) || objectref.Is(stored.Body) { // see checkObjects
 			continue
 		}
 		if _, err := r.openRecord(queue.ID, p.ID, &stored, int(p.NextUnread-stored.Base)); err != nil {

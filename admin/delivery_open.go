@@ -155,6 +155,7 @@ func (r *Reader) addOpen(
 			return err
 		}
 	}
+	lister.completeTiered(ctx, decorationWait)
 
 	switch m := d.Message; {
 	case m == nil:

@@ -78,7 +78,7 @@ func (r *Reader) Message(ctx context.Context, tenant, partition uuid.UUID, trans
 		return nil, failed("find message", err)
 	}
 	offset, err := r.read(ctx, m, at, transactionID)
-	if err != nil && !errors.Is(err, ErrUndecodable) {
+	if err != nil && !isUnreadable(err) {
 		return nil, failed("find message", err)
 	}
 	if letter != nil && offset >= 0 && offset != letter.Offset {
@@ -132,6 +132,10 @@ func (r *Reader) readAt(ctx context.Context, m *Message, at *place, offset int64
 	if err != nil || !found || stored.Body == nil {
 		return -1, err
 	}
+	if err := r.resolveOne(ctx, &stored, bodyWait); err != nil {
+		return offset, err
+	}
+
 	opened, err := r.openRecord(at.QueueID, at.PartitionID, &stored, int(offset-stored.Base))
 	if err != nil {
 		return offset, fmt.Errorf("%w: %w", ErrUndecodable, err)

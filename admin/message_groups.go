@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"strconv"
 	"strings"
 	"time"
@@ -171,7 +170,7 @@ func (r *Reader) locateMessage(ctx context.Context, tenant, partition uuid.UUID,
 
 	var stored Message
 	offset, err := r.read(ctx, &stored, at, id)
-	if err != nil && !errors.Is(err, ErrUndecodable) {
+	if err != nil && !isUnreadable(err) {
 		return nil, err
 	}
 	if offset >= 0 {

@@ -48,6 +48,8 @@ type ListedMessage struct {
 	// SegmentBase and Index are where the message lies.
 	SegmentBase int64
 	Index       int
+	// ReadError says why the message cannot be read from the object store, or is empty.
+	ReadError string
 }
 
 // MessageHead is what was pushed.
@@ -142,6 +144,7 @@ func failedOrNil(doing string, err error) error {
 func (r *Reader) choose(ctx context.Context, window pg.SegmentWindow, filter MessageFilter, known standings) (picks, error) {
 	var out picks
 	skip := filter.Offset
+	bodies := r.bodies(bodyWait)
 	for seen := 0; seen < maxSegments && len(out.messages) < filter.Limit; {
 		page, err := r.db.MessageSegments(ctx, window)
 		if err != nil {
@@ -160,7 +163,7 @@ func (r *Reader) choose(ctx context.Context, window pg.SegmentWindow, filter Mes
 			if len(out.messages) == filter.Limit {
 				break
 			}
-			removed, err := removals.of(ctx, i)
+			removed, err := removals.of(ctx, bodies, i)
 			if err != nil {
 				return out, err
 			}
@@ -212,6 +215,7 @@ func (r *Reader) show(ctx context.Context, tenant uuid.UUID, found picks, known 
 		return nil, err
 	}
 	out := make([]ListedMessage, 0, len(found.messages))
+	bodies := r.bodies(bodyWait)
 	shown := 0
 	for first, next := 0, 0; first < len(found.segments) && shown <= maxMessageBytes; first = next {
 		for size := 0; next < len(found.segments) && (next == first || size+found.segments[next].Bytes <= readBytes); next++ {
@@ -222,6 +226,7 @@ func (r *Reader) show(ctx context.Context, tenant uuid.UUID, found picks, known 
 		if err != nil {
 			return nil, err
 		}
+		failures := bodies.resolve(ctx, stored)
 		for len(found.messages) > 0 && found.messages[0].segment < next && shown <= maxMessageBytes {
 			i := found.messages[0].segment
 			n := 1
@@ -234,6 +239,7 @@ func (r *Reader) show(ctx context.Context, tenant uuid.UUID, found picks, known 
 					if shown += len(m.Payload) + len(m.Metadata); shown > maxMessageBytes && len(out) > 0 {
 						break
 					}
+					m.ReadError = clientText(failures[i-first])
 					out = append(out, m)
 				}
 			}

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
+	"waggle/internal/lib/objectref"
 	"waggle/pg"
 )
 
@@ -56,6 +58,8 @@ type OpenMessage struct {
 	Replayed bool `json:"replayed,omitempty"`
 	// Cancelling says that it was cancelled during its lease.
 	Cancelling bool `json:"cancelling,omitempty"`
+	// ReadError says why the message cannot be read from the object store, or is empty.
+	ReadError string `json:"readError,omitempty"`
 }
 
 // maxShownKey bounds KeyBase64, because a key in its wire form can have megabytes.
@@ -151,19 +155,25 @@ func (r *Reader) openMessages(
 	}
 	page.Counts = selection.tally.counts
 
+	var described []*OpenMessage
 	chosen := selection.entries
 	for i, entry := range chosen {
 		message, err := lister.describe(ctx, entry)
 		if err != nil {
 			return nil, failed("read messages", err)
 		}
-		page.Messages = append(page.Messages, *message)
+		described = append(described, message)
 
 		last := i == len(chosen)-1
 		if last && selection.more || !last && lister.bytes >= maxBytes {
 			page.NextAfter = formatAfter(entry.position())
 			break
 		}
+	}
+
+	lister.completeTiered(ctx, bodyWait)
+	for _, message := range described {
+		page.Messages = append(page.Messages, *message)
 	}
 	return page, nil
 }
@@ -232,6 +242,16 @@ type openLister struct {
 	opened    *segment.Segment
 	// bytes is the size of all that was read.
 	bytes int
+
+	// tiered are the segments that were loaded as references, and waiting has the described messages of each.
+	tiered  []pg.Segment
+	waiting []waitingMessages
+}
+
+// waitingMessages are those of one tiered segment.
+type waitingMessages struct {
+	partition int64
+	messages  []*OpenMessage
 }
 
 // openVisitor sees each open message once, in order, and keeps a bounded number of them.
@@ -275,7 +295,7 @@ func (r *Reader) viewOpen(
 }
 
 // describe returns nil for nil. A message that cannot be read is described without what the log has of it, so that
-// a lost encryption key does not hide it.
+// a lost encryption key does not hide it. A tiered message lacks that too, until completeTiered is called.
 func (l *openLister) describe(ctx context.Context, entry *openEntry) (*OpenMessage, error) {
 	if entry == nil {
 		return nil, nil
@@ -310,13 +330,36 @@ func (l *openLister) describe(ctx context.Context, entry *openEntry) (*OpenMessa
 	}
 	m.Encrypted = segment.IsSealed(l.stored.Body)
 
-	index := int(entry.offset - l.stored.Base)
-	if l.opened != nil && index < l.opened.Len() {
-		head := headOf(l.opened.Record(index), &l.stored, entry.offset, row.Partition)
+	if objectref.Is(l.stored.Body) {
+		last := &l.waiting[len(l.waiting)-1]
+		last.messages = append(last.messages, m)
+	} else if l.opened != nil {
+		m.identify(row.Partition, &l.stored, l.opened)
+	}
+	return m, nil
+}
+
+// completeTiered reads the bodies of all described messages that are tiered, in one batch.
+func (l *openLister) completeTiered(ctx context.Context, wait time.Duration) {
+	for i, failure := range l.reader.bodies(wait).resolve(ctx, l.tiered) {
+		stored, waiting := &l.tiered[i], l.waiting[i]
+		opened, err := l.reader.openSegment(l.queue, waiting.partition, stored)
+		for _, m := range waiting.messages {
+			m.ReadError = clientText(failure)
+			if err == nil {
+				m.identify(waiting.partition, stored, &opened)
+			}
+		}
+	}
+}
+
+// identify sets the IDs and the key from the message's segment.
+func (m *OpenMessage) identify(partition int64, stored *pg.Segment, opened *segment.Segment) {
+	if index := int(m.Offset - stored.Base); index < opened.Len() {
+		head := headOf(opened.Record(index), stored, m.Offset, partition)
 		m.ID, m.TransactionID = head.ID.String(), strings.Clone(head.TransactionID)
 		m.setKey(head.Metadata)
 	}
-	return m, nil
 }
 
 // load reads the segment that holds a position, unless that was read last.
@@ -332,7 +375,12 @@ func (l *openLister) load(ctx context.Context, at pg.OffsetPlace) error {
 		return err
 	}
 	l.partition, l.stored, l.opened = at.Partition, stored, nil
-	l.bytes += len(stored.Body)
+	l.bytes += objectref.BodySize(stored.Body)
+	if objectref.Is(stored.Body) {
+		l.tiered = append(l.tiered, stored)
+		l.waiting = append(l.waiting, waitingMessages{partition: at.Partition})
+		return nil
+	}
 	if stored.Body == nil {
 		return nil
 	}

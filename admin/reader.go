@@ -11,6 +11,7 @@ import (
 
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
+	"waggle/internal/lib/objectread"
 	"waggle/internal/lib/queuesize"
 	"waggle/pg"
 )
@@ -23,8 +24,9 @@ type Reader struct {
 	db      *pg.DB
 	ids     *wireid.Codec
 	options ResolveOptions
-	keys    *seal.Keyring // WithKeys
-	logger  *zap.Logger   // WithKeys
+	keys    *seal.Keyring      // WithKeys
+	logger  *zap.Logger        // WithKeys
+	objects *objectread.Reader // WithObjects
 }
 
 // NewReader makes a reader. The data plane says how options resolve.
@@ -60,6 +62,8 @@ type QueueSummary struct {
 	Processing    int64
 	// MaxBytes is the size limit, or 0.
 	MaxBytes int64
+	// TieredBytes estimates how much of RetainedBytes is in the object store.
+	TieredBytes int64
 }
 
 // Counts are the numbers of a partition or a queue. Total = Pending + Processing + Completed: all that is retained.
@@ -114,6 +118,10 @@ func (r *Reader) Queues(ctx context.Context, tenant uuid.UUID) ([]QueueSummary, 
 	if err != nil {
 		return nil, failed("read counters", err)
 	}
+	objects, err := r.db.ObjectBytes(ctx, rows)
+	if err != nil {
+		return nil, failed("read object sizes", err)
+	}
 	byQueue := make(map[int64]*pg.QueueCounts, len(counted))
 	for i := range counted {
 		byQueue[counted[i].Queue] = &counted[i]
@@ -126,6 +134,7 @@ func (r *Reader) Queues(ctx context.Context, tenant uuid.UUID) ([]QueueSummary, 
 			queues[i].Partitions, queues[i].RetainedBytes = n.Partitions, n.Bytes
 			queues[i].Segments, queues[i].Messages = n.Segments, n.Messages
 			queues[i].Pending, queues[i].Processing = n.Pending, n.Processing
+			queues[i].TieredBytes = min(objects[rows[i].ID], n.Bytes) // objects also hold removed bodies
 		}
 	}
 	return queues, nil

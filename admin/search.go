@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/segment"
+	"waggle/internal/lib/objectref"
 	"waggle/pg"
 )
 
@@ -150,6 +151,8 @@ type scan struct {
 	limits scanLimits
 	began  time.Time
 	known  standings
+	// batchWait is how long the current batch has waited for the object store.
+	batchWait time.Duration
 
 	start, position scanPosition
 	// readBytes is the size of the segments that were opened, and foundBytes that of the matches.
@@ -167,7 +170,7 @@ func (s *scan) mayContinue() bool {
 		s.result.StoppedBy = StopMessages
 	case s.readBytes >= s.limits.bytes:
 		s.result.StoppedBy = StopBytes
-	case time.Since(s.began) >= s.limits.duration:
+	case time.Since(s.began)-s.batchWait >= s.limits.duration:
 		s.result.StoppedBy = StopTime
 	}
 	return !s.stopped()
@@ -264,6 +267,12 @@ func (s *scan) scanBatch(ctx context.Context, batch []pg.SegmentRef) error {
 		return err
 	}
 
+	// The wait counts toward the time limit only after the batch, which would otherwise have been read in vain.
+	bodies := s.reader.bodies(bodyWait)
+	failures := bodies.resolve(ctx, stored)
+	s.batchWait = bodyWait - bodies.remaining
+	defer func() { s.batchWait = 0 }()
+
 	for i, ref := range batch {
 		if !s.mayContinue() {
 			break
@@ -271,7 +280,7 @@ func (s *scan) scanBatch(ctx context.Context, batch []pg.SegmentRef) error {
 
 		at := places[ref.Partition]
 		if at != nil && stored[i].Body != nil { // otherwise it was deleted meanwhile
-			s.scanSegment(at, ref, &stored[i])
+			s.scanSegment(at, ref, &stored[i], clientText(failures[i]))
 		}
 		if !s.stopped() {
 			s.position = scanPosition{ref.CreatedAt, ref.Partition, ref.Base}
@@ -281,10 +290,10 @@ func (s *scan) scanBatch(ctx context.Context, batch []pg.SegmentRef) error {
 }
 
 // scanSegment examines the messages of a segment that follow the position, up to a match that does not fit.
-func (s *scan) scanSegment(at *place, ref pg.SegmentRef, stored *pg.Segment) {
+func (s *scan) scanSegment(at *place, ref pg.SegmentRef, stored *pg.Segment, readError string) {
 	opened, err := s.reader.openSegment(at.QueueID, at.PartitionID, stored)
 	readable := err == nil && opened.Len() >= ref.Count
-	s.readBytes += max(len(stored.Body), opened.Size())
+	s.readBytes += max(objectref.BodySize(stored.Body), opened.Size())
 
 	end := ref.Count
 	if s.position.partition == ref.Partition {
@@ -315,6 +324,9 @@ func (s *scan) scanSegment(at *place, ref pg.SegmentRef, stored *pg.Segment) {
 
 	if len(found) > 0 {
 		shown := s.reader.showSegment(at, stored, s.known[at.PartitionID], found)
+		for i := range shown {
+			shown[i].ReadError = readError
+		}
 		s.result.Messages = append(s.result.Messages, shown...)
 	}
 }

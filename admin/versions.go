@@ -127,7 +127,10 @@ func (s *versionScan) step(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	for i := range segments {
+	for i, failure := range s.reader.bodies(bodyWait).resolve(ctx, segments) {
+		if failure != nil {
+			return failure
+		}
 		if err := s.countSegment(&segments[i], groups, open); err != nil {
 			return err
 		}

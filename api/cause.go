@@ -7,14 +7,32 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/lib/objectread"
 )
 
 // failServer responds with status 500, the contract's error text and the classified cause of err.
 func (x *exchange) failServer(text string, err error) {
+	if x.failUnreadable(broker.CauseOf(err)) {
+		return
+	}
 	x.answer(http.StatusInternalServerError, func(dst []byte) []byte {
 		dst = jsonwire.AppendString(append(dst, `{"error":`...), text)
 		return append(appendCause(dst, broker.CauseOf(err)), '}')
 	})
+}
+
+// failUnreadable responds with status 503 and returns true if the cause is a tiered body that cannot be read.
+func (x *exchange) failUnreadable(cause fault.Cause) bool {
+	if !objectread.IsReason(cause.Reason) {
+		return false
+	}
+	x.answerFailure(unreadableFailure(cause))
+	return true
+}
+
+// unreadableFailure takes only the cause, because the text of its error may name the store's host.
+func unreadableFailure(cause fault.Cause) popFailure {
+	return popFailure{status: http.StatusServiceUnavailable, text: cause.Error(), code: cause.Reason, cause: cause}
 }
 
 // appendCause adds "reason" and "detail" to an open, non-empty JSON object.

@@ -51,7 +51,17 @@ func (s *Server) configure(x *exchange) {
 func (s *Server) failConfigure(x *exchange, err error) {
 	var invalid *broker.InvalidOptionError
 	var notKnown *broker.OptionNotKnownError
+	var conflict *broker.StorageConflictError
 	switch {
+	case errors.As(err, &conflict):
+		x.answer(http.StatusConflict, func(dst []byte) []byte {
+			dst = appendField(dst, `{"error":`, conflict.Error())
+			dst = appendField(dst, `,"code":`, conflict.Code)
+			if len(conflict.Brokers) > 0 {
+				dst = appendStrings(dst, `,"brokers":`, conflict.Brokers)
+			}
+			return append(dst, '}')
+		})
 	case errors.As(err, &invalid):
 		x.answer(http.StatusBadRequest, func(dst []byte) []byte {
 			dst = appendField(dst, `{"error":`, invalid.Error())

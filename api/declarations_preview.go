@@ -159,7 +159,7 @@ func (r *previewRequest) invalidProblems(invalid *broker.InvalidOptionError, kno
 			continue
 		}
 
-		remedy := `see "Queue options" in docs/http-api.md`
+		remedy := "see docs/reference/options.md"
 		if json.Unmarshal(known[name], new(bool)) == nil {
 			remedy = "use true or false"
 		}

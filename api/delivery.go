@@ -58,6 +58,7 @@ func readDelivery(q query) (asked admin.DeliveryQuestion, err error) {
 	asked.Group = groupName(parameters.text("group"))
 	asked.Partition, asked.TransactionID = parameters.optional("partition"), parameters.optional("transactionId")
 	asked.Brief = parameters.flag("brief")
+	asked.CheckObjects = parameters.flag("checkObjects")
 	switch {
 	case parameters.err != nil:
 		return asked, parameters.err

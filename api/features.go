@@ -110,6 +110,9 @@ func (f family) fail(x *exchange, err error) {
 	var refusal *feature.Error
 	if !errors.As(err, &refusal) {
 		cause := broker.CauseOf(err)
+		if x.failUnreadable(cause) {
+			return
+		}
 		refusal = &feature.Error{Status: http.StatusServiceUnavailable, Code: string(f) + "_unavailable", Reason: cause.Reason, Detail: cause.Error()}
 		switch cause.Reason {
 		case fault.OutcomeUnknown, fault.Internal, fault.DatabaseError, fault.Encryption:

@@ -85,6 +85,7 @@ func (s *Server) appendFetched(dst []byte, entry *broker.FetchEntry, answer *bro
 	if entry.Verify {
 		dst = appendCount(dst, `,"lastTs":`, answer.LastMillis)
 	}
+	dst = appendCause(dst, answer.Cause)
 	return appendProblem(dst, answer.Problem)
 }
 

@@ -95,6 +95,7 @@ func appendListedMessage(dst []byte, m *admin.ListedMessage) []byte {
 	dst = appendOptionalUUID(dst, `},"traceId":`, m.TraceID)
 	dst = appendOptional(dst, `,"producerSub":`, m.ProducerSub)
 	dst = appendFlag(dst, `,"payloadAvailable":`, m.Payload != nil)
+	dst = appendNonEmpty(dst, `,"readError":`, m.ReadError)
 	dst = appendCount(dst, `,"segment":{"seq":`, m.SegmentBase)
 	dst = appendCount(dst, `,"frameIdx":`, int64(m.Index))
 	dst = appendTime(dst, `},"createdAt":`, &m.CreatedAt)

@@ -6,13 +6,18 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/lib/objectread"
 )
 
 const codeDeliveryMismatch = "delivery_mismatch"
 
 // failPop responds to a pop that the data plane refused or could not serve.
 func (x *exchange) failPop(err error) {
-	failure := x.popFailure(err)
+	x.answerFailure(x.popFailure(err))
+}
+
+func (x *exchange) answerFailure(failure popFailure) {
+	x.suggestRetry(failure.status)
 	x.answer(failure.status, func(dst []byte) []byte {
 		return append(failure.appendFields(append(dst, '{')), '}')
 	})
@@ -36,6 +41,9 @@ func (x *exchange) popFailure(err error) popFailure {
 	if cause.Reason == fault.MigrationRequired {
 		cause.Detail = "" // it repeats the text
 		return popFailure{status: http.StatusConflict, text: err.Error(), code: cause.Reason, cause: cause}
+	}
+	if objectread.IsReason(cause.Reason) {
+		return unreadableFailure(cause)
 	}
 	text := x.brokerFailureText("pop failed", err)
 	return popFailure{status: http.StatusInternalServerError, text: text, cause: cause}

@@ -28,7 +28,7 @@ func (x *exchange) isCompactPush() bool {
 	return strings.EqualFold(strings.TrimSpace(mediaType), compact.PushMediaType)
 }
 
-// decodeCompact is decode for the compact encoding; see docs/compact.md.
+// decodeCompact is decode for the compact encoding; see docs/reference/compact.md.
 func (d *pushDecoder) decodeCompact(data []byte) ([]broker.PushItem, error) {
 	d.items = d.items[:0]
 	d.unknownInBody, d.unknownInItems = nil, nil

@@ -29,6 +29,9 @@ func appendQueueSummary(dst []byte, queue *admin.QueueSummary) []byte {
 	dst = appendCount(dst, `,"partitions":`, queue.Partitions)
 	dst = appendCount(dst, `,"retainedBytes":`, queue.RetainedBytes)
 	dst = appendCount(dst, `,"storedBytes":`, queuesize.Stored(queue.RetainedBytes, queue.Segments, queue.Messages))
+	if queue.TieredBytes > 0 {
+		dst = appendCount(dst, `,"tieredBytes":`, queue.TieredBytes)
+	}
 	if queue.MaxBytes > 0 {
 		dst = appendCount(dst, `,"maxBytes":`, queue.MaxBytes)
 	}

@@ -83,7 +83,7 @@ func (x *exchange) failRiders(call uuid.UUID, r riders, err error) {
 	var failed *kv.PreconditionError
 	var refusal *feature.Error
 	switch cause := broker.CauseOf(err); {
-	case x.lacksGrant(err):
+	case x.lacksGrant(err), x.failUnreadable(cause):
 	case errors.As(err, &failed):
 		x.answer(http.StatusOK, func(dst []byte) []byte {
 			dst = appendRollback(dst, call, &broker.Rollback{Reason: "kv_precondition", Text: err.Error()})

@@ -58,7 +58,7 @@ type Settings struct {
 	Looks int64
 	// HealthTimeout bounds the database round trip of /health; default 3 s.
 	HealthTimeout time.Duration
-	// StrictQueen selects Queen 1.x behavior where it differs from waggle's default; see docs/queen.md.
+	// StrictQueen selects Queen 1.x behavior where it differs from waggle's default; see docs/migrate/queen.md.
 	StrictQueen bool
 	// Embedded leaves the garbage collector to the application.
 	Embedded bool

@@ -24,6 +24,8 @@ type Cluster struct {
 	Brokers  []Broker `json:"brokers"`
 	// Schema is the PostgreSQL schema of the brokers. Empty means the default.
 	Schema string `json:"schema,omitempty"`
+	// ObjectStore is the absolute path of the brokers' --object-store, or empty.
+	ObjectStore string `json:"objectStore,omitempty"`
 	// Token and Tenant are sent with each request where they are not empty.
 	Token  string `json:"-"`
 	Tenant string `json:"-"`

@@ -35,6 +35,11 @@ type ackSet struct {
 	partition   *partition
 	// submit, if not nil, adds the request's pop to the round of its acks.
 	submit func()
+	// source is nil unless a dead letter may need a tiered body.
+	source *letterSource
+	// tracksMessages says that the set is for messageGroup, which has key or message delivery.
+	tracksMessages bool
+	messageGroup   int64
 }
 
 // Ack says what became of messages, set by set: sets are independent, and each is one offset commit on its cursor.
@@ -82,23 +87,40 @@ func (b *Broker) ackInCurrentHistory(
 		s.group = group
 		s.submit = submit
 	}
-	byPartition := b.ackMessageLeases(ctx, group, sets, items, results)
-	if slow := b.ackFromMemory(ctx, group, byPartition, items, results); len(slow) > 0 {
-		ctx, cancel := context.WithTimeout(ctx, dbTimeout)
-		defer cancel()
-		ctx, settle := b.db.SettleAfter(ctx)
-		rest := b.ackFromPeek(ctx, group, slow, items, results)
-		for _, s := range b.ackTogether(ctx, group, rest, items, results) {
-			b.ackSlowly(ctx, s, group, items, results)
-		}
-		settleEndedLeases(settle, slow, results)
-	}
+
+	byPartition := partitionSets(sets)
+	awaitLeased := b.ackMessageSets(ctx, group, sets, items, results)
+	slow := b.ackFromMemory(ctx, group, byPartition, items, results)
+	b.ackInDatabase(ctx, group, slow, items, results)
+	awaitUnleased := b.ackMessageSets(ctx, group, slow, items, results)
+	b.ackTiered(ctx, group, slow, items, results)
+	awaitLeased()
+	awaitUnleased()
+
 	for _, s := range sets {
 		accepted := s.accepted(results)
 		s.queue.activity.acked(accepted, int64(len(s.indexes))-accepted)
 		b.touched.add(s.partitionID)
 	}
 	return results
+}
+
+// ackInDatabase serves sets whose cursors must be read first.
+func (b *Broker) ackInDatabase(
+	ctx context.Context, group string, slow []*ackSet, items []AckItem, results []AckResult,
+) {
+	if len(slow) == 0 {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	defer cancel()
+	ctx, settle := b.db.SettleAfter(ctx)
+	rest := b.ackFromPeek(ctx, group, slow, items, results)
+	for _, s := range b.ackTogether(ctx, group, rest, items, results) {
+		b.ackSlowly(ctx, s, group, items, results)
+	}
+	settleEndedLeases(settle, slow, results)
 }
 
 // settleEndedLeases waits for the synchronous standbys if a set was refused because its lease has ended. That is also
@@ -320,6 +342,10 @@ func (b *Broker) ackSlowly(ctx context.Context, s *ackSet, group string, items [
 		d, cursor, err = b.ackLookedUp(ctx, s, group, items)
 	}
 	switch {
+	case errors.Is(err, errTracksMessages) && s.queue.options.EverTiered() && s.source == nil:
+		s.messageGroup = cursor.Group // ackMessageSets follows the request's first pass
+		s.tracksMessages = true
+		return
 	case errors.Is(err, errTracksMessages):
 		b.ackMessages(ctx, cursor.Group, group, []*ackSet{s}, items, results)
 		return
@@ -328,6 +354,9 @@ func (b *Broker) ackSlowly(ctx context.Context, s *ackSet, group string, items [
 		return
 	case errors.Is(err, pg.ErrNoCursor):
 		s.refuse(results, errNoConsumer)
+		return
+	case errors.Is(err, errBodyAbsent):
+		s.fail(results, errBodyAbsent.Error(), err)
 		return
 	case errors.As(err, &closed):
 		s.fail(results, closed.ClientText(), err)
@@ -451,7 +480,11 @@ func (b *Broker) ackUnderLock(ctx context.Context, s *ackSet, group string, item
 		d = ackrule.Decide(&s.queue.options, state, list)
 		d.Accept(ofReplay)
 		if d.Bury >= 0 {
-			if err := b.bury(ctx, tx, s, group, &d); err != nil {
+			err := b.bury(ctx, tx, s, group, &d)
+			if errors.Is(err, errBodyAbsent) {
+				s.source.completed = s.completedBefore(list, d.Bury)
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -503,14 +536,14 @@ func (b *Broker) bury(ctx context.Context, tx *pg.AckTx, s *ackSet, group string
 func (b *Broker) letterOf(
 	s *ackSet, group string, d *ackrule.Decision, retry int, stored *pg.Segment,
 ) (*pg.DeadLetter, error) {
-	decoded, err := b.openOne(s.queue.id, s.partition.id, stored, int(d.Bury-stored.Base))
+	decoded, index, err := b.openLetterRecord(s, *stored, d.Bury)
 	if err != nil {
 		return nil, b.unreadable(s.queue, err)
 	}
-	if decoded.Removed(0) {
+	if decoded.Removed(index) {
 		return nil, errRecordRemoved
 	}
-	m, err := messageAt(decoded, 0, stored.CreatedAt, d.Bury, s.partition.id)
+	m, err := messageAt(decoded, index, stored.CreatedAt, d.Bury, s.partition.id)
 	if err != nil {
 		return nil, err
 	}

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -56,7 +55,7 @@ func (b *Broker) answer(ctx context.Context, outcome popOutcome) (*PopAnswer, er
 	if err := b.skipRecords(ctx, job, outcome.claims, parts); err != nil {
 		return nil, err
 	}
-	if err := b.limitDeliveries(ctx, job, outcome.claims); err != nil {
+	if err := b.limitDeliveries(ctx, job, outcome.claims, parts); err != nil {
 		return nil, err
 	}
 	req := job.call.req
@@ -110,8 +109,10 @@ func (b *Broker) answer(ctx context.Context, outcome popOutcome) (*PopAnswer, er
 	}
 	switch {
 	case req.AutoAck && job.leased:
-		if size = out.commit(b, held); len(out.Parts) == 0 {
-			return nil, errNotCommitted
+		var inDoubt bool
+		size, inDoubt = out.commit(b, held)
+		if len(out.Parts) == 0 {
+			return nil, b.notCommitted(ctx, outcome, inDoubt)
 		}
 	case !req.AutoAck:
 		b.leases.add(out.Lease, req.Consumer, held)
@@ -121,32 +122,6 @@ func (b *Broker) answer(ctx context.Context, outcome popOutcome) (*PopAnswer, er
 	out.handed = &handedOut{b: b, bytes: size, parts: held}
 	b.watch.took(size)
 	return out, nil
-}
-
-// claimedParts reads the segments of each claim.
-func (b *Broker) claimedParts(ctx context.Context, outcome popOutcome) ([]claimedPart, error) {
-	job := outcome.job
-	parts := make([]claimedPart, len(outcome.claims))
-	for i := range outcome.claims {
-		c := &outcome.claims[i]
-		if c.Outcome != pg.Claimed {
-			continue
-		}
-		if outcome.recalled != nil {
-			parts[i].segments = outcome.recalled[i].segments
-			b.tail.CountHits(len(parts[i].segments))
-			continue
-		}
-
-		var err error
-		if parts[i].segments, err = b.segmentsOf(ctx, job.entries[i].partition, c); err == nil {
-			continue
-		}
-		if err = b.unreadable(job.queue, err); !job.leased || !errors.As(err, &parts[i].unreadable) {
-			return nil, err
-		}
-	}
-	return parts, nil
 }
 
 // holds is what the job's lease holds of its i-th entry.
@@ -205,50 +180,6 @@ func (part *PopPart) take(s *tail.Entry, selected []int64, c *pg.Claiming, hold 
 		hold.ids = append(hold.ids, s.IDs[i*segment.HashSize:(i+1)*segment.HashSize]...)
 	}
 	return nil
-}
-
-// segmentsOf returns the segments of a claim, decoded, in order; those that retention emptied are left out.
-func (b *Broker) segmentsOf(ctx context.Context, p *partition, c *pg.Claiming) ([]*tail.Entry, error) {
-	out := make([]*tail.Entry, len(c.Segments))
-	var absent []pg.Place
-	var absentAt []int
-	for i := range c.Segments {
-		s := &c.Segments[i]
-		if s.Body == nil {
-			if cached, ok := b.tail.Get(p.id, s.Base, s.CreatedAt); ok {
-				out[i] = cached
-				continue
-			}
-			absent, absentAt = append(absent, pg.Place{Partition: p.id, Base: s.Base}), append(absentAt, i)
-			continue
-		}
-		decoded, err := b.keep(p, s)
-		if err != nil {
-			return nil, err
-		}
-		out[i] = decoded
-	}
-	if len(absent) > 0 {
-		read, err := b.db.ReadSegments(ctx, absent)
-		if err != nil {
-			return nil, err
-		}
-		for k, i := range absentAt {
-			if read[k].Body == nil {
-				continue
-			}
-			if out[i], err = b.keep(p, &read[k]); err != nil {
-				return nil, err
-			}
-		}
-	}
-	kept := out[:0]
-	for _, s := range out {
-		if s != nil {
-			kept = append(kept, s)
-		}
-	}
-	return kept, nil
 }
 
 // keep decodes a committed segment and remembers it.

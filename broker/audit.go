@@ -17,6 +17,9 @@ func (b *Broker) writeQueue(ctx context.Context, queue pg.NewQueue,
 	var change audit.Change
 	describing := func(tx pg.ConfigureTx, stored pg.Queue, created bool) (pg.Queue, error) {
 		merged, err := merge(tx, stored, created)
+		if err == nil {
+			merged, err = b.settleStorage(ctx, tx, stored.Options, merged, created)
+		}
 		if err == nil && audit.Active(ctx) {
 			change = queueChange(stored, merged, created)
 		}

@@ -21,6 +21,7 @@ import (
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
 	"waggle/internal/lib/budget"
+	"waggle/internal/lib/objectread"
 	"waggle/internal/lib/tally"
 	"waggle/pg"
 )
@@ -83,6 +84,8 @@ type Config struct {
 	QueueDefaults *QueueDefaults
 	// PushesFailFast makes pushes fail as soon as the database is known to be down, so that the caller can spool them.
 	PushesFailFast bool
+	// Objects reads tiered bodies. With nil, reading one fails.
+	Objects *objectread.Reader
 }
 
 const (
@@ -157,6 +160,8 @@ type Broker struct {
 	scanTime time.Duration
 	// claimWait is the constant of that name, unless a test has changed it.
 	claimWait time.Duration
+	// These are maxLeasedRead, maxDownloadWait and minStallPause, unless a test has changed them.
+	leasedRead, downloadWait, stallPause time.Duration
 
 	ctx    context.Context // ends with Close: for work that no caller waits for
 	cancel context.CancelCauseFunc
@@ -221,6 +226,9 @@ func New(config Config) *Broker {
 	b.logs = newLogReader(b)
 	b.scanTime = maxScanTime
 	b.claimWait = claimWait
+	b.leasedRead = maxLeasedRead
+	b.downloadWait = maxDownloadWait
+	b.stallPause = minStallPause
 	b.delivery = newDeliveryEngine(b)
 	b.metrics = newMetrics(config.Registerer, b)
 	for range config.Lanes {

@@ -12,10 +12,13 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/dedup"
+	"waggle/broker/internal/download"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/fault"
+	"waggle/internal/lib/budget"
 	"waggle/internal/lib/grant"
+	"waggle/internal/lib/objectread"
 	"waggle/internal/lib/retry"
 	"waggle/pg"
 )
@@ -46,6 +49,11 @@ type bundle struct {
 	prepare func(*pgx.Batch)
 	// also runs under all locks, before the commit.
 	also func(ctx context.Context, tx *pg.BundleTx) error
+	// room, if not nil, is the admission capacity that the pushes hold.
+	room *budget.Hold
+
+	// downloads brings the tiered bodies that acks with key or message delivery need.
+	downloads *download.Wait
 
 	parts []*part
 	// learned holds, by partition, what an attempt found stored at or after the head that it knew, in this history of the database.
@@ -81,6 +89,8 @@ const (
 
 const bundleTries = 12
 
+const overloadedText = "too many bytes are waiting to be written to the database; nothing was applied, retry later"
+
 // bundleRetry spaces the attempts of a bundle under contention. The delays add up to about 370 ms.
 var bundleRetry = retry.Policy{Initial: 7 * time.Millisecond, Max: 40 * time.Millisecond, Jitter: 0.3}
 
@@ -89,11 +99,19 @@ var bundleRetry = retry.Policy{Initial: 7 * time.Millisecond, Max: 40 * time.Mil
 func (u *bundle) run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*dbTimeout)
 	defer cancel()
+	u.downloads = u.b.delivery.Downloads().NewGatheringWait()
+	defer u.downloads.Close()
 	var held error // what others had locked, if that is why the time is over
 	backoff := bundleRetry.Start()
 	for try := 1; ; try++ {
 		err := u.once(ctx, held != nil)
 		u.lastError = err
+		if absent, ok := errors.AsType[bodyFetcher](err); ok && try < bundleTries {
+			if err := u.fetch(ctx, absent); err != nil {
+				return err
+			}
+			continue
+		}
 		if pg.LockTimedOut(err) {
 			if u.noWait {
 				return err
@@ -111,6 +129,12 @@ func (u *bundle) run(ctx context.Context) error {
 			u.b.config.FloorRaised()
 			return err
 		case errors.Is(err, errUnchecked) && u.b.failingFast() && retry.Sleep(ctx, outageRetry) == nil:
+			try--
+			continue
+		case download.IsPending(err):
+			if err := u.fetch(ctx, pendingBodies{err, u.downloads}); err != nil {
+				return err
+			}
 			try--
 			continue
 		case try == bundleTries || !errors.Is(err, errAgain) && pg.Classify(err) != pg.Contended:
@@ -373,10 +397,8 @@ func (u *bundle) decide(ctx context.Context, tx *pg.BundleTx, groups bundleGroup
 		}
 		return u.refusedAppend(p, a)
 	}
-	for i, s := range u.sets {
-		if err := s.decide(ctx, u, tx, i); err != nil {
-			return err
-		}
+	if err := u.decideSets(ctx, tx); err != nil {
+		return err
 	}
 	if err := groups.decide(ctx, u, tx); err != nil {
 		return err
@@ -478,7 +500,7 @@ func (u *bundle) failure(err error) error {
 	switch {
 	case errors.As(err, &rollback):
 		return rollback
-	case errors.As(err, new(*grant.MissingError)):
+	case errors.As(err, new(*grant.MissingError)), objectread.IsReason(CauseOf(err).Reason):
 		return err
 	case errors.As(err, &closed):
 		return &Rollback{Reason: ReasonDatabase, Text: closed.ClientText(), Cause: CauseOf(err)}

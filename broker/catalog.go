@@ -298,6 +298,9 @@ func (c *catalog) ensure(ctx context.Context, keys []queueKey) (map[queueKey]*qu
 	if err != nil {
 		return nil, err
 	}
+	if err := c.b.createTiered(ctx, missing, options); err != nil {
+		return nil, err
+	}
 	made, err := c.b.db.EnsureQueues(ctx, missing, options)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/wireid"
+	"waggle/internal/lib/objectread"
 	"waggle/pg"
 )
 
@@ -187,6 +188,61 @@ func (w *watch) retryIn(e *readyEntry, state entryState, wait time.Duration) {
 		w.serveAndUnlock(s)
 	})
 	e.timer = timer
+}
+
+// stall holds back the partition of a claim that has been undone.
+func (w *watch) stall(j *claimJob, at tieredSegment) {
+	s := j.set
+	e := j.entries[at.claim]
+	w.mu.Lock()
+	defer w.serveAndUnlock(s)
+
+	e.next = -1
+	e.mark(-1)
+	if s.gone || e.state == claiming || j.generation < s.group.Generation {
+		return
+	}
+	if !isDownloading(at.failure) {
+		w.pauseStalled(e, at.failure)
+		return
+	}
+
+	pending := &stall{failure: errDownloading}
+	e.become(stalled)
+	s.stalls[e] = pending
+	reference := slices.Clone(at.stored.Body)
+	w.b.spawn(func() { w.downloadStalled(j.queue, e, pending, reference) })
+}
+
+// pauseStalled stalls an entry for a while. It is called with mu held.
+func (w *watch) pauseStalled(e *readyEntry, failure *objectread.Error) {
+	s := e.set
+	pause := min(time.Duration(len(s.stalls))*pausePerPartition, maxStallPause)
+	w.retryIn(e, stalled, max(pause, w.b.stallPause))
+	s.stalls[e] = &stall{failure: failure}
+	s.storeIsFailing.Store(!failure.Damaged)
+}
+
+// downloadStalled fetches the body that a stalled entry waits for.
+func (w *watch) downloadStalled(q *queue, e *readyEntry, pending *stall, reference []byte) {
+	err := w.b.delivery.Downloads().Fetch(reference)
+	failure, failed := errors.AsType[*objectread.Error](err)
+	if failed {
+		w.b.logUnreadable(q, failure)
+	} else {
+		e.set.storeIsFailing.Store(false)
+	}
+
+	w.mu.Lock()
+	defer w.serveAndUnlock(e.set)
+	switch {
+	case e.set.stalls[e] != pending: // a seek has ended the stall
+	case failed:
+		w.pauseStalled(e, failure)
+	default:
+		e.become(ready)
+		e.set.ready.MoveToFront(e.element)
+	}
 }
 
 // unwanted says why a claim that has waited for its turn is not worth sending any more.

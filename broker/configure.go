@@ -78,6 +78,9 @@ func (b *Broker) admitOptions(ctx context.Context, sent map[string]any) error {
 	if err := b.admitSizeLimit(ctx, sent); err != nil {
 		return err
 	}
+	if err := b.admitStorage(ctx, sent); err != nil {
+		return err
+	}
 
 	names, step := options.Youngest(sent)
 	if len(names) == 0 {

@@ -40,7 +40,7 @@ func TestContract1ConfigureEchoesAndDeleteDeletes(t *testing.T) {
 	for key, value := range sent {
 		require.Equal(t, fmt.Sprint(value), fmt.Sprint(answer.Options[key]), key)
 	}
-	require.Len(t, answer.Options, len(sent)+11, "plus the options that the contract does not have")
+	require.Len(t, answer.Options, len(sent)+13, "plus the options that the contract does not have")
 	require.Equal(t, []string{"name\uFFFDspace", "t"}, []string{answer.Namespace, answer.Task})
 	id := answer.QueueID
 

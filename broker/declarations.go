@@ -52,7 +52,7 @@ func (b *Broker) DeclaredQueues(ctx context.Context, tenant uuid.UUID, after str
 	}
 
 	builtIn := declaredQueue(newConfigured(nil)).Options
-	local := declaredQueue(newConfigured(b.config.QueueDefaults.values())).Options
+	local := declaredQueue(newConfigured(b.config.QueueDefaults.expected(nil))).Options
 	isDefault := func(name string, value any) bool { return value == builtIn[name] && value == local[name] }
 
 	queues := make([]DeclaredQueue, len(rows))
@@ -80,7 +80,7 @@ func (b *Broker) PreviewQueue(ctx context.Context, req ConfigureRequest, earlier
 		return before, after, unreachable(err)
 	}
 
-	row := newConfigured(b.config.QueueDefaults.values())
+	row := newConfigured(b.config.QueueDefaults.expected(req.Options))
 	if len(found) > 0 {
 		row = found[0]
 	}
@@ -99,6 +99,9 @@ func (b *Broker) PreviewQueue(ctx context.Context, req ConfigureRequest, earlier
 	after = declaredQueue(row)
 
 	err = b.admitPreviewed(ctx, req.Options, before, after)
+	if err == nil {
+		err = b.previewStorage(ctx, req, before, after)
+	}
 	switch {
 	case err != nil:
 	case len(found) == 0:

@@ -243,7 +243,7 @@ func (w *watch) job(s *readySet, c *popCall, entries []*readyEntry, runs []recal
 	}
 	o := s.queue.options
 	j.leased = !c.req.AutoAck || o.EncryptionEnabled || o.EverEncrypted || s.limit().RatePerSecond > 0 ||
-		j.skips || s.limit().Replays
+		j.skips || s.limit().Replays || o.EverTiered()
 	seconds := c.req.LeaseSeconds
 	if seconds <= 0 {
 		seconds = o.LeaseTime

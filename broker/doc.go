@@ -48,6 +48,7 @@
 //	configure.go options.go compaction.go         queue options (internal/options)
 //	audit.go                                      what the audit trail records of changes
 //	size_limit.go                                 refusals of full queues
+//	storage.go                                    the conditions of storage=tiered
 //	declarations.go                               lists and previews for `waggle export` and `waggle apply`
 //	groupadmin.go group_settings.go               seeks, deletion and settings of groups
 //	purge.go deadletters.go open_messages.go      operator requests for messages
@@ -74,6 +75,7 @@
 //
 //	pop.go discovery.go subscription.go           requests, pops by namespace or task, and start positions
 //	answer.go leases.go                           responses (internal/tail), and the cache of leased messages
+//	claimed_parts.go stall.go ack_tiered.go       reading claims, and tiered bodies (internal/download)
 //	autopilot.go conflation.go skip.go            batch sizes, newest-only groups, and filters
 //	group_limits.go poison.go                     pauses, rate limits and deliveryLimit
 //	hints.go interest.go names.go                 wakes and invalidations, and the queues that need them
@@ -93,6 +95,7 @@
 //	message_answer.go message_acks.go             responses and acks
 //	message_riders.go message_reserve.go          claims for this broker's own appends
 //	message_bundle.go                             acks within transactions
+//	message_tiered.go                             pops and transactions that wait for tiered bodies
 //
 // Transactions:
 //

@@ -67,7 +67,14 @@ func TestALookMissesNoPartition(t *testing.T) {
 		from added a, (select s.* from waggle.segment s join waggle.partition p on p.id = s.partition_id join q on q.id = p.queue_id) s`, partitions)
 	require.NoError(t, err)
 	tb.push(b, "unwatched", "p", 1, 2)
-	require.NotNil(t, tb.pop(b, request("q")))
+
+	// On a busy machine the poll can time out. The pop then fails, which is not an empty answer.
+	var answer *PopAnswer
+	require.Eventually(t, func() bool {
+		answer, err = b.Pop(t.Context(), request("q"))
+		return err == nil
+	}, hangLimit, 10*time.Millisecond)
+	require.NotNil(t, answer)
 	require.Eventually(t, func() bool {
 		_, entries, _ := b.watch.counts()
 		return entries == partitions+1

@@ -11,6 +11,7 @@ import (
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
+	"waggle/fault"
 )
 
 // FetchRequest reads logs by offset, without a cursor. It waits up to MaxWait until MinBytes of payload are there.
@@ -43,6 +44,8 @@ const (
 	// LogDiverged means that the log has lost records that the reader has seen, and may have reused their offsets.
 	// Fetched.Next is where to read again.
 	LogDiverged FetchProblem = "LOG_DIVERGED"
+	// StorageError means that the next record is in the object store, and cannot be read. Fetched.Cause says why.
+	StorageError FetchProblem = "STORAGE_ERROR"
 )
 
 // Fetched answers an entry at the same index. High is the offset that the next record will get, Start the lowest retained
@@ -52,6 +55,8 @@ type Fetched struct {
 	High    int64
 	Start   int64
 	Problem FetchProblem
+	// Cause is set with StorageError.
+	Cause fault.Cause
 	// Next is the offset at which to continue: after the last record, and after any removed records that were passed.
 	Next int64
 	// LastMillis is when the last record before Next was appended, in Unix milliseconds. It is set only for an entry
@@ -79,6 +84,7 @@ var fetchProblems = map[logread.Problem]FetchProblem{
 
 // Fetch answers every entry. Records are in offset order without gaps, but for what retention or compaction
 // took. The memory of the answer is shared with other readers; release must be called once it has been written.
+// If every entry would get StorageError, Fetch fails instead, so that a reader of one partition cannot overlook it.
 func (b *Broker) Fetch(ctx context.Context, req FetchRequest) (answers []Fetched, release func(), err error) {
 	n := len(req.Entries)
 	if n == 0 {
@@ -106,6 +112,7 @@ func (b *Broker) Fetch(ctx context.Context, req FetchRequest) (answers []Fetched
 	}
 
 	hasRecords := slices.ContainsFunc(sink.answers, func(answer Fetched) bool { return len(answer.Records) > 0 })
+	stopped := 0
 	for i, log := range logs {
 		answer := &sink.answers[i]
 		answer.High, answer.Start, answer.Problem = log.High, log.Start, fetchProblems[log.Problem]
@@ -114,12 +121,25 @@ func (b *Broker) Fetch(ctx context.Context, req FetchRequest) (answers []Fetched
 			continue
 		}
 
-		// What can be read does not wait for a missing key.
 		err := b.unreadable(&queue{queueKey: queueKey{req.Tenant, req.Entries[i].Queue}}, log.Unreadable)
+		if failure := log.StoreFailure(); failure != nil {
+			if len(answer.Records) == 0 {
+				answer.Problem, answer.Cause = StorageError, failure.Cause()
+				stopped++
+			}
+			continue
+		}
+
+		// What can be read does not wait for a missing key.
 		if _, sealed := errors.AsType[*SealedError](err); !sealed || !hasRecords {
 			release()
 			return nil, nil, unavailable(err)
 		}
+	}
+
+	if n > 0 && stopped == n {
+		release()
+		return nil, nil, unavailable(logs[0].Unreadable)
 	}
 	return sink.answers, release, nil
 }

@@ -25,7 +25,7 @@ func newLogReader(b *Broker) *logread.Reader {
 	}
 	return logread.New(logread.Config{
 		DB: b.db, Cache: b.tail, Source: logSource{b}, Memory: budget.New(int64(b.config.FetchBytes)),
-		PollInterval: interval, Timeout: dbTimeout,
+		Objects: b.config.Objects, PollInterval: interval, Timeout: dbTimeout,
 	})
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/google/uuid"
@@ -14,6 +16,7 @@ import (
 	"waggle/broker/wireid"
 	"waggle/internal/lib/grant"
 	"waggle/internal/lib/jobinfo"
+	"waggle/internal/lib/objectread"
 	"waggle/internal/lib/tally"
 	"waggle/pg"
 )
@@ -35,36 +38,50 @@ type messageAck struct {
 	ack   delivery.Ack
 }
 
-// ackMessageLeases applies the sets whose lease holds single messages, and returns the others.
-func (b *Broker) ackMessageLeases(ctx context.Context, group string, sets []*ackSet, items []AckItem,
-	results []AckResult,
-) []*ackSet {
-	var byGroup map[int64][]*ackSet
+// partitionSets returns the sets whose lease does not hold single messages, and gives the others their messageGroup.
+func partitionSets(sets []*ackSet) []*ackSet {
 	for _, s := range sets {
 		if id, ok := wireid.ParseGroupLease(s.lease); ok {
-			if byGroup == nil {
-				byGroup = map[int64][]*ackSet{}
-			}
-			byGroup[id] = append(byGroup[id], s)
+			s.messageGroup = id
+			s.tracksMessages = true
 		}
 	}
-	if byGroup == nil {
+
+	tracksMessages := func(s *ackSet) bool { return s.tracksMessages }
+	if !slices.ContainsFunc(sets, tracksMessages) {
 		return sets
 	}
+	return slices.DeleteFunc(slices.Clone(sets), tracksMessages)
+}
 
-	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
-	defer cancel()
-	for id, ofGroup := range byGroup {
-		b.ackMessages(ctx, id, group, ofGroup, items, results)
-	}
-
-	var rest []*ackSet
+// ackMessageSets applies the sets that track messages. Those of a tiered queue may wait for the object store, so they
+// run beside the request's other acks. Their results must not be read until wait has returned.
+func (b *Broker) ackMessageSets(ctx context.Context, group string, sets []*ackSet, items []AckItem,
+	results []AckResult,
+) (wait func()) {
+	byGroup := map[int64][]*ackSet{}
 	for _, s := range sets {
-		if _, ok := wireid.ParseGroupLease(s.lease); !ok {
-			rest = append(rest, s)
+		if s.tracksMessages {
+			byGroup[s.messageGroup] = append(byGroup[s.messageGroup], s)
 		}
 	}
-	return rest
+	if len(byGroup) == 0 {
+		return func() {}
+	}
+
+	limited, cancel := context.WithTimeout(ctx, dbTimeout)
+	var tiered sync.WaitGroup
+	for id, ofGroup := range byGroup {
+		if len(ofGroup) < len(sets) && ofGroup[0].queue.options.EverTiered() {
+			tiered.Go(func() { b.ackMessages(limited, id, group, ofGroup, items, results) })
+			continue
+		}
+		b.ackMessages(limited, id, group, ofGroup, items, results)
+	}
+	return func() {
+		tiered.Wait()
+		cancel()
+	}
 }
 
 // ackMessages applies sets of the tenant's partitions to the group with the ID.
@@ -236,8 +253,13 @@ func (b *Broker) messageAckResult(q *queue, ack *delivery.Ack, acked delivery.Ac
 		return AckResult{Error: errTooFarAhead}
 	case delivery.Deferred:
 		return AckResult{Error: errAckBytes}
+	case delivery.RoundFailed:
+		return AckResult{Error: errAckFlush, Cause: CauseOf(acked.Err)}
 	case delivery.Unreadable:
 		err := b.unreadable(q, acked.Err)
+		if failure, isTiered := errors.AsType[*objectread.Error](err); isTiered {
+			err = failure.Cause() // the full text may name the store's host
+		}
 		return AckResult{Error: err.Error(), Cause: CauseOf(err)}
 	default:
 		return AckResult{Error: errLease}

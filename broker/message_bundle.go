@@ -11,6 +11,7 @@ import (
 
 	"waggle/broker/internal/ackrule"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/download"
 	"waggle/pg"
 )
 
@@ -56,6 +57,9 @@ func (groups bundleGroups) decide(ctx context.Context, u *bundle, tx *pg.BundleT
 		if errors.Is(err, pg.ErrNoGroup) || errors.Is(err, delivery.ErrRetry) {
 			return errAgain
 		}
+		if download.IsPending(err) {
+			return err
+		}
 		if err != nil {
 			return u.b.unreadable(g.sets[0].queue, err)
 		}
@@ -82,9 +86,15 @@ func (g *bundleGroup) decide(ctx context.Context, u *bundle, tx *pg.BundleTx) er
 			acks = append(acks, s.deliveryAck(&u.acks[i]))
 		}
 	}
-	outcomes, err := g.tx.Ack(acks)
+	outcomes, err := g.tx.Ack(acks, u.downloads)
 	if err != nil {
 		return err
+	}
+
+	for _, acked := range outcomes {
+		if acked.Outcome == delivery.Unreadable && download.IsPending(acked.Err) {
+			return acked.Err
+		}
 	}
 
 	next := 0

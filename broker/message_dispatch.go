@@ -138,7 +138,7 @@ func (m *messageSet) owes(c *popCall) bool {
 	if c.cutoff != 0 {
 		news = min(news, c.cutoff)
 	}
-	return state.emptyAt < max(news, m.askedAt(c))
+	return max(state.emptyAt, c.unreadableClaims[m].seq) < max(news, m.askedAt(c))
 }
 
 // setCutoff lets a concluding call ignore the news that come after its poll. Otherwise a busy group would keep it
@@ -284,7 +284,7 @@ func (w *watch) messageJob(s *readySet, c *popCall, pinned *partition) *claimJob
 		Feed: s.messages.feed, Keyed: s.messages.mode == PerKey, Lease: wireid.GroupLease(s.key.group),
 		LeaseTime: time.Duration(min(c.req.LeaseSeconds, math.MaxInt32)) * time.Second,
 		Batch:     c.req.Batch, PerKey: max(c.req.PerKey, 1), MaxBytes: maxPopBytes, AutoAck: c.req.AutoAck,
-		Abandoned: &c.gone,
+		Abandoned: &c.gone, Arrived: c.arrived, Deadline: c.downloadDeadline(), WaitsOnce: len(c.places) > 1,
 	}
 	c.req.sqs.shape(&claim)
 	if c.maxBytes > 0 {
@@ -336,7 +336,9 @@ func (w *watch) messageClaimEnded(j *claimJob, err error) (unwanted bool) {
 	c.claiming = false
 	places := c.places
 	exhausted := false
+	isDeferred := w.deferUnreadable(j, err)
 	switch {
+	case isDeferred:
 	case err != nil:
 		w.messageClaimFailed(j, err)
 	case len(claimed.Messages) > 0:
@@ -359,11 +361,14 @@ func (w *watch) messageClaimEnded(j *claimJob, err error) (unwanted bool) {
 	if c.leaving {
 		w.finish(c, popOutcome{})
 	}
+	w.failIfOnlyUnreadable(c)
 	c.settle()
 
-	// Another queue of a discovery goes first, so that a busy one cannot keep the call from it.
+	// The next queue of a discovery goes first, so that busy or slow ones cannot keep the call from it.
 	var jobs []*claimJob
-	for _, at := range places {
+	current := slices.IndexFunc(places, func(at parkedAt) bool { return at.set == s })
+	for i := range places {
+		at := places[(current+1+i)%len(places)]
 		if at.set != s {
 			at.set.messages.revisit(c)
 			jobs = append(jobs, w.dispatch(at.set)...)

@@ -9,6 +9,7 @@ import (
 
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/delivery/store"
+	"waggle/broker/internal/download"
 	"waggle/broker/internal/options"
 	"waggle/broker/internal/tail"
 	"waggle/internal/lib/chans"
@@ -26,6 +27,7 @@ func newDeliveryEngine(b *Broker) *delivery.Engine {
 		Policy: b.deliveryPolicy, Decode: b.decode, Content: contentAt, Replay: b.replayContent,
 		Letter: b.messageLetter, Notify: b.roundEnded, Holdback: &b.clock.holdback, Tick: b.tick,
 		Keys: b.config.Keys, CacheBytes: cmp.Or(b.config.OpenMessageBytes, defaultOpenMessageBytes),
+		Downloads: download.NewPool(b.ctx, b.config.Objects, b.spawn),
 	})
 }
 
@@ -61,6 +63,7 @@ func (b *Broker) deliveryPolicy(group delivery.GroupRef, document []byte) delive
 		Delay:         time.Duration(options.DelayedProcessing) * time.Second,
 		Quiet:         time.Duration(options.WindowBuffer) * time.Second,
 		Paused:        options.Paused,
+		Tiered:        options.EverTiered(),
 		SplitsKeys:    group.Name == SQSGroup, // each message of a FIFO group has its own visibility
 	}
 }

@@ -7,9 +7,10 @@ import (
 	"strings"
 
 	"waggle/broker/internal/options"
+	"waggle/internal/lib/objectref"
 )
 
-// Options are a queue's settings. It has a field for each option in "Queue options" of docs/http-api.md, such as
+// Options are a queue's settings. It has a field for each queue option in docs/reference/options.md, such as
 // LeaseTime for leaseTime. EverEncrypted says that encryption has been on at some time.
 type Options options.Options
 
@@ -43,6 +44,8 @@ func mergeOptions(stored []byte, created, replace bool, sent map[string]any) ([]
 // QueueDefaults are the options that new queues start with. The zero value has none.
 type QueueDefaults struct {
 	options map[string]any
+	// tiered stands for storage=tiered. It is not among the options, because it yields where it would be refused.
+	tiered bool
 }
 
 // ParseQueueDefaults validates a JSON object of queue options. Empty text means none.
@@ -58,7 +61,27 @@ func ParseQueueDefaults(document string) (*QueueDefaults, error) {
 	if len(unknown) > 0 {
 		err = fmt.Errorf("unknown queue options: %s", strings.Join(unknown, ", "))
 	}
-	return d, err
+	if err != nil || d.options["storage"] != objectref.StorageTiered {
+		return d, err
+	}
+
+	if d.options["compaction"] == true {
+		return d, errCompactedAndTiered
+	}
+	d.tiered = true
+	delete(d.options, "storage")
+	return d, nil
+}
+
+// isTiered may be called on nil.
+func (d *QueueDefaults) isTiered() bool { return d != nil && d.tiered }
+
+// expected returns the defaults, storage included, of a queue that is created with the sent options.
+func (d *QueueDefaults) expected(sent map[string]any) options.Defaults {
+	if !d.isTiered() || sent["compaction"] == true {
+		return d.values()
+	}
+	return d.values().Under(map[string]any{"storage": objectref.StorageTiered})
 }
 
 // values may be called on nil.

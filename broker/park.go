@@ -49,6 +49,8 @@ type popCall struct {
 	gone atomic.Bool
 	// triedReplays are the sets whose replays the call has looked for.
 	triedReplays []*readySet
+	// unreadableClaims is for key and message delivery; see deferUnreadable.
+	unreadableClaims map[*messageSet]unreadableClaim
 }
 
 type parkedAt struct {
@@ -295,16 +297,23 @@ func (w *watch) lastTry(c *popCall, sets []*readySet) (next <-chan struct{}, ove
 		s.messages.revisit(c)
 		jobs = append(jobs, w.dispatch(s)...)
 	}
+	unreadable, awaitsDownload := w.stallOf(c, sets)
 	switch {
 	case c.claiming:
 		return c.settled, false
 	case c.missedReplays(sets):
 		w.finish(c, popOutcome{err: errReplayDue})
 		return nil, true
-	case w.undecided(c, sets):
+	case awaitsDownload, w.undecided(c, sets):
 		again := make(chan struct{})
 		time.AfterFunc(othersPause, func() { close(again) })
 		return again, false
+	case unreadable != nil:
+		w.finish(c, popOutcome{err: unreadable})
+		return nil, true
+	case c.deferredError() != nil:
+		w.finish(c, popOutcome{err: c.deferredError()})
+		return nil, true
 	}
 	c.finished = true
 	w.unpark(c)

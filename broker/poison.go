@@ -48,7 +48,7 @@ func judgeRedelivery(state pg.Isolation, c *pg.Claiming, limit int) (verdict, pg
 
 // limitDeliveries edits the claims in place. An isolated message is the only one in its response, across all partitions: otherwise
 // one crash would count against several messages.
-func (b *Broker) limitDeliveries(ctx context.Context, j *claimJob, claims []pg.Claiming) error {
+func (b *Broker) limitDeliveries(ctx context.Context, j *claimJob, claims []pg.Claiming, parts []claimedPart) error {
 	if j.queue.options.DeliveryLimit == 0 || j.call.req.AutoAck {
 		return nil
 	}
@@ -57,7 +57,7 @@ func (b *Broker) limitDeliveries(ctx context.Context, j *claimJob, claims []pg.C
 		c := &claims[i]
 		// An expiry is reported once, so it must be recorded even if this response will not include the partition.
 		if c.Outcome == pg.Claimed && c.First <= c.Repeated && (alone < 0 || c.AfterExpiry) {
-			v, err := b.reviewRedelivery(ctx, j, j.entries[i].partition, c)
+			v, err := b.reviewRedelivery(ctx, j, j.entries[i].partition, c, &parts[i])
 			if err != nil {
 				return b.reviewFailed(j.queue, err)
 			}
@@ -94,10 +94,12 @@ func (b *Broker) reviewFailed(q *queue, err error) error {
 }
 
 // reviewRedelivery decides and stores the verdict under the cursor's lock, then applies it to the claim.
-func (b *Broker) reviewRedelivery(ctx context.Context, j *claimJob, p *partition, c *pg.Claiming) (v verdict, err error) {
+func (b *Broker) reviewRedelivery(
+	ctx context.Context, j *claimJob, p *partition, c *pg.Claiming, part *claimedPart,
+) (v verdict, err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dbTimeout)
 	defer cancel()
-	set := &ackSet{group: j.set.name, queue: j.queue, partition: p}
+	set := &ackSet{group: j.set.name, queue: j.queue, partition: p, source: &letterSource{claimed: part.segments}}
 	var cursor pg.Cursor
 	var attempt int
 	var d ackrule.Decision

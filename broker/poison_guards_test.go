@@ -27,7 +27,7 @@ func TestRedeliveryReviewNeedsTheCurrentLease(t *testing.T) {
 		job := &claimJob{queue: q, set: &readySet{}, claims: []pg.Claim{{Lease: lease}}}
 		job.set.name = QueueMode
 		claim := &pg.Claiming{Last: 2, Repeated: 2, Attempt: 2, AfterExpiry: true}
-		_, err := b.reviewRedelivery(t.Context(), job, p, claim)
+		_, err := b.reviewRedelivery(t.Context(), job, p, claim, &claimedPart{})
 		return tb.number("select batch_end from waggle.cursor"), err
 	}
 

@@ -42,6 +42,7 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, er
 	}
 	b.metrics.batching.popArrived(req.Pinned)
 	defer func() { b.watch.expectNoMore(&req, answer) }()
+	var unreadable error
 	var away time.Time // since when the database is
 	for beginnings := 0; beginnings < maxBeginnings; beginnings++ {
 		if !b.watch.sitOut(ctx, req.Wait, deadline) {
@@ -49,7 +50,16 @@ func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, er
 			return b.paused(req), ctx.Err()
 		}
 		answer, err = b.popOnce(pg.InHistory(ctx, b.db.CurrentHistory()), &req, arrived, deadline)
+		stall, hasStalled := errors.AsType[*stalledError](err)
 		switch {
+		case hasStalled && b.keepsSkipping(&req, arrived):
+			if !req.Wait && !isDownloading(stall.failure) {
+				unreadable = stall.failure
+			}
+			beginnings--
+			continue
+		case unreadable != nil && err == nil && answer.empty(): // another pop is trying the partition
+			answer, err = nil, unreadable
 		case errors.Is(err, errAppeared), errors.Is(err, errOnlyPoison), errors.Is(err, errOverRate),
 			errors.Is(err, errReplayDue), errors.Is(err, errOnlySkipped) && b.keepsSkipping(&req, arrived):
 			beginnings--

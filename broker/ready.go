@@ -61,6 +61,11 @@ type readySet struct {
 	stride  float64
 	filter  atomic.Pointer[groupFilter]
 	replays replayState
+
+	stalls map[*readyEntry]*stall
+	// storeIsFailing says that the last download failed or was slow. Pops then leave downloads to the background, or
+	// each tiered partition in turn would delay the readable ones.
+	storeIsFailing atomic.Bool
 }
 
 type entryState uint8
@@ -73,6 +78,7 @@ const (
 	leased                     // in set.leased
 	delayed                    // has nothing to give yet; a timer will make it ready; in set.delayed
 	blocked                    // may have something, but cannot be claimed for a moment; in set.blocked
+	stalled                    // its next body cannot be read from the object store; in set.stalls
 )
 
 // readyEntry is one partition as one group sees it.
@@ -104,7 +110,7 @@ func newReadySet(q *queue, name string, group pg.Group) *readySet {
 		key: setKey{q.id, group.ID}, queue: q, name: name, group: group, entries: map[int64]*readyEntry{},
 		ready: list.New(), suspects: list.New(), leased: map[*readyEntry]struct{}{}, history: q.history,
 		claiming: map[*readyEntry]struct{}{}, blocked: map[*readyEntry]struct{}{},
-		delayed: map[*readyEntry]struct{}{}, parked: list.New(),
+		delayed: map[*readyEntry]struct{}{}, parked: list.New(), stalls: map[*readyEntry]*stall{},
 		pinned: map[string]*list.List{}, due: map[*readyEntry]struct{}{}, built: make(chan struct{}), hurry: make(chan struct{}), made: time.Now(), used: time.Now(), pruned: time.Now(),
 	}
 }
@@ -165,6 +171,9 @@ func (e *readyEntry) become(state entryState) {
 	}
 	if members := e.members(); members != nil {
 		delete(members, e)
+	}
+	if e.state == stalled {
+		delete(e.set.stalls, e)
 	}
 	e.letGo()
 	e.state = state
@@ -249,7 +258,7 @@ func (e *readyEntry) released(committed int64, signalled bool) {
 // doubt voids what is known of the entry: cursors were moved.
 func (e *readyEntry) doubt() {
 	e.next, e.dirty = -1, true
-	if e.state == idle || e.state == leased || e.state == delayed {
+	if e.state == idle || e.state == leased || e.state == delayed || e.state == stalled {
 		e.become(ready)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"waggle/broker/seal"
 	"waggle/broker/segment"
+	"waggle/internal/lib/objectread"
 	"waggle/pg"
 )
 
@@ -111,6 +112,11 @@ func (b *Broker) refusesClearText(q *queue) bool {
 
 // unreadable gives an error of reading stored data of the queue its code, and logs it.
 func (b *Broker) unreadable(q *queue, err error) error {
+	if failure, ok := errors.AsType[*objectread.Error](err); ok {
+		b.logUnreadable(q, failure)
+		return err
+	}
+
 	err = sealedError(q.name, err)
 	var sealed *SealedError
 	if errors.As(err, &sealed) && b.alarms.due(alarm{q.queueKey, sealed.Code}, time.Now()) {
@@ -178,8 +184,8 @@ func (b *Broker) encodeLetter(l *pg.DeadLetter, metadata segment.Metadata, seale
 // commit acks what an autoAck pop has read under a lease, drops the parts for which that failed, and returns the size of
 // the rest. A queue with sealed segments is read so: a claim that moved its cursor at once would skip what then does not
 // open.
-func (a *PopAnswer) commit(b *Broker, held []heldPart) (size int64) {
-	lost := b.ackRead(a.Lease, held)
+func (a *PopAnswer) commit(b *Broker, held []heldPart) (size int64, inDoubt bool) {
+	lost, inDoubt := b.ackRead(a.Lease, held)
 	if len(lost) > 0 {
 		b.giveBack(a.Lease, lost)
 		a.Parts = slices.DeleteFunc(a.Parts, func(part PopPart) bool {
@@ -190,11 +196,23 @@ func (a *PopAnswer) commit(b *Broker, held []heldPart) (size int64) {
 	for i := range a.Parts {
 		size += a.Parts[i].size()
 	}
-	return size
+	return size, inDoubt
 }
 
-// ackRead completes all that is held and returns the parts whose lease did not hold so long.
-func (b *Broker) ackRead(lease uuid.UUID, held []heldPart) (lost []heldPart) {
+// notCommitted returns the error of an autoAck pop that has committed nothing. If that is certain, the pop restarts.
+func (b *Broker) notCommitted(ctx context.Context, outcome popOutcome, inDoubt bool) error {
+	if inDoubt {
+		return errNotCommitted
+	}
+	if err := b.keepOnly(ctx, outcome.job, outcome.claims, -1); err != nil {
+		return err
+	}
+	return errAgain
+}
+
+// ackRead completes all that is held and returns the parts whose lease did not hold so long. inDoubt says that
+// the database failed, so that some of those may be acked.
+func (b *Broker) ackRead(lease uuid.UUID, held []heldPart) (lost []heldPart, inDoubt bool) {
 	type answer struct {
 		part   *heldPart
 		acking *pg.Acking
@@ -218,13 +236,14 @@ func (b *Broker) ackRead(lease uuid.UUID, held []heldPart) (lost []heldPart) {
 		h := a.part
 		if (a.acking == nil || !a.acking.Moved) && (a.err == nil || !b.hasPassed(h)) {
 			lost = append(lost, *h)
+			inDoubt = inDoubt || a.err != nil
 			continue
 		}
 		if b.watch.released(h.queue, h.partition, h.group, h.generation, h.last, false) {
 			b.hints.Wake(h.queue.tenant, h.queue.name, h.partition.name)
 		}
 	}
-	return lost
+	return lost, inDoubt
 }
 
 // hasPassed looks whether an ack whose answer was lost has moved the cursor: then nobody else gets what is held.

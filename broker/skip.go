@@ -258,23 +258,12 @@ func (b *Broker) narrowClaims(ctx context.Context, j *claimJob, claims []pg.Clai
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dbTimeout)
-	defer cancel()
-	lease := j.claims[0].Lease
-	var applied []int64
-	err := b.inTurn(ctx, j.queue.activity, func() (err error) {
-		applied, err = b.db.NarrowClaims(ctx, lease, narrowings)
-		return err
-	})
+	applied, err := b.applyNarrowings(ctx, j, narrowings)
 	if err != nil {
-		if b.alarms.due(alarm{j.queue.queueKey, "WG0408"}, time.Now()) {
-			b.log.Warn("cursor not moved past skipped records", zap.String("code", "WG0408"),
-				zap.String("queue", j.queue.name), zap.Error(err))
-		}
-		return unreachable(err)
+		return err
 	}
 
-	slices.Sort(applied)
+	lease := j.claims[0].Lease
 	for k, i := range indexes {
 		c := &claims[i]
 		n := narrowings[k]
@@ -296,6 +285,28 @@ func (b *Broker) narrowClaims(ctx context.Context, j *claimJob, claims []pg.Clai
 		}
 	}
 	return nil
+}
+
+// applyNarrowings stores the narrowings, and returns the cursors that still held the job's lease, in order.
+func (b *Broker) applyNarrowings(ctx context.Context, j *claimJob, narrowings []pg.Narrowing) ([]int64, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dbTimeout)
+	defer cancel()
+	lease := j.claims[0].Lease
+	var applied []int64
+	err := b.inTurn(ctx, j.queue.activity, func() (err error) {
+		applied, err = b.db.NarrowClaims(ctx, lease, narrowings)
+		return err
+	})
+	if err != nil {
+		if b.alarms.due(alarm{j.queue.queueKey, "WG0408"}, time.Now()) {
+			b.log.Warn("cursor not moved past skipped records", zap.String("code", "WG0408"),
+				zap.String("queue", j.queue.name), zap.Error(err))
+		}
+		return nil, unreachable(err)
+	}
+
+	slices.Sort(applied)
+	return applied, nil
 }
 
 // keepsSkipping reports whether a pop that has only skipped records so far should claim again.

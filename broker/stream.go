@@ -181,7 +181,7 @@ type CyclePush struct {
 func (b *Broker) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 	room, ok := b.admit(ctx, bytesOf(c.Pushes))
 	if !ok {
-		return CycleAnswer{}, &Rollback{Reason: ReasonDatabase, Text: "too many bytes are waiting to be written to the database; nothing was applied, retry later", Cause: errOverloaded}
+		return CycleAnswer{}, &Rollback{Reason: ReasonDatabase, Text: overloadedText, Cause: errOverloaded}
 	}
 	defer room.Release()
 	return pg.Reloaded(ctx, b.db, func(ctx context.Context) (CycleAnswer, error) { return b.cycle(ctx, c) })

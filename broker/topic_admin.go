@@ -124,6 +124,9 @@ func (b *Broker) writeTopic(ctx context.Context, req TopicRequest,
 		}
 
 		if req.ValidateOnly {
+			if _, err := changeStorage(ctx, tx, before, row); err != nil {
+				return row, err
+			}
 			validated = row
 			return row, errValidated
 		}

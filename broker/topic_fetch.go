@@ -12,6 +12,7 @@ import (
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
+	"waggle/internal/lib/objectread"
 )
 
 const (
@@ -23,7 +24,7 @@ const (
 	codeUnreadableSegment = "WG0915"
 )
 
-// ErrUnreadable means that a stored segment is corrupt, or that this broker lacks its key.
+// ErrUnreadable means that a stored segment is corrupt, or that this broker lacks its key or cannot read its object.
 var ErrUnreadable = errors.New("stored records cannot be read")
 
 // ErrOffsetOutOfRange means that an offset is below the start of its log, or beyond the end.
@@ -137,6 +138,9 @@ func (f *TopicFetch) read(known knownPartitions) logread.Request {
 func (b *Broker) topicUnreadable(key queueKey, log *TopicLog, err error) {
 	err = b.unreadable(&queue{queueKey: key}, err)
 	_, logged := errors.AsType[*SealedError](err)
+	if _, isTiered := errors.AsType[*objectread.Error](err); isTiered {
+		logged = true
+	}
 	if !logged && b.alarms.due(alarm{key, codeUnreadableSegment}, time.Now()) {
 		b.log.Error("fetch cannot decode a segment", zap.String("code", codeUnreadableSegment),
 			zap.String("queue", key.name), zap.Stringer("tenant", key.tenant), zap.Error(err))

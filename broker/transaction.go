@@ -37,7 +37,7 @@ type OperationResult struct {
 }
 
 // Transact commits the operations in one transaction of the database and then wakes who waits for what was pushed. An
-// error of type *Rollback says why nothing was done; any other, that the database could not be reached.
+// error of type *Rollback says why nothing was done; any other, that the database or a tiered body could not be read.
 func (b *Broker) Transact(ctx context.Context, t Transaction) ([]OperationResult, error) {
 	var items []PushItem
 	var acks []AckItem
@@ -52,7 +52,7 @@ func (b *Broker) Transact(ctx context.Context, t Transaction) ([]OperationResult
 	}
 	room, ok := b.admit(ctx, bytesOf(items))
 	if !ok {
-		return nil, &Rollback{Reason: ReasonDatabase, Text: "too many bytes are waiting to be written to the database; nothing was applied, retry later", Cause: errOverloaded}
+		return nil, &Rollback{Reason: ReasonDatabase, Text: overloadedText, Cause: errOverloaded}
 	}
 	defer room.Release()
 	required := requireLeases(t.RequiredLeases)
@@ -60,6 +60,7 @@ func (b *Broker) Transact(ctx context.Context, t Transaction) ([]OperationResult
 	u := &bundle{
 		b: b, tenant: t.Tenant, acks: acks, sets: ackSets(acks, groups, required), required: required, also: t.applyRiders,
 	}
+	u.room = &room
 	u.delayed = t.delayedPushes()
 	u.push(items, pushed, t.ProducerSub)
 	err := b.db.Reloading(ctx, func(ctx context.Context) error {

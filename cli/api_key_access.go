@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 
@@ -89,8 +88,7 @@ func (a *keyAccess) usesDatabase(s *Session) (bool, error) {
 		return database, nil
 	}
 
-	libpq := os.Getenv("PGHOST") + os.Getenv("PGDATABASE") + os.Getenv("PGSERVICE")
-	return a.Token == "" && (a.url() != "" || a.DirectURL != "" || libpq != ""), nil
+	return a.Token == "" && a.namesDatabase(), nil
 }
 
 func isOnCommandLine(s *Session, flag string) bool {
@@ -113,7 +111,7 @@ func (a *keyAccess) useDatabase(ctx context.Context, s *Session, scope apikey.Sc
 		return databaseError(err)
 	}
 	defer db.Close()
-	if err := requireKeyTables(ctx, db, build); err != nil {
+	if err := requireMigration(ctx, db, build, migration.Teams); err != nil {
 		return err
 	}
 
@@ -128,7 +126,7 @@ func (a *keyAccess) useDatabase(ctx context.Context, s *Session, scope apikey.Sc
 	return databaseError(err)
 }
 
-func requireKeyTables(ctx context.Context, db *pg.DB, build schema.Build) error {
+func requireMigration(ctx context.Context, db *pg.DB, build schema.Build, step int) error {
 	if err := db.CheckServer(ctx); err != nil {
 		return databaseError(err)
 	}
@@ -139,7 +137,7 @@ func requireKeyTables(ctx context.Context, db *pg.DB, build schema.Build) error 
 		return databaseError(err)
 	case state.Current == 0:
 		return Fail(ExitRefused, errors.New("the database has no waggle schema; run `waggle migrate up` first"))
-	case state.Current < migration.Teams:
+	case state.Current < step:
 		return Fail(ExitRefused, pg.ErrNotFinalized)
 	}
 	return databaseError(schema.Check(build, state))

@@ -24,7 +24,7 @@ type applyCmd struct {
 
 // Help implements kong.HelpProvider.
 func (c *applyCmd) Help() string {
-	return `The file has the form that "waggle export" prints; see docs/apply.md. All of it is checked before the first
+	return `The file is like those of "waggle export"; see docs/operate/apply.md. All of it is checked before the first
 change. What it does not name keeps its value, and no queue, group or schedule is deleted.`
 }
 

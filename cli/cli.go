@@ -36,6 +36,7 @@ type CLI struct {
 	Apply     applyCmd     `cmd:"" help:"Create and change queues, groups and schedules from a YAML file."`
 	Copy      copyCmd      `cmd:"" help:"Copy queues to another deployment."`
 	APIKey    apiKeyCmd    `cmd:"" name:"api-key" help:"Create, list, rotate and revoke API keys."`
+	Objects   objectsCmd   `cmd:"" help:"Inspect, verify and adopt the messages in the object store."`
 	Migrate   MigrateCmd   `cmd:"" help:"Inspect and migrate the database schema."`
 	Leader    LeaderCmd    `cmd:"" help:"Inspect and control the leader and its maintenance jobs."`
 	Why       WhyCmd       `cmd:"" help:"Diagnose why a queue's messages are not being delivered."`

@@ -111,7 +111,11 @@ func (c *copyCmd) pass(ctx context.Context) error {
 
 	for _, name := range c.Queue {
 		if isNew(name) {
-			c.queues[name] = &queuecopy.Queue{From: c.source, To: c.target, Name: name, Progress: func(done, total int64) { c.bar.show(name, done, total) }}
+			c.queues[name] = &queuecopy.Queue{
+				From: c.source, To: c.target, Name: name,
+				Progress: func(done, total int64) { c.bar.show(name, done, total) },
+				Warn:     c.bar.notice,
+			}
 		}
 		if err := c.queues[name].Pass(ctx); err != nil {
 			return fmt.Errorf("copy queue %q (a rerun resumes): %w", name, err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/url"
+	"os"
 
 	"waggle/node"
 	"waggle/pg/schema"
@@ -36,6 +37,12 @@ func (d *Database) url() string {
 		Scheme: "postgres", User: user, Host: net.JoinHostPort(d.PGHost, cmp.Or(d.PGPort, "5432")),
 		Path: "/" + cmp.Or(d.PGDB, "postgres"),
 	}).String()
+}
+
+// namesDatabase reports whether a flag or a variable says where the database is.
+func (d *Database) namesDatabase() bool {
+	libpq := os.Getenv("PGHOST") + os.Getenv("PGDATABASE") + os.Getenv("PGSERVICE")
+	return d.url() != "" || d.DirectURL != "" || libpq != ""
 }
 
 // direct is the URL for what must not pass a transaction pooler. It carries the schema.

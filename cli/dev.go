@@ -28,7 +28,8 @@ type DevCmd struct {
 	Respawn bool   `env:"-" help:"Restart brokers that exit."`
 	Admin   bool   `env:"-" help:"Serve /debug/pprof on each broker (addresses are in cluster.json) and enable PostgreSQL statement statistics."`
 
-	Connectors string `env:"-" help:"Give the brokers this connectors file. SIGHUP reloads it."`
+	Connectors  string `env:"-" help:"Give the brokers this connectors file. SIGHUP reloads it."`
+	ObjectStore string `env:"-" placeholder:"DIR" help:"Directory for tiered queues, or the YAML file of a bucket."`
 }
 
 // Help says what else the command listens to.
@@ -75,6 +76,12 @@ func (c *DevCmd) Run(ctx context.Context, s *Session) error {
 		reload, end := s.connectorReload(c.Connectors)
 		defer end()
 		config.Connectors, config.ConnectorReload = c.Connectors, reload
+	}
+	if c.ObjectStore != "" {
+		if err := prepareDevObjectStore(ctx, c.ObjectStore, s.Stderr); err != nil {
+			return Fail(ExitUsage, err)
+		}
+		config.ObjectStore = c.ObjectStore
 	}
 	if c.Demo {
 		config.Traffic, config.Environ = demo.Run, append([]string{"METRICS_FLUSH_MS=5s"}, s.Environ...)

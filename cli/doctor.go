@@ -24,6 +24,8 @@ type DoctorCmd struct {
 	Lanes   int           `default:"0" help:"The brokers' --lanes setting; 0 means automatic."`
 	FailOn  string        `env:"-" enum:"problem,warning" default:"warning" help:"Lowest severity that fails the command: problem (exit code 1) or warning (exit code 7)."`
 	Lag     time.Duration `env:"-" default:"5m" help:"Maximum acceptable consumer group lag."`
+
+	ObjectStore string `placeholder:"FILE" help:"The brokers' --object-store, which is tested with a small object."`
 }
 
 // chosenLanes is the most that a broker chooses itself.
@@ -37,6 +39,10 @@ func (c *DoctorCmd) Run(ctx context.Context, s *Session) error {
 	config, err := c.config(s)
 	if err != nil {
 		return err
+	}
+	config.ObjectStore, err = openObjectStore(c.ObjectStore)
+	if err != nil {
+		return Fail(ExitUsage, err)
 	}
 	report, err := doctor.Examine(ctx, config)
 	if err != nil {
@@ -60,6 +66,7 @@ func (c *DoctorCmd) config(s *Session) (doctor.Config, error) {
 		}
 		config.URLs, config.LookAtDatabase, config.DirectURL = nil, true, cluster.Postgres
 		config.Schema = cluster.Schema
+		c.ObjectStore = cmp.Or(c.ObjectStore, cluster.ObjectStore)
 		for _, b := range cluster.Brokers {
 			config.URLs = append(config.URLs, b.HTTP)
 		}

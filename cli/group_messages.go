@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"waggle/cli/internal/show"
@@ -77,6 +78,9 @@ func (c *GroupMessagesCmd) printPage(w io.Writer, page *client.OpenMessagePage) 
 	printf(w, "\n")
 	table(w, rows)
 
+	if i := slices.IndexFunc(page.Messages, func(m client.OpenMessage) bool { return m.ReadError != "" }); i >= 0 {
+		printf(w, "\nSome IDs and keys cannot be read: %s\n", page.Messages[i].ReadError)
+	}
 	if page.NextAfter != "" {
 		printf(w, "\nMore follow: add --after %s\n", show.ShellWord(page.NextAfter))
 	}

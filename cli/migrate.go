@@ -11,6 +11,8 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/cli/internal/show"
+	"waggle/internal/lib/health"
+	"waggle/internal/lib/objectref"
 	"waggle/pg/schema"
 )
 
@@ -372,6 +374,9 @@ func writeQueues(w io.Writer, queues []schema.QueueFormat) {
 		if q.ReadFloor > q.WriteFormat {
 			note = "rewrite in progress"
 		}
+		if note != "" && q.ReadFloor >= int(objectref.Format) {
+			note += ", after any tiered messages are back"
+		}
 		rows = append(rows, []string{q.Name, q.Tenant.String(), number(int64(q.WriteFormat)), number(int64(q.ReadFloor)), note})
 	}
 	table(w, rows)
@@ -381,13 +386,14 @@ func writeQueues(w io.Writer, queues []schema.QueueFormat) {
 type MigrateQueueUpCmd struct {
 	Migrator
 	Chosen
-	Format int `name:"target-version" env:"-" help:"Record format. Defaults to the newest that this build supports."`
+	Format int `name:"target-version" env:"-" help:"Record format. Defaults to 4. Only tiered queues need 5."`
 }
 
 // Run implements the command.
 func (c *MigrateQueueUpCmd) Run(ctx context.Context, s *Session) error {
-	format := cmp.Or(c.Format, schema.RecordKnows)
-	return c.move(ctx, s, &c.Chosen, format, (*schema.Migration).RecordsUp, "now write record format %d; stored records are unchanged\n")
+	format := cmp.Or(c.Format, int(objectref.Format)-1) // references would only stand in the way of a rollback
+	return c.move(ctx, s, &c.Chosen, format, (*schema.Migration).RecordsUp,
+		"moved to record format %d; stored records are unchanged\n")
 }
 
 // MigrateQueueDownCmd moves queues back to an earlier record format.
@@ -400,7 +406,8 @@ type MigrateQueueDownCmd struct {
 // Run implements the command.
 func (c *MigrateQueueDownCmd) Run(ctx context.Context, s *Session) error {
 	return c.move(ctx, s, &c.Chosen, c.Format, (*schema.Migration).RecordsDown,
-		"now write record format %d; the leader rewrites stored records; run `waggle migrate queue status` to check progress\n"+
+		"moved to record format %d; the leader rewrites stored records; "+
+			"run `waggle migrate queue status` to check progress\n"+
 			"metadata is never dropped, nor are binary payloads: a queue that holds any keeps older builds "+
 			"locked out, and `waggle leader status` shows why\n")
 }
@@ -426,7 +433,7 @@ func (m *Migrator) move(ctx context.Context, s *Session, chosen *Chosen, format 
 			fmt.Fprintln(w, "nothing to migrate")
 			return
 		}
-		fmt.Fprintf(w, "%d queues "+said, len(moved), format)
+		_, _ = fmt.Fprintf(w, "%s "+said, health.Counted(len(moved), "queue"), format)
 		writeQueues(w, moved)
 	})
 }

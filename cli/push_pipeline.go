@@ -14,6 +14,7 @@ import (
 	"waggle/cli/internal/recordfile"
 	"waggle/client"
 	"waggle/fault"
+	"waggle/internal/lib/health"
 	"waggle/internal/lib/retry"
 )
 
@@ -287,7 +288,7 @@ type notStoredError struct {
 func (e *notStoredError) Unwrap() error { return e.err }
 
 func (e *notStoredError) Error() string {
-	text := fmt.Sprintf("the broker could not store %d lines starting at line %d", e.lines, e.first)
+	text := fmt.Sprintf("the broker could not store %s starting at line %d", health.Counted(e.lines, "line"), e.first)
 	if cause := cmp.Or(e.reason, client.CauseOf(e.err).Error()); cause != "" {
 		text += ": " + cause
 	}

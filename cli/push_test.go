@@ -255,7 +255,8 @@ func TestPushSaysWhyABrokerStoresNothing(t *testing.T) {
 	f := answering(t, http.StatusCreated, `[{"index":0,"status":"failed","error":"internal","reason":"WG0031 no key"}]`)
 	got := run(t, "1\n", "push", "q", "--url", f.URL)
 	requireCode(t, ExitFailed, got)
-	require.Equal(t, "waggle: push: the broker could not store 1 lines starting at line 1: WG0031 no key; run `waggle explain WG0031` for details\n", got.stderr)
+	require.Equal(t, "waggle: push: the broker could not store 1 line starting at line 1: WG0031 no key; "+
+		"run `waggle explain WG0031` for details\n", got.stderr)
 	require.Len(t, f.bodies, 1, "a setting does not mend itself")
 }
 

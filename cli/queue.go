@@ -63,7 +63,8 @@ func (c *QueueListCmd) Run(ctx context.Context, s *Session) error {
 			rows = append(rows, []string{
 				q.Name, show.OrDash(q.Namespace), show.OrDash(q.Task), number(q.Partitions), number(q.Messages.Total),
 				number(q.Messages.Pending), number(q.Messages.Processing), show.Time(q.CreatedAt),
-				queuesize.Usage(cmp.Or(q.StoredBytes, q.RetainedBytes), q.MaxBytes),
+				queuesize.Usage(cmp.Or(q.StoredBytes, q.RetainedBytes), q.MaxBytes) +
+					queuesize.TieredNote(q.TieredBytes),
 			})
 		}
 		table(w, rows)
@@ -159,7 +160,7 @@ type QueueConfigureCmd struct {
 
 // Help says where the options are.
 func (c *QueueConfigureCmd) Help() string {
-	return `See "Queue options" in docs/http-api.md for all options, units and defaults. Omitted options keep their values.
+	return `See docs/reference/options.md for all options, units and defaults. Omitted options keep their values.
 If the broker does not recognize an option, it stores the others and the exit code is 1.`
 }
 

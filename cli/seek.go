@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strconv"
+	"strings"
 
 	"waggle/cli/internal/show"
 	"waggle/client"
@@ -16,12 +18,18 @@ type SeekCmd struct {
 	Queue     string `arg:"" help:"Queue name."`
 	Group     string `default:"__QUEUE_MODE__" help:"Consumer group. Omit for queue mode."`
 	Partition string `env:"-" help:"Seek in this partition only."`
-	To        string `env:"-" required:"" help:"Target position: beginning, end, a date such as 2031-04-05 or 2031-04-05T06:07:08Z (UTC by default), or an age such as 2h or 7d."`
+	To        string `env:"-" required:"" help:"Target position: beginning, end, a date, an age or offset:N."`
+}
+
+// Help is the command's detailed help.
+func (c *SeekCmd) Help() string {
+	return `A date has the form 2031-04-05 or 2031-04-05T06:07:08Z, and is in UTC by default. An age has the form 2h
+or 7d. offset:N needs --partition.`
 }
 
 // Run implements the command.
 func (c *SeekCmd) Run(ctx context.Context, s *Session) error {
-	position, err := parsePosition("--to", c.To)
+	position, offset, err := c.target()
 	if err != nil {
 		return err
 	}
@@ -37,7 +45,8 @@ func (c *SeekCmd) Run(ctx context.Context, s *Session) error {
 	if err != nil {
 		return err
 	}
-	moved, err := cl.Seek(ctx, client.SeekRequest{Group: c.Group, Queue: c.Queue, Partition: c.Partition, To: to})
+	request := client.SeekRequest{Group: c.Group, Queue: c.Queue, Partition: c.Partition, To: to, Offset: offset}
+	moved, err := cl.Seek(ctx, request)
 	if err != nil {
 		return fmt.Errorf("seek: %w", err)
 	}
@@ -57,4 +66,22 @@ func (c *SeekCmd) Run(ctx context.Context, s *Session) error {
 				c.Group, show.ShellWord(c.Queue))
 		}
 	})
+}
+
+// target parses --to. An offset, if there is one, replaces the position.
+func (c *SeekCmd) target() (queuePosition, *int64, error) {
+	digits, isOffset := strings.CutPrefix(strings.ToLower(strings.TrimSpace(c.To)), "offset:")
+	if !isOffset {
+		position, err := parsePosition("--to", c.To)
+		return position, nil, err
+	}
+
+	offset, err := strconv.ParseInt(digits, 10, 64)
+	if err != nil || offset < 0 {
+		return queuePosition{}, nil, usageError("--to %q: the offset must be a whole number, 0 or more", c.To)
+	}
+	if c.Partition == "" {
+		return queuePosition{}, nil, usageError("--to %q requires --partition: each has its own offsets", c.To)
+	}
+	return queuePosition{}, &offset, nil
 }

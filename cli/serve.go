@@ -70,7 +70,10 @@ type ServeCmd struct {
 	SpoolDir   string `env:"FILE_BUFFER_DIR" help:"Directory for pushes that PostgreSQL cannot take; brokers may share it. Without it, such pushes fail."`
 	SpoolBytes int64  `default:"4294967296" help:"Maximum size of this broker's spool in bytes."`
 
-	AlertQueue string        `help:"Queue that receives a message when a problem begins or ends; see docs/alerts.md."`
+	ObjectStore       string `placeholder:"FILE" help:"YAML file of the S3 bucket for tiered queues, or a directory."`
+	ObjectMemoryBytes int64  `default:"0" help:"Memory for the object store. 0 selects 256 MiB, less on small hosts."`
+
+	AlertQueue string        `help:"Queue that receives alerts as messages; see docs/operate/alerts.md."`
 	AlertAfter time.Duration `default:"2m" help:"How long a problem must last before it is sent to the alert queue."`
 
 	NeverLead         bool          `help:"Never become the leader, which runs the maintenance jobs."`
@@ -98,7 +101,7 @@ type ServeCmd struct {
 	SubscriptionMode string `name:"default-subscription-mode" env:"DEFAULT_SUBSCRIPTION_MODE" default:"new" help:"Default start position of a new consumer group: new or all."`
 	PopAutopilot     string `env:"QUEEN_POP_AUTOPILOT" default:"on" help:"Let pops leave batch size and partition count to the broker: on, off, or shadow (record the choice without applying it)."`
 	QueueDefaults    string `name:"default-queue-options" help:"Options for new queues, as a JSON object or as in retryBackoffMs=1s,deliveryLimit=5."`
-	StrictQueen      bool   `help:"Match Queen 1.x where its responses and defaults differ; see docs/queen.md."`
+	StrictQueen      bool   `help:"Match Queen 1.x where its responses and defaults differ; see docs/migrate/queen.md."`
 
 	MaxKVKeys      int64    `name:"max-kv-keys" default:"10000000" help:"Maximum number of key-value pairs per tenant."`
 	MaxTimers      int64    `default:"10000000" help:"Maximum number of timers per tenant."`
@@ -111,7 +114,7 @@ type ServeCmd struct {
 
 	JWT                JWTFlags `embed:"" prefix:"jwt-"`
 	EncryptionKey      string   `env:"QUEEN_ENCRYPTION_KEY" secret:"" help:"Key for queues with encryptionEnabled: 32 bytes, hex or base64."`
-	EncryptionKeysFile string   `help:"File with one 'id key' pair per line. The first key encrypts new data; see docs/encryption.md."`
+	EncryptionKeysFile string   `help:"File with one 'id key' pair per line. The first key encrypts new data."`
 
 	LogLevel     string `default:"info" enum:"debug,info,warn,error" help:"Log level: debug, info, warn or error."`
 	Check        bool   `help:"Validate the configuration, report unknown variables, and exit."`
@@ -137,6 +140,9 @@ func (c *ServeCmd) Run(ctx context.Context, s *Session) error {
 	config.ConnectorReload = reload
 	if c.Check {
 		printWarnings(s.Stderr, config.Connectors)
+		if err := probeObjectStore(ctx, c.ObjectStore, s.Stderr); err != nil {
+			return Fail(ExitUsage, err)
+		}
 		fmt.Fprintln(s.Stdout, "configuration is valid")
 		return nil
 	}
@@ -302,6 +308,10 @@ func (c *ServeCmd) config(version string) (node.Config, error) {
 	var err error
 	if config.DefaultQueueOptions, err = queueDefaults(c.QueueDefaults); err != nil {
 		errs = append(errs, &node.ConfigError{Flag: "default-queue-options", Value: c.QueueDefaults, Cause: err.Error()})
+	}
+	config.ObjectMemoryBytes = c.ObjectMemoryBytes
+	if config.ObjectStore, err = openObjectStore(c.ObjectStore); err != nil {
+		errs = append(errs, err)
 	}
 	if limit := c.KafkaTransactionMaxTimeout; limit <= 0 {
 		const flag = "kafka-transaction-max-timeout"

@@ -121,7 +121,9 @@ func (c *Client) finishPop(ctx context.Context, r PopRequest, response *ackPopRe
 		return nil, failure
 	}
 
-	c.passOver(response.from)
+	if !isUnreadable(failure) {
+		c.passOver(response.from)
+	}
 	if r.AutoAck && !neverHappened(failure) {
 		return nil, &LostAnswerError{URL: response.from.shown, Err: failure}
 	}

@@ -143,7 +143,9 @@ func (c *Client) do(ctx context.Context, k call) (*answer, error) {
 				refused.Again = again || k.wrote.Load() > 1
 				return nil, err
 			}
-			c.passOver(s)
+			if !isUnreadable(err) {
+				c.passOver(s)
+			}
 			again = again || !neverHappened(err) || k.wrote.Swap(0) > answers(err)
 			if k.once && again {
 				return nil, &LostAnswerError{URL: s.shown, Err: err}
@@ -362,13 +364,19 @@ func neverHappened(err error) bool {
 		case "kv_unavailable", "kv_disabled", "timers_unavailable", "timers_disabled", "schedules_unavailable", "ephemeral_unavailable", "ephemeral_disabled", "owner_moved":
 			return true
 		}
-		if refused.Reason == fault.SpoolFull || refused.Reason == fault.SpoolError {
+		if refused.Reason == fault.SpoolFull || refused.Reason == fault.SpoolError || isUnreadable(err) {
 			return true
 		}
 		return refused.Status == http.StatusInternalServerError && refused.Message == noDatabase && refused.Reason != fault.OutcomeUnknown
 	}
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "dial"
+}
+
+// isUnreadable reports whether a broker could not read tiered messages. It has applied nothing, and is healthy.
+func isUnreadable(err error) bool {
+	reason := CauseOf(err).Reason
+	return reason == fault.ObjectStoreUnavailable || reason == fault.ObjectDamaged
 }
 
 // shorten drops the method and URL that net/http puts in front; the URL stands beside it already.

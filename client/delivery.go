@@ -17,6 +17,8 @@ type DeliveryQuery struct {
 	// Brief leaves out the backlog, the partitions and the dead letters, whose cost grows with the queue. It cannot be
 	// combined with Partition.
 	Brief bool
+	// CheckObjects also reads the next tiered messages of each partition, which can take some seconds.
+	CheckObjects bool
 }
 
 // Delivery is all that decides whether the group is given messages. Times are by the database's clock.
@@ -103,6 +105,22 @@ type DeliveryPartition struct {
 	Cancelled int64 `json:"cancelled,omitempty"`
 	// Stopped says that maxOpen keeps the group from reading the unread messages.
 	Stopped bool `json:"stopped,omitempty"`
+	// Unreadable is set if CheckObjects has found that the next messages cannot be read.
+	Unreadable *UnreadableRange `json:"unreadable,omitempty"`
+}
+
+// UnreadableRange is a range of tiered messages that a group needs next, and that the responding broker cannot read.
+type UnreadableRange struct {
+	// Reason is fault.ObjectDamaged or fault.ObjectStoreUnavailable.
+	Reason string `json:"reason"`
+	// Detail describes it for people.
+	Detail string `json:"detail"`
+	// Object is the object's name, without the store's prefix.
+	Object string `json:"object"`
+	// First is the first offset.
+	First int64 `json:"first"`
+	// End follows the last offset. Later messages may be unreadable too.
+	End int64 `json:"end"`
 }
 
 // DeliveryLease holds what lies before the offset To.
@@ -197,6 +215,9 @@ func (c *Client) Delivery(ctx context.Context, q DeliveryQuery) (*Delivery, erro
 		if value != "" {
 			values.Set(name, value)
 		}
+	}
+	if q.CheckObjects {
+		values.Set("checkObjects", "true")
 	}
 	if q.Brief {
 		values.Set("brief", "true")

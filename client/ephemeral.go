@@ -28,7 +28,7 @@ type EphemeralMessage struct {
 	Payload   json.RawMessage `json:"payload"`
 }
 
-// EphemeralOptions configure a queue. A zero field selects its default; see docs/ephemeral.md.
+// EphemeralOptions configure a queue. A zero field selects its default; see docs/guides/ephemeral.md.
 type EphemeralOptions struct {
 	MaxBytes     int64  `json:"maxBytes,omitempty"`
 	MaxLength    int64  `json:"maxLength,omitempty"`

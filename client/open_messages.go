@@ -47,6 +47,8 @@ type OpenMessage struct {
 	KeyBase64 string `json:"keyBase64,omitempty"`
 	// Encrypted says that the message is stored encrypted.
 	Encrypted bool `json:"isEncrypted,omitempty"`
+	// ReadError says why the message cannot be read from the object store, or is empty.
+	ReadError string `json:"readError,omitempty"`
 	// State is what the message is waiting for.
 	State OpenState `json:"state"`
 	// Attempt counts its deliveries so far.

@@ -9,7 +9,8 @@ import (
 	"waggle/internal/lib/payload"
 )
 
-// encodeCompactPush writes a compact push request; see docs/compact.md. Every item must have a transaction ID.
+// encodeCompactPush writes a compact push request; see docs/reference/compact.md. Every item must have a transaction
+// ID.
 func encodeCompactPush(items []Item) ([]byte, error) {
 	dst := make([]byte, 0, compactPushSize(items))
 	dst = append(dst, compact.PushMark)

@@ -9,7 +9,7 @@ import (
 )
 
 // QueueSize describes the size of a queue and what keeps it from shrinking. It has a field for each member in "Reading
-// sizes" of docs/sizes.md, such as StoredBytes, Full and Holders.
+// sizes" of docs/operate/retention.md, such as StoredBytes, Full and Holders.
 type QueueSize = queuesize.Report
 
 // QueueSize returns the size of a queue as it was last counted. The error matches ErrNotFound if there is no such

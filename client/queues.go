@@ -92,6 +92,8 @@ type QueueSummary struct {
 	Messages      MessageSummary `json:"messages"`
 	// StoredBytes is RetainedBytes with an estimate of row and index overhead. Brokers up to 0.4.0 report 0.
 	StoredBytes int64 `json:"storedBytes"`
+	// TieredBytes estimates how much of StoredBytes is in the object store.
+	TieredBytes int64 `json:"tieredBytes,omitempty"`
 	// MaxBytes is the limit on StoredBytes, or 0.
 	MaxBytes int64 `json:"maxBytes,omitempty"`
 }

@@ -1,5 +1,5 @@
 // Package codes lists waggle's warning, error and readiness codes, each with its cause and remedy. A code's meaning is
-// stable across versions, but its text may change. docs/codes.md is generated from this package.
+// stable across versions, but its text may change. docs/reference/codes.md is generated from this package.
 package codes
 
 import (
@@ -49,7 +49,7 @@ func Near(name string) []Code {
 	return slices.Clone(table[max(0, i-1):min(len(table), i+1)])
 }
 
-// Document is docs/codes.md.
+// Document is docs/reference/codes.md.
 func Document() string {
 	var b strings.Builder
 	b.WriteString(`# Codes

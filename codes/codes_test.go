@@ -13,9 +13,9 @@ import (
 	"waggle/pg/pgtest"
 )
 
-var update = flag.Bool("update", false, "write docs/codes.md anew")
+var update = flag.Bool("update", false, "write docs/reference/codes.md anew")
 
-const page = "../docs/codes.md"
+const page = "../docs/reference/codes.md"
 
 func TestDocument(t *testing.T) {
 	t.Parallel()
@@ -24,7 +24,7 @@ func TestDocument(t *testing.T) {
 	}
 	written, err := os.ReadFile(page)
 	require.NoError(t, err)
-	require.Equal(t, codes.Document(), string(written), "go test ./codes -run TestDocument -update writes it anew")
+	require.Equal(t, codes.Document(), string(written), "run `make docs`")
 }
 
 func TestTheTableIsInOrderAndComplete(t *testing.T) {

@@ -76,7 +76,7 @@ var table = []Code{
 	{
 		ID: "WG0031", Text: `queue wants encryption and this broker has no key, pushes to it fail: set --encryption-key or --encryption-keys-file`,
 		Meaning: "A queue has `encryptionEnabled` set, but this broker has no encryption key. The pushed messages are not stored.",
-		Remedy:  `Configure the key on every broker; see [encryption](encryption.md).`,
+		Remedy:  `Configure the key on every broker; see [encryption](../operate/encryption.md).`,
 		Look:    `select tenant, name from waggle.queue where options @> '{"encryptionEnabled": true}'`,
 	},
 	{
@@ -105,7 +105,7 @@ var table = []Code{
 		ID: "WG0041", Text: `authentication is off: whoever reaches this address may do everything; --jwt-enabled turns it on`,
 		Meaning: `Authentication is disabled and the listener is reachable from other hosts.`,
 		Remedy: "Set `--api-keys` or `--jwt-enabled`, or restrict access to a proxy or trusted hosts; " +
-			"see [authentication](authentication.md).",
+			"see [authentication](../operate/authentication.md).",
 	},
 	{
 		ID: "WG0042", Text: `authentication is not set up well`,
@@ -135,7 +135,8 @@ var table = []Code{
 	{
 		ID: "WG0047", Text: `tokens issued for other applications may be accepted; set --jwt-issuer and --jwt-audience`,
 		Meaning: `Keys come from a JWKS URL, but the issuer or audience is not checked. Providers sign many applications' tokens with the same keys.`,
-		Remedy:  "Set both `--jwt-issuer` and `--jwt-audience`; see [authentication](authentication.md#jwks).",
+		Remedy: "Set both `--jwt-issuer` and `--jwt-audience`; see " +
+			"[authentication](../operate/authentication.md#jwks).",
 	},
 	{
 		ID: "WG0048", Text: `API keys have not been loaded yet`,
@@ -369,7 +370,7 @@ var table = []Code{
 	{
 		ID: "WG0311", Text: `THE MESH IS NOT ENCRYPTED: whoever reaches its port may read and forge what brokers tell each other`,
 		Meaning: "`--mesh-encryption=off` is set.",
-		Remedy:  `Remove the flag unless the network is trusted; see [the mesh](mesh.md#keys).`,
+		Remedy:  `Remove the flag unless the network is trusted; see [mesh keys](../operate/mesh-keys.md).`,
 	},
 	{
 		ID: "WG0312", Text: `mesh key rotation waits for brokers`,
@@ -644,7 +645,7 @@ var table = []Code{
 		ID: "WG0804", Text: `database clock stepped`,
 		Meaning: "The database server's clock was set by more than 2 s. After a step back, the leader ends waits " +
 			"on time. After a step forward, they end early, and deletions by age are held for up to an hour.",
-		Remedy: "Check the server's time, and let NTP or chrony slew the clock. See docs/clock.md.",
+		Remedy: "Check the server's time, and let NTP or chrony slew the clock. See docs/operate/clock.md.",
 	},
 	{
 		ID: "WG0806", Text: `queue is full`,
@@ -758,7 +759,7 @@ var table = []Code{
 		ID: "WG0922", Text: `database history changed, Kafka group members evicted`,
 		Meaning: "A failover, restore or crash may have removed records that Kafka consumers had read. " +
 			"They rejoin at their committed offsets.",
-		Remedy: "Restart consumers that assign partitions themselves; see docs/kafka.md.",
+		Remedy: "Restart consumers that assign partitions themselves; see docs/clients/kafka.md.",
 	},
 	{
 		ID: "WG0923", Text: `cannot check the database for a failover`,
@@ -769,7 +770,7 @@ var table = []Code{
 	{
 		ID: "WG0930", Text: `a request of a Kafka transaction failed`,
 		Meaning: "The database failed, the request was late, or it met a limit. Logged at most once in 10 s.",
-		Remedy:  "Correct the cause in `error`; see docs/kafka-transactions.md.",
+		Remedy:  "Correct the cause in `error`; see docs/clients/kafka-transactions.md.",
 	},
 	{
 		ID: "WG0931", Text: `aborting a Kafka transaction that timed out or spans a failover`,
@@ -836,5 +837,60 @@ var table = []Code{
 		Meaning: "The queue is deleted. The leader drops its delayed SQS messages when they are due; " +
 			"until then they count towards `--max-timers`.",
 		Remedy: "Check the database if this continues.",
+	},
+	{
+		ID: "WG0961", Text: `by route`,
+		Meaning: "Messages are in the object store, and it is unavailable or this broker has no `--object-store`. " +
+			"Nothing is skipped, and no attempt is counted.",
+		Remedy: "Fix the logged cause. Give every broker the same `--object-store`.",
+	},
+	{
+		ID: "WG0962", Text: `by route`,
+		Meaning: "An object that holds messages is missing or damaged. Their partition stops there.",
+		Remedy: "Restore the object, or seek past the offsets that `waggle why QUEUE` names. " +
+			"Check that the prefix has no expiry rule.",
+	},
+	{
+		ID: "WG0966", Text: `object store check failed`,
+		Meaning: "At startup, a test object could not be uploaded, read, listed or deleted. The broker runs, but " +
+			"tiering and reads of tiered messages may fail.",
+		Remedy: "The log entry contains the cause. Restart the broker after changing the file of `--object-store`.",
+		Look:   `waggle serve --check`,
+	},
+	{
+		ID: "WG0970", Text: `the database uses another object store`,
+		Meaning: "The database has recorded another bucket or prefix than `--object-store` names.",
+		Remedy:  "Use the recorded store. If it holds no objects, `waggle objects forget-store` releases it.",
+	},
+	{
+		ID: "WG0971", Text: `cannot move the bodies of queue`,
+		Meaning: "Bodies cannot move to the object store, or back. They stay where they are.",
+		Remedy:  "Fix the cause that `waggle objects status` shows. The leader retries by itself.",
+	},
+	{
+		ID: "WG0972", Text: `deletion of objects is stopped`,
+		Meaning: "Another database may need the unused objects, or the store fails.",
+		Remedy:  "See `waggle objects status`. Run `waggle migrate new-identity` on a copy of the database.",
+	},
+	{
+		ID: "WG0973", Text: `the leader has no object store`,
+		Meaning: "No body moves and no object is deleted while this broker leads.",
+		Remedy:  "Start every broker with `--object-store`.",
+	},
+	{
+		ID: "WG0974", Text: `the object store has neither the beacons nor the newest objects`,
+		Meaning: "The bucket has the recorded name, but not the contents. Nothing is uploaded or deleted.",
+		Remedy:  "Check the endpoint. If the objects are lost, restore them or purge their queues.",
+	},
+	{
+		ID: "WG0975", Text: `the original cluster still uses these objects`,
+		Meaning: "`waggle objects adopt` has found a recent beacon of the cluster that owns the objects.",
+		Remedy:  "Use `--copy`, or stop the original for good and wait five minutes.",
+	},
+	{
+		ID: "WG0977", Text: `new queue is not tiered`,
+		Meaning: "`--default-queue-options` has `storage=tiered`, but the upgrade is not finalized or a live broker " +
+			"has no `--object-store`. The queue was created with `storage=database`.",
+		Remedy: "Fix the logged cause, then run `waggle queue configure QUEUE storage=tiered`.",
 	},
 }

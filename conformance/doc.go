@@ -4,5 +4,5 @@
 //	go test ./conformance                                     starts and tests three brokers from this repository
 //	go test ./conformance -urls http://a:6632,http://b:6632   tests running servers, choosing one at random per request
 //
-// See docs/conformance.md for coverage and setup.
+// See docs/internals/conformance.md for coverage and setup.
 package conformance

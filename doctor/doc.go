@@ -5,5 +5,5 @@
 // Data that could not be collected is nil in Facts and is reported as the not-looked-at finding.
 //
 // Each finding has a fixed severity and a name that is stable across versions. Findings are defined in table.go, from which
-// the table in docs/doctor.md is generated.
+// the table in docs/reference/doctor.md is generated.
 package doctor

@@ -12,6 +12,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/lib/namespace"
+	"waggle/internal/lib/objectstore"
 	"waggle/internal/lib/pgconnect"
 	"waggle/internal/lib/retry"
 	"waggle/internal/lib/secreturl"
@@ -34,6 +35,8 @@ type Config struct {
 	Build string
 	// Schema is the PostgreSQL schema of the brokers. The default is "waggle".
 	Schema string
+	// ObjectStore, unless nil, is tested with a small object, which is deleted again.
+	ObjectStore objectstore.Store
 }
 
 const (
@@ -73,6 +76,7 @@ func Examine(ctx context.Context, config Config) (*Report, error) {
 		facts.askDatabase(ctx, &config)
 		facts.askAboutCrowded(ctx, &config)
 	}
+	facts.askObjectStore(ctx, &config)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}

@@ -37,6 +37,8 @@ type Facts struct {
 	crowded map[pg.CrowdedGroup]*client.DeliveryOpen
 	// sizes are those of the fullest and the largest queues.
 	sizes []*queuesize.Report
+
+	objects objectFacts
 }
 
 // Limits are the settings that findings depend on.
@@ -130,7 +132,7 @@ type DatabaseFacts struct {
 var rules = []func(*Facts) []Finding{
 	reach, installation, server, access, termination, gate, poolers, locks, leadership, jobs, mesh,
 	connectors, spools, tokens, versions, clocks, clockSteps, connections, speed, holders, slots, tables,
-	sequences, openMessages, hiddenPartitions, kafkaAddresses, queues, sizes, missed,
+	sequences, openMessages, hiddenPartitions, kafkaAddresses, queues, sizes, objects, missed,
 }
 
 // judge runs the rules.

@@ -151,7 +151,6 @@ func TestRules(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			var got []string
 			for _, f := range judge(&test.facts) {
 				got = append(got, f.Name)
@@ -174,7 +173,7 @@ func TestTheWorstComesFirst(t *testing.T) {
 // What is said of throughput stands on the published figures. They move from release to release, the estimate needs not.
 func TestThroughputIsThatOfTheBenchmarks(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../docs/benchmarks.md")
+	text, err := os.ReadFile("../docs/reference/benchmarks.md")
 	require.NoError(t, err)
 	for i, row := range []string{"push1", "push100"} {
 		line := regexp.MustCompile(`(?m)^\| ` + row + ` \| [\d,]+ \|.*$`).FindString(string(text))
@@ -205,7 +204,8 @@ func TestOnlyWhatBindsIsExpected(t *testing.T) {
 
 func TestFinalizeMayRunOnceNoOlderBrokerDoes(t *testing.T) {
 	t.Parallel()
-	for blocks, want := range map[bool]string{false: "can be applied now", true: "is pending until older builds are no longer needed"} {
+	wanted := map[bool]string{false: "migration 11 can be applied now", true: "migration 11 must wait"}
+	for blocks, want := range wanted {
 		status := &schema.Status{
 			Database: schema.DatabaseStatus{Current: 10}, Build: schema.BuildStatus{Verdict: schema.Admitted, PendingFinalize: []int{11}},
 			Brokers: []schema.Member{{Blocks: blocks}},
@@ -216,11 +216,11 @@ func TestFinalizeMayRunOnceNoOlderBrokerDoes(t *testing.T) {
 	}
 }
 
-var update = flag.Bool("update", false, "write the table into docs/doctor.md")
+var update = flag.Bool("update", false, "write the table into docs/reference/doctor.md")
 
 func TestDocument(t *testing.T) {
 	t.Parallel()
-	const page = "../docs/doctor.md"
+	const page = "../docs/reference/doctor.md"
 	text, err := os.ReadFile(page)
 	require.NoError(t, err)
 	marks := regexp.MustCompile(`(?s)(<!-- findings:begin[^\n]*-->\n)(.*)(<!-- findings:end -->)`)
@@ -244,7 +244,7 @@ func TestEveryKindIsNamedOnceAndProvoked(t *testing.T) {
 	for _, file := range []string{
 		"database_test.go", "managed_test.go", "cluster_test.go", "pretence_test.go", "tokens_test.go", "spool_test.go",
 		"connectors_test.go", "open_messages_test.go", "installation_test.go", "kafka_test.go", "sequences_test.go",
-		"sizes_test.go",
+		"sizes_test.go", "objects_test.go",
 	} {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)

@@ -46,10 +46,14 @@ func gate(f *Facts) []Finding {
 		out = append(out, found("schema-held", "the schema is held at migration %d after a rollback", *d.Hold))
 	}
 	if len(b.PendingFinalize) > 0 && b.Verdict == schema.Admitted {
-		steps := strings.Trim(strings.ReplaceAll(fmt.Sprint(b.PendingFinalize), " ", ", "), "[]")
-		finding := found("upgrade-not-finalized", "migration %s can be applied now: no older build is running", steps)
+		steps := "migration "
+		if len(b.PendingFinalize) > 1 {
+			steps = "migrations "
+		}
+		steps += strings.Trim(strings.ReplaceAll(fmt.Sprint(b.PendingFinalize), " ", ", "), "[]")
+		finding := found("upgrade-not-finalized", "%s can be applied now: no older build is running", steps)
 		if slices.ContainsFunc(f.Database.Schema.Brokers, func(m schema.Member) bool { return m.Blocks }) {
-			finding = found("upgrade-not-finalized", "migration %s is pending until older builds are no longer needed", steps)
+			finding = found("upgrade-not-finalized", "%s must wait until older builds are no longer needed", steps)
 		}
 		switch {
 		case slices.Contains(b.PendingFinalize, migration.Kafka):

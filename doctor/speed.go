@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// benchmark is what a message costs by a row of docs/benchmarks.md: the column "commits", and the processor time of brokers and
-// database together.
+// benchmark is what a message costs by a row of docs/reference/benchmarks.md: the column "commits", and the processor
+// time of brokers and database together.
 type benchmark struct {
 	commits float64
 	cpu     time.Duration

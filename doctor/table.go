@@ -22,15 +22,20 @@ var table = []Kind{
 	},
 	{
 		"authentication-mixed", Problem,
-		"A broker lacks the [authentication](authentication.md) that others require. It may give anyone full access.",
+		"A broker lacks the [authentication](../operate/authentication.md) that others require. It " +
+			"may give anyone full access.",
 		"Start every broker with the same --api-keys and --jwt-enabled flags.",
 	},
 	{
-		"jwt-claims-unchecked", Warning, "A broker uses a [JWKS URL](authentication.md#jwks) without checking the token's issuer or audience.",
+		"jwt-claims-unchecked", Warning,
+		"A broker uses a [JWKS URL](../operate/authentication.md#jwks) without checking the token's " +
+			"issuer or audience.",
 		"Set --jwt-issuer and --jwt-audience on every broker.",
 	},
 	{
-		"spool-pending", Warning, "A broker has [spooled](spool.md) messages that consumers cannot see yet, or is in push maintenance.",
+		"spool-pending", Warning,
+		"A broker has [spooled](../operate/spool.md) messages that consumers cannot see yet, or is " +
+			"in push maintenance.",
 		health.SpoolPendingRemedy,
 	},
 	{
@@ -45,7 +50,7 @@ var table = []Kind{
 	{"spool-full", Problem, "A recent write to the spool failed.", health.SpoolFullRemedy},
 	{
 		"connector-stuck", Warning,
-		"A [connector](connectors.md) is failing, or an outbox has failed rows or a row older than a minute.",
+		"A [connector](../connectors/README.md) is failing, or an outbox has failed rows or a row older than a minute.",
 		health.ConnectorRemedy,
 	},
 	{
@@ -60,11 +65,14 @@ var table = []Kind{
 	},
 	{"database-unreachable", Problem, "The database does not respond or rejects the login.", "Start it, or check the URL, user and password."},
 	{
-		"database-unfit", Problem, "The server is too old, a standby or read-only, or the role lacks a [catalog privilege](managed-postgres.md#catalog-privileges).",
+		"database-unfit", Problem,
+		"The server is too old, a standby or read-only, or the role lacks a [catalog " +
+			"privilege](database.md#catalog-privileges).",
 		"Point the URL at a primary running PostgreSQL 15 or newer, or run the GRANT in the finding.",
 	},
 	{
-		"cannot-terminate-sessions", Warning, "The role cannot release the locks of a [frozen broker](managed-postgres.md#frozen-brokers).",
+		"cannot-terminate-sessions", Warning,
+		"The role cannot release the locks of a [frozen broker](../operate/managed-postgres.md#frozen-brokers).",
 		"Apply the grants or settings in the finding.",
 	},
 	{
@@ -91,7 +99,7 @@ var table = []Kind{
 	},
 	{
 		"missing-rights", Problem, "The role lacks privileges that brokers need.",
-		"Grant the privileges, or make the role the schema owner: see Database in docs/operations.md.",
+		"Grant the privileges, or make the role the schema owner: see Database in docs/operate/cluster.md.",
 	},
 	{
 		"gate-closed", Problem, "The database schema is incompatible with this build.",
@@ -99,7 +107,8 @@ var table = []Kind{
 	},
 	{
 		"other-installation", Problem,
-		"A broker belongs to another database or [schema](installations.md), so the findings mix two installations.",
+		"A broker belongs to another database or [schema](../operate/installations.md), so the " +
+			"findings mix two installations.",
 		"Give doctor the same --database-url and --schema as that broker.",
 	},
 	{"tables-differ", Problem, "waggle's tables were altered outside its migrations.", "`waggle migrate check` prints the SQL to repair them."},
@@ -121,7 +130,9 @@ var table = []Kind{
 		"Point --direct-url directly at PostgreSQL on every broker.",
 	},
 	{
-		"database-url-pooled", Remark, "`--database-url` points to a transaction pooler. This works, with [one limitation](containers.md#pgbouncer).",
+		"database-url-pooled", Remark,
+		"`--database-url` points to a transaction pooler. This works, with [one " +
+			"limitation](../operate/containers.md#pgbouncer).",
 		"No action needed. Brokers pool their own connections, so --database-url can also point directly at PostgreSQL.",
 	},
 	{"foreign-lock-holder", Problem, "There is no leader because a non-broker session holds the leader lock.", "Terminate that session."},
@@ -153,7 +164,8 @@ var table = []Kind{
 	},
 	{
 		"connections-used-up", Problem, "The database rejects new connections.",
-		"Raise max_connections (or the role or database connection limit, if the error names one), or close sessions: see Connections in docs/operations.md.",
+		"Raise max_connections (or the role or database connection limit, if the error names one), " +
+			"or close sessions: see Connections in docs/operate/sizing.md.",
 	},
 	{
 		"connections-nearly-used-up", Warning, "At least 90% of the connections are in use.",
@@ -219,8 +231,39 @@ var table = []Kind{
 		health.OpenLimitRemedy,
 	},
 	{
+		"object-store-failing", Problem,
+		"The [object store](../operate/object-storage.md) fails a put, ranged get, list or delete, " +
+			"or is not this database's.",
+		"Correct the file of --object-store, or the permissions of its credentials.",
+	},
+	{
+		"object-store-missing", Problem,
+		"Queues are tiered, and a live broker has no `--object-store`, or another one.",
+		health.StoreMissingRemedy,
+	},
+	{
+		"object-store-untested", Remark,
+		"An object store is in use, and this command was not given it.",
+		"Pass the brokers' --object-store to this command.",
+	},
+	{
+		"tiering-behind", Warning,
+		"Moving messages to or from the object store fails, or is over 15 minutes behind.",
+		health.TieringRemedy,
+	},
+	{
+		"object-deletion-stopped", Warning,
+		"Unused objects are kept, usually because another database has written under this cluster ID.",
+		health.DeletionRemedy,
+	},
+	{
+		"objects-inherited", Warning,
+		"The database was restored or copied, and names objects of an earlier cluster ID.",
+		health.InheritedRemedy,
+	},
+	{
 		"queue-full", Problem,
-		"A queue has reached its [`maxBytes`](sizes.md), and sends to it fail.",
+		"A queue has reached its [`maxBytes`](../operate/retention.md), and sends to it fail.",
 		health.FullRemedy,
 	},
 	{

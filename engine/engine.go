@@ -34,7 +34,8 @@ type Config struct {
 	Listen string
 	// MeshListen, such as ":6633", joins the mesh. Without it, pushes through other brokers are noticed within a second.
 	MeshListen string
-	// AlertQueue receives a message when a problem begins and when it ends; see docs/alerts.md. The default is none.
+	// AlertQueue receives a message when a problem begins and when it ends; see docs/operate/alerts.md. The default is
+	// none.
 	AlertQueue string
 	// AlertAfter is how long a problem must last before it is reported. The default is two minutes.
 	AlertAfter time.Duration

@@ -26,6 +26,8 @@ const (
 	SpoolFull               = "spool_full"
 	SpoolError              = "spool_error"
 	SpoolPending            = "spool_pending"
+	ObjectStoreUnavailable  = "object_store_unavailable"
+	ObjectDamaged           = "object_damaged"
 	Internal                = "internal"
 )
 
@@ -55,6 +57,8 @@ var reasons = map[string]struct {
 	SpoolFull:               {"spool is full", true},
 	SpoolError:              {"spool write failed", true},
 	SpoolPending:            {"spooled messages must be replayed first", true},
+	ObjectStoreUnavailable:  {"object store unavailable", true},
+	ObjectDamaged:           {"object missing or damaged", false},
 	Internal:                {"internal error", true},
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 func TestEveryReasonIsDocumented(t *testing.T) {
-	manual, err := os.ReadFile("../docs/http-api.md")
+	manual, err := os.ReadFile("../docs/reference/http-api.md")
 	require.NoError(t, err)
 	openAPI, err := os.ReadFile("../api/openapi.json")
 	require.NoError(t, err)

@@ -41,7 +41,8 @@ func heapBytes() int {
 	return int(stats.HeapAlloc)
 }
 
-// What docs/mesh.md says that a mesh costs is printed here. It is not parallel: it measures the heap.
+// What docs/reference/benchmarks.md says that a mesh costs is printed here.
+// It is not parallel: it measures the heap.
 func TestWhatAMeshCosts(t *testing.T) {
 	longtest.Require(t)
 	if testing.Short() {

@@ -98,7 +98,7 @@ func (n *Node) busyKey(ctx context.Context, tenant uuid.UUID, queue, group, part
 		return checks.BusyKey{}, err
 	}
 
-	reader := admin.NewReader(n.db, ids, broker.ResolveOptions).WithKeys(n.keys, n.logger)
+	reader := admin.NewReader(n.db, ids, broker.ResolveOptions).WithKeys(n.keys, n.logger).WithObjects(n.objects)
 	asked := admin.DeliveryQuestion{Queue: queue, Group: group, Partition: &partition}
 	d, err := reader.Delivery(ctx, tenant, asked)
 	if err != nil || d == nil || d.Open == nil || d.Open.Blocker == nil {

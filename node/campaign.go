@@ -65,6 +65,7 @@ func (n *Node) lead(ctx context.Context, term leader.Term) error {
 		defer n.mesh.SetLeader(false)
 	}
 	defer n.alerts.ResetGauges()
+	defer n.tiering.ResetGauges()
 	fenced := n.db.Fenced(pg.Reign{Timeline: term.Timeline, Epoch: term.Epoch, StartID: n.startID})
 
 	// Loops and jobs keep row IDs between their steps, so each history of the database needs new ones.
@@ -73,7 +74,7 @@ func (n *Node) lead(ctx context.Context, term leader.Term) error {
 		defer stop()
 		ended := n.features.Load().lead(loops, fenced)
 
-		err := n.runner.Run(history, fenced, n.guarded(n.jobs(fenced)))
+		err := n.runner.Run(history, fenced, append(n.guarded(n.jobs(fenced)), n.objectJobs(fenced)...))
 		if history.Err() != nil {
 			select {
 			case <-ended:

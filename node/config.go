@@ -21,6 +21,7 @@ import (
 	"waggle/internal/feature/audittrail"
 	"waggle/internal/feature/connector"
 	"waggle/internal/lib/browser"
+	"waggle/internal/lib/objectstore"
 	"waggle/internal/lib/pgconnect"
 	"waggle/mesh"
 	"waggle/pg"
@@ -90,7 +91,13 @@ type Config struct {
 	SpoolDir   string
 	SpoolBytes int64
 
-	// AlertQueue is the default tenant's queue that receives alerts as messages; empty for none. See docs/alerts.md.
+	// ObjectStore holds the old bodies of tiered queues. It is set by `waggle serve --object-store`, and may be nil.
+	ObjectStore objectstore.Store
+	// ObjectMemoryBytes bounds its uploads, downloads and read-ahead; 0 selects 256 MiB, or less with little memory.
+	ObjectMemoryBytes int64
+
+	// AlertQueue is the default tenant's queue that receives alerts as messages; empty for none. See
+	// docs/operate/alerts.md.
 	AlertQueue string
 	// AlertAfter is how long a problem must last before it is reported. DefaultConfig sets two minutes.
 	AlertAfter time.Duration
@@ -122,7 +129,7 @@ type Config struct {
 	SubscriptionMode string
 	// PopAutopilot is on, shadow or off.
 	PopAutopilot string
-	// StrictQueen selects Queen 1.x behavior where it differs from waggle's default; see docs/queen.md.
+	// StrictQueen selects Queen 1.x behavior where it differs from waggle's default; see docs/migrate/queen.md.
 	StrictQueen bool
 	// DefaultQueueOptions is a JSON object of the options that new queues start with. It may be empty.
 	DefaultQueueOptions string
@@ -213,6 +220,7 @@ func (c *Config) Validate() error {
 	c.checkAlerts(refuse)
 	c.checkKafka(refuse)
 	c.checkSQS(refuse)
+	c.checkObjectMemory(refuse)
 	if _, err := broker.ParseQueueDefaults(c.DefaultQueueOptions); err != nil {
 		refuse("default-queue-options", c.DefaultQueueOptions, err.Error())
 	}

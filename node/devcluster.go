@@ -30,6 +30,8 @@ type DevConfig struct {
 	Connectors string
 	// ConnectorReload checks that file, and says when the brokers are to read it again.
 	ConnectorReload ConnectorReload
+	// ObjectStore is the brokers' --object-store, or empty.
+	ObjectStore string
 	// Program is the waggle executable; Environ is what the brokers inherit.
 	Program string
 	Environ []string
@@ -54,7 +56,7 @@ func RunDev(ctx context.Context, config DevConfig) error {
 		Brokers: config.Brokers, Dir: config.Dir, Port: config.Port, Respawn: config.Respawn, Schema: config.Schema,
 		Admin: config.Admin, Kafka: config.Kafka, SQS: config.SQS, Connectors: config.Connectors,
 		Program: config.Program, Environ: config.Environ, Say: config.Say, Logger: config.Logger,
-		Hurry: config.Hurry, Restart: config.Restart, Traffic: config.Traffic,
+		Hurry: config.Hurry, Restart: config.Restart, Traffic: config.Traffic, ObjectStore: config.ObjectStore,
 		Reload: config.ConnectorReload.Requests, LoadConnectors: config.ConnectorReload.Load,
 		DatabaseError: func(cause error) error { return &DatabaseError{Cause: cause} },
 		AddressError: func(flag, address string, cause error) error {

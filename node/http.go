@@ -80,7 +80,7 @@ func (n *Node) serve(ctx context.Context) error {
 	if err := n.registry.Register(queen); err != nil {
 		return err
 	}
-	reader := admin.NewReader(n.db, ids, broker.ResolveOptions).WithKeys(n.keys, n.logger)
+	reader := admin.NewReader(n.db, ids, broker.ResolveOptions).WithKeys(n.keys, n.logger).WithObjects(n.objects)
 	features := n.features.Load()
 	plane, spool := n.dataPlane()
 	handler, err := api.New(n.apiSettings(), api.Parts{

@@ -103,12 +103,20 @@ func (n *Node) advertiseIP(ctx context.Context) (string, error) {
 func (n *Node) registration() pg.Registration {
 	r := pg.Registration{
 		StartID: n.startID, Name: n.config.Name, HTTP: n.httpURL, Build: n.build, FrameMin: mesh.FrameMin,
-		FrameMax: n.config.MeshFrameMax,
+		FrameMax: n.config.MeshFrameMax, ObjectStore: n.objectStoreLocation(),
 	}
 	if n.mesh != nil {
 		r.Mesh, r.Keys = n.mesh.Address(), n.heldKeys()
 	}
 	return r
+}
+
+// objectStoreLocation is empty without --object-store.
+func (n *Node) objectStoreLocation() string {
+	if n.config.ObjectStore == nil {
+		return ""
+	}
+	return n.config.ObjectStore.Location()
 }
 
 // admit enters the registry, if the gate lets this build in.
@@ -200,6 +208,9 @@ func (n *Node) beatOnce(ctx context.Context) (pg.Beat, error) {
 		return heard, err
 	}
 	n.follow(heard.Switches)
+	if err := n.db.PublishObjectStore(ctx, n.startID, n.objectStoreLocation()); err != nil {
+		return heard, err
+	}
 	return heard, n.followRing(ctx, heard)
 }
 

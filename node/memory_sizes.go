@@ -19,7 +19,7 @@ const (
 // memorySizes are the bytes that follow from the memory limit. The memory of HTTP sources is not among them: one source
 // gets half of it, and the largest legal request needs nearly that much.
 type memorySizes struct {
-	dedup, httpBodies             int64
+	dedup, httpBodies, objects    int64
 	pushes, popResponses, fetches int
 	openMessages                  int
 	// frontend is the size of each request and response budget of Kafka and SQS.
@@ -40,6 +40,7 @@ func memorySizesFor(provider memlimit.Provider, maxBodyBytes int64) memorySizes 
 	return memorySizes{
 		dedup:        max(eighth, leastDedupBytes),
 		httpBodies:   max(8*maxBodyBytes*buffer/fullBuffer, buffer),
+		objects:      buffer,
 		pushes:       int(buffer),
 		popResponses: int(buffer),
 		fetches:      int(max(buffer, 2*leastBuffer)), // so that one slow client cannot hold all of it

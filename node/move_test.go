@@ -59,7 +59,8 @@ func TestABrokerNoticesSequencesThatAreBehind(t *testing.T) {
 	require.Contains(t, m.Log.String(), "WG0061")
 }
 
-// This follows "Moving to another server" in deploy/postgres.md, but leaves the broker running and the sequences to it.
+// This follows "Moving to another server" in docs/operate/postgres.md, but leaves the broker running and the sequences
+// to it.
 func TestAMoveByLogicalReplication(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()

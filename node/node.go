@@ -26,7 +26,9 @@ import (
 	"waggle/internal/feature/audittrail"
 	"waggle/internal/feature/ephemeral"
 	"waggle/internal/feature/spool"
+	"waggle/internal/feature/tiering"
 	"waggle/internal/lib/chans"
+	"waggle/internal/lib/objectread"
 	"waggle/internal/lib/retry"
 	"waggle/leader"
 	"waggle/mesh"
@@ -53,7 +55,8 @@ type Node struct {
 	httpURL      string
 	mesh         *mesh.Mesh // nil with the mesh off
 	ring         ring
-	keys         *seal.Keyring // nil without encryption
+	keys         *seal.Keyring      // nil without encryption
+	objects      *objectread.Reader // nil without an object store
 	broker       *broker.Broker
 	spool        *spool.Spool // nil without a spool
 	ephemeral    *ephemeral.Service
@@ -61,6 +64,7 @@ type Node struct {
 	alerts       *alert.Service
 	elector      *leader.Elector
 	runner       *leader.Runner
+	tiering      *tiering.Service // nil in a cluster without an object store
 	campaign     *part
 	server       *http.Server
 	startup      *api.Startup
@@ -137,6 +141,7 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	if err := n.openDatabase(ctx); err != nil {
 		return err
 	}
+	n.openObjects()
 	if err := n.listenAdmin(); err != nil {
 		return err
 	}
@@ -167,6 +172,9 @@ func (n *Node) Start(ctx context.Context) (err error) {
 	heartbeat := n.parts.start("registry", n.heartbeat)
 	n.parts.undo("registry heartbeat", heartbeat.stop)
 	n.startAudit()
+	if err := n.startObjectJobs(ctx); err != nil {
+		return err
+	}
 	if err := n.startFeatures(ctx); err != nil {
 		return err
 	}
@@ -323,6 +331,7 @@ func (n *Node) startBroker(ctx context.Context) error {
 		Autopilot: broker.AutopilotMode(n.config.PopAutopilot), FloorRaised: n.hurryHeartbeat, Tracer: n.tracer,
 		PushBytes: n.memory.pushes, AnswerBytes: n.memory.popResponses, FetchBytes: n.memory.fetches,
 		OpenMessageBytes: n.memory.openMessages,
+		Objects:          n.objects,
 		PushesFailFast:   n.config.SpoolDir != "",
 	}
 	if n.mesh != nil {

@@ -23,6 +23,7 @@ import (
 	"waggle/internal/lib/migration"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/ledger"
+	"waggle/internal/testkit/releasetest"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
@@ -33,21 +34,16 @@ func TestUpgrade(t *testing.T) {
 	if os.Getenv("WAGGLE_TEST_UPGRADE") == "" {
 		t.Skip("earlier releases have to be built and take minutes: make test-upgrade")
 	}
-	text, err := os.ReadFile("../deploy/test/releases")
-	require.NoError(t, err)
-	releases, err := parseReleases(string(text))
-	require.NoError(t, err)
-	require.NotEmpty(t, releases)
+	releases := releasetest.All(t)
 	own, err := os.ReadFile("../version.txt")
 	require.NoError(t, err)
 
-	home, folder := repository{".."}, t.TempDir()
-	builds := map[release]func() (string, error){}
+	builds := map[releasetest.Release]func() (string, error){}
 	for _, r := range releases {
-		require.NotEqual(t, strings.TrimSpace(string(own)), r.version, "deploy/test/releases lists earlier releases")
-		builds[r] = sync.OnceValues(func() (string, error) { return home.build(r, folder) })
+		require.NotEqual(t, strings.TrimSpace(string(own)), r.Version, "deploy/test/releases lists earlier releases")
+		builds[r] = r.Builder(t)
 	}
-	binaryOf := func(t *testing.T, r release) string {
+	binaryOf := func(t *testing.T, r releasetest.Release) string {
 		binary, err := builds[r]()
 		require.NoError(t, err)
 		return binary
@@ -55,9 +51,9 @@ func TestUpgrade(t *testing.T) {
 
 	// The scenarios mostly wait, so those of one release can run while another release is compiled.
 	for _, r := range releases {
-		t.Run(r.version, func(t *testing.T) {
+		t.Run(r.Version, func(t *testing.T) {
 			t.Parallel()
-			for _, u := range upgradesFrom(t, r.version, binaryOf(t, r)) {
+			for _, u := range upgradesFrom(t, r.Version, binaryOf(t, r)) {
 				t.Run(fmt.Sprintf("schema %d", u.step), u.run)
 			}
 		})
@@ -65,7 +61,7 @@ func TestUpgrade(t *testing.T) {
 	t.Run("the last two releases and this build", func(t *testing.T) {
 		t.Parallel()
 		oldest, previous := releases[len(releases)-2], releases[len(releases)-1]
-		threeReleases(t, upgradesFrom(t, oldest.version, binaryOf(t, oldest))[0], binaryOf(t, previous))
+		threeReleases(t, upgradesFrom(t, oldest.Version, binaryOf(t, oldest))[0], binaryOf(t, previous))
 	})
 }
 
@@ -232,7 +228,7 @@ func (u upgrade) roll(t *testing.T) {
 		require.Contains(t, refused.Body, fmt.Sprintf(`"brokers":["%s (%s)"]`, c[2].Name, u.version))
 	}
 	if u.hasNewRecordFormat() {
-		require.Equal(t, 4, migrate(t, testkit.Program(t), database.URL, "queue", "up", "orders").code)
+		require.Equal(t, 4, moveToNewestFormat(t, database.URL).code)
 	}
 	if u.finalizeRejectsOld() {
 		u.requireFinalizeBlocked(t, database.URL, c[2], c[0])
@@ -263,11 +259,18 @@ func (u upgrade) roll(t *testing.T) {
 		replace(t, c[2], testkit.Program(t))
 	}
 	require.Equal(t, http.StatusOK, testkit.Call(t, http.MethodPost, c[0].URL+"/api/v1/configure", fresh).Status)
-	require.Zero(t, migrate(t, testkit.Program(t), database.URL, "queue", "up", "orders").code)
+	require.Zero(t, moveToNewestFormat(t, database.URL).code)
 
 	time.Sleep(500 * time.Millisecond) // of load after finalize
 	t.Logf("from push to answer of a parked pop, all along: %v", parked.finish(t))
 	orders.Finish(t, true)
+}
+
+// moveToNewestFormat names the format, because the default of `queue up` is one that the last release reads.
+func moveToNewestFormat(t *testing.T, database string) migrated {
+	t.Helper()
+	newest := strconv.Itoa(schema.RecordKnows)
+	return migrate(t, testkit.Program(t), database, "queue", "up", "orders", "--target-version", newest)
 }
 
 // requireFinalizeBlocked checks that finalize fails and names only the broker that runs the old release.
@@ -490,7 +493,7 @@ func (u upgrade) records(t *testing.T) {
 		replace(t, m, testkit.Program(t))
 	}
 	orders := ledger.StartStrict(t, "orders", c.URLs(), 4, 2)
-	up := migrate(t, testkit.Program(t), database.URL, "queue", "up", "orders")
+	up := moveToNewestFormat(t, database.URL)
 	require.Zero(t, up.code, up.stderr)
 	testkit.Pause(500*time.Millisecond, 700*time.Millisecond)
 	late := testkit.NewMember(t, "late", database.URL)

@@ -225,8 +225,23 @@ func (d *DB) Configure(ctx context.Context, queue NewQueue, merge func(stored Qu
 
 // ConfigureWith is Configure for a merge function that needs to inspect the queue.
 func (d *DB) ConfigureWith(ctx context.Context, queue NewQueue, merge func(tx ConfigureTx, stored Queue, created bool) (Queue, error)) (Queue, error) {
+	out, err := d.configure(ctx, queue, false, merge)
+	if errors.Is(err, errGateFirst) {
+		return d.configure(ctx, queue, true, merge)
+	}
+	return out, err
+}
+
+func (d *DB) configure(ctx context.Context, queue NewQueue, lockGate bool,
+	merge func(tx ConfigureTx, stored Queue, created bool) (Queue, error),
+) (Queue, error) {
 	var out Queue
 	err := d.write(ctx, func(tx pgx.Tx) error {
+		if lockGate {
+			if _, err := tx.Exec(ctx, statement("records_gate")); err != nil {
+				return err
+			}
+		}
 		tag, err := tx.Exec(ctx, statement("ensure_queues"), [][16]byte{queue.Tenant}, []string{queue.Name},
 			[]string{queue.Namespace}, []string{queue.Task}, []byte("{}"))
 		if err != nil {
@@ -239,13 +254,13 @@ func (d *DB) ConfigureWith(ctx context.Context, queue NewQueue, merge func(tx Co
 		if len(rows) == 0 {
 			return errQueueVanished
 		}
-		if out, err = merge(ConfigureTx{tx, rows[0].ID}, rows[0], tag.RowsAffected() == 1); err != nil {
+		if out, err = merge(ConfigureTx{tx, rows[0].ID, lockGate}, rows[0], tag.RowsAffected() == 1); err != nil {
 			return err
 		}
 		return tx.QueryRow(ctx, statement("configure_write"), out.ID, out.Options, out.Namespace, out.Task).Scan(&out.Version)
 	})
 	if errors.Is(err, errQueueVanished) {
-		return d.ConfigureWith(ctx, queue, merge)
+		return d.configure(ctx, queue, lockGate, merge)
 	}
 	return out, err
 }

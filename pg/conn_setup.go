@@ -52,16 +52,24 @@ func (d *DB) ready(ctx context.Context, conn *pgx.Conn, prepare func(context.Con
 	if err := pgsettings.Add(ctx, conn.PgConn(), poolTimeouts); err != nil {
 		return fmt.Errorf("set pool settings: %w", err)
 	}
-	if err := d.checkSequences(ctx, conn); err != nil {
-		return err
-	}
-	if err := d.enterEpoch(ctx, conn); err != nil {
+	if err := d.prepareWrites(ctx, conn); err != nil {
 		return err
 	}
 	if prepare == nil {
 		return nil
 	}
 	return prepare(ctx, conn)
+}
+
+// prepareWrites repairs what a restore or a failover may have left behind.
+func (d *DB) prepareWrites(ctx context.Context, conn *pgx.Conn) error {
+	if d.config.Passive {
+		return nil
+	}
+	if err := d.checkSequences(ctx, conn); err != nil {
+		return err
+	}
+	return d.enterEpoch(ctx, conn)
 }
 
 // checkSequences keeps a connection from drawing IDs that are in use. Like enterEpoch, it passes one that may not

@@ -25,14 +25,17 @@ func (d *DB) DeleteRecords(ctx context.Context, history History, partition, offs
 				return errOtherHistory
 			}
 
+			taken := taking{Partition: partition}
 			batch := &pgx.Batch{}
 			batch.Queue(statement("flush_lock_wait"), []int64{partition})
 			batch.Queue(statement("retention_counters"))
 			raise := batch.Queue(statement("delete_records"), partition, offset, emptySegments)
-			raise.QueryRow(func(row pgx.Row) error { return row.Scan(&start, &high, &removed) })
-			err := tx.SendBatch(ctx, batch).Close()
+			raise.QueryRow(func(row pgx.Row) error { return row.Scan(&start, &high, &removed, &taken.Released) })
+			if err := tx.SendBatch(ctx, batch).Close(); err != nil {
+				return err
+			}
 			audit.Count(tx, "messages", removed)
-			return err
+			return releaseObjects(ctx, tx, taken)
 		})
 
 		switch {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/clocklimit"
 )
 
 // Reign is what a job transaction must find in the database to be allowed to commit. The epoch alone is not enough:
@@ -50,11 +52,12 @@ func (d *DB) Fenced(reign Reign) *Fenced { return &Fenced{db: d, reign: reign} }
 // begun, ErrFloor when a floor was raised above this build, and whatever run returned. The context given to run ends
 // with the transaction's time, and after that nothing is committed: the fence alone would still allow it to a leader
 // that has been demoted but not yet replaced. run may be run again by the caller: it must have no effects outside the transaction.
+// If the context has a clock limit and the database's clock is past it, Do rolls back and returns clocklimit.ErrPassed.
 func (f *Fenced) Do(ctx context.Context, run func(context.Context, pgx.Tx) error) error {
 	ctx, cancel := context.WithTimeout(ctx, jobTransactionTimeout)
 	defer cancel()
 	watch := f.clientWatch(ctx)
-	err := pgx.BeginFunc(ctx, f.db.pool, func(tx pgx.Tx) error {
+	err := pgx.BeginTxFunc(ctx, f.db.pool, pgx.TxOptions{CommitQuery: commitQuery(ctx)}, func(tx pgx.Tx) error {
 		if err := f.enter(ctx, tx, watch); err != nil {
 			return err
 		}
@@ -63,6 +66,8 @@ func (f *Fenced) Do(ctx context.Context, run func(context.Context, pgx.Tx) error
 	switch cause := context.Cause(ctx); {
 	case floorRaised(err):
 		return ErrFloor
+	case clockLimitPassed(err):
+		return clocklimit.ErrPassed
 	case err != nil && cause != nil && !errors.Is(err, cause):
 		// The driver says only that the context has ended; its cause says that leadership has.
 		return fmt.Errorf("%w: %w", cause, err)

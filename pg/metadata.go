@@ -75,8 +75,9 @@ func (d *DB) MarkQueue(ctx context.Context, queue int64, format int16, options [
 
 // ConfigureTx is the transaction of ConfigureWith.
 type ConfigureTx struct {
-	tx    pgx.Tx
-	queue int64
+	tx        pgx.Tx
+	queue     int64
+	holdsGate bool
 }
 
 // HoldsMessages reports whether any of the named partitions retains a message. It blocks appends to them until the transaction ends.

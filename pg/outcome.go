@@ -128,7 +128,8 @@ func (f *Flush) written(ctx context.Context, db querier, in doubt, result *Flush
 	}
 	for partition := range emptied {
 		if missing[partition] > 0 {
-			return wrote, fmt.Errorf("%w: retention has since modified the partition", ErrUnknownOutcome)
+			return wrote, fmt.Errorf("%w: retention, compaction or tiering has since modified the "+
+				"partition", ErrUnknownOutcome)
 		}
 	}
 	return wrote, nil

@@ -40,6 +40,8 @@ type Config struct {
 	Schema string
 	// Logger is told when Kafka group members are evicted after a failover. The default discards that.
 	Logger *zap.Logger
+	// Passive is for programs that only read: new connections advance no sequence and begin no Kafka epoch.
+	Passive bool
 }
 
 // URLSource provides connection URLs that can change. It is called for every new connection, possibly concurrently.

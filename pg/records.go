@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/lib/objectref"
 	"waggle/pg/schema"
 )
 
@@ -70,6 +71,10 @@ func (r *Records) Run(ctx context.Context) (rows int64, more bool, err error) {
 		rows, err = r.rewrite(ctx)
 		var unreadable *unreadableError
 		switch {
+		case errors.Is(err, errBodiesAreTiered):
+			r.failed = append(r.failed, r.queue)
+			r.queue = 0
+			return 0, true, nil
 		case errors.As(err, &unreadable):
 			r.failed, r.failure = append(r.failed, r.queue), err
 			r.queue = 0
@@ -86,6 +91,8 @@ func (r *Records) Run(ctx context.Context) (rows int64, more bool, err error) {
 	}
 	if err := r.lower(ctx, r.queue); LockTimedOut(err) {
 		return rows, true, nil // another leader is at it; the next call does this only
+	} else if errors.Is(err, errBodiesAreTiered) {
+		r.failed = append(r.failed, r.queue)
 	} else if errors.Is(err, errLettersHaveMetadata) || errors.Is(err, errLettersAreBinary) {
 		r.failed, r.failure = append(r.failed, r.queue), err
 	} else if err != nil {
@@ -102,6 +109,9 @@ func (r *Records) lower(ctx context.Context, queue int64) error {
 			return err
 		}
 		if queue != 0 {
+			if err := r.checkReferences(ctx, tx); err != nil {
+				return err
+			}
 			if err := r.checkBinaryLetters(ctx, tx); err != nil {
 				return err
 			}
@@ -119,6 +129,18 @@ func (r *Records) lower(ctx context.Context, queue int64) error {
 		return fmt.Errorf("lower read floor: %w", err)
 	}
 	return nil
+}
+
+// errBodiesAreTiered postpones a queue until the tiering job has brought its bodies back. It is no failure of the job.
+var errBodiesAreTiered = errors.New("the queue has bodies in the object store")
+
+// checkReferences finds references that were written behind the rewrite, while the downgrade was cancelled for a time.
+func (r *Records) checkReferences(ctx context.Context, tx pgx.Tx) error {
+	holds, err := holdsReferences(ctx, tx, r.queue)
+	if holds {
+		return errBodiesAreTiered
+	}
+	return err
 }
 
 var errLettersHaveMetadata = errors.New("the queue has dead letters with metadata, which needs record format 3: " +
@@ -237,6 +259,10 @@ func (r *Records) take(ctx context.Context, tx pgx.Tx, partitions, offsets []int
 	var count int
 	var body []byte
 	_, err = pgx.ForEachRow(found, []any{&partition, &offset, &format, &count, &body}, func() error {
+		if objectref.Is(body) {
+			return errBodiesAreTiered
+		}
+
 		var fresh []byte
 		if body != nil {
 			var err error

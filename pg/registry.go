@@ -28,6 +28,8 @@ type Registration struct {
 	FrameMin, FrameMax int
 	// Keys are zero where the build does not know of them.
 	Keys HeldKeys
+	// ObjectStore is the location of its --object-store, or empty.
+	ObjectStore string
 }
 
 // HeldKeys is what a broker says of its mesh keys. It is zero for a broker without a mesh.
@@ -89,6 +91,10 @@ func (d *DB) Admit(ctx context.Context, r Registration) error {
 		source, fingerprint, ring := r.Keys.row()
 		_, err = tx.Exec(ctx, statement("registry_admit"), r.StartID, r.Name, r.Build.Version, r.HTTP, r.Mesh,
 			r.Build.Needs, r.Build.Knows, r.Build.RecordKnows, r.FrameMin, r.FrameMax, source, fingerprint, ring)
+		if err != nil || r.ObjectStore == "" || state.Current < migration.Objects {
+			return err
+		}
+		_, err = tx.Exec(ctx, statement("registry_object_store"), r.StartID, r.ObjectStore)
 		return err
 	})
 	if err != nil {
@@ -173,7 +179,7 @@ func brokersWithin(ctx context.Context, q querier, age time.Duration) ([]Broker,
 		var ring *int64
 		err = row.Scan(&b.StartID, &b.Name, &b.Build.Version, &b.HTTP, &b.Mesh, &b.Build.Needs, &b.Build.Knows,
 			&b.Build.RecordKnows, &b.FrameMin, &b.FrameMax, &b.Draining, &b.StartedAt, &seenAgo,
-			&source, &fingerprint, &ring, &b.Kafka)
+			&source, &fingerprint, &ring, &b.Kafka, &b.ObjectStore)
 		b.Keys = HeldKeys{Source: KeySource(orZero(source)), Fingerprint: orZero(fingerprint), Ring: orZero(ring)}
 		b.SeenAgo = time.Duration(seenAgo * float64(time.Second))
 		return b, err

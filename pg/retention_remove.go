@@ -14,6 +14,8 @@ type taking struct {
 	More                        bool
 	// Unconsumed counts the removed messages beyond the slowest cursor.
 	Unconsumed int64
+	// Released has the base offsets of the emptied segments whose bodies were in the object store.
+	Released []int64
 }
 
 // removeSegments locks the partitions and removes up to limit segments from each, according to its rules.
@@ -35,6 +37,25 @@ func removeSegments(ctx context.Context, tx pgx.Tx, lock statementName, due []ov
 		takings, err = pgx.CollectRows(rows, pgx.RowToStructByPos[taking])
 		return err
 	})
-	err = tx.SendBatch(ctx, batch).Close()
-	return takings, err
+	if err := tx.SendBatch(ctx, batch).Close(); err != nil {
+		return nil, err
+	}
+	return takings, releaseObjects(ctx, tx, takings...)
+}
+
+// releaseObjects completes the removal of references. It sends nothing if there were none.
+func releaseObjects(ctx context.Context, tx pgx.Tx, takings ...taking) error {
+	var partitions, offsets []int64
+	for _, taken := range takings {
+		for _, offset := range taken.Released {
+			partitions = append(partitions, taken.Partition)
+			offsets = append(offsets, offset)
+		}
+	}
+	if len(offsets) == 0 {
+		return nil
+	}
+
+	_, err := tx.Exec(ctx, statement("release_objects"), partitions, offsets)
+	return err
 }

@@ -8,7 +8,7 @@ import (
 // Level is what a request needs. Each level is a set of roles that satisfy it.
 type Level uint8
 
-// Access levels; see docs/authentication.md.
+// Access levels; see docs/operate/authentication.md.
 const (
 	Public Level = iota
 	ReadOnly

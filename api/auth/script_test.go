@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// signByScript does what docs/authentication.md tells people to do who have no identity provider.
+// signByScript does what docs/operate/authentication.md tells people to do who have no identity provider.
 func signByScript(t *testing.T, secret string, args ...string) (token string, err error) {
 	t.Helper()
 	openssl, err := exec.LookPath("openssl")

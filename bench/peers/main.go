@@ -2,9 +2,9 @@
 // durable publish, deliver, acknowledge, with 256-byte payloads. It stands in a module of its own, so that the product does
 // not depend on any of them.
 //
-// With -jobs, it instead compares waggle with River on handlers that take time or fail; see docs/benchmarks.md.
-// With -ordinary, it compares them on quiet queues, with several brokers and a database across a network.
-// With -kafka-wake, it measures the idle latency from a produce on one broker to a fetch on another.
+// With -jobs, it instead compares waggle with River on handlers that take time or fail; see
+// docs/reference/benchmarks.md. With -ordinary, it compares them on quiet queues, with several brokers and a database
+// across a network. With -kafka-wake, it measures the idle latency from a produce on one broker to a fetch on another.
 package main
 
 import (

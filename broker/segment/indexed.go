@@ -6,13 +6,15 @@ import (
 	"math"
 
 	"github.com/klauspost/compress/zstd"
+
+	"waggle/internal/lib/objectref"
 )
 
 const (
 	// Indexed is the format whose compressed bodies are cut into blocks, so that one record is read without unpacking all.
 	Indexed int16 = 2
 	// MaxFormat is the highest format that this build reads and writes.
-	MaxFormat = WithBinary
+	MaxFormat = objectref.Format
 
 	encodingBlocks byte = 3
 
@@ -230,6 +232,9 @@ func openOneSealed(count int, body []byte, i int, opener Opener) (Segment, error
 func Reformat(from, to int16, count int, body []byte) ([]byte, error) {
 	if err := checkFormat(to); err != nil {
 		return nil, err
+	}
+	if objectref.Is(body) {
+		return nil, errReference
 	}
 	if IsSealed(body) {
 		if err := checkFormat(from); err != nil {

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+
+	"waggle/internal/lib/objectref"
 )
 
 // Sealer encrypts the payloads of one body, in order.
@@ -25,7 +27,10 @@ type Opener interface {
 }
 
 // IsSealed tells whether a stored body is encrypted.
-func IsSealed(body []byte) bool { return len(body) > 0 && body[0] == encodingSealed }
+// It is also true for a reference to such a body.
+func IsSealed(body []byte) bool {
+	return len(body) > 0 && body[0] == encodingSealed || objectref.HasEncoding(body, encodingSealed)
+}
 
 // Sealed is the stored form of what b gathered, with every payload encrypted. What de-duplication and acks need of a
 // record stays readable, but is bound to its payload.
@@ -57,7 +62,7 @@ const sealedOverhead = 18
 // Open reads a stored body of count records, sealed or not. It asks the opener only for one that is sealed, and answers
 // the opener's errors as they are. A body that is not sealed must not be reused, as with Decode.
 func Open(format int16, count int, body []byte, opener Opener) (Segment, error) {
-	if !IsSealed(body) {
+	if !IsSealed(body) || objectref.Is(body) {
 		return Decode(format, count, body)
 	}
 	if err := checkFormat(format); err != nil {
@@ -126,7 +131,7 @@ func SealPayload(payload []byte, s Sealer) ([]byte, error) {
 
 // OpenPayload reads what SealPayload made.
 func OpenPayload(sealed []byte, opener Opener) ([]byte, error) {
-	if !IsSealed(sealed) {
+	if !IsSealed(sealed) || objectref.Is(sealed) {
 		return nil, fmt.Errorf("%w: payload is not sealed", ErrCorrupt)
 	}
 	head, sealed, err := takeField(sealed[1:])

@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
+
+	"waggle/internal/lib/objectref"
 )
 
 const (
@@ -22,6 +24,8 @@ const (
 	// MaxPlain bounds what a body may claim to unpack to; a record is at most one request body.
 	MaxPlain = 256 << 20
 )
+
+var errReference = fmt.Errorf("%w: the body is in the object store and has not been fetched", ErrUnknownFormat)
 
 // Segment gives access to the records of a decoded body. It is immutable and shares its bytes with what it returns.
 type Segment struct {
@@ -67,6 +71,8 @@ func Decode(format int16, count int, body []byte) (Segment, error) {
 		}
 	case encodingSealed:
 		return Segment{}, ErrSealed
+	case objectref.Encoding:
+		return Segment{}, errReference
 	case encodingBlocks:
 		if format < Indexed {
 			return Segment{}, fmt.Errorf("%w: encoding %d", ErrUnknownFormat, body[0])

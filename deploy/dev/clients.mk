@@ -3,7 +3,7 @@
 PYTHON_TOOLS := $(CURDIR)/bin/clients/current/bin
 WITH_BROKERS := $(CURDIR)/deploy/test/with-brokers.sh
 
-.PHONY: client-tools check-clients test-clients test-frameworks test-client-guards fuzz-clients bench-clients
+.PHONY: client-tools check-clients test-clients test-manual test-frameworks test-client-guards fuzz-clients bench-clients
 
 client-tools:
 	@deploy/dev/ensure-clients.sh
@@ -19,6 +19,10 @@ test-clients: build postgres client-tools ## Test the TypeScript and Python clie
 	cd clients/python && $(WITH_BROKERS) ../../bin/clients/oldest/bin/pytest -q
 	$(WITH_BROKERS) deploy/test/install-clients.sh
 	WAGGLE_TEST_CLIENTS=1 $(GO) test -count=1 -timeout 15m ./internal/clienttest
+
+test-manual: postgres client-tools ## Follow the tutorial and the job recipes in Go, TypeScript and Python. Installs their packages.
+	PATH="$(PYTHON_TOOLS):$$PATH" WAGGLE_TEST_MANUAL=1 $(GO) test -count=1 -timeout 15m \
+		-run '^TestThe(Tutorial|Recipes|ConceptsAndRecipes|ManualShows)' ./internal/repotest $(ARGS)
 
 test-frameworks: build postgres client-tools ## Test these clients in real web servers, bundlers and ORMs. Installs them.
 	$(WITH_BROKERS) deploy/test/typescript-frameworks.sh

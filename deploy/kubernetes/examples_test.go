@@ -31,7 +31,7 @@ func TestTheAutoscalerFollowsWhatBrokersExport(t *testing.T) {
 	require.Equal(t, m.pods[0].owner, m.autoscalers[0].Spec.ScaleTargetRef.Name)
 	require.Equal(t, m.pods[0].namespace, m.autoscalers[0].Namespace)
 	for _, metric := range m.autoscalers[0].Spec.Metrics {
-		require.Contains(t, read(t, root+"/docs/operations.md"), "| `"+metric.External.Metric.Name+"` |")
+		require.Contains(t, read(t, root+"/docs/reference/metrics.md"), "| `"+metric.External.Metric.Name+"` |")
 	}
 }
 

@@ -246,7 +246,7 @@ func (m *manifests) checkSecrets(t *testing.T, p pod) {
 			}
 			reference := variable.ValueFrom.SecretKeyRef
 			if len(m.secrets) == 0 {
-				require.Contains(t, read(t, root+"/docs/kubernetes.md"),
+				require.Contains(t, read(t, root+"/docs/operate/kubernetes.md"),
 					fmt.Sprintf("create secret generic %s --from-literal=%s=", reference.Name, reference.Key))
 				continue
 			}
@@ -320,8 +320,8 @@ func TestBrokersAreRunAsTheirSettingsSay(t *testing.T) {
 			out, err := check.CombinedOutput()
 			require.NoError(t, err, "%s", out)
 
-			// What listens where is in the settings of the operations guide, which are printed by the program.
-			guide := read(t, root+"/docs/operations.md")
+			// What listens where is in the reference of flags, which is printed by the program.
+			guide := read(t, root+"/docs/reference/flags.md")
 			p.requirePort(t, "a client", defaultPort(t, guide, "listen"), corev1.ProtocolTCP)
 			for _, protocol := range []corev1.Protocol{corev1.ProtocolTCP, corev1.ProtocolUDP} {
 				p.requirePort(t, "a peer", defaultPort(t, guide, "mesh-listen"), protocol)
@@ -420,14 +420,14 @@ func TestTheGuideNamesTheOldestKubernetes(t *testing.T) {
 	t.Parallel()
 	api := regexp.MustCompile(`k8s\.io/api v0\.(\d+)\.`).FindStringSubmatch(read(t, "go.mod"))
 	require.NotNil(t, api)
-	require.Contains(t, read(t, root+"/docs/kubernetes.md"), "Kubernetes 1."+api[1]+" and newer")
+	require.Contains(t, read(t, root+"/docs/operate/kubernetes.md"), "Kubernetes 1."+api[1]+" and newer")
 }
 
 var appliedFolder = regexp.MustCompile(`kubectl apply -k deploy/kubernetes/(\S+)`)
 
 func TestTheGuideAppliesWhatIsThere(t *testing.T) {
 	t.Parallel()
-	guide := read(t, root+"/docs/kubernetes.md")
+	guide := read(t, root+"/docs/operate/kubernetes.md")
 	require.Contains(t, guide, "kind load docker-image waggle:"+read(t, root+"/version.txt")+"\n")
 	named := appliedFolder.FindAllStringSubmatch(guide, -1)
 	require.NotEmpty(t, named)

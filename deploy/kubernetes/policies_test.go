@@ -104,7 +104,7 @@ func TestOnlyWhoShouldReachesBrokersInProduction(t *testing.T) {
 	m := build(t, "overlays/production")
 	broker := labels.Set(m.broker(t).Labels)
 	label := labels.Set{"waggle-client": "true"}
-	require.Contains(t, read(t, root+"/docs/kubernetes.md"), "kubectl label namespace shop "+label.String())
+	require.Contains(t, read(t, root+"/docs/operate/kubernetes.md"), "kubectl label namespace shop "+label.String())
 	labelled := place{namespace: labels.Merge(label, labels.Set{corev1.LabelMetadataName: "shop"})}
 
 	for name, row := range map[string]struct {

@@ -1,4 +1,4 @@
-# Patroni for waggle; see deploy/postgres.md. All servers use this file, and set these variables:
+# Patroni for waggle; see docs/operate/postgres.md. All servers use this file, and set these variables:
 #
 #   PATRONI_NAME, PATRONI_ETCD3_HOSTS, PATRONI_SUPERUSER_PASSWORD, PATRONI_REPLICATION_PASSWORD,
 #   PATRONI_RESTAPI_LISTEN, PATRONI_RESTAPI_CONNECT_ADDRESS, PATRONI_RESTAPI_USERNAME, PATRONI_RESTAPI_PASSWORD,

@@ -10,6 +10,16 @@ tests:
     input_series:
       - series: 'waggle_queue_stored_bytes{job="waggle", instance="a", tenant="t", queue="orders"}'
         values: '700x400'
+      - series: 'waggle_object_read_failures_total{job="waggle", instance="a", reason="object_damaged"}'
+        values: '0x400'
+      - series: 'waggle_object_read_failures_total{job="waggle", instance="a", reason="object_store_unavailable"}'
+        values: '0x400'
+      - series: 'waggle_object_upload_failures_total{job="waggle", instance="a"}'
+        values: '0x400'
+      - series: 'waggle_tiering_lag_seconds{job="waggle", instance="a"}'
+        values: '0x400'
+      - series: 'waggle_object_deletion_stopped{job="waggle", instance="a"}'
+        values: '0x400'
       - series: 'waggle_queue_max_bytes{job="waggle", instance="a", tenant="t", queue="orders", when_full="reject"}'
         values: '1000x400'
       - series: 'waggle_queue_unbounded{job="waggle", instance="a", tenant="t", queue="logs"}'
@@ -237,7 +247,7 @@ tests:
             exp_annotations:
               summary: No broker in waggle is responding.
               description: All pushes and pops fail. Check a broker's last log entry and exit code (3 is an incompatible schema, 5 is a database failure).
-              runbook: docs/operations.md#exit-codes
+              runbook: docs/operate/troubleshooting.md#a-broker-exits-or-does-not-start
 
   - name: WaggleBrokerDown
     interval: 10s
@@ -686,3 +696,53 @@ tests:
       - expr: count by (alertname) (ALERTS{alertname="WaggleMessagesDropped", alertstate="firing"})
         eval_time: 6m
         exp_samples: [{labels: '{alertname="WaggleMessagesDropped"}', value: 1}]
+
+  - name: WaggleObjectDamaged
+    interval: 1m
+    input_series:
+      - series: 'waggle_object_read_failures_total{job="waggle", instance="a", reason="object_damaged"}'
+        values: '0x3 1x10'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleObjectDamaged", alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="WaggleObjectDamaged"}', value: 1}]
+
+  - name: WaggleObjectStoreUnavailable
+    interval: 1m
+    input_series:
+      - series: 'waggle_object_read_failures_total{job="waggle", instance="a", reason="object_store_unavailable"}'
+        values: '0+1x20'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleObjectStoreUnavailable", alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="WaggleObjectStoreUnavailable"}', value: 1}]
+
+  - name: WaggleObjectUploadsFailing
+    interval: 1m
+    input_series:
+      - series: 'waggle_object_upload_failures_total{job="waggle", instance="a"}'
+        values: '0+1x20'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleObjectUploadsFailing", alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="WaggleObjectUploadsFailing"}', value: 1}]
+
+  - name: WaggleTieringBehind
+    interval: 1m
+    input_series:
+      - series: 'waggle_tiering_lag_seconds{job="waggle", instance="a"}'
+        values: '1000x20'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleTieringBehind", alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="WaggleTieringBehind"}', value: 1}]
+
+  - name: WaggleObjectDeletionStopped
+    interval: 1m
+    input_series:
+      - series: 'waggle_object_deletion_stopped{job="waggle", instance="a"}'
+        values: '1x40'
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname="WaggleObjectDeletionStopped", alertstate="firing"})
+        eval_time: 35m
+        exp_samples: [{labels: '{alertname="WaggleObjectDeletionStopped"}', value: 1}]

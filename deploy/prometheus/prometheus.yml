@@ -1,5 +1,5 @@
 # Prometheus beside the brokers of docker-compose.yml. Each address behind the name broker is one broker, so that scaling them
-# needs no change here. docs/observability.md has the same for other places.
+# needs no change here. docs/operate/monitoring.md has the same for other places.
 global:
   scrape_interval: 10s
   evaluation_interval: 10s

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests each method in docs/install.md from a copy of the working tree. The copy is deleted before any binary runs.
+# Tests each method in docs/start/install.md from a copy of the working tree. The copy is deleted before any binary runs.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 unset "${!WAGGLE_@}" DESTDIR

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Called by `make test-kubernetes`: applies the manifests to a real Kubernetes of three nodes, as docs/kubernetes.md says, and does to the
+# Called by `make test-kubernetes`: applies the manifests to a real Kubernetes of three nodes, as docs/operate/kubernetes.md says, and does to the
 # brokers what an operator or a bad day does, while a producer and a consumer work through their Service. No message may be lost or
 # stored twice; what is planned may not even fail a call.
 set -eu

@@ -45,7 +45,7 @@
 //   - derives a keyless message's partition from its transaction ID, in the same way in every language.
 //   - writes the same string for a job's handle in every language, and can use those of the others.
 //
-// Each feature in the table of docs/clients.md has a scenario.
+// Each feature in the table of docs/reference/clients.md has a scenario.
 //
 // # Intended differences
 //

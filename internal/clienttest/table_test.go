@@ -12,7 +12,7 @@ import (
 )
 
 func TestEveryDocumentedFeatureHasAScenario(t *testing.T) {
-	page, err := os.ReadFile(testkit.Path(t, "docs/clients.md"))
+	page, err := os.ReadFile(testkit.Path(t, "docs/reference/clients.md"))
 	require.NoError(t, err)
 	_, table, found := strings.Cut(string(page), "---|\n")
 	require.True(t, found)

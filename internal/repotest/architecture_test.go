@@ -23,7 +23,7 @@ var mayImport = map[string][]string{
 	"engine":   {"node", "client", "pg", "internal/feature"},
 	"examples": {"engine", "client"},
 	// doctor examines a deployment from outside.
-	"doctor": {"client", "pg"},
+	"doctor": {"client", "pg", "internal/feature"},
 	// bench also runs the HTTP layer with nothing behind it: the yardstick of a push that is not stored.
 	"bench": {"node", "engine", "client", "pg", "api", "broker"},
 	"node": append(
@@ -72,8 +72,10 @@ var mayImport = map[string][]string{
 	"internal/handofftest": nil,
 	"internal/audittest":   nil,
 	"internal/jobtest":     nil,
+	"internal/objecttest":  nil,
 	"internal/restoretest": nil,
 	"internal/standbytest": nil,
+	"internal/storagetest": nil,
 	"internal/triptest":    nil,
 	// These judge what is deployed, and are modules of their own.
 	"deploy/kubernetes":      nil,

@@ -37,7 +37,7 @@ func fromDump(restore func(s *site, dump string)) func(*site) func() {
 	}
 }
 
-// lockAndClean is what deploy/postgres.md recommends. It needs no help against deadlocks.
+// lockAndClean is what docs/operate/backup.md recommends. It needs no help against deadlocks.
 func lockAndClean(s *site, dump string) {
 	script := dump + ".sql"
 	s.runTool("pg_restore", "--clean", "--file", script, dump)

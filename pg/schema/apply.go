@@ -172,6 +172,9 @@ func (a *applier) settle(ctx context.Context) error {
 	if _, err := a.conn.Exec(ctx, sqlText("no_timeout")); err != nil {
 		return fmt.Errorf("disable statement timeout: %w", err)
 	}
+	if _, err := a.conn.Exec(ctx, sqlText("watch_client")); err != nil {
+		return fmt.Errorf("set client connection check: %w", err)
+	}
 	return nil
 }
 

@@ -250,13 +250,19 @@ func TestCancelledApplyGivesTheLockBack(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	watcher := open(t, db.URL)
 	done := make(chan error, 1)
+	// The step ignores the cancel request, as the server does with one that arrives just before its statement.
+	const slow = "do $$ begin perform pg_sleep(60); exception when query_canceled then perform pg_sleep(60); end $$"
+	const sleeping = "select count(*) from pg_stat_activity " +
+		"where datname = current_database() and wait_event = 'PgSleep'"
 	go func() {
 		_, err := schema.Apply(ctx, db.URL, schema.Options{Steps: steps(t, map[string]string{
-			"0001_slow.sql": additive + "select pg_sleep(60)",
+			"0001_slow.sql": additive + slow,
 		})})
 		done <- err
 	}()
-	require.Eventually(t, func() bool { return one[int](t, watcher, locksHeld) == 1 }, 30*time.Second, 10*time.Millisecond)
+	isSleeping := func() bool { return one[int](t, watcher, sleeping) == 1 }
+	require.Eventually(t, isSleeping, 30*time.Second, 10*time.Millisecond)
+	require.Equal(t, 1, one[int](t, watcher, locksHeld))
 	cancel()
 	require.Error(t, <-done)
 	require.Eventually(t, func() bool { return one[int](t, watcher, locksHeld) == 0 }, 30*time.Second, 10*time.Millisecond)

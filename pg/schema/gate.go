@@ -13,11 +13,11 @@ const (
 	// the first that raises the floor. An empty database goes to BuildKnows.
 	BuildStarts = 10
 	// BuildKnows is the highest step that this build contains.
-	BuildKnows = 25
+	BuildKnows = 26
 	// RecordNeeds is the lowest record format that this build can read.
 	RecordNeeds = 1
 	// RecordKnows is the highest record format that this build can read and write.
-	RecordKnows = 4
+	RecordKnows = 5
 )
 
 // Codes of the operator errors that the gate gives.

@@ -28,7 +28,8 @@ type Index struct {
 //go:embed indexes
 var indexFiles embed.FS
 
-var indexedTable = regexp.MustCompile(`\son waggle\.(\w+)`)
+// indexedColumn finds the table and the first column of an index.
+var indexedColumn = regexp.MustCompile(`\son waggle\.(\w+)[^(]*\((\w+)`)
 
 // Indexes returns those of this build, in the order of their names.
 func Indexes() []Index {
@@ -67,11 +68,13 @@ func AbsentIndexes(ctx context.Context, q interface {
 	all := Indexes()
 	names := make([]string, len(all))
 	tables := make([]string, len(all))
+	columns := make([]string, len(all))
 	for i, index := range all {
 		names[i] = index.Name
-		tables[i] = indexedTable.FindStringSubmatch(index.SQL)[1]
+		match := indexedColumn.FindStringSubmatch(index.SQL)
+		tables[i], columns[i] = match[1], match[2]
 	}
-	rows, err := q.Query(ctx, sqlText("index_look"), names, tables)
+	rows, err := q.Query(ctx, sqlText("index_look"), names, tables, columns)
 	if err != nil {
 		return nil, fmt.Errorf("list indexes: %w", err)
 	}

@@ -26,7 +26,7 @@ func (m *Migration) RecordsUp(ctx context.Context, queues Queues, format int) ([
 
 // RecordsDown lets the chosen queues write an earlier format from now on. A job of the leader then rewrites what is stored,
 // and lets older builds in again when nothing of the later format is left.
-// The error is a *RefusedError while an open Kafka transaction has records for one of them.
+// The error is a *RefusedError while an open Kafka transaction has records for one of them, or one is tiered.
 func (m *Migration) RecordsDown(ctx context.Context, queues Queues, format int) ([]QueueFormat, error) {
 	return m.moveRecords(ctx, queues, format, false)
 }
@@ -53,6 +53,8 @@ func (m *Migration) moveRecords(ctx context.Context, queues Queues, format int, 
 			if err := m.recordsBlocked(ctx, tx, format); err != nil {
 				return err
 			}
+		} else if err := checkTiered(ctx, tx, queues, format); err != nil {
+			return err
 		} else if err := checkStagedRecords(ctx, tx, queues, format); err != nil {
 			return err
 		}

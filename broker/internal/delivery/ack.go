@@ -90,10 +90,12 @@ const (
 	StillLeased
 	// TooFarAhead: reading up to the message would exceed maxOpen.
 	TooFarAhead
-	// Unreadable: the message cannot be decoded.
+	// Unreadable: the message cannot be decoded or downloaded.
 	Unreadable
 	// Deferred: the transaction has read too much, and the ack must be sent again.
 	Deferred
+	// RoundFailed: the ack was repeated after a download, in a round that failed.
+	RoundFailed
 )
 
 // Acked is the result of an Ack.
@@ -106,7 +108,7 @@ type Acked struct {
 	LeaseReleased bool
 	// ResultStored says that the ack has settled the message with its result.
 	ResultStored bool
-	// Err is set with Unreadable.
+	// Err is set with Unreadable and RoundFailed.
 	Err error
 }
 

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"waggle/broker/internal/download"
 )
 
 const (
@@ -58,6 +60,14 @@ type Claim struct {
 	// OnlyAppended says that since a claim last found nothing more, the caller has heard of nothing but its own
 	// appends. The claim may then be served without looking for other messages.
 	OnlyAppended bool
+	// Arrived is when the consumer asked. Downloads that failed before then are repeated.
+	Arrived time.Time
+	// Deadline is when the claim stops waiting for downloads.
+	Deadline time.Time
+	// WaitsOnce ends the claim as Incomplete if a download is slow, so that the caller can try other queues.
+	WaitsOnce bool
+
+	wait *download.Wait
 }
 
 func (c *Claim) leaseTime(policy *Policy) time.Duration {
@@ -92,8 +102,11 @@ type Claimed struct {
 	Drained bool
 	// Skipping says that the round has moved past filtered or removed messages.
 	Skipping bool
-	// Unreadable is set if a partition was skipped because it cannot be decoded.
+	// Unreadable is set if a partition was skipped because it cannot be decoded or downloaded.
 	Unreadable error
+
+	// awaitsBodies says that the claim must run again after its downloads.
+	awaitsBodies bool
 }
 
 // claimer serves one claim.
@@ -110,6 +123,9 @@ type claimer struct {
 	bytesAhead int
 	// atMaxBytes says that a message did not fit.
 	atMaxBytes bool
+	// advanced says that the claim has read on in a partition, or has found a new one.
+	advanced bool
+	cold     coldMisses
 }
 
 // claim leases messages that are already open before it reads new ones.
@@ -121,6 +137,14 @@ func (r *rules) claim(claim *Claim) (Claimed, error) {
 	c := &claimer{rules: r, claim: claim, room: min(claim.Batch, r.allowed()), from: map[int64]struct{}{}}
 	if c.room <= 0 {
 		return Claimed{AtLimit: r.atLimit()}, nil
+	}
+
+	isPutOff, err := c.prefetch()
+	if err != nil {
+		return Claimed{}, err
+	}
+	if isPutOff {
+		return putOff(download.ErrSoon), nil
 	}
 
 	// Without alternating, a message that is retried for ever would starve the others, or be starved by them.
@@ -141,6 +165,7 @@ func (r *rules) claim(claim *Claim) (Claimed, error) {
 	}
 
 	c.finish()
+	c.finishCold()
 	return c.result, nil
 }
 
@@ -166,7 +191,7 @@ func (c *claimer) done() bool {
 	if c.room == 0 {
 		return true
 	}
-	if c.scanned >= maxScanned || c.log.exhausted() {
+	if c.scanned >= maxScanned || c.log.exhausted() || c.cold.stopped {
 		c.result.Incomplete = true
 		return true
 	}
@@ -222,9 +247,13 @@ func (c *claimer) deliver(m *message, record *Record) {
 }
 
 // skipUnreadable records an error that concerns one partition, and returns any other.
-func (c *claimer) skipUnreadable(err error) error {
+func (c *claimer) skipUnreadable(partitionID int64, err error) error {
 	if !isUnreadable(err) {
 		return err
+	}
+	if isCold(err) {
+		c.skipCold(partitionID, err)
+		return nil
 	}
 	c.result.Unreadable = err
 	return nil
@@ -299,7 +328,7 @@ func (c *claimer) takeReady(class class) error {
 			if c.done() || !c.accepts(w.partition) {
 				continue
 			}
-			if err := c.skipUnreadable(c.takeReadyIn(w.partition, class)); err != nil {
+			if err := c.skipUnreadable(w.partition, c.takeReadyIn(w.partition, class)); err != nil {
 				return err
 			}
 		}
@@ -408,6 +437,9 @@ func (c *claimer) takeKey(m *message) error {
 			c.skipped = true
 			c.scanned++
 			return nil
+		}
+		if c.awaitsLetter(m) {
+			return c.writeAwaitedLetter(m)
 		}
 		if !c.fits(record) {
 			return nil

@@ -30,7 +30,7 @@ func (c *claimer) takeFairly() error {
 				continue
 			}
 			taken := len(c.taken)
-			if err := c.skipUnreadable(c.takeShare(w)); err != nil {
+			if err := c.skipUnreadable(w.partition, c.takeShare(w)); err != nil {
 				return err
 			}
 			spent[w.partition] = len(c.taken)-taken < w.messages

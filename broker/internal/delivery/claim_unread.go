@@ -69,6 +69,7 @@ func (c *claimer) visit(w want, read func(partitionID int64, at *position) error
 	if at.noCursor && !at.gone {
 		feed.remove(w.partition)
 		c.needCursors = append(c.needCursors, w.partition)
+		c.advanced = true
 		c.scanned += partitionCost
 		return nil
 	}
@@ -78,6 +79,7 @@ func (c *claimer) visit(w want, read func(partitionID int64, at *position) error
 	err = read(w.partition, at)
 	if at.next > first {
 		c.markRead(w.partition, at.next-1)
+		c.advanced = true
 	}
 	if len(c.taken) == taken && err == nil {
 		c.scanned += partitionCost
@@ -91,11 +93,15 @@ func (c *claimer) visit(w want, read func(partitionID int64, at *position) error
 	case feed.unread[w.partition] != nil:
 		feed.rotate(w.partition, at.end-at.next)
 	}
-	return c.skipUnreadable(err)
+	return c.skipUnreadable(w.partition, err)
 }
 
 // read opens messages in offset order. It leases those whose key is free, and leaves the others waiting.
 func (c *claimer) read(partitionID int64, at *position) error {
+	if c.claim.FillsKeys && c.cold.partitions[partitionID] {
+		return nil // it would open a message in every round, and lease none
+	}
+
 	withheld := c.limitRoom(c.allowedIn(partitionID))
 	defer c.restoreRoom(withheld)
 
@@ -136,7 +142,7 @@ func (c *claimer) nextUnread(partitionID int64, at *position) (*Record, error) {
 	record, err := c.log.unread(partitionID)
 	c.skipped = c.skipped || at.next > first
 	if err != nil {
-		return nil, err
+		return nil, c.postponeCold(partitionID, at, err)
 	}
 	if record == nil { // the rest has been removed, or the transaction has read enough
 		c.result.Incomplete = c.result.Incomplete || at.next < at.end

@@ -22,6 +22,9 @@
 //
 // A push-and-ack transaction takes part through a Tx, which runs the same steps inside it.
 //
+// No transaction waits for the object store. A request that needs a tiered body which is not in memory starts its
+// download, waits outside the rounds, and joins a later one; see package download.
+//
 // # Locking
 //
 // The group's row is locked after partitions and before cursors. Group.stateMu is taken after the row lock and held
@@ -36,6 +39,7 @@
 //	  claim.go claim_unread.go    choosing messages
 //	  claim_fill.go               reading ahead to fill a claim from one key, for SQS
 //	  claim_fair.go limits.go     equal shares for partitions; limits on open and leased messages
+//	  claim_tiered.go             partitions whose bodies must be downloaded
 //	  ack.go reject.go            acks
 //	  lease.go expire.go          extensions, progress and expiry
 //	  cancel.go                   the state of one message, and its cancellation
@@ -48,7 +52,7 @@
 //	log.go reader*.go             access to the log within a transaction
 //	tx.go round.go engine.go      transactions, group commit and the cache of groups
 //	load.go                       filling that cache
-//	request.go                    what callers ask of a round
+//	request*.go                   what callers ask of a round
 //	direct.go direct_plan.go      direct rounds
 //	rider.go                      claims within a push
 //	poll.go                       what other brokers have changed

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/delivery/store"
+	"waggle/broker/internal/download"
 	"waggle/broker/internal/filter"
 	"waggle/broker/internal/holdback"
 	"waggle/broker/internal/tail"
@@ -30,6 +31,8 @@ type Config struct {
 	DB *pg.DB
 	// Segments is the broker's segment cache.
 	Segments *tail.Cache
+	// Downloads brings tiered bodies.
+	Downloads *download.Pool
 	// CacheBytes bounds the cached open messages of all groups together.
 	CacheBytes int
 	// Keys encrypt the history.
@@ -129,6 +132,9 @@ func New(config Config) *Engine {
 // HighestMaxOpen returns the value that replaces a higher maxOpen on this broker. One group gets half of the cache.
 func (e *Engine) HighestMaxOpen() int { return max(e.config.CacheBytes/bytesPerMessage/2, MaxOpen) }
 
+// Downloads returns the pool of tiered bodies.
+func (e *Engine) Downloads() *download.Pool { return e.config.Downloads }
+
 // Group returns the group, which need not exist any more.
 func (e *Engine) Group(ref GroupRef) *Group {
 	e.mu.Lock()
@@ -202,6 +208,8 @@ func (e *Engine) all() []*Group {
 
 // Trim evicts idle groups, and the states of the least recently used ones while too many messages are cached.
 func (e *Engine) Trim(now time.Time) {
+	e.config.Downloads.Trim(now)
+
 	cached := 0
 	for _, g := range e.evictIdle(now) {
 		open := g.view.Load().open

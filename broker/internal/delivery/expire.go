@@ -55,12 +55,36 @@ func (r *rules) countExpiry(m *message) error {
 		return nil
 	}
 
-	err := r.deadLetter(m, fmt.Sprintf("Delivery limit reached: lease expired on delivery %d", m.attempts))
+	err := r.deadLetter(m, limitReached(m))
 	if isUnreadable(err) {
-		return nil // a broker that has the key delivers it again
+		return nil // a broker that has the key delivers it again; for a tiered body, see awaitsLetter
 	}
 	r.counts.Poisoned++
 	return err
+}
+
+func limitReached(m *message) string {
+	return fmt.Sprintf("Delivery limit reached: lease expired on delivery %d", m.attempts)
+}
+
+// awaitsLetter reports whether a message's last expiry would have dead-lettered it, had its tiered body been in memory.
+// It holds no lease meanwhile. The claim that can read it writes the letter instead of delivering it.
+func (r *rules) awaitsLetter(m *message) bool {
+	limit := r.policy.DeliveryLimit
+	return r.policy.Tiered && limit > 0 && m.expiries > suspectAfter && int(m.expiries) >= limit
+}
+
+func (r *rules) writeAwaitedLetter(m *message) error {
+	ended := r.ending(m, "")
+	if err := r.deadLetter(m, limitReached(m)); err != nil {
+		return err
+	}
+
+	ended.State = jobinfo.DeadLettered
+	r.record(ended)
+	r.counts.Poisoned++
+	r.freed = true
+	return nil
 }
 
 // deadLetter settles a message and keeps a copy, unless it has been removed from the log.

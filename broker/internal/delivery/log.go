@@ -53,12 +53,14 @@ type position struct {
 	next, start, end int64
 	// appendedAt is when the last message was appended.
 	appendedAt time.Time
+	// unreadableAt is when the message at next was appended, if it has turned out to be unreadable.
+	unreadableAt time.Time
 	// gone says that the partition was deleted, and noCursor that the group has no cursor in it yet.
 	gone, noCursor bool
 }
 
 // UnreadableError says that a segment cannot be decoded or a dead letter cannot be encrypted, usually because a key
-// is missing. Other messages are not affected.
+// is missing, or that a tiered body is not in memory. Other messages are not affected.
 type UnreadableError struct {
 	// Cause is the error of decoding.
 	Cause error
@@ -88,6 +90,8 @@ type messageLog interface {
 	// expectPartitions and expectMessages announce later calls, so that they can share a query.
 	expectPartitions(wanted []want) error
 	expectMessages(messages []*message) error
+	// prefetch reports whether a claim should wait for tiered bodies before it takes anything.
+	prefetch(claim *Claim) (shouldWait bool, err error)
 	// exhausted reports that the transaction has read as much as it should.
 	exhausted() bool
 }

@@ -6,7 +6,9 @@ import (
 	"slices"
 
 	"waggle/broker/internal/delivery/store"
+	"waggle/broker/internal/download"
 	"waggle/broker/internal/tail"
+	"waggle/internal/lib/objectref"
 	"waggle/pg"
 )
 
@@ -44,6 +46,11 @@ type reader struct {
 	bytes   int
 	// replays are the bodies of replayed messages that have been read.
 	replays map[store.Place]*store.Replay
+
+	// cold are the loaded segments whose tiered bodies are not in memory.
+	cold []*listedSegment
+	// wait is that of the request that is being applied. Without one, nothing is downloaded.
+	wait *download.Wait
 }
 
 // readPartition is what the transaction knows of one partition.
@@ -61,9 +68,12 @@ type readPartition struct {
 type listedSegment struct {
 	store.Segment
 	loaded bool
-	// entry is nil if retention has removed the body, or if err is set.
+	// entry is nil if retention has removed the body, or if err or reference is set.
 	entry *tail.Entry
 	err   error
+	// reference is set for a cold segment, and askedBy is the last request that has asked for its body.
+	reference []byte
+	askedBy   *download.Wait
 }
 
 func (s *listedSegment) holds(offset int64) bool { return offset >= s.Base && offset < s.End() }
@@ -168,6 +178,7 @@ func (r *reader) unread(partitionID int64) (*Record, error) {
 		}
 
 		if err := r.load(s); err != nil {
+			p.unreadableAt = s.CreatedAt
 			return nil, err
 		}
 		if s.entry == nil {
@@ -298,10 +309,21 @@ func (r *reader) listBehind(places []store.Place) error {
 	return nil
 }
 
-// load reads the segment's body, and in the same query those of the segments listed after it.
+// load returns nil if the segment has its entry, or has been removed.
 func (r *reader) load(s *listedSegment) error {
+	if err := r.loadFrom(s); err != nil {
+		return err
+	}
+	if s.reference != nil {
+		return r.missing(s)
+	}
+	return s.err
+}
+
+// loadFrom reads the segment's body, and in the same query those of the segments listed after it.
+func (r *reader) loadFrom(s *listedSegment) error {
 	if s.loaded {
-		return s.err
+		return nil
 	}
 
 	first := slices.Index(r.pending, s)
@@ -325,12 +347,17 @@ func (r *reader) load(s *listedSegment) error {
 	for i, listed := range batch {
 		r.decode(listed, &bodies[i])
 	}
-	return s.err
+	return nil
 }
 
 func (r *reader) decode(s *listedSegment, stored *pg.Segment) {
 	s.loaded = true
 	if stored.Body == nil {
+		return
+	}
+	if objectref.Is(stored.Body) && !r.config.Downloads.Resolve(&stored.Body, r.wait.Access()) {
+		s.reference = stored.Body
+		r.cold = append(r.cold, s)
 		return
 	}
 

@@ -31,8 +31,15 @@ func (r *rules) rejectAll(acks []Ack, negative []int, targets []*message, result
 	}
 
 	returned := map[*message]struct{}{}
+	// The later acks of a key share the result of one whose body is cold, because they depend on its outcome.
+	cold := map[*message]Acked{}
 	for _, i := range negative {
 		m := targets[i]
+		if result, isHeld := cold[m]; isHeld {
+			results[i] = result
+			continue
+		}
+
 		_, handled := returned[m]
 		if handled && (acks[i].Verdict != DeadLetter || m.settled) {
 			continue
@@ -45,6 +52,11 @@ func (r *rules) rejectAll(acks []Ack, negative []int, targets []*message, result
 		later := m.laterInLease()
 		if err := r.reject(m, &acks[i], &results[i]); err != nil {
 			return err
+		}
+		if isCold(results[i].Err) {
+			for _, held := range append(later, m) {
+				cold[held] = results[i]
+			}
 		}
 		if results[i].Outcome != Applied {
 			continue

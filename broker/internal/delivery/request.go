@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"waggle/broker/internal/download"
+	"waggle/internal/lib/objectread"
 )
 
 // ErrModeChanged refuses a claim that names another mode than the group's.
@@ -19,6 +22,8 @@ type request struct {
 	// items is its weight against roundItems.
 	items int
 	apply func(*rules) error
+	// wait is set if the request can wait for tiered bodies.
+	wait *download.Wait
 	// partition, if not 0, is one whose position apply needs.
 	partition int64
 	// claim is set for claims, which run after the other requests.
@@ -38,7 +43,21 @@ type request struct {
 func (g *Group) Ack(acks []Ack) ([]Acked, error) { return g.AckWith(acks, nil) }
 
 // AckWith is Ack, but first calls submit, whose requests then share the round or follow it.
-func (g *Group) AckWith(acks []Ack, submit func()) (results []Acked, err error) {
+func (g *Group) AckWith(acks []Ack, submit func()) ([]Acked, error) {
+	wait := g.engine.config.Downloads.NewWait(time.Now(), objectread.Random)
+	defer wait.Close()
+
+	results, err := g.ackOnce(acks, submit, wait)
+	if err != nil {
+		return nil, err
+	}
+	if err := g.ackAfterDownloads(acks, results, wait); err != nil {
+		return nil, err
+	}
+	return results, nil
+}
+
+func (g *Group) ackOnce(acks []Ack, submit func(), wait *download.Wait) (results []Acked, err error) {
 	items := len(acks)
 	for i := range acks {
 		items += len(acks[i].Result) / bytesPerItem
@@ -47,6 +66,7 @@ func (g *Group) AckWith(acks []Ack, submit func()) (results []Acked, err error) 
 	err = g.await(&request{
 		items: items,
 		join:  submit,
+		wait:  wait,
 		apply: func(r *rules) (err error) {
 			results, err = r.ack(acks)
 			return err
@@ -91,10 +111,15 @@ func (g *Group) Release(lease uuid.UUID) error {
 }
 
 // Claim runs in the group's next round and then calls done, never on the caller's goroutine unless the broker is
-// closed. After pg.ErrUnknownOutcome the lease may exist.
+// closed. After pg.ErrUnknownOutcome the lease may exist. A claim that needs tiered bodies takes several rounds.
 func (g *Group) Claim(claim *Claim, done func(Claimed, error)) {
+	claim.wait = g.engine.config.Downloads.NewWait(claim.Arrived, objectread.Sequential)
+	g.submitClaim(claim, done)
+}
+
+func (g *Group) submitClaim(claim *Claim, done func(Claimed, error)) {
 	var refusal error
-	pending := &request{items: claim.Batch, claim: claim}
+	pending := &request{items: claim.Batch, claim: claim, wait: claim.wait}
 	pending.apply = func(r *rules) (err error) {
 		pending.claimed = Claimed{}
 		refusal = g.refusal(claim)
@@ -110,6 +135,12 @@ func (g *Group) Claim(claim *Claim, done func(Claimed, error)) {
 		if err != nil {
 			pending.claimed = Claimed{}
 		}
+		if pending.claimed.awaitsBodies {
+			g.claimAfterDownloads(claim, pending.claimed, done)
+			return
+		}
+
+		claim.wait.Close()
 		done(pending.claimed, err)
 	}
 	g.submit(pending)

@@ -187,6 +187,7 @@ func (t *Tx) decide(ctx context.Context, tx *pg.BundleTx, requests []*request) e
 
 	t.reader.maxQueries = t.reader.queries + maxRoundQueries
 	for _, r := range requests {
+		t.reader.wait = r.wait
 		if err := r.apply(t.rules); err != nil {
 			return err
 		}

@@ -33,6 +33,8 @@ type Policy struct {
 	// SplitsKeys lets the first messages of a key be delivered again while an earlier lease still holds later ones. It
 	// never changes for a group.
 	SplitsKeys bool
+	// Tiered says that the log may hold references to an object store.
+	Tiered bool
 }
 
 // rules applies requests to a state at one moment.

@@ -253,3 +253,5 @@ func (l *simLog) record(partition, offset int64) *Record {
 func (l *simLog) expectPartitions([]want) error   { return nil }
 func (l *simLog) expectMessages([]*message) error { return nil }
 func (l *simLog) exhausted() bool                 { return false }
+
+func (*simLog) prefetch(*Claim) (bool, error) { return false, nil }

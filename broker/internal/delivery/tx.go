@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/broker/internal/delivery/store"
+	"waggle/broker/internal/download"
 	"waggle/internal/lib/migration"
 	"waggle/pg"
 )
@@ -168,8 +169,11 @@ func changesAfter(head store.Head, changes []store.Logged) ([]store.Logged, bool
 	return nil, false
 }
 
-// Ack applies the acks of one request.
-func (t *Tx) Ack(acks []Ack) ([]Acked, error) { return t.rules.ack(acks) }
+// Ack applies the acks of one request. It asks wait for the tiered bodies that they lack.
+func (t *Tx) Ack(acks []Ack, wait *download.Wait) ([]Acked, error) {
+	t.reader.wait = wait
+	return t.rules.ack(acks)
+}
 
 // Write queues the changes for the commit. It reports false if there are none.
 func (t *Tx) Write(tx *pg.BundleTx) (bool, error) {

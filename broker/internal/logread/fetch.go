@@ -27,6 +27,7 @@ type fetch struct {
 	names        []pg.LogName
 	subscription *logwatch.Subscription
 	memory       budget.Hold
+	store        storeWait
 	logs         []Log
 }
 
@@ -69,9 +70,12 @@ func (f *fetch) run(ctx context.Context) error {
 		trusted := woken || f.request.Frequent || len(f.logs) == 0
 		observed := f.subscription.Observe()
 		if !trusted || !f.idle(observed, last) {
-			complete, err := f.read(ctx, observed)
-			if err != nil || complete {
+			complete, err := f.readTiered(ctx, observed)
+			if err != nil {
 				return err
+			}
+			if complete {
+				return f.pauseAfterFailure(ctx)
 			}
 		}
 		if last {

@@ -84,7 +84,7 @@ func TestALaterStatementLeavesNoGap(t *testing.T) {
 		"a new partition": {Partition: 2, High: 9},
 	} {
 		f := &fetch{logs: []Log{{LogState: pg.LogState{Partition: 1, High: 9}, Next: 5}}}
-		f.takePage(0, 0, &pg.LogPage{LogState: later}, nil)
+		f.takePage(0, 0, &pg.LogPage{LogState: later}, nil, nil)
 		require.EqualValues(t, 5, f.logs[0].Next, name)
 		require.True(t, f.isServed(0), name)
 	}

@@ -148,9 +148,10 @@ func (f *fetch) takePages(ctx context.Context, open []int, pages []pg.LogPage) (
 		return false, err
 	}
 
+	failed := f.resolve(ctx, open, pages, cached)
 	for k, i := range open {
 		before := f.logs[i].segments
-		f.takePage(pg.HistoryOf(ctx), i, &pages[k], cached[k])
+		f.takePage(pg.HistoryOf(ctx), i, &pages[k], cached[k], failed)
 		progressed = progressed || f.logs[i].segments > before || f.isServed(i)
 	}
 	return progressed, nil
@@ -194,7 +195,7 @@ func (r *Reader) completeSegments(ctx context.Context, pages []pg.LogPage) ([][]
 	return cached, nil
 }
 
-func (f *fetch) takePage(history pg.History, i int, page *pg.LogPage, cached []*tail.Entry) {
+func (f *fetch) takePage(history pg.History, i int, page *pg.LogPage, cached []*tail.Entry, failed failures) {
 	log := &f.logs[i]
 	// After the first statement, a deletion or retention may overtake the read. The next request reports that.
 	if log.Problem != 0 || page.Partition != log.Partition || page.Start > log.Next {
@@ -214,7 +215,8 @@ func (f *fetch) takePage(history pg.History, i int, page *pg.LogPage, cached []*
 			return
 		}
 
-		if s == nil {
+		log.Unreadable = failed[stored]
+		if s == nil && log.Unreadable == nil {
 			s, log.Unreadable = f.config.Source.Decode(history, page.Queue, page.Partition, stored)
 		}
 		if log.Unreadable != nil {

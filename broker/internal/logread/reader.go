@@ -5,6 +5,9 @@
 //
 // A request that waits holds no memory and sends no statement. It reads again when a hint or the shared poll of package
 // logwatch names one of its partitions. What differs between protocols, the form and limits of an answer, is in a Sink.
+//
+// A read waits for tiered bodies between its statements, with no connection. An entry ends before a body that is late
+// or unreadable, and the other entries are served all the same.
 package logread
 
 import (
@@ -18,6 +21,7 @@ import (
 	"waggle/broker/internal/logwatch"
 	"waggle/broker/internal/tail"
 	"waggle/internal/lib/budget"
+	"waggle/internal/lib/objectread"
 	"waggle/pg"
 )
 
@@ -41,6 +45,8 @@ type Config struct {
 	// DB has the logs, and Cache their recently used segments.
 	DB    *pg.DB
 	Cache *tail.Cache
+	// Objects has the tiered bodies. It may be nil.
+	Objects *objectread.Reader
 	// Source is the broker.
 	Source Source
 	// Memory bounds all answers together.
@@ -58,11 +64,17 @@ type Reader struct {
 
 	config     Config
 	statements *semaphore.Weighted
+	// storeMemory is the part of Config.Memory that reads may hold while they wait for the object store.
+	storeMemory *budget.Budget
 }
 
 // New returns a reader. Its owner must call Poll.
 func New(config Config) *Reader {
-	return &Reader{Watcher: logwatch.New(), config: config, statements: semaphore.NewWeighted(maxStatements)}
+	r := &Reader{Watcher: logwatch.New(), config: config, statements: semaphore.NewWeighted(maxStatements)}
+	if config.Memory != nil {
+		r.storeMemory = budget.New(config.Memory.Size() / 2)
+	}
+	return r
 }
 
 // Poll runs the poll that waiting requests share, until ctx ends.

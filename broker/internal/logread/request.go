@@ -1,11 +1,13 @@
 package logread
 
 import (
+	"errors"
 	"time"
 
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/tail"
+	"waggle/internal/lib/objectread"
 	"waggle/pg"
 )
 
@@ -57,7 +59,7 @@ type Log struct {
 	pg.LogState
 	// Problem is set only if there are no records.
 	Problem Problem
-	// Unreadable says why the segment at Next cannot be decoded. Records may precede it.
+	// Unreadable says why the segment at Next cannot be read or decoded. Records may precede it.
 	Unreadable error
 	// Next is where to continue. Every offset from the requested one up to Next is in the sink or was removed.
 	Next int64
@@ -67,6 +69,12 @@ type Log struct {
 	// bytes and segments count against the entry's limits. closed says that it gets no more.
 	bytes, segments int
 	closed          bool
+}
+
+// StoreFailure returns Unreadable if that is a failure to read a tiered body, and otherwise nil.
+func (l *Log) StoreFailure() *objectread.Error {
+	failure, _ := errors.AsType[*objectread.Error](l.Unreadable)
+	return failure
 }
 
 // Sink builds an answer in the form of one protocol.

@@ -21,7 +21,7 @@ func (d Defaults) For(sent map[string]any, created, replace bool) map[string]any
 		return sent
 	}
 	merged := d.Under(sent)
-	for _, option := range routingOptions {
+	for _, option := range placingOptions {
 		if _, isSent := sent[option]; !isSent && !created {
 			delete(merged, option)
 		}

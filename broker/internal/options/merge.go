@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"waggle/internal/lib/migration"
+	"waggle/internal/lib/objectref"
 	"waggle/internal/lib/queuesize"
 )
 
@@ -54,6 +55,8 @@ var optionRules = map[string]func(any) (any, bool){
 	"tombstoneSeconds":            wholeNumber(0, math.MaxInt32),
 	"maxBytes":                    byteSize,
 	"whenFull":                    fullPolicy,
+	"storage":                     storagePlace,
+	"tierAfterSeconds":            wholeNumber(1, math.MaxInt32),
 }
 
 // Since has, for each option that older releases would ignore to the harm of data, the migration that a build knows if
@@ -66,8 +69,12 @@ var Since = map[string]int{
 	DefaultPartitionOption:       migration.OpenMessages,
 }
 
-// routingOptions decide which partition a message goes to. They survive replace.
-var routingOptions = []string{"keyPartitions", DefaultPartitionOption}
+// placingOptions decide which partition a message goes to, and where its body is kept. They survive replace, so that a
+// program that does not know them moves no data.
+var placingOptions = []string{"keyPartitions", DefaultPartitionOption, "storage", "tierAfterSeconds"}
+
+// queenStorage is the top-level member "storage" of a configure response. A request that sends it back means no option.
+const queenStorage = "segments"
 
 // Youngest returns those of the sent options that not every release knows, and the step that their builds know.
 func Youngest(sent map[string]any) (options []string, step int) {
@@ -130,6 +137,10 @@ func partitionName(v any) (any, bool) {
 	return name, isText && name != "" && isStorable && !strings.ContainsFunc(name, unicode.IsControl)
 }
 
+func storagePlace(v any) (any, bool) {
+	return v, v == objectref.StorageDatabase || v == objectref.StorageTiered
+}
+
 func boolean(v any) (any, bool) {
 	b, ok := v.(bool)
 	return b, ok
@@ -162,7 +173,7 @@ func Merge(stored []byte, created, replace bool, sent map[string]any) (document 
 	wasEncrypted := merged["encryptionEnabled"] == true
 	if replace {
 		maps.DeleteFunc(merged, func(key string, _ any) bool {
-			return optionRules[key] != nil && !slices.Contains(routingOptions, key)
+			return optionRules[key] != nil && !slices.Contains(placingOptions, key)
 		})
 	}
 	if created || replace {
@@ -172,7 +183,7 @@ func Merge(stored []byte, created, replace bool, sent map[string]any) (document 
 	for key, value := range sent {
 		rule := optionRules[key]
 		switch {
-		case rule == nil:
+		case rule == nil, key == "storage" && value == queenStorage:
 			ignored = append(ignored, key)
 		case value == nil && key == "leaseTime":
 			merged[key] = configuredLeaseTime
@@ -198,6 +209,9 @@ func Merge(stored []byte, created, replace bool, sent map[string]any) (document 
 	}
 	if merged["compaction"] == true {
 		merged[everCompacted] = true
+	}
+	if merged["storage"] == objectref.StorageTiered {
+		merged[objectref.TieredMarker] = true
 	}
 	slices.Sort(ignored)
 	if limit, _ := integer(merged["maxBytes"]); limit == 0 {

@@ -9,6 +9,7 @@ import (
 	"math"
 	"time"
 
+	"waggle/internal/lib/objectref"
 	"waggle/internal/lib/queuesize"
 )
 
@@ -56,6 +57,10 @@ type Options struct {
 	MaxBytes int64 `json:"maxBytes"`
 	// WhenFull is "reject" or "dropOldest".
 	WhenFull string `json:"whenFull"`
+	// Storage is "database", or "tiered" if old bodies move to the object store.
+	Storage string `json:"storage"`
+	// TierAfterSeconds is the age at which a body of a tiered queue moves.
+	TierAfterSeconds int `json:"tierAfterSeconds"`
 	// EverEncrypted says that the log may hold sealed segments whatever EncryptionEnabled says now. It is no option: it
 	// is written when encryption is first switched on, and never taken away.
 	EverEncrypted bool `json:"-"`
@@ -67,6 +72,7 @@ type Options struct {
 	topicSettings               string
 	topicReplicas               int
 	fullAt                      int64
+	everTiered                  bool
 }
 
 // Markers are members of the stored document that brokers write, and users cannot.
@@ -97,6 +103,7 @@ var Default = Options{
 	LeaseTime: 60, RetryLimit: 3, RetryDelay: 1000, TTL: 3600, DeadLetterQueue: true, DLQAfterMaxRetries: true,
 	DedupWindowSeconds: 3600, RetentionSinkHoldMaxSeconds: 604800, KeyPartitions: 16, RetryBackoffMaxMs: 300_000,
 	CompactionDelaySeconds: 60, TombstoneSeconds: 86400, DefaultPartition: DefaultPartition, WhenFull: queuesize.Reject,
+	Storage: objectref.StorageDatabase, TierAfterSeconds: objectref.DefaultTierAfterSeconds,
 }
 
 // Parse reads a stored options document. Keys that this build does not know stay in the document.
@@ -116,6 +123,7 @@ func Parse(document []byte) (Options, error) {
 		DedupSince int64           `json:"sqsDedupSince"`
 
 		FullAt int64 `json:"fullAt"`
+		Tiered bool  `json:"everTiered"`
 	}{Options: Default}
 	err := json.Unmarshal(document, &stored)
 	stored.EverEncrypted, stored.keyed = stored.Ever, stored.Keyed
@@ -126,6 +134,7 @@ func Parse(document []byte) (Options, error) {
 	stored.sqs = string(stored.SQS)
 	stored.sqsDedupSince = stored.DedupSince
 	stored.fullAt = stored.FullAt
+	stored.everTiered = stored.Tiered
 	stored.KeyPartitions = min(max(stored.KeyPartitions, 1), MaxKeyPartitions)
 	if err != nil {
 		return stored.Options, fmt.Errorf("read queue options: %w", err)
@@ -146,6 +155,9 @@ func Markers(byKey bool) []byte {
 
 // EverCompacted says that stored segments may change, whatever Compaction says now.
 func (o *Options) EverCompacted() bool { return o.everCompacted }
+
+// EverTiered says that the log may hold references, whatever Storage says now.
+func (o *Options) EverTiered() bool { return o.everTiered }
 
 // Topic is set when the queue is first used through the Kafka protocol.
 func (o *Options) Topic() bool { return o.topic }

@@ -2,11 +2,6 @@ package options
 
 import (
 	"encoding/json"
-	"maps"
-	"os"
-	"regexp"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -30,8 +25,9 @@ func TestMergeOptions(t *testing.T) {
 			stored: `{}`, sent: map[string]any{"retryLimit": 5}, want: `{"retryLimit":5}`,
 		},
 		"absent keeps, null resets, a value sets": {
-			stored: `{"ttl":9,"priority":4,"retryLimit":1}`, sent: map[string]any{"priority": nil, "retryLimit": json.Number("7")},
-			want: `{"ttl":9,"retryLimit":7}`,
+			stored: `{"ttl":9,"priority":4,"retryLimit":1}`,
+			sent:   map[string]any{"priority": nil, "retryLimit": json.Number("7")},
+			want:   `{"ttl":9,"retryLimit":7}`,
 		},
 		"null sets the lease time of a configure": {
 			stored: `{"leaseTime":5}`, sent: map[string]any{"leaseTime": nil}, want: `{"leaseTime":300}`,
@@ -48,8 +44,8 @@ func TestMergeOptions(t *testing.T) {
 		},
 		"bad ones are refused together": {
 			stored: `{}`, sent: map[string]any{
-				"retentionSinkHold": "no spaces", "retentionSinkHoldMaxSeconds": 59, "leaseTime": "60", "deadLetterQueue": 1,
-				"ttl": 1.5, "dedupWindowSeconds": -1, "maxSize": 1 << 40,
+				"retentionSinkHold": "no spaces", "retentionSinkHoldMaxSeconds": 59, "leaseTime": "60",
+				"deadLetterQueue": 1, "ttl": 1.5, "dedupWindowSeconds": -1, "maxSize": 1 << 40,
 			},
 			invalid: []string{
 				"deadLetterQueue", "dedupWindowSeconds", "leaseTime", "maxSize", "retentionSinkHold",
@@ -88,36 +84,6 @@ func TestEveryOptionIsEchoedAndHasARule(t *testing.T) {
 	require.Len(t, echo, len(optionRules))
 	require.Equal(t, json.Number("3600"), echo["dedupWindowSeconds"])
 	require.Equal(t, true, echo["deadLetterQueue"])
-}
-
-// The tables of options in docs/http-api.md and docs/queen.md have each of them with its default.
-func TestEveryOptionIsDocumented(t *testing.T) {
-	t.Parallel()
-	page, err := os.ReadFile("../../../docs/http-api.md")
-	require.NoError(t, err)
-	_, section, found := strings.Cut(string(page), "\n## Queue options\n")
-	require.True(t, found)
-	section, _, _ = strings.Cut(section, "\n## ")
-
-	queenPage, err := os.ReadFile("../../../docs/queen.md")
-	require.NoError(t, err)
-	_, withoutEffect, found := strings.Cut(string(queenPage), "\n## Options without effect\n")
-	require.True(t, found)
-	withoutEffect, _, _ = strings.Cut(withoutEffect, "\n## ")
-	section += withoutEffect
-
-	documented := map[string]string{}
-	for _, row := range regexp.MustCompile("(?m)^\\| (`.+?`) \\| `(.+?)` \\|").FindAllStringSubmatch(section, -1) {
-		for name := range strings.SplitSeq(row[1], ", ") {
-			documented[strings.Trim(name, "`")] = row[2]
-		}
-	}
-	require.Equal(t, slices.Sorted(maps.Keys(optionRules)), slices.Sorted(maps.Keys(documented)))
-	for name, value := range Default.Echo() {
-		text, err := json.Marshal(value)
-		require.NoError(t, err)
-		require.Equal(t, string(text), documented[name], name)
-	}
 }
 
 func TestRetryDelay(t *testing.T) {

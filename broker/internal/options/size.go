@@ -4,8 +4,10 @@ import "waggle/internal/lib/queuesize"
 
 // valueHints complete the refusal of a value.
 var valueHints = map[string]string{
-	"maxBytes": " (use a number of bytes or a size such as 1GiB, up to 1PiB)",
-	"whenFull": " (use reject or dropOldest)",
+	"maxBytes":         " (use a number of bytes or a size such as 1GiB, up to 1PiB)",
+	"whenFull":         " (use reject or dropOldest)",
+	"storage":          " (use database or tiered)",
+	"tierAfterSeconds": " (use a number of seconds, at least 1)",
 }
 
 // Size returns the options that bound the queue.

@@ -30,6 +30,8 @@ type Queue struct {
 	Name     string
 	// Progress is told how many source offsets a pass has covered. It may be called concurrently.
 	Progress func(done, total int64)
+	// Warn, unless it is nil, is told where the copy differs from its source.
+	Warn func(text string)
 
 	source        client.QueueDetail
 	targetID      string
@@ -39,6 +41,8 @@ type Queue struct {
 	deduplication sync.Mutex
 	// encrypted is set once the target is known to encrypt.
 	encrypted bool
+	// warnedNotTiered is set once Warn has been told that the target cannot tier.
+	warnedNotTiered bool
 }
 
 // prepare creates the target queue. Retention stays off until Finish, because the groups have no positions yet.
@@ -60,7 +64,7 @@ func (q *Queue) prepare(ctx context.Context) (err error) {
 		options["retentionEnabled"], options["maxWaitTimeSeconds"] = false, 0
 		options["maxBytes"] = 0
 		delete(options, "defaultPartition") // until Finish, so that the partition Default is copied to itself
-		if err := q.configure(ctx, options); err != nil {
+		if err := q.copyOptions(ctx, options); err != nil {
 			return err
 		}
 		target, err = q.To.Queue(ctx, q.Name)

@@ -58,7 +58,7 @@ func (q *Queue) Finish(ctx context.Context) (Report, error) {
 		return report, err
 	}
 	q.encrypted = q.encrypted && q.source.Options[encryptionOption] == true
-	if err := q.configure(ctx, q.source.Options); err != nil {
+	if err := q.copyOptions(ctx, q.source.Options); err != nil {
 		return report, err
 	}
 	ranges, _, err = q.From.ChangedPartitions(ctx, q.Name, time.Time{}) // the comparison may have taken long

@@ -19,6 +19,7 @@ const otherTimeout = 2 * time.Second
 
 // Gather asks for the facts, and for names only where one is wrong. Suggested commands get the connection flags.
 func Gather(ctx context.Context, cl *client.Client, asked client.DeliveryQuery, connection []string) (*Facts, error) {
+	asked.CheckObjects = true
 	facts := &Facts{asked: asked, connection: connection}
 	var err error
 	facts.delivery, err = cl.Delivery(ctx, asked)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/fault"
 	"waggle/internal/lib/health"
 )
 
@@ -33,6 +34,7 @@ func IsRoutine(r Reason) bool {
 func (f *Facts) Blocks(r Reason) bool {
 	switch r.Name {
 	case "pops_paused", "queue_paused", "group_paused", "no_key", "no_consumer",
+		fault.ObjectDamaged, fault.ObjectStoreUnavailable,
 		"retried", "retry_backoff", "open_limit":
 		return true
 	case "archiving":

@@ -118,7 +118,11 @@ func Explain(f *Facts) []Reason {
 		reasons = append(reasons, f.nothingWaits()...)
 	}
 	if waits {
-		reasons = append(reasons, f.held()...)
+		unreadable := f.heldByObjects()
+		reasons = append(reasons, unreadable...)
+		if unreadable == nil || !f.onlyObjectsHold() {
+			reasons = append(reasons, f.held()...)
+		}
 		reasons = append(reasons, f.unlimitedDeliveries()...)
 		if d.DeadLetters.Newest != nil && f.asked.TransactionID == "" {
 			reasons = append(reasons, f.deadLettered())
@@ -370,7 +374,7 @@ func (f *Facts) holdsOf(partitions []client.DeliveryPartition) []Reason {
 			continue
 		}
 		name, until := f.holdOf(p)
-		if name == "ready" && f.paused() {
+		if name == "ready" && (f.paused() || p.Unreadable != nil) {
 			continue
 		}
 		h := holds[name]

@@ -13,6 +13,7 @@ from scripted import WAIT, Server, refusing_url, turns
 
 import waggle
 from waggle import AsyncClient, _broker, _token, _transport
+from waggle._worker.api import is_permanent
 
 
 @pytest.fixture(autouse=True)
@@ -339,3 +340,17 @@ async def test_an_echoed_payload_stays_out_of_the_error():
         async with AsyncClient(server.url) as client:
             error = await failure_of(client.kv("a").put("k", "hunter2"))
     assert "rejected" in str(error) and "hunter2" not in str(error)
+
+
+@pytest.mark.parametrize("reason", ["object_store_unavailable", "object_damaged"])
+async def test_unreadable_messages_neither_mark_a_broker_as_down_nor_stop_a_worker(reason):
+    def refuse(request):
+        request.reply(503, {"error": "unreadable", "code": reason, "reason": reason})
+
+    async with Server(refuse) as server, AsyncClient(server.url) as client:
+        error = await failure_of(get(client, repeatable=False))
+        assert client._transport._brokers[0].down_until <= 0
+
+    assert error.retryable == (reason == "object_store_unavailable")
+    assert not error.outcome_unknown
+    assert not is_permanent(error)

@@ -1,4 +1,4 @@
-"""The decoder of compact pops, against an encoder that follows docs/compact.md, and the prefetch estimate."""
+"""The decoder of compact pops, against an encoder that follows docs/reference/compact.md, and the prefetch estimate."""
 
 import os
 import random

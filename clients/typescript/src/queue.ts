@@ -72,6 +72,10 @@ export interface QueueOptions {
   maxBytes: number;
   /** At that limit, "reject" (the default, which needs retention) fails sends, and "dropOldest" removes messages. */
   whenFull: "reject" | "dropOldest";
+  /** With "tiered", old messages move to the brokers' object store. The default, "database", brings them back. */
+  storage: "database" | "tiered";
+  /** The age at which messages of a tiered queue move. The default is 3,600. */
+  tierAfterSeconds: number;
   /** Keeps only the latest message of each key. The default is false. */
   compaction: boolean;
   /** Compaction keeps younger messages. The default is 60. */

@@ -24,6 +24,7 @@ const PERMANENT_REASONS = new Map<string | undefined, typeof WaggleError>([
   ["invalid_name", InvalidRequestError],
   ["migration_required", UnsupportedError],
   ["encryption", WaggleError],
+  ["object_damaged", WaggleError],
 ]);
 
 const STATUS_ERRORS = new Map<number, typeof WaggleError>([
@@ -90,6 +91,11 @@ export interface RefusalContext {
 /** Reports whether a retry can help with a broker's failure reason. */
 export function isRetryableReason(reason: string | undefined): boolean {
   return !PERMANENT_REASONS.has(reason);
+}
+
+/** Reports whether a broker could not read tiered messages. It has applied nothing, and is healthy. */
+export function isUnreadableReason(reason: string | undefined): boolean {
+  return reason === "object_store_unavailable" || reason === "object_damaged";
 }
 
 /** Returns the error for a failure reason inside a successful response. */
@@ -220,7 +226,7 @@ function wasNotStarted(status: number, refusal: Refusal): boolean {
   if (NOT_STARTED_CODE.test(refusal.code ?? "")) {
     return true;
   }
-  if (refusal.reason === "spool_full" || refusal.reason === "spool_error") {
+  if (refusal.reason === "spool_full" || refusal.reason === "spool_error" || isUnreadableReason(refusal.reason)) {
     return true;
   }
   return status === 500 && refusal.text === "pool" && refusal.reason !== "outcome_unknown";

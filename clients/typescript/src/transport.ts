@@ -13,7 +13,7 @@ import {
 } from "./errors.js";
 import { combineFailures, errorOfAttempt, isBrokerFailure, isClientSide } from "./failure.js";
 import { parseJson } from "./json.js";
-import { errorOfResponse } from "./refusal.js";
+import { errorOfResponse, isUnreadableReason } from "./refusal.js";
 import { ResponseTimeout } from "./timeout.js";
 import { type Token, TokenSource } from "./token.js";
 import { backoffMs, onAbort, sleep } from "./wait.js";
@@ -221,7 +221,7 @@ export class Transport {
           }
           repeated ||= error.outcomeUnknown;
 
-          if (error instanceof UnavailableError && !isClientSide(error)) {
+          if (error instanceof UnavailableError && !isClientSide(error) && !isUnreadableReason(error.reason)) {
             broker.passOver();
           }
           if (!isBrokerFailure(error) || (repeated && !request.repeatable)) {

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 import { Client, InvalidRequestError, TooLargeError, UnauthorizedError, UnavailableError } from "waggle";
 import { errorOfResponse, pathSegment, transportOf } from "../dist/transport.js";
+import { isPermanent } from "../dist/worker/api.js";
 import { failure, gate, refusingUrl, serve } from "./core-support.js";
 
 const WRITE = { method: "POST", path: "/write", body: "{}", repeatable: false };
@@ -280,5 +281,21 @@ test("a name stays one path segment or is refused", () => {
   assert.equal(pathSegment("a/../b?%"), "a%2F..%2Fb%3F%25");
   for (const name of ["", ".", "..", "\ud800", undefined]) {
     assert.throws(() => pathSegment(name), InvalidRequestError);
+  }
+});
+
+test("unreadable messages neither mark a broker as down nor stop a worker", async (t) => {
+  for (const reason of ["object_store_unavailable", "object_damaged"]) {
+    const body = { error: "unreadable", code: reason, reason };
+    const [first, second] = [await serve(t, () => ({ status: 503, body })), await serve(t, ok)];
+    const shared = transport({ urls: [first.url, second.url] });
+
+    await shared.request(WRITE);
+    await shared.request(WRITE);
+    assert.equal(first.requests.length, 2);
+
+    const error = errorOfResponse(503, body);
+    assert.equal(error.retryable, reason === "object_store_unavailable");
+    assert.equal(isPermanent(error), false);
   }
 });

@@ -39,11 +39,12 @@ const (
 	kindOpenLimit   = "open-limit"
 	kindQueueSize   = "queue-size"
 	kindQueueGrowth = "queue-growth"
+	kindObjects     = "object-storage"
 )
 
 var kinds = []string{
 	kindDeadLetters, kindLag, kindConnector, kindOutbox, kindSpool, kindDeadTimers, kindBrokerLost, kindClockStep,
-	kindOpenLimit, kindQueueSize, kindQueueGrowth,
+	kindOpenLimit, kindQueueSize, kindQueueGrowth, kindObjects,
 }
 
 const (

@@ -63,6 +63,7 @@ func (s *Service) Job(fenced *pg.Fenced) *Job {
 		{kinds: []string{kindClockStep}, run: j.checkClock},
 		{kinds: []string{kindOpenLimit}, run: j.checkOpenLimit},
 		{kinds: []string{kindQueueSize, kindQueueGrowth}, run: j.checkSizes},
+		{kinds: []string{kindObjects}, run: j.checkObjects},
 	}
 
 	j.trackers = map[string]*tracker{}

@@ -1,7 +1,7 @@
 // Package audittrail logs, stores, lists and expires the changes that package audit reports.
 //
 // Most entries are stored by the transaction of their change. The others are logged first and then stored. If that
-// fails, they wait in memory for the database. docs/audit.md lists the guarantee of each action.
+// fails, they wait in memory for the database. docs/operate/audit.md lists the guarantee of each action.
 package audittrail
 
 import (

@@ -12,7 +12,7 @@ import (
 
 func TestTheDocumentedArchiveLoads(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../../docs/archive.md")
+	text, err := os.ReadFile("../../../docs/connectors/archive.md")
 	require.NoError(t, err)
 
 	example := regexp.MustCompile("(?s)```yaml(.*?)```").FindSubmatch(text)[1]

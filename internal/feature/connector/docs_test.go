@@ -32,7 +32,7 @@ func TestDocumentedFilesLoad(t *testing.T) {
 		"/etc/waggle/client.key", client.KeyFile,
 	)
 
-	pages, err := filepath.Glob("../../../docs/*.md")
+	pages, err := filepath.Glob("../../../docs/*/*.md")
 	require.NoError(t, err)
 
 	path := filepath.Join(t.TempDir(), "connectors.yaml")
@@ -47,15 +47,15 @@ func TestDocumentedFilesLoad(t *testing.T) {
 			if assert.NoError(t, errors.Join(errs...), "%s:\n%s", page, match[1]) {
 				assert.Empty(t, file.Warnings, page)
 			}
-			examples[strings.TrimSuffix(filepath.Base(page), ".md")]++
+			examples[filepath.ToSlash(page)]++
 		}
 	}
 
 	for _, page := range []string{
-		"connectors", "webhooks", "connector-brokers", "connector-security", "connector-binary",
-		"transforms", "archive", "outbox", "from-queuebox",
+		"connectors/README", "connectors/webhooks", "connectors/brokers", "connectors/security", "connectors/binary",
+		"connectors/transforms", "connectors/archive", "guides/outbox", "migrate/from-queuebox", "reference/connectors",
 	} {
-		assert.Positive(t, examples[page], "no example was found in %s.md", page)
+		assert.Positive(t, examples["../../../docs/"+page+".md"], "no example was found in %s.md", page)
 	}
 }
 

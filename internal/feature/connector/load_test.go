@@ -82,7 +82,7 @@ func TestAnUnknownDeliveryModeIsRejected(t *testing.T) {
 
 func TestADestinationsFilterIsChecked(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../../docs/filters.md")
+	text, err := os.ReadFile("../../../docs/guides/filters.md")
 	require.NoError(t, err)
 	example := regexp.MustCompile("(?s)```yaml(.*?)```").FindSubmatch(text)[1]
 

@@ -63,7 +63,7 @@ func runGuideStep(t *testing.T, language, line string, conn *pgx.Conn, broker *t
 
 func TestTheGuideMovesQueueBoxTables(t *testing.T) {
 	t.Parallel()
-	guide, err := os.ReadFile("../../../docs/from-queuebox.md")
+	guide, err := os.ReadFile("../../../docs/migrate/from-queuebox.md")
 	require.NoError(t, err)
 	blocks := guideBlock.FindAllStringSubmatch(string(guide), -1)
 	connectors, steps := blocks[1][2], blocks[2:] // the first is QueueBox's file

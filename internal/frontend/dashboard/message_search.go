@@ -166,6 +166,9 @@ func (v *visit) showMatches(result *searchResult) {
 }
 
 func listedPayload(m *message) cell {
+	if m.ReadError != "" {
+		return text("(" + m.ReadError + ")")
+	}
 	if !m.PayloadAvailable {
 		return text(choose(m.IsEncrypted, "(encrypted, and this broker cannot decrypt it)", "(cannot be read)"))
 	}
@@ -197,8 +200,8 @@ func scanReport(result *searchResult, scanned, unreadable int64) string {
 	}
 
 	if unreadable > 0 {
-		report += fmt.Sprintf(" %s could not be read and may match. Check this broker's encryption keys.",
-			messageCount(unreadable))
+		report += fmt.Sprintf(" %s could not be read and may match. "+
+			"Check this broker's encryption keys and object store.", messageCount(unreadable))
 	}
 	return report
 }

@@ -24,6 +24,8 @@ type message struct {
 	Wire *client.Wire
 
 	IsEncrypted bool
+	// ReadError is set in a list, for a message that cannot be read from the object store.
+	ReadError string
 	// PayloadAvailable and Segment are set only in a list. The offset is Seq + FrameIdx.
 	PayloadAvailable bool
 	Segment          struct{ Seq, FrameIdx int64 }

@@ -56,7 +56,8 @@ func (v *visit) openMessages(queue, group string) {
 			actions = v.openActions(queue, group, m)
 		}
 
-		s.add(text(m.Partition), offset, text(shorten(openKeyText(m), 200)), state, number(m.Attempt), until,
+		key := choose(m.ReadError == "", shorten(openKeyText(m), 200), "("+m.ReadError+")")
+		s.add(text(m.Partition), offset, text(key), state, number(m.Attempt), until,
 			text(shorten(m.LastError, 200)), actions)
 	}
 }

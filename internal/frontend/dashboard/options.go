@@ -42,6 +42,8 @@ var optionGroups = []struct {
 		{"maxWaitTimeSeconds", "Delete messages that have waited this long. 0 keeps them"},
 		{"maxBytes", "Size limit, such as 500MB or 1GiB. 0 is no limit"},
 		{"whenFull", "At that limit, reject sends (needs retention) or drop the oldest messages, consumed or not"},
+		{"storage", "tiered moves old messages to the object store, and database brings them back"},
+		{"tierAfterSeconds", "Move messages of a tiered queue at this age"},
 		{"deadLetterRetentionSeconds", "Delete dead letters at this age. 0 uses the broker's setting"},
 		{"dedupWindowSeconds", "How long a repeated transaction ID is dropped. 0 is off"},
 		{"encryptionEnabled", "Encrypt new messages. The brokers need a key"},
@@ -94,7 +96,7 @@ func (v *visit) saveOptions() error {
 		for _, o := range group.options {
 			switch value := v.r.PostForm.Get("new." + o.name); {
 			case value == v.r.PostForm.Get("old."+o.name):
-			case o.name == "defaultPartition", o.name == "maxBytes", o.name == "whenFull":
+			case o.name == "defaultPartition", o.name == "maxBytes", o.name == "whenFull", o.name == "storage":
 				changed[o.name] = json.RawMessage(jsonwire.AppendString(nil, value))
 			case json.Valid([]byte(value)):
 				changed[o.name] = json.RawMessage(value)

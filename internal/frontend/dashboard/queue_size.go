@@ -7,12 +7,14 @@ import (
 
 	"waggle/client"
 	"waggle/internal/lib/health"
+	"waggle/internal/lib/objectref"
 	"waggle/internal/lib/queuesize"
 )
 
 // queueSize falls back on the figure of brokers up to 0.4.0.
 func queueSize(q *client.QueueSummary) cell {
-	return cell{Text: queuesize.Usage(cmp.Or(q.StoredBytes, q.RetainedBytes), q.MaxBytes), Class: "number"}
+	usage := queuesize.Usage(cmp.Or(q.StoredBytes, q.RetainedBytes), q.MaxBytes)
+	return cell{Text: usage + queuesize.TieredNote(q.TieredBytes), Class: "number"}
 }
 
 // showWarnings lists the options or settings that have no effect.
@@ -90,12 +92,15 @@ func retentionText(p queuesize.Policy) string {
 	return "Deletes " + strings.Join(rules, ", ")
 }
 
-// adaptSizeField lets the form take a size with a unit, and offers the values of whenFull.
+// adaptSizeField lets the form take a size with a unit, and offers the values of storage and whenFull.
 func adaptSizeField(f *field, value any) {
 	switch f.Label {
 	case "maxBytes":
 		limit, _ := value.(float64)
 		f.Type, f.Value = "", choose(limit == 0, "0", queuesize.Exact(int64(limit)))
+	case "storage":
+		f.Choices = []string{objectref.StorageDatabase, objectref.StorageTiered}
+		f.Value = cmp.Or(f.Value, objectref.StorageDatabase)
 	case "whenFull":
 		f.Choices, f.Value = []string{queuesize.Reject, queuesize.DropOldest}, cmp.Or(f.Value, queuesize.Reject)
 	}

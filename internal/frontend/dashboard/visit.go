@@ -118,6 +118,8 @@ func (v *visit) ok(err error) bool {
 		v.Error = "Not permitted: " + v.Error
 	} else if found && (isFeatureOff(refused) || refused.Code == "encryption_key_missing") {
 		v.Error = "Not available: " + cmp.Or(refused.Detail, refused.Message)
+	} else if found && (refused.Reason == fault.ObjectDamaged || refused.Reason == fault.ObjectStoreUnavailable) {
+		v.Error = "Cannot be read: " + cmp.Or(refused.Detail, refused.Message)
 	} else if v.status >= http.StatusInternalServerError {
 		v.Error = "The request failed; the database may be down or slow. Run `waggle doctor`. Cause: " + choose(v.Error == "pool", "no database connection", v.Error)
 	}

@@ -20,6 +20,7 @@ import (
 	"waggle/client"
 	"waggle/fault"
 	"waggle/internal/feature/pushitem"
+	"waggle/internal/lib/objectread"
 )
 
 // Direct implements client.Direct for one tenant.
@@ -37,6 +38,12 @@ func failure(operation string, status int, err error) error {
 	e := &client.Error{Method: operation, URL: "embedded", Status: status, Message: err.Error()}
 	if status == http.StatusInternalServerError {
 		e.Reason = broker.CauseOf(err).Reason
+	}
+	if objectread.IsReason(e.Reason) {
+		e.Status = http.StatusServiceUnavailable
+		e.Code = e.Reason
+		e.Detail = broker.CauseOf(err).Detail
+		e.Message = e.Detail
 	}
 	return e
 }

@@ -1,4 +1,4 @@
-// Package kafka serves the Kafka protocol from ordinary queues. docs/kafka.md describes it for users.
+// Package kafka serves the Kafka protocol from ordinary queues. docs/clients/kafka.md describes it for users.
 //
 // Any broker answers any request, and correctness depends only on PostgreSQL. The partition leaders and group
 // coordinators that Metadata names only keep caches warm.

@@ -160,7 +160,7 @@ func (p *producers) documentsVersions() {
 		served = append(served, strings.TrimSuffix(entry, "–0"))
 	}
 
-	page, err := os.ReadFile(testkit.Path(p, "docs/kafka.md"))
+	page, err := os.ReadFile(testkit.Path(p, "docs/reference/kafka.md"))
 	require.NoError(p, err)
 	table := regexp.MustCompile(`(?s)### Request versions\n\n(.*?)\n\n`).FindSubmatch(page)
 	require.NotNil(p, table)

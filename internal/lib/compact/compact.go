@@ -1,7 +1,7 @@
 // Package compact holds the primitives of the binary push request and the binary push and pop responses.
 //
 // A number is a uvarint, a signed number is a zigzag varint, a field is its length as a number followed by its bytes,
-// and an ID is 16 bytes. docs/compact.md specifies the messages that are built from them.
+// and an ID is 16 bytes. docs/reference/compact.md specifies the messages that are built from them.
 package compact
 
 import (

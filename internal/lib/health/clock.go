@@ -4,7 +4,7 @@ import "time"
 
 // ClockStepRemedy is the remedy for a step of the database's clock.
 const ClockStepRemedy = "Check the database server's time now: after a step forward, deletions by age wait for at " +
-	"most an hour. Let NTP or chrony slew the clock, and set it before PostgreSQL starts. See docs/clock.md."
+	"most an hour. Let NTP or chrony slew the clock, and set it before PostgreSQL starts. See docs/operate/clock.md."
 
 // A step is reported for as long as it is large, which is how long its effects can last, within these limits.
 const minStepReport, maxStepReport = time.Hour, 24 * time.Hour

@@ -6,13 +6,14 @@ import (
 	"encoding/json"
 	"slices"
 
+	"waggle/internal/lib/objectref"
 	"waggle/internal/lib/queuesize"
 )
 
 // defaults has the defaults, other than zero, of the options that have rules. They draw no warning.
 var defaults = map[string]float64{
 	"ttl": 3600, "retryDelay": 1000, "retentionSinkHoldMaxSeconds": 604800, "retryBackoffMaxMs": 300_000,
-	"compactionDelaySeconds": 60, "tombstoneSeconds": 86400,
+	"compactionDelaySeconds": 60, "tombstoneSeconds": 86400, "tierAfterSeconds": objectref.DefaultTierAfterSeconds,
 }
 
 // manyOptions is the number from which a request is taken to send back what it has read, defaults included.
@@ -33,7 +34,8 @@ func QueueOptions(values, sent map[string]any) []string {
 	if len(sent) < manyOptions {
 		q.sent = sent
 	}
-	return warningsOf(slices.Concat(q.retentionRules(), q.unusedRules(), q.sizeRules(), q.retryRules()))
+	rules := slices.Concat(q.retentionRules(), q.unusedRules(), q.sizeRules(), q.storageRules(), q.retryRules())
+	return warningsOf(rules)
 }
 
 func (q queue) retentionRules() []rule {
@@ -86,6 +88,20 @@ func (q queue) sizeRules() []rule {
 		},
 		{!compacts && q.chosen("compactionDelaySeconds"), "compactionDelaySeconds has no effect: set compaction=true"},
 		{!compacts && q.chosen("tombstoneSeconds"), "tombstoneSeconds has no effect: set compaction=true"},
+	}
+}
+
+func (q queue) storageRules() []rule {
+	tiered := q.values["storage"] == objectref.StorageTiered
+	age := q.number("retentionSeconds")
+	expiresFirst := q.on("retentionEnabled") && age > 0 && age <= 2*q.number("tierAfterSeconds")
+	return []rule{
+		{!tiered && q.chosen("tierAfterSeconds"), "tierAfterSeconds has no effect: set storage=tiered, or reset it"},
+		{
+			tiered && expiresFirst,
+			"storage=tiered has no effect, because messages expire too soon: " +
+				"set tierAfterSeconds below half of retentionSeconds",
+		},
 	}
 }
 

@@ -34,4 +34,6 @@ const (
 	KafkaTransactions = 24
 	// Teams adds API keys, the audit trail, size limits and the activity of groups.
 	Teams = 25
+	// Objects adds the tables and columns of tiered storage. Its builds read record format 5.
+	Objects = 26
 )

@@ -43,7 +43,7 @@ func New(t testing.TB, options ...pgtest.Option) *Plane {
 
 // Open starts a data plane on an existing database, for example as a second broker or behind a pgtest.Proxy. keys is
 // nil for a broker without encryption.
-func Open(t testing.TB, url string, keys *seal.Keyring) *Plane {
+func Open(t testing.TB, url string, keys *seal.Keyring, changes ...func(*broker.Config)) *Plane {
 	t.Helper()
 	knows := pg.Knows{System: schema.BuildKnows, Record: schema.RecordKnows}
 	db, err := pg.Open(t.Context(), pg.Config{URL: url, MaxConns: 16, Knows: knows})
@@ -55,7 +55,11 @@ func Open(t testing.TB, url string, keys *seal.Keyring) *Plane {
 	ids, err := wireid.NewCodec([]byte("key"))
 	require.NoError(t, err)
 	logger, registry := zap.NewNop(), prometheus.NewRegistry()
-	plane := broker.New(broker.Config{DB: db, IDs: ids, Keys: keys, Logger: logger, Registerer: registry})
+	config := broker.Config{DB: db, IDs: ids, Keys: keys, Logger: logger, Registerer: registry}
+	for _, change := range changes {
+		change(&config)
+	}
+	plane := broker.New(config)
 	t.Cleanup(plane.Close)
 
 	return &Plane{URL: url, Env: feature.Env{

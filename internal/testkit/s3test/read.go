@@ -1,4 +1,4 @@
-// Package s3test provides object stores on loopback for the tests of archives, and reads what they hold.
+// Package s3test provides object stores on loopback for tests, injects faults, and reads what they hold.
 package s3test
 
 import (

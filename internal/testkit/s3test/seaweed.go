@@ -48,7 +48,7 @@ func StartSeaweed(t testing.TB) *Seaweed {
 	address := testkit.FreeAddress(t)
 	arguments := []string{
 		"-logdir=" + dir, "server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false",
-		"-master.volumeSizeLimitMB=64", "-volume.max=32", "-volume.minFreeSpace=0",
+		"-master.volumeSizeLimitMB=64", "-volume.max=256", "-volume.minFreeSpace=0",
 		"-s3", "-s3.config=" + identities, "-s3.ip.bind=127.0.0.1", "-s3.port.iceberg=0",
 		"-s3.port=" + portOf(t, address),
 	}

@@ -46,6 +46,8 @@ type Config struct {
 	Restart    <-chan os.Signal
 	Traffic    func(ctx context.Context, urls []string) error
 
+	// ObjectStore is the brokers' --object-store, or empty.
+	ObjectStore string
 	// Reload has the brokers read the connectors file again at each signal, if LoadConnectors accepts it. May be nil.
 	Reload         <-chan os.Signal
 	LoadConnectors func() (*connector.File, error)
@@ -84,6 +86,8 @@ type clusterInfo struct {
 	Brokers  []clusterBroker `json:"brokers"`
 	// Schema is left out for the default.
 	Schema string `json:"schema,omitempty"`
+	// ObjectStore is the absolute path of the brokers' --object-store, or empty.
+	ObjectStore string `json:"objectStore,omitempty"`
 }
 
 type clusterBroker struct {
@@ -274,6 +278,9 @@ func (d *Cluster) launch(b *brokerProcess) error {
 	if d.config.Connectors != "" {
 		environ = append(environ, "WAGGLE_CONNECTORS="+d.config.Connectors)
 	}
+	if d.config.ObjectStore != "" {
+		environ = append(environ, "WAGGLE_OBJECT_STORE="+d.config.ObjectStore)
+	}
 	if b.admin != "" {
 		environ = append(environ, "WAGGLE_ADMIN_LISTEN="+b.admin)
 	}
@@ -433,6 +440,12 @@ func (d *Cluster) writeFile(ctx context.Context) error {
 		meshes[r.Name] = r.Mesh
 	}
 	info := clusterInfo{Postgres: d.postgres.URL()}
+	if d.config.ObjectStore != "" {
+		info.ObjectStore, err = filepath.Abs(d.config.ObjectStore)
+		if err != nil {
+			return err
+		}
+	}
 	for _, b := range d.brokers {
 		one := clusterBroker{Name: b.name, HTTP: b.url(), Mesh: meshes[b.name], PID: b.pid()}
 		one.Kafka, one.SQS = b.kafka, b.sqsURL()

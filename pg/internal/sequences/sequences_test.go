@@ -48,6 +48,7 @@ func TestCatalogCoversTheSchema(t *testing.T) {
 
 	// These look like IDs. The first counts within its group, and the second is the position of a walk.
 	known := []string{"open_message.id", "compaction_index.sweep_partition_id", "open_message_change.last_id"}
+	known = append(known, "segment.object_id") // it never outlives its object's row
 	var identities []string
 	for _, column := range sequences.Columns() {
 		name := column.Table + "." + column.Name

@@ -10,18 +10,24 @@
 -- group shares a partition with others, the counts are those of the group with the most.
 --
 -- Compaction leaves rows without a body between the others. They are no messages, so no count exceeds messages.
+--
+-- stored_bytes is the size of a body that is in the object store. It has no table name, so that it resolves to the null of
+-- `absent` while the column does not exist. PostgreSQL resolves names again after a migration, in either direction.
 with logs as (
   select p.id, p.queue_id,
          count(s.body) as segments,
          coalesce(sum(s.base_offset + s.count - greatest(s.base_offset, f.live_offset)) filter (where s.body is not null), 0) as messages,
-         coalesce(sum(octet_length(s.body)), 0) as bytes,
+         coalesce(sum(coalesce(s.moved_bytes, octet_length(s.body))), 0) as bytes,
          coalesce(min(greatest(s.base_offset, f.live_offset)) filter (where s.body is not null), 0) as first,
          coalesce(max(s.base_offset + s.count) filter (where s.body is not null), 0) as next,
          min(s.created_at) filter (where s.body is not null) as oldest,
          max(s.created_at) filter (where s.body is not null) as newest
   from waggle.partition p
   left join waggle.log_start f on f.partition_id = p.id
-  left join waggle.segment s on s.partition_id = p.id
+  left join (
+    select s.* from (select null::int as stored_bytes) absent
+    cross join lateral (select s.*, stored_bytes as moved_bytes from waggle.segment s) s
+  ) s on s.partition_id = p.id
   where p.queue_id = any ($1::bigint[])
   group by p.id
 ),

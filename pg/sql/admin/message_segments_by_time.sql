@@ -2,9 +2,11 @@
 -- message_partitions.sql, $7 to $11. What lies within the time and is not meant is passed over: a queue with few
 -- messages among many of others takes as long as those. Locks nothing.
 -- $12 limits the queues; see grant.Inspectable.
-select s.partition_id, s.base_offset, s.count, s.created_at, octet_length(s.body),
+-- stored_bytes has no table name, as in count_messages.sql.
+select s.partition_id, s.base_offset, s.count, s.created_at, coalesce(s.moved_bytes, octet_length(s.body)),
        greatest((select l.live_offset from waggle.log_start l where l.partition_id = s.partition_id) - s.base_offset, 0)
-from waggle.segment s
+from (select null::int as stored_bytes) absent
+cross join lateral (select s.*, stored_bytes as moved_bytes from waggle.segment s) s
 join waggle.partition p on p.id = s.partition_id
 join waggle.queue q on q.id = p.queue_id
 where s.created_at >= $1::timestamptz and s.created_at < $2::timestamptz and s.created_at <= $3::timestamptz

@@ -6,6 +6,7 @@
 -- new start stays as it is. The statistics count the partition again, because their start no longer matches.
 --
 -- Locks segment rows, log_start, then cursors in group order. Cursors move as in retention_empty.sql.
+-- The last column is for release_objects.sql.
 with log as materialized (
   select e.live, e.next, case when $2::bigint <= e.next then $2::bigint else e.live end as wanted
   from (
@@ -31,6 +32,7 @@ with log as materialized (
   update waggle.segment s set body = null
   where s.partition_id = $1 and s.body is not null
     and s.base_offset = any (array(select t.base_offset from taken t, goal g where t.next <= g.start))
+  returning s.base_offset, case when s.format >= 5 then to_jsonb(s) ->> 'object_id' is not null end as tiered
 ), raised as (
   insert into waggle.log_start as l (partition_id, live_offset)
   select $1, g.start from goal g where g.start > g.live
@@ -50,4 +52,4 @@ with log as materialized (
       attempt_offset = -1, attempt = 0, retry = 0
   where c.id = any (array(select b.id from behind b))
 )
-select g.start, g.next, g.start - g.live from goal g
+select g.start, g.next, g.start - g.live, array(select e.base_offset from emptied e where e.tiered) from goal g

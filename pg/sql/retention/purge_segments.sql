@@ -1,6 +1,7 @@
 -- Fenced.Purge, same transaction: deletes the first segments of the picked partitions $1, at most $2 rows, and no more
 -- once $3 bytes of bodies are reached. Locks the segment rows; nobody else deletes segments of a picked partition but
 -- retention that was under way, for which it waits.
+-- $3 bounds PostgreSQL's work, so a reference to the object store counts with its own length.
 with seen as (
   select s.partition_id, s.base_offset, sum(s.bytes) over (order by s.partition_id, s.base_offset) - s.bytes as before
   from (

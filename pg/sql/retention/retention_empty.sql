@@ -8,6 +8,7 @@
 -- What the counters of the partition include of it is noted there, under the lock that retention_counters took.
 -- Locks segment rows, which only the jobs records and compaction write besides, log_start, then cursors in (partition, group) order; a cursor that
 -- somebody holds is skipped: claims go past log_start by themselves. Answers a row for each partition that was locked.
+-- stored_bytes has no table name, as in count_messages.sql. The last column is for release_objects.sql.
 with clock as materialized (
   select clock_timestamp() as now
 ), part as materialized (
@@ -46,11 +47,12 @@ with clock as materialized (
          f.created_at < p.ids and f.base_offset <> p.newest as forget,
          sum(f.bytes) over (order by f.turn, p.partition_id) - f.bytes < $9::bigint as fits
   from part p
+  cross join (select null::int as stored_bytes) absent
   cross join lateral (
     select s.base_offset, s.base_offset + s.count - 1 as last, s.created_at,
            -- Compaction has accounted for those without a body, and DeleteRecords for those below the start.
            case when s.body is null then 0 else s.base_offset + s.count - greatest(s.base_offset, p.live) end as messages,
-           coalesce(octet_length(s.body), 0)::bigint as bytes, row_number() over (order by s.base_offset) as turn
+           coalesce(stored_bytes, octet_length(s.body), 0)::bigint as bytes, row_number() over (order by s.base_offset) as turn
     from waggle.segment s
     where s.partition_id = p.partition_id and s.base_offset + s.count > p.live
       and s.base_offset >= coalesce((select max(b.base_offset) from waggle.segment b
@@ -68,7 +70,10 @@ with clock as materialized (
 ), emptied as (
   update waggle.segment s set body = null from taken t
   where s.partition_id = t.partition_id and s.base_offset = t.base_offset and not t.forget
-  returning t.partition_id, t.messages, t.cause
+  returning t.partition_id, t.messages, t.cause, t.base_offset,
+            case when s.format >= 5 then to_jsonb(s) ->> 'object_id' is not null end as tiered
+), released as materialized (
+  select e.partition_id, e.base_offset from emptied e where e.tiered
 ), done as materialized (
   select t.partition_id, max(t.last) as upto from taken t group by t.partition_id order by t.partition_id
 ), raised as (
@@ -111,7 +116,8 @@ select d.partition_id, sum(d.deleted) as deleted, sum(d.emptied) as emptied,
        (select count(*) from moved m where m.partition_id = d.partition_id) as moved,
        coalesce(sum(d.messages) filter (where d.cause = 1), 0) as expired, coalesce(sum(d.messages) filter (where d.cause = 2), 0) as completed,
        coalesce(sum(d.messages) filter (where d.cause = 3), 0) as evicted, bool_or(d.more) as more,
-       (select coalesce(sum(t.unconsumed), 0) from taken t where t.partition_id = d.partition_id) as unconsumed
+       (select coalesce(sum(t.unconsumed), 0) from taken t where t.partition_id = d.partition_id) as unconsumed,
+       (select array_agg(r.base_offset) from released r where r.partition_id = d.partition_id) as released
 from (
   select t.partition_id, 1 as deleted, 0 as emptied, t.messages, t.cause, false as more from deleted t
   union all

@@ -17,7 +17,7 @@ _MAX_BODY = 1 << 20
 _RETRYABLE_REASONS = frozenset(
     "database_unreachable database_read_only database_connection_limit database_authentication database_permission "
     "database_disk_full database_timeout database_error contention overloaded outcome_unknown starting draining "
-    "broker_outdated spool_full spool_error spool_pending internal".split()
+    "broker_outdated spool_full spool_error spool_pending object_store_unavailable internal".split()
 )
 _REASON_ERRORS: dict[str | None, type[errors.WaggleError]] = {
     "migration_required": errors.UnsupportedError,
@@ -30,6 +30,7 @@ _REASON_ERRORS: dict[str | None, type[errors.WaggleError]] = {
 }
 _CODE_ERRORS: dict[str | None, type[errors.WaggleError]] = {
     "delivery_mismatch": errors.DeliveryMismatchError,
+    "object_damaged": errors.WaggleError,
     "migration_required": errors.UnsupportedError,
     "no_such_route": errors.UnsupportedError,
 }
@@ -78,6 +79,11 @@ def is_retryable_reason(reason: str | None) -> bool:
     return not reason or reason in _RETRYABLE_REASONS
 
 
+def is_unreadable_reason(reason: str | None) -> bool:
+    """Report whether a broker could not read tiered messages. It has applied nothing, and is healthy."""
+    return reason in ("object_store_unavailable", "object_damaged")
+
+
 def error_of_reason(reason: str | None, message: str) -> errors.WaggleError:
     """Return the error for a failure inside a successful response."""
     kind = _class_of_reason(reason)
@@ -115,7 +121,7 @@ def error_of_response(status: int, body: bytes | str) -> errors.WaggleError:
 
     refused = 400 <= status < 500 or status == 501
     no_database = status == 500 and text == "pool" and reason != "outcome_unknown"
-    not_applied = refused or no_database or bool({code, reason} & _NOT_APPLIED)
+    not_applied = refused or no_database or is_unreadable_reason(reason) or bool({code, reason} & _NOT_APPLIED)
     return kind(message, status=status, code=code, reason=reason, outcome_unknown=not not_applied)
 
 

@@ -17,7 +17,7 @@ from ._broker import Broker, Exchange, Progress, Response, brokers_of
 from ._handle.slots import WaitSlots
 from ._json import utf8
 from ._loop import Loop
-from ._refusal import error_of_response, is_early_token, is_from_broker, is_retryable_reason
+from ._refusal import error_of_response, is_early_token, is_from_broker, is_retryable_reason, is_unreadable_reason
 from ._token import TokenSource, header_text
 from .errors import ClosedError, InvalidRequestError, UnavailableError, UnsupportedError, WaggleError
 
@@ -248,7 +248,8 @@ class Transport:
                 if outcome.status == 429:  # Going to another broker would evade the rate limit.
                     break
 
-                broker.pass_over()
+                if not is_unreadable_reason(outcome.reason):
+                    broker.pass_over()
                 if unknown and not route.repeatable:
                     raise _summarize(failures, unknown)
                 if exchange.progress is not None and exchange.progress.is_last_attempt:

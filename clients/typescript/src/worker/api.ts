@@ -12,6 +12,7 @@ import {
 } from "../errors.js";
 import { groupPath } from "../group.js";
 import { stringifyJson } from "../json.js";
+import { isUnreadableReason } from "../refusal.js";
 import {
   errorOfResponse,
   pathSegment,
@@ -170,10 +171,11 @@ export class GroupApi {
   /** Returns why the pop failed, if it did. It hands back messages that the worker cannot use. */
   async #checkPop(reply: Reply, url: string, signal: AbortSignal): Promise<WaggleError | undefined> {
     if (reply.popError !== undefined) {
-      if (reply.popError.status >= 500) {
+      const error = errorOfResponse(reply.popError.status, reply.popError);
+      if (reply.popError.status >= 500 && !isUnreadableReason(error.reason)) {
         this.#transport.passOver(url);
       }
-      return errorOfResponse(reply.popError.status, reply.popError);
+      return error;
     }
 
     const leased = reply.delivered ?? reply.deliveredAsJson;

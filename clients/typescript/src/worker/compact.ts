@@ -1,4 +1,4 @@
-// Decodes pop responses in the compact encoding, which docs/compact.md specifies.
+// Decodes pop responses in the compact encoding, which docs/reference/compact.md specifies.
 
 /** How a payload's bytes are to be read. */
 export type Encoding = "json" | "text" | "binary" | "null";

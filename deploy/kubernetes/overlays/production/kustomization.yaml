@@ -1,5 +1,5 @@
 # A copy of this folder is where your own settings go: the image's registry and tag, the number of brokers, what else
-# docs/operations.md lists. The Secret waggle-database is made by you, or by the operator that runs your PostgreSQL; waggle-tokens
+# docs/operate/sizing.md lists. The Secret waggle-database is made by you, or by the operator that runs your PostgreSQL; waggle-tokens
 # is made by you.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

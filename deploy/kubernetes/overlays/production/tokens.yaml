@@ -1,4 +1,4 @@
-# Brokers let only requests in that carry a token signed with this secret. docs/kubernetes.md says how to make both, and what
+# Brokers let only requests in that carry a token signed with this secret. docs/operate/kubernetes.md says how to make both, and what
 # stands here instead when an identity provider signs them.
 apiVersion: apps/v1
 kind: Deployment

@@ -11,6 +11,7 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/segment"
+	"waggle/fault"
 	"waggle/internal/feature/connector/archive/store"
 )
 
@@ -59,11 +60,15 @@ func (a *Archiver) read(ctx context.Context, p store.Partition, room int64) (*ob
 	encoder := &lineEncoder{queue: a.Destination.Queue, partition: p.Name}
 	for empty := 0; o.next < o.end; {
 		before := o.next
-		if err := a.readPage(ctx, o, encoder, writer); err != nil {
+		err := a.readPage(ctx, o, encoder, writer)
+		if err != nil && broker.CauseOf(err).Reason == fault.ObjectDamaged {
+			err = o.meetDamage(p, err)
+		}
+		if err != nil {
 			return nil, err
 		}
 
-		if o.next == before {
+		if o.next == before && o.next < o.end {
 			empty++
 		}
 		if empty == maxEmptyFetches {
@@ -71,6 +76,19 @@ func (a *Archiver) read(ctx context.Context, p store.Partition, room int64) (*ob
 		}
 	}
 	return o, writer.Close()
+}
+
+// meetDamage handles a missing or damaged body at o.next. Only a seek moves the archive past it.
+func (o *object) meetDamage(p store.Partition, cause error) error {
+	switch {
+	case p.Cursor > o.next: // the range was planned before the seek
+		o.next = p.Cursor
+	case p.Plan.Name == "" && o.next > p.Start:
+		o.end = o.next // what precedes the damage is archived first, so that the seek skips nothing else
+	default:
+		return fmt.Errorf("offset %d: %w", o.next, cause)
+	}
+	return nil
 }
 
 // readPage adds the messages of one fetch.

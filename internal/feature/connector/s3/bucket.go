@@ -1,4 +1,4 @@
-// Package s3 uploads the objects of an archive to Amazon S3 or a compatible store.
+// Package s3 is the client of Amazon S3 and compatible stores, for archives and for tiered storage.
 package s3
 
 import (
@@ -42,6 +42,14 @@ type bucket struct {
 }
 
 func open(config *connector.Destination) (connector.Bucket, error) {
+	opened, err := newBucket(config)
+	if err != nil {
+		return nil, err
+	}
+	return opened, nil
+}
+
+func newBucket(config *connector.Destination) (*bucket, error) {
 	endpoint, err := url.Parse(cmp.Or(config.Endpoint, "https://s3.amazonaws.com"))
 	if err != nil {
 		return nil, errors.New("endpoint is not a URL")
@@ -60,10 +68,10 @@ func open(config *connector.Destination) (connector.Bucket, error) {
 	b.client, err = minio.NewCore(endpoint.Host, &minio.Options{
 		Creds:        keys,
 		Secure:       endpoint.Scheme == "https",
-		Transport:    withAmazonHost(b.transport, &config.Archive, *endpoint, keys),
+		Transport:    withAmazonHost(strictTransport{b.transport}, &config.Archive, *endpoint, keys),
 		Region:       config.SigningRegion(),
 		BucketLookup: lookup,
-		MaxRetries:   1, // the archiver retries, without holding the object in memory
+		MaxRetries:   1, // the caller retries, without holding the object in memory
 	})
 	if err != nil {
 		return nil, fmt.Errorf("check endpoint: %w", err)
@@ -94,6 +102,20 @@ func usesPathStyle(config *connector.Archive, endpoint url.URL) bool {
 // Put implements connector.Bucket.
 func (b *bucket) Put(ctx context.Context, object connector.Object) error {
 	began := time.Now()
+	err := b.upload(ctx, object)
+	if err == nil || errors.Is(err, connector.ErrObjectExists) {
+		return err
+	}
+
+	failure := b.failure(archivePut, err, began)
+	if response := minio.ToErrorResponse(err); isRefusal(response) {
+		return &connector.RefusedError{Err: failure, TooLarge: isTooLarge(response)}
+	}
+	return failure
+}
+
+// upload sends Content-MD5 unless the store rejects it.
+func (b *bucket) upload(ctx context.Context, object connector.Object) error {
 	withMD5 := !b.lacksMD5.Load()
 	err := b.putConditionally(ctx, object, withMD5)
 
@@ -103,15 +125,7 @@ func (b *bucket) Put(ctx context.Context, object connector.Object) error {
 			b.lacksMD5.Store(true)
 		}
 	}
-	if err == nil || errors.Is(err, connector.ErrObjectExists) {
-		return err
-	}
-
-	failure := fmt.Errorf("upload to bucket %s: %w", b.config.Bucket, b.explain(err, time.Since(began)))
-	if response := minio.ToErrorResponse(err); isRefusal(response) {
-		return &connector.RefusedError{Err: failure, TooLarge: isTooLarge(response)}
-	}
-	return failure
+	return err
 }
 
 // putConditionally uploads with the object's condition, and again without it if the store rejects that.
@@ -201,67 +215,6 @@ func (b *bucket) put(ctx context.Context, object connector.Object, conditional, 
 			"check that endpoint is the store's S3 API")
 	}
 	return err
-}
-
-// explain adds the remedy to the error of an upload that took so long.
-func (b *bucket) explain(err error, took time.Duration) error {
-	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
-		// Stores quote the access key or the signed request in messages about credentials.
-		message := fmt.Sprintf(" (%.200q)", response.Message)
-		if response.StatusCode == http.StatusForbidden || strings.Contains(response.Code, "Token") {
-			message = ""
-		}
-		return fmt.Errorf("status %d, %.60q%s: %s", response.StatusCode, response.Code, message, remedyFor(response))
-	}
-
-	request, ok := errors.AsType[*url.Error](err)
-	switch {
-	case errors.As(err, new(*roleError)):
-		return err
-	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("no response within %s: check the store, raise timeoutMs or lower objectBytes",
-			took.Round(10*time.Millisecond))
-	case !ok:
-		return b.config.TLS.Explain(err)
-	}
-
-	if explained := b.config.TLS.Explain(request.Err); explained.Error() != request.Err.Error() {
-		return explained
-	}
-	return fmt.Errorf("%w: check endpoint, region, pathStyle and that the store is running", request.Err)
-}
-
-func remedyFor(response minio.ErrorResponse) string {
-	if isTooLarge(response) {
-		return "the object is too large for the store"
-	}
-	if isNotImplemented(response) {
-		return "check that endpoint is the store's S3 API, and that it takes uploads with Signature Version 4"
-	}
-
-	switch response.Code {
-	case "NoSuchBucket":
-		return "create the bucket, or correct bucket and pathStyle"
-	case "InvalidAccessKeyId":
-		return "the store does not know the access key; correct accessKeyId"
-	case "SignatureDoesNotMatch":
-		return "correct secretAccessKey, and check that no proxy changes the request"
-	case "ExpiredToken", "InvalidToken", "TokenRefreshRequired":
-		return "renew sessionToken, or use role"
-	case "AccessDenied":
-		return "check that the bucket exists, and that the credentials have s3:PutObject below the prefix"
-	case "RequestTimeTooSkewed":
-		return "correct this host's clock"
-	case "AuthorizationHeaderMalformed", "PermanentRedirect", "InvalidRegion", "IllegalLocationConstraintException":
-		return "set region to the bucket's region"
-	case "BadDigest", "XAmzContentSHA256Mismatch":
-		return "the object was damaged on its way, and will be sent again"
-	}
-
-	if response.StatusCode >= http.StatusInternalServerError || response.StatusCode == http.StatusTooManyRequests {
-		return "the store is failing or overloaded; the upload will be retried"
-	}
-	return "check endpoint, region and pathStyle"
 }
 
 // Close implements connector.Bucket.

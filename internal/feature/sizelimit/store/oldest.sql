@@ -4,6 +4,7 @@
 --
 -- The size and the segments come from one snapshot, and the size leaves out what has been removed since it was counted. Two
 -- leaders therefore choose the same segments, and never twice as many. $1 to $3 are queuesize.Weights. Locks nothing.
+-- stored_bytes has no table name, as in count_messages.sql.
 with logs as materialized (
   select p.id, coalesce(l.live_offset, 0) as live, f.base_offset, f.created_at,
          c.segments, c.bytes + $2::bigint * c.segments + $3::bigint * c.messages as weight
@@ -32,9 +33,11 @@ with logs as materialized (
 ), seen as materialized (
   select l.id, l.share, n.*
   from shares l
+  cross join (select null::int as stored_bytes) absent
   cross join lateral (
     select s.base_offset + s.count as next, s.created_at, row_number() over (order by s.base_offset) as place,
-           coalesce(octet_length(s.body) + $2 + $3 * (s.base_offset + s.count - greatest(s.base_offset, l.live)), 0) as weight
+           coalesce(coalesce(stored_bytes, octet_length(s.body))
+                    + $2 + $3 * (s.base_offset + s.count - greatest(s.base_offset, l.live)), 0) as weight
     from (select * from waggle.segment s where s.partition_id = l.id and s.base_offset >= l.base_offset
           order by s.base_offset limit l.share) s
   ) n

@@ -88,7 +88,7 @@ var allowed = []allowance{
 		`group of a deleted topic: .*State: Empty / Dead`),
 	allow("DescribeGroups shows no assignments during a rebalance.",
 		`(rebalancing|leader left): DescribeGroups.*MemberAssignment: .* / ""`),
-	allow("A [transaction's](kafka-transactions.md) records join the log at its commit, also for `read_uncommitted`.",
+	allow("A [transaction's](#transactions) records join the log at its commit, also for `read_uncommitted`.",
 		`(open transaction|read uncommitted): .*HighWatermark: 2 / 0`,
 		`read uncommitted: Records.* / absent`,
 		`two writers: (Records\[\d\]: null=.* / null=.*|.*BaseOffset: 1 / 0)`),

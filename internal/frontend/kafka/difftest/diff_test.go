@@ -76,7 +76,7 @@ func TestResponsesMatchApacheKafka(t *testing.T) {
 }
 
 func TestTheDocsListTheAllowedDifferences(t *testing.T) {
-	page, err := os.ReadFile(testkit.Path(t, "docs/kafka.md"))
+	page, err := os.ReadFile(testkit.Path(t, "docs/reference/kafka.md"))
 	require.NoError(t, err)
 	section := regexp.MustCompile(`(?s)### Responses that differ\n.*?\n\n(- .*?\n)\n`).FindSubmatch(page)
 	require.NotNil(t, section)

@@ -6,5 +6,5 @@
 // that a broker chooses freely, such as IDs, count only as present or absent, and error messages are left out.
 //
 // Every difference between the transcripts must match an entry in allowed_test.go. Every entry must occur, and must be
-// a line of docs/kafka.md.
+// a line of docs/reference/kafka.md.
 package difftest

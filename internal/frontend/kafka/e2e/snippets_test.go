@@ -49,7 +49,7 @@ func main() {
 
 func TestTheDocumentedSnippetsRun(t *testing.T) {
 	requireRealClients(t)
-	page, err := os.ReadFile(testkit.Path(t, "docs/kafka.md"))
+	page, err := os.ReadFile(testkit.Path(t, "docs/clients/kafka.md"))
 	require.NoError(t, err)
 	c := startCluster(t, 3)
 
@@ -93,9 +93,10 @@ func runSearchSnippet(t *testing.T, c *cluster, topic, code string) {
 	require.Contains(t, string(output), topic+" [0] offset 1\n")
 }
 
-// runTransactionSnippet runs the example of docs/kafka-transactions.md twice. Each run must copy the next record.
+// runTransactionSnippet runs the example of docs/clients/kafka-transactions.md twice. Each run must copy the next
+// record.
 func runTransactionSnippet(t *testing.T, c *cluster) {
-	page, err := os.ReadFile(testkit.Path(t, "docs/kafka-transactions.md"))
+	page, err := os.ReadFile(testkit.Path(t, "docs/clients/kafka-transactions.md"))
 	require.NoError(t, err)
 	code := snippetBlock.FindStringSubmatch(string(page))[2]
 	require.Contains(t, code, documentedKafka)

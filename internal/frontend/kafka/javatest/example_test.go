@@ -14,7 +14,7 @@ import (
 
 func TestTheDocumentedJavaExampleRuns(t *testing.T) {
 	javatest.Require(t)
-	page, err := os.ReadFile(testkit.Path(t, "docs/kafka-java.md"))
+	page, err := os.ReadFile(testkit.Path(t, "docs/clients/kafka-java.md"))
 	require.NoError(t, err)
 	block := regexp.MustCompile("(?ms)^```java\n(.*?)^```$").FindSubmatch(page)
 	require.NotNil(t, block)

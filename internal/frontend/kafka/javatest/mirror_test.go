@@ -23,7 +23,7 @@ const mirroredRetention = "2592000000"
 
 var mirrorPropertiesBlock = regexp.MustCompile("(?ms)^```properties\n(.*?)^```$")
 
-// The test follows docs/from-kafka.md.
+// The test follows docs/migrate/from-kafka.md.
 func TestMirrorMakerMovesATopicAndItsGroups(t *testing.T) {
 	cluster := javatest.StartCluster(t)
 	waggle := observe(t, cluster)
@@ -68,7 +68,7 @@ func TestMirrorMakerMovesATopicAndItsGroups(t *testing.T) {
 
 // documentedMirrorProperties writes the guide's file with the test's addresses, and returns its path.
 func documentedMirrorProperties(t *testing.T, apache *javatest.Apache, cluster *javatest.Cluster) string {
-	page, err := os.ReadFile(testkit.Path(t, "docs/from-kafka.md"))
+	page, err := os.ReadFile(testkit.Path(t, "docs/migrate/from-kafka.md"))
 	require.NoError(t, err)
 	block := mirrorPropertiesBlock.FindStringSubmatch(string(page))
 	require.NotNil(t, block, "the guide has no properties")

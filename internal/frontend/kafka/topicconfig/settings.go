@@ -68,7 +68,7 @@ var definitions = map[string]definition{
 	"max.decompressed.message.bytes": fixed(kmsg.ConfigTypeInt,
 		"every topic accepts 64 MiB after decompression", strconv.Itoa(produce.MaxPlainBytes), "2147483639"),
 	"message.timestamp.type": fixed(kmsg.ConfigTypeString, "records keep the producer's timestamp", "CreateTime"),
-	"remote.storage.enable":  fixed(kmsg.ConfigTypeBoolean, "all records are stored in PostgreSQL", "false"),
+	"remote.storage.enable":  fixed(kmsg.ConfigTypeBoolean, "use the queue option storage=tiered", "false"),
 	"retention.bytes":        fixed(kmsg.ConfigTypeLong, "use retention.ms, or the queue option maxBytes", "-1"),
 
 	// Tuning, with Kafka's defaults.

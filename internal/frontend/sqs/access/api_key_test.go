@@ -46,6 +46,12 @@ func TestAPIKeysAsSessionTokens(t *testing.T) {
 		other := keys.Create(t, keyset.Key{Name: "other", Tenant: otherTenant}, "manage:*")
 		_, err := l.client(t, "any", "any", other).GetQueueUrl(ctx, &sdk.GetQueueUrlInput{QueueName: new("q")})
 		requireCode(t, protocol.QueueDoesNotExist.Legacy, err)
+
+		created, err := l.client(t, "any", "any", other).CreateQueue(ctx, &sdk.CreateQueueInput{QueueName: new("own")})
+		require.NoError(t, err)
+		neighbour := keys.Create(t, keyset.Key{Name: "default"}, "manage:*")
+		_, err = l.client(t, "any", "any", neighbour).PurgeQueue(ctx, &sdk.PurgeQueueInput{QueueUrl: created.QueueUrl})
+		requireCode(t, protocol.QueueDoesNotExist.Legacy, err)
 	})
 
 	t.Run("a producer's CreateQueue adds no group, and its messages arrive", func(t *testing.T) {

@@ -20,7 +20,7 @@ var clientsSnippetBlock = regexp.MustCompile("(?ms)^```(?:sh|python)\n(.*?)^```$
 func TestTheDocumentedSnippetsRun(t *testing.T) {
 	t.Parallel()
 	target := clientsStartOpen(t)
-	page, err := os.ReadFile(testkit.Path(t, "docs/sqs.md"))
+	page, err := os.ReadFile(testkit.Path(t, "docs/clients/sqs.md"))
 	require.NoError(t, err)
 
 	address := target.brokers[0].SQSAddress()

@@ -9,7 +9,7 @@ from typing import Any, TypedDict
 from .._broker import Progress
 from .._group import group_path
 from .._json import dumps, loads, with_member
-from .._refusal import printable
+from .._refusal import is_unreadable_reason, printable
 from .._transport import Response, Transport, error_of_response, is_retryable_reason, path_segment
 from ..errors import (
     ClosedError,
@@ -230,7 +230,7 @@ class Api:
 
         failures = self._ack_failures(response, content.get("results"), acks)
         if pop_error := content.get("popError"):
-            if pop_error["status"] >= 500:
+            if pop_error["status"] >= 500 and not is_unreadable_reason(pop_error.get("reason")):
                 self._transport.pass_over(response.url)
             return Exchange(failures, pop_error=error_of_response(pop_error["status"], dumps(pop_error)))
         if content.get("pop"):

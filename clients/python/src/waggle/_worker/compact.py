@@ -1,4 +1,4 @@
-"""The decoder of pop responses in the compact encoding, versions 1 and 2; see docs/compact.md."""
+"""The decoder of pop responses in the compact encoding, versions 1 and 2; see docs/reference/compact.md."""
 
 import enum
 from dataclasses import dataclass

@@ -1,0 +1,207 @@
+package broker
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/options"
+	"waggle/internal/lib/migration"
+	"waggle/internal/lib/objectref"
+	"waggle/internal/lib/retry"
+	"waggle/pg"
+)
+
+// StorageConflictError refuses options that conflict with tiered storage.
+type StorageConflictError struct {
+	// Code is "object_store_required" or "storage_conflict".
+	Code string
+	// Brokers has the names and versions of the live brokers that cannot read from the object store.
+	Brokers []string
+
+	option, reason string
+}
+
+// Error names the conflict and its remedy.
+func (e *StorageConflictError) Error() string { return e.reason }
+
+// Unwrap returns an *InvalidOptionError, for protocols that do not tell a conflict from an invalid value.
+func (e *StorageConflictError) Unwrap() error {
+	return &InvalidOptionError{Invalid: []string{e.option}, Reason: e.reason}
+}
+
+const errStorageNotFinalized = optionNotFinalizedError("storage=tiered")
+
+var (
+	errCompactedAndTiered = &StorageConflictError{
+		Code: "storage_conflict", option: "storage",
+		reason: "storage=tiered cannot be combined with compaction: set compaction=false, or keep storage=database",
+	}
+	errTieredAndCompacted = &StorageConflictError{
+		Code: "storage_conflict", option: "compaction",
+		reason: "compaction needs all messages in the database: set storage=database, " +
+			"and wait until `waggle objects status` shows that they are back",
+	}
+)
+
+var registryPoll = retry.Policy{Initial: 200 * time.Millisecond, Max: 200 * time.Millisecond}
+
+// admitStorage refuses storage=tiered before its migration. Just after it, it waits for the heartbeats with which
+// running brokers name their object stores.
+func (b *Broker) admitStorage(ctx context.Context, sent map[string]any) error {
+	if sent["storage"] != objectref.StorageTiered {
+		return nil
+	}
+
+	err := b.db.RequireStep(ctx, migration.Objects)
+	if errors.Is(err, pg.ErrNotFinalized) {
+		return errStorageNotFinalized
+	}
+	if err != nil {
+		return err
+	}
+
+	delays := registryPoll.Start()
+	for {
+		pending, err := b.db.ObjectStoresPending(ctx)
+		if err != nil || !pending {
+			return err
+		}
+		if err := delays.Wait(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// settleStorage is the last step of every change of options, and returns the row to store. A new queue gets the
+// operator's default of storage=tiered unless that would be refused: a default must not make pushes fail.
+func (b *Broker) settleStorage(ctx context.Context, tx pg.ConfigureTx, before []byte, row pg.Queue, created bool,
+) (pg.Queue, error) {
+	if !created || !b.config.QueueDefaults.isTiered() {
+		return changeStorage(ctx, tx, before, row)
+	}
+
+	var chosen options.Options // without defaults
+	if err := json.Unmarshal(row.Options, &chosen); err != nil {
+		return row, fmt.Errorf("read queue options: %w", err)
+	}
+	if chosen.Storage != "" || chosen.Compaction {
+		return changeStorage(ctx, tx, before, row)
+	}
+
+	document, _, err := mergeOptions(row.Options, false, false, map[string]any{"storage": objectref.StorageTiered})
+	if err != nil {
+		return row, err
+	}
+	tiered := row
+	tiered.Options = document
+	tiered, err = changeStorage(ctx, tx, before, tiered)
+	if errors.Is(err, ErrNotFinalized) || errors.As(err, new(*StorageConflictError)) {
+		b.config.Logger.Warn("new queue is not tiered", zap.String("code", "WG0977"),
+			zap.Stringer("tenant", row.Tenant), zap.String("queue", row.Name), zap.Error(err))
+		return row, nil
+	}
+	return tiered, err
+}
+
+// changeStorage checks the row's options against those before, and prepares a queue that becomes tiered.
+func changeStorage(ctx context.Context, tx pg.ConfigureTx, before []byte, row pg.Queue) (pg.Queue, error) {
+	old, _ := options.Parse(before) // unreadable options count as defaults, as in the catalog
+	changed, _ := options.Parse(row.Options)
+	isTiered := changed.Storage == objectref.StorageTiered
+	becomesTiered := isTiered && old.Storage != objectref.StorageTiered
+
+	switch {
+	case becomesTiered && changed.Compaction:
+		return row, errCompactedAndTiered
+	case becomesTiered:
+		row.WriteFormat = max(row.WriteFormat, objectref.Format)
+		return row, enableReferences(ctx, tx)
+	case isTiered && changed.Compaction:
+		return row, errTieredAndCompacted
+	case changed.Compaction && !old.Compaction && old.EverTiered():
+		holds, err := tx.HoldsReferences(ctx)
+		if holds {
+			return row, errTieredAndCompacted
+		}
+		return row, err
+	}
+	return row, nil
+}
+
+func enableReferences(ctx context.Context, tx pg.ConfigureTx) error {
+	unfit, err := tx.EnableReferences(ctx)
+	if errors.Is(err, pg.ErrNotFinalized) {
+		return errStorageNotFinalized
+	}
+	if err != nil || len(unfit) == 0 {
+		return err
+	}
+
+	refusal := &StorageConflictError{Code: "object_store_required", option: "storage"}
+	for _, other := range unfit {
+		refusal.Brokers = append(refusal.Brokers, other.Name+" ("+other.Build.Version+")")
+	}
+	refusal.reason = "storage=tiered needs the object store on every live broker: restart " +
+		strings.Join(refusal.Brokers, ", ") + " with this release and --object-store, then configure again"
+	if slices.ContainsFunc(unfit, func(b pg.Broker) bool { return b.ObjectStore != unfit[0].ObjectStore }) {
+		refusal.reason = "storage=tiered needs the same bucket and prefix on every live broker: " +
+			"compare --object-store of " + strings.Join(refusal.Brokers, ", ")
+	}
+	return refusal
+}
+
+// createTiered creates the queues of a push or pop if new queues are tiered, which a plain insert cannot do.
+func (b *Broker) createTiered(ctx context.Context, queues []pg.NewQueue, document []byte) error {
+	if !b.config.QueueDefaults.isTiered() {
+		return nil
+	}
+
+	create := func(tx pg.ConfigureTx, row pg.Queue, created bool) (pg.Queue, error) {
+		if !created {
+			return row, ErrQueueExists
+		}
+		row.Options = document
+		return b.settleStorage(ctx, tx, document, row, created)
+	}
+	for _, queue := range queues {
+		if _, err := b.db.ConfigureWith(ctx, queue, create); err != nil && !errors.Is(err, ErrQueueExists) {
+			return err
+		}
+	}
+	return nil
+}
+
+// previewStorage runs changeStorage, if the request concerns it, in a transaction that it rolls back.
+func (b *Broker) previewStorage(ctx context.Context, req ConfigureRequest, before, after DeclaredQueue) error {
+	sets := func(name string, value any) bool {
+		return before.Options[name] != value && after.Options[name] == value
+	}
+	if !sets("storage", objectref.StorageTiered) && (before.Version == 0 || !sets("compaction", true)) {
+		return nil
+	}
+
+	try := func(tx pg.ConfigureTx, row pg.Queue, created bool) (_ pg.Queue, err error) {
+		stored := row.Options
+		sent := b.config.QueueDefaults.values().For(req.Options, created, false)
+		row.Options, _, err = mergeOptions(stored, created, false, sent)
+		if err != nil {
+			return row, err
+		}
+		if _, err := changeStorage(ctx, tx, stored, row); err != nil {
+			return row, err
+		}
+		return row, errValidated
+	}
+	_, err := b.db.ConfigureWith(ctx, newQueue(queueKey{req.Tenant, req.Queue}), try)
+	if errors.Is(err, errValidated) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,10 @@
+-- FinishReturn, under lock_returned_queue.sql: removes the marker of queue $1 if it has no reference. The new version tells
+-- the brokers.
+with finished as (
+  update waggle.queue q set options = q.options - 'everTiered', version = q.version + 1
+  where q.id = $1::bigint and not exists (
+    select from waggle.object o
+    where o.queue_id = $1 and (select true from waggle.segment s where s.object_id = o.id limit 1))
+  returning q.id
+)
+delete from waggle.tier_partition t where t.queue_id = (select id from finished)

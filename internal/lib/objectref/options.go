@@ -1,0 +1,12 @@
+package objectref
+
+const (
+	// StorageDatabase is the value of the queue option storage that keeps all bodies in PostgreSQL.
+	StorageDatabase = "database"
+	// StorageTiered is the value that moves old bodies to the object store.
+	StorageTiered = "tiered"
+	// DefaultTierAfterSeconds is the default of the queue option tierAfterSeconds.
+	DefaultTierAfterSeconds = 3600
+	// TieredMarker is the member of a queue's stored options which says that its log may hold references.
+	TieredMarker = "everTiered"
+)

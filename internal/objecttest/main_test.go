@@ -1,0 +1,81 @@
+package objecttest
+
+import (
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"waggle/internal/testkit"
+	"waggle/internal/testkit/releasetest"
+	"waggle/internal/testkit/s3test"
+)
+
+func TestMain(m *testing.M) { testkit.Main(m) }
+
+// scenario gets the endpoint of a store, which it shares with the other scenarios.
+type scenario func(t *testing.T, endpoint string)
+
+func TestScenarios(t *testing.T) {
+	if os.Getenv("WAGGLE_TEST_OBJECTS") == "" {
+		t.Skip("run `make test-objects`")
+	}
+
+	testkit.Program(t) // built before any scenario's time runs
+
+	releases := releasetest.All(t)
+	withoutTiering := slices.IndexFunc(releases, func(r releasetest.Release) bool { return r.Version == "0.4.0" })
+	scenarios := map[string]scenario{
+		"wrong_settings":       wrongSettings,
+		"failed_upload":        failedUpload,
+		"outage":               unavailable(s3test.Outage),
+		"hang":                 unavailable(s3test.Hang),
+		"broker_without_store": brokerWithoutStore,
+		"missing_object":       lostObject((*site).remove),
+		"damaged_object":       lostObject((*site).damage),
+		"dead_letter":          unreadableDeadLetter,
+		"upload_leader_killed": leaderLostInUpload(kill),
+		"upload_leader_frozen": leaderLostInUpload(freeze),
+		"upload_retention":     uploadOvertaken("configure", queue, "retentionEnabled=true", "retentionSeconds=1"),
+		"upload_queue_deleted": uploadOvertaken("delete", queue),
+		"ledger_leader_killed": auditedLoad(kill, s3test.Outage),
+		"ledger_leader_frozen": auditedLoad(freeze, s3test.Hang),
+		"kafka":                kafkaClient,
+		"sqs":                  sqsClient,
+		"purge":                purgeLeavesBeacons,
+		"failover":             failover,
+		"restore":              recentRestore,
+		"restore_too_old":      oldRestore,
+		"copy_from_dump":       dumpedCopy,
+		"copy_physical":        physicalCopy,
+		"rollback":             rollback(releases[withoutTiering].Builder(t)),
+	}
+
+	t.Run("mock", func(t *testing.T) { runAll(t, scenarios, s3test.NewFake(t).URL) })
+	t.Run("seaweedfs", func(t *testing.T) { runAll(t, scenarios, s3test.StartSeaweed(t).URL) })
+}
+
+func runAll(t *testing.T, scenarios map[string]scenario, endpoint string) {
+	t.Run("conformance", func(t *testing.T) { conformance(t, endpoint) }) // alone, because it has time limits
+	for name, run := range scenarios {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			run(t, endpoint)
+		})
+	}
+}
+
+func TestABrokerThatStartedInAnOutageReadsWhatTheLeaderMoved(t *testing.T) {
+	s := newSite(t, s3test.NewFake(t).URL)
+	s.proxy.Inject(s3test.Outage)
+	reader := s.startReader()
+	reader.Log.Await(t, "WG0966")
+	require.NoError(t, reader.Ready(t.Context()))
+	require.Contains(t, s.runExpecting(exitUsage, "serve", "--check"), "that the store is running")
+
+	s.proxy.Inject(nil)
+	_, sent := s.startWithHistory()
+	reader.requireMessages(queue, sent)
+	require.Positive(t, reader.Metric(t, downloads))
+}

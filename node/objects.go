@@ -1,0 +1,55 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"go.uber.org/zap"
+
+	"waggle/internal/lib/objectread"
+	"waggle/internal/lib/objectstore"
+)
+
+// minObjectMemory holds one full object for an upload, and as much again for reads.
+const minObjectMemory = 32 << 20
+
+func (c *Config) checkObjectMemory(refuse func(string, any, string)) {
+	if c.ObjectMemoryBytes != 0 && c.ObjectMemoryBytes < minObjectMemory {
+		refuse("object-memory-bytes", c.ObjectMemoryBytes, fmt.Sprintf("must be 0 or at least %d", minObjectMemory))
+	}
+}
+
+// openObjects sets n.objects if there is a store. It checks the store in the background, because pushes and recent
+// messages must be served whatever is wrong with the bucket.
+func (n *Node) openObjects() {
+	if n.config.ObjectStore == nil {
+		return
+	}
+
+	n.objects = objectread.New(objectread.Config{
+		Store:       n.config.ObjectStore,
+		MemoryBytes: cmp.Or(n.config.ObjectMemoryBytes, n.memory.objects),
+		Registerer:  n.registry,
+	})
+	n.parts.undo("object reader", func(context.Context) error {
+		n.objects.Close()
+		return nil
+	})
+
+	check := n.parts.start("object store check", n.probeObjectStore)
+	n.parts.undo("object store check", check.stop)
+}
+
+func (n *Node) probeObjectStore(ctx context.Context) error {
+	location := zap.String("location", n.config.ObjectStore.Location())
+	err := objectstore.Check(ctx, n.config.ObjectStore)
+	switch {
+	case ctx.Err() != nil:
+	case err != nil:
+		n.logger.Error("object store check failed", zap.String("code", "WG0966"), location, zap.Error(err))
+	default:
+		n.logger.Info("object store check passed", location)
+	}
+	return nil
+}

@@ -1,0 +1,3 @@
+-- scope: queue
+-- kind: floor
+-- Record format 5: a body can be a reference to an object store.
