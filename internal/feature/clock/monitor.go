@@ -2,6 +2,7 @@ package clock
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 	"waggle/internal/feature"
 	"waggle/internal/feature/clock/store"
+	"waggle/internal/lib/clocklimit"
 	"waggle/internal/lib/health"
 	"waggle/internal/lib/retry"
 )
@@ -105,6 +107,7 @@ func (m *Monitor) Follow(ctx context.Context) error {
 }
 
 // Guard makes a job that deletes by age do nothing while the clock may be ahead. It reads the clock before each batch.
+// If the clock steps forward during a batch, the batch's fenced transactions are rolled back.
 func (m *Monitor) Guard(batch Batch) Batch {
 	return func(ctx context.Context) (int64, bool, error) {
 		r, err := m.read(ctx)
@@ -114,7 +117,12 @@ func (m *Monitor) Guard(batch Batch) Batch {
 		if holdsDeletions(r.Step, r.Now) || m.doubts(r) {
 			return 0, false, nil
 		}
-		return batch(ctx)
+
+		rows, more, err := batch(clocklimit.With(ctx, r.Now.Add(minHold)))
+		if errors.Is(err, clocklimit.ErrPassed) {
+			return rows, true, nil // the next reading records the step
+		}
+		return rows, more, err
 	}
 }
 

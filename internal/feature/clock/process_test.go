@@ -273,6 +273,8 @@ func TestWaitsEndOnTimeAfterStepsOfARealClock(t *testing.T) {
 	server.setClock(t, 3*jump)
 	running.awaitRetention()
 	running.expectTicks()
+	// The step may end the leader's session. Ticks that fall due until it leads again then arrive together.
+	running.pending["ticks"] = wait{ended: running.pending["ticks"].ended}
 	running.awaitWaits()
 	assert.NotNil(t, running.pop("named", "&wait=true"))
 	testkit.AwaitSQL(t, running.conn, "not exists (select from waggle.log_start)")

@@ -46,6 +46,12 @@
   new: "if m.doubts(r) {"
   package: internal/feature/clock
   test: TestAGuardedJobWaitsAfterAStepForward
+- name: a batch commits its deletions after a step forward
+  file: pg/leader_fence.go
+  old: "pgx.TxOptions{CommitQuery: commitQuery(ctx)}"
+  new: "pgx.TxOptions{}"
+  package: internal/feature/clock
+  test: TestAStepForwardDuringABatchDeletesNothing
 - name: deletions are held for more than an hour
   file: internal/feature/clock/step.go
   old: "< min(step.Ahead, maxHold)"
