@@ -137,30 +137,58 @@ func processesTime(pids []int) time.Duration {
 	return sum
 }
 
+// maxFamilyScans bounds how often familyTime looks for a moment in which no child ends.
+const maxFamilyScans = 10
+
 // familyTime is the processor time of a process and its children, those that have ended included.
 func familyTime(pid int) time.Duration {
 	if pid <= 0 {
 		return -1
 	}
-	head, err := readProcess(pid)
-	if err != nil {
-		return -1
+	return scanFamily(pid, readProcess)
+}
+
+// scanFamily repeats its scan if a child ends meanwhile, because that child's time then moves to the parent, and would
+// be missed or counted twice.
+func scanFamily(pid int, read func(pid int) (processStat, error)) time.Duration {
+	for scan := 1; ; scan++ {
+		before, err := read(pid)
+		if err != nil {
+			return -1
+		}
+		children, err := childrenTime(pid, read)
+		if err != nil {
+			return -1
+		}
+		after, err := read(pid)
+		if err != nil {
+			return -1
+		}
+
+		if after.reaped == before.reaped || scan == maxFamilyScans {
+			return after.own + after.reaped + children
+		}
 	}
-	sum := head.own + head.reaped
+}
+
+// childrenTime is the processor time of the children that a process has now.
+func childrenTime(pid int, read func(pid int) (processStat, error)) (time.Duration, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
-		return -1
+		return 0, err
 	}
+
+	var sum time.Duration
 	for _, entry := range entries {
 		child, err := strconv.Atoi(entry.Name())
 		if err != nil {
 			continue
 		}
-		if stat, err := readProcess(child); err == nil && stat.parent == pid {
+		if stat, err := read(child); err == nil && stat.parent == pid {
 			sum += stat.own + stat.reaped
 		}
 	}
-	return sum
+	return sum, nil
 }
 
 // ownTime is the processor time of this process.
