@@ -10,23 +10,25 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestTheGuideExplainsEveryMetric holds the tables of docs/mesh.md against what a mesh registers: no metric and no
-// reason is missing there, and none is there that does not exist.
+// TestTheGuideExplainsEveryMetric holds the tables of docs/internals/mesh.md against what a mesh registers: no metric
+// and no reason is missing there, and none is there that does not exist.
 func TestTheGuideExplainsEveryMetric(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../docs/mesh.md")
+	text, err := os.ReadFile("../docs/internals/mesh.md")
 	require.NoError(t, err)
 	var metrics, reasons []string
 	for line := range strings.Lines(string(text)) {
 		cells := strings.Split(line, " | ")
-		if name := firstCell.FindStringSubmatch(line); name != nil && len(cells) == 3 {
-			require.Greater(t, len(cells[2]), 15, "what to do: %s", line)
-			if strings.HasPrefix(name[1], "waggle_") {
-				metrics = append(metrics, name[1])
-			} else {
-				reasons = append(reasons, name[1])
-			}
+		name := firstCell.FindStringSubmatch(line)
+		switch {
+		case name != nil && strings.HasPrefix(name[1], "waggle_"):
+			metrics = append(metrics, name[1])
+		case name != nil && len(cells) == 3:
+			reasons = append(reasons, name[1])
+		default:
+			continue
 		}
+		require.Greater(t, len(cells[len(cells)-1]), 15, "what to do: %s", line)
 	}
 	cfg := goodConfig()
 	registry := prometheus.NewRegistry()

@@ -1,4 +1,4 @@
-// Command recipes runs the recipes of docs/recipes.md. Run `make up`, then `go run ./examples/recipes NAME`.
+// Command recipes runs the recipes of docs/guides/recipes.md. Run `make up`, then `go run ./examples/recipes NAME`.
 package main
 
 import (
@@ -15,6 +15,7 @@ import (
 )
 
 var recipes = map[string]func(context.Context, *client.Client) error{
+	"retries":    retries,
 	"delay":      delay,
 	"cancel":     cancelReminder,
 	"unique":     unique,

@@ -16,7 +16,8 @@ import (
 	"waggle/codes"
 )
 
-var operatorCode = regexp.MustCompile(`^WG\d{4}$`)
+// operatorCode matches a code that stands alone, as in a log field, or at the start of an error's text.
+var operatorCode = regexp.MustCompile(`^WG\d{4}\b`)
 
 // Everything that the log warns of has a code, and the table of codes says what to do about each.
 func TestEveryWarningHasACodeThatIsExplained(t *testing.T) {
@@ -40,7 +41,7 @@ func TestEveryWarningHasACodeThatIsExplained(t *testing.T) {
 		ast.Inspect(file, func(node ast.Node) bool {
 			if text, ok := node.(*ast.BasicLit); ok && text.Kind == token.STRING {
 				if value, err := strconv.Unquote(text.Value); err == nil && operatorCode.MatchString(value) {
-					used[value] = true
+					used[operatorCode.FindString(value)] = true
 				}
 			}
 			if call, ok := node.(*ast.CallExpr); ok && warns(call) {

@@ -23,7 +23,8 @@ var recordRelease = flag.Bool("record-release", false, "add this build's command
 
 func TestCompatibilityWithTheLastRelease(t *testing.T) {
 	current := slices.Concat(commandEntries(kong.Must(&cli.CLI{}, kong.Name("waggle")).Model.Node), routeEntries(t))
-	require.Empty(t, missingEntries(releasedEntries(t), current), "released names must keep working; see docs/upgrades.md")
+	require.Empty(t, missingEntries(releasedEntries(t), current),
+		"released names must keep working; see docs/reference/compatibility.md")
 	if *recordRelease {
 		slices.Sort(current)
 		require.NoError(t, os.WriteFile(releasedFile, []byte(strings.Join(slices.Compact(current), "\n")+"\n"), 0o644))

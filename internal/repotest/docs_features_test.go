@@ -9,19 +9,28 @@ import (
 
 // featureOutputs holds, for each feature page, output that the page quotes and that its commands must print.
 var featureOutputs = map[string][]string{
-	"docs/binary.md": {`"data":{"base64":"iVBORw0KGgo="}`, `"wire":{"encoding":"base64"}`},
-	"docs/cli.md": {
+	"docs/guides/binary.md": {`"data":{"base64":"iVBORw0KGgo="}`, `"wire":{"encoding":"base64"}`},
+	"docs/clients/cli.md": {
 		`{"text":"hello"}`, "1. consumed: group readers has consumed all messages",
 		"stored 0, duplicates 1000", "unknown customer",
 	},
-	"docs/compaction.md": {`"key":"apple","data":{"cents":45}`},
-	"docs/ephemeral.md":  {`"attempts":1,"payload":{"user":7}`},
-	"docs/kv.md":         {`"applied":true,"key":"order-7"`},
-	"docs/metadata.md":   {`"key":"ann","headers":{"origin":"shop"},"schemaVersion":2`, "2        __QUEUE_MODE__  1"},
-	"docs/push-files.md": {"dry run: format csv, would store 2, refused 0", "stored 2, duplicates 0"},
-	"docs/replay.md":     {"replayed 1 dead letters of newsletters with scope group; 0 remaining\n{\"to\":\"ana\"}"},
-	"docs/sizes.md":      {"0 B of 1 GiB"},
-	"docs/timers.md":     {`{"order":7}`, `"status":"scheduled"`},
+	"docs/guides/compaction.md": {`"key":"apple","data":{"cents":45}`},
+	"docs/guides/ephemeral.md":  {`"attempts":1,"payload":{"user":7}`},
+	"docs/guides/kv.md":         {`"applied":true,"key":"order-7"`},
+	"docs/guides/metadata.md": {
+		`"key":"ann","headers":{"origin":"shop"},"schemaVersion":2`, "2        __QUEUE_MODE__  1",
+	},
+
+	"docs/operate/object-storage.md": {"readings"},
+
+	"docs/guides/push-files.md": {"dry run: format csv, would store 2, refused 0", "stored 2, duplicates 0"},
+	"docs/guides/replay.md": {
+		"replayed 1 dead letters of newsletters with scope group; 0 remaining\n{\"to\":\"ana\"}",
+	},
+	"docs/operate/retention.md": {"0 B of 1 GiB"},
+	"docs/guides/timers.md":     {`{"order":7}`, `"status":"scheduled"`},
+
+	"docs/operate/troubleshooting.md": {"1. group_paused", "2. before_start"},
 }
 
 // requireFeaturePagesRun types the shell blocks of each feature page. No page depends on another, so their

@@ -10,7 +10,9 @@ import (
 )
 
 // pagesWithResponses follow each sh block with a json block that shows what it prints.
-var pagesWithResponses = []string{"docs/http-api.md", "docs/http-admin.md", "docs/queen.md", "docs/streams.md"}
+var pagesWithResponses = []string{
+	"docs/reference/http-api.md", "docs/reference/http-admin.md", "docs/migrate/queen.md", "docs/guides/streams.md",
+}
 
 // statusLine is what devCluster.run adds to the output of each curl.
 var statusLine = regexp.MustCompile(`\nHTTP \d+\n`)

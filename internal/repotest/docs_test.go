@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net/http"
 	"os"
 	"os/exec"
 	"path"
@@ -16,12 +15,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/alecthomas/kong"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"waggle/cli"
@@ -37,7 +36,7 @@ type document struct {
 func documents(t *testing.T) []document {
 	t.Helper()
 	paths := []string{
-		"README.md", "CHANGELOG.md", "deploy/postgres.md", "clients/typescript/README.md", "clients/python/README.md",
+		"README.md", "CHANGELOG.md", "clients/typescript/README.md", "clients/python/README.md",
 	}
 	err := fs.WalkDir(os.DirFS("."), "docs", func(name string, _ fs.DirEntry, err error) error {
 		if strings.HasSuffix(name, ".md") {
@@ -177,21 +176,37 @@ func TestCommandsInTheDocumentsAreWellFormed(t *testing.T) {
 	require.Greater(t, seen, 20)
 }
 
+// waggleParser is built once, because that is slow. Parsing changes its values, and needs waggleParserMu.
+var (
+	waggleParser = sync.OnceValue(func() *kong.Kong {
+		return kong.Must(&cli.CLI{}, kong.Name("waggle"), kong.Exit(func(int) {}), kong.Writers(io.Discard, io.Discard))
+	})
+	waggleParserMu sync.Mutex
+)
+
 func parseWaggle(args []string) string {
-	parser, err := kong.New(&cli.CLI{}, kong.Name("waggle"), kong.Exit(func(int) {}), kong.Writers(io.Discard, io.Discard))
-	if err != nil {
-		return err.Error()
+	waggleParserMu.Lock()
+	defer waggleParserMu.Unlock()
+
+	// kong remembers which values an earlier command line has set, and would not miss a required one.
+	parser := waggleParser()
+	err := kong.Visit(parser.Model, func(node kong.Visitable, next kong.Next) error {
+		if value, ok := node.(*kong.Value); ok {
+			value.Set = false
+		}
+		return next(nil)
+	})
+	if err == nil {
+		_, err = parser.Parse(args)
 	}
-	if _, err := parser.Parse(args); err != nil {
+	if err != nil {
 		return err.Error()
 	}
 	return ""
 }
 
 func findTarget(t *testing.T, target string) string {
-	makefiles := readFile(t, "Makefile") + readFile(t, "deploy/release/release.mk") +
-		readFile(t, "deploy/dev/clients.mk")
-	if !strings.Contains(makefiles, "\n"+target+":") {
+	if !slices.Contains(makeTargets(t), target) {
 		return "no such target"
 	}
 	return ""
@@ -273,7 +288,7 @@ func TestTestsNamedInTheDocumentsExist(t *testing.T) {
 // Every promise stands beside a test.
 func TestEveryGuaranteeNamesATest(t *testing.T) {
 	t.Parallel()
-	for line := range strings.Lines(readFile(t, "docs/guarantees.md")) {
+	for line := range strings.Lines(readFile(t, "docs/reference/guarantees.md")) {
 		if strings.HasPrefix(line, "| **") {
 			require.Regexp(t, namedTest, line)
 		}
@@ -359,7 +374,7 @@ func startDevCluster(t *testing.T) *devCluster {
 	require.NoError(t, os.WriteFile(connectors, []byte(unusedSource), 0o600))
 
 	dev := exec.Command(filepath.Join(c.folder, "bin", "waggle"), "dev", "--port", "0", "--kafka", "--sqs",
-		"--connectors", connectors)
+		"--connectors", connectors, "--object-store", t.TempDir())
 	dev.Dir = c.folder
 	dev.Env = cleanEnvironment()
 	var complaints bytes.Buffer
@@ -441,8 +456,9 @@ var unexpectedStatus = regexp.MustCompile(`(?m)^HTTP (000|40[0-8]|4[1-9]\d|5\d\d
 // executed are the documents whose blocks are run, in this order, against one cluster. Commands that take a machine for
 // themselves or a container engine, run other tests, or start one more broker, are only parsed.
 var executed = []string{
-	"README.md", "docs/mesh.md", "docs/leader.md", "docs/upgrades.md", "docs/operations.md",
-	"docs/consumers.md", "docs/jobs.md", "docs/job-control.md", "docs/filters.md", "docs/audit.md",
+	"README.md", "docs/internals/mesh.md", "docs/internals/leader.md", "docs/reference/compatibility.md",
+	"docs/guides/consumers.md", "docs/guides/jobs.md", "docs/guides/job-control.md", "docs/guides/filters.md",
+	"docs/operate/audit.md", "docs/operate/mesh-keys.md",
 }
 
 var notExecuted = regexp.MustCompile(`(?m)^(make|go test|docker|bin/waggle (serve|bench)) `)
@@ -457,6 +473,9 @@ func TestTheDocumentsRunAsWritten(t *testing.T) {
 	for _, name := range pagesWithResponses {
 		t.Run(path.Base(name), func(t *testing.T) { requireResponsesAsShown(t, c, name) })
 	}
+
+	// Brokers cache some metrics, so this comes before the pages that scrape them.
+	c.run(t, metricsWorkload)
 
 	outputs := map[string]string{}
 	for _, name := range executed {
@@ -473,43 +492,12 @@ func TestTheDocumentsRunAsWritten(t *testing.T) {
 	} {
 		require.Contains(t, readme, expected)
 	}
-	require.Contains(t, outputs["docs/jobs.md"], `"template":"welcome"`)
-	require.Contains(t, outputs["docs/job-control.md"], `"result":{"pages":12}`)
-	require.Contains(t, outputs["docs/filters.md"], `"amount":2500`)
-	require.NotContains(t, outputs["docs/filters.md"], `"amount":40`)
+	require.Contains(t, outputs["docs/guides/jobs.md"], `"template":"welcome"`)
+	require.Contains(t, outputs["docs/guides/job-control.md"], `"result":{"pages":12}`)
+	require.Contains(t, outputs["docs/guides/filters.md"], `"amount":2500`)
+	require.NotContains(t, outputs["docs/guides/filters.md"], `"amount":40`)
 	requireFeaturePagesRun(t, c)
 
-	// Per-queue metrics exist at once only for a queue with a dead letter, which docs/cli.md has left.
 	requireMetricsAreDocumented(t, c)
 	requireExpressionsHaveMetrics(t, c)
-}
-
-var (
-	metricHelp = regexp.MustCompile(`(?m)^# HELP (waggle_\w+) `)
-	metricName = regexp.MustCompile(`\bwaggle_(?:broker|mesh|leader|pg|http|admin|build|spool|kv|timer|schedule|` +
-		`ephemeral|connector|outbox|alerts?|compaction|kafka|sqs|queue|database|log|status)_\w+\b`)
-)
-
-// The tables of metrics in the operations guide hold what brokers export, no more and no less.
-func requireMetricsAreDocumented(t *testing.T, c *devCluster) {
-	t.Helper()
-	require.EventuallyWithT(t, func(t *assert.CollectT) {
-		var exported []string
-		for _, broker := range c.brokers {
-			response, err := http.Get(broker + "/metrics/prometheus")
-			require.NoError(t, err)
-			text, err := io.ReadAll(response.Body)
-			response.Body.Close()
-			require.NoError(t, err)
-			for _, m := range metricHelp.FindAllStringSubmatch(string(text), -1) {
-				exported = append(exported, m[1])
-			}
-		}
-		guide, err := os.ReadFile("docs/operations.md")
-		require.NoError(t, err)
-		documented := metricName.FindAllString(string(guide), -1)
-		slices.Sort(exported)
-		slices.Sort(documented)
-		require.Equal(t, slices.Compact(exported), slices.Compact(documented))
-	}, 20*time.Second, 200*time.Millisecond)
 }

@@ -15,7 +15,7 @@ import (
 
 var update = flag.Bool("update", false, "write the grids of the upgrade guide instead of comparing them")
 
-const upgradeGuide = "docs/upgrades.md"
+const upgradeGuide = "docs/reference/compatibility.md"
 
 // The grids of the upgrade guide are what the functions say that decide when brokers run.
 func TestTheGridsOfTheUpgradeGuide(t *testing.T) {

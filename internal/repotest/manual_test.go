@@ -1,6 +1,7 @@
 package repotest_test
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,7 +19,75 @@ import (
 // tutorialFileName matches the comment that begins each file of the tutorial.
 var tutorialFileName = regexp.MustCompile(`^(?://|#) (\w+\.\w+)\n`)
 
-// The page is the only copy of the tutorial's program: the test saves its files and types its commands.
+// languageSection matches a collapsible part of a page, and captures the language that it is for.
+var languageSection = regexp.MustCompile(`(?s)<details[^>]*><summary>(\w+)</summary>.*?</details>`)
+
+// manualLanguage is a language of the tutorial and the recipes.
+type manualLanguage struct {
+	name            string
+	fence           string
+	recipeFiles     string
+	defaultDelivery string
+}
+
+var manualLanguages = []manualLanguage{
+	{"Go", "go", "examples/recipes/*.go", "partition"},
+	{"TypeScript", "ts", "clients/typescript/examples/recipes.ts", "key"},
+	{"Python", "python", "clients/python/examples/recipes.py", "key"},
+}
+
+// blocks returns the matches of fence in a page, without those for the other languages.
+func (l manualLanguage) blocks(t *testing.T, page string) [][]string {
+	t.Helper()
+	text := languageSection.ReplaceAllStringFunc(readFile(t, page), func(section string) string {
+		if languageSection.FindStringSubmatch(section)[1] != l.name {
+			return ""
+		}
+		return section
+	})
+	return fence.FindAllStringSubmatch(text, -1)
+}
+
+// testsWholeManual is true under `make test-manual`, which adds the steps that download packages or wait for long.
+func testsWholeManual() bool { return os.Getenv("WAGGLE_TEST_MANUAL") != "" }
+
+// inEachLanguage runs a subtest with new terminals for each language.
+func inEachLanguage(t *testing.T, test func(*testing.T, *terminals, manualLanguage)) {
+	for _, language := range manualLanguages {
+		t.Run(language.name, func(t *testing.T) {
+			t.Parallel()
+			ts := newTerminals(t)
+			if language.name != "Go" {
+				if !testsWholeManual() {
+					t.Skip("installs packages: run `make test-manual`")
+				}
+				copyClients(t, ts.clone)
+			}
+			test(t, ts, language)
+		})
+	}
+}
+
+// copyClients copies the TypeScript and Python clients as a fresh clone has them, with nothing built or installed.
+func copyClients(t *testing.T, clone string) {
+	t.Helper()
+	const script = `git ls-files -co --exclude-standard package.json clients | tar -cf - -T - | tar -xf - -C "$0"`
+	output, err := exec.Command("sh", "-c", script, clone).CombinedOutput()
+	require.NoError(t, err, "%s", output)
+}
+
+func TestTheManualShowsEachStepInEveryLanguage(t *testing.T) {
+	t.Parallel()
+	for _, page := range []string{"docs/start/tutorial.md", "docs/guides/recipes.md"} {
+		var names strings.Builder
+		for _, m := range languageSection.FindAllStringSubmatch(readFile(t, page), -1) {
+			names.WriteString(m[1] + " ")
+		}
+		require.Regexp(t, "^(Go TypeScript Python )+$", names.String(), page)
+	}
+}
+
+// The page is the only copy of the tutorial's programs: the test saves its files and types its commands.
 func TestTheTutorialPrintsWhatItShows(t *testing.T) {
 	longtest.SkipIfShort(t)
 	t.Parallel()
@@ -26,12 +95,15 @@ func TestTheTutorialPrintsWhatItShows(t *testing.T) {
 		t.Skip("LEFT OUT: the tutorial is not run, because there is no curl")
 	}
 
-	ts := newTerminals(t)
+	inEachLanguage(t, followTutorial)
+}
+
+func followTutorial(t *testing.T, ts *terminals, language manualLanguage) {
 	shop := filepath.Join(ts.clone, "..", "shop")
 	var printed []string
-	for _, m := range fence.FindAllStringSubmatch(readFile(t, "docs/tutorial.md"), -1) {
-		language, block := m[1], m[2]
-		if language != "console" {
+	for _, m := range language.blocks(t, "docs/start/tutorial.md") {
+		kind, block := m[1], m[2]
+		if kind != "console" {
 			name := tutorialFileName.FindStringSubmatch(block)
 			require.NotNil(t, name, "a file must begin with its name:\n%s", block)
 			require.NoError(t, os.WriteFile(filepath.Join(shop, name[1]), []byte(block), 0o600))
@@ -55,6 +127,15 @@ func TestTheTutorialPrintsWhatItShows(t *testing.T) {
 	cleo := []string{"cleo: charged 4000 cents for o-3", "cleo: charged 500 cents for o-4"}
 	require.Equal(t, cleo, linesWithPrefix(printed, "cleo:"))
 	require.Contains(t, printed, "dan: charged 800 cents for o-9", "the last step has not run")
+
+	// In the other languages, the tutorial's own commands check the types.
+	if language.name == "Python" {
+		mypy, err := filepath.Abs("bin/clients/current/bin/mypy")
+		require.NoError(t, err)
+		ts.check(transcriptStep{
+			command: fmt.Sprintf("%q --strict --no-error-summary --python-executable .venv/bin/python *.py", mypy),
+		})
+	}
 }
 
 // copyRequirements stands in for `go mod tidy`, which needs the network. It gives the module in dir this repository's
@@ -87,58 +168,66 @@ func fencedBlocks(t *testing.T, page, language string) []string {
 	return blocks
 }
 
+var leadingSpace = regexp.MustCompile(`(?m)^[ \t]+`)
+
 func TestTheRecipesShowTheirSource(t *testing.T) {
 	t.Parallel()
-	files, err := filepath.Glob("examples/recipes/*.go")
-	require.NoError(t, err)
+	for _, language := range manualLanguages {
+		files, err := filepath.Glob(language.recipeFiles)
+		require.NoError(t, err)
 
-	// What follows the imports of each file, except for the command line.
-	var source []string
-	for _, file := range files {
-		if filepath.Base(file) != "main.go" {
-			_, declarations, _ := strings.Cut(readFile(t, file), "\n)\n\n")
-			source = append(source, strings.SplitAfter(declarations+"\n", "\n}\n\n")...)
+		var source strings.Builder
+		for _, file := range files {
+			source.WriteString(leadingSpace.ReplaceAllString(readFile(t, file), ""))
+		}
+
+		for _, block := range fencedBlocks(t, "docs/guides/recipes.md", language.fence) {
+			if !strings.Contains(source.String(), "\n"+leadingSpace.ReplaceAllString(block, "")) {
+				t.Errorf("these lines are not in %s:\n%s", language.recipeFiles, block)
+			}
 		}
 	}
-
-	var shown []string
-	for _, block := range fencedBlocks(t, "docs/recipes.md", "go") {
-		shown = append(shown, strings.SplitAfter(block+"\n", "\n}\n\n")...)
-	}
-
-	isEmpty := func(declaration string) bool { return declaration == "" }
-	require.ElementsMatch(t, slices.DeleteFunc(source, isEmpty), slices.DeleteFunc(shown, isEmpty))
 }
 
 func TestTheConceptsAndRecipesPrintWhatTheyShow(t *testing.T) {
 	longtest.SkipIfShort(t)
 	t.Parallel()
-	ts := newTerminals(t)
-	ts.makeUp()
+	inEachLanguage(t, followConceptsAndRecipes)
+}
 
-	for _, block := range fencedBlocks(t, "docs/concepts.md", "console") {
+func followConceptsAndRecipes(t *testing.T, ts *terminals, language manualLanguage) {
+	ts.makeUp()
+	for _, block := range fencedBlocks(t, "docs/start/concepts.md", "console") {
 		for _, step := range parseTranscript(t, block) {
 			ts.check(step)
 		}
 	}
 
-	// One build is cheaper than a `go run` for each recipe.
-	program := filepath.Join(ts.clone, "recipes")
-	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-w", "-o", program, "./examples/recipes")
-	output, err := build.CombinedOutput()
-	require.NoError(t, err, "%s", output)
+	ts.check(transcriptStep{command: `export PATH="$PWD/bin:$PATH"`})
+	if language.name == "Go" {
+		// Only the real clone has the Go source.
+		root, err := os.Getwd()
+		require.NoError(t, err)
+		ts.check(transcriptStep{command: fmt.Sprintf("cd %q", root)})
+	}
 
 	steps := map[string]transcriptStep{}
 	printed := map[string][]string{}
-	for _, block := range fencedBlocks(t, "docs/recipes.md", "console") {
-		for _, step := range parseTranscript(t, block) {
-			name, found := strings.CutPrefix(step.command, "go run ./examples/recipes ")
-			require.True(t, found, step.command)
-
-			step.command = "./recipes " + name
-			steps[name] = step
-			printed[name] = ts.check(step)
+	for _, m := range language.blocks(t, "docs/guides/recipes.md") {
+		if m[1] != "console" {
+			continue
 		}
+		for _, step := range parseTranscript(t, m[2]) {
+			name, _, _ := strings.Cut(strings.TrimPrefix(step.command, "recipe "), " ")
+			if name != "retries" || testsWholeManual() {
+				steps[name] = step
+				printed[name] = ts.check(step)
+			}
+		}
+	}
+
+	if testsWholeManual() {
+		checkWorkerDefaults(t, ts, language, printedDurations(t, printed["retries"]))
 	}
 
 	require.Equal(t, steps["priorities"].output, printed["priorities"])
@@ -153,6 +242,23 @@ func TestTheConceptsAndRecipesPrintWhatTheyShow(t *testing.T) {
 	require.GreaterOrEqual(t, calls[7], 990*time.Millisecond, "the rate allows four calls at once and four a second")
 	for i := 2; i < len(calls); i++ {
 		require.GreaterOrEqual(t, calls[i]-calls[i-2], 190*time.Millisecond, "three calls ran at once: %v", calls)
+	}
+}
+
+// checkWorkerDefaults examines the outcome of the recipe "retries". Its job is older than its group, so any attempt
+// shows that the group started at the oldest message.
+func checkWorkerDefaults(t *testing.T, ts *terminals, language manualLanguage, attempts []time.Duration) {
+	t.Helper()
+	t.Log("attempts after", attempts)
+
+	// The delays are 1, 2 and 4 seconds, less up to a quarter.
+	require.Len(t, attempts, 4)
+	require.GreaterOrEqual(t, attempts[3]-attempts[0], 5240*time.Millisecond)
+	ts.check(transcriptStep{command: "waggle dlq list payouts | grep -c 'the bank is down'", output: []string{"1"}})
+
+	for _, delivery := range []string{"key", "message", "partition"} {
+		output, err := ts.run(transcriptStep{command: "waggle pop payouts --group bank --delivery " + delivery})
+		require.Equal(t, delivery == language.defaultDelivery, err == nil, "%s: %s", delivery, output)
 	}
 }
 

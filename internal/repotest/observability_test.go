@@ -25,10 +25,11 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-var updateDocs = flag.Bool("update-docs", false, "write the table of alerts into docs/observability.md")
+var updateDocs = flag.Bool("update-docs", false, "write the table of alerts into docs/reference/alerts.md")
 
 const (
-	observabilityPage = "docs/observability.md"
+	observabilityPage = "docs/operate/monitoring.md"
+	alertsPage        = "docs/reference/alerts.md"
 	rulesFile         = "deploy/prometheus/alerts.yml"
 	ruleTestsFile     = "deploy/prometheus/alerts_test.yml"
 	dashboardFile     = "deploy/grafana/dashboards/waggle.json"
@@ -212,13 +213,13 @@ func requireTableOfAlerts(t *testing.T, rules []alertRule) {
 			after = "at once"
 		}
 		fmt.Fprintf(&table, "| `%s`<br>%s | %s | %s [More](%s) |\n", rule.Alert, rule.Labels["severity"], after, rule.Annotations["description"],
-			strings.TrimPrefix(rule.Annotations["runbook"], "docs/"))
+			"../"+strings.TrimPrefix(rule.Annotations["runbook"], "docs/"))
 	}
-	text := readFile(t, observabilityPage)
+	text := readFile(t, alertsPage)
 	require.Regexp(t, tableOfAlerts, text)
 	written := tableOfAlerts.ReplaceAllString(text, "${1}"+strings.ReplaceAll(table.String(), "$", "$$")+"${2}")
 	if *updateDocs {
-		require.NoError(t, os.WriteFile(observabilityPage, []byte(written), 0o644))
+		require.NoError(t, os.WriteFile(alertsPage, []byte(written), 0o644))
 		return
 	}
 	require.Equal(t, written, text, "run: go test ./internal/repotest -run TestAlertRules -update-docs")

@@ -19,8 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// commandTimeout is generous, because a command may have to compile the SDK.
-const commandTimeout = 3 * time.Minute
+// commandTimeout is generous, because a command may have to compile the SDK or install packages.
+const commandTimeout = 5 * time.Minute
 
 // transcriptStep is a command of a console block, and the lines that the page shows after it.
 type transcriptStep struct {
@@ -64,12 +64,15 @@ func maskVolatile(lines []string) []string {
 	return masked
 }
 
+// changesShell matches cd, export and the definition of a function.
+var changesShell = regexp.MustCompile(`^(cd|export|\w+\(\)) `)
+
 // terminals are a reader's two terminals: one runs `make up`, and the other runs all other commands.
 type terminals struct {
 	t *testing.T
 	// clone stands in for the reader's. It holds bin/waggle and .waggle, and both terminals start there.
 	clone string
-	// state holds the cd and export commands so far. Each command has its own shell, which repeats them first.
+	// state holds the commands that match changesShell. Each command has its own shell, which repeats them first.
 	state string
 
 	brokerURL   string
@@ -139,7 +142,7 @@ func (ts *terminals) check(step transcriptStep) []string {
 	showsError := len(want) > 0 && strings.HasPrefix(want[0], "ERROR")
 	require.Equal(t, showsError, err != nil, "%s: %v", step.command, err)
 
-	if strings.HasPrefix(step.command, "cd ") || strings.HasPrefix(step.command, "export ") {
+	if changesShell.MatchString(step.command) {
 		ts.state += step.command + "\n"
 	}
 	return output
@@ -160,6 +163,9 @@ func (ts *terminals) run(step transcriptStep) ([]string, error) {
 	shell.Dir = ts.clone
 	// Linking is faster without debug information.
 	shell.Env = append(cleanEnvironment(), "WAGGLE_URL="+ts.brokerURL, "GOFLAGS=-ldflags=-w -buildvcs=false")
+	// Python would buffer its output, because a pipe is not a terminal.
+	shell.Env = append(shell.Env, "PYTHONUNBUFFERED=1")
+	shell.Env = append(shell.Env, "PIP_DISABLE_PIP_VERSION_CHECK=1", "npm_config_update_notifier=false")
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	shell.Cancel = func() error { return syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) }
 

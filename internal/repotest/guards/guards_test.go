@@ -104,7 +104,7 @@ func (c change) runTest(t *testing.T, binary, flag string) string {
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(c.Test), "/", "$/^") + "$"
 	command := exec.CommandContext(t.Context(), binary, "-test.v", "-test.timeout=5m", "-test.run", pattern)
 	command.Dir = testkit.Path(t, c.Package)
-	command.Env = buildEnvironment(flag)
+	command.Env = append(buildEnvironment(flag), "WAGGLE_TEST_LONG=1")
 	command.WaitDelay = time.Second // a test that panics can leave a child process with its output open
 
 	output, _ := command.CombinedOutput() // callers read the result from the output

@@ -2,8 +2,8 @@
 
 - name: a new connection does not wait for the epoch
   file: pg/conn_setup.go
-  old: "d.enterEpoch(ctx, conn); err != nil"
-  new: "error(nil); err != nil"
+  old: "return d.enterEpoch(ctx, conn)"
+  new: "return nil"
   package: pg
   test: TestBrokersThatFindANewHistoryTogetherEvictOnceBeforeAnyStatement
 

@@ -42,7 +42,7 @@
 
 - name: a scan runs for any time
   file: admin/search.go
-  old: time.Since(s.began) >= s.limits.duration
+  old: time.Since(s.began)-s.batchWait >= s.limits.duration
   new: "false"
   package: admin
   test: TestASearchContinuesAfterEachLimitWhileMessagesArrive
