@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/segment"
+	"waggle/internal/testkit/longtest"
 	"waggle/pg/schema"
 )
 
@@ -221,4 +222,35 @@ func TestAnUnreadableSegmentKeepsItsQueueOnly(t *testing.T) {
 	require.Equal(t, int64(2), tb.count(conn, "select read_floor from waggle.queue where name = 'a'"))
 	require.Equal(t, int64(1), tb.count(conn, "select read_floor from waggle.queue where name = 'b'"))
 	require.Equal(t, int64(2), tb.count(conn, "select record_floor from waggle.gate"))
+}
+
+// A leader with little processor time cannot rewrite a full batch within the time of one transaction.
+func TestASlowLeaderRewritesInSmallerBatches(t *testing.T) {
+	longtest.SkipIfShort(t)
+	t.Parallel()
+	const segments = 20
+	tb := newBundle(t, 1, quiet)
+	tb.push(tb.brokers[0], "q", "p", 0, 1)
+	m := tb.migration()
+	_, err := m.RecordsUp(t.Context(), schema.Queues{}, 2)
+	require.NoError(t, err)
+	for n := 1; n <= segments; n++ {
+		tb.push(tb.brokers[0], "q", "p", n, n+1)
+	}
+	conn := tb.connect()
+	require.EqualValues(t, segments, tb.count(conn, "select count(*) from waggle.segment where format = 2"))
+	_, err = m.RecordsDown(t.Context(), schema.Queues{}, 1)
+	require.NoError(t, err)
+
+	records := tb.reign(tb.brokers[0]).Records(func(from, to int16, count int, body []byte) ([]byte, error) {
+		time.Sleep(130 * time.Millisecond)
+		return segment.Reformat(from, to, count, body)
+	})
+	for more := true; more; {
+		_, more, err = records.Run(t.Context())
+		require.NoError(t, err)
+	}
+
+	require.Zero(t, tb.count(conn, "select count(*) from waggle.segment where format = 2"))
+	require.EqualValues(t, 1, tb.count(conn, "select read_floor from waggle.queue where name = 'q'"))
 }

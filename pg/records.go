@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -15,6 +16,8 @@ import (
 const (
 	// recordsTogether bounds the segments that one transaction rewrites; a body has a megabyte at most, as a rule.
 	recordsTogether = 20
+	// recordsSlow is the duration from which a rewrite is near the time limits of its transaction.
+	recordsSlow = time.Second
 	// recordsPartitions and recordsPage bound the partitions and the segments that one statement looks through.
 	recordsPartitions = 100
 	recordsPage       = 1000
@@ -42,6 +45,8 @@ type Records struct {
 	format     int16
 	partitions []int64
 	offset     int64
+	// together is the number of segments that the next transaction rewrites.
+	together int
 	// failed are queues that hold what cannot be read; they are tried again when the others are done.
 	failed  []int64
 	failure error
@@ -50,7 +55,9 @@ type Records struct {
 }
 
 // Records begins with the first queue.
-func (f *Fenced) Records(reformat Reformat) *Records { return &Records{fenced: f, reformat: reformat} }
+func (f *Fenced) Records(reformat Reformat) *Records {
+	return &Records{fenced: f, reformat: reformat, together: recordsTogether}
+}
 
 // Run rewrites some segments and counts them. more is false when no queue is left to look at.
 func (r *Records) Run(ctx context.Context) (rows int64, more bool, err error) {
@@ -68,7 +75,9 @@ func (r *Records) Run(ctx context.Context) (rows int64, more bool, err error) {
 		}
 	}
 	if len(r.partitions) > 0 {
+		began := time.Now()
 		rows, err = r.rewrite(ctx)
+		shrunk := r.adapt(time.Since(began))
 		var unreadable *unreadableError
 		switch {
 		case errors.Is(err, errBodiesAreTiered):
@@ -82,6 +91,8 @@ func (r *Records) Run(ctx context.Context) (rows int64, more bool, err error) {
 		case LockTimedOut(err):
 			// Retention, or another leader, is at the same segments. The job's own time bounds how often that is so.
 			return 0, true, nil
+		case err != nil && shrunk && ctx.Err() == nil:
+			return 0, true, nil // a smaller batch may fit; any other cause shows again
 		case err != nil:
 			return 0, false, fmt.Errorf("rewrite segments: %w", err)
 		}
@@ -214,6 +225,18 @@ func (e *unreadableError) Error() string {
 
 func (e *unreadableError) Unwrap() error { return e.err }
 
+// adapt halves the batch after a slow rewrite, and doubles it after a quick one. It reports whether the batch shrank.
+func (r *Records) adapt(took time.Duration) bool {
+	if took >= recordsSlow && r.together > 1 {
+		r.together /= 2
+		return true
+	}
+	if took < recordsSlow/4 {
+		r.together = min(2*r.together, recordsTogether)
+	}
+	return false
+}
+
 // rewrite looks at the next segments, and takes those that need it.
 func (r *Records) rewrite(ctx context.Context) (rows int64, err error) {
 	chunk := r.partitions[:min(len(r.partitions), recordsPartitions)]
@@ -221,7 +244,7 @@ func (r *Records) rewrite(ctx context.Context) (rows int64, err error) {
 	err = r.fenced.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
 		var last int64
 		var partitions, offsets []int64
-		err := tx.QueryRow(ctx, statement("records_page"), chunk, r.offset, recordsPage, r.format, recordsTogether).
+		err := tx.QueryRow(ctx, statement("records_page"), chunk, r.offset, recordsPage, r.format, r.together).
 			Scan(&last, &offset, &partitions, &offsets)
 		if errors.Is(err, pgx.ErrNoRows) {
 			return nil
@@ -229,7 +252,7 @@ func (r *Records) rewrite(ctx context.Context) (rows int64, err error) {
 		if err != nil {
 			return err
 		}
-		if n := len(partitions); n == recordsTogether {
+		if n := len(partitions); n == r.together {
 			last, offset = partitions[n-1], offsets[n-1]
 		}
 		left = r.partitions[slices.Index(chunk, last):]

@@ -46,3 +46,9 @@
   new: 'false'
   package: node
   test: TestSpoolOfOneSchemaIsNotReplayedIntoAnother
+- name: a rewrite that runs out of time keeps its batch size
+  file: pg/records.go
+  old: "if took >= recordsSlow && r.together > 1 {"
+  new: "if took >= recordsSlow && r.together > 1 && false {"
+  package: broker
+  test: TestASlowLeaderRewritesInSmallerBatches
