@@ -112,7 +112,12 @@ func (f *fixture) pushWithID(id, text string) string {
 
 // timedOut reports whether a step ran out of time, which a busy machine can cause.
 func timedOut(err error) bool {
-	return errors.Is(err, context.DeadlineExceeded) || err != nil && strings.Contains(err.Error(), "SQLSTATE 57014")
+	if err == nil {
+		return false
+	}
+	const statementTimeout, idleTimeout = "SQLSTATE 57014", "SQLSTATE 25P03"
+	ended := strings.Contains(err.Error(), statementTimeout) || strings.Contains(err.Error(), idleTimeout)
+	return ended || errors.Is(err, context.DeadlineExceeded)
 }
 
 // settle runs the job until nothing is due.
