@@ -188,6 +188,7 @@ bench-peers: build ## Compare with River, NATS, RabbitMQ, Redis and a plain tabl
 clean: ## Remove bin/, dist/ and the shared test servers. Data in .waggle is kept.
 	rm -rf bin dist "/dev/shm/waggle-pgtest-$$(id -u)"-*
 	rm -rf "$${TMPDIR:-/tmp}/waggle-pgtest-$$(id -u)"-* "$${TMPDIR:-/tmp}/waggle-program-$$(id -u)"-*
+	rm -rf "$${TMPDIR:-/tmp}/waggle-ports-$$(id -u)"
 
 postgres:
 	@deploy/dev/ensure-postgres.sh

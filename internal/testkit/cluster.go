@@ -3,8 +3,6 @@ package testkit
 import (
 	"bufio"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -12,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 
@@ -117,33 +114,6 @@ func (c Cluster) URLs() []string {
 		urls[i] = m.URL
 	}
 	return urls
-}
-
-var (
-	addressesMu sync.Mutex // guards addresses
-	addresses   = map[int]bool{}
-)
-
-// FreeAddress returns an unused loopback address. The port is below the range that the kernel uses for outgoing
-// connections, so none of those can take it while its broker is down.
-func FreeAddress(t testing.TB) string {
-	t.Helper()
-	addressesMu.Lock()
-	defer addressesMu.Unlock()
-	for range 1000 {
-		port := 20000 + rand.IntN(12000)
-		if addresses[port] {
-			continue
-		}
-		addresses[port] = true
-		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-		if listener, err := net.Listen("tcp", address); err == nil {
-			require.NoError(t, listener.Close())
-			return address
-		}
-	}
-	t.Fatal("no free port")
-	return ""
 }
 
 // Metric returns the value of one Prometheus series, or -1 if the broker does not export it.
