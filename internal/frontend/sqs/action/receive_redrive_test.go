@@ -66,6 +66,22 @@ func TestMovedFIFOMessagesKeepTheirOrderAndSkipDeduplication(t *testing.T) {
 	require.Equal(t, []string{"g1", "g1", "g2"}, messageBodies(a.receive("dead.fifo", 600)))
 }
 
+func TestAFIFOMessageThatMovesToAQueueAgainIsNoDuplicate(t *testing.T) {
+	t.Parallel()
+	a, _ := twoActors(t)
+	a.create("dead.fifo", "FifoQueue", "true")
+	a.create("q.fifo", "FifoQueue", "true", "RedrivePolicy", redriveAfterTwo("dead.fifo"))
+	a.set("dead.fifo", "RedrivePolicy", redriveAfterTwo("q.fifo"))
+	a.send("q.fifo", fifoMessage("g", "1"))
+
+	for _, queue := range []string{"q.fifo", "dead.fifo", "q.fifo"} {
+		a.receiveOne(queue, 0)
+		a.receiveOne(queue, 0)
+		require.Empty(t, a.receive(queue, 0), "the third receive moves the message")
+	}
+	require.Equal(t, []string{"g1"}, messageBodies(a.receive("dead.fifo", 600)))
+}
+
 func TestWithoutItsTargetAMessageStays(t *testing.T) {
 	t.Parallel()
 	a, b := twoActors(t)

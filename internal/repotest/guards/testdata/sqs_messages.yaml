@@ -64,7 +64,7 @@
 - name: visibility passes twelve hours
   file: broker/internal/delivery/receipt.go
   old: "if deadline.After(change.Latest) {"
-  new: "if false {"
+  new: "if deadline.After(change.Latest) && false {"
   package: internal/frontend/sqs/action
   test: TestVisibilityEndsWithinTwelveHoursOfTheReceive
 
@@ -164,7 +164,7 @@
   old: "keepDuplicates: true,"
   new: "dropDuplicates: true,"
   package: internal/frontend/sqs/action
-  test: TestMovedFIFOMessagesKeepTheirOrderAndSkipDeduplication
+  test: TestAFIFOMessageThatMovesToAQueueAgainIsNoDuplicate
 
 - name: a move ignores the message group
   file: broker/sqs_move.go
