@@ -72,10 +72,15 @@ func TestAStalledReaderCostsTheOldestLines(t *testing.T) {
 		w.Flush(time.Second)
 		require.Equal(t, time.Second, time.Since(began))
 
+		time.Sleep(slowPause)
+		began = time.Now()
+		write(w, "f")
+		require.Zero(t, time.Since(began), "no line waits while earlier ones are unread")
+
 		close(out.resumed)
 		w.Flush(time.Hour)
-		require.Equal(t, "a\ndropped 3\nd\ne\n", out.String())
-		require.EqualValues(t, 3, Dropped()-before)
+		require.Equal(t, "a\ndropped 4\ne\nf\n", out.String())
+		require.EqualValues(t, 4, Dropped()-before)
 	})
 }
 
