@@ -2,6 +2,7 @@ package host
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -81,6 +82,10 @@ func TestABrokerWithAnOlderFilterLeavesWhatTheNewOneSelects(t *testing.T) {
 			r.push("a")
 			old := r.startWith(&connector.Destination{Delivery: delivery, Filter: "@.key == 'a'"}, false)
 			r.requireReceived("a")
+
+			// Begin just after a check of the filter, so that the messages arrive before the next check stops the workers.
+			nextCheck := time.Now().Truncate(filterWatchInterval).Add(filterWatchInterval)
+			time.Sleep(time.Until(nextCheck) + filterWatchInterval/10)
 
 			r.storeFilter("@.key")
 			r.push("b", "b")
