@@ -200,3 +200,23 @@ func TestGroupsOfTenantsAreSeparate(t *testing.T) {
 	require.Len(t, b.offsets(owner), 1)
 	require.Zero(t, b.code(owner, &kmsg.HeartbeatRequest{Group: "g", MemberID: member, Generation: 1}))
 }
+
+// A seek deletes the members of empty groups only, so the owner's group is made empty while it has a member.
+func TestASeekDeletesNoMemberOfAnotherTenant(t *testing.T) {
+	t.Parallel()
+	owner := &call{tenant: uuid.New(), roles: auth.RoleAdmin}
+	other := &call{tenant: uuid.New(), roles: auth.RoleAdmin}
+	b := newGroupBench(t, owner.tenant, other.tenant)
+	b.join(owner)
+	require.Zero(t, b.code(other, groupTestCommit(b.join(other), 1)))
+	pool := b.plane.Env.DB.Pool()
+	_, err := pool.Exec(t.Context(), "update waggle.kafka_group set phase = 'Empty' where tenant = $1", owner.tenant)
+	require.NoError(t, err)
+
+	_, err = b.plane.Env.Broker.Seek(t.Context(), broker.SeekRequest{Tenant: other.tenant, Queue: "t", Group: "g"})
+	require.NoError(t, err)
+
+	var tenants []uuid.UUID
+	require.NoError(t, pool.QueryRow(t.Context(), "select array_agg(tenant) from waggle.kafka_member").Scan(&tenants))
+	require.Equal(t, []uuid.UUID{owner.tenant}, tenants)
+}

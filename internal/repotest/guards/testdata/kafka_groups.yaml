@@ -166,7 +166,7 @@
   old: "m.tenant = $1"
   new: "$1::uuid is not null"
   package: internal/frontend/kafka
-  test: TestGroupsOfTenantsAreSeparate
+  test: TestASeekDeletesNoMemberOfAnotherTenant
 
 - name: group requests need no role
   file: internal/frontend/kafka/group_grants.go

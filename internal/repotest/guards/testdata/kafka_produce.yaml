@@ -164,4 +164,4 @@
   old: "if n > MaxPlainBytes {"
   new: "if n < 0 {"
   package: internal/frontend/kafka/produce
-  test: TestDecompressionIsBounded
+  test: TestAStreamIsRefusedAndNotCutAtTheLimit
