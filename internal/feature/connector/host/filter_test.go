@@ -83,7 +83,7 @@ func TestABrokerWithAnOlderFilterLeavesWhatTheNewOneSelects(t *testing.T) {
 			old := r.startWith(&connector.Destination{Delivery: delivery, Filter: "@.key == 'a'"}, false)
 			r.requireReceived("a")
 
-			// Begin just after a check of the filter, so that the messages arrive before the next check stops the workers.
+			// Begin just after a check, so that the messages arrive before the next one stops the workers.
 			nextCheck := time.Now().Truncate(filterWatchInterval).Add(filterWatchInterval)
 			time.Sleep(time.Until(nextCheck) + filterWatchInterval/10)
 
