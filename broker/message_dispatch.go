@@ -164,6 +164,7 @@ func (w *watch) setCutoff(c *popCall, sets []*readySet) {
 // takeNews moves the set's ready partitions to its feed. It is called with mu held.
 func (w *watch) takeNews(s *readySet) {
 	m := s.messages
+	var offered []int64
 	for _, entries := range []*list.List{s.ready, s.suspects} {
 		for entries.Len() > 0 {
 			e := entries.Front().Value.(*readyEntry)
@@ -171,10 +172,11 @@ func (w *watch) takeNews(s *readySet) {
 			e.dirty = false
 			e.become(idle)
 
-			m.feed.Offer(e.partition.id)
+			offered = append(offered, e.partition.id)
 			w.tell(s, e.partition.name)
 		}
 	}
+	m.feed.Offer(offered...)
 	clear(s.due)
 
 	if !m.stale {

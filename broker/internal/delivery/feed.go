@@ -50,14 +50,27 @@ func NewFeed() *Feed {
 	return &Feed{unread: map[int64]*list.Element{}, stalled: map[int64]struct{}{}}
 }
 
-// Offer notes that the partition may have unread messages. It is safe for concurrent use.
-func (f *Feed) Offer(partitionID int64) { f.OfferAppended(partitionID, Span{}) }
+// Offer notes that the partitions may have unread messages. A round sees all of them or none, so that a fair claim
+// does not go to the first alone. It is safe for concurrent use.
+func (f *Feed) Offer(partitionIDs ...int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	for _, id := range partitionIDs {
+		f.offer(id, Span{})
+	}
+}
 
 // OfferAppended is Offer for messages that this broker has committed and cached.
 func (f *Feed) OfferAppended(partitionID int64, appended Span) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
+	f.offer(partitionID, appended)
+}
+
+// offer is called with mu held.
+func (f *Feed) offer(partitionID int64, appended Span) {
 	if f.offered == nil {
 		f.offered = map[int64]Span{}
 	}

@@ -1,0 +1,29 @@
+package delivery
+
+import (
+	"runtime"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestARoundCollectsAllPartitionsOfAnOfferOrNone(t *testing.T) {
+	partitions := make([]int64, 10_000)
+	for i := range partitions {
+		partitions[i] = int64(i + 1)
+	}
+
+	for range 20 {
+		feed := NewFeed()
+		var offering sync.WaitGroup
+		offering.Go(func() { feed.Offer(partitions...) })
+		for feed.isEmpty() {
+			runtime.Gosched()
+			feed.collect()
+		}
+		offering.Wait()
+
+		require.Equal(t, len(partitions), feed.order.Len())
+	}
+}
