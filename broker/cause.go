@@ -14,7 +14,7 @@ func CauseOf(err error) fault.Cause {
 	var cause fault.Cause
 	var sealed *SealedError
 	switch {
-	case errors.Is(err, pg.ErrUnknownOutcome), errors.Is(err, errAnswerLost):
+	case errors.Is(err, pg.ErrUnknownOutcome), errors.Is(err, errAnswerLost), errors.Is(err, errNotCommitted):
 		return fault.Cause{Reason: fault.OutcomeUnknown}
 	case errors.As(err, &cause):
 		return cause

@@ -98,7 +98,7 @@ func (b *Broker) segmentsOf(ctx context.Context, p *partition, c *pg.Claiming) (
 	if len(absent) > 0 {
 		read, err := b.db.ReadSegments(ctx, absent)
 		if err != nil {
-			return nil, err
+			return nil, unavailable(err)
 		}
 		for k, i := range absentAt {
 			if read[k].Body != nil {

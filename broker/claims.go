@@ -272,9 +272,10 @@ func (w *watch) claimFailed(j *claimJob, err error) {
 	}
 	c := j.call
 	c.claiming = false
+	mayHaveConsumed := !j.leased && (errors.Is(err, errAnswerLost) || errors.Is(err, pg.ErrUnknownOutcome))
 	switch {
-	case errors.Is(err, errClosed), (!c.req.Wait || c.concluding) && !contended:
-		w.finish(c, popOutcome{err: fmt.Errorf("pop failed: %w", err)})
+	case errors.Is(err, errClosed), mayHaveConsumed, (!c.req.Wait || c.concluding) && !contended:
+		w.finish(c, popOutcome{err: fmt.Errorf("pop failed: %w", unreachable(err))})
 	case c.leaving:
 		w.finish(c, popOutcome{})
 	}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -293,8 +294,8 @@ func TestWithoutADatabaseNothingIsPromised(t *testing.T) {
 }
 
 func isUnavailable(err error) bool {
-	u, ok := err.(interface{ Unavailable() bool })
-	return ok && u.Unavailable()
+	var marked interface{ Unavailable() bool }
+	return errors.As(err, &marked) && marked.Unavailable()
 }
 
 // A database that was finalized for newer builds takes nothing from this one, and says so.

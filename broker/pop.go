@@ -173,8 +173,14 @@ func (b *Broker) popOnce(ctx context.Context, req *PopRequest, arrived, deadline
 	case outcome.job == nil:
 		return b.nothing(*req, sets), nil
 	}
+	return b.deliverClaim(ctx, call, outcome)
+}
+
+// deliverClaim returns the messages of a committed claim. If that fails, it gives the lease back.
+func (b *Broker) deliverClaim(ctx context.Context, call *popCall, outcome popOutcome) (*PopAnswer, error) {
 	answer, err := b.answer(pg.InHistory(ctx, outcome.job.queue.history), outcome)
-	if pg.HistoryEnded(err) && !outcome.job.leased {
+	_, databaseFailed := errors.AsType[*unavailableError](err)
+	if (databaseFailed || pg.HistoryEnded(err)) && !outcome.job.leased {
 		return nil, errAnswerLost // the messages are consumed, so the call must not look as if nothing had happened
 	}
 	if err != nil {

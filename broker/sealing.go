@@ -254,5 +254,5 @@ func (b *Broker) hasPassed(h *heldPart) bool {
 	return err == nil && found[0].ID == h.cursor && found[0].Committed >= h.last
 }
 
-// errNotCommitted ends an autoAck pop none of whose leases held until its records were read.
-var errNotCommitted = errors.New("lease lost before the records were acked")
+// errNotCommitted ends an autoAck pop whose acks the database did not confirm.
+var errNotCommitted = errors.New("the database did not confirm the acks of an autoAck pop")

@@ -1,0 +1,34 @@
+- name: a claim without a connection is not marked
+  file: broker/claims.go
+  old: "unreachable(err)"
+  new: "err"
+  package: broker
+  test: TestAClaimWithoutAConnectionIsUnavailable
+
+- name: a lost autoAck claim is repeated
+  file: broker/claims.go
+  old: "mayHaveConsumed := !j.leased"
+  new: "mayHaveConsumed := false"
+  package: broker
+  test: TestAWaitingAutoAckPopReportsALostClaim
+
+- name: a failed read after autoAck looks safe to repeat
+  file: broker/pop.go
+  old: "(databaseFailed ||"
+  new: "(databaseFailed && false ||"
+  package: broker
+  test: TestAFailedReadAfterAnAutoAckClaimIsAnUnknownOutcome
+
+- name: a failed read of segments is not marked
+  file: broker/claimed_parts.go
+  old: "unavailable(err)"
+  new: "err"
+  package: broker
+  test: TestAFailedReadAfterAnAutoAckClaimIsAnUnknownOutcome
+
+- name: unconfirmed acks are an internal error
+  file: broker/cause.go
+  old: ", errors.Is(err, errNotCommitted)"
+  new: ""
+  package: broker
+  test: TestUnconfirmedAcksOfAnAutoAckPopAreAnUnknownOutcome
