@@ -9,8 +9,8 @@ PG_PACKAGES ?= ./pg/... ./broker/... ./conformance
 
 # The race detector needs a C compiler; on 2 cores more than two test binaries at once only wait for each other.
 # -race also turns on pointer checks, which make some libraries many times slower. Debug information only slows the build.
-RACE_FLAGS := -race "'-gcflags=all=-dwarf=false -d=checkptr=0'" -gcflags=waggle/...=-dwarf=false
-RACE := $(shell command -v "$$($(GO) env CC)" >/dev/null 2>&1 && echo $(RACE_FLAGS))
+RACE_FLAGS := -race '-gcflags=all=-dwarf=false -d=checkptr=0' -gcflags=waggle/...=-dwarf=false
+RACE := $(if $(shell command -v "$$($(GO) env CC)" 2>/dev/null),$(RACE_FLAGS))
 
 # FULL=1 uses the race detector only for these packages, which share the most memory between goroutines.
 RACE_PACKAGES := ./api/... ./broker/... ./client/... ./internal/lib/... ./leader ./mesh/...
@@ -65,9 +65,10 @@ endif
 test-race: postgres ## Run all tests with the race detector. Requires a C compiler.
 	$(TEST_SHUFFLED) $(RACE_FLAGS) ./...
 
+# internal/triptest is left to test-trips: with the race detector, its hundreds of clients starve the brokers.
 test-long: postgres ## Run the packages that have long scenarios, with those scenarios enabled.
 	WAGGLE_TEST_LONG=1 $(GO) tool gotestsum --format pkgname-and-test-fails -- $(RACE) -vet=off -p 1 -timeout 30m \
-		$$(grep -rl --include='*_test.go' 'longtest\.Require' . | xargs -n 1 dirname | sort -u)
+		$$(grep -rl --include='*_test.go' --exclude-dir=triptest 'longtest\.Require' . | xargs -n 1 dirname | sort -u)
 
 # The packages that test-stress runs (by default, those with real brokers), how often, and beside how many busy processes.
 PACKAGES ?= ./broker ./node ./api ./internal/frontend/... ./internal/feature/... ./client/... ./engine/... ./cli ./leader ./conformance ./bench
