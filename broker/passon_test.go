@@ -26,7 +26,8 @@ func TestAnAckPassesItsPartitionOn(t *testing.T) {
 		require.Equal(t, numbers(n, n+1), payloads(held))
 		next := tb.park(b, one)
 		var fired <-chan struct{}
-		lost := n%2 == 1
+		// These come last: a lost claim is given back in the background, which can add flushes to the next round.
+		lost := n >= 3
 		if lost {
 			fired = proxy.CutOnSync(pgtest.BeforeAnswer, func(sql string) bool { return strings.Contains(sql, "-- Flush (c), first half") })
 		}

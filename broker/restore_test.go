@@ -53,7 +53,8 @@ func TestARestoreUnderRunningBrokersKeepsTenantsApart(t *testing.T) {
 	require.NotEqual(t, lost.QueueID, created.QueueID, "clients may still hold the lost queue's ID")
 }
 
-// emptyAgain has the effect of restoring a dump of an empty installation.
+// emptyAgain has the effect of restoring a dump of an empty installation. It restarts the sequences first, which
+// blocks background inserts: a row added after its table was emptied would collide with a later ID.
 const emptyAgain = `
 	set session_replication_role = replica;
 	update waggle.schema_step set name = name;
@@ -61,6 +62,7 @@ const emptyAgain = `
 		for r in select c.oid::regclass as name, c.relkind from pg_class c
 			where c.relnamespace = (select relnamespace from pg_class where oid = 'waggle.queue'::regclass)
 			and c.relkind in ('r', 'S') and c.relname not in ('schema_step', 'gate', 'installation', 'leader')
+			order by c.relkind = 'r'
 		loop
 			execute format(case r.relkind when 'r' then 'delete from %s' else 'alter sequence %s restart' end, r.name);
 		end loop;

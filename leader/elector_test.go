@@ -394,21 +394,21 @@ func TestElectorsNeverLeadTogether(t *testing.T) {
 			candidates = append(candidates, s.start(t, nil))
 		}
 		leaders := map[int64]bool{}
-		for range 2000 {
+		for step := range 2000 {
 			time.Sleep(97 * time.Millisecond)
 			count := 0
 			for _, c := range candidates {
 				if status := c.Status(); status.IsLeader {
 					count++
 					leaders[status.Epoch] = true
-					if roll() < .01 {
+					if step%100 == 50 {
 						go func() { _ = c.Resign(t.Context()) }()
 					}
 				}
 			}
 			require.LessOrEqual(t, count, 1)
 		}
-		require.Greater(t, len(leaders), 10)
+		require.Len(t, leaders, 21, "the first term, and one after each of the 20 resignations")
 		for _, c := range candidates {
 			c.end()
 		}

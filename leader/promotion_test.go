@@ -1,9 +1,11 @@
 package leader_test
 
 import (
+	"context"
 	"syscall"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
@@ -42,20 +44,37 @@ func TestLeaderAfterAPromotion(t *testing.T) {
 		first, second, epoch := f.pair(candidateSettings{})
 		f.standby.CatchUp()
 		f.standby.Lag()
-		before := first.counts()
 		first.signal(syscall.SIGSTOP)
 		second.succeeds(epoch)
 		second.signal(syscall.SIGKILL)
 		f.failOver()
 		promoted := f.db.On(f.standby.Server)
 		require.Equal(t, 1, f.count(promoted, "from waggle.leader where epoch = $1 and start_id is not null", epoch), "the last bump was lost")
+		f.requireLastWriterIsFenced()
 		first.signal(syscall.SIGCONT)
 		first.await(eventLost)
 		require.Equal(t, epoch+1, first.await(eventLeads).Epoch, "the same number as the lost one")
-		require.Greater(t, first.counts().Refused, before.Refused, "it tried under the row's own epoch and start id")
 		first.awaitWritten()
 		requireHistory(t, readHistory(t, promoted), 2)
 	})
+}
+
+// requireLastWriterIsFenced tries the term that has written with the epoch and start ID in the leader's row. The
+// candidate itself may be elected again before its job tries that term.
+func (f *failover) requireLastWriterIsFenced() {
+	f.Helper()
+	db, err := pg.Open(f.Context(), pg.Config{URL: f.db.URL, Knows: pg.Knows{System: 1, Record: 1}})
+	require.NoError(f, err)
+	defer db.Close()
+
+	var reign pg.Reign
+	row := db.Pool().QueryRow(f.Context(), `select w.timeline, w.epoch, w.start_id
+		from history.written w join waggle.leader using (epoch, start_id) limit 1`)
+	require.NoError(f, row.Scan(&reign.Timeline, &reign.Epoch, &reign.StartID))
+
+	err = db.Fenced(reign).Do(f.Context(), func(context.Context, pgx.Tx) error { return nil })
+	var fenced *pg.FencedError
+	require.ErrorAs(f, err, &fenced)
 }
 
 // failover is an arena with a standby, and an address in front of both.

@@ -162,7 +162,8 @@ func TestASecondSignalForces(t *testing.T) {
 	c[0].Log.Await(t, `"msg":"stopping"`)
 	c[0].Signal(syscall.SIGTERM)
 	require.Equal(t, exitFailed, c[0].ExitCode(t, testkit.Timeout))
-	require.Contains(t, c[0].Log.Tail(1), "forced")
+	// The graceful shutdown runs until the process exits, so its log entries may follow this line.
+	require.Contains(t, c[0].Log.String(), "waggle: forced shutdown")
 	cancel()
 	<-done
 }

@@ -190,6 +190,7 @@ func parkedPops(t *testing.T, c testkit.Cluster, db *pgtest.Database, queues int
 }
 
 // statementCounter reads how many statements the brokers have sent, transaction control and settings left out.
+// Transaction control includes the history fence, which opens every transaction without a round trip of its own.
 func statementCounter(t testing.TB, db *pgtest.Database, counted bool) func() int {
 	t.Helper()
 	conn := testkit.ConnectTo(t, db.SuperURL)
@@ -198,7 +199,8 @@ func statementCounter(t testing.TB, db *pgtest.Database, counted bool) func() in
 		_, err := conn.Exec(t.Context(), "create extension if not exists pg_stat_statements")
 		require.NoError(t, err)
 		query = `select sum(calls)::int from pg_stat_statements s join pg_roles r on r.oid = s.userid
-			where rolname = '` + pgtest.Role + `' and query !~* '^\s*(begin|commit|rollback|start|set)\M'`
+			where rolname = '` + pgtest.Role + `' and query !~* '^\s*(begin|commit|rollback|start|set)\M'
+			and query not like '-- Mark.Fence,%'`
 	}
 	return func() (statements int) {
 		require.NoError(t, conn.QueryRow(t.Context(), query).Scan(&statements))

@@ -1,9 +1,6 @@
 package handofftest_test
 
 import (
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -13,13 +10,15 @@ import (
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/ledger"
 	"waggle/internal/testkit/longtest"
+	"waggle/internal/testkit/releasetest"
 	"waggle/internal/testkit/wiretap"
+	"waggle/pg/pgtest"
 )
 
 const (
 	manyKills = 6
 	// Brokers of the old release claim after every wake.
-	oldVersion, oldCommit = "0.4.0", "fa0587b9fda4b724c28d67f92c83844eaab95adf"
+	oldVersion = "0.4.0"
 )
 
 func TestTrickleSurvivesAKill(t *testing.T) {
@@ -54,10 +53,13 @@ func TestTrickleSurvivesManyKills(t *testing.T) {
 func TestTrickleSurvivesKillsBesideAnOldRelease(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
-	old := buildOldRelease(t)
+	build := releasetest.Named(t, oldVersion).Builder(t)
+	old, err := build()
+	require.NoError(t, err)
 
-	s := newSite(t)
-	s.brokers[1].Build = old
+	// The old broker starts first and creates the schema, because one that this build has finalized locks it out.
+	s := newSiteOn(t, pgtest.New(t, pgtest.Empty()))
+	s.brokers[0].Build = old
 	s.start(t)
 	s.auditKills(t, manyKills)
 }
@@ -110,27 +112,4 @@ func (s *site) awaitDirectTrips(t *testing.T) {
 		return len(trips.With("direct_claim")) > 0 && len(trips.With("direct_ack")) > 0
 	})
 	t.Logf("direct trips:\n%s", trips.Summary())
-}
-
-// buildOldRelease builds the program from this repository's history, without optimization to save time.
-func buildOldRelease(t *testing.T) string {
-	find := exec.CommandContext(t.Context(), testkit.Path(t, "deploy/test/find-release.sh"), oldVersion, oldCommit)
-	found, err := find.CombinedOutput()
-	require.NoError(t, err, "%s", found)
-	commit := strings.TrimSpace(string(found))
-
-	source := t.TempDir()
-	archive := filepath.Join(source, "source.tar")
-	program := filepath.Join(source, "waggle-release")
-	for _, arguments := range [][]string{
-		{"git", "-C", testkit.Path(t, "."), "archive", "--output", archive, commit},
-		{"tar", "-xf", archive},
-		{"go", "build", "-buildvcs=false", "-gcflags=waggle/...=-N -l -dwarf=false", "-ldflags=-s -w", "-o", program},
-	} {
-		command := exec.CommandContext(t.Context(), arguments[0], arguments[1:]...)
-		command.Dir = source
-		output, err := command.CombinedOutput()
-		require.NoError(t, err, "%s: %s", command, output)
-	}
-	return program
 }

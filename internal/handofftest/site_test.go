@@ -25,7 +25,11 @@ type site struct {
 
 // newSite returns a site whose brokers have not started.
 func newSite(t *testing.T, settings ...string) *site {
-	s := &site{database: pgtest.New(t, pgtest.Finalized()).URL}
+	return newSiteOn(t, pgtest.New(t, pgtest.Finalized()), settings...)
+}
+
+func newSiteOn(t *testing.T, database *pgtest.Database, settings ...string) *site {
+	s := &site{database: database.URL}
 	for i := range brokerCount {
 		tap := wiretap.New(t, s.database)
 		tap.Delay(time.Millisecond)

@@ -2,7 +2,6 @@ package objecttest
 
 import (
 	"os"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -24,8 +23,6 @@ func TestScenarios(t *testing.T) {
 
 	testkit.Program(t) // built before any scenario's time runs
 
-	releases := releasetest.All(t)
-	withoutTiering := slices.IndexFunc(releases, func(r releasetest.Release) bool { return r.Version == "0.4.0" })
 	scenarios := map[string]scenario{
 		"wrong_settings":       wrongSettings,
 		"failed_upload":        failedUpload,
@@ -49,7 +46,7 @@ func TestScenarios(t *testing.T) {
 		"restore_too_old":      oldRestore,
 		"copy_from_dump":       dumpedCopy,
 		"copy_physical":        physicalCopy,
-		"rollback":             rollback(releases[withoutTiering].Builder(t)),
+		"rollback":             rollback(releasetest.Named(t, "0.4.0").Builder(t)),
 	}
 
 	t.Run("mock", func(t *testing.T) { runAll(t, scenarios, s3test.NewFake(t).URL) })

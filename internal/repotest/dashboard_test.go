@@ -132,6 +132,38 @@ func (c *devCluster) work(ctx context.Context, t require.TestingT, calls *client
 	}
 }
 
+// startJobs creates a group with a history, and leaves a request waiting for a job that nobody takes.
+func startJobs(t *testing.T, calls *client.Client) {
+	ctx := t.Context()
+	historySeconds := 60
+	for _, queue := range []string{"jobs", "abandoned"} {
+		_, err := calls.ConfigureGroup(ctx, client.ConfigureGroupRequest{
+			Queue: queue, Group: "workers", Mode: "all", Delivery: client.PerMessage, HistorySeconds: &historySeconds,
+		})
+		require.NoError(t, err)
+	}
+
+	pushed, err := calls.Push(ctx, []client.Item{{Queue: "abandoned"}})
+	require.NoError(t, err)
+	job := client.JobRef{Queue: "abandoned", Group: "workers", ID: pushed[0].MessageID}
+	go func() { _, _ = calls.AwaitJobStatus(ctx, job, 5*time.Minute) }()
+}
+
+// workOnJobs cancels one job, completes another, and leaves a third leased.
+func workOnJobs(ctx context.Context, t require.TestingT, calls *client.Client) {
+	pushed, err := calls.Push(ctx, []client.Item{{Queue: "jobs"}, {Queue: "jobs"}, {Queue: "jobs"}})
+	require.NoError(t, err)
+	_, err = calls.CancelJob(ctx, client.JobRef{Queue: "jobs", Group: "workers", ID: pushed[0].MessageID})
+	require.NoError(t, err)
+
+	request := client.PopRequest{Queue: "jobs", Group: "workers", Delivery: client.PerMessage, Batch: 2}
+	taken, err := calls.Pop(ctx, request)
+	require.NoError(t, err)
+	require.NotNil(t, taken)
+	_, err = calls.AckBatch(ctx, "workers", taken.Completed()[:1])
+	require.NoError(t, err)
+}
+
 // quiet are the panels that show zeros in this test, or nothing where they leave zeros out.
 var quiet = map[string]string{
 	"Brokers down":                   "none is",
@@ -187,6 +219,7 @@ func TestEachPanelHasSomethingToShow(t *testing.T) {
 	limit := map[string]any{"maxBytes": "1GiB", "whenFull": "dropOldest"}
 	_, err = calls.Configure(ctx, client.Configuration{Queue: "unread", Options: limit})
 	require.NoError(t, err)
+	startJobs(t, calls)
 	// Brokers measure lag at the first scrape, and not again for half a minute.
 	c.work(ctx, t, calls)
 	server := c.startPrometheus(t, program)
@@ -198,6 +231,7 @@ func TestEachPanelHasSomethingToShow(t *testing.T) {
 	queries := readDashboard(t).queries()
 	require.EventuallyWithT(t, func(t *assert.CollectT) {
 		c.work(ctx, t, calls)
+		workOnJobs(ctx, t, calls)
 		for _, q := range queries {
 			assert.Empty(t, q.complaint(server.ask(t, q)), "%s: %s", q.shownAs, q.Expr)
 		}

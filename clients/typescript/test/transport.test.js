@@ -220,9 +220,12 @@ test("token refreshes are rate-limited", async (t) => {
   const times = [];
   const shared = transport({ urls: server.url, token: () => `t${times.push(performance.now())}` });
 
-  await assert.rejects(shared.request(WRITE), UnauthorizedError);
-  assert.equal(times.length, 2);
-  assert.ok(times[1] - times[0] >= 200);
+  // One slow request, such as the first of a process, looks like a wait, so the test checks several.
+  for (let request = 1; request <= 4; request++) {
+    await assert.rejects(shared.request(WRITE), UnauthorizedError);
+    assert.equal(times.length, request + 1);
+    assert.ok(times[request] - times[request - 1] >= 200);
+  }
 });
 
 test("a token function that hangs fails the request", { timeout: 20_000 }, async (t) => {

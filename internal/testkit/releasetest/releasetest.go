@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -27,6 +28,14 @@ func All(t testing.TB) []Release {
 	require.NoError(t, err)
 	require.NotEmpty(t, releases)
 	return releases
+}
+
+// Named returns the release with this version, such as "0.4.0".
+func Named(t testing.TB, version string) Release {
+	releases := All(t)
+	index := slices.IndexFunc(releases, func(r Release) bool { return r.Version == version })
+	require.NotEqual(t, -1, index, "deploy/test/releases does not list %s", version)
+	return releases[index]
 }
 
 // Builder returns a function that builds the release once, and returns the path of its program.

@@ -2,6 +2,7 @@ package group_test
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -22,6 +23,9 @@ const (
 	topic      = "orders"
 	partitions = 4
 	groupID    = "billing"
+	// waveSize is how many members send a request at once. It is far more than the brokers have database connections,
+	// and few enough for the last to get its turn in time with the race detector.
+	waveSize = 200
 )
 
 // fixture is two brokers and one topic.
@@ -169,12 +173,16 @@ func (f *fixture) stable(n int) []*member {
 // rebalance takes members through a join and a sync, and skips the initial delay.
 func (f *fixture) rebalance(members ...*member) {
 	f.t.Helper()
-	for _, m := range members {
-		m.Send(m.joinRequest())
+	var sent int64
+	for wave := range slices.Chunk(members, waveSize) {
+		for _, m := range wave {
+			m.Send(m.joinRequest())
+			sent++
+		}
+		eventually(f.t, func() bool {
+			return f.number(`select count(*) from waggle.kafka_member where not pending`) >= sent
+		})
 	}
-	eventually(f.t, func() bool {
-		return f.number(`select count(*) from waggle.kafka_member where not pending`) >= int64(len(members))
-	})
 	f.exec(`update waggle.kafka_group set not_before = now(), check_at = now() where not_before is not null`)
 
 	var leader string
@@ -183,8 +191,16 @@ func (f *fixture) rebalance(members ...*member) {
 		require.Zero(f.t, response.ErrorCode)
 		leader = response.LeaderID
 	}
+	for wave := range slices.Chunk(members, waveSize) {
+		f.sync(wave, leader, members[0]) // the leader is in the first wave
+	}
+}
+
+// sync sends the members' syncs at once, and requires them to succeed. The leader assigns all partitions to owner.
+func (f *fixture) sync(members []*member, leader string, owner *member) {
+	f.t.Helper()
 	for _, m := range members {
-		request := m.syncRequest(members[0])
+		request := m.syncRequest(owner)
 		if m.id != leader {
 			request.GroupAssignment = nil // as with real clients; each request with assignments reads the whole group
 		}
