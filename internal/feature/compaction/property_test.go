@@ -244,6 +244,8 @@ func TestAReaderEndsWithTheLatestValues(t *testing.T) {
 	other.drain("live", live)
 	require.Equal(t, want, live)
 
+	// The job finds new segments by their time, so it must have seen the last ones before they are made older.
+	f.settle()
 	f.age(time.Hour)
 	f.settle()
 	f.elapse(48 * time.Hour)
