@@ -74,7 +74,7 @@ func (w *watch) claimAnswered(j *claimJob, answers []pg.Claiming) {
 	case given:
 		w.finish(c, popOutcome{job: j, claims: answers, recalled: runs})
 	case !got && c.leaving:
-		w.finish(c, popOutcome{})
+		w.finish(c, popOutcome{err: c.leaveErr})
 	case !got:
 		c.settle()
 	}
@@ -277,7 +277,7 @@ func (w *watch) claimFailed(j *claimJob, err error) {
 	case errors.Is(err, errClosed), mayHaveConsumed, (!c.req.Wait || c.concluding) && !contended:
 		w.finish(c, popOutcome{err: fmt.Errorf("pop failed: %w", unreachable(err))})
 	case c.leaving:
-		w.finish(c, popOutcome{})
+		w.finish(c, popOutcome{err: c.leaveErr})
 	}
 	c.settle()
 }

@@ -361,7 +361,7 @@ func (w *watch) messageClaimEnded(j *claimJob, err error) (unwanted bool) {
 	}
 	w.reservedClaimEnded(j)
 	if c.leaving {
-		w.finish(c, popOutcome{})
+		w.finish(c, popOutcome{err: c.leaveErr})
 	}
 	w.failIfOnlyUnreadable(c)
 	c.settle()

@@ -34,7 +34,8 @@ type popCall struct {
 	filled     bool      // how long that was is counted
 	holdOver   bool
 	concluding bool     // its time is over; it only waits for a look and what that brings
-	leaving    bool     // the broker drains: it goes when nothing is on its way to it
+	leaving    bool     // it ends as soon as no claim is in flight for it
+	leaveErr   error    // what a leaving call ends with if its claim brings nothing
 	piloted    *Piloted // the autopilot's choice for the claim that is made
 	done       chan popOutcome
 	settled    chan struct{} // a claim for the call has been answered without giving it anything
@@ -151,6 +152,17 @@ func (w *watch) finish(c *popCall, outcome popOutcome) {
 	c.finished = true
 	w.unpark(c)
 	c.done <- outcome
+}
+
+// interrupt unparks a call and ends it with err. An autoAck call first waits for its claim in flight, because the
+// messages of that claim cannot be given back. It is called with mu held.
+func (w *watch) interrupt(c *popCall, err error) {
+	if c.claiming && c.req.AutoAck {
+		c.leaving, c.leaveErr = true, err
+		w.unpark(c)
+		return
+	}
+	w.finish(c, popOutcome{err: err})
 }
 
 // serve lets the call wait in the sets until something is claimed for it or its time is over.

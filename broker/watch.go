@@ -206,7 +206,7 @@ func (w *watch) remove(s *readySet, err error) {
 	}
 	for _, l := range append(slices.Collect(maps.Values(s.pinned)), s.parked) {
 		for l.Len() > 0 {
-			w.finish(l.Front().Value.(*popCall), popOutcome{err: err})
+			w.interrupt(l.Front().Value.(*popCall), err)
 		}
 	}
 	for _, e := range s.entries {

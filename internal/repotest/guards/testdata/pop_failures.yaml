@@ -32,3 +32,17 @@
   new: ""
   package: broker
   test: TestUnconfirmedAcksOfAnAutoAckPopAreAnUnknownOutcome
+
+- name: a dropped ready set discards an autoAck claim
+  file: broker/park.go
+  old: "if c.claiming && c.req.AutoAck {"
+  new: "if false {"
+  package: broker
+  test: TestAnAutoAckClaimOutlivesItsReadySet
+
+- name: an interrupted pop with an empty claim stops waiting
+  file: broker/park.go
+  old: "c.leaving, c.leaveErr = true, err"
+  new: "c.leaving = true"
+  package: broker
+  test: TestAnAutoAckClaimOutlivesItsReadySet
