@@ -371,7 +371,10 @@ func (w *watch) dropGone(claims []*claimJob) []*claimJob {
 	var late []*claimJob
 	w.mu.Lock()
 	claims = slices.DeleteFunc(claims, func(j *claimJob) bool {
-		if !j.set.gone && j.call.finished {
+		switch {
+		case j.set.gone: // only a call that was interrupted during this claim has not ended yet
+			w.finish(j.call, popOutcome{err: j.call.leaveErr})
+		case j.call.finished:
 			late = append(late, j)
 		}
 		return j.set.gone || j.call.finished

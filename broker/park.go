@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -73,6 +74,8 @@ var (
 	errGone = errors.New("queue or consumer group no longer exists")
 	// errLate ends calls that the database kept waiting beyond what their clients would.
 	errLate = errors.New("timed out waiting for the database")
+	// errLateAutoAck is errLate for a call that may have consumed messages.
+	errLateAutoAck = fmt.Errorf("%w: %w", errLate, pg.ErrUnknownOutcome)
 )
 
 const (
@@ -205,8 +208,9 @@ func (w *watch) serve(ctx context.Context, c *popCall, sets []*readySet, deadlin
 	defer cancel()
 	outcome, err := w.conclude(ctx, c, sets)
 	if err != nil && errors.Is(context.Cause(ctx), errLate) {
-		if err = errLate; !c.req.AutoAck { // else a claim may still take messages: that must not look as if nothing had happened
-			err = Unavailable(errLate)
+		err = Unavailable(errLate)
+		if c.req.AutoAck { // a claim may still consume messages
+			err = errLateAutoAck
 		}
 	}
 	return outcome, err

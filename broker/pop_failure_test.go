@@ -2,8 +2,6 @@ package broker
 
 import (
 	"context"
-	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -102,67 +100,6 @@ func TestAWaitingAutoAckPopReportsALostClaim(t *testing.T) {
 	<-fired
 	require.Equal(t, fault.OutcomeUnknown, CauseOf(err).Reason)
 	require.Equal(t, numbers(2, 3), payloads(tb.pop(b, req)))
-}
-
-// Ready sets are dropped after a failover, and one is when a queue that a discovery waits for is deleted.
-func TestAnAutoAckClaimOutlivesItsReadySet(t *testing.T) {
-	t.Parallel()
-	for mode, lastStatement := range map[Delivery]string{
-		PerPartition: "-- Flush (c), second half",
-		PerKey:       "commit",
-		PerMessage:   "commit",
-	} {
-		t.Run(string(mode), func(t *testing.T) {
-			t.Parallel()
-			tb := newBundle(t, 0)
-			tb.finalize()
-			proxy := pgtest.NewProxy(t, tb.database.URL)
-			b := tb.addAt(proxy.URL(), quiet)
-			other := tb.addAt(tb.database.URL, quiet)
-			tb.push(b, "q", "p", 0, 3)
-			req := request("q")
-			req.AutoAck, req.Batch, req.Delivery = true, 1, mode
-			require.Equal(t, numbers(0, 1), payloads(tb.pop(b, req)))
-
-			dropped := dropSetsDuringAClaim(b, proxy, lastStatement)
-			require.Equal(t, numbers(1, 2), payloads(tb.pop(b, req)))
-			require.True(t, dropped.Load())
-
-			// The broker learns of a fourth message, but another one takes it. A claim that finds nothing waits on.
-			tb.push(b, "q", "p", 3, 4)
-			require.Equal(t, numbers(2, 3), payloads(tb.pop(b, req)))
-			require.Equal(t, numbers(3, 4), payloads(tb.pop(other, req)))
-			dropped = dropSetsDuringAClaim(b, proxy, "")
-			req.Timeout = longWait
-			got := tb.park(b, req)
-			tb.await("the empty claim", dropped.Load)
-			tb.await("the pop to wait again", func() bool { return b.Parked() == 1 })
-			tb.push(b, "q", "p", 4, 5)
-			require.Equal(t, numbers(4, 5), payloads(<-got))
-		})
-	}
-}
-
-// dropSetsDuringAClaim drops the broker's ready sets once, when it sends the statement while a pop is claiming.
-func dropSetsDuringAClaim(b *Broker, proxy *pgtest.Proxy, statement string) *atomic.Bool {
-	var dropped atomic.Bool
-	proxy.Tap(func(sent pgtest.Sent) {
-		if !strings.HasPrefix(sent.SQL, statement) {
-			return
-		}
-
-		b.watch.mu.Lock()
-		claiming := false
-		for c := range b.watch.parkedCalls() {
-			claiming = claiming || c.claiming
-		}
-		b.watch.mu.Unlock()
-
-		if claiming && !dropped.Swap(true) {
-			b.watch.forget()
-		}
-	})
-	return &dropped
 }
 
 func TestUnconfirmedAcksOfAnAutoAckPopAreAnUnknownOutcome(t *testing.T) {

@@ -511,8 +511,8 @@ var table = []Code{
 	},
 	{
 		ID: "WG0426", Text: `what an autoAck pop read was not acked`,
-		Meaning: "An `autoAck` pop read messages from an encrypted queue, but their acknowledgement was not committed.",
-		Remedy:  `No action needed: the messages are redelivered.`,
+		Meaning: "An `autoAck` pop read messages under a lease, but the database did not confirm their acks.",
+		Remedy:  `No action needed. The messages are redelivered, or lost if the acks were committed after all.`,
 	},
 	{
 		ID: "WG0430", Text: `deliveryLimit is not enforced`,

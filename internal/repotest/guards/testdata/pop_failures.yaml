@@ -45,4 +45,18 @@
   old: "c.leaving, c.leaveErr = true, err"
   new: "c.leaving = true"
   package: broker
-  test: TestAnAutoAckClaimOutlivesItsReadySet
+  test: TestAnAutoAckPopWaitsOnIfItsSetIsDroppedDuringAnEmptyClaim
+
+- name: an interrupted pop waits for a claim that is never sent
+  file: broker/claims.go
+  old: "w.finish(j.call, popOutcome{err: j.call.leaveErr})"
+  new: ""
+  package: broker
+  test: TestAnAutoAckPopBeginsAgainIfItsSetIsDroppedBeforeItsClaimIsSent
+
+- name: a late autoAck claim looks like a timeout
+  file: broker/park.go
+  old: "err = errLateAutoAck"
+  new: "err = errLate"
+  package: broker
+  test: TestALateAutoAckClaimIsAnUnknownOutcome
