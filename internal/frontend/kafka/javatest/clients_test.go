@@ -51,7 +51,12 @@ func startLedger(t *testing.T, module, mode string) *ledgerRun {
 	cluster.CreateTopic(t, "ledger", 6)
 	cluster.CreateTopic(t, "copy", 6)
 
-	ledger := javatest.Program{Module: module, Class: "Ledger"}.Start(t, cluster.Bootstrap(), mode)
+	// Request timeouts and changes of a transaction's coordinator or state are not warnings.
+	logging := []string{
+		"-Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.NetworkClient=info",
+		"-Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.producer.internals=info",
+	}
+	ledger := javatest.Program{Module: module, Class: "Ledger", Options: logging}.Start(t, cluster.Bootstrap(), mode)
 	run := &ledgerRun{T: t, server: server, cluster: cluster, ledger: ledger}
 	run.awaitProgress()
 	return run

@@ -117,10 +117,21 @@ func (p *Process) Until(t testing.TB, what string, holds func() bool) {
 			require.True(t, holds(), "%s ended while the test waited until %s", p.class, what)
 			return
 		case <-deadline:
-			t.Fatalf("%s: timed out waiting until %s", p.class, what)
+			t.Errorf("%s: timed out waiting until %s; it last printed:\n%s", p.class, what, p.Output.Tail(10))
+			t.Fatalf("its threads:%s", p.threads(t))
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
+}
+
+// threads makes the JVM print the stack of each thread, and returns that text.
+func (p *Process) threads(t testing.TB) string {
+	t.Helper()
+	p.Signal(syscall.SIGQUIT)
+	p.Output.Await(t, "JNI global refs")
+
+	_, stacks, _ := strings.Cut(p.Output.String(), "Full thread dump")
+	return stacks
 }
 
 // Finish closes standard input, waits for exit code 0, and returns the standard output.
