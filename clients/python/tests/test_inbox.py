@@ -192,7 +192,9 @@ async def test_a_task_that_outlives_its_failed_handler_cannot_write(box):
     tasks = []
 
     async def write_late(tx, message):
-        await box.until("state = 'dead'")
+        # The write follows the rollback directly, before the worker can close the connection.
+        while tx.info.transaction_status == psycopg.pq.TransactionStatus.INTRANS:
+            await asyncio.sleep(0)
         await write(tx, message)
 
     async def handler(tx, message):
@@ -204,6 +206,7 @@ async def test_a_task_that_outlives_its_failed_handler_cannot_write(box):
     await eventually(lambda: tasks)
     with pytest.raises(psycopg.OperationalError):
         await tasks[0]
+    await box.until("state = 'dead'")
     assert box.effects() == []
 
 
