@@ -193,7 +193,7 @@ async def test_a_task_that_outlives_its_failed_handler_cannot_write(box):
 
     async def write_late(tx, message):
         # The write follows the rollback directly, before the worker can close the connection.
-        while tx.info.transaction_status == psycopg.pq.TransactionStatus.INTRANS:
+        while tx.info.transaction_status == psycopg.pq.TransactionStatus.INTRANS:  # noqa: ASYNC110
             await asyncio.sleep(0)
         await write(tx, message)
 
