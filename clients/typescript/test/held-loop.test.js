@@ -22,9 +22,13 @@ const PERMISSIONS = process.allowedNodeEnvironmentFlags.has("--permission")
   ? "--permission"
   : "--experimental-permission";
 
+/** A lease counts from its pop, and the first pop of a new process can take seconds on a busy machine. */
+const LEASE_MS = 9000;
+const BEYOND_LEASE_MS = LEASE_MS + 500;
+
 function start(f, settings, { flags = [], env = {} } = {}) {
-  const argument = JSON.stringify({ urls: brokerUrls()[0], queue: f.queue, ...settings });
-  const options = { env: { ...process.env, ...env }, stdio: ["ignore", "pipe", "inherit"], timeout: 40_000 };
+  const argument = JSON.stringify({ urls: brokerUrls()[0], queue: f.queue, leaseMs: LEASE_MS, ...settings });
+  const options = { env: { ...process.env, ...env }, stdio: ["ignore", "pipe", "inherit"], timeout: 90_000 };
   const child = spawn(process.execPath, [...flags, PROGRAM, argument], options);
   f.t.after(() => child.kill("SIGKILL"));
 
@@ -60,7 +64,7 @@ describe("a held event loop", { concurrency: 6 }, () => {
   test("a hung process loses its job after the handler timeout", async (t) => {
     const f = new Fixture(t);
     await f.push({ payload: { holdMs: 600_000 } });
-    const { lines } = start(f, { options: { handlerTimeoutMs: 100, concurrency: 1 } });
+    const { lines } = start(f, { leaseMs: 6000, options: { handlerTimeoutMs: 100, concurrency: 1 } });
     await until(() => lines.length > 0);
 
     const path = `/pop/queue/${f.queue}?consumerGroup=g&delivery=key&wait=true&timeout=1000`;
@@ -70,7 +74,7 @@ describe("a held event loop", { concurrency: 6 }, () => {
 
   test("without threads, a worker falls back to one handler at a time", async (t) => {
     const f = new Fixture(t);
-    await f.pushNumbers(8, () => ({ payload: { sleepMs: 200, holdMs: 450 } }));
+    await f.pushNumbers(8, () => ({ payload: { sleepMs: 200, holdMs: LEASE_MS * 0.15 } }));
     const allowed = ["--allow-fs-read=*", "--allow-net"].filter((flag) =>
       process.allowedNodeEnvironmentFlags.has(flag),
     );
@@ -89,7 +93,7 @@ describe("a held event loop", { concurrency: 6 }, () => {
   })) {
     test(`finished and running jobs keep their lease with ${name}`, async (t) => {
       const f = new Fixture(t);
-      await f.push(...[0, 200, 3500].map((holdMs) => ({ payload: { sleepMs: 100, holdMs } })));
+      await f.push(...[0, 200, BEYOND_LEASE_MS].map((holdMs) => ({ payload: { sleepMs: 100, holdMs } })));
       const { lines, exited } = start(f, { ...settings, calls: 3 });
 
       assert.deepEqual(await exited, [0, null]);
@@ -112,7 +116,7 @@ describe("a held event loop", { concurrency: 6 }, () => {
 
   test("a job whose pop is read after its lease runs once", async (t) => {
     const f = new Fixture(t);
-    await f.push({ payload: { sleepMs: 500, holdMs: 4500 } });
+    await f.push({ payload: { sleepMs: 500, holdMs: LEASE_MS * 1.5 } });
     let renewals = 0;
     const pushDuringHold = async ({ url }) => {
       if (url.includes("wait=true") && renewals === 0) {
@@ -141,7 +145,9 @@ describe("a held event loop", { concurrency: 6 }, () => {
     });
     const program = start(f, { urls: `localhost:${port}`, calls: 1 }, { env: { UV_THREADPOOL_SIZE: "1" } });
 
-    await until(() => renewals >= 4);
+    for (const count of [1, 2, 3, 4]) {
+      await until(() => renewals >= count);
+    }
     await writeFile(pipe, "");
     await assertAllCompleted(f, program);
   });
@@ -155,7 +161,7 @@ describe("a held event loop", { concurrency: 6 }, () => {
     const tls = { key: await readFile(join(folder, "key.pem")), cert: await readFile(certificate) };
 
     const f = new Fixture(t);
-    await f.push({ payload: { holdMs: 3500 } });
+    await f.push({ payload: { holdMs: BEYOND_LEASE_MS } });
     const urls = `https://localhost:${await startProxy(t, () => {}, tls)}`;
     const program = start(f, { urls, calls: 1 }, { env: { NODE_EXTRA_CA_CERTS: certificate } });
 
@@ -165,7 +171,7 @@ describe("a held event loop", { concurrency: 6 }, () => {
 
   test("the thread does not bypass a client's own fetch", async (t) => {
     const f = new Fixture(t);
-    await f.push({ payload: { holdMs: 3200 } });
+    await f.push({ payload: { holdMs: BEYOND_LEASE_MS } });
     const { lines, exited } = start(f, { hasOwnFetch: true, calls: 1 });
 
     await exited;
