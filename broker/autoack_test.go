@@ -10,6 +10,7 @@ import (
 
 	"waggle/fault"
 	"waggle/internal/testkit/longtest"
+	"waggle/pg"
 	"waggle/pg/pgtest"
 )
 
@@ -59,6 +60,13 @@ func (f *autoAckFixture) claiming() int {
 	return count
 }
 
+// expecting returns the number of calls that count as waiting for new queues.
+func (f *autoAckFixture) expecting() int {
+	f.broker.watch.mu.Lock()
+	defer f.broker.watch.mu.Unlock()
+	return len(f.broker.watch.expecting)
+}
+
 // holdClaim parks a pop, and holds back the first statement with this prefix that is sent during its claim.
 func (f *autoAckFixture) holdClaim(req PopRequest, prefix string) (got <-chan *PopAnswer, release func()) {
 	held, release := f.hold(prefix)
@@ -96,6 +104,7 @@ func TestAnAutoAckClaimOutlivesItsReadySet(t *testing.T) {
 			release()
 
 			require.Equal(t, numbers(1, 2), payloads(<-got))
+			require.Zero(t, f.expecting())
 			require.Equal(t, numbers(2, 3), payloads(f.pop(f.broker, req)))
 		})
 	}
@@ -152,4 +161,74 @@ func TestALateAutoAckClaimIsAnUnknownOutcome(t *testing.T) {
 			require.Equal(t, fault.OutcomeUnknown, CauseOf(err).Reason)
 		})
 	}
+}
+
+func TestALateAutoAckPopWithoutAClaimIsATimeout(t *testing.T) {
+	longtest.SkipIfShort(t)
+	f := newAutoAckFixture(t, PerPartition)
+	req := f.fill("q")
+
+	// No claim is made while unwritten responses fill their memory.
+	limit := int64(f.broker.config.AnswerBytes)
+	f.broker.watch.took(limit)
+	late := req
+	late.Wait, late.Timeout = true, time.Millisecond
+	_, err := f.broker.Pop(t.Context(), late)
+	require.True(t, isUnavailable(err), "%v", err)
+	require.Equal(t, fault.DatabaseTimeout, CauseOf(err).Reason)
+
+	f.broker.watch.answered(limit)
+	require.Equal(t, numbers(1, 2), payloads(f.pop(f.broker, req)))
+}
+
+func TestAPopThatGivesUpAsItsClaimEndsKnowsOfTheClaim(t *testing.T) {
+	t.Parallel()
+	w := idleBroker(t).watch
+	for err, mayHaveClaimed := range map[error]bool{errAnswerLost: true, pg.ErrUnknownOutcome: true, errGone: false} {
+		c := newPopCall(PopRequest{AutoAck: true}, time.Now())
+		w.finish(c, popOutcome{err: err})
+		w.abandon(c)
+		require.Equal(t, mayHaveClaimed, c.abandonedClaim, err)
+	}
+}
+
+func TestAGroupWaitsForARecreatedQueueDuringAnAutoAckClaim(t *testing.T) {
+	f := newAutoAckFixture(t, PerPartition)
+	other := f.fill("other")
+	req := other
+	req.Queue, req.Group, req.SubscriptionMode = "q", "g", "new"
+	require.Nil(t, f.pop(f.broker, req))
+	f.push(f.broker, "q", "p", 0, 1)
+
+	gotOther, release := f.holdClaim(other, committingStatements[PerPartition])
+	gotEarly := f.park(f.broker, req)
+	f.await("the second claim to wait for the lane", func() bool { return f.claiming() == 2 })
+
+	_, err := f.broker.DeleteQueue(t.Context(), DefaultTenant, "q")
+	require.NoError(t, err)
+	f.await("the pop to leave the deleted queue", func() bool { return f.broker.Parked() == 1 })
+	f.push(f.broker, "q", "p", 10, 11)
+	gotLate := f.park(f.broker, req) // registers the group
+	release()
+	<-gotOther
+
+	f.push(f.broker, "q", "p", 11, 13)
+	require.ElementsMatch(t, numbers(10, 12), append(payloads(<-gotEarly), payloads(<-gotLate)...))
+	require.Zero(t, f.expecting())
+}
+
+func TestAPopThatLosesItsSetTwiceLeavesNothingBehind(t *testing.T) {
+	f := newAutoAckFixture(t, PerPartition)
+	req := request("q")
+	req.Timeout = longWait
+	got := f.park(f.broker, req)
+
+	for range 2 {
+		f.broker.watch.forget()
+		f.await("the pop to wait again", func() bool { return f.broker.Parked() == 1 })
+	}
+
+	f.push(f.broker, "q", "p", 0, 1)
+	require.Equal(t, numbers(0, 1), payloads(<-got))
+	require.Zero(t, f.expecting())
 }

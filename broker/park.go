@@ -47,6 +47,10 @@ type popCall struct {
 	allowedAt time.Time
 	// cutoff is the watch's sequence number from which news no longer keep a concluding call waiting, or 0.
 	cutoff uint64
+	// displaced says that the call's set was dropped, and that interrupt has added the call to watch.expecting.
+	displaced bool
+	// abandonedClaim says that the call gave up on a claim that has committed, or may still commit.
+	abandonedClaim bool
 	// gone mirrors finished for claims that wait for a round.
 	gone atomic.Bool
 	// triedReplays are the sets whose replays the call has looked for.
@@ -67,6 +71,11 @@ type popOutcome struct {
 	claims   []pg.Claiming
 	recalled []recalled
 	err      error
+}
+
+// mayHaveClaimed reports whether a claim has committed, or has an unknown outcome.
+func (o popOutcome) mayHaveClaimed() bool {
+	return o.job != nil || errors.Is(o.err, errAnswerLost) || errors.Is(o.err, pg.ErrUnknownOutcome)
 }
 
 var (
@@ -160,6 +169,13 @@ func (w *watch) finish(c *popCall, outcome popOutcome) {
 // interrupt unparks a call and ends it with err. An autoAck call first waits for its claim in flight, because the
 // messages of that claim cannot be given back. It is called with mu held.
 func (w *watch) interrupt(c *popCall, err error) {
+	// The queue can be created again before the pop begins again. A discovery expects new queues from its start.
+	if errors.Is(err, errGone) && !c.req.Discovery {
+		c.displaced = true
+		c.lost = max(c.lost, c.places[0].set.key.queue)
+		w.expecting[c] = struct{}{}
+	}
+
 	if c.claiming && c.req.AutoAck {
 		c.leaving, c.leaveErr = true, err
 		w.unpark(c)
@@ -208,8 +224,9 @@ func (w *watch) serve(ctx context.Context, c *popCall, sets []*readySet, deadlin
 	defer cancel()
 	outcome, err := w.conclude(ctx, c, sets)
 	if err != nil && errors.Is(context.Cause(ctx), errLate) {
+		mayHaveClaimed := c.abandonedClaim || outcome.mayHaveClaimed()
 		err = Unavailable(errLate)
-		if c.req.AutoAck { // a claim may still consume messages
+		if c.req.AutoAck && mayHaveClaimed {
 			err = errLateAutoAck
 		}
 	}
@@ -234,11 +251,14 @@ func (w *watch) waitUntil(ctx context.Context, c *popCall, deadline time.Time) (
 func (w *watch) abandon(c *popCall) popOutcome {
 	w.mu.Lock()
 	already := c.finished
+	c.abandonedClaim = c.claiming
 	c.finished = true
 	w.unpark(c)
 	w.mu.Unlock()
 	if already {
-		if outcome := <-c.done; outcome.job != nil {
+		outcome := <-c.done
+		c.abandonedClaim = c.abandonedClaim || outcome.mayHaveClaimed()
+		if outcome.job != nil {
 			w.b.giveBackClaims(outcome.job, outcome.claims)
 		}
 	}

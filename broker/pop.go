@@ -162,7 +162,7 @@ func (b *Broker) popOnce(ctx context.Context, req *PopRequest, arrived, deadline
 		return replay, err
 	}
 	outcome, err := b.watch.serve(ctx, call, sets, deadline)
-	if errors.Is(err, errGone) {
+	if errors.Is(err, errGone) || call.displaced {
 		b.watch.expect(req, call, sets...) // another queue may have taken the place of the one it waited for
 	}
 	switch {

@@ -415,6 +415,9 @@ func (w *watch) expect(req *PopRequest, c *popCall, sets ...*readySet) {
 		req.expecting = c
 		w.expecting[c] = struct{}{}
 	}
+	if req.expecting != c {
+		delete(w.expecting, c) // the pop's first call stands for a later one that was displaced
+	}
 	for _, s := range sets {
 		req.expecting.lost = max(req.expecting.lost, s.key.queue)
 	}

@@ -60,3 +60,38 @@
   new: "err = errLate"
   package: broker
   test: TestALateAutoAckClaimIsAnUnknownOutcome
+
+- name: a late pop without a claim reports an unknown outcome
+  file: broker/park.go
+  old: "c.req.AutoAck && mayHaveClaimed"
+  new: "c.req.AutoAck || mayHaveClaimed"
+  package: broker
+  test: TestALateAutoAckPopWithoutAClaimIsATimeout
+
+- name: a pop that gives up overlooks a claim that has just ended
+  file: broker/park.go
+  old: "c.abandonedClaim = c.abandonedClaim || outcome.mayHaveClaimed()"
+  new: ""
+  package: broker
+  test: TestAPopThatGivesUpAsItsClaimEndsKnowsOfTheClaim
+
+- name: a displaced pop does not wait for the next queue
+  file: broker/park.go
+  old: "w.expecting[c] = struct{}{}"
+  new: ""
+  package: broker
+  test: TestAGroupWaitsForARecreatedQueueDuringAnAutoAckClaim
+
+- name: a displaced pop with messages stays in memory
+  file: broker/pop.go
+  old: " || call.displaced"
+  new: ""
+  package: broker
+  test: TestAnAutoAckClaimOutlivesItsReadySet
+
+- name: a pop that is displaced twice stays in memory
+  file: broker/watch.go
+  old: "if req.expecting != c {"
+  new: "if false {"
+  package: broker
+  test: TestAPopThatLosesItsSetTwiceLeavesNothingBehind
