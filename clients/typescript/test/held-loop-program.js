@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client, Worker, WorkerPool } from "waggle";
 import { holdLoop } from "./worker-support.js";
 
-const { urls, queue, leaseMs, options, calls, isPool, hasOwnFetch } = JSON.parse(process.argv.at(-1));
+const { urls, queue, options, calls, isPool, hasOwnFetch } = JSON.parse(process.argv.at(-1));
 const print = (line) => writeSync(1, `${line}\n`);
 
 /** The handlers share one sleep, so that they continue together. */
@@ -36,7 +36,7 @@ async function handle({ data, attempt, progress, signal }) {
 }
 
 const client = new Client({ urls, fetch: hasOwnFetch ? (url, init) => fetch(url, init) : undefined });
-const settings = { group: "g", leaseMs, logger: { warn: print, error: print }, ...options };
+const settings = { group: "g", logger: { warn: print, error: print }, ...options };
 const worker = isPool
   ? new WorkerPool(client).serve(queue, handle, settings).serve(`${queue}-empty`, handle, settings)
   : new Worker(client, queue, handle, settings);

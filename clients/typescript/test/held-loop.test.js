@@ -27,7 +27,8 @@ const LEASE_MS = 9000;
 const BEYOND_LEASE_MS = LEASE_MS + 500;
 
 function start(f, settings, { flags = [], env = {} } = {}) {
-  const argument = JSON.stringify({ urls: brokerUrls()[0], queue: f.queue, leaseMs: LEASE_MS, ...settings });
+  const workerOptions = { leaseMs: LEASE_MS, ...settings.options };
+  const argument = JSON.stringify({ urls: brokerUrls()[0], queue: f.queue, ...settings, options: workerOptions });
   const options = { env: { ...process.env, ...env }, stdio: ["ignore", "pipe", "inherit"], timeout: 90_000 };
   const child = spawn(process.execPath, [...flags, PROGRAM, argument], options);
   f.t.after(() => child.kill("SIGKILL"));
@@ -64,7 +65,7 @@ describe("a held event loop", { concurrency: 6 }, () => {
   test("a hung process loses its job after the handler timeout", async (t) => {
     const f = new Fixture(t);
     await f.push({ payload: { holdMs: 600_000 } });
-    const { lines } = start(f, { leaseMs: 6000, options: { handlerTimeoutMs: 100, concurrency: 1 } });
+    const { lines } = start(f, { options: { leaseMs: 6000, handlerTimeoutMs: 100, concurrency: 1 } });
     await until(() => lines.length > 0);
 
     const path = `/pop/queue/${f.queue}?consumerGroup=g&delivery=key&wait=true&timeout=1000`;
