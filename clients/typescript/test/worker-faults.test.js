@@ -481,7 +481,9 @@ describe("worker", { concurrency: true }, () => {
       await worker.stop();
 
       assert.deepEqual(started, [0, 1, 2, 3]);
-      assert.equal(f.acks.length, delivery === "key" ? 2 : 1);
+      // A commit frees the key, so job 3 can arrive while the handler of job 2 still runs. It is then handed back.
+      const outcomes = f.acks.filter((ack) => ack.offset !== 3 || ack.status !== "retry");
+      assert.equal(outcomes.length, delivery === "key" ? 2 : 1);
       assert.deepEqual(
         f.logs.map((log) => log.message),
         ["handler failed after its transaction acknowledged the job"],
