@@ -325,6 +325,9 @@ func TestInterestDoesNotSlowWakesDown(t *testing.T) {
 			b := c.startChoosy(5, on)
 			c.network.SetJitter(2 * time.Millisecond)
 			c.network.SetLoss(loss)
+			if loss > 0 {
+				time.Sleep(lossDetection)
+			}
 			random := rand.New(rand.NewPCG(3, 3))
 			for i := range busyRounds {
 				// Each queue is waited at four times: the first time is the one that must be announced.
@@ -368,7 +371,7 @@ func TestInterestDoesNotSlowWakesDown(t *testing.T) {
 			p(with, .5), p(with, .9), p(with, .95), p(without, .5), p(without, .9), p(without, .95))
 		require.LessOrEqual(t, p(with, .5), p(without, .5)+time.Millisecond)
 		if loss > 0 {
-			require.LessOrEqual(t, p(with, .95), 200*time.Millisecond)
+			require.LessOrEqual(t, p(with, .95), 100*time.Millisecond)
 		} else {
 			require.LessOrEqual(t, p(with, .99), 15*time.Millisecond)
 		}

@@ -51,11 +51,11 @@ type echo struct {
 // start opens a round that waits for these peers and returns its number. A round that is still open when
 // openRounds more have begun has lost an echo; its age is returned, so that the loss shows in the measurements.
 func (b *beacons) start(now time.Time, peers []uuid.UUID) (number uint64, overdue []time.Duration) {
-	b.round = max(b.round, helloRound) + 1
-	if len(b.open) >= openRounds {
+	if b.oldestIsOverdue() {
 		overdue = append(overdue, now.Sub(b.open[0].sent))
 		b.open = b.open[1:]
 	}
+	b.round = max(b.round, helloRound) + 1
 	if len(peers) > 0 {
 		r := &round{number: b.round, sent: now, waiting: make(map[uuid.UUID]struct{}, len(peers))}
 		for _, peer := range peers {
@@ -66,9 +66,16 @@ func (b *beacons) start(now time.Time, peers []uuid.UUID) (number uint64, overdu
 	return b.round, overdue
 }
 
+// oldestIsOverdue reports whether the next start gives up the oldest open round. It compares round numbers, because
+// completed rounds leave the list.
+func (b *beacons) oldestIsOverdue() bool {
+	next := b.round + 1
+	return len(b.open) > 0 && next-b.open[0].number >= openRounds
+}
+
 // silent returns the peers whose echo the next start no longer waits for.
 func (b *beacons) silent() (peers []uuid.UUID) {
-	if len(b.open) < openRounds {
+	if !b.oldestIsOverdue() {
 		return nil
 	}
 	return slices.Collect(maps.Keys(b.open[0].waiting))

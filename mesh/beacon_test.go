@@ -43,6 +43,23 @@ func TestBeaconRounds(t *testing.T) {
 		_, overdue := b.start(at(3000), peers)
 		require.Equal(t, []time.Duration{3 * time.Second}, overdue)
 	})
+	t.Run("one lost echo is overdue although later rounds complete", func(t *testing.T) {
+		t.Parallel()
+		var b beacons
+		first, _ := b.start(at(0), peers)
+		b.heard(echo{originA, first, at(1)})
+		for i := 1; i < openRounds; i++ {
+			require.Empty(t, b.silent())
+			n, overdue := b.start(at(i*1000), peers)
+			require.Empty(t, overdue)
+			b.heard(echo{originA, n, at(i*1000 + 1)})
+			b.heard(echo{targetA, n, at(i*1000 + 1)})
+		}
+		require.Equal(t, []uuid.UUID{targetA}, b.silent())
+		_, overdue := b.start(at(3000), peers)
+		require.Equal(t, []time.Duration{3 * time.Second}, overdue)
+		require.Empty(t, b.silent(), "it is reported once")
+	})
 	t.Run("alone there is nothing to measure", func(t *testing.T) {
 		t.Parallel()
 		var b beacons

@@ -17,6 +17,10 @@ import (
 	"waggle/mesh/meshtest"
 )
 
+// lossDetection is how long a test waits, at 30% loss, until every sender has missed an echo and repeats its frames.
+// Before that, a lost wake is replaced only by a poll.
+const lossDetection = 20 * time.Second
+
 // countingHandler notes how far frames were out of order when they reached it.
 type countingHandler struct {
 	mu       sync.Mutex // guards the rest
@@ -122,8 +126,7 @@ func TestWakesAreInTimeWhenThirtyPercentOfTheDatagramsAreLost(t *testing.T) {
 				time.Sleep(5 * time.Second)
 				c.network.SetLoss(.3)
 				c.network.SetJitter(2 * time.Millisecond)
-				// Echoes have to be missed first.
-				time.Sleep(20 * time.Second)
+				time.Sleep(lossDetection)
 				random := rand.New(rand.NewPCG(1, 2))
 				looks := 0
 				for _, consumer := range all {
