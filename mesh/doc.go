@@ -64,8 +64,9 @@
 // (4 for v1), or names too long for a frame, collapse into one item for the whole queue. When the backlog is full, the
 // oldest queue is dropped and counted, and a sequence number is skipped so that the receiver detects a gap.
 //
-// A missed beacon echo marks a peer as lossy for 30 s. During that time, a wake or invalidation frame with no later
-// frame to reveal its loss is resent after 5, 15, 35, 75 and 155 ms, each time with a new sequence number.
+// A missed beacon echo marks a live peer as lossy for 30 s. During that time, a wake or invalidation frame with no
+// later frame to reveal its loss is resent after 5, 15, 35, 75 and 155 ms, each time with a new sequence number. These
+// repeats do not count against the rate limit.
 //
 // # Interest
 //
