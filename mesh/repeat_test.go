@@ -74,7 +74,7 @@ func TestRareLossesCountAsThreeSecondsEach(t *testing.T) {
 		c := newCluster(t)
 		b := c.startMany(2)
 		for range 3 {
-			time.Sleep(10 * time.Minute)
+			time.Sleep(time.Minute)
 			c.missAnEcho(b[0], b[1])
 		}
 		require.InDelta(t, 9, b[0].beaconSum(), 0.1)
