@@ -185,6 +185,43 @@ func TestColdJobsStopAtDamageUntilASeek(t *testing.T) {
 }
 
 func TestColdJobsLetADiscoveryReachOtherQueues(t *testing.T) {
+	j, req := newColdNamespace(t)
+
+	// A discovery leaves out a queue whose registration is slow, so the group is registered first.
+	direct := req
+	direct.Queue, direct.Discovery, direct.Namespace = "jobs.other", false, nil
+	j.takeWith(2, direct)
+
+	for n := 1; n <= 3; n++ {
+		j.push(j.brokers[0], "jobs.other", "p", n, n+1)
+		j.takeWith(2, req, n)
+	}
+	_, err := j.brokers[2].Pop(t.Context(), req)
+	require.ErrorContains(t, err, "--object-store")
+}
+
+func TestColdJobsDoNotHideAQueueThatRegistersSlowly(t *testing.T) {
+	j, req := newColdNamespace(t)
+	j.push(j.brokers[0], "jobs.other", "p", 1, 2)
+
+	b := j.brokers[2]
+	other, err := b.catalog.find(t.Context(), queueKey{DefaultTenant, "jobs.other"})
+	require.NoError(t, err)
+	other.activity.enrolling <- struct{}{} // the registration waits for this turn
+
+	// The pop must not report that the namespace is empty.
+	_, err = b.Pop(t.Context(), req)
+	require.ErrorContains(t, err, objectread.CodeUnavailable)
+
+	// The registration outlives the failed pop.
+	<-other.activity.enrolling
+	j.testBundle.await("the registration", func() bool { return other.activity.registrations.Load() > 0 })
+	j.takeWith(2, req, 1)
+}
+
+// newColdNamespace returns a discovery whose namespace has one tiered job, which broker 2 cannot read.
+func newColdNamespace(t *testing.T) (*coldJobs, PopRequest) {
+	t.Helper()
 	j := newColdJobs(t, PerMessage)
 	j.send("-")
 	j.move()
@@ -192,12 +229,7 @@ func TestColdJobsLetADiscoveryReachOtherQueues(t *testing.T) {
 
 	req := j.request(1)
 	req.Queue, req.Discovery, req.Namespace, req.SubscriptionMode = "", true, new("jobs"), "all"
-	for n := 1; n <= 3; n++ {
-		j.brokers[0].Push(t.Context(), DefaultTenant, "", []PushItem{item("jobs.other", "p", n)})
-		j.takeWith(2, req, n)
-	}
-	_, err := j.brokers[2].Pop(t.Context(), req)
-	require.ErrorContains(t, err, "--object-store")
+	return j, req
 }
 
 func TestColdJobsNeedNoCache(t *testing.T) {
