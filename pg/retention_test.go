@@ -1,6 +1,7 @@
 package pg_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 )
@@ -106,17 +108,37 @@ func (b *logBundle) run() pg.RetentionReport {
 	return report
 }
 
-// runBehind runs until it waits for the transaction, which is committed then.
+// begin starts a transaction that ends with the test at the latest. An open one would keep the pool from closing.
+func (b *logBundle) begin() pgx.Tx {
+	b.Helper()
+	tx, err := b.db.Pool().Begin(b.ctx)
+	require.NoError(b, err)
+	b.Cleanup(func() { _ = tx.Rollback(context.Background()) })
+	return tx
+}
+
+// runBehind runs until it waits for the transaction, which is committed then. A job waits for a lock only briefly, so
+// a run that ends before its wait was seen is repeated.
 func (b *logBundle) runBehind(tx pgx.Tx) pg.RetentionReport {
 	b.Helper()
 	done := make(chan pg.RetentionReport, 1)
-	go func() {
+	run := func() {
 		report, _ := b.fenced.Retention().Run(b.ctx)
 		done <- report
-	}()
-	require.Eventually(b, func() bool {
-		return b.count("from pg_stat_activity where wait_event_type = 'Lock' and datname = current_database()") == 1
-	}, 30*time.Second, time.Millisecond)
+	}
+	go run()
+
+	const isAwaited = `select exists (
+		select from pg_locks where not granted and pg_backend_pid() = any(pg_blocking_pids(pid)))`
+	testkit.Eventually(b, "retention waits for the transaction", func() bool {
+		select {
+		case report := <-done:
+			require.Zero(b, report.Rows(), "the run did not wait")
+			go run()
+		default:
+		}
+		return scan[bool](b.T, tx, isAwaited)
+	})
 	require.NoError(b, tx.Commit(b.ctx))
 	return <-done
 }
@@ -358,9 +380,8 @@ func TestRetentionSkipsAPartitionThatIsHeld(t *testing.T) {
 	b := newLog(t, `{"retentionEnabled":true,"retentionSeconds":600}`)
 	b.segment(2 * hour)
 	b.segment(0)
-	tx, err := b.db.Pool().Begin(b.ctx)
-	require.NoError(t, err)
-	_, err = tx.Exec(b.ctx, "select from waggle.partition where id = $1 for no key update", b.partition)
+	tx := b.begin()
+	_, err := tx.Exec(b.ctx, "select from waggle.partition where id = $1 for no key update", b.partition)
 	require.NoError(t, err)
 	report := b.run()
 	require.Zero(t, report.Rows())
@@ -514,9 +535,8 @@ func TestRetentionLeavesQueuesConfiguredMeanwhile(t *testing.T) {
 	b.segment(2 * hour)
 	b.segment(0)
 	// The partition is held while the walk reads the rules, and the queue is configured before it is let go.
-	tx, err := b.db.Pool().Begin(b.ctx)
-	require.NoError(t, err)
-	_, err = tx.Exec(b.ctx, "update waggle.queue set options = '{}', version = version + 1")
+	tx := b.begin()
+	_, err := tx.Exec(b.ctx, "update waggle.queue set options = '{}', version = version + 1")
 	require.NoError(t, err)
 	_, err = tx.Exec(b.ctx, "select from waggle.partition where id = $1 for no key update", b.partition)
 	require.NoError(t, err)
@@ -530,9 +550,9 @@ func TestRetentionTakesASegmentThatWasRewrittenMeanwhile(t *testing.T) {
 	b := newLog(t, `{"retentionEnabled":true,"retentionSeconds":600}`)
 	b.segment(hour / 2)
 	b.segment(0)
-	tx, err := b.db.Pool().Begin(b.ctx)
-	require.NoError(t, err)
-	_, err = tx.Exec(b.ctx, `update waggle.segment set body = '\x02' where partition_id = $1 and base_offset = 0`, b.partition)
+	tx := b.begin()
+	const rewrite = `update waggle.segment set body = '\x02' where partition_id = $1 and base_offset = 0`
+	_, err := tx.Exec(b.ctx, rewrite, b.partition)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, b.runBehind(tx).Emptied)
 	require.Equal(t, "0:ids 10:body ", b.log())
