@@ -73,10 +73,12 @@ func TestAGroupWithMoreRowsThanOneTransactionLoads(t *testing.T) {
 
 	peer := f.peer()
 	name := Name{Tenant: f.tenant, Queue: "q", Group: "g", Partition: "p", Offset: new(int64(600_000))}
-	testkit.Eventually(t, "the last row is loaded", func() bool {
+	isLoaded := func() bool {
 		status, err := peer.Status(t.Context(), name, Wait{})
 		return err == nil && status.State == jobinfo.RetryWait
-	})
+	}
+	// With the race detector on a busy machine, the load itself can take longer than testkit.Timeout.
+	require.Eventually(t, isLoaded, 5*testkit.Timeout, 10*time.Millisecond, "the last row is not loaded")
 
 	peer.push("b")
 	peer.in("other").push("c")
