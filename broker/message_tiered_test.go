@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -162,6 +163,23 @@ func TestColdJobsGetTheirFairShare(t *testing.T) {
 
 	j.take(1, 6, 0, 1, 4, 5, 8, 9)
 	j.take(1, 6, 2, 3, 6, 7, 10, 11)
+}
+
+func TestColdJobsFillABatchThatBeginsWithACachedOne(t *testing.T) {
+	j := newColdJobs(t, PerMessage)
+	j.send("--")
+	j.move()
+	j.take(1, 1, 0) // its download also brings job 1
+
+	j.send("-")
+	j.move()
+
+	// An instant download could arrive during the claim, and fill the batch without a wait.
+	j.store.SetHook(func(context.Context, string, string) error {
+		time.Sleep(25 * time.Millisecond)
+		return nil
+	})
+	j.take(1, 2, 1, 2)
 }
 
 func TestColdJobsStopAtDamageUntilASeek(t *testing.T) {

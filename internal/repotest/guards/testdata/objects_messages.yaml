@@ -9,7 +9,7 @@
   old: "if isPutOff {"
   new: "if isPutOff && false {"
   package: broker
-  test: TestColdJobsGetTheirFairShare
+  test: TestColdJobsFillABatchThatBeginsWithACachedOne
 - name: a round waits for the store
   file: broker/internal/delivery/reader_tiered.go
   old: "references := [][]byte{s.reference}"
