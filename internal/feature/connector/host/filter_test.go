@@ -27,6 +27,13 @@ func (r *rollout) receivedOf(key string) []string {
 	return r.received[key]
 }
 
+// sleepPastFilterCheck returns just after a periodic check of the filter, so that messages arrive before the next one
+// restores the filter or stops the workers.
+func sleepPastFilterCheck() {
+	nextCheck := time.Now().Truncate(filterWatchInterval).Add(filterWatchInterval)
+	time.Sleep(time.Until(nextCheck) + filterWatchInterval/10)
+}
+
 func TestADestinationSendsWhatItsFilterMatches(t *testing.T) {
 	t.Parallel()
 	r := newRollout(t, pgtest.Finalized())
@@ -38,6 +45,7 @@ func TestADestinationSendsWhatItsFilterMatches(t *testing.T) {
 	b.awaitHealthy(t)
 
 	// As after a deletion of the group, the broker delivers everything for a while.
+	sleepPastFilterCheck()
 	_, err := r.operator.Env.Broker.ConfigureGroup(t.Context(), broker.ConfigureGroupRequest{
 		Tenant: r.tenant, Queue: "q", Group: "destination:d", Filter: new(""),
 	})
@@ -83,10 +91,7 @@ func TestABrokerWithAnOlderFilterLeavesWhatTheNewOneSelects(t *testing.T) {
 			old := r.startWith(&connector.Destination{Delivery: delivery, Filter: "@.key == 'a'"}, false)
 			r.requireReceived("a")
 
-			// Begin just after a check, so that the messages arrive before the next one stops the workers.
-			nextCheck := time.Now().Truncate(filterWatchInterval).Add(filterWatchInterval)
-			time.Sleep(time.Until(nextCheck) + filterWatchInterval/10)
-
+			sleepPastFilterCheck()
 			r.storeFilter("@.key")
 			r.push("b", "b")
 			old.awaitStatus(t, errFilterDiffers.Error())
