@@ -1,7 +1,6 @@
 package jsonata
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -89,7 +88,7 @@ func TestABusyWorkerEndsWithItsBroker(t *testing.T) {
 		r := request{Expression: endless, Limits: generous, Input: []byte("1"), Variables: []byte("{}")}
 		r.Limits.Time = 2 * time.Minute
 		require.NoError(t, worker.requests.Encode(r))
-		fmt.Println("busy")
+		fmt.Println("busy", worker.command.Process.Pid)
 		time.Sleep(time.Minute)
 		return
 	}
@@ -102,9 +101,17 @@ func TestABusyWorkerEndsWithItsBroker(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, errors.Join(broker.Start(), holder.Close()))
 
-	line, err := bufio.NewReader(out).ReadString('\n')
+	var workerID int
+	_, err = fmt.Fscanf(out, "busy %d\n", &workerID)
 	require.NoError(t, err)
-	require.Equal(t, "busy\n", line)
+	worker, err := os.FindProcess(workerID)
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		if t.Failed() {
+			_ = worker.Kill() // it would keep a core busy for minutes, unless it has ended after all
+		}
+	})
+
 	require.NoError(t, broker.Process.Kill())
 	require.Error(t, broker.Wait())
 
