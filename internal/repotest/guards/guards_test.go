@@ -105,6 +105,8 @@ func (c change) runTest(t *testing.T, binary, flag string) string {
 	command := exec.CommandContext(t.Context(), binary, "-test.v", "-test.timeout=5m", "-test.run", pattern)
 	command.Dir = testkit.Path(t, c.Package)
 	command.Env = append(buildEnvironment(flag), "WAGGLE_TEST_LONG=1")
+	command.Env = append(command.Env, "RAPID_NOFAILFILE=true") // a property test would save its failure in the source
+
 	command.WaitDelay = time.Second // a test that panics can leave a child process with its output open
 
 	output, _ := command.CombinedOutput() // callers read the result from the output
