@@ -118,13 +118,17 @@ func (b *logBundle) begin() pgx.Tx {
 }
 
 // runBehind runs until it waits for the transaction, which is committed then. A job waits for a lock only briefly, so
-// a run that ends before its wait was seen is repeated.
+// a run that ends before its wait was seen is retried.
 func (b *logBundle) runBehind(tx pgx.Tx) pg.RetentionReport {
 	b.Helper()
-	done := make(chan pg.RetentionReport, 1)
+	type outcome struct {
+		report pg.RetentionReport
+		err    error
+	}
+	done := make(chan outcome, 1)
 	run := func() {
-		report, _ := b.fenced.Retention().Run(b.ctx)
-		done <- report
+		report, err := b.fenced.Retention().Run(b.ctx)
+		done <- outcome{report, err}
 	}
 	go run()
 
@@ -132,15 +136,19 @@ func (b *logBundle) runBehind(tx pgx.Tx) pg.RetentionReport {
 		select from pg_locks where not granted and pg_backend_pid() = any(pg_blocking_pids(pid)))`
 	testkit.Eventually(b, "retention waits for the transaction", func() bool {
 		select {
-		case report := <-done:
-			require.Zero(b, report.Rows(), "the run did not wait")
+		case early := <-done:
+			require.NoError(b, early.err)
+			require.Zero(b, early.report.Rows(), "the run did not wait")
 			go run()
 		default:
 		}
 		return scan[bool](b.T, tx, isAwaited)
 	})
 	require.NoError(b, tx.Commit(b.ctx))
-	return <-done
+
+	last := <-done
+	require.NoError(b, last.err)
+	return last.report
 }
 
 const (
