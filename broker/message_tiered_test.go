@@ -225,7 +225,7 @@ func TestColdJobsDoNotHideAQueueThatRegistersSlowly(t *testing.T) {
 	b := j.brokers[2]
 	other, err := b.catalog.find(t.Context(), queueKey{DefaultTenant, "jobs.other"})
 	require.NoError(t, err)
-	other.activity.enrolling <- struct{}{} // the registration waits for this turn
+	other.activity.enrolling <- struct{}{} // the registration waits for this semaphore slot
 
 	// The pop must not report that the namespace is empty.
 	_, err = b.Pop(t.Context(), req)
