@@ -28,6 +28,7 @@ func (s *Server) ackAndPop(x *exchange, batch *ackBatch) {
 	release := x.cancelWithKey()
 	defer release()
 	results, answer, err := s.applyAcksAndPop(x, batch, request)
+	x.setFilterVersion(&request)
 	if answer != nil {
 		defer answer.Release()
 	}

@@ -50,6 +50,7 @@ func (s *Server) pop(x *exchange, request broker.PopRequest) {
 		return
 	}
 	answer, err := s.parts.Broker.Pop(x.r.Context(), request)
+	x.setFilterVersion(&request)
 	if answer != nil {
 		defer answer.Release()
 	}
@@ -193,4 +194,20 @@ func (x *exchange) brokerFailureText(text string, err error) string {
 func unavailable(err error) bool {
 	var reason interface{ Unavailable() bool }
 	return errors.As(err, &reason) && reason.Unavailable()
+}
+
+// filterVersioner is the optional part of a Broker that knows the filters of groups without a query.
+type filterVersioner interface {
+	FilterVersion(request *broker.PopRequest) string
+}
+
+// setFilterVersion lets a worker notice that its group's filter has changed, even if the pop is empty.
+func (x *exchange) setFilterVersion(request *broker.PopRequest) {
+	filters, ok := x.server.parts.Broker.(filterVersioner)
+	if !ok || !x.acceptsCompact() {
+		return
+	}
+	if version := filters.FilterVersion(request); version != "" {
+		x.w.Header().Set("Waggle-Filter-Version", version)
+	}
 }
