@@ -19,6 +19,7 @@ type objectsCmd struct {
 	Adopt       objectsAdoptCmd  `cmd:"" help:"Take over the objects of an earlier cluster ID, as after a restore."`
 	DeleteDelay objectsDelayCmd  `cmd:"" help:"Show or set how long unused objects are kept for restores."`
 	ForgetStore objectsForgetCmd `cmd:"" help:"Forget the recorded bucket and prefix, once no object is left."`
+	AcceptStore objectsAcceptCmd `cmd:"" help:"Resume tiering on a store whose contents are lost for good."`
 }
 
 // objectAmount is tiering.Amount in the output.
@@ -113,6 +114,24 @@ func (c *objectsForgetCmd) Run(ctx context.Context, s *Session) error {
 		}
 		return c.print(s.Stdout, map[string]bool{"forgotten": true}, func(w io.Writer) {
 			printf(w, "no object store is recorded; stop the brokers that have the old one, or it is recorded again\n")
+		})
+	})
+}
+
+type objectsAcceptCmd struct{ objectAccess }
+
+// Run implements the command.
+func (c *objectsAcceptCmd) Run(ctx context.Context, s *Session) error {
+	return c.use(ctx, s, func(ctx context.Context, db *pg.DB) error {
+		store, err := c.store()
+		if err != nil {
+			return err
+		}
+		if err := tiering.AcceptStore(ctx, db, store); err != nil {
+			return err
+		}
+		return c.print(s.Stdout, map[string]bool{"accepted": true}, func(w io.Writer) {
+			printf(w, "accepted %s; `waggle objects verify` lists the messages that it lacks\n", store.Location())
 		})
 	})
 }

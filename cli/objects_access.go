@@ -27,7 +27,7 @@ const devClusterFile = ".waggle/cluster.json"
 type objectAccess struct {
 	Database
 	Output
-	ObjectStore string `placeholder:"FILE" help:"The brokers' --object-store. Only verify and adopt need it."`
+	ObjectStore string `placeholder:"FILE" help:"The brokers' --object-store, for verify, adopt and accept-store."`
 	Cluster     string `env:"-" help:"A dev cluster's cluster.json. Without a database URL: .waggle/cluster.json."`
 }
 

@@ -52,8 +52,15 @@ func TestObjectsCommands(t *testing.T) {
 	require.Regexp(t, `q +p +0-1 +missing +`+name, objects(ExitFailed, "verify"))
 	require.Contains(t, objects(ExitFailed, "verify", "--json"), `"lastOffset": 1`)
 
+	require.NoError(t, os.RemoveAll(dir))
+	require.NoError(t, os.Mkdir(dir, 0o700))
+	require.Contains(t, objects(ExitUsage, "adopt"), "WG0974")
+	objects(0, "accept-store")
+	objects(0, "adopt")
+
 	var actions []string
 	const audited = `select array_agg(action) from waggle.audit_entry`
 	require.NoError(t, testkit.ConnectTo(t, plane.URL).QueryRow(t.Context(), audited).Scan(&actions))
 	require.Subset(t, actions, []string{"objects.delete-delay", "objects.forget-store", "objects.adopt"})
+	require.Contains(t, actions, "objects.accept-store")
 }

@@ -35,11 +35,12 @@ func Adopt(ctx context.Context, db *pg.DB, bucket objectstore.Store, options Ado
 	if err != nil {
 		return Amount{}, err
 	}
-	a := &adoption{AdoptOptions: options, db: db, bucket: bucket, state: state}
-	if err := a.count(ctx); err != nil || len(a.clusters) == 0 {
+	confirmed, err := confirmStore(ctx, db, db, bucket, state)
+	if err != nil {
 		return Amount{}, err
 	}
-	if err := CheckContents(ctx, db, bucket); err != nil {
+	a := &adoption{AdoptOptions: options, db: db, bucket: confirmed, state: state}
+	if err := a.count(ctx); err != nil || len(a.clusters) == 0 {
 		return Amount{}, err
 	}
 
@@ -51,8 +52,11 @@ func Adopt(ctx context.Context, db *pg.DB, bucket objectstore.Store, options Ado
 		return a.copied, err
 	}
 
-	if err := a.requireSilence(ctx); err != nil {
-		return Amount{}, err
+	// A store that was swapped in lists no beacons. The second pass begins by confirming the store again.
+	for range 2 {
+		if err := a.requireSilence(ctx); err != nil {
+			return Amount{}, err
+		}
 	}
 	if err := store.Adopt(ctx, db, a.clusters); err != nil {
 		return Amount{}, fmt.Errorf("record the adoption: %w", err)
@@ -65,17 +69,13 @@ func claimedState(ctx context.Context, db *pg.DB, bucket objectstore.Store) (*st
 	if _, err := db.EnsureInstallation(ctx); err != nil {
 		return nil, err
 	}
-	state, err := checkedState(ctx, db, bucket)
-	if err != nil {
-		return nil, err
-	}
-	return state, recordLocation(ctx, db, bucket, state)
+	return checkedState(ctx, db, bucket)
 }
 
 type adoption struct {
 	AdoptOptions
 	db     *pg.DB
-	bucket objectstore.Store
+	bucket *confirmedStore
 	state  *store.State
 
 	// clusters are the IDs of the inherited objects, and used counts the unmarked ones.
@@ -165,7 +165,11 @@ func (a *adoption) copyObject(ctx context.Context, old store.Object) error {
 	}
 	name := objectName(a.state.Owned[0], old.Queue, a.state.Now)
 	object := store.Object{Name: name, Queue: old.Queue, Size: int64(len(data))}
-	if err := put(ctx, a.db, a.bucket, object, data); err != nil {
+	bucket, err := confirmStore(ctx, a.db, a.db, a.bucket.Store, a.state)
+	if err != nil {
+		return err
+	}
+	if err := put(ctx, a.db, bucket, object, data); err != nil {
 		return err
 	}
 	_, err = replace(ctx, a.db, store.Replacement{Object: object, Segments: refer(name, found.intact), IsCopy: true})

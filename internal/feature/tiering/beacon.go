@@ -72,6 +72,8 @@ func sendBeacon(ctx context.Context, w store.Writer, bucket objectstore.Store, s
 
 // survey is what the beacons under one cluster ID say.
 type survey struct {
+	// bucket is the store that has the new beacon.
+	bucket *confirmedStore
 	// now is the time of the store.
 	now time.Time
 	// stoppedUntil is when the last unknown beacon expires, or zero.
@@ -81,13 +83,14 @@ type survey struct {
 }
 
 // survey sends a beacon, and classifies the others.
-func (s *Sweeper) survey(ctx context.Context, state *store.State, cluster string) (*survey, error) {
-	sent, listed, err := sendBeacon(ctx, s.fenced, s.objects.Store(), state, cluster)
+func (s *Sweeper) survey(ctx context.Context, bucket *confirmedStore, state *store.State, cluster string,
+) (*survey, error) {
+	sent, listed, err := sendBeacon(ctx, s.fenced, bucket, state, cluster)
 	if err != nil {
 		return nil, err
 	}
 
-	found := &survey{}
+	found := &survey{bucket: &confirmedStore{Store: bucket.Store, proofs: []string{sent}}}
 	names := make([]string, len(listed))
 	for i, b := range listed {
 		names[i] = b.Name

@@ -4,6 +4,7 @@
 // The leader runs two jobs. [Mover] finds waiting partitions (discover.go), chooses the bodies of one object (plan.go),
 // uploads it and writes the references (upload.go), or brings bodies back (return.go). [Sweeper] marks unused objects
 // and deletes them after the delay, unless beacons show that another database may need them (beacon.go).
+// Every writer confirms that the store is the database's before a change (ownership.go) and after it (confirmed.go).
 //
 // An object's row goes through these states, and never back:
 //

@@ -136,7 +136,9 @@ func (f *fixture) use(reader *objectread.Reader) {
 func (f *fixture) dump() *fixture {
 	c := openFixture(f.t, pgtest.New(f.t, pgtest.Finalized()).URL, f.bucket)
 	c.exec("delete from waggle.object_state")
-	for _, table := range []string{"queue", "partition", "segment", "object", "object_state", "object_beacon"} {
+	c.exec("delete from waggle.setting")
+	tables := []string{"queue", "partition", "segment", "object", "object_state", "object_beacon", "setting"}
+	for _, table := range tables {
 		var rows bytes.Buffer
 		_, err := f.conn.PgConn().CopyTo(f.ctx, &rows, "copy waggle."+table+" to stdout")
 		require.NoError(f.t, err)

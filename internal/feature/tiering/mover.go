@@ -29,7 +29,6 @@ type Mover struct {
 	wakeIndexes func()
 
 	indexRequested time.Time
-	storeChecked   bool
 	uploadFailed   bool
 	// discovered is the time before which all segments have been noted, or will be by a walk.
 	discovered time.Time

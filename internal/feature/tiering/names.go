@@ -3,6 +3,7 @@ package tiering
 import (
 	"crypto/rand"
 	"fmt"
+	"path"
 	"regexp"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ import (
 //
 //	CLUSTER-ID/QUEUE-ID/TIME-RANDOM
 //	CLUSTER-ID/beacons/TIME-RANDOM-DELAY
+//	CLUSTER-ID/beacons/marker-TIME-RANDOM
 const (
 	timeLayout    = "20060102T150405Z"
 	randomLength  = 20
@@ -37,6 +39,17 @@ func objectPattern(cluster string) string {
 func clusterOf(name string) string {
 	cluster, _, _ := strings.Cut(name, "/")
 	return cluster
+}
+
+// timeOf returns the time in the name of an object or a beacon, as text that sorts by time.
+func timeOf(name string) string {
+	text, _, _ := strings.Cut(path.Base(name), "-")
+	return text
+}
+
+// markerName returns a name that no release takes for a beacon or an object, and so none deletes.
+func markerName(cluster string, now time.Time) string {
+	return beaconFolder(cluster) + "marker-" + uniqueName(now)
 }
 
 func beaconFolder(cluster string) string { return cluster + "/beacons/" }

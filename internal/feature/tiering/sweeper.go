@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"waggle/internal/feature/tiering/store"
+	"waggle/internal/lib/objectstore"
 	"waggle/pg"
 )
 
@@ -26,7 +27,6 @@ type Sweeper struct {
 	*Service
 	fenced *pg.Fenced
 
-	storeChecked bool
 	// dueAt is the time of the next sweep, unless the delay changes.
 	dueAt    time.Time
 	delay    time.Duration
@@ -74,19 +74,16 @@ func (s *Sweeper) Run(ctx context.Context) (rows int64, more bool, err error) {
 
 // sweep works on the objects under one cluster ID.
 func (s *Sweeper) sweep(ctx context.Context, state *store.State, cluster string, result *sweep) error {
-	if !s.storeChecked {
-		// A beacon would make the wrong store look right.
-		if err := CheckContents(ctx, s.db, s.objects.Store()); err != nil {
-			return err
-		}
-		s.storeChecked = true
-	}
-
-	found, err := s.survey(ctx, state, cluster)
+	bucket, err := confirmStore(ctx, s.db, s.fenced, s.objects.Store(), state)
 	if err != nil {
 		return err
 	}
-	_, err = s.deleteAll(ctx, found.obsolete[:min(len(found.obsolete), deleteBatch)])
+
+	found, err := s.survey(ctx, bucket, state, cluster)
+	if err != nil {
+		return err
+	}
+	_, err = deleteAll(ctx, s.objects.Store(), found.obsolete[:min(len(found.obsolete), deleteBatch)])
 	if err != nil || !state.HasIndex {
 		return err
 	}
@@ -143,7 +140,7 @@ func (s *Sweeper) deleteDue(ctx context.Context, cluster string, found *survey, 
 		result.stopped = fmt.Errorf(text, object.ProtectedUntil.UTC().Format(time.RFC3339))
 	}
 
-	deleted, err := s.deleteAll(ctx, names)
+	deleted, err := deleteAll(ctx, found.bucket, names)
 	if len(deleted) == 0 {
 		return err
 	}
@@ -156,7 +153,7 @@ func (s *Sweeper) deleteDue(ctx context.Context, cluster string, found *survey, 
 }
 
 // deleteAll goes on after a failure, and returns the names that are gone.
-func (s *Sweeper) deleteAll(ctx context.Context, names []string) (deleted []string, err error) {
+func deleteAll(ctx context.Context, bucket objectstore.Store, names []string) (deleted []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
@@ -165,7 +162,7 @@ func (s *Sweeper) deleteAll(ctx context.Context, names []string) (deleted []stri
 	requests.SetLimit(parallelRequests)
 	for _, name := range names {
 		requests.Go(func() error {
-			if err := s.objects.Store().Delete(ctx, name); err != nil {
+			if err := bucket.Delete(ctx, name); err != nil {
 				return fmt.Errorf("delete %q: %w", name, err)
 			}
 

@@ -39,7 +39,7 @@ func TestAnObjectIsDeletedOnlyAfterItsWholeDelay(t *testing.T) {
 	f.bucket.SetHook(nil)
 	f.sweep()
 	require.Empty(t, f.bucket.objects())
-	require.Len(t, f.bucket.Names(), 1, "only the latest beacon stays")
+	require.Len(t, f.bucket.Names(), 2, "only the marker and the latest beacon stay")
 	require.Zero(t, f.count("object"))
 }
 
@@ -116,7 +116,7 @@ func TestAPhysicalCopyAndItsOriginalStopEachOther(t *testing.T) {
 
 	f.sweepAround(week)
 	require.Empty(t, f.bucket.objects(), "the copy has been gone for a whole delay")
-	require.Len(t, f.bucket.Names(), 1)
+	require.Len(t, f.bucket.Names(), 2)
 	require.Zero(t, f.metric("waggle_object_deletion_stopped"))
 }
 

@@ -32,11 +32,12 @@ func (m *Mover) tier(ctx context.Context, state *store.State, q queue) (outcome,
 
 	var moved map[store.Key]bool
 	if len(p.bodies) > 0 {
-		if err := recordLocation(ctx, m.fenced, m.objects.Store(), state); err != nil {
+		bucket, err := confirmStore(ctx, m.db, m.fenced, m.objects.Store(), state)
+		if err != nil {
 			return outcome{}, err
 		}
 		object := store.Object{Name: objectName(state.Owned[0], q.ID, state.Now), Queue: q.ID, Size: p.size}
-		references, err := m.upload(ctx, object, p.bodies)
+		references, err := m.upload(ctx, bucket, object, p.bodies)
 		if err != nil {
 			return outcome{}, err
 		}
@@ -75,14 +76,8 @@ func (m *Mover) probe(ctx context.Context, state *store.State) error {
 }
 
 // upload writes the object, and returns the references to it. A body that was removed meanwhile leaves zeros.
-func (m *Mover) upload(ctx context.Context, object store.Object, bodies []store.Candidate) ([]store.Segment, error) {
-	if !m.storeChecked {
-		if err := CheckContents(ctx, m.db, m.objects.Store()); err != nil {
-			return nil, err
-		}
-		m.storeChecked = true
-	}
-
+func (m *Mover) upload(ctx context.Context, bucket *confirmedStore, object store.Object, bodies []store.Candidate,
+) ([]store.Segment, error) {
 	hold := m.objects.Transfers().NewHold()
 	defer hold.Release()
 	if err := hold.Resize(ctx, object.Size, requestTimeout); err != nil {
@@ -104,7 +99,7 @@ func (m *Mover) upload(ctx context.Context, object store.Object, bodies []store.
 	if len(references) == 0 {
 		return nil, nil
 	}
-	if err := put(ctx, m.fenced, m.objects.Store(), object, data); err != nil {
+	if err := put(ctx, m.fenced, bucket, object, data); err != nil {
 		m.uploadFailed = true
 		return nil, err
 	}
@@ -139,7 +134,7 @@ func refer(object string, segments []store.Segment) []store.Segment {
 }
 
 // put registers an object and then uploads it, so that an abandoned upload is deleted like any unused object.
-func put(ctx context.Context, w store.Writer, bucket objectstore.Store, object store.Object, data []byte) error {
+func put(ctx context.Context, w store.Writer, bucket *confirmedStore, object store.Object, data []byte) error {
 	if err := store.InsertObject(ctx, w, object, bucket.Location()); err != nil {
 		return fmt.Errorf("register an object: %w", err)
 	}

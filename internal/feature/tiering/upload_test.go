@@ -42,7 +42,12 @@ func TestAnOutageRegistersOnlyOneObject(t *testing.T) {
 		f.push(queue, "p", 1000)
 	}
 
-	f.bucket.Fail(errOutage)
+	f.bucket.SetHook(func(_ context.Context, operation, _ string) error {
+		if operation == "put" {
+			return errOutage
+		}
+		return nil
+	})
 	_, err := m.Settle(f.ctx)
 	require.ErrorIs(t, err, errOutage)
 	require.Equal(t, 1, f.count("object where not complete"))
@@ -50,5 +55,5 @@ func TestAnOutageRegistersOnlyOneObject(t *testing.T) {
 	f.bucket.Fail(nil)
 	m.SkipPauses()
 	require.EqualValues(t, 3, f.settle(m))
-	require.Len(t, f.bucket.Names(), 6, "five objects and a beacon, but no probe")
+	require.Len(t, f.bucket.Names(), 7, "five objects, the marker and a beacon, but no probe")
 }

@@ -179,12 +179,16 @@ func lossRanges(object string, found *contents, places map[int64]store.Place) (l
 }
 
 func (v *verifier) markUnknown(ctx context.Context) error {
-	if _, err := claimedState(ctx, v.db, v.bucket); err != nil {
+	state, err := claimedState(ctx, v.db, v.bucket)
+	if err != nil {
+		return err
+	}
+	if _, err := confirmStore(ctx, v.db, v.db, v.bucket, state); err != nil {
 		return err
 	}
 
 	ctx, work := audit.Begin(ctx, audit.Change{Cluster: true, Action: "objects.mark-unknown"})
-	err := v.findUnknown(ctx)
+	err = v.findUnknown(ctx)
 	work.End(ctx, err)
 	return err
 }

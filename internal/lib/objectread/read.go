@@ -84,7 +84,7 @@ func (r *read) abandon(err error) {
 
 func (r *read) failure() *Error {
 	isDamaged := errors.Is(r.err, objectstore.ErrNotFound) || errors.Is(r.err, errMismatch) ||
-		errors.Is(r.err, objectref.ErrMalformed)
+		errors.Is(r.err, objectref.ErrMalformed) || errors.Is(r.err, objectstore.ErrArchived)
 	return &Error{Object: r.Object, Damaged: isDamaged, Err: r.err}
 }
 

@@ -11,6 +11,10 @@ import (
 // ErrNotFound means that the store works and does not have the object. A missing bucket is another error.
 var ErrNotFound = errors.New("the object does not exist")
 
+// ErrArchived means that an object exists, in a storage class that cannot be read.
+var ErrArchived = errors.New("the object is archived; restore it, copy it to a storage class with immediate access, " +
+	"and remove the rule that `waggle doctor` names")
+
 // Store is one prefix of a bucket, or a directory. Names are relative to it, and separated by slashes. It is safe for
 // concurrent use. Callers set deadlines and retry.
 type Store interface {

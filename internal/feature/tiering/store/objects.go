@@ -41,9 +41,17 @@ func UsedObjects(ctx context.Context, db *pg.DB, after int64) ([]Object, error) 
 	return pg.ReadIndexed(ctx, db, pgx.RowToStructByPos[Object], sql("used_objects"), after, pageSize)
 }
 
-// NewestObjects returns the last objects that segments name.
-func NewestObjects(ctx context.Context, db *pg.DB, limit int) ([]Object, error) {
-	return pg.ReadIndexed(ctx, db, pgx.RowToStructByPos[Object], sql("newest_objects"), limit)
+// Traces name what the database has written to its store. A name is empty if there is no such thing.
+type Traces struct {
+	// Oldest and Newest are objects that segments name.
+	Oldest, Newest string
+	// Beacon is the last recorded beacon. Its upload may have failed.
+	Beacon string
+}
+
+// ReadTraces sets only Newest, unless all is true. The search for Oldest passes the objects that await deletion.
+func ReadTraces(ctx context.Context, db *pg.DB, all bool) (Traces, error) {
+	return only(pg.ReadIndexed(ctx, db, pgx.RowToStructByPos[Traces], sql("traces"), all))
 }
 
 // NextObject returns a queue's next object that a segment names, or nil.

@@ -29,6 +29,8 @@ type State struct {
 	HasIndex, HasObjects bool
 	// Now is the database's time.
 	Now time.Time
+	// Marker names the object that identifies the store. It is empty until one has been uploaded.
+	Marker string
 }
 
 // ReadState returns pg.ErrNotFinalized before the migration.
@@ -39,12 +41,23 @@ func ReadState(ctx context.Context, db *pg.DB) (*State, error) {
 	return only(pg.Read(ctx, db, pgx.RowToAddrOfStructByPos[State], sql("state")))
 }
 
-// RecordLocation records the first location, and returns the one in force.
-func RecordLocation(ctx context.Context, w Writer, location string) (recorded string, err error) {
-	err = write(ctx, w, func(ctx context.Context, tx pg.Tx) error {
-		return tx.QueryRow(ctx, sql("record_location"), location).Scan(&recorded)
+// RecordStore sets State.Location and State.Marker. It fails if another location is recorded. change may be nil.
+func RecordStore(ctx context.Context, w Writer, location, marker string, change *audit.Change) error {
+	return write(ctx, w, func(ctx context.Context, tx pg.Tx) error {
+		var recorded string
+		if err := tx.QueryRow(ctx, sql("record_location"), location).Scan(&recorded); err != nil {
+			return err
+		}
+		if recorded != location {
+			return errLocationChanged
+		}
+
+		if change != nil {
+			audit.Stage(tx, *change)
+		}
+		_, err := tx.Exec(ctx, sql("record_marker"), marker)
+		return err
 	})
-	return recorded, err
 }
 
 // ForgetLocation fails while an object is registered.

@@ -6,5 +6,7 @@ select t.location, t.delete_delay,
        t.deletion_stopped, t.move_error,
        exists (select from pg_index x where x.indexrelid = to_regclass('waggle.segment_object') and x.indisvalid),
        exists (select from waggle.object),
-       clock_timestamp()
+       clock_timestamp(),
+       coalesce((select s.value #>> '{}' from waggle.setting s
+                 where s.name = 'object_store_marker' and t.location <> ''), '')
 from waggle.object_state t left join waggle.installation i on true

@@ -230,7 +230,7 @@
   test: TestOnlyTheRecordedStoreIsUsed
 
 - name: a store at another endpoint is accepted
-  file: internal/feature/tiering/location.go
+  file: internal/feature/tiering/confirmed.go
   old: "return ErrWrongStore"
   new: "return nil"
   package: internal/feature/tiering
@@ -263,3 +263,24 @@
   new: ""
   package: internal/feature/tiering
   test: TestBodiesThatRetentionFailsToRemoveMove
+
+- name: a store that is swapped during an upload gets bodies
+  file: internal/feature/tiering/confirmed.go
+  old: "c.proofs...)\n\tif errors"
+  new: ")\n\tif errors"
+  package: internal/feature/tiering
+  test: TestASwapAtAnyRequestLosesNoBody
+
+- name: an outdated copy of the store gets bodies
+  file: internal/feature/tiering/ownership.go
+  old: "timeOf(b.Name) >= since"
+  new: "true"
+  package: internal/feature/tiering
+  test: TestAnOutdatedCopyOfTheStoreIsRefused
+
+- name: one stray object identifies a store
+  file: internal/feature/tiering/ownership.go
+  old: "traces.Oldest, traces.Newest"
+  new: "traces.Newest"
+  package: internal/feature/tiering
+  test: TestWhatAnEarlierReleaseLeftInAMountPointProvesNothing
