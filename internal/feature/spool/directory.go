@@ -31,6 +31,8 @@ type directory struct {
 	locks     map[string]*flock.Flock // by subdirectory
 	// hasOwn is false while the disk is too full to create own. Replay, which frees space, works without it.
 	hasOwn atomic.Bool
+	// pinned is the root in which own was created, or nil.
+	pinned atomic.Pointer[os.Root]
 }
 
 func openDirectory(ctx context.Context, root string) (*directory, error) {
@@ -87,6 +89,10 @@ func (d *directory) lockOwn() error {
 	_ = syncDirectory(filepath.Dir(filepath.Dir(d.root)))
 	_ = syncDirectory(filepath.Dir(d.root))
 	if err := syncDirectory(d.root); err != nil {
+		return err
+	}
+
+	if err := d.pin(); err != nil {
 		return err
 	}
 
@@ -191,12 +197,14 @@ func (d *directory) close() {
 		_ = lock.Close()
 	}
 	clear(d.locks)
+	d.setPinned(nil)
 }
 
 // restoreDirectory creates the broker's subdirectory if it is missing.
 func (s *Spool) restoreDirectory() error {
-	if s.dir.hasOwn.Load() && !isGone(s.dir.own) {
-		return nil
+	exists := s.dir.hasOwn.Load() && !isGone(s.dir.own)
+	if err := s.checkInPlace(); err != nil || exists {
+		return err
 	}
 	s.adopting.Lock()
 	defer s.adopting.Unlock()

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/google/uuid"
 	"go.uber.org/zap"
@@ -63,6 +64,11 @@ func (s *Spool) nextFile() *file {
 func (s *Spool) adopt(ctx context.Context, force bool) error {
 	s.adopting.Lock()
 	defer s.adopting.Unlock()
+	if err := s.checkInPlace(); err != nil {
+		s.writer.failedAt.Store(time.Now().UnixNano())
+		return err
+	}
+
 	known := map[string]bool{}
 	s.update(func() {
 		s.files = slices.DeleteFunc(s.files, func(f *file) bool { return f.kept != "" && isGone(f.path) })

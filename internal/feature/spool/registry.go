@@ -51,6 +51,9 @@ func (s *Spool) releaseEmpty() {
 
 // release removes the record first: no broker could remove it once the directory is gone.
 func (s *Spool) release(ctx context.Context, dir string) error {
+	if s.dir.isDisplaced() { // it only looks empty
+		return nil
+	}
 	if s.config.DB.UnregisterSpool(ctx, directoryID(dir)) != nil {
 		return nil
 	}

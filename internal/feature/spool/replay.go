@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"slices"
 	"time"
 
@@ -75,7 +74,7 @@ func (s *Spool) replayAll(ctx context.Context) bool {
 }
 
 func (p *pass) run(ctx context.Context) error {
-	handle, err := os.Open(p.file.path)
+	handle, err := p.spool.dir.openFile(p.file.path)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 		return unreadableError{err}
 	} else if err != nil {
@@ -188,7 +187,7 @@ func (p *pass) report(err error) {
 func (p *pass) finish(ctx context.Context) {
 	s, f := p.spool, p.file
 	if p.problem == nil {
-		p.problem = os.Remove(f.path)
+		p.problem = s.dir.removeFile(f.path)
 	}
 	if replayedByPeer := f.adopted && isGone(f.path); p.problem != nil && !replayedByPeer {
 		s.logger.Error("spool file kept", zap.String("code", "WG0443"), zap.String("file", f.path), zap.Int("failed", f.messages-f.stored), zap.Error(p.problem))

@@ -148,6 +148,9 @@ func (w *writer) writeFrames(batch []*write) error {
 	if err := w.out.Sync(); err != nil {
 		return err
 	}
+	if err := w.spool.checkInPlace(); err != nil {
+		return err
+	}
 	if isGone(w.file.path) {
 		_ = w.out.Close() // fails the rollback, which makes the next write start a new file
 		return fmt.Errorf("%s was deleted while in use", w.file.path)

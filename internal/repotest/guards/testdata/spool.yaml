@@ -25,3 +25,10 @@
   new: "false"
   package: internal/feature/spool
   test: TestAPassStartsAgainWhenAFailoverHasLostItsCheckpoint
+
+- name: pushes are spooled into an empty mount point
+  file: internal/feature/spool/displaced.go
+  old: "err != nil || !os.SameFile"
+  new: "err == nil && !os.SameFile"
+  package: internal/feature/spool
+  test: TestNothingIsSpooledIntoAnEmptyMountPoint
