@@ -33,6 +33,10 @@ var Driver = connector.Driver{OpenBucket: open}
 type bucket struct {
 	config *connector.Destination
 	client *minio.Core
+	// role is nil with an access key. Every request must run in its method do.
+	role *roleCache
+	// sender is the transport of client.
+	sender http.RoundTripper
 	// transport reaches the store, and roleTransport the issuer of credentials.
 	transport, roleTransport *http.Transport
 	// lacksConditions is set once the store has refused an upload with If-None-Match, and taken it without.
@@ -64,11 +68,13 @@ func newBucket(config *connector.Destination) (*bucket, error) {
 		lookup = minio.BucketLookupPath
 	}
 
-	keys := credentialsOf(&config.Archive, b.roleTransport)
+	keys, role := credentialsOf(&config.Archive, b.roleTransport)
+	b.role = role
+	b.sender = withAmazonHost(strictTransport{b.transport}, &config.Archive, *endpoint, keys)
 	b.client, err = minio.NewCore(endpoint.Host, &minio.Options{
 		Creds:        keys,
 		Secure:       endpoint.Scheme == "https",
-		Transport:    withAmazonHost(strictTransport{b.transport}, &config.Archive, *endpoint, keys),
+		Transport:    b.sender,
 		Region:       config.SigningRegion(),
 		BucketLookup: lookup,
 		MaxRetries:   1, // the caller retries, without holding the object in memory
@@ -102,7 +108,7 @@ func usesPathStyle(config *connector.Archive, endpoint url.URL) bool {
 // Put implements connector.Bucket.
 func (b *bucket) Put(ctx context.Context, object connector.Object) error {
 	began := time.Now()
-	err := b.upload(ctx, object)
+	err := b.role.do(ctx, func() error { return b.upload(ctx, object) })
 	if err == nil || errors.Is(err, connector.ErrObjectExists) {
 		return err
 	}
@@ -167,12 +173,27 @@ func mayRejectCondition(response minio.ErrorResponse) bool {
 // isTransient reports whether the same upload may succeed if it is sent again.
 func isTransient(response minio.ErrorResponse) bool {
 	switch response.Code {
-	case "RequestTimeout", "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch",
-		"ExpiredToken", "InvalidToken", "TokenRefreshRequired":
+	case "RequestTimeout", "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch":
 		return true
 	default:
-		return strings.HasPrefix(response.Code, "KMS.") // the key service of an encrypted bucket
+		return rejectsCredentials(response) || isThrottled(response) || isFromKMS(response)
 	}
+}
+
+// isThrottled also recognizes the codes that AWS sends with status 400.
+func isThrottled(response minio.ErrorResponse) bool {
+	switch response.Code {
+	case "SlowDown", "RequestLimitExceeded", "TooManyRequestsException":
+		return true
+	default:
+		return strings.Contains(response.Code, "Throttl") || response.StatusCode == http.StatusTooManyRequests
+	}
+}
+
+// isFromKMS reports whether the key service of an encrypted bucket has refused.
+func isFromKMS(response minio.ErrorResponse) bool {
+	isDenied := response.Code == "AccessDenied" && strings.Contains(response.Message, "kms:")
+	return isDenied || strings.HasPrefix(response.Code, "KMS.")
 }
 
 // isRefusal reports whether a response proves that nothing was stored. A proxy's timeout or a server error does not.
@@ -219,6 +240,7 @@ func (b *bucket) put(ctx context.Context, object connector.Object, conditional, 
 
 // Close implements connector.Bucket.
 func (b *bucket) Close() {
+	b.role.stop()
 	b.transport.CloseIdleConnections()
 	b.roleTransport.CloseIdleConnections()
 }

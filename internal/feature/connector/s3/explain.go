@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
-
-	"waggle/internal/feature/connector"
 )
 
 // minMaskedLength keeps a placeholder such as "x" from garbling a message.
@@ -49,11 +47,12 @@ func (b *bucket) failure(op operation, err error, began time.Time) error {
 	return fmt.Errorf("%s bucket %s: %w", op.verb, b.config.Bucket, b.explain(op, err, time.Since(began)))
 }
 
-// mask removes the file's credentials from a text that the store has sent.
+// mask removes the credentials from a text that the store has sent.
 func (b *bucket) mask(text string) string {
-	for _, secret := range []connector.Secret{b.config.SessionToken, b.config.SecretAccessKey, b.config.AccessKeyID} {
+	keys, _ := b.client.GetCreds() // neither provider fails
+	for _, secret := range []string{keys.SessionToken, keys.SecretAccessKey, keys.AccessKeyID} {
 		if len(secret) >= minMaskedLength {
-			text = strings.ReplaceAll(text, string(secret), "***")
+			text = strings.ReplaceAll(text, secret, "***")
 		}
 	}
 	return text
@@ -68,6 +67,12 @@ func (b *bucket) explain(op operation, err error, took time.Duration) error {
 			message = ""
 		}
 		remedy := op.remedyFor(response)
+		if b.role != nil && rejectsCredentials(response) {
+			remedy = "the store rejects the role's credentials; check role, region and this host's clock"
+			if _, failure := b.role.current(); failure != nil {
+				remedy = failure.Error()
+			}
+		}
 		return fmt.Errorf("status %d, %.60q%s: %s", response.StatusCode, response.Code, message, remedy)
 	}
 
@@ -100,7 +105,17 @@ func (op operation) remedyFor(response minio.ErrorResponse) string {
 		return "check that endpoint is the store's S3 API, and that it takes uploads with Signature Version 4"
 	}
 
+	if isFromKMS(response) && !isThrottled(response) {
+		return "check that the bucket's KMS key is enabled, and allows kms:GenerateDataKey and kms:Decrypt"
+	}
+
 	switch response.Code {
+	case "AllAccessDisabled", "AccountProblem", "InvalidPayer", "NotSignedUp":
+		return "the bucket or its account is disabled; contact the store's provider"
+	case "ConditionalRequestConflict", "OperationAborted":
+		return "another request was changing the object; " + op.ifFailing
+	case "RequestTimeout", "IncompleteBody":
+		return "the store did not receive the whole request; " + op.ifSlow
 	case "NoSuchBucket":
 		return "create the bucket, or correct bucket and pathStyle"
 	case "InvalidAccessKeyId":
@@ -113,13 +128,14 @@ func (op operation) remedyFor(response minio.ErrorResponse) string {
 		return "check that the bucket exists, and that the credentials have " + op.permission
 	case "RequestTimeTooSkewed":
 		return "correct this host's clock"
-	case "AuthorizationHeaderMalformed", "PermanentRedirect", "InvalidRegion", "IllegalLocationConstraintException":
+	case "AuthorizationHeaderMalformed", "PermanentRedirect", "InvalidRegion", "IllegalLocationConstraintException",
+		"TemporaryRedirect", "Redirect":
 		return "set region to the bucket's region"
 	case "BadDigest", "XAmzContentSHA256Mismatch":
 		return "the object was damaged on its way, and will be sent again"
 	}
 
-	if response.StatusCode >= http.StatusInternalServerError || response.StatusCode == http.StatusTooManyRequests {
+	if response.StatusCode >= http.StatusInternalServerError || isThrottled(response) {
 		return "the store is failing or overloaded; " + op.ifFailing
 	}
 	return "check endpoint, region and pathStyle"

@@ -39,17 +39,17 @@ func (e *roleError) Error() string {
 // roleProvider asks the one issuer that the file names. The library's own provider would choose an issuer from
 // environment variables.
 type roleProvider struct {
-	credentials.Expiry
 	role   *connector.Role
 	region string
 	client *http.Client
 }
 
-func credentialsOf(config *connector.Archive, transport *http.Transport) *credentials.Credentials {
+// credentialsOf returns no cache for an access key.
+func credentialsOf(config *connector.Archive, transport *http.Transport) (*credentials.Credentials, *roleCache) {
 	if config.Role == nil {
 		return credentials.NewStaticV4(
 			string(config.AccessKeyID), string(config.SecretAccessKey), string(config.SessionToken),
-		)
+		), nil
 	}
 
 	if config.Role.Type != "web-identity" {
@@ -60,20 +60,12 @@ func credentialsOf(config *connector.Archive, transport *http.Transport) *creden
 		Timeout:       roleTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	return credentials.New(&roleProvider{role: config.Role, region: config.SigningRegion(), client: client})
+	cache := &roleCache{provider: &roleProvider{role: config.Role, region: config.SigningRegion(), client: client}}
+	return credentials.New(cache), cache
 }
 
-// Retrieve implements credentials.Provider.
-func (p *roleProvider) Retrieve() (credentials.Value, error) { return p.RetrieveWithCredContext(nil) }
-
-// RetrieveWithCredContext implements credentials.Provider. The library calls it under a lock, and again when 80% of
-// the credentials' lifetime has passed.
-func (p *roleProvider) RetrieveWithCredContext(cc *credentials.CredContext) (value credentials.Value, err error) {
-	ctx := context.Background()
-	if cc != nil && cc.Context != nil {
-		ctx = cc.Context
-	}
-
+// fetch asks the issuer for credentials.
+func (p *roleProvider) fetch(ctx context.Context) (value credentials.Value, err error) {
 	switch p.role.Type {
 	case "web-identity":
 		value, err = p.fromWebIdentity(ctx)
@@ -92,8 +84,6 @@ func (p *roleProvider) RetrieveWithCredContext(cc *credentials.CredContext) (val
 	if err != nil {
 		return credentials.Value{}, &roleError{kind: p.role.Type, cause: err}
 	}
-
-	p.SetExpiration(value.Expiration, credentials.DefaultExpiryWindow)
 	return value, nil
 }
 

@@ -53,7 +53,7 @@ func (s *store) Location() string {
 func (s *store) Put(ctx context.Context, name string, body []byte) error {
 	began := time.Now()
 	object := connector.Object{Name: s.prefix + name, ContentType: segmentsType, Body: body}
-	if err := s.bucket.upload(ctx, object); err != nil {
+	if err := s.bucket.role.do(ctx, func() error { return s.bucket.upload(ctx, object) }); err != nil {
 		return s.bucket.failure(storePut, err, began)
 	}
 	return nil
@@ -65,10 +65,18 @@ func (s *store) Get(ctx context.Context, name string, offset, length int64) (io.
 	var options minio.GetObjectOptions
 	options.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+max(length, 1)-1))
 
-	body, info, header, err := s.bucket.client.GetObject(ctx, s.bucket.config.Bucket, s.prefix+name, options)
+	var body io.ReadCloser
+	var info minio.ObjectInfo
+	var header http.Header
+	err := s.bucket.role.do(ctx, func() (err error) {
+		body, info, header, err = s.bucket.client.GetObject(ctx, s.bucket.config.Bucket, s.prefix+name, options)
+		return err
+	})
 	switch response := minio.ToErrorResponse(err); {
 	case response.Code == minio.NoSuchKey:
 		return nil, objectstore.ErrNotFound
+	case response.Code == "InvalidObjectState":
+		return nil, objectstore.ErrArchived
 	case response.StatusCode == http.StatusRequestedRangeNotSatisfiable:
 		return http.NoBody, nil
 	case err != nil:
@@ -87,18 +95,31 @@ func (s *store) Get(ctx context.Context, name string, offset, length int64) (io.
 func (s *store) List(ctx context.Context, folder string, visit func(objectstore.Info) error) error {
 	began := time.Now()
 	options := minio.ListObjectsOptions{Prefix: s.prefix + folder, Recursive: true, FetchOwner: new(false)}
-	for listed := range s.bucket.client.ListObjectsIter(ctx, s.bucket.config.Bucket, options) {
-		if listed.Err != nil {
-			return s.bucket.failure(storeList, listed.Err, began)
-		}
-		if !strings.HasPrefix(listed.Key, options.Prefix) || strings.HasSuffix(listed.Key, "/") {
-			continue // some stores list their folders
-		}
+	var visitErr error
+	list := func() error {
+		for listed := range s.bucket.client.ListObjectsIter(ctx, s.bucket.config.Bucket, options) {
+			if listed.Err != nil {
+				return listed.Err
+			}
+			options.StartAfter = listed.Key // an attempt with new credentials continues here
+			name, isBelow := strings.CutPrefix(listed.Key, options.Prefix)
+			if !isBelow || strings.HasSuffix(listed.Key, "/") {
+				continue // some stores list their folders
+			}
 
-		info := objectstore.Info{Name: listed.Key[len(s.prefix):], Size: listed.Size, Modified: listed.LastModified}
-		if err := visit(info); err != nil {
-			return err
+			visitErr = visit(objectstore.Info{Name: folder + name, Size: listed.Size, Modified: listed.LastModified})
+			if visitErr != nil {
+				break
+			}
 		}
+		return nil
+	}
+
+	if err := s.bucket.role.do(ctx, list); err != nil {
+		return s.bucket.failure(storeList, err, began)
+	}
+	if visitErr != nil {
+		return visitErr
 	}
 	return ctx.Err() // the library ends a cancelled listing as if it were complete
 }
@@ -106,7 +127,9 @@ func (s *store) List(ctx context.Context, folder string, visit func(objectstore.
 // Delete implements objectstore.Store.
 func (s *store) Delete(ctx context.Context, name string) error {
 	began := time.Now()
-	err := s.bucket.client.RemoveObject(ctx, s.bucket.config.Bucket, s.prefix+name, minio.RemoveObjectOptions{})
+	err := s.bucket.role.do(ctx, func() error {
+		return s.bucket.client.RemoveObject(ctx, s.bucket.config.Bucket, s.prefix+name, minio.RemoveObjectOptions{})
+	})
 	if err != nil && minio.ToErrorResponse(err).Code != minio.NoSuchKey { // Google Cloud Storage reports that
 		return s.bucket.failure(storeDelete, err, began)
 	}
