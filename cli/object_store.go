@@ -54,7 +54,7 @@ func objectStoreError(path string, err error) error {
 	return &node.ConfigError{Flag: "object-store", Value: path, Cause: err.Error()}
 }
 
-// probeObjectStore tries each operation on the store, if there is one.
+// probeObjectStore tries each operation on the store, if there is one, and warns about its bucket's rules.
 func probeObjectStore(ctx context.Context, path string, stderr io.Writer) error {
 	store, warnings, err := loadObjectStore(path)
 	if err != nil || store == nil {
@@ -64,7 +64,20 @@ func probeObjectStore(ctx context.Context, path string, stderr io.Writer) error 
 	for _, warning := range warnings {
 		printf(stderr, "warning: %v\n", warning)
 	}
-	return objectStoreError(path, objectstore.Check(ctx, store))
+	if err := objectstore.Check(ctx, store); err != nil {
+		return objectStoreError(path, err)
+	}
+
+	report := func(level string, texts []string, remedy string) {
+		for _, text := range texts {
+			printf(stderr, "%s: --object-store: %s. %s\n", level, text, remedy)
+		}
+	}
+	rules := objectstore.CheckRules(ctx, store)
+	report("warning", rules.Unsafe, objectstore.UnsafeRemedy)
+	report("warning", rules.VersionsKept, objectstore.VersionsRemedy)
+	report("note", rules.Unknown, objectstore.UnknownRemedy)
+	return nil
 }
 
 // prepareDevObjectStore creates the directory unless the path looks like a file's, and warns if the store fails. The

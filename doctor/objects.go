@@ -21,12 +21,16 @@ type objectFacts struct {
 	// untested is the location of a store that is in use and was not configured.
 	untested string
 	findings []*health.Finding
+	rules    objectstore.RuleReport
 }
 
 // askObjectStore tries the store, and reads what the database knows of it.
 func (f *Facts) askObjectStore(ctx context.Context, config *Config) {
 	if config.ObjectStore != nil {
 		f.objects.failure = objectstore.Check(ctx, config.ObjectStore)
+	}
+	if f.objects.failure == nil {
+		f.objects.rules = objectstore.CheckRules(ctx, config.ObjectStore)
 	}
 	if !f.Database.mayUseObjects() {
 		return
@@ -87,6 +91,15 @@ func objects(f *Facts) (out []Finding) {
 	}
 	if f.objects.untested != "" {
 		out = append(out, found("object-store-untested", "the object store %s was not tested", f.objects.untested))
+	}
+	for _, text := range f.objects.rules.Unsafe {
+		out = append(out, found("object-lifecycle-unsafe", "%s", text))
+	}
+	for _, text := range f.objects.rules.VersionsKept {
+		out = append(out, found("object-versions-kept", "%s", text))
+	}
+	for _, text := range f.objects.rules.Unknown {
+		out = append(out, found("object-lifecycle-unknown", "%s", text))
 	}
 	for _, finding := range f.objects.findings {
 		out = append(out, shared(finding))

@@ -1,11 +1,13 @@
 package doctor
 
 import (
+	"context"
 	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/lib/objectstore"
 	"waggle/internal/testkit/featuretest"
 	"waggle/internal/testkit/memstore"
 	"waggle/pg"
@@ -41,4 +43,20 @@ func TestObjectStorageIsExamined(t *testing.T) {
 	store.Fail(errors.New("no route"))
 	report = examine(t, Config{ObjectStore: store})
 	require.Contains(t, requireFinding(t, report, "object-store-failing").Text, "no route")
+}
+
+type storeWithRules struct{ objectstore.Store }
+
+func (storeWithRules) CheckRules(context.Context) objectstore.RuleReport {
+	return objectstore.RuleReport{
+		Unsafe: []string{"expires"}, VersionsKept: []string{"versioning"}, Unknown: []string{"denied"},
+	}
+}
+
+func TestBucketRulesAreExamined(t *testing.T) {
+	t.Parallel()
+	report := examine(t, Config{ObjectStore: storeWithRules{memstore.New()}})
+	require.Equal(t, "expires", requireFinding(t, report, "object-lifecycle-unsafe").Text)
+	require.Equal(t, "versioning", requireFinding(t, report, "object-versions-kept").Text)
+	require.Equal(t, "denied", requireFinding(t, report, "object-lifecycle-unknown").Text)
 }

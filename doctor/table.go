@@ -1,6 +1,9 @@
 package doctor
 
-import "waggle/internal/lib/health"
+import (
+	"waggle/internal/lib/health"
+	"waggle/internal/lib/objectstore"
+)
 
 // table holds every kind of finding. A name keeps its meaning over versions; texts may change.
 var table = []Kind{
@@ -240,6 +243,21 @@ var table = []Kind{
 		"object-store-missing", Problem,
 		"Queues are tiered, and a live broker has no `--object-store`, or another one.",
 		health.StoreMissingRemedy,
+	},
+	{
+		"object-lifecycle-unsafe", Problem,
+		"A rule of the bucket expires tiered objects, or moves them to a storage class that needs a restore.",
+		objectstore.UnsafeRemedy,
+	},
+	{
+		"object-versions-kept", Warning,
+		"The bucket's versioning is enabled or suspended, and no rule expires all old versions below the prefix.",
+		objectstore.VersionsRemedy,
+	},
+	{
+		"object-lifecycle-unknown", Remark,
+		"The store denies or lacks the requests for its versioning or lifecycle rules.",
+		objectstore.UnknownRemedy,
 	},
 	{
 		"object-store-untested", Remark,
