@@ -137,13 +137,25 @@ func (c *queueConfig) setVisibility(seconds int64) {
 
 // retention exceeds every period for a queue that keeps its messages forever.
 func (c *queueConfig) retention() int64 {
-	if !c.options.RetentionEnabled || c.options.RetentionSeconds == 0 {
-		return math.MaxInt64
+	seconds := int64(math.MaxInt64)
+	if c.options.RetentionEnabled && c.options.RetentionSeconds > 0 {
+		seconds = int64(c.options.RetentionSeconds)
 	}
-	return int64(c.options.RetentionSeconds)
+	if c.options.MaxWaitTimeSeconds > 0 {
+		seconds = min(seconds, int64(c.options.MaxWaitTimeSeconds))
+	}
+	return seconds
 }
 
 func (c *queueConfig) setRetention(seconds int64) {
+	if seconds == c.retention() {
+		return
+	}
+	if int64(c.options.MaxWaitTimeSeconds) < seconds {
+		c.options.MaxWaitTimeSeconds = 0
+		c.changed["maxWaitTimeSeconds"] = nil
+	}
+
 	// retentionEnabled also switches on completedRetentionSeconds, which the client has not asked for.
 	if !c.options.RetentionEnabled {
 		c.changed["completedRetentionSeconds"] = nil
@@ -155,15 +167,25 @@ func (c *queueConfig) setRetention(seconds int64) {
 	c.changed["retentionSeconds"] = seconds
 }
 
+// delay includes the options that hold every message of the queue back.
 func (c *queueConfig) delay() int64 {
+	held := int64(max(c.options.DelayedProcessing, c.options.WindowBuffer))
 	if isFIFO(c.name) {
-		return int64(c.options.DelayedProcessing)
+		return held
 	}
-	return c.settings.DelaySeconds
+	return held + c.settings.DelaySeconds
 }
 
 func (c *queueConfig) setDelay(seconds int64) {
+	if seconds == c.delay() {
+		return
+	}
+
+	c.options.WindowBuffer = 0
+	c.changed["windowBuffer"] = nil
 	if !isFIFO(c.name) {
+		c.options.DelayedProcessing = 0
+		c.changed["delayedProcessing"] = nil
 		c.settings.DelaySeconds = seconds
 		return
 	}

@@ -46,6 +46,10 @@ func (s *Service) newConfig(name string) *queueConfig {
 		"completedRetentionSeconds": deletedRetentionSeconds,
 		// Compaction would remove all but the last message of each message group.
 		"compaction": nil,
+		// These would contradict MessageRetentionPeriod and DelaySeconds.
+		"maxWaitTimeSeconds": nil,
+		"delayedProcessing":  nil,
+		"windowBuffer":       nil,
 	}
 	if isFIFO(name) {
 		c.changed["dedupWindowSeconds"] = fifoDedupWindowSeconds
