@@ -92,7 +92,12 @@ func (b *Broker) PreviewQueue(ctx context.Context, req ConfigureRequest, earlier
 	if req.Task != nil {
 		row.Task = *req.Task
 	}
-	row.Options, _, err = mergeOptions(row.Options, false, false, req.Options)
+	if len(found) == 0 {
+		sent := b.config.QueueDefaults.expected(req.Options).Under(req.Options)
+		row.Options, _, err = mergeOptions([]byte("{}"), true, false, sent)
+	} else {
+		row.Options, _, err = mergeOptions(row.Options, false, false, req.Options)
+	}
 	if err != nil {
 		return before, after, err
 	}

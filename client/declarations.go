@@ -112,7 +112,7 @@ func (c *Client) ApplyDeclaration(ctx context.Context, d Declaration, p Preview)
 
 	switch d.Kind {
 	case DeclaredQueue:
-		body := map[string]any{"queue": d.Queue, "options": p.Changed(), "createOnly": !p.Exists}
+		body := map[string]any{"queue": d.Queue, "options": p.queueOptions(d), "createOnly": !p.Exists}
 		if p.Exists {
 			body["ifVersion"] = p.Version
 		}
@@ -126,9 +126,29 @@ func (c *Client) ApplyDeclaration(ctx context.Context, d Declaration, p Preview)
 		_, err := c.callGroupSettings(ctx, http.MethodPut, d.Name, d.Queue, body)
 		return err
 	case DeclaredSchedule:
-		return c.putDeclaredSchedule(ctx, d.Name, maps.Clone(p.After))
+		settings := maps.Clone(p.After)
+		if _, declared := d.Settings["paused"]; !declared && string(settings["paused"]) == "false" {
+			delete(settings, "paused") // an operator may have paused the schedule since the preview
+		}
+		return c.putDeclaredSchedule(ctx, d.Name, settings)
 	}
 	return fmt.Errorf("%w: kind %q: must be queue, group or schedule", ErrInvalid, d.Kind)
+}
+
+// queueOptions returns the options to send. A new queue also gets those that are declared with the broker's default
+// value, because a default can yield to another option.
+func (p *Preview) queueOptions(d Declaration) map[string]json.RawMessage {
+	options := p.Changed()
+	if p.Exists {
+		return options
+	}
+
+	for name := range d.Settings {
+		if value, known := p.After[name]; known {
+			options[name] = value
+		}
+	}
+	return options
 }
 
 // putDeclaredSchedule inserts the payload itself, because the encoder would remove its white space.
