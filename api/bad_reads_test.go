@@ -63,6 +63,7 @@ func badReads() map[string][]BadInput {
 
 	wrong("GET /api/v1/status/versions", BadInput{Target: "/api/v1/status/versions", Says: "queue is required"})
 	wrong("GET /api/v1/status/size", BadInput{Target: "/api/v1/status/size", Says: "queue is required"})
+	wrong("POST /api/v1/unmark", BadInput{Target: "/api/v1/unmark", Body: `{}`, Says: "queue is required"})
 	wrong("POST /api/v1/purge", BadInput{Target: "/api/v1/purge", Body: `{}`, Says: "queue is required"},
 		BadInput{Target: "/api/v1/purge", Body: `{"queue":"q","partition":"p"}`, Says: "queue is the only accepted field"})
 

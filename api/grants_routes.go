@@ -31,6 +31,7 @@ var routeResources = map[string]routeResource{
 	"POST /api/v1/configure/preview":            inHandler,
 	"GET /api/v1/resources/declarations":        filtered,
 	"POST /api/v1/purge":                        inHandler,
+	"POST /api/v1/unmark":                       inHandler,
 	"GET /api/v1/resources/queues":              filtered,
 	"GET /api/v1/resources/queues/:queue":       queueInPath(0, grant.ToInspect),
 	"DELETE /api/v1/resources/queues/:queue":    queueInPath(0, grant.ToManage),

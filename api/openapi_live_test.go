@@ -78,6 +78,8 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	check(400, "GET", "/api/v1/status/versions", "/api/v1/status/versions?queue=bills&cursor=x", "")
 	check(404, "POST", "/api/v1/purge", "/api/v1/purge", `{"queue":"empty"}`)
 	check(200, "POST", "/api/v1/configure", "/api/v1/configure", `{"queue":"empty"}`)
+	check(404, "POST", "/api/v1/unmark", "/api/v1/unmark", `{"queue":"none"}`)
+	check(200, "POST", "/api/v1/unmark", "/api/v1/unmark", `{"queue":"empty"}`)
 	check(200, "POST", "/api/v1/purge", "/api/v1/purge", `{"queue":"empty"}`)
 	check(404, "GET", "/api/v1/status/delivery", "/api/v1/status/delivery?queue=none", "")
 	check(404, "GET", "/api/v1/status/delivery", "/api/v1/status/delivery?queue=bills&partition=none", "")

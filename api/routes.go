@@ -63,6 +63,7 @@ func (s *Server) routes() []*route {
 		{pattern: "/api/v1/lease/:leaseId/extend", scoped: true, methods: post(s.extend)},
 		{pattern: "/api/v1/configure", scoped: true, methods: post(s.configure)},
 		{pattern: "/api/v1/purge", scoped: true, methods: post(s.purgeQueue)},
+		{pattern: "/api/v1/unmark", scoped: true, methods: post(s.unmarkQueue)},
 
 		{pattern: "/api/v1/resources/queues", scoped: true, methods: look(s.listQueues)},
 		{pattern: "/api/v1/resources/queues/:queue/depth", scoped: true, methods: look(s.showDepth)},

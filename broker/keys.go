@@ -58,9 +58,14 @@ type requirements struct {
 	defaultPartition string
 	// version, if not 0, is the only version of the queue that may take the records.
 	version int64
+	// topic says that the queue must have its Kafka mark.
+	topic bool
 }
 
 func (r requirements) metBy(q *queue) bool {
+	if r.topic && !q.options.Topic() {
+		return false
+	}
 	return q.format >= r.format && r.defaultMetBy(q) && (r.version == 0 || r.version == q.version) &&
 		(r.keyPartitions == 0 || q.options.Keyed() && q.options.KeyPartitions == r.keyPartitions)
 }
@@ -241,7 +246,8 @@ func checkKeyPartitions(ctx context.Context, tx pg.ConfigureTx, before, after []
 	changed, _ := options.Parse(after)
 	if old.Topic() && changed.KeyPartitions < old.KeyPartitions {
 		reason := "keyPartitions cannot go below " + strconv.Itoa(old.KeyPartitions) +
-			", because Kafka clients use the queue: use a new queue for fewer partitions"
+			", because Kafka clients use the queue: use a new queue for fewer partitions, " +
+			"or run `waggle queue unmark` if they no longer do"
 		return &InvalidOptionError{Invalid: []string{"keyPartitions"}, Reason: reason}
 	}
 	if !old.Keyed() || old.KeyPartitions == changed.KeyPartitions {

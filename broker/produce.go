@@ -172,7 +172,7 @@ func (c *produceCall) store() ([]int64, error) {
 	g := &pushGroup{
 		queue:     c.queue,
 		partition: c.partition,
-		requires:  requirements{format: c.format},
+		requires:  requirements{format: c.format, topic: true},
 		produced:  produced,
 		done:      func() { close(done) },
 	}

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -14,6 +15,10 @@ import (
 // ErrUnknownTopic means that a queue does not exist, or that a partition number is not below its keyPartitions.
 var ErrUnknownTopic = errors.New("unknown topic or partition")
 
+// markCacheAge is how long UseTopic trusts a cached mark. Without the mesh, nothing tells a broker that only serves
+// fetches and commits that the mark has been removed.
+const markCacheAge = time.Minute
+
 // UseTopic marks a queue as used through the Kafka protocol, and returns its ID and its number of partitions. From
 // then on that number can only grow, and idle partitions are kept.
 //
@@ -21,13 +26,44 @@ var ErrUnknownTopic = errors.New("unknown topic or partition")
 // partitions. It returns ErrUnknownTopic if there is no such queue or partition.
 func (b *Broker) UseTopic(ctx context.Context, tenant uuid.UUID, name string, partition int) (Topic, error) {
 	q, err := pg.Reloaded(ctx, b.db, func(ctx context.Context) (*queue, error) {
-		return b.topicQueue(ctx, queueKey{tenant, name}, partition, segment.Format)
+		key := queueKey{tenant, name}
+		if q := b.catalog.cached(key); q != nil && time.Since(q.readAt) > markCacheAge {
+			if _, err := b.catalog.refresh(ctx, key); err != nil {
+				return nil, err
+			}
+		}
+		return b.topicQueue(ctx, key, partition, segment.Format)
 	})
 	if err != nil {
 		return Topic{}, err
 	}
 	return Topic{QueueID: q.id, Partitions: q.options.KeyPartitions}, nil
 }
+
+// PeekTopic is UseTopic for requests that must not mark the queue.
+func (b *Broker) PeekTopic(ctx context.Context, tenant uuid.UUID, name string, partition int) (Topic, error) {
+	if partition < 0 || !storableName(name) {
+		return Topic{}, ErrUnknownTopic
+	}
+
+	q, err := pg.Reloaded(ctx, b.db, func(ctx context.Context) (*queue, error) {
+		key := queueKey{tenant, name}
+		if q := b.catalog.cached(key); q != nil && partition < q.options.KeyPartitions {
+			return q, pg.Rely(ctx, q.history)
+		}
+		return b.catalog.refresh(ctx, key)
+	})
+	if err != nil {
+		return Topic{}, err
+	}
+	if q == nil || partition >= q.options.KeyPartitions {
+		return Topic{}, ErrUnknownTopic
+	}
+	return Topic{QueueID: q.id, Partitions: q.options.KeyPartitions}, nil
+}
+
+// TopicLookup is Broker.UseTopic or Broker.PeekTopic.
+type TopicLookup func(ctx context.Context, tenant uuid.UUID, name string, partition int) (Topic, error)
 
 // TopicSettings returns Options.TopicSettings of a partition's queue, or ErrUnknownTopic. Unless reload is set, it
 // answers from the cache if it can, without checking the partition.

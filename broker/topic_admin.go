@@ -9,6 +9,9 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/options"
+	"waggle/internal/lib/audit"
+	"waggle/internal/lib/migration"
+	"waggle/internal/lib/objectref"
 	"waggle/pg"
 )
 
@@ -28,6 +31,12 @@ func (o Options) TopicSettings() string { return (*options.Options)(&o).TopicSet
 
 // ErrTopicExists refuses to create a topic whose name a queue already has.
 var ErrTopicExists = errors.New("topic already exists")
+
+// ErrTopicInUse refuses to remove the mark of a queue that has Kafka offsets or recent Kafka producers.
+var ErrTopicInUse = errors.New("the queue is in use as a Kafka topic")
+
+// errNotMarked rolls back the removal of a mark that does not exist.
+var errNotMarked = errors.New("the queue is not marked")
 
 // errValidated rolls back a request that only validates.
 var errValidated = errors.New("validated")
@@ -51,7 +60,12 @@ func (b *Broker) TopicDefaults() (Options, error) {
 	if err != nil {
 		return Options{}, err
 	}
-	return ParseOptions(document)
+
+	defaults, err := ParseOptions(document)
+	if b.config.QueueDefaults.isTiered() {
+		defaults.Storage = objectref.StorageTiered
+	}
+	return defaults, err
 }
 
 // CreateTopic creates a marked queue. Of racing calls, all but one return ErrTopicExists.
@@ -103,6 +117,76 @@ func (b *Broker) DeleteTopic(ctx context.Context, tenant uuid.UUID, topic TopicS
 		return false, nil
 	}
 	return b.deleteQueue(ctx, tenant, topic.Name, id)
+}
+
+// UnmarkTopic removes the mark that UseTopic sets, and reports whether the queue had it. It may return
+// ErrUnknownTopic, ErrTopicInUse or ErrNotFinalized. A client that still uses the queue marks it again.
+func (b *Broker) UnmarkTopic(ctx context.Context, tenant uuid.UUID, name string) (removed bool, err error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), dbTimeout)
+	defer cancel()
+	if !storableName(name) {
+		return false, ErrUnknownTopic
+	}
+	err = b.db.RequireStep(ctx, migration.KafkaTransactions)
+	if errors.Is(err, pg.ErrNotFinalized) {
+		return false, optionNotFinalizedError("removing a Kafka mark")
+	}
+	if err != nil {
+		return false, unreachable(err)
+	}
+
+	unmark := func(tx pg.ConfigureTx, row pg.Queue, created bool) (_ pg.Queue, err error) {
+		if created {
+			return row, ErrUnknownTopic
+		}
+		row.Options, err = withoutMark(ctx, tx, row.Options)
+		return row, err
+	}
+	key := queueKey{tenant, name}
+	change := audit.Change{Tenant: tenant, Action: "queue.unmark", Queue: name}
+	row, err := b.db.ConfigureWith(audit.Attach(ctx, &change), newQueue(key), unmark)
+	if errors.Is(err, errNotMarked) {
+		return false, nil
+	}
+	if err != nil {
+		return false, unreachable(err)
+	}
+
+	b.catalog.invalidate(key)
+	b.watch.reconfigured(&tenant, name)
+	b.hints.Invalidate(tenant, name, row.Version)
+	return true, nil
+}
+
+// withoutMark returns the options document without the marker, unless Kafka clients depend on it.
+func withoutMark(ctx context.Context, tx pg.ConfigureTx, document []byte) ([]byte, error) {
+	current, err := options.Parse(document)
+	if err != nil {
+		return nil, err
+	}
+	if !current.Topic() {
+		return nil, errNotMarked
+	}
+
+	window := Options(current).ProducerWindow()
+	group, produced, err := tx.KafkaUsers(ctx, current.KeyPartitions, window)
+	switch {
+	case err != nil:
+		return nil, err
+	case group != "":
+		return nil, fmt.Errorf("%w: group %q has Kafka offsets; delete them with a Kafka admin client, "+
+			"which keeps the positions of other consumers", ErrTopicInUse, group)
+	case produced:
+		return nil, fmt.Errorf("%w: it has recent records with producer timestamps, or an open transaction; "+
+			"stop its Kafka producers and wait %s", ErrTopicInUse, window)
+	}
+
+	var members map[string]json.RawMessage
+	if err := json.Unmarshal(document, &members); err != nil {
+		return nil, fmt.Errorf("read queue options: %w", err)
+	}
+	delete(members, options.TopicMarker)
+	return json.Marshal(members)
 }
 
 // writeTopic applies a request to the options document that base returns, in one transaction.

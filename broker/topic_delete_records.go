@@ -18,7 +18,7 @@ const EndOfLog = -1
 // after which some of the records may be gone.
 func (b *Broker) DeleteRecords(ctx context.Context, tenant uuid.UUID, at TopicPartition, offset int64) (int64, error) {
 	ctx = pg.OneHistory(ctx)
-	known, err := b.useTopics(ctx, tenant, []TopicPartition{at})
+	known, err := lookUpTopics(ctx, b.UseTopic, tenant, []TopicPartition{at})
 	if err != nil {
 		return 0, unavailable(err)
 	}

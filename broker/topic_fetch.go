@@ -42,6 +42,8 @@ type TopicFetch struct {
 	MinBytes int
 	// MaxWait is how long to wait for MinBytes.
 	MaxWait time.Duration
+	// Peek leaves the queues unmarked, for a read whose records reach no client.
+	Peek bool
 }
 
 // TopicFetchEntry asks for the records of one partition.
@@ -86,7 +88,11 @@ func (b *Broker) FetchTopics(ctx context.Context, request TopicFetch) (logs []To
 		partitions[i] = request.Entries[i].TopicPartition
 		logs[i].Err = ErrUnknownTopic
 	}
-	known, err := b.useTopics(ctx, request.Tenant, partitions)
+	lookup := b.UseTopic
+	if request.Peek {
+		lookup = b.PeekTopic
+	}
+	known, err := lookUpTopics(ctx, lookup, request.Tenant, partitions)
 	if err != nil {
 		return nil, nil, unavailable(err)
 	}

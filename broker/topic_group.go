@@ -44,6 +44,27 @@ func (b *Broker) AddTopicGroup(ctx context.Context, tenant uuid.UUID, name, grou
 	return Topic{QueueID: q.id, Partitions: q.options.KeyPartitions}, nil
 }
 
+// DeleteTopicGroup is DeleteGroup for Kafka clients: it keeps the positions that other protocols use, and their group.
+// It reports whether it has deleted anything. The caller checks the grants.
+func (b *Broker) DeleteTopicGroup(ctx context.Context, tenant uuid.UUID, name, group string) (bool, error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), groupTimeout)
+	defer cancel()
+
+	moved, gone, err := b.db.DeleteKafkaGroup(ctx, pg.QueueName{Tenant: tenant, Name: name}, group)
+	if errors.Is(err, pg.ErrNoQueue) || errors.Is(err, pg.ErrNoGroup) {
+		return false, nil
+	}
+	if err != nil {
+		return false, unreachable(err)
+	}
+
+	changed := gone || moved.Cursors > 0
+	if changed {
+		b.cursorsMoved(tenant, name, group, moved, gone)
+	}
+	return changed, nil
+}
+
 // TouchPartitions asks the statistics to count partitions again, after their cursors were written elsewhere.
 func (b *Broker) TouchPartitions(ids []int64) {
 	for _, id := range ids {

@@ -44,7 +44,7 @@ type TopicOffsets struct {
 	FoundAt time.Time
 }
 
-// TopicOffsets answers each query at the same index, from the database.
+// TopicOffsets answers each query at the same index, from the database. It marks no queue.
 func (b *Broker) TopicOffsets(ctx context.Context, tenant uuid.UUID, queries []OffsetQuery) ([]TopicOffsets, error) {
 	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
 	defer cancel()
@@ -59,7 +59,7 @@ func (b *Broker) topicOffsets(ctx context.Context, tenant uuid.UUID, queries []O
 	for i := range queries {
 		partitions[i] = queries[i].TopicPartition
 	}
-	known, err := b.useTopics(ctx, tenant, partitions)
+	known, err := lookUpTopics(ctx, b.PeekTopic, tenant, partitions)
 	if err != nil {
 		return nil, unavailable(err)
 	}
@@ -106,8 +106,9 @@ type knownPartitions struct {
 	queues  []int64
 }
 
-// useTopics calls UseTopic for each topic, at most twice however many of its partitions are unknown.
-func (b *Broker) useTopics(ctx context.Context, tenant uuid.UUID, list []TopicPartition) (knownPartitions, error) {
+// lookUpTopics calls lookup for each topic, at most twice however many of its partitions are unknown.
+func lookUpTopics(ctx context.Context, lookup TopicLookup, tenant uuid.UUID, list []TopicPartition,
+) (knownPartitions, error) {
 	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
 	defer cancel()
 
@@ -118,9 +119,9 @@ func (b *Broker) useTopics(ctx context.Context, tenant uuid.UUID, list []TopicPa
 
 	topics := make(map[string]Topic, len(highest))
 	for name, partition := range highest {
-		topic, err := b.UseTopic(ctx, tenant, name, partition)
+		topic, err := lookup(ctx, tenant, name, partition)
 		if errors.Is(err, ErrUnknownTopic) && partition > 0 {
-			topic, err = b.UseTopic(ctx, tenant, name, 0)
+			topic, err = lookup(ctx, tenant, name, 0)
 		}
 		if err != nil && !errors.Is(err, ErrUnknownTopic) {
 			return knownPartitions{}, err

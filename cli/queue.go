@@ -28,6 +28,7 @@ type QueueCmd struct {
 	Get       queueGetCmd       `cmd:"" help:"Print the latest message of a key in a compacted queue."`
 	Tombstone queueTombstoneCmd `cmd:"" help:"Delete a key from a compacted queue by pushing a null payload."`
 	Versions  queueVersionsCmd  `cmd:"" help:"Count unconsumed messages and dead letters by schema version."`
+	Unmark    queueUnmarkCmd    `cmd:"" help:"Remove a queue's Kafka mark, so that idle partitions are cleaned up."`
 	Purge     queuePurgeCmd     `cmd:"" help:"Remove all messages of a queue. Options, groups and dead letters stay."`
 	Delete    QueueDeleteCmd    `cmd:"" help:"Delete a queue and all its data."`
 }
@@ -154,7 +155,7 @@ type QueueConfigureCmd struct {
 	Options   []string `arg:"" optional:"" name:"option=value" help:"Options to set, such as leaseTime=30s or retentionSeconds=7d. An empty value (leaseTime=) restores the default."`
 	Namespace *string  `env:"-" help:"Namespace for discovery."`
 	Task      *string  `env:"-" help:"Task for discovery."`
-	Replace   bool     `env:"-" help:"Reset all other options to their defaults."`
+	Replace   bool     `env:"-" help:"Reset all other options to their defaults. A paused queue stays paused."`
 	IfVersion int64    `env:"-" help:"Apply the change only if the stored options have this version."`
 }
 

@@ -2,7 +2,9 @@ package pg
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"waggle/internal/lib/migration"
@@ -52,6 +54,105 @@ func (f *Fenced) CleanKafkaGroups(ctx context.Context) (rows int64, more bool, e
 		return 0, false, err
 	}
 	return f.clean(ctx, "kafka_delete_abandoned", kafkaAbandonedAfter)
+}
+
+// KafkaOffsetDeletion says what the deletion of a Kafka offset has done to a cursor.
+type KafkaOffsetDeletion struct {
+	// Topic and Number name the partition.
+	Topic  string
+	Number int32
+	// Changed says that there was a Kafka offset.
+	Changed bool
+	// Foreign says that the position belongs to consumers of other protocols, and that Kafka clients still see it.
+	Foreign bool
+}
+
+// QueueKafkaOffsetDeletion adds the statement that deletes a group's Kafka offsets in some partitions, each given by a
+// topic and the number at its index. It keeps the positions that other protocols use. The transaction must have locked
+// the consumer groups. report is called for each cursor when the batch is sent.
+func QueueKafkaOffsetDeletion(batch *pgx.Batch, tenant uuid.UUID, group string, topics []string, numbers []int32,
+	report func(KafkaOffsetDeletion),
+) {
+	query := batch.Queue(statement("kafka_delete_offsets"), [16]byte(tenant), group, topics, numbers)
+	query.Query(func(rows pgx.Rows) error {
+		cursors, err := pgx.CollectRows(rows, pgx.RowToStructByPos[KafkaOffsetDeletion])
+		for _, cursor := range cursors {
+			report(cursor)
+		}
+		return err
+	})
+}
+
+// DeleteKafkaGroup deletes a group's Kafka offsets in a queue, which moved counts. Unless other protocols use the
+// group, it also deletes its row and reports it gone. It returns ErrNoQueue or ErrNoGroup if there is no such row.
+func (d *DB) DeleteKafkaGroup(ctx context.Context, queue QueueName, group string) (moved Moved, gone bool, err error) {
+	err = d.write(ctx, func(tx pgx.Tx) (err error) {
+		var id int64
+		id, moved, err = holdKafkaGroup(ctx, tx, queue, group)
+		if err != nil {
+			return err
+		}
+		numbers, err := collect(ctx, tx, "kafka_group_partitions", pgx.RowTo[int32], moved.Queue, id)
+		if err != nil {
+			return err
+		}
+
+		batch := &pgx.Batch{}
+		topics := slices.Repeat([]string{queue.Name}, len(numbers))
+		QueueKafkaOffsetDeletion(batch, queue.Tenant, group, topics, numbers, func(cursor KafkaOffsetDeletion) {
+			if cursor.Changed {
+				moved.Cursors++
+			}
+		})
+		batch.Queue(statement("kafka_group_unused"), id).QueryRow(func(row pgx.Row) error { return row.Scan(&gone) })
+		if err := tx.SendBatch(ctx, batch).Close(); err != nil {
+			return err
+		}
+		if err := auditGroupDeletion(ctx, tx, queue, group, moved, gone); err != nil {
+			return err
+		}
+
+		switch {
+		case gone:
+			return deleteUnusedGroup(ctx, tx, moved.Queue, id, group)
+		case moved.Cursors > 0:
+			return tx.QueryRow(ctx, statement("bump_generation"), moved.Queue, group).Scan(&id, &moved.Generation)
+		}
+		return nil
+	})
+	if err != nil {
+		return Moved{}, false, fmt.Errorf("delete Kafka group: %w", err)
+	}
+	return moved, gone, nil
+}
+
+// holdKafkaGroup locks a consumer group, after making sure that no member or open transaction can commit for it.
+func holdKafkaGroup(ctx context.Context, tx pgx.Tx, queue QueueName, group string) (id int64, held Moved, err error) {
+	if _, err := evictKafkaGroup(ctx, tx, queue, group); err != nil {
+		return 0, held, err
+	}
+	held.Queue, err = holdNamed(ctx, tx, queue)
+	if err != nil {
+		return 0, held, err
+	}
+	if err := forgetPendingOffsets(ctx, tx, held.Queue, group, nil); err != nil {
+		return 0, held, err
+	}
+
+	err = tx.QueryRow(ctx, statement("hold_group"), held.Queue, group).Scan(&id, &held.Generation)
+	if errors.Is(err, pgx.ErrNoRows) {
+		err = ErrNoGroup
+	}
+	return id, held, err
+}
+
+// deleteUnusedGroup deletes a locked group with partition delivery that has no cursors.
+func deleteUnusedGroup(ctx context.Context, tx pgx.Tx, queue, id int64, name string) error {
+	if err := returnReplays(ctx, tx, queue, []string{name}, allNames); err != nil {
+		return err
+	}
+	_, err := tx.Exec(ctx, statement("delete_group_row"), id)
+	return err
 }
 
 // kafkaGroupsExist reports whether the schema has Kafka groups. A cached schema version could be out of date.

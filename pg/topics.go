@@ -2,6 +2,7 @@ package pg
 
 import (
 	"context"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
@@ -22,6 +23,15 @@ type ListedTopic struct {
 // ListTopics returns up to limit of the tenant's queues whose names Kafka allows. Marked queues come first.
 func (d *DB) ListTopics(ctx context.Context, tenant uuid.UUID, limit int) ([]ListedTopic, error) {
 	return Read(ctx, d, pgx.RowToStructByPos[ListedTopic], statement("list_topics"), [16]byte(tenant), limit)
+}
+
+// KafkaUsers returns a group that has Kafka offsets in a topic with that many partitions, if any, and whether a Kafka
+// producer has used it within the window. It needs the migration of Kafka transactions.
+func (c ConfigureTx) KafkaUsers(ctx context.Context, partitions int, window time.Duration,
+) (group string, produced bool, err error) {
+	row := c.tx.QueryRow(ctx, statement("kafka_topic_users"), c.queue, partitions, window.Seconds())
+	err = row.Scan(&group, &produced)
+	return group, produced, err
 }
 
 // HiddenPartitions describes a queue that Kafka clients use, and that retains messages which they cannot see.

@@ -98,6 +98,8 @@ func levelBelow(method, below string) Level {
 		return Admin
 	case below == "purge":
 		return Admin
+	case below == "unmark":
+		return Admin
 	case below == "push":
 		return WriteOnly
 	}

@@ -10,6 +10,7 @@ import (
 func TestLevelOfFeatureRoutes(t *testing.T) {
 	t.Parallel()
 	for request, want := range map[string]Level{
+		"POST /api/v1/unmark":               Admin,
 		"POST /api/v1/purge":                Admin,
 		"POST /api/v1/system/spool/replay":  Admin,
 		"POST /api/v1/system/spool/forget":  Admin,

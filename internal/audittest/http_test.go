@@ -101,6 +101,9 @@ func (w *httpWalk) queues() {
 	w.records("POST configure", `{"queue":"q","options":{"paused":false}}`, "")
 	assert.Equal(w.t, 400, w.send("POST configure", `{"queue":"refused","options":{"keyPartitions":-1}}`).Status)
 
+	testkit.RunSQL(w.t, w.conn, `update waggle.queue set options = options || '{"kafka":true}' where name = 'q'`)
+	w.once("POST unmark", `{"queue":"q"}`, "queue.unmark q/q ?")
+
 	w.push("q", 2)
 	w.once("POST purge", `{"queue":"q"}`, "queue.purge q/q messages: 2")
 	w.once("DELETE resources/queues/{q}", "", "queue.delete q/q .*retryLimit: was 6.*")

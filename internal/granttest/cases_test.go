@@ -87,6 +87,7 @@ var walks = []struct {
 		`PUT schedules/new {"cron":"0 0 29 2 *","queue":"{q}"}`, "DELETE schedules/new",
 		`PUT schedules/{q} {"cron":"0 0 29 2 *","queue":"own"}`,
 		`POST ephemeral/configure {"queue":"{q}"}`, `POST ephemeral/reset {"queue":"{q}"}`,
+		`POST unmark {"queue":"{q}"}`,
 		"DELETE ephemeral/queue/{q}", `POST purge {"queue":"{q}"}`, "DELETE resources/queues/{q}",
 	}},
 	{"manage:{q}", notManage, []string{"DELETE dlq/{letter}", "POST schedules/{q}/run"}},

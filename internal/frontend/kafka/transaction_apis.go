@@ -194,7 +194,7 @@ func (c *call) forbiddenTargets(topics []kmsg.AddPartitionsToTxnRequestTopic) ma
 
 func (h *transactionHandlers) unknownPartitions(ctx context.Context, c *call, partitions []store.Partition,
 ) (map[store.Partition]bool, error) {
-	_, unknown, err := group.FindQueues(ctx, h.server.env.Broker, c.tenant, partitions)
+	_, unknown, err := group.FindQueues(ctx, h.server.env.Broker.PeekTopic, c.tenant, partitions)
 	return partitionSet(unknown), err
 }
 

@@ -82,7 +82,7 @@ func (c *Coordinator) List(ctx context.Context, tenant uuid.UUID) ([]store.Liste
 	return groups, nil
 }
 
-// Delete removes an empty group and its cursors in all topics. Queues that Kafka clients have never used keep theirs.
+// Delete removes an empty group and its Kafka offsets in all topics. Positions that HTTP or SQS consumers use stay.
 // A member that joins meanwhile is evicted.
 func (c *Coordinator) Delete(ctx context.Context, key Key) error {
 	if err := CheckID(key.Name); err != nil {
@@ -93,6 +93,7 @@ func (c *Coordinator) Delete(ctx context.Context, key Key) error {
 		return err
 	}
 
+	var hadMembers bool
 	_, err = c.transition(ctx, key, func(ctx context.Context, tx *store.Tx) error {
 		if err := permitOf(ctx).checkTopics(key.Name, tx.Topics...); err != nil {
 			return err
@@ -100,7 +101,8 @@ func (c *Coordinator) Delete(ctx context.Context, key Key) error {
 		if tx.Phase != state.Empty {
 			return kerr.NonEmptyGroup
 		}
-		if tx.ProtocolType == "" && len(topics) == 0 {
+		hadMembers = tx.ProtocolType != ""
+		if !hadMembers && len(topics) == 0 {
 			return kerr.GroupIDNotFound
 		}
 		return tx.Delete(ctx)
@@ -109,19 +111,27 @@ func (c *Coordinator) Delete(ctx context.Context, key Key) error {
 		return err
 	}
 
-	if len(topics) == 0 { // otherwise each topic gets an entry
-		audit.Record(ctx, audit.Change{Tenant: key.Tenant, Action: "group.delete", Target: key.Name})
-	}
+	hadOffsets := false
 	for _, topic := range topics {
-		if _, err := c.broker.DeleteGroup(ctx, key.Tenant, key.Name, &topic, true); err != nil {
+		changed, err := c.broker.DeleteTopicGroup(ctx, key.Tenant, topic, key.Name)
+		if err != nil {
 			return err
 		}
+		hadOffsets = hadOffsets || changed
 	}
+
+	if hadOffsets { // each topic has its entry in the audit trail
+		return nil
+	}
+	if !hadMembers {
+		return kerr.GroupIDNotFound
+	}
+	audit.Record(ctx, audit.Change{Tenant: key.Tenant, Action: "group.delete", Target: key.Name})
 	return nil
 }
 
-// DeleteOffsets deletes cursors in topics that no member subscribes to. It returns the refusal of each partition that
-// has one.
+// DeleteOffsets deletes offsets in topics that no member subscribes to. It returns the refusal of each partition that
+// has one. A position of HTTP or SQS consumers is refused as if they were members.
 func (c *Coordinator) DeleteOffsets(ctx context.Context, key Key, partitions []Partition) (map[Partition]error, error) {
 	if err := CheckID(key.Name); err != nil {
 		return nil, err
@@ -131,7 +141,8 @@ func (c *Coordinator) DeleteOffsets(ctx context.Context, key Key, partitions []P
 		return nil, err
 	}
 	forbidden := func(p Partition) bool { return permitOf(ctx).checkTopics(key.Name, p.Topic) != nil }
-	_, unknown, err := FindQueues(ctx, c.broker, key.Tenant, slices.DeleteFunc(slices.Clone(partitions), forbidden))
+	allowed := slices.DeleteFunc(slices.Clone(partitions), forbidden)
+	_, unknown, err := FindQueues(ctx, c.broker.PeekTopic, key.Tenant, allowed)
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +176,12 @@ func (c *Coordinator) DeleteOffsets(ctx context.Context, key Key, partitions []P
 				numbers = append(numbers, partition.Number)
 			}
 		}
-		return tx.DeleteOffsets(ctx, names, numbers)
+
+		kept, err := tx.DeleteOffsets(ctx, names, numbers)
+		for _, partition := range kept {
+			refusals[partition] = kerr.GroupSubscribedToTopic
+		}
+		return err
 	})
 	return refusals, err
 }

@@ -128,7 +128,7 @@ func (c *Coordinator) commit(ctx context.Context, request *commit) error {
 		return err
 	}
 
-	queues, unknown, err := FindQueues(ctx, c.broker, request.key.Tenant, request.partitions())
+	queues, unknown, err := FindQueues(ctx, c.broker.UseTopic, request.key.Tenant, request.partitions())
 	if err != nil {
 		return err
 	}
@@ -240,11 +240,11 @@ func (r *commit) refuse(partition Partition, err error) {
 }
 
 // FindQueues returns the queue ID of each topic that exists, perhaps from the cache, and the partitions that do not.
-func FindQueues(ctx context.Context, b *broker.Broker, tenant uuid.UUID, partitions []Partition,
+func FindQueues(ctx context.Context, lookup broker.TopicLookup, tenant uuid.UUID, partitions []Partition,
 ) (queues map[string]int64, unknown []Partition, err error) {
 	queues = map[string]int64{}
 	for name, numbers := range byTopic(partitions) {
-		topic, err := findTopic(ctx, b, tenant, name, slices.Max(numbers))
+		topic, err := findTopic(ctx, lookup, tenant, name, slices.Max(numbers))
 		if err != nil && !errors.Is(err, broker.ErrUnknownTopic) {
 			return nil, nil, err
 		}
@@ -260,15 +260,15 @@ func FindQueues(ctx context.Context, b *broker.Broker, tenant uuid.UUID, partiti
 }
 
 // findTopic reads the topic again if the cached one lacks the highest partition that is wanted.
-func findTopic(ctx context.Context, b *broker.Broker, tenant uuid.UUID, name string, highest int32,
+func findTopic(ctx context.Context, lookup broker.TopicLookup, tenant uuid.UUID, name string, highest int32,
 ) (broker.Topic, error) {
 	if !topicname.Valid(name) {
 		return broker.Topic{}, broker.ErrUnknownTopic
 	}
 
-	topic, err := b.UseTopic(ctx, tenant, name, int(highest))
+	topic, err := lookup(ctx, tenant, name, int(highest))
 	if errors.Is(err, broker.ErrUnknownTopic) && highest != 0 {
-		return b.UseTopic(ctx, tenant, name, 0)
+		return lookup(ctx, tenant, name, 0)
 	}
 	return topic, err
 }

@@ -129,6 +129,7 @@ func (l *partitionLog) read(ctx context.Context, span store.Span, yield func(Rec
 func (l *partitionLog) fetch(ctx context.Context, span store.Span, yield func(Record) bool) (int64, error) {
 	entry := broker.TopicFetchEntry{TopicPartition: l.name, Offset: span.First, MaxBytes: span.Bytes}
 	request := broker.TopicFetch{Tenant: l.tenant, Entries: []broker.TopicFetchEntry{entry}, MaxBytes: span.Bytes}
+	request.Peek = true
 	logs, release, err := l.env.Broker.FetchTopics(ctx, request)
 	if err != nil {
 		return 0, err

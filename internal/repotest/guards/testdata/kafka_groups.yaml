@@ -134,7 +134,7 @@
   test: TestGroupsOfTenantsAreSeparate
 
 - name: offsets of another tenant are deleted
-  file: internal/frontend/kafka/group/store/delete_offsets.sql
+  file: pg/sql/kafka/kafka_delete_offsets.sql
   old: "q.tenant = $1"
   new: "$1::uuid is not null"
   package: internal/frontend/kafka
@@ -230,3 +230,17 @@
   new: "or false and"
   package: internal/frontend/kafka/group
   test: TestAssignmentDoesNotCompleteTheBacklog
+
+- name: a Kafka deletion takes a position that pops have moved
+  file: pg/sql/kafka/kafka_delete_offsets.sql
+  old: " and c.attempt_offset < 0"
+  new: ""
+  package: internal/frontend/kafka/group
+  test: TestKafkaDeletionsKeepThePositionsOfOtherConsumers
+
+- name: a Kafka deletion takes the position of a registered group
+  file: pg/sql/kafka/kafka_delete_offsets.sql
+  old: "g.registered_at is not null as"
+  new: "false as"
+  package: internal/frontend/kafka/group
+  test: TestASharedPositionLosesOnlyItsKafkaOffset

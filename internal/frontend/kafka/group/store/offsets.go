@@ -143,23 +143,32 @@ func Offsets(ctx context.Context, db *pg.DB, key Key, topics []string, defaultPa
 	return found, err
 }
 
-// DeleteOffsets deletes the group's cursors in some partitions, each given by a topic and the number at its index.
-func (t *Tx) DeleteOffsets(ctx context.Context, topics []string, numbers []int32) error {
+// DeleteOffsets deletes the group's offsets in some partitions, each given by a topic and the number at its index. It
+// returns those whose positions belong to other protocols.
+func (t *Tx) DeleteOffsets(ctx context.Context, topics []string, numbers []int32) ([]txnstore.Partition, error) {
+	var kept []txnstore.Partition
+	deleted := map[string]int{}
 	batch := &pgx.Batch{}
 	batch.Queue(sql("delete_offsets_queues"), t.key.Tenant, t.key.Name, topics)
-	batch.Queue(sql("delete_offsets"), t.key.Tenant, t.key.Name, topics, numbers).Query(t.auditDeletedOffsets)
-	return t.tx.SendBatch(ctx, batch).Close()
-}
-
-func (t *Tx) auditDeletedOffsets(rows pgx.Rows) error {
-	change := audit.Change{Tenant: t.key.Tenant, Action: "group.delete-offsets", Target: t.key.Name}
-	var partitions int
-	_, err := pgx.ForEachRow(rows, []any{&change.Queue, &partitions}, func() error {
-		change.Details = audit.Values{"partitions": partitions}
-		audit.Stage(t.tx, change)
-		return nil
+	pg.QueueKafkaOffsetDeletion(batch, t.key.Tenant, t.key.Name, topics, numbers, func(cursor pg.KafkaOffsetDeletion) {
+		if cursor.Foreign {
+			kept = append(kept, txnstore.Partition{Topic: cursor.Topic, Number: cursor.Number})
+		}
+		if cursor.Changed {
+			deleted[cursor.Topic]++
+		}
 	})
-	return err
+	if err := t.tx.SendBatch(ctx, batch).Close(); err != nil {
+		return nil, err
+	}
+
+	for topic, partitions := range deleted {
+		audit.Stage(t.tx, audit.Change{
+			Tenant: t.key.Tenant, Action: "group.delete-offsets", Queue: topic, Target: t.key.Name,
+			Details: audit.Values{"partitions": partitions},
+		})
+	}
+	return kept, nil
 }
 
 // Topics returns the topics in which a group has a row, with partition delivery.
