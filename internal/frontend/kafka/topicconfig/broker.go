@@ -1,6 +1,7 @@
 package topicconfig
 
 import (
+	"maps"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,6 +14,7 @@ import (
 // the options of a new topic.
 func DescribeBroker(id int32, autoCreate bool, defaults broker.Options) []Setting {
 	topic := mappedValues(defaults)
+	maps.Copy(topic, imposedValues(defaults, defaults))
 	settings := []Setting{
 		{Name: "auto.create.topics.enable", Value: strconv.FormatBool(autoCreate), Type: kmsg.ConfigTypeBoolean},
 		{Name: "broker.id", Value: strconv.Itoa(int(id)), Type: kmsg.ConfigTypeInt},
@@ -22,7 +24,7 @@ func DescribeBroker(id int32, autoCreate bool, defaults broker.Options) []Settin
 		{Name: "log.cleaner.min.compaction.lag.ms", Value: topic[compactionLag], Type: kmsg.ConfigTypeLong},
 		{Name: "log.cleanup.policy", Value: topic[cleanupPolicy], Type: kmsg.ConfigTypeList},
 		{Name: "log.message.timestamp.type", Value: "CreateTime", Type: kmsg.ConfigTypeString},
-		{Name: "log.retention.bytes", Value: "-1", Type: kmsg.ConfigTypeLong},
+		{Name: "log.retention.bytes", Value: topic[retentionBytes], Type: kmsg.ConfigTypeLong},
 		{Name: "log.retention.ms", Value: topic[retention], Type: kmsg.ConfigTypeLong},
 		{Name: "message.max.bytes", Value: strconv.Itoa(produce.MaxBatchBytes), Type: kmsg.ConfigTypeInt},
 		{Name: "min.insync.replicas", Value: "1", Type: kmsg.ConfigTypeInt},

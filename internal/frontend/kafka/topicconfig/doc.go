@@ -1,8 +1,9 @@
 // Package topicconfig translates between Kafka's topic settings and queue options. It does no I/O.
 //
-// A setting is of one of four kinds:
+// A setting is of one of five kinds:
 //
 //   - A mapped setting sets queue options. Times are rounded up to seconds, so nothing is deleted early.
+//   - A mirrored setting reports a queue option. Clients can write that value back, or switch the option off.
 //   - A limit is checked for each batch of a Kafka producer.
 //   - A fixed setting describes behavior that cannot change. Only values that describe it truly are accepted.
 //   - A tuning setting concerns what does not exist here, such as replicas or log files, and has no effect.

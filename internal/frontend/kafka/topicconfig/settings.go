@@ -68,8 +68,10 @@ var definitions = map[string]definition{
 	"max.decompressed.message.bytes": fixed(kmsg.ConfigTypeInt,
 		"every topic accepts 64 MiB after decompression", strconv.Itoa(produce.MaxPlainBytes), "2147483639"),
 	"message.timestamp.type": fixed(kmsg.ConfigTypeString, "records keep the producer's timestamp", "CreateTime"),
-	"remote.storage.enable":  fixed(kmsg.ConfigTypeBoolean, "use the queue option storage=tiered", "false"),
-	"retention.bytes":        fixed(kmsg.ConfigTypeLong, "use retention.ms, or the queue option maxBytes", "-1"),
+
+	// Mirrored.
+	remoteStorage:  mirror(kmsg.ConfigTypeBoolean, "use the queue option storage=tiered", "false"),
+	retentionBytes: mirror(kmsg.ConfigTypeLong, "use retention.ms, or the queue option maxBytes", "-1"),
 
 	// Tuning, with Kafka's defaults.
 	"compression.type": {oneOf("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"), "producer", noCodec},
@@ -117,4 +119,11 @@ func fixed(kind kmsg.ConfigType, reason string, accepted ...string) definition {
 	values.kind = kind
 	values.rule += ": " + reason
 	return definition{values, accepted[0], "Cannot change: " + reason + "."}
+}
+
+// mirror defines a setting that reports a queue option, and that the value off switches off.
+func mirror(kind kmsg.ConfigType, remedy, off string) definition {
+	defined := fixed(kind, remedy, off)
+	defined.documentation = "Applies to the whole topic, and can only be changed to " + off + ": " + remedy + "."
+	return defined
 }

@@ -55,10 +55,11 @@ type Setting struct {
 
 // Describe returns the settings of a queue, by name. defaults are the options of a new topic.
 func Describe(current, defaults broker.Options) []Setting {
-	declared, defaultValues := declaredValues(current), mappedValues(defaults)
+	declared, defaultValues := declaredValues(current, defaults), mappedValues(defaults)
 	values := mappedValues(current)
 	maps.Copy(values, declared)
 
+	imposed := imposedValues(current, defaults)
 	settings := make([]Setting, 0, len(names))
 	for _, name := range names {
 		_, isDeclared := declared[name]
@@ -78,16 +79,27 @@ func Describe(current, defaults broker.Options) []Setting {
 		if isDeclared || setting.Value != setting.Default {
 			setting.Source = kmsg.ConfigSourceDynamicTopicConfig
 		}
+		if value, isImposed := imposed[name]; isImposed {
+			setting.Value = value
+		}
+		if setting.Source == kmsg.ConfigSourceDefaultConfig {
+			setting.Default = setting.Value
+		}
 		settings = append(settings, setting)
 	}
 	return settings
 }
 
 // declaredValues returns the settings that clients have set, without those that the options no longer match.
-func declaredValues(options broker.Options) map[string]string {
+func declaredValues(options, defaults broker.Options) map[string]string {
 	declared := parseDeclared(options.TopicSettings())
 	for name, value := range mappedValues(options) {
 		if inEffect(name, declared[name]) != value {
+			delete(declared, name)
+		}
+	}
+	for name, value := range mirroredValues(options, defaults) {
+		if declared[name] != value {
 			delete(declared, name)
 		}
 	}
@@ -125,9 +137,11 @@ func ResetOthers(edits []Edit) []Edit {
 
 // Apply returns the queue options to set for the edits, or an *Error. defaults are the options of a new topic.
 func Apply(current, defaults broker.Options, edits []Edit) (map[string]any, error) {
-	declared, defaultValues := declaredValues(current), mappedValues(defaults)
+	declared, defaultValues := declaredValues(current, defaults), mappedValues(defaults)
 	values := mappedValues(current)
 	maps.Copy(values, declared)
+	before := maps.Clone(declared)
+	mirrored := mirroredValues(current, defaults)
 
 	edited := map[string]bool{}
 	for _, edit := range edits {
@@ -139,6 +153,10 @@ func Apply(current, defaults broker.Options, edits []Edit) (map[string]any, erro
 		if edit.Op == kmsg.IncrementalAlterConfigOpDelete {
 			values[edit.Name] = defaultValues[edit.Name]
 			delete(declared, edit.Name)
+			continue
+		}
+		if value, isMirrored := mirrored[edit.Name]; isMirrored && edit.sets(value) {
+			declared[edit.Name] = value
 			continue
 		}
 		value, err := edit.result(values[edit.Name])
@@ -158,8 +176,13 @@ func Apply(current, defaults broker.Options, edits []Edit) (map[string]any, erro
 	}
 
 	options := mappedOptions(current, values, edited)
+	overrides{current: current, defaults: defaults, before: before, after: declared, options: options}.apply(edited)
 	options[broker.TopicSettingsKey] = declared
 	return options, nil
+}
+
+func (e Edit) sets(value string) bool {
+	return e.Op == kmsg.IncrementalAlterConfigOpSet && e.Value != nil && *e.Value == value
 }
 
 // result returns the setting's value after an edit other than a deletion. Its error is an *Error or errNotStored.
