@@ -110,6 +110,10 @@ var routeResources = map[string]routeResource{
 	"POST " + groupOfQueue + "/messages/dead-letter":       queueInPath(1, grant.ToManage),
 	"POST " + groupOfQueue + "/messages/cancel":            queueInPath(1, grant.ToManage),
 
+	// The filters that a group's workers expect.
+	"GET /api/v1/resources/worker-filters":  inHandler,
+	"POST /api/v1/resources/worker-filters": inHandler,
+
 	// The key-value store.
 	"POST /api/v1/kv":                     inHandler,
 	"GET /api/v1/kv/:ns/:key":             inHandler,
