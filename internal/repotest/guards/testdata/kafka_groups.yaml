@@ -244,3 +244,10 @@
   new: "false as"
   package: internal/frontend/kafka/group
   test: TestASharedPositionLosesOnlyItsKafkaOffset
+
+- name: a transaction of another tenant keeps a mark
+  file: pg/sql/kafka/kafka_topic_users.sql
+  old: "t.tenant = q.tenant and "
+  new: ""
+  package: internal/frontend/kafka/group
+  test: TestUnmarkWaitsForKafkaClients
