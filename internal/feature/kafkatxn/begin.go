@@ -2,6 +2,7 @@ package kafkatxn
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -42,6 +43,12 @@ func (s *Service) Init(ctx context.Context, sender Sender, timeout time.Duration
 				return nil
 			default:
 				return ErrFenced
+			}
+
+			// The lost history may have issued the next epochs already. The epoch does not return to 0, which tells
+			// Flink that an ID has never been used.
+			if t.Outdated {
+				t.Producer.ID = newProducer().ID
 			}
 
 			// The last epoch is kept for fencing a producer whose transaction is overdue.
@@ -86,7 +93,7 @@ func (s *Service) AddPartitions(ctx context.Context, sender Sender, partitions [
 		return tooMany
 	}
 
-	return s.serve(ctx, sender.Key, asOwner(sender, func(first *pgx.Batch) decision {
+	return s.add(ctx, sender.Key, asOwner(sender, func(first *pgx.Batch) decision {
 		others := store.CountOpen(first, sender.Tenant, sender.id())
 		added := store.AddPartitions(first, sender.Tenant, sender.id(), partitions)
 		return func(t *store.Transaction, second *pgx.Batch) error {
@@ -103,7 +110,7 @@ func (s *Service) AddPartitions(ctx context.Context, sender Sender, partitions [
 
 // AddGroup lets the transaction commit offsets of a group. It opens the transaction if necessary.
 func (s *Service) AddGroup(ctx context.Context, sender Sender, group string) error {
-	return s.serve(ctx, sender.Key, asOwner(sender, func(first *pgx.Batch) decision {
+	return s.add(ctx, sender.Key, asOwner(sender, func(first *pgx.Batch) decision {
 		others := store.CountOpen(first, sender.Tenant, sender.id())
 		return func(t *store.Transaction, second *pgx.Batch) error {
 			if slices.Contains(t.Groups, group) {
@@ -117,6 +124,16 @@ func (s *Service) AddGroup(ctx context.Context, sender Sender, group string) err
 			return s.open(t, *others, second)
 		}
 	}))
+}
+
+// add serves a request that can open a transaction. An outdated producer may only have been idle, so it is treated like
+// one whose ID has expired: clients can then abort and initialize again, whereas being fenced is fatal.
+func (s *Service) add(ctx context.Context, key Key, w work) error {
+	err := s.serve(ctx, key, w)
+	if errors.Is(err, errOutdated) {
+		return ErrUnknownProducer
+	}
+	return err
 }
 
 func (s *Service) open(t *store.Transaction, others int64, batch *pgx.Batch) error {

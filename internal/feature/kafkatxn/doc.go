@@ -8,4 +8,7 @@
 // Brokers keep no state, so any of them serves any request. Each request takes the advisory lock of its transactional
 // ID first. Staging shares that lock, and locks one row for each partition. A refused request changes nothing, except
 // that it aborts an overdue transaction.
+//
+// A failover or restore can take back any part of a transaction, including its start, and requests do not say which
+// transaction they belong to. A producer ID is therefore valid only in the history of the database that issued it.
 package kafkatxn

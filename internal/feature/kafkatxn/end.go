@@ -34,6 +34,9 @@ func (s *Service) Abort(ctx context.Context, sender Sender) error {
 			return end(t, store.Aborted, second)
 		}
 	}))
+	if errors.Is(err, errOutdated) { // nothing is open, and clients abort before they initialize again
+		return nil
+	}
 	if err == nil && !repeated {
 		s.aborted.Inc()
 	}

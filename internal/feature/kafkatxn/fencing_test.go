@@ -97,25 +97,6 @@ func TestIdleIDsAreDeletedAfterAWeek(t *testing.T) {
 	require.Zero(t, f.count("waggle.kafka_transaction_partition"))
 }
 
-func TestAFailoverAbortsOnlyTransactionsWithAGroup(t *testing.T) {
-	f := newFixture(t, kafkatxn.Limits{})
-	has, adds, without := f.producer("a"), f.producer("b"), f.producer("c")
-	has.sendOffset(1)
-	adds.send("2")
-	without.send("3")
-
-	f.exec("insert into waggle.kafka_epoch select epoch + 1, now(), server from waggle.kafka_epoch")
-	require.NoError(t, adds.addGroup("g"))
-	has.requireFenced()
-	adds.requireFenced()
-	require.NoError(t, without.end(true))
-	require.Equal(t, []string{"3"}, f.popped())
-
-	without.sendOffset(4)
-	require.NoError(t, without.end(true))
-	f.requireCommitted(4)
-}
-
 func TestTenantsShareNothing(t *testing.T) {
 	f := newFixture(t, kafkatxn.Limits{})
 	p := f.producer("a")

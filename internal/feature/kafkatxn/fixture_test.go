@@ -27,6 +27,8 @@ type fixture struct {
 	cluster *kafkatest.Cluster
 	conns   []*kafkatest.Conn
 	sent    int
+	// adjust, unless nil, changes each request before it is sent.
+	adjust func(kmsg.Request)
 }
 
 func newFixture(t *testing.T, limits kafkatxn.Limits) *fixture {
@@ -50,6 +52,9 @@ func (f *fixture) create(topic string) {
 }
 
 func do[R kmsg.Response](f *fixture, request kmsg.Request) R {
+	if f.adjust != nil {
+		f.adjust(request)
+	}
 	f.sent++
 	return kafkatest.Do[R](f.conns[f.sent%len(f.conns)], request)
 }

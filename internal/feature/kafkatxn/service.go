@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -41,6 +42,9 @@ var (
 
 	// errOverdue becomes ErrFenced once the abort is stored.
 	errOverdue = errors.New("the transaction is overdue")
+	// errOutdated refuses a producer whose earlier requests the database may have lost.
+	errOutdated = fmt.Errorf("%w: the database failed over, crashed or was restored; initialize the producer again",
+		ErrFenced)
 )
 
 // Limits bound transactions. A zero field selects its default.
@@ -144,7 +148,10 @@ func (s *Service) admit(ctx context.Context, key Key) error {
 	if key.Name == "" || len(key.Name) > maxName || !utf8.ValidString(key.Name) || strings.Contains(key.Name, "\x00") {
 		return ErrName
 	}
-	return s.env.DB.RequireStep(ctx, migration.KafkaTransactions)
+	if err := s.env.DB.RequireStep(ctx, migration.KafkaTransactions); err != nil {
+		return err
+	}
+	return s.env.DB.ConfirmServer(ctx)
 }
 
 // checkProducer returns nil if the producer may use the transactional ID. t is nil if that does not exist.
@@ -156,6 +163,8 @@ func checkProducer(t *store.Transaction, producer store.Producer) error {
 		return ErrFenced
 	case t.Overdue:
 		return errOverdue
+	case t.Outdated:
+		return errOutdated
 	}
 	return nil
 }

@@ -2,7 +2,7 @@
 -- idle for $3. Locks nothing.
 select t.id from waggle.kafka_transaction t
 where t.state = 'Ongoing' and (t.changed_at + t.timeout < clock_timestamp()
-         or t.groups <> '{}' and t.history <> (select max(e.epoch) from waggle.kafka_epoch e))
+         or t.history <> (select max(e.epoch) from waggle.kafka_epoch e))
   and ($1::uuid is null or t.tenant = $1)
 union all
 select t.id from waggle.kafka_transaction t where $1::uuid is null and t.changed_at < now() - $3::interval and t.state <> 'Ongoing'

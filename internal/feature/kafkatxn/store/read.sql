@@ -1,7 +1,8 @@
 -- Lock and Find: the transactional IDs $1, with the totals of their open transactions. overdue.sql has the same condition.
 select t.id, t.tenant, t.name, t.producer, t.epoch, t.previous_producer, t.previous_epoch, t.state, t.timeout, t.changed_at, t.groups,
        (t.state = 'Ongoing' and (t.changed_at + t.timeout < clock_timestamp()
-         or t.groups <> '{}' and t.history <> (select max(e.epoch) from waggle.kafka_epoch e))) is true,
+         or t.history <> (select max(e.epoch) from waggle.kafka_epoch e))) is true,
+       coalesce(t.history <> (select max(e.epoch) from waggle.kafka_epoch e), false),
        p.segments, p.bytes, clock_timestamp()
 from waggle.kafka_transaction t
 cross join lateral (

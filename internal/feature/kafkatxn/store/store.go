@@ -60,8 +60,10 @@ type Transaction struct {
 
 	// ChangedAt is the start of an open transaction. Save ignores this field and those below.
 	ChangedAt time.Time
-	// Overdue says that it has timed out, or has a group and began before a failover.
+	// Overdue says that it has timed out, or is open and Outdated.
 	Overdue bool
+	// Outdated says that the producer ID was issued before a failover, restore or crash.
+	Outdated bool
 	// Segments and Bytes are staged.
 	Segments, Bytes int64
 	// ReadAt is the database's time when the row was read.
@@ -71,7 +73,7 @@ type Transaction struct {
 func scanTransaction(row pgx.CollectableRow) (*Transaction, error) {
 	t := &Transaction{}
 	err := row.Scan(&t.ID, &t.Tenant, &t.Name, &t.Producer.ID, &t.Producer.Epoch, &t.Previous.ID, &t.Previous.Epoch,
-		&t.State, &t.Timeout, &t.ChangedAt, &t.Groups, &t.Overdue, &t.Segments, &t.Bytes, &t.ReadAt)
+		&t.State, &t.Timeout, &t.ChangedAt, &t.Groups, &t.Overdue, &t.Outdated, &t.Segments, &t.Bytes, &t.ReadAt)
 	return t, err
 }
 

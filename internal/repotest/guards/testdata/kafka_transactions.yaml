@@ -75,12 +75,26 @@
   package: internal/feature/kafkatxn
   test: TestAnOverdueTransactionIsAbortedByWhoeverMeetsIt
 
-- name: offsets commit across a failover
-  file: internal/feature/kafkatxn/store/read.sql
-  old: "t.groups <> '{}'"
-  new: "false"
+- name: a transaction commits across a restore
+  file: internal/feature/kafkatxn/service.go
+  old: "case t.Outdated:"
+  new: "case false:"
   package: internal/feature/kafkatxn
-  test: TestAFailoverAbortsOnlyTransactionsWithAGroup
+  test: TestNoTransactionCommitsAcrossARestore
+
+- name: an abort admits the producer of a lost epoch
+  file: internal/feature/kafkatxn/store/save.sql
+  old: "then t.history"
+  new: "then excluded.history"
+  package: internal/feature/kafkatxn
+  test: TestNoTransactionCommitsAcrossARestore
+
+- name: a transaction commits before the epoch of a restore has begun
+  file: internal/feature/kafkatxn/service.go
+  old: "return s.env.DB.ConfirmServer(ctx)"
+  new: "return nil"
+  package: internal/feature/kafkatxn
+  test: TestATransactionAbortsAfterARestoreThatGrantsPrivilegesLast
 
 - name: a producer starts anywhere
   file: internal/feature/kafkatxn/stage.go
