@@ -116,7 +116,8 @@ func (a *Admin) RevokeAPIKey(ctx context.Context, name string) error {
 	})
 }
 
-// change runs a transaction that raises the version, and then tells the brokers.
+// change runs a transaction that raises the version, and then tells the brokers. Brokers end secrets by their own
+// clocks, so now is not the database's time: if that were ahead, a replaced secret would stay valid for as much longer.
 func (a *Admin) change(ctx context.Context, run func(tx pg.Tx, now time.Time) error) error {
 	if err := a.db.RequireStep(ctx, migration.Teams); err != nil {
 		return err
@@ -124,12 +125,12 @@ func (a *Admin) change(ctx context.Context, run func(tx pg.Tx, now time.Time) er
 
 	var committed int64
 	err := a.db.Write(ctx, func(tx pg.Tx) error {
-		version, now, err := store.Advance(ctx, tx)
+		version, err := store.Advance(ctx, tx)
 		if err != nil {
 			return err
 		}
 		committed = version
-		return run(tx, now)
+		return run(tx, time.Now().Truncate(time.Microsecond))
 	})
 	if err == nil && a.service != nil {
 		a.service.announce(committed)

@@ -14,7 +14,8 @@
 // since the step (repair.go). So no wait is shortened, and a time that a user named, which has no stamp, stays. Nothing
 // is changed until it is overdue, so a clock that is behind for a moment does not make long waits end early.
 //
-// Append times are never changed; see broker/internal/holdback.
+// Append times are never changed; see broker/internal/holdback and internal/feature/sizelimit/sighting. Every time
+// column of the schema declares its rule in columns_test.go.
 //
 // # After a step forward
 //

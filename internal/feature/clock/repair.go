@@ -42,6 +42,9 @@ func (m *Monitor) newRepairs(step store.Step) *repairs {
 	work.pending = append(work.pending, &repair{name: "schedules", run: rewind})
 
 	for _, r := range store.Repairs {
+		if r.OnlyIfCorrected && !step.Corrects {
+			continue
+		}
 		run := func(ctx context.Context, stepAt time.Time) (*time.Time, error) { return r.Run(ctx, m.env.DB, stepAt) }
 		work.pending = append(work.pending, &repair{name: r.Name, run: run})
 	}

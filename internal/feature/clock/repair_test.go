@@ -103,6 +103,31 @@ var repairCases = []struct {
 		name: "progress", insert: "update waggle.statistics_pass set appended = at from t", atOnce: true,
 		ended: "appended <= now() from waggle.statistics_pass",
 	},
+	{
+		name: "job_history",
+		insert: `, g as (update waggle.consumer_group set history_seconds = 60 returning id)
+			insert into waggle.message_history select id, 1, 0, 1, 1, at, at, at, 1, false, '', '', '', '' from g, t`,
+		ended: "recorded_at <= now() - interval '1 minute' from waggle.message_history",
+	},
+	{
+		name: "workers", atOnce: true,
+		insert: "insert into waggle.group_worker select 1, 1, at, at, ends, 'g', '', '', '', '' from t",
+		ended:  "greatest(since, seen_at, expires_at) <= now() from waggle.group_worker",
+	},
+	{
+		name: "cancellations", atOnce: true,
+		insert: "insert into waggle.cancelled_timer select gen_random_uuid(), 'q', 'k', at, ends from t",
+		ended:  "cancelled_at <= now() and expires_at > now() from waggle.cancelled_timer",
+	},
+	{
+		name: "replay_lag", insert: "update waggle.replay set replayed_at = at from t", atOnce: true,
+		ended: "replayed_at <= now() from waggle.replay",
+	},
+	{
+		name: "objects", atOnce: true,
+		insert: "insert into waggle.object (queue_id, size, name, created_at) select 1, 1, 'o', at from t",
+		ended:  "created_at <= now() from waggle.object",
+	},
 }
 
 func TestRepairsEndAWaitOnlyAfterItsDuration(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"waggle/internal/feature"
+	"waggle/internal/feature/sizelimit/sighting"
 	"waggle/internal/feature/sizelimit/store"
 	"waggle/internal/lib/migration"
 	"waggle/pg"
@@ -74,12 +75,18 @@ func (s *Service) Step(ctx context.Context, fenced *pg.Fenced) (time.Duration, e
 		return idleEvery, err
 	}
 
-	uncounted, countErr := count(ctx, fenced, outdated)
+	uncounted, countErr := count(ctx, fenced, outdated.Partitions)
 	mark, drop, err := store.Due(ctx, s.env.DB)
 	if err != nil {
 		return 0, fmt.Errorf("read sizes: %w", err)
 	}
 	markErr := s.mark(ctx, fenced, mark)
+
+	if outdated.ClockStepped {
+		if err := sighting.Record(ctx, s.env.DB, fenced); err != nil { // the wrong messages would be dropped
+			return 0, errors.Join(countErr, markErr, fmt.Errorf("record segments with future append times: %w", err))
+		}
+	}
 	undropped, dropErr := s.drop(ctx, fenced, drop)
 
 	err = errors.Join(countErr, markErr, dropErr)

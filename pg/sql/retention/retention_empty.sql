@@ -9,12 +9,14 @@
 -- Locks segment rows, which only the jobs records and compaction write besides, log_start, then cursors in (partition, group) order; a cursor that
 -- somebody holds is skipped: claims go past log_start by themselves. Answers a row for each partition that was locked.
 -- stored_bytes has no table name, as in count_messages.sql. The last column is for release_objects.sql.
+-- While append times lie in the future, a segment ages from its sighting; see internal/feature/sizelimit/sighting.
 with clock as materialized (
   select clock_timestamp() as now
 ), part as materialized (
   select i.partition_id, i.below, c.now - make_interval(secs => i.retention) as retention,
          c.now - make_interval(secs => i.completed) as completed, c.now - make_interval(secs => i.max_wait) as max_wait,
-         c.now - make_interval(secs => i.ids) as ids, a.live, a.newest, a.counted, a.version = i.version as known, u.upto, w.created_at as waiting
+         c.now - make_interval(secs => i.ids) as ids, a.live, a.newest, a.counted, a.version = i.version as known, u.upto,
+         n.ends, n.seen, least(w.created_at, n.seen[width_bucket(w.last, n.ends) + 1]) as waiting
   from clock c, unnest($1::bigint[], $2::bigint[], $3::float8[], $4::float8[], $5::float8[], $6::float8[], $7::bigint[], $10::bigint[])
     as i (partition_id, queue_id, retention, completed, max_wait, ids, version, below)
   cross join lateral (
@@ -33,6 +35,10 @@ with clock as materialized (
     from waggle.cursor k where k.partition_id = i.partition_id
   ) u
   left join lateral (
+    select n.* from waggle.setting t, jsonb_to_record(t.value) as n (ends bigint[], seen timestamptz[])
+    where t.name = 'clock:log:' || i.partition_id and t.changed_at > c.now limit 1
+  ) n on true
+  left join lateral (
     -- The first segment that somebody has not consumed.
     select s.base_offset + s.count - 1 as last, s.created_at
     from waggle.segment s
@@ -43,13 +49,14 @@ with clock as materialized (
 ), due as materialized (
   select p.partition_id, p.live, p.counted, f.base_offset, f.last, f.bytes, f.messages,
          least(f.messages, greatest(f.last - coalesce(p.upto, -1), 0)) as unconsumed,
-         case when f.created_at < p.retention then 1 when f.created_at < p.completed and f.last <= p.upto then 2 else 3 end as cause,
+         case when f.since < p.retention then 1 when f.since < p.completed and f.last <= p.upto then 2 else 3 end as cause,
          f.created_at < p.ids and f.base_offset <> p.newest as forget,
          sum(f.bytes) over (order by f.turn, p.partition_id) - f.bytes < $9::bigint as fits
   from part p
   cross join (select null::int as stored_bytes) absent
   cross join lateral (
     select s.base_offset, s.base_offset + s.count - 1 as last, s.created_at,
+           least(s.created_at, p.seen[width_bucket(s.base_offset + s.count - 1, p.ends) + 1]) as since,
            -- Compaction has accounted for those without a body, and DeleteRecords for those below the start.
            case when s.body is null then 0 else s.base_offset + s.count - greatest(s.base_offset, p.live) end as messages,
            coalesce(stored_bytes, octet_length(s.body), 0)::bigint as bytes, row_number() over (order by s.base_offset) as turn
@@ -59,8 +66,8 @@ with clock as materialized (
                                      where b.partition_id = p.partition_id and b.base_offset <= p.live), 0)
     order by s.base_offset limit $8::int
   ) f
-  where p.known and (f.created_at < p.retention or f.created_at < p.completed and f.last <= p.upto
-                     or f.created_at < p.max_wait and p.waiting < p.max_wait or f.last < p.below)
+  where p.known and (f.since < p.retention or f.since < p.completed and f.last <= p.upto
+                     or f.since < p.max_wait and p.waiting < p.max_wait or f.last < p.below)
 ), taken as materialized (
   select * from due d where d.fits
 ), deleted as (

@@ -3,4 +3,4 @@
 insert into waggle.api_key_version as v (one, version)
 values (true, (extract(epoch from clock_timestamp()) * 1000000)::bigint)
 on conflict (one) do update set version = greatest(v.version + 1, excluded.version)
-returning version, clock_timestamp()
+returning version

@@ -68,10 +68,10 @@ func List(ctx context.Context, db *pg.DB, tenant *uuid.UUID, withOperators bool)
 	return pg.Read(ctx, db, scanKey, sql("list"), tenant, withOperators)
 }
 
-// Advance waits for other changes and raises the version. It also returns the database's time.
-func Advance(ctx context.Context, tx pg.Tx) (version int64, now time.Time, err error) {
-	err = tx.QueryRow(ctx, sql("advance")).Scan(&version, &now)
-	return version, now, err
+// Advance waits for other changes and raises the version.
+func Advance(ctx context.Context, tx pg.Tx) (version int64, err error) {
+	err = tx.QueryRow(ctx, sql("advance")).Scan(&version)
+	return version, err
 }
 
 // Get returns nil if there is no such key.

@@ -17,6 +17,9 @@ import (
 type Repair struct {
 	// Name is that of the statement's file.
 	Name string
+	// OnlyIfCorrected limits it to a step that undid a step forward. It replaces the times of past events, which were
+	// right if the clock has fallen behind.
+	OnlyIfCorrected bool
 	// migration is the one that it needs.
 	migration int
 	// groups, if set, names a statement that first locks consumer groups and makes brokers reload them. Their IDs
@@ -39,6 +42,11 @@ var Repairs = []Repair{
 	{Name: "sqs_digests", migration: 19},
 	{Name: "sqs_purges", migration: 19},
 	{Name: "progress"},
+	{Name: "job_history", migration: migration.JobControl},
+	{Name: "workers", migration: migration.Teams},
+	{Name: "cancellations", migration: migration.JobControl, OnlyIfCorrected: true},
+	{Name: "replay_lag", migration: migration.Teams, OnlyIfCorrected: true},
+	{Name: "objects", migration: migration.Objects, OnlyIfCorrected: true},
 }
 
 // Run runs the repair for a step at the given time. It returns when to run it again, or nil if nothing is left.

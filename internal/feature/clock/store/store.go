@@ -57,6 +57,9 @@ func Record(ctx context.Context, db *pg.DB, step Step) error {
 	return db.Write(ctx, func(tx pg.Tx) error {
 		batch := &pgx.Batch{}
 		batch.Queue(sql("record_heartbeats"))
+		if step.Size > 0 {
+			batch.Queue(sql("record_sightings"))
+		}
 		batch.Queue(sql("record"), step, step.At)
 		return tx.SendBatch(ctx, batch).Close()
 	})

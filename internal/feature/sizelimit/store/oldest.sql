@@ -5,10 +5,16 @@
 -- The size and the segments come from one snapshot, and the size leaves out what has been removed since it was counted. Two
 -- leaders therefore choose the same segments, and never twice as many. $1 to $3 are queuesize.Weights. Locks nothing.
 -- stored_bytes has no table name, as in count_messages.sql.
+-- A segment with a sighting counts from that instead of its append time; see package sighting.
 with logs as materialized (
-  select p.id, coalesce(l.live_offset, 0) as live, f.base_offset, f.created_at,
+  select p.id, coalesce(l.live_offset, 0) as live, f.base_offset, n.ends, n.appended,
+         least(f.created_at, n.appended[width_bucket(f.base_offset, n.ends) + 1]) as created_at,
          c.segments, c.bytes + $2::bigint * c.segments + $3::bigint * c.messages as weight
   from waggle.partition p
+  left join lateral (
+    select n.* from waggle.setting t, jsonb_to_record(t.value) as n (ends bigint[], appended timestamptz[])
+    where t.name = 'clock:log:' || p.id limit 1
+  ) n on true
   left join lateral (select l.live_offset from waggle.log_start l where l.partition_id = p.id limit 1) l on true
   left join lateral (
     select s.bytes - s.gone_bytes as bytes, s.segments - s.gone_segments as segments, s.messages - s.gone_messages as messages
@@ -35,7 +41,8 @@ with logs as materialized (
   from shares l
   cross join (select null::int as stored_bytes) absent
   cross join lateral (
-    select s.base_offset + s.count as next, s.created_at, row_number() over (order by s.base_offset) as place,
+    select s.base_offset + s.count as next, row_number() over (order by s.base_offset) as place,
+           least(s.created_at, l.appended[width_bucket(s.base_offset, l.ends) + 1]) as created_at,
            coalesce(coalesce(stored_bytes, octet_length(s.body))
                     + $2 + $3 * (s.base_offset + s.count - greatest(s.base_offset, l.live)), 0) as weight
     from (select * from waggle.segment s where s.partition_id = l.id and s.base_offset >= l.base_offset

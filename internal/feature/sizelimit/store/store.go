@@ -35,11 +35,19 @@ type Queue struct {
 // OverLimit reports whether the queue has reached its limit.
 func (q *Queue) OverLimit() bool { return q.Stored >= q.Policy.MaxBytes }
 
-// Outdated returns the partitions of limited queues that must be counted again, and whether there are such queues.
-func Outdated(ctx context.Context, db *pg.DB) (partitions []int64, anyLimited bool, err error) {
-	rows, err := pg.Read(ctx, db, pgx.RowTo[[]int64], sql("outdated"), maxTouched)
+// Changes is what has happened in limited queues.
+type Changes struct {
+	// Partitions must be counted again.
+	Partitions []int64
+	// ClockStepped says that append times lie in the future, or that sightings of such times are stored.
+	ClockStepped bool
+}
+
+// Outdated returns the changes in limited queues, and whether there are such queues.
+func Outdated(ctx context.Context, db *pg.DB) (changes Changes, anyLimited bool, err error) {
+	rows, err := pg.Read(ctx, db, pgx.RowToStructByPos[Changes], sql("outdated"), maxTouched)
 	if len(rows) == 0 {
-		return nil, false, err
+		return Changes{}, false, err
 	}
 	return rows[0], true, err
 }

@@ -1,0 +1,7 @@
+-- Repair: ends the connections of workers that were last seen before the step. Brokers record the live ones again.
+with ended as (
+  update waggle.group_worker set since = least(since, $1::timestamptz), seen_at = $1, expires_at = $1
+  where ctid = any (array(
+    select ctid from waggle.group_worker where seen_at > clock_timestamp() limit 20000 for no key update skip locked))
+)
+select min($1::timestamptz) from waggle.group_worker where seen_at > clock_timestamp()
