@@ -32,7 +32,8 @@ func (s *Server) ackAndPop(x *exchange, batch *ackBatch) {
 	if answer != nil {
 		defer answer.Release()
 	}
-	if x.clientGone() && !x.keyHasEnded() {
+	consumed := mayHaveConsumed(&request, answer, err)
+	if x.clientGone() && !x.keyHasEnded() && !consumed {
 		x.abandonPop(answer)
 		return
 	}
@@ -46,7 +47,7 @@ func (s *Server) ackAndPop(x *exchange, batch *ackBatch) {
 	encoded.data = s.appendAckResults(encoded.data, batch.items, results)
 
 	switch {
-	case x.keyHasEnded():
+	case x.keyHasEnded() && !consumed:
 		if answer != nil {
 			s.parts.Broker.GiveBack(answer)
 		}

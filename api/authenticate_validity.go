@@ -23,7 +23,7 @@ func (x *exchange) hasKey() bool { return x.identity != nil && x.identity.IsKey(
 func (x *exchange) keyHasEnded() bool { return x.hasKey() && x.identity.Validity.Err() != nil }
 
 // cancelWithKey makes the end of the caller's API key look like the end of its connection, until release is called.
-// A pop then returns its messages without counting a delivery.
+// A pop then gives its leased messages back without counting a delivery.
 func (x *exchange) cancelWithKey() (release func()) {
 	if !x.hasKey() {
 		return func() {}
@@ -38,8 +38,8 @@ func (x *exchange) cancelWithKey() (release func()) {
 	}
 }
 
-// whileValid runs a handler. If the request may wait, the end of its API key cancels it and makes the response a 401.
-// Changes are left to finish, so that their callers learn the outcome.
+// whileValid runs a handler. If the request may wait, the end of its API key cancels it and makes the response a 401,
+// unless it calls mustRespond. Changes are left to finish, so that their callers learn the outcome.
 func (x *exchange) whileValid(handle handler) {
 	mayWait := x.r.Method == http.MethodGet || x.r.Method == http.MethodHead || x.pattern == "/api/v1/fetch"
 	if !mayWait || !x.hasKey() {
@@ -56,6 +56,13 @@ func (x *exchange) whileValid(handle handler) {
 
 	if !guarded.begun && x.keyHasEnded() {
 		x.refuseCredential(keyEnded)
+	}
+}
+
+// mustRespond lets the response through even if the caller's API key ends, because it reports committed work.
+func (x *exchange) mustRespond() {
+	if guarded, ok := x.w.(*validWriter); ok {
+		guarded.begun = true
 	}
 }
 

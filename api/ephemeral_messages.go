@@ -89,7 +89,9 @@ func (e *ephemeralRequest) pop() error {
 		e.announce(r)
 		messages, err = e.poll(r, deadline)
 	}
-	if len(messages) == 0 && err != nil {
+	if len(messages) > 0 {
+		e.mustRespond()
+	} else if err != nil {
 		return err
 	}
 	return e.ok(func(dst []byte) []byte {
@@ -160,10 +162,12 @@ func (e *ephemeralRequest) take(r ephemeral.Pop) (messages []ephemeral.Message, 
 		if m.Self {
 			got.Messages, err = e.service.Pop(r)
 		} else {
-			err = e.forward(e.ctx, m, serveLocally, popQuery(r), nil, &got)
+			// A cancellation would lose the messages that the peer has already taken.
+			err = e.forward(context.WithoutCancel(e.ctx), m, serveLocally, popQuery(r), nil, &got)
 		}
 		messages, failure = append(messages, got.Messages...), cmp.Or(failure, err)
-		if r.Batch -= len(got.Messages); r.Batch <= 0 {
+		r.Batch -= len(got.Messages)
+		if r.Batch <= 0 || e.clientGone() {
 			break
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker"
+	"waggle/fault"
 	"waggle/internal/lib/tally"
 )
 
@@ -54,9 +55,14 @@ func (s *Server) pop(x *exchange, request broker.PopRequest) {
 	if answer != nil {
 		defer answer.Release()
 	}
-	switch {
-	case x.clientGone():
+	ended := x.clientGone() || x.keyHasEnded()
+	if ended && !mayHaveConsumed(&request, answer, err) {
 		x.abandonPop(answer)
+		return
+	}
+
+	x.mustRespond()
+	switch {
 	case err != nil:
 		x.failPop(err)
 	case isEmptyPop(answer):
@@ -68,6 +74,17 @@ func (s *Server) pop(x *exchange, request broker.PopRequest) {
 	default:
 		x.writePop(&request, answer, nil)
 	}
+}
+
+// mayHaveConsumed reports whether a pop has taken messages that cannot be given back, or may have.
+func mayHaveConsumed(request *broker.PopRequest, answer *broker.PopAnswer, err error) bool {
+	if !request.AutoAck {
+		return false
+	}
+	if err != nil {
+		return broker.CauseOf(err).Reason == fault.OutcomeUnknown
+	}
+	return answer != nil && len(answer.Parts) > 0
 }
 
 // isEmptyPop reports whether there is nothing to tell the client.

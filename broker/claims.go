@@ -250,9 +250,7 @@ func (w *watch) unwanted(j *claimJob) error {
 	if w.b.ctx.Err() != nil {
 		return errClosed
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if j.call.finished {
+	if j.call.gone.Load() {
 		return errLate
 	}
 	return nil
@@ -374,10 +372,10 @@ func (w *watch) dropGone(claims []*claimJob) []*claimJob {
 		switch {
 		case j.set.gone: // only a call that was interrupted during this claim has not ended yet
 			w.finish(j.call, popOutcome{err: j.call.leaveErr})
-		case j.call.finished:
+		case j.call.gone.Load():
 			late = append(late, j)
 		}
-		return j.set.gone || j.call.finished
+		return j.set.gone || j.call.gone.Load()
 	})
 	w.mu.Unlock()
 	for _, j := range late {

@@ -51,7 +51,7 @@ type popCall struct {
 	displaced bool
 	// abandonedClaim says that the call gave up on a claim that has committed, or may still commit.
 	abandonedClaim bool
-	// gone mirrors finished for claims that wait for a round.
+	// gone withdraws a claim that has not been sent yet. It is set once the call has finished or is cancelled.
 	gone atomic.Bool
 	// triedReplays are the sets whose replays the call has looked for.
 	triedReplays []*readySet
@@ -241,10 +241,39 @@ func (w *watch) waitUntil(ctx context.Context, c *popCall, deadline time.Time) (
 	case outcome = <-c.done:
 		return outcome, true, outcome.err
 	case <-ctx.Done():
-		return w.abandon(c), true, ctx.Err()
+		outcome, err = w.cancel(ctx, c)
+		return outcome, true, err
 	case <-timer.C:
 		return outcome, false, nil
 	}
+}
+
+// cancel ends a call whose context has ended. An autoAck claim that was already sent cannot be given back, so the call
+// waits for it and returns its messages: the caller may still be able to deliver them.
+func (w *watch) cancel(ctx context.Context, c *popCall) (popOutcome, error) {
+	if !c.req.AutoAck || errors.Is(context.Cause(ctx), errLate) {
+		return w.abandon(c), ctx.Err()
+	}
+
+	w.mu.Lock()
+	w.interrupt(c, ctx.Err())
+	c.gone.Store(true)
+	w.mu.Unlock()
+
+	var outcome popOutcome
+	select {
+	case outcome = <-c.done:
+	case <-time.After(dbTimeout):
+		return w.abandon(c), errLateAutoAck
+	}
+
+	switch {
+	case outcome.job != nil && outcome.job.leased:
+		w.b.giveBackClaims(outcome.job, outcome.claims)
+	case outcome.mayHaveClaimed():
+		return outcome, outcome.err
+	}
+	return popOutcome{}, ctx.Err()
 }
 
 // abandon ends a call that nobody waits for any more. What a claim in flight brings is given back when it comes.
@@ -277,7 +306,7 @@ func (w *watch) conclude(ctx context.Context, c *popCall, sets []*readySet) (pop
 		case outcome := <-c.done:
 			return outcome, outcome.err
 		case <-ctx.Done():
-			return w.abandon(c), ctx.Err()
+			return w.cancel(ctx, c)
 		}
 	}
 	for {
@@ -294,7 +323,7 @@ func (w *watch) conclude(ctx context.Context, c *popCall, sets []*readySet) (pop
 		case outcome := <-c.done:
 			return outcome, outcome.err
 		case <-ctx.Done():
-			return w.abandon(c), ctx.Err()
+			return w.cancel(ctx, c)
 		case <-next:
 		}
 	}

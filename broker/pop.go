@@ -14,6 +14,8 @@ const (
 	maxPopRecords = 10000
 	// maxBeginnings bounds how often a call may begin anew because queues and groups change under it.
 	maxBeginnings = 50
+	// consumedReadTimeout covers the reads after an autoAck claim: one from PostgreSQL and one from the object store.
+	consumedReadTimeout = 2 * dbTimeout
 )
 
 var (
@@ -24,7 +26,8 @@ var (
 )
 
 // Pop claims messages, or waits for some with Wait. A nil answer means that there was nothing: no such answer is
-// given without a look at the database that began after the call.
+// given without a look at the database that began after the call. If ctx ends during an AutoAck claim, Pop waits for
+// that claim and returns its messages.
 func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, err error) {
 	arrived := time.Now()
 	if req.Group == "" {
@@ -172,6 +175,12 @@ func (b *Broker) popOnce(ctx context.Context, req *PopRequest, arrived, deadline
 		return nil, errRegistering // there may be something in the queues that are left out
 	case outcome.job == nil:
 		return b.nothing(*req, sets), nil
+	}
+
+	if !outcome.job.leased { // the messages are consumed, so a cancellation must not stop their read
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), consumedReadTimeout)
+		defer cancel()
 	}
 	return b.deliverClaim(ctx, call, outcome)
 }

@@ -72,6 +72,7 @@ func TestKeysInACluster(t *testing.T) {
 	t.Run("credentials", s.credentials)
 	t.Run("tenants", s.tenants)
 	t.Run("waiting requests", s.waitingRequests)
+	t.Run("rotations under load", s.rotationsUnderLoad)
 	t.Run("a slow upload", s.slowUpload)
 	t.Run("dashboard", s.dashboard)
 	t.Run("a broker without the flag", s.withoutTheFlag)

@@ -167,3 +167,17 @@
   new: "false"
   package: internal/feature/apikey
   test: TestKeysInACluster
+
+- name: the end of an API key drops consumed messages
+  file: api/pop.go
+  old: "x.mustRespond()"
+  new: ""
+  package: api
+  test: TestAPopWhoseKeyEndsReportsWhatHasCommitted
+
+- name: a cancelled autoAck pop abandons its claim
+  file: broker/park.go
+  old: "if !c.req.AutoAck || errors"
+  new: "if true || errors"
+  package: broker
+  test: TestACancelledAutoAckPopReturnsWhatItHasConsumed
