@@ -51,7 +51,6 @@ func (s *Server) asKeyAdmin(handle apiKeyHandler) featureHandler {
 		if err != nil {
 			return err
 		}
-		x.w.Header().Set("Cache-Control", "no-store")
 		x.show(http.StatusOK, response, nil)
 		return nil
 	}

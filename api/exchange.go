@@ -57,6 +57,7 @@ var (
 	contentJSON = []string{"application/json"}
 	contentText = []string{"text/plain; charset=utf-8"}
 	closing     = []string{"close"}
+	noStore     = []string{"no-store"}
 )
 
 // buffers serves answers and bodies. What grew beyond maxPooled is left to the garbage collector, so that a burst of
@@ -92,6 +93,9 @@ func (x *exchange) begin(status int, content []string, length int) {
 		x.looked()
 	}
 	header := x.w.Header()
+	if header["Cache-Control"] == nil {
+		header["Cache-Control"] = noStore
+	}
 	if content != nil {
 		header["Content-Type"] = content
 	}

@@ -89,7 +89,7 @@ func (s *Server) prometheus(x *exchange) {
 			s.logger.Warn("metric cannot be written", zap.String("code", "WG0504"), zap.String("family", family.GetName()), zap.Error(err))
 		}
 	}
-	x.w.Header().Set("Cache-Control", "no-cache")
+	x.w.Header().Set("Cache-Control", "no-cache, no-store")
 	x.begin(http.StatusOK, contentMetrics, len(b.data))
 	_ = x.write(b.data)
 }

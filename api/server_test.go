@@ -174,7 +174,7 @@ func TestMetricsArePlainTextEvenWhenSomeFail(t *testing.T) {
 	w := f.do("GET", "/metrics/prometheus", "", "Accept", "application/openmetrics-text", "Accept-Encoding", "gzip")
 	require.Equal(t, http.StatusOK, w.Code)
 	require.Equal(t, "text/plain; version=0.0.4; charset=utf-8", w.Header().Get("Content-Type"))
-	require.Equal(t, "no-cache", w.Header().Get("Cache-Control"))
+	require.Equal(t, "no-cache, no-store", w.Header().Get("Cache-Control"))
 	require.Contains(t, w.Body.String(), `waggle_http_requests_total{code="200",method="GET",route="/health"} 1`)
 	require.Contains(t, w.Body.String(), `waggle_http_request_duration_seconds_count{route="/health"} 1`)
 	require.Contains(t, w.Body.String(), "waggle_http_requests_in_flight 1\n")

@@ -90,6 +90,7 @@ func (s *Startup) explain(object []byte) []byte {
 
 func answerEarly(w http.ResponseWriter, status int, body []byte) {
 	w.Header()["Content-Type"] = contentJSON
+	w.Header()["Cache-Control"] = noStore
 	w.WriteHeader(status)
 	_, _ = w.Write(body) // nobody is told of a client that is gone
 }

@@ -140,7 +140,7 @@ func TestHealthAndMetrics(t *testing.T) {
 	got := s.get(t, "/metrics/prometheus")
 	require.Equal(t, 200, got.status)
 	require.Contains(t, got.header.Get("Content-Type"), "text/plain; version=0.0.4")
-	require.Equal(t, "no-cache", got.header.Get("Cache-Control"))
+	require.Equal(t, "no-cache, no-store", got.header.Get("Cache-Control"))
 	for _, family := range []string{
 		"event_loop_lag_avg_milliseconds", "process_push_requests_total", "process_pop_messages_total", "process_ack_messages_total",
 		"process_resident_memory_bytes", "uptime_seconds", "maintenance_mode_enabled", "file_buffer_pending", "file_buffer_db_healthy",

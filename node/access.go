@@ -45,6 +45,7 @@ func (n *Node) allowedHosts() []string {
 // guardAdmin keeps web pages away from the admin listener. It has no authentication, so --allowed-origins does not apply.
 func (n *Node) guardAdmin(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Cache-Control", "no-store")
 		switch {
 		case !n.config.hosts.Allows(r.Host):
 			http.Error(w, "the host name in the request is not allowed; use the IP address or add the name to --allowed-hosts", http.StatusForbidden)

@@ -84,9 +84,7 @@ func (x *exchange) refuse(refusal *protocol.Error) {
 func (x *exchange) write(status int, body []byte) bool {
 	header := x.w.Header()
 	header.Set("Content-Length", strconv.Itoa(len(body)))
-	if x.r.Method == http.MethodGet {
-		header.Set("Cache-Control", "no-store")
-	}
+	header.Set("Cache-Control", "no-store")
 
 	controller := http.NewResponseController(x.w)
 	_ = controller.SetWriteDeadline(time.Now().Add(x.server.limits.writeTimeout))
