@@ -21,7 +21,7 @@ TEST_SHUFFLED  = $(GO) tool gotestsum --format pkgname-and-test-fails -- -vet=of
 export GORACE ?= atexit_sleep_ms=0
 
 .DEFAULT_GOAL := help
-.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-modules test-kafka test-kafka-java test-kubernetes test-leader test-net test-objects test-postgres test-race test-restore test-sqs test-stress test-trips test-upgrade check docs fuzz bench bench-kafka-java bench-objects bench-peers clean postgres
+.PHONY: help build up image compose-roll test test-long test-connectors test-deploy test-failover test-guards test-modules test-kafka test-kafka-java test-kubernetes test-leader test-net test-objects test-postgres test-proxies test-race test-restore test-sqs test-stress test-trips test-upgrade check docs fuzz bench bench-kafka-java bench-objects bench-peers clean postgres
 
 help: ## List the targets.
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | while IFS="$$(printf '\t')" read -r name text; do \
@@ -108,6 +108,10 @@ test-connectors: postgres ## Test the connectors against real servers and webhoo
 	@deploy/dev/ensure-webhook-signers.sh
 	WAGGLE_TEST_CONNECTORS=1 WAGGLE_TEST_LONG=1 $(GO) test -count=1 -timeout 20m -v \
 		-run '^(TestReal.*|Test.*APeerRestart|TestRabbitMQ.*)$$' ./internal/feature/connector/...
+
+test-proxies: postgres ## Test the documented proxy configurations and Varnish. Installs the proxies.
+	programs=$$(deploy/dev/ensure-proxies.sh) && PATH=$$programs:$$PATH \
+		WAGGLE_TEST_PROXIES=1 $(GO) test -count=1 -v ./internal/proxytest
 
 test-kafka: postgres ## Test real Kafka clients, the snippets of docs/clients/kafka.md and franz-go's own suite. Installs the clients.
 	@deploy/dev/ensure-kafka-clients.sh

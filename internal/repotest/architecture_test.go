@@ -73,6 +73,7 @@ var mayImport = map[string][]string{
 	"internal/audittest":   nil,
 	"internal/jobtest":     nil,
 	"internal/objecttest":  nil,
+	"internal/proxytest":   nil,
 	"internal/restoretest": nil,
 	"internal/standbytest": nil,
 	"internal/storagetest": nil,

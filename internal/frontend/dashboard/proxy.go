@@ -123,10 +123,13 @@ func prefixPage(prefix string) *page {
 
 	// The path is the sender's text, so the settings, which readers copy, contain none of it.
 	fix := p.section("For the prefix /waggle; the final slashes matter", "Proxy", "Configuration")
-	fix.addSetting("nginx", "location /waggle/ { proxy_pass http://BROKER/; }")
-	fix.addSetting("Apache", "ProxyPass /waggle/ http://BROKER/")
+	fix.addSetting("nginx", "location /waggle/ { if ($request_uri !~ ^/waggle(?<waggle_uri>/.*)) { return 400; } "+
+		"proxy_pass http://BROKER$waggle_uri; }")
+	fix.addSetting("Apache", "ProxyPass /waggle/ http://BROKER/ nocanon")
+	fix.addSetting("Apache, also", "AllowEncodedSlashes NoDecode")
 	fix.addSetting("HAProxy", `http-request replace-path ^/waggle/(.*) /\1`)
-	fix.addSetting("Caddy", "handle_path /waggle/* { … }")
-	fix.addSetting("Traefik", "stripPrefix: {prefixes: [/waggle]}")
+	fix.addSetting("Caddy", "handle /waggle/* { uri path_regexp ^/waggle/ / … }")
+	fix.addSetting("Traefik", "replacePathRegex: {regex: ^/waggle/, replacement: /}")
+	fix.addSetting("Traefik, also", "--entryPoints.NAME.http.sanitizePath=false")
 	return p
 }
