@@ -879,8 +879,9 @@ var table = []Code{
 	},
 	{
 		ID: "WG0974", Text: `the object store has neither the beacons nor the newest objects`,
-		Meaning: "The bucket has the recorded name, but not the contents. Nothing is uploaded or deleted.",
-		Remedy:  "Check the endpoint. If the objects are lost, restore them or purge their queues.",
+		Meaning: "The store has the recorded name, but is empty, outdated or incomplete. " +
+			"Nothing is uploaded or deleted.",
+		Remedy: "Check the mount or the endpoint. If the contents are lost, run `waggle objects accept-store`.",
 	},
 	{
 		ID: "WG0975", Text: `the original cluster still uses these objects`,
