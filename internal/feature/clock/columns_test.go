@@ -54,7 +54,7 @@ var otherColumns = map[string][]string{
 	"deleted by age: later after a step back, and Monitor.Guard holds the job after a step forward": {
 		"audit_entry.recorded_at", "cancelled_timer.expires_at", "dead_letter.failed_at", "lease.expires_at",
 		"source_key.expires_at", "trace.created_at", "trace_name.created_at", "broker_metric.bucket",
-		"group_metric.bucket", "queue_metric.bucket",
+		"group_metric.bucket", "queue_metric.bucket", "deferred_job.expires_at", "dropped_range.expires_at",
 	},
 	"a step back delays the deletion, and after a step forward the object store's clock must agree": {
 		"object.marked_at", "object.delete_after", "object_beacon.created_at", "object_beacon.inherited_at",

@@ -36,4 +36,6 @@ const (
 	Teams = 25
 	// Objects adds the tables and columns of tiered storage. Its builds read record format 5.
 	Objects = 26
+	// JobEndings records what became of delayed, spooled and dropped jobs.
+	JobEndings = 27
 )

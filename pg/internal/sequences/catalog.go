@@ -67,6 +67,8 @@ var catalog = []sequence{
 		indexed("archive", "partition_id"),
 		indexed("timestamp_block", "partition_id"),
 		indexed("tier_partition", "partition_id"),
+		indexed("dropped_range", "partition_id"),
+		scanned("deferred_job", "partition_id"),
 		scanned("trace_name", "partition_id"),
 		scanned("touched", "partition_id"),
 		scanned("open_message", "partition_id"),
@@ -84,6 +86,7 @@ var catalog = []sequence{
 		indexed("cancelled_message", "group_id"),
 		indexed("message_history", "group_id"),
 		scanned("cursor", "group_id"),
+		scanned("dropped_range", "group_id"),
 	}},
 	{table: "cursor", column: "id", baseline: true, holders: []holder{
 		{table: "lease", column: "cursor_ids", statement: "highest_in_array"},

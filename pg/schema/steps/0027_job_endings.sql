@@ -1,0 +1,37 @@
+-- scope: system
+-- kind: additive
+-- What a job's status cannot tell from the log and the cursors. Delivery never reads these tables, and earlier builds ignore them.
+
+-- What became of a delayed or spooled push, whose message ID does not encode a place. ending is 'stored', 'cancelled' or 'replaced'.
+-- A stored one has the place of its message, or of the original that it duplicated. The others have the key of their timer.
+create table if not exists waggle.deferred_job (
+  tenant        uuid not null,
+  message_id    uuid not null,
+  partition_id  bigint,
+  record_offset bigint,
+  expires_at    timestamptz not null,
+  queue         text collate "C" not null,
+  ending        text not null,
+  timer_key     text collate "C",
+  primary key (tenant, queue, message_id)
+);
+
+create index if not exists deferred_job_expiry on waggle.deferred_job (expires_at);
+
+create index if not exists deferred_job_cancelled on waggle.deferred_job (tenant, queue, timer_key) where ending = 'cancelled';
+
+-- The jobs from first_offset and below next_offset, which a group has lost unprocessed. The ranges of a group do not overlap.
+-- A row of group 0 only says why the messages left the log, for jobs that were open then and are dropped later. With for_all, the
+-- queue had no group yet, so the range applies to every group.
+create table if not exists waggle.dropped_range (
+  partition_id bigint not null,
+  group_id     bigint not null,
+  first_offset bigint not null,
+  next_offset  bigint not null,
+  expires_at   timestamptz not null,
+  for_all      boolean not null default false,
+  reason       text not null,
+  primary key (partition_id, group_id, first_offset)
+);
+
+create index if not exists dropped_range_expiry on waggle.dropped_range (expires_at);
