@@ -7,9 +7,12 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/delivery/store"
+	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/internal/lib/audit"
 	"waggle/internal/lib/grant"
+	"waggle/internal/lib/jobinfo"
 	"waggle/pg"
 )
 
@@ -70,9 +73,13 @@ func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (_ Replayed, err e
 	if err != nil {
 		return Replayed{}, sealedError(letter.Queue, err)
 	}
+	metadata, err = b.markCopy(ctx, letter, metadata)
+	if err != nil {
+		return Replayed{}, unavailable(err)
+	}
 	item := PushItem{
 		Queue: letter.Queue, Partition: letter.Partition, Payload: payload, Metadata: metadata,
-		TransactionID: "dlq:" + strconv.FormatInt(letter.ID, 10), HasTransactionID: true,
+		TransactionID: jobinfo.CopyPrefix + strconv.FormatInt(letter.ID, 10), HasTransactionID: true,
 	}
 	if r.Queue != nil {
 		item.Queue = *r.Queue
@@ -114,6 +121,28 @@ func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (_ Replayed, err e
 		out.Offset = at.Offset
 	}
 	return out, nil
+}
+
+// markCopy names the original in the copy of a job, so that a batch counts only one of them. The messages of a queue
+// without jobs keep their headers.
+func (b *Broker) markCopy(
+	ctx context.Context, letter *pg.ListedDeadLetter, metadata segment.Metadata,
+) (segment.Metadata, error) {
+	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
+	defer cancel()
+	hasJobs, err := store.HasGroups(ctx, b.db, letter.QueueID)
+	if err != nil || !hasJobs {
+		return metadata, err
+	}
+
+	original := letter.TransactionID
+	for name, value := range metadata.Headers() {
+		if string(name) == jobinfo.ReplayOfHeader {
+			original = jobinfo.OriginalID(letter.TransactionID, string(value))
+		}
+	}
+	metadata = metadata.WithoutHeader(jobinfo.ReplayOfHeader)
+	return metadata.WithHeader([]byte(jobinfo.ReplayOfHeader), []byte(original)), nil
 }
 
 func (b *Broker) findLetter(ctx context.Context, r ReplayRequest) (*pg.ListedDeadLetter, error) {

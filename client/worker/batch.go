@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/lib/jobinfo"
 )
 
 const (
@@ -110,7 +111,8 @@ func (b *Batch) settle(ctx context.Context, job Job, ack client.Ack) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ackTimeout)
 	defer cancel()
 
-	result, err := b.count(ctx, message.Group, ack)
+	id := jobinfo.OriginalID(ack.TransactionID, message.Headers[jobinfo.ReplayOfHeader])
+	result, err := b.count(ctx, message.Group, id, ack)
 	if err != nil {
 		return fmt.Errorf("count a job of batch %q: %w", b.name, err)
 	}
@@ -125,7 +127,7 @@ func (b *Batch) settle(ctx context.Context, job Job, ack client.Ack) error {
 }
 
 // count commits the ack in the first of three ways that applies: as a job that leaves others, as the last, or alone.
-func (b *Batch) count(ctx context.Context, group string, ack client.Ack) (client.TransactionResult, error) {
+func (b *Batch) count(ctx context.Context, group, id string, ack client.Ack) (client.TransactionResult, error) {
 	commit := func(writes []client.KVOp, timer []client.TimerOp) (client.TransactionResult, error) {
 		transaction := client.Transaction{Group: group, Ack: []client.Ack{ack}, KV: writes, Timers: timer}
 		return b.client.Transact(ctx, transaction)
@@ -137,9 +139,9 @@ func (b *Batch) count(ctx context.Context, group string, ack client.Ack) (client
 	}
 	ttl := max(left.ExpiresAt.Sub(left.UpdatedAt), 0) + batchKeysOutlast
 
-	result, err := commit(b.writes(ack, ttl, "1", ""), nil)
+	result, err := commit(b.writes(id, ack, ttl, "1", ""), nil)
 	if rollback, ok := errors.AsType[*client.RollbackError](err); ok && rollback.KVReason == "limit" {
-		result, err = commit(b.writes(ack, ttl, "0", "0"), b.followUp(0, false))
+		result, err = commit(b.writes(id, ack, ttl, "0", "0"), b.followUp(0, false))
 	}
 	if errors.Is(err, client.ErrPrecondition) {
 		return commit(nil, nil)
@@ -148,8 +150,8 @@ func (b *Batch) count(ctx context.Context, group string, ack client.Ack) (client
 }
 
 // writes count a job once, if that leaves a number of jobs within the bounds.
-func (b *Batch) writes(ack client.Ack, ttl time.Duration, least, most json.Number) []client.KVOp {
-	marker := client.KVPut(batchNamespace, b.name+"/job/"+ack.TransactionID, json.RawMessage("true"))
+func (b *Batch) writes(id string, ack client.Ack, ttl time.Duration, least, most json.Number) []client.KVOp {
+	marker := client.KVPut(batchNamespace, b.name+"/job/"+id, json.RawMessage("true"))
 	step := client.KVIncr(batchNamespace, b.leftKey(), -1)
 	step.Min, step.Max = least, most
 

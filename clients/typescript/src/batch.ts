@@ -89,7 +89,7 @@ export class Batch {
     for (const isLast of [false, true]) {
       const limits = isLast ? { min: 0, max: 0 } : { min: 1 };
       const transaction = withAck()
-        .kvPutIfAbsent(NAMESPACE, `${this.name}/job/${job.transactionId}`, true, { ttlMs, required: true })
+        .kvPutIfAbsent(NAMESPACE, `${this.name}/job/${originalId(job)}`, true, { ttlMs, required: true })
         .kvIncrement(NAMESPACE, this.#counterKey, -1, { ...limits, ttlMs, required: true });
       if (hasFailed) {
         transaction.kvIncrement(NAMESPACE, `${this.name}/failed`, 1, { ttlMs });
@@ -119,6 +119,15 @@ export class Batch {
   #readCounter(options: CallOptions): Promise<KvEntry | undefined> {
     return this.#client.kv(NAMESPACE).get(this.#counterKey, options);
   }
+}
+
+/**
+ * Returns the transaction ID that a job shares with its replayed copies. The header counts only on a copy, because a
+ * handler may pass its headers on to other jobs.
+ */
+function originalId(job: Ackable & { readonly headers?: Readonly<Record<string, string>> }): string {
+  const replayOf = job.headers?.["waggle-replay-of"];
+  return replayOf && job.transactionId.startsWith("dlq:") ? replayOf : job.transactionId;
 }
 
 /** Returns a lifetime that outlasts the counter by at least a day. It uses only the database's clock. */

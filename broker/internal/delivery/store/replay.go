@@ -80,3 +80,8 @@ func QueueSettledReplays(tx *pg.BundleTx, group string, places []Place) {
 	partitions, offsets := placeColumns(places)
 	tx.Queue(statements.Text("delete_replays"), group, partitions, offsets)
 }
+
+// HasGroups reports whether a queue has a group with key or message delivery.
+func HasGroups(ctx context.Context, db *pg.DB, queue int64) (bool, error) {
+	return pg.ReadValue[bool](ctx, db, statements.Text("has_groups"), queue)
+}
