@@ -95,6 +95,7 @@ func (x *exchange) authorizeTimers(operations []timer.Operation) error {
 			return err
 		}
 		operations[i].OwnOnly = !x.identity.Grants.Allows(grant.ToConfigure(queue)) && !x.sharesBatch(&operations[i])
+		operations[i].SeesOthers = x.identity.Access(auth.ReadOnly).Allows(grant.ToInspect(queue))
 	}
 	return nil
 }

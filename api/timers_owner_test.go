@@ -73,9 +73,12 @@ func TestAWriteOnlyTokenReachesOnlyItsOwnTimers(t *testing.T) {
 	stored := operator.call(200, http.MethodGet, "timers/q/a", "")
 
 	others := []bearer{as("bob", "write-only"), as("", "write-only"), as("carol", "write-only", "read-only")}
-	for _, other := range others {
-		require.Equal(t, absent, other.timers(200, cancelling("a")))
+	for _, blind := range others[:2] {
+		require.Equal(t, absent, blind.timers(200, cancelling("a")))
+	}
+	require.Contains(t, others[2].timers(403, cancelling("a")), `"timer_not_owned"`)
 
+	for _, other := range others {
 		refusal := other.timers(403, scheduling("new", "new")+","+scheduling("a", "replaced"))
 		require.Contains(t, refusal, `"timer_not_owned"`)
 		require.NotRegexp(t, "alice|private", refusal)

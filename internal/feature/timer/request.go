@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -15,6 +16,7 @@ import (
 	"waggle/broker"
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer/store"
+	"waggle/internal/lib/migration"
 	"waggle/internal/lib/switches"
 	"waggle/pg"
 )
@@ -33,6 +35,9 @@ var (
 	errQuota    = feature.Refuse(http.StatusForbidden, "timers_quota_exceeded", "the tenant has reached --max-timers; cancel timers or raise the limit")
 	errNotOwner = feature.Refuse(http.StatusForbidden, "timer_not_owned",
 		"another subject has a timer with this queue and timerKey; use another timerKey or a read-write token")
+	errNotCancelled = feature.Refuse(http.StatusForbidden, "timer_not_owned",
+		"the timer belongs to another subject and is still pending; "+
+			"cancel it as that subject, with the manage grant for its queue, or with the read-write role")
 )
 
 // Operation is a validated request to schedule or cancel a timer.
@@ -49,6 +54,8 @@ type Operation struct {
 	// OwnOnly protects the timers of other subjects: a cancel does not find them, and replacing one refuses the
 	// request.
 	OwnOnly bool
+	// SeesOthers says that the caller can read those timers. Cancelling one then refuses the request too.
+	SeesOthers bool
 }
 
 // Result is the outcome of the operation at the same index.
@@ -162,7 +169,7 @@ func (s *Service) storeRequests(requests []*Request) feature.Pipeline {
 		}
 
 		var needsKey bool
-		created := queueOperations(batch, s.stamped(), timers)
+		created := s.queueOperations(batch, timers)
 		queueEncryptionCheck(batch, timers, &needsKey)
 
 		return func(_ context.Context, tx *pg.BundleTx) error {
@@ -182,16 +189,21 @@ func (s *Service) storeRequests(requests []*Request) feature.Pipeline {
 
 // queueOperations adds all operations in key order, which is the lock order. Operations on one key keep the order of
 // their requests. The result is that of store.QueueUpsert.
-func queueOperations(batch *pgx.Batch, stamped bool, timers []*Timer) map[uuid.UUID]bool {
+func (s *Service) queueOperations(batch *pgx.Batch, timers []*Timer) map[uuid.UUID]bool {
+	stamped := s.stamped()
 	slices.SortStableFunc(timers, func(a, b *Timer) int {
 		return cmp.Or(bytes.Compare(a.Tenant[:], b.Tenant[:]), cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Key, b.Key))
 	})
 	created, start := map[uuid.UUID]bool{}, 0
 	for i, t := range timers {
 		cancel := t.Content == nil
-		if cancel || i > 0 && t.ID == timers[i-1].ID {
+		endsPush := strings.HasPrefix(t.Key, pushKeyPrefix) && s.env.DB.HasStep(migration.JobEndings)
+		if endsPush || cancel || i > 0 && t.ID == timers[i-1].ID {
 			store.QueueUpsert(batch, stamped, timers[start:i], created)
 			start = i
+		}
+		if endsPush {
+			store.QueueEndPush(batch, t, cancel)
 		}
 		if cancel {
 			store.QueueCancel(batch, t)
@@ -231,6 +243,8 @@ func (r *Request) finish(created map[uuid.UUID]bool, now time.Time) error {
 		}
 
 		switch {
+		case result.MessageID == uuid.Nil && result.Foreign && r.operations[i].SeesOthers:
+			return errNotCancelled
 		case result.MessageID == uuid.Nil:
 			result.Status = Absent
 		case r.operations[i].Cancel:

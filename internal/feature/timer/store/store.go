@@ -48,6 +48,8 @@ type Timer struct {
 	CreatedAt, UpdatedAt    time.Time
 	// OwnOnly limits an upsert or cancel to a stored timer with the same ProducerSub. It is not stored.
 	OwnOnly bool `db:"-"`
+	// Foreign is set by a cancel with OwnOnly that has left the timer of another subject. It is not stored.
+	Foreign bool `db:"-"`
 	// delay, if set, replaces DeliverAt when the timer is stored. It counts from the start of the transaction.
 	delay *time.Duration `db:"-"`
 }
@@ -160,6 +162,20 @@ func QueueCancel(batch *pgx.Batch, t *Timer) {
 		}
 		return nil
 	})
+	if t.OwnOnly {
+		query := batch.Queue(sql("is_foreign"), t.Tenant, t.Queue, t.Key, t.ProducerSub)
+		query.QueryRow(func(row pgx.Row) error { return row.Scan(&t.Foreign) })
+	}
+}
+
+// QueueEndPush adds a record for the status of the delayed push that t is about to cancel or replace. It needs
+// migration.JobEndings.
+func QueueEndPush(batch *pgx.Batch, t *Timer, cancels bool) {
+	ending := "replaced"
+	if cancels {
+		ending = "cancelled"
+	}
+	batch.Queue(sql("end_push"), t.Tenant, t.Queue, t.Key, t.OwnOnly, t.ProducerSub, ending)
 }
 
 // QueueAnyEncrypted adds a query to a batch that sets encrypted if one of the queues requires encryption.
