@@ -160,6 +160,19 @@ func (x *exchange) jobName(fields jobFields) (job.Name, error) {
 		return name, fmt.Errorf("transactionId must be at most %d bytes", maxTransactionID)
 	}
 
+	// This is a parameter of a cancellation too, because release 0.5.0 refuses unknown fields in the body.
+	parameters := typed{query: parseQuery(x.r.URL.RawQuery)}
+	if text := parameters.optional("messageId"); text != nil {
+		id, err := uuid.Parse(*text)
+		if err != nil || name.TransactionID == nil {
+			return name, errors.New("messageId must be the UUID that the push returned, and needs its transactionId")
+		}
+		name.MessageID = id
+	}
+	if parameters.err != nil {
+		return name, parameters.err
+	}
+
 	err := errors.Join(checkGroup(x.names[0]), checkName("queue", name.Queue), checkName("partition", name.Partition))
 	return name, err
 }

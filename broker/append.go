@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/broker/segment"
+	"waggle/internal/lib/migration"
 	"waggle/pg"
 )
 
@@ -31,6 +32,8 @@ type AppendRequest struct {
 	NoWait bool
 	// IgnoreSizeLimit is for messages that have been acknowledged. Otherwise a full queue gives a *QueuesFullError.
 	IgnoreSizeLimit bool
+	// RecordPlaces lets the status of a job find these messages by their IDs.
+	RecordPlaces bool
 	// Prepare, if set, adds statements to the first round trip of each attempt, after those that lock the partitions.
 	// Their results are there when Claim runs.
 	Prepare func(*pgx.Batch)
@@ -46,6 +49,17 @@ func (b *Broker) Append(ctx context.Context, request AppendRequest) error {
 	u := &bundle{b: b, dropDuplicates: true, keepDuplicates: request.KeepDuplicates, noWait: request.NoWait, also: request.Claim}
 	u.prepare = request.Prepare
 	u.ignoreSizeLimit = request.IgnoreSizeLimit
+	if request.RecordPlaces && len(results) > 0 && b.db.HasStep(migration.JobEndings) {
+		u.also = func(ctx context.Context, tx *pg.BundleTx) error {
+			if request.Claim != nil {
+				if err := request.Claim(ctx, tx); err != nil {
+					return err
+				}
+			}
+			u.recordPlaces(tx, request.Messages, results)
+			return nil
+		}
+	}
 	u.resolve = func(ctx context.Context) ([]*pushGroup, error) {
 		return b.resolveAccepted(ctx, request.Messages, results)
 	}

@@ -32,6 +32,32 @@ func (b *Broker) groupOfJob(ctx context.Context, job jobinfo.Place) *delivery.Gr
 	return b.delivery.Group(ref)
 }
 
+// recordPlaces stores where the bundle puts each message. A duplicate gets the place of its original. The bundle's
+// records point to the results, which are in the order of the messages.
+func (u *bundle) recordPlaces(tx *pg.BundleTx, messages []Accepted, results []PushResult) {
+	byResult := make(map[*PushResult]store.Place, len(results))
+	for _, p := range u.parts {
+		base := firstUncommitted(tx, p.partition.id)
+		for i, r := range p.records {
+			byResult[r.result] = store.Place{Partition: p.partition.id, Offset: base + int64(i)}
+		}
+		for _, r := range p.tied {
+			byResult[r.result] = byResult[r.leader.result]
+		}
+		for _, d := range p.duplicates {
+			original, _ := wireid.ParseMessage(d.id) // the zero place is not recorded
+			byResult[d.record.result] = store.Place{Partition: original.Partition, Offset: original.Offset}
+		}
+	}
+
+	ids := make([]uuid.UUID, len(messages))
+	places := make([]store.Place, len(messages))
+	for i := range messages {
+		ids[i], places[i] = messages[i].ID, byResult[&results[i]]
+	}
+	store.QueueDeferred(tx, ids, places)
+}
+
 // HighestMaxOpen returns how many open messages of one group fit in this broker's memory. It replaces a higher maxOpen.
 func (b *Broker) HighestMaxOpen() int { return b.delivery.HighestMaxOpen() }
 

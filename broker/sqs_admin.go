@@ -144,7 +144,7 @@ func (b *Broker) seekSQSToEnd(ctx context.Context, q SQSQueue) error {
 	defer cancel()
 
 	name := pg.QueueName{Tenant: q.Tenant(), Name: q.Name()}
-	seek := pg.Seek{Queue: name, QueueID: q.ID(), Group: SQSGroup, ToEnd: true}
+	seek := pg.Seek{Queue: name, QueueID: q.ID(), Group: SQSGroup, ToEnd: true, Purges: true}
 	moved, err := b.db.SeekGroup(ctx, seek, pg.SeekPageSize)
 	if moved.Cursors > 0 { // some may have been moved before a failure
 		b.cursorsMoved(q.Tenant(), q.Name(), SQSGroup, moved, false)

@@ -9,6 +9,7 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/client"
+	"waggle/internal/lib/jobinfo"
 )
 
 // jobStatusCmd shows a job's status.
@@ -91,6 +92,7 @@ func writeJobStatus(w io.Writer, status *client.JobStatus) {
 			fields = append(fields, []string{name, value})
 		}
 	}
+	add(status.Reason != "", "reason", jobinfo.Reason(status.Reason).Explain())
 	add(status.Cancelling, "cancelling", "true")
 	if status.Offset != nil {
 		fields = append(fields, []string{"partition", status.Partition}, []string{"offset", number(*status.Offset)})

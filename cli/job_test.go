@@ -50,6 +50,15 @@ ATTEMPT  STARTED  ENDED                 OUTCOME  ERROR
 `, got.stdout)
 }
 
+func TestJobStatusExplainsADroppedJob(t *testing.T) {
+	t.Parallel()
+	f := answering(t, http.StatusOK, `{"state":"dropped","reason":"size_limit","progress":null,"result":null}`)
+
+	got := run(t, "", "job", "status", "--queue", "q", "--id", "i", "--wait", "--url", f.URL)
+	requireCode(t, ExitFailed, got)
+	require.Contains(t, got.stdout, "size_limit: the queue reached maxBytes")
+}
+
 func TestAnOperatorFreesAStoppedPartitionAndCancelsAJob(t *testing.T) {
 	t.Parallel()
 	db := pgtest.New(t, pgtest.Finalized())

@@ -14,6 +14,7 @@ import (
 const (
 	handlePrefix   = "wj1."
 	maxHandleBytes = 16 << 10
+	messageIDBytes = 36
 )
 
 // JobHandle names one job of one consumer group. Stream.Submit returns it, and Client.Job restores it from its string.
@@ -32,6 +33,7 @@ type jobName struct {
 	Partition     string `json:"partition,omitzero"`
 	Key           string `json:"key,omitzero"`
 	TransactionID string `json:"transactionId,omitzero"`
+	MessageID     string `json:"messageId,omitzero"`
 	Spooled       bool   `json:"spooled,omitzero"`
 }
 
@@ -67,11 +69,13 @@ func checkNameable(group string, item *Item) error {
 		return errors.New("a job with a binary key needs WithPartition")
 	}
 
-	_, err := nameOf(group, item, &PushResult{Status: Buffered}).encode()
+	longest := PushResult{Status: Buffered, MessageID: strings.Repeat("0", messageIDBytes)}
+	_, err := nameOf(group, item, &longest).encode()
 	return err
 }
 
-// nameOf prefers the message ID, which a broker finds without a search. That of a delayed or spooled job finds nothing.
+// nameOf prefers the message ID, which a broker finds without a search. That of a delayed or spooled job only tells it
+// from other jobs with its transaction ID.
 func nameOf(group string, item *Item, result *PushResult) jobName {
 	name := jobName{Queue: item.Queue, Group: group, Spooled: result.Status == Buffered}
 	if !name.Spooled && !item.isDelayed() {
@@ -80,6 +84,7 @@ func nameOf(group string, item *Item, result *PushResult) jobName {
 	}
 
 	name.TransactionID = item.TransactionID
+	name.MessageID = result.MessageID
 	name.Partition = item.Partition
 	if name.Partition == "" {
 		name.Key = item.Key
@@ -155,6 +160,6 @@ func (h *JobHandle) Ref() JobRef {
 	}
 	return JobRef{
 		Queue: name.Queue, Group: name.Group, ID: name.ID,
-		Partition: name.Partition, Key: name.Key, TransactionID: name.TransactionID,
+		Partition: name.Partition, Key: name.Key, TransactionID: name.TransactionID, MessageID: name.MessageID,
 	}
 }

@@ -67,9 +67,9 @@ func TestAHandleHasTheIDOnlyIfThatFindsTheJob(t *testing.T) {
 	}{
 		{Queued, WithDelay(0), `"id":"m"`},
 		{Duplicate, WithDelay(0), `"id":"m"`},
-		{Scheduled, WithDelay(time.Hour), `"key":"<ü>","transactionId":"t"`},
-		{Duplicate, WithDelay(time.Hour), `"key":"<ü>","transactionId":"t"`},
-		{Buffered, WithPartition("p"), `"partition":"p","transactionId":"t","spooled":true`},
+		{Scheduled, WithDelay(time.Hour), `"key":"<ü>","transactionId":"t","messageId":"m"`},
+		{Duplicate, WithDelay(time.Hour), `"key":"<ü>","transactionId":"t","messageId":"m"`},
+		{Buffered, WithPartition("p"), `"partition":"p","transactionId":"t","messageId":"m","spooled":true`},
 	} {
 		pushed := fmt.Sprintf(`[{"status":%q,"message_id":"m","timerKey":"k"}]`, test.status)
 		scripted, _ := scriptedJob(t, false, jobReply{201, pushed})

@@ -60,12 +60,16 @@ type JobRef struct {
 	Key string `json:"key,omitempty"`
 	// TransactionID selects the partition's latest message that has it.
 	TransactionID string `json:"transactionId,omitempty"`
+	// MessageID, if set, narrows TransactionID to the job whose push returned it. Brokers before 0.6.0 ignore it.
+	MessageID string `json:"-"`
 }
 
 // JobStatus is all that is known of a job. Result, Progress and Attempts need GroupSettings.HistorySeconds.
 type JobStatus struct {
 	// State is where the job stands.
 	State JobState `json:"state"`
+	// Reason says what removed a JobDropped job, such as "timer_dead", "size_limit" or "purged". It may be empty.
+	Reason string `json:"reason,omitempty"`
 	// Result is JSON null unless the job was settled with one.
 	Result json.RawMessage `json:"result"`
 	// Progress is the last that a handler reported, or JSON null.
@@ -82,7 +86,7 @@ type JobStatus struct {
 	Cancelling bool `json:"cancelling,omitempty"`
 	// DueAt is the end of the delay, the lease or the retry delay, or zero.
 	DueAt time.Time `json:"dueAt,omitzero"`
-	// LastError is from the last negative ack of an open job.
+	// LastError is from the last negative ack of an open job, or from the timer of a delayed one.
 	LastError string `json:"lastError,omitempty"`
 }
 
@@ -113,6 +117,7 @@ func (c *Client) AwaitJobStatus(ctx context.Context, job JobRef, timeout time.Du
 	set(query, "partition", job.Partition)
 	set(query, "key", job.Key)
 	set(query, "transactionId", job.TransactionID)
+	set(query, "messageId", job.MessageID)
 	if job.Offset != nil {
 		query.Set("offset", strconv.FormatInt(*job.Offset, 10))
 	}
@@ -144,6 +149,9 @@ func (c *Client) AwaitJobStatus(ctx context.Context, job JobRef, timeout time.Du
 func (c *Client) CancelJob(ctx context.Context, job JobRef) (JobState, error) {
 	var status JobStatus
 	path := openMessagesPath(job.Queue, job.Group) + "/cancel"
+	if job.MessageID != "" {
+		path += "?messageId=" + url.QueryEscape(job.MessageID)
+	}
 	err := c.sendJSON(ctx, call{method: http.MethodPost, path: path, key: job.Queue}, job, &status)
 	if refused, ok := errors.AsType[*Error](err); ok && refused.Status == http.StatusMethodNotAllowed {
 		return "", errNoJobControl

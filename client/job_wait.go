@@ -96,7 +96,7 @@ func (h *JobHandle) WaitWithProgress(ctx context.Context, onProgress func(json.R
 // quickestRef saves the broker another search for a transaction ID that it has found.
 func (h *JobHandle) quickestRef(status *JobStatus) JobRef {
 	job := h.Ref()
-	if job.ID != "" || status.Offset == nil {
+	if job.ID != "" || job.MessageID != "" || status.Offset == nil {
 		return job
 	}
 	return JobRef{Queue: job.Queue, Group: job.Group, Partition: status.Partition, Offset: status.Offset}

@@ -8,6 +8,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/lib/audit"
+	"waggle/internal/lib/jobinfo"
+	"waggle/pg/internal/dropped"
 )
 
 // ErrPartitionGone means that a partition was deleted during the call.
@@ -26,12 +28,18 @@ func (d *DB) DeleteRecords(ctx context.Context, history History, partition, offs
 			}
 
 			taken := taking{Partition: partition}
+			jobs := dropped.Removal{Reason: d.recordable(jobinfo.ReasonRecordsDeleted)}
 			batch := &pgx.Batch{}
 			batch.Queue(statement("flush_lock_wait"), []int64{partition})
+			jobs.Lock(batch, []int64{partition}, []int64{offset}, nil, nil)
 			batch.Queue(statement("retention_counters"))
+			jobs.Read(batch, []int64{partition})
 			raise := batch.Queue(statement("delete_records"), partition, offset, emptySegments)
 			raise.QueryRow(func(row pgx.Row) error { return row.Scan(&start, &high, &removed, &taken.Released) })
 			if err := tx.SendBatch(ctx, batch).Close(); err != nil {
+				return err
+			}
+			if err := jobs.Record(ctx, tx); err != nil {
 				return err
 			}
 			audit.Count(tx, "messages", removed)

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/lib/audit"
+	"waggle/internal/lib/jobinfo"
 )
 
 // emptySegments limits the segments of one partition that a transaction of EmptyQueue removes.
@@ -51,7 +52,7 @@ func (d *DB) EmptyQueue(ctx context.Context, queue int64, keepIDs time.Duration)
 			if err := evictKafkaConsumers(ctx, tx, queue); err != nil {
 				return err
 			}
-			takings, err = removeSegments(ctx, tx, "flush_lock_wait", due, emptySegments)
+			takings, err = d.removeSegments(ctx, tx, "flush_lock_wait", due, emptySegments, jobinfo.ReasonPurged)
 			for _, t := range takings {
 				audit.Count(tx, "messages", t.Expired)
 			}

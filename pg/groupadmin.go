@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"waggle/internal/lib/grant"
@@ -12,6 +13,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/lib/audit"
+	"waggle/internal/lib/jobinfo"
+	"waggle/pg/internal/dropped"
 )
 
 // Seek says where the cursors of a group are to stand.
@@ -27,6 +30,8 @@ type Seek struct {
 	At    time.Time
 	// QueueID, unless it is 0, spares a queue of that name with another row ID.
 	QueueID int64
+	// Purges says that the seek is the purge of an SQS queue, which the status of the skipped jobs then reports.
+	Purges bool
 }
 
 // Moved says what became of a group's cursors. Queue is the row's id.
@@ -55,7 +60,7 @@ func (d *DB) SeekGroup(ctx context.Context, seek Seek, size int) (moved Moved, e
 		var partitions int
 		from := after
 		err := d.write(ctx, func(tx pgx.Tx) (err error) {
-			page, partitions, after, err = seekPage(ctx, tx, seek, from, first, size)
+			page, partitions, after, err = d.seekPage(ctx, tx, seek, from, first, size)
 			audit.Count(tx, "partitions", int64(page.Cursors))
 			if err == nil && partitions == 0 && first {
 				err = ErrNoPartition
@@ -75,7 +80,9 @@ func (d *DB) SeekGroup(ctx context.Context, seek Seek, size int) (moved Moved, e
 	}
 }
 
-func seekPage(ctx context.Context, tx pgx.Tx, seek Seek, after string, first bool, size int) (moved Moved, partitions int, last string, err error) {
+func (d *DB) seekPage(
+	ctx context.Context, tx pgx.Tx, seek Seek, after string, first bool, size int,
+) (moved Moved, partitions int, last string, err error) {
 	last = after
 	hasKafka, err := evictKafkaGroup(ctx, tx, seek.Queue, seek.Group)
 	if err != nil {
@@ -94,11 +101,25 @@ func seekPage(ctx context.Context, tx pgx.Tx, seek Seek, after string, first boo
 	if err := tx.QueryRow(ctx, statement("raise_generation"), moved.Queue, seek.Group).Scan(&group, &moved.Generation); err != nil {
 		return moved, 0, last, err
 	}
+
+	reason := jobinfo.ReasonSeek
+	if seek.Purges {
+		reason = jobinfo.ReasonPurged
+	}
+	if seek.Partition != nil {
+		size = 1
+	}
+	jobs := dropped.Seek{Reason: d.recordable(reason), Queue: moved.Queue, Group: group}
+	if err := jobs.Read(ctx, tx, after, first, size); err != nil {
+		return moved, 0, last, err
+	}
+
 	var name string
 	err = tx.QueryRow(ctx, statement("seek_page"), moved.Queue, group, seek.ToEnd, seek.At, after, first, size, seek.Partition != nil, seek.Offset).
 		Scan(&moved.Cursors, &partitions, &name)
 	if err == nil && partitions > 0 {
 		last = name
+		err = jobs.Record(ctx, tx)
 	}
 	if err == nil && partitions > 0 && hasKafka {
 		_, err = tx.Exec(ctx, statement("kafka_forget_offsets"), moved.Queue, group, after, first, last)
@@ -153,12 +174,19 @@ func (d *DB) DeleteGroup(ctx context.Context, queue QueueName, group string, row
 		if err != nil {
 			return err
 		}
+		jobs := dropped.Seek{Reason: d.recordable(jobinfo.ReasonRemoved), Queue: moved.Queue, Group: id}
+		if err := jobs.Read(ctx, tx, "", true, math.MaxInt32); err != nil {
+			return err
+		}
 		tag, err := tx.Exec(ctx, statement("delete_group_cursors"), moved.Queue, id)
 		if err != nil {
 			return err
 		}
 		moved.Cursors = int(tag.RowsAffected())
 		if err := auditGroupDeletion(ctx, tx, queue, group, moved, row); err != nil {
+			return err
+		}
+		if err := jobs.Record(ctx, tx); err != nil {
 			return err
 		}
 		if err := deleteOpenMessages(ctx, tx, id); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/lib/jobinfo"
 	"waggle/internal/lib/queuesize"
 )
 
@@ -145,7 +146,8 @@ func (f *Fenced) DropPrefixes(ctx context.Context, q Queue, prefixes []LogPrefix
 	}
 	var takings []taking
 	err := f.Do(ctx, func(ctx context.Context, tx pgx.Tx) (err error) {
-		takings, err = removeSegments(ctx, tx, "flush_lock_wait", due, retentionSegments/len(due))
+		limit := retentionSegments / len(due)
+		takings, err = f.db.removeSegments(ctx, tx, "flush_lock_wait", due, limit, jobinfo.ReasonSizeLimit)
 		return err
 	})
 	if err != nil {

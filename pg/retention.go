@@ -12,6 +12,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"waggle/internal/lib/jobinfo"
 )
 
 // Retention walks the partitions of one installation and takes away what their queues' options give up. It works on
@@ -347,7 +349,8 @@ func (r *Retention) step(ctx context.Context, due []overdue, report *RetentionRe
 	}
 	var takings []taking
 	err = r.fenced.Do(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		takings, err = removeSegments(ctx, tx, lock, due, retentionSegments/len(due))
+		limit := retentionSegments / len(due)
+		takings, err = r.fenced.db.removeSegments(ctx, tx, lock, due, limit, jobinfo.ReasonRetention)
 		return err
 	})
 	if err != nil {

@@ -4,6 +4,10 @@ import (
 	"context"
 
 	"github.com/jackc/pgx/v5"
+
+	"waggle/internal/lib/jobinfo"
+	"waggle/internal/lib/migration"
+	"waggle/pg/internal/dropped"
 )
 
 // taking is what one transaction removed from a partition.
@@ -18,8 +22,18 @@ type taking struct {
 	Released []int64
 }
 
+// recordable returns the reason, or nothing if the schema cannot record dropped jobs.
+func (d *DB) recordable(reason jobinfo.Reason) jobinfo.Reason {
+	if !d.HasStep(migration.JobEndings) {
+		return ""
+	}
+	return reason
+}
+
 // removeSegments locks the partitions and removes up to limit segments from each, according to its rules.
-func removeSegments(ctx context.Context, tx pgx.Tx, lock statementName, due []overdue, limit int) (takings []taking, err error) {
+func (d *DB) removeSegments(
+	ctx context.Context, tx pgx.Tx, lock statementName, due []overdue, limit int, reason jobinfo.Reason,
+) (takings []taking, err error) {
 	var partitions, queues, versions, below []int64
 	var retention, completed, maxWait []*float64
 	var ids []float64
@@ -29,15 +43,21 @@ func removeSegments(ctx context.Context, tx pgx.Tx, lock statementName, due []ov
 		maxWait, ids = append(maxWait, d.rules.maxWait), append(ids, d.rules.ids)
 		below = append(below, d.rules.below)
 	}
+	jobs := dropped.Removal{Reason: d.recordable(reason)}
 	batch := &pgx.Batch{}
 	batch.Queue(statement(lock), partitions)
+	jobs.Lock(batch, partitions, below, retention, maxWait)
 	batch.Queue(statement("retention_counters"))
+	jobs.Read(batch, partitions)
 	batch.Queue(statement("retention_empty"), partitions, queues, retention, completed, maxWait, ids, versions, limit,
 		int64(retentionBytes), below).Query(func(rows pgx.Rows) (err error) {
 		takings, err = pgx.CollectRows(rows, pgx.RowToStructByPos[taking])
 		return err
 	})
 	if err := tx.SendBatch(ctx, batch).Close(); err != nil {
+		return nil, err
+	}
+	if err := jobs.Record(ctx, tx); err != nil {
 		return nil, err
 	}
 	return takings, releaseObjects(ctx, tx, takings...)

@@ -140,7 +140,11 @@ func (c *claimer) read(partitionID int64, at *position) error {
 func (c *claimer) nextUnread(partitionID int64, at *position) (*Record, error) {
 	first := at.next
 	record, err := c.log.unread(partitionID)
-	c.skipped = c.skipped || at.next > first
+	if at.next > first {
+		c.skipped = true
+		removed := store.Dropped{Place: store.Place{Partition: partitionID, Offset: first}, End: at.next}
+		c.rules.dropped = append(c.rules.dropped, removed)
+	}
 	if err != nil {
 		return nil, c.postponeCold(partitionID, at, err)
 	}

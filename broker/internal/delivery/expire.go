@@ -100,6 +100,8 @@ func (r *rules) deadLetter(m *message, cause string) error {
 			return err
 		}
 		r.counts.DeadLetters++
+	} else {
+		r.noteDropped(m, "")
 	}
 	r.settle(m)
 	return nil

@@ -76,13 +76,24 @@ func (r *rules) complete(m *message, result string) {
 }
 
 // drop settles a waiting message that cannot be delivered any more.
-func (r *rules) drop(m *message) {
+func (r *rules) drop(m *message) { r.dropFor(m, "") }
+
+// dropFor is drop with a reason, which is empty for a message that has left the log.
+func (r *rules) dropFor(m *message, reason jobinfo.Reason) {
+	r.noteDropped(m, reason)
 	ended := r.ending(m, "")
 	ended.State = jobinfo.Dropped
 	r.record(ended)
 
 	r.settle(m)
 	r.freed = true
+}
+
+// noteDropped keeps a message from looking completed once it is settled.
+func (r *rules) noteDropped(m *message, reason jobinfo.Reason) {
+	if !m.replayed {
+		r.dropped = append(r.dropped, store.Dropped{Place: m.place(), End: m.offset + 1, Reason: reason})
+	}
 }
 
 // finalState returns what a negative ack or an expiry has made of the message, or nothing if it is still open.

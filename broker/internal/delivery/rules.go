@@ -58,6 +58,8 @@ type rules struct {
 	counts Counts
 	// history is empty for a group without one.
 	history history
+	// dropped is recorded with or without a history.
+	dropped []store.Dropped
 	// awaitsCursors says that fair claims are put off until needCursors exist.
 	awaitsCursors bool
 	// freed says that a message may have become deliverable, now or after a retry delay.

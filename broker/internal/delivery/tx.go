@@ -186,6 +186,9 @@ func (t *Tx) Write(tx *pg.BundleTx) (bool, error) {
 	if len(t.reader.cancelled) > 0 {
 		store.QueueCancelled(tx, g.ID, slices.Collect(maps.Keys(t.reader.cancelled)))
 	}
+	if len(t.rules.dropped) > 0 && g.engine.config.DB.HasStep(migration.JobEndings) {
+		store.QueueDropped(tx, g.ID, t.rules.dropped)
+	}
 	for _, letter := range t.reader.letters {
 		tx.Bury(letter)
 	}

@@ -126,8 +126,8 @@ def test_a_recording_client_records_submit():
     [
         ("queued", {}, '"id":"m"'),
         ("duplicate", {}, '"id":"m"'),
-        ("buffered", {}, '"key":"é","transactionId":"t","spooled":true'),
-        ("buffered", {"partition": "p"}, '"partition":"p","transactionId":"t","spooled":true'),
+        ("buffered", {}, '"key":"é","transactionId":"t","messageId":"m","spooled":true'),
+        ("buffered", {"partition": "p"}, '"partition":"p","transactionId":"t","messageId":"m","spooled":true'),
     ],
 )
 async def test_the_string_form(status, options, rest):
@@ -135,6 +135,16 @@ async def test_the_string_form(status, options, rest):
         handle = await client.queue("q").submit(1, key="é", transaction_id="t", **options)
 
     assert str(handle) == text_of(f'{{"queue":"q","group":"__QUEUE_MODE__",{rest}}}'.encode())
+
+
+def test_a_wait_ends_with_the_reason_of_a_dropped_job(urls, name):
+    with Client(urls[0]) as client:
+        handle = client.queue(name).submit(1, delay=3600, transaction_id="t")
+        timer_key = client.queue(name).send(1, delay=3600, transaction_id="t").timer_key
+        client.timers(name).schedule(timer_key, 2, delay=3600)
+
+        status = handle.wait(20)
+        assert (status.state, status.reason) == ("dropped", "replaced")
 
 
 def test_waiting_and_delayed_jobs_are_found_and_cancelled(urls, name):

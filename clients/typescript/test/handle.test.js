@@ -43,9 +43,9 @@ test("a handle has the ID only if that finds the job", async (t) => {
   for (const [result, options, fields] of [
     ["queued", {}, '"id":"id-t"'],
     ["duplicate", {}, '"id":"id-t"'],
-    ["duplicate", { delayMs: 1 }, '"key":"k","transactionId":"t"'],
-    ["scheduled", { delayMs: 1, partition: "p" }, '"partition":"p","transactionId":"t"'],
-    ["buffered", {}, '"key":"k","transactionId":"t","spooled":true'],
+    ["duplicate", { delayMs: 1 }, '"key":"k","transactionId":"t","messageId":"id-t"'],
+    ["scheduled", { delayMs: 1, partition: "p" }, '"partition":"p","transactionId":"t","messageId":"id-t"'],
+    ["buffered", {}, '"key":"k","transactionId":"t","messageId":"id-t","spooled":true'],
   ]) {
     const handle = await queue.submit(result, { key: "k", transactionId: "t", ...options });
     assert.equal(handle.toJSON(), textOf(`{"queue":"é<","group":"__QUEUE_MODE__",${fields}}`));
@@ -150,4 +150,9 @@ test("waits use a bounded number of connections, and slow jobs do not delay othe
   gates.long.open();
   await Promise.all(waits);
   assert.deepEqual(atOnce, { long: 64, short: 16 });
+});
+
+test("a wait ends with the reason of a dropped job", async (t) => {
+  const client = scripted(t, Response.json({ state: "dropped", reason: "size_limit", attempts: [] }));
+  assert.equal((await client.job(BY_ID).wait()).reason, "size_limit");
 });

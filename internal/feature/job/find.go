@@ -35,6 +35,8 @@ type Name struct {
 	Offset *int64
 	// TransactionID selects the latest message that has it.
 	TransactionID *string
+	// MessageID, unless it is zero, narrows a TransactionID to the job whose push returned this ID.
+	MessageID uuid.UUID
 	// Partition is as in the push, or as in a pop response.
 	Partition string
 	// Key, if not nil, selects the partition of a TransactionID instead.
@@ -72,8 +74,12 @@ type located struct {
 	partitionName string
 	// seenAt is set by a search for a transaction ID.
 	seenAt time.Time
-	// timer replaces the other fields for a job that is delayed, or was cancelled while it was.
+	// timer replaces the other fields for a job that is delayed, or has ended while it was.
 	timer *jobinfo.Standing
+	// timerID is the message ID of a timer that still exists.
+	timerID *uuid.UUID
+	// compacted says that the queue has compaction.
+	compacted bool
 }
 
 // find reads the timer before the log. A timer fires in one transaction, so its job is found in one of them.
@@ -87,8 +93,10 @@ func (s *Service) find(ctx context.Context, name Name) (located, error) {
 		return located{}, err
 	case scope.Delivery == string(broker.PerPartition):
 		return located{}, ErrByPartition
-	case scope.DeliverAt != nil:
-		return located{timer: &jobinfo.Standing{State: jobinfo.Delayed, Due: *scope.DeliverAt}}, nil
+	case scope.TimerID != nil && (name.MessageID == uuid.Nil || name.MessageID == *scope.TimerID):
+		return pendingTimer(scope), nil
+	case name.MessageID != uuid.Nil:
+		return s.findDeferred(ctx, name, scope)
 	}
 
 	job, err := s.findMessage(ctx, name, scope)
@@ -97,17 +105,35 @@ func (s *Service) find(ctx context.Context, name Name) (located, error) {
 		return located{}, err
 	case scope.CancelledAt != nil && scope.CancelledAt.After(job.seenAt):
 		return located{timer: &jobinfo.Standing{State: jobinfo.Cancelled}}, nil
+	case err != nil && name.ID != nil: // no worker that starts later can bring it back
+		return located{}, err
 	case !pg.TracksMessages(scope.Group):
 		return located{}, ErrNoGroup
 	}
 	return job, err
 }
 
+func pendingTimer(scope *store.Scope) located {
+	standing := jobinfo.Standing{State: jobinfo.Delayed, Due: *scope.DeliverAt}
+	if scope.TimerDead {
+		standing = jobinfo.Standing{State: jobinfo.Dropped, Reason: jobinfo.ReasonTimerDead}
+	}
+	standing.LastError = scope.TimerError
+	return located{timer: &standing, timerID: scope.TimerID}
+}
+
+// inScope returns a job of the scope's group, without a partition and offset.
+func inScope(name Name, scope *store.Scope) located {
+	options, _ := broker.ParseOptions(scope.Options)
+	place := jobinfo.Place{Queue: scope.Queue, Group: scope.Group, GroupName: name.Group}
+	return located{Place: place, compacted: options.Compaction}
+}
+
 func (s *Service) findMessage(ctx context.Context, name Name, scope *store.Scope) (located, error) {
 	if scope.Queue == 0 {
 		return located{}, ErrNoMessage
 	}
-	job := located{Place: jobinfo.Place{Queue: scope.Queue, Group: scope.Group, GroupName: name.Group}}
+	job := inScope(name, scope)
 	if name.ID != nil {
 		return s.findByID(ctx, job, *name.ID)
 	}
@@ -128,7 +154,7 @@ func (s *Service) findMessage(ctx context.Context, name Name, scope *store.Scope
 		}
 
 		job.TransactionID = *name.TransactionID
-		if found, err := s.findByTransactionID(ctx, job); !errors.Is(err, ErrNoMessage) {
+		if found, err := s.findByTransactionID(ctx, name, job); !errors.Is(err, ErrNoMessage) {
 			return found, err
 		}
 	}
@@ -154,7 +180,7 @@ func (s *Service) findByID(ctx context.Context, job located, id uuid.UUID) (loca
 	return job, nil
 }
 
-func (s *Service) findByTransactionID(ctx context.Context, job located) (located, error) {
+func (s *Service) findByTransactionID(ctx context.Context, name Name, job located) (located, error) {
 	if err := s.searches.Acquire(ctx, 1); err != nil {
 		return located{}, err
 	}
@@ -162,6 +188,10 @@ func (s *Service) findByTransactionID(ctx context.Context, job located) (located
 
 	hash := segment.HashOf(job.TransactionID)
 	query := pg.IDQuery{Partition: job.Partition, High: wireid.MaxOffset, Hash: hash[:]}
+	if name.MessageID != uuid.Nil {
+		return s.findByStoredID(ctx, name, job, query)
+	}
+
 	logged, err := s.env.DB.FindIDs(ctx, []pg.IDQuery{query}, anyAge)
 	if err != nil {
 		return located{}, err

@@ -37,6 +37,9 @@ var (
 	ErrNoMessage = feature.Refuse(http.StatusNotFound, "message_not_found",
 		"the queue has no such message: it may have expired, or still be in a spool; "+
 			"name a delayed or spooled job by its transactionId, with its key or partition")
+	// ErrDeleted has a code of its own, because the handles of spooled jobs retry after ErrNoMessage.
+	ErrDeleted = feature.Refuse(http.StatusNotFound, "message_deleted",
+		"the job was deleted with its queue or partition; submit it again if it is still needed")
 	ErrNoGroup = feature.Refuse(http.StatusNotFound, "group_not_found",
 		"the queue has no such consumer group with key or message delivery yet: "+
 			"start its worker, or run `waggle group configure` with --delivery and --from beginning")
@@ -89,12 +92,15 @@ func (s *Service) Cancel(ctx context.Context, name Name) (_ jobinfo.State, err e
 		if job.timer.State == jobinfo.Cancelled {
 			return jobinfo.Cancelled, nil
 		}
+		if job.timerID == nil {
+			return jobinfo.Settled, nil
+		}
 
-		deleted, err := store.CancelTimer(ctx, s.env.DB, name.Tenant, name.Queue, name.timerKey())
+		deleted, err := store.CancelTimer(ctx, s.env.DB, name.Tenant, name.Queue, name.timerKey(), *job.timerID)
 		if err != nil {
 			return "", err
 		}
-		if deleted { // otherwise it has just fired
+		if deleted { // otherwise it has just fired or been replaced
 			s.timers.NoteCancelled(name.Tenant, 1)
 			return jobinfo.Cancelled, nil
 		}
@@ -118,5 +124,11 @@ func (s *Service) Expire(ctx context.Context, fenced *pg.Fenced) (rows int64, mo
 	if !s.env.DB.HasStep(migration.JobControl) {
 		return 0, false, nil
 	}
-	return store.Expire(ctx, fenced)
+	rows, more, err = store.Expire(ctx, fenced)
+	if err != nil || !s.env.DB.HasStep(migration.JobEndings) {
+		return rows, more, err
+	}
+
+	endings, moreEndings, err := store.ExpireEndings(ctx, fenced)
+	return rows + endings, more || moreEndings, err
 }

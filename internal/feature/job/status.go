@@ -3,6 +3,7 @@ package job
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"time"
 
@@ -32,6 +33,8 @@ const (
 type Status struct {
 	// State is where the job stands.
 	State jobinfo.State `json:"state"`
+	// Reason says what removed a dropped job, if that is known.
+	Reason jobinfo.Reason `json:"reason,omitempty"`
 	// Result is null unless the job was settled with one.
 	Result json.RawMessage `json:"result"`
 	// Progress is the last that a handler reported, or null.
@@ -48,7 +51,7 @@ type Status struct {
 	Cancelling bool `json:"cancelling,omitempty"`
 	// DueAt is the end of the delay, the lease or the retry delay.
 	DueAt time.Time `json:"dueAt,omitzero"`
-	// LastError is from the last negative ack of an open job.
+	// LastError is from the last negative ack of an open job, or from the timer of a delayed one.
 	LastError string `json:"lastError,omitempty"`
 }
 
@@ -87,13 +90,16 @@ func (s *Service) Status(ctx context.Context, name Name, wait Wait) (*Status, er
 	}
 
 	job, standing, err := s.poll(ctx, name, wait)
+	if wait.For > 0 && errors.Is(err, ErrNoGroup) {
+		err = s.refuseWait(ctx, name)
+	}
 	if err != nil {
 		return nil, err
 	}
 
 	status := &Status{
 		State: standing.State, Attempts: []Attempt{}, Attempt: standing.Attempt, Cancelling: standing.Cancelling,
-		DueAt: standing.Due.UTC(), LastError: standing.LastError,
+		DueAt: standing.Due.UTC(), LastError: standing.LastError, Reason: standing.Reason,
 	}
 	if job.timer != nil {
 		return status, nil
@@ -101,11 +107,15 @@ func (s *Service) Status(ctx context.Context, name Name, wait Wait) (*Status, er
 
 	// The history is read last. A round writes it with the state, so a settled job is never without its result.
 	status.Partition, status.Offset = &job.partitionName, &job.Offset
-	return status, s.addHistory(ctx, job.Place, status)
+	if err := s.addHistory(ctx, job.Place, status); err != nil {
+		return nil, err
+	}
+	return status, s.addReason(ctx, job.Place, status)
 }
 
 func (s *Service) poll(ctx context.Context, name Name, wait Wait) (job located, standing jobinfo.Standing, err error) {
 	end := time.Now().Add(wait.For)
+	var fetchedAt time.Time
 	for interval := firstPoll; ; interval = min(2*interval, lastPoll) {
 		if job.Partition == 0 {
 			if job, err = s.find(ctx, name); err != nil {
@@ -113,7 +123,16 @@ func (s *Service) poll(ctx context.Context, name Name, wait Wait) (job located, 
 			}
 		}
 
+		wasUnfinished := standing.State != ""
 		standing, err = s.inspect(ctx, job)
+		if wasUnfinished && s.wasDeleted(ctx, job, err) {
+			return job, jobinfo.Standing{State: jobinfo.Dropped, Reason: jobinfo.ReasonQueueDeleted}, nil
+		}
+		if job.compacted && standing.State == jobinfo.Unread && time.Since(fetchedAt) >= compactionPoll {
+			standing = s.inspectCompacted(ctx, name, job)
+			fetchedAt = time.Now()
+		}
+
 		over := !time.Now().Before(end) || wait.Unless != nil && wait.Unless()
 		if err != nil || standing.State.Final() || over {
 			return job, standing, err

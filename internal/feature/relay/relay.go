@@ -31,6 +31,8 @@ type Take[T any] func(*pgx.Batch, []Row[T]) (removed func() ([]int, error))
 type Mover[T any] struct {
 	Broker         *broker.Broker
 	KeepDuplicates bool
+	// RecordPlaces is that of broker.AppendRequest.
+	RecordPlaces bool
 	// Ordered fails the rows of a partition together, so that none overtakes another.
 	Ordered bool
 	// Take, if set, removes the rows. Those that it does not remove are left out.
@@ -109,6 +111,7 @@ func (m *Mover[T]) commit(ctx context.Context, rows []Row[T]) (taken []int, err 
 		messages[i] = rows[i].Message
 	}
 	request := broker.AppendRequest{Messages: messages, KeepDuplicates: m.KeepDuplicates, NoWait: true}
+	request.RecordPlaces = m.RecordPlaces
 	if m.Take == nil {
 		return nil, m.Broker.Append(ctx, request)
 	}

@@ -84,6 +84,7 @@ func (p *pass) commit(ctx context.Context, b batch) error {
 	err := p.spool.Append(pg.FailFast(ctx), broker.AppendRequest{
 		Messages:        messages,
 		IgnoreSizeLimit: true,
+		RecordPlaces:    true,
 		Claim: func(_ context.Context, tx *pg.BundleTx) error {
 			return tx.AdvanceSpool(p.header.id, p.stored.String(), next.String())
 		},

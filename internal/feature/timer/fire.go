@@ -91,6 +91,7 @@ func (s *Service) fire(ctx context.Context, due []*Timer, skew time.Duration) (r
 	}
 	for round, rows := range inRounds(rows) {
 		mover.KeepDuplicates = !firesPushes(round)
+		mover.RecordPlaces = firesPushes(round)
 		if err = mover.Move(ctx, s.full.hold(nil, rows)); err != nil {
 			break
 		}

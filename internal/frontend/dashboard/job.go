@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/lib/jobinfo"
 )
 
 var cancellingBadge = badge("cancelling", "warn")
@@ -134,6 +135,9 @@ func (v *visit) showJobState(job client.JobRef, status *client.JobStatus) {
 	if !status.DueAt.IsZero() {
 		label := choose(status.State == client.JobLeased, "Lease ends", "Next attempt")
 		v.Stats = append(v.Stats, stat{label, moment(&status.DueAt).Text})
+	}
+	if status.Reason != "" {
+		v.section("Reason").Code = jobinfo.Reason(status.Reason).Explain()
 	}
 	if status.LastError != "" {
 		v.section("Last error").Code = visible(status.LastError)

@@ -75,4 +75,9 @@ func TestDashboardShowsRetriesAndCancelsAJob(t *testing.T) {
 	b.click("Job")
 	confirm("Cancel job")
 	b.shows(`(?s)will not be delivered again.*Cancelled`)
+
+	_, err = c.PurgeQueue(ctx, markup)
+	require.NoError(t, err)
+	b.open("job?" + url.Values{"queue": {markup}, "group": {markup}, "partition": {markup}, "offset": {"2"}}.Encode())
+	b.shows(`(?s)Dropped.*the queue was purged`)
 }

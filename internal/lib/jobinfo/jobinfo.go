@@ -97,6 +97,8 @@ type Place struct {
 type Standing struct {
 	// State is Unread, Cancelled, Settled or that of an open message. It is empty if there is no such message.
 	State State
+	// Reason is set for a job that is known to be Dropped.
+	Reason Reason
 	// Attempt counts the deliveries of an open message.
 	Attempt int
 	// Cancelling says that the job is leased and has been cancelled.

@@ -33,7 +33,7 @@ export class JobApi<Result, Progress> {
     const response = await this.#request({
       method: "GET",
       path: `${this.#path}/status`,
-      query: { ...this.#selector, ...wait },
+      query: { ...this.#selector, messageId: this.name.messageId, ...wait },
       timeoutMs: wait && waitMs + RESPONSE_MS,
       signal,
     });
@@ -49,7 +49,8 @@ export class JobApi<Result, Progress> {
   /** Cancels the job. */
   async cancel(signal: AbortSignal | undefined): Promise<CancelState> {
     const body = JSON.stringify(this.#selector);
-    const response = await this.#request({ method: "POST", path: `${this.#path}/cancel`, body, signal });
+    const query = { messageId: this.name.messageId }; // a 0.5.0 broker would refuse it in the body
+    const response = await this.#request({ method: "POST", path: `${this.#path}/cancel`, query, body, signal });
     return readJson<{ state: CancelState }>(response, ({ state }) => typeof state === "string").state;
   }
 

@@ -6,7 +6,7 @@ import type { Message, SendResult } from "../message.js";
 const PREFIX = "wj1.";
 const MAX_TEXT_LENGTH = 16 << 10;
 /** The order is part of the format. */
-const TEXT_FIELDS = ["queue", "group", "id", "partition", "key", "transactionId"] as const;
+const TEXT_FIELDS = ["queue", "group", "id", "partition", "key", "transactionId", "messageId"] as const;
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -18,11 +18,13 @@ export interface JobName {
   partition?: string | undefined;
   key?: string | undefined;
   transactionId?: string | undefined;
+  /** Tells the job from others with its transaction ID. The handles of release 0.5.0 lack it. */
+  messageId?: string | undefined;
   /** Set if the job was in a spool, where no broker can find it. */
   spooled?: true | undefined;
 }
 
-/** Names a message that has been sent. The ID of a delayed or spooled one does not lead to it. */
+/** Names a message that has been sent. The ID of a delayed or spooled one does not lead to it alone. */
 export function nameOfSent(queue: string, group: string, message: Message, result: SendResult): JobName {
   const spooled = result.status === "buffered" || undefined;
   if (!spooled && !message.isDelayed) {
@@ -31,7 +33,7 @@ export function nameOfSent(queue: string, group: string, message: Message, resul
 
   const { partition, transactionId } = message;
   const key = partition === undefined ? message.key : undefined;
-  return { queue, group, partition, key, transactionId, spooled };
+  return { queue, group, partition, key, transactionId, messageId: result.messageId, spooled };
 }
 
 /** Returns the text of a name. */
@@ -55,7 +57,7 @@ export function parseName(text: string): JobName {
     name.spooled = true;
   }
 
-  const searchFields = name.transactionId ?? name.partition ?? name.key;
+  const searchFields = name.transactionId ?? name.partition ?? name.key ?? name.messageId;
   const namesOneJob = name.id === undefined ? name.transactionId !== undefined : searchFields === undefined;
   if (name.queue === "" || name.group === "" || !namesOneJob) {
     throw invalidHandle("it must have a queue, a group, and either an ID or a transaction ID");

@@ -29,6 +29,8 @@ export interface JobAttempt {
 export interface JobStatus<Result = unknown, Progress = unknown> {
   /** Where the job stands. */
   state: JobState;
+  /** What removed a `dropped` job, such as `timer_dead`, `size_limit` or `purged`, if that is known. */
+  reason?: string;
   /** The value of `job.setResult`, if the job was settled with one. It is not checked against its type. */
   result: Result | undefined;
   /** The last value of `job.progress` that reached a broker. It is not checked against its type. */
@@ -45,7 +47,7 @@ export interface JobStatus<Result = unknown, Progress = unknown> {
   cancelling: boolean;
   /** The end of the delay, the lease or the retry delay. */
   dueAt: Date | undefined;
-  /** The last error of a job that is not settled. */
+  /** The last error of a job that is not settled, or of its timer. */
   lastError: string | undefined;
 }
 
@@ -70,6 +72,7 @@ export function isFinal(state: JobState): boolean {
 export function statusOf<Result, Progress>(wire: WireStatus): JobStatus<Result, Progress> {
   return {
     state: wire.state,
+    ...(wire.reason ? { reason: wire.reason } : {}),
     result: (wire.result ?? undefined) as Result | undefined,
     progress: (wire.progress ?? undefined) as Progress | undefined,
     attempts: wire.attempts.map(attemptOf),

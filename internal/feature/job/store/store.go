@@ -12,6 +12,7 @@ import (
 
 	"waggle/internal/lib/audit"
 	"waggle/internal/lib/jobinfo"
+	"waggle/internal/lib/migration"
 	"waggle/internal/lib/sqlfs"
 	"waggle/pg"
 )
@@ -38,6 +39,12 @@ type Scope struct {
 	Options []byte
 	// Delivery is the group's stored mode, or "unset".
 	Delivery string
+	// TimerID is the timer's message ID, or nil if there is no timer.
+	TimerID *uuid.UUID
+	// TimerDead says that the timer will not be tried again.
+	TimerDead bool
+	// TimerError is why it last failed to fire.
+	TimerError string
 	// DeliverAt is set if the timer exists, and CancelledAt if one with its key has been cancelled.
 	DeliverAt, CancelledAt *time.Time
 }
@@ -75,11 +82,16 @@ func FindInHistory(ctx context.Context, db *pg.DB, job jobinfo.Place) (*Sighting
 }
 
 // CancelTimer deletes the timer of a delayed job, and remembers that. It reports false if there is no such timer.
-func CancelTimer(ctx context.Context, db *pg.DB, tenant uuid.UUID, queue, timerKey string) (found bool, err error) {
+func CancelTimer(
+	ctx context.Context, db *pg.DB, tenant uuid.UUID, queue, timerKey string, id uuid.UUID,
+) (found bool, err error) {
 	err = db.Write(ctx, func(tx pg.Tx) error {
-		tag, err := tx.Exec(ctx, sql("cancel_timer"), [16]byte(tenant), queue, timerKey)
+		tag, err := tx.Exec(ctx, sql("cancel_timer"), [16]byte(tenant), queue, timerKey, id)
 		found = tag.RowsAffected() > 0
 		audit.Count(tx, "jobs", tag.RowsAffected())
+		if found && db.HasStep(migration.JobEndings) {
+			_, err = tx.Exec(ctx, sql("record_cancelled"), tenant, queue, timerKey, id)
+		}
 		return err
 	})
 	return found, err

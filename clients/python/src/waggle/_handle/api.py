@@ -33,7 +33,9 @@ async def status(transport: Transport, ref: JobRef) -> JobStatus:
 
 async def cancel(transport: Transport, ref: JobRef) -> CancelState:
     """Cancel the job."""
-    response = await _request_after_replay(transport, ref, "POST", "cancel", body=dumps(ref.request_fields()))
+    body = ref.request_fields()
+    query = {"messageId": body.pop("messageId")} if ref.message_id else None  # A 0.5.0 broker refuses it in the body.
+    response = await _request_after_replay(transport, ref, "POST", "cancel", query=query, body=dumps(body))
     state: CancelState = response.read(lambda fields: fields["state"])
     return state
 

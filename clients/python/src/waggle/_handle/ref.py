@@ -10,6 +10,7 @@ from ..errors import InvalidRequestError
 
 MAX_HANDLE_LENGTH = 16 << 10
 
+_MESSAGE_ID_LENGTH = 36
 _PREFIX = "wj1."
 _FORM = re.compile(re.escape(_PREFIX) + "([A-Za-z0-9_-]+)")
 
@@ -25,10 +26,18 @@ class JobRef:
     key: str | None = None
     transaction_id: str | None = None
     spooled: bool = False
+    message_id: str | None = None
+    """Tells the job from others with its transaction ID. The handles of release 0.5.0 lack it."""
 
     def request_fields(self) -> dict[str, str]:
         """Return the fields that name the job within its queue and group."""
-        fields = {"id": self.id, "partition": self.partition, "key": self.key, "transactionId": self.transaction_id}
+        fields = {
+            "id": self.id,
+            "partition": self.partition,
+            "key": self.key,
+            "transactionId": self.transaction_id,
+            "messageId": self.message_id,
+        }
         return {name: value for name, value in fields.items() if value is not None}
 
     def encode(self) -> str:
@@ -43,7 +52,7 @@ class JobRef:
 
 def check_length(queue: str, group: str, item: Item) -> None:
     """Refuse a job, before it is sent, whose handle `parse_ref` might refuse."""
-    longest = _by_transaction_id(queue, group, item, spooled=True)
+    longest = _by_transaction_id(queue, group, item, "0" * _MESSAGE_ID_LENGTH, spooled=True)
     if len(longest.encode()) > MAX_HANDLE_LENGTH:
         raise InvalidRequestError(
             f"the job's handle would exceed {MAX_HANDLE_LENGTH} characters; use a shorter transaction_id or names"
@@ -54,7 +63,7 @@ def ref_of(queue: str, group: str, item: Item, result: SendResult) -> JobRef:
     """Name a job that was sent. The ID of a delayed or spooled job does not lead to its place."""
     spooled = result.status == "buffered"
     if item.delayed or spooled:
-        return _by_transaction_id(queue, group, item, spooled)
+        return _by_transaction_id(queue, group, item, result.message_id, spooled)
     return JobRef(queue, group, id=result.message_id)
 
 
@@ -66,9 +75,9 @@ def parse_ref(text: str) -> JobRef:
         raise InvalidRequestError(f"invalid job handle: {problem}; pass the whole text of str(handle)") from None
 
 
-def _by_transaction_id(queue: str, group: str, item: Item, spooled: bool) -> JobRef:
+def _by_transaction_id(queue: str, group: str, item: Item, message_id: str | None, spooled: bool) -> JobRef:
     key = item.key if item.partition is None else None
-    return JobRef(queue, group, None, item.partition, key, item.transaction_id, spooled)
+    return JobRef(queue, group, None, item.partition, key, item.transaction_id, spooled, message_id)
 
 
 def _parse(text: str) -> JobRef:
@@ -95,6 +104,7 @@ def _parse(text: str) -> JobRef:
         key=optional("key"),
         transaction_id=optional("transactionId"),
         spooled=fields.get("spooled", False),
+        message_id=optional("messageId"),
     )
     if not isinstance(ref.spooled, bool):
         raise ValueError("spooled must be true or false")

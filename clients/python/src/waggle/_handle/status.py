@@ -48,6 +48,8 @@ class JobStatus:
 
     state: JobState
     """Where the job stands."""
+    reason: str | None = None
+    """What removed a "dropped" job, such as "timer_dead", "size_limit" or "purged", if that is known."""
     result: Any = field(default=None, repr=False)
     """The value of the handler's `set_result`, or None."""
     progress: Any = field(default=None, repr=False)
@@ -65,7 +67,7 @@ class JobStatus:
     due_at: datetime | None = None
     """The end of the delay, the lease or the retry delay."""
     last_error: str | None = None
-    """The error of the last failure, until the job is final."""
+    """The error of the last failure, until the job is final, or that of its timer."""
 
     @property
     def final(self) -> bool:
@@ -77,6 +79,7 @@ def read_status(fields: Mapping[str, Any]) -> JobStatus:
     """Decode a response."""
     return JobStatus(
         state=fields["state"],
+        reason=fields.get("reason"),
         result=fields.get("result"),
         progress=fields.get("progress"),
         attempts=tuple(map(_read_attempt, fields.get("attempts") or ())),
