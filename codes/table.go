@@ -276,9 +276,11 @@ var table = []Code{
 	},
 	{
 		ID: "WG0106", Text: `the database has got another identity`,
-		Meaning: `The broker's database address now points to a copy on which another broker has started a new cluster. The broker exits (exit code 5).`,
-		Remedy:  `Restart the broker unless a supervisor does so. It then joins the new cluster.`,
-		Look:    `select cluster_id, former_ids, system_identifier, database_oid from waggle.installation`,
+		Meaning: "The database holds another cluster's dump, or is a copy on which another broker has started a new " +
+			"cluster. The broker refuses it and exits (exit code 5).",
+		Remedy: "Restart the broker unless a supervisor does so. It then joins the new cluster. " +
+			"Check `waggle spool status` for kept files.",
+		Look: `select cluster_id, former_ids, system_identifier, database_oid from waggle.installation`,
 	},
 	{
 		ID: "WG0109", Text: `activity of consumer groups not written`,
@@ -775,7 +777,7 @@ var table = []Code{
 	{
 		ID: "WG0931", Text: `aborting a Kafka transaction that timed out or spans a failover`,
 		Meaning: "Its records and offsets are discarded, and its producer is fenced.",
-		Remedy:  "None if the producer has died. Otherwise raise its transaction.timeout.ms.",
+		Remedy:  "None after a failover, or if the producer has died. Otherwise raise its transaction.timeout.ms.",
 	},
 	{
 		ID: "WG0940", Text: `the SQS listener has stopped`,
