@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"net/http"
 
 	"github.com/google/uuid"
@@ -19,10 +20,13 @@ func (n *Node) Client() *client.Client { return n.clientOf(broker.DefaultTenant)
 func (n *Node) clientOf(tenant uuid.UUID) *client.Client {
 	plane, _ := n.dataPlane()
 	stopped := func() error {
-		if n.stopped.Load() {
-			return client.ErrClosed
+		if !n.stopped.Load() {
+			return nil
 		}
-		return nil
+		if refusal := n.db.ClusterError(); refusal != nil {
+			return fmt.Errorf("%w: %w", client.ErrClosed, refusal)
+		}
+		return client.ErrClosed
 	}
 	c, _ := client.New(client.Config{ // only an invalid URL fails
 		URLs: []string{"http://embedded"}, HTTP: &http.Client{Transport: inprocess.Transport{Handler: n.api.Trusted(tenant), Stopped: stopped}},

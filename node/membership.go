@@ -125,7 +125,12 @@ func (n *Node) admit(ctx context.Context) error {
 		n.refusedByGate(err)
 		return err
 	}
-	n.parts.undo("registry", func(ctx context.Context) error { return n.db.Leave(ctx, n.startID) })
+	n.parts.undo("registry", func(ctx context.Context) error {
+		if n.db.ClusterError() != nil { // the registry is another cluster's
+			return nil
+		}
+		return n.db.Leave(ctx, n.startID)
+	})
 	n.liveBrokers() // to be shown when the database goes away before anybody asks
 	return nil
 }
@@ -165,8 +170,8 @@ func (n *Node) beat(stop context.Context, failures *writeFailures) error {
 	ctx, cancel := context.WithTimeout(stop, heartbeatTimeout)
 	defer cancel()
 	heard, err := n.beatOnce(ctx)
-	if err == nil && heard.Cluster != n.installation.ClusterID {
-		return n.leaveCluster(heard.Cluster)
+	if refusal := n.db.ClusterError(); refusal != nil {
+		return &DatabaseError{refusal}
 	}
 	if err == nil && !heard.Registered {
 		n.logger.Warn("registry row was gone, registering again", zap.String("code", "WG0101"))
@@ -189,14 +194,13 @@ func (n *Node) beat(stop context.Context, failures *writeFailures) error {
 	return nil
 }
 
-// leaveCluster ends a broker whose database has become a copy of the one that it started on, and got an identity of its own from another
-// broker: mesh keys, the leader's lock and what is encrypted go by that, so that the two would neither hear each other nor have one
-// leader. Started again, this one belongs to the new cluster.
-func (n *Node) leaveCluster(now uuid.UUID) error {
-	err := fmt.Errorf("the database now belongs to cluster %v, but this broker joined cluster %v; restart the broker", now, n.installation.ClusterID)
-	n.logger.Error("the database has got another identity", zap.String("code", "WG0106"), zap.Error(err))
-	n.setReadiness(false, "WG0106", err.Error())
-	return &DatabaseError{err}
+// leaveCluster is called when the database turns out to have another cluster ID: it holds another cluster's dump, or is
+// a copy to which another broker has given a new identity. The next heartbeat ends this broker.
+func (n *Node) leaveCluster(refusal error) {
+	n.logger.Error("the database has got another identity", zap.String("code", "WG0106"), zap.Error(refusal))
+	n.setReadiness(false, "WG0106", refusal.Error())
+	n.forgetSpoolInstallation()
+	n.hurryHeartbeat()
 }
 
 // beatOnce also follows the switches and the mesh keys of the cluster, which come along.
@@ -205,6 +209,9 @@ func (n *Node) beatOnce(ctx context.Context) (pg.Beat, error) {
 	defer n.settingsMu.Unlock()
 	heard, err := n.db.Heartbeat(ctx, n.startID, n.build, n.draining.Load(), n.heldKeys())
 	if err != nil {
+		return heard, err
+	}
+	if err := n.db.CompareCluster(heard.Cluster); err != nil {
 		return heard, err
 	}
 	n.follow(heard.Switches)

@@ -253,6 +253,9 @@ func (n *Node) openDatabase(ctx context.Context) error {
 	if n.installation, err = n.db.EnsureInstallation(ctx); err != nil {
 		return &DatabaseError{fmt.Errorf("read installation: %w", err)}
 	}
+	if err := n.db.JoinCluster(ctx, n.installation.ClusterID, n.leaveCluster); err != nil {
+		return &DatabaseError{err}
+	}
 	if original := n.installation.Original; original != nil {
 		n.logger.Warn("this database is a copy of another one; it has got an identity of its own", zap.String("code", "WG0008"),
 			zap.Stringer("cluster_id", n.installation.ClusterID), zap.Stringer("copied_from", original.ClusterID))

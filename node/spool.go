@@ -52,6 +52,16 @@ func (n *Node) openSpool(ctx context.Context) error {
 	return nil
 }
 
+// forgetSpoolInstallation keeps a start during an outage from spooling for a cluster that is known to be gone.
+func (n *Node) forgetSpoolInstallation() {
+	if n.config.SpoolDir == "" {
+		return
+	}
+	if err := spool.ForgetInstallation(n.config.SpoolDir, n.databaseAddress(), n.installation.ClusterID); err != nil {
+		n.logger.Warn("cannot write to the spool", zap.String("code", "WG0441"), zap.Error(err))
+	}
+}
+
 func (n *Node) openSpoolFor(ctx context.Context, cluster uuid.UUID, keys *seal.Keyring) error {
 	opened, err := spool.Open(ctx, spool.Config{
 		Dir: n.config.SpoolDir, MaxBytes: cmp.Or(n.config.SpoolBytes, defaultSpoolBytes), Cluster: cluster,

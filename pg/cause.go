@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"waggle/fault"
+	"waggle/pg/internal/identity"
 	"waggle/pg/schema"
 )
 
@@ -34,6 +35,8 @@ func CauseOf(err error) fault.Cause {
 		}
 	case errors.Is(err, ErrHistoryChanged):
 		return ErrHistoryChanged
+	case errors.Is(err, identity.ErrOtherCluster):
+		return identity.ErrOtherCluster
 	case Unreachable(err):
 		reason = fault.DatabaseUnreachable
 	case errors.Is(err, context.DeadlineExceeded), pgconn.Timeout(err):

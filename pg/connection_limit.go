@@ -26,6 +26,9 @@ func (d *DB) DialLeader(ctx context.Context, config LeaderConfig) (session *Lead
 		session, err = DialLeader(ctx, config)
 		return err
 	})
+	if err == nil {
+		session.cluster = d.cluster.Load()
+	}
 	return session, err
 }
 

@@ -54,6 +54,9 @@ func (d *DB) recognise(ctx context.Context, conn *pgx.Conn) error {
 		return fmt.Errorf("read server identity: %w", err)
 	}
 	reached.mark = mark
+	if err := d.confirmCluster(ctx, conn, reached); err != nil {
+		return err
+	}
 
 	d.moving.Lock()
 	defer d.moving.Unlock()
@@ -70,6 +73,19 @@ func (d *DB) recognise(ctx context.Context, conn *pgx.Conn) error {
 	d.newest = reached
 	d.history.Store(int64(reached.history))
 	return nil
+}
+
+// confirmCluster keeps a history of another cluster from beginning, before anything is written to it.
+func (d *DB) confirmCluster(ctx context.Context, conn *pgx.Conn, reached server) error {
+	if !reached.mark.Installed() || reached.continues(d.newestServer()) {
+		return nil
+	}
+
+	err := d.cluster.Load().Check(ctx, conn)
+	if err != nil && d.ClusterError() == nil { // a restore may have yet to create the table or grant access to it
+		return fmt.Errorf("%w: %w", errUnprepared, err)
+	}
+	return err
 }
 
 // fence reads the mark of a new connection, and makes its transactions confirm it. Until the schema is installed there
@@ -168,6 +184,10 @@ func (d *DB) watchFence(settings *pgconn.Config) {
 
 // admit keeps a request from a connection of a past history, and from one of another history than its context's.
 func (d *DB) admit(ctx context.Context, conn *pgx.Conn) (keep bool, err error) {
+	if err := d.ClusterError(); err != nil {
+		return true, err
+	}
+
 	reached := serverOf(conn)
 	if reached.history != d.History() {
 		return false, nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/pg/internal/identity"
 	"waggle/pg/schema"
 )
 
@@ -64,6 +65,20 @@ func (d *DB) EnsureInstallation(ctx context.Context) (Installation, error) {
 	}
 	return found, nil
 }
+
+// JoinCluster ties the pools to a cluster ID from EnsureInstallation. Once the database shows another one, refused is
+// called, and all statements fail with ClusterError. refused must not use the database.
+func (d *DB) JoinCluster(ctx context.Context, cluster uuid.UUID, refused func(error)) error {
+	guard := identity.NewGuard(cluster, refused)
+	d.cluster.Store(guard)
+	return guard.Check(ctx, d.pool) // a history may have begun since the ID was read
+}
+
+// CompareCluster takes the cluster ID of a heartbeat, which can change within a history, and returns ClusterError.
+func (d *DB) CompareCluster(found uuid.UUID) error { return d.cluster.Load().Compare(found) }
+
+// ClusterError is nil until the database has shown another cluster ID than that of JoinCluster. It sends nothing.
+func (d *DB) ClusterError() error { return d.cluster.Load().Err() }
 
 func (d *DB) readInstallation(ctx context.Context) (found Installation, here Home, err error) {
 	var former [][16]byte

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"waggle/pg/internal/identity"
 	"waggle/pg/schema"
 )
 
@@ -38,6 +39,8 @@ type LeaderSession struct {
 	won      bool
 	epoch    int64
 	pid      int32
+	// cluster is set by DB.DialLeader. The session has no fence, so it checks the cluster ID before each term.
+	cluster *identity.Guard
 }
 
 // LeadershipError is the server's answer that this session does not lead, as opposed to no answer.
@@ -113,6 +116,9 @@ func (s *LeaderSession) bump(ctx context.Context, tx pgx.Tx) (epoch int64, since
 	}
 	if _, err = tx.Exec(ctx, statement("fence"), s.config.Knows.System, s.config.Knows.Record); err != nil {
 		return 0, since, fmt.Errorf("read gate: %w", err)
+	}
+	if err = s.cluster.Check(ctx, tx); err != nil {
+		return 0, since, err
 	}
 	err = tx.QueryRow(ctx, statement("leader_bump"), unsigned(leaderLockClass), unsigned(s.instance),
 		s.config.StartID, s.config.Name).Scan(&epoch, &since, &s.pid)

@@ -43,7 +43,7 @@ func (d *DB) silent() bool { return !d.group.SilentSince().IsZero() }
 
 // HasPatience reports whether requests wait for the server if it is unavailable. They stop after ten seconds at most.
 func (d *DB) HasPatience() bool {
-	if d.SilentTooLong() {
+	if d.SilentTooLong() || d.ClusterError() != nil {
 		return false
 	}
 	since := d.away.Load()

@@ -17,6 +17,7 @@ import (
 	"waggle/internal/lib/namespace"
 	"waggle/internal/lib/pgconnect"
 	"waggle/internal/lib/retry"
+	"waggle/pg/internal/identity"
 	"waggle/pg/internal/kafkaepoch"
 	"waggle/pg/internal/pgsettings"
 	"waggle/pg/internal/sequences"
@@ -101,6 +102,7 @@ type DB struct {
 	probes  *pgconnect.Pool
 	knows   Knows
 	onMoved atomic.Pointer[func()]
+	cluster atomic.Pointer[identity.Guard] // nil before JoinCluster
 
 	moving      sync.Mutex    // held while a new history is told of; guards newest and historyOver
 	newest      server        // what the newest connection reached

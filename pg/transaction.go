@@ -13,6 +13,7 @@ import (
 	"waggle/internal/lib/audit"
 	"waggle/internal/lib/pgconnect"
 	"waggle/internal/lib/retry"
+	"waggle/pg/internal/identity"
 	"waggle/pg/internal/lineage"
 )
 
@@ -147,7 +148,7 @@ func connectionLost(err error) bool {
 func Unreachable(err error) bool {
 	var unreachable *pgconn.ConnectError
 	return errors.As(err, &unreachable) || errors.Is(err, errUnprepared) || errors.Is(err, pgconnect.ErrConfig) ||
-		errors.Is(err, lineage.ErrRestoring)
+		errors.Is(err, lineage.ErrRestoring) || errors.Is(err, identity.ErrOtherCluster)
 }
 
 // errUnprepared says that a new connection ended before it could be used, as happens with each one to a pooler whose server is away.

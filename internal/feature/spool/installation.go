@@ -54,3 +54,16 @@ func RecordInstallation(dir, address string, cluster uuid.UUID) error {
 	}
 	return syncDirectory(dir)
 }
+
+// ForgetInstallation removes the record for a database address if it names the cluster.
+func ForgetInstallation(dir, address string, cluster uuid.UUID) error {
+	recorded, known := Installation(dir, address)
+	if !known || recorded != cluster {
+		return nil
+	}
+
+	if err := os.Remove(installationPath(dir, address)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return syncDirectory(dir)
+}

@@ -197,7 +197,12 @@ func (s *Spool) write(messages []broker.Accepted) error {
 	return s.writer.append(messages, frame)
 }
 
+// encode fails once the database belongs to another cluster, whose brokers would not replay the frame.
 func (s *Spool) encode(messages []broker.Accepted) ([]byte, error) {
+	if err := s.config.DB.ClusterError(); err != nil {
+		return nil, err
+	}
+
 	var cipher *seal.Cipher
 	if s.config.Keys.CanSeal() {
 		cipher = s.config.Keys.Spool(s.config.Cluster)
