@@ -47,7 +47,8 @@ func (s *Service) Init(ctx context.Context, sender Sender, timeout time.Duration
 
 			// The lost history may have issued the next epochs already. The epoch does not return to 0, which tells
 			// Flink that an ID has never been used.
-			if t.Outdated {
+			if t.Interrupted {
+				t.Interrupted = false
 				t.Producer.ID = newProducer().ID
 			}
 
@@ -113,6 +114,9 @@ func (s *Service) AddGroup(ctx context.Context, sender Sender, group string) err
 	return s.add(ctx, sender.Key, asOwner(sender, func(first *pgx.Batch) decision {
 		others := store.CountOpen(first, sender.Tenant, sender.id())
 		return func(t *store.Transaction, second *pgx.Batch) error {
+			if t.Interrupted { // the crash may have been the restore of a disk snapshot
+				return errOutdated
+			}
 			if slices.Contains(t.Groups, group) {
 				return nil
 			}

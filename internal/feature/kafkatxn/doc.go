@@ -11,4 +11,7 @@
 //
 // A failover or restore can take back any part of a transaction, including its start, and requests do not say which
 // transaction they belong to. A producer ID is therefore valid only in the history of the database that issued it.
+//
+// A crash is the exception. It loses nothing, and Flink cannot repeat an aborted transaction. But the restore of a disk
+// snapshot looks the same, so a producer's first transaction to end after a crash cannot commit consumer offsets.
 package kafkatxn

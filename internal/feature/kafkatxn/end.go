@@ -28,6 +28,11 @@ func (s *Service) Abort(ctx context.Context, sender Sender) error {
 	err := s.serve(ctx, sender.Key, asOwner(sender, func(*pgx.Batch) decision {
 		return func(t *store.Transaction, second *pgx.Batch) error {
 			repeated = t.State == store.Aborted
+			if t.Interrupted && t.State != store.Ongoing { // AddGroup has refused to open the transaction
+				t.Interrupted = false
+				store.Save(second, t)
+				return nil
+			}
 			if repeated {
 				return nil
 			}
@@ -50,6 +55,7 @@ func end(t *store.Transaction, result store.State, batch *pgx.Batch) error {
 
 	t.State = result
 	t.Groups = nil
+	t.Interrupted = false
 	store.Clear(batch, t.ID)
 	store.Save(batch, t)
 	return nil

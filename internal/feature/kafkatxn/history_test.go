@@ -212,3 +212,45 @@ func TestAnIdleClientContinuesInANewHistoryAfterOneAbort(t *testing.T) {
 	require.NoError(t, transact("3"))
 	require.ElementsMatch(t, []string{"1", "3"}, f.popped())
 }
+
+func TestACrashAbortsOnlyTransactionsWithAGroup(t *testing.T) {
+	t.Parallel()
+	server := pgtest.NewServer(t, map[string]string{"fsync": "off"})
+	f := fixtureAt(t, pgtest.New(t, pgtest.On(server), pgtest.Finalized()).URL)
+	has, adds, without := f.producer("has"), f.producer("adds"), f.producer("without")
+	idle, offsetsFirst := f.producer("idle"), f.producer("offsets first")
+	has.sendOffset(1)
+	adds.send("2")
+	without.send("3")
+
+	server.StopImmediately()
+	server.Start()
+	f.reconnect()
+	require.Equal(t, 2, f.count("waggle.kafka_epoch"))
+
+	f.requireCommitted(-1) // aborts what is overdue
+	has.requireFenced()
+	for _, p := range []*producer{adds, offsetsFirst} {
+		require.Equal(t, kerr.InvalidProducerIDMapping, p.addGroup("g"))
+		require.NoError(t, p.end(false))
+	}
+	require.NoError(t, without.end(true))
+	idle.send("4")
+	require.NoError(t, idle.end(true))
+	require.Equal(t, []string{"3", "4"}, f.popped())
+
+	for i, p := range []*producer{adds, offsetsFirst, without} {
+		p.sendOffset(int64(i))
+		require.NoError(t, p.end(true))
+		f.requireCommitted(int64(i))
+	}
+}
+
+func TestAnEpochWithoutATimelineCountsAsAFailover(t *testing.T) {
+	f := newFixture(t, kafkatxn.Limits{})
+	p := f.producer("a")
+	p.send("1")
+	f.exec(`update waggle.kafka_epoch set server = server || '{"timeline": ""}';
+		insert into waggle.kafka_epoch select epoch + 1, now(), server from waggle.kafka_epoch`)
+	require.Equal(t, kerr.ProducerFenced, p.end(true))
+}

@@ -1,10 +1,17 @@
 -- Lock and Find: the transactional IDs $1, with the totals of their open transactions. overdue.sql has the same condition.
+-- A crash begins an epoch that keeps the server's system, timeline and copy. Without a timeline, it may have been a failover.
 select t.id, t.tenant, t.name, t.producer, t.epoch, t.previous_producer, t.previous_epoch, t.state, t.timeout, t.changed_at, t.groups,
        (t.state = 'Ongoing' and (t.changed_at + t.timeout < clock_timestamp()
-         or t.history <> (select max(e.epoch) from waggle.kafka_epoch e))) is true,
-       coalesce(t.history <> (select max(e.epoch) from waggle.kafka_epoch e), false),
+         or h.interrupted and (t.groups <> '{}' or not h.only_crashes))) is true,
+       h.interrupted, h.interrupted and not h.only_crashes,
        p.segments, p.bytes, clock_timestamp()
 from waggle.kafka_transaction t
+cross join lateral (
+  select (max(e.epoch) <> t.history) is true as interrupted,
+         min(e.epoch) = t.history and bool_and(e.server ->> 'timeline' <> '')
+           and count(distinct e.server - '{statistics,start,postmaster}'::text[]) = 1 as only_crashes
+  from waggle.kafka_epoch e where e.epoch >= t.history
+) h
 cross join lateral (
   select coalesce(sum(p.segments), 0)::bigint as segments, coalesce(sum(p.bytes), 0)::bigint as bytes
   from waggle.kafka_transaction_partition p where p.transaction_id = t.id

@@ -57,12 +57,15 @@ type Transaction struct {
 	Timeout time.Duration
 	// Groups have been added to the open transaction.
 	Groups []string
+	// Interrupted says that a failover, restore or crash has happened since the producer was initialized or last ended
+	// a transaction.
+	Interrupted bool
 
 	// ChangedAt is the start of an open transaction. Save ignores this field and those below.
 	ChangedAt time.Time
-	// Overdue says that it has timed out, or is open and Outdated.
+	// Overdue says that it has timed out, or is open and either Outdated or Interrupted with a group.
 	Overdue bool
-	// Outdated says that the producer ID was issued before a failover, restore or crash.
+	// Outdated says that it was Interrupted by more than crashes.
 	Outdated bool
 	// Segments and Bytes are staged.
 	Segments, Bytes int64
@@ -73,7 +76,8 @@ type Transaction struct {
 func scanTransaction(row pgx.CollectableRow) (*Transaction, error) {
 	t := &Transaction{}
 	err := row.Scan(&t.ID, &t.Tenant, &t.Name, &t.Producer.ID, &t.Producer.Epoch, &t.Previous.ID, &t.Previous.Epoch,
-		&t.State, &t.Timeout, &t.ChangedAt, &t.Groups, &t.Overdue, &t.Outdated, &t.Segments, &t.Bytes, &t.ReadAt)
+		&t.State, &t.Timeout, &t.ChangedAt, &t.Groups, &t.Overdue, &t.Interrupted, &t.Outdated,
+		&t.Segments, &t.Bytes, &t.ReadAt)
 	return t, err
 }
 
@@ -94,7 +98,7 @@ func Lock(batch *pgx.Batch, ids []uuid.UUID, shared bool) map[uuid.UUID]*Transac
 // Save writes a locked transactional ID.
 func Save(batch *pgx.Batch, t *Transaction) {
 	batch.Queue(sql("save"), t.ID, t.Tenant, t.Name, t.Producer.ID, t.Producer.Epoch, t.Previous.ID, t.Previous.Epoch,
-		t.State, t.Timeout, t.Groups)
+		t.State, t.Timeout, t.Groups, t.Interrupted)
 }
 
 // CountOpen counts a tenant's open transactions, unless that of the ID is one of them.

@@ -96,6 +96,13 @@
   package: internal/feature/kafkatxn
   test: TestATransactionAbortsAfterARestoreThatGrantsPrivilegesLast
 
+- name: offsets commit across what looks like a crash
+  file: internal/feature/kafkatxn/store/read.sql
+  old: "t.groups <> '{}'"
+  new: "false"
+  package: internal/feature/kafkatxn
+  test: TestACrashAbortsOnlyTransactionsWithAGroup
+
 - name: a producer starts anywhere
   file: internal/feature/kafkatxn/stage.go
   old: "batch.Sequence != 0"
