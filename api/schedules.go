@@ -68,6 +68,7 @@ func readSchedule(name string, fields object) (d cron.Definition, err error) {
 		Name: name, Cron: r.text("cron", ""), Timezone: cmp.Or(r.text("timezone", ""), "UTC"),
 		CatchUp: keyword(r.text("catchUp", "last")),
 		Paused:  r.flag("paused"), CreateOnly: r.flag("createOnly"), Message: r.destination(),
+		KeepPause: isAbsent(fields["paused"]),
 	}
 	if r.err != nil {
 		return d, r.err

@@ -11,7 +11,7 @@ import (
 )
 
 type scheduleCmd struct {
-	Put    schedulePutCmd    `cmd:"" help:"Create or replace a schedule."`
+	Put    schedulePutCmd    `cmd:"" help:"Create or replace a schedule. A paused one stays paused."`
 	List   scheduleListCmd   `cmd:"" help:"List the schedules."`
 	Get    scheduleGetCmd    `cmd:"" help:"Show a schedule and its payload."`
 	Run    scheduleRunCmd    `cmd:"" help:"Push a schedule's message now."`
@@ -38,7 +38,7 @@ func (c *schedulePutCmd) Run(ctx context.Context, s *Session) error {
 		return err
 	}
 	return request(&c.Remote, s, func(cl *client.Client) (client.Schedule, error) {
-		return cl.PutSchedule(ctx, client.Schedule{
+		return cl.DeclareSchedule(ctx, client.Schedule{
 			Name: c.Name, Cron: c.Cron, Timezone: c.Timezone, CatchUp: c.CatchUp, Queue: c.Queue, Partition: c.Partition, Key: c.Key, Payload: json.RawMessage(c.Payload),
 		})
 	}, writeSchedule)

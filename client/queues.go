@@ -18,7 +18,7 @@ type Configuration struct {
 	Task      *string
 	// Options are set by name; a nil value sets an option back to its default, an absent one is kept.
 	Options map[string]any
-	// Replace sets every option that is not given back to its default.
+	// Replace sets every option that is not given back to its default. A paused queue stays paused.
 	Replace bool
 	// IfVersion, when not zero, makes the call fail with status 409 unless the stored options have that version.
 	IfVersion int64

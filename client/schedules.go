@@ -38,10 +38,24 @@ type Schedule struct {
 
 func schedulePath(name string) string { return "/api/v1/schedules/" + url.PathEscape(name) }
 
-// PutSchedule creates or replaces a schedule. It is safe to call at every start of an application.
+// PutSchedule creates or replaces a schedule. It resumes a paused one unless s.Paused is set, so an application
+// that repeats its schedules at every start should use DeclareSchedule.
 func (c *Client) PutSchedule(ctx context.Context, s Schedule) (stored Schedule, err error) {
 	s.FailedTicks, s.LastError = 0, "" // 0.3.0 refuses these fields
 	err = c.sendJSON(ctx, call{method: http.MethodPut, path: schedulePath(s.Name)}, s, &stored)
+	return stored, err
+}
+
+// DeclareSchedule is PutSchedule, except that a paused schedule stays paused. It is safe to call at every start of an
+// application. Brokers up to 0.5.0 treat it as PutSchedule.
+func (c *Client) DeclareSchedule(ctx context.Context, s Schedule) (stored Schedule, err error) {
+	s.FailedTicks, s.LastError = 0, "" // 0.3.0 refuses these fields
+	request := struct {
+		Schedule
+		Paused bool `json:"paused,omitempty"`
+	}{s, s.Paused}
+
+	err = c.sendJSON(ctx, call{method: http.MethodPut, path: schedulePath(s.Name)}, request, &stored)
 	return stored, err
 }
 

@@ -173,6 +173,9 @@ func Merge(stored []byte, created, replace bool, sent map[string]any) (document 
 	wasEncrypted := merged["encryptionEnabled"] == true
 	if replace {
 		maps.DeleteFunc(merged, func(key string, _ any) bool {
+			if key == "paused" {
+				return false // an application that repeats its options must not undo an operator's pause
+			}
 			return optionRules[key] != nil && !slices.Contains(placingOptions, key)
 		})
 	}

@@ -78,6 +78,8 @@ func prepare(ctx context.Context, c *client.Client) error {
 	if err := prepareShipping(ctx, c); err != nil {
 		return err
 	}
-	_, err := c.PutSchedule(ctx, client.Schedule{Name: "demo-digest", Cron: "*/5 * * * *", Queue: emails, Payload: []byte("{}")})
+	_, err := c.DeclareSchedule(ctx, client.Schedule{
+		Name: "demo-digest", Cron: "*/5 * * * *", Queue: emails, Payload: []byte("{}"),
+	})
 	return err
 }

@@ -21,7 +21,7 @@ export interface ScheduleDefinition<T = unknown> extends Metadata {
   timezone?: string | undefined;
   /** Which missed ticks fire after an outage. The default is `last`. */
   catchUp?: "last" | "all" | "none" | undefined;
-  /** Stops the ticks, which are not caught up. The default is false. */
+  /** True stops the ticks, which are not caught up, and false resumes them. By default, a pause stays. */
   paused?: boolean | undefined;
 }
 

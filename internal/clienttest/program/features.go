@@ -67,7 +67,7 @@ func (p *program) useTimers(ctx context.Context) error {
 	}
 
 	schedule := client.Schedule{Name: p.Queue, Cron: "0 3 * * *", Queue: p.Queue, Payload: []byte(`"nightly"`)}
-	_, err := p.client.PutSchedule(ctx, schedule)
+	_, err := p.client.DeclareSchedule(ctx, schedule)
 	return err
 }
 

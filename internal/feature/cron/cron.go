@@ -51,6 +51,8 @@ type Definition struct {
 	Message                       broker.PushItem
 	// CreateOnly refuses to replace a schedule.
 	CreateOnly bool
+	// KeepPause leaves a paused schedule paused, although Paused is false.
+	KeepPause bool
 }
 
 // Service is one broker's access to schedules. It is safe for concurrent use.
@@ -159,7 +161,7 @@ func (s *Service) store(ctx context.Context, schedule *Schedule, e expression, d
 			return errRaced
 		case d.CreateOnly && !created:
 			return errExists
-		case d.Paused:
+		case d.Paused, d.KeepPause && old != nil && old.NextAt == nil:
 			schedule.NextAt = nil
 		case schedule.NextAt == nil, schedule.NextAt.After(from): // another release may have computed the stored tick
 			schedule.NextAt = orNil(e.resume(from, schedule.LastAt))

@@ -31,7 +31,7 @@ class ScheduleOptions(Metadata, total=False):
     catch_up: Literal["last", "all", "none"]
     """Which missed ticks fire after an outage. Default "last"."""
     paused: bool
-    """Stops the ticks. Default False."""
+    """True stops the ticks, and False resumes them. By default, a paused schedule stays paused."""
 
 
 @dataclass(frozen=True)
@@ -162,9 +162,10 @@ def _encode(cron: str, queue: str, options: ScheduleOptions) -> str:
         "queue": queue,
         "timezone": options.get("timezone", "UTC"),
         "catchUp": options.get("catch_up", "last"),
-        "paused": options.get("paused", False),
         **metadata_fields(message),
     }
+    if "paused" in options:
+        fields["paused"] = options["paused"]
     return with_payload(fields, message.data)
 
 
