@@ -17,6 +17,7 @@ import (
 var (
 	contentCompact   = []string{compact.MediaType}
 	contentCompactV2 = []string{compact.MediaTypeV2}
+	contentCompactV3 = []string{compact.MediaTypeV3}
 )
 
 func (x *exchange) acceptsCompact() bool {
@@ -33,6 +34,12 @@ func (x *exchange) acceptsCompactPop(answer *broker.PopAnswer, ackResults []byte
 
 func (x *exchange) acceptsCompactV2() bool {
 	return strings.Contains(x.r.Header.Get("Accept"), compact.MediaTypeV2)
+}
+
+// usesCompactV3 reports whether the response has uncounted attempts, and the client can read them.
+func (x *exchange) usesCompactV3(answer *broker.PopAnswer) bool {
+	hasUncounted := slices.ContainsFunc(answer.Parts, func(part broker.PopPart) bool { return len(part.Uncounted) > 0 })
+	return hasUncounted && strings.Contains(x.r.Header.Get("Accept"), compact.MediaTypeV3)
 }
 
 func hasWire(answer *broker.PopAnswer) bool {
@@ -91,6 +98,10 @@ func (x *exchange) writeCompactPop(answer *broker.PopAnswer, ackResults []byte) 
 		dst = compact.AppendField(dst, ackResults)
 		dst = compact.AppendField(dst, string(answer.Delivery))
 	}
+	isV3 := isV2 && x.usesCompactV3(answer)
+	if isV3 {
+		content = contentCompactV3
+	}
 	dst = append(dst, answer.Lease[:]...)
 	dst = compact.AppendField(dst, cmp.Or(answer.Group, broker.QueueMode))
 	dst = compact.AppendNumber(dst, count)
@@ -115,6 +126,9 @@ func (x *exchange) writeCompactPop(answer *broker.PopAnswer, ackResults []byte) 
 			}
 			dst = appendCompactMessage(dst, &part.Messages[k], part.AttemptOf(k))
 			dst = appendCompactPayload(dst, &part.Messages[k], answer.Delivery, isV2)
+			if isV3 {
+				dst = compact.AppendNumber(dst, part.Uncounted[k])
+			}
 		}
 	}
 	_ = flush(len(dst))

@@ -62,6 +62,14 @@ func messagePart(q *queue, p *partition, run []delivery.Delivered) PopPart {
 		part.Messages[i] = Message(delivered.Content)
 		part.Offsets[i] = delivered.Offset
 		part.Attempts[i] = delivered.Attempt
+		if delivered.Uncounted == 0 {
+			continue
+		}
+
+		if part.Uncounted == nil {
+			part.Uncounted = map[int]int{}
+		}
+		part.Uncounted[i] = delivered.Uncounted
 	}
 	return part
 }

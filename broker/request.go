@@ -172,6 +172,9 @@ type PopPart struct {
 	// Offsets and Attempts have one entry for each message with key or message delivery, and are nil otherwise.
 	Offsets  []int64
 	Attempts []int
+	// Uncounted has, by the index of a message, the number of its earlier deliveries that did not end in a failed ack,
+	// such as snoozes. It omits zeros, and is nil with partition delivery.
+	Uncounted map[int]int
 }
 
 // AttemptOf returns which delivery it is of the message at the index.

@@ -187,7 +187,7 @@ func decodeAckPop(from *answer) (*ackPopResponse, error) {
 	response := new(ackPopResponse)
 	switch {
 	case from.compactV2:
-		pop, results, err := readCompactPopV2(from.body)
+		pop, results, err := readCompactPopV2(from.body, from.compactV3)
 		if err != nil {
 			return nil, err
 		}

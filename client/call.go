@@ -79,6 +79,8 @@ type answer struct {
 	instance string
 	// compactV2 is set as well if the body has version 2 of the encoding.
 	compactV2 bool
+	// compactV3 is set in addition to both for version 3, which extends version 2.
+	compactV3 bool
 	// from is the broker that gave it.
 	from *server
 	// date is the header of that name.
@@ -234,7 +236,7 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 	req.Header.Set("Waggle-Worker", processName())
 	req.Header.Set("Accept", "application/json")
 	if k.compact {
-		req.Header.Set("Accept", compact.MediaType+", "+compact.MediaTypeV2+", application/json")
+		req.Header.Set("Accept", compact.Accept)
 	}
 	if k.ifBroker != "" {
 		req.Header.Set(compact.IfBrokerHeader, k.ifBroker)
@@ -270,10 +272,11 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 	takesCompactPush := resp.Header.Get(compact.PushHeader) != ""
 	if resp.StatusCode/100 == 2 {
 		mediaType := resp.Header.Get("Content-Type")
-		isV2 := mediaType == compact.MediaTypeV2
+		isV3 := mediaType == compact.MediaTypeV3
+		isV2 := mediaType == compact.MediaTypeV2 || isV3
 		return &answer{
 			status: resp.StatusCode, body: content, from: s, date: resp.Header.Get("Date"),
-			compact: mediaType == compact.MediaType || isV2, compactV2: isV2,
+			compact: mediaType == compact.MediaType || isV2, compactV2: isV2, compactV3: isV3,
 			warnings:   resp.Header.Values("Waggle-Warning"),
 			instance:   resp.Header.Get(compact.BrokerHeader),
 			takesDelay: resp.Header.Get("Waggle-Delayed-Push") == "true", takesCompactPush: takesCompactPush,

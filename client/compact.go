@@ -13,21 +13,21 @@ const minCompactMessage = 25
 
 // readCompactPop decodes a pop response. The payloads share the body's memory.
 func readCompactPop(body []byte) (*PopAnswer, error) {
-	return readCompactLease(&compact.Reader{Rest: body}, "", false)
+	return readCompactLease(&compact.Reader{Rest: body}, "", false, false)
 }
 
-// readCompactPopV2 does the same for version 2. ackResults is a JSON array, or empty after a plain pop.
-func readCompactPopV2(body []byte) (got *PopAnswer, ackResults []byte, err error) {
+// readCompactPopV2 does the same for versions 2 and 3. ackResults is a JSON array, or empty after a plain pop.
+func readCompactPopV2(body []byte, isV3 bool) (got *PopAnswer, ackResults []byte, err error) {
 	r := compact.Reader{Rest: body}
 	ackResults = r.Field()
 	delivery := DeliveryMode(r.Field())
 
-	got, err = readCompactLease(&r, delivery, true)
+	got, err = readCompactLease(&r, delivery, true, isV3)
 	return got, ackResults, err
 }
 
 // readCompactLease reads the part that the versions share.
-func readCompactLease(r *compact.Reader, delivery DeliveryMode, isV2 bool) (*PopAnswer, error) {
+func readCompactLease(r *compact.Reader, delivery DeliveryMode, isV2, isV3 bool) (*PopAnswer, error) {
 	got := &PopAnswer{LeaseID: uuid.UUID(r.ID()).String(), Group: string(r.Field()), Delivery: delivery}
 	got.Messages = make([]Message, 0, min(r.Number(), uint64(len(r.Rest)/minCompactMessage)))
 	var texts textArena
@@ -55,6 +55,9 @@ func readCompactLease(r *compact.Reader, delivery DeliveryMode, isV2 bool) (*Pop
 				readCompactWire(r, &m)
 			} else {
 				m.Data = r.Field()
+			}
+			if isV3 {
+				m.UncountedAttempts = int(r.Number())
 			}
 			got.Messages = append(got.Messages, m)
 		}

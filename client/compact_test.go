@@ -59,7 +59,7 @@ func TestCompactPopV2IsReadWholeOrNotAtAll(t *testing.T) {
 		results, offset := strings.Repeat("r", random.IntN(200)), random.Int64()>>random.IntN(64)
 		body := compactPopV2(results, PerKey, offset)
 
-		got, gotResults, err := readCompactPopV2(body)
+		got, gotResults, err := readCompactPopV2(body, false)
 		require.NoError(t, err)
 		require.Equal(t, results, string(gotResults))
 		require.Equal(t, PerKey, got.Delivery)
@@ -67,7 +67,7 @@ func TestCompactPopV2IsReadWholeOrNotAtAll(t *testing.T) {
 		require.Equal(t, 2, got.Messages[0].DeliveryAttempt)
 
 		for size := range len(body) {
-			got, _, err := readCompactPopV2(body[:size])
+			got, _, err := readCompactPopV2(body[:size], false)
 			require.True(t, err != nil || len(got.Messages) == 0)
 		}
 	}
@@ -77,7 +77,7 @@ func FuzzCompactPopV2(f *testing.F) {
 	f.Add(compactPopV2("[]", "", 0))
 	f.Add(compactPopV2("", PerMessage, 300))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		got, _, _ := readCompactPopV2(body)
+		got, _, _ := readCompactPopV2(body, len(body)%2 == 0)
 		require.LessOrEqual(t, len(got.Messages), 1+len(body)/minCompactMessage)
 	})
 }

@@ -107,6 +107,9 @@ type Message struct {
 	Delivery DeliveryMode `json:"delivery,omitempty"`
 	// Offset is the position in the partition with PerKey and PerMessage delivery, and zero otherwise.
 	Offset int64 `json:"offset,omitempty"`
+	// UncountedAttempts is the number of earlier deliveries that did not count towards retryLimit: snoozes and expired
+	// leases. It needs PerKey or PerMessage delivery, PopRequest.Compact and a broker after 0.5.0, or else is zero.
+	UncountedAttempts int `json:"-"`
 }
 
 // Pop claims messages; nil and no error means that there were none. Cancelling ctx ends a parked pop, and the broker
@@ -166,7 +169,7 @@ func popCall(r PopRequest) call {
 func decodePop(from *answer) (*PopAnswer, error) {
 	switch {
 	case from.compactV2:
-		got, _, err := readCompactPopV2(from.body)
+		got, _, err := readCompactPopV2(from.body, from.compactV3)
 		return got, err
 	case from.compact:
 		return readCompactPop(from.body)

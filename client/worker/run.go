@@ -142,7 +142,7 @@ func (s *source) fail(r *run, n int, err error) {
 	case r.mixed && errors.Is(err, errStillRunning):
 		divided = true
 	case !chosen:
-		v = s.failure(err, m.DeliveryAttempt)
+		v = s.failure(err, m.DeliveryAttempt-m.UncountedAttempts)
 	}
 	if !errors.Is(v.error, errHandedBack) {
 		v.error = errors.New(err.Error()) // with the handler's wrapping, and without calling its code under the mutex

@@ -73,7 +73,7 @@ type Config struct {
 	HandlerTimeout time.Duration
 	// Backoff returns the delay after a failed attempt, counted from 1. The default is the queue's retryBackoffMs or,
 	// if that is 0, doubles from 1 s to 5 min, with jitter. The queue's retryLimit decides when the message is
-	// dead-lettered.
+	// dead-lettered. Snoozes are not counted.
 	Backoff func(attempt int) time.Duration
 	// SetAside, if positive, lets a partition continue past a failed message. The message goes on a timer to RetryQueue, which the
 	// worker also consumes, and is dead-lettered there after this many retries. It loses its place in the order.

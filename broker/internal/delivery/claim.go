@@ -84,6 +84,8 @@ type Delivered struct {
 	*Record
 	// Attempt is 1 for the first delivery.
 	Attempt int
+	// Uncounted is the number of earlier deliveries that did not end in a Failed ack.
+	Uncounted int
 	// FirstDelivered is the time of the first delivery, in Unix microseconds.
 	FirstDelivered int64
 }
@@ -239,6 +241,7 @@ func (c *claimer) leasedStatus(next status) status {
 // deliver adds a message that has just been leased to the result.
 func (c *claimer) deliver(m *message, record *Record) {
 	delivered := Delivered{Record: record, Attempt: int(m.attempts), FirstDelivered: m.firstDelivered}
+	delivered.Uncounted = int(max(m.attempts-1-m.failures, 0)) // a message can also be failed while it waits
 	c.result.Messages = append(c.result.Messages, delivered)
 	c.taken = append(c.taken, m)
 	c.from[record.Partition] = struct{}{}

@@ -93,7 +93,7 @@ test("fuzz: a damaged compact pop decodes or throws a RangeError", () => {
 
     let pop;
     try {
-      pop = decodePop(body, 1 + Math.min(random(8), 1));
+      pop = decodePop(body, [1, 3][random(8)] ?? 2);
     } catch (error) {
       assert.ok(error instanceof RangeError, error);
       continue;

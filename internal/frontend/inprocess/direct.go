@@ -164,6 +164,7 @@ func convertAnswer(answer *broker.PopAnswer) *client.PopAnswer {
 				Data: slices.Clip(payloads[start:]), ProducerSub: strings.Clone(m.ProducerSub),
 				CreatedAt: m.CreatedAt, PartitionID: partitionID, Partition: part.Partition, LeaseID: got.LeaseID, Group: got.Group,
 				DeliveryAttempt: part.AttemptOf(i), Key: string(key), Headers: headersOf(m.Metadata), SchemaVersion: m.Metadata.SchemaVersion(),
+				UncountedAttempts: part.Uncounted[i],
 			})
 			setWire(&got.Messages[len(got.Messages)-1], m.Metadata, answer.Delivery)
 			if part.Offsets != nil {

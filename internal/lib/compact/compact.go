@@ -14,6 +14,10 @@ const (
 	MediaType = "application/vnd.waggle.compact.v1"
 	// MediaTypeV2 must follow MediaType in Accept, because 0.3.0 brokers read only the first entry.
 	MediaTypeV2 = "application/vnd.waggle.compact.v2"
+	// MediaTypeV3 is version 2 with one more number after each message: its uncounted attempts.
+	MediaTypeV3 = "application/vnd.waggle.compact.v3"
+	// Accept is the header of a client that reads all versions.
+	Accept = MediaType + ", " + MediaTypeV2 + ", " + MediaTypeV3 + ", application/json"
 	// BrokerHeader identifies the process that responded to a push. A push with IfBrokerHeader gets status 421 from any other.
 	BrokerHeader   = "Waggle-Broker"
 	IfBrokerHeader = "Waggle-If-Broker"

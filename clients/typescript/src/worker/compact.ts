@@ -3,6 +3,9 @@
 /** How a payload's bytes are to be read. */
 export type Encoding = "json" | "text" | "binary" | "null";
 
+/** A version of the encoding. */
+export type Version = 1 | 2 | 3;
+
 /** What an ack needs to name a message. */
 export interface MessageName {
   readonly transactionId: string;
@@ -17,6 +20,8 @@ export interface Message extends MessageName {
   readonly partition: string;
   readonly createdAtMs: number;
   readonly attempt: number;
+  /** The earlier deliveries that were not failures, such as snoozes. Only version 3 has them. */
+  readonly uncountedAttempts?: number;
   readonly schemaVersion: number | undefined;
   readonly key: string | undefined;
   /** The key that orders the message, which may be binary or empty, with one character for each byte. */
@@ -49,10 +54,10 @@ const ENCODINGS: readonly Encoding[] = ["json", "text", "binary", "null"];
 const WIRE = { encoding: 1, key: 2, headers: 4, timestamp: 8, attributes: 16, all: 31 };
 
 /** Decodes a pop response. Throws a RangeError if it is malformed. */
-export function decodePop(body: Uint8Array, version: 1 | 2): CompactPop {
+export function decodePop(body: Uint8Array, version: Version): CompactPop {
   const reader = new Reader(body);
-  const ackResults = version === 2 ? reader.text() : "";
-  const delivery = version === 2 ? reader.text() : "";
+  const ackResults = version >= 2 ? reader.text() : "";
+  const delivery = version >= 2 ? reader.text() : "";
   const leaseId = reader.uuid();
   reader.skipField(); // the group
 
@@ -71,7 +76,8 @@ export function decodePop(body: Uint8Array, version: 1 | 2): CompactPop {
       throw new RangeError("more messages than announced");
     }
     for (let i = 0; i < count; i++) {
-      messages.push(readMessage(reader, source));
+      const message = readMessage(reader, source);
+      messages.push(version >= 3 ? { ...message, uncountedAttempts: reader.number() } : message);
     }
   }
 
@@ -85,7 +91,7 @@ interface Source {
   partition: string;
   partitionId: string;
   hasOffset: boolean;
-  version: 1 | 2;
+  version: Version;
 }
 
 function readMessage(reader: Reader, source: Source): Message {
@@ -106,7 +112,7 @@ function readMessage(reader: Reader, source: Source): Message {
     headers.push([reader.text(), reader.text()]);
   }
 
-  const wire = source.version === 2 ? readWire(reader) : PLAIN;
+  const wire = source.version >= 2 ? readWire(reader) : PLAIN;
   const orderingKey = wire.key ?? (key.length > 0 ? key : undefined);
   const payload = new Uint8Array(reader.field());
 

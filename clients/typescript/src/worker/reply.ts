@@ -1,13 +1,16 @@
 // Reads the responses to acks and pops, in all their forms.
 import { UnavailableError } from "../errors.js";
 import type { TransportResponse } from "../transport.js";
-import { decodePop, type Message, type MessageName } from "./compact.js";
+import { decodePop, type Message, type MessageName, type Version } from "./compact.js";
 
-const COMPACT_V1 = "application/vnd.waggle.compact.v1";
-const COMPACT_V2 = "application/vnd.waggle.compact.v2";
+const VERSIONS = new Map<string, Version>([
+  ["application/vnd.waggle.compact.v1", 1],
+  ["application/vnd.waggle.compact.v2", 2],
+  ["application/vnd.waggle.compact.v3", 3],
+]);
 
 /** The Accept header of a pop. The order is part of the protocol. */
-export const ACCEPT = `${COMPACT_V1}, ${COMPACT_V2}, application/json`;
+export const ACCEPT = [...VERSIONS.keys(), "application/json"].join(", ");
 
 /** What the broker did with one ack. */
 export interface AckResult {
@@ -72,8 +75,9 @@ function decode(response: TransportResponse, acks: number): Reply {
   }
 
   const type = response.headers.get("content-type")?.split(";")[0];
-  if (type === COMPACT_V1 || type === COMPACT_V2) {
-    const pop = decodePop(response.body, type === COMPACT_V1 ? 1 : 2);
+  const version = VERSIONS.get(type ?? "");
+  if (version !== undefined) {
+    const pop = decodePop(response.body, version);
     const results: AckResult[] = pop.ackResults === "" ? [] : JSON.parse(pop.ackResults);
     return { results, delivered: pop.messages.length > 0 ? pop : undefined };
   }

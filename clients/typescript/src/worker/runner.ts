@@ -186,7 +186,7 @@ export class Runner<T> {
   #outcomeOfFailure(message: Message, call: Call<T>, ending: Ending): Outcome {
     if (ending.kind !== "threw") {
       const error = "handler timeout exceeded, and the handler ignored job.signal";
-      return { status: "failed", ...this.#backoff(message.attempt), error };
+      return { status: "failed", ...this.#backoff(message), error };
     }
 
     const { thrown } = ending;
@@ -201,11 +201,12 @@ export class Runner<T> {
     const text = describe(thrown);
     const hidesTimeout = call.timeout !== undefined && !text.includes(call.timeout.message);
     const error = hidesTimeout ? boundText(`handler timeout exceeded: ${text}`) : text;
-    return { status: "failed", ...this.#backoff(message.attempt), error };
+    return { status: "failed", ...this.#backoff(message), error };
   }
 
-  #backoff(attempt: number): Pick<Outcome, "delayMs" | "preferQueueBackoff"> {
+  #backoff(message: Message): Pick<Outcome, "delayMs" | "preferQueueBackoff"> {
     const { backoffMs, logger } = this.#shared.settings;
+    const attempt = message.attempt - (message.uncountedAttempts ?? 0);
     if (backoffMs !== defaultBackoffMs) {
       try {
         return { delayMs: checkDelay(backoffMs(attempt)) };

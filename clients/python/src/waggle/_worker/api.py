@@ -25,8 +25,8 @@ from ..errors import (
 from . import compact
 from .options import Options
 
-_ACCEPT = {"accept": f"{compact.V1}, {compact.V2}, application/json"}
-_VERSIONS = {compact.V1: 1, compact.V2: 2}
+_ACCEPT = {"accept": f"{compact.V1}, {compact.V2}, {compact.V3}, application/json"}
+_VERSIONS = {compact.V1: 1, compact.V2: 2, compact.V3: 3}
 # Short, because a stop waits for the poll, and because a lease is counted from when its pop was sent.
 _LONGEST_POLL = 0.5
 _LONGEST_REQUEST = 15.0

@@ -1,10 +1,11 @@
-"""The decoder of pop responses in the compact encoding, versions 1 and 2; see docs/reference/compact.md."""
+"""The decoder of pop responses in the compact encoding, versions 1 to 3; see docs/reference/compact.md."""
 
 import enum
 from dataclasses import dataclass
 
 V1 = "application/vnd.waggle.compact.v1"
 V2 = "application/vnd.waggle.compact.v2"
+V3 = "application/vnd.waggle.compact.v3"
 
 # The memory of a message apart from its variable parts, and of one header.
 _MESSAGE_OVERHEAD = 500
@@ -47,6 +48,8 @@ class Message:
     payload: bytes
     # The approximate memory of the message.
     size: int
+    # The earlier deliveries that were not failures, such as snoozes.
+    uncounted_attempts: int = 0
 
 
 @dataclass(slots=True)
@@ -64,8 +67,8 @@ class Pop:
 def decode_pop(body: bytes, version: int) -> Pop:
     """Decode a response. Every step consumes input, so time and memory are linear in its length."""
     reader = _Reader(body)
-    ack_results = reader.field() if version == 2 else b""
-    delivery = reader.text() if version == 2 else ""
+    ack_results = reader.field() if version >= 2 else b""
+    delivery = reader.text() if version >= 2 else ""
     pop = Pop(ack_results, delivery or "partition", reader.uuid(), reader.text(), [])
     total = reader.number()
 
@@ -134,8 +137,9 @@ def _read_message(reader: _Reader, version: int, partition: str, partition_id: s
         name = reader.text()
         headers[name] = reader.text()
 
-    encoding, wire_key = _read_wire(reader) if version == 2 else (Encoding.JSON, None)
+    encoding, wire_key = _read_wire(reader) if version >= 2 else (Encoding.JSON, None)
     payload = reader.field()
+    uncounted_attempts = reader.number() if version >= 3 else 0
 
     return Message(
         partition=partition,
@@ -152,6 +156,7 @@ def _read_message(reader: _Reader, version: int, partition: str, partition_id: s
         order_key=key or wire_key,
         payload=payload,
         size=reader.position - start + _MESSAGE_OVERHEAD + _HEADER_OVERHEAD * len(headers),
+        uncounted_attempts=uncounted_attempts,
     )
 
 

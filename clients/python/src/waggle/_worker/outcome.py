@@ -77,7 +77,7 @@ def rejection_for(options: Options, job: Job[Any], message: Message, error: Base
         rejection = Rejection("failed", error.delay, error_text(error))
     else:
         cause = job.cancel_reason or error
-        rejection = _with_backoff(options, message.attempt, error_text(cause))
+        rejection = _with_backoff(options, message.attempt - message.uncounted_attempts, error_text(cause))
 
     unexpected = None if isinstance(error, DeadLetter | RetryAfter) else error
     details = (message.transaction_id, message.attempt, rejection.error)
