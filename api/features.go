@@ -48,6 +48,9 @@ func (s *Server) features() map[string][]*route {
 	if s.parts.GroupActivity != nil {
 		present["group_activity"] = s.groupActivityRoutes()
 	}
+	if s.parts.WorkerFilters != nil {
+		present["worker_filters"] = s.workerFilterRoutes()
+	}
 	if s.parts.DeadLetters != nil {
 		present["dead_letter"] = append(s.deadLetterRoutes(), s.deadLetterSearchRoute())
 	}

@@ -27,6 +27,7 @@ import (
 	"waggle/internal/feature/job"
 	"waggle/internal/feature/kv"
 	"waggle/internal/feature/timer"
+	"waggle/internal/feature/workerfilter"
 	"waggle/internal/lib/browser"
 	"waggle/internal/lib/budget"
 	"waggle/internal/lib/grant"
@@ -104,6 +105,8 @@ type Parts struct {
 	Audit *audittrail.Service
 	// GroupActivity reports the recent jobs and workers of a group.
 	GroupActivity groupActivityReader
+	// WorkerFilters records the filters that workers expect. It may be nil.
+	WorkerFilters *workerfilter.Registry
 	// Process is what /metrics shows.
 	Process Process
 	// Maintenance holds the switches of the whole cluster.

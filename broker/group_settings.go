@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strconv"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -372,6 +374,28 @@ func (b *Broker) findGroup(ctx context.Context, tenant uuid.UUID, queueName, nam
 		return 0, pg.Group{}, ErrNotFound
 	}
 	return queues[0].ID, group, nil
+}
+
+// FilterVersion returns a text that changes with the filter of a pop's group. It is a hint from the caches that the pop
+// has used. It is empty without a filter, and for destinations, which check their filters themselves.
+func (b *Broker) FilterVersion(req *PopRequest) string {
+	q := b.catalog.cached(queueKey{req.Tenant, req.Queue})
+	if q == nil || strings.HasPrefix(req.Group, DestinationGroup) {
+		return ""
+	}
+	set := b.watch.findRegistered(q, cmp.Or(req.Group, QueueMode))
+	if set == nil {
+		return ""
+	}
+	if !pg.TracksMessages(set.key.group) {
+		return q.groupLimits[set.key.group].Filter
+	}
+
+	version := b.delivery.Group(set.groupRef()).FilterVersion()
+	if version == 0 {
+		return ""
+	}
+	return strconv.FormatInt(version, 10)
 }
 
 func settingsOf(group pg.Group) GroupSettings {

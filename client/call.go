@@ -20,6 +20,7 @@ import (
 
 	"waggle/fault"
 	"waggle/internal/lib/compact"
+	"waggle/internal/lib/filterhint"
 	"waggle/internal/lib/retry"
 	"waggle/internal/lib/winddown"
 )
@@ -264,6 +265,9 @@ func (c *Client) try(ctx context.Context, s *server, k call) (*answer, error) {
 	defer resp.Body.Close()
 	if k.pops && resp.StatusCode == http.StatusOK {
 		winddown.Delivering(ctx)
+	}
+	if k.pops && resp.StatusCode/100 == 2 {
+		filterhint.Report(ctx, resp.Header.Get(filterhint.Header))
 	}
 	content, err := readAll(resp)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"waggle/broker"
 	"waggle/broker/wireid"
 	"waggle/internal/feature/groupstats"
+	"waggle/internal/feature/workerfilter"
 )
 
 // refusalPatience is for the refusals that clients get when a start fails: a connection cut without an answer is an error to them.
@@ -89,6 +90,7 @@ func (n *Node) serve(ctx context.Context) error {
 		Auth: n.authOnce(), Spool: spool, SpoolRegistry: n.db, Switches: (*maintenance)(n), Ephemeral: n.ephemeral,
 		Connectors: n.connectors(), KV: features.kv, Timers: features.timers, Schedules: features.schedules,
 		GroupActivity: groupstats.Reader{DB: n.db}, Declarations: n.broker,
+		WorkerFilters: &workerfilter.Registry{DB: n.db},
 
 		Broker: plane, Reads: reader, Purger: n.broker, Versions: reader, Activity: reader, DeadLetters: reader, Messages: reader, Cluster: (*cluster)(n), Mesh: (*meshDesk)(n), Health: (*health)(n),
 		Maintenance: (*maintenance)(n), Process: queen, Draining: n.draining.Load, Gatherer: n.registry, Registerer: n.registry, Logger: n.logger,

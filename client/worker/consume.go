@@ -71,6 +71,9 @@ func (w *worker) pop(stop, work context.Context, request client.PopRequest) (*cl
 	ctx, end := winddown.Begin(work, stop)
 	defer end()
 
+	if request.Queue == w.Queue { // the retry queue has no filter
+		ctx = w.filterHint.Attach(ctx)
+	}
 	return w.client.Pop(ctx, request)
 }
 

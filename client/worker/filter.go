@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -11,8 +13,18 @@ import (
 	"waggle/internal/lib/retry"
 )
 
-// filterCheckInterval separates the checks that the group still has a filter.
-const filterCheckInterval = 10 * time.Second
+const (
+	// filterCheckInterval separates the checks of the group's filter. If a pop shows a change, filterCheckGap does.
+	filterCheckInterval = 5 * time.Second
+	filterCheckGap      = time.Second
+
+	filterRemedy = "unless a deploy is changing the filter, use one group for each filter, " +
+		"or give all workers the same one"
+)
+
+func (c Config) ownFilter() client.GroupFilter {
+	return client.GroupFilter{Topics: c.Topics, Filter: c.Filter}
+}
 
 func (c Config) hasFilter() bool { return len(c.Topics) > 0 || c.Filter != "" }
 
@@ -24,7 +36,7 @@ func (w *worker) declareFilter(ctx context.Context) error {
 	}
 
 	for backoff := popBackoff.Start(); ctx.Err() == nil; {
-		err := w.storeFilter(ctx)
+		err := w.replaceFilter(ctx)
 		switch {
 		case err == nil || ctx.Err() != nil:
 			return nil
@@ -36,6 +48,28 @@ func (w *worker) declareFilter(ctx context.Context) error {
 		_ = backoff.Wait(ctx) // the loop checks the context
 	}
 	return nil
+}
+
+// replaceFilter warns if the group had another filter, because workers up to 0.5.0 do not announce theirs.
+func (w *worker) replaceFilter(ctx context.Context) error {
+	previous, _ := w.storedFilter(ctx) // the group may be new, and storeFilter reports other failures
+	if err := w.storeFilter(ctx); err != nil {
+		return err
+	}
+
+	if !previous.IsZero() && !previous.Equal(w.ownFilter()) {
+		w.Logger.WarnContext(ctx, "replaced the group's filter, which conflicts with any worker that still uses it; "+
+			filterRemedy, "own", w.ownFilter().String(), "previous", previous.String())
+	}
+	return nil
+}
+
+func (w *worker) storedFilter(ctx context.Context) (client.GroupFilter, error) {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+
+	settings, err := w.client.GroupSettings(ctx, w.Group, w.Queue)
+	return client.GroupFilter{Topics: settings.Topics.Patterns(), Filter: settings.Filter}, err
 }
 
 // storeFilter leaves the delivery mode to the first pop, so that it never changes the mode of an existing group.
@@ -51,18 +85,25 @@ func (w *worker) storeFilter(ctx context.Context) error {
 	return err
 }
 
-// watchFilter restores the filter in the background until stop is called. A pop creates a deleted group again, but
-// without its settings.
+// watchFilter checks the filter in the background until stop is called. It sends nothing while neither the worker nor
+// its group has one.
 func (w *worker) watchFilter(ctx context.Context) (stop func()) {
-	if !w.hasFilter() {
-		return func() {}
-	}
-
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		for retry.Sleep(ctx, filterCheckInterval) == nil {
-			w.restoreFilter(ctx)
+		for ctx.Err() == nil {
+			var due <-chan time.Time
+			if w.hasFilter() || w.filterHint.IsFiltered() {
+				due = time.After(filterCheckInterval)
+				w.checkFilter(ctx)
+				_ = retry.Sleep(ctx, filterCheckGap) // the loop checks the context
+			}
+
+			select {
+			case <-due:
+			case <-w.filterHint.Changed():
+			case <-ctx.Done():
+			}
 		}
 	})
 
@@ -72,13 +113,47 @@ func (w *worker) watchFilter(ctx context.Context) (stop func()) {
 	}
 }
 
-// restoreFilter keeps a different filter, which a newer version of the application may have set.
-func (w *worker) restoreFilter(ctx context.Context) {
-	settings, err := w.client.GroupSettings(ctx, w.Group, w.Queue)
-	if err != nil || settings.Filters() {
-		return // the pops report an outage
+// checkFilter keeps a different filter, which a newer version of the application may have set.
+func (w *worker) checkFilter(ctx context.Context) {
+	filters, err := w.client.AnnounceFilter(ctx, w.Group, w.Queue, w.ownFilter())
+	if err != nil { // brokers up to 0.5.0 know only the group's filter
+		filters.Stored, err = w.storedFilter(ctx)
 	}
 
+	switch {
+	case err != nil: // the pops report an outage
+	case w.hasFilter() && filters.Stored.IsZero():
+		w.restoreFilter(ctx)
+	default:
+		w.logConflict(ctx, filters)
+	}
+}
+
+// logConflict logs each conflict once. A worker without a filter accepts the group's, unless another worker expects it.
+func (w *worker) logConflict(ctx context.Context, filters client.WorkerFilters) {
+	own := w.ownFilter()
+	var others []string
+	for _, announced := range filters.Workers {
+		if !announced.Equal(own) {
+			others = append(others, announced.String())
+		}
+	}
+	if w.hasFilter() && !filters.Stored.Equal(own) {
+		others = append(others, filters.Stored.String())
+	}
+
+	slices.Sort(others)
+	conflict := strings.Join(slices.Compact(others), "; ")
+	if conflict != "" && conflict != w.loggedConflict {
+		w.Logger.WarnContext(ctx, "filter conflict: the group's filter applies to all its workers, so messages are "+
+			"skipped or reach the wrong handler; "+filterRemedy,
+			"own", own.String(), "others", conflict, "applied", filters.Stored.String())
+	}
+	w.loggedConflict = conflict
+}
+
+// restoreFilter is needed because a pop creates a deleted group again, but without its settings.
+func (w *worker) restoreFilter(ctx context.Context) {
 	w.Logger.WarnContext(ctx, "the group has lost its filter and receives all messages; setting it again")
 	if err := w.storeFilter(ctx); err != nil && ctx.Err() == nil {
 		w.Logger.ErrorContext(ctx, "setting the filter failed; retrying", "error", err)

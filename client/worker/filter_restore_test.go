@@ -35,7 +35,7 @@ func TestOnlyAMissingFilterIsRestored(t *testing.T) {
 
 		config := Config{Queue: "q", Group: "g", Filter: "@.payload > 1", Logger: slog.New(slog.DiscardHandler)}
 		w := &worker{Config: config, client: c}
-		w.restoreFilter(t.Context())
+		w.checkFilter(t.Context())
 		require.Equal(t, want, puts.Load(), settings)
 	}
 }

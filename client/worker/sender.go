@@ -125,7 +125,7 @@ func (s *source) request(stop, work context.Context, e *exchange) {
 		e.results, e.err = s.client.AckBatch(ctx, s.Group, acks)
 		return
 	}
-	e.results, e.answer, e.err = s.client.AckAndPop(ctx, s.Group, acks, *e.pop)
+	e.results, e.answer, e.err = s.client.AckAndPop(s.filterHint.Attach(ctx), s.Group, acks, *e.pop)
 }
 
 // finishPop takes in a pop's response. After a failure or a long poll that did not wait, it delays the next pop.

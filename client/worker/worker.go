@@ -21,6 +21,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/lib/chans"
+	"waggle/internal/lib/filterhint"
 	"waggle/internal/lib/retry"
 )
 
@@ -52,7 +53,7 @@ type Config struct {
 	//
 	// If Topics or Filter is set, the worker stores both in the group before its first pop. They then apply to all the
 	// group's consumers, and other messages are completed without being delivered. If neither is set, the group keeps
-	// what it has.
+	// what it has. Workers of one group with different filters log a conflict.
 	Filter string
 	// Concurrency is the number of handlers that may run at once. The default is 16.
 	Concurrency int
@@ -104,6 +105,10 @@ type worker struct {
 	warnedOfDrops atomic.Bool
 	// queueBackoff is used only with SetAside.
 	queueBackoff queueBackoff
+	// filterHint follows the group's filter through the responses to pops.
+	filterHint *filterhint.Watch
+	// loggedConflict describes the last filter conflict, until it ends. Only checkFilter uses it.
+	loggedConflict string
 }
 
 // leasesMessages reports whether leases hold single messages instead of partitions.
@@ -135,6 +140,7 @@ func newWorker(c *client.Client, config Config, handlers []Handler) (w *worker, 
 	w.Lease, w.StopTimeout = cmp.Or(w.Lease, 30*time.Second), cmp.Or(w.StopTimeout, 30*time.Second)
 	w.Logger = cmp.Or(w.Logger, slog.Default()).With("queue", w.Queue, "group", w.Group)
 	w.running = make(chan struct{}, w.Concurrency)
+	w.filterHint = filterhint.NewWatch()
 
 	w.noHint.Store(w.Delivery != "")
 

@@ -21,7 +21,7 @@ var exemptRoutes = []string{
 	"POST partitions/changed", "POST /streams/v1/state/get", "POST /streams/v1/cycle", "POST traces",
 	"POST timers", "DELETE timers/{}/{}", "POST kv", "PUT kv/{}/{}", "DELETE kv/{}/{}", "POST resources/kv/list",
 	"POST /inbox/{}", "POST ephemeral/push", "POST ephemeral/ack", "POST configure/preview",
-	"POST /internal/api/notify", "POST stats/refresh", "POST /auth/logout",
+	"POST /internal/api/notify", "POST stats/refresh", "POST /auth/logout", "POST resources/worker-filters",
 }
 
 // pathName matches a name in a path. Requests put their names in braces too, which tells their route.

@@ -38,6 +38,7 @@ var walks = []struct {
 		`POST ack/batch {"consumerGroup":"g","acknowledgments":[{` + ack + `}]}`,
 		`POST ack/batch {"consumerGroup":"g","acknowledgments":[{` + ack + `}],"pop":{"queue":"own"}}`,
 		`PUT ` + group + ` {"subscriptionMode":"all","topics":["a.*"],"filter":""}`,
+		`POST resources/worker-filters?queue={q}&group=g {"topics":["a.*"]}`,
 	}},
 	{"consume:{q}@jobs", notConsume, []string{
 		"POST lease/{jobLease}/extend {}",
@@ -57,6 +58,7 @@ var walks = []struct {
 	{"inspect:{q}", "consume:{q} kv:{q}", []string{"GET timers/{q}/theirs"}},
 	{"inspect:{q}", "produce:{q} consume:{q}@other kv:{q}", []string{
 		"GET " + group, "GET resources/queues/{q}/depth?group=g", "GET status/delivery?queue={q}&group=g&brief=true",
+		"GET resources/worker-filters?queue={q}&group=g",
 		`POST /streams/v1/state/get {` + place + `}`,
 	}},
 	{"inspect:{q}", "produce:{q} consume:{q} kv:{q}", []string{

@@ -96,6 +96,8 @@ type Group struct {
 	GroupRef
 	engine *Engine
 	view   atomic.Pointer[view]
+	// filterVersion is 0 without a filter, and otherwise follows the generation.
+	filterVersion atomic.Int64
 	// ackPace is that of direct rounds without a claim.
 	claimPace, ackPace directPace
 
@@ -123,6 +125,9 @@ type Group struct {
 	policy       Policy
 	queueVersion int64
 }
+
+// FilterVersion changes whenever the cached filter may have changed. It is 0 if there is none.
+func (g *Group) FilterVersion() int64 { return g.filterVersion.Load() }
 
 // New returns an engine without groups.
 func New(config Config) *Engine {

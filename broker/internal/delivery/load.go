@@ -82,6 +82,11 @@ func (t *Tx) load(ctx context.Context, tx *pg.BundleTx) error {
 	g.filter, g.filterErr = filter.Compile(page.Topics, page.Filter)
 	g.state = loaded
 	g.generation = t.lock.Locked.Generation
+	if g.filter == nil {
+		g.filterVersion.Store(0)
+	} else {
+		g.filterVersion.Store(g.generation + 1)
+	}
 	g.setHead(page.Head)
 	t.caughtUp = true
 	return nil

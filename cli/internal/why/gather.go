@@ -63,6 +63,7 @@ func Gather(ctx context.Context, cl *client.Client, asked client.DeliveryQuery, 
 		return nil, fmt.Errorf("fetch delivery state: %w", err)
 	}
 	facts.archive = findArchive(ctx, cl, asked.Group)
+	facts.filters = facts.findWorkerFilters(ctx, cl)
 	facts.size = facts.findSize(ctx, cl)
 	facts.kafka = facts.findKafkaGroup(ctx, cl)
 	if facts.delivery.Subscription == nil {

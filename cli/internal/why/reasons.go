@@ -51,6 +51,8 @@ type Facts struct {
 	size *client.QueueSize
 	// kafka is set if the group has no pops, and belongs to Kafka clients.
 	kafka *client.KafkaMembership
+	// filters is set if the group has a filter.
+	filters client.WorkerFilters
 }
 
 // Delivery returns the group's state. It is nil if the queue or partition does not exist, or no broker is ready.
@@ -101,6 +103,7 @@ func Explain(f *Facts) []Reason {
 	if d.Settings.Paused {
 		reasons = append(reasons, f.groupPaused())
 	}
+	reasons = append(reasons, f.filterConflict()...)
 	waits := d.Pending > 0
 	if d.PendingReplays > 0 {
 		reasons = append(reasons, f.replayed())

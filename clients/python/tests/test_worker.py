@@ -342,7 +342,7 @@ async def test_a_filter_is_declared_before_the_first_pop_and_restored(rig, monke
 
         rig.call("PUT", rig.group_path, {"filter": "@.payload > 99"})
         rig.requests.clear()
-        await until(lambda: sum(request.path == rig.group_path for request in rig.requests) >= 3)
+        await until(lambda: sum("worker-filters" in request.path for request in rig.requests) >= 3)
 
     assert seen == [20]
     assert rig.call("GET", rig.group_path)["filter"] == "@.payload > 99"

@@ -20,6 +20,7 @@ import (
 	"waggle/client"
 	"waggle/fault"
 	"waggle/internal/feature/pushitem"
+	"waggle/internal/lib/filterhint"
 	"waggle/internal/lib/objectread"
 )
 
@@ -84,6 +85,11 @@ func seconds(d time.Duration) int {
 	return int(min(max(d/time.Second, 1), math.MaxInt32))
 }
 
+// filterVersioner is the optional part of a broker that knows the filters of groups.
+type filterVersioner interface {
+	FilterVersion(request *broker.PopRequest) string
+}
+
 // Pop implements client.Direct.
 func (d Direct) Pop(ctx context.Context, r client.PopRequest) (*client.PopAnswer, error) {
 	request := broker.PopRequest{
@@ -105,6 +111,9 @@ func (d Direct) Pop(ctx context.Context, r client.PopRequest) (*client.PopAnswer
 		return nil, err
 	}
 	answer, err := d.Broker.Pop(ctx, request)
+	if filters, ok := d.Broker.(filterVersioner); ok {
+		filterhint.Report(ctx, filters.FilterVersion(&request))
+	}
 	if answer != nil {
 		defer answer.Release()
 	}

@@ -23,6 +23,7 @@ import {
   type TransportResponse,
 } from "../transport.js";
 import type { MessageName } from "./compact.js";
+import { FilterHint } from "./filter-hint.js";
 import type { Settings } from "./options.js";
 import { HANDED_BACK, type Outcome } from "./outcomes.js";
 import type { Place, ProgressReport } from "./progress.js";
@@ -70,10 +71,20 @@ export interface Renewal {
 /** How a request is ended early. */
 export type Cancellation = Pick<TransportRequest, "lastAttempt" | "onContent"> & { readonly signal: AbortSignal };
 
-interface GroupSettings {
+/** The topics and the expression of a group or a worker. */
+export interface Filter {
+  readonly topics?: readonly string[] | null;
+  readonly filter?: string;
+}
+
+/** The filter of a group, and those that its workers have announced. */
+export interface WorkerFilters {
+  readonly stored: Filter;
+  readonly workers: readonly Filter[];
+}
+
+interface GroupSettings extends Filter {
   delivery?: string;
-  topics?: string[] | null;
-  filter?: string;
 }
 
 /** Returns the ack that gives a message an outcome. */
@@ -103,6 +114,8 @@ export function isPermanent(error: unknown): boolean {
 export class GroupApi {
   /** Logs that results or progress are not stored. */
   readonly dropLog: DropLog;
+  /** Follows the group's filter through the responses to pops. */
+  readonly filterHint = new FilterHint();
   readonly #transport: Transport;
   readonly #settings: Settings;
   readonly #popPath: string;
@@ -134,6 +147,9 @@ export class GroupApi {
       ...cancellation,
     });
     this.dropLog.inspect(response.headers);
+    if (pop !== undefined) {
+      this.filterHint.inspect(response.headers);
+    }
 
     const reply = this.#read(response, () => readReply(response, acks.length));
     const popError = await this.#checkPop(reply, response.url, cancellation.signal);
@@ -270,10 +286,30 @@ export class GroupApi {
     }
   }
 
-  /** Reports whether the group has any topics or filter. */
-  async hasFilter(signal: AbortSignal): Promise<boolean> {
-    const stored = await this.#groupSettings(undefined, signal, filtersUnsupported);
-    return Boolean(stored.topics?.length || stored.filter);
+  /** Returns the group's topics and filter. */
+  storedFilter(signal: AbortSignal): Promise<Filter> {
+    return this.#groupSettings(undefined, signal, filtersUnsupported);
+  }
+
+  /** Records the worker's filter, without changing the group. */
+  async announceFilter(signal: AbortSignal): Promise<WorkerFilters> {
+    const { queue, group, topics, filter } = this.#settings;
+    try {
+      const response = await this.#transport.request({
+        method: "POST",
+        path: "/api/v1/resources/worker-filters",
+        query: { queue, group },
+        body: JSON.stringify({ topics, filter }),
+        affinity: queue,
+        timeoutMs: SETTINGS_TIMEOUT_MS,
+        repeatable: true,
+        signal,
+      });
+      return readJson(response, (body: WorkerFilters) => Boolean(body.stored) && Array.isArray(body.workers));
+    } catch {
+      // Brokers up to 0.5.0 know only the group's filter.
+      return { stored: await this.storedFilter(signal), workers: [] };
+    }
   }
 
   /** Older brokers refuse the PUT with 405, and take the GET for the description of a group that does not exist. */

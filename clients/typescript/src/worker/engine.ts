@@ -48,8 +48,10 @@ export class Engine {
     const slots = new Slots(this.concurrency);
     const watching: Promise<void>[] = [];
     try {
-      for (const { api, settings } of this.queues.filter((queue) => hasFilter(queue.settings))) {
-        await declareFilter(api, settings, stopping);
+      for (const { api, settings } of this.queues) {
+        if (hasFilter(settings)) {
+          await declareFilter(api, settings, stopping);
+        }
         watching.push(watchFilter(api, settings, stopping));
       }
 

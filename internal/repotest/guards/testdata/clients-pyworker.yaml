@@ -133,8 +133,8 @@
   test: "tests/test_worker.py::test_a_filter_is_declared_before_the_first_pop_and_restored"
 - name: another filter is overwritten
   file: clients/python/src/waggle/_worker/group.py
-  old: "if not await api.has_filter():"
-  new: "if await api.has_filter() or True:"
+  old: "if own and not stored:"
+  new: "if own:"
   package: clients/python
   test: "tests/test_worker.py::test_a_filter_is_declared_before_the_first_pop_and_restored"
 - name: an ignored filter goes unnoticed

@@ -266,8 +266,8 @@
 
 - name: another version's filter is replaced
   file: clients/typescript/src/worker/filter.ts
-  old: "if (isPresent) {"
-  new: "if (false) {"
+  old: " && !hasFilter(stored)"
+  new: ""
   package: clients/typescript
   test: "test/worker-faults.test.js::a lost filter is restored, and another one is kept"
 

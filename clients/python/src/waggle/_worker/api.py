@@ -1,5 +1,6 @@
 """The worker's requests, and the checks of their responses."""
 
+import asyncio
 import contextlib
 import logging
 from collections.abc import Collection, Iterator
@@ -23,6 +24,7 @@ from ..errors import (
     WaggleError,
 )
 from . import compact
+from .filters import Filter
 from .options import Options
 
 _ACCEPT = {"accept": f"{compact.V1}, {compact.V2}, {compact.V3}, application/json"}
@@ -126,6 +128,9 @@ class Api:
         self._pop_path = f"/api/v1/pop/queue/{path_segment(options.queue)}"
         self._group_path = group_path(options.queue, options.group)
         self._warned: set[str] = set()
+        # The version of the group's filter in the last pop, or empty without a filter. The event is set at a change.
+        self.filter_version = ""
+        self.filter_changed = asyncio.Event()
 
     async def exchange(self, acks: list[Ack], pop: PopRequest | None) -> Exchange:
         """Send acks, a pop or both. Failures are in the result."""
@@ -169,10 +174,24 @@ class Api:
             self._warned.add(name)
             self._options.log(logging.WARNING, "a job's %s was not stored; see configure_group: %s", name, cause)
 
-    async def has_filter(self) -> bool:
-        """Report whether the group has topics or a filter. Raise UnsupportedError if the broker is too old."""
-        settings = _settings(await self._request("GET", self._group_path, message_route=False))
-        return bool(settings.get("topics") or settings.get("filter"))
+    async def stored_filter(self) -> Filter:
+        """Return the group's topics and filter. Raise UnsupportedError if the broker is too old."""
+        return Filter.read(_settings(await self._request("GET", self._group_path, message_route=False)))
+
+    async def announce_filter(self) -> tuple[Filter, set[Filter]]:
+        """Record the worker's filter. Return that of the group, and those of its workers."""
+        options = self._options
+        try:
+            response = await self._request(
+                "POST",
+                "/api/v1/resources/worker-filters",
+                dumps({"topics": options.topics, "filter": options.filter}),
+                query={"queue": options.queue, "group": options.group},
+                message_route=False,
+            )
+            return response.read(lambda body: (Filter.read(body["stored"]), set(map(Filter.read, body["workers"]))))
+        except WaggleError:  # brokers up to 0.5.0 know only the group's filter
+            return await self.stored_filter(), set()
 
     async def store_filter(self) -> None:
         """Set the group's topics and filter. The delivery mode is left to the first pop, which never changes it."""
@@ -347,7 +366,15 @@ class Api:
             progress=progress,
         )
         self.log_warnings(response)
+        if pops:
+            self._note_filter_version(response)
         return response
+
+    def _note_filter_version(self, response: Response) -> None:
+        version = response.headers.get("waggle-filter-version", "")
+        if version != self.filter_version:
+            self.filter_version = version
+            self.filter_changed.set()
 
 
 def _with_acks(fields: dict[str, object], acks: list[Ack]) -> str:

@@ -162,7 +162,8 @@ class Engine:
 
     async def _maintain_group(self) -> None:
         await self._prepare()
-        await group.keep_filter(self._api, self.options)
+        if self.prepared:
+            await group.keep_filter(self._api, self.options)
 
     async def _prepare(self) -> None:
         await asyncio.sleep(self._pop_at - time.monotonic())

@@ -4,11 +4,24 @@ import asyncio
 import itertools
 import logging
 
-from ..errors import ConflictError, UnavailableError, UnsupportedError
+from ..errors import ConflictError, UnavailableError, UnsupportedError, WaggleError
 from .api import Api, describe, is_permanent
+from .filters import Filter
 from .options import Options, retry_delay
 
-FILTER_CHECK_INTERVAL = 10.0
+FILTER_CHECK_INTERVAL = 5.0
+# Takes the place of the interval if a pop shows a change.
+_FILTER_CHECK_GAP = 1.0
+
+_REMEDY = "unless a deploy is changing the filter, use one group for each filter, or give all workers the same one"
+_CONFLICT = (
+    "filter conflict: the group's filter applies to all its workers, so jobs are skipped or reach the wrong handler; "
+    f"{_REMEDY} (own: %s, others: %s, applied: %s)"
+)
+_REPLACED = (
+    "replaced the group's filter, which conflicts with any worker that still uses it; "
+    f"{_REMEDY} (own: %s, previous: %s)"
+)
 
 
 async def prepare(api: Api, options: Options) -> bool:
@@ -24,22 +37,68 @@ async def prepare(api: Api, options: Options) -> bool:
 
 
 async def keep_filter(api: Api, options: Options) -> None:
-    """Restore the filter whenever the group has none. A pop creates a deleted group again, without its settings."""
-    while options.topics or options.filter:
-        await asyncio.sleep(FILTER_CHECK_INTERVAL)
+    """Restore a lost filter, and log conflicts. Send nothing while neither the worker nor its group has a filter."""
+    logged: set[Filter] = set()
+    while True:
+        api.filter_changed.clear()
+        if not Filter.of(options) and not api.filter_version:
+            await api.filter_changed.wait()
+            continue
+
         try:
-            # A different filter stays, because a newer version of the application may have set it.
-            if not await api.has_filter():
-                options.log(logging.WARNING, "the group has lost its filter and receives all jobs; setting it again")
-                await api.store_filter()
+            logged = await _check_filter(api, options, logged)
         except Exception as error:
             options.log(logging.WARNING, "checking the filter failed; retrying: %s", describe(error))
+        await _wait_for_next_check(api)
+
+
+async def _wait_for_next_check(api: Api) -> None:
+    due = asyncio.get_running_loop().call_later(FILTER_CHECK_INTERVAL, api.filter_changed.set)
+    try:
+        await asyncio.sleep(min(_FILTER_CHECK_GAP, FILTER_CHECK_INTERVAL))
+        await api.filter_changed.wait()
+    finally:
+        due.cancel()
+
+
+async def _check_filter(api: Api, options: Options, logged: set[Filter]) -> set[Filter]:
+    """Return the filters that conflict with the worker's, and log them if they differ from `logged`."""
+    own = Filter.of(options)
+    stored, others = await api.announce_filter()
+
+    # A pop creates a deleted group again, without its settings. A different filter stays, because a newer version of
+    # the application may have set it.
+    if own and not stored:
+        options.log(logging.WARNING, "the group has lost its filter and receives all jobs; setting it again")
+        await api.store_filter()
+        return logged
+
+    # A worker without a filter accepts the group's, unless another worker expects it.
+    if own:
+        others.add(stored)
+    others.discard(own)
+    if others and others != logged:
+        options.log(logging.WARNING, _CONFLICT, own, "; ".join(sorted(map(str, others))), stored)
+    return others
+
+
+async def _replace_filter(api: Api, options: Options) -> None:
+    """Warn if the group had another filter, because workers up to 0.5.0 do not announce theirs."""
+    try:
+        previous = await api.stored_filter()
+    except WaggleError:  # the group may be new, and the next request reports other failures
+        previous = Filter()
+    await api.store_filter()
+
+    own = Filter.of(options)
+    if previous and previous != own:
+        options.log(logging.WARNING, _REPLACED, own, previous)
 
 
 async def _declare_filter(api: Api, options: Options) -> None:
     for failures in itertools.count(1):
         try:
-            await api.store_filter()
+            await _replace_filter(api, options)
             return
         except Exception as error:
             if is_permanent(error) or isinstance(error, ConflictError):
@@ -52,7 +111,7 @@ async def _declare_filter(api: Api, options: Options) -> None:
 async def _check_broker(api: Api) -> bool:
     """Refuse a broker without delivery modes before a pop there can create the group with partition delivery."""
     try:
-        await api.has_filter()
+        await api.stored_filter()
     except Exception as error:
         # Other failures are left to the pops, which also check the mode of every response.
         if isinstance(error, UnsupportedError) and is_permanent(error):

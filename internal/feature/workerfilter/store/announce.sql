@@ -1,0 +1,7 @@
+-- Announce: records for $6 seconds, under queue $1 and the name $2, that worker $3 expects the topics $4 and the expression $5.
+-- Locks that row.
+insert into waggle.group_worker (queue_id, group_name, digest, name, host, client, subject, since, seen_at, expires_at)
+values ($1, $2, hashtextextended(row($4::text, $5::text)::text, 0), $3, '', $4, $5, now(), now(),
+        now() + make_interval(secs => $6::float8))
+on conflict (queue_id, group_name, digest) do update
+set name = excluded.name, seen_at = excluded.seen_at, expires_at = excluded.expires_at

@@ -1,0 +1,114 @@
+// Package workerfilter records which filters the workers of a consumer group expect.
+//
+// A group has one filter, which the worker that started last has stored. Its workers announce their own filters every
+// few seconds, so that they and `waggle why` can see a disagreement through any broker. An announcement changes no
+// delivery. Workers with equal filters share one row, which expires once they have all stopped.
+package workerfilter
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/google/uuid"
+
+	"waggle/client"
+	"waggle/internal/feature/workerfilter/store"
+	"waggle/internal/lib/migration"
+	"waggle/pg"
+)
+
+const (
+	// lifetime covers three announcements of a worker.
+	lifetime = 15 * time.Second
+	// renewAfter keeps the number of writes independent of the number of workers.
+	renewAfter = 4 * time.Second
+	timeout    = 5 * time.Second
+
+	// maxFilters bounds the filters of one group. Two are enough to show a conflict.
+	maxFilters = 16
+	// maxFilterBytes exceeds the size of any valid topics and expression together.
+	maxFilterBytes = 9 << 10
+	maxNameBytes   = 200
+)
+
+var (
+	// ErrNoGroup means that the tenant has no such queue, or the queue no such group.
+	ErrNoGroup = errors.New("no such consumer group in this queue; run `waggle group list` to list the groups")
+	// ErrInvalid refuses a filter that no group can have.
+	ErrInvalid = errors.New("topics and filter are too long or contain control characters; send valid group settings")
+)
+
+// Registry stores announcements.
+type Registry struct {
+	// DB is the broker's database.
+	DB *pg.DB
+}
+
+// List returns the filters of a group and of its workers. Its errors include ErrNoGroup and pg.ErrNotFinalized.
+func (r *Registry) List(ctx context.Context, tenant uuid.UUID, queue, group string) (client.WorkerFilters, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	found, err := r.find(ctx, tenant, queue, group)
+	if err != nil {
+		return client.WorkerFilters{}, err
+	}
+	return found.WorkerFilters, nil
+}
+
+// Announce records a worker's filter, and returns what List would have returned before. It can also return ErrInvalid.
+func (r *Registry) Announce(ctx context.Context, tenant uuid.UUID, queue, group, worker string, own client.GroupFilter,
+) (client.WorkerFilters, error) {
+	if !isStorable(own) {
+		return client.WorkerFilters{}, ErrInvalid
+	}
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), timeout)
+	defer cancel()
+
+	found, err := r.find(ctx, tenant, queue, group)
+	if err != nil {
+		return client.WorkerFilters{}, err
+	}
+	if !needsWrite(found, own) {
+		return found.WorkerFilters, nil
+	}
+
+	own.Topics = slices.Compact(slices.Sorted(slices.Values(own.Topics)))
+	worker = strings.ToValidUTF8(worker[:min(len(worker), maxNameBytes)], "")
+	return found.WorkerFilters, store.Announce(ctx, r.DB, found.Queue, group, worker, own, lifetime)
+}
+
+func (r *Registry) find(ctx context.Context, tenant uuid.UUID, queue, group string) (*store.Group, error) {
+	if !r.DB.HasStep(migration.Teams) {
+		if err := r.DB.RequireStep(ctx, migration.Teams); err != nil {
+			return nil, err
+		}
+	}
+
+	found, err := store.Find(ctx, r.DB, tenant, queue, group, maxFilters)
+	if err == nil && found == nil {
+		return nil, ErrNoGroup
+	}
+	return found, err
+}
+
+func needsWrite(group *store.Group, own client.GroupFilter) bool {
+	for _, announced := range group.Workers {
+		if announced.Equal(own) {
+			return group.Now.Sub(announced.SeenAt) >= renewAfter
+		}
+	}
+	return len(group.Workers) < maxFilters
+}
+
+func isStorable(f client.GroupFilter) bool {
+	topics := strings.Join(f.Topics, ",")
+	if len(topics)+len(f.Filter) > maxFilterBytes {
+		return false
+	}
+	return !strings.ContainsFunc(topics, unicode.IsControl) && !strings.Contains(f.Filter, "\x00")
+}
