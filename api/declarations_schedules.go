@@ -111,7 +111,7 @@ func (x *exchange) previewSchedule(r *previewRequest, p *client.Preview) error {
 	p.Before = scheduleDefaults()
 	created := int64(r.Earlier) + 1
 	if stored != nil {
-		if err := x.access.Check(grant.ToManage(stored.Message.Queue)); err != nil {
+		if err := grant.RequireStored(x.r.Context(), grant.ToManage(stored.Message.Queue)); err != nil {
 			return err
 		}
 		p.Exists, p.Before, created = true, scheduleObject(*stored), 0

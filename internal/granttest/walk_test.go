@@ -38,14 +38,25 @@ func TestEveryRouteNeedsItsGrant(t *testing.T) {
 				if preparation, found := preparations[request]; found {
 					s.succeeds(t, s.admin, values.fill(preparation))
 				}
-				s.refuses(t, stranger, values.fill(request))
-				require.Equal(t, needed, s.refuses(t, weak, values.fill(request)))
+				told := s.refuses(t, stranger, values.fill(request))
+				if storedSchedule.MatchString(request) {
+					require.NotContains(t, told, values["q"])
+				}
+
+				named := needed
+				if request == "GET schedules/{q}" {
+					named = "inspect:QUEUE"
+				}
+				require.Equal(t, named, s.refuses(t, weak, values.fill(request)))
 				s.succeeds(t, enough, values.fill(request))
 			})
 		}
 	}
 	t.Run("no route is left out", func(t *testing.T) { checkOtherRoutes(t, s) })
 }
+
+// storedSchedule matches the requests that reach a queue through a schedule's name.
+var storedSchedule = regexp.MustCompile(`schedules/\{q\}|DELETE schedules/|"schedule","name":"\{q\}"`)
 
 var placeholder = regexp.MustCompile(`\{[^}]+\}`)
 

@@ -145,7 +145,7 @@ func (s *Service) store(ctx context.Context, schedule *Schedule, e expression, d
 
 		old, err := store.Lock(ctx, tx.Tx(), schedule.Tenant, schedule.Name)
 		if old != nil {
-			err = grant.Require(ctx, grant.ToManage(old.Queue))
+			err = grant.RequireStored(ctx, grant.ToManage(old.Queue))
 		}
 		if err != nil {
 			return err
@@ -186,7 +186,7 @@ func (s *Service) Get(ctx context.Context, tenant uuid.UUID, name string) (sched
 	if schedule, err = store.Get(ctx, s.env.DB, tenant, name); schedule == nil {
 		return nil, message, cmp.Or[error](err, errNotFound)
 	}
-	if err := grant.Require(ctx, grant.ToInspect(schedule.Queue)); err != nil {
+	if err := grant.RequireStored(ctx, grant.ToInspect(schedule.Queue)); err != nil {
 		return nil, message, err
 	}
 	if err := s.describe(ctx, tenant, schedule); err != nil {

@@ -99,7 +99,7 @@ func Delete(ctx context.Context, db *pg.DB, tenant uuid.UUID, name string) (exis
 		if err != nil || !existed {
 			return err
 		}
-		if err := grant.Require(ctx, grant.ToManage(found[0].Queue)); err != nil {
+		if err := grant.RequireStored(ctx, grant.ToManage(found[0].Queue)); err != nil {
 			return err
 		}
 

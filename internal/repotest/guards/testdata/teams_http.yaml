@@ -84,8 +84,8 @@
 
 - name: "cron cron skips Inspect of schedule Queue"
   file: internal/feature/cron/cron.go
-  old: "grant.Require(ctx, grant.ToInspect(schedule.Queue)"
-  new: "grant.Require(grant.With(ctx, grant.All()), grant.ToInspect(schedule.Queue)"
+  old: "grant.RequireStored(ctx, grant.ToInspect(schedule.Queue)"
+  new: "grant.RequireStored(grant.With(ctx, grant.All()), grant.ToInspect(schedule.Queue)"
   package: internal/granttest
   test: TestEveryRouteNeedsItsGrant
 
@@ -105,15 +105,15 @@
 
 - name: "cron store store skips Manage of previous"
   file: internal/feature/cron/cron.go
-  old: "grant.Require(ctx, grant.ToManage(old.Queue)"
-  new: "grant.Require(grant.With(ctx, grant.All()), grant.ToManage(old.Queue)"
+  old: "grant.RequireStored(ctx, grant.ToManage(old.Queue)"
+  new: "grant.RequireStored(grant.With(ctx, grant.All()), grant.ToManage(old.Queue)"
   package: internal/granttest
   test: TestEveryRouteNeedsItsGrant
 
 - name: "cron store store skips Manage of queues"
   file: internal/feature/cron/store/store.go
-  old: "grant.Require(ctx, grant.ToManage(found[0].Queue)"
-  new: "grant.Require(grant.With(ctx, grant.All()), grant.ToManage(found[0].Queue)"
+  old: "grant.RequireStored(ctx, grant.ToManage(found[0].Queue)"
+  new: "grant.RequireStored(grant.With(ctx, grant.All()), grant.ToManage(found[0].Queue)"
   package: internal/granttest
   test: TestEveryRouteNeedsItsGrant
 
