@@ -63,7 +63,7 @@ func (w *worker) invokeWithTimeout(
 	if !awaitHandler(ctx, returned) {
 		w.Logger.ErrorContext(ctx, "the handler ignores its context; its slot stays occupied until it returns",
 			"partition", first.Partition, "transactionId", first.TransactionID, "cause", context.Cause(ctx))
-		return returned, w.failure(errAbandoned, first.DeliveryAttempt)
+		return returned, w.failure(errAbandoned, first.DeliveryAttempt-first.UncountedAttempts)
 	}
 
 	if result != nil && errors.Is(context.Cause(ctx), ErrHandlerTimeout) && !errors.Is(result, ErrHandlerTimeout) {
