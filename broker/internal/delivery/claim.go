@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/download"
+	"waggle/internal/lib/jobinfo"
 )
 
 const (
@@ -436,7 +437,11 @@ func (c *claimer) takeKey(m *message) error {
 		}
 		// The filter may have changed since the message was read.
 		if record == nil || !m.replayed && c.filtersOut(record) {
-			c.drop(m)
+			if record == nil {
+				c.drop(m)
+			} else {
+				c.dropFor(m, jobinfo.ReasonFiltered)
+			}
 			c.skipped = true
 			c.scanned++
 			return nil
