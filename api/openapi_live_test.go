@@ -78,8 +78,7 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	check(400, "GET", "/api/v1/status/versions", "/api/v1/status/versions?queue=bills&cursor=x", "")
 	check(404, "POST", "/api/v1/purge", "/api/v1/purge", `{"queue":"empty"}`)
 	check(200, "POST", "/api/v1/configure", "/api/v1/configure", `{"queue":"empty"}`)
-	check(404, "POST", "/api/v1/unmark", "/api/v1/unmark", `{"queue":"none"}`)
-	check(200, "POST", "/api/v1/unmark", "/api/v1/unmark", `{"queue":"empty"}`)
+	check(409, "POST", "/api/v1/unmark", "/api/v1/unmark", `{"queue":"empty"}`) // the database is not finalized
 	check(200, "POST", "/api/v1/purge", "/api/v1/purge", `{"queue":"empty"}`)
 	check(404, "GET", "/api/v1/status/delivery", "/api/v1/status/delivery?queue=none", "")
 	check(404, "GET", "/api/v1/status/delivery", "/api/v1/status/delivery?queue=bills&partition=none", "")
@@ -170,6 +169,8 @@ func TestAnswersAreAsDescribed(t *testing.T) {
 	check(200, "DELETE", "/api/v1/resources/queues/{queue}", "/api/v1/resources/queues/bills", "")
 
 	l.finalize()
+	plain(200, "POST", "/api/v1/unmark", `{"queue":"empty"}`)
+	plain(404, "POST", "/api/v1/unmark", `{"queue":"none"}`)
 	const settings, jobs = "/api/v1/consumer-groups/{group}/queues/{queue}", "/api/v1/consumer-groups/g/queues/jobs"
 	check(200, "PUT", settings, jobs, `{"delivery":"key","maxInFlight":5}`)
 	plain(201, "POST", "/api/v1/push", `{"items":[{"queue":"jobs","partition":"p","key":"k","payload":1}]}`)

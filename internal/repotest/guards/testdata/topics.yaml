@@ -105,8 +105,8 @@
 
 - name: a change creates a missing topic
   file: broker/topic_admin.go
-  old: "if created {"
-  new: "if false {"
+  old: "if created {\n\t\t\treturn nil,"
+  new: "if false {\n\t\t\treturn nil,"
   package: internal/frontend/kafka
   test: TestChangingTopics
 
