@@ -115,3 +115,22 @@ func TestAClockThatWasBehindShortensNoRetention(t *testing.T) {
 	f.retain()
 	require.Equal(t, []string{"2"}, f.Consume(t, tenant, "q"))
 }
+
+func TestTheWalkForFutureTimesIsPacedByItsLength(t *testing.T) {
+	f := newFixture(t, rejectAt(1e9))
+	f.pushAhead("1")
+	testkit.RunSQL(t, f.conn, `insert into waggle.partition (queue_id, name)
+			select id, generate_series(1, 1000) from waggle.queue`)
+	sightingsAfterStep := func() (count int) {
+		_, err := f.service.Step(t.Context(), f.fenced)
+		require.NoError(t, err)
+		const query = "select jsonb_array_length(value -> 'ends') from waggle.setting where name like 'clock:log:%'"
+		require.NoError(t, f.conn.QueryRow(t.Context(), query).Scan(&count))
+		return count
+	}
+
+	require.Equal(t, 1, sightingsAfterStep())
+	f.push(0, "2")
+	require.Equal(t, 1, sightingsAfterStep())
+	require.Equal(t, 2, sightingsAfterStep())
+}

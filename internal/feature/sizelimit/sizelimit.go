@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -34,6 +35,8 @@ const (
 	phaseTime = 2 * time.Second
 	// The partitions or queues of one transaction.
 	countBatch, markBatch, dropBatch = 100, 256, 16
+	// walkPerStep is how many partitions a step examines on average while append times lie in the future.
+	walkPerStep = 1000
 )
 
 // Service is one broker's part in the size limits.
@@ -42,6 +45,8 @@ type Service struct {
 	dropped prometheus.Counter
 	// fullLog and dropLog pace the warnings, because a queue at its limit reaches it again and again.
 	fullLog, dropLog *rate.Limiter
+	// walkPause counts down the steps that skip that walk.
+	walkPause atomic.Int64
 }
 
 // New registers the metrics. Call Run on the leader.
@@ -70,7 +75,8 @@ func (s *Service) Step(ctx context.Context, fenced *pg.Fenced) (time.Duration, e
 	if !s.env.DB.HasStep(migration.Teams) {
 		return idleEvery, nil
 	}
-	outdated, anyLimited, err := store.Outdated(ctx, s.env.DB)
+	walk := s.walkPause.Add(-1) < 0
+	outdated, anyLimited, err := store.Outdated(ctx, s.env.DB, walk)
 	if !anyLimited {
 		return idleEvery, err
 	}
@@ -86,6 +92,7 @@ func (s *Service) Step(ctx context.Context, fenced *pg.Fenced) (time.Duration, e
 		if err := sighting.Record(ctx, s.env.DB, fenced); err != nil { // the wrong messages would be dropped
 			return 0, errors.Join(countErr, markErr, fmt.Errorf("record segments with future append times: %w", err))
 		}
+		s.walkPause.Store(int64(outdated.Walked / walkPerStep))
 	}
 	undropped, dropErr := s.drop(ctx, fenced, drop)
 

@@ -1,19 +1,22 @@
 -- Outdated: if any queue has a size limit, one row with the partitions of such queues whose counters do not fit their logs.
 -- It looks at the segments that the statistics job has not passed, up to a minute back, and at the newest $1 partitions that
 -- were touched. That job finds the rest. Locks nothing.
--- Append times in the future do not show what is new, so while there are any, it looks at all partitions of those queues.
--- The second column says whether package sighting may have work.
+-- Append times in the future do not show what is new, so while there are any and if $2, it looks at all partitions of those queues.
+-- The second column says whether package sighting may have work, and the third counts those partitions.
 with limited as materialized (
   select q.id from waggle.queue q where q.options ? 'maxBytes'
 ), clock as materialized (
   select (max(s.created_at) > now() + interval '2 seconds') is true as stepped from waggle.segment s
+), walked as materialized (
+  select unnest(array(select p.id from waggle.partition p where p.queue_id = q.id)) as id from limited q
+  where $2::boolean and (select stepped from clock)
 ), changed as materialized (
   select s.partition_id from waggle.segment s
   where s.created_at >= (select greatest(least(coalesce(p.appended, '-infinity'), now() - interval '5 seconds'),
                                          now() - interval '1 minute') from waggle.statistics_pass p)
     and s.created_at <= now()
   union
-  select unnest(array(select p.id from waggle.partition p where p.queue_id = q.id)) from limited q where (select stepped from clock)
+  select id from walked
   union
   (select t.partition_id from waggle.touched t order by t.id desc limit $1::int)
 )
@@ -27,5 +30,6 @@ select array(
     or s.start <> coalesce((select l.live_offset from waggle.log_start l where l.partition_id = p.id), 0)
     or (select n.base_offset from waggle.segment n where n.partition_id = p.id order by n.base_offset desc limit 1) >= s.next end
   order by s.counted_at nulls first),
-  (select stepped from clock) or exists (select from waggle.setting where name > 'clock:log:' and name < 'clock:log;')
+  $2 and ((select stepped from clock) or exists (select from waggle.setting where name > 'clock:log:' and name < 'clock:log;')),
+  (select count(*) from walked)
 where exists (select from limited)

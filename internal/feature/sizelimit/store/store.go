@@ -41,11 +41,14 @@ type Changes struct {
 	Partitions []int64
 	// ClockStepped says that append times lie in the future, or that sightings of such times are stored.
 	ClockStepped bool
+	// Walked counts the partitions that were examined because of such times.
+	Walked int
 }
 
-// Outdated returns the changes in limited queues, and whether there are such queues.
-func Outdated(ctx context.Context, db *pg.DB) (changes Changes, anyLimited bool, err error) {
-	rows, err := pg.Read(ctx, db, pgx.RowToStructByPos[Changes], sql("outdated"), maxTouched)
+// Outdated returns the changes in limited queues, and whether there are such queues. It ignores append times in the
+// future unless walk is set.
+func Outdated(ctx context.Context, db *pg.DB, walk bool) (changes Changes, anyLimited bool, err error) {
+	rows, err := pg.Read(ctx, db, pgx.RowToStructByPos[Changes], sql("outdated"), maxTouched, walk)
 	if len(rows) == 0 {
 		return Changes{}, false, err
 	}
