@@ -94,7 +94,7 @@ func (s *Service) AddPartitions(ctx context.Context, sender Sender, partitions [
 		return tooMany
 	}
 
-	return s.add(ctx, sender.Key, asOwner(sender, func(first *pgx.Batch) decision {
+	return s.add(ctx, sender, asOwner(sender, func(first *pgx.Batch) decision {
 		others := store.CountOpen(first, sender.Tenant, sender.id())
 		added := store.AddPartitions(first, sender.Tenant, sender.id(), partitions)
 		return func(t *store.Transaction, second *pgx.Batch) error {
@@ -111,11 +111,11 @@ func (s *Service) AddPartitions(ctx context.Context, sender Sender, partitions [
 
 // AddGroup lets the transaction commit offsets of a group. It opens the transaction if necessary.
 func (s *Service) AddGroup(ctx context.Context, sender Sender, group string) error {
-	return s.add(ctx, sender.Key, asOwner(sender, func(first *pgx.Batch) decision {
+	return s.add(ctx, sender, asOwner(sender, func(first *pgx.Batch) decision {
 		others := store.CountOpen(first, sender.Tenant, sender.id())
 		return func(t *store.Transaction, second *pgx.Batch) error {
-			if t.Interrupted { // the crash may have been the restore of a disk snapshot
-				return errOutdated
+			if t.Interrupted { // its input may be lost, and some restores look like a crash or failover
+				return outdated(t)
 			}
 			if slices.Contains(t.Groups, group) {
 				return nil
@@ -132,12 +132,38 @@ func (s *Service) AddGroup(ctx context.Context, sender Sender, group string) err
 
 // add serves a request that can open a transaction. An outdated producer may only have been idle, so it is treated like
 // one whose ID has expired: clients can then abort and initialize again, whereas being fenced is fatal.
-func (s *Service) add(ctx context.Context, key Key, w work) error {
-	err := s.serve(ctx, key, w)
+func (s *Service) add(ctx context.Context, sender Sender, w work) error {
+	err := s.serve(ctx, sender.Key, w)
+	if errors.Is(err, errOutdatedCommit) {
+		if err := s.run(ctx, noteRefusedStart(sender)); err != nil {
+			return err
+		}
+	}
 	if errors.Is(err, errOutdated) {
 		return ErrUnknownProducer
 	}
 	return err
+}
+
+// noteRefusedStart stores that the producer has moved on from its last commit, so that its next abort may succeed.
+func noteRefusedStart(sender Sender) work {
+	id := sender.id()
+	return func(first *pgx.Batch) func(*pgx.Batch) error {
+		locked := store.Lock(first, []uuid.UUID{id}, false)
+		return func(second *pgx.Batch) error {
+			t := locked[id]
+			if t == nil || t.Producer != sender.Producer || !t.Interrupted || t.State != store.Committed {
+				return nil
+			}
+			if err := sender.checkFresh(t); err != nil {
+				return err
+			}
+
+			t.State = store.Aborted
+			store.Save(second, t)
+			return nil
+		}
+	}
 }
 
 func (s *Service) open(t *store.Transaction, others int64, batch *pgx.Batch) error {
@@ -147,5 +173,6 @@ func (s *Service) open(t *store.Transaction, others int64, batch *pgx.Batch) err
 
 	t.State = store.Ongoing
 	store.Save(batch, t)
+	store.NoteReplication(batch)
 	return nil
 }

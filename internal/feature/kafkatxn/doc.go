@@ -7,11 +7,12 @@
 //
 // Brokers keep no state, so any of them serves any request. Each request takes the advisory lock of its transactional
 // ID first. Staging shares that lock, and locks one row for each partition. A refused request changes nothing, except
-// that it aborts an overdue transaction.
+// that it aborts an overdue transaction, or one that an interrupted producer tries to open.
 //
 // A failover or restore can take back any part of a transaction, including its start, and requests do not say which
 // transaction they belong to. A producer ID is therefore valid only in the history of the database that issued it.
 //
-// A crash is the exception. It loses nothing, and Flink cannot repeat an aborted transaction. But the restore of a disk
-// snapshot looks the same, so a producer's first transaction to end after a crash cannot commit consumer offsets.
+// Crashes and synchronous failovers are exceptions. They lose no acknowledged write, and Flink cannot repeat an aborted
+// transaction. But some restores look the same, so a producer's first transaction to end after one cannot commit
+// consumer offsets.
 package kafkatxn

@@ -28,7 +28,7 @@ func (s *Service) Abort(ctx context.Context, sender Sender) error {
 	err := s.serve(ctx, sender.Key, asOwner(sender, func(*pgx.Batch) decision {
 		return func(t *store.Transaction, second *pgx.Batch) error {
 			repeated = t.State == store.Aborted
-			if t.Interrupted && t.State != store.Ongoing { // AddGroup has refused to open the transaction
+			if t.Interrupted && (repeated || t.State == store.Empty) { // AddGroup has refused to open the transaction
 				t.Interrupted = false
 				store.Save(second, t)
 				return nil
@@ -39,6 +39,9 @@ func (s *Service) Abort(ctx context.Context, sender Sender) error {
 			return end(t, store.Aborted, second)
 		}
 	}))
+	if errors.Is(err, errOutdatedCommit) {
+		return ErrState
+	}
 	if errors.Is(err, errOutdated) { // nothing is open, and clients abort before they initialize again
 		return nil
 	}

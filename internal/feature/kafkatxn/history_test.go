@@ -228,8 +228,8 @@ func TestACrashAbortsOnlyTransactionsWithAGroup(t *testing.T) {
 	f.reconnect()
 	require.Equal(t, 2, f.count("waggle.kafka_epoch"))
 
-	f.requireCommitted(-1) // aborts what is overdue
 	has.requireFenced()
+	f.requireCommitted(-1)
 	for _, p := range []*producer{adds, offsetsFirst} {
 		require.Equal(t, kerr.InvalidProducerIDMapping, p.addGroup("g"))
 		require.NoError(t, p.end(false))
@@ -253,4 +253,47 @@ func TestAnEpochWithoutATimelineCountsAsAFailover(t *testing.T) {
 	f.exec(`update waggle.kafka_epoch set server = server || '{"timeline": ""}';
 		insert into waggle.kafka_epoch select epoch + 1, now(), server from waggle.kafka_epoch`)
 	require.Equal(t, kerr.ProducerFenced, p.end(true))
+}
+
+func TestASynchronousFailoverAbortsOnlyTransactionsWithAGroup(t *testing.T) {
+	t.Parallel()
+	primary := pgtest.NewServer(t, map[string]string{"fsync": "off"})
+	address := pgtest.NewProxy(t, pgtest.New(t, pgtest.On(primary), pgtest.Finalized()).URL)
+	standby := pgtest.NewStandby(t, primary)
+	standby.Synchronous()
+	f := fixtureAt(t, address.URL())
+	has, without, restored := f.producer("has"), f.producer("without"), f.producer("restored")
+	has.sendOffset(1)
+	without.send("2")
+	restored.send("3")
+
+	primary.StopImmediately()
+	standby.Promote()
+	address.Redirect(t, standby.SuperURL())
+	f.reconnect()
+	require.Equal(t, kerr.ProducerFenced, has.end(true))
+	require.NoError(t, without.end(true))
+
+	f.beginHistory()
+	require.Equal(t, kerr.ProducerFenced, restored.end(true))
+	require.Equal(t, []string{"2"}, f.popped())
+}
+
+func TestACommitIsNotReportedAsAbortedInANewHistory(t *testing.T) {
+	crash := func(f *fixture) {
+		f.exec("insert into waggle.kafka_epoch select epoch + 1, now(), server from waggle.kafka_epoch")
+	}
+	for name, event := range map[string]func(*fixture){"crash": crash, "restore": (*fixture).beginHistory} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, kafkatxn.Limits{})
+			p := f.producer("a")
+			p.send("1")
+			require.NoError(t, p.end(true))
+
+			event(f)
+			require.Equal(t, kerr.InvalidTxnState, p.end(false))
+			require.Equal(t, kerr.InvalidProducerIDMapping, p.addGroup("g"))
+			require.NoError(t, p.end(false), "this abort is for the next transaction")
+		})
+	}
 }

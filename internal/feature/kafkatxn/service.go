@@ -45,6 +45,8 @@ var (
 	// errOutdated refuses a producer whose earlier requests the database may have lost.
 	errOutdated = fmt.Errorf("%w: the database failed over, crashed or was restored; initialize the producer again",
 		ErrFenced)
+	// errOutdatedCommit is errOutdated for a producer that may have missed the response to its last commit.
+	errOutdatedCommit = fmt.Errorf("%w; its last stored transaction is committed", errOutdated)
 )
 
 // Limits bound transactions. A zero field selects its default.
@@ -164,9 +166,17 @@ func checkProducer(t *store.Transaction, producer store.Producer) error {
 	case t.Overdue:
 		return errOverdue
 	case t.Outdated:
-		return errOutdated
+		return outdated(t)
 	}
 	return nil
+}
+
+// outdated returns the refusal of an interrupted producer.
+func outdated(t *store.Transaction) error {
+	if t.State == store.Committed {
+		return errOutdatedCommit
+	}
+	return errOutdated
 }
 
 // work is a database transaction of two round trips. It adds statements to the first, and returns the function that

@@ -65,7 +65,7 @@ type Transaction struct {
 	ChangedAt time.Time
 	// Overdue says that it has timed out, or is open and either Outdated or Interrupted with a group.
 	Overdue bool
-	// Outdated says that it was Interrupted by more than crashes.
+	// Outdated says that it was Interrupted by more than crashes and synchronous failovers.
 	Outdated bool
 	// Segments and Bytes are staged.
 	Segments, Bytes int64
@@ -100,6 +100,9 @@ func Save(batch *pgx.Batch, t *Transaction) {
 	batch.Queue(sql("save"), t.ID, t.Tenant, t.Name, t.Producer.ID, t.Producer.Epoch, t.Previous.ID, t.Previous.Epoch,
 		t.State, t.Timeout, t.Groups, t.Interrupted)
 }
+
+// NoteReplication records whether a failover would keep what producers write now.
+func NoteReplication(batch *pgx.Batch) { batch.Queue(sql("note_replication")) }
 
 // CountOpen counts a tenant's open transactions, unless that of the ID is one of them.
 func CountOpen(batch *pgx.Batch, tenant, id uuid.UUID) *int64 {
