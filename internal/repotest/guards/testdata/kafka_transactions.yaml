@@ -252,8 +252,8 @@
 
 - name: a late initialization fences its own producer
   file: internal/feature/kafkatxn/begin.go
-  old: "sender.checkFresh(t)"
-  new: "sender.checkFresh(nil)"
+  old: "t = locked[id]\n\t\t\tif err := sender.checkFresh(t)"
+  new: "t = locked[id]\n\t\t\tif err := sender.checkFresh(nil)"
   package: internal/feature/kafkatxn
   test: TestADelayedInitSparesItsOwnProducer
 
