@@ -1,6 +1,6 @@
 -- scope: system
 -- kind: additive
--- What a job's status cannot tell from the log and the cursors. Delivery never reads these tables, and earlier builds ignore them.
+-- What a job's status cannot tell from the log and the cursors. Earlier builds ignore these tables.
 
 -- What became of a delayed or spooled push, whose message ID does not encode a place. ending is 'stored', 'cancelled' or 'replaced'.
 -- A stored one has the place of its message, or of the original that it duplicated. The others have the key of their timer.
@@ -35,3 +35,18 @@ create table if not exists waggle.dropped_range (
 );
 
 create index if not exists dropped_range_expiry on waggle.dropped_range (expires_at);
+
+-- Retention, timers and spools write these tables at once, so every role gets the privileges that it has on the cursors.
+do $$
+declare
+  held record;
+begin
+  for held in
+    select a.privilege_type, case when a.grantee = 0 then 'public' else a.grantee::regrole::text end as grantee
+    from pg_class c, aclexplode(coalesce(c.relacl, acldefault('r', c.relowner))) a
+    where c.oid = 'waggle.cursor'::regclass and a.privilege_type in ('SELECT', 'INSERT', 'UPDATE', 'DELETE')
+      and pg_get_userbyid(a.grantee) <> current_user
+  loop
+    execute format('grant %s on waggle.deferred_job, waggle.dropped_range to %s', held.privilege_type, held.grantee);
+  end loop;
+end $$;

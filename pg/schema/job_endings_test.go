@@ -1,0 +1,29 @@
+package schema_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"waggle/internal/lib/migration"
+)
+
+func TestTheTablesOfJobEndingsGetThePrivilegesOfCursors(t *testing.T) {
+	t.Parallel()
+	db, m := openFinalized(t)
+	conn := open(t, db.URL)
+	_, err := m.Down(t.Context(), migration.JobEndings-1)
+	require.NoError(t, err)
+	execute(t, conn, "grant insert on waggle.cursor to pg_monitor")
+
+	_, err = m.Up(t.Context(), 0)
+	require.NoError(t, err)
+
+	const query = `select has_table_privilege('pg_monitor', $1::text, 'insert')
+		and not has_table_privilege('pg_monitor', $1::text, 'delete')`
+	for _, table := range []string{"waggle.deferred_job", "waggle.dropped_range"} {
+		var copied bool
+		require.NoError(t, conn.QueryRow(t.Context(), query, table).Scan(&copied))
+		require.True(t, copied, table)
+	}
+}
