@@ -8,7 +8,6 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/delivery/store"
-	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/internal/lib/audit"
 	"waggle/internal/lib/grant"
@@ -73,13 +72,12 @@ func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (_ Replayed, err e
 	if err != nil {
 		return Replayed{}, sealedError(letter.Queue, err)
 	}
-	metadata, err = b.markCopy(ctx, letter, metadata)
-	if err != nil {
-		return Replayed{}, unavailable(err)
-	}
 	item := PushItem{
 		Queue: letter.Queue, Partition: letter.Partition, Payload: payload, Metadata: metadata,
 		TransactionID: jobinfo.CopyPrefix + strconv.FormatInt(letter.ID, 10), HasTransactionID: true,
+	}
+	if err := b.markCopy(ctx, letter, &item); err != nil {
+		return Replayed{}, unavailable(err)
 	}
 	if r.Queue != nil {
 		item.Queue = *r.Queue
@@ -125,24 +123,32 @@ func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (_ Replayed, err e
 
 // markCopy names the original in the copy of a job, so that a batch counts only one of them. The messages of a queue
 // without jobs keep their headers.
-func (b *Broker) markCopy(
-	ctx context.Context, letter *pg.ListedDeadLetter, metadata segment.Metadata,
-) (segment.Metadata, error) {
+func (b *Broker) markCopy(ctx context.Context, letter *pg.ListedDeadLetter, item *PushItem) error {
 	ctx, cancel := context.WithTimeout(ctx, dbTimeout)
 	defer cancel()
 	hasJobs, err := store.HasGroups(ctx, b.db, letter.QueueID)
 	if err != nil || !hasJobs {
-		return metadata, err
+		return err
 	}
 
-	original := letter.TransactionID
-	for name, value := range metadata.Headers() {
+	var earlier string
+	var headers, headerBytes int
+	for name, value := range item.Metadata.Headers() {
 		if string(name) == jobinfo.ReplayOfHeader {
-			original = jobinfo.OriginalID(letter.TransactionID, string(value))
+			earlier = string(value)
+			continue
 		}
+		headers++
+		headerBytes += len(name) + len(value)
 	}
-	metadata = metadata.WithoutHeader(jobinfo.ReplayOfHeader)
-	return metadata.WithHeader([]byte(jobinfo.ReplayOfHeader), []byte(original)), nil
+
+	replayOf, suffix := jobinfo.NameOriginal(jobinfo.OriginalID(letter.TransactionID, earlier), headers, headerBytes)
+	item.TransactionID += suffix
+	item.Metadata = item.Metadata.WithoutHeader(jobinfo.ReplayOfHeader)
+	if replayOf != "" {
+		item.Metadata = item.Metadata.WithHeader([]byte(jobinfo.ReplayOfHeader), []byte(replayOf))
+	}
+	return nil
 }
 
 func (b *Broker) findLetter(ctx context.Context, r ReplayRequest) (*pg.ListedDeadLetter, error) {

@@ -51,7 +51,9 @@ func TestAJobCountsOnce(t *testing.T) {
 				s.leaves("2", batch.Fail(s.t.Context(), s.take(), nil))
 				s.replay(scope)
 			}
-			s.leaves("2", batch.Finish(s.t.Context(), s.take()))
+			copied := s.take()
+			require.Equal(s.t, headers, copied.Headers)
+			s.leaves("2", batch.Finish(s.t.Context(), copied))
 		},
 		"first counted as a copy and then read again": func(s scene) {
 			batch := s.startBatch(nil)

@@ -126,8 +126,12 @@ export class Batch {
  * handler may pass its headers on to other jobs.
  */
 function originalId(job: Ackable & { readonly headers?: Readonly<Record<string, string>> }): string {
-  const replayOf = job.headers?.["waggle-replay-of"];
-  return replayOf && job.transactionId.startsWith("dlq:") ? replayOf : job.transactionId;
+  if (!job.transactionId.startsWith("dlq:")) {
+    return job.transactionId;
+  }
+
+  const suffix = /:replay-of:(.*)/s.exec(job.transactionId)?.[1]; // the broker uses this if the headers have no room
+  return suffix || job.headers?.["waggle-replay-of"] || job.transactionId;
 }
 
 /** Returns a lifetime that outlasts the counter by at least a day. It uses only the database's clock. */

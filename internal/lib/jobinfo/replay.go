@@ -1,6 +1,9 @@
 package jobinfo
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // A replay with the scope queue appends a copy of a dead letter under a new transaction ID.
 const (
@@ -8,13 +11,35 @@ const (
 	CopyPrefix = "dlq:"
 	// ReplayOfHeader holds the transaction ID that the job had before its first such replay.
 	ReplayOfHeader = "waggle-replay-of"
+	// ReplayOfInfix puts that ID at the end of the copy's own instead, if the headers have no room.
+	ReplayOfInfix = ":replay-of:"
 )
 
 // OriginalID returns the transaction ID that a job and all its copies share. replayOf is the job's ReplayOfHeader. It
 // counts only on a copy, because a handler may pass its headers on to other jobs.
 func OriginalID(transactionID, replayOf string) string {
-	if replayOf != "" && strings.HasPrefix(transactionID, CopyPrefix) {
-		return replayOf
+	if !strings.HasPrefix(transactionID, CopyPrefix) {
+		return transactionID
 	}
-	return transactionID
+	_, suffix, _ := strings.Cut(transactionID, ReplayOfInfix)
+	return cmp.Or(suffix, replayOf, transactionID)
+}
+
+// The limits of a push's headers, as in package pushitem, which the broker cannot import.
+const maxHeaders, maxHeaderBytes = 64, 16 << 10
+
+// maxOriginalBytes is more than a batch can count: the ID is part of a key in the key-value store.
+const maxOriginalBytes = 1024
+
+// NameOriginal returns either the ReplayOfHeader of a copy, or the suffix of its transaction ID. The copy has that many
+// other headers, of that size together. Both results are empty for an ID that no batch can hold.
+func NameOriginal(original string, headers, headerBytes int) (replayOf, suffix string) {
+	switch {
+	case len(original) > maxOriginalBytes:
+		return "", ""
+	case headers >= maxHeaders || headerBytes+len(ReplayOfHeader)+len(original) > maxHeaderBytes:
+		return "", ReplayOfInfix + original
+	default:
+		return original, ""
+	}
 }

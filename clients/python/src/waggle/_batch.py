@@ -29,7 +29,8 @@ def _original_id(job: Ackable) -> str:
         return job.transaction_id
 
     headers: dict[str, str] = getattr(job, "headers", {})
-    return headers.get("waggle-replay-of") or job.transaction_id
+    suffix = job.transaction_id.partition(":replay-of:")[2]  # The broker uses this if the headers have no room.
+    return suffix or headers.get("waggle-replay-of") or job.transaction_id
 
 
 class AsyncBatch:
