@@ -116,8 +116,17 @@ func TestAHandleNamesOneJob(t *testing.T) {
 		},
 		"replaced": func(s scene) {
 			old := s.submit(time.Hour)
-			s.must(s.client.Timers(s.t.Context(), s.timer().Reschedule()))
+			timer := s.timer()
+			timer.Payload = []byte("2")
+			s.must(s.client.Timers(s.t.Context(), timer.Reschedule()))
 			require.Equal(s.t, "replaced", s.reuse(old, client.JobDropped, client.JobSettled).Reason)
+		},
+		"retried": func(s scene) {
+			job := s.submit(time.Hour)
+			s.change("update waggle.timer set due_at = null, deliver_at = now()")
+			s.must(s.client.Timers(s.t.Context(), s.timer().Reschedule()))
+			s.awaitFiring()
+			s.status(job.Ref(), client.JobUnread)
 		},
 		"completed and removed": func(s scene) {
 			s.configureGroup(`{"historySeconds":3600}`)

@@ -1,6 +1,7 @@
 package timer
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -15,6 +16,7 @@ import (
 	"waggle/broker"
 	"waggle/fault"
 	"waggle/internal/feature"
+	"waggle/internal/feature/timer/store"
 	"waggle/internal/lib/migration"
 	"waggle/internal/lib/switches"
 	"waggle/pg"
@@ -76,6 +78,24 @@ func KeyOfPush(byKey bool, target []byte, transactionID string) string {
 // isPush reports whether a timer with this key and message is a delayed push.
 func isPush(key string, item *broker.PushItem) bool {
 	return strings.HasPrefix(key, pushKeyPrefix) && key == pushKey(item)
+}
+
+// continuedPush returns the message ID of the delayed push that the item only postpones or retries, or zero. An item
+// with another payload, transaction ID or destination is another job.
+func (s *Service) continuedPush(ctx context.Context, id ID, item *broker.PushItem) (uuid.UUID, error) {
+	if !isPush(id.Key, item) {
+		return uuid.Nil, nil
+	}
+	stored, err := store.Get(ctx, s.env.DB, id)
+	if stored == nil {
+		return uuid.Nil, err
+	}
+
+	pending, err := s.Unpack(stored)
+	if err == nil && bytes.Equal(pending.Payload, item.Payload) {
+		return stored.MessageID, nil
+	}
+	return uuid.Nil, nil // an unreadable timer can still be replaced
 }
 
 // TakesPushes reports whether the database is known to be ready for delayed pushes.

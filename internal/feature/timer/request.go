@@ -105,6 +105,10 @@ func (s *Service) Prepare(ctx context.Context, tenant uuid.UUID, producerSub str
 		}
 		t.Key, t.MessageID, t.Zstd, t.Encrypted, t.Size = o.Key, uuid.Must(uuid.NewV7()), o.Zstd, o.Encrypted, max(t.Size, o.Size)
 		t.OwnOnly = o.OwnOnly
+		t.Continues, err = s.continuedPush(ctx, t.ID, &o.Message)
+		if err != nil {
+			return nil, err
+		}
 	}
 	r.room, err = s.Gate.Room(ctx, tenant, schedules)
 	return r, err
@@ -157,6 +161,9 @@ func (r *Request) Committed() {
 	r.service.Loop.Expect(r.soonest)
 	for i := range r.Results {
 		r.service.events.WithLabelValues(r.Results[i].Status).Inc()
+		if result := &r.Results[i]; result.Continued {
+			result.MessageID = result.Continues
+		}
 	}
 }
 
@@ -207,6 +214,11 @@ func (s *Service) queueOperations(batch *pgx.Batch, timers []*Timer) map[uuid.UU
 		}
 		if cancel {
 			store.QueueCancel(batch, t)
+			start++
+		}
+		if endsPush && t.Continues != uuid.Nil {
+			store.QueueUpsert(batch, stamped, timers[i:i+1], created)
+			store.QueueKeepID(batch, t)
 			start++
 		}
 	}

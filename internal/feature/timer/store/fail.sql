@@ -12,4 +12,5 @@ where ctid = any(array(
   lateral (
     select ctid from waggle.timer
     where (tenant, queue, timer_key, message_id) = (k.tenant, k.queue, k.timer_key, k.message_id)
+      and deliver_at <= $9::timestamptz -- a postponed push keeps its message ID
     for update skip locked) t))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"waggle/internal/lib/grant"
 	"waggle/internal/lib/sqlfs"
@@ -50,6 +51,10 @@ type Timer struct {
 	OwnOnly bool `db:"-"`
 	// Foreign is set by a cancel with OwnOnly that has left the timer of another subject. It is not stored.
 	Foreign bool `db:"-"`
+	// Continues is the message ID of the delayed push that an upsert only moves to another time, or zero.
+	Continues uuid.UUID `db:"-"`
+	// Continued says that the stored timer has kept that ID.
+	Continued bool `db:"-"`
 	// delay, if set, replaces DeliverAt when the timer is stored. It counts from the start of the transaction.
 	delay *time.Duration `db:"-"`
 }
@@ -178,6 +183,15 @@ func QueueEndPush(batch *pgx.Batch, t *Timer, cancels bool) {
 	batch.Queue(sql("end_push"), t.Tenant, t.Queue, t.Key, t.OwnOnly, t.ProducerSub, ending)
 }
 
+// QueueKeepID follows the upsert of a timer that Continues a push. Sending it sets Continued.
+func QueueKeepID(batch *pgx.Batch, t *Timer) {
+	query := batch.Queue(sql("keep_id"), t.Tenant, t.Queue, t.Key, t.MessageID, t.Continues)
+	query.Exec(func(tag pgconn.CommandTag) error {
+		t.Continued = tag.RowsAffected() > 0
+		return nil
+	})
+}
+
 // QueueAnyEncrypted adds a query to a batch that sets encrypted if one of the queues requires encryption.
 func QueueAnyEncrypted(batch *pgx.Batch, queues []pg.QueueName, encrypted *bool) {
 	tenants := make([][16]byte, len(queues))
@@ -298,9 +312,19 @@ func scanDue(row pgx.CollectableRow) (*dueRow, error) {
 	return r, row.Scan(columns...)
 }
 
+// latest returns the last delivery time among the timers.
+func latest(timers []*Timer) (at time.Time) {
+	for _, t := range timers {
+		if t.DeliverAt.After(at) {
+			at = t.DeliverAt
+		}
+	}
+	return at
+}
+
 // QueueTake adds Take to a batch. Sending it sets taken.
 func QueueTake(batch *pgx.Batch, timers []*Timer, taken *[]int) {
-	batch.Queue(sql("take"), identities(timers)...).Query(func(rows pgx.Rows) (err error) {
+	batch.Queue(sql("take"), identities(timers, latest(timers))...).Query(func(rows pgx.Rows) (err error) {
 		*taken, err = pgx.CollectRows(rows, pgx.RowTo[int])
 		return err
 	})
@@ -308,7 +332,7 @@ func QueueTake(batch *pgx.Batch, timers []*Timer, taken *[]int) {
 
 // Take removes the timers and returns the indexes of those that were unchanged and not locked.
 func Take(ctx context.Context, tx pg.Tx, timers []*Timer) ([]int, error) {
-	return pg.Collect(ctx, tx, pgx.RowTo[int], sql("take"), identities(timers)...)
+	return pg.Collect(ctx, tx, pgx.RowTo[int], sql("take"), identities(timers, latest(timers))...)
 }
 
 // Failure describes a failed attempt to fire timers.
@@ -324,7 +348,8 @@ type Failure struct {
 // Fail postpones the timers that are unchanged and not locked.
 func Fail(ctx context.Context, db *pg.DB, timers []*Timer, f Failure) error {
 	return db.Write(ctx, func(tx pg.Tx) error {
-		_, err := tx.Exec(ctx, sql("fail"), identities(timers, f.Message, f.Attempts, f.MaxAttempts, f.MaxDelay)...)
+		arguments := identities(timers, f.Message, f.Attempts, f.MaxAttempts, f.MaxDelay, latest(timers))
+		_, err := tx.Exec(ctx, sql("fail"), arguments...)
 		return err
 	})
 }

@@ -5,6 +5,7 @@ with locked as (
   lateral (
     select ctid from waggle.timer
     where (tenant, queue, timer_key, message_id) = (k.tenant, k.queue, k.timer_key, k.message_id)
+      and deliver_at <= $5::timestamptz -- a postponed push keeps its message ID
     for update skip locked) t
 ), removed as (
   delete from waggle.timer where ctid = any(array(select row_id from locked)) returning ctid
