@@ -140,8 +140,8 @@ func (c *claimer) read(partitionID int64, at *position) error {
 func (c *claimer) nextUnread(partitionID int64, at *position) (*Record, error) {
 	first := at.next
 	record, err := c.log.unread(partitionID)
-	if at.next > first {
-		c.skipped = true
+	c.skipped = c.skipped || at.next > first
+	if at.next > first && (c.jobs.History || c.jobs.Cancels) { // a row for each gap is too costly for other groups
 		removed := store.Dropped{Place: store.Place{Partition: partitionID, Offset: first}, End: at.next}
 		c.rules.dropped = append(c.rules.dropped, removed)
 	}

@@ -91,9 +91,18 @@ func (r *rules) dropFor(m *message, reason jobinfo.Reason) {
 
 // noteDropped keeps a message from looking completed once it is settled.
 func (r *rules) noteDropped(m *message, reason jobinfo.Reason) {
-	if !m.replayed {
-		r.dropped = append(r.dropped, store.Dropped{Place: m.place(), End: m.offset + 1, Reason: reason})
+	if m.replayed {
+		return
 	}
+
+	if len(r.dropped) > 0 {
+		last := &r.dropped[len(r.dropped)-1]
+		if last.Partition == m.partition.id && last.End == m.offset && last.Reason == reason {
+			last.End++
+			return
+		}
+	}
+	r.dropped = append(r.dropped, store.Dropped{Place: m.place(), End: m.offset + 1, Reason: reason})
 }
 
 // finalState returns what a negative ack or an expiry has made of the message, or nothing if it is still open.

@@ -10,7 +10,9 @@ import (
 	"waggle/broker"
 	"waggle/internal/feature/job/store"
 	"waggle/internal/feature/timer"
+	timerstore "waggle/internal/feature/timer/store"
 	"waggle/internal/lib/jobinfo"
+	"waggle/pg"
 )
 
 // delayNamed returns the name that the handle of a new delayed job has.
@@ -67,8 +69,29 @@ func TestEndingsExpireOnceNoStatusNeedsThem(t *testing.T) {
 
 	appendJob("purged")
 	f.purge()
+	f.exec("delete from waggle.segment")
 	f.exec("update waggle.dropped_range set expires_at = now()")
 	expire(1)
 	require.Zero(t, f.count("dropped_range"))
 	expire(0)
+}
+
+func TestAFiringSparesAJobThatWasPostponedMeanwhile(t *testing.T) {
+	f := newFixture(t, withHistory)
+	name := f.delayNamed("a")
+	read, err := f.timers.Get(t.Context(), timer.ID{Tenant: f.tenant, Queue: "q", Key: name.timerKey()})
+	require.NoError(t, err)
+
+	postpone := timer.Operation{Key: name.timerKey(), Message: f.item("a"), Delay: 2 * time.Hour}
+	results, err := f.timers.Do(t.Context(), f.tenant, "", []timer.Operation{postpone})
+	require.NoError(t, err)
+	require.Equal(t, read.MessageID, results[0].MessageID)
+
+	stale := []*timer.Timer{read}
+	require.NoError(t, timerstore.Fail(t.Context(), f.env.DB, stale, timerstore.Failure{Attempts: 1, MaxAttempts: 1}))
+	require.NoError(t, f.env.DB.Write(t.Context(), func(tx pg.Tx) error {
+		_, err := timerstore.Take(t.Context(), tx, stale)
+		return err
+	}))
+	f.status("a", jobinfo.Delayed)
 }

@@ -2,6 +2,7 @@ package job
 
 import (
 	"fmt"
+	"os"
 	"testing"
 	"time"
 
@@ -87,7 +88,12 @@ func TestARemovedJobIsDroppedWithItsReason(t *testing.T) {
 				f.push("f.later")
 				f.ack(f.pop("f.later")["f.later"])
 
-				f.requireDropped(reason, "a.retried", "c.abandoned", "d.unread", "e.unread")
+				f.requireDropped(reason, "a.retried", "c.abandoned")
+				if reason == "compacted" && history == 0 {
+					f.status("d.unread", jobinfo.Settled) // such a group records no gaps
+				} else {
+					f.requireDropped(reason, "d.unread", "e.unread")
+				}
 				f.cancel("d.unread", jobinfo.Settled)
 				require.Empty(t, f.status("b.done", done).Reason)
 				f.status("f.later", done)
@@ -152,4 +158,26 @@ func TestDeletingTheQueueEndsAWait(t *testing.T) {
 	status, err := f.Status(t.Context(), f.name("a"), Wait{For: time.Minute, Unless: deleteQueue})
 	require.NoError(t, err)
 	require.Equal(t, jobinfo.ReasonQueueDeleted, status.Reason)
+}
+
+func TestANewFilterDropsAnOpenJob(t *testing.T) {
+	f := newFixture(t, broker.ConfigureGroupRequest{})
+	f.push("a")
+	f.reject(f.pop("a")["a"], broker.AckRetry, "", 0)
+	require.NoError(t, f.configure(broker.ConfigureGroupRequest{Topics: &[]string{"other"}}))
+	f.pop()
+	f.requireDropped("filtered", "a")
+}
+
+func TestRetentionLocksNoGroupOfAPartitionThatItSkips(t *testing.T) {
+	f := newFixture(t, broker.ConfigureGroupRequest{})
+	f.push("a")
+	holder := testkit.ConnectTo(t, f.plane.URL)
+	testkit.RunSQL(t, holder, "begin; select from waggle.consumer_group for update")
+
+	lock, err := os.ReadFile(testkit.Path(t, "pg/internal/dropped/lock_groups.sql"))
+	require.NoError(t, err)
+	remover := testkit.ConnectTo(t, f.plane.URL)
+	testkit.RunSQL(t, remover, "set lock_timeout = '5s'; select set_config('waggle.locked', '', false)")
+	f.must(remover.Exec(t.Context(), string(lock), []int64{f.partitionID()}, []int64{1}, nil, nil))
 }

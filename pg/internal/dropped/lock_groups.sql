@@ -1,5 +1,6 @@
 -- Removal.Lock, after the locks of partitions $1 and before cursors: locks in ID order the groups whose first unread message is below
 -- offset $2, or about as old as $3 or $4 seconds. The margin covers the time until the removal reads the clock.
+-- A message whose time lies in the future may have any age.
 select from waggle.consumer_group
 where id = any (array(
   select g.id
@@ -17,6 +18,8 @@ where id = any (array(
     where s.partition_id = i.partition_id and s.base_offset <= g.first order by s.base_offset desc limit 1
   ) s
   where g.first < s.next
-    and (g.first < i.below or s.created_at < clock_timestamp() - make_interval(secs => least(i.retention, i.max_wait) - 10))))
+    and i.partition_id in (select l::bigint from unnest(string_to_array(nullif(current_setting('waggle.locked'), ''), ',')) l)
+    and (g.first < i.below or s.created_at < clock_timestamp() - make_interval(secs => least(i.retention, i.max_wait) - 10)
+         or s.created_at > clock_timestamp() and least(i.retention, i.max_wait) is not null)))
 order by id
 for no key update

@@ -8,12 +8,13 @@ with due as materialized (
                                   (select c.committed + 1 from waggle.cursor c where c.partition_id = j.partition_id and c.group_id = g.id))
       or (select true from waggle.message_history h
           where h.group_id = g.id and h.partition_id = j.partition_id and h.first_offset = j.record_offset - j.record_offset % 64 limit 1)
-      or (select j.record_offset < d.next_offset and j.record_offset >= (
-                   -- A range can grow without end, so it counts only while the log has the row of the job's segment.
-                   select min(s.base_offset) from waggle.segment s where s.partition_id = j.partition_id)
+      or (select j.record_offset < d.next_offset
           from waggle.dropped_range d
           where d.partition_id = j.partition_id and d.group_id = g.id and d.first_offset <= j.record_offset
-          order by d.first_offset desc limit 1))) as needed
+          order by d.first_offset desc limit 1)))
+    or (select j.record_offset < d.next_offset and d.for_all from waggle.dropped_range d
+        where d.partition_id = j.partition_id and d.group_id = 0 and d.first_offset <= j.record_offset
+        order by d.first_offset desc limit 1) is true as needed
   from waggle.deferred_job j where j.expires_at <= now()
   order by j.expires_at limit $1::int for update of j skip locked
 ), kept as (
