@@ -95,9 +95,11 @@ func (s *Service) adoptQueue(ctx context.Context, caller *Caller, in *protocol.C
 	current.settings.DeadLetterARN = ""
 	wanted.settings.DeadLetterARN = ""
 
+	// An application repeats the values that it created the queue with, even if other options add to them.
+	own := current.withoutAddedRules()
 	for _, name := range slices.Sorted(maps.Keys(in.Attributes)) {
 		show := queueAttributes[name].show
-		if show(current) != show(wanted) {
+		if show(current) != show(wanted) && show(own) != show(wanted) {
 			return false, protocol.QueueNameExists.Errorf("A queue already exists with the same name and a "+
 				"different value for attribute %s; use SetQueueAttributes to change it", name)
 		}

@@ -58,6 +58,17 @@ func (s *Service) newConfig(name string) *queueConfig {
 	return c
 }
 
+// withoutAddedRules returns a copy for reading, without the options that attributes report but do not set.
+func (c *queueConfig) withoutAddedRules() *queueConfig {
+	own := *c
+	own.options.MaxWaitTimeSeconds = 0
+	own.options.WindowBuffer = 0
+	if !isFIFO(c.name) {
+		own.options.DelayedProcessing = 0
+	}
+	return &own
+}
+
 // apply sets the attributes, in the order of their names so that a request always gets the same error.
 func (c *queueConfig) apply(values map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(values)) {

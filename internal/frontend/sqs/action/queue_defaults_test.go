@@ -33,6 +33,9 @@ func TestAttributesOverrideDefaults(t *testing.T) {
 	r.configure("http", nil)
 	inherited := textMap{"DelaySeconds": "77", "MessageRetentionPeriod": "77"}
 	assert.Subset(t, r.attributes("http"), inherited)
+	assert.NoError(t, r.tryCreate("http", inherited))
+	assert.NoError(t, r.tryCreate("http", textMap{"DelaySeconds": "0", "MessageRetentionPeriod": "9000"}))
+	assert.Error(t, r.tryCreate("http", textMap{"DelaySeconds": "1"}))
 	r.set("http", inherited)
 	assert.Subset(t, r.stored("http"), map[string]any{"delayedProcessing": 77.0, "retentionSeconds": 9000.0},
 		"writing the attributes back changes nothing")
