@@ -128,7 +128,7 @@ func (s *Server) alterResource(ctx context.Context, c *call, resource configReso
 	}
 
 	apply := func(current broker.Options) (map[string]any, error) {
-		return topicconfig.Apply(current, defaults, edits)
+		return topicconfig.Apply(current, defaults, topicconfig.WithoutWriteBacks(current, defaults, edits))
 	}
 	return s.alterTopic(ctx, c, resource.name, validateOnly, apply)
 }

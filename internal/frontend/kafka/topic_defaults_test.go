@@ -152,11 +152,19 @@ func TestDefaultsThatApplyAreReported(t *testing.T) {
 		setting := c.setting("auto", test.name)
 		assert.Equal(t, test.value, *setting.Value, test)
 		assert.Equal(t, kmsg.ConfigSourceDefaultConfig, setting.Source, test)
+
+		before := c.bounds("auto")
 		assert.Zero(t, c.alter(topicAltering(1, "auto", test.name, test.value)), "a tool can write it back")
+		var all []string
+		for _, config := range c.describe(topicDescribing(4, kmsg.ConfigResourceTypeTopic, "auto")).Configs {
+			all = append(all, config.Name, *config.Value)
+		}
+		assert.Zero(t, c.replace("auto", all...))
+		assert.Equal(t, before, c.bounds("auto"), "writing back changes nothing")
 	}
 }
 
-func TestALimitThatIsNoDefaultYieldsOnlyToRetentionBytes(t *testing.T) {
+func TestALimitThatIsNoDefaultStays(t *testing.T) {
 	t.Parallel()
 	c := clientWithDefaults(t, featuretest.New(t), defaultsDrop)
 	c.mustCreate("own", -1, "retention.bytes", "-1")
@@ -167,7 +175,7 @@ func TestALimitThatIsNoDefaultYieldsOnlyToRetentionBytes(t *testing.T) {
 	require.EqualValues(t, 9000, c.stored("own").Options.MaxBytes)
 	requireTopicCode(t, kerr.InvalidConfig, c.alter(topicAltering(1, "own", "retention.bytes", "8000")))
 	requireTopicCode(t, nil, c.alter(topicAltering(1, "own", "retention.bytes", "-1")))
-	require.Equal(t, "compaction", c.bounds("own"))
+	require.Equal(t, "9000", *c.setting("own", "retention.bytes").Value)
 
 	c.configure("unlimited", map[string]any{"maxBytes": 0})
 	requireTopicCode(t, nil, c.replace("unlimited"))

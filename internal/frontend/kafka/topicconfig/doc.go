@@ -3,7 +3,7 @@
 // A setting is of one of five kinds:
 //
 //   - A mapped setting sets queue options. Times are rounded up to seconds, so nothing is deleted early.
-//   - A mirrored setting reports a queue option. Clients can write that value back, or switch the option off.
+//   - A mirrored setting reports a queue option. Clients can write that value back, or switch a default off.
 //   - A limit is checked for each batch of a Kafka producer.
 //   - A fixed setting describes behavior that cannot change. Only values that describe it truly are accepted.
 //   - A tuning setting concerns what does not exist here, such as replicas or log files, and has no effect.

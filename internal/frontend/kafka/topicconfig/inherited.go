@@ -1,6 +1,7 @@
 package topicconfig
 
 import (
+	"slices"
 	"strconv"
 
 	"waggle/broker"
@@ -11,7 +12,7 @@ import (
 // The operator's defaults can give a topic options that no mapped setting controls, but that contradict one: a size
 // limit, further retention rules and tiered storage. An option counts as inherited while it equals the default.
 
-// The names of the mirrored settings, which report an option and can only switch it off.
+// The names of the mirrored settings, which report an option and can only switch it off if it is inherited.
 const (
 	retentionBytes = "retention.bytes"
 	remoteStorage  = "remote.storage.enable"
@@ -42,6 +43,16 @@ func imposedValues(current, defaults broker.Options) map[string]string {
 		}
 	}
 	return values
+}
+
+// WithoutWriteBacks leaves out the edits of an existing topic that only repeat a limit which its options impose. Tools
+// send back what they have read, and as a declaration, such a retention.ms would also delete unconsumed records.
+func WithoutWriteBacks(current, defaults broker.Options, edits []Edit) []Edit {
+	imposed := imposedValues(current, defaults)
+	return slices.DeleteFunc(slices.Clone(edits), func(edit Edit) bool {
+		value := imposed[edit.Name]
+		return numberOf(value) > 0 && edit.sets(value)
+	})
 }
 
 const completedRetention = "completedRetentionSeconds"
@@ -106,17 +117,14 @@ func (o overrides) setAgeRules() {
 }
 
 func (o overrides) setSizeLimit() {
-	if declared := o.after[retentionBytes]; declared != "" {
-		o.options["maxBytes"] = max(numberOf(declared), 0)
-		return
-	}
-	if o.defaults.MaxBytes == 0 {
+	if o.defaults.MaxBytes == 0 || numberOf(o.after[retentionBytes]) > 0 {
 		return
 	}
 
 	// A limit that refuses records needs retention, or the topic would stay full.
 	rejects := o.defaults.WhenFull == queuesize.Reject
-	overridden := o.after[cleanupPolicy] == policyCompact || rejects && !o.result().HasRetention()
+	overridden := o.after[retentionBytes] != "" || o.after[cleanupPolicy] == policyCompact ||
+		rejects && !o.result().HasRetention()
 	withdrawn := o.deleted(retentionBytes) != "" || o.deleted(cleanupPolicy) == policyCompact ||
 		rejects && o.deleted(retention) != "" && o.current.RetentionSeconds == 0
 
