@@ -24,7 +24,7 @@ type MessagePosition struct {
 	HasCursor bool
 	// Committed is the offset up to which all is settled, or -1.
 	Committed int64
-	// AttemptOffset is the highest offset that the group has read, or -1 if none since the cursor was placed.
+	// AttemptOffset is the highest offset that the group has read, or negative if none since the cursor was set.
 	AttemptOffset int64
 	// Attempt counts the deliveries of the next message, with partition delivery.
 	Attempt int32

@@ -42,10 +42,11 @@ with recursive page as materialized (
   from ends e
   left join (select id, min(high) as high from halving group by id) h on h.id = e.id
 ), moved as (
-  insert into waggle.cursor (partition_id, group_id, committed)
+  insert into waggle.cursor as c (partition_id, group_id, committed)
   select t.id, $2::bigint, t.committed from targets t order by t.id
   on conflict (partition_id, group_id) do update
-  set committed = excluded.committed, batch_end = null, lease = null, lease_expires_at = null, attempt_offset = -1,
+  set committed = excluded.committed, batch_end = null, lease = null, lease_expires_at = null,
+      attempt_offset = case when c.group_id > 0 and c.attempt_offset <> -1 then -2 else -1 end, -- see kafka_delete_offsets.sql
       attempt = 0, retry = 0
   returning partition_id
 ), told as (

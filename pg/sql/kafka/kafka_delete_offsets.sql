@@ -3,10 +3,11 @@
 --
 -- A cursor belongs to other protocols if no Kafka client has written it, or if a pop has claimed from it since: commits reset
 -- attempt_offset, and claims set it. It stays where it is. So does any cursor of a registered group, which pops will use; Kafka
--- clients then see it as one without a committed offset.
+-- clients then see it as one without a committed offset. Seeks and removals reset a claimed attempt_offset to -2 instead of -1,
+-- which only this statement tells apart.
 with held as materialized (
   select c.id, c.partition_id, i.topic, i.number, g.registered_at is not null as registered,
-         c.kafka_offset is not null and c.attempt_offset < 0 and c.lease is null and g.id > 0 as is_kafka
+         c.kafka_offset is not null and c.attempt_offset = -1 and c.lease is null and g.id > 0 as is_kafka
   from unnest($3::text[], $4::int[]) as i (topic, number)
   join waggle.queue q on q.tenant = $1 and q.name = i.topic
   join waggle.consumer_group g on g.queue_id = q.id and g.name = $2

@@ -49,7 +49,8 @@ with log as materialized (
 ), moved as (
   update waggle.cursor c
   set committed = (select g.start - 1 from goal g), batch_end = null, lease = null, lease_expires_at = null,
-      attempt_offset = -1, attempt = 0, retry = 0
+      attempt_offset = case when c.group_id > 0 and c.attempt_offset <> -1 then -2 else -1 end, -- see kafka_delete_offsets.sql
+      attempt = 0, retry = 0
   where c.id = any (array(select b.id from behind b))
 )
 select g.start, g.next, g.start - g.live, array(select e.base_offset from emptied e where e.tiered) from goal g

@@ -115,7 +115,9 @@ with clock as materialized (
   ) k
 ), moved as (
   update waggle.cursor c
-  set committed = b.upto, batch_end = null, lease = null, lease_expires_at = null, attempt_offset = -1, attempt = 0, retry = 0
+  set committed = b.upto, batch_end = null, lease = null, lease_expires_at = null,
+      attempt_offset = case when c.group_id > 0 and c.attempt_offset <> -1 then -2 else -1 end, -- see kafka_delete_offsets.sql
+      attempt = 0, retry = 0
   from behind b where c.id = b.id
   returning b.partition_id
 )

@@ -146,3 +146,34 @@ func TestAKafkaGroupIsDeletedAfterItsCursorsWereMoved(t *testing.T) {
 	require.Zero(t, f.number(`select count(*) from waggle.consumer_group`))
 	require.Zero(t, f.number(`select count(*) from waggle.cursor`))
 }
+
+func TestAMovedPositionStillBelongsToItsHTTPConsumer(t *testing.T) {
+	t.Parallel()
+	for name, move := range map[string]func(*fixture){
+		"seek": func(f *fixture) { f.seek(broker.SeekRequest{ToEnd: true, Partition: new("0")}) },
+		"DeleteRecords": func(f *fixture) {
+			_, err := f.broker.DeleteRecords(f.t.Context(), f.tenant, broker.TopicPartition{Topic: topic}, -1)
+			require.NoError(f.t, err)
+		},
+		"purge": func(f *fixture) {
+			_, err := f.broker.PurgeQueue(f.t.Context(), f.tenant, topic)
+			require.NoError(f.t, err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			pop := broker.PopRequest{Queue: topic, Pinned: true, Partition: "0"}
+			f.commitTo(topic, 0)
+			f.push(topic, 2)
+			require.Equal(t, 2, f.popAll(pop))
+			for range 2 {
+				f.push(topic, 3)
+				move(f)
+			}
+			f.push(topic, 10)
+
+			require.Zero(t, f.deleteGroup())
+			require.Equal(t, 10, f.popAll(pop))
+		})
+	}
+}

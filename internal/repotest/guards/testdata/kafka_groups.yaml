@@ -233,7 +233,7 @@
 
 - name: a Kafka deletion takes a position that pops have moved
   file: pg/sql/kafka/kafka_delete_offsets.sql
-  old: " and c.attempt_offset < 0"
+  old: " and c.attempt_offset = -1"
   new: ""
   package: internal/frontend/kafka/group
   test: TestKafkaDeletionsKeepThePositionsOfOtherConsumers
