@@ -35,11 +35,18 @@ func newFakedServer(t *testing.T) *fakedServer {
 
 	s := &fakedServer{file: filepath.Join(dir, "offset")}
 	s.setClock(t, 0)
+
+	// The template is migrated first: libfaketime reads its file in signal handlers too, where that is unsafe, and the
+	// short lock timeouts of migrations raise signals.
+	s.Server = pgtest.NewServer(t, nil)
+	pgtest.New(t, pgtest.On(s.Server), pgtest.Finalized())
+	s.Stop()
+
 	t.Setenv("FAKETIME_TIMESTAMP_FILE", s.file)
 	t.Setenv("FAKETIME_NO_CACHE", "1")
 	t.Setenv("FAKETIME_DONT_FAKE_MONOTONIC", "1")
 	t.Setenv("LD_PRELOAD", libraries[0])
-	s.Server = pgtest.NewServer(t, nil)
+	s.Start()
 	t.Setenv("LD_PRELOAD", "")
 	return s
 }
