@@ -13,7 +13,7 @@ func TestCompletionCandidates(t *testing.T) {
 	for line, want := range map[string]string{
 		"waggle p":                    "pop push",
 		"waggle --v":                  "--version",
-		"waggle queue ":               "configure delete describe get list pause purge resume tombstone versions",
+		"waggle queue ":               "configure delete describe get list pause purge resume tombstone unmark versions",
 		"./waggle  migrate queue d":   "down",
 		"waggle pop orders --fo":      "--follow",
 		"waggle serve --no-app":       "--no-apply-schema",

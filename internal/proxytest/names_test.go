@@ -92,7 +92,8 @@ func TestClientsWorkThroughProxies(t *testing.T) {
 			require.NoError(t, err)
 
 			for _, name := range awkwardNames {
-				got, err := c.Pop(t.Context(), client.PopRequest{Queue: name, Partition: name, Group: name, Mode: "all"})
+				request := client.PopRequest{Queue: name, Partition: name, Group: name, Mode: "all"}
+				got, err := c.Pop(t.Context(), request)
 				require.NoError(t, err, name)
 				require.NotNil(t, got, name)
 				require.Equal(t, name, got.Messages[0].TransactionID)
