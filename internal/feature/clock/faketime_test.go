@@ -36,8 +36,7 @@ func newFakedServer(t *testing.T) *fakedServer {
 	s := &fakedServer{file: filepath.Join(dir, "offset")}
 	s.setClock(t, 0)
 
-	// The template is migrated first: libfaketime reads its file in signal handlers too, where that is unsafe, and the
-	// short lock timeouts of migrations raise signals.
+	// Only the test itself needs libfaketime, which reads its file at every use of the clock. Migrate without it.
 	s.Server = pgtest.NewServer(t, nil)
 	pgtest.New(t, pgtest.On(s.Server), pgtest.Finalized())
 	s.Stop()
