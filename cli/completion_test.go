@@ -10,10 +10,11 @@ import (
 
 func TestCompletionCandidates(t *testing.T) {
 	t.Parallel()
+	const queueCommands = "configure delete describe get list pause purge resume tombstone unmark versions"
 	for line, want := range map[string]string{
 		"waggle p":                    "pop push",
 		"waggle --v":                  "--version",
-		"waggle queue ":               "configure delete describe get list pause purge resume tombstone unmark versions",
+		"waggle queue ":               queueCommands,
 		"./waggle  migrate queue d":   "down",
 		"waggle pop orders --fo":      "--follow",
 		"waggle serve --no-app":       "--no-apply-schema",

@@ -143,7 +143,7 @@ func (c *claimer) nextUnread(partitionID int64, at *position) (*Record, error) {
 	c.skipped = c.skipped || at.next > first
 	if at.next > first && (c.jobs.History || c.jobs.Cancels) { // a row for each gap is too costly for other groups
 		removed := store.Dropped{Place: store.Place{Partition: partitionID, Offset: first}, End: at.next}
-		c.rules.dropped = append(c.rules.dropped, removed)
+		c.dropped = append(c.dropped, removed)
 	}
 	if err != nil {
 		return nil, c.postponeCold(partitionID, at, err)

@@ -81,7 +81,10 @@ test("getMany keeps the signal that it was called with", async (t) => {
 test("a worker copies its topics", async (t) => {
   const stored = gate();
   const server = await serve(t, ({ body }) => {
-    stored.open(body);
+    // The worker reads the stored filter first, with a request that has no body.
+    if (body) {
+      stored.open(body);
+    }
     return { status: 400, body: { error: "refused" } };
   });
 
