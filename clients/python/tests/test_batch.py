@@ -47,7 +47,10 @@ async def finish_jobs(rig, batch, count):
 
     async with rig.working(handle):
         await until(lambda: len(finished) == count)
-    assert (rig.open_messages(), rig.acks()) == ([], [])
+
+    # A commit frees the key, so its next job can arrive while the handler still runs. That job is handed back.
+    outcomes = [ack for ack in rig.acks() if ack["status"] != "retry" or ack["offset"] == 0]
+    assert (rig.open_messages(), outcomes) == ([], [])
 
 
 async def test_only_the_last_job_sends_the_follow_up(rig, urls, name, client, batch):
