@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
-	"waggle/internal/lib/jobinfo"
-	"waggle/internal/lib/migration"
+	"waggle/internal/domain/jobinfo"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"

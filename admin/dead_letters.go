@@ -8,8 +8,8 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/segment"
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/grant"
 	"waggle/pg"
 )
 

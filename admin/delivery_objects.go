@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"waggle/broker/segment"
-	"waggle/internal/lib/objectread"
-	"waggle/internal/lib/objectref"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectread"
+	"waggle/internal/storage/objectref"
+	"waggle/internal/storage/objectstore"
 	"waggle/pg"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 	"waggle/pg"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 	"waggle/pg"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
-	"waggle/internal/lib/objectread"
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/queuesize"
+	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 	"waggle/pg"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/queuesize"
 	"waggle/pg"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/segment"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 	"waggle/pg"
 )
 

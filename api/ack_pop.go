@@ -10,7 +10,7 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 // ackAndPop serves a batch of acks that carries a pop. Once an ack may have been applied, the response has status 200

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"waggle/api/auth"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/fault"
-	"waggle/internal/lib/keyset"
+	"waggle/internal/domain/keyset"
 	"waggle/internal/testkit/keytest"
 	"waggle/pg"
 )

@@ -7,7 +7,7 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/fault"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 )
 
 // failServer responds with status 500, the contract's error text and the classified cause of err.

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/fault"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 )
 
 func TestUnreadableMessagesGet503WithoutTheStoresHost(t *testing.T) {

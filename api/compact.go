@@ -9,9 +9,9 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker"
+	"waggle/internal/domain/compact"
+	"waggle/internal/domain/payload"
 	"waggle/internal/feature/pushitem"
-	"waggle/internal/lib/compact"
-	"waggle/internal/lib/payload"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 // configure is POST /api/v1/configure.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/domain/audit"
 	"waggle/internal/feature"
 	"waggle/internal/feature/connector/inbound"
-	"waggle/internal/lib/audit"
 	"waggle/internal/lib/budget"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"waggle/broker"
 	"waggle/client"
+	"waggle/internal/domain/grant"
 	"waggle/internal/feature"
-	"waggle/internal/lib/grant"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/client"
+	"waggle/internal/domain/grant"
 	"waggle/internal/feature"
 	"waggle/internal/feature/cron"
-	"waggle/internal/lib/grant"
 )
 
 // scheduleDefaults returns every setting of a schedule.

@@ -15,7 +15,7 @@ import (
 
 	"waggle/broker"
 	"waggle/client"
-	"waggle/internal/lib/compact"
+	"waggle/internal/domain/compact"
 )
 
 // newClient returns a Go client of the fixture's server.

@@ -8,11 +8,11 @@ import (
 	"net/http"
 
 	"waggle/broker"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/grant"
+	"waggle/internal/domain/switches"
 	"waggle/internal/feature"
 	"waggle/internal/feature/ephemeral"
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/grant"
-	"waggle/internal/lib/switches"
 )
 
 const (

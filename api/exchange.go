@@ -13,7 +13,7 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 	"waggle/internal/lib/poison"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 const (

@@ -1,6 +1,6 @@
 package api
 
-import "waggle/internal/lib/grant"
+import "waggle/internal/domain/grant"
 
 // routeResource checks what the URL of a restricted request names, before the handler runs.
 type routeResource func(*exchange) error

@@ -19,7 +19,7 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/fault"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 )
 
 // maxPerKey is the highest perKey of a pop. No response holds more messages.

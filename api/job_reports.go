@@ -9,8 +9,8 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker"
-	"waggle/internal/lib/jobinfo"
-	"waggle/internal/lib/tally"
+	"waggle/internal/domain/jobinfo"
+	"waggle/internal/domain/tally"
 )
 
 // maxProgressReports bounds the progress of one lease extension.

@@ -10,9 +10,9 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/feature"
 	"waggle/internal/feature/job"
-	"waggle/internal/lib/jobinfo"
 )
 
 const defaultStatusWaitMs = 30_000

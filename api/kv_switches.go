@@ -4,8 +4,8 @@ import (
 	"errors"
 	"net/http"
 
+	"waggle/internal/domain/switches"
 	"waggle/internal/feature"
-	"waggle/internal/lib/switches"
 )
 
 var kvTimerSwitches = map[string]switches.Set{

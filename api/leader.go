@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"waggle/api/jsonwire"
-	"waggle/internal/lib/audit"
+	"waggle/internal/domain/audit"
 )
 
 // LeaderControl is how operators steer the leader and its jobs, through whichever broker they ask.

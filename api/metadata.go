@@ -12,8 +12,8 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/broker/segment"
+	"waggle/internal/domain/payload"
 	"waggle/internal/feature/pushitem"
-	"waggle/internal/lib/payload"
 )
 
 const (

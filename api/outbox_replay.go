@@ -7,8 +7,8 @@ import (
 	"net/http"
 
 	"waggle/client"
+	"waggle/internal/domain/audit"
 	"waggle/internal/feature"
-	"waggle/internal/lib/audit"
 )
 
 // replayingConnectors are Connectors whose outboxes can relay sent rows again.

@@ -13,7 +13,7 @@ import (
 	"waggle/api"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/host"
-	"waggle/internal/lib/usertable"
+	"waggle/internal/storage/usertable"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 )

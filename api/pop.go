@@ -9,7 +9,7 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
-	"waggle/internal/lib/tally"
+	"waggle/internal/domain/tally"
 )
 
 // The three forms of a pop.

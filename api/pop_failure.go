@@ -6,7 +6,7 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 )
 
 const codeDeliveryMismatch = "delivery_mismatch"

@@ -6,7 +6,7 @@ import (
 	"waggle/broker"
 	"waggle/broker/wireid"
 	"waggle/fault"
-	"waggle/internal/lib/compact"
+	"waggle/internal/domain/compact"
 )
 
 // push is POST /api/v1/push.

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
-	"waggle/internal/lib/compact"
+	"waggle/internal/domain/compact"
 )
 
 func TestAJSONProducerCanStayWithOneBroker(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/broker/segment"
+	"waggle/internal/domain/compact"
+	"waggle/internal/domain/payload"
 	"waggle/internal/feature/pushitem"
-	"waggle/internal/lib/compact"
-	"waggle/internal/lib/payload"
 )
 
 // jsonSpace is the white space that may surround a JSON value.

@@ -16,7 +16,7 @@ import (
 
 	"waggle/broker"
 	"waggle/client"
-	"waggle/internal/lib/compact"
+	"waggle/internal/domain/compact"
 	"waggle/internal/lib/jsonscan"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"waggle/admin"
 	"waggle/broker"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 // Purger removes a queue's messages. *broker.Broker implements it.

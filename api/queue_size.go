@@ -7,7 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/admin"
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/queuesize"
 )
 
 // sizeReader is the optional part of Reads that knows sizes.

@@ -15,7 +15,7 @@ import (
 
 	"waggle/admin"
 	"waggle/broker"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 // maxErrorContains bounds the text that a bulk replay searches for, in bytes.

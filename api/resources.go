@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/admin"
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/queuesize"
 )
 
 // listQueues is GET /api/v1/resources/queues. Its parameter stats=cached changes nothing: the numbers are always those of

@@ -18,6 +18,8 @@ import (
 
 	"waggle/api/auth"
 	"waggle/fault"
+	"waggle/internal/domain/grant"
+	"waggle/internal/domain/switches"
 	"waggle/internal/feature/apikey"
 	"waggle/internal/feature/audittrail"
 	"waggle/internal/feature/compaction"
@@ -30,8 +32,6 @@ import (
 	"waggle/internal/feature/workerfilter"
 	"waggle/internal/lib/browser"
 	"waggle/internal/lib/budget"
-	"waggle/internal/lib/grant"
-	"waggle/internal/lib/switches"
 )
 
 // Settings are the numbers and switches of the HTTP side. The zero value of a field means its default.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/internal/domain/audit"
 	"waggle/internal/feature/spool"
-	"waggle/internal/lib/audit"
 )
 
 // SpoolRegistry tracks the spool directories of all brokers.

@@ -12,7 +12,7 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 const (

@@ -9,10 +9,10 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker"
+	"waggle/internal/domain/grant"
+	"waggle/internal/domain/payload"
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer"
-	"waggle/internal/lib/grant"
-	"waggle/internal/lib/payload"
 )
 
 const maxTimerPrefix, maxTimerQueues = 128, 100

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"waggle/internal/domain/payload"
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer"
-	"waggle/internal/lib/payload"
 )
 
 const (

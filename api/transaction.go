@@ -11,9 +11,9 @@ import (
 	"waggle/api/jsonwire"
 	"waggle/broker"
 	"waggle/broker/segment"
+	"waggle/internal/domain/grant"
 	"waggle/internal/feature"
 	"waggle/internal/feature/pushitem"
-	"waggle/internal/lib/grant"
 )
 
 // maxOperations bounds the push items and acks of one transaction.

@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 // topicUnmarker is the optional part of a Broker that removes a queue's Kafka mark.

@@ -2,7 +2,7 @@ package api
 
 import (
 	"waggle/broker"
-	"waggle/internal/lib/ineffective"
+	"waggle/internal/domain/ineffective"
 )
 
 // warnOfOptions adds warnings of package ineffective, which contain no text from the request.

@@ -8,8 +8,8 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker/segment"
+	"waggle/internal/domain/payload"
 	"waggle/internal/feature/pushitem"
-	"waggle/internal/lib/payload"
 )
 
 // wireInput is the decoded wire object of a push item. The zero value adds nothing to a message.

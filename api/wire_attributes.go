@@ -6,7 +6,7 @@ import (
 
 	"waggle/api/jsonwire"
 	"waggle/broker/segment"
-	"waggle/internal/lib/compact"
+	"waggle/internal/domain/compact"
 )
 
 // attributeForm shows an element of wire.attributes.message in errors.

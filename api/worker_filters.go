@@ -9,8 +9,8 @@ import (
 	"waggle/broker"
 	"waggle/client"
 	"waggle/fault"
+	"waggle/internal/domain/grant"
 	"waggle/internal/feature/workerfilter"
-	"waggle/internal/lib/grant"
 )
 
 // maxAnnouncementBytes leaves room for a filter in which every character is escaped.

@@ -12,7 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/client"
-	"waggle/internal/lib/namespace"
+	"waggle/internal/storage/namespace"
 )
 
 // Config says what to measure and for how long.

@@ -3,7 +3,7 @@ package bench
 import (
 	"embed"
 
-	"waggle/internal/lib/sqlfs"
+	"waggle/internal/storage/sqlfs"
 )
 
 //go:embed sql/*.sql

@@ -14,7 +14,7 @@ import (
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/fault"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 	"waggle/pg"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/wireid"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 // claimWait bounds how long acks wait for the claim of their pop, which needs no query unless a cache was evicted.

@@ -11,8 +11,8 @@ import (
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
 	"waggle/fault"
-	"waggle/internal/lib/objectread"
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/objectread"
+	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
 

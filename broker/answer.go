@@ -12,8 +12,8 @@ import (
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
+	"waggle/internal/domain/tally"
 	"waggle/internal/lib/retry"
-	"waggle/internal/lib/tally"
 	"waggle/pg"
 )
 

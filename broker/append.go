@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/broker/segment"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/options"
-	"waggle/internal/lib/audit"
+	"waggle/internal/domain/audit"
 	"waggle/pg"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/fault"
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/payload"
 	"waggle/pg/schema"
 )
 

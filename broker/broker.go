@@ -20,9 +20,9 @@ import (
 	"waggle/broker/internal/tail"
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
+	"waggle/internal/domain/tally"
 	"waggle/internal/lib/budget"
-	"waggle/internal/lib/objectread"
-	"waggle/internal/lib/tally"
+	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
 

@@ -16,10 +16,10 @@ import (
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/fault"
+	"waggle/internal/domain/grant"
 	"waggle/internal/lib/budget"
-	"waggle/internal/lib/grant"
-	"waggle/internal/lib/objectread"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
 

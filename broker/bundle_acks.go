@@ -9,7 +9,7 @@ import (
 
 	"waggle/broker/internal/ackrule"
 	"waggle/broker/internal/delivery"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 	"waggle/pg"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"waggle/broker/internal/tail"
-	"waggle/internal/lib/objectread"
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/objectread"
+	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
 

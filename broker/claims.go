@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/wireid"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
 

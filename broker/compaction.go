@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"waggle/broker/internal/tail"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

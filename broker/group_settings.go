@@ -14,8 +14,8 @@ import (
 
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/filter"
-	"waggle/internal/lib/jobinfo"
-	"waggle/internal/lib/migration"
+	"waggle/internal/domain/jobinfo"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/grant"
 	"waggle/pg"
 )
 

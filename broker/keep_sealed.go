@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"waggle/internal/lib/retryqueue"
+	"waggle/internal/domain/retryqueue"
 	"waggle/pg"
 )
 

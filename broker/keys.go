@@ -12,7 +12,7 @@ import (
 	"waggle/broker/internal/options"
 	"waggle/broker/segment"
 	"waggle/fault"
-	"waggle/internal/lib/keyhash"
+	"waggle/internal/domain/keyhash"
 	"waggle/pg"
 )
 

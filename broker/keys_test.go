@@ -9,7 +9,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/fault"
-	"waggle/internal/lib/keyhash"
+	"waggle/internal/domain/keyhash"
 	"waggle/pg/schema"
 )
 

@@ -14,10 +14,10 @@ import (
 	"waggle/broker/internal/ackrule"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
-	"waggle/internal/lib/grant"
-	"waggle/internal/lib/jobinfo"
-	"waggle/internal/lib/objectread"
-	"waggle/internal/lib/tally"
+	"waggle/internal/domain/grant"
+	"waggle/internal/domain/jobinfo"
+	"waggle/internal/domain/tally"
+	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
 

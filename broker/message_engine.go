@@ -12,8 +12,8 @@ import (
 	"waggle/broker/internal/download"
 	"waggle/broker/internal/options"
 	"waggle/broker/internal/tail"
+	"waggle/internal/domain/tally"
 	"waggle/internal/lib/chans"
-	"waggle/internal/lib/tally"
 	"waggle/pg"
 )
 

@@ -8,7 +8,7 @@ import (
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/wireid"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 	"waggle/pg"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/download"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 )
 
 // A pop that finds only unreadable tiered bodies in a group does not fail at once. Another of its queues may have

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/fault"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 	"waggle/internal/testkit/memstore"
 	"waggle/internal/testkit/tiered"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/delivery"
-	"waggle/internal/lib/audit"
+	"waggle/internal/domain/audit"
 	"waggle/pg"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"waggle/broker/internal/options"
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/objectref"
 )
 
 // Options are a queue's settings. It has a field for each queue option in docs/reference/options.md, such as

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/ackrule"
-	"waggle/internal/lib/tally"
+	"waggle/internal/domain/tally"
 	"waggle/pg"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"waggle/internal/domain/tally"
 	"waggle/internal/lib/retry"
-	"waggle/internal/lib/tally"
 	"waggle/pg"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"waggle/broker/internal/producer"
 	"waggle/broker/segment"
-	"waggle/internal/lib/sequence"
+	"waggle/internal/domain/sequence"
 	"waggle/pg"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"waggle/broker/internal/options"
 	"waggle/broker/internal/producer"
-	"waggle/internal/lib/sequence"
+	"waggle/internal/domain/sequence"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/lib/audit"
+	"waggle/internal/domain/audit"
 	"waggle/pg"
 )
 

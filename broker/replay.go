@@ -9,9 +9,9 @@ import (
 
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/wireid"
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/grant"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/grant"
+	"waggle/internal/domain/jobinfo"
 	"waggle/pg"
 )
 

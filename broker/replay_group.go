@@ -14,9 +14,9 @@ import (
 
 	"waggle/broker/internal/delivery"
 	"waggle/broker/segment"
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/retryqueue"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/retryqueue"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

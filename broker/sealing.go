@@ -13,7 +13,7 @@ import (
 
 	"waggle/broker/seal"
 	"waggle/broker/segment"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
 

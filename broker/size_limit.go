@@ -9,9 +9,9 @@ import (
 
 	"waggle/broker/internal/options"
 	"waggle/fault"
-	"waggle/internal/lib/ineffective"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/ineffective"
+	"waggle/internal/domain/queuesize"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
-	"waggle/internal/lib/tally"
+	"waggle/internal/domain/tally"
 	"waggle/pg"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

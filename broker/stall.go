@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
 

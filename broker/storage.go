@@ -12,9 +12,9 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/options"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/objectref"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/migration"
+	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
 

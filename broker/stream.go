@@ -9,8 +9,8 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/ackrule"
-	"waggle/internal/lib/grant"
-	"waggle/internal/lib/tally"
+	"waggle/internal/domain/grant"
+	"waggle/internal/domain/tally"
 	"waggle/pg"
 )
 

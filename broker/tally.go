@@ -7,7 +7,7 @@ import (
 
 	"waggle/broker/internal/ackrule"
 	"waggle/broker/wireid"
-	"waggle/internal/lib/tally"
+	"waggle/internal/domain/tally"
 )
 
 // Tally returns the sheet on which this broker counts the jobs and workers of each group.

@@ -13,8 +13,8 @@ import (
 
 	"waggle/fault"
 	"waggle/internal/lib/chans"
-	"waggle/internal/lib/objectread"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/objectread"
 	"waggle/internal/testkit/longtest"
 	"waggle/internal/testkit/memstore"
 	"waggle/internal/testkit/tiered"

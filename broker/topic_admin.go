@@ -9,9 +9,9 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/options"
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/objectref"
+	"waggle/internal/domain/audit"
+	"waggle/internal/storage/migration"
+	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
 

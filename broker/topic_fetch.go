@@ -12,7 +12,7 @@ import (
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 )
 
 const (

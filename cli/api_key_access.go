@@ -15,7 +15,7 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/apikey"
 	"waggle/internal/feature/audittrail"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 	"waggle/pg/schema"
 )

@@ -18,7 +18,7 @@ import (
 	"waggle/internal/feature/connector/kafka"
 	"waggle/internal/feature/connector/nats"
 	"waggle/internal/feature/connector/s3"
-	"waggle/internal/lib/usertable"
+	"waggle/internal/storage/usertable"
 	"waggle/node"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/client"
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 )
 
 // GroupCmd groups the commands about consumer groups.

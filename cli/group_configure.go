@@ -16,7 +16,7 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/client"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 )
 
 // maxRate is the highest ratePerSecond that brokers accept.

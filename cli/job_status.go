@@ -9,7 +9,7 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/client"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 )
 
 // jobStatusCmd shows a job's status.

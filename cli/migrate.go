@@ -11,8 +11,8 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/cli/internal/show"
-	"waggle/internal/lib/health"
-	"waggle/internal/lib/objectref"
+	"waggle/internal/domain/health"
+	"waggle/internal/storage/objectref"
 	"waggle/pg/schema"
 )
 

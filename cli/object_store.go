@@ -12,8 +12,8 @@ import (
 
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/s3"
-	"waggle/internal/lib/objectstore"
-	"waggle/internal/lib/objectstore/dirstore"
+	"waggle/internal/storage/objectstore"
+	"waggle/internal/storage/objectstore/dirstore"
 	"waggle/node"
 )
 

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"waggle/cli/internal/value"
+	"waggle/internal/domain/health"
+	"waggle/internal/domain/queuesize"
 	"waggle/internal/feature/tiering"
-	"waggle/internal/lib/health"
-	"waggle/internal/lib/queuesize"
 	"waggle/pg"
 )
 

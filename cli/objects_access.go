@@ -14,8 +14,8 @@ import (
 	"waggle/bench"
 	"waggle/internal/feature/audittrail"
 	"waggle/internal/feature/tiering"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/migration"
+	"waggle/internal/storage/objectstore"
 	"waggle/pg"
 	"waggle/pg/schema"
 )

@@ -6,9 +6,9 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/internal/domain/health"
 	"waggle/internal/feature/tiering"
-	"waggle/internal/lib/health"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectstore"
 	"waggle/pg"
 )
 

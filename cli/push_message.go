@@ -12,7 +12,7 @@ import (
 
 	"waggle/cli/internal/recordfile"
 	"waggle/client"
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/payload"
 )
 
 // previewBytes is how much of a payload a dry run shows.

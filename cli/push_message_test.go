@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/payload"
 )
 
 // requireRestored prints bytes as tail does, and reads the line as `push --messages` does.

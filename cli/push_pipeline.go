@@ -14,7 +14,7 @@ import (
 	"waggle/cli/internal/recordfile"
 	"waggle/client"
 	"waggle/fault"
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 	"waggle/internal/lib/retry"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/client"
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/queuesize"
 )
 
 // QueueCmd groups the commands about queues.

@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"waggle/client"
-	"waggle/internal/lib/health"
-	"waggle/internal/lib/ineffective"
+	"waggle/internal/domain/health"
+	"waggle/internal/domain/ineffective"
 )
 
 func printOptionWarnings(w io.Writer, warnings []string) {

@@ -15,7 +15,7 @@ import (
 
 	"waggle/codes"
 	"waggle/engine"
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 	"waggle/internal/testkit/longtest"
 	"waggle/node"
 	"waggle/pg/pgtest"

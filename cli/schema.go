@@ -8,7 +8,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"waggle/internal/lib/namespace"
+	"waggle/internal/storage/namespace"
 )
 
 // Installation is the flag that selects one of the installations in a database.

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"waggle/internal/lib/objectstore/dirstore"
+	"waggle/internal/storage/objectstore/dirstore"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
 	"waggle/internal/testkit/tiered"

@@ -18,11 +18,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"waggle/client/internal/winddown"
 	"waggle/fault"
-	"waggle/internal/lib/compact"
-	"waggle/internal/lib/filterhint"
+	"waggle/internal/domain/compact"
+	"waggle/internal/domain/filterhint"
 	"waggle/internal/lib/retry"
-	"waggle/internal/lib/winddown"
 )
 
 const (

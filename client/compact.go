@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/lib/compact"
+	"waggle/internal/domain/compact"
 )
 
 // minCompactMessage bounds what a response can make the client allocate.

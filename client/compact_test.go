@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/compact"
+	"waggle/internal/domain/compact"
 )
 
 func compactPop(text string, version uint32) []byte {

@@ -3,8 +3,8 @@ package client
 import (
 	"math"
 
-	"waggle/internal/lib/compact"
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/compact"
+	"waggle/internal/domain/payload"
 )
 
 // readCompactWire reads the wire block and the payload of a message in version 2.

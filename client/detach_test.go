@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/compact"
+	"waggle/internal/domain/compact"
 )
 
 // The two texts have the same length, so that one can overwrite the other.

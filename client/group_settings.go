@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"waggle/internal/lib/ineffective"
+	"waggle/internal/domain/ineffective"
 	"waggle/internal/lib/topicpattern"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/lib/compact"
+	"waggle/internal/domain/compact"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/compact"
+	"waggle/internal/domain/compact"
 )
 
 // handlerTransport serves requests without a network, so that a client can run on synctest's clock.

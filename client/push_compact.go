@@ -5,8 +5,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"waggle/internal/lib/compact"
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/compact"
+	"waggle/internal/domain/payload"
 )
 
 // encodeCompactPush writes a compact push request; see docs/reference/compact.md. Every item must have a transaction

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/compact"
+	"waggle/internal/domain/compact"
 )
 
 func isCompactPush(header http.Header) bool {

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/queuesize"
 )
 
 // QueueSize describes the size of a queue and what keeps it from shrinking. It has a field for each member in "Reading

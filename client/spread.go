@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"waggle/internal/lib/keyhash"
+	"waggle/internal/domain/keyhash"
 )
 
 // spreadPartitions is the number of partitions that a Stream uses for messages without a key or partition.

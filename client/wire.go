@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/payload"
 )
 
 // Encoding says how a payload that is not JSON appears in JSON. It is empty for a payload that is JSON.

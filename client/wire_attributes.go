@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"waggle/internal/lib/compact"
+	"waggle/internal/domain/compact"
 )
 
 // WireAttributes holds the parts of a message that only SQS has.

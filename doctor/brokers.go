@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 	"waggle/pg"
 )
 

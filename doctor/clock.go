@@ -3,7 +3,7 @@ package doctor
 import (
 	"context"
 
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 	"waggle/pg"
 )
 

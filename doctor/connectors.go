@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 )
 
 // connectors finds stuck outboxes, failing connectors and brokers with different files.

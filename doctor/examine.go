@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/lib/namespace"
-	"waggle/internal/lib/objectstore"
-	"waggle/internal/lib/pgconnect"
 	"waggle/internal/lib/retry"
 	"waggle/internal/lib/secreturl"
+	"waggle/internal/storage/namespace"
+	"waggle/internal/storage/objectstore"
+	"waggle/internal/storage/pgconnect"
 	"waggle/pg"
 	"waggle/pg/schema"
 )

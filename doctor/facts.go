@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/lib/health"
-	"waggle/internal/lib/namespace"
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/health"
+	"waggle/internal/domain/queuesize"
+	"waggle/internal/storage/namespace"
 	"waggle/pg"
 	"waggle/pg/schema"
 )

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strings"
 
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 	"waggle/pg"
 )
 

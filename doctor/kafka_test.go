@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
 	"waggle/pg/pgtest"

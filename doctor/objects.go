@@ -5,11 +5,11 @@ import (
 	"errors"
 	"slices"
 
+	"waggle/internal/domain/health"
 	"waggle/internal/feature/tiering"
-	"waggle/internal/lib/health"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/objectref"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/migration"
+	"waggle/internal/storage/objectref"
+	"waggle/internal/storage/objectstore"
 	"waggle/pg"
 	"waggle/pg/schema"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectstore"
 	"waggle/internal/testkit/featuretest"
 	"waggle/internal/testkit/memstore"
 	"waggle/pg"

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"waggle/client"
-	"waggle/internal/lib/health"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/health"
+	"waggle/internal/domain/jobinfo"
 	"waggle/pg"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"waggle/internal/lib/health"
-	"waggle/internal/lib/migration"
+	"waggle/internal/domain/health"
+	"waggle/internal/storage/migration"
 	"waggle/pg/schema"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 	"waggle/internal/lib/secreturl"
 	"waggle/pg"
 )

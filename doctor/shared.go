@@ -1,6 +1,6 @@
 package doctor
 
-import "waggle/internal/lib/health"
+import "waggle/internal/domain/health"
 
 // shared converts a finding of the checks that the dashboard and the alerts use too.
 func shared(finding *health.Finding) Finding {

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"waggle/client"
-	"waggle/internal/lib/health"
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/health"
+	"waggle/internal/domain/queuesize"
 	"waggle/pg"
 )
 

@@ -1,6 +1,6 @@
 package doctor
 
-import "waggle/internal/lib/health"
+import "waggle/internal/domain/health"
 
 // spools finds acknowledged messages that are not in the database yet.
 func spools(f *Facts) []Finding {

@@ -1,8 +1,8 @@
 package doctor
 
 import (
-	"waggle/internal/lib/health"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/domain/health"
+	"waggle/internal/storage/objectstore"
 )
 
 // table holds every kind of finding. A name keeps its meaning over versions; texts may change.

@@ -6,7 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/internal/feature/audittrail"
-	"waggle/internal/lib/namespace"
+	"waggle/internal/storage/namespace"
 	"waggle/node"
 	"waggle/pg/schema"
 )

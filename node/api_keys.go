@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/internal/feature/apikey"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/mesh"
 	"waggle/pg"
 )

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"waggle/internal/domain/audit"
 	"waggle/internal/feature/audittrail"
 	"waggle/internal/feature/connector/host"
-	"waggle/internal/lib/audit"
 	"waggle/leader"
 	"waggle/pg"
 )

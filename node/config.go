@@ -21,8 +21,8 @@ import (
 	"waggle/internal/feature/audittrail"
 	"waggle/internal/feature/connector"
 	"waggle/internal/lib/browser"
-	"waggle/internal/lib/objectstore"
-	"waggle/internal/lib/pgconnect"
+	"waggle/internal/storage/objectstore"
+	"waggle/internal/storage/pgconnect"
 	"waggle/mesh"
 	"waggle/pg"
 )

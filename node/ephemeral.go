@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"waggle/internal/feature/ephemeral"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/mesh"
 	"waggle/pg"
 )

@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/internal/feature/connector"
-	"waggle/internal/lib/namespace"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/namespace"
 	"waggle/pg"
 )
 

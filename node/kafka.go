@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/internal/frontend"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 )
 
 // KafkaConfig configures the Kafka listener. Only `waggle serve` can supply the protocol.

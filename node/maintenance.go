@@ -7,8 +7,8 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/internal/domain/switches"
 	"waggle/internal/lib/retry"
-	"waggle/internal/lib/switches"
 	"waggle/mesh"
 )
 

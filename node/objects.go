@@ -7,8 +7,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"waggle/internal/lib/objectread"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectread"
+	"waggle/internal/storage/objectstore"
 )
 
 // minObjectMemory holds one full object for an upload, and as much again for reads.

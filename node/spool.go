@@ -14,10 +14,10 @@ import (
 
 	"waggle/api"
 	"waggle/broker/seal"
+	"waggle/internal/domain/switches"
 	"waggle/internal/feature/connector/host"
 	"waggle/internal/feature/spool"
-	"waggle/internal/lib/pgconnect"
-	"waggle/internal/lib/switches"
+	"waggle/internal/storage/pgconnect"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 
 	"waggle/internal/frontend"
 	"waggle/internal/lib/browser"
-	"waggle/internal/lib/migration"
 	"waggle/internal/lib/secreturl"
+	"waggle/internal/storage/migration"
 )
 
 // SQSConfig configures the SQS listener. Only `waggle serve` can supply the protocol.

@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/ledger"
 	"waggle/internal/testkit/releasetest"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"

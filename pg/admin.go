@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"

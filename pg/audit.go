@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/audit"
+	"waggle/internal/domain/audit"
 )
 
 // removeLetters runs a statement that deletes dead letters, and counts them for the audit trail.

@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 )
 
 // CancelledCount is how many cancelled messages of a partition a group has yet to read.

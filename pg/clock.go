@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/stamps"
+	"waggle/internal/storage/migration"
+	"waggle/internal/storage/stamps"
 )
 
 // Reading is what the server's clock showed at a moment of ours. The zero Reading says nothing.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 )
 
 // CrowdedGroup is a group with key or message delivery that has many open messages.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/jobinfo"
 	"waggle/pg/internal/dropped"
 )
 

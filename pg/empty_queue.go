@@ -8,8 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/jobinfo"
 )
 
 // emptySegments limits the segments of one partition that a transaction of EmptyQueue removes.

@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/pgconnect"
+	"waggle/internal/storage/pgconnect"
 	"waggle/pg/internal/pgsettings"
 	"waggle/pg/internal/sequences"
 	"waggle/pg/schema"

@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/pgconnect"
+	"waggle/internal/storage/pgconnect"
 	"waggle/pg/pgtest"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/stamps"
+	"waggle/internal/storage/migration"
+	"waggle/internal/storage/stamps"
 )
 
 // variant says which optional columns the statements of a flush write. Brokers also run on schemas without them, so

@@ -7,13 +7,13 @@ import (
 	"math"
 	"time"
 
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/jobinfo"
 	"waggle/pg/internal/dropped"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"strconv"
 
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/migration"
+	"waggle/internal/domain/audit"
+	"waggle/internal/storage/migration"
 
 	"github.com/jackc/pgx/v5"
 )

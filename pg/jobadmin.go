@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/audit"
+	"waggle/internal/domain/audit"
 )
 
 // JobState is what the database remembers of one of the leader's jobs.

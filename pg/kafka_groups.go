@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"

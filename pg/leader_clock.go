@@ -8,7 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"waggle/internal/lib/clocklimit"
+	"waggle/internal/storage/clocklimit"
 )
 
 // commitQuery returns the statement that commits a job transaction, or "" for the usual one. If the context has a

@@ -11,7 +11,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/clocklimit"
+	"waggle/internal/storage/clocklimit"
 )
 
 // Reign is what a job transaction must find in the database to be allowed to commit. The epoch alone is not enough:

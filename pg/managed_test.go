@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/pgconnect"
+	"waggle/internal/storage/pgconnect"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/audit"
+	"waggle/internal/domain/audit"
 	"waggle/pg/schema"
 )
 

@@ -7,8 +7,8 @@ import (
 	"math"
 	"time"
 
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/grant"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg/schema"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/namespace"
-	"waggle/internal/lib/pgconnect"
+	"waggle/internal/storage/namespace"
+	"waggle/internal/storage/pgconnect"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"

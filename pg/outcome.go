@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"waggle/internal/lib/audit"
+	"waggle/internal/domain/audit"
 )
 
 // ErrUnknownOutcome says that nobody can tell any more whether the flush was committed.

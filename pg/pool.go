@@ -14,9 +14,9 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"go.uber.org/zap"
 
-	"waggle/internal/lib/namespace"
-	"waggle/internal/lib/pgconnect"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/namespace"
+	"waggle/internal/storage/pgconnect"
 	"waggle/pg/internal/identity"
 	"waggle/pg/internal/kafkaepoch"
 	"waggle/pg/internal/pgsettings"

@@ -3,7 +3,7 @@ package pg
 import (
 	"context"
 
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"

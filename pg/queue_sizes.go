@@ -10,8 +10,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/jobinfo"
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/jobinfo"
+	"waggle/internal/domain/queuesize"
 )
 
 // SizeQuery selects the queues of QueueSizes.

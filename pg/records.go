@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/objectref"
 	"waggle/pg/schema"
 )
 

@@ -8,9 +8,9 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/health"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/switches"
+	"waggle/internal/domain/health"
+	"waggle/internal/domain/switches"
+	"waggle/internal/storage/migration"
 	"waggle/pg/schema"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/switches"
+	"waggle/internal/domain/switches"
 	"waggle/pg"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 )
 
 // sqsExpiryBatch is larger than cleanBatch, because a busy queue leaves one small row per message.

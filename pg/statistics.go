@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 	"waggle/internal/lib/retry"
 )
 

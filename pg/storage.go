@@ -10,8 +10,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/migration"
+	"waggle/internal/storage/objectref"
 	"waggle/pg/schema"
 )
 

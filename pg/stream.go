@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"time"
 
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/audit"
+	"waggle/internal/domain/audit"
 )
 
 // StreamQuery is a registered stream query.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"waggle/internal/lib/switches"
+	"waggle/internal/domain/switches"
 
 	"github.com/jackc/pgx/v5"
 )

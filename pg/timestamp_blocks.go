@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 )
 
 // timestampBlockBatch bounds the rows that one transaction deletes.

@@ -10,9 +10,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/pgconnect"
+	"waggle/internal/domain/audit"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/pgconnect"
 	"waggle/pg/internal/identity"
 	"waggle/pg/internal/lineage"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"math"
 
-	"waggle/internal/lib/keyset"
+	"waggle/internal/domain/keyset"
 )
 
 // keyRoles has the fixed names of the roles of API keys. Settings rename roles only in JWTs.

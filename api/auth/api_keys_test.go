@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/api/auth"
-	"waggle/internal/lib/keyset"
+	"waggle/internal/domain/keyset"
 	"waggle/internal/testkit/keytest"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 // Access returns what the caller may do in a request of the level: everything if a role satisfies the level, and

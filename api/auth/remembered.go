@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 // Identity is who a request comes from: the token's sub and its roles.

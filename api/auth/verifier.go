@@ -11,7 +11,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"go.uber.org/zap"
 
-	"waggle/internal/lib/keyset"
+	"waggle/internal/domain/keyset"
 )
 
 // Verifier decides about requests. It is safe for concurrent use.

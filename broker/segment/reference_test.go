@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/objectref"
 )
 
 func TestAReferenceIsNeverDecoded(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/objectref"
 )
 
 // Sealer encrypts the payloads of one body, in order.

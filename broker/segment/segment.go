@@ -8,7 +8,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/objectref"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/payload"
 )
 
 // WithBinary is the first format whose payloads need not be JSON.

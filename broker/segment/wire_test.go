@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/payload"
 )
 
 // randomField is empty, short text that tends to repeat, binary, or text around the limits of HTTP.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"waggle/internal/lib/usertable/inspect"
+	"waggle/internal/storage/usertable/inspect"
 )
 
 // updatedAtMarker comments out the line of each published statement that sets updated_at.

@@ -9,7 +9,7 @@ import (
 	_ "github.com/jackc/pgx/v5/stdlib"
 
 	"waggle/client/inbox"
-	"waggle/internal/lib/usertable"
+	"waggle/internal/storage/usertable"
 	"waggle/internal/testkit/examplebroker"
 )
 

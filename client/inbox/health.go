@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"waggle/internal/lib/retry"
-	"waggle/internal/lib/usertable/inspect"
+	"waggle/internal/storage/usertable/inspect"
 )
 
 const (

@@ -19,8 +19,8 @@ import (
 	"waggle/client"
 	queueworker "waggle/client/worker"
 	"waggle/internal/lib/retry"
-	"waggle/internal/lib/sqlfs"
-	"waggle/internal/lib/usertable"
+	"waggle/internal/storage/sqlfs"
+	"waggle/internal/storage/usertable"
 )
 
 //go:embed sql

@@ -17,7 +17,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/client"
-	"waggle/internal/lib/namespace"
+	"waggle/internal/storage/namespace"
 )
 
 const insert = `insert into waggle.outbox (id, topic, key, payload, headers, schema_version)

@@ -9,7 +9,7 @@ import (
 
 	"waggle/client"
 	"waggle/client/worker"
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/payload"
 )
 
 // RunHandler delivers an item to a handler once, as the given attempt, counted from 1. The item comes from

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 )
 
 const (

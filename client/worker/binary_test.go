@@ -17,7 +17,7 @@ import (
 	"waggle/client/worker"
 	"waggle/engine"
 	"waggle/engine/enginetest"
-	"waggle/internal/lib/compact"
+	"waggle/internal/domain/compact"
 )
 
 // sample is a message with the JSON and the bytes that readers must see.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/client/internal/winddown"
 	"waggle/fault"
 	"waggle/internal/lib/retry"
-	"waggle/internal/lib/winddown"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/client"
-	"waggle/internal/lib/retryqueue"
+	"waggle/internal/domain/retryqueue"
 )
 
 const (

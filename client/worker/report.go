@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"waggle/client"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/lib/jsonscan"
 )
 

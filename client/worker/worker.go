@@ -20,8 +20,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"waggle/client"
+	"waggle/internal/domain/filterhint"
 	"waggle/internal/lib/chans"
-	"waggle/internal/lib/filterhint"
 	"waggle/internal/lib/retry"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/seal"
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/switches"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/switches"
 	"waggle/pg"
 )
 

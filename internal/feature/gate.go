@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 
 	"github.com/google/uuid"
 	"golang.org/x/time/rate"

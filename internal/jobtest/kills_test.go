@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/ledger"
 	"waggle/internal/testkit/longtest"

@@ -10,7 +10,7 @@ import (
 
 	"waggle/broker"
 	"waggle/client"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/internal/testkit/longtest"

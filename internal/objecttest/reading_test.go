@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/s3test"
 	"waggle/internal/testkit/storetest"

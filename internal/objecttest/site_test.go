@@ -15,7 +15,7 @@ import (
 
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/s3"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectstore"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/s3test"
 	"waggle/internal/testkit/storetest"

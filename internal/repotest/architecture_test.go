@@ -64,6 +64,8 @@ var mayImport = map[string][]string{
 	"pg":                nil,
 	"fault":             nil,
 	"internal/lib":      nil,
+	"internal/storage":  nil,
+	"internal/domain":   nil,
 	"internal/repotest": nil,
 	// Its Go program uses only the SDK, as an application does.
 	"internal/clienttest": {"client"},
@@ -97,8 +99,8 @@ const tenantLedger = "internal/testkit/ledger/tenantledger"
 
 var dataPlane = []string{"broker", "broker/seal", "broker/segment", "broker/wireid"}
 
-// libraries may be imported by any package.
-var libraries = []string{"internal/lib", "fault"}
+// libraries may be imported by any package, except that a library imports only those after it in this list.
+var libraries = []string{"internal/domain", "internal/storage", "internal/lib", "fault"}
 
 // onlyForTests reports whether a folder holds test helpers, which no program may contain.
 func onlyForTests(folder string) bool {
@@ -184,7 +186,8 @@ func room(folder string) (string, bool) {
 
 func allowed(from, to string) bool {
 	target, known := room(to)
-	return known && (from == target || slices.Contains(libraries, target) || slices.Contains(mayImport[from], target))
+	lowerLibraries := libraries[slices.Index(libraries, from)+1:]
+	return known && (from == target || slices.Contains(lowerLibraries, target) || slices.Contains(mayImport[from], target))
 }
 
 func TestImportsPointDownwards(t *testing.T) {
@@ -215,6 +218,9 @@ func TestImportsAreJudgedByPath(t *testing.T) {
 		allowed  bool
 	}{
 		{"internal/lib/new", "internal/lib/retry", true},
+		{"internal/lib/new", "internal/storage/sqlfs", false},
+		{"internal/storage/new", "internal/domain/grant", false},
+		{"internal/domain/new", "internal/storage/objectref", true},
 		{"internal/lib/new", "pg", false},
 		{"internal/lib/new", "client", false},
 		{"internal/lib/new", "internal/feature", false},

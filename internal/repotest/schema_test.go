@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/namespace"
+	"waggle/internal/storage/namespace"
 )
 
 // productFiles returns the text of the files with an extension that are part of the product, by path.
@@ -58,7 +58,7 @@ func TestEverySchemaNameInSQLIsRewritten(t *testing.T) {
 	for name, text := range productFiles(t, ".sql") {
 		rewritten := other.SQL(comment.ReplaceAllString(text, ""))
 		assert.Empty(t, leftover.FindAllString(notTheSchema.ReplaceAllString(rewritten, ""), -1),
-			"%s: use a form that internal/lib/namespace lists", name)
+			"%s: use a form that internal/storage/namespace lists", name)
 	}
 }
 
@@ -113,7 +113,7 @@ func TestConnectionsAreOpenedThroughPgconnect(t *testing.T) {
 	opens := regexp.MustCompile(`\b(pgx\.Connect|pgconn\.Connect|pgxpool\.New|sql\.Open)\w*\(`)
 
 	for name, text := range productFiles(t, ".go") {
-		if filepath.Dir(name) != "internal/lib/pgconnect" && !slices.Contains(exempt, name) {
+		if filepath.Dir(name) != "internal/storage/pgconnect" && !slices.Contains(exempt, name) {
 			assert.Empty(t, opens.FindAllString(text, -1), "%s: use pg.Connect or pgconnect.Connect", name)
 		}
 	}

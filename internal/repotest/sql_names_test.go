@@ -34,7 +34,7 @@ func TestEveryQueryHasAFileAndEveryFileIsUsed(t *testing.T) {
 
 func TestEachMigrationHasTheNameOfItsFile(t *testing.T) {
 	t.Parallel()
-	source := goSources(t, "internal/lib/migration")["migration.go"]
+	source := goSources(t, "internal/storage/migration")["migration.go"]
 	constants := regexp.MustCompile(`(\w+) += (\d+)`).FindAllStringSubmatch(source, -1)
 	require.NotEmpty(t, constants)
 

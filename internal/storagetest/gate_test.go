@@ -7,7 +7,7 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/segment"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/memstore"
 	"waggle/internal/testkit/tiered"

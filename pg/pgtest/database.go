@@ -18,7 +18,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/namespace"
+	"waggle/internal/storage/namespace"
 	"waggle/pg/schema"
 )
 

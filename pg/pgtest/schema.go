@@ -7,8 +7,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/namespace"
-	"waggle/internal/lib/pgconnect"
+	"waggle/internal/storage/namespace"
+	"waggle/internal/storage/pgconnect"
 )
 
 // schemaVariable makes InSchema the default of every test database:

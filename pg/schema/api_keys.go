@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 )
 
 // checkAPIKeys returns a *RefusedError if going down to target would drop API keys. While they exist, the gate keeps

@@ -12,9 +12,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"go.uber.org/zap"
 
-	"waggle/internal/lib/namespace"
-	"waggle/internal/lib/pgconnect"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/namespace"
+	"waggle/internal/storage/pgconnect"
 	"waggle/pg/internal/pgsettings"
 )
 

@@ -3,7 +3,7 @@ package schema
 import (
 	"context"
 
-	"waggle/internal/lib/audit"
+	"waggle/internal/domain/audit"
 )
 
 // auditMove reports how far a migration has come, whether or not it has failed. The caller holds the migration lock.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 
 	"github.com/jackc/pgx/v5"
 )

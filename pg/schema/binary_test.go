@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/segment"
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/payload"
 	"waggle/pg/schema"
 )
 

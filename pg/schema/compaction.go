@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 
 	"github.com/jackc/pgx/v5"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
 
-	"waggle/internal/lib/namespace"
+	"waggle/internal/storage/namespace"
 )
 
 // create applies steps to an empty database and finalizes it. The caller holds the migration lock.

@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"go.uber.org/zap"
 
-	"waggle/internal/lib/pgconnect"
+	"waggle/internal/storage/pgconnect"
 )
 
 // Index is one that is built beside traffic, after brokers are ready. No build may need it for correctness: it may be missing for

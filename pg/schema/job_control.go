@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 )
 
 // checkJobControl returns a *RefusedError if going down to target would lose a job setting or a cancellation.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 )
 
 func TestTheTablesOfJobEndingsGetThePrivilegesOfCursors(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )

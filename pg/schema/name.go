@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"waggle/internal/lib/namespace"
+	"waggle/internal/storage/namespace"
 )
 
 // nameOf returns the schema that q's statements are rewritten for. A pool or transaction can only be asked.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/migration"
+	"waggle/internal/storage/objectref"
 )
 
 // maxTieredQueues is how many queues a refusal names.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"waggle/internal/lib/pgconnect"
+	"waggle/internal/storage/pgconnect"
 )
 
 // Script is the SQL that Up would run, for a role that may do more than brokers': `waggle migrate up --print`. It may be run

@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/namespace"
+	"waggle/internal/storage/namespace"
 )
 
 // KeptTable is a table that Down has left in place. Earlier builds ignore it, and the next upgrade uses it again.

@@ -3,7 +3,7 @@ package schema
 import (
 	"embed"
 
-	"waggle/internal/lib/sqlfs"
+	"waggle/internal/storage/sqlfs"
 )
 
 //go:embed sql/*.sql

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/delivery/store"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 
 	"github.com/google/uuid"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/broker/internal/delivery/store"
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/jobinfo"
 	"waggle/pg"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/download"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 )
 
 const (

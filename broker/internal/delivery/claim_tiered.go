@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"waggle/broker/internal/download"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 )
 
 // A claim leases only what it has read, so no lease runs during a download. While the store is fast, the claim ends at

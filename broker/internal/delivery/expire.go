@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 )
 
 // expire ends the leases and retry delays that are over.

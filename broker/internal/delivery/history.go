@@ -8,7 +8,7 @@ import (
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/seal"
 	"waggle/broker/segment"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 	"waggle/pg"
 )
 

@@ -3,7 +3,7 @@ package delivery
 import (
 	"math"
 
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 )
 
 // allowed returns how many messages the group's settings allow now.

@@ -8,7 +8,7 @@ import (
 
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/segment"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 )
 
 // Limits on a group's open messages.

@@ -8,7 +8,7 @@ import (
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/download"
 	"waggle/broker/internal/tail"
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
 

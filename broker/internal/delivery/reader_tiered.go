@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"waggle/broker/internal/download"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 )
 
 // missing asks for the download of a cold segment and of those listed after it, and returns why it is unreadable.

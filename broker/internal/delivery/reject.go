@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 
 	"github.com/google/uuid"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/download"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 )
 
 // ErrModeChanged refuses a claim that names another mode than the group's.

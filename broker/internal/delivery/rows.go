@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"waggle/broker/internal/delivery/store"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 )
 
 const (

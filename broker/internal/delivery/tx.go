@@ -11,7 +11,7 @@ import (
 
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/download"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -24,8 +24,8 @@ import (
 	"time"
 
 	"waggle/internal/lib/budget"
-	"waggle/internal/lib/objectread"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/objectread"
 )
 
 const (

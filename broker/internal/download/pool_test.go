@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/objectread"
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/objectread"
+	"waggle/internal/storage/objectref"
 	"waggle/internal/testkit/memstore"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"waggle/internal/lib/objectread"
-	"waggle/internal/lib/objectref"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/objectread"
+	"waggle/internal/storage/objectref"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"waggle/broker/segment"
+	"waggle/internal/domain/payload"
 	"waggle/internal/lib/jsonscan"
-	"waggle/internal/lib/payload"
 )
 
 // kind is the type of a value.

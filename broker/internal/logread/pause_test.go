@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 )
 
 // patientSource allows every wait.

@@ -21,7 +21,7 @@ import (
 	"waggle/broker/internal/logwatch"
 	"waggle/broker/internal/tail"
 	"waggle/internal/lib/budget"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/tail"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
 

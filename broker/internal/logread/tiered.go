@@ -9,9 +9,9 @@ import (
 	"waggle/broker/internal/logwatch"
 	"waggle/broker/internal/tail"
 	"waggle/internal/lib/budget"
-	"waggle/internal/lib/objectread"
-	"waggle/internal/lib/objectref"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/objectread"
+	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
 

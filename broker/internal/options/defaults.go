@@ -3,8 +3,8 @@ package options
 import (
 	"maps"
 
-	"waggle/internal/lib/objectref"
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/queuesize"
+	"waggle/internal/storage/objectref"
 )
 
 // Defaults are the options that an operator gives new queues.

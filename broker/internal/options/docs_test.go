@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/objectref"
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/queuesize"
+	"waggle/internal/storage/objectref"
 	"waggle/internal/testkit/docgen"
 )
 

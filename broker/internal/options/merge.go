@@ -12,9 +12,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/objectref"
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/queuesize"
+	"waggle/internal/storage/migration"
+	"waggle/internal/storage/objectref"
 )
 
 // configuredLeaseTime is what configure writes when the caller names none; a queue made by a push has 60.

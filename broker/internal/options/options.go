@@ -9,8 +9,8 @@ import (
 	"math"
 	"time"
 
-	"waggle/internal/lib/objectref"
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/queuesize"
+	"waggle/internal/storage/objectref"
 )
 
 // Options are a queue's settings as the data plane uses them. The zero value is never used: see Default.

@@ -1,6 +1,6 @@
 package options
 
-import "waggle/internal/lib/queuesize"
+import "waggle/internal/domain/queuesize"
 
 // valueHints complete the refusal of a value.
 var valueHints = map[string]string{

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/ineffective"
+	"waggle/internal/domain/ineffective"
 )
 
 func change(t *testing.T, stored, request string) (result Options, sent map[string]any, err error) {

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"waggle/internal/lib/sequence"
+	"waggle/internal/domain/sequence"
 	"waggle/pg"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/sequence"
+	"waggle/internal/domain/sequence"
 	"waggle/pg"
 )
 

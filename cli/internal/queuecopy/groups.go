@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 )
 
 // ackBatch is how many messages one request completes.

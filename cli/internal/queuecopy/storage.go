@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"waggle/client"
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/objectref"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/queuesize"
 )
 
 // optionUnit returns the unit of a queue option that holds a duration, or zero for any other option.

@@ -6,7 +6,7 @@ import (
 
 	"waggle/cli/internal/show"
 	"waggle/client"
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 )
 
 func unreadIn(p *client.DeliveryPartition) int64 { return max(p.End-p.NextUnread-p.Cancelled, 0) }

@@ -7,7 +7,7 @@ import (
 
 	"waggle/client"
 	"waggle/fault"
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 )
 
 // leaseLength describes the lease itself. A pop's leaseSeconds and extensions make it differ from leaseTime.

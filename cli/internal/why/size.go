@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"waggle/client"
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 )
 
 // findSize returns nil if the queue has neither a limit nor completed retention, or if the broker cannot tell.

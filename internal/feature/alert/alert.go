@@ -19,8 +19,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"waggle/internal/domain/health"
 	"waggle/internal/feature"
-	"waggle/internal/lib/health"
 )
 
 // DefaultAfter is how long a problem must last unless configured otherwise.

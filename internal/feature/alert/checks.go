@@ -7,11 +7,11 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker"
+	"waggle/internal/domain/health"
+	"waggle/internal/domain/retryqueue"
 	"waggle/internal/feature/alert/store"
 	clock "waggle/internal/feature/clock/store"
-	"waggle/internal/lib/health"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/retryqueue"
+	"waggle/internal/storage/migration"
 )
 
 const (

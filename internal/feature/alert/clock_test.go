@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/domain/health"
 	clock "waggle/internal/feature/clock/store"
-	"waggle/internal/lib/health"
 )
 
 func TestAStepOfTheClockIsAnAlert(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker"
+	"waggle/internal/domain/health"
 	"waggle/internal/feature/alert/store"
-	"waggle/internal/lib/health"
 )
 
 // maxOrphans is the most that pg.DB.OrphanedSpools returns.

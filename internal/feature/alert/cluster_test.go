@@ -7,7 +7,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 	"waggle/internal/testkit"
 	"waggle/pg"
 )

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
+	"waggle/internal/domain/health"
 	"waggle/internal/feature/alert/store"
-	"waggle/internal/lib/health"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
 	"waggle/pg/pgtest"

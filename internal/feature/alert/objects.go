@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"waggle/internal/feature/tiering"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 )
 
 // checkObjects finds the problems of object storage. The subject of each is the name of its finding.

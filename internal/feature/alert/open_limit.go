@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker"
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 )
 
 // checkOpenLimit finds the groups in which maxOpen has stopped a partition.

@@ -9,8 +9,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/internal/domain/health"
 	"waggle/internal/feature/alert/store"
-	"waggle/internal/lib/health"
 	"waggle/internal/lib/retry"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/lib/health"
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/health"
+	"waggle/internal/domain/queuesize"
 	"waggle/pg"
 )
 

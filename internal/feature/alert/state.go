@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 )
 
 const (

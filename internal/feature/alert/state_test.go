@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/domain/health"
 	"waggle/internal/feature/pushitem"
-	"waggle/internal/lib/health"
 )
 
 // timeline applies observations of one kind at chosen times, with the default settings.

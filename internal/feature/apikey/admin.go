@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"waggle/client"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/keyset"
 	"waggle/internal/feature"
 	"waggle/internal/feature/apikey/store"
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/keyset"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

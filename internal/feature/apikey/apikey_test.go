@@ -18,9 +18,9 @@ import (
 
 	"waggle/broker"
 	"waggle/client"
+	"waggle/internal/domain/keyset"
 	"waggle/internal/feature"
 	"waggle/internal/feature/apikey/store"
-	"waggle/internal/lib/keyset"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"

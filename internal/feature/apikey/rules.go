@@ -10,10 +10,10 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/client"
+	"waggle/internal/domain/grant"
+	"waggle/internal/domain/keyset"
 	"waggle/internal/feature"
 	"waggle/internal/feature/apikey/store"
-	"waggle/internal/lib/grant"
-	"waggle/internal/lib/keyset"
 )
 
 const (

@@ -7,12 +7,12 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/internal/domain/grant"
+	"waggle/internal/domain/keyset"
 	"waggle/internal/feature/apikey/store"
 	"waggle/internal/lib/chans"
-	"waggle/internal/lib/grant"
-	"waggle/internal/lib/keyset"
-	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

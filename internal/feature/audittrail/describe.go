@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"waggle/client"
-	"waggle/internal/lib/audit"
+	"waggle/internal/domain/audit"
 )
 
 // Describe summarizes an entry's outcome, settings and details for `waggle audit` and the dashboard. The caller

@@ -8,9 +8,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
 
+	"waggle/internal/domain/audit"
 	"waggle/internal/feature/audittrail/store"
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/pgconnect"
+	"waggle/internal/storage/pgconnect"
 )
 
 // directTimeout bounds connecting and storing one entry.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/internal/domain/audit"
 	"waggle/internal/feature/audittrail/store"
-	"waggle/internal/lib/audit"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
-	"waggle/internal/lib/audit"
+	"waggle/internal/domain/audit"
 )
 
 func TestEntriesAreBounded(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/feature/audittrail/store"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"waggle/internal/domain/audit"
 	"waggle/internal/feature/audittrail/store"
-	"waggle/internal/lib/audit"
 )
 
 // LogMessage is the message of every entry in the log.

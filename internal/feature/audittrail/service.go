@@ -11,10 +11,10 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/internal/domain/audit"
 	"waggle/internal/feature/audittrail/store"
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -18,10 +18,10 @@ import (
 
 	"waggle/broker"
 	"waggle/client"
+	"waggle/internal/domain/audit"
 	"waggle/internal/feature"
 	"waggle/internal/feature/cron"
 	"waggle/internal/feature/timer"
-	"waggle/internal/lib/audit"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"

@@ -10,11 +10,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"waggle/internal/domain/health"
 	"waggle/internal/feature"
 	"waggle/internal/feature/clock/store"
-	"waggle/internal/lib/clocklimit"
-	"waggle/internal/lib/health"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/clocklimit"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/segment"
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/payload"
 )
 
 func binaryItem(key string, encoding payload.Encoding, stored string) broker.PushItem {

@@ -10,8 +10,8 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/feature/compaction/store"
-	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

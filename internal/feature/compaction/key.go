@@ -7,8 +7,8 @@ import (
 
 	"waggle/broker/seal"
 	"waggle/broker/segment"
+	"waggle/internal/domain/payload"
 	"waggle/internal/feature/compaction/store"
-	"waggle/internal/lib/payload"
 )
 
 // hasher hashes the message keys of one index. It is not safe for concurrent use.

@@ -18,8 +18,8 @@ import (
 	"waggle/broker/wireid"
 	"waggle/internal/feature"
 	"waggle/internal/feature/compaction/store"
-	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/migration"
 )
 
 // The refusals of Latest. Each is a *feature.Error, with the HTTP status and code to answer.

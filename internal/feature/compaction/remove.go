@@ -6,7 +6,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/internal/feature/compaction/store"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

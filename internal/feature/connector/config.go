@@ -9,7 +9,7 @@ import (
 
 	"waggle/internal/feature/connector/address"
 	"waggle/internal/lib/secreturl"
-	"waggle/internal/lib/usertable"
+	"waggle/internal/storage/usertable"
 )
 
 // File is the content of --connectors. In the tags, for lists the types that take a key, need those that require it, and enum its values.

@@ -16,8 +16,8 @@ import (
 	"waggle/broker"
 	"waggle/internal/lib/secreturl"
 	"waggle/internal/lib/textfile"
-	"waggle/internal/lib/usertable"
 	"waggle/internal/lib/yamlfile"
+	"waggle/internal/storage/usertable"
 )
 
 // BuiltIn is the name under which waggle.outbox is listed.

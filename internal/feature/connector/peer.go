@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"waggle/internal/lib/pgconnect"
 	"waggle/internal/lib/secreturl"
+	"waggle/internal/storage/pgconnect"
 )
 
 // amqpTLSParameters are the query parameters of an AMQP URL that do the job of a tls block.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"waggle/broker"
-	"waggle/internal/lib/audit"
+	"waggle/internal/domain/audit"
 )
 
 // change describes a Put for the audit trail. old is nil for a new schedule. Of the message, it only says whether that

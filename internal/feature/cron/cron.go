@@ -16,11 +16,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"waggle/broker"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/grant"
 	"waggle/internal/feature"
 	"waggle/internal/feature/cron/store"
 	"waggle/internal/feature/timer"
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
 

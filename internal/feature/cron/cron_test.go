@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
+	"waggle/internal/domain/switches"
 	"waggle/internal/feature/cron/store"
 	"waggle/internal/feature/timer"
-	"waggle/internal/lib/switches"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
 	"waggle/pg/pgtest"

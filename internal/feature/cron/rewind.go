@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"waggle/internal/feature/cron/store"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

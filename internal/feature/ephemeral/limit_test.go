@@ -9,8 +9,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/domain/switches"
 	"waggle/internal/feature"
-	"waggle/internal/lib/switches"
 	"waggle/internal/testkit/featuretest"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/lib/switches"
+	"waggle/internal/domain/switches"
 )
 
 // Status describes the feature on one broker.

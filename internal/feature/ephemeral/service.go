@@ -16,9 +16,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"waggle/internal/domain/switches"
 	"waggle/internal/feature"
 	"waggle/internal/lib/retry"
-	"waggle/internal/lib/switches"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 	"fmt"
 	"time"
 
+	"waggle/internal/domain/tally"
 	"waggle/internal/feature/groupstats/store"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/tally"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
+	"waggle/internal/domain/tally"
 	"waggle/internal/feature/groupstats"
-	"waggle/internal/lib/tally"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"

@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/internal/feature/groupstats/store"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"waggle/broker"
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/feature/job/store"
-	"waggle/internal/lib/jobinfo"
 	"waggle/pg"
 )
 

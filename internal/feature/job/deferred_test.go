@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/feature/job/store"
 	"waggle/internal/feature/timer"
 	timerstore "waggle/internal/feature/timer/store"
-	"waggle/internal/lib/jobinfo"
 	"waggle/pg"
 )
 

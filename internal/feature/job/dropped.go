@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/feature/job/store"
-	"waggle/internal/lib/jobinfo"
 )
 
 // compactionPoll is how often a wait reads the message of an unread job on a compacted queue, and for how long at most.

@@ -12,11 +12,11 @@ import (
 	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
+	"waggle/internal/domain/jobinfo"
+	"waggle/internal/domain/keyhash"
 	"waggle/internal/feature/job/store"
 	"waggle/internal/feature/timer"
-	"waggle/internal/lib/jobinfo"
-	"waggle/internal/lib/keyhash"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -16,12 +16,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"golang.org/x/sync/semaphore"
 
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/feature"
 	"waggle/internal/feature/job/store"
 	"waggle/internal/feature/timer"
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/jobinfo"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
 )

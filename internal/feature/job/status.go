@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"waggle/broker/segment"
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/feature"
 	"waggle/internal/feature/job/store"
-	"waggle/internal/lib/jobinfo"
 	"waggle/internal/lib/retry"
 	"waggle/pg"
 )

@@ -12,7 +12,7 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/seal"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/testkit"
 )
 

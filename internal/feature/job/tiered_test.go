@@ -3,7 +3,7 @@ package job
 import (
 	"testing"
 
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/testkit/memstore"
 	"waggle/internal/testkit/tiered"
 )

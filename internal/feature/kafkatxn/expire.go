@@ -11,7 +11,7 @@ import (
 
 	"waggle/internal/feature"
 	"waggle/internal/feature/kafkatxn/store"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

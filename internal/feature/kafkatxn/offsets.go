@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/internal/feature/kafkatxn/store"
-	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

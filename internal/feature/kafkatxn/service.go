@@ -16,10 +16,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"waggle/broker"
+	"waggle/internal/domain/tally"
 	"waggle/internal/feature"
 	"waggle/internal/feature/kafkatxn/store"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/tally"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

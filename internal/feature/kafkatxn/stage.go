@@ -11,9 +11,9 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/domain/sequence"
 	"waggle/internal/feature"
 	"waggle/internal/feature/kafkatxn/store"
-	"waggle/internal/lib/sequence"
 	"waggle/pg"
 )
 

@@ -15,11 +15,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"waggle/internal/domain/grant"
+	"waggle/internal/domain/switches"
 	"waggle/internal/feature"
 	"waggle/internal/feature/kv/store"
-	"waggle/internal/lib/grant"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/switches"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
+	"waggle/internal/domain/switches"
 	"waggle/internal/feature/kv"
 	"waggle/internal/feature/kv/store"
-	"waggle/internal/lib/switches"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 )

@@ -19,11 +19,11 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/outbox/store"
-	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retry"
 	"waggle/internal/lib/topicpattern"
-	"waggle/internal/lib/usertable/inspect"
-	tables "waggle/internal/lib/usertable/store"
+	"waggle/internal/storage/migration"
+	"waggle/internal/storage/usertable/inspect"
+	tables "waggle/internal/storage/usertable/store"
 	"waggle/pg"
 )
 

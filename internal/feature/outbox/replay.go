@@ -16,7 +16,7 @@ import (
 	"waggle/client"
 	"waggle/internal/feature"
 	"waggle/internal/feature/outbox/store"
-	tables "waggle/internal/lib/usertable/store"
+	tables "waggle/internal/storage/usertable/store"
 )
 
 // replayLimits bound the work of one request.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	tables "waggle/internal/lib/usertable/store"
+	tables "waggle/internal/storage/usertable/store"
 	"waggle/internal/testkit"
 )
 

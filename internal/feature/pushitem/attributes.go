@@ -10,7 +10,7 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/client"
-	"waggle/internal/lib/compact"
+	"waggle/internal/domain/compact"
 )
 
 // The limits of wire.attributes admit every message that the SQS listener stores.

@@ -10,8 +10,8 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/segment"
+	"waggle/internal/domain/payload"
 	"waggle/internal/lib/jsonscan"
-	"waggle/internal/lib/payload"
 )
 
 const (

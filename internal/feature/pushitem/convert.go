@@ -7,8 +7,8 @@ import (
 	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/client"
-	"waggle/internal/lib/compact"
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/compact"
+	"waggle/internal/domain/payload"
 )
 
 // Convert checks items and returns them in the broker's form. The results share their payloads with items.

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"waggle/broker/segment"
-	"waggle/internal/lib/compact"
+	"waggle/internal/domain/compact"
 )
 
 // AppendWire adds the members of a wire object to the metadata that begins at start, after its key and headers. Without

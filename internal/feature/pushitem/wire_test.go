@@ -8,8 +8,8 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/segment"
+	"waggle/internal/domain/payload"
 	"waggle/internal/feature/pushitem"
-	"waggle/internal/lib/payload"
 )
 
 func checkStored(metadata segment.Metadata, stored string) error {

@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"waggle/internal/domain/queuesize"
 	"waggle/internal/feature"
-	"waggle/internal/lib/queuesize"
 	"waggle/pg"
 )
 

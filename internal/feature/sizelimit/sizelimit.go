@@ -24,7 +24,7 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/sizelimit/sighting"
 	"waggle/internal/feature/sizelimit/store"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

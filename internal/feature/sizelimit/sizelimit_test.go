@@ -14,9 +14,9 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/domain/queuesize"
 	"waggle/internal/feature/sizelimit"
 	"waggle/internal/feature/sizelimit/store"
-	"waggle/internal/lib/queuesize"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"

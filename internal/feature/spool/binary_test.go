@@ -9,7 +9,7 @@ import (
 	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/fault"
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/payload"
 	"waggle/pg/pgtest"
 )
 

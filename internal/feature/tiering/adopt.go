@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"waggle/internal/domain/audit"
 	"waggle/internal/feature/tiering/store"
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectstore"
 	"waggle/pg"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"waggle/internal/feature/tiering/store"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectstore"
 )
 
 // maxBeacons bounds a listing. Each database keeps one beacon, and one for each recent restart of its server.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"waggle/internal/feature/tiering/store"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectstore"
 )
 
 // confirmedStore is a store that has been recognized as the database's. A mount or an endpoint can change between any

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"waggle/internal/lib/health"
-	"waggle/internal/lib/objectref"
+	"waggle/internal/domain/health"
+	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
 

@@ -17,9 +17,9 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/feature/tiering"
-	"waggle/internal/lib/objectread"
-	"waggle/internal/lib/objectref"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectread"
+	"waggle/internal/storage/objectref"
+	"waggle/internal/storage/objectstore"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/internal/testkit/memstore"

@@ -8,8 +8,8 @@ import (
 	"io"
 
 	"waggle/internal/feature/tiering/store"
-	"waggle/internal/lib/objectref"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectref"
+	"waggle/internal/storage/objectstore"
 	"waggle/pg"
 )
 

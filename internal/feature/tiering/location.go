@@ -7,8 +7,8 @@ import (
 	"io"
 
 	"waggle/internal/feature/tiering/store"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/migration"
+	"waggle/internal/storage/objectstore"
 	"waggle/pg"
 )
 

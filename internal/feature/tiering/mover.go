@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"waggle/internal/feature/tiering/store"
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
 

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
+	"waggle/internal/domain/audit"
 	"waggle/internal/feature/tiering/store"
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectstore"
 	"waggle/pg"
 )
 

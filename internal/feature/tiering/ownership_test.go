@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/feature/tiering"
-	"waggle/internal/lib/objectstore"
-	"waggle/internal/lib/objectstore/dirstore"
+	"waggle/internal/storage/objectstore"
+	"waggle/internal/storage/objectstore/dirstore"
 	"waggle/internal/testkit/storetest"
 	"waggle/internal/testkit/tiered"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"waggle/internal/feature/tiering/store"
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
 

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"waggle/internal/feature/tiering/store"
-	"waggle/internal/lib/objectread"
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/objectread"
+	"waggle/internal/storage/objectref"
 )
 
 // returnNext brings the bodies of a queue's next object back. Damage is reported at the end of a pass over the objects,

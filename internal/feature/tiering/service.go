@@ -12,8 +12,8 @@ import (
 
 	"waggle/internal/feature"
 	"waggle/internal/feature/tiering/store"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/migration"
+	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/internal/feature/tiering/store"
-	"waggle/internal/lib/objectref"
+	"waggle/internal/storage/objectref"
 	"waggle/pg"
 )
 

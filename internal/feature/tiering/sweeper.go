@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"waggle/internal/feature/tiering/store"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectstore"
 	"waggle/pg"
 )
 

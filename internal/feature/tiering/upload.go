@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"waggle/internal/feature/tiering/store"
-	"waggle/internal/lib/objectref"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectref"
+	"waggle/internal/storage/objectstore"
 )
 
 // The segments and body bytes of one transaction. Retention waits for its locks.

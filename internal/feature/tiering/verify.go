@@ -11,10 +11,10 @@ import (
 	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
+	"waggle/internal/domain/audit"
 	"waggle/internal/feature/tiering/store"
-	"waggle/internal/lib/audit"
 	"waggle/internal/lib/budget"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectstore"
 	"waggle/pg"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/segment"
+	"waggle/internal/domain/payload"
 	"waggle/internal/feature/timer"
-	"waggle/internal/lib/payload"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"

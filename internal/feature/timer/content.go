@@ -13,10 +13,10 @@ import (
 	"waggle/broker/seal"
 	"waggle/broker/segment"
 	"waggle/fault"
+	"waggle/internal/domain/retryqueue"
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer/store"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/retryqueue"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -11,10 +11,10 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/domain/switches"
 	"waggle/internal/feature/relay"
 	"waggle/internal/feature/timer/store"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/switches"
+	"waggle/internal/storage/migration"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/domain/switches"
 	"waggle/internal/feature/timer"
 	"waggle/internal/feature/timer/store"
-	"waggle/internal/lib/switches"
 	"waggle/internal/testkit"
 )
 

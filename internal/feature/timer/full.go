@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/queuesize"
 	"waggle/pg"
 )
 

@@ -13,7 +13,7 @@ import (
 	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/internal/feature/timer"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"

@@ -11,9 +11,9 @@ import (
 	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/fault"
+	"waggle/internal/domain/switches"
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer"
-	"waggle/internal/lib/switches"
 	"waggle/internal/testkit"
 	"waggle/pg"
 )

@@ -15,10 +15,10 @@ import (
 
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/domain/switches"
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer/store"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/switches"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

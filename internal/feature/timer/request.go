@@ -14,10 +14,10 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/broker"
+	"waggle/internal/domain/switches"
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer/store"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/switches"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

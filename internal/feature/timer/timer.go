@@ -17,7 +17,7 @@ import (
 
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer/store"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 )
 
 const (

@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker"
+	"waggle/internal/domain/switches"
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer"
 	"waggle/internal/feature/timer/store"
-	"waggle/internal/lib/switches"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 )

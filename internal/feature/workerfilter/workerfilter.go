@@ -17,7 +17,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/feature/workerfilter/store"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"waggle/client"
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 )
 
 // checkConnector returns nil if the connector works.

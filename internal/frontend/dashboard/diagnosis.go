@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 )
 
 // stateUnknown is the state of a group that does not exist yet, and is therefore in no list.

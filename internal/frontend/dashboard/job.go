@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"waggle/client"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 )
 
 var cancellingBadge = badge("cancelling", "warn")

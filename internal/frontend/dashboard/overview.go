@@ -2,7 +2,7 @@ package dashboard
 
 import (
 	"waggle/client"
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 )
 
 // attentionSeconds is the age of the counts that the overview reports.

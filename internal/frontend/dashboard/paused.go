@@ -4,7 +4,7 @@ import (
 	"net/url"
 	"slices"
 
-	"waggle/internal/lib/health"
+	"waggle/internal/domain/health"
 )
 
 // The marks of a queue or group that delivers nothing.

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"waggle/client"
-	"waggle/internal/lib/health"
-	"waggle/internal/lib/objectref"
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/health"
+	"waggle/internal/domain/queuesize"
+	"waggle/internal/storage/objectref"
 )
 
 // queueSize falls back on the figure of brokers up to 0.4.0.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"waggle/client"
-	"waggle/internal/lib/ineffective"
+	"waggle/internal/domain/ineffective"
 )
 
 const pushCommand = `echo '{"hello":"world"}' | waggle push orders`

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"strings"
 
-	"waggle/internal/lib/keyset"
+	"waggle/internal/domain/keyset"
 
 	"github.com/golang-jwt/jwt/v5"
 )

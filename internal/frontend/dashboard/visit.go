@@ -13,8 +13,8 @@ import (
 
 	"waggle/client"
 	"waggle/fault"
+	"waggle/internal/domain/audit"
 	"waggle/internal/frontend/inprocess"
-	"waggle/internal/lib/audit"
 )
 
 // localHost stands for this broker in API calls.

@@ -19,9 +19,9 @@ import (
 	"waggle/broker/wireid"
 	"waggle/client"
 	"waggle/fault"
+	"waggle/internal/domain/filterhint"
 	"waggle/internal/feature/pushitem"
-	"waggle/internal/lib/filterhint"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 )
 
 // Direct implements client.Direct for one tenant.

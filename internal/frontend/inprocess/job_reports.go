@@ -12,7 +12,7 @@ import (
 
 	"waggle/api"
 	"waggle/client"
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 	"waggle/internal/lib/jsonscan"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"waggle/internal/domain/audit"
 	"waggle/internal/frontend/kafka/group"
 	"waggle/internal/frontend/kafka/group/store"
-	"waggle/internal/lib/audit"
 )
 
 // maxStandaloneGroups bounds conn.standalone. Every commit to a further group counts as the first.

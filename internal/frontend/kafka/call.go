@@ -6,7 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/api/auth"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 // call describes the sender of one request.

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"waggle/api/auth"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 // The timeout of a DeleteRecords request is kept within these bounds. A retry continues where the request stopped.

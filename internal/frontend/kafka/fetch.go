@@ -14,9 +14,9 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/domain/grant"
 	"waggle/internal/frontend/kafka/fetchbatch"
 	"waggle/internal/frontend/kafka/leaderepoch"
-	"waggle/internal/lib/grant"
 )
 
 const (

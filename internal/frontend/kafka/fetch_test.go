@@ -12,8 +12,8 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/segment"
+	"waggle/internal/domain/payload"
 	"waggle/internal/frontend/kafka/kafkatest"
-	"waggle/internal/lib/payload"
 	"waggle/internal/testkit/removal"
 )
 

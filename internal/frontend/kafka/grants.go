@@ -6,7 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/api/auth"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 // resource is what the handler of a request type checks against grants.

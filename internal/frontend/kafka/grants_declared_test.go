@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 func TestAnUndeclaredRequestTypeIsClosedToGrants(t *testing.T) {

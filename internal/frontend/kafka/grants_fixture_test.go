@@ -14,9 +14,9 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/domain/keyset"
 	"waggle/internal/frontend/kafka"
 	"waggle/internal/frontend/kafka/kafkatest"
-	"waggle/internal/lib/keyset"
 	"waggle/internal/testkit/featuretest"
 	"waggle/internal/testkit/keytest"
 )

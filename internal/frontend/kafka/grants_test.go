@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"waggle/internal/domain/keyset"
 	"waggle/internal/frontend/kafka/kafkatest"
-	"waggle/internal/lib/keyset"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg"
 )

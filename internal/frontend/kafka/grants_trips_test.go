@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"waggle/internal/lib/keyset"
+	"waggle/internal/domain/keyset"
 	"waggle/internal/testkit/featuretest"
 	"waggle/internal/testkit/wiretap"
 	"waggle/pg/pgtest"

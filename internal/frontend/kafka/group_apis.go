@@ -12,7 +12,7 @@ import (
 
 	"waggle/internal/frontend/kafka/group"
 	"waggle/internal/frontend/kafka/group/state"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

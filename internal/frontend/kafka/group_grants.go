@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"waggle/api/auth"
+	"waggle/internal/domain/grant"
 	"waggle/internal/frontend/kafka/group"
-	"waggle/internal/lib/grant"
 )
 
 // groupUse is what a request does with a group.

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"waggle/api/auth"
+	"waggle/internal/domain/grant"
 	"waggle/internal/frontend/kafka/group"
 	"waggle/internal/frontend/kafka/group/store"
-	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/domain/grant"
 	"waggle/internal/frontend/kafka/group"
 	"waggle/internal/frontend/kafka/leaderepoch"
-	"waggle/internal/lib/grant"
 	"waggle/pg"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/domain/grant"
 	"waggle/internal/frontend/kafka/leaderepoch"
 	"waggle/internal/frontend/kafka/timesearch"
-	"waggle/internal/lib/grant"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 )
 
 // Timestamps of a ListOffsets request.

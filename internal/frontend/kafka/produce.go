@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"waggle/api/auth"
+	"waggle/internal/domain/grant"
 	"waggle/internal/frontend/kafka/produce"
 	"waggle/internal/frontend/kafka/topicconfig"
-	"waggle/internal/lib/grant"
 )
 
 // produceAPIs returns Produce and InitProducerId. Appends wait until ctx ends, whatever happens to their connection.

@@ -14,7 +14,7 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 // sessionState is where a connection stands in the SASL exchange.

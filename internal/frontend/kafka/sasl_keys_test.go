@@ -9,8 +9,8 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/domain/keyset"
 	"waggle/internal/frontend/kafka"
-	"waggle/internal/lib/keyset"
 	"waggle/internal/testkit/keytest"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/domain/grant"
 	"waggle/internal/frontend/kafka/topicconfig"
-	"waggle/internal/lib/grant"
 )
 
 func (s *Server) createPartitions(ctx context.Context, c *call, request *kmsg.CreatePartitionsRequest) kmsg.Response {

@@ -9,8 +9,8 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/domain/grant"
 	"waggle/internal/frontend/kafka/topicconfig"
-	"waggle/internal/lib/grant"
 )
 
 func (s *Server) createTopics(ctx context.Context, c *call, request *kmsg.CreateTopicsRequest) kmsg.Response {

@@ -10,7 +10,7 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 var errTopicID = refuseTopic(kerr.UnknownTopicID, "no topic has this ID")

@@ -10,8 +10,8 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/domain/grant"
 	"waggle/internal/frontend/kafka/topicconfig"
-	"waggle/internal/lib/grant"
 )
 
 // maxDescribedBytes bounds the values in a DescribeConfigs response. Ordinary topics have under 1 KiB each.

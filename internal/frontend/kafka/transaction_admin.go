@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"waggle/api/auth"
+	"waggle/internal/domain/sequence"
 	"waggle/internal/feature/kafkatxn"
 	"waggle/internal/feature/kafkatxn/store"
-	"waggle/internal/lib/sequence"
 )
 
 // transactionStates are those that Kafka knows. Only the first four occur here.

@@ -13,13 +13,13 @@ import (
 	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/domain/grant"
 	"waggle/internal/feature/kafkatxn"
 	"waggle/internal/feature/kafkatxn/store"
 	"waggle/internal/frontend/kafka/group"
 	groupstore "waggle/internal/frontend/kafka/group/store"
 	"waggle/internal/frontend/kafka/produce"
-	"waggle/internal/lib/grant"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

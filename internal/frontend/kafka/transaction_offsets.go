@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"waggle/api/auth"
+	"waggle/internal/domain/grant"
 	"waggle/internal/feature/kafkatxn"
 	"waggle/internal/feature/kafkatxn/store"
 	"waggle/internal/frontend/kafka/group"
 	"waggle/internal/frontend/kafka/produce"
-	"waggle/internal/lib/grant"
 )
 
 func (h *transactionHandlers) addGroup(ctx context.Context, c *call, request *kmsg.AddOffsetsToTxnRequest,

@@ -14,12 +14,12 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/tally"
 	"waggle/internal/frontend/sqs/action"
 	"waggle/internal/frontend/sqs/protocol"
-	"waggle/internal/lib/audit"
 	"waggle/internal/lib/browser"
 	"waggle/internal/lib/budget"
-	"waggle/internal/lib/tally"
 )
 
 var (

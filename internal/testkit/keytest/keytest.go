@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/grant"
-	"waggle/internal/lib/keyset"
+	"waggle/internal/domain/grant"
+	"waggle/internal/domain/keyset"
 )
 
 const defaultTenant = "00000000-0000-0000-0000-000000000001"

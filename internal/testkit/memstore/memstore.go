@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectstore"
 )
 
 // Hook runs before each request, which fails with its error. operation is "put", "get", "list" or "delete".

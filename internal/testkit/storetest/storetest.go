@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectstore"
 )
 
 // Run tests an empty store. It lists count objects, which should be more than one page.

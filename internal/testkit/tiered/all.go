@@ -6,8 +6,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/objectref"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectref"
+	"waggle/internal/storage/objectstore"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/objectread"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectread"
+	"waggle/internal/storage/objectstore"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/jobinfo"
-	"waggle/internal/lib/sqlfs"
+	"waggle/internal/domain/jobinfo"
+	"waggle/internal/storage/sqlfs"
 )
 
 //go:embed *.sql

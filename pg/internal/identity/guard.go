@@ -19,7 +19,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/fault"
-	"waggle/internal/lib/sqlfs"
+	"waggle/internal/storage/sqlfs"
 )
 
 //go:embed sql

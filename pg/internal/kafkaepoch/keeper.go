@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"

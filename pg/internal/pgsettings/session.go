@@ -17,7 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"waggle/internal/lib/sqlfs"
+	"waggle/internal/storage/sqlfs"
 )
 
 //go:embed sql

@@ -11,7 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/sqlfs"
+	"waggle/internal/storage/sqlfs"
 )
 
 //go:embed sql

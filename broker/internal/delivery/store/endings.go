@@ -3,7 +3,7 @@ package store
 import (
 	"github.com/google/uuid"
 
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 	"waggle/pg"
 )
 

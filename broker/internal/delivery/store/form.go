@@ -3,7 +3,7 @@ package store
 import (
 	"strings"
 
-	"waggle/internal/lib/stamps"
+	"waggle/internal/storage/stamps"
 )
 
 // Form selects the optional parts of statements.

@@ -3,7 +3,7 @@ package store
 import (
 	"time"
 
-	"waggle/internal/lib/jobinfo"
+	"waggle/internal/domain/jobinfo"
 	"waggle/pg"
 )
 

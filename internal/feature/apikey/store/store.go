@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/sqlfs"
+	"waggle/internal/storage/sqlfs"
 	"waggle/pg"
 )
 

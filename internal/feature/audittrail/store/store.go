@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/client"
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/sqlfs"
+	"waggle/internal/domain/audit"
+	"waggle/internal/storage/sqlfs"
 	"waggle/pg"
 )
 

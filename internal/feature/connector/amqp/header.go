@@ -14,8 +14,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"waggle/internal/domain/payload"
 	"waggle/internal/feature/connector"
-	"waggle/internal/lib/payload"
 )
 
 // messageOf converts a delivery. A null header is an absent one. So is one without a name, because the host looks up

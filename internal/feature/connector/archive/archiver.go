@@ -18,8 +18,8 @@ import (
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/archive/store"
 	"waggle/internal/lib/budget"
-	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -17,10 +17,10 @@ import (
 	"waggle/broker"
 	"waggle/broker/seal"
 	"waggle/broker/segment"
+	"waggle/internal/domain/payload"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/archive/store"
 	"waggle/internal/lib/budget"
-	"waggle/internal/lib/payload"
 	"waggle/internal/testkit/featuretest"
 )
 

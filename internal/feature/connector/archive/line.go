@@ -9,8 +9,8 @@ import (
 
 	"waggle/broker"
 	"waggle/client"
+	"waggle/internal/domain/payload"
 	"waggle/internal/feature/pushitem"
-	"waggle/internal/lib/payload"
 )
 
 // envelope is a line without its data. The names are those of a popped message, which `waggle push --messages` reads.

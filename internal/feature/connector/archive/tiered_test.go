@@ -9,7 +9,7 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/feature/connector"
-	"waggle/internal/lib/objectread"
+	"waggle/internal/storage/objectread"
 	"waggle/internal/testkit/featuretest"
 	"waggle/internal/testkit/memstore"
 	"waggle/internal/testkit/tiered"

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"waggle/internal/domain/tally"
 	"waggle/internal/feature/connector/archive/store"
 	"waggle/internal/lib/retry"
-	"waggle/internal/lib/tally"
 )
 
 const (

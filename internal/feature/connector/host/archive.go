@@ -8,7 +8,7 @@ import (
 	"waggle/broker"
 	"waggle/internal/feature/connector/archive"
 	"waggle/internal/feature/connector/archive/store"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

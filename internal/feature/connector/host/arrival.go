@@ -11,11 +11,11 @@ import (
 	"waggle/broker"
 	"waggle/broker/segment"
 	"waggle/client"
+	"waggle/internal/domain/payload"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/pushitem"
 	"waggle/internal/lib/jsonscan"
-	"waggle/internal/lib/payload"
-	tables "waggle/internal/lib/usertable/store"
+	tables "waggle/internal/storage/usertable/store"
 )
 
 const (

@@ -23,7 +23,7 @@ import (
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/host"
 	"waggle/internal/frontend/inprocess"
-	"waggle/internal/lib/usertable"
+	"waggle/internal/storage/usertable"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg/pgtest"

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"waggle/client"
-	tables "waggle/internal/lib/usertable/store"
+	tables "waggle/internal/storage/usertable/store"
 )
 
 // correlationID returns the correlation ID in a stored message's headers, whose names may have any case, or "".

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"waggle/broker"
-	"waggle/internal/lib/migration"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

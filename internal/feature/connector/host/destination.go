@@ -25,7 +25,7 @@ import (
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/webhook"
 	"waggle/internal/lib/retry"
-	tables "waggle/internal/lib/usertable/store"
+	tables "waggle/internal/storage/usertable/store"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/feature/connector/host/store"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -14,9 +14,9 @@ import (
 	"waggle/broker/segment"
 	"waggle/client"
 	"waggle/client/worker"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/payload"
 	"waggle/internal/lib/retry"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

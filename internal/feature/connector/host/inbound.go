@@ -11,7 +11,7 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/feature/connector/inbound"
 	"waggle/internal/feature/connector/webhook"
-	tables "waggle/internal/lib/usertable/store"
+	tables "waggle/internal/storage/usertable/store"
 )
 
 // batchMessages ends a transaction, as batchBytes does.

@@ -6,7 +6,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/feature"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 )
 
 // ReplayOutbox does one part of a replay of an outbox's sent rows.

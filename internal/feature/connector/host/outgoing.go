@@ -14,10 +14,10 @@ import (
 
 	"waggle/broker/segment"
 	"waggle/client"
+	"waggle/internal/domain/payload"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/pushitem"
-	"waggle/internal/lib/payload"
-	tables "waggle/internal/lib/usertable/store"
+	tables "waggle/internal/storage/usertable/store"
 )
 
 // maxHeaderKeyBytes is the longest binary key that is sent in a header. Web servers often allow 8 KiB for all headers.

@@ -14,12 +14,12 @@ import (
 
 	"waggle/broker"
 	"waggle/client"
+	"waggle/internal/domain/payload"
 	"waggle/internal/feature"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/outbox"
 	"waggle/internal/feature/outbox/store"
 	"waggle/internal/feature/pushitem"
-	"waggle/internal/lib/payload"
 )
 
 // previewTimeout ends the wait for a transform engine that is unavailable.

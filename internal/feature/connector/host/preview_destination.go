@@ -12,11 +12,11 @@ import (
 
 	"waggle/broker"
 	"waggle/client"
+	"waggle/internal/domain/payload"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/pushitem"
-	"waggle/internal/lib/payload"
 	"waggle/internal/lib/secreturl"
-	tables "waggle/internal/lib/usertable/store"
+	tables "waggle/internal/storage/usertable/store"
 )
 
 // masked stands for a secret.

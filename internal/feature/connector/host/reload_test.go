@@ -20,7 +20,7 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/feature/connector/host"
-	"waggle/internal/lib/usertable"
+	"waggle/internal/storage/usertable"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg/pgtest"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"waggle/internal/lib/usertable"
+	"waggle/internal/storage/usertable"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/certtest"
 	"waggle/internal/testkit/longtest"

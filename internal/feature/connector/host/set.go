@@ -11,8 +11,8 @@ import (
 	"waggle/internal/feature/outbox"
 	"waggle/internal/feature/outbox/store"
 	"waggle/internal/lib/retry"
-	"waggle/internal/lib/usertable"
-	tables "waggle/internal/lib/usertable/store"
+	"waggle/internal/storage/usertable"
+	tables "waggle/internal/storage/usertable/store"
 )
 
 // tableCheckTimeout bounds the first check of a table.

@@ -17,7 +17,7 @@ import (
 	"waggle/client"
 	"waggle/internal/feature/connector"
 	"waggle/internal/lib/retry"
-	tables "waggle/internal/lib/usertable/store"
+	tables "waggle/internal/storage/usertable/store"
 )
 
 const (

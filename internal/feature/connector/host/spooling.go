@@ -16,7 +16,7 @@ import (
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/inbound"
 	"waggle/internal/feature/spool"
-	tables "waggle/internal/lib/usertable/store"
+	tables "waggle/internal/storage/usertable/store"
 )
 
 // errStarting makes the spool take the message of a broker that has not reached its database.

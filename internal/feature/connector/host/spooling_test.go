@@ -13,7 +13,7 @@ import (
 	"waggle/internal/feature/connector/host"
 	"waggle/internal/feature/connector/inbound"
 	"waggle/internal/feature/spool"
-	"waggle/internal/lib/usertable"
+	"waggle/internal/storage/usertable"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg/pgtest"

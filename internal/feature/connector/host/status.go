@@ -16,8 +16,8 @@ import (
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/outbox"
 	"waggle/internal/feature/outbox/store"
-	"waggle/internal/lib/migration"
-	tables "waggle/internal/lib/usertable/store"
+	"waggle/internal/storage/migration"
+	tables "waggle/internal/storage/usertable/store"
 )
 
 // entry is the state of one connector.

@@ -15,7 +15,7 @@ import (
 	"waggle/client"
 	"waggle/internal/feature/connector"
 	"waggle/internal/feature/connector/host"
-	"waggle/internal/lib/usertable"
+	"waggle/internal/storage/usertable"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/featuretest"
 	"waggle/pg/pgtest"

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"waggle/client"
-	"waggle/internal/lib/usertable"
+	"waggle/internal/storage/usertable"
 	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"waggle/internal/domain/keyhash"
 	"waggle/internal/feature/connector"
-	"waggle/internal/lib/keyhash"
 )
 
 const (

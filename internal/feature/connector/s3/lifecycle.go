@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectstore"
 )
 
 const enabled = "Enabled"

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/feature/connector"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectstore"
 	"waggle/internal/testkit/s3test"
 	"waggle/internal/testkit/storetest"
 )

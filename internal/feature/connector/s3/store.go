@@ -12,7 +12,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"waggle/internal/feature/connector"
-	"waggle/internal/lib/objectstore"
+	"waggle/internal/storage/objectstore"
 )
 
 // segmentsType is the content type of the store's objects. SeaweedFS compresses parts of an application/octet-stream

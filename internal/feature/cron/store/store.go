@@ -9,9 +9,9 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/grant"
-	"waggle/internal/lib/sqlfs"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/grant"
+	"waggle/internal/storage/sqlfs"
 	"waggle/pg"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/sqlfs"
+	"waggle/internal/domain/audit"
+	"waggle/internal/storage/sqlfs"
 	"waggle/pg"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/tally"
+	"waggle/internal/domain/tally"
 	"waggle/pg"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"waggle/internal/lib/jobinfo"
-	"waggle/internal/lib/migration"
+	"waggle/internal/domain/jobinfo"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -10,10 +10,10 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/jobinfo"
-	"waggle/internal/lib/migration"
-	"waggle/internal/lib/sqlfs"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/jobinfo"
+	"waggle/internal/storage/migration"
+	"waggle/internal/storage/sqlfs"
 	"waggle/pg"
 )
 

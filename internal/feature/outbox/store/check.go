@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/usertable/inspect"
+	"waggle/internal/storage/usertable/inspect"
 	"waggle/pg"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	tables "waggle/internal/lib/usertable/store"
+	tables "waggle/internal/storage/usertable/store"
 	"waggle/pg"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/client"
-	"waggle/internal/lib/sqlfs"
-	tables "waggle/internal/lib/usertable/store"
+	"waggle/internal/storage/sqlfs"
+	tables "waggle/internal/storage/usertable/store"
 	"waggle/pg"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/queuesize"
-	"waggle/internal/lib/sqlfs"
+	"waggle/internal/domain/queuesize"
+	"waggle/internal/storage/sqlfs"
 	"waggle/pg"
 )
 

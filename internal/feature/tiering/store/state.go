@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/migration"
+	"waggle/internal/domain/audit"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"waggle/internal/lib/grant"
-	"waggle/internal/lib/sqlfs"
-	"waggle/internal/lib/stamps"
+	"waggle/internal/domain/grant"
+	"waggle/internal/storage/sqlfs"
+	"waggle/internal/storage/stamps"
 	"waggle/pg"
 )
 

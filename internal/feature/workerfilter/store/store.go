@@ -15,7 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/client"
-	"waggle/internal/lib/sqlfs"
+	"waggle/internal/storage/sqlfs"
 	"waggle/pg"
 )
 

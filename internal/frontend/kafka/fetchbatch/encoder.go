@@ -8,7 +8,7 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/segment"
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/payload"
 	"waggle/internal/lib/poison"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/segment"
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/payload"
 )
 
 // randomBytes may return nil or an empty slice.

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"waggle/broker"
+	"waggle/internal/domain/audit"
 	"waggle/internal/frontend/kafka/group/state"
 	"waggle/internal/frontend/kafka/group/store"
-	"waggle/internal/lib/audit"
 )
 
 const (

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"waggle/internal/domain/tally"
 	"waggle/internal/frontend/kafka/group/state"
 	"waggle/internal/frontend/kafka/group/store"
-	"waggle/internal/lib/tally"
 )
 
 // heartbeatStall is how long the statement of heartbeats, which waits for no lock, may take without counting as an

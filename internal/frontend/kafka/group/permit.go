@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"waggle/internal/domain/grant"
 	"waggle/internal/frontend/kafka/group/state"
 	"waggle/internal/frontend/kafka/group/store"
-	"waggle/internal/lib/grant"
 )
 
 // AnyTopic stands for the topic in a missing grant, if the request does not tell it.

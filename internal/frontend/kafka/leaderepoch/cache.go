@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"waggle/internal/frontend/kafka/leaderepoch/store"
-	"waggle/internal/lib/migration"
+	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
 

@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"waggle/broker/segment"
+	"waggle/internal/domain/payload"
 	"waggle/internal/frontend/kafka/kafkatest"
 	"waggle/internal/frontend/kafka/produce"
 	"waggle/internal/lib/jsonscan"
-	"waggle/internal/lib/payload"
 )
 
 var codecs = []string{"none", "gzip", "snappy", "xerial", "lz4", "zstd", "zstd stream"}

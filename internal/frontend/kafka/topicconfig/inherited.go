@@ -5,8 +5,8 @@ import (
 	"strconv"
 
 	"waggle/broker"
-	"waggle/internal/lib/objectref"
-	"waggle/internal/lib/queuesize"
+	"waggle/internal/domain/queuesize"
+	"waggle/internal/storage/objectref"
 )
 
 // The operator's defaults can give a topic options that no mapped setting controls, but that contradict one: a size

@@ -12,12 +12,12 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/domain/keyset"
 	"waggle/internal/frontend/sqs"
 	"waggle/internal/frontend/sqs/access"
 	"waggle/internal/frontend/sqs/action"
 	"waggle/internal/frontend/sqs/protocol"
 	"waggle/internal/frontend/sqs/sqstest"
-	"waggle/internal/lib/keyset"
 	"waggle/internal/testkit/keytest"
 )
 

@@ -10,8 +10,8 @@ import (
 	sdk "github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/domain/keyset"
 	"waggle/internal/frontend/sqs/protocol"
-	"waggle/internal/lib/keyset"
 )
 
 func (l listener) withGrants(t *testing.T, grants ...string) *sdk.Client {

@@ -7,7 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"waggle/internal/lib/grant"
+	"waggle/internal/domain/grant"
 )
 
 // parseGrants reads the setting `grants` of a key. It drops the errors of package grant, which quote the file.

@@ -3,8 +3,8 @@ package action
 import (
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/domain/grant"
 	"waggle/internal/frontend/sqs/protocol"
-	"waggle/internal/lib/grant"
 )
 
 // resource is what an action checks against grants.

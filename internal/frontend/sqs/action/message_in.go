@@ -11,8 +11,8 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/segment"
+	"waggle/internal/domain/payload"
 	"waggle/internal/frontend/sqs/protocol"
-	"waggle/internal/lib/payload"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/segment"
+	"waggle/internal/domain/payload"
 	"waggle/internal/frontend/sqs/protocol"
-	"waggle/internal/lib/payload"
 )
 
 // A received message may come from any protocol, so everything in it is checked against the rules of SQS again.

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"waggle/broker/segment"
-	"waggle/internal/lib/payload"
+	"waggle/internal/domain/payload"
 )
 
 func TestEveryAllowedBodyComesBackUnchanged(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/domain/audit"
 	"waggle/internal/frontend/sqs/protocol"
-	"waggle/internal/lib/audit"
 )
 
 var errNoQueueName = protocol.MissingParameter.Errorf("the request must contain the parameter QueueName")

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"waggle/api/auth"
+	"waggle/internal/domain/grant"
 	"waggle/internal/frontend/sqs/action/store"
 	"waggle/internal/frontend/sqs/protocol"
-	"waggle/internal/lib/grant"
 )
 
 const maxListedQueues = 1000

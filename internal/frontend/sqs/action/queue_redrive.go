@@ -12,8 +12,8 @@ import (
 
 	"waggle/api/auth"
 	"waggle/broker"
+	"waggle/internal/domain/grant"
 	"waggle/internal/frontend/sqs/protocol"
-	"waggle/internal/lib/grant"
 )
 
 const (

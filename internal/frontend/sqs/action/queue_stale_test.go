@@ -8,8 +8,8 @@ import (
 
 	"waggle/broker"
 	"waggle/broker/wireid"
+	"waggle/internal/domain/switches"
 	"waggle/internal/frontend/sqs/protocol"
-	"waggle/internal/lib/switches"
 	"waggle/internal/testkit/featuretest"
 )
 

@@ -16,11 +16,11 @@ import (
 	"waggle/api/auth"
 	"waggle/broker"
 	"waggle/fault"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/grant"
 	"waggle/internal/feature"
 	"waggle/internal/feature/timer"
 	"waggle/internal/frontend/sqs/protocol"
-	"waggle/internal/lib/audit"
-	"waggle/internal/lib/grant"
 )
 
 // Config is what a Service is made of.

@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"waggle/broker"
+	"waggle/internal/domain/audit"
 	"waggle/internal/frontend/sqs/protocol"
-	"waggle/internal/lib/audit"
 )
 
 // changesQueue reports whether the action is an administrative change.

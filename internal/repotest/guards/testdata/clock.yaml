@@ -77,22 +77,22 @@
   package: internal/feature/cron
   test: TestRewind
 - name: an outbox row for a named time is released
-  file: internal/lib/usertable/store/end_waits_outbox.sql
+  file: internal/storage/usertable/store/end_waits_outbox.sql
   old: "\"created_at\" - interval '1 minute' and"
   new: "'-infinity' and"
-  package: internal/lib/usertable/store
+  package: internal/storage/usertable/store
   test: TestAnOutboxIsReleasedAfterAStepBack
 - name: the inbox rows of another source are released
-  file: internal/lib/usertable/store/end_waits_inbox.sql
+  file: internal/storage/usertable/store/end_waits_inbox.sql
   old: "m.\"source\" = $2"
   new: "$2::text is not null"
-  package: internal/lib/usertable/store
+  package: internal/storage/usertable/store
   test: TestAnInboxIsReleasedAfterAStepBack
 - name: an inbox claim is shortened
-  file: internal/lib/usertable/store/end_waits_inbox.sql
+  file: internal/storage/usertable/store/end_waits_inbox.sql
   old: " where ends <= now() limit"
   new: " limit"
-  package: internal/lib/usertable/store
+  package: internal/storage/usertable/store
   test: TestAnInboxIsReleasedAfterAStepBack
 - name: a purge follows the pushes to a partition from the future
   file: pg/sql/retention/empty_queue_page.sql

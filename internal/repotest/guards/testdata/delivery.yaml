@@ -62,7 +62,7 @@
   test: TestOnlyTheMessageThatKeepsExpiringIsDeadLettered
 
 - name: a busy key is read ahead without limit
-  file: internal/lib/jobinfo/jobinfo.go
+  file: internal/domain/jobinfo/jobinfo.go
   old: "waiting*fewShare <"
   new: "0 <"
   package: broker/internal/delivery

@@ -13,22 +13,22 @@
   test: TestACommitThatWasSentToASilentServerIsNotSpooled
 
 - name: a slow statement is taken for a silent server
-  file: internal/lib/pgconnect/watchdog.go
+  file: internal/storage/pgconnect/watchdog.go
   old: w.startHandshake(ctx, e)
   new: _ = ctx
-  package: internal/lib/pgconnect
+  package: internal/storage/pgconnect
   test: TestASlowStatementOnTheOnlyConnectionSucceeds
 
 - name: idle connections are probed
-  file: internal/lib/pgconnect/watchdog.go
+  file: internal/storage/pgconnect/watchdog.go
   old: e.waiting.Load() == 0
   new: 'false'
-  package: internal/lib/pgconnect
+  package: internal/storage/pgconnect
   test: TestIdleConnectionsAreNotProbed
 
 - name: a former server's silence stops requests to the current one
-  file: internal/lib/pgconnect/watchdog.go
+  file: internal/storage/pgconnect/watchdog.go
   old: w.current == nil || w.current == e
   new: 'true'
-  package: internal/lib/pgconnect
+  package: internal/storage/pgconnect
   test: TestAFormerServerFallsSilentWithoutAffectingTheCurrentOne

@@ -6,7 +6,7 @@
   test: TestAPartitionWithoutOpenMessagesIsReadAtTheLimit
 
 - name: waiting jobs use up maxOpen
-  file: internal/lib/jobinfo/jobinfo.go
+  file: internal/domain/jobinfo/jobinfo.go
   old: "const fewShare = 8"
   new: "const fewShare = 0"
   package: broker/internal/delivery

@@ -20,10 +20,10 @@
   test: TestDeliveryNamesThePartitionThatTheEffectiveLimitStops
 
 - name: an alert shows an encrypted key
-  file: internal/lib/health/open_limit.go
+  file: internal/domain/health/open_limit.go
   old: "case k.Encrypted:"
   new: "case false:"
-  package: internal/lib/health
+  package: internal/domain/health
   test: TestAStoppedPartitionIsNamedWithItsKeyAndLimit
 
 - name: a copy leaves cancellations behind

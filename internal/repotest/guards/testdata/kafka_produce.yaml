@@ -76,14 +76,14 @@
   test: TestRowsOfAKafkaTopicLastForItsProducers
 
 - name: an old epoch is accepted
-  file: internal/lib/sequence/history.go
+  file: internal/domain/sequence/history.go
   old: "case batch.Epoch < h.epoch:"
   new: "case false:"
   package: internal/frontend/kafka
   test: TestProducerSequencesAreCheckedOnEveryBroker
 
 - name: a new epoch starts anywhere
-  file: internal/lib/sequence/history.go
+  file: internal/domain/sequence/history.go
   old: "return expect(batch, 0)"
   new: "return expect(batch, batch.Sequence)"
   package: internal/frontend/kafka

@@ -15,10 +15,10 @@
   test: TestABodyLargerThanTheMemoryOutlivesItsRequest
 
 - name: a cancelled wait for memory counts as a failure
-  file: internal/lib/objectread/reader.go
+  file: internal/storage/objectread/reader.go
   old: "cmp.Or(ctx.Err(), errBusy)"
   new: "cmp.Or(errBusy)"
-  package: internal/lib/objectread
+  package: internal/storage/objectread
   test: TestLeavingAWaitForMemoryIsNoFailureOfTheStore
 
 - name: completions wait for the download of a leased message

@@ -55,8 +55,8 @@
   test: TestTheCheckNamesTheRemedyOfEachOperation
 
 - name: an unfinished upload is listed
-  file: internal/lib/objectstore/dirstore/dirstore.go
+  file: internal/storage/objectstore/dirstore/dirstore.go
   old: ' || path.Dir(name) == uploads'
   new: ''
-  package: internal/lib/objectstore/dirstore
+  package: internal/storage/objectstore/dirstore
   test: TestAnUnfinishedUploadIsHiddenAndRemovedLater

@@ -55,10 +55,10 @@
   test: TestRowsReachTheirTenantOnceAndInSequenceOrder
 
 - name: pruning deletes unsent rows
-  file: internal/lib/usertable/store/prune_outbox.sql
+  file: internal/storage/usertable/store/prune_outbox.sql
   old: '"state" = ''sent'''
   new: 'true'
-  package: internal/lib/usertable/store
+  package: internal/storage/usertable/store
   test: TestPruningAnOutboxRemovesOnlyOldSentRows
 
 - name: the scan keeps its bound after a failover
@@ -69,8 +69,8 @@
   test: TestSequenceNumbersThatAFailoverReusesAreRelayedInOrder
 
 - name: an inbox row is acknowledged before it is on disk
-  file: internal/lib/usertable/store/receive.sql
+  file: internal/storage/usertable/store/receive.sql
   old: "'off', 'on')"
   new: "'off', 'off')"
-  package: internal/lib/usertable/store
+  package: internal/storage/usertable/store
   test: TestAnInboxRowIsCommittedSynchronously

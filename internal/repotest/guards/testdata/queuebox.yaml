@@ -90,29 +90,29 @@
   test: TestAReplayIsDeliveredOnceThroughAKill
 
 - name: pruning trusts a stale updated_at
-  file: internal/lib/usertable/store/prune_inbox_by_update.sql
+  file: internal/storage/usertable/store/prune_inbox_by_update.sql
   old: 'greatest("created_at", "processed_at")'
   new: '"created_at"'
-  package: internal/lib/usertable/store
+  package: internal/storage/usertable/store
   test: TestPruningAnInboxCountsFromTheLastChange
 
 - name: pruning by updated_at deletes unfinished rows
-  file: internal/lib/usertable/store/prune_inbox_by_update.sql
+  file: internal/storage/usertable/store/prune_inbox_by_update.sql
   old: '"state" = ''processed'''
   new: 'true'
-  package: internal/lib/usertable/store
+  package: internal/storage/usertable/store
   test: TestPruningAnInboxCountsFromTheLastChange
 
 - name: pruning by updated_at deletes another source's rows
-  file: internal/lib/usertable/store/prune_inbox_by_update.sql
+  file: internal/storage/usertable/store/prune_inbox_by_update.sql
   old: '"source" = $2'
   new: '$2::text is not null'
-  package: internal/lib/usertable/store
+  package: internal/storage/usertable/store
   test: TestPruningAnInboxCountsFromTheLastChange
 
 - name: a correlation ID has any length
-  file: internal/lib/usertable/store/optional.go
+  file: internal/storage/usertable/store/optional.go
   old: 'len(kept) == maxCorrelationID'
   new: 'false'
-  package: internal/lib/usertable/store
+  package: internal/storage/usertable/store
   test: TestCorrelationIDsAreCleaned

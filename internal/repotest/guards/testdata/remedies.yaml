@@ -6,8 +6,8 @@
   test: TestRemediesWorkAsWritten
 
 - name: the commands of an alert act on the default tenant
-  file: internal/lib/health/queues.go
+  file: internal/domain/health/queues.go
   old: 'if OfTenant(id) == "" {'
   new: 'if true || OfTenant(id) == "" {'
-  package: internal/lib/health
+  package: internal/domain/health
   test: TestRemediesReachTheTenantAndTheOutbox

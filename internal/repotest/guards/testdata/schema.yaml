@@ -13,31 +13,31 @@
   test: TestCopiedLeaderRowDoesNotEndTheOriginalLeader
 
 - name: sessions of two installations have the same name
-  file: internal/lib/pgconnect/schema.go
+  file: internal/storage/pgconnect/schema.go
   old: name.Application(application)
   new: application
   package: pg
   test: TestStuckSessionsOfAnotherInstallationAreSpared
 
 - name: values are rewritten in the simple protocol
-  file: internal/lib/pgconnect/schema.go
+  file: internal/storage/pgconnect/schema.go
   old: settings.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
   new: ''
   package: pg
   test: TestStatementsAreRewrittenAndValuesAreNot
 
 - name: installations share their advisory locks
-  file: internal/lib/namespace/name.go
+  file: internal/storage/namespace/name.go
   old: n.String() + " " + purpose
   new: Default + " " + purpose
-  package: internal/lib/namespace
+  package: internal/storage/namespace
   test: TestOtherSchemaSharesNoName
 
 - name: a schema name may hold SQL
-  file: internal/lib/namespace/name.go
+  file: internal/storage/namespace/name.go
   old: '!wellFormed.MatchString(text)'
   new: 'false'
-  package: internal/lib/namespace
+  package: internal/storage/namespace
   test: TestParse
 
 - name: a broker that starts during an outage takes the identity of another schema

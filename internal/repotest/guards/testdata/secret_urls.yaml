@@ -18,10 +18,10 @@
   package: internal/lib/secreturl
   test: TestNoPartOfAPasswordIsShown
 - name: a failed connection is not masked
-  file: internal/lib/pgconnect/secrets.go
+  file: internal/storage/pgconnect/secrets.go
   old: "if mask.IsZero() {"
   new: "if true {"
-  package: internal/lib/pgconnect
+  package: internal/storage/pgconnect
   test: TestAFailedLookupNamesNoPartOfAPassword
 - name: an address is quoted with its credentials
   file: node/config_secrets.go

@@ -48,7 +48,7 @@
   test: TestAttributesMustFitAnSQSResponse
 
 - name: a compact push is read on for any count of attributes
-  file: internal/lib/compact/attributes.go
+  file: internal/domain/compact/attributes.go
   old: "count > MaxAttributes"
   new: "count > 1<<20"
   package: api

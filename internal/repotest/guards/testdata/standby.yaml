@@ -17,7 +17,7 @@
   package: pg
   test: TestWhatWritesNothingWaitsForTheStandby
 - name: a cancelled wait counts as a commit
-  file: internal/lib/pgconnect/parse.go
+  file: internal/storage/pgconnect/parse.go
   old: pool.ConnConfig.OnNotice = failUnreplicatedCommit
   new: _ = failUnreplicatedCommit
   package: pg

@@ -27,7 +27,7 @@
   test: TestRowsBehindABlockedBacklogRunInOrder
 
 - name: row-level security goes unreported
-  file: internal/lib/usertable/inspect/access.go
+  file: internal/storage/usertable/inspect/access.go
   old: '!found.RowSecurity'
   new: 'true'
   package: internal/feature/outbox

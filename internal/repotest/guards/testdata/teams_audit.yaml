@@ -55,14 +55,14 @@
   test: TestTrail
 
 - name: a change that was rolled back is logged
-  file: internal/lib/audit/stage.go
+  file: internal/domain/audit/stage.go
   old: "case err != nil:"
   new: "case false:"
   package: internal/feature/audittrail
   test: TestTrail
 
 - name: a batch commits without its audit entry
-  file: internal/lib/audit/stage.go
+  file: internal/domain/audit/stage.go
   old: "Insert(ctx, tx, r.work.state(Partial, staging.counts))"
   new: "Insert(ctx, tx)"
   package: internal/feature/audittrail

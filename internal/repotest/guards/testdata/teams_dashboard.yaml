@@ -27,17 +27,17 @@
   test: TestEveryWayToConsumeIsCounted
 
 - name: the counts of groups grow without bound
-  file: internal/lib/tally/tally.go
+  file: internal/domain/tally/tally.go
   old: "*used+bytes > maxBytes"
   new: "false"
-  package: internal/lib/tally
+  package: internal/domain/tally
   test: TestASheetIsBounded
 
 - name: one group's workers take all memory
-  file: internal/lib/tally/worker.go
+  file: internal/domain/tally/worker.go
   old: "len(s.workers[group]) >= maxWorkers || "
   new: ""
-  package: internal/lib/tally
+  package: internal/domain/tally
   test: TestASheetIsBounded
 
 - name: a search in dead letters reads any number of bytes

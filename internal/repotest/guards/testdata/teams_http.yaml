@@ -321,7 +321,7 @@
   test: TestGrantsConfineATeam
 
 - name: "names are LIKE patterns"
-  file: internal/lib/grant/like.go
+  file: internal/domain/grant/like.go
   old: "name = likeEscaper.Replace(name)"
   new: ""
   package: internal/granttest
@@ -335,22 +335,22 @@
   test: TestGrantsConfineATeam
 
 - name: "the group is ignored"
-  file: internal/lib/grant/set.go
+  file: internal/domain/grant/set.go
   old: "if group == \"\" || granted"
   new: "if true || granted"
-  package: internal/lib/grant
+  package: internal/domain/grant
   test: TestAGrantMeetsExactlyItsNeeds
 
 - name: "any number of grants"
-  file: internal/lib/grant/grant.go
+  file: internal/domain/grant/grant.go
   old: "len(texts) > MaxGrants"
   new: "false"
-  package: internal/lib/grant
+  package: internal/domain/grant
   test: TestAnInvalidGrantAllowsNothingAndIsExplained
 
 - name: "any length of a grant"
-  file: internal/lib/grant/grant.go
+  file: internal/domain/grant/grant.go
   old: "len(text) > MaxBytes"
   new: "false"
-  package: internal/lib/grant
+  package: internal/domain/grant
   test: TestAnInvalidGrantAllowsNothingAndIsExplained

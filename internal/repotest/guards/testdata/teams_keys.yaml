@@ -99,17 +99,17 @@
   test: TestRequestsCostNoStatementsOfTheirOwn
 
 - name: a revocation leaves the validity open
-  file: internal/lib/keyset/keyset.go
+  file: internal/domain/keyset/keyset.go
   old: "if after[hash] == nil {"
   new: "if after[hash] == nil && false {"
-  package: internal/lib/keyset
+  package: internal/domain/keyset
   test: TestValidityEndsWithItsSecret
 
 - name: an expiry leaves the validity open
-  file: internal/lib/keyset/keyset.go
+  file: internal/domain/keyset/keyset.go
   old: "time.Until(key.Until), made.end"
   new: "time.Until(key.Until), func() {}"
-  package: internal/lib/keyset
+  package: internal/domain/keyset
   test: TestValidityEndsWithItsSecret
 
 - name: an API key's tenant needs the tenant claim

@@ -92,7 +92,7 @@
   test: TestGrantsKeepGroupsApart
 
 - name: any consumer joins a group without topics
-  file: internal/lib/grant/named_group.go
+  file: internal/domain/grant/named_group.go
   old: "granted.group != \"*\""
   new: "true"
   package: internal/frontend/kafka

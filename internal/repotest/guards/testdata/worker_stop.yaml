@@ -1,18 +1,18 @@
 # An idle Go worker stops within a second, and strands no message.
 - name: a stop waits for a hung pop
-  file: internal/lib/winddown/winddown.go
+  file: client/internal/winddown/winddown.go
   old: "Grace = 800 * time.Millisecond"
   new: "Grace = time.Hour"
   package: client/worker
   test: TestAnIdleWorkerStopsWithinASecondOfAnyOutage
 - name: a poll outlasts the grace period
-  file: internal/lib/winddown/winddown.go
+  file: client/internal/winddown/winddown.go
   old: "Poll = 500 * time.Millisecond"
   new: "Poll = time.Second"
   package: client/worker
   test: TestAStopCancelsNoPollOfAHealthyBroker
 - name: a stop cancels arriving messages
-  file: internal/lib/winddown/winddown.go
+  file: client/internal/winddown/winddown.go
   old: " && !p.delivering.Load()"
   new: ""
   package: client/worker

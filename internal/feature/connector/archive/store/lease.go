@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/internal/feature"
-	"waggle/internal/lib/stamps"
+	"waggle/internal/storage/stamps"
 	"waggle/pg"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"waggle/internal/lib/sqlfs"
-	"waggle/internal/lib/stamps"
+	"waggle/internal/storage/sqlfs"
+	"waggle/internal/storage/stamps"
 	"waggle/pg"
 )
 

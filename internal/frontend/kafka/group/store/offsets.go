@@ -6,10 +6,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"waggle/internal/domain/audit"
 	"waggle/internal/feature/kafkatxn"
 	txnstore "waggle/internal/feature/kafkatxn/store"
 	"waggle/internal/frontend/kafka/group/state"
-	"waggle/internal/lib/audit"
 	"waggle/pg"
 )
 

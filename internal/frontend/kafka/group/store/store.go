@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype/zeronull"
 
 	"waggle/internal/frontend/kafka/group/state"
-	"waggle/internal/lib/sqlfs"
+	"waggle/internal/storage/sqlfs"
 	"waggle/pg"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"waggle/internal/lib/sqlfs"
+	"waggle/internal/storage/sqlfs"
 	"waggle/pg"
 )
 

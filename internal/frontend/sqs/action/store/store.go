@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/broker"
-	"waggle/internal/lib/sqlfs"
+	"waggle/internal/storage/sqlfs"
 	"waggle/pg"
 )
 
