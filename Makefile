@@ -3,6 +3,9 @@
 GO   ?= go
 ARGS ?=
 
+# gotestsum, gofumpt and staticcheck are pinned in the linter's module. The system tests are a module too, in test/.
+TOOL = $(GO) tool -modfile="$(CURDIR)/deploy/dev/lint/go.mod"
+
 # The PostgreSQL installations and the packages that test-postgres covers.
 PG          ?= $(patsubst %/bin/postgres,%,$(wildcard /usr/lib/postgresql/*/bin/postgres /usr/pgsql-*/bin/postgres))
 PG_PACKAGES ?= ./pg/... ./broker/... ./conformance
@@ -16,7 +19,7 @@ RACE := $(if $(shell command -v "$$($(GO) env CC)" 2>/dev/null),$(RACE_FLAGS))
 RACE_PACKAGES := ./api/... ./broker/... ./client/... ./internal/domain/... ./internal/lib/... ./internal/storage/... \
 	./leader ./mesh/...
 OTHER_PACKAGES = $(filter-out $(shell $(GO) list $(RACE_PACKAGES)),$(shell $(GO) list ./...))
-TEST_SHUFFLED  = $(GO) tool gotestsum --format pkgname-and-test-fails -- -vet=off -p 2 -shuffle=on -timeout 30m
+TEST_SHUFFLED  = $(TOOL) gotestsum --format pkgname-and-test-fails -- -vet=off -p 2 -shuffle=on -timeout 30m
 
 # By default, every process that is built with -race sleeps for a second before it exits.
 export GORACE ?= atexit_sleep_ms=0
@@ -50,42 +53,54 @@ compose-roll: build ## Upgrade a running compose cluster to WAGGLE_IMAGE, one br
 # Runs with the race detector stay on disk, where commits take real time.
 IN_MEMORY = $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 6000000 { print $$6 }')
 
+TEST_QUICK = WAGGLE_PGTEST_DIR=$(IN_MEMORY) $(TOOL) gotestsum --format pkgname-and-test-fails --hide-summary skipped \
+	--packages=./... -- -short -vet=off -p 4 -timeout 20m
+
 # A failed test is never rerun: a lost message or a data race may show only once.
 test: postgres ## Run the quick tests on a private PostgreSQL. FULL=1 runs all, with the race detector for the data plane and the Go client.
 ifeq ($(filter-out 0,$(FULL)),)
-	WAGGLE_PGTEST_DIR=$(IN_MEMORY) $(GO) tool gotestsum --format pkgname-and-test-fails --hide-summary skipped \
-		--packages=./... -- -short -vet=off -p 4 -timeout 20m
+	$(TEST_QUICK)
+	cd test && $(TEST_QUICK)
 	@echo "*** NOT INCLUDED: the race detector, slow tests and most tests with broker processes; run 'make test FULL=1'" >&2
 else
 	@$(if $(RACE),,echo '*** SKIPPED: the race detector, because there is no C compiler (install gcc)' >&2)
 	@WAGGLE_PGTEST_DIR=$(IN_MEMORY) $(TEST_SHUFFLED) $(OTHER_PACKAGES)
+	cd test && WAGGLE_PGTEST_DIR=$(IN_MEMORY) $(TEST_SHUFFLED) ./...
 	$(TEST_SHUFFLED) $(RACE) $(RACE_PACKAGES)
 endif
 	@echo "*** NOT INCLUDED: the test-* targets (see 'make help')" >&2
 
 test-race: postgres ## Run all tests with the race detector. Requires a C compiler.
 	$(TEST_SHUFFLED) $(RACE_FLAGS) ./...
+	cd test && $(TEST_SHUFFLED) $(RACE_FLAGS) ./...
 
-# internal/triptest is left to test-trips: with the race detector, its hundreds of clients starve the brokers.
+# test/triptest is left to test-trips: with the race detector, its hundreds of clients starve the brokers.
+TEST_LONG = WAGGLE_TEST_LONG=1 $(TOOL) gotestsum --format pkgname-and-test-fails -- $(RACE) -vet=off -p 1 -timeout 30m \
+	$$(grep -rl --include='*_test.go' --exclude-dir=test --exclude-dir=triptest 'longtest\.Require' . | xargs -n 1 dirname | sort -u)
+
 test-long: postgres ## Run the packages that have long scenarios, with those scenarios enabled.
-	WAGGLE_TEST_LONG=1 $(GO) tool gotestsum --format pkgname-and-test-fails -- $(RACE) -vet=off -p 1 -timeout 30m \
-		$$(grep -rl --include='*_test.go' --exclude-dir=triptest 'longtest\.Require' . | xargs -n 1 dirname | sort -u)
+	$(TEST_LONG)
+	cd test && $(TEST_LONG)
 
 # The packages that test-stress runs (by default, those with real brokers), how often, and beside how many busy processes.
-PACKAGES ?= ./broker ./node ./api ./internal/frontend/... ./internal/feature/... ./client/... ./engine/... ./cli ./leader ./conformance ./bench
+PACKAGES ?= ./broker ./node ./api ./internal/frontend/... ./internal/feature/... ./client/... ./engine/... ./cli ./leader ./conformance ./bench ./test/browsertest
 COUNT    ?= 3
 LOAD     ?= $(shell getconf _NPROCESSORS_ONLN)
 
+# $(call stress,MODULE,PACKAGES) repeats the tests of these packages, if there are any.
+stress = $(if $2,$(GO) test -C $1 $(RACE) -vet=off -p 1 -shuffle=on -count=$(COUNT) -timeout $$(($(COUNT) * 60))m \
+	-exec "'$(CURDIR)/deploy/dev/with-cpu-load.sh' '$(LOAD)'" $2 $(ARGS))
+
 test-stress: postgres ## Repeat tests beside CPU load, to find flaky ones: PACKAGES=./broker COUNT=3 LOAD=2. ARGS passes test flags.
 	@case '$(COUNT)' in ''|0*|*[!0-9]*) echo "COUNT is '$(COUNT)'; set it to a number of runs, 1 or more" >&2; exit 2;; esac
-	$(GO) test $(RACE) -vet=off -p 1 -shuffle=on -count=$(COUNT) -timeout $$(($(COUNT) * 60))m \
-		-exec "'$(CURDIR)/deploy/dev/with-cpu-load.sh' '$(LOAD)'" $(PACKAGES) $(ARGS)
+	$(call stress,.,$(filter-out ./test/%,$(PACKAGES)))
+	$(call stress,test,$(patsubst ./test/%,./%,$(filter ./test/%,$(PACKAGES))))
 
 test-guards: postgres ## Remove guards one at a time and check that a test fails for each. ONLY=kv selects a table.
-	WAGGLE_TEST_GUARDS=1 $(GO) test -count=1 -timeout 4h -v -run '^TestEveryChangeIsCaught$$/$(ONLY)' ./internal/repotest/guards $(ARGS)
+	WAGGLE_TEST_GUARDS=1 $(GO) test -C test -count=1 -timeout 4h -v -run '^TestEveryChangeIsCaught$$/$(ONLY)' ./repotest/guards $(ARGS)
 
 test-trips: postgres ## Count the database round trips of each message path on three brokers. ONLY=kafka selects a path.
-	WAGGLE_TEST_LONG=1 $(GO) test -count=1 -timeout 30m -v -run '/$(if $(ONLY),^$(ONLY)$$)' ./internal/triptest
+	WAGGLE_TEST_LONG=1 $(GO) test -C test -count=1 -timeout 30m -v -run '/$(if $(ONLY),^$(ONLY)$$)' ./triptest
 
 test-modules: postgres ## Vet and test the separate modules deploy/kubernetes and bench/peers.
 	$(GO) -C deploy/kubernetes vet .
@@ -112,7 +127,7 @@ test-connectors: postgres ## Test the connectors against real servers and webhoo
 
 test-proxies: postgres ## Test the documented proxy configurations and Varnish. Installs the proxies.
 	programs=$$(deploy/dev/ensure-proxies.sh) && PATH=$$programs:$$PATH \
-		WAGGLE_TEST_PROXIES=1 $(GO) test -count=1 -v ./internal/proxytest
+		WAGGLE_TEST_PROXIES=1 $(GO) test -C test -count=1 -v ./proxytest
 
 test-kafka: postgres ## Test real Kafka clients, the snippets of docs/clients/kafka.md and franz-go's own suite. Installs the clients.
 	@deploy/dev/ensure-kafka-clients.sh
@@ -136,18 +151,18 @@ test-failover: postgres ## Test database failovers under audited load: a synchro
 test-restore: postgres ## Restore the database in each way under audited load. ONLY=cold_copy/direct selects; PROGRAM=PATH tests another build.
 	pgbouncer=$$(deploy/dev/ensure-pgbouncer.sh) && PATH=$$pgbouncer:$$PATH \
 		WAGGLE_TEST_RESTORE=1 WAGGLE_TEST_RESTORE_PROGRAM='$(abspath $(PROGRAM))' \
-		$(GO) test -count=1 -timeout 60m -v -run '^TestRestore$$/$(ONLY)' ./internal/restoretest
+		$(GO) test -C test -count=1 -timeout 60m -v -run '^TestRestore$$/$(ONLY)' ./restoretest
 
 test-objects: postgres ## Test tiered storage under faults, on a mock and on SeaweedFS. ONLY=mock/outage selects.
 	@deploy/dev/ensure-seaweedfs.sh
-	WAGGLE_TEST_OBJECTS=1 WAGGLE_TEST_CONNECTORS=1 $(GO) test -count=1 -timeout 30m -parallel 6 -v \
-		-run '^TestScenarios$$/$(ONLY)' ./internal/objecttest
+	WAGGLE_TEST_OBJECTS=1 WAGGLE_TEST_CONNECTORS=1 $(GO) test -C test -count=1 -timeout 30m -parallel 6 -v \
+		-run '^TestScenarios$$/$(ONLY)' ./objecttest
 
 test-postgres: ## Run the pg, broker and conformance tests on each installation in PG="/usr/lib/postgresql/17 ...". ARGS passes test flags.
 	@deploy/dev/each-postgres.sh "$(PG)" $(GO) test -vet=off -count=1 -p 2 -timeout 20m $(PG_PACKAGES) $(ARGS)
 
 test-upgrade: postgres ## Upgrade and roll back under load from each release in deploy/test/releases.
-	WAGGLE_TEST_UPGRADE=1 $(GO) tool gotestsum --format standard-verbose --packages=./node -- -count=1 -timeout 30m -run '^TestUpgrade$$'
+	WAGGLE_TEST_UPGRADE=1 $(TOOL) gotestsum --format standard-verbose --packages=./node -- -count=1 -timeout 30m -run '^TestUpgrade$$'
 
 # Measured without the race detector: the numbers are promises about the program.
 test-leader: postgres ## Measure leader failover times and run the election soak test. Requires an idle machine.
@@ -155,19 +170,22 @@ test-leader: postgres ## Measure leader failover times and run the election soak
 	WAGGLE_TEST_LEADER=1 $(GO) test $(RACE) -count=1 -timeout 10m -v -run 'TestLeadersInALongBadTime' ./leader
 
 check: ## Formatting, vet, staticcheck, golangci-lint on new lines, tidy module file, import directions.
-	@unformatted=$$($(GO) tool gofumpt -l .) || exit 1; \
-		if [ -n "$$unformatted" ]; then echo "not formatted, run '$(GO) tool gofumpt -w .':"; echo "$$unformatted"; exit 1; fi
+	@unformatted=$$($(TOOL) gofumpt -l .) || exit 1; \
+		if [ -n "$$unformatted" ]; then echo "not formatted, run '$(GO) tool -modfile=deploy/dev/lint/go.mod gofumpt -w .':"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet ./...
-	$(GO) tool staticcheck ./...
+	$(GO) vet -C test ./...
+	$(TOOL) staticcheck ./...
+	cd test && $(TOOL) staticcheck ./...
 	GO="$(GO)" deploy/dev/lint/run.sh
 	$(GO) mod tidy -diff
-	$(GO) test -count=1 -run 'TestImports|TestTableHasNoCycle|TestPackageNamesSayWhatIsInside|TestOnlyPgHoldsSQL' ./internal/repotest
+	$(GO) -C test mod tidy -diff
+	$(GO) test -C test -count=1 -run 'TestImports|TestTableHasNoCycle|TestPackageNamesSayWhatIsInside|TestOnlyPgHoldsSQL' ./repotest
 
 # One package at a time, because two of them write to the same page.
 docs: postgres ## Rewrite the generated pages and tables of the manual from the code.
 	$(GO) test -vet=off ./codes ./doctor -run '^TestDocument$$' -update
 	UPDATE_DOCS=1 $(GO) test -vet=off -count=1 -p 1 ./broker/internal/options ./api ./cli -run '^TestReferenceOf'
-	UPDATE_DOCS=1 WAGGLE_TEST_LONG=1 $(GO) test -vet=off ./internal/repotest -update -update-docs \
+	UPDATE_DOCS=1 WAGGLE_TEST_LONG=1 $(GO) test -C test -vet=off ./repotest -update -update-docs \
 		-run '^TestReferenceOf|^TestTheGridsOf|^TestAlertRules$$/the_documents'
 
 # How long each target is fuzzed, and which packages' targets.
@@ -180,9 +198,9 @@ fuzz: ## Fuzz every target for FUZZTIME (30s). IN=./api/... selects packages. Fa
 bench: build postgres ## Benchmark push and drain. ARGS selects other scenarios.
 	bin/waggle bench budget $(or $(ARGS),--rows push1 --rows push1wide --rows push100 --rows drain100)
 
-bench-objects: postgres ## Measure the targets of tiered storage. ONLY=Consumer selects; ARGS: see internal/objecttest/doc.go.
+bench-objects: postgres ## Measure the targets of tiered storage. ONLY=Consumer selects; ARGS: see test/objecttest/doc.go.
 	@deploy/dev/ensure-seaweedfs.sh
-	WAGGLE_TEST_CONNECTORS=1 $(GO) test -timeout 60m -run '^$$' -bench '.*$(ONLY)' -benchtime 1x ./internal/objecttest $(ARGS)
+	WAGGLE_TEST_CONNECTORS=1 $(GO) test -C test -timeout 60m -run '^$$' -bench '.*$(ONLY)' -benchtime 1x ./objecttest $(ARGS)
 
 bench-kafka-java: postgres ## Compare with Apache Kafka, using its performance tools. BASELINE=PATH adds another build; ARGS: see docs/reference/kafka.md.
 	WAGGLE_TEST_KAFKA_JAVA=1 $(GO) test ./internal/frontend/kafka/javatest -run '^$$' -bench PerfTools -benchtime 1x \

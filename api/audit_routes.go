@@ -12,7 +12,7 @@ import (
 )
 
 // messagePaths are the busiest routes of the data plane, which are spared the allocations for an actor. Package
-// internal/audittest classifies every route.
+// test/audittest classifies every route.
 var messagePaths = []string{
 	"/api/v1/push", "/api/v1/ack", "/api/v1/ack/batch", "/api/v1/transaction", "/api/v1/lease/:leaseId/extend",
 	"/api/v1/fetch", "/api/v1/kv", "/api/v1/kv/:ns/:key", "/api/v1/timers", "/api/v1/ephemeral/push",

@@ -8,7 +8,7 @@ type routeResource func(*exchange) error
 const groupOfQueue = "/api/v1/consumer-groups/:group/queues/:queue"
 
 // routeResources declares what each route of a tenant touches. Any other route is closed to grants. The walk in
-// internal/granttest needs a case for every entry.
+// test/granttest needs a case for every entry.
 var routeResources = map[string]routeResource{
 	// Messages.
 	"POST /api/v1/push":                                 inHandler,

@@ -18,19 +18,19 @@ test-clients: build postgres client-tools ## Test the TypeScript and Python clie
 	cd clients/python && $(WITH_BROKERS) $(PYTHON_TOOLS)/pytest -q
 	cd clients/python && $(WITH_BROKERS) ../../bin/clients/oldest/bin/pytest -q
 	$(WITH_BROKERS) deploy/test/install-clients.sh
-	WAGGLE_TEST_CLIENTS=1 $(GO) test -count=1 -timeout 15m ./internal/clienttest
+	WAGGLE_TEST_CLIENTS=1 $(GO) test -C test -count=1 -timeout 15m ./clienttest
 
 test-manual: postgres client-tools ## Follow the tutorial and the job recipes in Go, TypeScript and Python. Installs their packages.
-	PATH="$(PYTHON_TOOLS):$$PATH" WAGGLE_TEST_MANUAL=1 $(GO) test -count=1 -timeout 15m \
-		-run '^TestThe(Tutorial|Recipes|ConceptsAndRecipes|ManualShows)' ./internal/repotest $(ARGS)
+	PATH="$(PYTHON_TOOLS):$$PATH" WAGGLE_TEST_MANUAL=1 $(GO) test -C test -count=1 -timeout 15m \
+		-run '^TestThe(Tutorial|Recipes|ConceptsAndRecipes|ManualShows)' ./repotest $(ARGS)
 
 test-frameworks: build postgres client-tools ## Test these clients in real web servers, bundlers and ORMs. Installs them.
 	$(WITH_BROKERS) deploy/test/typescript-frameworks.sh
 	$(WITH_BROKERS) deploy/test/python-frameworks.sh
 
 test-client-guards: build postgres client-tools ## The same as test-guards for these clients. ONLY=python selects tables.
-	WAGGLE_TEST_GUARDS=1 $(WITH_BROKERS) $(GO) test -count=1 -timeout 90m -v \
-		-run '^TestEveryClientChangeIsCaught$$/$(ONLY)' ./internal/repotest/guards $(ARGS)
+	WAGGLE_TEST_GUARDS=1 $(WITH_BROKERS) $(GO) test -C test -count=1 -timeout 90m -v \
+		-run '^TestEveryClientChangeIsCaught$$/$(ONLY)' ./repotest/guards $(ARGS)
 
 FUZZSECONDS ?= 30
 
@@ -39,4 +39,4 @@ fuzz-clients: build postgres client-tools ## Fuzz each parser of these clients f
 	cd clients/python && WAGGLE_FUZZ_SECONDS=$(FUZZSECONDS) $(WITH_BROKERS) $(PYTHON_TOOLS)/pytest -q -k fuzz
 
 bench-clients: postgres client-tools ## Benchmark the workers and producers of all three languages.
-	WAGGLE_TEST_CLIENTS=1 $(GO) test -run xxx -bench . -benchtime 1x -timeout 30m ./internal/clienttest
+	WAGGLE_TEST_CLIENTS=1 $(GO) test -C test -run xxx -bench . -benchtime 1x -timeout 30m ./clienttest

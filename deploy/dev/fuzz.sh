@@ -9,7 +9,7 @@ grep -rl '^func Fuzz' --include='*_test.go' "$@" | sort | while read -r file; do
 	for target in $(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\)(.*/\1/p' "$file"); do
 		echo "$target in $(dirname "$file"), $time"
 		# Go's fuzzer may report its own deadline as a failure, without an input that fails.
-		if ! ${GO:-go} test "./$(dirname "$file")" -run '^$' -fuzz "^$target\$" -fuzztime "$time" >"$out" 2>&1 &&
+		if ! ${GO:-go} test -C "$(dirname "$file")" -run '^$' -fuzz "^$target\$" -fuzztime "$time" >"$out" 2>&1 &&
 			! { grep -q 'context deadline exceeded' "$out" && ! grep -q 'Failing input' "$out"; }; then
 			cat "$out"
 			exit 1

@@ -226,7 +226,7 @@ if docker image inspect "$grafana" >/dev/null 2>&1; then
 	await "Grafana has the dashboard" grafana_has_the_dashboard
 else
 	echo '*** LEFT OUT: Grafana, whose image cannot be had. Only the files that it would read are checked.' >&2
-	go test -count=1 -run '^TestGrafana' ./internal/repotest
+	go test -C test -count=1 -run '^TestGrafana' ./repotest
 	COMPOSE="$observed -f deploy/test/without-grafana.yml"
 	$COMPOSE up -d
 fi

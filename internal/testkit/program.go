@@ -68,11 +68,11 @@ func Path(t testing.TB, name string) string {
 }
 
 func findModuleRoot() (string, error) {
-	moduleFile, err := exec.Command("go", "env", "GOMOD").Output()
+	folder, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "waggle").Output()
 	if err != nil {
 		return "", fmt.Errorf("find the module: %w", err)
 	}
-	return filepath.Dir(strings.TrimSpace(string(moduleFile))), nil
+	return strings.TrimSpace(string(folder)), nil
 }
 
 // buildProgram builds to a path that all packages of a checkout share, because the go command skips linking when its
@@ -99,6 +99,7 @@ func buildProgram() (string, error) {
 
 	shared := filepath.Join(sharedFolder, "waggle")
 	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", shared, "waggle")
+	build.Dir = root
 	if output, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build the program: %w\n%s", err, output)
 	}

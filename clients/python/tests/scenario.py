@@ -1,6 +1,6 @@
 """The Python subjects of the scenarios: scenario.py asyncio|blocking OPTIONS.
 
-internal/clienttest describes the protocol.
+test/clienttest describes the protocol.
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-// The fixed steps of the scenarios' Use command. internal/clienttest describes them.
+// The fixed steps of the scenarios' Use command. test/clienttest describes them.
 import { InboxWorker } from "waggle/inbox";
 import { Outbox } from "waggle/outbox";
 import { RecordingClient, runHandler } from "waggle/testing";

@@ -1,4 +1,4 @@
-// The TypeScript subject of the scenarios. internal/clienttest describes its protocol.
+// The TypeScript subject of the scenarios. test/clienttest describes its protocol.
 import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -11,4 +11,17 @@ base=$(deploy/test/find-release.sh 0.3.0 "$(awk '$1 == "0.3.0" { print $2 }' dep
 
 "${GO:-go}" -C deploy/dev/lint build -buildvcs=false -o ../../../bin/ \
 	github.com/golangci/golangci-lint/v2/cmd/golangci-lint
-exec bin/golangci-lint run --new-from-rev "$base" "$@"
+
+# A temporary workspace lets one run cover both modules. A separate run in test/ would see only that folder's history,
+# and take every file that was moved there for new.
+workspace=$(mktemp -d)
+trap 'rm -rf "$workspace"' EXIT
+export GOWORK="$workspace/go.work"
+"${GO:-go}" work init "$PWD" "$PWD/test"
+
+# By default, git stops looking for moved files when there are many.
+settings=${GIT_CONFIG_COUNT:-0}
+export "GIT_CONFIG_KEY_$settings=diff.renameLimit" "GIT_CONFIG_VALUE_$settings=0" GIT_CONFIG_COUNT=$((settings + 1))
+
+[ $# -gt 0 ] || set -- ./... ./test/...
+bin/golangci-lint run --new-from-rev "$base" "$@"

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	natsserver "github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/assert"
@@ -19,6 +18,7 @@ import (
 
 	"waggle/client"
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/natstest"
 	"waggle/pg/pgtest"
 )
 
@@ -218,15 +218,10 @@ destinations:
 
 // startNATSWithToken starts a server that takes only the token "secret", and has the stream s.
 func startNATSWithToken(t *testing.T) (string, jetstream.Stream) {
-	server, err := natsserver.NewServer(&natsserver.Options{
-		Host: "127.0.0.1", Port: -1, JetStream: true, StoreDir: t.TempDir(), NoSigs: true, Authorization: "secret",
-	})
-	require.NoError(t, err)
+	server := natstest.New(t, "authorization {token: secret}")
 	server.Start()
-	t.Cleanup(server.Shutdown)
-	require.True(t, server.ReadyForConnections(testkit.Timeout))
 
-	conn, err := nats.Connect(server.ClientURL(), nats.Token("secret"))
+	conn, err := nats.Connect(server.URL(), nats.Token("secret"))
 	require.NoError(t, err)
 	t.Cleanup(conn.Close)
 	js, err := jetstream.New(conn)
@@ -234,5 +229,5 @@ func startNATSWithToken(t *testing.T) (string, jetstream.Stream) {
 
 	stream, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "s"})
 	require.NoError(t, err)
-	return server.ClientURL(), stream
+	return server.URL(), stream
 }

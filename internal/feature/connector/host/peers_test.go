@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	natsserver "github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -17,6 +16,7 @@ import (
 	"waggle/client"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
+	"waggle/internal/testkit/natstest"
 	"waggle/internal/testkit/rabbittest"
 	"waggle/pg/pgtest"
 )
@@ -86,16 +86,13 @@ destinations: {out: {type: %[1]s, queue: out, ratePerSecond: 100, timeoutMs: 300
 }
 
 func natsPeer(t *testing.T) connectorPeer {
-	port, dir := peerPort(t), t.TempDir()
-	url := fmt.Sprint("nats://127.0.0.1:", port)
+	server := natstest.New(t, "")
+	url := server.URL()
 	return connectorPeer{
 		source: fmt.Sprintf("servers: %q, stream: s, durable: d", url), destination: fmt.Sprintf("servers: %q, subject: s", url),
 		start: func() func() {
-			server, err := natsserver.NewServer(&natsserver.Options{Host: "127.0.0.1", Port: port, JetStream: true, StoreDir: dir, NoSigs: true})
-			require.NoError(t, err)
 			server.Start()
-			require.True(t, server.ReadyForConnections(testkit.Timeout))
-			return server.Shutdown
+			return server.Stop
 		},
 		prepare: func(body []byte) {
 			conn, err := nats.Connect(url)

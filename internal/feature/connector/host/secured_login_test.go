@@ -13,7 +13,6 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 	natsjwt "github.com/nats-io/jwt/v2"
-	natsserver "github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 	"github.com/stretchr/testify/assert"
@@ -68,24 +67,22 @@ func TestNATSWithCredentialsFilesAndSeeds(t *testing.T) {
 	system, account := newNATSKey(t, nkeys.PrefixByteAccount), newNATSKey(t, nkeys.PrefixByteAccount)
 	claims := natsjwt.NewAccountClaims(account.public)
 	claims.Limits.DiskStorage = natsjwt.NoLimit
-	accounts := &natsserver.MemAccResolver{}
-	require.NoError(t, accounts.Store(account.public, operator.issue(t, claims)))
-	require.NoError(t, accounts.Store(system.public, operator.issue(t, natsjwt.NewAccountClaims(system.public))))
+	settings := fmt.Sprintf("operator: %q, system_account: %s, resolver: MEMORY, resolver_preload {%s: %q, %s: %q}",
+		operator.issue(t, natsjwt.NewOperatorClaims(operator.public)), system.public,
+		account.public, operator.issue(t, claims),
+		system.public, operator.issue(t, natsjwt.NewAccountClaims(system.public)))
 
 	var f securedFile
 	file := account.credentialsFile(t)
-	options := &natsserver.Options{
-		TrustedKeys: []string{operator.public}, AccountResolver: accounts, SystemAccount: system.public,
-	}
-	keys := startSecuredNATS(t, options, nats.UserCredentials(file))
+	keys := startSecuredNATS(t, settings, nats.UserCredentials(file))
 	f.source("from-file", keys+", stream: s, durable: d, credentialsFile: "+file)
 	f.destination("to-file", keys+", subject: s, credentialsFile: "+file)
 	foreign := newNATSKey(t, nkeys.PrefixByteAccount).credentialsFile(t)
 	f.failing("foreign", keys+", subject: s, credentialsFile: "+foreign, "cannot log in.*credentialsFile")
 
 	user := newNATSKey(t, nkeys.PrefixByteUser)
-	options = &natsserver.Options{Nkeys: []*natsserver.NkeyUser{{Nkey: user.public}}}
-	keys = startSecuredNATS(t, options, nats.Nkey(user.public, user.Sign)) + ", nkeySeed: " + string(user.seed)
+	settings = fmt.Sprintf("authorization {timeout: 30, users: [{nkey: %s}]}", user.public)
+	keys = startSecuredNATS(t, settings, nats.Nkey(user.public, user.Sign)) + ", nkeySeed: " + string(user.seed)
 	f.source("from-seed", keys+", stream: s, durable: d")
 	f.destination("to-seed", keys+", subject: s")
 	f.run(t)

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	natsserver "github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/stretchr/testify/assert"
@@ -22,6 +21,7 @@ import (
 	"waggle/client"
 	"waggle/internal/testkit"
 	"waggle/internal/testkit/certtest"
+	"waggle/internal/testkit/natstest"
 	"waggle/internal/testkit/rabbittest"
 	"waggle/pg/pgtest"
 )
@@ -134,32 +134,30 @@ func TestHTTPWithMutualTLS(t *testing.T) {
 }
 
 // startSecuredNATS starts a server with the stream s, which takes the subject s.
-func startSecuredNATS(t *testing.T, options *natsserver.Options, login ...nats.Option) string {
-	options.Host, options.Port, options.NoSigs = "127.0.0.1", -1, true
-	options.JetStream, options.StoreDir = true, t.TempDir()
-	options.TLSTimeout, options.AuthTimeout = 30, 30
-	server, err := natsserver.NewServer(options)
-	require.NoError(t, err)
+func startSecuredNATS(t *testing.T, settings string, login ...nats.Option) string {
+	server := natstest.New(t, "authorization {timeout: 30}\n"+settings)
 	server.Start()
-	t.Cleanup(server.Shutdown)
-	require.True(t, server.ReadyForConnections(testkit.Timeout))
 
-	conn, err := nats.Connect("", append(login, nats.InProcessServer(server), nats.Timeout(testkit.Timeout))...)
+	conn, err := nats.Connect(server.URL(), append(login, nats.Timeout(testkit.Timeout))...)
 	require.NoError(t, err)
 	defer conn.Close()
 	js, err := conn.JetStream()
 	require.NoError(t, err)
 	_, err = js.AddStream(&nats.StreamConfig{Name: "s", Subjects: []string{"s"}})
 	require.NoError(t, err)
-	return fmt.Sprintf("type: nats, servers: 'nats://%s'", server.Addr())
+	return fmt.Sprintf("type: nats, servers: '%s'", server.URL())
 }
 
 func TestNATSWithMutualTLS(t *testing.T) {
 	t.Parallel()
 	authority := certtest.NewAuthority(t)
 	valid := tlsBlock(authority, authority.Issue("waggle"))
-	keys := startSecuredNATS(t, &natsserver.Options{TLSConfig: authority.MutualTLS(authority.Issue(securedName))})
-	plaintext := startSecuredNATS(t, &natsserver.Options{})
+	own := authority.Issue(securedName)
+	settings := fmt.Sprintf("tls {cert_file: %q, key_file: %q, ca_file: %q, verify: true, timeout: 30}",
+		own.CertFile, own.KeyFile, authority.CertFile)
+	keys := startSecuredNATS(t, settings, nats.Secure(&tls.Config{ServerName: securedName}),
+		nats.RootCAs(authority.CertFile), nats.ClientCert(own.CertFile, own.KeyFile))
+	plaintext := startSecuredNATS(t, "")
 
 	var f securedFile
 	f.source("back", keys+", stream: s, durable: d"+valid)

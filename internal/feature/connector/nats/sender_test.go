@@ -57,7 +57,7 @@ func TestSendErrorsNameTheirCause(t *testing.T) {
 	wrong.Password = "wrong"
 	stopped := newServer(t)
 	unreachable := stopped.connection()
-	stopped.Shutdown()
+	stopped.Stop()
 
 	for want, sender := range map[string]connector.Sender{
 		"check username and password":          openSender(t, wrong, "s.a"),
@@ -91,9 +91,8 @@ func TestAPasswordThatChangesLaterIsNamed(t *testing.T) {
 	sender := openSender(t, server.connection(), "s.a")
 	require.NoError(t, sender.Send(t.Context(), connector.Message{ID: "1"}))
 
-	changed := server.options.Clone()
-	changed.Users[1].Password = "changed"
-	require.NoError(t, server.ReloadOptions(changed))
+	server.Configure(accounts("changed"))
+	server.administer("RELOAD", "")
 	awaitSendError(t, sender, nats.ErrAuthorization)
 }
 

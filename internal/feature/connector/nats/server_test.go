@@ -2,41 +2,57 @@ package nats
 
 import (
 	"context"
-	"net"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
-	natsserver "github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/feature/connector"
+	"waggle/internal/testkit/natstest"
 )
 
 const testTimeout = time.Minute
 
 // testServer is a NATS server with the stream s, which takes the subjects s.>.
 type testServer struct {
-	*natsserver.Server
-	t       *testing.T
-	options *natsserver.Options
-	js      jetstream.JetStream
+	*natstest.Server
+	t  *testing.T
+	js jetstream.JetStream
+}
+
+// accounts returns the server's settings, given the password of the user waggle and the subjects that it is denied.
+func accounts(password string, denied ...string) string {
+	var quoted []string
+	for _, subject := range denied {
+		quoted = append(quoted, strconv.Quote(subject))
+	}
+
+	return fmt.Sprintf(`
+		system_account: system
+		accounts {
+			system {users: [{user: system, password: system}]}
+			application {
+				jetstream: enabled
+				users: [
+					{user: admin, password: admin}
+					{user: waggle, password: %q, permissions: {publish: {deny: [%s]}}}
+				]
+			}
+		}`, password, strings.Join(quoted, ", "))
 }
 
 // newServer denies the user waggle to publish to the given subjects.
 func newServer(t *testing.T, denied ...string) *testServer {
-	permissions := &natsserver.Permissions{Publish: &natsserver.SubjectPermission{Deny: denied}}
-	s := &testServer{t: t, options: &natsserver.Options{
-		Host: "127.0.0.1", Port: -1, JetStream: true, StoreDir: t.TempDir(), NoSigs: true,
-		Users: []*natsserver.User{
-			{Username: "admin", Password: "admin"},
-			{Username: "waggle", Password: "secret", Permissions: permissions},
-		},
-	}}
-	s.start()
+	s := &testServer{t: t, Server: natstest.New(t, accounts("secret", denied...))}
+	s.Start()
 
-	conn, err := nats.Connect(s.ClientURL(), nats.UserInfo("admin", "admin"))
+	conn, err := nats.Connect(s.URL(), nats.UserInfo("admin", "admin"))
 	require.NoError(t, err)
 	t.Cleanup(conn.Close)
 
@@ -46,15 +62,28 @@ func newServer(t *testing.T, denied ...string) *testServer {
 	return s
 }
 
-func (s *testServer) start() {
-	var err error
-	s.Server, err = natsserver.NewServer(s.options.Clone())
+// administer sends a request to the server's system API, and returns the data of the response.
+func (s *testServer) administer(operation, request string) json.RawMessage {
+	conn, err := nats.Connect(s.URL(), nats.UserInfo("system", "system"), nats.Timeout(testTimeout))
+	require.NoError(s.t, err)
+	defer conn.Close()
+
+	subject := "$SYS.REQ.SERVER." + conn.ConnectedServerId() + "." + operation
+	message, err := conn.Request(subject, []byte(request), testTimeout)
 	require.NoError(s.t, err)
 
-	s.Start()
-	s.t.Cleanup(s.Shutdown)
-	require.True(s.t, s.ReadyForConnections(testTimeout))
-	s.options.Port = s.Addr().(*net.TCPAddr).Port
+	var response struct{ Data, Error json.RawMessage }
+	require.NoError(s.t, json.Unmarshal(message.Data, &response))
+	require.Empty(s.t, string(response.Error))
+	return response.Data
+}
+
+// disconnect closes a connection of the user waggle.
+func (s *testServer) disconnect() {
+	var list struct{ Connections []struct{ CID int } }
+	require.NoError(s.t, json.Unmarshal(s.administer("CONNZ", `{"user": "waggle"}`), &list))
+	require.NotEmpty(s.t, list.Connections)
+	s.administer("KICK", fmt.Sprintf(`{"cid": %d}`, list.Connections[0].CID))
 }
 
 func (s *testServer) putStream(config jetstream.StreamConfig) {
@@ -80,7 +109,7 @@ func (s *testServer) publish(subject, body string) {
 }
 
 func (s *testServer) connection() connector.Connection {
-	return connector.Connection{Servers: connector.Secret(s.ClientURL()), Username: "waggle", Password: "secret"}
+	return connector.Connection{Servers: connector.Secret(s.URL()), Username: "waggle", Password: "secret"}
 }
 
 func (s *testServer) source(filter string) *connector.Source {

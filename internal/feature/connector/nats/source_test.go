@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	natsserver "github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/stretchr/testify/require"
@@ -220,7 +219,7 @@ func TestASourceThatCannotReceiveSaysWhy(t *testing.T) {
 	tomorrow := time.Now().Add(24 * time.Hour)
 	for want, arrange := range map[string]func(*testServer, *connector.Source){
 		"check username and password": func(_ *testServer, s *connector.Source) { s.Password = "wrong" },
-		"cannot connect to NATS":      func(server *testServer, _ *connector.Source) { server.Shutdown() },
+		"cannot connect to NATS":      func(server *testServer, _ *connector.Source) { server.Stop() },
 		"the stream does not exist":   func(_ *testServer, s *connector.Source) { s.Stream = "misspelled" },
 		"none of the stream's":        func(_ *testServer, s *connector.Source) { s.FilterSubject = "z.a" },
 		"paused": func(server *testServer, _ *connector.Source) {
@@ -252,9 +251,7 @@ func TestAWaitingSourceNamesALostConnection(t *testing.T) {
 	source := start(t, server.source(""))
 	require.Eventually(t, func() bool { return server.durable().NumWaiting > 0 }, testTimeout, time.Millisecond)
 
-	connections, err := server.Connz(&natsserver.ConnzOptions{User: "waggle"})
-	require.NoError(t, err)
-	require.NoError(t, server.DisconnectClientByID(connections.Conns[0].Cid))
+	server.disconnect()
 
 	<-source.ended
 	require.ErrorIs(t, source.err, nats.ErrConnectionClosed)
@@ -299,9 +296,24 @@ func TestOverlapAgreesWithTheServer(t *testing.T) {
 		return strings.Join(append(tokens, []string{"a", "b", "*", ">"}[random.IntN(4)]), ".")
 	}
 
+	pairs := map[string][]string{}
 	for range 2000 {
-		a, b := pattern(), pattern()
-		require.Equal(t, natsserver.SubjectsCollide(a, b), overlap(a, b), "%s and %s", a, b)
+		a := pattern()
+		pairs[a] = append(pairs[a], pattern())
+	}
+
+	// The server finds a stream by any pattern that overlaps its subjects. The prefix avoids the server's own subjects.
+	server := newServer(t)
+	for a, others := range pairs {
+		server.putStream(jetstream.StreamConfig{Name: "s", Subjects: []string{"s." + a}})
+		for _, b := range others {
+			_, err := server.js.StreamNameBySubject(t.Context(), "s."+b)
+			if overlap(a, b) {
+				require.NoError(t, err, "%s and %s", a, b)
+			} else {
+				require.ErrorIs(t, err, jetstream.ErrStreamNotFound, "%s and %s", a, b)
+			}
+		}
 	}
 }
 

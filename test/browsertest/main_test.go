@@ -1,0 +1,9 @@
+package browsertest_test
+
+import (
+	"testing"
+
+	"waggle/internal/testkit"
+)
+
+func TestMain(m *testing.M) { testkit.Main(m) }

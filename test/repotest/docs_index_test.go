@@ -1,0 +1,50 @@
+package repotest_test
+
+import (
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// maxManualWords bounds the pages that are read from start to end.
+const maxManualWords = 55_000
+
+func TestTheIndexListsEveryPage(t *testing.T) {
+	t.Parallel()
+	index := readFile(t, "docs/README.md")
+	for _, page := range documents(t) {
+		name, isInDocs := strings.CutPrefix(page.path, "docs/")
+		if folder := path.Dir(name); isInDocs && folder != "." && folder != "decisions" {
+			assert.True(t, strings.Contains(index, "("+name+")"), "add %s to docs/README.md", name)
+		}
+	}
+}
+
+func TestTheManualStaysShort(t *testing.T) {
+	t.Parallel()
+	forLookUp := []string{"docs/reference", "docs/internals", "docs/decisions"}
+	words := 0
+	for _, page := range documents(t) {
+		if strings.HasPrefix(page.path, "docs/") && !slices.Contains(forLookUp, path.Dir(page.path)) {
+			words += len(strings.Fields(page.text))
+		}
+	}
+	require.LessOrEqual(t, words, maxManualWords, "say each thing once, and link to it")
+}
+
+// Released binaries, alert rules and dashboards print these links.
+func TestReleasedLinksLeadSomewhere(t *testing.T) {
+	t.Parallel()
+	for printed := range strings.FieldsSeq(readFile(t, "test/repotest/testdata/released_links.txt")) {
+		file, anchor, hasAnchor := strings.Cut(printed, "#")
+		text := readFile(t, file)
+		assert.Regexp(t, link, text, printed)
+		if hasAnchor {
+			assert.Contains(t, anchors(text), anchor, printed)
+		}
+	}
+}
