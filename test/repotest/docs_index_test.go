@@ -36,15 +36,18 @@ func TestTheManualStaysShort(t *testing.T) {
 	require.LessOrEqual(t, words, maxManualWords, "say each thing once, and link to it")
 }
 
-// Released binaries, alert rules and dashboards print these links.
+// Released binaries, alert rules and dashboards print these links. The index must say where each one leads now.
 func TestReleasedLinksLeadSomewhere(t *testing.T) {
 	t.Parallel()
+	index := readFile(t, "docs/README.md")
 	for printed := range strings.FieldsSeq(readFile(t, "test/repotest/testdata/released_links.txt")) {
 		file, anchor, hasAnchor := strings.Cut(printed, "#")
-		text := readFile(t, file)
-		assert.Regexp(t, link, text, printed)
+		_, rest, _ := strings.Cut(index, "\n| `"+path.Base(file)+"` |")
+		row, _, _ := strings.Cut(rest, "\n")
+
+		assert.Regexp(t, link, row, printed)
 		if hasAnchor {
-			assert.Contains(t, anchors(text), anchor, printed)
+			assert.Contains(t, row, "`#"+anchor+"`: [", printed)
 		}
 	}
 }
