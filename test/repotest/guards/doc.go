@@ -1,4 +1,5 @@
-// Package guards checks that the tests notice when a tenant condition, token, fence, ordering rule or limit is removed.
+// Package guards checks that the tests notice when a guard is removed: a condition that separates tenants, enforces a
+// grant, fences an outdated writer or keeps data durable. docs/internals/testing.md#guards says which get an entry.
 //
 // Each YAML file in testdata lists small changes to the source, and the test that must fail for each:
 //

@@ -75,3 +75,12 @@ func TestTheTablesMatchTheSource(t *testing.T) {
 		}
 	})
 }
+
+// maxChanges bounds all tables together. Each entry costs a build, and must follow every edit of the line it quotes.
+const maxChanges = 400
+
+func TestTheTablesStaySmall(t *testing.T) {
+	total := 0
+	forEachTable(t, func(_ *testing.T, changes []change) { total += len(changes) })
+	require.LessOrEqual(t, total, maxChanges, "keep only entries for tenants, grants, fences and durability")
+}

@@ -68,40 +68,12 @@
   package: broker
   test: TestRedeliveryReviewNeedsTheCurrentLease
 
-- name: isolation state survives a seek
-  file: pg/sql/consume/isolation_read.sql
-  old: isolated_generation = $2
-  new: $2::bigint is not null
-  package: pg
-  test: TestIsolationEndsWithItsGeneration
-
 - name: a stale spool checkpoint is accepted
   file: pg/sql/spool/spool_advance.sql
   old: where s.value ->> 'stored' = $2::text
   new: where true
   package: pg
   test: TestSpoolCheckpointIsFenced
-
-- name: keys are routed with an outdated keyPartitions
-  file: broker/keys.go
-  old: q.options.KeyPartitions == r.keyPartitions
-  new: "true"
-  package: broker
-  test: TestKeysFollowAChangeOfKeyPartitions
-
-- name: an ack takes a retry delay for a lease
-  file: pg/sql/consume/ack_peek.sql
-  old: and c.lease <> '00000000-0000-0000-0000-000000000000'
-  new: ""
-  package: pg
-  test: TestOnlyAnUnexpiredLeaseIsLive
-
-- name: a transaction takes a retry delay for a lease
-  file: pg/sql/flush/bundle_cursors.sql
-  old: l.lease <> '00000000-0000-0000-0000-000000000000'
-  new: l.lease is not null
-  package: pg
-  test: TestOnlyAnUnexpiredLeaseIsLive
 
 - name: the fence without WAL functions takes no lock
   file: pg/sql/cluster/leader_fence_without_wal.sql

@@ -1,3 +1,38 @@
+- name: a former leader appends alerts
+  file: internal/feature/alert/job.go
+  old: "j.fenced.Join(ctx, tx); err != nil"
+  new: "j.fenced.Join(ctx, tx); false && err != nil"
+  package: internal/feature/alert
+  test: TestAFormerLeaderPushesNothing
+
+- name: two tenants share a subject
+  file: internal/feature/alert/text.go
+  old: "if tenant == broker.DefaultTenant {"
+  new: "if true || tenant == broker.DefaultTenant {"
+  package: internal/feature/alert
+  test: TestQueueAlertsCoverAllTenants
+
+- name: another tenant's queue passes for the alert queue
+  file: internal/feature/alert/checks.go
+  old: "return tenant == broker.DefaultTenant &&"
+  new: "return (true || tenant == broker.DefaultTenant) &&"
+  package: internal/feature/alert
+  test: TestTheAlertQueueCausesNoAlerts
+
+- name: deletions go on after a step forward
+  file: internal/feature/clock/monitor.go
+  old: "if holdsDeletions(r.Step, r.Now) || m.doubts(r) {"
+  new: "if m.doubts(r) {"
+  package: internal/feature/clock
+  test: TestAGuardedJobWaitsAfterAStepForward
+
+- name: a batch commits its deletions after a step forward
+  file: pg/leader_fence.go
+  old: "pgx.TxOptions{CommitQuery: commitQuery(ctx)}"
+  new: "pgx.TxOptions{}"
+  package: internal/feature/clock
+  test: TestAStepForwardDuringABatchDeletesNothing
+
 - name: a commit with an unknown outcome is applied twice
   file: internal/feature/group.go
   old: " || broker.CauseOf(err).Reason == fault.OutcomeUnknown"
@@ -11,13 +46,6 @@
   new: "false"
   package: internal/feature
   test: TestAGateAdmitsOnlyListedTenants
-
-- name: a tenant exceeds its rate
-  file: internal/feature/gate.go
-  old: AllowN(time.Now(), operations)
-  new: AllowN(time.Now(), 0)
-  package: internal/feature
-  test: TestEachTenantHasItsOwnRate
 
 - name: an ephemeral ack ignores the epoch
   file: internal/feature/ephemeral/consume.go
@@ -33,9 +61,37 @@
   package: internal/feature/ephemeral
   test: TestTenantsAreIsolated
 
-- name: ephemeral queues of other tenants count toward the quota
-  file: internal/feature/ephemeral/declare.go
-  old: other.Tenant == name.Tenant && other != name
-  new: other != name
+- name: a heartbeat skips the version gate
+  file: pg/write_batch.go
+  old: "d.knows.System, d.knows.Record)\n"
+  new: "1<<20, d.knows.Record)\n"
+  package: internal/frontend/kafka/group
+  test: TestWritesStopAtTheGate
+
+- name: a destination reads another tenant's filter
+  file: internal/feature/connector/host/store/read_filters.sql
+  old: "q.tenant = i.tenant and "
+  new: ""
+  package: internal/feature/connector/host
+  test: TestDestinationsCheckTheirFiltersInOneStatement
+
+- name: a heartbeat postpones the check of another tenant's group
+  file: internal/frontend/kafka/group/store/heartbeat.sql
+  old: "g.tenant = q.tenant and "
+  new: ""
+  package: internal/frontend/kafka/group
+  test: TestAHeartbeatPostponesNoCheckThatItCannotDecide
+
+- name: a KV rider writes for the default tenant
+  file: api/riders.go
+  old: parts.KV.Prepare(ctx, x.tenant,
+  new: parts.KV.Prepare(ctx, broker.DefaultTenant,
+  package: api
+  test: TestFeatureRoutesUseTheTenantOfTheRequest
+
+- name: an ephemeral request is forwarded without its tenant
+  file: api/ephemeral_forward.go
+  old: ', "X-Queen-Tenant": e.r.Header["X-Queen-Tenant"]'
+  new: ""
   package: internal/feature/ephemeral
-  test: TestTenantsAreIsolated
+  test: TestEphemeralQueuesSpanBrokers

@@ -26,30 +26,9 @@
   package: internal/frontend/dashboard
   test: TestCachedGroupListsAreKeptPerTenant
 
-- name: a cross-origin form runs an action
-  file: internal/frontend/dashboard/dashboard.go
-  old: 'browser.IsCrossOrigin(r):'
-  new: 'browser.IsCrossOrigin(r) && false:'
-  package: internal/frontend/dashboard
-  test: TestOnlyAPostFromTheDashboardRunsAnAction
-
-- name: a GET runs an action
-  file: internal/frontend/dashboard/actions.go
-  old: if v.posted() {
-  new: if true {
-  package: internal/frontend/dashboard
-  test: TestOnlyAPostFromTheDashboardRunsAnAction
-
 - name: a refused token starts a session
   file: internal/frontend/dashboard/session.go
   old: v.ok(err) {
   new: v.ok(err) || true {
   package: internal/frontend/dashboard
   test: TestOnlyAnAcceptedTokenStartsASession
-
-- name: a push item has no header limit
-  file: internal/feature/pushitem/check.go
-  old: 'headers > MaxHeaders || '
-  new: ''
-  package: internal/feature/pushitem
-  test: TestEachLimitHoldsAtItsBoundary

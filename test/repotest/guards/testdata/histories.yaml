@@ -54,20 +54,6 @@
   package: pg
   test: TestNoStatementRunsInAnotherHistoryThanItsContext
 
-- name: a dropped schema is used
-  file: pg/history.go
-  old: "d.newest.mark.Installed() && !mark.Installed()"
-  new: "false"
-  package: pg
-  test: TestARestoreWithoutATransactionIsWaitedFor
-
-- name: a half-loaded schema is used
-  file: pg/history.go
-  old: "known.Installed() && mark.Copy != known.Copy"
-  new: "false"
-  package: pg
-  test: TestARestoreWithoutATransactionIsWaitedFor
-
 - name: work with an unknown outcome is repeated
   file: pg/binding.go
   old: " || errors.Is(err, ErrUnknownOutcome)"
@@ -82,24 +68,10 @@
   package: broker
   test: TestNoCallTrustsRowIDsFromBeforeARestore
 
-- name: a delayed send creates its partition in any history
-  file: broker/append_pinned.go
-  old: "pg.InHistory(ctx, q.History())"
-  new: "pg.InHistory(ctx, 0)"
-  package: broker
-  test: TestNoCallTrustsRowIDsFromBeforeARestore/SQS_delayed_send
-
 - name: a delayed message is stored in another history
   file: internal/feature/timer/held.go
   old: "r.history != pg.HistoryOf(ctx) || "
   new: ""
-  package: internal/feature/timer
-  test: TestHoldRefusesAQueueFromBeforeARestore
-
-- name: delayed messages are cancelled in another history
-  file: internal/feature/timer/held.go
-  old: "pg.InHistory(ctx, q.History()), cancelTimeout"
-  new: "ctx, cancelTimeout"
   package: internal/feature/timer
   test: TestHoldRefusesAQueueFromBeforeARestore
 
@@ -124,9 +96,37 @@
   package: broker
   test: TestARestoreUnderRunningBrokersKeepsTenantsApart
 
-- name: skipping uses up the partition IDs
-  file: pg/internal/sequences/sql/skip.sql
-  old: "< $2::bigint"
-  new: "<= $2::bigint"
-  package: pg/internal/sequences
-  test: TestSkipLeavesOutIDsThatClientsMayHold
+- name: a broker uses another cluster's history
+  file: pg/history.go
+  old: "reached.continues(d.newestServer())"
+  new: "true"
+  package: pg
+  test: TestNoStatementRunsInAnotherCluster
+
+- name: a broker leads another cluster
+  file: pg/leader.go
+  old: "s.cluster.Check(ctx, tx); err != nil"
+  new: "s.cluster.Check(ctx, tx); false"
+  package: pg
+  test: TestNoTermBeginsInAnotherCluster
+
+- name: pushes are spooled for a cluster that is gone
+  file: internal/feature/spool/push.go
+  old: "ClusterError(); err != nil"
+  new: "ClusterError(); false"
+  package: test/restoretest
+  test: TestABrokerRefusesAnotherClustersDump
+
+- name: a copied schema keeps the identity of the original
+  file: pg/sql/cluster/installation_read.sql
+  old: nullif('/' || 'waggle', '/waggle')
+  new: "''"
+  package: pg
+  test: TestCopiedSchemaGetsItsOwnIdentity
+
+- name: installations share their advisory locks
+  file: internal/storage/namespace/name.go
+  old: n.String() + " " + purpose
+  new: Default + " " + purpose
+  package: internal/storage/namespace
+  test: TestOtherSchemaSharesNoName

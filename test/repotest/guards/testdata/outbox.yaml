@@ -5,20 +5,6 @@
   package: client/inbox
   test: TestTheWritesOfAReplacedClaimAreRolledBack
 
-- name: a replaced inbox claim retries its row
-  file: client/inbox/sql/retry.sql
-  old: '"claim_token" = $2'
-  new: '$2::uuid is not null'
-  package: client/inbox
-  test: TestOnlyALiveClaimChangesARow
-
-- name: an inbox row overtakes an earlier one of its aggregate
-  file: client/inbox/sql/claim.sql
-  old: o.aggregate is null or
-  new: true or
-  package: client/inbox
-  test: TestAClaimTakesTheOldestRowThatMayRun
-
 - name: a replaced outbox claim finishes its row
   file: internal/feature/outbox/store/own_finish.sql
   old: '"claim_token" = $2'
@@ -33,20 +19,6 @@
   package: internal/feature/outbox
   test: TestOnlyTheCurrentClaimFinishesARow
 
-- name: a row overtakes one that the database refuses
-  file: internal/feature/outbox/move.go
-  old: 'Ordered: true'
-  new: 'Ordered: false'
-  package: internal/feature/outbox
-  test: TestNoRowOvertakesOneThatTheDatabaseRefuses
-
-- name: a relay takes over a live claim
-  file: internal/feature/outbox/store/own_claim.sql
-  old: coalesce("lease_expires_at" <= clock_timestamp(), true)
-  new: 'true'
-  package: internal/feature/outbox
-  test: TestAClaimTakesOnlyFreeAndUnchangedRows
-
 - name: rows go to the default tenant
   file: internal/feature/outbox/move.go
   old: cmp.Or(r.Config.Tenant, broker.DefaultTenant)
@@ -60,13 +32,6 @@
   new: 'true'
   package: internal/storage/usertable/store
   test: TestPruningAnOutboxRemovesOnlyOldSentRows
-
-- name: the scan keeps its bound after a failover
-  file: internal/feature/outbox/scan.go
-  old: "history != s.history"
-  new: "false"
-  package: internal/feature/outbox
-  test: TestSequenceNumbersThatAFailoverReusesAreRelayedInOrder
 
 - name: an inbox row is acknowledged before it is on disk
   file: internal/storage/usertable/store/receive.sql

@@ -1,9 +1,9 @@
-- name: a push overtakes spooled messages
-  file: internal/feature/spool/push.go
-  old: s.backlog.Load() && s.throttle(ctx, tenant, items)
-  new: 'false'
+- name: a commit that was sent to a silent server is spooled too
+  file: pg/outcome.go
+  old: "!d.awaitsOutcome(lost):\n\t\t\treturn nil, fmt.Errorf(\"%w: %w\", ErrUnknownOutcome, in.cause)"
+  new: "!d.awaitsOutcome(lost):\n\t\t\treturn nil, err"
   package: internal/feature/spool
-  test: TestAPushIsSpooledOnlyBehindItsOwnQueue
+  test: TestACommitThatWasSentToASilentServerIsNotSpooled
 
 - name: replay ignores a changed checkpoint
   file: internal/feature/spool/store.go

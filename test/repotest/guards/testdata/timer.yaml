@@ -1,3 +1,24 @@
+- name: an uncommitted append enters the deduplication window
+  file: broker/push_lookup.go
+  old: if s.Base < uncommitted {
+  new: if true {
+  package: internal/feature/timer
+  test: TestDelayedPushesAreDeduplicated
+
+- name: a duplicate returns another tenant's message ID
+  file: internal/feature/timer/store/message_ids.sql
+  old: t.tenant = k.tenant and t.queue = k.queue and t.timer_key = k.timer_key)
+  new: t.queue = k.queue and t.timer_key = k.timer_key order by t.message_id limit 1)
+  package: internal/feature/timer
+  test: TestDelayedPushesAreDeduplicated
+
+- name: another tenant's full queue removes ticks
+  file: internal/feature/cron/store/prune.sql
+  old: "q.tenant = s.tenant and q.name = s.queue"
+  new: "q.name = s.queue limit 1"
+  package: internal/feature/cron
+  test: TestTicksThatWaitForAFullQueueAreBounded
+
 - name: a cancel removes another tenant's timer
   file: internal/feature/timer/store/cancel.sql
   old: tenant = $1
@@ -19,20 +40,6 @@
   package: internal/feature/timer
   test: TestATimerReplacedDuringFiringIsLeftAlone
 
-- name: a failure is charged to the replacement timer
-  file: internal/feature/timer/store/fail.sql
-  old: (tenant, queue, timer_key, message_id) = (k.tenant, k.queue, k.timer_key, k.message_id)
-  new: (tenant, queue, timer_key) = (k.tenant, k.queue, k.timer_key)
-  package: internal/feature/timer
-  test: TestATimerReplacedDuringFiringIsLeftAlone
-
-- name: a timer fires early
-  file: internal/feature/timer/store/due.sql
-  old: " and (tenant, due_at) <= (tenants.tenant, now())"
-  new: ""
-  package: internal/feature/timer
-  test: TestFiring/due_timers_fire_once_and_in_order
-
 - name: a delete removes another tenant's schedule
   file: internal/feature/cron/store/delete.sql
   old: tenant = $1
@@ -47,30 +54,30 @@
   package: internal/feature/cron
   test: TestTenantsAreIsolated
 
-- name: a row that was not taken is relayed
-  file: internal/feature/relay/relay.go
-  old: len(taken) < len(rows)
-  new: "false"
-  package: internal/feature/relay
-  test: TestMove
+- name: a write-only token cancels another subject's timer
+  file: internal/feature/timer/store/cancel.sql
+  old: not $4::boolean or
+  new: $4::boolean is not null or
+  package: api
+  test: TestAWriteOnlyTokenReachesOnlyItsOwnTimers
 
-- name: an ordered row overtakes a failed one
-  file: internal/feature/relay/relay.go
-  old: " && !m.Ordered"
+- name: a write-only token replaces another subject's timer
+  file: internal/feature/timer/store/upsert.sql
+  old: t.producer_sub = excluded.producer_sub or
+  new: true or
+  package: api
+  test: TestAWriteOnlyTokenReachesOnlyItsOwnTimers
+
+- name: a retry queue inherits another tenant's encryption
+  file: pg/sql/catalog/inherits_encryption.sql
+  old: "q.tenant = o.tenant and "
   new: ""
-  package: internal/feature/relay
-  test: TestMove
-
-- name: schedules of other tenants count toward the quota
-  file: internal/feature/cron/store/count.sql
-  old: tenant = $1
-  new: $1::uuid is not null
-  package: internal/feature/cron
-  test: TestTenantsAreIsolated
-
-- name: a failure waits for a locked timer
-  file: internal/feature/timer/store/fail.sql
-  old: for update skip locked
-  new: for update
   package: internal/feature/timer
-  test: TestAFailureSkipsLockedTimers
+  test: TestEncryptedPayloadsStayEncrypted/other_queues_and_tenants_stay_unencrypted
+
+- name: pruning removes another tenant's ticks
+  file: internal/feature/cron/store/prune.sql
+  old: (tenant, queue, timer_key) = (f.tenant, f.queue, f.timer_key)
+  new: (queue, timer_key) = (f.queue, f.timer_key)
+  package: internal/feature/cron
+  test: TestFailedTicksAreBounded

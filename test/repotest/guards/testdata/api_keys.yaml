@@ -1,5 +1,3 @@
-# API keys.
-
 - name: a tenant lists other tenants' API keys
   file: internal/feature/apikey/store/list.sql
   old: "or tenant = $1"
@@ -41,62 +39,6 @@
   new: "request.Role"
   package: internal/feature/apikey
   test: TestATenantsAdminReachesOnlyItsKeys
-
-- name: a tenant's API keys are unlimited
-  file: internal/feature/apikey/admin.go
-  old: "own >= maxKeysPerTenant"
-  new: "own < 0"
-  package: internal/feature/apikey
-  test: TestKeysAreLimited
-
-- name: a cluster's API keys are unlimited
-  file: internal/feature/apikey/admin.go
-  old: " || all >= maxKeys"
-  new: ""
-  package: internal/feature/apikey
-  test: TestKeysAreLimited
-
-- name: the grants of an API key are unlimited
-  file: internal/feature/apikey/rules.go
-  old: ")) > maxGrantBytes"
-  new: ")) < 0"
-  package: internal/feature/apikey
-  test: TestInvalidKeysAreRefused
-
-- name: earlier secrets are unlimited
-  file: internal/feature/apikey/rules.go
-  old: "len(kept) > maxRetiring"
-  new: "false"
-  package: internal/feature/apikey
-  test: TestRepeatedRotationsKeepTheOverlap
-
-- name: a rotation extends a secret
-  file: internal/feature/apikey/rules.go
-  old: "secret.Until.After(overlapEnd)"
-  new: "true"
-  package: internal/feature/apikey
-  test: TestARotationExtendsNoSecret
-
-- name: a version of the API keys repeats after a restore
-  file: internal/feature/apikey/store/advance.sql
-  old: "greatest(v.version + 1, excluded.version)"
-  new: "v.version + 1"
-  package: internal/feature/apikey
-  test: TestThePollFollowsARestore
-
-- name: the poll ignores an earlier version of the API keys
-  file: internal/feature/apikey/service.go
-  old: "*loaded == mark"
-  new: "loaded.Version >= mark.Version"
-  package: internal/feature/apikey
-  test: TestThePollFollowsARestore
-
-- name: unknown API keys flood the database
-  file: internal/feature/apikey/service.go
-  old: "retry.Sleep(ctx, pollGap)"
-  new: "retry.Sleep(ctx, 0)"
-  package: internal/feature/apikey
-  test: TestRequestsCostNoStatementsOfTheirOwn
 
 - name: a revocation leaves the validity open
   file: internal/domain/keyset/keyset.go
@@ -160,24 +102,3 @@
   new: "x.identity.Validity, func() {}"
   package: internal/feature/apikey
   test: TestKeysInACluster
-
-- name: an upload outlasts its API key
-  file: api/body.go
-  old: "err == nil && x.keyHasEnded()"
-  new: "false"
-  package: internal/feature/apikey
-  test: TestKeysInACluster
-
-- name: the end of an API key drops consumed messages
-  file: api/pop.go
-  old: "x.mustRespond()"
-  new: ""
-  package: api
-  test: TestAPopWhoseKeyEndsReportsWhatHasCommitted
-
-- name: a cancelled autoAck pop abandons its claim
-  file: broker/park.go
-  old: "if !c.req.AutoAck || errors"
-  new: "if true || errors"
-  package: broker
-  test: TestACancelledAutoAckPopReturnsWhatItHasConsumed

@@ -1,0 +1,195 @@
+- name: a bad copy is verified
+  file: cli/internal/queuecopy/finish.go
+  old: 'case !bytes.Equal(original, copied):'
+  new: 'case !bytes.Equal(original, original):'
+  package: cli/internal/queuecopy
+  test: TestCopyChecks/payload
+
+- name: a checkpoint is written without its version
+  file: cli/internal/queuecopy/checkpoint.go
+  old: '.IfVersion(c.version)'
+  new: ''
+  package: cli/internal/queuecopy
+  test: TestCopyChecks/concurrent
+
+- name: the paused list has other tenants' queues
+  file: pg/sql/admin/list_paused.sql
+  old: "q.tenant = $1"
+  new: "$1::uuid is not null"
+  package: internal/frontend/dashboard
+  test: TestDashboardManagesQueuesAndGroups
+
+- name: dead letters of other tenants are counted
+  file: pg/sql/admin/dead_letters_by_queue.sql
+  old: "q.tenant = $1"
+  new: "$1::uuid is not null"
+  package: internal/frontend/dashboard
+  test: TestDashboardManagesQueuesAndGroups
+
+- name: another tenant's Kafka members are listed
+  file: pg/sql/kafka/kafka_member_list.sql
+  old: "k.tenant = $1"
+  new: "$1::uuid is not null"
+  package: internal/frontend/dashboard
+  test: TestDashboardManagesQueuesAndGroups
+
+- name: another tenant's SQS messages are counted
+  file: api/status_protocols.go
+  old: "CountSQSMessages(x.r.Context(), x.tenant,"
+  new: "CountSQSMessages(x.r.Context(), broker.DefaultTenant,"
+  package: internal/frontend/dashboard
+  test: TestDashboardManagesQueuesAndGroups
+
+- name: a search covers another tenant's partitions
+  file: api/message_search.go
+  old: x.r.Context(), x.tenant, search
+  new: x.r.Context(), uuid.Nil, search
+  package: api
+  test: TestOptionalRoutesUseTheTenantOfTheToken
+
+- name: the states of a message are read as another tenant
+  file: api/message_groups.go
+  old: x.r.Context(), x.tenant, asked
+  new: x.r.Context(), uuid.Nil, asked
+  package: api
+  test: TestOptionalRoutesUseTheTenantOfTheToken
+
+- name: the states of another tenant's message are shown
+  file: pg/sql/admin/message_places.sql
+  old: q.tenant = $1
+  new: $1::uuid is not null
+  package: admin
+  test: TestSearchesAndGroupStatesStayWithinTheTenantAndTheirLimits
+
+- name: open messages are listed for another tenant
+  file: pg/sql/admin/open_view_group.sql
+  old: q.tenant = $1
+  new: $1::uuid is not null
+  package: admin
+  test: TestOpenMessagesStayWithinTheTenantAndGroup
+
+- name: retry and dead-letter ignore the tenant of the request
+  file: api/open_messages.go
+  old: message.Tenant = x.tenant
+  new: message.Tenant = broker.DefaultTenant
+  package: api
+  test: TestOpenMessageRoutesUseTheTenantOfTheRequest
+
+- name: a group is described for another tenant
+  file: pg/sql/admin/describe_group.sql
+  old: where q.tenant = $1
+  new: where $1::uuid is not null
+  package: admin
+  test: TestOpenMessagesStayWithinTheTenantAndGroup
+
+- name: the commands of why act on the default tenant
+  file: cli/internal/why/command.go
+  old: "slices.Concat(flags, f.connection)"
+  new: "slices.Concat(flags, f.connection[:min(2, len(f.connection))])"
+  package: cli
+  test: TestRemediesWorkAsWritten
+
+- name: the commands of an alert act on the default tenant
+  file: internal/domain/health/queues.go
+  old: 'if OfTenant(id) == "" {'
+  new: 'if true || OfTenant(id) == "" {'
+  package: internal/domain/health
+  test: TestRemediesReachTheTenantAndTheOutbox
+
+- name: a bulk replay ignores the tenant of the request
+  file: api/replay_many.go
+  old: request.Tenant = x.tenant
+  new: request.Tenant = broker.DefaultTenant
+  package: api
+  test: TestBulkReplaySelectsDeadLetters
+
+- name: pending replays are counted for another tenant
+  file: admin/replays.go
+  old: f.Tenant = &tenant
+  new: _ = tenant
+  package: api
+  test: TestPendingReplaysCountAsUnfinished
+
+- name: another tenant's queues are exported
+  file: pg/sql/catalog/queues_after.sql
+  old: "q.tenant = $1"
+  new: "(true or q.tenant = $1)"
+  package: cli
+  test: TestExportAndApply
+
+- name: another tenant's groups are exported
+  file: pg/sql/catalog/groups_after.sql
+  old: "q.tenant = $1"
+  new: "(true or q.tenant = $1)"
+  package: cli
+  test: TestExportAndApply
+
+- name: the trail shows other tenants
+  file: internal/feature/audittrail/store/list.sql
+  old: "w.tenant = $1::uuid"
+  new: "$1::uuid is not null"
+  package: internal/feature/audittrail
+  test: TestTrail
+
+- name: the trail always shows the cluster
+  file: internal/feature/audittrail/store/list.sql
+  old: "and $2::boolean"
+  new: "and $2::boolean is not null"
+  package: internal/feature/audittrail
+  test: TestTrail
+
+- name: a tenant's admin sees changes to the cluster
+  file: api/audit.go
+  old: "!x.tenantFromToken && "
+  new: ""
+  package: test/audittest
+  test: TestEveryChangeIsAudited
+
+- name: the trail needs no admin role
+  file: api/auth/level.go
+  old: "below == \"audit\""
+  new: "false"
+  package: test/audittest
+  test: TestEveryChangeIsAudited
+
+- name: a tenant reads the activity of another's group
+  file: internal/feature/groupstats/store/find_group.sql
+  old: "q.tenant = $1"
+  new: "$1::uuid is not null"
+  package: internal/feature/groupstats
+  test: TestActivityIsStoredAndExpires
+
+- name: Kafka members are workers of another tenant's queue
+  file: internal/feature/groupstats/store/kafka_members.sql
+  old: " and q.tenant = i.tenant"
+  new: ""
+  package: internal/feature/groupstats
+  test: TestEveryWayToConsumeIsCounted
+
+- name: pending counts and searches reach other tenants
+  file: admin/pending.go
+  old: "r.db.ListQueues(ctx, tenant, given(name))"
+  new: "r.db.ListAllQueues(ctx)"
+  package: internal/frontend/dashboard
+  test: TestDashboardManagesQueuesAndGroups
+
+- name: the size of another tenant's queue is read
+  file: pg/sql/stats/size_list.sql
+  old: "tenant = $4::uuid"
+  new: "$4::uuid is not null"
+  package: internal/feature/sizelimit
+  test: TestAFullQueueRefusesOnEveryBrokerUntilItHasRoom
+
+- name: a tenant reads the worker filters of another's group
+  file: internal/feature/workerfilter/store/find.sql
+  old: "q.tenant = $1"
+  new: "$1::uuid is not null"
+  package: internal/feature/workerfilter
+  test: TestAnnouncementsAreSharedBoundedAndExpire
+
+- name: a key announces a filter in a group that it cannot consume
+  file: api/worker_filters.go
+  old: "!x.may(grant.ToConsume(queue, group))"
+  new: "!x.may(grant.ToInspectGroup(queue, group))"
+  package: test/granttest
+  test: TestEveryRouteNeedsItsGrant
