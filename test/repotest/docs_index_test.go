@@ -36,6 +36,12 @@ func TestTheManualStaysShort(t *testing.T) {
 	require.LessOrEqual(t, words, maxManualWords, "say each thing once, and link to it")
 }
 
+func TestTheArchitectureStaysATour(t *testing.T) {
+	t.Parallel()
+	words := strings.Fields(readFile(t, "docs/internals/architecture.md"))
+	require.LessOrEqual(t, len(words), 2500, "move what concerns one package to its doc.go")
+}
+
 // Released binaries, alert rules and dashboards print these links. The index must say where each one leads now.
 func TestReleasedLinksLeadSomewhere(t *testing.T) {
 	t.Parallel()

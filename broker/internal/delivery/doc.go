@@ -25,6 +25,14 @@
 // No transaction waits for the object store. A request that needs a tiered body which is not in memory starts its
 // download, waits outside the rounds, and joins a later one; see package download.
 //
+// An ordinary round takes two round trips, and a direct round one. Segments that are not cached add up to three, for
+// all partitions together.
+//
+// Job control adds no statement to a group that does not use it, except to record a dropped job. Its settings are
+// cached with the group's generation, and the first cancellation raises that generation too. Statements then take their
+// /*tracked*/ form, which has the extra columns. A status or a cancellation is a request in a round. Acks of a group
+// with history always take an ordinary round.
+//
 // # Locking
 //
 // The group's row is locked after partitions and before cursors. Group.stateMu is taken after the row lock and held

@@ -8,6 +8,11 @@
 //
 // A read waits for tiered bodies between its statements, with no connection. An entry ends before a body that is late
 // or unreadable, and the other entries are served all the same.
+//
+// One statement (read_logs.sql) resolves the names, reads both ends of each log and lists up to 8 MiB of segments. The
+// shared poll runs every 100 ms without the mesh, and every 400 ms with it. A response counts toward the memory limit
+// of fetches until it is written. Reads that wait for tiered bodies hold at most half of that memory, and return their
+// other entries after about 200 ms.
 package logread
 
 import (

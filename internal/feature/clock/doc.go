@@ -21,4 +21,6 @@
 //
 // Deadlines pass early, before any broker can know. But the jobs that delete by age first ask the Monitor, which holds
 // them for up to an hour, so that the clock can be corrected before data is lost.
+//
+// deleteByAge in node/campaign.go lists those jobs.
 package clock

@@ -15,4 +15,11 @@
 // Crashes and synchronous failovers are exceptions. They lose no acknowledged write, and Flink cannot repeat an aborted
 // transaction. But some restores look the same, so a producer's first transaction to end after one cannot commit
 // consumer offsets.
+//
+// # Stages
+//
+// If open transactions were in the log, claims, retention, compaction, archives and counts would all have to stop at
+// them and skip aborted ones. A stage, a random negative partition ID, keeps them out. Its rows have a time in the year
+// 1000 BC, which hides them from scans by time. The commit changes only their partition, offset and time, so large
+// bodies are not copied, as they would be from another table. Each request takes two round trips.
 package kafkatxn

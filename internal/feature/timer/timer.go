@@ -5,6 +5,9 @@
 //
 // A push with a delay is a timer too (push.go). Unlike other timers, it is deduplicated by its transaction ID.
 // So is a delayed SQS message (held.go), which never outlives its queue.
+//
+// Such a held timer has a key that names its queue's row. It is stored under a lock on that row, and cancelled in
+// batches after a deletion commits. It fires only into that row, so the leader drops any that a deletion left behind.
 package timer
 
 import (

@@ -13,11 +13,15 @@
 // After a broker has seen the database fail, it counts sessions from the end of that outage. All brokers
 // count them from a restart of the database.
 //
+// A seek, a purge and the deletion of a consumer group evict the members in their own transactions
+// (pg/kafka_groups.go). So does a failover (pg/internal/kafkaepoch).
+//
 // # Offsets
 //
 // An offset is the cursor of the consumer group with the same name. A commit share-locks the group's row, checks its
 // sender and writes the cursors in one transaction, so it precedes a rebalance or a seek, or is refused. It only
 // updates cursors. The leader's sync creates them, and so does a commit that finds one missing, before it tries again.
+// An ordinary commit takes two round trips.
 //
 // # Grants
 //
