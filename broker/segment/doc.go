@@ -52,6 +52,6 @@
 // A dead letter with tag 4 has the bytes ff ff ff ff 7f after its zero byte, for the same two purposes. Timers and
 // schedules store their messages as dead letters do, and also have those bytes if tag 5 selects their partition.
 //
-// Format 5 adds encoding byte 4: a reference to a body in an object store, as package internal/storage/objectref defines
+// Format 5 adds encoding byte 4: a reference to a body in an object store, as internal/storage/objectref defines
 // it. Decoding a reference is an error. Other bodies are stored as in format 4.
 package segment

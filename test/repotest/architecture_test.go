@@ -177,7 +177,8 @@ func room(folder string) (string, bool) {
 func allowed(from, to string) bool {
 	target, known := room(to)
 	lowerLibraries := libraries[slices.Index(libraries, from)+1:]
-	return known && (from == target || slices.Contains(lowerLibraries, target) || slices.Contains(mayImport[from], target))
+	return known &&
+		(from == target || slices.Contains(lowerLibraries, target) || slices.Contains(mayImport[from], target))
 }
 
 func TestImportsPointDownwards(t *testing.T) {
