@@ -17,14 +17,12 @@ import (
 
 	"github.com/alecthomas/kong"
 	"github.com/stretchr/testify/require"
+	"waggle/internal/testkit/porttest"
 )
 
 func deadURL(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer l.Close()
-	return "http://" + l.Addr().String()
+	return "http://" + porttest.Address(t)
 }
 
 // answering is a fake that gives one answer to everything.

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"sync"
@@ -15,6 +14,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/internal/testkit/porttest"
 )
 
 // seen is what a fake broker got.
@@ -75,10 +76,7 @@ func (f *fake) last(t *testing.T) seen {
 // deadURL is an address where nothing listens.
 func deadURL(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer l.Close()
-	return "http://" + l.Addr().String()
+	return "http://" + porttest.Address(t)
 }
 
 func newClient(t *testing.T, config Config) *Client {

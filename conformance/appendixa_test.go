@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/internal/testkit/porttest"
 )
 
 func TestClientsOfAppendixA(t *testing.T) {
@@ -149,15 +151,15 @@ func TestTheClientRetriesOnTheNextServer(t *testing.T) {
 		t.Cleanup(server.Close)
 		return server
 	}
-	broken, refusing, good, dead := answering(500), answering(400), answering(200), answering(200)
-	dead.Close()
+	broken, refusing, good := answering(500), answering(400), answering(200)
+	dead := "http://" + porttest.Address(t)
 	for name, c := range map[string]struct {
 		urls  []string
 		calls int32
 		fails bool
 	}{
 		"after a 5xx":           {[]string{broken.URL, good.URL}, 2, false},
-		"after a network error": {[]string{dead.URL, good.URL}, 1, false},
+		"after a network error": {[]string{dead, good.URL}, 1, false},
 		"never after a 4xx":     {[]string{refusing.URL, good.URL}, 1, true},
 	} {
 		calls.Store(0)

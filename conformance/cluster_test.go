@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -17,6 +16,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/internal/testkit/porttest"
 )
 
 // What the suite is to judge. Without addresses it starts brokers of this repository.
@@ -185,12 +186,7 @@ func startBrokersOn(databaseURL, directURL string, count int, settings []string)
 	}
 	var addresses []string
 	for i := range count {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, fmt.Errorf("find a port: %w", err)
-		}
-		address := listener.Addr().String()
-		_ = listener.Close()
+		address := porttest.Address(lifetime)
 		log, err := os.CreateTemp("", "waggle-conformance-*.log")
 		if err != nil {
 			return nil, fmt.Errorf("make log: %w", err)

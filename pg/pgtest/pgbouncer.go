@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/internal/testkit/porttest"
 )
 
 // NewPgBouncer runs a real PgBouncer in transaction mode in front of a database, and returns the URL that leads through it. The
@@ -58,10 +60,7 @@ func NewPgBouncerWith(t testing.TB, database string, lines ...string) string {
 	target, err := url.Parse(database)
 	require.NoError(t, err)
 	password, _ := target.User.Password()
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	address := free.Addr().String()
-	require.NoError(t, free.Close())
+	address := porttest.Address(t)
 	host, port, err := net.SplitHostPort(address)
 	require.NoError(t, err)
 	dir := t.TempDir()

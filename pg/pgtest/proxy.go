@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/internal/testkit/porttest"
 )
 
 // Proxy stands between clients and a server and disturbs what they say. It speaks plain text: its URL says sslmode=disable.
@@ -67,7 +69,7 @@ func NewProxy(t testing.TB, address string) *Proxy {
 	t.Helper()
 	target, err := url.Parse(address)
 	require.NoError(t, err, "parse server url")
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", porttest.Address(t))
 	require.NoError(t, err, "listen for proxy")
 	p := &Proxy{listener: listener, target: target.Host, links: map[*link]struct{}{}}
 	target.Host = listener.Addr().String()

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap/zaptest"
 
+	"waggle/internal/testkit/porttest"
 	"waggle/pg/local"
 )
 
@@ -27,11 +28,10 @@ type Server struct {
 func NewServer(t testing.TB, settings map[string]string) *Server {
 	t.Helper()
 	s := &Server{t: t, options: local.Options{
-		Dir: t.TempDir(), Database: "waggle", Settings: settings, NoSync: true,
+		Dir: t.TempDir(), Port: porttest.Port(t), Database: "waggle", Settings: settings, NoSync: true,
 		Logger: zaptest.NewLogger(t),
 	}}
 	s.Start()
-	s.options.Port = s.running.Port()
 	t.Cleanup(s.Stop)
 	return s
 }

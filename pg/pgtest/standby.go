@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap/zaptest"
 
+	"waggle/internal/testkit/porttest"
 	"waggle/pg/local"
 )
 
@@ -33,11 +34,10 @@ func NewStandby(t testing.TB, primary *Server) *Standby {
 	copyServer(t, primary, dir)
 	stream := NewProxy(t, primary.SuperURL())
 	s := &Standby{primary: primary, stream: stream, Server: &Server{t: t, options: local.Options{
-		Dir: dir, Database: "waggle", Logger: zaptest.NewLogger(t),
+		Dir: dir, Port: porttest.Port(t), Database: "waggle", Logger: zaptest.NewLogger(t),
 		Settings: map[string]string{"primary_conninfo": conninfo(t, stream.URL())},
 	}}}
 	s.Start()
-	s.options.Port = s.running.Port()
 	t.Cleanup(s.Stop)
 	s.CatchUp()
 	return s

@@ -81,6 +81,9 @@ const kafkaFixture = "internal/frontend/kafka/kafkatest"
 // sqsFixture is the same for the SQS front end.
 const sqsFixture = "internal/frontend/sqs/sqstest"
 
+// portFixture imports nothing of ours, so the fixtures of every layer may use it.
+const portFixture = "internal/testkit/porttest"
+
 // javaFixture runs Java programs and Apache Kafka.
 const javaFixture = "internal/frontend/kafka/javatest"
 
@@ -192,7 +195,7 @@ func TestImportsPointDownwards(t *testing.T) {
 			continue
 		}
 		for _, target := range s.imports {
-			if !allowed(from, target) {
+			if !allowed(from, target) && target != portFixture {
 				t.Errorf("%s imports %s: %s may import only %v", s.file, target, from, mayImport[from])
 			}
 			if onlyForTests(target) && !onlyForTests(s.folder) {

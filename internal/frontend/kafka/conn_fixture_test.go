@@ -15,6 +15,7 @@ import (
 	"waggle/internal/frontend/kafka"
 	"waggle/internal/frontend/kafka/kafkatest"
 	"waggle/internal/testkit"
+	"waggle/internal/testkit/porttest"
 )
 
 // stubServer is a listener whose requests the test finishes.
@@ -38,7 +39,7 @@ type stubRequest struct {
 
 func newStubServer(t *testing.T, config kafka.Config) *stubServer {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", porttest.Address(t))
 	require.NoError(t, err)
 	return newStubServerOn(t, config, listener)
 }

@@ -18,6 +18,7 @@ import (
 	"waggle/internal/feature"
 	"waggle/internal/frontend/sqs/action"
 	"waggle/internal/frontend/sqs/protocol"
+	"waggle/internal/testkit/porttest"
 )
 
 // eventTimeout bounds the wait for something that must happen.
@@ -39,7 +40,7 @@ func newListener(t *testing.T, do actionFunc, change ...func(*Config, *limits)) 
 		edit(&config, &limits)
 	}
 
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", porttest.Address(t))
 	require.NoError(t, err)
 	server := start(config, limits, do, listener)
 	t.Cleanup(server.Close)

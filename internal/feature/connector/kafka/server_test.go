@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"waggle/internal/feature/connector"
+	"waggle/internal/testkit/porttest"
 )
 
 const testTimeout = time.Minute
@@ -22,7 +23,8 @@ type testServer struct {
 }
 
 func newServer(t *testing.T, options ...kfake.Opt) *testServer {
-	cluster, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1), kfake.SeedTopics(1, "t")}, options...)...)
+	defaults := []kfake.Opt{kfake.Ports(porttest.Port(t)), kfake.SeedTopics(1, "t")}
+	cluster, err := kfake.NewCluster(append(defaults, options...)...)
 	require.NoError(t, err)
 	t.Cleanup(cluster.Close)
 	return &testServer{cluster, t, connector.Connection{BootstrapServers: cluster.ListenAddrs()[0]}}

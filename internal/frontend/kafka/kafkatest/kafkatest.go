@@ -15,6 +15,7 @@ import (
 
 	"waggle/internal/frontend/kafka"
 	"waggle/internal/testkit/featuretest"
+	"waggle/internal/testkit/porttest"
 )
 
 // Cluster is some brokers on one database. It closes when its test ends.
@@ -50,7 +51,7 @@ func On(t testing.TB, planes []*featuretest.Plane, change ...func(*kafka.Config)
 	var listeners []net.Listener
 	var peers []kafka.Broker
 	for range planes {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		listener, err := net.Listen("tcp", porttest.Address(t))
 		require.NoError(t, err)
 		listeners = append(listeners, listener)
 		peers = append(peers, kafka.NewBroker("127.0.0.1", listener.Addr().(*net.TCPAddr).Port))

@@ -19,6 +19,7 @@ import (
 	"waggle/internal/feature/timer"
 	"waggle/internal/frontend/sqs"
 	"waggle/internal/testkit/featuretest"
+	"waggle/internal/testkit/porttest"
 )
 
 const (
@@ -71,7 +72,7 @@ func On(t testing.TB, planes []*featuretest.Plane, change ...func(*sqs.Config)) 
 			config.Timers = timer.New(config.Env, maxTimers)
 		}
 
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		listener, err := net.Listen("tcp", porttest.Address(t))
 		require.NoError(t, err)
 		server := sqs.Start(config, listener)
 		t.Cleanup(server.Close)
