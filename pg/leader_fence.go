@@ -26,6 +26,9 @@ type Reign struct {
 type Fenced struct {
 	db    *DB
 	reign Reign
+	// timeout bounds a transaction, and settings is its first statement. Only tests change them.
+	timeout  time.Duration
+	settings string
 	// watch is nil until the server has said whether it can watch the client of a running statement.
 	watch atomic.Pointer[string]
 }
@@ -46,7 +49,9 @@ func (*FencedError) LeadershipLost() bool { return true }
 const jobTransactionTimeout = 2500 * time.Millisecond
 
 // Fenced returns the job transactions of a reign.
-func (d *DB) Fenced(reign Reign) *Fenced { return &Fenced{db: d, reign: reign} }
+func (d *DB) Fenced(reign Reign) *Fenced {
+	return &Fenced{db: d, reign: reign, timeout: jobTransactionTimeout, settings: statement("leader_job_settings")}
+}
 
 // Do runs one short transaction that commits only under its reign. It returns a *FencedError when another reign has
 // begun, ErrFloor when a floor was raised above this build, and whatever run returned. The context given to run ends
@@ -54,7 +59,7 @@ func (d *DB) Fenced(reign Reign) *Fenced { return &Fenced{db: d, reign: reign} }
 // that has been demoted but not yet replaced. run may be run again by the caller: it must have no effects outside the transaction.
 // If the context has a clock limit and the database's clock is past it, Do rolls back and returns clocklimit.ErrPassed.
 func (f *Fenced) Do(ctx context.Context, run func(context.Context, pgx.Tx) error) error {
-	ctx, cancel := context.WithTimeout(ctx, jobTransactionTimeout)
+	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	watch := f.clientWatch(ctx)
 	err := pgx.BeginTxFunc(ctx, f.db.pool, pgx.TxOptions{CommitQuery: commitQuery(ctx)}, func(tx pgx.Tx) error {
@@ -93,7 +98,7 @@ func (f *Fenced) Exec(ctx context.Context, sql string, args ...any) (rows int64,
 // enter sends the settings and the fence in one trip.
 func (f *Fenced) enter(ctx context.Context, tx pgx.Tx, watch string) error {
 	batch := &pgx.Batch{}
-	batch.Queue(statement("leader_job_settings"), watch, false)
+	batch.Queue(f.settings, watch, false)
 	return f.sendFence(ctx, tx, batch)
 }
 
@@ -134,11 +139,11 @@ func (f *Fenced) sendFence(ctx context.Context, tx Tx, batch *pgx.Batch) error {
 // look reads without a fence but with the settings of a job: it changes nothing, and what it finds is looked at again
 // under the fence.
 func (f *Fenced) look(ctx context.Context, run func(context.Context, pgx.Tx) error) error {
-	ctx, cancel := context.WithTimeout(ctx, jobTransactionTimeout)
+	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	watch := f.clientWatch(ctx)
 	return pgx.BeginTxFunc(ctx, f.db.pool, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, statement("leader_job_settings"), watch, true); err != nil {
+		if _, err := tx.Exec(ctx, f.settings, watch, true); err != nil {
 			return fmt.Errorf("set job settings: %w", err)
 		}
 		return run(ctx, tx)

@@ -117,38 +117,27 @@ func (b *logBundle) begin() pgx.Tx {
 	return tx
 }
 
-// runBehind runs until it waits for the transaction, which is committed then. A job waits for a lock only briefly, so
-// a run that ends before its wait was seen is retried.
+// runBehind runs retention until it waits for the transaction, which is committed then.
 func (b *logBundle) runBehind(tx pgx.Tx) pg.RetentionReport {
 	b.Helper()
-	type outcome struct {
-		report pg.RetentionReport
-		err    error
-	}
-	done := make(chan outcome, 1)
-	run := func() {
-		report, err := b.fenced.Retention().Run(b.ctx)
-		done <- outcome{report, err}
-	}
-	go run()
+	var report pg.RetentionReport
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		report, err = b.fenced.WithLongTimeouts().Retention().Run(b.ctx)
+		done <- err
+	}()
 
 	const isAwaited = `select exists (
 		select from pg_locks where not granted and pg_backend_pid() = any(pg_blocking_pids(pid)))`
 	testkit.Eventually(b, "retention waits for the transaction", func() bool {
-		select {
-		case early := <-done:
-			require.NoError(b, early.err)
-			require.Zero(b, early.report.Rows(), "the run did not wait")
-			go run()
-		default:
-		}
+		require.Empty(b, done, "the run ended without waiting")
 		return scan[bool](b.T, tx, isAwaited)
 	})
 	require.NoError(b, tx.Commit(b.ctx))
 
-	last := <-done
-	require.NoError(b, last.err)
-	return last.report
+	require.NoError(b, <-done)
+	return report
 }
 
 const (

@@ -1,0 +1,14 @@
+package pg
+
+import "time"
+
+// WithLongTimeouts returns a copy whose transactions may wait for a lock for an hour.
+func (f *Fenced) WithLongTimeouts() *Fenced {
+	long := f.db.Fenced(f.reign)
+	long.timeout = time.Hour
+	long.settings += `,
+		set_config('statement_timeout', '1h', true),
+		set_config('lock_timeout', '1h', true),
+		set_config('idle_in_transaction_session_timeout', '1h', true)`
+	return long
+}
