@@ -33,6 +33,8 @@ type rollout struct {
 	tenant   uuid.UUID
 	// operator is a broker without connectors.
 	operator *featuretest.Plane
+	// filterTicks is given to the destinations. If it is nil, they check their filters periodically.
+	filterTicks chan time.Time
 
 	// stuck makes the key "stuck" fail, and failures counts that.
 	stuck    atomic.Bool
@@ -95,6 +97,7 @@ func (r *rollout) startWith(config *connector.Destination, leads bool) *rolloutB
 	}
 
 	d := &destination{entry: connectors.add("d", "destination", "nats", "q"), config: config}
+	d.filterTicks = r.filterTicks
 	d.pauses = pauseSchedule{every: time.Second, length: 300 * time.Millisecond}
 	d.everywhere = append(d.everywhere, d.restart.restarting(d.run))
 

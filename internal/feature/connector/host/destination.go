@@ -59,6 +59,8 @@ type destination struct {
 	retries retryErrors
 	// filter is the file's, or nil.
 	filter *broker.CompiledFilter
+	// filterTicks, if set, replaces the timer of watchFilter, so that a test decides when the filter is checked.
+	filterTicks <-chan time.Time
 	// suspended is set from the start of a pause until its workers have stopped.
 	suspended atomic.Bool
 }

@@ -87,13 +87,28 @@ func (d *destination) alignFilter(ctx context.Context) error {
 // the watch too, because an earlier leader may have stored one.
 func (d *destination) watchFilter(ctx context.Context) {
 	for {
-		tick := time.Now().Truncate(filterWatchInterval).Add(filterWatchInterval)
-		if retry.Sleep(ctx, time.Until(tick)) != nil {
+		tick, err := d.awaitFilterTick(ctx)
+		if err != nil {
 			return
 		}
 		if d.host.env.DB.HasStep(migration.OpenMessages) && errors.Is(d.checkFilter(ctx, tick), errFilterDiffers) {
 			return
 		}
+	}
+}
+
+// awaitFilterTick waits until the next check of the filter is due, and returns that time.
+func (d *destination) awaitFilterTick(ctx context.Context) (time.Time, error) {
+	if d.filterTicks == nil {
+		tick := time.Now().Truncate(filterWatchInterval).Add(filterWatchInterval)
+		return tick, retry.Sleep(ctx, time.Until(tick))
+	}
+
+	select {
+	case tick := <-d.filterTicks:
+		return tick, nil
+	case <-ctx.Done():
+		return time.Time{}, ctx.Err()
 	}
 }
 

@@ -27,16 +27,10 @@ func (r *rollout) receivedOf(key string) []string {
 	return r.received[key]
 }
 
-// sleepPastFilterCheck returns just after a periodic check of the filter, so that messages arrive before the next one
-// restores the filter or stops the workers.
-func sleepPastFilterCheck() {
-	nextCheck := time.Now().Truncate(filterWatchInterval).Add(filterWatchInterval)
-	time.Sleep(time.Until(nextCheck) + filterWatchInterval/10)
-}
-
 func TestADestinationSendsWhatItsFilterMatches(t *testing.T) {
 	t.Parallel()
 	r := newRollout(t, pgtest.Finalized())
+	r.filterTicks = make(chan time.Time, 1)
 	r.push("b", "a", "b", "a")
 
 	b := r.startWith(&connector.Destination{Delivery: "key", Filter: "@.key == 'a'"}, false)
@@ -45,7 +39,6 @@ func TestADestinationSendsWhatItsFilterMatches(t *testing.T) {
 	b.awaitHealthy(t)
 
 	// As after a deletion of the group, the broker delivers everything for a while.
-	sleepPastFilterCheck()
 	_, err := r.operator.Env.Broker.ConfigureGroup(t.Context(), broker.ConfigureGroupRequest{
 		Tenant: r.tenant, Queue: "q", Group: "destination:d", Filter: new(""),
 	})
@@ -53,6 +46,7 @@ func TestADestinationSendsWhatItsFilterMatches(t *testing.T) {
 	b.terms.Add(1)
 	r.push("b", "a")
 	r.requireReceived("a")
+	r.filterTicks <- time.Now()
 	r.awaitFilter("@.key == 'a'")
 	require.Empty(t, r.receivedOf("b"))
 }
@@ -87,11 +81,11 @@ func TestABrokerWithAnOlderFilterLeavesWhatTheNewOneSelects(t *testing.T) {
 		t.Run(delivery, func(t *testing.T) {
 			t.Parallel()
 			r := newRollout(t, pgtest.Finalized())
+			r.filterTicks = make(chan time.Time) // no check runs, so only a message can reveal the new filter
 			r.push("a")
 			old := r.startWith(&connector.Destination{Delivery: delivery, Filter: "@.key == 'a'"}, false)
 			r.requireReceived("a")
 
-			sleepPastFilterCheck()
 			r.storeFilter("@.key")
 			r.push("b", "b")
 			old.awaitStatus(t, errFilterDiffers.Error())
