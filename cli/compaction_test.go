@@ -127,7 +127,7 @@ func consumeUntilNoLag(t *testing.T, c *client.Client, mode client.DeliveryMode)
 	t.Helper()
 	request := client.PopRequest{Queue: "q", Group: string(mode), Delivery: mode, Batch: 100, AutoAck: true}
 	var payloads []string
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+	testkit.EventuallyEvery(t, 10*time.Millisecond, "the group "+request.Group+" has no lag", func() bool {
 		got, err := c.Pop(t.Context(), request)
 		require.NoError(t, err)
 		for i := 0; got != nil && i < len(got.Messages); i++ {
@@ -136,9 +136,7 @@ func consumeUntilNoLag(t *testing.T, c *client.Client, mode client.DeliveryMode)
 
 		state, err := c.Delivery(t.Context(), client.DeliveryQuery{Queue: "q", Group: request.Group})
 		require.NoError(t, err)
-		if state.Pending == 0 {
-			return strings.Join(payloads, " ")
-		}
-		require.True(t, time.Now().Before(deadline), "%s: lag stays at %d after %v", mode, state.Pending, payloads)
-	}
+		return state.Pending == 0
+	})
+	return strings.Join(payloads, " ")
 }

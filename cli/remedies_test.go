@@ -16,6 +16,7 @@ import (
 	"waggle/codes"
 	"waggle/engine"
 	"waggle/internal/domain/health"
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
 	"waggle/node"
 	"waggle/pg/pgtest"
@@ -48,7 +49,7 @@ func (o operator) ack(popped, status string) {
 // suggestions returns the commands that `waggle why` gives for a reason, once it reports that reason.
 func (o operator) suggestions(reason string) []string {
 	o.Helper()
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+	for range testkit.Polls(testkit.Timeout, 20*time.Millisecond) {
 		var answer struct{ Reasons []Reason }
 		require.NoError(o, json.Unmarshal([]byte(o.run("", "why --json --group g")), &answer))
 		if at := slices.IndexFunc(answer.Reasons, func(r Reason) bool { return r.Name == reason }); at >= 0 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
 )
 
@@ -259,7 +260,7 @@ func TestB08Groups(t *testing.T) {
 		popsNothing(t, s, q, query+"&consumerGroup="+g)
 	}
 	later := time.Now().UTC().Add(500 * time.Millisecond)
-	time.Sleep(time.Until(later.Add(500 * time.Millisecond))) // the timestamp has to lie between two pushes
+	testkit.AwaitTime(later.Add(500 * time.Millisecond)) // the timestamp has to lie between two pushes
 	push(t, s, q, "p", "new1")
 	push(t, s, q, "p2", "new2")
 	for g, query := range fresh {

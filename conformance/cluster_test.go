@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/porttest"
 )
 
@@ -229,16 +230,16 @@ func stopBroker(command *exec.Cmd, closeStdin func() error, log *os.File) {
 }
 
 func awaitHealthy(address string) error {
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(20 * time.Millisecond) { // between two questions
-		response, err := http.Get(address + "/health")
+	var err error
+	for range testkit.Polls(testkit.Timeout, 20*time.Millisecond) {
+		var response *http.Response
+		response, err = http.Get(address + "/health")
 		if err == nil {
 			_ = response.Body.Close()
 			if response.StatusCode == http.StatusOK {
 				return nil
 			}
 		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("%s did not become healthy: %w", address, err)
-		}
 	}
+	return fmt.Errorf("%s did not become healthy: %w", address, err)
 }

@@ -251,7 +251,9 @@ func TestLongPoll(t *testing.T) {
 		}
 		parked <- got
 	}()
-	time.Sleep(300 * time.Millisecond) // let it park
+	// The protocol does not show when a pop begins to wait, so a later pop waits and times out first.
+	popsNothing(t, s, q, "wait=true&timeout=300")
+	require.Empty(t, parked, "the pop returned before the push")
 	began = time.Now()
 	push(t, s, q, "p", "wakes")
 	got := (<-parked).is(t, 200, poppedForm)

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"waggle/internal/testkit"
 )
 
 type (
@@ -199,7 +201,10 @@ func unique(prefix string) string {
 // eventually asks again until the answer is yes.
 func eventually(t testing.TB, limit time.Duration, what string, holds func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(limit); !holds(); time.Sleep(50 * time.Millisecond) { // between two questions
-		require.True(t, time.Now().Before(deadline), "waited in vain until: %s", what)
+	for range testkit.Polls(limit, 50*time.Millisecond) {
+		if holds() {
+			return
+		}
 	}
+	require.FailNow(t, "waited in vain until: "+what)
 }

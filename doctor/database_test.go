@@ -145,9 +145,7 @@ func TestAnOldSnapshotIsNamedWithItsHolder(t *testing.T) {
 	holder := connect(t, db.URL+"&application_name=report")
 	_, err := holder.Exec(t.Context(), "begin isolation level repeatable read; select 1")
 	require.NoError(t, err)
-	time.Sleep(5 * limits.Snapshot)
-
-	f := requireFinding(t, examine(t, Config{DirectURL: db.URL}), "old-snapshot")
+	f := requireFinding(t, settled(t, Config{DirectURL: db.URL}, "old-snapshot", true), "old-snapshot")
 	require.Contains(t, f.Text, `application "report", idle in transaction`)
 	require.Contains(t, f.Remedy, fmt.Sprintf("pg_terminate_backend(%d)", holder.PgConn().PID()))
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -184,10 +185,12 @@ func (c *competitor) awaitRefused() {
 // watch looks at the counts until they are as they should be.
 func (c *competitor) watch(otherwise string, holds func(report) bool) {
 	c.Helper()
-	for began := time.Now(); !holds(c.counts()); {
-		require.Less(c, time.Since(began), arenaPatience, "%s %s", c.name, otherwise)
-		time.Sleep(20 * time.Millisecond) // between two questions
+	for range testkit.Polls(arenaPatience, 20*time.Millisecond) {
+		if holds(c.counts()) {
+			return
+		}
 	}
+	require.FailNow(c, c.name+" "+otherwise)
 }
 
 // pair is a leader that writes, and a second candidate that waits for its turn.

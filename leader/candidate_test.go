@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
 
+	"waggle/internal/testkit"
 	"waggle/leader"
 	"waggle/pg"
 )
@@ -197,7 +198,7 @@ func (c *candidate) hold() {
 	// On a slow machine a transaction can reach its time limit before it has written. It is then repeated.
 	err := c.transaction(c.term.Load(), wait)
 	for !inside {
-		time.Sleep(20 * time.Millisecond)
+		testkit.Pace(20 * time.Millisecond)
 		err = c.transaction(c.term.Load(), wait)
 	}
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -58,7 +59,7 @@ func TestLeadersInALongBadTime(t *testing.T) {
 			fill(p, fmt.Sprint("place-", i))
 		case "frozen":
 			p.signal(syscall.SIGSTOP)
-			time.Sleep(frozen)
+			testkit.Pace(frozen)
 			p.signal(syscall.SIGCONT)
 		case "backend ended":
 			a.exec(a.db.URL, "select pg_terminate_backend(pid) from waggle.leader where pid is not null")
@@ -67,10 +68,10 @@ func TestLeadersInALongBadTime(t *testing.T) {
 		default:
 			direction := map[string]pgtest.Direction{"one way": pgtest.ToServer, "other way": pgtest.ToClient}[what]
 			p.proxy.Swallow(direction, true)
-			time.Sleep(frozen)
+			testkit.Pace(frozen)
 			p.proxy.Swallow(direction, false)
 		}
-		time.Sleep(pause)
+		testkit.Pace(pause)
 	}
 	history := readHistory(t, a.db.URL)
 	reigns := 0

@@ -373,7 +373,7 @@ func groupsStart(t *testing.T, a anyBroker) {
 	for group, query := range newcomers {
 		require.Empty(t, a.pop(t, "groups", append(query, "consumerGroup", group)...), group)
 	}
-	time.Sleep(5 * time.Millisecond) // the timestamp lies between two pushes
+	testkit.AwaitTime(time.Now().Add(5 * time.Millisecond)) // the timestamp lies between two pushes
 	from := time.Now().UTC().Format("2006-01-02T15:04:05.000000Z")
 	push(3)
 	for group := range newcomers {

@@ -31,7 +31,8 @@ func TestLeaderIsSteeredThroughEveryBroker(t *testing.T) {
 					before, err = asked.Leader(t.Context())
 					return err == nil && before.Name != "" && len(before.Jobs) > 5 && jobOf(before, "retention").LastSuccess != nil
 				})
-				time.Sleep(time.Until(resigned.Add(6 * time.Second))) // who has stepped down sits out for 5 s: until then there is nobody else
+				// A broker that has stepped down is no candidate for 5 s.
+				testkit.AwaitTime(resigned.Add(6 * time.Second))
 				began := time.Now()
 				name, err := asked.StepDown(t.Context())
 				require.NoError(t, err)
@@ -92,8 +93,9 @@ func TestJobsThatAreOffOrNeedANewerBuildRest(t *testing.T) {
 	}
 	requireNoStart := func() time.Time {
 		at := lastStart()
-		time.Sleep(600 * time.Millisecond) // three intervals
-		require.Equal(t, at, lastStart())
+		for range testkit.Polls(600*time.Millisecond, 100*time.Millisecond) { // three retention intervals
+			require.Equal(t, at, lastStart())
+		}
 		return at
 	}
 

@@ -118,21 +118,21 @@ func (e *everything) awaitSpooling() {
 func (e *everything) killLeader() {
 	leader, _, _ := e.brokers.AwaitLeader(e, e.brokers[0], 0)
 	leader.Kill()
-	time.Sleep(e.hold)
+	testkit.Pace(e.hold)
 	leader.Restart(e)
 }
 
 func (e *everything) freezeLeader() {
 	leader, _, _ := e.brokers.AwaitLeader(e, e.brokers[0], 0)
 	leader.Signal(syscall.SIGSTOP)
-	time.Sleep(max(e.hold, time.Second))
+	testkit.Pace(max(e.hold, time.Second))
 	leader.Signal(syscall.SIGCONT)
 }
 
 func (e *everything) freezeDatabase() {
 	e.server.Freeze()
 	e.awaitSpooling()
-	time.Sleep(e.hold)
+	testkit.Pace(e.hold)
 	e.server.Thaw()
 }
 
@@ -146,7 +146,7 @@ func (e *everything) crashDatabase() {
 	restarted.Launch(e)
 	e.awaitSpooling()
 
-	time.Sleep(2 * e.hold)
+	testkit.Pace(2 * e.hold)
 	e.server.Start()
 	restarted.AwaitListening(e)
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -79,7 +78,10 @@ func freezeInFlush(t *testing.T, url string, m *testkit.Member, push func()) boo
 	)
 	m.Signal(syscall.SIGSTOP)
 	require.NoError(t, tx.Rollback(t.Context()))
-	time.Sleep(500 * time.Millisecond) // makes it likely that the statements already sent have run
+	const isRunning = "wait_event_type is distinct from 'Client' and pg_blocking_pids(pid) = '{}'"
+	testkit.Eventually(t, "the statements already sent have run", func() bool {
+		return !anySession(isRunning)
+	})
 
 	var xid string
 	require.NoError(t, watcher.QueryRow(t.Context(), `select coalesce(max(backend_xid::text), '')

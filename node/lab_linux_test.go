@@ -314,9 +314,11 @@ func (l *lab) awaitWhole(t testing.TB, limit time.Duration) time.Duration {
 // within asks again until the answer is yes, and returns how long after a moment that was.
 func within(t testing.TB, since time.Time, limit time.Duration, what string, holds func() bool) time.Duration {
 	t.Helper()
-	for !holds() {
-		require.Less(t, time.Since(since), limit, "waited in vain until: %s", what)
-		time.Sleep(20 * time.Millisecond) // between two questions
+	for range testkit.Polls(limit-time.Since(since), 20*time.Millisecond) {
+		if holds() {
+			return time.Since(since)
+		}
 	}
-	return time.Since(since)
+	require.FailNow(t, "waited in vain until: "+what)
+	return 0
 }

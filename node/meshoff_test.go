@@ -47,11 +47,11 @@ func TestAThousandParkedPopsAreIdleWithoutMesh(t *testing.T) {
 	c := testkit.StartCluster(t, db.URL, 3, "WAGGLE_MESH=off")
 
 	parkedPops(t, c, db, 200, func() {
-		time.Sleep(3 * time.Second) // the pauses between re-checks grow to their full length
+		testkit.Pace(3 * time.Second) // the pauses between re-checks grow to their full length
 		statements := statementCounter(t, db, counted)
 		began := time.Now()
 		before := statements()
-		time.Sleep(10 * time.Second) // one statistics pass falls into it
+		testkit.Pace(10 * time.Second) // one statistics pass falls into it
 
 		rate := float64(statements()-before) / time.Since(began).Seconds() / float64(len(c))
 		t.Logf("%.1f statements per second and broker", rate)

@@ -46,7 +46,7 @@ func (l *lab) couriers(t testing.TB, brokers int, pause time.Duration) (all []*c
 // measure lets couriers run for a while and returns what they measured.
 func measure(couriers []*courier, window time.Duration) times {
 	lapOf(couriers)
-	time.Sleep(window)
+	testkit.Pace(window)
 	return lapOf(couriers)
 }
 
@@ -127,7 +127,7 @@ func splits(t *testing.T, server *pgtest.Server) {
 				)
 			}
 			l.requireService(t, cut.what)
-			time.Sleep(cut.more)
+			testkit.Pace(cut.more)
 			l.requireService(t, cut.what)
 			l.requireOneLeader(t, leader.Name, epoch)
 			l.heal(t)

@@ -141,7 +141,7 @@ func TestPatroniFailover(t *testing.T) {
 		}
 		t.Logf("%s: spools replayed and all brokers storing again after %.1f s", event, time.Since(began).Seconds())
 	}
-	time.Sleep(2 * time.Second)
+	ledger.AwaitQueued(t, producers)
 
 	began := time.Now()
 	require.Equal(

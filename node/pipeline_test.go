@@ -24,7 +24,7 @@ type worker struct {
 
 func (w *worker) Write(p []byte) (int, error) {
 	for line := range bytes.Lines(p) {
-		time.Sleep(time.Millisecond) // the work
+		testkit.Pace(time.Millisecond) // the work
 		w.seen += bytes.Count(line, []byte("\n"))
 		if _, err := w.to.Write(line); err != nil {
 			return 0, err

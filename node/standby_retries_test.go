@@ -102,7 +102,7 @@ func (r *retries) retry(ctx context.Context, run *retryRun) {
 		if err == nil {
 			return
 		}
-		time.Sleep(500 * time.Millisecond)
+		testkit.Pace(500 * time.Millisecond)
 	}
 }
 

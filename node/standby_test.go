@@ -55,7 +55,7 @@ func promoteCutOffStandby(t *testing.T, interrupt string) {
 
 	stopInterrupting := c.interruptCommits(t, interrupt)
 	retries.start(t)
-	time.Sleep(shortestCut)
+	testkit.Pace(shortestCut)
 	retries.awaitAttempts(t)
 	stopInterrupting()
 
@@ -179,7 +179,7 @@ func (c *replicatedCluster) interruptCommits(t *testing.T, function string) (sto
 		for ctx.Err() == nil {
 			tag, _ := conn.Exec(ctx, statement) // the count below shows a failure
 			interrupted += tag.RowsAffected()
-			time.Sleep(250 * time.Millisecond)
+			testkit.Pace(250 * time.Millisecond)
 		}
 	})
 

@@ -261,7 +261,7 @@ func (u upgrade) roll(t *testing.T) {
 	require.Equal(t, http.StatusOK, testkit.Call(t, http.MethodPost, c[0].URL+"/api/v1/configure", fresh).Status)
 	require.Zero(t, moveToNewestFormat(t, database.URL).code)
 
-	time.Sleep(500 * time.Millisecond) // of load after finalize
+	orders.AwaitProgress(t)
 	t.Logf("from push to answer of a parked pop, all along: %v", parked.finish(t))
 	orders.Finish(t, true)
 }

@@ -10,14 +10,16 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
 // What a database sets for its sessions does not matter to the one that holds the lock: it sets its own, and reads it back.
 func TestLeaderSessionHasItsOwnTimeouts(t *testing.T) {
 	t.Parallel()
-	const lease = 90 * time.Second
-	for name, setting := range map[string]string{"shorter than the lease": "1500ms", "longer than the lease": "1h", "none": "0"} {
+	const lease, shortTimeout = 90 * time.Second, "1500ms"
+	settings := map[string]string{"shorter than the lease": shortTimeout, "longer than the lease": "1h", "none": "0"}
+	for name, setting := range settings {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			database := databaseWith(t, map[string]string{
@@ -39,11 +41,27 @@ func TestLeaderSessionHasItsOwnTimeouts(t *testing.T) {
 				require.NoError(t, session.conn.QueryRow(t.Context(), "select current_setting($1)", name).Scan(&found))
 				require.Equal(t, want, found, name)
 			}
-			time.Sleep(1800 * time.Millisecond) // longer than the shortest one
+			if setting == shortTimeout {
+				awaitIdleTimeout(t, database.URL)
+			}
 			var one int
 			require.NoError(t, session.conn.QueryRow(t.Context(), "select 1").Scan(&one))
 		})
 	}
+}
+
+// awaitIdleTimeout opens a session with the database's settings, and returns when the server has ended it as idle.
+func awaitIdleTimeout(t *testing.T, url string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
+	defer cancel()
+
+	conn, err := pgtest.Connect(ctx, url)
+	require.NoError(t, err)
+	defer func() { _ = conn.Close(ctx) }()
+
+	_, err = conn.WaitForNotification(ctx)
+	require.ErrorContains(t, err, "57P05")
 }
 
 // A server that waits for a broker gives up soon, whatever is set for the database.

@@ -8,6 +8,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"waggle/internal/testkit"
 )
 
 // A broker froze when it had sent a flush and not yet its end. That is no idle transaction, so no timeout before PostgreSQL 17 ends it.
@@ -67,7 +69,7 @@ func TestOnlyStuckSessionsOfDeadBrokersAreEnded(t *testing.T) {
 			found, err := b.db.EndStuckSessions(t.Context(), dead, time.Minute)
 			require.NoError(t, err)
 			require.Empty(t, found, "it has not been stuck for long")
-			time.Sleep(2 * unseen)
+			testkit.AwaitTime(time.Now().Add(2 * unseen)) // the age of a session cannot be set
 			found, err = b.db.EndStuckSessions(t.Context(), dead, unseen)
 			require.NoError(t, err)
 			require.NoError(t, idle.Ping(t.Context()), "it holds nothing")

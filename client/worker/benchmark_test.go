@@ -35,7 +35,7 @@ func drainJobs(b *testing.B, mode client.DeliveryMode, took time.Duration) {
 	defer stop()
 	var handled atomic.Int64
 	handler := worker.Handle(func(context.Context, message) error {
-		time.Sleep(took)
+		testkit.Pace(took)
 		if handled.Add(1) == int64(b.N) {
 			b.StopTimer()
 			stop()

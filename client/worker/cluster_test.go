@@ -64,7 +64,7 @@ func TestSDKLosesAndReordersNothingThroughKills(t *testing.T) {
 		})
 	}
 	for i, m := range brokers {
-		time.Sleep(time.Second)
+		testkit.Pace(time.Second)
 		m.Kill()
 		workers[i%2].Kill()
 		workers[i%2] = startWorker()

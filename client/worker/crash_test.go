@@ -43,7 +43,7 @@ func crashingWorker(url string) error {
 			os.Exit(poisonExit)
 		}
 
-		time.Sleep(5 * time.Millisecond) // so that other handlers are running at the exit
+		testkit.Pace(5 * time.Millisecond) // so that other handlers are running at the exit
 		_, err := fmt.Println(m.Value)
 		return err
 	}))
@@ -110,7 +110,7 @@ func TestKeysStayInOrderThroughBrokerKills(t *testing.T) {
 	var next [keys]int
 	handled := 0
 	handler := worker.Handle(func(_ context.Context, m message) error {
-		time.Sleep(5 * time.Millisecond)
+		testkit.Pace(5 * time.Millisecond)
 		mu.Lock()
 		defer mu.Unlock()
 

@@ -77,9 +77,8 @@ func (f *fixture) sendToOnePartition(keys ...string) {
 }
 
 func awaitPending(t *testing.T, c *client.Client, queue string, pending int64) {
-	testkit.Eventually(t, fmt.Sprint(pending, " messages are unfinished"), func() bool {
+	testkit.EventuallyEvery(t, 20*time.Millisecond, fmt.Sprint(pending, " messages are unfinished"), func() bool {
 		state, err := c.Delivery(t.Context(), client.DeliveryQuery{Queue: queue, Group: "g"})
-		time.Sleep(20 * time.Millisecond) // between two questions
 		return err == nil && state.Subscription != nil && state.Pending == pending
 	})
 }

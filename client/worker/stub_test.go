@@ -14,6 +14,7 @@ import (
 
 	"waggle/client"
 	"waggle/client/worker"
+	"waggle/internal/testkit"
 )
 
 // stubBroker delivers each of its messages once. It needs no network, so a worker can run on synctest's clock.
@@ -61,7 +62,7 @@ func (b *stubBroker) run(t *testing.T, config worker.Config, handle func(context
 func (b *stubBroker) Pop(_ context.Context, r client.PopRequest) (*client.PopAnswer, error) {
 	messages := b.take(r.Partitions)
 	if len(messages) == 0 {
-		time.Sleep(r.Timeout)
+		testkit.Pace(r.Timeout)
 		return nil, nil
 	}
 	return &client.PopAnswer{Queue: r.Queue, LeaseID: "lease", Messages: messages, Compact: true}, nil

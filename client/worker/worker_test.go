@@ -20,6 +20,7 @@ import (
 	"waggle/client/worker"
 	"waggle/engine"
 	"waggle/engine/enginetest"
+	"waggle/internal/testkit"
 )
 
 type (
@@ -121,7 +122,7 @@ func keysStayInOrder(f *fixture) {
 	f.start(f.Context(), worker.Handle(func(_ context.Context, m message) error {
 		defer active.Add(-1)
 		f.events <- fmt.Sprint(active.Add(1) <= 3 && next[m.Value%keys].Add(1)-1 == int64(m.Value/keys))
-		time.Sleep(time.Millisecond)
+		testkit.Pace(time.Millisecond)
 		return nil
 	}))
 	var senders errgroup.Group

@@ -88,9 +88,10 @@ func TestProxySwallowsInOneDirection(t *testing.T) {
 // the test uses the connection for something else.
 func stays(t *testing.T, holds func() bool) {
 	t.Helper()
+	ticks := time.Tick(10 * time.Millisecond) // testkit.Polls would be an import cycle
 	for range 10 {
 		require.True(t, holds())
-		time.Sleep(10 * time.Millisecond)
+		<-ticks
 	}
 }
 

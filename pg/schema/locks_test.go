@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 	"waggle/pg/schema"
 )
@@ -60,10 +61,9 @@ func TestAnOldTransactionIsWaitedForOutsideTheQueue(t *testing.T) {
 		done <- err
 	}()
 	require.Eventually(t, func() bool { return seen.Len() > 0 }, 20*time.Second, time.Millisecond)
-	for range 20 {
+	for range testkit.Polls(250*time.Millisecond, 10*time.Millisecond) {
 		require.Zero(t, one[int](t, other, `select count(*) from pg_locks where not granted and relation = 'waggle.dead_letter'::regclass
 			and database = (select oid from pg_database where datname = current_database())`))
-		time.Sleep(10 * time.Millisecond)
 	}
 	execute(t, reader, "commit")
 	require.NoError(t, <-done)

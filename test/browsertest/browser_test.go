@@ -79,13 +79,14 @@ func (b tab) fill(name, value string) {
 // shows waits, without reloading, until the page's text matches.
 func (b tab) shows(pattern string) {
 	b.Helper()
-	for deadline := time.Now().Add(80 * time.Second); ; time.Sleep(200 * time.Millisecond) {
-		text := b.evaluate("document.body.innerText")
+	var text string
+	for range testkit.Polls(80*time.Second, 200*time.Millisecond) {
+		text = b.evaluate("document.body.innerText")
 		if regexp.MustCompile(pattern).MatchString(text) {
 			return
 		}
-		require.True(b, time.Now().Before(deadline), "no %s in:\n%s", pattern, text)
 	}
+	b.Fatalf("no %s in:\n%s", pattern, text)
 }
 
 // offScreen lists the text and the controls that end beyond the window, or that take sideways scrolling to see.

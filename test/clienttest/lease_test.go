@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/client"
+	"waggle/internal/testkit"
 	. "waggle/test/clienttest"
 )
 
@@ -84,7 +85,7 @@ func TestJobsAfterAnIdleTimeKeepTheirLeases(t *testing.T) {
 		worker.await(1, Ended)
 
 		for i, idleMs := range []int{shortLeaseMs * 6 / 10, shortLeaseMs} {
-			time.Sleep(time.Duration(idleMs) * time.Millisecond)
+			testkit.Pace(time.Duration(idleMs) * time.Millisecond)
 			q.push(newJob(strconv.Itoa(idleMs), "a", Run{SleepMs: shortLeaseMs / 2}))
 			worker.await(i+2, Ended)
 		}

@@ -197,14 +197,12 @@ func (q *queue) stored() (records []client.Record) {
 // eventually is testkit.Eventually at a lower rate.
 func eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
-	for began := time.Now(); !holds(); time.Sleep(pollInterval) {
-		require.Less(t, time.Since(began), testkit.Timeout, "waited in vain until: %s", what)
-	}
+	testkit.EventuallyEvery(t, pollInterval, what, holds)
 }
 
 // watch repeats a check for watchTime. A slow machine can make it miss a defect, but not fail.
 func watch(check func()) {
-	for began := time.Now(); time.Since(began) < watchTime; time.Sleep(5 * pollInterval) {
+	for range testkit.Polls(watchTime, 5*pollInterval) {
 		check()
 	}
 }

@@ -138,7 +138,7 @@ func TestAnIdleWorkerStopsDuringAnOutageAndStrandsNothing(t *testing.T) {
 			worker := q.startWorker(options)
 			q.push(newJob("before", "a"))
 			q.awaitCompleted()
-			time.Sleep(watchTime) // the worker has had the response to its ack, and polls
+			testkit.Pace(watchTime) // the worker has had the response to its ack, and polls
 
 			outage.begin()
 			began := time.Now()

@@ -44,7 +44,7 @@ func TestAnExpiredTokenIsRefreshed(t *testing.T) {
 		worker.await(1, TokenRead)
 		fresh := writeToken(t, file, time.Now().Add(time.Hour))
 		worker.await(1, Started)
-		time.Sleep(time.Until(expiry))
+		testkit.AwaitTime(expiry)
 		worker.await(2, TokenRead)
 
 		producer.do(Command{Send: &Message{ID: "after", JSON: json.RawMessage(`{}`)}})

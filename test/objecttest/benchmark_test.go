@@ -143,7 +143,7 @@ func BenchmarkSpace(b *testing.B) {
 	s.run("leader", "disable", "statistics")
 	earlier := s.segmentRowsRead(leader)
 	leader = s.start()
-	time.Sleep(idleWindow)
+	testkit.Pace(idleWindow)
 	b.ReportMetric(float64(s.segmentRowsRead(leader)-earlier), "idle-rows-read")
 }
 

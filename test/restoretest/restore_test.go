@@ -47,7 +47,7 @@ func runLedger(t *testing.T, s *site, m method) {
 	load.AwaitProgress(t, 4)
 	t.Logf("all brokers served again within %v", time.Since(restored).Round(time.Millisecond))
 	load.AwaitProgress(t, 20)
-	time.Sleep(time.Until(restored.Add(heartbeat + time.Second)))
+	testkit.AwaitTime(restored.Add(heartbeat + time.Second))
 
 	load.Finish(t)
 	requireRunning(t, brokers)

@@ -110,12 +110,11 @@ func (c *cluster) repeat(t *testing.T, name string, send request, first, repeate
 func (c *cluster) cancelRollbackWait() {
 	const cancel = `select pg_cancel_backend(pid) from pg_stat_activity
 		where wait_event = 'SyncRep' and query = 'commit and chain'`
-	for range 500 { // giving up only makes the case easier
+	for range testkit.Polls(5*time.Second, 10*time.Millisecond) { // giving up only makes the case easier
 		tag, err := c.admin.Exec(context.Background(), cancel)
 		if err != nil || tag.RowsAffected() > 0 {
 			return
 		}
-		time.Sleep(10 * time.Millisecond)
 	}
 }
 
@@ -131,7 +130,7 @@ func (c *cluster) whileCutOff(t *testing.T, send request, interruptions ...func(
 	time.AfterFunc(cutOffFor, func() {
 		for _, interrupt := range interruptions {
 			interrupt()
-			time.Sleep(cutOffFor)
+			testkit.Pace(cutOffFor)
 		}
 		back.Store(true)
 		c.standby.Resume()

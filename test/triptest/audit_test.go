@@ -63,11 +63,11 @@ func TestIdleQueues(t *testing.T) {
 			few, many := newSite(t, fewQueues), newSite(t, manyQueues)
 			p.start(t, few).warmUp(t, fewQueues, 1)
 			p.start(t, many).warmUp(t, manyQueues, 1)
-			time.Sleep(settleTime)
+			testkit.Pace(settleTime)
 
 			few.tap.Take()
 			many.tap.Take()
-			time.Sleep(idleTime)
+			testkit.Pace(idleTime)
 			ofFew, ofMany := few.tap.Take(), many.tap.Take()
 
 			base := logIdle(t, p, fewQueues, ofFew)
@@ -115,7 +115,7 @@ func (tr *traffic) run(t *testing.T, duration time.Duration) int {
 	var sending errgroup.Group
 	began := time.Now()
 	for n := range messages {
-		time.Sleep(time.Until(began.Add(time.Duration(n) * time.Second / rate)))
+		testkit.AwaitTime(began.Add(time.Duration(n) * time.Second / rate))
 		m := message{queue: random.IntN(busyQueues), broker: random.IntN(brokerCount), key: random.IntN(keysPerQueue)}
 		sending.Go(func() error { return tr.send(ctx, m) })
 	}

@@ -167,14 +167,16 @@ func (s *site) expectTicks() {
 // awaitWaits checks that every wait ends, and none early.
 func (s *site) awaitWaits() {
 	s.Helper()
-	for began := time.Now(); len(s.pending) > 0 && time.Since(began) < testkit.Timeout; {
+	for range testkit.Polls(testkit.Timeout, 250*time.Millisecond) {
 		for name, w := range s.pending {
 			if w.ended() {
 				assert.GreaterOrEqual(s, time.Since(w.began), duration, "%s ended early", name)
 				delete(s.pending, name)
 			}
 		}
-		time.Sleep(250 * time.Millisecond)
+		if len(s.pending) == 0 {
+			return
+		}
 	}
 	for name := range s.pending {
 		assert.Fail(s, "still waiting", name)

@@ -181,7 +181,10 @@ func (c *compactionBench) holds(condition string) bool {
 }
 
 func (c *compactionBench) await(condition string) {
-	for deadline := time.Now().Add(10 * time.Minute); !c.holds(condition); time.Sleep(20 * time.Millisecond) {
-		require.True(c, time.Now().Before(deadline), condition)
+	for range testkit.Polls(10*time.Minute, 20*time.Millisecond) {
+		if c.holds(condition) {
+			return
+		}
 	}
+	require.FailNow(c, condition)
 }

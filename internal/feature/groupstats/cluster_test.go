@@ -121,7 +121,7 @@ func (s site) everyOutcome(mode client.DeliveryMode) {
 	s.ack(next(), client.Retry)
 	s.pop(client.PopRequest{Delivery: mode, Batch: 1, Lease: time.Second})
 	m := next()
-	time.Sleep(work)
+	testkit.Pace(work)
 	s.ack(m, client.Completed)
 	_, _ = s.acker.Ack(s.Context(), "g", m.Ack()) // a repetition does not count
 
@@ -190,7 +190,7 @@ func (s site) sqs() {
 	call(0, "SendMessage", `"MessageBody":"x"`)
 	call(1, "ChangeMessageVisibility", receive()+`,"VisibilityTimeout":0`)
 	handle := receive()
-	time.Sleep(work)
+	testkit.Pace(work)
 	call(1, "DeleteMessage", handle)
 	call(1, "DeleteMessage", handle)
 

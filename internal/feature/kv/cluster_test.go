@@ -71,8 +71,11 @@ func kvHistory(ctx context.Context, c *client.Client, id int, epoch time.Time) (
 		if err == nil {
 			seen, _ = strconv.ParseInt(string(got.KV[0].Value), 10, 64)
 			version, entry.Output, entry.Return = got.KV[0].Version, kvOutput{value: seen, applied: got.KV[0].Applied}, int64(time.Since(epoch))
-		} else if time.Sleep(100 * time.Millisecond); !errors.Is(err, client.ErrOutcomeUnknown) {
-			continue
+		} else {
+			testkit.Pace(100 * time.Millisecond)
+			if !errors.Is(err, client.ErrOutcomeUnknown) {
+				continue
+			}
 		}
 		history = append(history, entry)
 	}
@@ -94,7 +97,7 @@ func TestKeyValueHistoriesAreLinearizable(t *testing.T) {
 			"writes are served",
 			func() bool { return m.Metric(t, `waggle_kv_operations_total{op="put"}`) > 30 },
 		)
-		time.Sleep(500 * time.Millisecond)
+		testkit.Pace(500 * time.Millisecond)
 		m.Kill()
 		m.Restart(t)
 	}
@@ -125,8 +128,7 @@ func TestKeyValueCommands(t *testing.T) {
 
 	s.Run(0, "", `kv put cfg a 1 --ttl 1s`)
 	c := testkit.NewClient(t, s.URL)
-	testkit.Eventually(t, "the leader removes the expired key", func() bool {
-		time.Sleep(200 * time.Millisecond)
+	testkit.EventuallyEvery(t, 200*time.Millisecond, "the leader removes the expired key", func() bool {
 		_ = c.RunJob(t.Context(), "kv_expiry") // fails until there is a leader
 		return strings.Contains(
 			testkit.Call(

@@ -81,7 +81,7 @@ func BenchmarkOutboxLive(b *testing.B) {
 	latency := func(samples int, pause time.Duration) float64 {
 		took := make([]time.Duration, samples)
 		for i := range took {
-			time.Sleep(pause + rand.N(pause/4))
+			testkit.Pause(pause, pause+pause/4)
 			testkit.RunSQL(b, conns[0], `insert into waggle.outbox (topic, payload) values ('latency', '1')`)
 			began := time.Now()
 			testkit.ReceiveMessages(b, c, "latency", 1)

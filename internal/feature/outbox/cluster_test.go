@@ -77,7 +77,7 @@ func relayThroughFaults(t *testing.T, table string, freeze bool) {
 	}
 	leader, epoch, _ := brokers.AwaitLeader(t, brokers[0], 0)
 	for round := range 3 {
-		time.Sleep(time.Second + rand.N(time.Second))
+		testkit.Pause(time.Second, 2*time.Second)
 		old, frozen := leader, freeze && round == 1
 		if frozen {
 			old.Signal(syscall.SIGSTOP)
@@ -86,7 +86,7 @@ func relayThroughFaults(t *testing.T, table string, freeze bool) {
 			old.Kill()
 		}
 		if leader, epoch, _ = brokers.AwaitLeader(t, brokers.Others(old)[0], epoch); frozen {
-			time.Sleep(time.Second)
+			testkit.Pace(time.Second)
 			old.Signal(syscall.SIGCONT)
 		} else {
 			old.Restart(t)

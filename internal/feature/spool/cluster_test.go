@@ -42,7 +42,7 @@ func spoolThroughOutage(t *testing.T, outage time.Duration) {
 	)
 
 	producers, stop := ledger.StartSpoolProducers(t, c)
-	time.Sleep(300 * time.Millisecond)
+	ledger.AwaitQueued(t, producers)
 	server.Stop()
 	await := func(what string, holds func() bool) {
 		require.Eventually(t, holds, 2*time.Minute, 10*time.Millisecond, what)
@@ -50,9 +50,9 @@ func spoolThroughOutage(t *testing.T, outage time.Duration) {
 	for _, p := range producers {
 		await("pushes are spooled", func() bool { return p.Buffered.Load() >= 10000 })
 	}
-	time.Sleep(outage / 2)
+	testkit.Pace(outage / 2)
 	c[0].Kill()
-	time.Sleep(outage / 2)
+	testkit.Pace(outage / 2)
 
 	const pending = "waggle_spool_pending_messages"
 	peak := c[1].Metric(t, pending)

@@ -103,7 +103,7 @@ func TestACancelThatRacesTheFiringHasOneOutcome(t *testing.T) {
 	for i := range cancels {
 		racing.Go(func() (err error) {
 			if _, err = c.Timers(t.Context(), client.TimerAfter("", 5*time.Millisecond, client.Item{Queue: "q", TransactionID: fmt.Sprint(i)})); err == nil {
-				time.Sleep(time.Duration(i%15) * time.Millisecond)
+				testkit.Pace(time.Duration(i%15) * time.Millisecond)
 				cancels[i], err = c.Timers(t.Context(), client.TimerCancel("q", fmt.Sprint(i)))
 			}
 			return err

@@ -35,7 +35,7 @@ func TestARequestIsNotServedIfItsTokenExpiresBeforeItsTurn(t *testing.T) {
 			return len(server.started) == 3 || time.Now().After(expiry)
 		})
 	}
-	time.Sleep(time.Until(expiry) + 5*time.Millisecond)
+	testkit.AwaitTime(expiry.Add(5 * time.Millisecond))
 
 	for range 3 {
 		server.next().respond()

@@ -240,7 +240,7 @@ func TestAnExpiredSessionMustReauthenticate(t *testing.T) {
 		token := expiring("admin", expiry)
 		accepted = saslLogin(renewing, "u", token).ErrorCode == 0 && saslLogin(lapsing, "u", token).ErrorCode == 0
 	}
-	time.Sleep(time.Until(expiry) + 5*time.Millisecond)
+	testkit.AwaitTime(expiry.Add(5 * time.Millisecond))
 
 	lapsing.Send(&kmsg.HeartbeatRequest{})
 	lapsing.RequireClosed()

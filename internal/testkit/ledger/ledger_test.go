@@ -51,8 +51,7 @@ func TestTheLedgerSeesBrokenPromises(t *testing.T) {
 		"first deliveries in disorder": {func(l *ledger) { ack(l, deliver(l, 1, time.Now(), "p-1", "p-0")) }, "to be delivered first"},
 		"again after its ack": {func(l *ledger) {
 			ack(l, deliver(l, 1, time.Now().Add(-2*lease), "p-0", "p-1"))
-			time.Sleep(time.Millisecond) // the ack lies before the next pop
-			deliver(l, 2, time.Now(), "p-1")
+			deliver(l, 2, time.Now().Add(time.Millisecond), "p-1")
 		}, "p-1: delivered again to a pop that began"},
 		"again within its lease": {func(l *ledger) {
 			deliver(l, 1, time.Now(), "p-0", "p-1")

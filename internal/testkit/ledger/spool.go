@@ -24,6 +24,7 @@ type SpoolProducer struct {
 	url, partition string
 	acknowledged   map[int]string // message IDs by number
 	Buffered       atomic.Int64
+	queued         atomic.Bool // set when a message has reached the database directly
 }
 
 // StartSpoolProducers starts one producer per broker on the queue "q". stop waits until they have ended.
@@ -49,6 +50,14 @@ func StartSpoolProducers(t *testing.T, c testkit.Cluster) (producers []*SpoolPro
 	return producers, func() { cancel(); running.Wait() }
 }
 
+// AwaitQueued waits until every producer has stored a message without the spool.
+func AwaitQueued(t testing.TB, producers []*SpoolProducer) {
+	t.Helper()
+	for _, p := range producers {
+		testkit.Eventually(t, p.partition+" has stored a message", p.queued.Load)
+	}
+}
+
 func (p *SpoolProducer) run(ctx context.Context) {
 	const batch = 50
 	for first := 0; ctx.Err() == nil; first += batch {
@@ -67,6 +76,9 @@ func (p *SpoolProducer) run(ctx context.Context) {
 		for i, r := range results {
 			if r.Status != client.Failed {
 				p.acknowledged[first+i] = r.MessageID
+			}
+			if r.Status == client.Queued {
+				p.queued.Store(true)
 			}
 			if r.Status == client.Buffered {
 				p.Buffered.Add(1)

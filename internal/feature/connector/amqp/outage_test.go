@@ -50,7 +50,7 @@ func TestRabbitMQSourceOutlastsADatabaseOutage(t *testing.T) {
 		q.publish(t, amqp.Publishing{Body: []byte(want[i]), DeliveryMode: amqp.Persistent})
 	}
 	testkit.Eventually(t, "the status shows the outage", func() bool { return status().LastError != "" })
-	for end := time.Now().Add(outage); time.Now().Before(end); time.Sleep(time.Second) {
+	for range testkit.Polls(outage, time.Second) {
 		require.NotEmpty(t, status().LastError)
 	}
 	t.Log(status().LastError)

@@ -57,7 +57,7 @@ func TestDestinationsWithoutAReceiverStayWithinTheirMemory(t *testing.T) {
 			broker := testkit.StartCluster(t, database, 1, testkit.ConnectorsFile(t, "%s", file))[0]
 
 			var peak float64
-			for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+			for range testkit.Polls(20*time.Second, 100*time.Millisecond) {
 				peak = max(peak, broker.Metric(t, "process_resident_memory_bytes"))
 			}
 			t.Logf("peak RSS %.0f MB, %d partitions wait", peak/1e6, waiting.Load())

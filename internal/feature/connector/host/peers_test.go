@@ -69,7 +69,7 @@ destinations: {out: {type: %[1]s, queue: out, ratePerSecond: 100, timeoutMs: 300
 			stop()
 			_, err = c.Push(t.Context(), items[len(items)/2:])
 			require.NoError(t, err)
-			time.Sleep(time.Second)
+			testkit.Pace(time.Second)
 			stop = peer.start()
 			require.Equal(
 				t,

@@ -46,7 +46,7 @@ type deliveries struct {
 
 func (d *deliveries) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
-	time.Sleep(2 * time.Millisecond) // so that reloads meet running attempts
+	testkit.Pace(2 * time.Millisecond) // so that reloads meet running attempts
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -109,7 +109,7 @@ func TestReloadsUnderLoadLoseAndRepeatNothing(t *testing.T) {
 			for i := 0; !stop.Load(); i++ {
 				*bodies = append(*bodies, fmt.Sprintf(`{"i":%d,"key":%q}`, i, key))
 				send(i, (*bodies)[i])
-				time.Sleep(5 * time.Millisecond)
+				testkit.Pace(5 * time.Millisecond)
 			}
 		})
 	}
@@ -155,7 +155,7 @@ destinations: {d: {type: http, queue: q, baseUrl: "%s/%s"}}}`
 	require.Equal(t, "/old [0,1]", <-arrived)
 	result := m.ReloadConnectors(t, file, receiver.URL, "new")
 	testkit.PostInbound(t, m.URL+"/inbox/s", "[0,2]", "Idempotency-Key", "2")
-	time.Sleep(3 * time.Second) // a worker that is stopped waits 2 s
+	testkit.Pace(3 * time.Second) // the attempt outlasts the 2 s that a stopped worker would wait
 	close(proceed)
 
 	require.Contains(t, result, `"changed":["destinations.d"]`)

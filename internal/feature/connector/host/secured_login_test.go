@@ -154,7 +154,7 @@ func TestKafkaConnectorsOutliveTheirTokens(t *testing.T) {
 	c := startOAuthKafka(t, 4*time.Second, &issued).run(t)
 
 	for issued.Load() < 8 {
-		time.Sleep(time.Second)
+		testkit.Pace(time.Second)
 		_, err := c.Push(t.Context(), []client.Item{{Queue: "out", Payload: []byte("2")}})
 		require.NoError(t, err)
 		testkit.ReceiveMessages(t, c, "in", 1)

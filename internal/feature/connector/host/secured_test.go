@@ -78,14 +78,15 @@ func (f *securedFile) run(t *testing.T) *client.Client {
 	shell := testkit.Shell{T: t, URL: url}
 	for name, pattern := range f.problems {
 		line := regexp.MustCompile(`(?m)(^|\s)` + name + `\s.*` + pattern)
-		for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-			list := shell.Run(0, "", "connector list")
+		var list string
+		for range testkit.Polls(testkit.Timeout, 100*time.Millisecond) {
+			list = shell.Run(0, "", "connector list")
 			if line.MatchString(list) {
-				t.Log(line.FindString(list))
 				break
 			}
-			require.Less(t, time.Since(began), testkit.Timeout, "no line matches %s:\n%s", line, list)
 		}
+		require.Regexp(t, line, list)
+		t.Log(line.FindString(list))
 	}
 
 	if len(f.sources) > 0 {

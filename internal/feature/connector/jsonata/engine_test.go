@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"waggle/internal/feature/connector"
+	"waggle/internal/testkit"
 	"waggle/internal/testkit/longtest"
 )
 
@@ -249,9 +250,9 @@ func TestWaitingDoesNotCount(t *testing.T) {
 	pausing.Go(func() {
 		for range 12 {
 			_ = worker.Signal(syscall.SIGSTOP) // fails if the worker has given up, which the result shows
-			time.Sleep(100 * time.Millisecond)
+			testkit.Pace(100 * time.Millisecond)
 			_ = worker.Signal(syscall.SIGCONT)
-			time.Sleep(time.Millisecond)
+			testkit.Pace(time.Millisecond)
 		}
 		close(done)
 	})

@@ -89,7 +89,7 @@ func TestABusyWorkerEndsWithItsBroker(t *testing.T) {
 		r.Limits.Time = 2 * time.Minute
 		require.NoError(t, worker.requests.Encode(r))
 		fmt.Println("busy", worker.command.Process.Pid)
-		time.Sleep(time.Minute)
+		_, _ = io.Copy(io.Discard, os.Stdin) // blocks until the test kills this process, or ends
 		return
 	}
 
@@ -97,6 +97,8 @@ func TestABusyWorkerEndsWithItsBroker(t *testing.T) {
 	require.NoError(t, err)
 	broker := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
 	broker.Env, broker.ExtraFiles = []string{"ACT_AS_BROKER=1"}, []*os.File{holder}
+	_, err = broker.StdinPipe()
+	require.NoError(t, err)
 	out, err := broker.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, errors.Join(broker.Start(), holder.Close()))

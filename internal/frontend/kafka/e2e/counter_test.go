@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"waggle/internal/testkit"
 )
 
 const (
@@ -43,7 +45,7 @@ func startCounter(t *testing.T, on *cluster) *counter {
 		defer close(stopped)
 		for ctx.Err() == nil {
 			t.Log("the counter stopped:", c.run(ctx, options))
-			time.Sleep(100 * time.Millisecond)
+			testkit.Pace(100 * time.Millisecond)
 		}
 	}()
 	return c

@@ -16,6 +16,7 @@ import (
 
 	"waggle/broker"
 	"waggle/internal/frontend/kafka/kafkatest"
+	"waggle/internal/testkit"
 	"waggle/pg/pgtest"
 )
 
@@ -132,9 +133,7 @@ func (f *fixture) describe() kmsg.DescribeGroupsResponseGroup {
 
 func eventually(t *testing.T, holds func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !holds(); time.Sleep(5 * time.Millisecond) {
-		require.True(t, time.Now().Before(deadline), "the condition never held")
-	}
+	testkit.EventuallyEvery(t, 5*time.Millisecond, "the condition holds", holds)
 }
 
 func requireCode(t *testing.T, want *kerr.Error, code int16) {
