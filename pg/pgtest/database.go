@@ -46,6 +46,9 @@ type options struct {
 	schema    string
 }
 
+// reusable reports whether the database may pass from one test to the next.
+func (o options) reusable() bool { return !o.empty && o.server == nil }
+
 // Empty leaves the schema out.
 func Empty() Option { return func(o *options) { o.empty = true } }
 
@@ -58,7 +61,8 @@ func AllowDeadlocks() Option { return func(o *options) { o.deadlocks = true } }
 // On makes the database on a dedicated server instead of the shared one.
 func On(server *Server) Option { return func(o *options) { o.server = server } }
 
-// New creates a database whose schema is upgraded but not finalized. It is dropped, with its sessions, when the test ends.
+// New returns a database whose schema is upgraded but not finalized. When the test ends, its sessions are terminated
+// and its URLs stop working.
 func New(t testing.TB, chosen ...Option) *Database {
 	t.Helper()
 	o := options{schema: os.Getenv(schemaVariable)}
@@ -82,10 +86,16 @@ func New(t testing.TB, chosen ...Option) *Database {
 		require.NoError(t, err, "prepare template database")
 	}
 	name := databaseName(t.Name())
-	createDatabase(t, admin, name, template)
+	if !o.reusable() || !takeSpare(t, admin, name, template) {
+		createDatabase(t, admin, name, template)
+	}
 	db := &Database{Name: name, SuperURL: withDatabase(adminURL, name), URL: asRole(withDatabase(adminURL, name))}
 	db.URL, db.SuperURL = inSchema.InURL(db.URL), inSchema.InURL(db.SuperURL)
-	t.Cleanup(func() { db.drop(t, adminURL, o) })
+
+	const identify = "select oid, clock_timestamp() from pg_database where datname = $1"
+	var taken checkout
+	require.NoError(t, admin.QueryRow(t.Context(), identify, name).Scan(&taken.oid, &taken.at), "find test database")
+	t.Cleanup(func() { db.release(t, adminURL, template, taken, o) })
 	return db
 }
 
@@ -102,8 +112,9 @@ func (d *Database) Migrate(t testing.TB) {
 	require.NoError(t, err, "apply schema")
 }
 
-func (d *Database) drop(t testing.TB, adminURL string, o options) {
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+// release checks for deadlocks, and then resets the database for another test or drops it.
+func (d *Database) release(t testing.TB, adminURL, template string, taken checkout, o options) {
+	ctx, cancel := context.WithTimeout(context.Background(), resetTimeout+time.Minute)
 	defer cancel()
 	admin, err := pgx.Connect(ctx, adminURL)
 	if err != nil && o.server != nil {
@@ -112,11 +123,7 @@ func (d *Database) drop(t testing.TB, adminURL string, o options) {
 	require.NoError(t, err, "connect to drop the test database")
 	defer admin.Close(ctx)
 	// A session reports its deadlocks when it ends, at the latest.
-	for _, waitMs := range []int{0, 5000} { // all are signalled first, because each wait lasts 100 ms or more
-		const terminate = "select pg_terminate_backend(pid, $2) from pg_stat_activity where datname = $1"
-		_, err = admin.Exec(ctx, terminate, d.Name, waitMs)
-		require.NoError(t, err, "terminate test sessions")
-	}
+	require.NoError(t, endSessions(ctx, admin, d.Name), "terminate test sessions")
 	if !o.deadlocks {
 		var deadlocks int
 		err := admin.QueryRow(ctx, "select deadlocks from pg_stat_database where datname = $1", d.Name).Scan(&deadlocks)
@@ -125,8 +132,20 @@ func (d *Database) drop(t testing.TB, adminURL string, o options) {
 			t.Errorf("%d deadlocks (40P01) occurred in the test database; see the server log for the statements", deadlocks)
 		}
 	}
-	_, err = admin.Exec(ctx, "drop database if exists "+quote(d.Name)+" with (force)")
-	require.NoError(t, err, "drop the test database")
+
+	if o.reusable() {
+		err := makeSpare(ctx, admin, adminURL, d.Name, template, taken)
+		if err == nil {
+			return
+		}
+		if !errors.Is(err, errChanged) {
+			t.Logf("the test database is not reused: %v", err)
+		}
+	}
+	for _, name := range []string{d.Name, resettingName(d.Name)} {
+		_, err = admin.Exec(ctx, "drop database if exists "+quote(name)+" with (force)")
+		require.NoError(t, err, "drop the test database")
+	}
 }
 
 func connect(t testing.TB, url string) *pgx.Conn {
@@ -197,10 +216,12 @@ func ensureTemplate(
 	if found, err := exists(); found || err != nil {
 		return name, err
 	}
-	return name, makeTemplate(ctx, admin, inSchema.InURL(adminURL), name, finalized)
+	return name, makeTemplate(ctx, admin, adminURL, name, finalized, inSchema)
 }
 
-func makeTemplate(ctx context.Context, admin *pgx.Conn, adminURL, name string, finalized bool) error {
+func makeTemplate(
+	ctx context.Context, admin *pgx.Conn, adminURL, name string, finalized bool, inSchema namespace.Name,
+) error {
 	draft := name + "_draft"
 	for _, statement := range []string{
 		"drop database if exists " + quote(draft) + " with (force)",
@@ -214,17 +235,20 @@ func makeTemplate(ctx context.Context, admin *pgx.Conn, adminURL, name string, f
 	if finalized {
 		apply = applyFinalized
 	}
-	if err := apply(ctx, asRole(withDatabase(adminURL, draft))); err != nil {
+	if err := apply(ctx, inSchema.InURL(asRole(withDatabase(adminURL, draft)))); err != nil {
 		return fmt.Errorf("apply schema to template: %w", err)
+	}
+	if err := storeResetPlan(ctx, adminURL, draft); err != nil {
+		return fmt.Errorf("store reset plan: %w", err)
 	}
 	// The session that applied the schema may be a moment from gone, and a database in use is not renamed.
 	if _, err := admin.Exec(ctx, "alter database "+quote(draft)+" allow_connections false"); err != nil {
 		return fmt.Errorf("close template: %w", err)
 	}
-	if _, err := admin.Exec(ctx, "select pg_terminate_backend(pid, 5000) from pg_stat_activity where datname = $1", draft); err != nil {
+	if err := endSessions(ctx, admin, draft); err != nil {
 		return fmt.Errorf("terminate template sessions: %w", err)
 	}
-	if _, err := admin.Exec(ctx, "alter database "+quote(draft)+" rename to "+quote(name)); err != nil {
+	if err := rename(ctx, admin, draft, name); err != nil {
 		return fmt.Errorf("rename template: %w", err)
 	}
 	return nil
@@ -260,6 +284,7 @@ func finalize(ctx context.Context, url string) error {
 
 func stepsHash(inSchema namespace.Name) string {
 	h := sha256.New()
+	_, _ = fmt.Fprintln(h, planResetSQL) // the template holds its result
 	for _, step := range schema.Steps() {
 		fmt.Fprintln(h, step.File, step.Scope, step.RaisesFloor)
 		for _, statement := range step.Statements {

@@ -85,6 +85,12 @@ type recorder struct {
 func (r *recorder) Cleanup(f func())      { r.cleanups = append(r.cleanups, f) }
 func (r *recorder) Errorf(string, ...any) { r.failed = true }
 
+func (r *recorder) end() {
+	for _, cleanup := range r.cleanups {
+		cleanup()
+	}
+}
+
 func TestDeadlockFailsTheTestUnlessItIsAllowed(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
@@ -98,9 +104,7 @@ func TestDeadlockFailsTheTestUnlessItIsAllowed(t *testing.T) {
 			t.Parallel()
 			r := &recorder{TB: t}
 			provokeDeadlock(t, New(r, test.options...).URL)
-			for _, cleanup := range r.cleanups {
-				cleanup()
-			}
+			r.end()
 			require.Equal(t, test.fails, r.failed)
 		})
 	}
