@@ -3,7 +3,14 @@ version: "2"
 linters:
   default: standard
   enable: [lll, revive]
+  # `make check` runs vet and staticcheck, which includes unused, on all lines. Only the checks that they lack run here.
+  disable: [unused]
   settings:
+    govet:
+      disable-all: true
+      enable: [inline]
+    staticcheck:
+      checks: ["QF*", ST1023]
     lll:
       line-length: 120
       tab-width: 4

@@ -3,23 +3,33 @@
 GO   ?= go
 ARGS ?=
 
+# Debug information only slows the build, and a larger initial heap saves the compiler most of its garbage collections.
+# The flags are part of the build cache's key, so every go command gets them, including those that tests start.
+# `make build GOFLAGS=` builds for a debugger.
+COMPILER_HEAP  := $(if $(shell $(GO) tool compile -d help 2>/dev/null | grep -w gcstart),-d=gcstart=512)
+COMPILER_FLAGS := -dwarf=false $(COMPILER_HEAP)
+export GOFLAGS := '-gcflags=all=$(COMPILER_FLAGS)' -ldflags=-w $(shell $(GO) env GOFLAGS 2>/dev/null)
+
 # gotestsum, gofumpt and staticcheck are pinned in the linter's module. The system tests are a module too, in test/.
-TOOL = $(GO) tool -modfile="$(CURDIR)/deploy/dev/lint/go.mod"
+# `go tool` would ignore the flags above, and compile the standard library again.
+TOOL        = $(GO) run -modfile="$(CURDIR)/deploy/dev/lint/go.mod"
+GOTESTSUM   = $(TOOL) gotest.tools/gotestsum
+STATICCHECK = $(TOOL) honnef.co/go/tools/cmd/staticcheck -checks inherit,SA9003
 
 # The PostgreSQL installations and the packages that test-postgres covers.
 PG          ?= $(patsubst %/bin/postgres,%,$(wildcard /usr/lib/postgresql/*/bin/postgres /usr/pgsql-*/bin/postgres))
 PG_PACKAGES ?= ./pg/... ./broker/... ./conformance
 
 # The race detector needs a C compiler; on 2 cores more than two test binaries at once only wait for each other.
-# -race also turns on pointer checks, which make some libraries many times slower. Debug information only slows the build.
-RACE_FLAGS := -race '-gcflags=all=-dwarf=false -d=checkptr=0' -gcflags=waggle/...=-dwarf=false
+# -race also turns on pointer checks, which make some libraries many times slower.
+RACE_FLAGS := -race '-gcflags=all=$(COMPILER_FLAGS) -d=checkptr=0' '-gcflags=waggle/...=$(COMPILER_FLAGS)'
 RACE := $(if $(shell command -v "$$($(GO) env CC)" 2>/dev/null),$(RACE_FLAGS))
 
 # FULL=1 uses the race detector only for these packages, which share the most memory between goroutines.
 RACE_PACKAGES := ./api/... ./broker/... ./client/... ./internal/domain/... ./internal/lib/... ./internal/storage/... \
 	./leader ./mesh/...
 OTHER_PACKAGES = $(filter-out $(shell $(GO) list $(RACE_PACKAGES)),$(shell $(GO) list ./...))
-TEST_SHUFFLED  = $(TOOL) gotestsum --format pkgname-and-test-fails -- -vet=off -p 2 -shuffle=on -timeout 30m
+TEST_SHUFFLED  = $(GOTESTSUM) --format pkgname-and-test-fails -- -vet=off -p 2 -shuffle=on -timeout 30m
 
 # By default, every process that is built with -race sleeps for a second before it exits.
 export GORACE ?= atexit_sleep_ms=0
@@ -53,7 +63,7 @@ compose-roll: build ## Upgrade a running compose cluster to WAGGLE_IMAGE, one br
 # Runs with the race detector stay on disk, where commits take real time.
 IN_MEMORY = $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 6000000 { print $$6 }')
 
-TEST_QUICK = WAGGLE_PGTEST_DIR=$(IN_MEMORY) $(TOOL) gotestsum --format pkgname-and-test-fails --hide-summary skipped \
+TEST_QUICK = WAGGLE_PGTEST_DIR=$(IN_MEMORY) $(GOTESTSUM) --format pkgname-and-test-fails --hide-summary skipped \
 	--packages=./... -- -short -vet=off -p 4 -timeout 20m
 
 # A failed test is never rerun: a lost message or a data race may show only once.
@@ -75,7 +85,7 @@ test-race: postgres ## Run all tests with the race detector. Requires a C compil
 	cd test && $(TEST_SHUFFLED) $(RACE_FLAGS) ./...
 
 # test/triptest is left to test-trips: with the race detector, its hundreds of clients starve the brokers.
-TEST_LONG = WAGGLE_TEST_LONG=1 $(TOOL) gotestsum --format pkgname-and-test-fails -- $(RACE) -vet=off -p 1 -timeout 30m \
+TEST_LONG = WAGGLE_TEST_LONG=1 $(GOTESTSUM) --format pkgname-and-test-fails -- $(RACE) -vet=off -p 1 -timeout 30m \
 	$$(grep -rl --include='*_test.go' --exclude-dir=test --exclude-dir=triptest 'longtest\.Require' . | xargs -n 1 dirname | sort -u)
 
 test-long: postgres ## Run the packages that have long scenarios, with those scenarios enabled.
@@ -162,7 +172,7 @@ test-postgres: ## Run the pg, broker and conformance tests on each installation 
 	@deploy/dev/each-postgres.sh "$(PG)" $(GO) test -vet=off -count=1 -p 2 -timeout 20m $(PG_PACKAGES) $(ARGS)
 
 test-upgrade: postgres ## Upgrade and roll back under load from each release in deploy/test/releases.
-	WAGGLE_TEST_UPGRADE=1 $(TOOL) gotestsum --format standard-verbose --packages=./node -- -count=1 -timeout 30m -run '^TestUpgrade$$'
+	WAGGLE_TEST_UPGRADE=1 $(GOTESTSUM) --format standard-verbose --packages=./node -- -count=1 -timeout 30m -run '^TestUpgrade$$'
 
 # Measured without the race detector: the numbers are promises about the program.
 test-leader: postgres ## Measure leader failover times and run the election soak test. Requires an idle machine.
@@ -170,16 +180,16 @@ test-leader: postgres ## Measure leader failover times and run the election soak
 	WAGGLE_TEST_LEADER=1 $(GO) test $(RACE) -count=1 -timeout 10m -v -run 'TestLeadersInALongBadTime' ./leader
 
 check: ## Formatting, vet, staticcheck, golangci-lint on new lines, tidy module file, import directions.
-	@unformatted=$$($(TOOL) gofumpt -l .) || exit 1; \
+	@unformatted=$$($(TOOL) mvdan.cc/gofumpt -l .) || exit 1; \
 		if [ -n "$$unformatted" ]; then echo "not formatted, run '$(GO) tool -modfile=deploy/dev/lint/go.mod gofumpt -w .':"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet ./...
 	$(GO) vet -C test ./...
-	$(TOOL) staticcheck ./...
-	cd test && $(TOOL) staticcheck ./...
+	$(STATICCHECK) ./...
+	cd test && $(STATICCHECK) ./...
 	GO="$(GO)" deploy/dev/lint/run.sh
 	$(GO) mod tidy -diff
 	$(GO) -C test mod tidy -diff
-	$(GO) test -C test -count=1 -run 'TestImports|TestTableHasNoCycle|TestPackageNamesSayWhatIsInside|TestOnlyPgHoldsSQL' ./repotest
+	$(GO) test -C test -vet=off -count=1 -run 'TestImports|TestTableHasNoCycle|TestPackageNamesSayWhatIsInside|TestOnlyPgHoldsSQL' ./repotest
 
 # One package at a time, because two of them write to the same page.
 docs: postgres ## Rewrite the generated pages and tables of the manual from the code.

@@ -18,7 +18,7 @@ test-clients: build postgres client-tools ## Test the TypeScript and Python clie
 	cd clients/python && $(WITH_BROKERS) $(PYTHON_TOOLS)/pytest -q
 	cd clients/python && $(WITH_BROKERS) ../../bin/clients/oldest/bin/pytest -q
 	$(WITH_BROKERS) deploy/test/install-clients.sh
-	WAGGLE_TEST_CLIENTS=1 $(GO) test -C test -count=1 -timeout 15m ./clienttest
+	WAGGLE_TEST_CLIENTS=1 $(GO) test -C test -vet=off -count=1 -timeout 15m ./clienttest
 
 test-manual: postgres client-tools ## Follow the tutorial and the job recipes in Go, TypeScript and Python. Installs their packages.
 	PATH="$(PYTHON_TOOLS):$$PATH" WAGGLE_TEST_MANUAL=1 $(GO) test -C test -count=1 -timeout 15m \

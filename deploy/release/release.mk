@@ -19,7 +19,7 @@ check-api: ## Check that the released names of the Go, TypeScript and Python API
 	@deploy/dev/ensure-clients.sh
 	deploy/test/client-api-changes.sh
 	deploy/release/check-client-api.sh
-	$(GO) test -C test -count=1 -run '^TestCompatibility' ./repotest
+	$(GO) test -C test -vet=off -count=1 -run '^TestCompatibility' ./repotest
 
 test-install: build postgres client-tools ## Test make install, the archive, the Debian package, the clients' packages and use as a Go module.
 	@GO="$(GO)" deploy/test/install.sh

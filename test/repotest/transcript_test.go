@@ -162,7 +162,8 @@ func (ts *terminals) run(step transcriptStep) ([]string, error) {
 	shell := exec.CommandContext(ctx, "sh", "-euc", script)
 	shell.Dir = ts.clone
 	// Linking is faster without debug information.
-	shell.Env = append(cleanEnvironment(), "WAGGLE_URL="+ts.brokerURL, "GOFLAGS=-ldflags=-w -buildvcs=false")
+	shell.Env = append(cleanEnvironment(), "WAGGLE_URL="+ts.brokerURL,
+		"GOFLAGS="+os.Getenv("GOFLAGS")+" -ldflags=-w -buildvcs=false")
 	// Python would buffer its output, because a pipe is not a terminal.
 	shell.Env = append(shell.Env, "PYTHONUNBUFFERED=1")
 	shell.Env = append(shell.Env, "PIP_DISABLE_PIP_VERSION_CHECK=1", "npm_config_update_notifier=false")
