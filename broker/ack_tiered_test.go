@@ -50,8 +50,8 @@ func TestAnAckDownloadsWithoutLocksAndAfterItsCompletions(t *testing.T) {
 	c.duringDownload(func() { c.reader.Ack(t.Context(), DefaultTenant, QueueMode, acks) }, func() {
 		const completed = "select count(*) filter (where committed = 0) from (table waggle.cursor for update nowait) c"
 		require.Equal(t, 1, c.number(completed))
-		require.Empty(t, c.reader.locking)
-		require.Empty(t, c.reader.joint)
+		require.Zero(t, c.reader.slots.InUse().Queue)
+		require.Zero(t, c.reader.slots.InUse().Blocking)
 	})
 	require.Equal(t, 2, c.number("select count(*) from waggle.dead_letter where sealed"))
 }
@@ -74,8 +74,8 @@ func TestATransactionDownloadsItsDeadLettersWhileItHoldsNothing(t *testing.T) {
 	require.Zero(t, c.letters())
 
 	c.duringDownload(func() { _, err = c.transact(c.reader, operations...) }, func() {
-		require.Zero(t, c.reader.room.Used())
-		require.Empty(t, c.reader.bundling)
+		require.Zero(t, c.reader.commits.AdmittedBytes())
+		require.Zero(t, c.reader.slots.InUse().Transaction)
 		c.push(c.reader, "q", "a", 2, 3)
 	})
 	require.NoError(t, err)

@@ -263,9 +263,9 @@ func TestAnAckedPartitionDoesNotWaitForAnother(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 1, quiet)
 	b := tb.brokers[0]
-	laneOf := func(name string) *lane {
+	laneOf := func(name string) int64 {
 		tb.push(b, "q", name, 0, 1)
-		return b.catalog.cachedPartition(partitionKey{b.catalog.cached(queueKey{DefaultTenant, "q"}).id, name}).lane
+		return b.catalog.cachedPartition(partitionKey{b.catalog.cached(queueKey{DefaultTenant, "q"}).id, name}).id % int64(b.config.Lanes)
 	}
 	free, held := "free", "held"
 	for laneOf(held) == laneOf(free) {

@@ -10,7 +10,6 @@ import (
 
 	"waggle/fault"
 	"waggle/internal/testkit/longtest"
-	"waggle/pg"
 	"waggle/pg/pgtest"
 )
 
@@ -48,24 +47,12 @@ func (f *autoAckFixture) fill(queue string) PopRequest {
 
 // claiming returns the number of parked pops with a claim in flight.
 func (f *autoAckFixture) claiming() int {
-	f.broker.watch.mu.Lock()
-	defer f.broker.watch.mu.Unlock()
-
-	count := 0
-	for c := range f.broker.watch.parkedCalls() {
-		if c.claiming {
-			count++
-		}
-	}
-	return count
+	inFlight, _ := f.broker.watch.Claims()
+	return inFlight
 }
 
 // expecting returns the number of calls that count as waiting for new queues.
-func (f *autoAckFixture) expecting() int {
-	f.broker.watch.mu.Lock()
-	defer f.broker.watch.mu.Unlock()
-	return len(f.broker.watch.expecting)
-}
+func (f *autoAckFixture) expecting() int { return f.broker.watch.Stats().Expecting }
 
 // holdClaim parks a pop, and holds back the first statement with this prefix that is sent during its claim.
 func (f *autoAckFixture) holdClaim(req PopRequest, prefix string) (got <-chan *PopAnswer, release func()) {
@@ -100,7 +87,7 @@ func TestAnAutoAckClaimOutlivesItsReadySet(t *testing.T) {
 			req := f.fill("q")
 
 			got, release := f.holdClaim(req, statement)
-			f.broker.watch.forget()
+			f.broker.watch.Reset()
 			release()
 
 			require.Equal(t, numbers(1, 2), payloads(<-got))
@@ -120,7 +107,7 @@ func TestAnAutoAckPopWaitsOnIfItsSetIsDroppedDuringAnEmptyClaim(t *testing.T) {
 	require.Equal(t, numbers(1, 3), payloads(f.pop(f.addAt(f.database.URL, quiet), rest)))
 
 	got, release := f.holdClaim(req, committingStatements[PerPartition])
-	f.broker.watch.forget()
+	f.broker.watch.Reset()
 	release()
 
 	f.await("the pop to wait again", func() bool { return f.broker.Parked() == 1 })
@@ -135,7 +122,7 @@ func TestAnAutoAckPopBeginsAgainIfItsSetIsDroppedBeforeItsClaimIsSent(t *testing
 	gotFirst, release := f.holdClaim(first, committingStatements[PerPartition])
 	gotSecond := f.park(f.broker, second)
 	f.await("the second claim to wait for the lane", func() bool { return f.claiming() == 2 })
-	f.broker.watch.forget()
+	f.broker.watch.Reset()
 	release()
 
 	require.Equal(t, numbers(1, 2), payloads(<-gotFirst))
@@ -181,17 +168,6 @@ func TestALateAutoAckPopWithoutAClaimIsATimeout(t *testing.T) {
 	require.Equal(t, numbers(1, 2), payloads(f.pop(f.broker, req)))
 }
 
-func TestAPopThatGivesUpAsItsClaimEndsKnowsOfTheClaim(t *testing.T) {
-	t.Parallel()
-	w := idleBroker(t).watch
-	for err, mayHaveClaimed := range map[error]bool{errAnswerLost: true, pg.ErrUnknownOutcome: true, errGone: false} {
-		c := newPopCall(PopRequest{AutoAck: true}, time.Now())
-		w.finish(c, popOutcome{err: err})
-		w.abandon(c)
-		require.Equal(t, mayHaveClaimed, c.abandonedClaim, err)
-	}
-}
-
 func TestAGroupWaitsForARecreatedQueueDuringAnAutoAckClaim(t *testing.T) {
 	f := newAutoAckFixture(t, PerPartition)
 	other := f.fill("other")
@@ -224,7 +200,7 @@ func TestAPopThatLosesItsSetTwiceLeavesNothingBehind(t *testing.T) {
 	got := f.park(f.broker, req)
 
 	for range 2 {
-		f.broker.watch.forget()
+		f.broker.watch.Reset()
 		f.await("the pop to wait again", func() bool { return f.broker.Parked() == 1 })
 	}
 

@@ -6,10 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"waggle/internal/testkit/longtest"
-
-	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
+
+	"waggle/internal/testkit/longtest"
 )
 
 func piloted(queue string) PopRequest {
@@ -185,7 +184,7 @@ func TestAutopilotModes(t *testing.T) {
 		answer := tb.pop(b, piloted("q"))
 		require.Nil(t, answer.Autopilot)
 		require.Len(t, answer.Parts, 1, "the defaults apply")
-		require.Equal(t, chooses, testutil.ToFloat64(b.metrics.pilots["shadow"]) > 0)
-		require.Zero(t, testutil.ToFloat64(b.metrics.pilots["on"]))
+		require.Equal(t, chooses, tb.counter(b, "autopilot_choices_total", "shadow") > 0)
+		require.Zero(t, tb.counter(b, "autopilot_choices_total", "on"))
 	}
 }

@@ -1,9 +1,11 @@
 package broker
 
 import (
-	"testing"
+	"cmp"
+	"context"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 )
 
@@ -12,31 +14,52 @@ import (
 func (tb *testBundle) stopPeriodicPolls(brokers ...*Broker) {
 	tb.t.Helper()
 	for _, b := range brokers {
-		b.watch.mu.Lock()
-		b.watch.onDemand = true
-		polled := b.watch.look() // polls run one at a time, so this one ends last
-		b.watch.mu.Unlock()
-		<-polled
+		b.watch.StopPeriodicPolls()
 	}
 }
 
-func TestOnlyPeriodicPollsCanBeStopped(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		prepare  func(*watch)
-		periodic bool
-	}{
-		"idle":          {func(*watch) {}, true},
-		"a waiting pop": {func(w *watch) { w.waiting = 1 }, true},
-		"a hint":        {func(w *watch) { w.soon = true }, false},
-		"a request":     {func(w *watch) { w.look() }, false},
-	} {
-		w := idleBroker(t).watch
-		w.began = time.Now().Add(-quietRecheck)
-		c.prepare(w)
-		require.LessOrEqual(t, w.untilDue(), time.Duration(0), name)
-
-		w.onDemand = true
-		require.Equal(t, c.periodic, w.untilDue() > 0, name)
+// counter returns the value of a waggle_broker_ counter. label is the value of its label, or empty if it has none.
+func (tb *testBundle) counter(b *Broker, name, label string) float64 {
+	tb.t.Helper()
+	families, err := b.config.Registerer.(prometheus.Gatherer).Gather()
+	require.NoError(tb.t, err)
+	for _, family := range families {
+		for _, metric := range family.Metric {
+			if family.GetName() == "waggle_broker_"+name && (label == "" || metric.Label[0].GetValue() == label) {
+				return metric.Counter.GetValue()
+			}
+		}
 	}
+	require.FailNow(tb.t, "no such counter", "%s %s", name, label)
+	return 0
+}
+
+// holdSlot keeps the connection slot that acquire takes, until release is called or the test ends.
+func (tb *testBundle) holdSlot(acquire func(context.Context, func() error) error) (release func()) {
+	ctx, release := context.WithCancel(tb.t.Context())
+	held := make(chan struct{})
+	go func() {
+		_ = acquire(ctx, func() error { // only the end of the test can fail it
+			close(held)
+			<-ctx.Done()
+			return nil
+		})
+	}()
+	<-held
+	return release
+}
+
+// claim does the first half of a pop whose group has popped from this broker before: it reads no message.
+func (tb *testBundle) claim(b *Broker, req PopRequest) popOutcome {
+	tb.t.Helper()
+	req.Group = cmp.Or(req.Group, QueueMode)
+	q, err := b.catalog.find(tb.t.Context(), queueKey{req.Tenant, req.Queue})
+	require.NoError(tb.t, err)
+	sets := []*readySet{b.watch.findRegistered(q, req.Group)}
+
+	call := newPopCall(popRequest{PopRequest: req}, time.Now(), nil)
+	outcome, err := b.watch.serve(tb.t.Context(), call, sets, time.Now())
+	require.NoError(tb.t, err)
+	require.NotNil(tb.t, outcome.job)
+	return outcome
 }

@@ -35,5 +35,5 @@ func TestBatchingCountsWhatSharesFlushes(t *testing.T) {
 	require.Positive(t, got.FlushTime)
 	require.Zero(t, got.InFlight)
 	require.Zero(t, got.Waiting)
-	require.Equal(t, int64(len(b.lanes)+1), got.Lanes)
+	require.Equal(t, int64(b.config.Lanes+1), got.Lanes)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
@@ -33,6 +34,8 @@ type testBundle struct {
 	brokers  []*Broker
 	// knows is what brokers that are added know.
 	knows pg.Knows
+	// retime, if set, changes the timing of the brokers that are added.
+	retime func(timings)
 }
 
 func newBundle(t *testing.T, brokers int, change ...func(*Config)) *testBundle {
@@ -72,8 +75,16 @@ func (tb *testBundle) addAt(url string, change ...func(*Config)) *Broker {
 	for _, c := range change {
 		c(&config)
 	}
-	b := New(config)
-	b.scanTime = hangLimit // a slow machine must not end a filtered pop empty
+	if config.Registerer == nil {
+		config.Registerer = prometheus.NewRegistry()
+	}
+
+	timing := defaultTimings()
+	timing.pop.Scan, timing.dispatch.Scan = hangLimit, hangLimit // a slow machine must not end a filtered pop empty
+	if tb.retime != nil {
+		tb.retime(timing)
+	}
+	b := newWithTiming(config, timing)
 	tb.t.Cleanup(func() { b.Close(); db.Close() })
 	tb.brokers = append(tb.brokers, b)
 	return b
@@ -94,13 +105,6 @@ func (tb *testBundle) push(b *Broker, queue, partition string, from, to int) []P
 		require.Equal(tb.t, Queued, r.Status)
 	}
 	return results
-}
-
-func item(queue, partition string, i int) PushItem {
-	return PushItem{
-		Queue: queue, Partition: partition, Payload: fmt.Appendf(nil, `{"n":%d}`, i),
-		TransactionID: fmt.Sprintf("txn-%d", i), HasTransactionID: true,
-	}
 }
 
 func request(queue string) PopRequest {
@@ -184,4 +188,11 @@ func inTwoSizes(t *testing.T, small, full int, scenario func(t *testing.T, size 
 		longtest.Require(t)
 		scenario(t, full)
 	})
+}
+
+func item(queue, partition string, i int) PushItem {
+	return PushItem{
+		Queue: queue, Partition: partition, Payload: fmt.Appendf(nil, `{"n":%d}`, i),
+		TransactionID: fmt.Sprintf("txn-%d", i), HasTransactionID: true,
+	}
 }

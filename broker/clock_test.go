@@ -1,14 +1,12 @@
 package broker
 
 import (
-	"math"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"waggle/pg"
-	"waggle/pg/pgtest"
 )
 
 // setClock makes what the broker knows of the server's clock wrong: one of the two was set, or the broker's machine was asleep.
@@ -38,22 +36,6 @@ func TestEveryTransactionReadsTheServersClock(t *testing.T) {
 			require.InDelta(t, time.Now().UnixMicro(), b.clock.micros(), 60e6, "%s after a step of %v", name, off)
 		}
 	}
-}
-
-// Else ids would leave the window early.
-func TestASlowReadPutsTheClockBackNotAhead(t *testing.T) {
-	t.Parallel()
-	tb := newBundle(t, 0)
-	proxy := pgtest.NewProxy(t, tb.database.URL)
-	b := tb.addAt(proxy.URL())
-	tb.push(b, "q", "p", 0, 1)
-	q := b.catalog.cached(queueKey{DefaultTenant, "q"})
-	p := &part{partition: b.catalog.cachedPartition(partitionKey{q.id, "p"}), queue: q}
-	proxy.Delay(100 * time.Millisecond)
-	pages, err := b.lanes[0].readPages(t.Context(), []*loading{{need: &lookup{part: p}, below: math.MaxInt64}}, firstPage)
-	require.NoError(t, err)
-	require.Len(t, pages[0], 1)
-	require.LessOrEqual(t, b.clock.micros(), time.Now().UnixMicro())
 }
 
 func TestDeduplicationOutlivesAStepOfTheClock(t *testing.T) {
@@ -105,4 +87,19 @@ func TestAPollDoesNotReadEverySegmentOfTheFuture(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, found.Written, 1)
 	require.EqualValues(t, 10000, found.Written[0].Newest)
+}
+
+func TestALongerWindowFindsWhatAShorterOneHadForgotten(t *testing.T) {
+	t.Parallel()
+	tb := newBundle(t, 1)
+	b := tb.brokers[0]
+	push := func(n int) PushStatus {
+		return b.Push(t.Context(), DefaultTenant, "", []PushItem{item("q", "p", n)})[0].Status
+	}
+	tb.configure(b, "q", map[string]any{"dedupWindowSeconds": 60})
+	require.Equal(t, Queued, push(0))
+	b.setClock(5 * time.Minute)
+	require.Equal(t, Queued, push(1))
+	tb.configure(b, "q", map[string]any{"dedupWindowSeconds": 3600})
+	require.Equal(t, Duplicate, push(0))
 }

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
@@ -76,7 +75,7 @@ func TestConflationGivesTheNewestAndItsAckCommitsPastTheRest(t *testing.T) {
 	for _, broker := range tb.brokers {
 		require.Equal(t, &PopAnswer{Group: "g", Conflation: true}, tb.pop(broker, newest("q", "g")))
 	}
-	require.Equal(t, 8.0, testutil.ToFloat64(a.metrics.skipped)+testutil.ToFloat64(b.metrics.skipped))
+	require.Equal(t, 8.0, tb.counter(a, "conflated_messages_total", "")+tb.counter(b, "conflated_messages_total", ""))
 
 	other := request("q")
 	other.Group, other.Partition, other.Pinned, other.SubscriptionMode = "other", "p", true, "all"
@@ -275,7 +274,7 @@ func TestConflationPrefersTheRecordThatWasGiven(t *testing.T) {
 		}
 		require.Equal(t, int64(5*(i+1)-1), tb.committed(a, "q", "p", "g"), i)
 	}
-	require.Equal(t, 16.0, testutil.ToFloat64(a.metrics.skipped)+testutil.ToFloat64(b.metrics.skipped))
+	require.Equal(t, 16.0, tb.counter(a, "conflated_messages_total", "")+tb.counter(b, "conflated_messages_total", ""))
 }
 
 func TestConflationWakesParkedPopsWithTheNewestOnly(t *testing.T) {

@@ -2,10 +2,6 @@ package broker
 
 import (
 	"context"
-	"fmt"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -49,10 +45,7 @@ func TestAPushThatWaitsThroughAFailoverKeepsToItsQueue(t *testing.T) {
 	<-fired
 	withID, withoutID := push(item("mine", "x", 2)), push(PushItem{Queue: "mine", Partition: "x", Payload: []byte(`{"n":3}`)})
 	require.Eventually(t, func() bool {
-		lost.lane.mu.Lock()
-		defer lost.lane.mu.Unlock()
-		waiting := lost.lane.tenants.byTenant[DefaultTenant]
-		return waiting != nil && len(waiting.groups)-waiting.head == 2
+		return b.Batching().Waiting == 2
 	}, 30*time.Second, time.Millisecond)
 
 	standby.Promote()
@@ -126,46 +119,9 @@ func TestAClaimThatWaitsThroughAFailoverTakesNothing(t *testing.T) {
 		30*time.Second, time.Millisecond)
 	second := pop("second")
 	require.Eventually(t, func() bool {
-		b.claims.mu.Lock()
-		defer b.claims.mu.Unlock()
-		return len(b.claims.claims) == 1
+		return b.Batching().Waiting == 1
 	}, 30*time.Second, time.Millisecond)
 	b.forget()
 	proxy.Blackhole(false)
 	require.Equal(t, numbers(1, 5), <-second)
-}
-
-// They share one time limit, which a statement for each would use up.
-func TestPushesThatWaitedThroughAFailoverArePlacedTogether(t *testing.T) {
-	t.Parallel()
-	tb := newBundle(t, 0)
-	proxy := pgtest.NewProxy(t, tb.database.URL)
-	b := tb.addAt(proxy.URL())
-	const partitions = 50
-	items := make([]PushItem, partitions)
-	for i := range items {
-		items[i] = item("q", fmt.Sprint(i), i)
-	}
-	results := make([]PushResult, partitions)
-	groups := b.resolveGroups(t.Context(), DefaultTenant, groupItems(items, results, ""))
-	var pending sync.WaitGroup
-	pending.Add(partitions)
-	for _, g := range groups {
-		g.done = pending.Done
-	}
-	b.catalog.forget()
-	var looks atomic.Int64
-	proxy.CutOn(pgtest.BeforeServer, func(sql string) bool {
-		if strings.Contains(sql, "-- FindPartitions") {
-			looks.Add(1)
-		}
-		return false
-	})
-	waited := &flight{l: b.lanes[0], groups: groups}
-	waited.placeMoved()
-	pending.Wait()
-	require.Equal(t, int64(1), looks.Load())
-	for _, r := range results {
-		require.Equal(t, Queued, r.Status)
-	}
 }

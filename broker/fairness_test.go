@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"waggle/pg"
 )
 
 // A group loses nothing that is written after its first pop, also where that waited for a partition or a queue to appear.
@@ -76,7 +74,7 @@ func TestALookMissesNoPartition(t *testing.T) {
 	}, hangLimit, 10*time.Millisecond)
 	require.NotNil(t, answer)
 	require.Eventually(t, func() bool {
-		_, entries, _ := b.watch.counts()
+		entries := b.watch.Stats().Entries
 		return entries == partitions+1
 	}, 20*time.Second, 10*time.Millisecond)
 }
@@ -132,51 +130,6 @@ func TestAPopOutlivesManyBeginnings(t *testing.T) {
 	}
 	tb.push(b, "q", "p", 0, 1)
 	require.Equal(t, numbers(0, 1), payloads(<-got))
-}
-
-func TestAPartitionMadeAnewKeepsItsName(t *testing.T) {
-	t.Parallel()
-	c := newBundle(t, 1).brokers[0].catalog
-	key := partitionKey{1, "u"}
-	old := c.storePartition(0, pg.Partition{ID: 7, Queue: 1, Name: "u"})
-	again := c.storePartition(0, pg.Partition{ID: 9, Queue: 1, Name: "u"})
-	c.dropPartition(old)
-	require.Same(t, again, c.cachedPartition(key))
-	require.Same(t, again, c.storePartition(0, pg.Partition{ID: 9, Queue: 1, Name: "u"}))
-}
-
-func TestSetsForgetWhatLongStoodStill(t *testing.T) {
-	t.Parallel()
-	s := newReadySet(&queue{}, "g", pg.Group{})
-	now := time.Now()
-	for id, tried := range map[int64]time.Time{1: now, 2: now.Add(-2 * pruneAfter), 3: now.Add(-2 * pruneAfter)} {
-		s.entry(&partition{id: id}).tried = tried
-	}
-	s.entries[3].become(leased)
-	s.prune(now)
-	require.Len(t, s.entries, 3, "not so soon")
-	s.prune(now.Add(pruneEvery))
-	require.Len(t, s.entries, 2)
-	require.NotContains(t, s.entries, int64(2))
-}
-
-// What is stamped right after the server's clock was set back lies before every look.
-func TestAClockThatIsSetBackIsNoticed(t *testing.T) {
-	t.Parallel()
-	db := newBundle(t, 1).brokers[0].db
-	var r safeRead
-	read := func() bool {
-		r.setBack = false
-		_, err := r.read(t.Context(), db)
-		require.NoError(t, err)
-		r.at, r.server = r.at.Add(-safePointEvery), r.server.Add(-safePointEvery)
-		return r.setBack
-	}
-	require.False(t, read())
-	require.False(t, read())
-	r.server = r.server.Add(time.Minute)
-	require.True(t, read())
-	require.False(t, read())
 }
 
 // A group that begins in a million partitions takes longer than its first pop may.

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"waggle/pg/pgtest"
-
 	"github.com/stretchr/testify/require"
+
+	"waggle/pg/pgtest"
 )
 
 func (j *jobs) requireMismatch(broker int, mode, stored Delivery) {

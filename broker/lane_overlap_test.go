@@ -13,24 +13,24 @@ func TestRoundsBorrowSpareConnections(t *testing.T) {
 	j := newJobs(t, PerKey, 1)
 	b := j.add(j.withSpareConns(j.database.URL, 0))
 	j.send("a")
-	for range cap(b.bundling) {
-		b.bundling <- struct{}{}
+	for range b.slots.Capacity().Transaction {
+		j.holdSlot(b.slots.ForTransaction)
 	}
 
 	j.ack(1, j.take(1, 1, 0), 0, AckCompleted)
 	require.Zero(t, b.db.Stats()["bundle"].AcquireCount())
 
-	require.False(t, j.brokers[0].hasSpareConns(), "its lanes need all flush connections")
-	require.False(t, j.add(j.withSpareConns(j.database.URL, 8)).hasSpareConns(), "the cap leaves none")
+	require.False(t, j.brokers[0].slots.hasSpareConns(), "its lanes need all flush connections")
+	require.False(t, j.add(j.withSpareConns(j.database.URL, 8)).slots.hasSpareConns(), "the cap leaves none")
 }
 
 func TestOverlappingFlushesKeepAPartitionInOrder(t *testing.T) {
 	j := newJobs(t, PerKey, 1)
+	j.retime = func(timing timings) { timing.commit.OverlapAbove = 0 }
 	b := j.add(j.withSpareConns(j.database.URL, 0))
 	j.sendVia(1, "p", "-")
 	j.sendVia(1, "q", "-")
-	l := b.lanes[0]
-	l.quickest.Store(int64(time.Hour))
+	j.testBundle.await("those flushes to end", func() bool { return b.slots.InUse().Solo == 0 })
 	p := b.catalog.cachedPartition(partitionKey{b.catalog.cached(queueKey{DefaultTenant, "jobs"}).id, "p"})
 
 	release := j.hold(j.connect(), "p")
@@ -42,15 +42,13 @@ func TestOverlappingFlushesKeepAPartitionInOrder(t *testing.T) {
 	j.awaitLockWaiters(j.connect(), 1)
 	go push(11)
 	j.testBundle.await("the second push to wait for the first", func() bool {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		return len(p.waiting) == 1 || len(b.solo) == 2
+		return b.commits.Suspended(p) == 1 || b.slots.InUse().Solo == 2
 	})
-	require.Len(t, b.solo, 1)
+	require.Equal(t, 1, b.slots.InUse().Solo)
 
 	j.sendVia(1, "q", "-")
 	go b.Close()
-	<-b.ctx.Done()
+	<-b.crew.context().Done()
 	release()
 	require.Equal(t, Queued, (<-pushed)[0].Status)
 	require.Equal(t, Queued, (<-pushed)[0].Status, "a broker that closes still stores what waits")
@@ -64,21 +62,23 @@ func TestAQuietPartitionIsAppendedToWithoutALookup(t *testing.T) {
 
 	j.sendVia(1, "p", "a")
 	j.poll()
-	require.True(t, b.watch.nearHead(p, 1))
+	require.EqualValues(t, 1, b.watch.NewestOffset(p, longWait))
 
-	j.sendVia(1, "p", strings.Repeat("-", fewMissed))
+	j.sendVia(1, "p", strings.Repeat("-", 256))
 	j.poll()
-	require.False(t, b.watch.nearHead(p, 1), "so many IDs are not read under the partition's lock")
+	require.EqualValues(t, 257, b.watch.NewestOffset(p, longWait))
+	require.EqualValues(t, -1, b.watch.NewestOffset(p, -time.Second), "the poll is too old")
 }
 
 func TestAnOverlappingFlushGivesUpOnALockedGroup(t *testing.T) {
 	j := newTapped(t, PerKey, 1)
+	j.retime = func(timing timings) { timing.commit.OverlapAbove = 0 }
 	b := j.add(j.withSpareConns(j.tap.URL(), 0), quiet)
 	j.stopPeriodicPolls(b)
 	j.sendVia(1, "p", "a")
 	j.ack(1, j.take(1, 1, 1), 1, AckCompleted)
 	answer := j.wait(1)
-	b.lanes[0].quickest.Store(int64(time.Hour))
+
 	release := j.holdGroups()
 	j.tap.Take()
 

@@ -11,15 +11,6 @@ import (
 	"waggle/pg/pgtest"
 )
 
-func TestLateWritersUpdate(t *testing.T) {
-	t.Parallel()
-	late := lateWriters{"a", "during"}
-	require.False(t, late.update([]string{"a"}, []string{"a", "b"}))
-	require.Equal(t, lateWriters{"a", "b", "during"}, late)
-	require.True(t, late.update([]string{"a", "b", "during"}, []string{"b"}))
-	require.Equal(t, lateWriters{"b"}, late)
-}
-
 func TestLateWriterIsDeliveredAfterPollsPassedIt(t *testing.T) {
 	longtest.Require(t)
 	t.Parallel()
@@ -40,9 +31,7 @@ func TestLateWriterIsDeliveredAfterPollsPassedIt(t *testing.T) {
 		select partition_id, 1, clock_timestamp(), 1, size, format, ids, body from waggle.segment returning created_at`).Scan(&stamp))
 	awaitPassed := func(b *Broker) {
 		require.Eventually(t, func() bool {
-			b.watch.mu.Lock()
-			defer b.watch.mu.Unlock()
-			return b.watch.since.After(stamp.Add(time.Second))
+			return b.watch.Stats().SafePoint.After(stamp.Add(time.Second))
 		}, time.Minute, 50*time.Millisecond)
 	}
 	req := request("running")

@@ -122,7 +122,7 @@ func TestManyHeldPartitionsLeaveTheLanesTheirConnections(t *testing.T) {
 			require.Equal(t, Queued, b.Push(t.Context(), DefaultTenant, "", []PushItem{item("q", fmt.Sprint("held", i), 1)})[0].Status)
 		})
 	}
-	tb.awaitLockWaiters(tb.connect(), cap(b.solo))
+	tb.awaitLockWaiters(tb.connect(), b.slots.Capacity().Solo)
 	for i := range 10 {
 		tb.push(b, "q", "free", 1+i, 2+i)
 	}
@@ -501,8 +501,8 @@ func TestALockedQueueStopsNoOtherTransactions(t *testing.T) {
 		waiting.Go(func() { _, _ = tb.transact(b, held...) })
 	}
 	tb.awaitSemaphoreUsers(30)
-	tb.await("transactions to retry with the long lock timeout", func() bool { return len(b.joint) == cap(b.joint) })
-	tb.awaitLockWaiters(tb.connect(), cap(b.joint))
+	tb.await("transactions to retry with the long lock timeout", func() bool { return b.slots.InUse().Blocking == b.slots.Capacity().Blocking })
+	tb.awaitLockWaiters(tb.connect(), b.slots.Capacity().Blocking)
 	_, err = tb.transact(b, free...)
 	require.NoError(t, err)
 	waiting.requireOvertaken(t)
@@ -535,14 +535,7 @@ func shorterDelay(t *testing.T, told bool) {
 		got <- answer
 	}()
 	require.Eventually(t, func() bool {
-		here.watch.mu.Lock()
-		defer here.watch.mu.Unlock()
-		for _, s := range here.watch.sets {
-			if len(s.delayed) > 0 {
-				return true
-			}
-		}
-		return false
+		return here.watch.Stats().Delayed > 0
 	}, 30*time.Second, time.Millisecond)
 	tb.configure(there, "q", map[string]any{"delayedProcessing": int64(0)})
 	if told {

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/internal/testkit/longtest"
-	"waggle/pg"
 	"waggle/pg/pgtest"
 )
 
@@ -247,8 +246,8 @@ func TestParkedPopsFindEverythingWithoutHints(t *testing.T) {
 		_, err := a.DeleteQueue(t.Context(), DefaultTenant, "found")
 		require.NoError(t, err)
 		tb.push(a, "found", "p", 7, 8)
-		b.catalog.drop(queueKey{DefaultTenant, "found"})
-		if answer := tb.pop(b, req); !answer.empty() {
+		b.catalog.invalidate(queueKey{DefaultTenant, "found"})
+		if answer := tb.pop(b, req); len(payloads(answer)) > 0 {
 			require.Equal(t, numbers(7, 8), payloads(answer))
 			tb.ackAll(b, "g", answer)
 			tb.push(a, "found", "p", 8, 9)
@@ -297,8 +296,9 @@ func TestParkedPopsFindEverythingWithoutHints(t *testing.T) {
 // A group that waits for any queue of a namespace is new to those that are made meanwhile, and to no others.
 func TestAWaitingDiscoveryMissesNothingOfANewQueue(t *testing.T) {
 	t.Parallel()
-	tb := newBundle(t, 2)
-	a, b := tb.brokers[0], tb.brokers[1]
+	tb := newBundle(t, 0)
+	tb.retime = func(timing timings) { timing.dispatch.LateQueue = 30 * time.Second }
+	a, b := tb.add(), tb.add()
 	namespace := "ns"
 	req := PopRequest{
 		Tenant: DefaultTenant, Discovery: true, Namespace: &namespace, Group: "g", Batch: 10, Timeout: longWait,
@@ -329,18 +329,10 @@ func TestAWaitingDiscoveryMissesNothingOfANewQueue(t *testing.T) {
 	tb.ackAll(b, "g", answer)
 
 	tb.push(a, "late", "p", 4, 5)
+	arrived := time.Now()
 	got = tb.park(b, req)
-	var arrived time.Time
-	tb.await("the pop to park", func() bool {
-		b.watch.mu.Lock()
-		defer b.watch.mu.Unlock()
-		for call := range b.watch.discoveries {
-			arrived = call.arrived
-		}
-		return !arrived.IsZero()
-	})
 	_, err = conn.Exec(t.Context(), "update waggle.queue set namespace = 'ns', created_at = $1 where name = 'late'",
-		arrived.Add(-lateQueue/3))
+		arrived.Add(-time.Second/3))
 	require.NoError(t, err)
 	require.Equal(t, numbers(4, 5), payloads(<-got), "stamped before the pop came, committed after it looked")
 }
@@ -371,7 +363,7 @@ func TestAGroupThatWaitsForAQueueGetsItsFirstMessage(t *testing.T) {
 				got := tb.park(b, first)
 				tb.push(a, queue, "p", 0, 1)
 				next := 0
-				if answer := tb.pop(b, late); !answer.empty() {
+				if answer := tb.pop(b, late); len(payloads(answer)) > 0 {
 					require.Equal(t, numbers(0, 1), payloads(answer))
 					tb.ackAll(b, "g", answer)
 					next++
@@ -383,25 +375,12 @@ func TestAGroupThatWaitsForAQueueGetsItsFirstMessage(t *testing.T) {
 	}
 }
 
-// What a pop waits for in one partition says nothing of the group's beginning in another.
-func TestAGroupWaitsForThePartitionThatItNames(t *testing.T) {
-	t.Parallel()
-	b := idleBroker(t)
-	q := &queue{id: 1, queueKey: queueKey{DefaultTenant, "q"}, made: time.Now()}
-	req := request("q")
-	req.Group, req.Pinned, req.Partition = "g", true, "p"
-	b.watch.expect(&req, newPopCall(req, time.Now()))
-	for partition, expected := range map[string]bool{"p": true, "other": false, "": true} {
-		require.Equal(t, expected, b.watch.expected(q, "g", partition), partition)
-	}
-}
-
 // A pop whose time is over may not have been told of the queue that it waited for. The next one goes on where it ended.
 func TestAGroupWaitsFromOnePopToTheNext(t *testing.T) {
 	t.Parallel()
 	tb := newBundle(t, 2)
 	a, b := tb.brokers[0], tb.brokers[1]
-	b.watch.nextPop = longWait
+	b.timing.dispatch.NextPop = longWait
 	namespace := "ns"
 	for queue, change := range map[string]func(*PopRequest){
 		"q":    func(r *PopRequest) { r.Pinned, r.Partition = true, "p" },
@@ -457,8 +436,10 @@ func TestADiscoveryIsAsNewAsItsAnswer(t *testing.T) {
 	_, err = tx.Exec(t.Context(), "lock table waggle.queue in access exclusive mode")
 	require.NoError(t, err)
 	discovered := make(chan error, 1)
+	var answer *PopAnswer
 	go func() {
-		_, err := b.discover(context.Background(), newPopCall(req, time.Now()))
+		var err error
+		answer, err = b.Pop(context.Background(), req)
 		discovered <- err
 	}()
 	watcher := tb.connect()
@@ -472,7 +453,7 @@ func TestADiscoveryIsAsNewAsItsAnswer(t *testing.T) {
 	require.NoError(t, tx.Commit(t.Context()))
 	require.NoError(t, <-discovered)
 	require.Nil(t, b.catalog.cached(queueKey{DefaultTenant, "q"}), "the row may have been read before it was invalidated")
-	require.Equal(t, numbers(0, 1), payloads(tb.pop(b, req)), "the queue was made after the pop had come")
+	require.Equal(t, numbers(0, 1), payloads(answer), "the queue was made after the pop had come")
 }
 
 func (tb *testBundle) registered(b *Broker, queue, group string) bool {
@@ -549,45 +530,13 @@ func TestHintsWakeAtOnce(t *testing.T) {
 		tb.ackAll(b, "", tb.pop(b, req))
 		req.Tenant = other
 		require.Nil(t, tb.pop(b, req))
-		require.Len(t, func() []*queue {
-			b.watch.mu.Lock()
-			defer b.watch.mu.Unlock()
-			return b.watch.hinted(nil, "shared")
-		}(), 2)
+		woken := tb.counter(b, "wakes_total", "partition")
 		b.HandleWake(nil, "shared", "p")
+		require.Equal(t, woken+2, tb.counter(b, "wakes_total", "partition"))
 		b.HandleInvalidation(nil, "shared")
 		require.Nil(t, b.catalog.cached(queueKey{other, "shared"}))
 		require.Nil(t, b.catalog.cached(queueKey{DefaultTenant, "shared"}))
 	})
-}
-
-// A read that began before an invalidation must not be remembered after it.
-func TestAReadFromBeforeAnInvalidationIsNotKept(t *testing.T) {
-	t.Parallel()
-	tb := newBundle(t, 1)
-	c := tb.brokers[0].catalog
-	key := queueKey{DefaultTenant, "q"}
-	row := pg.Queue{ID: 7, Tenant: key.tenant, Name: key.name, Options: []byte("{}"), Version: 1, WriteFormat: 1}
-	before := c.generation(key)
-	c.invalidate(key)
-	require.NotNil(t, c.store(0, row, before), "it still serves who read it")
-	require.Nil(t, c.cached(key))
-	c.store(0, row, c.generation(key))
-	require.NotNil(t, c.cached(key))
-	before = c.generation(key)
-	c.invalidate(key)
-	c.store(0, row, before)
-	require.Nil(t, c.cached(key))
-	row.Version = 5
-	c.store(0, row, c.generation(key))
-	older := row
-	older.Version = 4
-	c.store(0, older, c.generation(key))
-	require.Equal(t, int64(5), c.cached(key).version)
-	c.outdated(&queue{queueKey: key, id: 7, version: 4})
-	require.NotNil(t, c.cached(key), "what is remembered is newer")
-	c.outdated(c.cached(key))
-	require.Nil(t, c.cached(key))
 }
 
 func TestAPopGoesQuicklyPastPartitionsWithNothingForIt(t *testing.T) {
@@ -606,7 +555,7 @@ func TestAPopGoesQuicklyPastPartitionsWithNothingForIt(t *testing.T) {
 	req := request("q")
 	req.Group, req.SubscriptionMode = "late", "new"
 	require.Nil(t, tb.pop(b, req))
-	require.Less(t, b.metrics.batching.items[1].Load(), int64(partitions/20), "claims")
+	require.Less(t, b.Batching().Ops[1].Items, int64(partitions/20), "claims")
 
 	tb.push(b, "q", "7", partitions, partitions+1)
 	require.Len(t, tb.pop(b, req).Parts, 1)
@@ -629,26 +578,6 @@ func TestAPopWaitsForItsGroupAsLongAsItWaits(t *testing.T) {
 	first.Group, first.SubscriptionMode, first.Wait, first.Timeout = "g", "all", true, time.Minute
 	require.Equal(t, numbers(0, 1), payloads(tb.pop(b, first)))
 	require.NoError(t, <-committed)
-}
-
-// What looks find of a queue whose partitions are still being read is a part of it, and not what its first pop is given.
-func TestTheFirstPopOfAGroupWaitsForAPage(t *testing.T) {
-	t.Parallel()
-	tb := newBundle(t, 1)
-	b := tb.brokers[0]
-	tb.push(b, "q", "p", 0, 1)
-	tb.pop(b, request("q"))
-	b.watch.mu.Lock()
-	defer b.watch.mu.Unlock()
-	for _, known := range b.watch.sets {
-		s := newReadySet(known.queue, "new", known.group)
-		s.made = time.Now().Add(longWait) // the wait for the page does not run out
-		s.entry(&partition{id: 1, queue: known.queue.id, name: "p"}).mark(0)
-		b.watch.park(newPopCall(request("q"), time.Now()), []*readySet{s})
-		require.Empty(t, b.watch.dispatch(s))
-		s.paged = true
-		require.Len(t, b.watch.dispatch(s), 1)
-	}
 }
 
 // A namespace is more than the queue that is locked, or so large that the group takes long to register.

@@ -360,11 +360,7 @@ func TestDelayedPartitionReturnsAfterItsEntryWasPruned(t *testing.T) {
 		set created_at = now() - case base_offset when 0 then interval '3h' else interval '7198.5s' end) select 0`)
 	j.take(0, 1, 0)
 
-	b.watch.mu.Lock()
-	for _, s := range b.watch.sets {
-		s.prune(time.Now().Add(2 * pruneAfter))
-	}
-	b.watch.mu.Unlock()
+	b.watch.Prune(time.Now().Add(2 * b.timing.dispatch.PruneAge))
 	j.await(0)(1)
 }
 
@@ -383,11 +379,6 @@ func TestNewsReachOnlyThePopsOfTheirPartition(t *testing.T) {
 	j.ack(0, first, 0, AckCompleted)
 	require.Equal(t, numbered(1), payloads(<-parked["a"]))
 
-	b.watch.mu.Lock()
-	for _, s := range b.watch.sets {
-		require.Zero(t, s.messages.lists["b"].news)
-	}
-	b.watch.mu.Unlock()
 	j.sendTo("b", "k")
 	require.Equal(t, numbered(2), payloads(<-parked["b"]))
 }

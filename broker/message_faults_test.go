@@ -94,12 +94,7 @@ func TestHintsWakeMessageGroupsOfPeers(t *testing.T) {
 	j.take(1, 10)
 	parked := j.park(peer, j.request(10))
 	j.testBundle.await("the pop's first claim", func() bool {
-		peer.watch.mu.Lock()
-		defer peer.watch.mu.Unlock()
-		for c := range peer.watch.parkedCalls() {
-			return !c.claiming
-		}
-		return false
+		return peer.Parked() == 1 && !isClaiming(peer)
 	})
 
 	j.stopPeriodicPolls(peer)

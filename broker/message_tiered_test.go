@@ -225,15 +225,17 @@ func TestColdJobsDoNotHideAQueueThatRegistersSlowly(t *testing.T) {
 	b := j.brokers[2]
 	other, err := b.catalog.find(t.Context(), queueKey{DefaultTenant, "jobs.other"})
 	require.NoError(t, err)
-	other.activity.enrolling <- struct{}{} // the registration waits for this semaphore slot
+	release := j.holdSlot(func(ctx context.Context, hold func() error) error {
+		return b.slots.ForRegistration(ctx, other.activity, hold)
+	})
 
 	// The pop must not report that the namespace is empty.
 	_, err = b.Pop(t.Context(), req)
 	require.ErrorContains(t, err, objectread.CodeUnavailable)
 
 	// The registration outlives the failed pop.
-	<-other.activity.enrolling
-	j.testBundle.await("the registration", func() bool { return other.activity.registrations.Load() > 0 })
+	release()
+	j.testBundle.await("the registration", func() bool { return other.activity.Registrations() > 1 })
 	j.takeWith(2, req, 1)
 }
 

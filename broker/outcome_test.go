@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -291,11 +290,6 @@ func TestWithoutADatabaseNothingIsPromised(t *testing.T) {
 		return b.Push(t.Context(), DefaultTenant, "", []PushItem{item("q", "p", 2)})[0].Status == Queued
 	}, 30*time.Second, 20*time.Millisecond)
 	require.Equal(t, numbers(2, 3), payloads(tb.pop(b, request("q"))))
-}
-
-func isUnavailable(err error) bool {
-	var marked interface{ Unavailable() bool }
-	return errors.As(err, &marked) && marked.Unavailable()
 }
 
 // A database that was finalized for newer builds takes nothing from this one, and says so.

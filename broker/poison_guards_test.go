@@ -24,10 +24,9 @@ func TestRedeliveryReviewNeedsTheCurrentLease(t *testing.T) {
 
 	// review returns the end of the batch after a pop with the lease has tried to isolate the first message.
 	review := func(lease uuid.UUID) (int, error) {
-		job := &claimJob{queue: q, set: &readySet{}, claims: []pg.Claim{{Lease: lease}}}
-		job.set.name = QueueMode
+		held := heldPart{queue: q, partition: p, groupName: QueueMode}
 		claim := &pg.Claiming{Last: 2, Repeated: 2, Attempt: 2, AfterExpiry: true}
-		_, err := b.reviewRedelivery(t.Context(), job, p, claim, &claimedPart{})
+		_, err := b.acks.reviewRedelivery(t.Context(), lease, held, claim, nil)
 		return tb.number("select batch_end from waggle.cursor"), err
 	}
 

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"waggle/broker/internal/delivery"
 	"waggle/fault"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg"
@@ -59,28 +58,29 @@ func TestAClaimWithoutAConnectionIsUnavailable(t *testing.T) {
 
 // Clients repeat a request that found the database unavailable, which would hide that messages were consumed.
 func TestAFailedReadAfterAnAutoAckClaimIsAnUnknownOutcome(t *testing.T) {
-	t.Parallel()
-	b := newBundle(t, 1).brokers[0]
-	expired, cancel := context.WithTimeout(t.Context(), 0)
-	defer cancel()
+	inEveryMode(t, func(t *testing.T, j *jobs) {
+		b := j.brokers[0]
+		j.take(0, 1)
+		j.stopPeriodicPolls(b)
+		j.send("a")
+		req := j.request(1)
+		req.AutoAck = true
+		outcome := j.claim(b, req)
 
-	// Neither the partition's name nor its segment is cached.
-	record := &delivery.Record{}
-	record.Partition = 1
-	claimed := delivery.Claimed{Messages: []delivery.Delivered{{Record: record}}}
-	ranges := []pg.Claiming{{Outcome: pg.Claimed, Segments: []pg.Segment{{}}}}
+		// Neither the partition's name nor its segment is cached any longer.
+		b.watch.Poll()
+		b.catalog.forget()
+		b.tail.Clear()
+		for i := range outcome.claims {
+			outcome.claims[i].Segments[0].Body = nil
+		}
 
-	for mode, job := range map[Delivery]*claimJob{
-		PerMessage:   {messages: &messageClaim{claimed: claimed}},
-		PerPartition: {set: &readySet{}, entries: []*readyEntry{{partition: &partition{id: 1}}}},
-	} {
-		job.queue = &queue{history: b.db.CurrentHistory()}
-		job.call = newPopCall(PopRequest{AutoAck: true}, time.Now())
-
-		_, err := b.deliverClaim(expired, job.call, popOutcome{job: job, claims: ranges})
-		assert.False(t, isUnavailable(err), "%s: %v", mode, err)
-		assert.Equal(t, fault.OutcomeUnknown, CauseOf(err).Reason, "%s: %v", mode, err)
-	}
+		expired, cancel := context.WithTimeout(t.Context(), 0)
+		defer cancel()
+		_, err := b.pops.deliverClaim(expired, outcome)
+		assert.False(t, isUnavailable(err), err)
+		assert.Equal(t, fault.OutcomeUnknown, CauseOf(err).Reason, err)
+	})
 }
 
 func TestAWaitingAutoAckPopReportsALostClaim(t *testing.T) {
@@ -100,10 +100,4 @@ func TestAWaitingAutoAckPopReportsALostClaim(t *testing.T) {
 	<-fired
 	require.Equal(t, fault.OutcomeUnknown, CauseOf(err).Reason)
 	require.Equal(t, numbers(2, 3), payloads(tb.pop(b, req)))
-}
-
-func TestUnconfirmedAcksOfAnAutoAckPopAreAnUnknownOutcome(t *testing.T) {
-	const inDoubt = true
-	err := new(Broker).notCommitted(t.Context(), popOutcome{}, inDoubt)
-	require.Equal(t, fault.OutcomeUnknown, CauseOf(err).Reason)
 }

@@ -3,28 +3,9 @@ package broker
 import (
 	"strconv"
 	"testing"
-	"time"
 
-	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 )
-
-// recalls is how many partitions the pop would be given from memory.
-func (w *watch) recalls(req PopRequest) int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, s := range w.sets {
-		s.distrust = 0
-		var entries []*readyEntry
-		for el := s.ready.Front(); el != nil; el = el.Next() {
-			entries = append(entries, el.Value.(*readyEntry))
-		}
-		if runs := w.recall(s, newPopCall(req, time.Now()), entries); len(runs) > 0 {
-			return len(runs)
-		}
-	}
-	return 0
-}
 
 // A pop that could be served from memory is given what the log and the cursor say, not what this broker remembers of them.
 func TestPopsFromMemoryFollowTheDatabase(t *testing.T) {
@@ -37,24 +18,29 @@ func TestPopsFromMemoryFollowTheDatabase(t *testing.T) {
 	}
 	two := request("q")
 	two.Batch = 2
-	recalled := func() int { return here.watch.recalls(two) }
+	recalled := recallCounter(here)
 	next := func(b *Broker, from, last int) {
 		answer := tb.pop(b, two)
 		require.Equal(t, numbers(from, last+1), payloads(answer))
 		tb.ackAll(b, "", answer)
 	}
 	next(here, 0, 1)
-	require.Equal(t, 1, recalled(), "the next pop is served from memory")
+	recalled()
 	next(here, 2, 3)
+	require.Equal(t, 1, recalled(), "the pop is served from memory")
 	next(there, 4, 5)
-	require.Equal(t, 1, recalled(), "this broker does not know of it")
 	next(here, 6, 7)
+	require.Equal(t, 1, recalled(), "this broker did not know of the other pop")
 	next(here, 8, 9)
 
-	tb.push(here, "q", "p", 10, 11)
-	tb.push(there, "q", "p", 11, 12)
-	require.Zero(t, recalled(), "there may be more than this broker wrote")
+	two.Queue = "other" // the first queue's next claims do not use the cache
+	tb.push(here, "other", "p", 8, 10)
+	next(here, 8, 9)
+	recalled()
+	tb.push(here, "other", "p", 10, 11)
+	tb.push(there, "other", "p", 11, 12)
 	next(here, 10, 11)
+	require.Zero(t, recalled(), "there may be more than this broker wrote")
 }
 
 // Partitions that seem to have something, but were consumed at another broker, cost a pop few claims however many they are.
@@ -78,7 +64,7 @@ func popAfterOthersConsumed(t *testing.T, partitions int) {
 	for got := 0; got < partitions; {
 		got += len(tb.pop(there, all).Parts)
 	}
-	flushes := func() float64 { return testutil.ToFloat64(here.metrics.flushes["committed"]) }
+	flushes := func() float64 { return tb.counter(here, "flushes_total", "committed") }
 	before := flushes()
 	few := request("q")
 	few.Batch = 2
@@ -96,8 +82,9 @@ func TestOnePopRecallsSeveralPartitions(t *testing.T) {
 	}
 	few := request("q")
 	few.Batch, few.Partitions = 7, 0
-	require.Equal(t, 3, b.watch.recalls(few))
+	recalled := recallCounter(b)
 	first := tb.pop(b, few)
+	require.Equal(t, 3, recalled())
 	require.Len(t, first.Parts, 3)
 	require.Equal(t, []string{`{"n":0}`, `{"n":1}`, `{"n":2}`, `{"n":0}`, `{"n":1}`, `{"n":2}`, `{"n":0}`}, payloads(first))
 	tb.ackAll(b, "", first)
@@ -122,15 +109,16 @@ func TestAPopOfAllThatIsInMemoryMissesNothing(t *testing.T) {
 	all.Batch, all.Partitions = 1000, 0
 	for n := 1; n < 10; n += 3 {
 		push(here, n)
-		require.Equal(t, manyRecalled, here.watch.recalls(all))
+		recalled := recallCounter(here)
 		answer := tb.pop(here, all)
+		require.Equal(t, manyRecalled, recalled())
 		require.Len(t, answer.Parts, manyRecalled)
 		tb.ackAll(here, "", answer)
 
 		push(here, n+1)
-		require.Equal(t, manyRecalled, here.watch.recalls(all))
 		push(there, n+2)
 		answer = tb.pop(here, all)
+		require.Equal(t, manyRecalled, recalled())
 		require.Len(t, answer.Parts, manyRecalled)
 		for _, part := range answer.Parts {
 			require.Len(t, part.Messages, 2)
@@ -152,4 +140,14 @@ func TestWhatExpiredIsGivenBeforeWhatIsRecalled(t *testing.T) {
 	again := tb.pop(b, two)
 	require.Equal(t, numbers(0, 2), payloads(again))
 	require.Equal(t, 2, again.Parts[0].Attempt)
+}
+
+// recallCounter returns a function that counts the partitions claimed from the cache since its last call.
+func recallCounter(b *Broker) func() int {
+	last := b.watch.Stats().CachedClaims
+	return func() int {
+		before := last
+		last = b.watch.Stats().CachedClaims
+		return last - before
+	}
 }

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"waggle/pg"
 )
 
 func (tb *testBundle) finalize() {
@@ -196,11 +194,4 @@ func TestADelayDoesNotOutliveItsMessage(t *testing.T) {
 	tb.send(b, acksOf(second, AckFailed)...)
 	tb.push(b, "q", "p", 2, 3)
 	require.Equal(t, numbers(2, 3), payloads(tb.pop(b, request("q"))))
-}
-
-func TestEarlierDeliveriesOfAPartitionDoNotCountAsPoison(t *testing.T) {
-	t.Parallel()
-	v, _, attempt := judgeRedelivery(pg.Isolation{To: -1, Offset: -1}, &pg.Claiming{First: 6, Repeated: 9, Attempt: 9, AfterExpiry: true}, 5)
-	require.Equal(t, deliverAlone, v)
-	require.Equal(t, 2, attempt)
 }

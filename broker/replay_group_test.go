@@ -281,18 +281,21 @@ func TestAReplayCanBeAckedInATransaction(t *testing.T) {
 		j.replay(1)
 		ack := j.ackOf(j.take(0, 1, 0), 0, AckCompleted)
 
-		work := &bundle{b: j.brokers[1], tenant: DefaultTenant, acks: []AckItem{ack}}
-		work.sets = ackSets(work.acks, []string{"workers"}, requireLeases(nil))
-		require.NoError(t, work.own(t.Context()))
+		b := j.brokers[1]
+		work := bundleSpec{
+			Pushes: b.commits.ItemPushes(DefaultTenant, "", nil, nil, txOptions{}),
+			Acks:   b.acks.NewTx(DefaultTenant, []AckItem{ack}, []string{"workers"}, nil),
+		}
+		require.NoError(t, work.Acks.own(t.Context()))
 		refusal := errors.New("refused")
-		work.also = func(context.Context, *pg.BundleTx) error { return refusal }
-		require.ErrorIs(t, work.run(t.Context()), refusal)
+		work.Also = func(context.Context, *pg.BundleTx) error { return refusal }
+		require.ErrorIs(t, b.transactions.Run(t.Context(), work), refusal)
 		require.Equal(t, 1, j.replays())
 
-		work.also = nil
-		require.NoError(t, work.run(t.Context()))
+		work.Also = nil
+		require.NoError(t, b.transactions.Run(t.Context(), work))
 		require.Zero(t, j.replays())
-		require.ErrorContains(t, work.run(t.Context()), errLease)
+		require.ErrorContains(t, b.transactions.Run(t.Context(), work), errLease)
 	})
 }
 
@@ -452,13 +455,14 @@ func TestAGroupHasALimitedNumberOfReplays(t *testing.T) {
 	letters, err := db.ReplayLetters(t.Context(), queue, ids, 1)
 	require.NoError(t, err)
 	require.Len(t, letters, 1, "the size limit")
-	letters, err = db.ReplayLetters(t.Context(), queue, ids, replayBytes)
+	letters, err = db.ReplayLetters(t.Context(), queue, ids, 1<<20)
 	require.NoError(t, err)
 
 	result, err := db.ReplayForGroups(t.Context(), queue, letters, 1)
 	require.NoError(t, err)
 	require.Equal(t, 1, result.Replayed)
-	require.ErrorContains(t, replayRefusal(&result), "already waiting")
+	require.True(t, result.Full)
+	require.NotNil(t, result.Refused)
 	require.Equal(t, 1, j.letters())
 }
 
@@ -511,7 +515,7 @@ func TestAPollFindsAReplayThatNoBrokerAnnounced(t *testing.T) {
 
 		db := j.brokers[0].db
 		queue := int64(j.number("select id from waggle.queue"))
-		letters, err := db.ReplayLetters(t.Context(), queue, []int64{1}, replayBytes)
+		letters, err := db.ReplayLetters(t.Context(), queue, []int64{1}, 1<<20)
 		require.NoError(t, err)
 		_, err = db.ReplayForGroups(t.Context(), queue, letters, 1)
 		require.NoError(t, err)

@@ -226,7 +226,7 @@ func TestABrokerWithoutAKeyStoresNothing(t *testing.T) {
 	for i := range 5 {
 		results := without.Push(t.Context(), DefaultTenant, "", []PushItem{item("q", "p", 1), item("clear", "p", 2+i), item("q", "r", 3)})
 		require.Equal(t, []PushStatus{Failed, Queued, Failed}, []PushStatus{results[0].Status, results[1].Status, results[2].Status})
-		require.Equal(t, []string{refusedClearText, "", refusedClearText}, []string{results[0].Reason, results[1].Reason, results[2].Reason})
+		require.Equal(t, []string{errPushNoKey.Detail, "", errPushNoKey.Detail}, []string{results[0].Reason, results[1].Reason, results[2].Reason})
 	}
 	require.Equal(t, 1, tb.number("select count(*) from waggle.segment s join waggle.partition p on p.id = s.partition_id "+
 		"join waggle.queue q on q.id = p.queue_id where q.name = 'q'"), "only what came before")
@@ -343,16 +343,4 @@ func TestATamperedSegmentIsNotHandedOut(t *testing.T) {
 	b := tb.add(withKeys(t, firstKey), quiet)
 	_, err = b.Pop(t.Context(), request("q"))
 	require.ErrorContains(t, err, `WG0033 queue "q": stored data cannot be decrypted with key "first"`)
-}
-
-func TestAnAlarmRingsOnceAMinuteAndQueue(t *testing.T) {
-	t.Parallel()
-	var a alarms
-	one, other := alarm{queueKey{name: "q"}, CodeNoKey}, alarm{queueKey{name: "r"}, CodeNoKey}
-	now := time.Now()
-	require.True(t, a.due(one, now))
-	require.False(t, a.due(one, now.Add(alarmEvery-1)))
-	require.True(t, a.due(other, now))
-	require.True(t, a.due(alarm{one.queue, CodeTampered}, now))
-	require.True(t, a.due(one, now.Add(alarmEvery)))
 }

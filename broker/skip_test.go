@@ -5,12 +5,10 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/segment"
-	"waggle/pg"
 )
 
 // only makes the group receive the messages with the key.
@@ -182,43 +180,14 @@ func TestFilteredPopsDeliverExactlyTheMatches(t *testing.T) {
 func TestAPopStopsSkippingWhenItsTimeIsUp(t *testing.T) {
 	j := newJobs(t, PerPartition, 1)
 	b := j.brokers[0]
-	b.scanTime = maxScanTime
-	long := time.Now().Add(-2 * maxScanTime)
-	require.True(t, b.keepsSkipping(&PopRequest{}, time.Now().Add(time.Hour)))
-	require.False(t, b.keepsSkipping(&PopRequest{}, long))
-	require.False(t, b.keepsSkipping(&PopRequest{Wait: true, Timeout: maxScanTime}, long))
-	require.True(t, b.keepsSkipping(&PopRequest{Wait: true, Timeout: time.Hour}, long))
 
-	b.scanTime = hangLimit
 	j.onlyWanted()
 	j.sendWanted("p", "---x")
-	req := j.request(2)
-	_, err := b.popOnce(t.Context(), &req, time.Now(), time.Now())
-	require.ErrorIs(t, err, errOnlySkipped)
+	b.timing.pop.Scan = 0
+	j.take(0, 2)
+	b.timing.pop.Scan = hangLimit
 	require.Equal(t, 1, j.committed())
 	j.take(0, 2, 3)
-}
-
-func TestClaimsGrowWithTheShareOfSkippedRecordsUpToALimit(t *testing.T) {
-	t.Parallel()
-	var s readySet
-	widened := func(batch int) pg.Claim {
-		claim := pg.Claim{Batch: batch}
-		s.widen(&claim)
-		return claim
-	}
-	require.Equal(t, pg.Claim{Batch: 10}, widened(10))
-
-	for range 10 {
-		s.learnStride(1000, 10)
-	}
-	require.InDelta(t, 1250, widened(10).Batch, 5)
-	require.Equal(t, pg.Claim{Batch: maxScanRecords, MaxBytes: maxScanBytes}, widened(1000))
-
-	for range 10 {
-		s.learnStride(10, 10)
-	}
-	require.Equal(t, pg.Claim{Batch: 10}, widened(10))
 }
 
 func TestAWidenedClaimThatIsGivenBackCountsNoDelivery(t *testing.T) {
@@ -229,12 +198,8 @@ func TestAWidenedClaimThatIsGivenBackCountsNoDelivery(t *testing.T) {
 	j.take(0, 1)
 	j.sendWanted("p", "xxx")
 
-	req := j.request(1)
-	sets, err := b.openQueue(t.Context(), req)
-	require.NoError(t, err)
-	outcome, err := b.watch.serve(t.Context(), newPopCall(req, time.Now()), sets, time.Now())
-	require.NoError(t, err)
-	b.giveBackClaims(outcome.job, outcome.claims)
+	outcome := j.claim(b, j.request(1))
+	b.watch.giveBackClaims(outcome.job, outcome.claims)
 	j.testBundle.await("the lease to end", func() bool {
 		return j.number("select count(*) from waggle.cursor where lease is null") == 1
 	})

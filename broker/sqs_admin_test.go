@@ -14,6 +14,7 @@ func TestSQSPurgeSparesANewerQueue(t *testing.T) {
 	b.Push(t.Context(), DefaultTenant, "", []PushItem{item("q", "p", 1)})
 	old, err := b.RefreshSQSQueue(t.Context(), DefaultTenant, "q")
 	require.NoError(t, err)
+	row := b.catalog.cached(queueKey{DefaultTenant, "q"})
 
 	_, err = b.DeleteQueue(t.Context(), DefaultTenant, "q")
 	require.NoError(t, err)
@@ -21,7 +22,7 @@ func TestSQSPurgeSparesANewerQueue(t *testing.T) {
 
 	require.ErrorIs(t, b.PurgeSQSQueue(t.Context(), old, PerMessage), ErrUnknownQueue)
 	// The queue can also be replaced between the purge's two steps.
-	require.ErrorIs(t, b.seekSQSToEnd(t.Context(), old), ErrUnknownQueue)
+	require.ErrorIs(t, b.manage.seekSQSToEnd(t.Context(), row), ErrUnknownQueue)
 
 	_, err = b.GroupSettings(t.Context(), DefaultTenant, "q", SQSGroup)
 	require.ErrorIs(t, err, ErrNotFound)

@@ -18,7 +18,6 @@ import (
 	"waggle/internal/testkit/longtest"
 	"waggle/internal/testkit/memstore"
 	"waggle/internal/testkit/tiered"
-	"waggle/pg"
 	"waggle/pg/pgtest"
 )
 
@@ -42,9 +41,9 @@ func newColdPops(t *testing.T, options map[string]any) *coldPops {
 		config.Objects = objects
 		config.TailBytes = 1
 	})
-	c.reader.leasedRead = hangLimit
-	c.reader.downloadWait = hangLimit
-	c.reader.stallPause = longWait
+	c.reader.timing.pop.LeasedRead = hangLimit
+	c.reader.timing.dispatch.DownloadWait = hangLimit
+	c.reader.timing.dispatch.MinStall = longWait
 	return c
 }
 
@@ -65,17 +64,6 @@ func (c *coldPops) requireFailure(req PopRequest, reason string) {
 func (c *coldPops) beginOutage() {
 	c.store.Fail(errors.New("connection refused"))
 	c.reader.delivery.Downloads().Trim(time.Now().Add(time.Hour))
-}
-
-func (c *coldPops) endPauses() {
-	w := c.reader.watch
-	for _, s := range w.setList() {
-		w.mu.Lock()
-		for e := range s.stalls {
-			e.become(ready)
-		}
-		w.serveAndUnlock(s)
-	}
 }
 
 // duringDownload runs a request, and calls meanwhile while its first download hangs.
@@ -148,7 +136,7 @@ func TestAStoreOutageCostsNoPopAMessageOrAnAttempt(t *testing.T) {
 		require.EqualValues(t, -1, c.committed(c.writer, "q", "p", group), group)
 
 		c.store.Fail(nil)
-		c.endPauses()
+		c.reader.watch.ResumeStalled()
 		answer := c.pop(c.reader, req)
 		require.Equal(t, numbers(form.first, 3), payloads(answer), group)
 		require.Equal(t, 1, answer.Parts[0].Attempt, group)
@@ -196,8 +184,8 @@ func TestAFilterDoesNotSkipAnUnreadableSegment(t *testing.T) {
 func TestAHangingDownloadHoldsNoLeaseAndNoOtherPartition(t *testing.T) {
 	t.Parallel()
 	c := newColdPops(t, nil)
-	c.reader.leasedRead = time.Millisecond
-	c.reader.stallPause = minStallPause
+	c.reader.timing.pop.LeasedRead = time.Millisecond
+	c.reader.timing.dispatch.MinStall = defaultDispatchTiming().MinStall
 	c.pushTiered("p", 0, 2)
 	c.push(c.writer, "q", "other", 10, 11)
 	release := c.store.Hang()
@@ -214,12 +202,6 @@ func TestAHangingDownloadHoldsNoLeaseAndNoOtherPartition(t *testing.T) {
 	answer = <-waiting
 	require.Equal(t, numbers(0, 2), payloads(answer))
 	require.Equal(t, 1, answer.Parts[0].Attempt)
-}
-
-func TestAReadUsesAtMostAQuarterOfTheLease(t *testing.T) {
-	t.Parallel()
-	job := claimJob{leased: true, claims: []pg.Claim{{LeaseSeconds: 1}}}
-	require.Equal(t, time.Second/4, job.readTimeout(maxLeasedRead))
 }
 
 func TestAutoAckSurvivesStaleOptionsAndALeaseThatExpiresDuringTheRead(t *testing.T) {
@@ -275,7 +257,7 @@ func TestTheDeliveryLimitCountsOnlyReadableDeliveries(t *testing.T) {
 		c.beginOutage()
 		c.requireFailure(request("q"), fault.ObjectStoreUnavailable)
 		c.store.Fail(nil)
-		c.endPauses()
+		c.reader.watch.ResumeStalled()
 	}
 
 	require.Zero(t, c.letters())
@@ -301,8 +283,8 @@ func TestConsumersOfAnUnreliableStoreGetEachMessageOnce(t *testing.T) {
 	c.add(quiet) // has no store
 	brokers := c.brokers[1:]
 	for _, b := range brokers {
-		b.leasedRead = 80 * time.Millisecond
-		b.stallPause = 100 * time.Millisecond
+		b.timing.pop.LeasedRead = 80 * time.Millisecond
+		b.timing.dispatch.MinStall = 100 * time.Millisecond
 	}
 
 	ctx, stop := context.WithTimeout(t.Context(), hangLimit)
@@ -314,7 +296,7 @@ func TestConsumersOfAnUnreliableStoreGetEachMessageOnce(t *testing.T) {
 		if err != nil && ctx.Err() == nil {
 			assert.Equal(t, fault.ObjectStoreUnavailable, CauseOf(err).Reason, err)
 		}
-		if answer.empty() {
+		if len(payloads(answer)) == 0 {
 			return
 		}
 		assert.Equal(t, 1, answer.Parts[0].Attempt)

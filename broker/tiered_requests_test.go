@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"maps"
-	"slices"
 	"testing"
 	"time"
 
@@ -81,7 +79,7 @@ func TestAnAckAppliesAlthoughItsPopCannotRead(t *testing.T) {
 		require.Equal(t, fault.ObjectStoreUnavailable, CauseOf(err).Reason, group)
 
 		c.store.Fail(nil)
-		c.endPauses()
+		c.reader.watch.ResumeStalled()
 		require.Equal(t, numbers(1, 2), payloads(c.pop(c.reader, req)), group)
 	}
 }
@@ -166,17 +164,17 @@ func TestColdJobsGetNoLetterFromALeaseThatIsLostDuringTheDownload(t *testing.T) 
 func TestABodyThatMovesAfterAnAutoAckClaimIsReadOrReportedLost(t *testing.T) {
 	t.Parallel()
 	c := newColdPops(t, nil)
+	req := request("q")
+	req.AutoAck = true
+	c.pop(c.reader, req)
 	c.push(c.writer, "q", "p", 0, 2)
-	c.pop(c.reader, request("q"))
+	outcome := c.claim(c.reader, req)
+	require.False(t, outcome.job.leased)
 	tiered.Move(t, c.database.URL, c.store, "q")
 
-	set := c.reader.watch.setList()[0]
-	c.reader.watch.mu.Lock()
-	job := &claimJob{set: set, queue: set.queue, entries: slices.Collect(maps.Values(set.entries))}
-	c.reader.watch.mu.Unlock()
-	read := func() ([]claimedPart, error) {
-		withoutBody := pg.Claiming{Outcome: pg.Claimed, Last: 1, Segments: make([]pg.Segment, 1)}
-		return c.reader.claimedParts(t.Context(), popOutcome{job: job, claims: []pg.Claiming{withoutBody}})
+	read := func() (*PopAnswer, error) {
+		outcome.claims[0].Segments = make([]pg.Segment, 1) // the claim leaves out a body that was cached
+		return c.reader.pops.deliverClaim(t.Context(), outcome)
 	}
 
 	c.beginOutage()
@@ -184,10 +182,10 @@ func TestABodyThatMovesAfterAnAutoAckClaimIsReadOrReportedLost(t *testing.T) {
 	require.Equal(t, fault.OutcomeUnknown, CauseOf(err).Reason)
 
 	c.store.Fail(nil)
-	set.storeIsFailing.Store(true)
-	parts, err := read()
+	outcome.job.set.MarkStoreFailing()
+	answer, err := read()
 	require.NoError(t, err)
-	require.Len(t, parts[0].segments, 1)
+	require.Equal(t, numbers(0, 2), payloads(answer))
 }
 
 func TestAnotherTenantNeitherSeesNorSkipsADamagedObject(t *testing.T) {

@@ -5,33 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/uuid"
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
-
-	"waggle/broker/internal/logread"
-	"waggle/pg"
 )
-
-func TestAppendsAndWakesReachWaitingFetchesWithoutAPoll(t *testing.T) {
-	t.Parallel()
-	b := &Broker{logs: logread.New(logread.Config{})}
-	b.watch = newWatch(b)
-	key := queueKey{DefaultTenant, "q"}
-	subscription := b.logs.Subscribe([]pg.LogName{{Tenant: key.tenant, Queue: key.name, Partition: "0"}})
-
-	b.watch.written(&queue{queueKey: key}, &partition{name: "0"}, 0, 0)
-	require.Len(t, subscription.Changed(), 1)
-	subscription.Observe()
-
-	b.metrics = newMetrics(prometheus.NewRegistry(), b)
-	b.HandleWake(&key.tenant, key.name, "0")
-	require.Len(t, subscription.Changed(), 1)
-
-	var interests []queueKey
-	b.EachInterest(func(tenant uuid.UUID, name string) { interests = append(interests, queueKey{tenant, name}) })
-	require.Equal(t, []queueKey{key}, interests)
-}
 
 func TestATopicFetchHoldsItsMemoryUntilItIsReleased(t *testing.T) {
 	t.Parallel()

@@ -18,8 +18,7 @@ func TestAMissedUnmarkIsNoticed(t *testing.T) {
 
 	_, err = b.db.Pool().Exec(t.Context(), `update waggle.queue set options = options - 'kafka', version = version + 1`)
 	require.NoError(t, err)
-	cached := b.catalog.cached(queueKey{DefaultTenant, "t"})
-	cached.readAt = cached.readAt.Add(-2 * markCacheAge)
+	b.timing.topic.MarkAge = 0
 
 	_, err = b.UseTopic(t.Context(), DefaultTenant, "t", 0)
 	require.NoError(t, err)

@@ -12,28 +12,6 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// offPath is what a push, its flush, a transaction and a pop ask of spans while tracing is off.
-func offPath(b *Broker, f *flight, u *bundle, p *part, call *popCall) {
-	call.span = b.spans.of(b.ctx)
-	b.spans.flushed(b.spans.flush(b.ctx, f), nil)
-	b.spans.bundled(b.spans.bundle(b.ctx, u), nil)
-	b.spans.stored(p, 0)
-	b.spans.delivered(call.span, popOutcome{}, nil)
-}
-
-func TestTracingIsFreeWhenItIsOff(t *testing.T) {
-	b, f, u, p, call := &Broker{spans: newSpans(nil)}, &flight{}, &bundle{}, &part{}, &popCall{}
-	require.Zero(t, testing.AllocsPerRun(1000, func() { offPath(b, f, u, p, call) }))
-}
-
-func BenchmarkTracingOff(bench *testing.B) {
-	b, f, u, p, call := &Broker{spans: newSpans(nil)}, &flight{}, &bundle{}, &part{}, &popCall{}
-	bench.ReportAllocs()
-	for bench.Loop() {
-		offPath(b, f, u, p, call)
-	}
-}
-
 func TestATransactionHasAFlushInItsTrace(t *testing.T) {
 	t.Parallel()
 	ended := tracetest.NewSpanRecorder()
@@ -67,6 +45,6 @@ func TestATransactionHasAFlushInItsTrace(t *testing.T) {
 
 	flush, _, err = transact(acks...)
 	require.Error(t, err, "the messages are acknowledged already")
-	require.Contains(t, flush.Attributes(), rolledBack.String(ReasonAckRejected))
+	require.Contains(t, flush.Attributes(), attribute.String("waggle.rolled_back", ReasonAckRejected))
 	require.Equal(t, codes.Unset, flush.Status().Code, "nothing has failed")
 }

@@ -363,10 +363,7 @@ func TestATransactionReadsNewOptionsOutsideOfItsLocks(t *testing.T) {
 	}()
 	key := queueKey{DefaultTenant, "q"}
 	require.Eventually(t, func() bool {
-		a.catalog.mu.RLock()
-		defer a.catalog.mu.RUnlock()
-		slot := a.catalog.queues[key]
-		return slot == nil || slot.queue == nil
+		return a.catalog.cached(key) == nil
 	}, 30*time.Second, 5*time.Millisecond, "it has found out")
 	tx, err := tb.connect().Begin(t.Context())
 	require.NoError(t, err)

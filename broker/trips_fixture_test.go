@@ -83,14 +83,8 @@ func (j *jobs) rest() {
 }
 
 func isClaiming(b *Broker) bool {
-	b.watch.mu.Lock()
-	defer b.watch.mu.Unlock()
-	for c := range b.watch.parkedCalls() {
-		if m := c.places[0].set.messages; c.claiming || m != nil && m.owes(c) {
-			return true
-		}
-	}
-	return false
+	inFlight, owed := b.watch.Claims()
+	return inFlight+owed > 0
 }
 
 // wait is await, and also waits for the pop's first claim.

@@ -83,7 +83,7 @@ func TestPeersMakeNoClaimForAPartitionThatWasHandedOver(t *testing.T) {
 func TestAnAckAndItsPopShareARound(t *testing.T) {
 	j := newTapped(t, PerKey, 1)
 	b := j.brokers[0]
-	b.claimWait = hangLimit
+	b.timing.pop.ClaimWait = hangLimit
 	j.send("aa")
 	first := j.take(0, 1, 1)
 	j.trips()

@@ -2,6 +2,7 @@ package repotest_test
 
 import (
 	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -44,4 +45,20 @@ func TestEachMigrationHasTheNameOfItsFile(t *testing.T) {
 		require.Len(t, files, 1)
 		require.Contains(t, strings.ReplaceAll(files[0], "_", ""), constant[2]+strings.ToLower(constant[1])+".sql")
 	}
+}
+
+// goSources returns the text of each file of a package but its tests, by name.
+func goSources(t *testing.T, folder string) map[string]string {
+	paths, err := filepath.Glob(folder + "/*.go")
+	require.NoError(t, err)
+
+	sources := map[string]string{}
+	for _, path := range paths {
+		if !strings.HasSuffix(path, "_test.go") {
+			text, err := os.ReadFile(path)
+			require.NoError(t, err)
+			sources[filepath.Base(path)] = string(text)
+		}
+	}
+	return sources
 }

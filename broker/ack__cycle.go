@@ -1,0 +1,163 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/internal/ackrule"
+	"waggle/internal/domain/tally"
+	"waggle/pg"
+)
+
+// CycleAck is what a cycle says of the batch that it worked on.
+type CycleAck struct {
+	Lease string
+	OK    bool
+	Count int64
+	// TransactionID is that of the last message which Count counts; empty for not known. By it a part is not acknowledged twice when the
+	// cycle is repeated because its answer was lost.
+	TransactionID string
+}
+
+// cycleProgress is what a CycleAck has done.
+type cycleProgress struct {
+	// Count is the number of completed messages.
+	Count int64
+	// LeaseReleased says that the lease has ended.
+	LeaseReleased bool
+}
+
+// FindPartition returns the partition with an opaque ID and its queue, or ErrNotFound unless the tenant owns it.
+func (svc *ackService) FindPartition(ctx context.Context, tenant uuid.UUID, id string) (*queue, *partition, error) {
+	owner := &ackSet{partitionText: id}
+	if owner.parse(svc.ids) != "" {
+		return nil, nil, ErrNotFound
+	}
+	if err := svc.findOwners(ctx, []*ackSet{owner}); err != nil {
+		return nil, nil, unavailable(err)
+	}
+	if owner.partition == nil || owner.queue == nil || owner.queue.tenant != tenant {
+		return nil, nil, ErrNotFound
+	}
+	return owner.queue, owner.partition, nil
+}
+
+// NewCycleTx returns acks that only lock one cursor, for AdvanceCycle. The caller checks the tenant and the grants instead of calling Authorize.
+func (svc *ackService) NewCycleTx(q *queue, p *partition, group string) *txAcks {
+	source := &bundleSet{ackSet: ackSet{group: storableText(group), queue: q, partition: p}}
+	return &txAcks{svc: svc, sets: []*bundleSet{source}}
+}
+
+// AdvanceCycle moves the cursor of NewCycleTx, after Decide. With release, a successful ack completes the whole lease.
+func (u *txAcks) AdvanceCycle(ctx context.Context, tx *pg.BundleTx, ack *CycleAck, release bool) (cycleProgress, error) {
+	var progress cycleProgress
+	err := u.sets[0].advance(ctx, tx, ack, release, &progress)
+	return progress, err
+}
+
+// advance moves the source's cursor, which the bundle has locked.
+func (s *bundleSet) advance(ctx context.Context, tx *pg.BundleTx, ack *CycleAck, release bool, answer *cycleProgress) error {
+	cursor := s.cursor
+	if pg.TracksMessages(cursor.Group) {
+		return &Rollback{Reason: ReasonAckRejected, Text: "stream cycles need a consumer group with partition delivery"}
+	}
+	handed := stateOf(cursor).HandedAfter()
+	if ack.Lease == "" || !holds(cursor, ack.Lease) {
+		return &Rollback{Reason: ReasonAckRejected, Text: errLease}
+	}
+	if cursor.HoldsReplay() {
+		return s.advanceReplay(tx.Set(0), ack, release, answer)
+	}
+	d := ackrule.Decision{Committed: cursor.Committed, Release: true, Retry: cursor.Retry, Bury: -1}
+	switch {
+	case !ack.OK:
+		d.Signalled = true
+	case release:
+		d.Committed, d.Retry = max(cursor.BatchEnd, cursor.Committed), 0
+	default:
+		if ack.Count > 0 {
+			last, err := s.lastAcked(ctx, tx.Set(0), ack, handed)
+			if err != nil {
+				return err
+			}
+			d.Committed = min(last, cursor.BatchEnd)
+		}
+		// When nothing is left there is nothing that the lease could hold back.
+		if d.Release = d.Committed == cursor.BatchEnd; d.Release {
+			d.Retry = 0
+		}
+	}
+	s.decision = d
+	answer.Count, answer.LeaseReleased = max(d.Committed-handed, 0), d.Release
+	if ack.OK && ack.Count > 0 && s.mayHaveGaps() {
+		answer.Count = min(answer.Count, ack.Count)
+	}
+	tx.Move(0, d.Committed, d.Release, d.Retry)
+	return nil
+}
+
+// advanceReplay is advance for a cursor that holds a replay.
+func (s *bundleSet) advanceReplay(tx *pg.AckTx, ack *CycleAck, release bool, answer *cycleProgress) error {
+	replay, err := leasedReplay(tx, &s.ackSet, s.group)
+	if err != nil {
+		return rejectStale(err)
+	}
+
+	s.decision = ackrule.Decision{Committed: s.cursor.Committed, Retry: s.cursor.Retry, Bury: -1, Signalled: true}
+	switch {
+	case !ack.OK:
+		err = tx.RetryReplay(replay, 0)
+	case release || ack.Count > 0:
+		answer.Count = 1
+		err = tx.SettleReplay(replay, "")
+	default:
+		return nil
+	}
+
+	s.decision.Release = true
+	answer.LeaseReleased = true
+	return err
+}
+
+// lastAcked returns the offset of the last message of a partial ack. It rolls back if the group has consumed that
+// message already.
+func (s *bundleSet) lastAcked(ctx context.Context, tx *pg.AckTx, ack *CycleAck, handed int64) (int64, error) {
+	named := int64(-1)
+	if ack.TransactionID != "" {
+		one := s.ackSet
+		one.indexes = []int{0}
+		found, err := resolveInLog(ctx, tx, &one, []AckItem{{TransactionID: ack.TransactionID}}, stateOf(s.cursor))
+		if err != nil {
+			return 0, err
+		}
+		named = found[0].Offset
+	}
+
+	switch {
+	case named >= 0 && named <= s.cursor.Committed:
+		return 0, &Rollback{Reason: ReasonAckRejected, Text: errBelow}
+	case !s.mayHaveGaps():
+		return handed + ack.Count, nil
+	case named < 0:
+		return 0, &Rollback{Reason: ReasonAckRejected, Text: errPartialAckUnnamed}
+	}
+	return max(named, handed+ack.Count), nil
+}
+
+const errPartialAckUnnamed = "the batch may skip offsets, so a partial ack needs the transactionId of its last message"
+
+// mayHaveGaps reports whether a lease can cover offsets that were not delivered, so that a count gives no offset.
+func (s *bundleSet) mayHaveGaps() bool { return s.queue.skipsOffsets(s.cursor.Group) }
+
+// countCycle notes what a committed cycle said of the messages that were handed out: how many are done, or that all come again.
+func (u *txAcks) countCycle(ok bool) {
+	s := u.sets[0]
+	handed := stateOf(s.cursor).HandedAfter()
+	done, failed := max(s.decision.Committed-handed, 0), int64(0)
+	if !ok {
+		done, failed = 0, s.cursor.BatchEnd-handed
+	}
+	u.svc.Count(s.queue, done, failed)
+	u.svc.tallyEnded(s.queue.group(s.group), s.cursor.Lease, done+failed, tally.Counts{Completed: done, Failed: failed})
+}

@@ -1,0 +1,56 @@
+package broker
+
+import (
+	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/delivery"
+	"waggle/pg"
+)
+
+const (
+	errPool         = "pool"
+	errNotOwned     = "partition not owned by tenant"
+	errNoConsumer   = "consumer not found"
+	errLease        = "invalid or expired lease"
+	errBelow        = ackrule.AlreadyCommitted
+	errUnresolvable = ackrule.Unresolvable
+	errAckFlush     = "ack flush failed; lease will expire and redeliver"
+)
+
+// at returns the item as the ack rules take it.
+func (item *AckItem) at(offset int64) ackrule.Item {
+	return ackrule.Item{
+		Offset: offset, Status: ackrule.Status(item.Status), Err: item.Error,
+		Delay: item.Delay, PreferQueueBackoff: item.PreferQueueBackoff, Sequential: item.Sequential,
+	}
+}
+
+// applyDecision queues the decision's changes to the bundle's cursor at the index.
+func applyDecision(d *ackrule.Decision, tx *pg.BundleTx, at int) {
+	if c := tx.Cursors[at]; d.Committed != c.Committed || d.Release || d.Retry != c.Retry {
+		tx.Move(at, d.Committed, d.Release, d.Retry)
+	}
+	if d.Recount {
+		tx.RecountAt(at, d.Signal)
+	}
+	if d.Delay > 0 {
+		tx.Withhold(at, d.Delay)
+	}
+}
+
+// countDecision updates the metrics for a committed decision.
+func (svc *ackService) countDecision(q *queue, d *ackrule.Decision) {
+	if d.Bury >= 0 || d.ReplayBuried {
+		svc.watch.Count(q.activity, delivery.Counts{DeadLetters: 1})
+	}
+	if d.Delay > 0 {
+		svc.watch.Count(q.activity, delivery.Counts{Delayed: 1})
+	}
+}
+
+// conflated counts the messages that an ack moved a conflating group past without their having been handed out.
+func (svc *ackService) conflated(q *queue, before ackrule.Cursor, d ackrule.Decision) {
+	if before.Conflates && d.Committed > before.Committed+1 {
+		svc.metrics.skipped.Add(float64(d.Committed - before.Committed - 1))
+		q.activity.CountConflated(d.Committed - before.Committed - 1)
+	}
+}

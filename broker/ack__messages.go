@@ -1,0 +1,262 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/delivery"
+	"waggle/broker/wireid"
+	"waggle/internal/storage/objectread"
+	"waggle/pg"
+)
+
+const (
+	errAmbiguous   = "ambiguous transactionId: several open messages have it; add the message's offset to the ack"
+	errSettled     = "already committed: the message was settled before this ack"
+	errTooFarAhead = "the message is too far ahead of the consumer group: acknowledge earlier messages first"
+	errAckBytes    = "the acks need too many bytes of messages at once: send fewer"
+)
+
+// errTracksMessages rolls back a partition ack on a group with key or message delivery.
+var errTracksMessages = errors.New("the group uses key or message delivery")
+
+// messageAck is an item of a request on its way to a round.
+type messageAck struct {
+	set   *ackSet
+	index int
+	ack   delivery.Ack
+}
+
+// partitionSets returns the sets whose lease does not hold single messages, and gives the others their messageGroup.
+func partitionSets(sets []*ackSet) []*ackSet {
+	for _, s := range sets {
+		if id, ok := wireid.ParseGroupLease(s.lease); ok {
+			s.messageGroup = id
+			s.tracksMessages = true
+		}
+	}
+
+	tracksMessages := func(s *ackSet) bool { return s.tracksMessages }
+	if !slices.ContainsFunc(sets, tracksMessages) {
+		return sets
+	}
+	return slices.DeleteFunc(slices.Clone(sets), tracksMessages)
+}
+
+// ackMessageSets applies the sets that track messages. Those of a tiered queue may wait for the object store, so they
+// run beside the request's other acks. Their results must not be read until wait has returned.
+func (svc *ackService) ackMessageSets(ctx context.Context, group string, sets []*ackSet, items []AckItem,
+	results []AckResult,
+) (wait func()) {
+	byGroup := map[int64][]*ackSet{}
+	for _, s := range sets {
+		if s.tracksMessages {
+			byGroup[s.messageGroup] = append(byGroup[s.messageGroup], s)
+		}
+	}
+	if len(byGroup) == 0 {
+		return func() {}
+	}
+
+	limited, cancel := context.WithTimeout(ctx, svc.timing.Database)
+	var tiered sync.WaitGroup
+	for id, ofGroup := range byGroup {
+		if len(ofGroup) < len(sets) && ofGroup[0].queue.options.EverTiered() {
+			tiered.Go(func() { svc.ackMessages(limited, id, group, ofGroup, items, results) })
+			continue
+		}
+		svc.ackMessages(limited, id, group, ofGroup, items, results)
+	}
+	return func() {
+		tiered.Wait()
+		cancel()
+	}
+}
+
+// ackMessages applies sets of the tenant's partitions to the group with the ID.
+func (svc *ackService) ackMessages(ctx context.Context, id int64, name string, sets []*ackSet, items []AckItem,
+	results []AckResult,
+) {
+	group, err := svc.delivery.Find(ctx, id)
+	count := 0
+	for _, s := range sets {
+		count += len(s.indexes)
+	}
+
+	pending := make([]messageAck, 0, count)
+	for _, s := range sets {
+		switch {
+		case err != nil:
+			s.fail(results, errAckFlush, err)
+		case group == nil || group.Queue != s.queue.id || group.Name != name:
+			s.refuse(results, errLease)
+		default:
+			for _, i := range s.indexes {
+				pending = append(pending, messageAck{set: s, index: i, ack: deliveryAck(s, &items[i], s.lease)})
+			}
+		}
+	}
+
+	for len(pending) > 0 {
+		again, err := svc.ackRound(ctx, group, pending, items, results)
+		if err == nil && len(again) > 0 {
+			pending = again
+			err = context.Cause(ctx)
+		}
+		if err != nil {
+			svc.failMessageAcks(pending, results, err)
+			break
+		}
+		pending = again
+	}
+
+	for _, s := range sets {
+		svc.tallyMessages(s, items, results)
+	}
+}
+
+// ackRound sends the acks to one round, and returns those that need another.
+func (svc *ackService) ackRound(ctx context.Context, group *delivery.Group, pending []messageAck, items []AckItem,
+	results []AckResult,
+) (again []messageAck, err error) {
+	acks := make([]delivery.Ack, len(pending))
+	for i := range pending {
+		acks[i] = pending[i].ack
+	}
+	outcomes, err := group.AckWith(acks, pending[0].set.submit)
+	if err != nil {
+		return nil, err
+	}
+
+	unknown := map[*ackSet][]messageAck{}
+	for i, m := range pending {
+		results[m.index] = svc.messageAckResult(m.set.queue, &m.ack, outcomes[i])
+		switch {
+		case outcomes[i].Outcome == delivery.Deferred:
+			again = append(again, m)
+		case outcomes[i].Outcome == delivery.NotFound && m.ack.Offset < 0:
+			unknown[m.set] = append(unknown[m.set], m)
+		}
+	}
+
+	for s, missing := range unknown {
+		found, err := svc.findOffsets(ctx, s, group.Name, missing, items)
+		if err != nil {
+			svc.failMessageAcks(missing, results, err)
+		}
+		again = append(again, found...)
+	}
+	return again, nil
+}
+
+// findOffsets searches the log for messages that are not open, to tell a repeated ack from a wrong one.
+func (svc *ackService) findOffsets(ctx context.Context, s *ackSet, group string, missing []messageAck, items []AckItem,
+) (found []messageAck, err error) {
+	cursors, err := svc.db.PeekCursors(ctx, []int64{s.queue.id}, []int64{s.partition.id}, group)
+	if err != nil || cursors[0].ID == 0 {
+		return nil, err
+	}
+
+	subset := *s
+	subset.indexes = nil
+	for _, m := range missing {
+		subset.indexes = append(subset.indexes, m.index)
+	}
+	places, err := svc.lookUpOffsets(ctx, &subset, items, ackrule.Cursor{Committed: cursors[0].Committed})
+	if err != nil {
+		return nil, err
+	}
+
+	for i, m := range missing {
+		if places[i].Offset >= 0 {
+			m.ack.Offset = places[i].Offset
+			found = append(found, m)
+		}
+	}
+	return found, nil
+}
+
+func (svc *ackService) failMessageAcks(acks []messageAck, results []AckResult, err error) {
+	result := AckResult{Error: errAckFlush, Cause: CauseOf(err)}
+	sealed, isSealed := errors.AsType[*SealedError](svc.codec.unreadable(acks[0].set.queue, err))
+	switch {
+	case errors.Is(err, pg.ErrNoGroup):
+		result = AckResult{Error: errLease}
+	case isSealed:
+		result = AckResult{Error: sealed.ClientText(), Cause: CauseOf(sealed)}
+	default:
+		svc.log.Error(
+			"ack failed",
+			zap.String("code", "WG0421"),
+			zap.Error(err),
+			zap.String("queue", acks[0].set.queue.name),
+		)
+	}
+
+	for _, m := range acks {
+		results[m.index] = result
+	}
+}
+
+var verdicts = [...]delivery.Verdict{
+	AckCompleted: delivery.Completed, AckFailed: delivery.Failed, AckRetry: delivery.Retry, AckDLQ: delivery.DeadLetter,
+}
+
+func deliveryAck(s *ackSet, item *AckItem, lease uuid.UUID) delivery.Ack {
+	ack := delivery.Ack{
+		Partition: s.partition.id, Offset: -1, TransactionID: item.TransactionID, Lease: lease,
+		Verdict: delivery.Failed, Error: item.Error, PreferQueueBackoff: item.PreferQueueBackoff, Result: item.Result,
+	}
+	if int(item.Status) < len(verdicts) {
+		ack.Verdict = verdicts[item.Status]
+	}
+	if item.Status == AckRetry && item.Sequential {
+		ack.Verdict = delivery.NotStarted
+	}
+	if item.Offset != nil {
+		ack.Offset = *item.Offset
+	}
+	if item.Delay != nil {
+		ack.Delay = new(min(*item.Delay, MaxRetryDelay))
+	}
+	return ack
+}
+
+func (svc *ackService) messageAckResult(q *queue, ack *delivery.Ack, acked delivery.Acked) AckResult {
+	switch acked.Outcome {
+	case delivery.Applied:
+		return AckResult{
+			Success: true, DLQ: acked.DeadLettered, LeaseReleased: acked.LeaseReleased,
+			ResultStored: acked.ResultStored,
+		}
+	case delivery.Settled:
+		if ack.Verdict == delivery.Completed {
+			return AckResult{Success: true, Noop: true}
+		}
+		return AckResult{Error: errSettled}
+	case delivery.NotFound:
+		return AckResult{Error: errUnresolvable}
+	case delivery.Ambiguous:
+		return AckResult{Error: errAmbiguous}
+	case delivery.TooFarAhead:
+		return AckResult{Error: errTooFarAhead}
+	case delivery.Deferred:
+		return AckResult{Error: errAckBytes}
+	case delivery.RoundFailed:
+		return AckResult{Error: errAckFlush, Cause: CauseOf(acked.Err)}
+	case delivery.Unreadable:
+		err := svc.codec.unreadable(q, acked.Err)
+		if failure, isTiered := errors.AsType[*objectread.Error](err); isTiered {
+			err = failure.Cause() // the full text may name the store's host
+		}
+		return AckResult{Error: err.Error(), Cause: CauseOf(err)}
+	default:
+		return AckResult{Error: errLease}
+	}
+}

@@ -1,0 +1,33 @@
+package broker
+
+import "github.com/prometheus/client_golang/prometheus"
+
+type ackMetrics struct {
+	acks    counters
+	skipped prometheus.Counter
+}
+
+func newAckMetrics(factory metricFactory) *ackMetrics {
+	return &ackMetrics{
+		acks: factory.Counters("acks_total",
+			"Acknowledged messages by result.", "result", "success", "failed"),
+		skipped: factory.Counter("conflated_messages_total",
+			"Messages that conflating groups skipped in favor of newer ones."),
+	}
+}
+func (m *ackMetrics) acked(results []AckResult) {
+	for i := range results {
+		if results[i].Success {
+			m.acks["success"].Inc()
+		} else {
+			m.acks["failed"].Inc()
+		}
+	}
+}
+
+// Count adds one request's accepted and refused acks to the metrics and to the queue's activity.
+func (svc *ackService) Count(q *queue, accepted, refused int64) {
+	q.activity.acked(accepted, refused)
+	svc.metrics.acks["success"].Add(float64(accepted))
+	svc.metrics.acks["failed"].Add(float64(refused))
+}

@@ -1,0 +1,89 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/tail"
+	"waggle/internal/domain/tally"
+	"waggle/pg"
+)
+
+// verdict is what happens to a redelivery.
+type verdict uint8
+
+const (
+	deliverBatch verdict = iota
+	deliverAlone
+	deadLetter
+)
+
+// judgeRedelivery returns the verdict for a claim, the new isolation state and the delivery number of the first record.
+func judgeRedelivery(state pg.Isolation, c *pg.Claiming, limit int) (verdict, pg.Isolation, int) {
+	delivered := c.Attempt - 1
+	switch {
+	case c.First > state.To && !c.AfterExpiry:
+		return deliverBatch, state, c.Attempt
+	case c.First > state.To:
+		// The cursor's count may include deliveries of earlier records, so counting restarts with the expired one.
+		return deliverAlone, pg.Isolation{To: c.Repeated, Offset: c.First, Attempts: 1}, 2
+	case c.First != state.Offset: // the previous record's single deliveries do not count for this one
+		state.Offset = c.First
+		return deliverAlone, state, state.Attempts + 1
+	case c.AfterExpiry && delivered >= limit:
+		return deadLetter, state, delivered
+	}
+	return deliverAlone, state, c.Attempt
+}
+
+// reviewRedelivery decides and stores the verdict under the cursor's lock, then applies it to the claim.
+func (svc *ackService) reviewRedelivery(
+	ctx context.Context, lease uuid.UUID, held heldPart, c *pg.Claiming, segments []*tail.Entry,
+) (v verdict, err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
+	defer cancel()
+	q, p := held.queue, held.partition
+	set := &ackSet{group: held.groupName, queue: q, partition: p, source: &letterSource{claimed: segments}}
+	var cursor pg.Cursor
+	var attempt int
+	var d ackrule.Decision
+	err = svc.lockCursor(ctx, q, p, held.groupName, func(tx *pg.AckTx) error {
+		if cursor = tx.Cursor; cursor.Lease != lease {
+			return errStaleLease
+		}
+		state, err := tx.Isolation()
+		if err != nil {
+			return err
+		}
+		if v, state, attempt = judgeRedelivery(state, c, q.options.DeliveryLimit); v == deliverBatch {
+			return nil
+		}
+		if err := tx.Isolate(state, attempt, c.Repeated); err != nil || v == deliverAlone {
+			return err
+		}
+		d = ackrule.Decision{
+			Committed: c.First, Bury: c.First, Release: true, Signalled: true,
+			Cause: fmt.Sprintf("Delivery limit reached: lease expired on delivery %d", attempt),
+		}
+		if err := svc.bury(ctx, tx, set, held.groupName, &d); err != nil {
+			return err
+		}
+		return tx.Write(d.Committed, true, 0)
+	})
+	switch {
+	case err != nil:
+	case v == deliverAlone:
+		c.Last, c.Attempt = c.First, attempt
+	case v == deadLetter:
+		c.Outcome = pg.Empty
+		svc.watch.Count(q.activity, delivery.Counts{Poisoned: 1})
+		svc.tally.Add(q.group(held.groupName), tally.Counts{Failed: 1})
+		svc.touched.add(p.id)
+		svc.finishSlow(set, cursor, d, nil)
+	}
+	return v, err
+}

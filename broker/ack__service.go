@@ -1,0 +1,110 @@
+package broker
+
+import (
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/tail"
+	"waggle/broker/wireid"
+	"waggle/internal/domain/tally"
+	"waggle/internal/storage/objectread"
+	"waggle/pg"
+)
+
+// ackConfig has the dependencies of a Service. All are required unless their comment says otherwise.
+type ackConfig struct {
+	// DB is the broker's database.
+	DB *pg.DB
+	// IDs converts row IDs to and from the IDs that clients see.
+	IDs *wireid.Codec
+	// Logger receives warnings and errors.
+	Logger *zap.Logger
+	// Objects reads tiered bodies. It may be nil.
+	Objects *objectread.Reader
+	// Hints notifies the peers.
+	Hints Hints
+	// Tasks runs background work.
+	Tasks *crew
+	// Slots bounds the use of connections.
+	Slots *slots
+	// Activities counts work by queue.
+	Activities *activities
+	// Touched collects the partitions whose cursors move.
+	Touched *touched
+	// Tally counts jobs and workers by group.
+	Tally *tally.Sheet
+	// Spans is nil without tracing.
+	Spans *spans
+	// Catalog finds queues and partitions.
+	Catalog *catalog
+	// Segments caches decoded segments.
+	Segments *tail.Cache
+	// Codec decodes and decrypts stored data.
+	Codec *codecService
+	// Leases caches the leases that this broker has granted.
+	Leases *leaseMemory
+	// Delivery serves key and message delivery.
+	Delivery *delivery.Engine
+	// Commits runs the flushes.
+	Commits *commitService
+	// Dispatcher has the ready sets and the waiting pops.
+	Dispatcher *watch
+	// Timing is usually defaultAckTiming().
+	Timing *ackTiming
+	// Metrics registers the package's metrics.
+	Metrics metricFactory
+}
+
+type ackService struct {
+	db         *pg.DB
+	ids        *wireid.Codec
+	log        *zap.Logger
+	objects    *objectread.Reader
+	hints      Hints
+	crew       *crew
+	slots      *slots
+	activities *activities
+	touched    *touched
+	tally      *tally.Sheet
+	spans      *spans
+	catalog    *catalog
+	tail       *tail.Cache
+	codec      *codecService
+	leases     *leaseMemory
+	delivery   *delivery.Engine
+	commits    *commitService
+	watch      *watch
+	timing     *ackTiming
+
+	metrics *ackMetrics
+	// lookups bounds the concurrent searches of the log for transaction IDs.
+	lookups chan struct{}
+}
+
+// newAckComponent returns a service, which needs no shutdown of its own.
+func newAckComponent(config ackConfig) *ackService {
+	return &ackService{
+		db:         config.DB,
+		ids:        config.IDs,
+		log:        config.Logger,
+		objects:    config.Objects,
+		hints:      config.Hints,
+		crew:       config.Tasks,
+		slots:      config.Slots,
+		activities: config.Activities,
+		touched:    config.Touched,
+		tally:      config.Tally,
+		spans:      config.Spans,
+		catalog:    config.Catalog,
+		tail:       config.Segments,
+		codec:      config.Codec,
+		leases:     config.Leases,
+		delivery:   config.Delivery,
+		commits:    config.Commits,
+		watch:      config.Dispatcher,
+		timing:     config.Timing,
+
+		metrics: newAckMetrics(config.Metrics),
+		lookups: make(chan struct{}, maxLookups),
+	}
+}

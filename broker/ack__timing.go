@@ -1,0 +1,19 @@
+package broker
+
+import "time"
+
+// ackTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
+type ackTiming struct {
+	// Database bounds ordinary database work.
+	Database time.Duration
+	// Download bounds the wait for the tiered bodies of dead letters.
+	Download time.Duration
+}
+
+// defaultAckTiming returns the values for production.
+func defaultAckTiming() *ackTiming {
+	return &ackTiming{
+		Database: dbTimeout,
+		Download: 10 * time.Second,
+	}
+}

@@ -1,0 +1,405 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/download"
+	"waggle/internal/domain/grant"
+	"waggle/pg"
+)
+
+// txAcks is the acks of one transaction, over all its attempts. It is not safe for concurrent use.
+//
+// Authorize comes first. Each attempt calls Refresh and Resolve before it takes any lock, then Begin, LockGroups, Decide under the locks, and End. Publish follows the commit. errAgain from any step asks for another attempt, and a *Rollback rejects the transaction.
+type txAcks struct {
+	svc    *ackService
+	tenant uuid.UUID
+	acks   []AckItem
+	sets   []*bundleSet
+	// required are the leases that the transaction names. holding has the cached ones, by the cursors that they hold.
+	required requiredLeases
+	holding  map[leasedPlace][]uuid.UUID
+
+	// groups and downloads serve key and message delivery in the current attempt.
+	groups    bundleGroups
+	downloads *download.Wait
+}
+
+// NewTx returns the acks of a transaction. groups has the consumer group of each item, and leases apply to the items that name none.
+func (svc *ackService) NewTx(tenant uuid.UUID, items []AckItem, groups, leases []string) *txAcks {
+	required := requireLeases(leases)
+	return &txAcks{svc: svc, tenant: tenant, acks: items, sets: ackSets(items, groups, required), required: required}
+}
+
+// Queues returns the queue of each cursor, after Authorize.
+func (u *txAcks) Queues() []*queue {
+	queues := make([]*queue, len(u.sets))
+	for i, s := range u.sets {
+		queues[i] = s.queue
+	}
+	return queues
+}
+
+// Begin starts an attempt, and returns the cursors to lock. downloads collects the tiered bodies that the attempt lacks.
+func (u *txAcks) Begin(downloads *download.Wait) []pg.CursorName {
+	u.downloads = downloads
+	u.groups = u.messageGroups()
+
+	var cursors []pg.CursorName
+	for _, s := range u.sets {
+		cursors = append(cursors, pg.CursorName{Queue: s.queue.id, Partition: s.partition.id, Group: s.group})
+	}
+	return cursors
+}
+
+// LockGroups adds the statements that lock the groups with key or message delivery, in the order of their IDs.
+func (u *txAcks) LockGroups(batch *pgx.Batch) {
+	for _, g := range u.groups {
+		g.tx.Lock(batch)
+	}
+}
+
+// Decide applies the acks to the locked cursors and groups.
+func (u *txAcks) Decide(ctx context.Context, tx *pg.BundleTx) error {
+	if err := u.decideSets(ctx, tx); err != nil {
+		return err
+	}
+	return u.groups.decide(ctx, u, tx)
+}
+
+// End must follow each Begin.
+func (u *txAcks) End(committed bool) {
+	for _, g := range u.groups {
+		g.tx.End(committed)
+	}
+}
+
+// Publish offers the released partitions to waiting pops.
+func (u *txAcks) Publish() {
+	for _, s := range u.sets {
+		s.publish(u.svc)
+	}
+}
+
+// Finish counts the acks of a committed transaction, and returns the result of each item.
+func (u *txAcks) Finish() []AckResult {
+	results := make([]AckResult, len(u.acks))
+	for _, s := range u.sets {
+		s.queue.activity.acked(int64(len(s.indexes)), 0)
+		for k, i := range s.indexes {
+			results[i] = AckResult(s.decision.Results[k])
+		}
+	}
+	u.svc.metrics.acked(results)
+	u.tallyAcks(results)
+	return results
+}
+
+// bundleSet is what a bundle says of one cursor. Its indexes point into the bundle's acks.
+type bundleSet struct {
+	ackSet
+	// required stand for acks which name no lease.
+	required requiredLeases
+
+	// offsets is what could be found out without a lock, while the cursor was as seen.
+	offsets []ackrule.Item
+	seen    pg.Cursor
+	// fromMemory says that the offsets are those of a lease that this broker gave out: seen holds only that lease.
+	fromMemory bool
+
+	cursor   pg.Cursor
+	decision ackrule.Decision
+	// outdated says that the queue has other options than the last try knew.
+	outdated bool
+	// messages is set if the group uses key or message delivery. Only the results of decision apply then.
+	messages *delivery.GroupRef
+}
+
+// ackSets groups acks by cursor. groups holds the group of each ack.
+func ackSets(acks []AckItem, groups []string, required requiredLeases) []*bundleSet {
+	type key struct{ partition, group string }
+	byKey := map[key]*bundleSet{}
+	var sets []*bundleSet
+	for i := range acks {
+		k := key{acks[i].PartitionID, groups[i]}
+		if id, err := uuid.Parse(k.partition); err == nil {
+			k.partition = id.String() // one cursor, however it is written
+		}
+		s := byKey[k]
+		if s == nil {
+			s = &bundleSet{ackSet: ackSet{partitionText: k.partition, group: k.group}, required: required}
+			byKey[k] = s
+			sets = append(sets, s)
+		}
+		s.indexes = append(s.indexes, i)
+	}
+	return sets
+}
+
+func rejected(cause string) error {
+	return &Rollback{Reason: ReasonAckRejected, Text: "QTXN " + cause + "; transaction rolled back"}
+}
+
+// own finds the sets' partitions, and gives the bundle up if one is not the tenant's.
+func (u *txAcks) own(ctx context.Context) error {
+	plain := make([]*ackSet, len(u.sets))
+	for i, s := range u.sets {
+		if text := s.parse(u.svc.ids); text != "" {
+			return rejected(text)
+		}
+		plain[i] = &s.ackSet
+	}
+	if err := u.svc.findOwners(ctx, plain); err != nil {
+		return err
+	}
+	for _, s := range u.sets {
+		if s.partition == nil || s.queue == nil || s.queue.tenant != u.tenant {
+			return rejected(errNotOwned)
+		}
+		if err := grant.Require(ctx, grant.ToConsume(s.queue.name, s.group)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// refresh reads the options that the last try did not know.
+func (u *txAcks) refresh(ctx context.Context) error {
+	for _, s := range u.sets {
+		if !s.outdated {
+			continue
+		}
+		stale := s.queue
+		if err := u.svc.readOptionsAgain(ctx, &s.ackSet); err != nil && !errors.Is(err, pg.ErrNoCursor) {
+			return err
+		}
+		for _, other := range u.sets {
+			if other.queue.id == stale.id {
+				other.queue, other.outdated = s.queue, false
+			}
+		}
+	}
+	return nil
+}
+
+// peek finds offsets without a lock, in the memory of leases or else in the log.
+func (u *txAcks) peek(ctx context.Context) error {
+	u.holding = u.svc.leases.holding(maps.Keys(u.required.byID))
+	byGroup := map[string][]*bundleSet{}
+	for _, s := range u.sets {
+		s.messages = nil
+		if len(s.indexes) > 0 && !s.remember(u) {
+			byGroup[s.group] = append(byGroup[s.group], s)
+		}
+	}
+	for group, sets := range byGroup {
+		plain := make([]*ackSet, len(sets))
+		for i, s := range sets {
+			plain[i] = &s.ackSet
+		}
+		found, err := u.svc.peekSets(ctx, group, plain, u.acks)
+		if err != nil {
+			return err
+		}
+		for i, s := range sets {
+			s.seen = found[i].cursor
+			switch {
+			case s.seen.ID == 0:
+				return rejected(errNoConsumer)
+			case pg.TracksMessages(s.seen.Group):
+				s.messages = &delivery.GroupRef{ID: s.seen.Group, Queue: s.queue.id, Name: s.group, History: pg.HistoryOf(ctx)}
+				continue
+			case found[i].offsets != nil:
+				s.offsets = s.resolved(u.acks, found[i].offsets)
+				continue
+			}
+			if s.offsets, err = u.svc.lookUpOffsets(ctx, &s.ackSet, u.acks, stateOf(s.seen)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// remember takes the offsets from the memory of the lease that the acks, or the required leases, name.
+func (s *bundleSet) remember(u *txAcks) bool {
+	leases := u.holding[leasedPlace{s.partition.id, s.group}]
+	tried := map[string]bool{}
+	for _, i := range s.indexes {
+		if text := u.acks[i].Lease; text != "" && !tried[text] {
+			tried[text] = true
+			if lease, err := uuid.Parse(text); err == nil {
+				leases = append(leases, lease)
+			}
+		}
+	}
+	for _, lease := range leases {
+		held, ok := u.svc.leases.find(lease, s.partition.id, s.group)
+		if !ok {
+			continue
+		}
+		offsets := idLog{{base: held.first, ids: held.ids}}.resolve(&s.ackSet, u.acks, held.low, held.last)
+		if slices.Contains(offsets, -1) {
+			continue
+		}
+		s.fromMemory, s.seen, s.offsets = true, pg.Cursor{Lease: lease}, s.resolved(u.acks, offsets)
+		return true
+	}
+	s.fromMemory = false
+	return false
+}
+
+// stands tells whether what was found without a lock still holds.
+func (s *bundleSet) stands(now pg.Cursor) bool {
+	if s.fromMemory {
+		return now.Live && now.Lease == s.seen.Lease
+	}
+	return sameHold(now, s.seen)
+}
+
+// decide applies the rules to the locked cursor.
+func (s *bundleSet) decide(ctx context.Context, u *txAcks, tx *pg.BundleTx, at int) error {
+	s.cursor = tx.Cursors[at]
+	switch {
+	case s.cursor.ID == 0:
+		return rejected(errNoConsumer)
+	case s.cursor.QueueVersion != s.queue.version:
+		// They are read before the next try: whoever holds locks must not wait for a connection.
+		u.svc.catalog.outdated(s.queue)
+		s.outdated = true
+		return errAgain
+	case len(s.indexes) == 0:
+		return nil // whoever named it decides
+	case s.messages != nil && s.messages.ID == s.cursor.Group:
+		return nil // bundleGroups decides
+	case s.fromMemory && pg.TracksMessages(s.cursor.Group):
+		return rejected(errLease)
+	case s.messages != nil || pg.TracksMessages(s.cursor.Group):
+		return errAgain // the group's mode has changed
+	}
+	for _, i := range s.indexes {
+		if !holds(s.cursor, leaseFor(u.acks[i].Lease, s.required, s.cursor)) {
+			return rejected(errLease)
+		}
+	}
+	list := s.offsets
+	if !s.stands(s.cursor) {
+		var err error
+		if list, err = resolveInLog(ctx, tx.Set(at), &s.ackSet, u.acks, stateOf(s.cursor)); err != nil {
+			return err
+		}
+	}
+	if s.cursor.HoldsReplay() {
+		return s.decideReplay(tx.Set(at), u.acks, list)
+	}
+	ofReplay, err := ackExpiredReplay(tx.Set(at), &s.ackSet, s.group, u.acks, list)
+	if err != nil {
+		return err
+	}
+	s.decision = ackrule.Decide(&s.queue.options, stateOf(s.cursor), list)
+	s.decision.Accept(ofReplay)
+	if err := s.checkResults(); err != nil {
+		return err
+	}
+	return s.write(ctx, u.svc, tx, at)
+}
+
+// checkResults gives the bundle up unless the decision accepts every ack.
+func (s *bundleSet) checkResults() error {
+	for _, r := range s.decision.Results {
+		switch {
+		case r.Success:
+		case r.Error == errUnresolvable:
+			return rejected("ack references unknown transactionId")
+		default:
+			return rejected(r.Error)
+		}
+	}
+	return nil
+}
+
+// write stores the decision.
+func (s *bundleSet) write(ctx context.Context, svc *ackService, tx *pg.BundleTx, at int) error {
+	d := &s.decision
+	if d.Bury >= 0 {
+		if err := svc.bury(ctx, tx.Set(at), &s.ackSet, s.group, d); err != nil {
+			return err
+		}
+	}
+	applyDecision(d, tx, at)
+	return nil
+}
+
+// publish tells of what a committed decision released.
+func (s *bundleSet) publish(svc *ackService) {
+	d := &s.decision
+	if s.messages != nil {
+		return
+	}
+	svc.touched.add(s.partition.id)
+	svc.countDecision(s.queue, d)
+	svc.conflated(s.queue, stateOf(s.cursor), *d)
+	if !d.Release {
+		svc.leases.advance(s.cursor.Lease, s.cursor.ID, d.Committed)
+		return
+	}
+	svc.leases.end(s.cursor.Lease, s.cursor.ID)
+	svc.watch.released(s.queue, s.partition, s.cursor.Group, s.cursor.Generation, d.Committed, d.Signalled)
+	// Others may have pops parked that know this lease only as one to wait for.
+	svc.hints.Wake(s.queue.tenant, s.queue.name, s.partition.name)
+}
+
+// leaseFor is the lease that an ack is checked against: its own; else the cursor's holder where it is required; else the
+// only one that is required. Empty means that the ack is not checked.
+func leaseFor(own string, required requiredLeases, cursor pg.Cursor) string {
+	if own != "" {
+		return own
+	}
+	if text := required.byID[cursor.Lease]; text != "" && cursor.Lease != uuid.Nil {
+		return text
+	}
+	return required.only
+}
+
+// requiredLeases are those of a transaction, which may name thousands.
+type requiredLeases struct {
+	byID map[uuid.UUID]string
+	// only is the text when there is no more than one.
+	only string
+}
+
+func requireLeases(texts []string) requiredLeases {
+	r := requiredLeases{byID: map[uuid.UUID]string{}}
+	different := map[string]bool{}
+	for _, text := range texts {
+		if text == "" || different[text] {
+			continue
+		}
+		different[text] = true
+		if lease, err := uuid.Parse(text); err == nil {
+			r.byID[lease] = text
+		}
+		r.only = text
+	}
+	if len(different) > 1 {
+		r.only = ""
+	}
+	return r
+}
+
+// holds tells whether the cursor's live lease is the one named; an empty name is not checked.
+func holds(cursor pg.Cursor, text string) bool {
+	if text == "" {
+		return true
+	}
+	lease, err := uuid.Parse(text)
+	return err == nil && cursor.Live && cursor.Lease == lease
+}

@@ -1,0 +1,67 @@
+package broker
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"waggle/broker/internal/options"
+	"waggle/internal/storage/objectref"
+)
+
+// QueueDefaults are the options that new queues start with. The zero value has none.
+type QueueDefaults struct {
+	options map[string]any
+	// tiered stands for storage=tiered. It is not among the options, because it yields where it would be refused.
+	tiered bool
+}
+
+// ParseQueueDefaults validates a JSON object of queue options. Empty text means none.
+func ParseQueueDefaults(document string) (*QueueDefaults, error) {
+	d := &QueueDefaults{}
+	if document == "" {
+		return d, nil
+	}
+	if err := json.Unmarshal([]byte(document), &d.options); err != nil {
+		return nil, fmt.Errorf("expected a JSON object of queue options: %w", err)
+	}
+	_, unknown, err := mergeOptions([]byte("{}"), false, false, d.options)
+	if len(unknown) > 0 {
+		err = fmt.Errorf("unknown queue options: %s", strings.Join(unknown, ", "))
+	}
+	if err != nil || d.options["storage"] != objectref.StorageTiered {
+		return d, err
+	}
+
+	if d.options["compaction"] == true {
+		return d, errCompactedAndTiered
+	}
+	d.tiered = true
+	delete(d.options, "storage")
+	return d, nil
+}
+
+// TiersNewQueues reports whether the operator's defaults include storage=tiered.
+func (c *catalog) TiersNewQueues() bool { return c.queueDefaults != nil && c.queueDefaults.tiered }
+
+// DefaultsFor returns the defaults, storage included, of a queue that is created with the sent options.
+func (c *catalog) DefaultsFor(sent map[string]any) options.Defaults {
+	if !c.TiersNewQueues() || sent["compaction"] == true {
+		return c.Defaults()
+	}
+	return c.Defaults().Under(map[string]any{"storage": objectref.StorageTiered})
+}
+
+// Defaults returns the operator's defaults for new queues, without storage=tiered, which settleStorage adds.
+func (c *catalog) Defaults() options.Defaults {
+	if c.queueDefaults == nil {
+		return nil
+	}
+	return c.queueDefaults.options
+}
+
+// defaultDocument is the stored options of a queue created by a push or pop.
+func (c *catalog) defaultDocument() ([]byte, error) {
+	document, _, err := mergeOptions([]byte("{}"), false, false, c.Defaults())
+	return document, err
+}

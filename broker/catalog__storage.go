@@ -1,0 +1,147 @@
+package broker
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/options"
+	"waggle/internal/storage/objectref"
+	"waggle/pg"
+)
+
+// StorageConflictError refuses options that conflict with tiered storage.
+type StorageConflictError struct {
+	// Code is "object_store_required" or "storage_conflict".
+	Code string
+	// Brokers has the names and versions of the live brokers that cannot read from the object store.
+	Brokers []string
+
+	option, reason string
+}
+
+// Error names the conflict and its remedy.
+func (e *StorageConflictError) Error() string { return e.reason }
+
+// Unwrap returns an *InvalidOptionError, for protocols that do not tell a conflict from an invalid value.
+func (e *StorageConflictError) Unwrap() error {
+	return &InvalidOptionError{Invalid: []string{e.option}, Reason: e.reason}
+}
+
+const errStorageNotFinalized = optionNotFinalizedError("storage=tiered")
+
+var (
+	errCompactedAndTiered = &StorageConflictError{
+		Code: "storage_conflict", option: "storage",
+		reason: "storage=tiered cannot be combined with compaction: set compaction=false, or keep storage=database",
+	}
+	errTieredAndCompacted = &StorageConflictError{
+		Code: "storage_conflict", option: "compaction",
+		reason: "compaction needs all messages in the database: set storage=database, " +
+			"and wait until `waggle objects status` shows that they are back",
+	}
+)
+
+// settleStorage is the last step of every change of options, and returns the row to store. A new queue gets the
+// operator's default of storage=tiered unless that would be refused: a default must not make pushes fail.
+func (c *catalog) settleStorage(ctx context.Context, tx pg.ConfigureTx, before []byte, row pg.Queue, created bool,
+) (pg.Queue, error) {
+	if !created || !c.TiersNewQueues() {
+		return changeStorage(ctx, tx, before, row)
+	}
+
+	var chosen options.Options // without defaults
+	if err := json.Unmarshal(row.Options, &chosen); err != nil {
+		return row, fmt.Errorf("read queue options: %w", err)
+	}
+	if chosen.Storage != "" || chosen.Compaction {
+		return changeStorage(ctx, tx, before, row)
+	}
+
+	document, _, err := mergeOptions(row.Options, false, false, map[string]any{"storage": objectref.StorageTiered})
+	if err != nil {
+		return row, err
+	}
+	tiered := row
+	tiered.Options = document
+	tiered, err = changeStorage(ctx, tx, before, tiered)
+	if errors.Is(err, ErrNotFinalized) || errors.As(err, new(*StorageConflictError)) {
+		c.log.Warn("new queue is not tiered", zap.String("code", "WG0977"),
+			zap.Stringer("tenant", row.Tenant), zap.String("queue", row.Name), zap.Error(err))
+		return row, nil
+	}
+	return tiered, err
+}
+
+// changeStorage checks the row's options against those before, and prepares a queue that becomes tiered.
+func changeStorage(ctx context.Context, tx pg.ConfigureTx, before []byte, row pg.Queue) (pg.Queue, error) {
+	old, _ := options.Parse(before) // unreadable options count as defaults, as in the catalog
+	changed, _ := options.Parse(row.Options)
+	isTiered := changed.Storage == objectref.StorageTiered
+	becomesTiered := isTiered && old.Storage != objectref.StorageTiered
+
+	switch {
+	case becomesTiered && changed.Compaction:
+		return row, errCompactedAndTiered
+	case becomesTiered:
+		row.WriteFormat = max(row.WriteFormat, objectref.Format)
+		return row, enableReferences(ctx, tx)
+	case isTiered && changed.Compaction:
+		return row, errTieredAndCompacted
+	case changed.Compaction && !old.Compaction && old.EverTiered():
+		holds, err := tx.HoldsReferences(ctx)
+		if holds {
+			return row, errTieredAndCompacted
+		}
+		return row, err
+	}
+	return row, nil
+}
+
+func enableReferences(ctx context.Context, tx pg.ConfigureTx) error {
+	unfit, err := tx.EnableReferences(ctx)
+	if errors.Is(err, pg.ErrNotFinalized) {
+		return errStorageNotFinalized
+	}
+	if err != nil || len(unfit) == 0 {
+		return err
+	}
+
+	refusal := &StorageConflictError{Code: "object_store_required", option: "storage"}
+	for _, other := range unfit {
+		refusal.Brokers = append(refusal.Brokers, other.Name+" ("+other.Build.Version+")")
+	}
+	refusal.reason = "storage=tiered needs the object store on every live broker: restart " +
+		strings.Join(refusal.Brokers, ", ") + " with this release and --object-store, then configure again"
+	if slices.ContainsFunc(unfit, func(b pg.Broker) bool { return b.ObjectStore != unfit[0].ObjectStore }) {
+		refusal.reason = "storage=tiered needs the same bucket and prefix on every live broker: " +
+			"compare --object-store of " + strings.Join(refusal.Brokers, ", ")
+	}
+	return refusal
+}
+
+// createTiered creates the queues of a push or pop if new queues are tiered, which a plain insert cannot do.
+func (c *catalog) createTiered(ctx context.Context, queues []pg.NewQueue, document []byte) error {
+	if !c.TiersNewQueues() {
+		return nil
+	}
+
+	create := func(tx pg.ConfigureTx, row pg.Queue, created bool) (pg.Queue, error) {
+		if !created {
+			return row, ErrQueueExists
+		}
+		row.Options = document
+		return c.settleStorage(ctx, tx, document, row, created)
+	}
+	for _, queue := range queues {
+		if _, err := c.db.ConfigureWith(ctx, queue, create); err != nil && !errors.Is(err, ErrQueueExists) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,80 @@
+package broker
+
+import (
+	"slices"
+
+	"github.com/google/uuid"
+)
+
+// In a push, the partition name DefaultPartition stands for the queue's option defaultPartition. It makes no difference
+// whether the producer wrote that name or none: released clients send it for none, and timers, schedules and spool
+// files store it. Reads take every name literally, so messages from before a change of the option stay reachable.
+//
+// Like keyed items, these items are routed with the cached queue, and again if that turns out to be outdated.
+
+// wantsDefault reports whether the item is for its queue's default partition, and has not been routed elsewhere.
+func (item *PushItem) wantsDefault() bool { return item.Partition == DefaultPartition && !item.ByKey }
+
+func anyWantsDefault(items []PushItem) bool {
+	for i := range items {
+		if items[i].wantsDefault() {
+			return true
+		}
+	}
+	return false
+}
+
+// cachedDefault returns a queue's default partition, or DefaultPartition if the queue is not cached.
+func (svc *commitService) cachedDefault(key queueKey) string {
+	if q := svc.catalog.cached(key); q != nil {
+		return q.options.DefaultPartition
+	}
+	return DefaultPartition
+}
+
+// redirects reports whether routeDefault would move any of the items.
+func (svc *commitService) redirects(tenant uuid.UUID, items []PushItem) bool {
+	var checked *PushItem
+	for i := range items {
+		item := &items[i]
+		if !item.wantsDefault() || checked != nil && checked.Queue == item.Queue {
+			continue
+		}
+		if svc.cachedDefault(queueKey{tenant, item.Queue}) != DefaultPartition {
+			return true
+		}
+		checked = item
+	}
+	return false
+}
+
+// routeDefault moves an item to its queue's default partition, if it is for that.
+func (svc *commitService) routeDefault(tenant uuid.UUID, item *PushItem) {
+	if item.wantsDefault() {
+		item.Partition = svc.cachedDefault(queueKey{tenant, item.Queue})
+		item.defaulted = true
+	}
+}
+
+// failMisdirected fails the groups that went to an outdated default partition with errReroute, before that partition is
+// created. The other groups of their queues fail too, because their items may belong in one group with these.
+func failMisdirected(tenant uuid.UUID, groups []*namedGroup, queues map[queueKey]*queue) []*namedGroup {
+	outdated := map[string]bool{}
+	for _, g := range groups {
+		q := queues[queueKey{tenant, g.queue}]
+		if q != nil && !g.requires.defaultMetBy(q) {
+			outdated[g.queue] = true
+		}
+	}
+
+	return slices.DeleteFunc(groups, func(g *namedGroup) bool {
+		if outdated[g.queue] {
+			failGroups([]*namedGroup{g}, errReroute)
+		}
+		return outdated[g.queue]
+	})
+}
+
+func (r requirements) defaultMetBy(q *queue) bool {
+	return r.defaultPartition == "" || r.defaultPartition == q.options.DefaultPartition
+}

@@ -1,0 +1,63 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"go.opentelemetry.io/otel/trace"
+
+	"waggle/broker/internal/tail"
+	"waggle/pg"
+)
+
+// flushDispatcher supplies the claims that flushes carry, and takes their results. Lanes call it without holding their locks. Its methods must not wait for the database.
+//
+// Each claim ends in exactly one of ClaimAnswered, ClaimFailed and DropAbandoned.
+type flushDispatcher interface {
+	// ClaimsForAppend returns claims that share the transaction of an append of that many records.
+	ClaimsForAppend(q *queue, p *partition, records int) []flushClaim
+	// ClaimsForAcks returns up to limit claims for the partitions that the acks free, and sets PassedOn in those acks.
+	ClaimsForAcks(acks []*ackJob, limit int) []flushClaim
+	// DropAbandoned ends the claims whose pop or ready set is gone, and returns the others.
+	DropAbandoned(claims []flushClaim) []flushClaim
+	// ClaimAnswered takes the committed result of each of the claim's rows.
+	ClaimAnswered(claim flushClaim, results []pg.Claiming)
+	// ClaimFailed ends a claim that has no result.
+	ClaimFailed(claim flushClaim, err error)
+	// ReleaseLost releases the leases that claims may have taken in a commit whose response was lost. ClaimFailed follows.
+	ReleaseLost(claims []flushClaim)
+
+	// ExpectsRiders reports whether Riders may return any for the queue by the time that a flush commits.
+	ExpectsRiders(q *queue) bool
+	// Riders returns up to limit claims for a segment that is appended but not committed.
+	Riders(q *queue, p *partition, appended *tail.Entry, limit int) []flushRider
+
+	// Appended announces the committed offsets from first to newest. claimed has the IDs of the groups that have taken them already. The result adds the groups for which this broker will claim them.
+	Appended(q *queue, p *partition, first, newest int64, claimed []int64) []int64
+	// NewestOffset returns the partition's last offset according to a poll within maxAge, or -1.
+	NewestOffset(p *partition, maxAge time.Duration) int64
+}
+
+// flushClaim asks a flush to lease partitions for one pop.
+type flushClaim interface {
+	// Rows has an entry for each partition to try.
+	Rows() []pg.Claim
+	// Span is that of the pop, or nil.
+	Span() trace.Span
+	// Abandoned reports whether the pop has ended.
+	Abandoned() bool
+}
+
+// flushRider is a claim with key or message delivery that is sent with the commit of a flush.
+type flushRider interface {
+	// Queue adds the claim's statement to the commit's batch. With wait, it may wait for its group's lock.
+	Queue(batch *pgx.Batch, wait bool)
+	// End takes the result of the flush. It returns the group's ID, and whether that has leased the messages.
+	End(result *pg.Flushed, err error) (group int64, leased bool)
+}
+
+// maxSharedClaim is the most partitions that a claim can try and still share a flush.
+const maxSharedClaim = 64
+
+// SubmitClaim queues a claim for the lane that carries only claims. It does not wait.
+func (svc *commitService) SubmitClaim(claim flushClaim) { svc.claims.claim(claim) }

@@ -1,0 +1,69 @@
+package broker
+
+import (
+	"context"
+	"slices"
+
+	"waggle/internal/domain/retryqueue"
+	"waggle/pg"
+)
+
+// A payload of an encrypted queue stays encrypted when the broker moves it to a queue without encryptionEnabled. Only
+// the segments that hold it are encrypted: the queue's options, and so its other producers, are unaffected.
+
+// keepSealed decides which parts of the bundle are encrypted. The append checks the queue's ID and version, so the
+// decision cannot be outdated at the commit.
+func (u *txPushes) keepSealed(ctx context.Context) error {
+	heirs, err := u.heirsOfEncryption(ctx)
+	if err != nil {
+		return err
+	}
+
+	unmarked := map[int64]*queue{}
+	for _, p := range u.parts {
+		inherited := u.options.AlwaysSealed || slices.Contains(heirs, p.queue.id) && p.hasDecryptedRecord()
+		p.keptSealed = inherited && !p.queue.options.EncryptionEnabled
+		if p.keptSealed && !p.queue.options.EverEncrypted {
+			unmarked[p.queue.id] = p.queue
+		}
+	}
+	if len(unmarked) == 0 {
+		return nil
+	}
+
+	// Without the mark, an autoAck pop on a broker that lacks the key would skip the messages.
+	for _, q := range unmarked {
+		mark := func() error { return u.svc.db.MarkEncrypted(ctx, q.id) }
+		if err := u.svc.slots.inTurn(ctx, q.activity, mark); err != nil {
+			return err
+		}
+		u.svc.catalog.outdated(q)
+	}
+	return errAgain
+}
+
+// heirsOfEncryption returns the unencrypted queues that receive decrypted records, and that replace a deleted
+// encrypted queue or are the retry queue of an encrypted one.
+func (u *txPushes) heirsOfEncryption(ctx context.Context) ([]int64, error) {
+	var origins []pg.Origin
+	seen := map[int64]bool{}
+	for _, p := range u.parts {
+		q := p.queue
+		if q.options.EncryptionEnabled || seen[q.id] || !p.hasDecryptedRecord() {
+			continue
+		}
+
+		seen[q.id] = true
+		for _, name := range append(retryqueue.Parents(q.name), q.name) {
+			origins = append(origins, pg.Origin{QueueName: pg.QueueName{Tenant: q.tenant, Name: name}, Heir: q.id})
+		}
+	}
+	if len(origins) == 0 {
+		return nil, nil
+	}
+	return u.svc.db.InheritEncryption(ctx, origins)
+}
+
+func (p *part) hasDecryptedRecord() bool {
+	return slices.ContainsFunc(p.records, func(r *pushRecord) bool { return r.decrypted })
+}

@@ -1,0 +1,64 @@
+package broker
+
+import (
+	"slices"
+	"time"
+)
+
+// The leader marks a full queue in its options (internal/feature/sizelimit). Every append checks the queue's version,
+// so it finds the marker without a statement of its own. A refusal sends nothing that would find the marker gone, so
+// a cached queue that has one expires.
+
+// expireFull evicts a queue that was full too long ago, and reports whether the caller must read it again.
+func (svc *commitService) expireFull(q *queue) bool {
+	if !q.full() || time.Since(q.readAt) < svc.timing.FullQueueAge {
+		return false
+	}
+	svc.catalog.outdated(q)
+	return true
+}
+
+// checkRoom refuses a full queue. It returns outdated if the caller must read the queue again.
+func (svc *commitService) checkRoom(q *queue, outdated error) error {
+	switch {
+	case svc.expireFull(q):
+		return outdated
+	case q.full():
+		return q.fullCause()
+	}
+	return nil
+}
+
+// refuseIfFull fails the groups that would add to a full queue. A retry of what is stored still gets its duplicates.
+func (p *part) refuseIfFull(l *lane) {
+	if !p.queue.full() {
+		return
+	}
+
+	p.groups = slices.DeleteFunc(p.groups, func(g *pushGroup) bool {
+		var check windowCheck
+		check.compare(l, p, g)
+		if g.produced == nil && len(check.duplicates) == len(g.records) {
+			return false
+		}
+		g.fail(p.queue.fullCause())
+		return true
+	})
+}
+
+// CheckRoom returns a fault.QueueFull if the lookup has new items for a full queue.
+func (l *IDLookup) CheckRoom() error {
+	if full := fullQueuesOf(l); len(full) > 0 {
+		return full[0].fullCause()
+	}
+	return nil
+}
+
+func fullQueuesOf(l *IDLookup) (full []*queue) {
+	for _, g := range l.groups {
+		if g.queue.full() && len(g.check.duplicates) < len(g.records) {
+			full = append(full, g.queue)
+		}
+	}
+	return full
+}

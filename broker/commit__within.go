@@ -1,0 +1,139 @@
+package broker
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"waggle/broker/internal/options"
+	"waggle/broker/segment"
+)
+
+// routeWithin returns a copy of the items with the partitions of keyed ones filled in. If the queue must first be
+// prepared for them, it does that and returns ErrQueueChanged.
+func (svc *commitService) routeWithin(ctx context.Context, q *queue, items []PushItem) ([]PushItem, error) {
+	format, byKey := segment.Format, false
+	routed := slices.Clone(items)
+	for i := range routed {
+		format = max(format, routed[i].Metadata.Format())
+		byKey = byKey || routed[i].ByKey
+		routed[i].routeByKey(q)
+	}
+	if q.takesMetadata(format, byKey) {
+		return routed, nil
+	}
+
+	if err := svc.slots.inTurn(ctx, q.activity, func() error { return svc.prepareWithin(ctx, q, format, byKey) }); err != nil {
+		return nil, err
+	}
+	return nil, ErrQueueChanged
+}
+
+// prepareWithin runs in the queue's turn. It caches the result, so that the callers behind it need not write again.
+func (svc *commitService) prepareWithin(ctx context.Context, q *queue, format int16, byKey bool) error {
+	if svc.catalog.newest(q).takesMetadata(format, byKey) {
+		return nil
+	}
+
+	if err := svc.db.EnableFormat(ctx, q.id, format, options.Markers(byKey)); err != nil {
+		return err
+	}
+
+	prepared, err := svc.catalog.refresh(ctx, q.queueKey)
+	if prepared != nil && prepared.id == q.id && prepared.format < format {
+		return errDowngrading
+	}
+	return err
+}
+
+// PushWithin stores routed items in exactly this version of the queue, and fills in their results. An item that meets another version fails with errReroute. After an error, nothing has been stored.
+func (svc *commitService) PushWithin(ctx context.Context, q *queue, producerSub string, items []PushItem, results []PushResult) error {
+	groups, err := svc.PlaceItemsWithin(ctx, q, producerSub, items, results)
+	if err != nil {
+		return err
+	}
+	svc.commitGroups(groups)
+	return nil
+}
+
+// PlaceItemsWithin encodes routed items for exactly this version of the queue, and creates their partitions. It returns ErrQueueChanged if the version is known to be outdated.
+func (svc *commitService) PlaceItemsWithin(ctx context.Context, q *queue, producerSub string, items []PushItem, results []PushResult) ([]*pushGroup, error) {
+	return svc.placeWithin(ctx, q, groupItems(items, results, producerSub))
+}
+
+// PlaceMovedWithin is PlaceItemsWithin for messages that keep their IDs. It also keeps those that repeat a transaction ID.
+func (svc *commitService) PlaceMovedWithin(ctx context.Context, q *queue, messages []Accepted, results []PushResult) ([]*pushGroup, error) {
+	clear(results)
+	e := encoding{records: make([]pushRecord, len(messages))}
+	var groups []*namedGroup
+	byPartition := map[string]*namedGroup{}
+	for i := range messages {
+		m := &messages[i]
+		g := byPartition[m.Partition]
+		if g == nil {
+			g = &namedGroup{queue: q.name, partition: m.Partition}
+			byPartition[m.Partition] = g
+			groups = append(groups, g)
+		}
+
+		e.id, e.producerSub = m.ID, m.ProducerSub
+		record := e.next(&m.PushItem, segment.HashOf(m.TransactionID), &results[i])
+		g.records = append(g.records, record)
+		g.bytes += len(record.encoded)
+	}
+	return svc.placeWithin(ctx, q, groups)
+}
+
+// placeWithin finds or creates the partitions of the groups, and ties the groups to this version of the queue.
+func (svc *commitService) placeWithin(ctx context.Context, q *queue, groups []*namedGroup) ([]*pushGroup, error) {
+	if err := svc.catalog.stillCurrent(ctx, q); err != nil {
+		return nil, err
+	}
+	if svc.codec.refusesClearText(q) {
+		svc.catalog.outdated(q) // no flush would notice that encryption has been switched off
+		return nil, errPushNoKey
+	}
+
+	keys := make([]partitionKey, len(groups))
+	for i, g := range groups {
+		keys[i] = partitionKey{q.id, g.partition}
+	}
+	partitions, err := svc.catalog.ensurePartitions(ctx, q.tenant, keys)
+	if err != nil {
+		return nil, err
+	}
+
+	placed := make([]*pushGroup, len(groups))
+	for i := range groups {
+		g := &groups[i].pushGroup
+		g.queue, g.partition = q, partitions[keys[i]]
+		g.requires.version = q.version
+		g.dedupSince = q.options.SQSDedupSince()
+		if g.partition == nil {
+			svc.catalog.outdated(q)
+			return nil, ErrQueueChanged
+		}
+		placed[i] = g
+	}
+	return placed, nil
+}
+
+// commitGroups sends the groups to their lanes together, and waits for the results.
+func (svc *commitService) commitGroups(groups []*pushGroup) {
+	var pending sync.WaitGroup
+	pending.Add(len(groups))
+	for _, g := range groups {
+		g.done = pending.Done
+		g.packAhead()
+	}
+	for _, g := range groups {
+		svc.laneOf(g.partition).push(g)
+	}
+	pending.Wait()
+
+	for _, g := range groups {
+		if g.cause.Reason == "" {
+			g.queue.activity.pushed(len(g.records))
+		}
+	}
+}

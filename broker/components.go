@@ -1,0 +1,154 @@
+package broker
+
+import (
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/tail"
+	"waggle/internal/domain/tally"
+)
+
+// timings has the intervals and timeouts of each component.
+type timings struct {
+	process  *processTiming
+	commit   *commitTiming
+	produce  *produceTiming
+	dispatch *dispatchTiming
+	ack      *ackTiming
+	pop      *popTiming
+	txn      *txnTiming
+	manage   *manageTiming
+	topic    *topicTiming
+	sqs      *sqsTiming
+}
+
+func defaultTimings() timings {
+	return timings{
+		process:  defaultProcessTiming(),
+		commit:   defaultCommitTiming(),
+		produce:  defaultProduceTiming(),
+		dispatch: defaultDispatchTiming(),
+		ack:      defaultAckTiming(),
+		pop:      defaultPopTiming(),
+		txn:      defaultTxnTiming(),
+		manage:   defaultManageTiming(),
+		topic:    defaultTopicTiming(),
+		sqs:      defaultSqsTiming(),
+	}
+}
+
+func newWithTiming(config Config, timing timings) *Broker {
+	hasMesh := config.Hints != nil
+	config.setDefaults()
+	if config.PushesFailFast {
+		config.DB.ShortenOutageWaits()
+	}
+
+	b := &Broker{config: config, timing: timing, db: config.DB}
+	b.startProcess()
+	b.createCaches()
+	b.startDelivery(hasMesh)
+	b.createServices()
+
+	b.db.OnMoved(b.forget)
+	return b
+}
+
+func (b *Broker) startProcess() {
+	config := &b.config
+	conns := int(b.db.Pool().Config().MaxConns)
+
+	b.metrics = metricFactory{Registerer: config.Registerer}
+	b.crew = newCrew()
+	b.slots = newSlots(b.db, b.crew, config.Lanes, b.timing.process)
+	b.clock = newClock(b.db, b.crew, config.Logger, b.timing.process)
+	b.activities = newActivities(max(conns/2, 1))
+	b.touched = newTouched(b.db, b.crew, b.timing.process)
+	b.tally = &tally.Sheet{}
+	b.spans = newSpans(config.Tracer)
+	b.limits = newLimiter(b.db, config.Limits)
+	b.alarms = &alarms{}
+}
+
+func (b *Broker) createCaches() {
+	config := &b.config
+	b.tail = tail.New(config.TailBytes, b.db.IsCurrent)
+	b.leases = newLeaseMemory(config.LeaseBytes, b.metrics)
+	b.catalog = newCatalogComponent(catalogConfig{
+		DB: b.db, IDs: config.IDs, Logger: config.Logger, Slots: b.slots, Activities: b.activities,
+		Limits: b.limits, Segments: b.tail, QueueDefaults: config.QueueDefaults, Metrics: b.metrics,
+	})
+	b.codec = newCodecComponent(codecConfig{
+		Logger: config.Logger, Keys: config.Keys, Alarms: b.alarms, Segments: b.tail, Metrics: b.metrics,
+	})
+}
+
+// startDelivery starts the components that call each other: the dispatcher submits claims to rounds and flushes, and takes their results.
+func (b *Broker) startDelivery(hasMesh bool) {
+	config := &b.config
+	b.delivery = newRoundsComponent(roundsConfig{
+		DB: b.db, Keys: config.Keys, Objects: config.Objects, Tasks: b.crew, Slots: b.slots, Clock: b.clock,
+		Segments: b.tail, Codec: b.codec, FloorRaised: config.FloorRaised, Metrics: b.metrics,
+		CacheBytes: config.OpenMessageBytes, TrimInterval: defaultTrimInterval,
+		RoundEnded: func(event *delivery.Event) { b.watch.roundEnded(event) },
+	})
+	b.watch = newDispatchComponent(dispatchConfig{
+		DB: b.db, Logger: config.Logger, Objects: config.Objects, Hints: config.Hints, Tasks: b.crew,
+		Slots: b.slots, Clock: b.clock, Activities: b.activities, Touched: b.touched, Tally: b.tally,
+		Spans: b.spans, Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Leases: b.leases,
+		Delivery: b.delivery, Interested: config.Interested, HasMesh: hasMesh,
+		Reserves: config.WakePushed != nil, Autopilot: config.Autopilot, AnswerBytes: config.AnswerBytes,
+		FetchBytes: config.FetchBytes, Timing: b.timing.dispatch, Metrics: b.metrics,
+	})
+	b.commits = newCommitComponent(commitConfig{
+		DB: b.db, Logger: config.Logger, Keys: config.Keys, Hints: config.Hints, Tasks: b.crew, Slots: b.slots,
+		Clock: b.clock, Activities: b.activities, Spans: b.spans, Catalog: b.catalog, Segments: b.tail,
+		Codec: b.codec, Dispatcher: b.watch, PushesFailFast: config.PushesFailFast,
+		FloorRaised: config.FloorRaised, WakePushed: config.WakePushed, WakeTraced: config.WakeTraced,
+		Timing: b.timing.commit, Metrics: b.metrics, Lanes: config.Lanes, DedupBytes: config.DedupBytes,
+		PushBytes: config.PushBytes,
+	})
+	b.watch.Start(b.commits.SubmitClaim)
+}
+
+func (b *Broker) createServices() {
+	config := &b.config
+	b.produces = newProduceComponent(produceConfig{
+		DB: b.db, Slots: b.slots, Catalog: b.catalog, Codec: b.codec, Commits: b.commits,
+		Timing: b.timing.produce, Tasks: b.crew,
+	})
+	b.acks = newAckComponent(ackConfig{
+		DB: b.db, IDs: config.IDs, Logger: config.Logger, Objects: config.Objects, Hints: config.Hints,
+		Tasks: b.crew, Slots: b.slots, Activities: b.activities, Touched: b.touched, Tally: b.tally,
+		Spans: b.spans, Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Leases: b.leases,
+		Delivery: b.delivery, Commits: b.commits, Dispatcher: b.watch, Timing: b.timing.ack,
+		Metrics: b.metrics,
+	})
+	b.pops = newPopComponent(popConfig{
+		DB: b.db, Logger: config.Logger, Objects: config.Objects, Hints: config.Hints, Tasks: b.crew,
+		Slots: b.slots, Clock: b.clock, Touched: b.touched, Tally: b.tally, Spans: b.spans, Limits: b.limits,
+		Alarms: b.alarms, Catalog: b.catalog, Segments: b.tail, Codec: b.codec, Leases: b.leases,
+		Delivery: b.delivery, Dispatcher: b.watch, Acks: b.acks, SubscriptionMode: config.SubscriptionMode,
+		Timing: b.timing.pop, Metrics: b.metrics,
+	})
+	b.transactions = newTxnComponent(txnConfig{
+		DB: b.db, Logger: config.Logger, Slots: b.slots, Clock: b.clock, Activities: b.activities,
+		Spans: b.spans, Catalog: b.catalog, Codec: b.codec, Delivery: b.delivery, Commits: b.commits,
+		Acks: b.acks, FloorRaised: config.FloorRaised, Timing: b.timing.txn, Metrics: b.metrics,
+	})
+	b.manage = newManageComponent(manageConfig{
+		DB: b.db, IDs: config.IDs, Logger: config.Logger, Keys: config.Keys, Hints: config.Hints,
+		Slots: b.slots, Activities: b.activities, Limits: b.limits, Catalog: b.catalog, Codec: b.codec,
+		Delivery: b.delivery, Commits: b.commits, Dispatcher: b.watch, Pops: b.pops,
+		Transactions: b.transactions, Timing: b.timing.manage,
+	})
+	b.topics = newTopicComponent(topicConfig{
+		DB: b.db, IDs: config.IDs, Logger: config.Logger, Hints: config.Hints, Slots: b.slots,
+		Activities: b.activities, Limits: b.limits, Alarms: b.alarms, Catalog: b.catalog, Codec: b.codec,
+		Logs: b.watch.Logs(), Commits: b.commits, Produces: b.produces, Dispatcher: b.watch, Manager: b.manage,
+		SafeFloor: config.SafeFloor, Timing: b.timing.topic,
+	})
+	b.sqs = newSqsComponent(sqsConfig{
+		DB: b.db, IDs: config.IDs, Keys: config.Keys, Slots: b.slots, Tally: b.tally, Limits: b.limits,
+		Catalog: b.catalog, Delivery: b.delivery, Commits: b.commits, Dispatcher: b.watch, Acks: b.acks,
+		Pops: b.pops, Transactions: b.transactions, Manager: b.manage, Timing: b.timing.sqs,
+	})
+}

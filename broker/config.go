@@ -1,0 +1,131 @@
+package broker
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/trace"
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/filter"
+	"waggle/broker/internal/quota"
+	"waggle/broker/seal"
+	"waggle/broker/wireid"
+	"waggle/internal/storage/objectread"
+	"waggle/pg"
+)
+
+// Config is what a broker is made of. Hints may be nil: then it has no peers to tell.
+type Config struct {
+	DB  *pg.DB
+	IDs *wireid.Codec
+	// Keys encrypt the payloads of queues that want it. Nil has none: pushes to such queues fail, and what others have
+	// encrypted stays closed.
+	Keys  *seal.Keyring
+	Hints Hints
+	// Interested is told of queues whose wakes begin to do something here, before anybody waits for them. It must not
+	// block. Nil tells nobody.
+	Interested func(tenant uuid.UUID, queue string)
+	Logger     *zap.Logger
+	Registerer prometheus.Registerer
+	// Lanes is how many flushes of this broker may be in flight.
+	Lanes int
+	// SubscriptionMode is how a group starts whose first pop does not say.
+	SubscriptionMode string
+	// Autopilot says what becomes of the autopilot's choices; empty means on.
+	Autopilot AutopilotMode
+	// DedupBytes, TailBytes and LeaseBytes bound the caches; 0 takes the default.
+	DedupBytes int
+	TailBytes  int
+	LeaseBytes int
+	// AnswerBytes bounds the records that are being answered; 0 takes the default.
+	AnswerBytes int
+	// PushBytes bounds the pushed records that wait for their commit; 0 takes the default.
+	PushBytes int
+	// FetchBytes bounds the records that reads by offset hold; 0 takes the default.
+	FetchBytes int
+	// OpenMessageBytes bounds the cache of open messages; 0 takes the default.
+	OpenMessageBytes int
+	// SafeFloor is how old the safe point of changed partitions may be before it is called degraded; 0 takes the default.
+	SafeFloor time.Duration
+	// Limits bound what a tenant may have.
+	Limits Limits
+	// FloorRaised is called when the database refused a flush because this build is too old for it. It must not block.
+	FloorRaised func()
+	// Tracer makes spans of flushes and wakes for calls whose context has a span. Nil makes none.
+	Tracer trace.Tracer
+	// WakeTraced takes the place of Hints.Wake where a traced push led to the wake. Nil leaves Hints.Wake in place.
+	WakeTraced func(tenant uuid.UUID, queue, partition string, push TracedPush)
+	// WakePushed, if set, takes the place of both after an append. Peers pass its wakes to HandlePushWake. Neither it
+	// nor Hints may then block or call a broker.
+	WakePushed func(PushWake)
+	// QueueDefaults are the options of new queues. It may be nil.
+	QueueDefaults *QueueDefaults
+	// PushesFailFast makes pushes fail as soon as the database is known to be down, so that the caller can spool them.
+	PushesFailFast bool
+	// Objects reads tiered bodies. With nil, reading one fails.
+	Objects *objectread.Reader
+}
+
+const (
+	defaultDedupBytes = 256 << 20
+	defaultTailBytes  = 128 << 20
+	defaultLeaseBytes = 64 << 20
+	// defaultAnswerBytes are handed out before further pops have to wait until clients have taken theirs.
+	defaultAnswerBytes = 256 << 20
+	defaultPushBytes   = 256 << 20
+	defaultFetchBytes  = 256 << 20
+
+	defaultOpenMessageBytes = 512 << 20
+	defaultSafeFloor        = 30 * time.Second
+)
+
+func (c *Config) setDefaults() {
+	if c.Hints == nil {
+		c.Hints = noHints{}
+	}
+	if c.Lanes <= 0 {
+		c.Lanes = 2
+	}
+	if c.SafeFloor <= 0 {
+		c.SafeFloor = defaultSafeFloor
+	}
+	c.Autopilot = cmp.Or(c.Autopilot, AutopilotOn)
+	c.DedupBytes = cmp.Or(c.DedupBytes, defaultDedupBytes)
+	c.TailBytes = cmp.Or(c.TailBytes, defaultTailBytes)
+	c.LeaseBytes = cmp.Or(c.LeaseBytes, defaultLeaseBytes)
+	c.AnswerBytes = cmp.Or(c.AnswerBytes, defaultAnswerBytes)
+	c.PushBytes = cmp.Or(c.PushBytes, defaultPushBytes)
+	c.FetchBytes = cmp.Or(c.FetchBytes, defaultFetchBytes)
+	c.OpenMessageBytes = cmp.Or(c.OpenMessageBytes, defaultOpenMessageBytes)
+}
+
+// Limits bound what one tenant may have; 0 takes the default. They keep a runaway client from filling the catalog, and
+// are counted now and then: a tenant may end up a little above them.
+type Limits struct {
+	Queues     int64
+	Partitions int64
+	Groups     int64
+}
+
+// DefaultLimits are those of a Config without any.
+var DefaultLimits = Limits{Queues: 100_000, Partitions: 10_000_000, Groups: 100_000}
+
+func newLimiter(db *pg.DB, limits Limits) *quota.Limiter {
+	limits.Queues = cmp.Or(limits.Queues, DefaultLimits.Queues)
+	limits.Partitions = cmp.Or(limits.Partitions, DefaultLimits.Partitions)
+	limits.Groups = cmp.Or(limits.Groups, DefaultLimits.Groups)
+	return quota.New(pg.TenantCounts(limits), db.CountTenant, dbTimeout)
+}
+
+// CompiledFilter is a group's topics and filter. Its method Match(metadata, payload) reports whether the group receives
+// a message, and is true for all messages on a nil pointer.
+type CompiledFilter = filter.Filter
+
+// CompileFilter checks topics and a filter as ConfigureGroup does, without a database. It returns nil if both are
+// empty, and an *InvalidFilterError if one is invalid.
+func CompileFilter(topics []string, expression string) (*CompiledFilter, error) {
+	return filter.Compile(topics, expression)
+}

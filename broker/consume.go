@@ -1,0 +1,63 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/google/uuid"
+
+	"waggle/internal/domain/jobinfo"
+)
+
+// Ack says what became of messages, set by set: sets are independent, and each is one offset commit on its cursor.
+func (b *Broker) Ack(ctx context.Context, tenant uuid.UUID, group string, items []AckItem) []AckResult {
+	return b.acks.Ack(ctx, tenant, group, items)
+}
+
+// Extend renews a lease on every cursor, or every message, that it still holds.
+func (b *Broker) Extend(ctx context.Context, tenant uuid.UUID, lease string, seconds int) (ExtendResult, error) {
+	return b.acks.Extend(ctx, tenant, lease, seconds)
+}
+
+// ExtendJobs is Extend that also records progress, and finds the cancelled jobs of the lease.
+func (b *Broker) ExtendJobs(ctx context.Context, tenant uuid.UUID, lease string, seconds int,
+	progress []jobinfo.Progress,
+) (ExtendResult, jobinfo.Renewal, error) {
+	return b.acks.ExtendJobs(ctx, tenant, lease, seconds, progress)
+}
+
+// AckAndPop is Ack for the request's tenant, followed by Pop. The results are valid whatever becomes of the pop. If an
+// ack has failed, the pop does not wait: the consumer must be able to retry the ack within its lease. With key or
+// message delivery, both usually share one transaction.
+func (b *Broker) AckAndPop(ctx context.Context, group string, items []AckItem, req PopRequest,
+) ([]AckResult, *PopAnswer, error) {
+	return b.pops.AckAndPop(ctx, group, items, req)
+}
+
+// GiveBack ends the answer's lease without charge: its client was gone before the first byte.
+func (b *Broker) GiveBack(answer *PopAnswer) {
+	giveBackAnswer(answer)
+}
+
+// Pop claims messages, or waits for some with Wait. A nil answer means that there was nothing: no such answer is
+// given without a look at the database that began after the call. If ctx ends during an AutoAck claim, Pop waits for
+// that claim and returns its messages.
+func (b *Broker) Pop(ctx context.Context, req PopRequest) (answer *PopAnswer, err error) {
+	return b.pops.Pop(ctx, req)
+}
+
+// PausePops lets no pop have anything, or ends that. Parked pops stay with their clients: an answer at once would only
+// make these ask again at once.
+func (b *Broker) PausePops(on bool) {
+	b.watch.pause(on)
+}
+
+// PopsPaused tells whether pops are kept empty.
+func (b *Broker) PopsPaused() bool {
+	return b.watch.PopsPaused()
+}
+
+// FilterVersion returns a text that changes with the filter of a pop's group. It is a hint from the caches that the pop
+// has used. It is empty without a filter, and for destinations, which check their filters themselves.
+func (b *Broker) FilterVersion(req *PopRequest) string {
+	return b.watch.FilterVersion(req)
+}

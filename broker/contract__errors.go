@@ -1,0 +1,152 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"waggle/fault"
+	"waggle/pg"
+)
+
+// ErrQueueExists says that a configure with CreateOnly has found the queue.
+var ErrQueueExists = errors.New("the queue already exists; omit createOnly to change it")
+
+// ErrVersionConflict says that a configure named a version of the options which is not the stored one.
+var ErrVersionConflict = errors.New("ifVersion does not match the current version of the queue options")
+
+// ErrNotFinalized refuses an option whose state the database cannot hold yet.
+var ErrNotFinalized = errors.New("deliveryLimit needs a finalized database: run `waggle migrate finalize`")
+
+// optionNotFinalizedError is ErrNotFinalized for the option that it names.
+type optionNotFinalizedError string
+
+func (e optionNotFinalizedError) Error() string {
+	return string(e) + " needs a finalized database: run `waggle migrate finalize`"
+}
+
+func (optionNotFinalizedError) Is(target error) bool { return target == ErrNotFinalized }
+
+// OptionNotKnownError refuses options that a live broker does not know: it would do something else with the data.
+type OptionNotKnownError struct {
+	Options []string
+	// Brokers are the names and versions of those that do not.
+	Brokers []string
+}
+
+func (e *OptionNotKnownError) Error() string {
+	return fmt.Sprintf("%s is not supported by every live broker: upgrade or stop %s, then configure again",
+		strings.Join(e.Options, ", "), strings.Join(e.Brokers, ", "))
+}
+
+// InvalidOptionError refuses the options of a configure.
+type InvalidOptionError struct {
+	// Invalid holds the names of the options that cannot be taken.
+	Invalid []string
+	// Reason says in words what is wrong with them.
+	Reason string
+}
+
+func (e *InvalidOptionError) Error() string {
+	if e.Reason == "" {
+		return "invalid options: " + strings.Join(e.Invalid, ", ")
+	}
+	return e.Reason
+}
+
+// unavailableError marks a failure to get a connection to the database.
+type unavailableError struct{ cause error }
+
+// Unavailable wraps an error that means: no connection to the database could be had. The HTTP side tells it from
+// other failures by its method of the same name.
+func Unavailable(cause error) error { return &unavailableError{cause: cause} }
+
+func (e *unavailableError) Error() string { return "no database connection: " + e.cause.Error() }
+
+func (e *unavailableError) Unwrap() error { return e.cause }
+
+// Unavailable tells that the failure is of the kind.
+func (e *unavailableError) Unavailable() bool { return true }
+
+// unreachable marks an error that means: no connection to the database could be had.
+func unreachable(err error) error {
+	if pg.Unreachable(err) || errors.Is(err, pg.ErrHistoryChanged) && !errors.Is(err, pg.ErrUnknownOutcome) {
+		return Unavailable(err)
+	}
+	return err
+}
+
+// unavailable marks an error of the database, unless it says something else.
+func unavailable(err error) error {
+	for _, other := range []error{errGone, errRegistering, errClosed, ErrLimit, context.Canceled} {
+		if errors.Is(err, other) {
+			return err
+		}
+	}
+	if _, mismatch := errors.AsType[*DeliveryMismatchError](err); mismatch {
+		return err
+	}
+	return Unavailable(err)
+}
+
+func invalidSetting(name, problem string) error {
+	return &InvalidOptionError{Invalid: []string{name}, Reason: name + " " + problem}
+}
+
+var errInvalidDelivery = invalidSetting("delivery", "must be partition, key or message")
+
+// DeliveryMismatchError refuses a request that does not fit the group's delivery mode.
+type DeliveryMismatchError struct {
+	// Queue and Group name the consumer group.
+	Queue, Group string
+	// Stored is the group's mode, and Requested that of the request.
+	Stored, Requested Delivery
+}
+
+func (e *DeliveryMismatchError) Error() string {
+	return fmt.Sprintf("consumer group %q of queue %q uses %s delivery, not %s delivery: "+
+		"pop with delivery=%s, or change the mode with `waggle group configure`",
+		e.Group, e.Queue, e.Stored, e.Requested, e.Stored)
+}
+
+// ErrNotFound says that a query or a partition is not the tenant's.
+var ErrNotFound = errors.New("not found")
+
+// ErrNoDeadLetter says that there is no such dead letter, or not any more.
+var ErrNoDeadLetter = errors.New("no such dead letter")
+
+// ErrUnknownTopic means that a queue does not exist, or that a partition number is not below its keyPartitions.
+var ErrUnknownTopic = errors.New("unknown topic or partition")
+
+// ErrQueueChanged means that nothing was done, because an SQSQueue is no longer current. Call RefreshSQSQueue.
+var ErrQueueChanged = errors.New("the queue was changed or deleted")
+
+// ErrInFlightLimit ends a receive without a wait, when its group may lease no more messages.
+var ErrInFlightLimit = errors.New("the consumer group has reached its limit of leased messages")
+
+// Rollback says why nothing of a bundle happened. Reason is one of the contract's.
+type Rollback struct {
+	Reason string
+	Text   string
+	// Cause classifies a ReasonDatabase. With fault.OutcomeUnknown, the bundle may have been applied.
+	Cause fault.Cause
+}
+
+func (r *Rollback) Error() string { return r.Text }
+
+// Rollback reasons, as reported to HTTP clients.
+const (
+	ReasonDuplicate   = "duplicate"
+	ReasonAckRejected = "ack_rejected"
+	ReasonDatabase    = "db_error"
+)
+
+// isUnavailable reports whether err wraps a result of Unavailable.
+func isUnavailable(err error) bool {
+	_, found := errors.AsType[*unavailableError](err)
+	return found
+}
+
+// ErrUnknownQueue means that the tenant has no queue of that name.
+var ErrUnknownQueue = errors.New("unknown queue")

@@ -1,0 +1,322 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"waggle/broker/wireid"
+	"waggle/pg"
+)
+
+const (
+	// An entry whose cursor a neighbour holds is tried again at once, then with pauses; a pop that wants to end waits
+	// for so many tries.
+	quickLocked = 2
+	maxLocked   = 8
+)
+
+// ClaimAnswered hands the call what it got, or lets it wait on.
+func (w *watch) ClaimAnswered(claim flushClaim, answers []pg.Claiming) {
+	j := claim.(*claimJob)
+	if j.misnamed(answers) && w.crew.spawn(func() { w.claimAgain(j, answers[0].Cursor) }) {
+		return
+	}
+	w.mu.Lock()
+	runs := j.recalled
+	j.recalled = nil
+	got, stale, empty := false, false, true
+	var seed []*readyEntry
+	claimed, backlog := 0, int64(0)
+	for i := range answers {
+		a, e := &answers[i], j.entries[i]
+		if a.Cursor > 0 {
+			e.cursor = a.Cursor
+		}
+		if a.Newest >= 0 {
+			e.newest = max(e.newest, a.Newest)
+		}
+		got = w.entryAnswered(j, e, a) || got
+		empty = empty && (a.Outcome == pg.Empty || a.Outcome == pg.Leased)
+		switch a.Outcome {
+		case pg.Claimed:
+			claimed, backlog = claimed+1, backlog+e.newest-a.First+1
+		case pg.NoCursor:
+			e.cursor = 0 // it gets another one
+			seed = append(seed, e)
+		case pg.ClaimStale:
+			stale = true
+		}
+	}
+	if claimed > 0 {
+		j.set.pace.saw(backlog, claimed)
+	}
+	c := j.call
+	c.claiming = false
+	j.set.throttle.refund(c, answers)
+	if empty {
+		c.empties++
+	} else {
+		c.empties = 0
+	}
+	given := got && !c.finished
+	switch {
+	case given:
+		w.finish(c, popOutcome{job: j, claims: answers, recalled: runs})
+	case !got && c.leaving:
+		w.finish(c, popOutcome{err: c.leaveErr})
+	case !got:
+		c.settle()
+	}
+	jobs := w.dispatch(j.set)
+	for _, at := range c.places { // a discovery may be served by another queue
+		if at.set != j.set && !c.claiming {
+			jobs = append(jobs, w.dispatch(at.set)...)
+		}
+	}
+	stale = stale && !j.set.refreshing && !j.set.gone
+	j.set.refreshing = j.set.refreshing || stale
+	w.mu.Unlock()
+	w.send(jobs)
+	if got && !given {
+		w.giveBackClaims(j, answers)
+	}
+	if len(seed) > 0 {
+		w.crew.spawn(func() { w.seed(j, seed) })
+	}
+	if stale {
+		w.crew.spawn(func() { w.refresh(j.set) })
+	}
+}
+
+// misnamed tells that the lease which was taken names a cursor that is gone: the group's cursors were deleted and made anew since the
+// last claim. Nobody could extend it.
+func (j *claimJob) misnamed(answers []pg.Claiming) bool {
+	named, _ := wireid.ParseLease(j.claims[0].Lease)
+	return j.leased && named != 0 && answers[0].Outcome == pg.Claimed && answers[0].Cursor != named
+}
+
+// claimAgain gives a misnamed lease back, so that the next claim names the cursor that there is.
+func (w *watch) claimAgain(j *claimJob, cursor int64) {
+	ctx, cancel := context.WithTimeout(w.crew.context(), w.timing.Database)
+	defer cancel()
+	if err := w.db.GiveBack(ctx, j.claims[0].Lease, []int64{cursor}); err != nil {
+		w.ClaimFailed(j, err)
+		return
+	}
+	w.ClaimAnswered(j, []pg.Claiming{{Outcome: pg.Beyond, Cursor: cursor, Newest: -1}})
+}
+
+// entryAnswered moves one entry on; true when it was claimed.
+func (w *watch) entryAnswered(j *claimJob, e *readyEntry, a *pg.Claiming) bool {
+	if a.Outcome != pg.Locked {
+		e.locked = 0
+	}
+	switch a.Outcome {
+	case pg.Claimed:
+		e.next, e.unseen = a.Last+1, 0
+		if !j.leased {
+			e.settle()
+			return true
+		}
+		e.until = time.Now().Add(time.Duration(j.claims[0].LeaseSeconds) * time.Second)
+		e.become(leased)
+		e.hold(j)
+		return true
+	case pg.Empty:
+		e.next = max(e.next, a.Newest+1)
+		if e.newest == e.asked { // nothing was written since: what was thought to be there is not, and would be claimed for ever
+			e.newest, e.next = a.Newest, a.Newest+1
+		}
+		e.settle()
+	case pg.Leased:
+		e.until = time.Now().Add(a.Remaining)
+		if e.dirty {
+			e.become(suspect) // the lease may have ended since
+		} else {
+			e.become(leased)
+		}
+	case pg.NotVisible:
+		w.retryIn(e, delayed, max(w.clock.untilVisible(e.partition.id, &e.set.queue.options, a), time.Millisecond))
+	case pg.Locked:
+		if e.locked++; e.locked <= quickLocked {
+			e.become(ready)
+		} else {
+			w.retryIn(e, blocked, w.timing.LockedRetry)
+		}
+	case pg.NoCursor, pg.ClaimStale:
+		e.become(blocked) // until seed or refresh is done
+	case pg.Beyond:
+		e.become(ready)
+	case pg.Changed: // the next claim says how, and it keeps its turn
+		e.next = -1
+		e.become(ready)
+		e.set.ready.MoveToFront(e.element)
+		e.set.distrust = distrust
+	case pg.Longer: // mostly this broker has just written that, and will know at once
+		e.dirty = e.dirty || e.unseen > 0 // it is written to all the time
+		e.unseen = e.asked + 1
+		e.become(ready)
+		e.set.ready.MoveToFront(e.element)
+	}
+	return false
+}
+
+// retryIn makes the entry ready after a while; called with mu held.
+func (w *watch) retryIn(e *readyEntry, state entryState, wait time.Duration) {
+	e.become(state)
+	s := e.set
+	if s.gone {
+		return
+	}
+	var timer *time.Timer
+	timer = time.AfterFunc(wait, func() {
+		w.mu.Lock()
+		if e.timer == timer {
+			e.become(ready)
+		}
+		w.serveAndUnlock(s)
+	})
+	e.timer = timer
+}
+
+// ClaimFailed lets a claim that nobody decided be tried again; a call that does not wait is told.
+func (w *watch) ClaimFailed(claim flushClaim, err error) {
+	j := claim.(*claimJob)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	pause, contended := w.timing.FailureRetry, pg.Classify(err) == pg.Contended
+	if contended || errors.Is(err, errLate) { // others may have them at once
+		pause = w.timing.LockedRetry
+	}
+	for _, e := range j.entries {
+		e.dirty = true
+		w.retryIn(e, blocked, pause)
+	}
+	c := j.call
+	c.claiming = false
+	mayHaveConsumed := !j.leased && (errors.Is(err, errAnswerLost) || errors.Is(err, pg.ErrUnknownOutcome))
+	switch {
+	case errors.Is(err, errClosed), mayHaveConsumed, (!c.req.Wait || c.concluding) && !contended:
+		w.finish(c, popOutcome{err: fmt.Errorf("pop failed: %w", unreachable(err))})
+	case c.leaving:
+		w.finish(c, popOutcome{err: c.leaveErr})
+	}
+	c.settle()
+}
+
+// seed gives the group cursors in partitions that are newer than its registration, or that it pins.
+func (w *watch) seed(j *claimJob, entries []*readyEntry) {
+	ctx, cancel := w.contextOf(j.set, w.timing.Database)
+	defer cancel()
+	ids := make([]int64, len(entries))
+	for i, e := range entries {
+		ids[i] = e.partition.id
+	}
+	start := j.call.start
+	if start.Mode == pg.StartNew && w.expected(j.queue, j.call.req.Group, j.call.req.Partition) {
+		start.Mode = pg.StartAll
+	}
+	there, err := w.db.SeedCursors(ctx, j.set.key.group, ids, start)
+	if err != nil && !errors.Is(err, pg.ErrNoGroup) && w.crew.context().Err() == nil {
+		w.log.Warn("cursors not made, will try again", zap.String("code", "WG0419"), zap.Error(err))
+	}
+	w.mu.Lock()
+	if errors.Is(err, pg.ErrNoGroup) {
+		w.remove(j.set, errGone)
+	}
+	if err == nil {
+		entries = slices.DeleteFunc(entries, func(e *readyEntry) bool {
+			return !slices.Contains(there, e.partition.id) && w.vanished(e)
+		})
+	}
+	w.unblock(entries, err)
+	w.serveAndUnlock(j.set)
+}
+
+// vanished forgets an entry whose partition was taken away while it was idle; called with mu held. Pops of that partition alone begin
+// anew: there may be another one of its name.
+func (w *watch) vanished(e *readyEntry) bool {
+	e.become(idle)
+	delete(e.set.entries, e.partition.id)
+	w.catalog.dropPartition(e.partition)
+	if l := e.set.pinned[e.partition.name]; l != nil {
+		for el := l.Front(); el != nil; {
+			c := el.Value.(*popCall)
+			if el = el.Next(); !c.claiming { // else it is of the other one that it claims
+				w.finish(c, popOutcome{err: errGone})
+			}
+		}
+	}
+	return true
+}
+
+// unblock lets entries be tried again that waited for the outcome err; called with mu held.
+func (w *watch) unblock(entries []*readyEntry, err error) {
+	for _, e := range entries {
+		switch {
+		case e.set.gone || e.state != blocked || e.timer != nil:
+		case err != nil:
+			w.retryIn(e, blocked, w.timing.FailureRetry)
+		default: // in front: at the end of many that need the same, a pop would meet all of them first
+			e.become(ready)
+			e.set.ready.MoveToFront(e.element)
+		}
+	}
+}
+
+// refresh reads the set's queue again after a claim found that it had changed.
+func (w *watch) refresh(s *readySet) {
+	ctx, cancel := w.contextOf(s, w.timing.Database)
+	defer cancel()
+	q, err := w.catalog.reload(ctx, s.key.queue)
+	w.mu.Lock()
+	s.refreshing = false
+	if err == nil && q == nil {
+		w.remove(s, errGone)
+	}
+	if q != nil {
+		s.configured(q)
+	}
+	waiting := make([]*readyEntry, 0, len(s.blocked))
+	for e := range s.blocked {
+		waiting = append(waiting, e)
+	}
+	w.unblock(waiting, err)
+	w.serveAndUnlock(s)
+}
+
+// DropAbandoned leaves out the claims whose set is gone, as all are after a failover, or whose pop has ended.
+func (w *watch) DropAbandoned(claims []flushClaim) []flushClaim {
+	if len(claims) == 0 {
+		return claims
+	}
+	var late []*claimJob
+	w.mu.Lock()
+	claims = slices.DeleteFunc(claims, func(claim flushClaim) bool {
+		j := claim.(*claimJob)
+		switch {
+		case j.set.gone: // only a call that was interrupted during this claim has not ended yet
+			w.finish(j.call, popOutcome{err: j.call.leaveErr})
+		case j.call.gone.Load():
+			late = append(late, j)
+		}
+		return j.set.gone || j.call.gone.Load()
+	})
+	w.mu.Unlock()
+	for _, j := range late {
+		w.ClaimFailed(j, errLate)
+	}
+	return claims
+}
+
+// overRate notes that the group's rate limit has refused a claim.
+func (w *watch) overRate(s *readySet) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s.throttle.allowance = 0
+}

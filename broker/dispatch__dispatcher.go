@@ -1,0 +1,215 @@
+package broker
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/logread"
+	"waggle/broker/internal/tail"
+	"waggle/internal/domain/tally"
+	"waggle/internal/storage/objectread"
+	"waggle/pg"
+)
+
+// dispatchConfig has the dependencies of a Dispatcher. All are required unless their comment says otherwise.
+type dispatchConfig struct {
+	// DB is the broker's database.
+	DB *pg.DB
+	// Logger receives warnings and errors.
+	Logger *zap.Logger
+	// Objects reads tiered bodies. It may be nil.
+	Objects *objectread.Reader
+	// Hints notifies the peers.
+	Hints Hints
+	// Tasks runs background work.
+	Tasks *crew
+	// Slots bounds the use of connections.
+	Slots *slots
+	// Clock has the database's time.
+	Clock *clock
+	// Activities counts work by queue.
+	Activities *activities
+	// Touched collects the partitions whose cursors move.
+	Touched *touched
+	// Tally counts jobs and workers by group.
+	Tally *tally.Sheet
+	// Spans is nil without tracing.
+	Spans *spans
+	// Catalog finds queues and partitions.
+	Catalog *catalog
+	// Segments caches decoded segments.
+	Segments *tail.Cache
+	// Codec decodes and decrypts stored data.
+	Codec *codecService
+	// Leases caches the leases that this broker has granted.
+	Leases *leaseMemory
+	// Delivery serves key and message delivery.
+	Delivery *delivery.Engine
+	// Interested is nil, or is called when a queue's wakes begin to matter here.
+	Interested func(tenant uuid.UUID, queue string)
+	// HasMesh says that Hints reaches the peers.
+	HasMesh bool
+	// Reserves says that wakes can tell the peers which groups this broker serves itself.
+	Reserves bool
+	// Autopilot says whether the autopilot's choices apply.
+	Autopilot AutopilotMode
+	// AnswerBytes bounds the responses that have not been written yet.
+	AnswerBytes int
+	// FetchBytes bounds the memory of reads by offset.
+	FetchBytes int
+	// Timing is usually defaultDispatchTiming().
+	Timing *dispatchTiming
+	// Metrics registers the package's metrics.
+	Metrics metricFactory
+}
+
+// watch holds the ready sets and the parked pops, hands the one to the other, and looks at the database for what no
+// hint told. Entries are handed out disjointly: an entry that a flush works on is not in any list.
+type watch struct {
+	db          *pg.DB
+	log         *zap.Logger
+	objects     *objectread.Reader
+	hints       Hints
+	crew        *crew
+	slots       *slots
+	clock       *clock
+	activities  *activities
+	touched     *touched
+	tally       *tally.Sheet
+	spans       *spans
+	catalog     *catalog
+	tail        *tail.Cache
+	codec       *codecService
+	leases      *leaseMemory
+	delivery    *delivery.Engine
+	onInterest  func(tenant uuid.UUID, queue string)
+	hasMesh     bool
+	reserves    bool
+	autopilot   AutopilotMode
+	answerBytes int
+	fetchBytes  int
+	timing      *dispatchTiming
+
+	metrics *dispatchMetrics
+	// submit sends a claim to a flush.
+	submit func(flushClaim)
+	// logs serves the reads by offset.
+	logs *logread.Reader
+	// building bounds the concurrent reads of ready set pages: on a cold disk, one can take a minute.
+	building chan struct{}
+	// unknown bounds the concurrent lookups of partitions that wakes have named.
+	unknown chan struct{}
+
+	mu      sync.Mutex // guards everything below, and what it says in ready.go and park.go
+	sets    map[setKey]*readySet
+	byQueue map[int64][]*readySet
+	named   map[namedSet]*readySet
+	// hintable finds the queues that have sets for hints: by id, and more than one where a queue was made anew.
+	hintable namedIndex[[]int64]
+
+	seq     uint64
+	waiting int // calls that wait
+	// missing are the pinned pops whose queue does not exist; discoveries the pops that take any queue of a namespace
+	// or task, newest the youngest queue whose first write made them look for others.
+	missing     namedIndex[[]chan struct{}]
+	discoveries map[*popCall]struct{}
+	newest      int64
+	// expecting are the pops that have looked for queues and would take from others, parked or not, until expectNoMore forgets them.
+	expecting map[*popCall]struct{}
+
+	draining bool
+	drained  chan struct{} // closed when draining begins
+	// paused keeps every pop empty, and changes with mu held; pauseMoved is closed when it does.
+	paused     atomic.Bool
+	pauseMoved chan struct{}
+	// answering is the size of the answers that clients have not taken yet.
+	answering int64
+	// cachedClaims is Stats.CachedClaims.
+	cachedClaims int
+
+	pending *look
+	running *look
+	soon    bool      // somebody would like a look
+	looked  time.Time // when the last look at the database began that succeeded
+	began   time.Time // when the last look began
+	failing bool      // the last look failed
+	signal  chan struct{}
+	// onDemand turns the periodic polls off, and leaves those that a pop or a hint asks for.
+	onDemand bool
+
+	// since bounds the next look at the log; zero until the first set.
+	since time.Time
+	late  lateWriters
+}
+
+// newDispatchComponent returns a dispatcher without ready sets. Call Start before the first pop.
+func newDispatchComponent(config dispatchConfig) *watch {
+	w := &watch{
+		db:          config.DB,
+		log:         config.Logger,
+		objects:     config.Objects,
+		hints:       config.Hints,
+		crew:        config.Tasks,
+		slots:       config.Slots,
+		clock:       config.Clock,
+		activities:  config.Activities,
+		touched:     config.Touched,
+		tally:       config.Tally,
+		spans:       config.Spans,
+		catalog:     config.Catalog,
+		tail:        config.Segments,
+		codec:       config.Codec,
+		leases:      config.Leases,
+		delivery:    config.Delivery,
+		onInterest:  config.Interested,
+		hasMesh:     config.HasMesh,
+		reserves:    config.Reserves,
+		autopilot:   config.Autopilot,
+		answerBytes: config.AnswerBytes,
+		fetchBytes:  config.FetchBytes,
+		timing:      config.Timing,
+
+		metrics:     newDispatchMetrics(config.Metrics),
+		building:    make(chan struct{}, 2),
+		unknown:     make(chan struct{}, maxUnknown),
+		sets:        map[setKey]*readySet{},
+		byQueue:     map[int64][]*readySet{},
+		named:       map[namedSet]*readySet{},
+		hintable:    newNamedIndex[[]int64](),
+		missing:     newNamedIndex[[]chan struct{}](),
+		discoveries: map[*popCall]struct{}{},
+		expecting:   map[*popCall]struct{}{},
+		drained:     make(chan struct{}),
+		pauseMoved:  make(chan struct{}),
+		signal:      make(chan struct{}, 1),
+	}
+	w.logs = newLogReader(w)
+
+	config.Metrics.Gauge("parked_pops", "Waiting long polls.", w.parkedCount)
+	config.Metrics.Gauge("ready_sets", "Ready sets in memory.", func() int { return w.Stats().Sets })
+	config.Metrics.Gauge("ready_entries", "Partitions tracked by ready sets.", func() int { return w.Stats().Entries })
+	return w
+}
+
+// Start begins the polls, which end with Config.Tasks. submit queues a claim for a flush, and must not wait for it.
+func (w *watch) Start(submit func(flushClaim)) {
+	w.submit = submit
+	w.crew.spawn(w.run)
+	w.crew.spawn(func() { w.logs.Poll(w.crew.context()) })
+}
+
+// Logs returns the reader for fetches by offset, whose waits end with the same appends, wakes and drain as pops.
+func (w *watch) Logs() *logread.Reader { return w.logs }
+
+// Reset drops every ready set after the database's history has changed. Waiting pops and fetches start again.
+func (w *watch) Reset() {
+	w.forget()
+	for _, name := range w.logs.Queues() {
+		w.logs.Hint(&name.Tenant, name.Queue, "")
+	}
+}

@@ -1,0 +1,43 @@
+package broker
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/delivery"
+)
+
+// idleDispatcher has no database, and does nothing by itself.
+func idleDispatcher(t testing.TB) *watch { return dispatcherOn(newIdleFixture(t)) }
+
+// dispatcherOn returns a dispatcher that is not started, so it neither polls nor submits claims.
+func dispatcherOn(base *baseFixture) *watch {
+	return newDispatchComponent(dispatchConfig{
+		DB: base.DB, Logger: zap.NewNop(), Hints: noHints{}, Tasks: base.Tasks, Clock: base.Clock,
+		Catalog: base.Catalog, Segments: base.Segments, AnswerBytes: 1, Timing: defaultDispatchTiming(),
+	})
+}
+
+func callFor(req PopRequest) *popCall {
+	return newPopCall(popRequest{PopRequest: req}, time.Now(), nil)
+}
+
+func TestARoundsNewsConcernOnlyTheirPartition(t *testing.T) {
+	t.Parallel()
+	w := idleDispatcher(t)
+	w.hasMesh = true
+	w.took(1) // no claim is made without room for its response
+	s := w.addSet(0)
+	s.messages = newMessageSet(PerKey)
+	for id, name := range []string{"a", "b"} {
+		s.entry(&partition{id: int64(id), name: name})
+		w.park(callFor(PopRequest{Pinned: true, Partition: name}), []*readySet{s})
+	}
+
+	w.serveAfterRound(&delivery.Event{Group: &delivery.Group{GroupRef: s.groupRef()}, Ready: []int64{0}})
+	require.NotZero(t, s.messages.lists["a"].news)
+	require.Zero(t, s.messages.lists["b"].news)
+}

@@ -1,0 +1,113 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"waggle/broker/internal/filter"
+	"waggle/pg"
+)
+
+const maxPopRecords = 10000
+
+const (
+	// maxScanRecords and maxScanBytes bound a claim that is larger than its batch. Other claims share its flush.
+	maxScanRecords = maxPopRecords
+	maxScanBytes   = 8 << 20
+	// scanMargin enlarges such a claim, so that it usually fills the batch.
+	scanMargin = 1.25
+)
+
+// groupFilter is a group's compiled filter, which is at least as new as a version of its queue's options.
+type groupFilter struct {
+	*filter.Filter
+	queueVersion int64
+}
+
+// skipsRecords reports whether the set's claims are expected to include records that are not delivered.
+func (s *readySet) skipsRecords() bool { return s.stride > 1 || s.limit().Filter != "" }
+
+// widen enlarges a claim by the set's stride. It is called with mu held.
+func (s *readySet) widen(claim *pg.Claim) {
+	if s.stride <= 1 || claim.NewestOnly {
+		return
+	}
+
+	claim.Batch = int(min(math.Ceil(float64(claim.Batch)*s.stride*scanMargin), maxScanRecords))
+	if claim.MaxBytes <= 0 || claim.MaxBytes > maxScanBytes {
+		claim.MaxBytes = maxScanBytes
+	}
+}
+
+// learnStride updates the estimate of how many records the set must read for each one that it delivers.
+func (s *readySet) learnStride(scanned, selected int64) {
+	switch {
+	case selected == 0:
+		s.stride = max(s.stride, 4*float64(scanned))
+	case scanned == selected && s.stride < 1+scanMargin:
+		s.stride = 1
+	default:
+		s.stride = (max(s.stride, 1) + float64(scanned)/float64(selected)) / 2
+	}
+	s.stride = min(s.stride, maxScanRecords)
+}
+
+// scanned notes how many records a claim has read, and how many of them it delivers.
+func (w *watch) scanned(s *readySet, read, delivered int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s.learnStride(read, delivered)
+}
+
+// filterOf returns the filter of the job's group, or nil.
+func (w *watch) filterOf(ctx context.Context, j *claimJob) (*filter.Filter, error) {
+	if j.queue.GroupLimit(j.set.key.group).Filter == "" {
+		return nil, nil
+	}
+	if cached := j.set.filter.Load(); cached != nil && cached.queueVersion >= j.queue.version {
+		return cached.Filter, nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, w.timing.Database)
+	defer cancel()
+	group, found, err := w.db.FindGroup(ctx, j.queue.id, j.set.name)
+	if err != nil {
+		return nil, unavailable(err)
+	}
+	if !found || group.ID != j.set.key.group {
+		return nil, errAgain
+	}
+
+	compiled, err := filter.Compile(decodeTopics(group.Settings.Topics), group.Settings.Filter)
+	if err != nil {
+		return nil, fmt.Errorf("stored filter of group %q: %s", j.set.name, err.Error())
+	}
+	j.set.filter.Store(&groupFilter{Filter: compiled, queueVersion: j.queue.version})
+	return compiled, nil
+}
+
+// FilterVersion returns a text that changes with the filter of a pop's group. It is a hint from the caches that the pop
+// has used. It is empty without a filter, and for destinations, which check their filters themselves.
+func (w *watch) FilterVersion(req *PopRequest) string {
+	q := w.catalog.cached(queueKey{req.Tenant, req.Queue})
+	if q == nil || strings.HasPrefix(req.Group, DestinationGroup) {
+		return ""
+	}
+	set := w.findRegistered(q, cmp.Or(req.Group, QueueMode))
+	if set == nil {
+		return ""
+	}
+	if !pg.TracksMessages(set.key.group) {
+		return q.GroupLimit(set.key.group).Filter
+	}
+
+	version := w.delivery.Group(set.groupRef()).FilterVersion()
+	if version == 0 {
+		return ""
+	}
+	return strconv.FormatInt(version, 10)
+}

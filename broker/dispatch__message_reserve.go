@@ -1,0 +1,111 @@
+package broker
+
+import (
+	"slices"
+	"time"
+
+	"waggle/broker/internal/delivery"
+)
+
+// The broker that appends a message has it cached, so its own waiting pops go first: it reserves the partition, and its
+// wake tells the peers not to claim for that group. If the next claim leaves anything, a plain wake follows. The peers
+// record nothing of a reservation, so their polls find the message if this broker dies.
+
+const (
+	// maxReserved bounds the reserved partitions of a group that wait for a claim.
+	maxReserved = 16
+)
+
+// reservations is part of a messageSet.
+type reservations struct {
+	// partitions have not been passed to a claim yet.
+	partitions []*partition
+	// behind says that the last claim left something.
+	behind bool
+	// spare is how many more messages the last consumer that was answered had asked for. It is expected back until
+	// expectedUntil.
+	spare         int
+	expectedUntil time.Time
+	expiry        setTimer
+}
+
+// appended passes an append of this broker to the set's feed. It reports whether it has reserved the partition, and is
+// called with mu held.
+func (w *watch) appended(s *readySet, p *partition, offsets delivery.Span) bool {
+	m, e := s.messages, s.entry(p)
+	if e.state != idle || offsets.End-1 <= e.newest {
+		e.mark(offsets.End - 1)
+		return false
+	}
+
+	e.passed(offsets.End - 1)
+	m.feed.OfferAppended(p.id, offsets)
+	w.tellAppended(s, p.name)
+
+	r, options := &m.reservations, &s.queue.options
+	delays := options.DelayedProcessing > 0 || options.WindowBuffer > 0
+	if !w.reserves || r.behind || delays || len(r.partitions) == maxReserved {
+		return false
+	}
+	if offsets.End-offsets.First > int64(s.nextBatch()) {
+		return false
+	}
+
+	if !slices.Contains(r.partitions, p) {
+		r.partitions = append(r.partitions, p)
+	}
+	return true
+}
+
+// nextBatch estimates how many messages the set's next pop will take.
+func (s *readySet) nextBatch() int {
+	if last := s.parked.Back(); last != nil {
+		c := last.Value.(*popCall)
+		if c.claiming {
+			return c.req.Batch - 1
+		}
+		return c.req.Batch
+	}
+
+	if r := &s.messages.reservations; time.Now().Before(r.expectedUntil) {
+		return r.spare
+	}
+	return 0
+}
+
+// reservedClaimEnded wakes the peers unless the claim's round has taken everything. It is called with mu held.
+func (w *watch) reservedClaimEnded(j *claimJob) {
+	if j.call.req.Pinned {
+		return
+	}
+
+	r, claimed := &j.set.messages.reservations, &j.messages.claimed
+	j.set.messages.claims--
+	r.behind = !claimed.Drained
+	r.spare = j.call.req.Batch - len(claimed.Messages)
+	r.expectedUntil = time.Now().Add(w.timing.Reservation)
+	if r.behind {
+		w.wakePeers(j.set, j.messages.reserved)
+	}
+}
+
+// reviewReservations gives up those for which no claim is in sight. It is called with mu held.
+func (w *watch) reviewReservations(s *readySet) {
+	r := &s.messages.reservations
+	wait := time.Until(r.expectedUntil)
+	switch {
+	case len(r.partitions) == 0:
+	case !r.behind && s.messages.claims > 0:
+	case !r.behind && r.spare > 0 && wait > 0:
+		w.serveIn(s, &r.expiry, wait, func() {})
+	default:
+		w.wakePeers(s, r.partitions)
+		r.partitions = nil
+	}
+}
+
+func (w *watch) wakePeers(s *readySet, partitions []*partition) {
+	for _, p := range partitions {
+		w.hints.Wake(s.queue.tenant, s.queue.name, p.name)
+	}
+}

@@ -1,0 +1,136 @@
+package broker
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/stretchr/testify/require"
+
+	"waggle/pg"
+)
+
+// addSet makes a ready set of a group that is registered, as old as given. A negative age keeps it young.
+func (w *watch) addSet(age time.Duration) *readySet {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s := w.add(&queue{queueKey: queueKey{DefaultTenant, "q"}, id: 1}, QueueMode, pg.Group{ID: 1, Registered: true})
+	s.made = time.Now().Add(-age)
+	return s
+}
+
+func TestAnAnnouncedInterestIsLookedAfterAtOnce(t *testing.T) {
+	t.Parallel()
+	b := idleDispatcher(t)
+	b.InterestAnnounced()
+	require.Nil(t, b.pending, "nobody waits")
+	b.addSet(time.Hour)
+	b.InterestAnnounced()
+	require.Nil(t, b.pending, "nobody waits at an old set")
+	b.waiting = 1
+	b.InterestAnnounced()
+	require.NotNil(t, b.pending)
+
+	b = idleDispatcher(t)
+	b.addSet(-time.Hour)
+	b.InterestAnnounced()
+	require.NotNil(t, b.pending, "somebody is about to wait")
+}
+
+// What a reading that began before the announcement says of leases may be older than their release.
+func TestLeasesReadBeforeAnAnnouncementAreDoubted(t *testing.T) {
+	t.Parallel()
+	for _, announced := range []bool{false, true} {
+		b := idleDispatcher(t)
+		s := b.addSet(-time.Hour)
+		if announced {
+			b.InterestAnnounced()
+		}
+		done, _ := b.built(s, []pg.Readiness{{Partition: 1, Name: "p", LeaseRemaining: time.Hour}}, true)
+		require.True(t, done)
+		state := leased
+		if announced {
+			state = suspect
+		}
+		require.Equal(t, state, s.entries[1].state)
+	}
+}
+
+func TestACallThatNeedsAllOfAQueueEndsTheRests(t *testing.T) {
+	t.Parallel()
+	b := idleDispatcher(t)
+
+	s := b.addSet(0)
+	s.entry(&partition{id: 1}).become(leased)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err := b.conclude(ctx, callFor(PopRequest{Batch: 200, Partitions: 1}), []*readySet{s})
+	require.ErrorIs(t, err, context.Canceled)
+
+	var rested atomic.Bool
+	go func() {
+		b.rest(s, time.Hour)
+		rested.Store(true)
+	}()
+	require.Eventually(t, rested.Load, time.Minute, time.Millisecond)
+}
+
+func TestSetsForgetWhatLongStoodStill(t *testing.T) {
+	t.Parallel()
+	s := newReadySet(&queue{}, "g", pg.Group{}, defaultDispatchTiming())
+	now := time.Now()
+	for id, tried := range map[int64]time.Time{1: now, 2: now.Add(-2 * s.timing.PruneAge), 3: now.Add(-2 * s.timing.PruneAge)} {
+		s.entry(&partition{id: id}).tried = tried
+	}
+	s.entries[3].become(leased)
+	s.prune(now)
+	require.Len(t, s.entries, 3, "not so soon")
+	s.prune(now.Add(s.timing.PruneInterval))
+	require.Len(t, s.entries, 2)
+	require.NotContains(t, s.entries, int64(2))
+}
+
+// What looks find of a queue whose partitions are still being read is a part of it, and not what its first pop is given.
+func TestTheFirstPopOfAGroupWaitsForAPage(t *testing.T) {
+	t.Parallel()
+	b := idleDispatcher(t)
+	s := b.addSet(-time.Hour) // the wait for the page does not run out
+	s.entry(&partition{id: 1, queue: s.queue.id, name: "p"}).mark(0)
+	b.park(callFor(PopRequest{Batch: 200, Partitions: 1}), []*readySet{s})
+	require.Empty(t, b.dispatch(s))
+	s.paged = true
+	require.Len(t, b.dispatch(s), 1)
+}
+
+// What a pop waits for in one partition says nothing of the group's beginning in another.
+func TestAGroupWaitsForThePartitionThatItNames(t *testing.T) {
+	t.Parallel()
+	b := idleDispatcher(t)
+	q := &queue{id: 1, queueKey: queueKey{DefaultTenant, "q"}, made: time.Now()}
+	req := popRequest{PopRequest: PopRequest{Tenant: DefaultTenant, Queue: "q"}}
+	req.Group, req.Pinned, req.Partition = "g", true, "p"
+	b.expect(&req, newPopCall(req, time.Now(), nil))
+	for partition, expected := range map[string]bool{"p": true, "other": false, "": true} {
+		require.Equal(t, expected, b.expected(q, "g", partition), partition)
+	}
+}
+
+func TestAppendsAndWakesReachWaitingFetchesWithoutAPoll(t *testing.T) {
+	t.Parallel()
+	b := idleDispatcher(t)
+	key := queueKey{DefaultTenant, "q"}
+	subscription := b.logs.Subscribe([]pg.LogName{{Tenant: key.tenant, Queue: key.name, Partition: "0"}})
+
+	b.Appended(&queue{queueKey: key}, &partition{name: "0"}, 0, 0, nil)
+	require.Len(t, subscription.Changed(), 1)
+	subscription.Observe()
+
+	b.HandleWake(&key.tenant, key.name, "0")
+	require.Len(t, subscription.Changed(), 1)
+
+	var interests []queueKey
+	b.EachInterest(func(tenant uuid.UUID, name string) { interests = append(interests, queueKey{tenant, name}) })
+	require.Equal(t, []queueKey{key}, interests)
+}

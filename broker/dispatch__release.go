@@ -1,0 +1,143 @@
+package broker
+
+import (
+	"context"
+	"errors"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/delivery"
+	"waggle/pg"
+)
+
+// giveBackClaims does the same for what was claimed for a call that has ended.
+func (w *watch) giveBackClaims(j *claimJob, claims []pg.Claiming) {
+	if !j.leased {
+		return
+	}
+	if j.messages != nil {
+		w.releaseLease(j.messages.group.GroupRef, j.messages.claim.Lease)
+		return
+	}
+	var parts []heldPart
+	for i := range claims {
+		if c := &claims[i]; c.Outcome == pg.Claimed {
+			parts = append(parts, j.holds(i, c))
+		}
+	}
+	if len(parts) > 0 {
+		w.giveBack(j.claims[0].Lease, parts)
+	}
+}
+
+func (w *watch) giveBack(lease uuid.UUID, parts []heldPart) {
+	w.metrics.givenBack.Inc()
+	cursors := make([]int64, len(parts))
+	claims := make([]pg.Claiming, len(parts))
+	for i, p := range parts {
+		cursors[i] = p.cursor
+		claims[i] = pg.Claiming{Cursor: p.cursor, Repeated: p.repeated}
+	}
+	end := func(ctx context.Context) error {
+		if parts[0].widened { // or many later batches would count as redeliveries
+			return w.db.UndoClaims(ctx, lease, claims)
+		}
+		return w.db.GiveBack(ctx, lease, cursors)
+	}
+	w.crew.spawn(func() { // all are of the queue that the claim was for
+		if err := w.slots.insist(parts[0].queue.activity, end); err != nil {
+			w.log.Warn("lease not given back, it will expire", zap.String("code", "WG0409"), zap.Error(err))
+			return
+		}
+		for _, p := range parts {
+			w.returned(lease, p)
+		}
+	})
+}
+
+// returned offers a partition to other pops after its claim was undone.
+func (w *watch) returned(lease uuid.UUID, p heldPart) {
+	w.leases.end(lease, p.cursor)
+	w.released(p.queue, p.partition, p.group, p.generation, p.low, true)
+	w.hints.Wake(p.queue.tenant, p.queue.name, p.partition.name)
+}
+
+// releaseLease gives back, in the background, a lease that did not reach its consumer.
+func (w *watch) releaseLease(group delivery.GroupRef, lease uuid.UUID) {
+	w.metrics.givenBack.Inc()
+	w.crew.spawn(func() {
+		err := w.slots.insist(w.activities.of(group.Queue), func(ctx context.Context) error {
+			// In another history the ID may be another group's, but that cannot hold the lease.
+			current, err := w.delivery.Find(ctx, group.ID)
+			if current == nil {
+				return err
+			}
+
+			err = current.Release(lease)
+			if errors.Is(err, pg.ErrNoGroup) {
+				return nil
+			}
+			return err
+		})
+		if err != nil {
+			w.log.Warn("lease not given back, it will expire", zap.String("code", "WG0409"), zap.Error(err))
+		}
+	})
+}
+
+// giveBackReplay ends, in the background, the lease of a replay that did not reach its consumer.
+func (w *watch) giveBackReplay(lease uuid.UUID, held heldPart) {
+	undo := func(tx *pg.AckTx) error {
+		replay, err := tx.LeasedReplay(held.partition.id, held.groupName)
+		if replay == nil || replay.Lease != lease {
+			return err
+		}
+		replay.Attempts--
+		return tx.RetryReplay(replay, 0)
+	}
+
+	w.metrics.givenBack.Inc()
+	w.crew.spawn(func() {
+		err := w.slots.insist(held.queue.activity, func(ctx context.Context) error {
+			err := w.db.AckSet(ctx, held.queue.id, held.partition.id, held.groupName, undo)
+			if errors.Is(err, pg.ErrNoCursor) {
+				return nil
+			}
+			return err
+		})
+		if err != nil {
+			w.log.Warn("lease not given back, it will expire", zap.String("code", "WG0409"), zap.Error(err))
+			return
+		}
+		w.returned(lease, held)
+	})
+}
+
+// ReleaseLost implements flushDispatcher.
+func (w *watch) ReleaseLost(claims []flushClaim) {
+	leased := map[int64][]pg.Claim{}
+	partitions := map[int64][]*partition{}
+	for _, claim := range claims {
+		j := claim.(*claimJob)
+		if j.leased {
+			leased[j.queue.id] = append(leased[j.queue.id], j.claims...)
+		}
+		for _, e := range j.entries {
+			partitions[j.queue.id] = append(partitions[j.queue.id], e.partition)
+		}
+	}
+
+	for queue, rows := range leased {
+		release := func(ctx context.Context) error { return w.db.ReturnClaims(ctx, rows) }
+		w.crew.spawn(func() {
+			if err := w.slots.insist(w.activities.of(queue), release); err != nil {
+				w.log.Warn("leases of a lost flush not given back, they will expire",
+					zap.String("code", "WG0424"), zap.Error(err))
+			}
+			for _, p := range partitions[queue] { // the next claim may have met the lease already
+				w.markHinted(p)
+			}
+		})
+	}
+}

@@ -1,0 +1,93 @@
+package broker
+
+import (
+	"errors"
+	"slices"
+
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/tail"
+	"waggle/pg"
+)
+
+// nextRider returns the pop that would be the first to get a new message, or nil unless that is all it could get.
+func (s *readySet) nextRider() *popCall {
+	m := s.messages
+	if m == nil || m.stale || m.reservations.behind || len(s.pinned) > 0 || s.ready.Len() > 0 {
+		return nil
+	}
+
+	for at := s.parked.Front(); at != nil; at = at.Next() {
+		c := at.Value.(*popCall)
+		if m.owes(c) || c.concluding {
+			return nil
+		}
+		if !c.claiming {
+			return c
+		}
+	}
+	return nil
+}
+
+// riderMissed lets the pop wait on as if the claim had not been made.
+func (w *watch) riderMissed(j *claimJob) {
+	j.messages.claimed = delivery.Claimed{Incomplete: true, Drained: true}
+	w.messageClaimEnded(j, nil)
+}
+
+// ExpectsRiders implements flushDispatcher.
+func (w *watch) ExpectsRiders(q *queue) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	keepsUp := func(s *readySet) bool { return s.messages != nil && !s.messages.reservations.behind }
+	return slices.ContainsFunc(w.setsOf(q.history, q.id), keepsUp)
+}
+
+// Riders implements flushDispatcher.
+func (w *watch) Riders(q *queue, p *partition, appended *tail.Entry, limit int) []flushRider {
+	var riders []flushRider
+	for _, j := range w.riderJobs(q, limit) {
+		statement := j.messages.group.Ride(&j.messages.claim, p.id, appended)
+		if statement == nil {
+			w.riderMissed(j)
+			continue
+		}
+		riders = append(riders, &messageRider{Rider: statement, dispatcher: w, job: j})
+	}
+	return riders
+}
+
+// messageRider connects a claim in a flush to its waiting pop.
+type messageRider struct {
+	*delivery.Rider
+	dispatcher *watch
+	job        *claimJob
+}
+
+// End implements flushRider.
+func (r *messageRider) End(result *pg.Flushed, err error) (group int64, leased bool) {
+	w := r.dispatcher
+	group = r.job.set.key.group
+	if err == nil && result.Extended && r.Leased() {
+		w.crew.spawn(func() { r.Rider.End(w.messageClaimDone(r.job)) })
+		return group, true
+	}
+
+	w.riderMissed(r.job)
+	if err == nil && result.Recovered || errors.Is(err, pg.ErrUnknownOutcome) {
+		w.giveBackClaims(r.job, nil)
+	}
+	return group, false
+}
+
+// riderJobs makes a claim for each of up to limit groups of the queue.
+func (w *watch) riderJobs(q *queue, limit int) (jobs []*claimJob) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	for _, s := range w.setsOf(q.history, q.id) {
+		if c := s.nextRider(); c != nil && len(jobs) < limit && !w.full() {
+			jobs = append(jobs, w.messageJob(s, c, nil))
+		}
+	}
+	return jobs
+}

@@ -1,0 +1,87 @@
+package broker
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/quota"
+	"waggle/broker/internal/tail"
+	"waggle/broker/wireid"
+	"waggle/pg"
+	"waggle/pg/schema"
+)
+
+// baseFixture has the lowest components of one broker, on which a test builds the component that it is about.
+type baseFixture struct {
+	// DB is nil after newIdleFixture, and so are Slots and the catalog's ways to read rows.
+	DB *pg.DB
+	// Tasks ends with the test.
+	Tasks *crew
+	// Slots is sized for one lane.
+	Slots *slots
+	// Clock has no reading yet.
+	Clock *clock
+	// Activities allows fixtureQueueSlots for each queue.
+	Activities *activities
+	// Catalog is empty.
+	Catalog *catalog
+	// Segments is empty.
+	Segments *tail.Cache
+	// Codec has no keys.
+	Codec *codecService
+}
+
+// fixtureQueueSlots is how many statements may wait for the locks of one queue.
+const fixtureQueueSlots = 6
+
+// newBaseFixture connects to a migrated database.
+func newBaseFixture(t testing.TB, url string) *baseFixture {
+	t.Helper()
+	knows := pg.Knows{System: schema.BuildKnows, Record: schema.RecordKnows}
+	db, err := pg.Open(context.Background(), pg.Config{URL: url, MaxConns: 2 * fixtureQueueSlots, Knows: knows})
+	require.NoError(t, err)
+	t.Cleanup(db.Close)
+	return assembleFixture(t, db)
+}
+
+// newIdleFixture is for tests that need no database.
+func newIdleFixture(t testing.TB) *baseFixture { return assembleFixture(t, nil) }
+
+func assembleFixture(t testing.TB, db *pg.DB) *baseFixture {
+	ids, err := wireid.NewCodec([]byte("test"))
+	require.NoError(t, err)
+	log, timing := zap.NewNop(), defaultProcessTiming()
+
+	b := &baseFixture{DB: db, Tasks: newCrew(), Activities: newActivities(fixtureQueueSlots)}
+	t.Cleanup(func() {
+		b.Tasks.Cancel()
+		b.Tasks.end()
+	})
+	if db != nil {
+		b.Slots = newSlots(db, b.Tasks, 1, timing)
+	}
+	b.Clock = newClock(db, b.Tasks, log, timing)
+	b.Segments = tail.New(16<<20, db.IsCurrent)
+	b.Codec = newCodecComponent(codecConfig{Logger: log, Alarms: &alarms{}, Segments: b.Segments})
+	b.Catalog = newCatalogComponent(catalogConfig{
+		DB: db, IDs: ids, Logger: log, Slots: b.Slots, Activities: b.Activities, Segments: b.Segments,
+		Limits: quota.New(pg.TenantCounts{Queues: 1000, Partitions: 1000, Groups: 1000}, db.CountTenant, time.Minute),
+	})
+	return b
+}
+
+// CreatePartition creates a queue and one of its partitions, unless they exist.
+func (b *baseFixture) CreatePartition(t testing.TB, key queueKey, name string) (*queue, *partition) {
+	t.Helper()
+	queues, err := b.Catalog.ensure(t.Context(), []queueKey{key})
+	require.NoError(t, err)
+
+	at := partitionKey{queues[key].id, name}
+	partitions, err := b.Catalog.ensurePartitions(t.Context(), key.tenant, []partitionKey{at})
+	require.NoError(t, err)
+	return queues[key], partitions[at]
+}

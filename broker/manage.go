@@ -1,0 +1,142 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"waggle/internal/domain/jobinfo"
+)
+
+// Configure creates a queue or changes its options. Other brokers are told, and find out by themselves at their next
+// use of the queue in any case: every append and claim carries the version it was made for.
+func (b *Broker) Configure(ctx context.Context, req ConfigureRequest) (ConfigureAnswer, error) {
+	return b.manage.Configure(ctx, req)
+}
+
+// DeleteQueue removes a queue with all it holds; its segments are purged later. Dead letters go first and in batches, because
+// what comes then locks the queue, its partitions and their cursors: a failure leaves the queue, with fewer of them.
+func (b *Broker) DeleteQueue(ctx context.Context, tenant uuid.UUID, name string) (existed bool, err error) {
+	return b.manage.DeleteQueue(ctx, tenant, name)
+}
+
+// DeleteMessage removes the dead letters of a message and counts them. What stands in the log cannot be removed.
+func (b *Broker) DeleteMessage(ctx context.Context, tenant uuid.UUID, partitionID, transactionID string) (letters int64, err error) {
+	return b.manage.DeleteMessage(ctx, tenant, partitionID, transactionID)
+}
+
+// DeleteDeadLetters removes the dead letters of a queue, of one group where it is given, and counts them. It is done in
+// batches: what a failure leaves is there for the next call.
+func (b *Broker) DeleteDeadLetters(ctx context.Context, tenant uuid.UUID, queue string, group *string) (letters int64, err error) {
+	return b.manage.DeleteDeadLetters(ctx, tenant, queue, group)
+}
+
+// DeclaredQueues returns a page of queues by name. It leaves out the options that Configure gives a new queue both with
+// and without the operator's defaults.
+func (b *Broker) DeclaredQueues(ctx context.Context, tenant uuid.UUID, after string, limit int,
+) ([]DeclaredQueue, error) {
+	return b.manage.DeclaredQueues(ctx, tenant, after, limit)
+}
+
+// PreviewQueue makes the checks of Configure for a request's Options, Namespace and Task, and stores nothing. The
+// caller will create earlier other queues first. before is also valid if the options are refused.
+func (b *Broker) PreviewQueue(ctx context.Context, req ConfigureRequest, earlier int64,
+) (before, after DeclaredQueue, err error) {
+	return b.manage.PreviewQueue(ctx, req, earlier)
+}
+
+// DeclaredGroups returns the groups that follow the given one, by queue and name.
+func (b *Broker) DeclaredGroups(ctx context.Context, tenant uuid.UUID, queue, group string, limit int,
+) ([]DeclaredGroup, error) {
+	return b.manage.DeclaredGroups(ctx, tenant, queue, group, limit)
+}
+
+// PreviewGroup makes the checks of ConfigureGroup, and stores nothing. The caller will create earlier other groups
+// first.
+func (b *Broker) PreviewGroup(ctx context.Context, req ConfigureGroupRequest, earlier int64) (GroupPreview, error) {
+	return b.manage.PreviewGroup(ctx, req, earlier)
+}
+
+// ConfigureGroup merges the settings and returns all of them. They apply to the next pop on every broker. Its errors
+// include *InvalidOptionError, *InvalidFilterError, ErrDeliveryChange, ErrLimit and pg.ErrNotFinalized.
+func (b *Broker) ConfigureGroup(ctx context.Context, req ConfigureGroupRequest) (GroupSettings, error) {
+	return b.manage.ConfigureGroup(ctx, req)
+}
+
+// GroupSettings returns ErrNotFound if the queue or the group does not exist. The group is empty for queue mode.
+func (b *Broker) GroupSettings(ctx context.Context, tenant uuid.UUID, queue, group string) (GroupSettings, error) {
+	return b.manage.GroupSettings(ctx, tenant, queue, group)
+}
+
+// Seek moves the group's cursors, backwards or forwards, and says how many. Leases on them end; their acks are refused
+// from then on, because the cursor's row no longer has the lease. A group that never popped gets its cursors by this,
+// and keeps them when its first pop registers it.
+func (b *Broker) Seek(ctx context.Context, req SeekRequest) (cursors int, err error) {
+	return b.manage.Seek(ctx, req)
+}
+
+// DeleteGroup removes where the group stands, in one queue or in all of the tenant's, and with registration set also
+// what its first pop fixed. A group that there is not is no error. Each queue is a transaction of its own.
+func (b *Broker) DeleteGroup(ctx context.Context, tenant uuid.UUID, group string, queue *string, registration bool) (out GroupDeletion, err error) {
+	return b.manage.DeleteGroup(ctx, tenant, group, queue, registration)
+}
+
+// Resubscribe changes where the group begins in partitions that it has no cursor in, in every queue that it is
+// registered for, and counts those. It moves no cursor: whoever makes one reads the row.
+func (b *Broker) Resubscribe(ctx context.Context, tenant uuid.UUID, group string, at time.Time) (queues int, err error) {
+	return b.manage.Resubscribe(ctx, tenant, group, at)
+}
+
+// InspectJob returns where a job stands. The context must be bound to the history in which the place was read.
+func (b *Broker) InspectJob(ctx context.Context, job jobinfo.Place) (jobinfo.Standing, error) {
+	return b.manage.InspectJob(ctx, job)
+}
+
+// CancelJob keeps a job from being delivered again. The state is empty if there is no such message. It needs
+// migration 23, and a context as for InspectJob.
+func (b *Broker) CancelJob(ctx context.Context, job jobinfo.Place) (jobinfo.State, error) {
+	return b.manage.CancelJob(ctx, job)
+}
+
+// RetryOpenMessage ends the message's retry delay. It returns ErrNotFound if the message is not open, and
+// ErrMessageLeased while a consumer holds it.
+func (b *Broker) RetryOpenMessage(ctx context.Context, ref OpenMessageRef) error {
+	return b.manage.RetryOpenMessage(ctx, ref)
+}
+
+// DeadLetterOpenMessage dead-letters the message, even if it is leased. It returns ErrNotFound if it is not open.
+func (b *Broker) DeadLetterOpenMessage(ctx context.Context, ref OpenMessageRef) error {
+	return b.manage.DeadLetterOpenMessage(ctx, ref)
+}
+
+// PurgeQueue removes the messages that a queue holds and returns their number. Options, consumer groups, dead letters and the
+// deduplication window stay. Pending replays become dead letters again. Delayed SQS messages are removed too.
+// SQS sends can use the deduplication IDs of the removed messages again.
+// It returns ErrNotFound if there is no such queue.
+func (b *Broker) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) (_ int64, err error) {
+	return b.manage.PurgeQueue(ctx, tenant, name)
+}
+
+// Replay moves a dead letter back into a log: it appends the message, for all groups, and removes the row in one
+// transaction. The new message's transaction id follows from the row, so that nothing is written twice. An encrypted
+// dead letter is stored encrypted in any queue.
+//
+// With ScopeGroup nothing is appended, and the result describes the original message. Its errors then include
+// ErrReplayRefused and pg.ErrNotFinalized.
+func (b *Broker) Replay(ctx context.Context, r ReplayRequest) (_ Replayed, err error) {
+	return b.manage.Replay(ctx, r)
+}
+
+// ReplayMany replays the oldest dead letters that match, for a few seconds at most. Call it again while some remain.
+// After an error, Replayed counts those that were replayed before it. The errors include ErrNotFound for the queue,
+// ErrReplayRefused, *InvalidOptionError and pg.ErrNotFinalized.
+func (b *Broker) ReplayMany(ctx context.Context, r ReplayManyRequest) (counts ReplayCounts, err error) {
+	return b.manage.ReplayMany(ctx, r)
+}
+
+// Trace stores what a client says of a message, and returns the id of that. Only that the partition is the tenant's is
+// checked, not the message: it may be gone already.
+func (b *Broker) Trace(ctx context.Context, req TraceRequest) (uuid.UUID, error) {
+	return b.manage.Trace(ctx, req)
+}

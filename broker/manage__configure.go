@@ -1,0 +1,156 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"waggle/pg"
+)
+
+// Configure creates a queue or changes its options. Other brokers are told, and find out by themselves at their next
+// use of the queue in any case: every append and claim carries the version it was made for.
+func (svc *manageService) Configure(ctx context.Context, req ConfigureRequest) (ConfigureAnswer, error) {
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
+	defer cancel()
+	if !storableName(req.Queue) {
+		return ConfigureAnswer{}, errName
+	}
+	if err := svc.admitOptions(ctx, req.Options); err != nil {
+		return ConfigureAnswer{}, unreachable(err)
+	}
+	key := queueKey{req.Tenant, req.Queue}
+	if err := svc.admitConfigured(ctx, key); err != nil {
+		return ConfigureAnswer{}, unreachable(err)
+	}
+	ctx = pg.OneHistory(ctx)
+	fresh := newQueue(key)
+	fresh.Namespace, fresh.Task = "", ""
+	var ignored []string
+	var before []byte
+	row, err := svc.writeQueue(ctx, fresh, func(tx pg.ConfigureTx, stored pg.Queue, created bool) (pg.Queue, error) {
+		if req.CreateOnly && !created {
+			return stored, ErrQueueExists
+		}
+		if req.IfVersion != 0 && (created || stored.Version != req.IfVersion) {
+			return stored, ErrVersionConflict
+		}
+		if req.Replace {
+			stored.Namespace, stored.Task = "", ""
+		}
+		if req.Namespace != nil {
+			stored.Namespace = storableText(*req.Namespace)
+		}
+		if req.Task != nil {
+			stored.Task = storableText(*req.Task)
+		}
+		before = stored.Options
+		var err error
+		sent := svc.catalog.Defaults().For(req.Options, created, req.Replace)
+		stored.Options, ignored, err = mergeOptions(stored.Options, created, req.Replace, sent)
+		if err != nil {
+			return stored, err
+		}
+		return stored, checkKeyPartitions(ctx, tx, before, stored.Options)
+	})
+	if err != nil {
+		return ConfigureAnswer{}, unreachable(err)
+	}
+	q := svc.catalog.Replace(pg.HistoryOf(ctx), row)
+	svc.watch.QueueChanged(key, row.Version)
+	return ConfigureAnswer{
+		QueueID: q.wire, Namespace: q.namespace, Task: q.task, Options: q.options.Echo(), OptionsVersion: q.version,
+		Ignored: ignored, Warnings: optionWarnings(before, &q.options, req.Options),
+	}, nil
+}
+
+// admitConfigured counts a queue that a configure is about to make.
+func (svc *manageService) admitConfigured(ctx context.Context, key queueKey) error {
+	q, err := svc.catalog.find(pg.InHistory(ctx, 0), key) // the caller does not rely on the row
+	if err != nil || q != nil {
+		return err
+	}
+	return svc.limits.Admit(ctx, key.tenant, pg.TenantCounts{Queues: 1})
+}
+
+// DeleteQueue removes a queue with all it holds; its segments are purged later. Dead letters go first and in batches, because
+// what comes then locks the queue, its partitions and their cursors: a failure leaves the queue, with fewer of them.
+func (svc *manageService) DeleteQueue(ctx context.Context, tenant uuid.UUID, name string) (existed bool, err error) {
+	ctx = pg.OneHistory(ctx)
+	if !storableName(name) {
+		return false, nil
+	}
+	row, err := svc.currentRow(ctx, pg.QueueName{Tenant: tenant, Name: name})
+	if err != nil {
+		return false, err
+	}
+	return svc.deleteQueue(ctx, tenant, name, row)
+}
+
+// deleteQueue spares a queue whose row ID is not only.
+func (svc *manageService) deleteQueue(ctx context.Context, tenant uuid.UUID, name string, only int64) (existed bool, err error) {
+	if _, err := svc.deleteDeadLetters(ctx, pg.QueueName{Tenant: tenant, Name: name}, only, nil); err != nil {
+		return false, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	id, err := svc.db.DeleteQueueRow(ctx, pg.QueueName{Tenant: tenant, Name: name}, only)
+	if err != nil {
+		return false, unreachable(err)
+	}
+	svc.catalog.invalidate(queueKey{tenant, name})
+	if id == 0 {
+		return false, nil
+	}
+	svc.watch.queueGone(id)
+	svc.hints.Invalidate(tenant, name, 0)
+	svc.cancelHeldTimers(ctx, pg.QueueName{Tenant: tenant, Name: name}, id)
+	return true, nil
+}
+
+// ConfigureRequest creates a queue or changes its options. Options holds what the request sent: a nil value
+// sets an option back to its default, an absent key keeps it (or sets it back with Replace).
+type ConfigureRequest struct {
+	Tenant    uuid.UUID
+	Queue     string
+	Namespace *string
+	Task      *string
+	Options   map[string]any
+	Replace   bool
+	// IfVersion, when not zero, makes the call fail with ErrVersionConflict unless the stored options have it.
+	IfVersion int64
+	// CreateOnly makes the call fail with ErrQueueExists instead of changing a queue.
+	CreateOnly bool
+}
+
+// ConfigureAnswer is the stored state after the call.
+type ConfigureAnswer struct {
+	QueueID   uuid.UUID
+	Namespace string
+	Task      string
+	// Options holds every option key this build knows.
+	Options        map[string]any
+	OptionsVersion int64
+	// Ignored lists sent keys that this build does not know.
+	Ignored []string
+	// Warnings name the options that have no effect, each with its remedy.
+	Warnings []string
+}
+
+// errValidated rolls back a request that only validates.
+var errValidated = errors.New("validated")
+
+// cancelHeldTimers removes the delayed SQS messages of a queue that has just been deleted. No new ones can be stored.
+// A failure does not undo the deletion: the leader drops the remaining timers when they are due.
+func (svc *manageService) cancelHeldTimers(ctx context.Context, name pg.QueueName, queue int64) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
+
+	if _, err := svc.db.CancelHeldTimers(ctx, name, queue); err != nil {
+		svc.log.Warn("delayed messages of a deleted queue not cancelled",
+			zap.String("code", "WG0957"), zap.String("queue", name.Name), zap.Error(err))
+	}
+}

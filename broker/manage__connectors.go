@@ -1,0 +1,27 @@
+package broker
+
+import (
+	"context"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"waggle/pg"
+)
+
+// replayQueue returns where a dead letter is replayed to. That of a destination goes to its retry queue, which no other group consumes.
+func (svc *manageService) replayQueue(ctx context.Context, tenant uuid.UUID, letter *pg.ListedDeadLetter) (string, error) {
+	suffix := ".retry." + letter.Group
+	if !strings.HasPrefix(letter.Group, DestinationGroup) || strings.HasSuffix(letter.Queue, suffix) {
+		return letter.Queue, nil
+	}
+	// Only a running destination creates that queue. An ordinary group with such a name keeps the ordinary replay.
+	q, err := svc.catalog.find(ctx, queueKey{tenant, letter.Queue + suffix})
+	if q == nil {
+		return letter.Queue, err
+	}
+	if letter.Sealed {
+		_, err = svc.Configure(ctx, ConfigureRequest{Tenant: tenant, Queue: q.name, Options: map[string]any{"encryptionEnabled": true}})
+	}
+	return q.name, err
+}

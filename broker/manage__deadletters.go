@@ -1,0 +1,88 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/google/uuid"
+
+	"waggle/internal/domain/audit"
+	"waggle/pg"
+)
+
+// deadLetterBatch bounds how many dead letters one transaction removes.
+const deadLetterBatch = 10_000
+
+// DeleteMessage removes the dead letters of a message and counts them. What stands in the log cannot be removed.
+func (svc *manageService) DeleteMessage(ctx context.Context, tenant uuid.UUID, partitionID, transactionID string) (letters int64, err error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Database)
+	defer cancel()
+	wire, err := uuid.Parse(partitionID)
+	if err != nil {
+		return 0, nil
+	}
+	partition, ok := svc.ids.OpenPartition(wire)
+	if !ok {
+		return 0, nil
+	}
+	message, err := uuid.Parse(transactionID)
+	if err != nil {
+		message = uuid.Nil
+	}
+	letters, err = svc.db.DeleteBuried(ctx, tenant, partition, storableText(transactionID), message)
+	return letters, unreachable(err)
+}
+
+// DeleteDeadLetters removes the dead letters of a queue, of one group where it is given, and counts them. It is done in
+// batches: what a failure leaves is there for the next call.
+func (svc *manageService) DeleteDeadLetters(ctx context.Context, tenant uuid.UUID, queue string, group *string) (letters int64, err error) {
+	ctx = pg.OneHistory(ctx)
+	if !storableName(queue) {
+		return 0, nil
+	}
+	if group != nil {
+		text := storableText(*group)
+		group = &text
+	}
+
+	name := pg.QueueName{Tenant: tenant, Name: queue}
+	row, err := svc.currentRow(ctx, name)
+	if err != nil {
+		return 0, err
+	}
+	return svc.deleteDeadLetters(ctx, name, row, group)
+}
+
+// noRow matches no queue. A deletion of nothing still runs its transaction, which waits for synchronous standbys.
+const noRow = -1
+
+// currentRow returns the row ID that a queue has now, or noRow. Work that takes several transactions names that row,
+// because the queue may be deleted and created again between them.
+func (svc *manageService) currentRow(ctx context.Context, name pg.QueueName) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Bulk)
+	defer cancel()
+
+	rows, err := svc.db.FindQueues(ctx, []pg.QueueName{name})
+	if err != nil || len(rows) == 0 {
+		return noRow, unreachable(err)
+	}
+	return rows[0].ID, nil
+}
+
+func (svc *manageService) deleteDeadLetters(ctx context.Context, name pg.QueueName, row int64, group *string,
+) (letters int64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Bulk)
+	defer cancel()
+
+	ctx, work := audit.Begin(ctx, audit.Change{
+		Tenant: name.Tenant, Action: "dlq.purge", Queue: name.Name, Details: audit.Values{"group": group},
+	})
+	defer func() { work.End(ctx, err) }()
+
+	for {
+		n, err := svc.db.DeleteDeadLettersOfRow(ctx, name, row, group, deadLetterBatch)
+		letters += n
+		if err != nil || n < deadLetterBatch {
+			return letters, unreachable(err)
+		}
+	}
+}

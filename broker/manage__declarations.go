@@ -1,0 +1,233 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"reflect"
+	"slices"
+	"strconv"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/internal/options"
+	"waggle/pg"
+)
+
+// DeclaredQueue is a queue's configuration.
+type DeclaredQueue struct {
+	// Name is the queue's name.
+	Name string
+	// Options has every option, and namespace and task.
+	Options map[string]any
+	// Version is zero for a queue that does not exist.
+	Version int64
+	// HasProtocolSettings says that Kafka or SQS clients have stored settings that are not options.
+	HasProtocolSettings bool
+}
+
+func declaredQueue(row pg.Queue) DeclaredQueue {
+	parsed, _ := options.Parse(row.Options) // unreadable options count as defaults, as in the catalog
+	all := parsed.Echo()
+	all["namespace"], all["task"] = row.Namespace, row.Task
+	all["deadLetterRetentionSeconds"] = json.Number(strconv.Itoa(parsed.DeadLetterRetentionSeconds))
+
+	return DeclaredQueue{
+		Name: row.Name, Options: all, Version: row.Version,
+		HasProtocolSettings: len(parsed.SQS()) > len("{}") || len(parsed.TopicSettings()) > len("{}"),
+	}
+}
+
+// DeclaredQueues returns a page of queues by name. It leaves out the options that Configure gives a new queue both with
+// and without the operator's defaults.
+func (svc *manageService) DeclaredQueues(ctx context.Context, tenant uuid.UUID, after string, limit int,
+) ([]DeclaredQueue, error) {
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
+	defer cancel()
+	rows, err := svc.db.QueuesAfter(ctx, pg.QueueName{Tenant: tenant, Name: after}, limit)
+	if err != nil {
+		return nil, unreachable(err)
+	}
+
+	builtIn := declaredQueue(newConfigured(nil)).Options
+	local := declaredQueue(newConfigured(svc.catalog.DefaultsFor(nil))).Options
+	isDefault := func(name string, value any) bool { return value == builtIn[name] && value == local[name] }
+
+	queues := make([]DeclaredQueue, len(rows))
+	for i, row := range rows {
+		queues[i] = declaredQueue(row)
+		maps.DeleteFunc(queues[i].Options, isDefault)
+	}
+	return queues, nil
+}
+
+// newConfigured returns the row that Configure creates for a request without options.
+func newConfigured(defaults options.Defaults) pg.Queue {
+	document, _, _ := mergeOptions([]byte("{}"), true, false, defaults) // ParseQueueDefaults has checked them
+	return pg.Queue{Options: document}
+}
+
+// PreviewQueue makes the checks of Configure for a request's Options, Namespace and Task, and stores nothing. The
+// caller will create earlier other queues first. before is also valid if the options are refused.
+func (svc *manageService) PreviewQueue(ctx context.Context, req ConfigureRequest, earlier int64,
+) (before, after DeclaredQueue, err error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Database)
+	defer cancel()
+	found, err := svc.db.FindQueues(ctx, []pg.QueueName{{Tenant: req.Tenant, Name: req.Queue}})
+	if err != nil {
+		return before, after, unreachable(err)
+	}
+
+	row := newConfigured(svc.catalog.DefaultsFor(req.Options))
+	if len(found) > 0 {
+		row = found[0]
+	}
+	before = declaredQueue(row)
+
+	if req.Namespace != nil {
+		row.Namespace = *req.Namespace
+	}
+	if req.Task != nil {
+		row.Task = *req.Task
+	}
+	if len(found) == 0 {
+		sent := svc.catalog.DefaultsFor(req.Options).Under(req.Options)
+		row.Options, _, err = mergeOptions([]byte("{}"), true, false, sent)
+	} else {
+		row.Options, _, err = mergeOptions(row.Options, false, false, req.Options)
+	}
+	if err != nil {
+		return before, after, err
+	}
+	after = declaredQueue(row)
+
+	err = svc.admitPreviewed(ctx, req.Options, before, after)
+	if err == nil {
+		err = svc.previewStorage(ctx, req, before, after)
+	}
+	switch {
+	case err != nil:
+	case len(found) == 0:
+		err = svc.limits.Fits(ctx, req.Tenant, pg.TenantCounts{Queues: earlier + 1})
+	case before.Options["keyPartitions"] != after.Options["keyPartitions"]:
+		err = svc.tryKeyPartitions(ctx, queueKey{req.Tenant, req.Queue}, row.Options)
+	}
+	return before, after, unreachable(err)
+}
+
+// admitPreviewed checks each option that changes alone, so that an error can name it.
+func (svc *manageService) admitPreviewed(ctx context.Context, sent map[string]any, before, after DeclaredQueue) error {
+	for _, name := range slices.Sorted(maps.Keys(sent)) {
+		if before.Options[name] == after.Options[name] {
+			continue
+		}
+		if name == "encryptionEnabled" && sent[name] == true && !svc.keys.CanSeal() {
+			return invalidSetting(name, "would fail every push, because this broker has no --encryption-keys-file")
+		}
+
+		err := svc.admitOptions(ctx, map[string]any{name: sent[name]})
+		if errors.Is(err, ErrNotFinalized) || errors.As(err, new(*OptionNotKnownError)) {
+			return &InvalidOptionError{Invalid: []string{name}, Reason: err.Error()}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// tryKeyPartitions runs checkKeyPartitions in a transaction that it rolls back.
+func (svc *manageService) tryKeyPartitions(ctx context.Context, key queueKey, document []byte) error {
+	try := func(tx pg.ConfigureTx, row pg.Queue, _ bool) (pg.Queue, error) {
+		if err := checkKeyPartitions(ctx, tx, row.Options, document); err != nil {
+			return row, err
+		}
+		return row, errValidated
+	}
+
+	_, err := svc.db.ConfigureWith(ctx, newQueue(key), try)
+	if errors.Is(err, errValidated) {
+		return nil
+	}
+	return err
+}
+
+// DeclaredGroup is a consumer group's configuration.
+type DeclaredGroup struct {
+	// Queue and Name identify the group.
+	Queue, Name string
+	// Settings have no Delivery while the group's first pop can still choose it.
+	Settings GroupSettings
+	// Registered is false for a group that reads only the partitions that it names.
+	Registered bool
+	// Conflation is fixed by the group's first pop.
+	Conflation bool
+}
+
+func declaredSettings(stored pg.GroupSettings) GroupSettings {
+	settings := settingsOf(pg.Group{Settings: stored})
+	if stored.Delivery == pg.DeliveryUnset {
+		settings.Delivery = ""
+	}
+	return settings
+}
+
+// DeclaredGroups returns the groups that follow the given one, by queue and name.
+func (svc *manageService) DeclaredGroups(ctx context.Context, tenant uuid.UUID, queue, group string, limit int,
+) ([]DeclaredGroup, error) {
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
+	defer cancel()
+	rows, err := svc.db.GroupsAfter(ctx, pg.QueueName{Tenant: tenant, Name: queue}, storableText(group), limit)
+	if err != nil {
+		return nil, unreachable(err)
+	}
+
+	groups := make([]DeclaredGroup, len(rows))
+	for i, row := range rows {
+		groups[i] = DeclaredGroup{
+			Queue: row.Queue, Name: row.Name, Settings: declaredSettings(row.GroupSettings),
+			Registered: row.Registered, Conflation: row.Conflation,
+		}
+	}
+	return groups, nil
+}
+
+// GroupPreview is what ConfigureGroup would do.
+type GroupPreview struct {
+	// Exists is false if the group would be created.
+	Exists bool
+	// Before and After are as in DeclaredGroup.
+	Before, After GroupSettings
+}
+
+// PreviewGroup makes the checks of ConfigureGroup, and stores nothing. The caller will create earlier other groups
+// first.
+func (svc *manageService) PreviewGroup(ctx context.Context, req ConfigureGroupRequest, earlier int64) (GroupPreview, error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Register)
+	defer cancel()
+
+	req.Group = cmp.Or(req.Group, QueueMode)
+	queue, group, err := svc.findGroup(ctx, req.Tenant, req.Queue, req.Group)
+	preview := GroupPreview{Exists: err == nil}
+	if errors.Is(err, ErrNotFound) {
+		group.Settings.Delivery = pg.DeliveryUnset
+	} else if err != nil {
+		return preview, err
+	}
+
+	merged, err := req.merge(group.Settings)
+	preview.Before, preview.After = declaredSettings(group.Settings), declaredSettings(merged)
+	if err != nil || preview.Exists && reflect.DeepEqual(preview.Before, preview.After) {
+		return preview, err
+	}
+
+	if err := svc.admitGroupSettings(ctx, &req); err != nil {
+		return preview, err
+	}
+	if !preview.Exists {
+		return preview, unreachable(svc.limits.Fits(ctx, req.Tenant, pg.TenantCounts{Groups: earlier + 1}))
+	}
+	return preview, groupSettingsError(svc.db.TryGroupSettings(ctx, queue, req.Group, merged))
+}

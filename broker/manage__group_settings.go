@@ -1,0 +1,354 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/filter"
+	"waggle/internal/domain/jobinfo"
+	"waggle/internal/storage/migration"
+	"waggle/pg"
+)
+
+// Limits of group settings.
+const (
+	// MaxOpenMessages is the default of GroupSettings.MaxOpen.
+	MaxOpenMessages = delivery.MaxOpen
+	// MaxReadAhead is the number of open messages from which that default stops partitions with many waiting ones.
+	MaxReadAhead = delivery.MaxReadAhead
+	// MaxRatePerSecond is the highest rate limit.
+	MaxRatePerSecond = 1e9
+)
+
+// GroupSettings are the settings of one consumer group on one queue.
+type GroupSettings struct {
+	// Delivery is the group's mode.
+	Delivery Delivery
+	// MaxInFlight limits the leased messages over all consumers and brokers. Zero means no limit.
+	MaxInFlight int
+	// RatePerSecond limits deliveries over all brokers. Zero means no limit.
+	RatePerSecond float64
+	// Paused keeps the group's pops empty.
+	Paused bool
+	// Topics are patterns for the waggle-topic header. A group without any receives all topics.
+	Topics []string
+	// Filter is an RFC 9535 logical expression that messages must satisfy, or empty.
+	Filter string
+	// MaxOpen limits the messages that are leased, waiting for a retry or waiting behind their key. Zero means
+	// MaxOpenMessages.
+	MaxOpen int
+	// Fair splits each pop evenly over the partitions with work.
+	Fair bool
+	// MaxInFlightPerPartition limits the leased messages of each partition. Zero means no limit.
+	MaxInFlightPerPartition int
+	// HistorySeconds is how long attempts, results and progress are kept. Zero keeps none.
+	HistorySeconds int
+}
+
+// InvalidFilterError refuses a group's topics or filter.
+type InvalidFilterError = filter.Error
+
+// ConfigureGroupRequest changes the settings that are not nil.
+type ConfigureGroupRequest struct {
+	// Tenant owns the queue.
+	Tenant uuid.UUID
+	// Queue is created if it does not exist.
+	Queue string
+	// Group is created if it does not exist. It is empty for queue mode.
+	Group string
+	// SubscriptionMode selects where a new group starts, as in a pop.
+	SubscriptionMode string
+	// SubscriptionFrom is the time from which a new group starts, as in a pop.
+	SubscriptionFrom string
+
+	// Delivery sets or changes the mode.
+	Delivery *Delivery
+	// MaxInFlight needs key or message delivery.
+	MaxInFlight *int
+	// RatePerSecond may be a fraction.
+	RatePerSecond *float64
+	// Paused pauses or resumes the group.
+	Paused *bool
+	// Topics replaces the topic patterns. An empty list removes them.
+	Topics *[]string
+	// Filter replaces the filter expression. An empty one removes it.
+	Filter *string
+
+	// MaxOpen is at most 5,000,000, and 0 for the default. It and the next three need key or message delivery.
+	MaxOpen *int
+	// Fair switches fairness between partitions on or off.
+	Fair *bool
+	// MaxInFlightPerPartition is 0 for no limit.
+	MaxInFlightPerPartition *int
+	// HistorySeconds is at most 30 days.
+	HistorySeconds *int
+}
+
+// ErrDeliveryChange is wrapped by errors that refuse a change of mode because it would skip or repeat a message.
+var ErrDeliveryChange = pg.ErrDeliveryChange
+
+// ConfigureGroup merges the settings and returns all of them. They apply to the next pop on every broker. Its errors
+// include *InvalidOptionError, *InvalidFilterError, ErrDeliveryChange, ErrLimit and pg.ErrNotFinalized.
+func (svc *manageService) ConfigureGroup(ctx context.Context, req ConfigureGroupRequest) (GroupSettings, error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Register)
+	defer cancel()
+
+	req.Group = cmp.Or(req.Group, QueueMode)
+	if err := svc.admitGroupSettings(ctx, &req); err != nil {
+		return GroupSettings{}, err
+	}
+
+	for range maxBeginnings {
+		group, err := svc.configureGroupOnce(ctx, &req)
+		if errors.Is(err, pg.ErrNoQueue) {
+			continue
+		}
+		return settingsOf(group), groupSettingsError(err)
+	}
+	return GroupSettings{}, errContention
+}
+
+// admitGroupSettings refuses invalid values, and settings whose migration is missing.
+func (svc *manageService) admitGroupSettings(ctx context.Context, req *ConfigureGroupRequest) error {
+	if err := req.check(); err != nil {
+		return err
+	}
+
+	step := migration.OpenMessages
+	if req.mergeJobs(pg.JobSettings{}) != (pg.JobSettings{}) {
+		step = migration.JobControl
+	}
+	return unreachable(svc.db.RequireStep(ctx, step))
+}
+
+// groupSettingsError names the settings that the database has refused.
+func groupSettingsError(err error) error {
+	switch {
+	case errors.Is(err, pg.ErrTooManyGroupLimits):
+		return &InvalidOptionError{Invalid: []string{"paused", "ratePerSecond"}, Reason: err.Error()}
+	case errors.Is(err, pg.ErrFilterConflates):
+		return &InvalidOptionError{Invalid: []string{"topics", "filter"}, Reason: err.Error()}
+	}
+	return unreachable(err)
+}
+
+func (svc *manageService) configureGroupOnce(ctx context.Context, req *ConfigureGroupRequest) (pg.Group, error) {
+	key := queueKey{req.Tenant, req.Queue}
+	queues, err := svc.catalog.ensure(ctx, []queueKey{key})
+	if err != nil {
+		return pg.Group{}, err
+	}
+	q := queues[key]
+	if q == nil {
+		return pg.Group{}, pg.ErrNoQueue
+	}
+
+	_, found, err := svc.db.FindGroup(ctx, q.id, req.Group)
+	if err == nil && !found {
+		err = svc.limits.Admit(ctx, req.Tenant, pg.TenantCounts{Groups: 1})
+	}
+	if err != nil {
+		return pg.Group{}, err
+	}
+
+	first := PopRequest{
+		Group:            req.Group,
+		SubscriptionMode: req.SubscriptionMode,
+		SubscriptionFrom: req.SubscriptionFrom,
+	}
+	subscribes := req.SubscriptionMode != "" || req.SubscriptionFrom != ""
+	var group pg.Group
+	err = svc.slots.inTurn(ctx, q.activity, func() (err error) {
+		group, err = svc.db.ConfigureGroup(ctx, q.id, req.Group, svc.pops.start(&first, false), subscribes, req.merge)
+		return err
+	})
+
+	svc.catalog.invalidate(key)
+	if err != nil {
+		return pg.Group{}, err
+	}
+	svc.watch.QueueChanged(key, q.version+1)
+	return group, nil
+}
+
+// check refuses values that are invalid for any group.
+func (r *ConfigureGroupRequest) check() error {
+	switch {
+	case !storableName(r.Queue), !storableName(r.Group):
+		return errName
+	case r.Delivery != nil && !validDelivery(*r.Delivery):
+		return errInvalidDelivery
+	case r.MaxInFlight != nil && (*r.MaxInFlight < 0 || *r.MaxInFlight > math.MaxInt32):
+		return invalidSetting("maxInFlight", "must be between 0 and 2147483647")
+	case r.RatePerSecond != nil && !(*r.RatePerSecond >= 0 && *r.RatePerSecond <= MaxRatePerSecond):
+		return invalidSetting("ratePerSecond", "must be between 0 and 1000000000")
+	case r.Delivery != nil && *r.Delivery == PerPartition && r.MaxInFlight != nil && *r.MaxInFlight > 0:
+		return errPartitionInFlight
+	}
+
+	byPartition := r.Delivery != nil && *r.Delivery == PerPartition
+	if err := checkJobSettings(r.mergeJobs(pg.JobSettings{}), byPartition); err != nil {
+		return err
+	}
+	return r.checkFilter()
+}
+
+func checkJobSettings(jobs pg.JobSettings, byPartition bool) error {
+	const needsJobs = "needs key or message delivery: reset it, or change delivery"
+	for _, setting := range []struct {
+		name           string
+		value, highest int
+	}{
+		{"maxOpen", jobs.MaxOpen, jobinfo.HighestMaxOpen},
+		{"maxInFlightPerPartition", jobs.MaxInFlightPerPartition, math.MaxInt32},
+		{"historySeconds", jobs.HistorySeconds, jobinfo.MaxHistorySeconds},
+	} {
+		if setting.value < 0 || setting.value > setting.highest {
+			return invalidSetting(setting.name, fmt.Sprintf("must be between 0 and %d", setting.highest))
+		}
+		if byPartition && setting.value != 0 {
+			return invalidSetting(setting.name, needsJobs)
+		}
+	}
+
+	if byPartition && jobs.Fair {
+		return invalidSetting("fair", needsJobs)
+	}
+	return nil
+}
+
+func (r *ConfigureGroupRequest) mergeJobs(jobs pg.JobSettings) pg.JobSettings {
+	if r.MaxOpen != nil {
+		jobs.MaxOpen = *r.MaxOpen
+	}
+	if jobs.MaxOpen == MaxOpenMessages {
+		jobs.MaxOpen = 0
+	}
+	if r.Fair != nil {
+		jobs.Fair = *r.Fair
+	}
+	if r.MaxInFlightPerPartition != nil {
+		jobs.MaxInFlightPerPartition = *r.MaxInFlightPerPartition
+	}
+	if r.HistorySeconds != nil {
+		jobs.HistorySeconds = *r.HistorySeconds
+	}
+	return jobs
+}
+
+func (r *ConfigureGroupRequest) checkFilter() error {
+	var topics []string
+	if r.Topics != nil {
+		topics = *r.Topics
+	}
+	var expression string
+	if r.Filter != nil {
+		expression = *r.Filter
+	}
+
+	if _, err := filter.Compile(topics, expression); err != nil {
+		return err
+	}
+	for _, topic := range topics {
+		if storableText(topic) != topic {
+			return invalidSetting("topics", "must be valid UTF-8 without NUL characters")
+		}
+	}
+	if storableText(expression) != expression {
+		return invalidSetting("filter", "must be valid UTF-8 without NUL characters")
+	}
+	return nil
+}
+
+// merge applies the request to the stored settings.
+func (r *ConfigureGroupRequest) merge(settings pg.GroupSettings) (pg.GroupSettings, error) {
+	if r.Delivery != nil {
+		settings.Delivery = string(*r.Delivery)
+	}
+	if r.MaxInFlight != nil {
+		settings.MaxInFlight = *r.MaxInFlight
+	}
+	if r.RatePerSecond != nil {
+		settings.RatePerSecond = *r.RatePerSecond
+	}
+	if r.Paused != nil {
+		settings.Paused = *r.Paused
+	}
+	if r.Topics != nil {
+		settings.Topics = encodeTopics(*r.Topics)
+	}
+	if r.Filter != nil {
+		settings.Filter = *r.Filter
+	}
+
+	if Delivery(settings.Delivery) == PerPartition && settings.MaxInFlight > 0 {
+		return settings, errPartitionInFlight
+	}
+
+	settings.JobSettings = r.mergeJobs(settings.JobSettings)
+	return settings, checkJobSettings(settings.JobSettings, Delivery(settings.Delivery) == PerPartition)
+}
+
+var (
+	errPartitionInFlight = invalidSetting(
+		"maxInFlight",
+		"needs key or message delivery: set it to 0, or change delivery",
+	)
+)
+
+// GroupSettings returns ErrNotFound if the queue or the group does not exist. The group is empty for queue mode.
+func (svc *manageService) GroupSettings(ctx context.Context, tenant uuid.UUID, queue, group string) (GroupSettings, error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Database)
+	defer cancel()
+
+	_, found, err := svc.findGroup(ctx, tenant, queue, cmp.Or(group, QueueMode))
+	if err != nil {
+		return GroupSettings{}, err
+	}
+	return settingsOf(found), nil
+}
+
+// findGroup reads a queue and one of its groups from the database, or returns ErrNotFound.
+func (svc *manageService) findGroup(ctx context.Context, tenant uuid.UUID, queueName, name string) (int64, pg.Group, error) {
+	if !storableName(queueName) || !storableName(name) {
+		return 0, pg.Group{}, ErrNotFound
+	}
+
+	queues, err := svc.db.FindQueues(ctx, []pg.QueueName{{Tenant: tenant, Name: queueName}})
+	if err != nil {
+		return 0, pg.Group{}, unavailable(err)
+	}
+	if len(queues) == 0 {
+		return 0, pg.Group{}, ErrNotFound
+	}
+
+	group, found, err := svc.db.FindGroup(ctx, queues[0].ID, name)
+	if err != nil {
+		return 0, pg.Group{}, unavailable(err)
+	}
+	if !found {
+		return 0, pg.Group{}, ErrNotFound
+	}
+	return queues[0].ID, group, nil
+}
+
+func settingsOf(group pg.Group) GroupSettings {
+	stored := group.Settings
+	settings := GroupSettings{
+		Delivery: Delivery(stored.Delivery), MaxInFlight: stored.MaxInFlight,
+		RatePerSecond: stored.RatePerSecond, Paused: stored.Paused,
+		Topics: decodeTopics(stored.Topics), Filter: stored.Filter,
+		MaxOpen: stored.MaxOpen, Fair: stored.Fair, MaxInFlightPerPartition: stored.MaxInFlightPerPartition,
+		HistorySeconds: stored.HistorySeconds,
+	}
+	if stored.Delivery == pg.DeliveryUnset {
+		settings.Delivery = PerPartition
+	}
+	return settings
+}

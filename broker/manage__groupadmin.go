@@ -1,0 +1,135 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/google/uuid"
+
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/grant"
+	"waggle/pg"
+)
+
+// SeekRequest moves the cursors of a group.
+type SeekRequest struct {
+	Tenant uuid.UUID
+	Queue  string
+	// Group is empty for queue mode.
+	Group string
+	// Partition limits the seek to one partition.
+	Partition *string
+	// ToEnd means behind everything there is, else before the first segment that is not older than At.
+	ToEnd bool
+	At    time.Time
+	// Offset, if set, is the next message to deliver, and replaces ToEnd and At. It is limited to the end of the partition.
+	Offset *int64
+}
+
+// ErrNoPartitions says that there is nothing whose cursors could be moved: no such queue, or no such partition.
+var ErrNoPartitions = errors.New("queue not found or has no partitions")
+
+// Seek moves the group's cursors, backwards or forwards, and says how many. Leases on them end; their acks are refused
+// from then on, because the cursor's row no longer has the lease. A group that never popped gets its cursors by this,
+// and keeps them when its first pop registers it.
+func (svc *manageService) Seek(ctx context.Context, req SeekRequest) (cursors int, err error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Bulk)
+	defer cancel()
+	if req.Group == "" {
+		req.Group = QueueMode
+	}
+	if !storableName(req.Queue) || !storableName(req.Group) || req.Partition != nil && !storableName(*req.Partition) {
+		return 0, ErrNoPartitions
+	}
+	if err := svc.admitSought(ctx, req); err != nil {
+		return 0, err
+	}
+	seek := pg.Seek{
+		Queue: pg.QueueName{Tenant: req.Tenant, Name: req.Queue}, Group: req.Group, Partition: req.Partition, ToEnd: req.ToEnd, At: req.At, Offset: req.Offset,
+	}
+	ctx, work := audit.Begin(ctx, req.change())
+	defer func() { work.End(ctx, err) }()
+
+	moved, err := svc.db.SeekGroup(ctx, seek, pg.SeekPageSize)
+	if moved.Cursors > 0 { // some may have been moved before a failure
+		svc.watch.cursorsMoved(req.Tenant, req.Queue, req.Group, moved, false)
+		err = errors.Join(err, svc.forgetSkippedSends(ctx, seek, moved.Queue))
+	}
+	if errors.Is(err, pg.ErrNoQueue) || errors.Is(err, pg.ErrNoPartition) {
+		return 0, ErrNoPartitions
+	}
+	return moved.Cursors, unreachable(err)
+}
+
+// admitSought counts a group that a seek is about to make.
+func (svc *manageService) admitSought(ctx context.Context, req SeekRequest) error {
+	q, err := svc.catalog.find(ctx, queueKey{req.Tenant, req.Queue})
+	if err != nil {
+		return unavailable(err)
+	}
+	if q == nil {
+		return ErrNoPartitions
+	}
+	_, found, err := svc.db.FindGroup(ctx, q.id, req.Group)
+	if err != nil {
+		return unavailable(err)
+	}
+	if found {
+		return nil
+	}
+	return svc.limits.Admit(ctx, req.Tenant, pg.TenantCounts{Groups: 1})
+}
+
+// GroupDeletion is what a deletion of a group removed.
+type GroupDeletion struct {
+	Cursors int
+	// Registration says that the group itself is gone, not only where it stood.
+	Registration bool
+}
+
+// DeleteGroup removes where the group stands, in one queue or in all of the tenant's, and with registration set also
+// what its first pop fixed. A group that there is not is no error. Each queue is a transaction of its own.
+func (svc *manageService) DeleteGroup(ctx context.Context, tenant uuid.UUID, group string, queue *string, registration bool) (out GroupDeletion, err error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Bulk)
+	defer cancel()
+	if !storableName(group) || queue != nil && !storableName(*queue) {
+		return out, nil
+	}
+	var queues []string
+	if queue != nil {
+		queues = []string{*queue}
+	} else if queues, err = svc.db.GroupsNamed(ctx, tenant, group); err != nil {
+		return out, unreachable(err)
+	}
+	for _, name := range queues {
+		if err := grant.Require(ctx, grant.ToManage(name)); err != nil {
+			return out, err
+		}
+	}
+	for _, name := range queues {
+		moved, err := svc.db.DeleteGroup(ctx, pg.QueueName{Tenant: tenant, Name: name}, group, registration)
+		if errors.Is(err, pg.ErrNoQueue) || errors.Is(err, pg.ErrNoGroup) {
+			continue
+		}
+		if err != nil {
+			return out, unreachable(err)
+		}
+		out.Cursors += moved.Cursors
+		out.Registration = out.Registration || registration
+		svc.watch.cursorsMoved(tenant, name, group, moved, registration)
+	}
+	return out, nil
+}
+
+// Resubscribe changes where the group begins in partitions that it has no cursor in, in every queue that it is
+// registered for, and counts those. It moves no cursor: whoever makes one reads the row.
+func (svc *manageService) Resubscribe(ctx context.Context, tenant uuid.UUID, group string, at time.Time) (queues int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
+	defer cancel()
+	if !storableName(group) {
+		return 0, nil
+	}
+	queues, err = svc.db.Resubscribe(ctx, tenant, group, at)
+	return queues, unreachable(err)
+}

@@ -1,0 +1,168 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+
+	"waggle/broker/internal/options"
+	"waggle/internal/domain/ineffective"
+	"waggle/internal/domain/queuesize"
+	"waggle/internal/lib/retry"
+	"waggle/internal/storage/migration"
+	"waggle/internal/storage/objectref"
+	"waggle/pg"
+)
+
+// ErrKeyedMessages refuses a change of keyPartitions that would break the order of a key.
+var ErrKeyedMessages = errors.New("keyPartitions cannot change while the queue holds keyed messages: " +
+	"wait for retention, run `waggle queue purge`, or use a new queue")
+
+// checkKeyPartitions refuses a new options document that would move retained keys to other partitions, or hide
+// partitions from Kafka clients.
+func checkKeyPartitions(ctx context.Context, tx pg.ConfigureTx, before, after []byte) error {
+	old, _ := options.Parse(before) // unreadable options count as defaults, as in the catalog
+	changed, _ := options.Parse(after)
+	if old.Topic() && changed.KeyPartitions < old.KeyPartitions {
+		reason := "keyPartitions cannot go below " + strconv.Itoa(old.KeyPartitions) +
+			", because Kafka clients use the queue: use a new queue for fewer partitions, " +
+			"or run `waggle queue unmark` if they no longer do"
+		return &InvalidOptionError{Invalid: []string{"keyPartitions"}, Reason: reason}
+	}
+	if !old.Keyed() || old.KeyPartitions == changed.KeyPartitions {
+		return nil
+	}
+	names := make([]string, old.KeyPartitions)
+	for i := range names {
+		names[i] = strconv.Itoa(i)
+	}
+	holds, err := tx.HoldsMessages(ctx, names)
+	if holds {
+		return ErrKeyedMessages
+	}
+	return err
+}
+
+// admitOptions refuses options that a live broker does not know. One that starts later is the operator's matter: the option
+// survives it, and finalize shuts it out.
+func (svc *manageService) admitOptions(ctx context.Context, sent map[string]any) error {
+	if err := svc.admitCompaction(ctx, sent); err != nil {
+		return err
+	}
+	if err := svc.admitSizeLimit(ctx, sent); err != nil {
+		return err
+	}
+	if err := svc.admitStorage(ctx, sent); err != nil {
+		return err
+	}
+
+	names, step := options.Youngest(sent)
+	if len(names) == 0 {
+		return nil
+	}
+	live, err := svc.db.LiveBrokers(ctx)
+	if err != nil {
+		return err
+	}
+	refused := &OptionNotKnownError{Options: names}
+	for _, other := range live {
+		if other.Build.Knows < step {
+			refused.Brokers = append(refused.Brokers, other.Name+" ("+other.Build.Version+")")
+		}
+	}
+	if len(refused.Brokers) > 0 {
+		return refused
+	}
+	if !slices.Contains(names, "deliveryLimit") {
+		return nil
+	}
+	version, err := svc.db.SchemaVersion(ctx)
+	if err == nil && version < options.Since["deliveryLimit"] {
+		return ErrNotFinalized
+	}
+	return err
+}
+
+// admitSizeLimit refuses a limit while brokers that would ignore it may run.
+func (svc *manageService) admitSizeLimit(ctx context.Context, sent map[string]any) error {
+	if !options.SetsLimit(sent) {
+		return nil
+	}
+
+	err := svc.db.RequireStep(ctx, migration.Teams)
+	if errors.Is(err, pg.ErrNotFinalized) {
+		return optionNotFinalizedError("maxBytes")
+	}
+	return err
+}
+
+// optionWarnings describes the options that have no effect after a change.
+func optionWarnings(before []byte, after *options.Options, sent map[string]any) []string {
+	warnings := ineffective.QueueOptions(after.Echo(), sent)
+
+	old, _ := options.Parse(before) // unreadable options had no limit
+	if _, named := sent["maxBytes"]; !named && old.MaxBytes > 0 && after.MaxBytes == 0 {
+		warnings = append(warnings, "mode replace has removed the size limit: set maxBytes="+
+			queuesize.Exact(old.MaxBytes)+" to keep it")
+	}
+	return warnings
+}
+
+var registryPoll = retry.Policy{Initial: 200 * time.Millisecond, Max: 200 * time.Millisecond}
+
+// admitStorage refuses storage=tiered before its migration. Just after it, it waits for the heartbeats with which
+// running brokers name their object stores.
+func (svc *manageService) admitStorage(ctx context.Context, sent map[string]any) error {
+	if sent["storage"] != objectref.StorageTiered {
+		return nil
+	}
+
+	err := svc.db.RequireStep(ctx, migration.Objects)
+	if errors.Is(err, pg.ErrNotFinalized) {
+		return errStorageNotFinalized
+	}
+	if err != nil {
+		return err
+	}
+
+	delays := registryPoll.Start()
+	for {
+		pending, err := svc.db.ObjectStoresPending(ctx)
+		if err != nil || !pending {
+			return err
+		}
+		if err := delays.Wait(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// previewStorage runs changeStorage, if the request concerns it, in a transaction that it rolls back.
+func (svc *manageService) previewStorage(ctx context.Context, req ConfigureRequest, before, after DeclaredQueue) error {
+	sets := func(name string, value any) bool {
+		return before.Options[name] != value && after.Options[name] == value
+	}
+	if !sets("storage", objectref.StorageTiered) && (before.Version == 0 || !sets("compaction", true)) {
+		return nil
+	}
+
+	try := func(tx pg.ConfigureTx, row pg.Queue, created bool) (_ pg.Queue, err error) {
+		stored := row.Options
+		sent := svc.catalog.Defaults().For(req.Options, created, false)
+		row.Options, _, err = mergeOptions(stored, created, false, sent)
+		if err != nil {
+			return row, err
+		}
+		if _, err := changeStorage(ctx, tx, stored, row); err != nil {
+			return row, err
+		}
+		return row, errValidated
+	}
+	_, err := svc.db.ConfigureWith(ctx, newQueue(queueKey{req.Tenant, req.Queue}), try)
+	if errors.Is(err, errValidated) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,54 @@
+package broker
+
+import (
+	"context"
+	"errors"
+
+	"github.com/google/uuid"
+
+	"waggle/internal/domain/audit"
+	"waggle/pg"
+)
+
+// PurgeQueue removes the messages that a queue holds and returns their number. Options, consumer groups, dead letters and the
+// deduplication window stay. Pending replays become dead letters again. Delayed SQS messages are removed too.
+// SQS sends can use the deduplication IDs of the removed messages again.
+// It returns ErrNotFound if there is no such queue.
+func (svc *manageService) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) (_ int64, err error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Purge)
+	defer cancel()
+	if !storableName(name) {
+		return 0, ErrNotFound
+	}
+	key := queueKey{tenant, name}
+	svc.catalog.invalidate(key) // another broker may have recreated the queue
+	q, err := svc.catalog.find(ctx, key)
+	if err != nil {
+		return 0, unreachable(err)
+	}
+	if q == nil {
+		return 0, ErrNotFound
+	}
+
+	ctx, work := audit.Begin(ctx, audit.Change{Tenant: tenant, Action: "queue.purge", Queue: name})
+	defer func() { work.End(ctx, err) }()
+
+	// Delayed SQS messages go first, so that one which fires meanwhile is removed from the log.
+	held, err := svc.db.CancelHeldTimers(ctx, pg.QueueName{Tenant: tenant, Name: name}, q.id)
+	if err != nil {
+		return held, unreachable(err)
+	}
+
+	removed, err := svc.db.EmptyQueue(ctx, q.id, q.options.LookupWindow())
+	if err == nil || removed > 0 {
+		err = errors.Join(err, svc.forgetSQSSends(ctx, key, q.id, nil))
+	}
+	if err == nil {
+		err = svc.watch.dropRemoved(ctx, q.id)
+	}
+	if err == nil {
+		err = svc.db.ReturnReplays(ctx, q.id)
+	}
+	svc.watch.QueueChanged(key, q.version) // retry delays have ended with their messages
+	return held + removed, unreachable(err)
+}

@@ -1,0 +1,195 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"strconv"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/internal/delivery/store"
+	"waggle/broker/wireid"
+	"waggle/internal/domain/audit"
+	"waggle/internal/domain/grant"
+	"waggle/internal/domain/jobinfo"
+	"waggle/pg"
+)
+
+// ReplayRequest names a dead letter, by its own id or by its message. Queue and Partition, where they are not nil, say
+// where it goes instead of where it came from.
+type ReplayRequest struct {
+	Tenant        uuid.UUID
+	ID            string
+	PartitionID   string
+	TransactionID string
+	Queue         *string
+	Partition     *string
+	// Scope defaults to ScopeQueue. ScopeGroup allows neither Queue nor Partition.
+	Scope ReplayScope
+}
+
+// Replayed is a dead letter that is a message again. Duplicate says that an earlier replay had written it.
+type Replayed struct {
+	ID            int64
+	Queue         string
+	Partition     string
+	Group         string
+	TransactionID string
+
+	As        PushResult
+	Offset    int64
+	Duplicate bool
+}
+
+// Replay moves a dead letter back into a log: it appends the message, for all groups, and removes the row in one
+// transaction. The new message's transaction id follows from the row, so that nothing is written twice. An encrypted
+// dead letter is stored encrypted in any queue.
+//
+// With ScopeGroup nothing is appended, and the result describes the original message. Its errors then include
+// ErrReplayRefused and pg.ErrNotFinalized.
+func (svc *manageService) Replay(ctx context.Context, r ReplayRequest) (_ Replayed, err error) {
+	ctx = pg.OneHistory(ctx)
+	if err := r.check(); err != nil {
+		return Replayed{}, err
+	}
+	letter, err := svc.findLetter(ctx, r)
+	if err != nil {
+		return Replayed{}, err
+	}
+
+	ctx, work := audit.Begin(ctx, r.change(letter))
+	defer func() { work.End(ctx, err) }()
+
+	if r.Scope == ScopeGroup {
+		return svc.replayForGroup(ctx, r.Tenant, letter)
+	}
+
+	place := letterPlace{letter.QueueID, letter.PartitionID, letter.Offset, letter.Group}
+	metadata, payload, err := svc.codec.openLetter(place, letter.Payload, letter.Sealed)
+	if err != nil {
+		return Replayed{}, sealedError(letter.Queue, err)
+	}
+	item := PushItem{
+		Queue: letter.Queue, Partition: letter.Partition, Payload: payload, Metadata: metadata,
+		TransactionID: jobinfo.CopyPrefix + strconv.FormatInt(letter.ID, 10), HasTransactionID: true,
+	}
+	if err := svc.markCopy(ctx, letter, &item); err != nil {
+		return Replayed{}, unavailable(err)
+	}
+	if r.Queue != nil {
+		item.Queue = *r.Queue
+	} else if item.Queue, err = svc.replayQueue(ctx, r.Tenant, letter); err != nil {
+		return Replayed{}, unavailable(err)
+	}
+	if err := grant.Require(ctx, grant.ToProduce(item.Queue)); err != nil {
+		return Replayed{}, err
+	}
+	if r.Partition != nil {
+		item.Partition = *r.Partition
+	}
+	pushed := make([]PushResult, 1)
+	options := txOptions{DropDuplicates: true, AlwaysSealed: letter.Sealed}
+	pushes := svc.commits.ItemPushes(r.Tenant, letter.ProducerSub, []PushItem{item}, pushed, options)
+	takeLetter := func(_ context.Context, tx *pg.BundleTx) error {
+		there, err := tx.TakeDeadLetter(letter.ID)
+		if err == nil && !there {
+			err = ErrNoDeadLetter
+		}
+		return err
+	}
+	if err := svc.transactions.Run(ctx, bundleSpec{Pushes: pushes, Also: takeLetter}); err != nil {
+		if errors.Is(err, ErrNoDeadLetter) {
+			return Replayed{}, err
+		}
+		audit.NoteFailure(ctx, err)
+		return Replayed{}, svc.transactions.failure(err)
+	}
+	audit.CountCommitted(ctx, "deadLetters", 1)
+	pushes.countPushes()
+	svc.commits.CountResults(pushed)
+	out := Replayed{
+		ID: letter.ID, Queue: item.Queue, Partition: pushes.Partitions()[0].Partition, Group: letter.Group,
+		TransactionID: letter.TransactionID,
+		As:            pushed[0], Offset: -1, Duplicate: pushed[0].Status == Duplicate,
+	}
+	if at, ok := wireid.ParseMessage(out.As.MessageID); ok {
+		out.Offset = at.Offset
+	}
+	return out, nil
+}
+
+// markCopy names the original in the copy of a job, so that a batch counts only one of them. The messages of a queue
+// without jobs keep their headers.
+func (svc *manageService) markCopy(ctx context.Context, letter *pg.ListedDeadLetter, item *PushItem) error {
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
+	defer cancel()
+	hasJobs, err := store.HasGroups(ctx, svc.db, letter.QueueID)
+	if err != nil || !hasJobs {
+		return err
+	}
+
+	var earlier string
+	var headers, headerBytes int
+	for name, value := range item.Metadata.Headers() {
+		if string(name) == jobinfo.ReplayOfHeader {
+			earlier = string(value)
+			continue
+		}
+		headers++
+		headerBytes += len(name) + len(value)
+	}
+
+	replayOf, suffix := jobinfo.NameOriginal(jobinfo.OriginalID(letter.TransactionID, earlier), headers, headerBytes)
+	item.TransactionID += suffix
+	item.Metadata = item.Metadata.WithoutHeader(jobinfo.ReplayOfHeader)
+	if replayOf != "" {
+		item.Metadata = item.Metadata.WithHeader([]byte(jobinfo.ReplayOfHeader), []byte(replayOf))
+	}
+	return nil
+}
+
+func (svc *manageService) findLetter(ctx context.Context, r ReplayRequest) (*pg.ListedDeadLetter, error) {
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
+	defer cancel()
+	id, err := strconv.ParseInt(r.ID, 10, 64)
+	if r.ID == "" {
+		id, err = svc.newestLetter(ctx, r)
+	} else if err != nil {
+		return nil, ErrNoDeadLetter
+	}
+	if err != nil {
+		return nil, err
+	}
+	letter, err := svc.db.FindDeadLetter(ctx, r.Tenant, id)
+	switch {
+	case err != nil:
+		return nil, unavailable(err)
+	case letter == nil:
+		return nil, ErrNoDeadLetter
+	}
+	return letter, grant.Require(ctx, grant.ToManage(letter.Queue))
+}
+
+// newestLetter finds the dead letter of a message.
+func (svc *manageService) newestLetter(ctx context.Context, r ReplayRequest) (int64, error) {
+	wire, err := uuid.Parse(r.PartitionID)
+	if err != nil {
+		return 0, ErrNoDeadLetter
+	}
+	partition, ok := svc.ids.OpenPartition(wire)
+	if !ok {
+		return 0, ErrNoDeadLetter
+	}
+	message, err := uuid.Parse(r.TransactionID)
+	if err != nil {
+		message = uuid.Nil
+	}
+	buried, err := svc.db.FindBuried(ctx, r.Tenant, partition, storableText(r.TransactionID), message)
+	switch {
+	case err != nil:
+		return 0, unavailable(err)
+	case buried == nil:
+		return 0, ErrNoDeadLetter
+	}
+	return buried.ID, nil
+}

@@ -1,0 +1,289 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/delivery"
+	"waggle/internal/domain/audit"
+	"waggle/internal/storage/migration"
+	"waggle/pg"
+)
+
+// ReplayScope says who receives a replayed dead letter.
+type ReplayScope string
+
+// The scopes of a replay.
+const (
+	// ScopeQueue appends the message to the log again, so that every group receives it.
+	ScopeQueue ReplayScope = "queue"
+	// ScopeGroup delivers the message only to the group that failed it.
+	ScopeGroup ReplayScope = "group"
+)
+
+// Limits of replays.
+const (
+	// MaxReplayBatch is the most dead letters that one call of ReplayMany replays.
+	MaxReplayBatch = 1000
+	// MaxPendingReplays is how many replayed messages of one group can be waiting to be settled.
+	MaxPendingReplays = 100_000
+)
+
+const (
+	// replayBytes bounds the payloads that are read at a time, to check them and find their keys.
+	replayBytes = 8 << 20
+)
+
+// ErrReplayRefused is wrapped by errors that refuse a replay because of the group's state. The dead letter is kept.
+var ErrReplayRefused = errors.New("the dead letter cannot be replayed for its group")
+
+// ReplayManyRequest selects the dead letters of one queue.
+type ReplayManyRequest struct {
+	// Tenant owns the queue.
+	Tenant uuid.UUID
+	// Queue is required.
+	Queue string
+	// Group, if not nil, selects one consumer group.
+	Group *string
+	// ErrorContains selects dead letters whose error has this text. Case matters.
+	ErrorContains string
+	// From and To, if not zero, select dead letters that failed at or after From, and before To.
+	From, To time.Time
+	// Limit is the most dead letters to replay. Zero and values above MaxReplayBatch mean MaxReplayBatch.
+	Limit int
+	// Scope defaults to ScopeGroup.
+	Scope ReplayScope
+	// DryRun counts without replaying.
+	DryRun bool
+}
+
+// ReplayCounts is the result of ReplayMany.
+type ReplayCounts struct {
+	// Replayed is the number of dead letters that were replayed. It is 0 for a dry run.
+	Replayed int
+	// Remaining is the number of dead letters that still match.
+	Remaining int
+}
+
+func (s ReplayScope) check() error {
+	if s != "" && s != ScopeQueue && s != ScopeGroup {
+		return invalidSetting("scope", "must be group or queue")
+	}
+	return nil
+}
+
+func (r *ReplayRequest) check() error {
+	if r.Scope == ScopeGroup && (r.Queue != nil || r.Partition != nil) {
+		return invalidSetting("scope", "must be queue to replay into another queue or partition")
+	}
+	return r.Scope.check()
+}
+
+// replayForGroup is Replay with ScopeGroup.
+func (svc *manageService) replayForGroup(ctx context.Context, tenant uuid.UUID, letter *pg.ListedDeadLetter) (Replayed, error) {
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
+	defer cancel()
+	if err := svc.db.RequireStep(ctx, migration.OpenMessages); err != nil {
+		return Replayed{}, unreachable(err)
+	}
+
+	letters, err := svc.db.ReplayLetters(ctx, letter.QueueID, []int64{letter.ID}, replayBytes)
+	if err != nil {
+		return Replayed{}, unavailable(err)
+	}
+	replayed, err := svc.makeReplays(ctx, queueKey{tenant, letter.Queue}, letter.QueueID, letters)
+	if err != nil {
+		return Replayed{}, err
+	}
+	if replayed == 0 {
+		return Replayed{}, ErrNoDeadLetter
+	}
+
+	return Replayed{
+		ID: letter.ID, Queue: letter.Queue, Partition: letter.Partition, Group: letter.Group,
+		TransactionID: letter.TransactionID, Offset: letter.Offset,
+		As: PushResult{MessageID: letters[0].MessageID, TransactionID: letter.TransactionID, Status: Queued},
+	}, nil
+}
+
+// ReplayMany replays the oldest dead letters that match, for a few seconds at most. Call it again while some remain.
+// After an error, Replayed counts those that were replayed before it. The errors include ErrNotFound for the queue,
+// ErrReplayRefused, *InvalidOptionError and pg.ErrNotFinalized.
+func (svc *manageService) ReplayMany(ctx context.Context, r ReplayManyRequest) (counts ReplayCounts, err error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Bulk)
+	defer cancel()
+
+	r.Scope = cmp.Or(r.Scope, ScopeGroup)
+	if r.Limit <= 0 || r.Limit > MaxReplayBatch {
+		r.Limit = MaxReplayBatch
+	}
+	selection, err := svc.selectLetters(ctx, &r)
+	if err != nil {
+		return counts, err
+	}
+
+	if !r.DryRun {
+		ctx, work := audit.Begin(ctx, r.change())
+		counts.Replayed, err = svc.replaySelected(ctx, &r, selection)
+		work.End(ctx, err)
+		if err != nil {
+			return counts, err
+		}
+	}
+	counts.Remaining, err = svc.db.CountReplayable(ctx, selection)
+	return counts, unreachable(err)
+}
+
+// selectLetters checks the request and finds its queue.
+func (svc *manageService) selectLetters(ctx context.Context, r *ReplayManyRequest) (pg.LetterFilter, error) {
+	selection := pg.LetterFilter{ErrorContains: r.ErrorContains, From: r.From, To: r.To}
+	if err := r.Scope.check(); err != nil {
+		return selection, err
+	}
+	if !storableName(r.Queue) {
+		return selection, ErrNotFound
+	}
+	if r.Scope == ScopeGroup {
+		if err := svc.db.RequireStep(ctx, migration.OpenMessages); err != nil {
+			return selection, unreachable(err)
+		}
+	}
+
+	queues, err := svc.db.FindQueues(ctx, []pg.QueueName{{Tenant: r.Tenant, Name: r.Queue}})
+	if err != nil {
+		return selection, unavailable(err)
+	}
+	if len(queues) == 0 {
+		return selection, ErrNotFound
+	}
+
+	selection.Queue = queues[0].ID
+	if r.Group != nil {
+		selection.Group = new(storableText(cmp.Or(*r.Group, QueueMode)))
+	}
+	return selection, nil
+}
+
+func (svc *manageService) replaySelected(ctx context.Context, r *ReplayManyRequest, selection pg.LetterFilter) (int, error) {
+	// Dead letters that their group cannot receive must not keep the others waiting. They are tried last, and give
+	// the reason why some remain.
+	ids, err := svc.db.PickReplayable(ctx, selection, r.Scope == ScopeGroup, r.Limit)
+	if err == nil && len(ids) == 0 && r.Scope == ScopeGroup {
+		ids, err = svc.db.PickReplayable(ctx, selection, false, 1)
+	}
+	if err != nil {
+		return 0, unreachable(err)
+	}
+
+	replayed := 0
+	for began := time.Now(); len(ids) > 0 && time.Since(began) < svc.timing.Replay; {
+		var count int
+		if r.Scope == ScopeGroup {
+			count, ids, err = svc.replayNextForGroups(ctx, queueKey{r.Tenant, r.Queue}, selection.Queue, ids)
+		} else {
+			count, ids, err = svc.replayNextForQueue(ctx, r.Tenant, ids)
+		}
+
+		replayed += count
+		if err != nil {
+			return replayed, err
+		}
+	}
+	return replayed, nil
+}
+
+// replayNextForQueue appends the first of the dead letters, unless it is gone.
+func (svc *manageService) replayNextForQueue(ctx context.Context, tenant uuid.UUID, ids []int64,
+) (replayed int, rest []int64, err error) {
+	_, err = svc.Replay(ctx, ReplayRequest{Tenant: tenant, ID: strconv.FormatInt(ids[0], 10)})
+	switch {
+	case errors.Is(err, ErrNoDeadLetter):
+		return 0, ids[1:], nil
+	case err != nil:
+		return 0, nil, err
+	}
+	return 1, ids[1:], nil
+}
+
+// replayNextForGroups replays as many of the dead letters as fit one transaction.
+func (svc *manageService) replayNextForGroups(ctx context.Context, key queueKey, queue int64, ids []int64,
+) (replayed int, rest []int64, err error) {
+	letters, err := svc.db.ReplayLetters(ctx, queue, ids, replayBytes)
+	if err != nil || len(letters) == 0 {
+		return 0, nil, unreachable(err)
+	}
+
+	last := slices.Index(ids, letters[len(letters)-1].ID)
+	replayed, err = svc.makeReplays(ctx, key, queue, letters)
+	return replayed, ids[last+1:], err
+}
+
+// makeReplays turns dead letters into replays, and tells their groups' consumers.
+func (svc *manageService) makeReplays(ctx context.Context, key queueKey, queue int64, letters []pg.ReplayLetter) (int, error) {
+	for i := range letters {
+		l := &letters[i]
+		if l.Payload == nil {
+			continue
+		}
+		place := letterPlace{queue: queue, partition: l.Partition, offset: l.Offset, group: l.Group}
+		metadata, _, err := svc.codec.openLetter(place, l.Payload, l.Sealed)
+		if err != nil {
+			return 0, fmt.Errorf("dead letter %d: %w", l.ID, sealedError(key.name, err))
+		}
+		l.KeyHash = delivery.KeyHash(metadata)
+	}
+
+	var result pg.GroupReplays
+	err := svc.slots.inTurn(ctx, svc.activities.of(queue), func() (err error) {
+		result, err = svc.db.ReplayForGroups(ctx, queue, letters, MaxPendingReplays)
+		return err
+	})
+	if err != nil {
+		return 0, unreachable(err)
+	}
+
+	if result.Replayed > 0 {
+		svc.announceReplays(ctx, key, queue, result.Groups)
+	}
+	return result.Replayed, replayRefusal(&result)
+}
+
+func replayRefusal(result *pg.GroupReplays) error {
+	const appendInstead = "replay it with the scope queue, which delivers it to every group"
+	l := result.Refused
+	switch {
+	case l == nil:
+		return nil
+	case result.Full:
+		return fmt.Errorf("%w: %d replayed messages are already waiting for group %q; try again when it has "+
+			"consumed some", ErrReplayRefused, MaxPendingReplays, l.Group)
+	case l.Offset < 0:
+		return fmt.Errorf("%w: dead letter %d was rejected before it entered the queue; %s",
+			ErrReplayRefused, l.ID, appendInstead)
+	default:
+		return fmt.Errorf("%w: group %q of dead letter %d was deleted; start its consumer again, or %s",
+			ErrReplayRefused, l.Group, l.ID, appendInstead)
+	}
+}
+
+// announceReplays wakes waiting pops. If it fails, the next poll finds the replays.
+func (svc *manageService) announceReplays(ctx context.Context, key queueKey, queue int64, groups map[string]int64) {
+	for name, id := range groups {
+		if !pg.TracksMessages(id) {
+			continue
+		}
+		group := delivery.GroupRef{ID: id, Queue: queue, Name: name, History: pg.HistoryOf(ctx)}
+		if err := svc.delivery.Group(group).OpenReplays(); err != nil {
+			svc.log.Debug("replays not opened", zap.String("queue", key.name), zap.String("group", name), zap.Error(err))
+		}
+	}
+	svc.watch.groupLimitsChanged(ctx, key, queue)
+}

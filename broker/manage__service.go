@@ -1,0 +1,88 @@
+package broker
+
+import (
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/quota"
+	"waggle/broker/seal"
+	"waggle/broker/wireid"
+	"waggle/pg"
+)
+
+// manageConfig has the dependencies of a Service. All are required unless their comment says otherwise.
+type manageConfig struct {
+	// DB is the broker's database.
+	DB *pg.DB
+	// IDs converts row IDs to and from the IDs that clients see.
+	IDs *wireid.Codec
+	// Logger receives warnings and errors.
+	Logger *zap.Logger
+	// Keys may be nil.
+	Keys *seal.Keyring
+	// Hints notifies the peers.
+	Hints Hints
+	// Slots bounds the use of connections.
+	Slots *slots
+	// Activities counts work by queue.
+	Activities *activities
+	// Limits bounds what a tenant may create.
+	Limits *quota.Limiter
+	// Catalog finds queues and partitions.
+	Catalog *catalog
+	// Codec decodes and decrypts stored data.
+	Codec *codecService
+	// Delivery serves key and message delivery.
+	Delivery *delivery.Engine
+	// Commits runs the flushes.
+	Commits *commitService
+	// Dispatcher has the ready sets and the waiting pops.
+	Dispatcher *watch
+	// Pops registers groups and delivers messages.
+	Pops *popService
+	// Transactions commits bundles.
+	Transactions *txnService
+	// Timing is usually defaultManageTiming().
+	Timing *manageTiming
+}
+
+type manageService struct {
+	db           *pg.DB
+	ids          *wireid.Codec
+	log          *zap.Logger
+	keys         *seal.Keyring
+	hints        Hints
+	slots        *slots
+	activities   *activities
+	limits       *quota.Limiter
+	catalog      *catalog
+	codec        *codecService
+	delivery     *delivery.Engine
+	commits      *commitService
+	watch        *watch
+	pops         *popService
+	transactions *txnService
+	timing       *manageTiming
+}
+
+// newManageComponent returns a service, which needs no shutdown of its own.
+func newManageComponent(config manageConfig) *manageService {
+	return &manageService{
+		db:           config.DB,
+		ids:          config.IDs,
+		log:          config.Logger,
+		keys:         config.Keys,
+		hints:        config.Hints,
+		slots:        config.Slots,
+		activities:   config.Activities,
+		limits:       config.Limits,
+		catalog:      config.Catalog,
+		codec:        config.Codec,
+		delivery:     config.Delivery,
+		commits:      config.Commits,
+		watch:        config.Dispatcher,
+		pops:         config.Pops,
+		transactions: config.Transactions,
+		timing:       config.Timing,
+	}
+}

@@ -1,0 +1,76 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"waggle/pg"
+)
+
+// sqsFIFOSuffix ends the names of the queues in which SQS sends are deduplicated.
+const sqsFIFOSuffix = ".fifo"
+
+// forgetSkippedSends runs forgetSQSSends for the messages that a seek of all of SQSGroup has passed. A seek of one
+// partition counts as deleting them instead, because the other partitions still hold their messages. So does a seek to
+// an offset: `waggle copy` passes settled messages that way.
+func (svc *manageService) forgetSkippedSends(ctx context.Context, seek pg.Seek, queueID int64) error {
+	if seek.Group != SQSGroup || seek.Partition != nil || seek.Offset != nil {
+		return nil
+	}
+
+	var before *time.Time
+	if !seek.ToEnd {
+		before = &seek.At
+	}
+	return svc.forgetSQSSends(ctx, queueKey{seek.Queue.Tenant, seek.Queue.Name}, queueID, before)
+}
+
+// forgetSQSSends frees the deduplication IDs of the messages that a FIFO queue stored before a time, or until now if
+// that is nil. Otherwise a send would be dropped in favour of an original that is never delivered. Pushes of other
+// protocols keep their deduplication window.
+//
+// Call it after discarding the messages, so that none is newer than the time, and also if only some were discarded.
+func (svc *manageService) forgetSQSSends(ctx context.Context, key queueKey, queueID int64, before *time.Time) error {
+	if !strings.HasSuffix(key.name, sqsFIFOSuffix) {
+		return nil
+	}
+
+	// The messages are gone even if the caller has left.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
+	defer cancel()
+	version, err := svc.db.ForgetSQSSends(ctx, queueID, before)
+	if errors.Is(err, pg.ErrNoQueue) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	svc.catalog.invalidate(key)
+	svc.hints.Invalidate(key.tenant, key.name, version)
+	return nil
+}
+
+func (svc *manageService) seekSQSToEnd(ctx context.Context, q *queue) error {
+	ctx, cancel := context.WithTimeout(pg.InHistory(ctx, q.history), svc.timing.Bulk)
+	defer cancel()
+
+	name := pg.QueueName{Tenant: q.tenant, Name: q.name}
+	seek := pg.Seek{Queue: name, QueueID: q.id, Group: SQSGroup, ToEnd: true, Purges: true}
+	moved, err := svc.db.SeekGroup(ctx, seek, pg.SeekPageSize)
+	if moved.Cursors > 0 { // some may have been moved before a failure
+		svc.watch.cursorsMoved(q.tenant, q.name, SQSGroup, moved, false)
+		err = errors.Join(err, svc.forgetSkippedSends(ctx, seek, moved.Queue))
+	}
+
+	switch {
+	case errors.Is(err, pg.ErrNoPartition):
+		return nil
+	case errors.Is(err, pg.ErrNoQueue):
+		return ErrUnknownQueue
+	default:
+		return unreachable(err)
+	}
+}

@@ -1,0 +1,28 @@
+package broker
+
+import "time"
+
+// manageTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
+type manageTiming struct {
+	// Database bounds ordinary database work.
+	Database time.Duration
+	// Bulk bounds a request that changes every cursor of a group, or many dead letters.
+	Bulk time.Duration
+	// Register bounds a request that may register a group.
+	Register time.Duration
+	// Purge bounds one PurgeQueue. Another call continues where it stopped.
+	Purge time.Duration
+	// Replay is the time after which ReplayMany begins no further transaction.
+	Replay time.Duration
+}
+
+// defaultManageTiming returns the values for production.
+func defaultManageTiming() *manageTiming {
+	return &manageTiming{
+		Database: dbTimeout,
+		Bulk:     groupTimeout,
+		Register: registerTimeout,
+		Purge:    5 * time.Minute,
+		Replay:   3 * time.Second,
+	}
+}

@@ -1,0 +1,250 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/tail"
+	"waggle/broker/segment"
+	"waggle/internal/domain/tally"
+	"waggle/pg"
+)
+
+// handedOut is what an answer holds of the broker until its client has taken it.
+type handedOut struct {
+	watch *watch
+	bytes int64
+	parts []heldPart
+	// group and claimed are set instead of parts with key or message delivery.
+	group   delivery.GroupRef
+	claimed *delivery.Claimed
+	// replay says that parts has the one partition whose replay is leased.
+	replay bool
+	taken  atomic.Bool
+}
+
+// Release says that the answer has been written or will not be: its bytes make room for other pops. It may be called
+// more than once.
+func (a *PopAnswer) Release() {
+	if h := a.handed; h != nil && h.taken.CompareAndSwap(false, true) {
+		h.watch.answered(h.bytes)
+	}
+}
+
+// answer turns what was claimed into messages: from memory where it is there, else from the claim's own rows. It
+// returns errOnlySkipped when all of it was filtered or has been removed.
+func (svc *popService) answer(ctx context.Context, outcome popOutcome) (*PopAnswer, error) {
+	job := outcome.job
+	if job.Messages() != nil {
+		return svc.answerMessages(ctx, job)
+	}
+	if replay, err := svc.replayInstead(ctx, job, outcome.claims); replay != nil || err != nil {
+		return replay, err
+	}
+	parts, err := svc.claimedParts(ctx, outcome)
+	if err != nil {
+		return nil, err
+	}
+	if err := svc.skipRecords(ctx, job, outcome.claims, parts); err != nil {
+		return nil, err
+	}
+	if err := svc.limitDeliveries(ctx, job, outcome.claims, parts); err != nil {
+		return nil, err
+	}
+	req := job.call.Request()
+	out := &PopAnswer{
+		Group: req.Group, Conflation: job.newestOnly, ConflationConflict: req.conflicts(job.newestOnly), Autopilot: job.piloted,
+	}
+	if job.leased {
+		out.Lease = job.Lease()
+	}
+	var held, closed []heldPart
+	var refusal *SealedError
+	size := int64(0)
+	for i := range outcome.claims {
+		c := &outcome.claims[i]
+		if c.Outcome != pg.Claimed {
+			continue
+		}
+		p := job.Partition(i)
+		if parts[i].unreadable != nil {
+			refusal = parts[i].unreadable
+			closed = append(closed, job.holds(i, c))
+			continue
+		}
+		part := PopPart{Queue: job.queue.name, Partition: p.name, PartitionID: p.wire, Attempt: c.Attempt}
+		hold := job.holds(i, c)
+		if err := part.fill(&parts[i], c, &hold); err != nil {
+			return nil, err
+		}
+		svc.touched.add(p.id)
+		if len(part.Messages) == 0 { // only without a lease
+			continue
+		}
+		if c.AfterExpiry {
+			svc.tally.Add(job.queue.group(req.Group), tally.Counts{Failed: int64(part.Repeated)})
+		}
+		held = append(held, hold)
+		out.Parts = append(out.Parts, part)
+		size += part.size()
+	}
+	if len(out.Parts) == 0 && refusal != nil {
+		return nil, refusal
+	}
+	if err := svc.chargeRate(ctx, job, out); err != nil {
+		return nil, err
+	}
+	if len(closed) > 0 { // what can be read does not wait for what cannot
+		svc.watch.giveBack(out.Lease, closed)
+	}
+	if len(out.Parts) == 0 {
+		return nil, nil
+	}
+	switch {
+	case req.AutoAck && job.leased:
+		var inDoubt bool
+		size, inDoubt = out.commit(svc, held)
+		if len(out.Parts) == 0 {
+			return nil, svc.notCommitted(ctx, outcome, inDoubt)
+		}
+	case !req.AutoAck:
+		svc.leases.add(out.Lease, req.Consumer, held)
+	}
+	svc.countDelivered(job.queue, job.call.Request(), out.Parts)
+	out.handed = &handedOut{watch: svc.watch, bytes: size, parts: held}
+	svc.watch.took(size)
+	return out, nil
+}
+
+func (part *PopPart) size() int64 {
+	n := int64(0)
+	for i := range part.Messages {
+		n += int64(sizeOf(&part.Messages[i]))
+	}
+	return n
+}
+
+// fill adds the records to deliver.
+func (part *PopPart) fill(from *claimedPart, c *pg.Claiming, hold *heldPart) error {
+	count := c.Last - c.First + 1
+	if from.selected != nil {
+		count = int64(len(from.selected))
+	}
+	part.Messages = make([]Message, 0, count)
+
+	for _, s := range from.segments {
+		if err := part.take(s, from.selected, c, hold, hold.partition.id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// take adds the claimed records of one segment: those in selected, or all if that is nil.
+func (part *PopPart) take(s *tail.Entry, selected []int64, c *pg.Claiming, hold *heldPart, partition int64) error {
+	for at := max(s.Base, c.First); at < s.End() && at <= c.Last; at++ {
+		i := int(at - s.Base)
+		next := len(part.Messages)
+		if s.Segment.Removed(i) || selected != nil && (next == len(selected) || selected[next] != at) {
+			continue
+		}
+		m, err := messageAt(s.Segment, i, s.CreatedAt, at, partition)
+		if err != nil {
+			return err
+		}
+		part.Messages = append(part.Messages, m)
+		if at <= c.Repeated {
+			part.Repeated++
+		}
+		// Skipped records between two that are delivered have nothing to resolve.
+		if gap := int(at-c.First)*segment.HashSize - len(hold.ids); gap > 0 {
+			hold.ids = append(hold.ids, make([]byte, gap)...)
+		}
+		hold.ids = append(hold.ids, s.IDs[i*segment.HashSize:(i+1)*segment.HashSize]...)
+	}
+	return nil
+}
+
+// GiveBack ends the answer's lease without charge: its client was gone before the first byte.
+func giveBackAnswer(answer *PopAnswer) {
+	answer.Release()
+	h := answer.handed
+	switch {
+	case h == nil || answer.Lease == uuid.Nil:
+	case answer.Delivery != "":
+		h.watch.releaseLease(h.group, answer.Lease)
+	case h.replay:
+		h.watch.giveBackReplay(answer.Lease, h.parts[0])
+	default:
+		h.watch.giveBack(answer.Lease, h.parts) // what it holds means something to the broker that gave it
+	}
+}
+
+// commit acks what an autoAck pop has read under a lease, drops the parts for which that failed, and returns the size of
+// the rest. A queue with sealed segments is read so: a claim that moved its cursor at once would skip what then does not
+// open.
+func (a *PopAnswer) commit(svc *popService, held []heldPart) (size int64, inDoubt bool) {
+	lost, inDoubt := svc.acks.ackRead(a.Lease, held)
+	if len(lost) > 0 {
+		svc.watch.giveBack(a.Lease, lost)
+		a.Parts = slices.DeleteFunc(a.Parts, func(part PopPart) bool {
+			return slices.ContainsFunc(lost, func(h heldPart) bool { return h.partition.wire == part.PartitionID })
+		})
+	}
+	a.Lease = uuid.Nil
+	for i := range a.Parts {
+		size += a.Parts[i].size()
+	}
+	return size, inDoubt
+}
+
+// notCommitted returns the error of an autoAck pop that has committed nothing. If that is certain, the pop restarts.
+func (svc *popService) notCommitted(ctx context.Context, outcome popOutcome, inDoubt bool) error {
+	if inDoubt {
+		return errNotCommitted
+	}
+	if err := svc.keepOnly(ctx, outcome.job, outcome.claims, -1); err != nil {
+		return err
+	}
+	return errAgain
+}
+
+// errOverRate restarts a pop whose claim exceeded the rate limit.
+var errOverRate = errors.New("the claim exceeded the group's rate limit")
+
+// chargeRate charges a claim to its group's rate limit, if there is one.
+func (svc *popService) chargeRate(ctx context.Context, job *claimJob, answer *PopAnswer) error {
+	group := job.set.GroupID()
+	if job.queue.GroupLimit(group).RatePerSecond == 0 || answer.empty() {
+		return nil
+	}
+
+	messages := 0
+	for i := range answer.Parts {
+		messages += len(answer.Parts[i].Messages)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
+	defer cancel()
+	var allowed bool
+	err := svc.slots.inTurn(ctx, job.queue.activity, func() (err error) {
+		allowed, err = delivery.TakeRate(ctx, svc.db, group, messages)
+		return err
+	})
+	switch {
+	case errors.Is(err, pg.ErrNoGroup):
+		return errAgain
+	case err != nil:
+		return unreachable(err)
+	case allowed:
+		return nil
+	}
+
+	svc.watch.overRate(job.set)
+	return errOverRate
+}

@@ -1,0 +1,63 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"waggle/internal/domain/grant"
+	"waggle/pg"
+)
+
+// discover opens the sets of all queues of the namespace and task. There may be none: then the call waits for one.
+func (svc *popService) discover(ctx context.Context, call *popCall) ([]*readySet, error) {
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
+	defer cancel()
+	req := call.Request()
+	for _, text := range []**string{&req.Namespace, &req.Task} {
+		if *text != nil {
+			storable := storableText(**text)
+			*text = &storable
+		}
+	}
+	before := svc.catalog.lastGeneration()
+	rows, err := svc.db.DiscoverQueues(ctx, pg.Discovery{Tenant: req.Tenant, Namespace: req.Namespace, Task: req.Task})
+	if err != nil {
+		return nil, unavailable(err)
+	}
+	call.Discovered(pg.Fingerprint(rows))
+	patience := time.Now().Add(svc.timing.DiscoveryRegister)
+	var sets []*readySet
+	var slow func() (*readySet, error)
+	access := grant.From(ctx)
+	for _, row := range rows {
+		if !access.Allows(grant.ToConsume(row.Name, req.Group)) {
+			continue
+		}
+		q, req := svc.catalog.storeFound(pg.HistoryOf(ctx), row.Queue, before), *call.Request()
+		if q.made.After(call.Arrived()) {
+			svc.startBefore(&req)
+		}
+		if req.registerBy = time.Now().Add(svc.timing.DiscoveryRegister / 20); patience.After(req.registerBy) {
+			req.registerBy = patience
+		}
+		registrations := q.activity.Registrations()
+		set, err := svc.openGroup(ctx, q, req)
+		switch {
+		case errors.Is(err, errGone):
+		case errors.Is(err, errRegistering): // the queue is large, or locked
+			call.LeaveOut(q, registrations)
+			req.registerBy = time.Time{}
+			slow = func() (*readySet, error) { return svc.openGroup(ctx, q, req) }
+		case err != nil:
+			return nil, err
+		default:
+			sets = append(sets, set)
+		}
+	}
+	if len(sets) == 0 && slow != nil { // there is nothing else to wait for
+		set, err := slow()
+		return []*readySet{set}, err
+	}
+	return sets, nil
+}

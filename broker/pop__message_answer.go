@@ -1,0 +1,69 @@
+package broker
+
+import (
+	"context"
+
+	"waggle/broker/internal/delivery"
+)
+
+// answerMessages turns a claim with key or message delivery into a response. It is nil if the partitions are gone.
+func (svc *popService) answerMessages(ctx context.Context, job *claimJob) (*PopAnswer, error) {
+	claimed := job.Messages()
+	var ids []int64
+	var runs [][]delivery.Delivered
+	for rest := claimed.Messages; len(rest) > 0; {
+		n := 1
+		for n < len(rest) && rest[n].Partition == rest[0].Partition {
+			n++
+		}
+		ids = append(ids, rest[0].Partition)
+		runs = append(runs, rest[:n])
+		rest = rest[n:]
+	}
+
+	partitions, err := svc.catalog.partitionsByID(ctx, ids)
+	if err != nil {
+		return nil, unavailable(err)
+	}
+
+	out := &PopAnswer{Group: job.call.Request().Group, Delivery: job.set.Mode()}
+	if job.leased {
+		out.Lease = job.Lease()
+	}
+	var size int64
+	for i, run := range runs {
+		if p := partitions[ids[i]]; p != nil {
+			out.Parts = append(out.Parts, messagePart(job.queue, p, run))
+			size += out.Parts[len(out.Parts)-1].size()
+		}
+	}
+	if out.empty() {
+		return nil, nil
+	}
+
+	svc.countDelivered(job.queue, job.call.Request(), out.Parts)
+	out.handed = &handedOut{watch: svc.watch, bytes: size, group: job.set.groupRef(), claimed: claimed}
+	svc.watch.took(size)
+	return out, nil
+}
+
+func messagePart(q *queue, p *partition, run []delivery.Delivered) PopPart {
+	part := PopPart{
+		Queue: q.name, Partition: p.name, PartitionID: p.wire, Attempt: run[0].Attempt,
+		Messages: make([]Message, len(run)), Offsets: make([]int64, len(run)), Attempts: make([]int, len(run)),
+	}
+	for i, delivered := range run {
+		part.Messages[i] = Message(delivered.Content)
+		part.Offsets[i] = delivered.Offset
+		part.Attempts[i] = delivered.Attempt
+		if delivered.Uncounted == 0 {
+			continue
+		}
+
+		if part.Uncounted == nil {
+			part.Uncounted = map[int]int{}
+		}
+		part.Uncounted[i] = delivered.Uncounted
+	}
+	return part
+}

@@ -1,0 +1,89 @@
+package broker
+
+import (
+	"context"
+	"errors"
+
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/delivery"
+	"waggle/pg"
+)
+
+// The deliveryLimit option is enforced between a claim and its response, while the claim's lease keeps other pops away. First
+// deliveries skip all of this.
+
+// errOnlyPoison restarts a pop whose claim yielded only messages that are now dead letters.
+var errOnlyPoison = errors.New("all claimed messages were dead-lettered")
+
+// limitDeliveries edits the claims in place. An isolated message is the only one in its response, across all partitions: otherwise
+// one crash would count against several messages.
+func (svc *popService) limitDeliveries(ctx context.Context, j *claimJob, claims []pg.Claiming, parts []claimedPart) error {
+	if j.queue.options.DeliveryLimit == 0 || j.call.Request().AutoAck {
+		return nil
+	}
+	alone, left := -1, 0
+	for i := range claims {
+		c := &claims[i]
+		// An expiry is reported once, so it must be recorded even if this response will not include the partition.
+		if c.Outcome == pg.Claimed && c.First <= c.Repeated && (alone < 0 || c.AfterExpiry) {
+			v, err := svc.acks.reviewRedelivery(ctx, j.Lease(), j.holds(i, c), c, parts[i].segments)
+			if err != nil {
+				return svc.reviewFailed(j.queue, err)
+			}
+			if v == deliverAlone && alone < 0 {
+				alone = i
+			}
+		}
+		if c.Outcome == pg.Claimed {
+			left++
+		}
+	}
+	if left == 0 {
+		return errOnlyPoison
+	}
+	if alone < 0 {
+		return nil
+	}
+	svc.watch.Count(j.queue.activity, delivery.Counts{Isolated: 1})
+	return svc.keepOnly(ctx, j, claims, alone)
+}
+
+// reviewFailed returns the pop's error, or nil if it can go on without the limit.
+func (svc *popService) reviewFailed(q *queue, err error) error {
+	switch {
+	case errors.Is(err, errStaleLease), errors.Is(err, pg.ErrNoCursor):
+		return errAgain
+	case !errors.Is(err, pg.ErrNotFinalized):
+		return unreachable(err)
+	}
+	if svc.alarms.Due(q.queueKey, "WG0430") {
+		svc.log.Warn("deliveryLimit is not enforced", zap.String("code", "WG0430"), zap.String("queue", q.name), zap.Error(err))
+	}
+	return nil
+}
+
+// keepOnly returns every claim except one.
+func (svc *popService) keepOnly(ctx context.Context, j *claimJob, claims []pg.Claiming, keep int) error {
+	var others []pg.Claiming
+	for i, c := range claims {
+		if i != keep && c.Outcome == pg.Claimed {
+			others = append(others, c)
+		}
+	}
+	if len(others) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
+	defer cancel()
+	if err := svc.slots.inTurn(ctx, j.queue.activity, func() error { return svc.db.UndoClaims(ctx, j.Lease(), others) }); err != nil {
+		return unreachable(err)
+	}
+	for i := range claims {
+		if c := &claims[i]; i != keep && c.Outcome == pg.Claimed {
+			c.Outcome = pg.Beyond
+			svc.watch.returned(j.Lease(), j.holds(i, c))
+		}
+	}
+	return nil
+}

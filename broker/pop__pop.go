@@ -1,0 +1,367 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"waggle/broker/internal/delivery"
+	"waggle/internal/domain/tally"
+	"waggle/internal/lib/retry"
+	"waggle/pg"
+)
+
+const (
+	// maxBeginnings bounds how often a call may begin anew because queues and groups change under it.
+	maxBeginnings = 50
+)
+
+// Pop claims messages, or waits for some with Wait. A nil answer means that there was nothing: no such answer is
+// given without a look at the database that began after the call. If ctx ends during an AutoAck claim, Pop waits for
+// that claim and returns its messages.
+func (svc *popService) Pop(ctx context.Context, req PopRequest) (*PopAnswer, error) {
+	return svc.pop(ctx, popRequest{PopRequest: req})
+}
+
+// Receive is Pop on the terms of an SQS receive. It also returns the claim, which has each message's delivery history. Both are nil if there are no messages.
+func (svc *popService) Receive(ctx context.Context, req PopRequest, terms receiveTerms) (*PopAnswer, *delivery.Claimed, error) {
+	answer, err := svc.pop(ctx, popRequest{PopRequest: req, sqs: &terms})
+	if err != nil || answer.empty() {
+		return nil, nil, err
+	}
+	return answer, answer.handed.claimed, nil
+}
+
+func (svc *popService) pop(ctx context.Context, req popRequest) (answer *PopAnswer, err error) {
+	arrived := time.Now()
+	if req.Group == "" {
+		req.Group = QueueMode
+	}
+	req.Batch = min(max(req.Batch, 1), maxPopRecords)
+	if err := svc.checkDelivery(ctx, &req); err != nil {
+		svc.metrics.popped(nil, err)
+		return nil, err
+	}
+	deadline := arrived.Add(req.Timeout)
+	patience := arrived.Add(svc.timing.Database)
+	if req.Wait {
+		patience = deadline.Add(svc.timing.Grace)
+	}
+	svc.metrics.popArrived(req.Pinned)
+	defer func() { svc.watch.expectNoMore(&req, answer.empty()) }()
+	var unreadable error
+	var away time.Time // since when the database is
+	for beginnings := 0; beginnings < maxBeginnings; beginnings++ {
+		if !svc.watch.sitOut(ctx, req.Wait, deadline) {
+			svc.metrics.popped(nil, ctx.Err())
+			return svc.paused(req), ctx.Err()
+		}
+		answer, err = svc.popOnce(pg.InHistory(ctx, svc.db.CurrentHistory()), &req, arrived, deadline)
+		stall, hasStalled := errors.AsType[*stalledError](err)
+		switch {
+		case hasStalled && svc.keepsSkipping(&req, arrived):
+			if !req.Wait && !isDownloading(stall.failure) {
+				unreadable = stall.failure
+			}
+			beginnings--
+			continue
+		case unreadable != nil && err == nil && answer.empty(): // another pop is trying the partition
+			answer, err = nil, unreadable
+		case errors.Is(err, errAppeared), errors.Is(err, errOnlyPoison), errors.Is(err, errOverRate),
+			errors.Is(err, errReplayDue), errors.Is(err, errOnlySkipped) && svc.keepsSkipping(&req, arrived):
+			beginnings--
+			continue
+		case errors.Is(err, ErrQueueChanged): // not a failure: the caller asks again
+			return nil, err
+		case errors.Is(err, errOnlySkipped):
+			answer, err = svc.nothing(req, nil), nil
+		case errors.Is(err, errGone) && req.Discovery && req.Wait: // somebody deletes queues of the namespace
+			beginnings--
+			continue
+		case errors.Is(err, errGone) || errors.Is(err, errAgain) || pg.HistoryEnded(err):
+			continue
+		case errors.Is(err, errRegistering) && req.Discovery && !req.Wait && time.Since(arrived) < svc.timing.Database-2*svc.timing.DiscoveryRegister:
+			beginnings-- // it has waited for a second
+			continue
+		case errors.Is(err, errRegistering) && req.Wait:
+			if time.Until(deadline) > svc.timing.Database && !svc.watch.isDraining() {
+				beginnings--
+				continue
+			}
+			answer, err = svc.nothing(req, nil), nil // its client asks again
+		case svc.waitsForDatabase(&req, err) && svc.rideOut(ctx, err, &away, patience):
+			beginnings--
+			continue
+		case answer.empty() && err == nil && req.Wait && svc.watch.PopsPaused():
+			continue // it was let go to sit this out
+		}
+		svc.metrics.popped(answer, err)
+		if answer == nil && err == nil && !req.Discovery {
+			if q := svc.catalog.cached(queueKey{req.Tenant, req.Queue}); q != nil {
+				q.activity.empty()
+			}
+		}
+		return answer, err
+	}
+	err = errors.New("queue or consumer group changed on every attempt")
+	svc.metrics.popped(nil, err)
+	return nil, err
+}
+
+// waitsForDatabase reports whether a failed pop may try again while the database is unavailable.
+func (svc *popService) waitsForDatabase(req *popRequest, err error) bool {
+	if req.Wait {
+		return !svc.db.SilentTooLong()
+	}
+	return pg.Unreachable(err) && svc.db.HasPatience()
+}
+
+// rideOut has a pop wait for a database that is away, for Timing.Database at most and not beyond the given time. It tells whether to try again.
+func (svc *popService) rideOut(ctx context.Context, err error, since *time.Time, until time.Time) bool {
+	if !isUnavailable(err) || errors.Is(err, pg.ErrFloor) {
+		return false
+	}
+	now := time.Now()
+	if since.IsZero() {
+		*since = now
+	}
+	if now.Sub(*since) > svc.timing.Database || now.After(until) {
+		return false
+	}
+	return retry.Sleep(ctx, svc.timing.OutageRetry) == nil
+}
+
+// popOnce may change where the request starts, for the case that the call begins anew.
+func (svc *popService) popOnce(ctx context.Context, req *popRequest, arrived, deadline time.Time) (*PopAnswer, error) {
+	call := newPopCall(*req, arrived, svc.spans.of(ctx))
+	var sets []*readySet
+	var err error
+	switch {
+	case !storableName(req.Queue), !storableName(req.Partition), !storableName(req.Group):
+		err = errName
+	case req.sqs != nil:
+		sets, err = svc.openWithin(ctx, req)
+	case req.Discovery:
+		if sets, err = svc.discover(ctx, call); err == nil {
+			svc.watch.expect(req, call)
+		}
+	case req.Pinned:
+		sets, err = svc.pin(ctx, call, req, deadline)
+	default:
+		sets, err = svc.openQueue(ctx, *req)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(sets) == 0 && !req.Discovery {
+		return svc.nothing(*req, sets), nil
+	}
+	if !req.Discovery {
+		visit := svc.tally.Enter(tally.Group{Queue: sets[0].QueueID(), Name: req.Group}, workerOf(&req.Consumer))
+		defer visit.Leave()
+	}
+	if replay, err := svc.popReplay(ctx, call, sets); replay != nil || err != nil {
+		return replay, err
+	}
+	outcome, err := svc.watch.serve(ctx, call, sets, deadline)
+	if errors.Is(err, errGone) || call.Displaced() {
+		svc.watch.expect(req, call, sets...) // another queue may have taken the place of the one it waited for
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case outcome.job == nil && call.HasLeftOut() && !req.Wait && !svc.watch.PopsPaused():
+		return nil, errRegistering // there may be something in the queues that are left out
+	case outcome.job == nil:
+		return svc.nothing(*req, sets), nil
+	}
+
+	if !outcome.job.leased { // the messages are consumed, so a cancellation must not stop their read
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), svc.timing.ConsumedRead)
+		defer cancel()
+	}
+	return svc.deliverClaim(ctx, outcome)
+}
+
+// deliverClaim returns the messages of a committed claim. If that fails, it gives the lease back.
+func (svc *popService) deliverClaim(ctx context.Context, outcome popOutcome) (*PopAnswer, error) {
+	answer, err := svc.answer(pg.InHistory(ctx, outcome.job.queue.history), outcome)
+	if (isUnavailable(err) || pg.HistoryEnded(err)) && !outcome.job.leased {
+		return nil, errAnswerLost // the messages are consumed, so the call must not look as if nothing had happened
+	}
+	if err != nil {
+		svc.watch.giveBackClaims(outcome.job, outcome.claims)
+		return nil, err
+	}
+	if answer == nil {
+		return nil, errAgain
+	}
+	linkPushes(svc.spans, svc.spans.of(ctx), outcome, answer)
+	return answer, nil
+}
+
+// openQueue finds or makes the queue and registers the group at its first pop.
+func (svc *popService) openQueue(ctx context.Context, req popRequest) ([]*readySet, error) {
+	key := queueKey{req.Tenant, req.Queue}
+	if q := svc.catalog.cached(key); q != nil {
+		if s := svc.watch.findRegistered(q, req.Group); s.serves(req.mode()) {
+			return []*readySet{s}, nil
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
+	defer cancel()
+	queues, err := svc.catalog.ensure(ctx, []queueKey{key})
+	if err != nil {
+		return nil, unavailable(err)
+	}
+	q := queues[key]
+	if q == nil {
+		return nil, errGone
+	}
+	set, err := svc.openGroup(ctx, q, req)
+	if err != nil {
+		return nil, err
+	}
+	return []*readySet{set}, nil
+}
+
+func (svc *popService) openGroup(ctx context.Context, q *queue, req popRequest) (*readySet, error) {
+	if s := svc.watch.findRegistered(q, req.Group); s.serves(req.mode()) {
+		return s, nil
+	}
+	ctx, settle := svc.db.SettleAfter(ctx)
+	group, found, err := svc.db.FindGroup(ctx, q.id, req.Group)
+	if err == nil && group.Registered && group.Start.Mode == pg.StartNew {
+		err = settle() // if a failover lost the registration, the next one would start later
+	}
+	if err == nil && !found {
+		err = svc.limits.Admit(ctx, q.tenant, pg.TenantCounts{Groups: 1})
+	}
+	if err == nil && !group.Registered {
+		if svc.watch.expected(q, req.Group, "") {
+			svc.startBefore(&req)
+		}
+		group, err = svc.register(ctx, q, req)
+	}
+	if err == nil {
+		group, err = svc.matchMode(ctx, q, req, group)
+	}
+	if errors.Is(err, pg.ErrNoQueue) {
+		svc.catalog.outdated(q)
+		return nil, errGone
+	}
+	if err != nil {
+		return nil, unavailable(err)
+	}
+	return svc.watch.open(q, req.Group, group)
+}
+
+// pin finds the queue and the partition of a pinned pop, which makes neither; with Wait it waits for the queue. No
+// sets mean that there was none.
+func (svc *popService) pin(ctx context.Context, call *popCall, req *popRequest, deadline time.Time) ([]*readySet, error) {
+	setup, cancel := context.WithTimeout(ctx, svc.timing.Database)
+	defer cancel()
+
+	key := queueKey{req.Tenant, req.Queue}
+	q, err := svc.catalog.find(setup, key)
+	if err != nil {
+		return nil, unavailable(err)
+	}
+	if q == nil {
+		svc.startBefore(req)
+		svc.watch.expect(req, call)
+		if !req.Wait || !svc.watch.awaitQueue(ctx, key, deadline) {
+			return nil, ctx.Err()
+		}
+		return nil, errAppeared
+	}
+	set, err := svc.pinnedSet(setup, q, *req)
+	if err != nil {
+		return nil, err
+	}
+	found, err := svc.catalog.findPartitions(setup, []partitionKey{{q.id, req.Partition}})
+	if err != nil {
+		return nil, unavailable(err)
+	}
+	if p := found[partitionKey{q.id, req.Partition}]; p != nil {
+		// Whatever is remembered, the claim itself is the look at the database.
+		svc.watch.suspectOne(set, p)
+	} else {
+		svc.startBefore(req)
+	}
+	call.StartAt(svc.start(&req.PopRequest, true))
+	return []*readySet{set}, nil
+}
+
+// startBefore is for a pop that came before the queue or partition was there: all that will be in it is new to the group.
+func (svc *popService) startBefore(req *popRequest) {
+	if svc.start(&req.PopRequest, req.Pinned).Mode == pg.StartNew {
+		req.SubscriptionMode, req.SubscriptionFrom = "all", ""
+	}
+}
+
+// pinnedSet is the set of a group that pops a single partition, which registers the group only with conflation,
+// or with key or message delivery.
+func (svc *popService) pinnedSet(ctx context.Context, q *queue, req popRequest) (*readySet, error) {
+	if req.conflates() || req.mode() != PerPartition {
+		return svc.openGroup(ctx, q, req)
+	}
+	if set := svc.watch.find(q, req.Group); set.serves(PerPartition) {
+		return set, nil
+	}
+	return svc.openPinned(ctx, q, req)
+}
+
+func (svc *popService) openPinned(ctx context.Context, q *queue, req popRequest) (*readySet, error) {
+	name := req.Group
+	group, found, err := svc.db.FindGroup(ctx, q.id, name)
+	if err == nil && !found {
+		if err = svc.limits.Admit(ctx, q.tenant, pg.TenantCounts{Groups: 1}); err == nil {
+			err = svc.slots.inTurn(ctx, q.activity, func() (err error) {
+				group, err = svc.db.PinGroup(ctx, q.id, name)
+				return err
+			})
+		}
+	}
+	if err == nil {
+		group, err = svc.matchMode(ctx, q, req, group)
+	}
+	if errors.Is(err, pg.ErrNoQueue) {
+		svc.catalog.outdated(q)
+		return nil, errGone
+	}
+	if err != nil {
+		return nil, unavailable(err)
+	}
+	set, err := svc.watch.open(q, name, group)
+	if err != nil {
+		return nil, err
+	}
+	// The claim to come is the first read; looks must find what comes after it.
+	if err := svc.watch.begin(ctx); err != nil {
+		return nil, unavailable(err)
+	}
+	return set, nil
+}
+
+// openWithin is openQueue for a receive.
+func (svc *popService) openWithin(ctx context.Context, req *popRequest) ([]*readySet, error) {
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
+	defer cancel()
+
+	q := req.sqs.Queue
+	err := svc.catalog.stillCurrent(ctx, q)
+	if errors.Is(err, ErrQueueChanged) {
+		return nil, err
+	}
+	if err != nil {
+		return nil, unavailable(err)
+	}
+
+	set, err := svc.openGroup(ctx, q, *req)
+	if err != nil {
+		return nil, err
+	}
+	return []*readySet{set}, nil
+}

@@ -1,0 +1,109 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"waggle/internal/storage/migration"
+	"waggle/pg"
+)
+
+// register stores where the group starts, and its policy. It goes on when its caller has left, who finds the group there when he comes
+// again; all who come meanwhile wait for the same.
+func (svc *popService) register(ctx context.Context, q *queue, req popRequest) (pg.Group, error) {
+	start, conflates := svc.start(&req.PopRequest, req.Pinned), req.conflates()
+	key := fmt.Sprint(q.history, q.id, conflates, req.mode(), ":", req.Group)
+	done := svc.registering.DoChan(key, func() (any, error) {
+		ctx, cancel := context.WithTimeout(pg.InHistory(svc.crew.context(), q.history), svc.timing.Register)
+		defer cancel()
+		asked, at, known := time.Now(), time.UnixMicro(svc.clock.micros()), svc.clock.HasReading()
+		var group pg.Group
+		err := svc.slots.ForRegistration(ctx, q.activity, func() (err error) {
+			if start.Mode == pg.StartNew && time.Since(asked) > svc.timing.RegisterDelay && known { // what was pushed while it waited for its turn is new, too
+				start = pg.Start{Mode: pg.StartFrom, At: at}
+			}
+			switch {
+			case req.mode() != PerPartition:
+				group, err = svc.chooseMode(ctx, q, req.Group, req.mode(), start)
+			case conflates:
+				group, err = svc.db.RegisterConflating(ctx, q.id, req.Group, start)
+			default:
+				group, err = svc.db.RegisterGroup(ctx, q.id, req.Group, start)
+			}
+			return err
+		})
+		return group, err
+	})
+	var late <-chan time.Time
+	if !req.registerBy.IsZero() {
+		timer := time.NewTimer(time.Until(req.registerBy))
+		defer timer.Stop()
+		late = timer.C
+	}
+	select {
+	case <-late:
+		return pg.Group{}, errRegistering
+	case registered := <-done:
+		return registered.Val.(pg.Group), registered.Err
+	case <-ctx.Done():
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return pg.Group{}, errRegistering
+		}
+		return pg.Group{}, context.Cause(ctx)
+	}
+}
+
+// checkDelivery refuses a mode that cannot be served.
+func (svc *popService) checkDelivery(ctx context.Context, req *popRequest) error {
+	switch {
+	case req.mode() == PerPartition:
+		return nil
+	case !validDelivery(req.mode()):
+		return errInvalidDelivery
+	case req.conflates():
+		return invalidSetting("conflation", "needs partition delivery")
+	case svc.db.HasStep(migration.OpenMessages):
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
+	defer cancel()
+	return unreachable(svc.db.RequireStep(ctx, migration.OpenMessages))
+}
+
+// matchMode lets a pop select the mode of a group that has none, and refuses a pop in another mode.
+func (svc *popService) matchMode(ctx context.Context, q *queue, req popRequest, group pg.Group) (pg.Group, error) {
+	if group.Settings.Delivery == pg.DeliveryUnset {
+		err := svc.slots.inTurn(ctx, q.activity, func() (err error) {
+			group, err = svc.chooseMode(ctx, q, req.Group, req.mode(), svc.start(&req.PopRequest, req.Pinned))
+			return err
+		})
+		if err != nil {
+			return group, err
+		}
+	}
+
+	if stored := Delivery(group.Settings.Delivery); stored != req.mode() {
+		return group, &DeliveryMismatchError{Queue: q.name, Group: req.Group, Stored: stored, Requested: req.mode()}
+	}
+	return group, nil
+}
+
+// chooseMode registers the group if needed, and gives it the pop's mode unless it has one.
+func (svc *popService) chooseMode(ctx context.Context, q *queue, group string, mode Delivery, start pg.Start) (pg.Group, error) {
+	choose := func(settings pg.GroupSettings) (pg.GroupSettings, error) {
+		if settings.Delivery != pg.DeliveryUnset {
+			return settings, nil
+		}
+
+		settings.Delivery = string(mode)
+		if mode == PerPartition {
+			settings.MaxInFlight = 0
+			settings.JobSettings = pg.JobSettings{}
+		}
+		return settings, nil
+	}
+	return svc.db.ConfigureGroup(ctx, q.id, group, start, false, choose)
+}

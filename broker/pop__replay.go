@@ -1,0 +1,231 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/internal/delivery"
+	"waggle/broker/wireid"
+	"waggle/pg"
+)
+
+// A group with partition delivery receives a replay under an empty lease on the partition's cursor, which keeps other
+// pops away. A flag in the queue's options says that the group has replays; groups without any pay nothing. A pop looks
+// for a replay before it claims. It looks again after a claim, because a busy partition may never be seen free.
+
+// popReplay returns a replay of one of the sets, or nil.
+func (svc *popService) popReplay(ctx context.Context, call *popCall, sets []*readySet) (*PopAnswer, error) {
+	for _, attempt := range svc.watch.replayClaims(call, sets) {
+		if call.Request().Pinned {
+			p := svc.catalog.cachedPartition(partitionKey{attempt.queue.id, call.Request().Partition})
+			if p == nil {
+				continue
+			}
+			attempt.partitions = []int64{p.id}
+		}
+
+		if answer, err := svc.leaseReplay(ctx, &attempt); answer != nil || err != nil {
+			return answer, err
+		}
+	}
+	return nil, nil
+}
+
+// replayInstead returns a replay that is due in one of the claimed partitions, or nil. It then gives up the claims.
+func (svc *popService) replayInstead(ctx context.Context, j *claimJob, claims []pg.Claiming) (*PopAnswer, error) {
+	if !j.queue.GroupLimit(j.set.GroupID()).Replays {
+		return nil, nil
+	}
+
+	attempt := replayClaim{call: j.call, set: j.set, queue: j.queue, lease: j.Lease(), claims: claims}
+	for i := range claims {
+		if claims[i].Outcome == pg.Claimed {
+			attempt.partitions = append(attempt.partitions, j.Partition(i).id)
+		}
+	}
+	answer, err := svc.leaseReplay(ctx, &attempt)
+	if answer == nil {
+		return nil, err
+	}
+
+	// The cursor of the replay no longer has the claim's lease, so this leaves it alone.
+	if err := svc.keepOnly(ctx, j, claims, -1); err != nil {
+		svc.watch.giveBackClaims(j, claims)
+	}
+	return answer, nil
+}
+
+func (svc *popService) leaseReplay(ctx context.Context, attempt *replayClaim) (*PopAnswer, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
+	defer cancel()
+
+	due, err := svc.watch.dueReplays(ctx, attempt)
+	if len(due) == 0 {
+		return nil, err
+	}
+	if allowed, err := svc.chargeReplay(ctx, attempt); err != nil || !allowed {
+		return nil, err
+	}
+
+	for _, p := range due {
+		if answer, err := svc.leaseReplayIn(ctx, attempt, p); answer != nil || err != nil {
+			return answer, err
+		}
+	}
+	return nil, nil
+}
+
+// chargeReplay takes one message from the group's rate limit, if it has one.
+func (svc *popService) chargeReplay(ctx context.Context, attempt *replayClaim) (allowed bool, err error) {
+	group := attempt.set.GroupID()
+	if attempt.queue.GroupLimit(group).RatePerSecond == 0 {
+		return true, nil
+	}
+
+	err = svc.slots.inTurn(ctx, attempt.queue.activity, func() (err error) {
+		allowed, err = delivery.TakeRate(ctx, svc.db, group, 1)
+		return err
+	})
+	if errors.Is(err, pg.ErrNoGroup) {
+		return false, nil
+	}
+	return allowed, unreachable(err)
+}
+
+// takenReplay is what a transaction did with a partition's first replay.
+type takenReplay struct {
+	cursor pg.Cursor
+	// replay is nil if nothing is delivered.
+	replay  *pg.Replay
+	message Message
+	// poisoned says that the replay was dead-lettered at the delivery limit.
+	poisoned bool
+}
+
+func (svc *popService) leaseReplayIn(ctx context.Context, attempt *replayClaim, p *partition) (*PopAnswer, error) {
+	q := attempt.queue
+	var taken takenReplay
+	err := svc.acks.lockCursor(ctx, q, p, attempt.set.Name(), func(tx *pg.AckTx) error {
+		taken = takenReplay{cursor: tx.Cursor}
+		return svc.takeReplay(tx, attempt, p, &taken)
+	})
+
+	_, sealed := errors.AsType[*SealedError](err)
+	switch {
+	case errors.Is(err, errOptions):
+		if _, err := svc.catalog.reload(ctx, q.id); err != nil {
+			return nil, unavailable(err)
+		}
+		return nil, errAgain
+	case errors.Is(err, pg.ErrNoCursor), sealed: // a broker that has the key delivers it
+		return nil, nil
+	case err != nil:
+		return nil, unreachable(err)
+	case taken.poisoned:
+		svc.watch.Count(q.activity, delivery.Counts{Poisoned: 1, DeadLetters: 1})
+		return nil, errOnlyPoison
+	case taken.replay == nil:
+		return nil, nil
+	}
+	return svc.replayAnswer(attempt, p, &taken), nil
+}
+
+// takeReplay runs under the cursor's lock.
+func (svc *popService) takeReplay(tx *pg.AckTx, attempt *replayClaim, p *partition, taken *takenReplay) error {
+	q := attempt.queue
+	if tx.Cursor.Group != attempt.set.GroupID() {
+		return pg.ErrNoCursor
+	}
+	if tx.Cursor.QueueVersion != q.version {
+		return errOptions
+	}
+	replay, err := tx.DeliverableReplay(p.id, attempt.set.Name(), attempt.lease)
+	if replay == nil {
+		return err
+	}
+
+	// A replay is leased alone, so every expiry is its own.
+	if limit := q.options.DeliveryLimit; limit > 0 && replay.Lease != uuid.Nil {
+		replay.Expiries++
+		if taken.poisoned = replay.Expiries >= limit; taken.poisoned {
+			cause := fmt.Sprintf("Delivery limit reached: lease expired on delivery %d", replay.Attempts)
+			return tx.SettleReplay(replay, cause)
+		}
+	}
+
+	if taken.message, err = svc.replayMessage(q, p, attempt.set.Name(), replay); err != nil {
+		return err
+	}
+	taken.replay = replay
+	if err := undoClaim(tx, attempt); err != nil {
+		return err
+	}
+	if attempt.call.Request().AutoAck {
+		return tx.SettleReplay(replay, "")
+	}
+
+	replay.Lease, err = wireid.Lease(time.Now(), tx.Cursor.ID)
+	leaseRow := err != nil
+	if leaseRow {
+		replay.Lease, _ = wireid.Lease(time.Now(), 0)
+	}
+	seconds := cmp.Or(max(attempt.call.Request().LeaseSeconds, 0), q.options.LeaseTime)
+	return tx.LeaseReplay(replay, min(max(seconds, 1), math.MaxInt32), leaseRow)
+}
+
+// undoClaim gives up the claim on the locked cursor, if there is one.
+func undoClaim(tx *pg.AckTx, a *replayClaim) error {
+	for i := range a.claims {
+		if c := &a.claims[i]; c.Outcome == pg.Claimed && c.Cursor == tx.Cursor.ID {
+			return tx.UndoClaim(a.lease, c.Repeated)
+		}
+	}
+	return nil
+}
+
+func (svc *popService) replayMessage(q *queue, p *partition, group string, replay *pg.Replay) (Message, error) {
+	place := letterPlace{queue: q.id, partition: p.id, offset: replay.Offset, group: group}
+	metadata, payload, err := svc.codec.openLetter(place, replay.Payload, replay.Sealed)
+	if err != nil {
+		return Message{}, svc.codec.unreadable(q, err)
+	}
+
+	return Message{
+		ID: replay.MessageID, TransactionID: replay.TransactionID, ProducerSub: replay.ProducerSub,
+		CreatedAt: replay.PushedAt.UTC(), Payload: payload, Metadata: metadata,
+	}, nil
+}
+
+func (svc *popService) replayAnswer(attempt *replayClaim, p *partition, taken *takenReplay) *PopAnswer {
+	q := attempt.queue
+	s := attempt.set
+	req := attempt.call.Request()
+	part := PopPart{
+		Queue: q.name, Partition: p.name, PartitionID: p.wire,
+		Attempt: taken.replay.Attempts + 1, Repeated: 1, Messages: []Message{taken.message},
+	}
+	out := &PopAnswer{
+		Group: req.Group, Parts: []PopPart{part},
+		Conflation: taken.cursor.Conflation, ConflationConflict: req.conflicts(taken.cursor.Conflation),
+	}
+	if !req.AutoAck {
+		out.Lease = taken.replay.Lease
+	}
+
+	held := heldPart{
+		partition: p, queue: q, group: s.GroupID(), groupName: s.Name(), generation: taken.cursor.Generation,
+		cursor: taken.cursor.ID, low: taken.cursor.Committed,
+	}
+	out.handed = &handedOut{watch: svc.watch, bytes: part.size(), parts: []heldPart{held}, replay: true}
+	svc.countDelivered(q, req, out.Parts)
+	svc.watch.took(part.size())
+
+	svc.watch.replayDelivered(s, part.Attempt)
+	return out
+}

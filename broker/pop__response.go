@@ -1,0 +1,54 @@
+package broker
+
+import "github.com/google/uuid"
+
+// PopAnswer holds at least one part, or none where a conflating group had nothing to get; every other pop that finds
+// nothing has no answer. Release must be called once it has been written.
+type PopAnswer struct {
+	// Lease is the zero UUID with AutoAck.
+	Lease uuid.UUID
+	Group string
+	Parts []PopPart
+	// Conflation says that each part holds only the newest message of its partition, ConflationConflict that the
+	// request said otherwise of the group than what is stored.
+	Conflation         bool
+	ConflationConflict bool
+	// Paused says that there is nothing because pops are paused; only conflating pops are told.
+	Paused bool
+	// Autopilot is set where the autopilot has chosen.
+	Autopilot *Piloted
+	// Delivery is PerKey or PerMessage, and empty for partition delivery.
+	Delivery Delivery
+
+	handed *handedOut
+}
+
+func (a *PopAnswer) empty() bool { return a == nil || len(a.Parts) == 0 }
+
+// PopPart is what one partition gave, in offset order.
+type PopPart struct {
+	Queue       string
+	Partition   string
+	PartitionID uuid.UUID
+	// Attempt is which delivery it is of the first Repeated messages; that of the others is the first.
+	Attempt  int
+	Repeated int
+	Messages []Message
+	// Offsets and Attempts have one entry for each message with key or message delivery, and are nil otherwise.
+	Offsets  []int64
+	Attempts []int
+	// Uncounted has, by the index of a message, the number of its earlier deliveries that did not end in a failed ack,
+	// such as snoozes. It omits zeros, and is nil with partition delivery.
+	Uncounted map[int]int
+}
+
+// AttemptOf returns which delivery it is of the message at the index.
+func (p *PopPart) AttemptOf(i int) int {
+	if p.Attempts != nil {
+		return p.Attempts[i]
+	}
+	if i < p.Repeated {
+		return p.Attempt
+	}
+	return 1
+}

@@ -1,0 +1,118 @@
+package broker
+
+import (
+	"go.uber.org/zap"
+	"golang.org/x/sync/singleflight"
+
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/quota"
+	"waggle/broker/internal/tail"
+	"waggle/internal/domain/tally"
+	"waggle/internal/storage/objectread"
+	"waggle/pg"
+)
+
+// popConfig has the dependencies of a Service. All are required unless their comment says otherwise.
+type popConfig struct {
+	// DB is the broker's database.
+	DB *pg.DB
+	// Logger receives warnings and errors.
+	Logger *zap.Logger
+	// Objects reads tiered bodies. It may be nil.
+	Objects *objectread.Reader
+	// Hints notifies the peers.
+	Hints Hints
+	// Tasks runs background work.
+	Tasks *crew
+	// Slots bounds the use of connections.
+	Slots *slots
+	// Clock has the database's time.
+	Clock *clock
+	// Touched collects the partitions whose cursors move.
+	Touched *touched
+	// Tally counts jobs and workers by group.
+	Tally *tally.Sheet
+	// Spans is nil without tracing.
+	Spans *spans
+	// Limits bounds what a tenant may create.
+	Limits *quota.Limiter
+	// Alarms limits repeated log lines.
+	Alarms *alarms
+	// Catalog finds queues and partitions.
+	Catalog *catalog
+	// Segments caches decoded segments.
+	Segments *tail.Cache
+	// Codec decodes and decrypts stored data.
+	Codec *codecService
+	// Leases caches the leases that this broker has granted.
+	Leases *leaseMemory
+	// Delivery serves key and message delivery.
+	Delivery *delivery.Engine
+	// Dispatcher has the ready sets and the waiting pops.
+	Dispatcher *watch
+	// Acks moves cursors.
+	Acks *ackService
+	// SubscriptionMode is where a group starts if its first pop does not say.
+	SubscriptionMode string
+	// Timing is usually defaultPopTiming().
+	Timing *popTiming
+	// Metrics registers the package's metrics.
+	Metrics metricFactory
+}
+
+type popService struct {
+	db               *pg.DB
+	log              *zap.Logger
+	objects          *objectread.Reader
+	hints            Hints
+	crew             *crew
+	slots            *slots
+	clock            *clock
+	touched          *touched
+	tally            *tally.Sheet
+	spans            *spans
+	limits           *quota.Limiter
+	alarms           *alarms
+	catalog          *catalog
+	tail             *tail.Cache
+	codec            *codecService
+	leases           *leaseMemory
+	delivery         *delivery.Engine
+	watch            *watch
+	acks             *ackService
+	subscriptionMode string
+	timing           *popTiming
+
+	metrics *popMetrics
+	// registering lets concurrent first pops of a group share one registration.
+	registering singleflight.Group
+}
+
+// newPopComponent returns a service, which needs no shutdown of its own.
+func newPopComponent(config popConfig) *popService {
+	return &popService{
+		db:               config.DB,
+		log:              config.Logger,
+		objects:          config.Objects,
+		hints:            config.Hints,
+		crew:             config.Tasks,
+		slots:            config.Slots,
+		clock:            config.Clock,
+		touched:          config.Touched,
+		tally:            config.Tally,
+		spans:            config.Spans,
+		limits:           config.Limits,
+		alarms:           config.Alarms,
+		catalog:          config.Catalog,
+		tail:             config.Segments,
+		codec:            config.Codec,
+		leases:           config.Leases,
+		delivery:         config.Delivery,
+		watch:            config.Dispatcher,
+		acks:             config.Acks,
+		subscriptionMode: config.SubscriptionMode,
+		timing:           config.Timing,
+
+		metrics: newPopMetrics(config.Metrics),
+	}
+}

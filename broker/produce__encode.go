@@ -1,0 +1,49 @@
+package broker
+
+import (
+	"context"
+	"errors"
+
+	"waggle/pg"
+)
+
+// EncodeProduce returns the segments of each batch as Produce would store them, and the history of their row IDs.
+// The transaction that stores them must check the queue's version; after a mismatch, call HandleInvalidation.
+// Its errors are those of Produce.
+func (svc *produceService) EncodeProduce(ctx context.Context, request ProduceRequest) ([][]pg.Append, pg.History, error) {
+	call := newProduceCall(svc, request)
+	for range maxPlacings {
+		err := svc.db.Reloading(ctx, call.resolve)
+		if err == nil {
+			err = svc.commits.checkRoom(call.queue, errReroute)
+		}
+		if errors.Is(err, errReroute) {
+			continue
+		}
+		if err != nil {
+			return nil, 0, err
+		}
+
+		batches, err := call.encode()
+		return batches, call.partition.history, err
+	}
+	return nil, 0, errContention
+}
+
+func (c *produceCall) encode() ([][]pg.Append, error) {
+	batches := make([][]pg.Append, len(c.Batches))
+	for i, batch := range c.Batches {
+		for _, records := range batch.Segments {
+			body, err := c.svc.commits.Encode(c.queue, c.partition, records, false)
+			if err != nil {
+				return nil, err
+			}
+			batches[i] = append(batches[i], pg.Append{
+				Partition: c.partition.id, Queue: c.queue.id, Version: c.queue.version, Format: c.queue.format,
+				Count: records.Len(), Size: records.Size(), IDs: records.IDs(), Body: body,
+				MaxTimestamp: records.MaxTimestamp(c.queue.format),
+			})
+		}
+	}
+	return batches, nil
+}

@@ -1,0 +1,60 @@
+package broker
+
+import (
+	"time"
+
+	"waggle/broker/internal/producer"
+	"waggle/pg"
+)
+
+// produceConfig has the dependencies of a Service. All are required unless their comment says otherwise.
+type produceConfig struct {
+	// DB is the broker's database.
+	DB *pg.DB
+	// Slots bounds the use of connections.
+	Slots *slots
+	// Catalog finds queues and partitions.
+	Catalog *catalog
+	// Codec decodes and decrypts stored data.
+	Codec *codecService
+	// Commits runs the flushes.
+	Commits *commitService
+	// Timing is usually defaultProduceTiming().
+	Timing *produceTiming
+	// Tasks runs EvictIdle.
+	Tasks *crew
+}
+
+type produceService struct {
+	db      *pg.DB
+	slots   *slots
+	catalog *catalog
+	codec   *codecService
+	commits *commitService
+	timing  *produceTiming
+
+	// producers caches the last batches of idempotent producers.
+	producers *producer.Cache
+}
+
+// newProduceComponent returns a service with an empty cache of producers.
+func newProduceComponent(config produceConfig) *produceService {
+	svc := &produceService{
+		db:      config.DB,
+		slots:   config.Slots,
+		catalog: config.Catalog,
+		codec:   config.Codec,
+		commits: config.Commits,
+		timing:  config.Timing,
+
+		producers: producer.NewCache(producerCacheBytes),
+	}
+	config.Tasks.Every(svc.timing.EvictInterval, svc.EvictIdle)
+	return svc
+}
+
+// EvictIdle runs one round of evicting unused producer states.
+func (svc *produceService) EvictIdle(now time.Time) {
+	const statesPerRound = 1024
+	svc.producers.Trim(now, statesPerRound)
+}

@@ -1,0 +1,25 @@
+package broker
+
+import "time"
+
+// produceTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
+type produceTiming struct {
+	// Database bounds ordinary database work.
+	Database time.Duration
+	// StateLoad bounds loading the producers of a partition.
+	StateLoad time.Duration
+	// CatchUpAfter is how old their state may be before it catches up outside the partition's lock.
+	CatchUpAfter time.Duration
+	// EvictInterval is how often EvictIdle runs.
+	EvictInterval time.Duration
+}
+
+// defaultProduceTiming returns the values for production.
+func defaultProduceTiming() *produceTiming {
+	return &produceTiming{
+		Database:      dbTimeout,
+		StateLoad:     time.Minute,
+		CatchUpAfter:  10 * time.Second,
+		EvictInterval: 100 * time.Millisecond,
+	}
+}

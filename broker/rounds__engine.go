@@ -1,0 +1,62 @@
+package broker
+
+import (
+	"time"
+
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/download"
+	"waggle/broker/internal/tail"
+	"waggle/broker/seal"
+	"waggle/internal/storage/objectread"
+	"waggle/pg"
+)
+
+// roundsConfig has the dependencies of the engine. All are required unless their comment says otherwise.
+type roundsConfig struct {
+	// DB is the broker's database.
+	DB *pg.DB
+	// Keys may be nil.
+	Keys *seal.Keyring
+	// Objects reads tiered bodies. It may be nil.
+	Objects *objectread.Reader
+	// Tasks runs background work.
+	Tasks *crew
+	// Slots bounds the use of connections.
+	Slots *slots
+	// Clock has the database's time.
+	Clock *clock
+	// Segments caches decoded segments.
+	Segments *tail.Cache
+	// Codec decodes and decrypts stored data.
+	Codec *codecService
+	// FloorRaised is nil, or is called when the database refuses this build as too old.
+	FloorRaised func()
+	// Metrics registers the package's metrics.
+	Metrics metricFactory
+	// RoundEnded receives what each round has done.
+	RoundEnded func(*delivery.Event)
+	// CacheBytes bounds the cache of open messages.
+	CacheBytes int
+	// TrimInterval is how often the engine's Trim runs, usually defaultTrimInterval.
+	TrimInterval time.Duration
+}
+
+// defaultTrimInterval is Config.TrimInterval in production.
+const defaultTrimInterval = time.Second
+
+// newRoundsComponent returns the engine for key and message delivery. It stops with Config.Tasks.
+func newRoundsComponent(c roundsConfig) *delivery.Engine {
+	engine := delivery.New(delivery.Config{
+		DB: c.DB, Segments: c.Segments, Run: c.runRound, Spawn: c.Tasks.spawn, ErrClosed: errClosed,
+		Policy: c.deliveryPolicy, Decode: c.Codec.decode, Content: contentAt, Replay: c.replayContent,
+		Letter: c.messageLetter, Notify: c.RoundEnded, Holdback: c.Clock.Holdback(), Tick: c.Clock.tick,
+		Keys: c.Keys, CacheBytes: c.CacheBytes,
+		Downloads: download.NewPool(c.Tasks.context(), c.Objects, c.Tasks.spawn),
+	})
+
+	c.Metrics.Gauge("cached_open_messages", "Open messages of key and message delivery in memory.", func() int {
+		return int(engine.OpenMessages())
+	})
+	c.Tasks.Every(c.TrimInterval, engine.Trim)
+	return engine
+}

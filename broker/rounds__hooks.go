@@ -1,0 +1,76 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/delivery/store"
+	"waggle/broker/internal/options"
+	"waggle/broker/internal/tail"
+	"waggle/pg"
+)
+
+// runRound shares the connections of bundles. A round that waits for a long-held lock leaves one to the others.
+func (c *roundsConfig) runRound(ctx context.Context, work *pg.Bundle, lockWasHeld bool) (err error) {
+	work.Hasty = !lockWasHeld
+	run := func() error { return c.DB.Bundle(ctx, work) }
+	if lockWasHeld {
+		err = c.Slots.ForBlockingTransaction(ctx, run)
+	} else {
+		err = c.Slots.onAnyConn(ctx, work, run)
+	}
+
+	if errors.Is(err, pg.ErrFloor) && c.FloorRaised != nil {
+		c.FloorRaised()
+	}
+	return err
+}
+
+func (c *roundsConfig) deliveryPolicy(group delivery.GroupRef, document []byte) delivery.Policy {
+	options, _ := options.Parse(document) // unreadable options count as defaults, as in the catalog
+	if group.Name == SQSGroup {
+		options.DeliveryLimit = 0 // its consumers retry by letting leases expire
+	}
+	return delivery.Policy{
+		LeaseTime:     time.Duration(max(options.LeaseTime, 1)) * time.Second,
+		RetryLimit:    options.RetryLimit,
+		Backoff:       func(failures int) time.Duration { return options.Backoff(failures, rand.Float64()) },
+		KeepsLetters:  options.KeepsLetters(),
+		SealsLetters:  options.EncryptionEnabled || options.EverEncrypted && c.Keys.CanSeal(),
+		LacksKey:      options.EncryptionEnabled && !c.Keys.CanSeal(),
+		DeliveryLimit: options.DeliveryLimit,
+		Delay:         time.Duration(options.DelayedProcessing) * time.Second,
+		Quiet:         time.Duration(options.WindowBuffer) * time.Second,
+		Paused:        options.Paused,
+		Tiered:        options.EverTiered(),
+		SplitsKeys:    group.Name == SQSGroup, // each message of a FIFO group has its own visibility
+	}
+}
+
+func contentAt(entry *tail.Entry, partition, offset int64) (delivery.Content, error) {
+	m, err := messageAt(entry.Segment, int(offset-entry.Base), entry.CreatedAt, offset, partition)
+	return delivery.Content(m), err
+}
+
+func (c *roundsConfig) replayContent(group delivery.GroupRef, partition int64, stored *store.Replay,
+) (delivery.Content, error) {
+	place := letterPlace{queue: group.Queue, partition: partition, offset: stored.Offset, group: group.Name}
+	metadata, payload, err := c.Codec.openLetter(place, stored.Payload, stored.Sealed)
+	return delivery.Content{
+		ID: stored.MessageID, TransactionID: stored.TransactionID, ProducerSub: stored.ProducerSub,
+		CreatedAt: stored.PushedAt.UTC(), Payload: payload, Metadata: metadata,
+	}, err
+}
+
+func (c *roundsConfig) messageLetter(group delivery.GroupRef, l delivery.Letter) (pg.DeadLetter, error) {
+	letter := pg.DeadLetter{
+		Queue: group.Queue, Partition: l.Partition, Group: group.Name, Offset: l.Offset, MessageID: l.ID,
+		TransactionID: storableText(l.TransactionID), ProducerSub: storableText(l.ProducerSub), Payload: l.Payload,
+		Error: l.Cause, RetryCount: l.Failures, PushedAt: l.CreatedAt,
+	}
+	err := c.Codec.encodeLetter(&letter, l.Metadata, l.Sealed)
+	return letter, err
+}

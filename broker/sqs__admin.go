@@ -1,0 +1,181 @@
+package broker
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/internal/options"
+	"waggle/pg"
+)
+
+// sqsMember is where a queue's stored options keep the settings that only the SQS protocol uses.
+const sqsMember = "sqs"
+
+// errSQSQueueExists rolls back the creation of a queue that another request has just created.
+var errSQSQueueExists = errors.New("queue already exists")
+
+// SQSChange is what an SQS action stores in a queue's options.
+type SQSChange struct {
+	// Options are merged as by Configure.
+	Options map[string]any
+	// Settings replaces the object "sqs".
+	Settings json.RawMessage
+}
+
+// EverCompacted reports whether compaction may have left gaps in the queue's log.
+func (q SQSQueue) EverCompacted() bool { return q.queue.options.EverCompacted() }
+
+// CreateSQSQueue creates a queue with the operator's defaults and the change, and registers SQSGroup in the given
+// mode. If the queue exists, it changes nothing and returns false.
+func (svc *sqsService) CreateSQSQueue(ctx context.Context, tenant uuid.UUID, name string, change SQSChange, mode Delivery,
+) (created bool, err error) {
+	if !storableName(name) {
+		return false, errName
+	}
+
+	// As for a topic, the default partition is one that Kafka clients can see.
+	options := map[string]any{options.DefaultPartitionOption: "0"}
+	maps.Copy(options, change.Options)
+	change.Options = svc.catalog.Defaults().Under(options)
+	document, err := change.apply([]byte("{}"))
+	if err != nil {
+		return false, err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Register)
+	defer cancel()
+	if err := svc.limits.Admit(ctx, tenant, pg.TenantCounts{Queues: 1, Groups: 1}); err != nil {
+		return false, unreachable(err)
+	}
+
+	q, err := svc.writeSQSQueue(ctx, queueKey{tenant, name}, func(_ pg.Queue, created bool) ([]byte, error) {
+		if !created {
+			return nil, errSQSQueueExists
+		}
+		return document, nil
+	})
+	if errors.Is(err, errSQSQueueExists) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+
+	err = svc.chooseSQSMode(ctx, q, mode)
+	if errors.Is(err, ErrUnknownQueue) {
+		return true, nil // it has been deleted since
+	}
+	return true, err
+}
+
+// AlterSQSQueue changes a queue. It returns ErrUnknownQueue rather than create one. The function gets the current
+// options and the text of the object "sqs". It runs under the queue's lock, perhaps several times, and its error is
+// returned unchanged.
+func (svc *sqsService) AlterSQSQueue(ctx context.Context, tenant uuid.UUID, name string,
+	edit func(options Options, settings string) (SQSChange, error),
+) error {
+	if !storableName(name) {
+		return ErrUnknownQueue
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
+	defer cancel()
+	_, err := svc.writeSQSQueue(ctx, queueKey{tenant, name}, func(row pg.Queue, created bool) ([]byte, error) {
+		if created {
+			return nil, ErrUnknownQueue
+		}
+
+		current, err := options.Parse(row.Options)
+		if err != nil {
+			return nil, err
+		}
+		change, err := edit(Options(current), current.SQS())
+		if err != nil {
+			return nil, err
+		}
+		return change.apply(row.Options)
+	})
+	return err
+}
+
+// RegisterSQSGroup registers SQSGroup from the oldest message. A group that already has a mode keeps it.
+func (svc *sqsService) RegisterSQSGroup(ctx context.Context, q SQSQueue, mode Delivery) error {
+	ctx, cancel := context.WithTimeout(pg.InHistory(ctx, q.History()), svc.timing.Register)
+	defer cancel()
+
+	group, found, err := svc.db.FindGroup(ctx, q.ID(), SQSGroup)
+	if err != nil {
+		return unreachable(err)
+	}
+	if group.Registered && group.Settings.Delivery != pg.DeliveryUnset {
+		return nil
+	}
+
+	if !found {
+		if err := svc.limits.Admit(ctx, q.Tenant(), pg.TenantCounts{Groups: 1}); err != nil {
+			return unreachable(err)
+		}
+	}
+	return svc.chooseSQSMode(ctx, q.queue, mode)
+}
+
+// PurgeSQSQueue registers SQSGroup like RegisterSQSGroup, and moves it past all messages, including leased ones.
+// Their deduplication IDs can be used again. It returns ErrUnknownQueue if the queue has been deleted, even if a newer
+// one has its name.
+func (svc *sqsService) PurgeSQSQueue(ctx context.Context, q SQSQueue, mode Delivery) error {
+	if err := svc.RegisterSQSGroup(ctx, q, mode); err != nil {
+		return err
+	}
+	return svc.manage.seekSQSToEnd(ctx, q.queue)
+}
+
+func (svc *sqsService) chooseSQSMode(ctx context.Context, q *queue, mode Delivery) error {
+	ctx = pg.InHistory(ctx, q.history)
+	err := svc.slots.inTurn(ctx, q.activity, func() error {
+		_, err := svc.pops.chooseMode(ctx, q, SQSGroup, mode, pg.Start{Mode: pg.StartAll})
+		return err
+	})
+	if errors.Is(err, pg.ErrNoQueue) {
+		return ErrUnknownQueue
+	}
+	return unreachable(err)
+}
+
+// writeSQSQueue stores the options that document returns, in one transaction, and tells the peers.
+func (svc *sqsService) writeSQSQueue(ctx context.Context, key queueKey,
+	document func(row pg.Queue, created bool) ([]byte, error),
+) (*queue, error) {
+	ctx = pg.OneHistory(ctx)
+	merge := func(_ pg.ConfigureTx, row pg.Queue, created bool) (_ pg.Queue, err error) {
+		row.Options, err = document(row, created)
+		return row, err
+	}
+	row, err := svc.manage.writeQueue(ctx, newQueue(key), merge)
+	if err != nil {
+		return nil, unreachable(err)
+	}
+
+	q := svc.catalog.Replace(pg.HistoryOf(ctx), row)
+	svc.watch.QueueChanged(key, row.Version)
+	return q, nil
+}
+
+// apply returns the options document with the change.
+func (c SQSChange) apply(document []byte) ([]byte, error) {
+	document, _, err := mergeOptions(document, false, false, c.Options)
+	if err != nil {
+		return nil, err
+	}
+
+	var members map[string]json.RawMessage
+	if err := json.Unmarshal(document, &members); err != nil {
+		return nil, fmt.Errorf("read queue options: %w", err)
+	}
+	members[sqsMember] = c.Settings
+	return json.Marshal(members)
+}

@@ -1,0 +1,115 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"strconv"
+
+	"waggle/pg"
+)
+
+// SQSMove moves received messages to a dead-letter queue.
+type SQSMove struct {
+	// Source is the queue from which the messages were received.
+	Source SQSQueue
+	// Target names another queue of the same tenant. It is never created.
+	Target string
+	// Messages are from one receive, and keep their order. The caller may have replaced their metadata.
+	Messages []SQSMessage
+	// ByKey is for FIFO queues. It routes the messages that have a key by that key, and gives each message its ID as
+	// its transaction ID. That of an SQS send also has a group, so no send to the target can count as a duplicate.
+	ByKey bool
+}
+
+// MoveSQS appends the messages to the target and deletes them from the source, in one transaction. They keep their IDs
+// and are not deduplicated. It reports false if their lease has ended, and returns ErrUnknownQueue without a target.
+func (svc *sqsService) MoveSQS(ctx context.Context, move SQSMove) (moved bool, err error) {
+	source := move.Source.queue
+	ctx = pg.InHistory(ctx, source.history)
+	acks := make([]AckItem, len(move.Messages))
+	groups := make([]string, len(move.Messages))
+	for i := range move.Messages {
+		m := &move.Messages[i]
+		groups[i] = SQSGroup
+		acks[i] = AckItem{
+			TransactionID: m.TransactionID, PartitionID: svc.ids.Partition(m.receipt.Partition).String(),
+			Offset: &m.receipt.Offset, Lease: m.receipt.Lease.String(), Status: AckCompleted,
+		}
+	}
+
+	results := make([]PushResult, len(move.Messages))
+	place := func(ctx context.Context) ([]*pushGroup, error) {
+		placed, err := svc.placeMoved(ctx, &move, results)
+		if errors.Is(err, ErrQueueChanged) {
+			return nil, errAgain
+		}
+		return placed, err
+	}
+
+	sealed := source.options.EverEncrypted && svc.keys.CanSeal()
+	pushes := svc.commits.BatchPushes(place, txOptions{KeepDuplicates: true, AlwaysSealed: sealed})
+	deletions := svc.acks.NewTx(source.tenant, acks, groups, nil)
+
+	err = deletions.own(ctx)
+	if err == nil {
+		err = svc.transactions.Run(ctx, bundleSpec{Pushes: pushes, Acks: deletions})
+	}
+	if rollback, ok := errors.AsType[*Rollback](err); ok && rollback.Reason == ReasonAckRejected {
+		return false, nil
+	}
+	if err != nil {
+		return false, unreachable(err)
+	}
+
+	pushes.countPushes()
+	source.activity.acked(int64(len(acks)), 0)
+	svc.commits.CountResults(results)
+	return true, nil
+}
+
+// placeMoved encodes the messages for the target's current version.
+func (svc *sqsService) placeMoved(ctx context.Context, move *SQSMove, results []PushResult) ([]*pushGroup, error) {
+	target, err := svc.catalog.find(ctx, queueKey{move.Source.Tenant(), move.Target})
+	if err != nil {
+		return nil, err
+	}
+	if target == nil {
+		return nil, ErrUnknownQueue
+	}
+
+	items := make([]PushItem, len(move.Messages))
+	for i := range move.Messages {
+		items[i] = move.item(&move.Messages[i], target)
+	}
+	items, err = svc.commits.routeWithin(ctx, target, items)
+	if err != nil {
+		return nil, err
+	}
+
+	messages := make([]Accepted, len(items))
+	for i, item := range items {
+		messages[i] = Accepted{PushItem: item, ID: move.Messages[i].ID, ProducerSub: move.Messages[i].ProducerSub}
+	}
+	return svc.commits.PlaceMovedWithin(ctx, target, messages, results)
+}
+
+// item keeps the messages of one source partition together, unless their key decides.
+func (move *SQSMove) item(m *SQSMessage, target *queue) PushItem {
+	transactionID := m.TransactionID
+	if move.ByKey {
+		transactionID = m.ID.String()
+	}
+
+	_, hasKey := m.Metadata.RawKey()
+	return PushItem{
+		Queue:     target.name,
+		Partition: strconv.FormatInt(m.receipt.Partition%int64(target.options.KeyPartitions), 10),
+		ByKey:     move.ByKey && hasKey,
+		Payload:   m.Payload,
+		Metadata:  m.Metadata,
+		TraceID:   m.TraceID,
+
+		TransactionID:    transactionID,
+		HasTransactionID: true,
+	}
+}

@@ -1,0 +1,109 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"waggle/pg"
+)
+
+// SQSSend holds messages for one version of a queue.
+type SQSSend struct {
+	// Queue receives the messages. It is never created.
+	Queue SQSQueue
+	// ProducerSub is stored with each message.
+	ProducerSub string
+	// Items name the queue, and either name a partition or are routed by key.
+	Items []PushItem
+	// UniqueIDs, if not nil, has an ID for each item. An item is then also a duplicate if any partition has received
+	// its ID within the deduplication window. Such a send has its own transaction.
+	UniqueIDs []string
+}
+
+// SQSSent is the result of the item at the same index.
+type SQSSent struct {
+	// ID is the message's ID, or the original's for a duplicate.
+	ID uuid.UUID
+	// Err is ErrQueueChanged, or is classified by CauseOf. The item was not stored, unless the outcome is unknown.
+	Err error
+}
+
+// SendSQS stores the items, those of one partition all or none. It never uses the spool. ctx bounds only the wait for
+// room.
+func (svc *sqsService) SendSQS(ctx context.Context, send SQSSend) []SQSSent {
+	results := make([]PushResult, len(send.Items))
+	ctx = pg.InHistory(ctx, send.Queue.History())
+	err := changedWithHistory(svc.sendSQS(ctx, &send, results))
+
+	sent := make([]SQSSent, len(results))
+	for i := range results {
+		switch {
+		case err != nil:
+			sent[i].Err = err
+			results[i].Status = Failed
+		case results[i].Cause == errReroute:
+			sent[i].Err = ErrQueueChanged
+		case results[i].Status == Failed:
+			sent[i].Err = results[i].Cause
+		default:
+			sent[i].ID = results[i].MessageID
+		}
+	}
+
+	if !errors.Is(err, ErrQueueChanged) { // the caller sends those again
+		svc.commits.CountResults(slices.DeleteFunc(results, func(r PushResult) bool { return r.Cause == errReroute }))
+	}
+	return sent
+}
+
+func (svc *sqsService) sendSQS(ctx context.Context, send *SQSSend, results []PushResult) error {
+	room, admitted := svc.commits.admit(ctx, bytesOf(send.Items))
+	if !admitted {
+		return errOverloaded
+	}
+	defer room.Release()
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
+	defer cancel()
+	q := send.Queue.queue
+	items, err := svc.commits.routeWithin(ctx, q, send.Items)
+	if err != nil {
+		return err
+	}
+	if send.UniqueIDs != nil && q.options.DedupWindowSeconds > 0 {
+		return svc.sendUnique(ctx, send, items, results)
+	}
+
+	return svc.commits.PushWithin(ctx, q, send.ProducerSub, items, results)
+}
+
+// ReservePartitions creates those of the queue's partitions that are missing, so that a tenant limit refuses a message
+// when it is accepted rather than when it is appended. It may return ErrQueueChanged if the queue has been deleted.
+// It also refuses a full queue.
+func (svc *sqsService) ReservePartitions(ctx context.Context, q SQSQueue, names []string) error {
+	if err := svc.commits.checkRoom(q.queue, ErrQueueChanged); err != nil {
+		return err
+	}
+
+	var keys []partitionKey
+	for _, name := range names {
+		if !storableName(name) {
+			return errPushName
+		}
+		if key := (partitionKey{q.ID(), name}); !slices.Contains(keys, key) {
+			keys = append(keys, key)
+		}
+	}
+
+	partitions, err := svc.catalog.ensurePartitions(pg.InHistory(ctx, q.History()), q.Tenant(), keys)
+	if err != nil {
+		return changedWithHistory(err)
+	}
+	if len(partitions) < len(keys) {
+		return ErrQueueChanged
+	}
+	return nil
+}

@@ -1,0 +1,83 @@
+package broker
+
+import (
+	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/quota"
+	"waggle/broker/seal"
+	"waggle/broker/wireid"
+	"waggle/internal/domain/tally"
+	"waggle/pg"
+)
+
+// sqsConfig has the dependencies of a Service. All are required unless their comment says otherwise.
+type sqsConfig struct {
+	// DB is the broker's database.
+	DB *pg.DB
+	// IDs converts row IDs to and from the IDs that clients see.
+	IDs *wireid.Codec
+	// Keys may be nil.
+	Keys *seal.Keyring
+	// Slots bounds the use of connections.
+	Slots *slots
+	// Tally counts jobs and workers by group.
+	Tally *tally.Sheet
+	// Limits bounds what a tenant may create.
+	Limits *quota.Limiter
+	// Catalog finds queues and partitions.
+	Catalog *catalog
+	// Delivery serves key and message delivery.
+	Delivery *delivery.Engine
+	// Commits runs the flushes.
+	Commits *commitService
+	// Dispatcher has the ready sets and the waiting pops.
+	Dispatcher *watch
+	// Acks moves cursors.
+	Acks *ackService
+	// Pops registers groups and delivers messages.
+	Pops *popService
+	// Transactions commits bundles.
+	Transactions *txnService
+	// Manager changes queues.
+	Manager *manageService
+	// Timing is usually defaultSqsTiming().
+	Timing *sqsTiming
+}
+
+type sqsService struct {
+	db           *pg.DB
+	ids          *wireid.Codec
+	keys         *seal.Keyring
+	slots        *slots
+	tally        *tally.Sheet
+	limits       *quota.Limiter
+	catalog      *catalog
+	delivery     *delivery.Engine
+	commits      *commitService
+	watch        *watch
+	acks         *ackService
+	pops         *popService
+	transactions *txnService
+	manage       *manageService
+	timing       *sqsTiming
+}
+
+// newSqsComponent returns a service, which needs no shutdown of its own.
+func newSqsComponent(config sqsConfig) *sqsService {
+	return &sqsService{
+		db:           config.DB,
+		ids:          config.IDs,
+		keys:         config.Keys,
+		slots:        config.Slots,
+		tally:        config.Tally,
+		limits:       config.Limits,
+		catalog:      config.Catalog,
+		delivery:     config.Delivery,
+		commits:      config.Commits,
+		watch:        config.Dispatcher,
+		acks:         config.Acks,
+		pops:         config.Pops,
+		transactions: config.Transactions,
+		manage:       config.Manager,
+		timing:       config.Timing,
+	}
+}

@@ -1,0 +1,256 @@
+package broker
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/google/uuid"
+
+	"waggle/broker/internal/options"
+	"waggle/internal/domain/audit"
+	"waggle/internal/storage/migration"
+	"waggle/internal/storage/objectref"
+	"waggle/pg"
+)
+
+// MaxTopicPartitions is the highest keyPartitions.
+const MaxTopicPartitions = options.MaxKeyPartitions
+
+// ErrTopicExists refuses to create a topic whose name a queue already has.
+var ErrTopicExists = errors.New("topic already exists")
+
+// ErrTopicInUse refuses to remove the mark of a queue that has Kafka offsets or recent Kafka producers.
+var ErrTopicInUse = errors.New("the queue is in use as a Kafka topic")
+
+// errNotMarked rolls back the removal of a mark that does not exist.
+var errNotMarked = errors.New("the queue is not marked")
+
+// TopicRequest creates or changes a topic.
+type TopicRequest struct {
+	// Tenant owns the topic.
+	Tenant uuid.UUID
+	// Name is the queue's name.
+	Name string
+	// Change returns the options to set, given the current ones. It runs under the queue's lock, perhaps several times,
+	// and its error is returned unchanged. Nil sets none.
+	Change func(current Options) (map[string]any, error)
+	// ValidateOnly makes every check, and stores nothing.
+	ValidateOnly bool
+}
+
+// TopicDefaults returns the options that a new topic starts with.
+func (svc *topicService) TopicDefaults() (Options, error) {
+	document, err := svc.newTopicDocument()
+	if err != nil {
+		return Options{}, err
+	}
+
+	defaults, err := ParseOptions(document)
+	if svc.catalog.TiersNewQueues() {
+		defaults.Storage = objectref.StorageTiered
+	}
+	return defaults, err
+}
+
+// CreateTopic creates a marked queue. Of racing calls, all but one return ErrTopicExists.
+func (svc *topicService) CreateTopic(ctx context.Context, req TopicRequest) (TopicDetails, error) {
+	ctx = pg.OneHistory(ctx)
+	if !storableName(req.Name) {
+		return TopicDetails{}, errName
+	}
+
+	existing, err := svc.catalog.refresh(ctx, queueKey{req.Tenant, req.Name})
+	if err != nil {
+		return TopicDetails{}, unreachable(err)
+	}
+	if existing != nil {
+		return TopicDetails{}, ErrTopicExists
+	}
+	if err := svc.limits.Admit(ctx, req.Tenant, pg.TenantCounts{Queues: 1}); err != nil {
+		return TopicDetails{}, unreachable(err)
+	}
+
+	return svc.writeTopic(ctx, req, func(_ []byte, created bool) ([]byte, error) {
+		if !created {
+			return nil, ErrTopicExists
+		}
+		return svc.newTopicDocument()
+	})
+}
+
+// AlterTopic changes the options of a queue and marks it. It returns ErrUnknownTopic rather than create the queue.
+func (svc *topicService) AlterTopic(ctx context.Context, req TopicRequest) (TopicDetails, error) {
+	ctx = pg.OneHistory(ctx)
+	if !storableName(req.Name) {
+		return TopicDetails{}, ErrUnknownTopic
+	}
+
+	return svc.writeTopic(ctx, req, func(stored []byte, created bool) ([]byte, error) {
+		if created {
+			return nil, ErrUnknownTopic
+		}
+		return stored, nil
+	})
+}
+
+// DeleteTopic is DeleteQueue for a topic that has just been read. It spares a newer queue of the same name.
+func (svc *topicService) DeleteTopic(ctx context.Context, tenant uuid.UUID, topic TopicSummary) (existed bool, err error) {
+	ctx = pg.OneHistory(ctx)
+	id, valid := svc.ids.OpenQueue(topic.ID)
+	if !valid || !storableName(topic.Name) {
+		return false, nil
+	}
+	return svc.manage.deleteQueue(ctx, tenant, topic.Name, id)
+}
+
+// UnmarkTopic removes the mark that UseTopic sets, and reports whether the queue had it. It may return
+// ErrUnknownTopic, ErrTopicInUse or ErrNotFinalized. A client that still uses the queue marks it again.
+func (svc *topicService) UnmarkTopic(ctx context.Context, tenant uuid.UUID, name string) (removed bool, err error) {
+	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Database)
+	defer cancel()
+	if !storableName(name) {
+		return false, ErrUnknownTopic
+	}
+	err = svc.db.RequireStep(ctx, migration.KafkaTransactions)
+	if errors.Is(err, pg.ErrNotFinalized) {
+		return false, optionNotFinalizedError("removing a Kafka mark")
+	}
+	if err != nil {
+		return false, unreachable(err)
+	}
+
+	unmark := func(tx pg.ConfigureTx, row pg.Queue, created bool) (_ pg.Queue, err error) {
+		if created {
+			return row, ErrUnknownTopic
+		}
+		row.Options, err = withoutMark(ctx, tx, row.Options)
+		return row, err
+	}
+	key := queueKey{tenant, name}
+	change := audit.Change{Tenant: tenant, Action: "queue.unmark", Queue: name}
+	row, err := svc.db.ConfigureWith(audit.Attach(ctx, &change), newQueue(key), unmark)
+	if errors.Is(err, errNotMarked) {
+		return false, nil
+	}
+	if err != nil {
+		return false, unreachable(err)
+	}
+
+	svc.catalog.invalidate(key)
+	svc.watch.QueueChanged(key, row.Version)
+	return true, nil
+}
+
+// withoutMark returns the options document without the marker, unless Kafka clients depend on it.
+func withoutMark(ctx context.Context, tx pg.ConfigureTx, document []byte) ([]byte, error) {
+	current, err := options.Parse(document)
+	if err != nil {
+		return nil, err
+	}
+	if !current.Topic() {
+		return nil, errNotMarked
+	}
+
+	window := Options(current).ProducerWindow()
+	group, produced, err := tx.KafkaUsers(ctx, current.KeyPartitions, window)
+	switch {
+	case err != nil:
+		return nil, err
+	case group != "":
+		return nil, fmt.Errorf("%w: group %q has Kafka offsets; delete them with a Kafka admin client, "+
+			"which keeps the positions of other consumers", ErrTopicInUse, group)
+	case produced:
+		return nil, fmt.Errorf("%w: it has recent records with producer timestamps, or an open transaction; "+
+			"stop its Kafka producers and wait %s", ErrTopicInUse, window)
+	}
+
+	var members map[string]json.RawMessage
+	if err := json.Unmarshal(document, &members); err != nil {
+		return nil, fmt.Errorf("read queue options: %w", err)
+	}
+	delete(members, options.TopicMarker)
+	return json.Marshal(members)
+}
+
+// writeTopic applies a request to the options document that base returns, in one transaction.
+func (svc *topicService) writeTopic(ctx context.Context, req TopicRequest,
+	base func(stored []byte, created bool) ([]byte, error),
+) (TopicDetails, error) {
+	var validated pg.Queue
+	merge := func(tx pg.ConfigureTx, row pg.Queue, created bool) (pg.Queue, error) {
+		before, err := base(row.Options, created)
+		if err != nil {
+			return row, err
+		}
+		row.Options, err = req.apply(before)
+		if err != nil {
+			return row, err
+		}
+		if err := checkKeyPartitions(ctx, tx, before, row.Options); err != nil {
+			return row, err
+		}
+
+		if req.ValidateOnly {
+			if _, err := changeStorage(ctx, tx, before, row); err != nil {
+				return row, err
+			}
+			validated = row
+			return row, errValidated
+		}
+		return row, nil
+	}
+
+	key := queueKey{req.Tenant, req.Name}
+	row, err := svc.manage.writeQueue(ctx, newQueue(key), merge)
+	if errors.Is(err, errValidated) {
+		return svc.topicDetails(validated), nil
+	}
+	if err != nil {
+		return TopicDetails{}, unreachable(err)
+	}
+
+	svc.catalog.invalidate(key)
+	svc.watch.QueueChanged(key, row.Version)
+	return svc.topicDetails(row), nil
+}
+
+// apply returns the options document with the request's change and the marker.
+func (req TopicRequest) apply(document []byte) ([]byte, error) {
+	var changes map[string]any
+	if req.Change != nil {
+		current, err := ParseOptions(document)
+		if err != nil {
+			return nil, err
+		}
+		changes, err = req.Change(current)
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	document, _, err := mergeOptions(document, false, false, changes)
+	if err != nil {
+		return nil, err
+	}
+
+	var members map[string]any
+	if err := json.Unmarshal(document, &members); err != nil {
+		return nil, fmt.Errorf("read queue options: %w", err)
+	}
+	members[options.TopicMarker] = true
+	for _, key := range []string{TopicSettingsKey, TopicReplicasKey} {
+		if value, changed := changes[key]; changed {
+			members[key] = value
+		}
+	}
+	return json.Marshal(members)
+}
+
+// newTopicDocument returns the operator's defaults, with a default partition that Kafka clients can see.
+func (svc *topicService) newTopicDocument() ([]byte, error) {
+	options := svc.catalog.Defaults().Under(map[string]any{options.DefaultPartitionOption: "0"})
+	document, _, err := mergeOptions([]byte("{}"), false, false, options)
+	return document, err
+}

@@ -1,0 +1,93 @@
+package broker
+
+import (
+	"time"
+
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/logread"
+	"waggle/broker/internal/quota"
+	"waggle/broker/wireid"
+	"waggle/pg"
+)
+
+// topicConfig has the dependencies of a Service. All are required unless their comment says otherwise.
+type topicConfig struct {
+	// DB is the broker's database.
+	DB *pg.DB
+	// IDs converts row IDs to and from the IDs that clients see.
+	IDs *wireid.Codec
+	// Logger receives warnings and errors.
+	Logger *zap.Logger
+	// Hints notifies the peers.
+	Hints Hints
+	// Slots bounds the use of connections.
+	Slots *slots
+	// Activities counts work by queue.
+	Activities *activities
+	// Limits bounds what a tenant may create.
+	Limits *quota.Limiter
+	// Alarms limits repeated log lines.
+	Alarms *alarms
+	// Catalog finds queues and partitions.
+	Catalog *catalog
+	// Codec decodes and decrypts stored data.
+	Codec *codecService
+	// Logs reads by offset.
+	Logs *logread.Reader
+	// Commits runs the flushes.
+	Commits *commitService
+	// Produces marks queues as topics.
+	Produces *produceService
+	// Dispatcher has the ready sets and the waiting pops.
+	Dispatcher *watch
+	// Manager changes queues.
+	Manager *manageService
+	// SafeFloor is the age from which Changed reports its safe point as degraded.
+	SafeFloor time.Duration
+	// Timing is usually defaultTopicTiming().
+	Timing *topicTiming
+}
+
+type topicService struct {
+	db         *pg.DB
+	ids        *wireid.Codec
+	log        *zap.Logger
+	hints      Hints
+	slots      *slots
+	activities *activities
+	limits     *quota.Limiter
+	alarms     *alarms
+	catalog    *catalog
+	codec      *codecService
+	logs       *logread.Reader
+	commits    *commitService
+	produces   *produceService
+	watch      *watch
+	manage     *manageService
+	safeFloor  time.Duration
+	timing     *topicTiming
+}
+
+// newTopicComponent returns a service, which needs no shutdown of its own.
+func newTopicComponent(config topicConfig) *topicService {
+	return &topicService{
+		db:         config.DB,
+		ids:        config.IDs,
+		log:        config.Logger,
+		hints:      config.Hints,
+		slots:      config.Slots,
+		activities: config.Activities,
+		limits:     config.Limits,
+		alarms:     config.Alarms,
+		catalog:    config.Catalog,
+		codec:      config.Codec,
+		logs:       config.Logs,
+		commits:    config.Commits,
+		produces:   config.Produces,
+		watch:      config.Dispatcher,
+		manage:     config.Manager,
+		safeFloor:  config.SafeFloor,
+		timing:     config.Timing,
+	}
+}

@@ -1,0 +1,25 @@
+package broker
+
+import "time"
+
+// topicTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
+type topicTiming struct {
+	// Database bounds ordinary database work.
+	Database time.Duration
+	// DeleteGroup bounds deleting the cursors of a Kafka group.
+	DeleteGroup time.Duration
+	// MarkAge is how long UseTopic trusts a cached Kafka mark. Without the mesh, nothing announces its removal.
+	MarkAge time.Duration
+	// MaxFetchWait bounds the wait of FetchTopics.
+	MaxFetchWait time.Duration
+}
+
+// defaultTopicTiming returns the values for production.
+func defaultTopicTiming() *topicTiming {
+	return &topicTiming{
+		Database:     dbTimeout,
+		DeleteGroup:  groupTimeout,
+		MarkAge:      time.Minute,
+		MaxFetchWait: 30 * time.Second,
+	}
+}

@@ -1,0 +1,79 @@
+package broker
+
+import (
+	"go.uber.org/zap"
+
+	"waggle/broker/internal/delivery"
+	"waggle/pg"
+)
+
+// txnConfig has the dependencies of a Service. All are required unless their comment says otherwise.
+type txnConfig struct {
+	// DB is the broker's database.
+	DB *pg.DB
+	// Logger receives warnings and errors.
+	Logger *zap.Logger
+	// Slots bounds the use of connections.
+	Slots *slots
+	// Clock has the database's time.
+	Clock *clock
+	// Activities counts work by queue.
+	Activities *activities
+	// Spans is nil without tracing.
+	Spans *spans
+	// Catalog finds queues and partitions.
+	Catalog *catalog
+	// Codec decodes and decrypts stored data.
+	Codec *codecService
+	// Delivery serves key and message delivery.
+	Delivery *delivery.Engine
+	// Commits runs the flushes.
+	Commits *commitService
+	// Acks moves cursors.
+	Acks *ackService
+	// FloorRaised is nil, or is called when the database refuses this build as too old.
+	FloorRaised func()
+	// Timing is usually defaultTxnTiming().
+	Timing *txnTiming
+	// Metrics registers the package's metrics.
+	Metrics metricFactory
+}
+
+type txnService struct {
+	db          *pg.DB
+	log         *zap.Logger
+	slots       *slots
+	clock       *clock
+	activities  *activities
+	spans       *spans
+	catalog     *catalog
+	codec       *codecService
+	delivery    *delivery.Engine
+	commits     *commitService
+	acks        *ackService
+	floorRaised func()
+	timing      *txnTiming
+
+	metrics *txnMetrics
+}
+
+// newTxnComponent returns a service, which needs no shutdown of its own.
+func newTxnComponent(config txnConfig) *txnService {
+	return &txnService{
+		db:          config.DB,
+		log:         config.Logger,
+		slots:       config.Slots,
+		clock:       config.Clock,
+		activities:  config.Activities,
+		spans:       config.Spans,
+		catalog:     config.Catalog,
+		codec:       config.Codec,
+		delivery:    config.Delivery,
+		commits:     config.Commits,
+		acks:        config.Acks,
+		floorRaised: config.FloorRaised,
+		timing:      config.Timing,
+
+		metrics: newTxnMetrics(config.Metrics),
+	}
+}

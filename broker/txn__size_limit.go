@@ -1,0 +1,65 @@
+package broker
+
+import (
+	"slices"
+
+	"waggle/fault"
+	"waggle/pg"
+)
+
+// QueuesFullError means that Append stored nothing, because queues have reached their maxBytes.
+type QueuesFullError struct {
+	// Queues has each of them once.
+	Queues []pg.QueueName
+	cause  fault.Cause
+}
+
+// Error describes one of the queues.
+func (e *QueuesFullError) Error() string { return e.cause.Error() }
+
+// Unwrap returns the fault.Cause.
+func (e *QueuesFullError) Unwrap() error { return e.cause }
+
+// refuseIfFull fails a bundle that would add to a full queue. A bundle that also acknowledges messages of that queue
+// passes, because its consumers could otherwise never drain it.
+func (u *bundle) refuseIfFull() error {
+	if u.ignoreSizeLimit {
+		return nil
+	}
+
+	full := u.Pushes.FullQueues()
+	for _, lookup := range u.delayed {
+		full = append(full, fullQueuesOf(lookup)...)
+	}
+	full = slices.DeleteFunc(full, u.acknowledges)
+	if len(full) == 0 {
+		return nil
+	}
+
+	refusal := &QueuesFullError{cause: full[0].fullCause()}
+	expired := false
+	for _, q := range full {
+		expired = u.svc.commits.expireFull(q) || expired
+		if name := (pg.QueueName{Tenant: q.tenant, Name: q.name}); !slices.Contains(refusal.Queues, name) {
+			refusal.Queues = append(refusal.Queues, name)
+		}
+	}
+	if expired && u.lastError == nil {
+		return errAgain
+	}
+	return refusal
+}
+
+func (u *bundle) acknowledges(q *queue) bool {
+	return slices.ContainsFunc(u.Acks.Queues(), func(acked *queue) bool { return acked.id == q.id })
+}
+
+// delayedPushes returns the lookups of the riders that schedule pushes.
+func (t *Transaction) delayedPushes() (lookups []*IDLookup) {
+	for _, rider := range t.Riders {
+		if delayed, ok := rider.(interface{ Lookup() *IDLookup }); ok {
+			lookups = append(lookups, delayed.Lookup())
+		}
+	}
+	return lookups
+}

@@ -1,0 +1,110 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/google/uuid"
+)
+
+// Operation is one step of a transaction: a push, or an ack in the name of Group.
+type Operation struct {
+	Push  *PushItem
+	Ack   *AckItem
+	Group string
+}
+
+// Transaction is pushes and acks that happen together or not at all.
+type Transaction struct {
+	Tenant      uuid.UUID
+	ProducerSub string
+	Operations  []Operation
+	// RequiredLeases stand for acks that name no lease.
+	RequiredLeases []string
+	// Riders are applied in order. All transactions must list them in the same order of tables.
+	Riders []Rider
+}
+
+// OperationResult stands at the same index as its operation. Duplicate is a push that repeats the transaction id of an
+// earlier one of the same transaction, and carries its message id.
+type OperationResult struct {
+	TransactionID string
+	MessageID     uuid.UUID
+	Duplicate     bool
+	DLQ           bool
+	// ResultStored says that the ack's Result is in the group's history.
+	ResultStored bool
+}
+
+// Transact commits the operations in one transaction of the database and then wakes who waits for what was pushed. An
+// error of type *Rollback says why nothing was done; any other, that the database or a tiered body could not be read.
+func (svc *txnService) Transact(ctx context.Context, t Transaction) ([]OperationResult, error) {
+	var items []PushItem
+	var acks []AckItem
+	var groups []string
+	for i := range t.Operations {
+		switch o := &t.Operations[i]; {
+		case o.Push != nil:
+			items = append(items, *o.Push)
+		default:
+			acks, groups = append(acks, *o.Ack), append(groups, storableText(o.Group))
+		}
+	}
+	room, ok := svc.commits.admit(ctx, bytesOf(items))
+	if !ok {
+		return nil, &Rollback{Reason: ReasonDatabase, Text: overloadedText, Cause: errOverloaded}
+	}
+	defer room.Release()
+
+	pushed := make([]PushResult, len(items))
+	u := svc.newBundle(bundleSpec{
+		Pushes: svc.commits.ItemPushes(t.Tenant, t.ProducerSub, items, pushed, txOptions{}),
+		Acks:   svc.acks.NewTx(t.Tenant, acks, groups, t.RequiredLeases),
+		Also:   t.applyRiders,
+	})
+	u.room = &room
+	u.delayed = t.delayedPushes()
+
+	err := svc.db.Reloading(ctx, func(ctx context.Context) error {
+		if err := u.Acks.own(ctx); err != nil {
+			return err
+		}
+		return u.run(ctx)
+	})
+	if err != nil {
+		err = svc.failure(err)
+		svc.metrics.transacted(err)
+		return nil, err
+	}
+	svc.metrics.transacted(nil)
+	for _, rider := range t.Riders {
+		rider.Committed()
+	}
+	u.count()
+	svc.commits.CountResults(pushed)
+	return operationResults(t.Operations, pushed, u.Acks.Finish()), nil
+}
+
+func operationResults(operations []Operation, pushed []PushResult, acked []AckResult) []OperationResult {
+	results := make([]OperationResult, len(operations))
+	for i, nextPush, nextAck := 0, 0, 0; i < len(operations); i++ {
+		if operations[i].Push == nil {
+			results[i] = OperationResult{TransactionID: operations[i].Ack.TransactionID, DLQ: acked[nextAck].DLQ}
+			results[i].ResultStored = acked[nextAck].ResultStored
+			nextAck++
+			continue
+		}
+		r := &pushed[nextPush]
+		results[i] = OperationResult{TransactionID: r.TransactionID, MessageID: r.MessageID, Duplicate: r.Status == Duplicate}
+		nextPush++
+	}
+	return results
+}
+
+// count notes the transaction with the queues that it touched.
+func (u *bundle) count() {
+	u.svc.activities.CountTransaction()
+	u.Pushes.countPushes()
+	for _, q := range append(u.Pushes.Queues(), u.Acks.Queues()...) {
+		q.activity.CountTransaction()
+	}
+}
