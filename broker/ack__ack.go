@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/contract"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
 	"waggle/fault"
@@ -45,7 +46,7 @@ func (svc *ackService) Ack(ctx context.Context, tenant uuid.UUID, group string, 
 // ack calls submit, unless it is nil, whenever acks have been queued for a round.
 func (svc *ackService) ack(ctx context.Context, tenant uuid.UUID, group string, items []AckItem, submit func()) []AckResult {
 	ctx = context.WithoutCancel(ctx)
-	group = storableText(group)
+	group = contract.CleanText(group)
 	results := svc.ackInCurrentHistory(ctx, tenant, group, items, submit)
 
 	// Nothing was sent for the items that met a new history of the database.
@@ -140,7 +141,7 @@ func settleEndedLeases(settle func() error, sets []*ackSet, results []AckResult)
 
 // fail reports that the set could not be processed because of err.
 func (s *ackSet) fail(results []AckResult, text string, err error) {
-	cause := CauseOf(err)
+	cause := contract.CauseOf(err)
 	for _, i := range s.indexes {
 		results[i] = AckResult{Error: text, Cause: cause}
 	}
@@ -311,10 +312,10 @@ const maxAckTries = 3
 func (svc *ackService) ackSlowly(ctx context.Context, s *ackSet, group string, items []AckItem, results []AckResult) {
 	var d ackrule.Decision
 	var cursor pg.Cursor
-	var closed *SealedError
-	err := errMoved
-	for try := 1; errors.Is(err, errMoved) || errors.Is(err, errOptions); try++ {
-		if errors.Is(err, errOptions) {
+	var closed *contract.SealedError
+	err := contract.ErrCursorMoved
+	for try := 1; errors.Is(err, contract.ErrCursorMoved) || errors.Is(err, contract.ErrOptionsChanged); try++ {
+		if errors.Is(err, contract.ErrOptionsChanged) {
 			if err = svc.readOptionsAgain(ctx, s); err != nil {
 				break
 			}
@@ -407,7 +408,7 @@ func (svc *ackService) ackLookedUp(
 	}
 	return svc.ackUnderLock(ctx, s, group, items, func(tx *pg.AckTx, _ ackrule.Cursor) ([]ackrule.Item, error) {
 		if !sameHold(tx.Cursor, seen) {
-			return nil, errMoved
+			return nil, contract.ErrCursorMoved
 		}
 		return list, nil
 	})
@@ -450,7 +451,7 @@ func (svc *ackService) ackUnderLock(ctx context.Context, s *ackSet, group string
 			return errTracksMessages
 		}
 		if cursor.QueueVersion != s.queue.version {
-			return errOptions
+			return contract.ErrOptionsChanged
 		}
 		list, err := resolve(tx, state)
 		if err != nil {
@@ -530,13 +531,13 @@ func (svc *ackService) letterOf(
 	if decoded.Removed(index) {
 		return nil, errRecordRemoved
 	}
-	m, err := messageAt(decoded, index, stored.CreatedAt, d.Bury, s.partition.id)
+	m, err := contract.MessageAt(decoded, index, stored.CreatedAt, d.Bury, s.partition.id)
 	if err != nil {
 		return nil, err
 	}
 	letter := &pg.DeadLetter{
 		Queue: s.queue.id, Partition: s.partition.id, Group: group, Offset: d.Bury, MessageID: m.ID,
-		TransactionID: storableText(m.TransactionID), ProducerSub: storableText(m.ProducerSub), Payload: m.Payload,
+		TransactionID: contract.CleanText(m.TransactionID), ProducerSub: contract.CleanText(m.ProducerSub), Payload: m.Payload,
 		Error: d.Cause, RetryCount: retry, PushedAt: stored.CreatedAt,
 	}
 	if err := svc.codec.letterPayload(s.queue, letter, m.Metadata, segment.IsSealed(stored.Body)); err != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/contract"
 	"waggle/internal/domain/tally"
 	"waggle/pg"
 )
@@ -32,20 +33,20 @@ type cycleProgress struct {
 func (svc *ackService) FindPartition(ctx context.Context, tenant uuid.UUID, id string) (*queue, *partition, error) {
 	owner := &ackSet{partitionText: id}
 	if owner.parse(svc.ids) != "" {
-		return nil, nil, ErrNotFound
+		return nil, nil, contract.ErrNotFound
 	}
 	if err := svc.findOwners(ctx, []*ackSet{owner}); err != nil {
-		return nil, nil, unavailable(err)
+		return nil, nil, contract.ReadFailure(err)
 	}
 	if owner.partition == nil || owner.queue == nil || owner.queue.tenant != tenant {
-		return nil, nil, ErrNotFound
+		return nil, nil, contract.ErrNotFound
 	}
 	return owner.queue, owner.partition, nil
 }
 
 // NewCycleTx returns acks that only lock one cursor, for AdvanceCycle. The caller checks the tenant and the grants instead of calling Authorize.
 func (svc *ackService) NewCycleTx(q *queue, p *partition, group string) *txAcks {
-	source := &bundleSet{ackSet: ackSet{group: storableText(group), queue: q, partition: p}}
+	source := &bundleSet{ackSet: ackSet{group: contract.CleanText(group), queue: q, partition: p}}
 	return &txAcks{svc: svc, sets: []*bundleSet{source}}
 }
 
@@ -60,11 +61,11 @@ func (u *txAcks) AdvanceCycle(ctx context.Context, tx *pg.BundleTx, ack *CycleAc
 func (s *bundleSet) advance(ctx context.Context, tx *pg.BundleTx, ack *CycleAck, release bool, answer *cycleProgress) error {
 	cursor := s.cursor
 	if pg.TracksMessages(cursor.Group) {
-		return &Rollback{Reason: ReasonAckRejected, Text: "stream cycles need a consumer group with partition delivery"}
+		return &contract.Rollback{Reason: contract.ReasonAckRejected, Text: "stream cycles need a consumer group with partition delivery"}
 	}
 	handed := stateOf(cursor).HandedAfter()
 	if ack.Lease == "" || !holds(cursor, ack.Lease) {
-		return &Rollback{Reason: ReasonAckRejected, Text: errLease}
+		return &contract.Rollback{Reason: contract.ReasonAckRejected, Text: errLease}
 	}
 	if cursor.HoldsReplay() {
 		return s.advanceReplay(tx.Set(0), ack, release, answer)
@@ -136,11 +137,11 @@ func (s *bundleSet) lastAcked(ctx context.Context, tx *pg.AckTx, ack *CycleAck, 
 
 	switch {
 	case named >= 0 && named <= s.cursor.Committed:
-		return 0, &Rollback{Reason: ReasonAckRejected, Text: errBelow}
+		return 0, &contract.Rollback{Reason: contract.ReasonAckRejected, Text: errBelow}
 	case !s.mayHaveGaps():
 		return handed + ack.Count, nil
 	case named < 0:
-		return 0, &Rollback{Reason: ReasonAckRejected, Text: errPartialAckUnnamed}
+		return 0, &contract.Rollback{Reason: contract.ReasonAckRejected, Text: errPartialAckUnnamed}
 	}
 	return max(named, handed+ack.Count), nil
 }

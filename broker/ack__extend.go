@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
 	"waggle/internal/domain/grant"
@@ -44,7 +45,7 @@ func (svc *ackService) Extend(ctx context.Context, tenant uuid.UUID, lease strin
 		return err
 	})
 	if err != nil {
-		return ExtendResult{}, unreachable(err)
+		return ExtendResult{}, contract.MarkUnreachable(err)
 	}
 	if result.Renewed > 0 {
 		svc.tallyRenewal(id)
@@ -84,11 +85,11 @@ func (svc *ackService) extendMessages(ctx context.Context, tenant uuid.UUID, id 
 
 	group, err := svc.delivery.Find(ctx, id)
 	if err != nil || group == nil {
-		return delivery.Extended{}, unreachable(err)
+		return delivery.Extended{}, contract.MarkUnreachable(err)
 	}
 	queues, err := svc.catalog.queuesByID(ctx, []int64{group.Queue})
 	if err != nil {
-		return delivery.Extended{}, unreachable(err)
+		return delivery.Extended{}, contract.MarkUnreachable(err)
 	}
 	if q := queues[group.Queue]; q == nil || q.tenant != tenant {
 		return delivery.Extended{}, nil
@@ -105,7 +106,7 @@ func (svc *ackService) extendMessages(ctx context.Context, tenant uuid.UUID, id 
 	if extended.Messages > 0 {
 		svc.tally.See(tally.Group{Queue: group.Queue, Name: group.Name}, tally.Sender(ctx))
 	}
-	return extended, unreachable(err)
+	return extended, contract.MarkUnreachable(err)
 }
 
 // placeProgress gives an unknown partition the row ID 0, in which no lease holds a message.
@@ -130,6 +131,6 @@ func (svc *ackService) holderOf(lease uuid.UUID) *activity {
 // tallyRenewal keeps the holder of a partition lease among the connected workers, if this broker granted the lease.
 func (svc *ackService) tallyRenewal(lease uuid.UUID) {
 	if holder, known := svc.leases.HolderOf(lease); known {
-		svc.tally.See(holder.Queue.group(holder.Group), workerOf(&holder.Consumer))
+		svc.tally.See(holder.Queue.group(holder.Group), contract.WorkerOf(&holder.Consumer))
 	}
 }

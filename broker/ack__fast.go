@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/pg"
 )
@@ -158,7 +159,7 @@ func (svc *ackService) runFast(ctx context.Context, group string, jobs []*fastAc
 	var lost []*fastAck
 	for range jobs {
 		switch j := <-answered; {
-		case errors.Is(j.err, errAnswerLost): // not pg.ErrUnknownOutcome: the cursor may show what no standby has yet
+		case errors.Is(j.err, contract.ErrResponseLost): // not pg.ErrUnknownOutcome: the cursor may show what no standby has yet
 			lost = append(lost, j)
 		case j.err != nil:
 			svc.refuseFast(j, results)

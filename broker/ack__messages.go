@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
 	"waggle/internal/storage/objectread"
@@ -183,13 +184,13 @@ func (svc *ackService) findOffsets(ctx context.Context, s *ackSet, group string,
 }
 
 func (svc *ackService) failMessageAcks(acks []messageAck, results []AckResult, err error) {
-	result := AckResult{Error: errAckFlush, Cause: CauseOf(err)}
-	sealed, isSealed := errors.AsType[*SealedError](svc.codec.unreadable(acks[0].set.queue, err))
+	result := AckResult{Error: errAckFlush, Cause: contract.CauseOf(err)}
+	sealed, isSealed := errors.AsType[*contract.SealedError](svc.codec.unreadable(acks[0].set.queue, err))
 	switch {
 	case errors.Is(err, pg.ErrNoGroup):
 		result = AckResult{Error: errLease}
 	case isSealed:
-		result = AckResult{Error: sealed.ClientText(), Cause: CauseOf(sealed)}
+		result = AckResult{Error: sealed.ClientText(), Cause: contract.CauseOf(sealed)}
 	default:
 		svc.log.Error(
 			"ack failed",
@@ -223,7 +224,7 @@ func deliveryAck(s *ackSet, item *AckItem, lease uuid.UUID) delivery.Ack {
 		ack.Offset = *item.Offset
 	}
 	if item.Delay != nil {
-		ack.Delay = new(min(*item.Delay, MaxRetryDelay))
+		ack.Delay = new(min(*item.Delay, contract.MaxRetryDelay))
 	}
 	return ack
 }
@@ -249,13 +250,13 @@ func (svc *ackService) messageAckResult(q *queue, ack *delivery.Ack, acked deliv
 	case delivery.Deferred:
 		return AckResult{Error: errAckBytes}
 	case delivery.RoundFailed:
-		return AckResult{Error: errAckFlush, Cause: CauseOf(acked.Err)}
+		return AckResult{Error: errAckFlush, Cause: contract.CauseOf(acked.Err)}
 	case delivery.Unreadable:
 		err := svc.codec.unreadable(q, acked.Err)
 		if failure, isTiered := errors.AsType[*objectread.Error](err); isTiered {
 			err = failure.Cause() // the full text may name the store's host
 		}
-		return AckResult{Error: err.Error(), Cause: CauseOf(err)}
+		return AckResult{Error: err.Error(), Cause: contract.CauseOf(err)}
 	default:
 		return AckResult{Error: errLease}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
@@ -23,7 +24,7 @@ func ackReplay(tx *pg.AckTx, s *ackSet, group string, items []AckItem, inLog []a
 	for k, i := range s.indexes {
 		list[k] = inLog[k]
 		switch {
-		case storableText(items[i].TransactionID) == replay.TransactionID:
+		case contract.CleanText(items[i].TransactionID) == replay.TransactionID:
 			list[k].Offset = replayOffset
 		case inLog[k].Offset >= 0:
 			list[k].Offset = replayOffset - 1
@@ -66,7 +67,7 @@ func ackExpiredReplay(tx *pg.AckTx, s *ackSet, group string, items []AckItem, in
 	var places []int
 	completed := false
 	for k, i := range s.indexes {
-		if storableText(items[i].TransactionID) == replay.TransactionID {
+		if contract.CleanText(items[i].TransactionID) == replay.TransactionID {
 			places = append(places, k)
 			inLog[k].Offset = -1
 			completed = completed || items[i].Status == AckCompleted

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/contract"
 	"waggle/broker/segment"
 	"waggle/pg"
 )
@@ -113,7 +114,7 @@ func (l idLog) resolve(s *ackSet, items []AckItem, low, high int64) []int64 {
 		if offsets[k] = wanted.offset(k); offsets[k] >= 0 {
 			continue
 		}
-		if at := derivedFrom(items[i].TransactionID); at != nil && at.Partition == s.partition.id && at.Offset > low &&
+		if at := contract.ParseMessageID(items[i].TransactionID); at != nil && at.Partition == s.partition.id && at.Offset > low &&
 			at.Offset <= high && l.unnamed(at.Offset, at.Millis) {
 			offsets[k] = at.Offset
 		}
@@ -249,7 +250,7 @@ func resolveDerived(
 	}
 	var all []candidate
 	for k, i := range s.indexes {
-		if at := derivedFrom(items[i].TransactionID); at != nil && at.Partition == s.partition.id && at.Offset <= high {
+		if at := contract.ParseMessageID(items[i].TransactionID); at != nil && at.Partition == s.partition.id && at.Offset <= high {
 			all = append(all, candidate{k, at.Offset, at.Millis})
 		}
 	}

@@ -3,6 +3,7 @@ package broker
 import (
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/tail"
 	"waggle/broker/wireid"
@@ -22,7 +23,7 @@ type ackConfig struct {
 	// Objects reads tiered bodies. It may be nil.
 	Objects *objectread.Reader
 	// Hints notifies the peers.
-	Hints Hints
+	Hints contract.Hints
 	// Tasks runs background work.
 	Tasks *crew
 	// Slots bounds the use of connections.
@@ -60,7 +61,7 @@ type ackService struct {
 	ids        *wireid.Codec
 	log        *zap.Logger
 	objects    *objectread.Reader
-	hints      Hints
+	hints      contract.Hints
 	crew       *crew
 	slots      *slots
 	activities *activities

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
 	"waggle/fault"
@@ -117,7 +118,7 @@ func (svc *ackService) ackTiered(ctx context.Context, group string, sets []*ackS
 			var fetched []*ackSet
 			for i, err := range svc.downloadLetters(downloading, lacking) {
 				if err != nil {
-					lacking[i].fail(results, CauseOf(err).Error(), err)
+					lacking[i].fail(results, contract.CauseOf(err).Error(), err)
 					continue
 				}
 				fetched = append(fetched, lacking[i])

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/download"
 	"waggle/internal/domain/grant"
@@ -18,7 +19,7 @@ import (
 
 // txAcks is the acks of one transaction, over all its attempts. It is not safe for concurrent use.
 //
-// Authorize comes first. Each attempt calls Refresh and Resolve before it takes any lock, then Begin, LockGroups, Decide under the locks, and End. Publish follows the commit. errAgain from any step asks for another attempt, and a *Rollback rejects the transaction.
+// Authorize comes first. Each attempt calls Refresh and Resolve before it takes any lock, then Begin, LockGroups, Decide under the locks, and End. Publish follows the commit. contract.ErrRetry from any step asks for another attempt, and a *Rollback rejects the transaction.
 type txAcks struct {
 	svc    *ackService
 	tenant uuid.UUID
@@ -145,7 +146,7 @@ func ackSets(acks []AckItem, groups []string, required requiredLeases) []*bundle
 }
 
 func rejected(cause string) error {
-	return &Rollback{Reason: ReasonAckRejected, Text: "QTXN " + cause + "; transaction rolled back"}
+	return &contract.Rollback{Reason: contract.ReasonAckRejected, Text: "QTXN " + cause + "; transaction rolled back"}
 }
 
 // own finds the sets' partitions, and gives the bundle up if one is not the tenant's.
@@ -275,7 +276,7 @@ func (s *bundleSet) decide(ctx context.Context, u *txAcks, tx *pg.BundleTx, at i
 		// They are read before the next try: whoever holds locks must not wait for a connection.
 		u.svc.catalog.outdated(s.queue)
 		s.outdated = true
-		return errAgain
+		return contract.ErrRetry
 	case len(s.indexes) == 0:
 		return nil // whoever named it decides
 	case s.messages != nil && s.messages.ID == s.cursor.Group:
@@ -283,7 +284,7 @@ func (s *bundleSet) decide(ctx context.Context, u *txAcks, tx *pg.BundleTx, at i
 	case s.fromMemory && pg.TracksMessages(s.cursor.Group):
 		return rejected(errLease)
 	case s.messages != nil || pg.TracksMessages(s.cursor.Group):
-		return errAgain // the group's mode has changed
+		return contract.ErrRetry // the group's mode has changed
 	}
 	for _, i := range s.indexes {
 		if !holds(s.cursor, leaseFor(u.acks[i].Lease, s.required, s.cursor)) {

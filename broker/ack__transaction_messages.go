@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/ackrule"
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/download"
 	"waggle/pg"
@@ -48,7 +49,7 @@ func (groups bundleGroups) decide(ctx context.Context, u *txAcks, tx *pg.BundleT
 	for _, g := range groups {
 		err := g.decide(ctx, u, tx)
 		if errors.Is(err, pg.ErrNoGroup) || errors.Is(err, delivery.ErrRetry) {
-			return errAgain
+			return contract.ErrRetry
 		}
 		if download.IsPending(err) {
 			return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/contract"
 	"waggle/fault"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
@@ -144,7 +145,7 @@ func TestALateAutoAckClaimIsAnUnknownOutcome(t *testing.T) {
 
 			require.Error(t, err)
 			require.True(t, held.Load())
-			require.False(t, isUnavailable(err))
+			require.False(t, contract.IsUnavailable(err))
 			require.Equal(t, fault.OutcomeUnknown, CauseOf(err).Reason)
 		})
 	}
@@ -161,7 +162,7 @@ func TestALateAutoAckPopWithoutAClaimIsATimeout(t *testing.T) {
 	late := req
 	late.Wait, late.Timeout = true, time.Millisecond
 	_, err := f.broker.Pop(t.Context(), late)
-	require.True(t, isUnavailable(err), "%v", err)
+	require.True(t, contract.IsUnavailable(err), "%v", err)
 	require.Equal(t, fault.DatabaseTimeout, CauseOf(err).Reason)
 
 	f.broker.watch.answered(limit)

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/broker/internal/quota"
 	"waggle/broker/internal/tail"
@@ -418,7 +419,7 @@ func (c *catalog) stillCurrent(ctx context.Context, q *queue) error {
 		return err
 	}
 	if !q.sameRow(known) || known.version != q.version {
-		return ErrQueueChanged
+		return contract.ErrQueueChanged
 	}
 	return nil
 }

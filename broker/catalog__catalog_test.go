@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/wireid"
 	"waggle/pg"
 )
@@ -25,7 +26,7 @@ func TestAPartitionMadeAnewKeepsItsName(t *testing.T) {
 func TestAReadFromBeforeAnInvalidationIsNotKept(t *testing.T) {
 	t.Parallel()
 	c := idleCatalog(t)
-	key := queueKey{DefaultTenant, "q"}
+	key := queueKey{contract.DefaultTenant, "q"}
 	row := pg.Queue{ID: 7, Tenant: key.tenant, Name: key.name, Options: []byte("{}"), Version: 1, WriteFormat: 1}
 	before := c.generation(key)
 	c.invalidate(key)
@@ -52,12 +53,12 @@ func TestAReadFromBeforeAnInvalidationIsNotKept(t *testing.T) {
 func TestAnAlarmRingsOnceAMinuteAndQueue(t *testing.T) {
 	t.Parallel()
 	var a alarms
-	one, other := alarm{queueKey{name: "q"}, CodeNoKey}, alarm{queueKey{name: "r"}, CodeNoKey}
+	one, other := alarm{queueKey{name: "q"}, contract.CodeNoKey}, alarm{queueKey{name: "r"}, contract.CodeNoKey}
 	now := time.Now()
 	require.True(t, a.due(one, now))
 	require.False(t, a.due(one, now.Add(alarmEvery-1)))
 	require.True(t, a.due(other, now))
-	require.True(t, a.due(alarm{one.queue, CodeTampered}, now))
+	require.True(t, a.due(alarm{one.queue, contract.CodeTampered}, now))
 	require.True(t, a.due(one, now.Add(alarmEvery)))
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/internal/storage/objectref"
 )
@@ -25,7 +26,7 @@ func ParseQueueDefaults(document string) (*QueueDefaults, error) {
 	if err := json.Unmarshal([]byte(document), &d.options); err != nil {
 		return nil, fmt.Errorf("expected a JSON object of queue options: %w", err)
 	}
-	_, unknown, err := mergeOptions([]byte("{}"), false, false, d.options)
+	_, unknown, err := contract.MergeOptions([]byte("{}"), false, false, d.options)
 	if len(unknown) > 0 {
 		err = fmt.Errorf("unknown queue options: %s", strings.Join(unknown, ", "))
 	}
@@ -62,6 +63,6 @@ func (c *catalog) Defaults() options.Defaults {
 
 // defaultDocument is the stored options of a queue created by a push or pop.
 func (c *catalog) defaultDocument() ([]byte, error) {
-	document, _, err := mergeOptions([]byte("{}"), false, false, c.Defaults())
+	document, _, err := contract.MergeOptions([]byte("{}"), false, false, c.Defaults())
 	return document, err
 }

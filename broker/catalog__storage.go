@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/internal/storage/objectref"
 	"waggle/pg"
@@ -30,10 +31,10 @@ func (e *StorageConflictError) Error() string { return e.reason }
 
 // Unwrap returns an *InvalidOptionError, for protocols that do not tell a conflict from an invalid value.
 func (e *StorageConflictError) Unwrap() error {
-	return &InvalidOptionError{Invalid: []string{e.option}, Reason: e.reason}
+	return &contract.InvalidOptionError{Invalid: []string{e.option}, Reason: e.reason}
 }
 
-const errStorageNotFinalized = optionNotFinalizedError("storage=tiered")
+const errStorageNotFinalized = contract.NotFinalizedError("storage=tiered")
 
 var (
 	errCompactedAndTiered = &StorageConflictError{
@@ -63,14 +64,14 @@ func (c *catalog) settleStorage(ctx context.Context, tx pg.ConfigureTx, before [
 		return changeStorage(ctx, tx, before, row)
 	}
 
-	document, _, err := mergeOptions(row.Options, false, false, map[string]any{"storage": objectref.StorageTiered})
+	document, _, err := contract.MergeOptions(row.Options, false, false, map[string]any{"storage": objectref.StorageTiered})
 	if err != nil {
 		return row, err
 	}
 	tiered := row
 	tiered.Options = document
 	tiered, err = changeStorage(ctx, tx, before, tiered)
-	if errors.Is(err, ErrNotFinalized) || errors.As(err, new(*StorageConflictError)) {
+	if errors.Is(err, contract.ErrNotFinalized) || errors.As(err, new(*StorageConflictError)) {
 		c.log.Warn("new queue is not tiered", zap.String("code", "WG0977"),
 			zap.Stringer("tenant", row.Tenant), zap.String("queue", row.Name), zap.Error(err))
 		return row, nil
@@ -133,13 +134,13 @@ func (c *catalog) createTiered(ctx context.Context, queues []pg.NewQueue, docume
 
 	create := func(tx pg.ConfigureTx, row pg.Queue, created bool) (pg.Queue, error) {
 		if !created {
-			return row, ErrQueueExists
+			return row, contract.ErrQueueExists
 		}
 		row.Options = document
 		return c.settleStorage(ctx, tx, document, row, created)
 	}
 	for _, queue := range queues {
-		if _, err := c.db.ConfigureWith(ctx, queue, create); err != nil && !errors.Is(err, ErrQueueExists) {
+		if _, err := c.db.ConfigureWith(ctx, queue, create); err != nil && !errors.Is(err, contract.ErrQueueExists) {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
 	"waggle/internal/domain/retryqueue"
@@ -19,9 +20,9 @@ func (c *codecService) refusesClearText(q *queue) bool {
 	if !q.options.EncryptionEnabled || c.keys.CanSeal() {
 		return false
 	}
-	if c.alarms.Due(q.queueKey, CodeNoKey) {
+	if c.alarms.Due(q.queueKey, contract.CodeNoKey) {
 		c.log.Error("queue wants encryption and this broker has no key, pushes to it fail: set --encryption-key or --encryption-keys-file", zap.String("code", "WG0031"),
-			zap.String("reason", CodeNoKey), zap.String("queue", q.name), zap.Stringer("tenant", q.tenant))
+			zap.String("reason", contract.CodeNoKey), zap.String("queue", q.name), zap.Stringer("tenant", q.tenant))
 	}
 	return true
 }
@@ -33,8 +34,8 @@ func (c *codecService) unreadable(q *queue, err error) error {
 		return err
 	}
 
-	err = sealedError(q.name, err)
-	var sealed *SealedError
+	err = contract.AsSealedError(q.name, err)
+	var sealed *contract.SealedError
 	if errors.As(err, &sealed) && c.alarms.Due(q.queueKey, sealed.Code) {
 		c.log.Error("stored data cannot be opened, nothing of it is handed out", zap.String("code", sealed.Code),
 			zap.String("queue", q.name), zap.Stringer("tenant", q.tenant), zap.String("key", sealed.Key), zap.Error(err))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/segment"
 	"waggle/pg"
 )
@@ -47,7 +48,7 @@ func (svc *commitService) resolveAccepted(ctx context.Context, messages []Accept
 		all = append(all, ready...)
 	}
 	if rerouted {
-		return nil, errAgain
+		return nil, contract.ErrRetry
 	}
 	for _, g := range all {
 		g.independent = true
@@ -121,7 +122,7 @@ func (p *part) dropRepeats() {
 
 // Check is Precheck with the queue's options loaded from the database.
 func (svc *commitService) Check(ctx context.Context, tenant uuid.UUID, item *PushItem) error {
-	if storableName(item.Queue) && !svc.keys.CanSeal() {
+	if contract.ValidName(item.Queue) && !svc.keys.CanSeal() {
 		if _, err := svc.catalog.find(pg.InHistory(ctx, 0), queueKey{tenant, item.Queue}); err != nil {
 			return err
 		}
@@ -131,7 +132,7 @@ func (svc *commitService) Check(ctx context.Context, tenant uuid.UUID, item *Pus
 
 // Precheck returns the permanent error that storing the item would give, as far as the broker knows without the database.
 func (svc *commitService) Precheck(tenant uuid.UUID, item *PushItem) error {
-	if !storableName(item.Queue) || !storableName(item.Partition) {
+	if !contract.ValidName(item.Queue) || !contract.ValidName(item.Partition) {
 		return errPushName
 	}
 	if format := item.Metadata.Format(); svc.db.LacksFormat(format) {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/google/uuid"
+
+	"waggle/broker/internal/contract"
 )
 
 // A pinned message is an Accepted with a QueueID. Appending it never creates a queue, and never stores it in a later
@@ -83,7 +85,7 @@ func (svc *commitService) pinnedQueue(ctx context.Context, key queueKey, id int6
 			return nil, err
 		}
 	}
-	return nil, errContention
+	return nil, contract.ErrContention
 }
 
 // resolvePinned finds or creates the partitions of the groups that already have their queues. It returns those groups,
@@ -117,7 +119,7 @@ func (svc *commitService) resolvePinned(
 		g.partition = partitions[keys[i]]
 		if g.partition == nil {
 			svc.catalog.outdated(g.queue)
-			err = errAgain
+			err = contract.ErrRetry
 		}
 	}
 	return ready, others, err

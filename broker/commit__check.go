@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+
+	"waggle/broker/internal/contract"
 )
 
 // windowCheck is what a lane says of a bundle's group: which of its records are stored below a head.
@@ -69,7 +71,7 @@ func (svc *commitService) checkWindows(ctx context.Context, groups []*pushGroup)
 			return fmt.Errorf("%w: %w", errUnchecked, g.cause)
 		}
 		if g.check.forgotten {
-			return errAgain
+			return contract.ErrRetry
 		}
 	}
 	return ctx.Err()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 )
@@ -39,7 +40,7 @@ func TestWhatStandsStillIsForgottenAndReadAgain(t *testing.T) {
 	require.Equal(t, []int{0, 0}, []int{windows, segments})
 	require.Zero(t, l.bytes.Load())
 
-	again := b.Push(t.Context(), DefaultTenant, "", []PushItem{commitItem("q", "p", 2), commitItem("q", "p", 3)})
+	again := b.Push(t.Context(), contract.DefaultTenant, "", []PushItem{commitItem("q", "p", 2), commitItem("q", "p", 3)})
 	require.Equal(t, []PushStatus{Duplicate, Queued}, []PushStatus{again[0].Status, again[1].Status})
 	require.Equal(t, first[2].MessageID, again[0].MessageID)
 	require.Equal(t, `{"n":0}{"n":1}{"n":2}{"n":3}`, tb.stored())
@@ -68,15 +69,15 @@ func TestRecordsWithoutIDsKeepNoOldWindowAlive(t *testing.T) {
 	a, b := tb.services[0], tb.services[1]
 	plain := []PushItem{{Queue: "q", Partition: "p", Payload: []byte("1")}}
 	tb.push(b, "q", "p", 0, 1)
-	require.Equal(t, Queued, a.Push(t.Context(), DefaultTenant, "", plain)[0].Status)
+	require.Equal(t, Queued, a.Push(t.Context(), contract.DefaultTenant, "", plain)[0].Status)
 	l := b.lanes[0]
 	l.mu.Lock()
 	for p := range l.warm {
 		commitStateOf(p).window.Used = commitStateOf(p).window.Used.Add(-2 * defaultCommitTiming().CatchUpAfter)
 	}
 	l.mu.Unlock()
-	require.Equal(t, Queued, b.Push(t.Context(), DefaultTenant, "", plain)[0].Status)
+	require.Equal(t, Queued, b.Push(t.Context(), contract.DefaultTenant, "", plain)[0].Status)
 	l.cool(time.Now().Add(defaultCommitTiming().EvictAfter))
 	require.Zero(t, l.bytes.Load())
-	require.Equal(t, Duplicate, b.Push(t.Context(), DefaultTenant, "", []PushItem{commitItem("q", "p", 0)})[0].Status)
+	require.Equal(t, Duplicate, b.Push(t.Context(), contract.DefaultTenant, "", []PushItem{commitItem("q", "p", 0)})[0].Status)
 }

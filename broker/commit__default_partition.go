@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/google/uuid"
+
+	"waggle/broker/internal/contract"
 )
 
 // In a push, the partition name DefaultPartition stands for the queue's option defaultPartition. It makes no difference
@@ -13,7 +15,9 @@ import (
 // Like keyed items, these items are routed with the cached queue, and again if that turns out to be outdated.
 
 // wantsDefault reports whether the item is for its queue's default partition, and has not been routed elsewhere.
-func (item *PushItem) wantsDefault() bool { return item.Partition == DefaultPartition && !item.ByKey }
+func (item *PushItem) wantsDefault() bool {
+	return item.Partition == contract.DefaultPartition && !item.ByKey
+}
 
 func anyWantsDefault(items []PushItem) bool {
 	for i := range items {
@@ -29,7 +33,7 @@ func (svc *commitService) cachedDefault(key queueKey) string {
 	if q := svc.catalog.cached(key); q != nil {
 		return q.options.DefaultPartition
 	}
-	return DefaultPartition
+	return contract.DefaultPartition
 }
 
 // redirects reports whether routeDefault would move any of the items.
@@ -40,7 +44,7 @@ func (svc *commitService) redirects(tenant uuid.UUID, items []PushItem) bool {
 		if !item.wantsDefault() || checked != nil && checked.Queue == item.Queue {
 			continue
 		}
-		if svc.cachedDefault(queueKey{tenant, item.Queue}) != DefaultPartition {
+		if svc.cachedDefault(queueKey{tenant, item.Queue}) != contract.DefaultPartition {
 			return true
 		}
 		checked = item

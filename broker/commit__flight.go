@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dedup"
 	"waggle/pg"
 )
@@ -204,10 +205,10 @@ func (f *flight) answer(result *pg.Flushed) {
 	if result.Recovered {
 		f.l.svc.dispatcher.ReleaseLost(f.claims)
 		for _, j := range f.acks {
-			j.answer(nil, errAnswerLost)
+			j.answer(nil, contract.ErrResponseLost)
 		}
 		for _, j := range f.claims {
-			f.l.svc.dispatcher.ClaimFailed(j, errAnswerLost)
+			f.l.svc.dispatcher.ClaimFailed(j, contract.ErrResponseLost)
 		}
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"waggle/broker/internal/contract"
 	"waggle/internal/domain/retryqueue"
 	"waggle/pg"
 )
@@ -39,7 +40,7 @@ func (u *txPushes) keepSealed(ctx context.Context) error {
 		}
 		u.svc.catalog.outdated(q)
 	}
-	return errAgain
+	return contract.ErrRetry
 }
 
 // heirsOfEncryption returns the unencrypted queues that receive decrypted records, and that replace a deleted

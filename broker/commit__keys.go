@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/broker/segment"
 	"waggle/fault"
@@ -141,7 +142,7 @@ func (svc *commitService) metadataQueue(ctx context.Context, key queueKey, forma
 	if q := svc.catalog.cached(key); q != nil && q.takesMetadata(format, byKey) {
 		return q, nil
 	}
-	if !storableName(key.name) {
+	if !contract.ValidName(key.name) {
 		return nil, errPushName
 	}
 	var enabled int64
@@ -165,7 +166,7 @@ func (svc *commitService) metadataQueue(ctx context.Context, key queueKey, forma
 		enabled = q.id
 		svc.catalog.invalidate(key)
 	}
-	return nil, errContention
+	return nil, contract.ErrContention
 }
 
 // pushRouted stores items of which some have metadata. A queue that cannot take metadata fails all its items, which keeps their order.

@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dedup"
 	"waggle/internal/lib/chans"
 	"waggle/pg"
@@ -82,7 +83,7 @@ func (l *lane) push(g *pushGroup) {
 	l.mu.Lock()
 	if l.stopped {
 		l.mu.Unlock()
-		g.fail(errClosed)
+		g.fail(contract.ErrClosed)
 		return
 	}
 	l.tenants.add(g)
@@ -101,7 +102,7 @@ func (l *lane) againAndUnlock(groups []*pushGroup) {
 	if l.stopped || len(groups) == 0 {
 		l.mu.Unlock()
 		for _, g := range groups {
-			g.fail(errClosed)
+			g.fail(contract.ErrClosed)
 		}
 		return
 	}
@@ -128,7 +129,7 @@ func (l *lane) claim(j flushClaim) {
 	l.mu.Lock()
 	if l.stopped {
 		l.mu.Unlock()
-		l.svc.dispatcher.ClaimFailed(j, errClosed)
+		l.svc.dispatcher.ClaimFailed(j, contract.ErrClosed)
 		return
 	}
 	if len(j.Rows()) > maxSharedClaim {
@@ -146,11 +147,11 @@ func (l *lane) claimWide(j flushClaim) {
 	l.svc.slots.AcquireWide()
 	defer l.svc.slots.ReleaseWide()
 	if l.svc.crew.context().Err() != nil {
-		l.svc.dispatcher.ClaimFailed(j, errClosed)
+		l.svc.dispatcher.ClaimFailed(j, contract.ErrClosed)
 		return
 	}
 	if j.Abandoned() {
-		l.svc.dispatcher.ClaimFailed(j, errLate)
+		l.svc.dispatcher.ClaimFailed(j, contract.ErrTimeout)
 		return
 	}
 
@@ -165,7 +166,7 @@ func (l *lane) ack(j *ackJob) {
 	l.mu.Lock()
 	if l.stopped {
 		l.mu.Unlock()
-		j.answer(nil, errClosed)
+		j.answer(nil, contract.ErrClosed)
 		return
 	}
 	l.acks = append(l.acks, j)

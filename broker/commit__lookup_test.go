@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 	"waggle/internal/testkit/longtest"
@@ -23,7 +24,7 @@ func (tb *writers) checked(b *commitService, queue, partition string) *windowChe
 	items := []PushItem{{Queue: queue, Partition: partition, TransactionID: "new", HasTransactionID: true, Payload: []byte("1")}}
 	var groups []*pushGroup
 	for _, named := range groupItems(items, make([]PushResult, 1), "") {
-		groups = append(groups, b.resolveGroups(tb.t.Context(), DefaultTenant, []*namedGroup{named})...)
+		groups = append(groups, b.resolveGroups(tb.t.Context(), contract.DefaultTenant, []*namedGroup{named})...)
 	}
 	require.Len(tb.t, groups, 1)
 	require.NoError(tb.t, b.checkWindows(tb.t.Context(), groups))
@@ -40,7 +41,7 @@ func TestLanesHearWhatBundlesHaveStored(t *testing.T) {
 	transact := func(by *commitService, n int) {
 		item := PushItem{Queue: "q", Partition: "p", TransactionID: fmt.Sprint(n), HasTransactionID: true, Payload: []byte("1")}
 		ctx := pg.InHistory(t.Context(), by.db.CurrentHistory())
-		pushes := by.ItemPushes(DefaultTenant, "", []PushItem{item}, make([]PushResult, 1), txOptions{})
+		pushes := by.ItemPushes(contract.DefaultTenant, "", []PushItem{item}, make([]PushResult, 1), txOptions{})
 		require.NoError(t, pushes.Prepare(ctx))
 		appends, err := pushes.Appends()
 		require.NoError(t, err)
@@ -65,7 +66,7 @@ func TestLanesHearOnlyWhatFollowsOnWhatTheyKnow(t *testing.T) {
 	tb := newWriters(t, 1)
 	b := tb.services[0]
 	check := tb.checked(b, "q", "p")
-	p := b.catalog.cachedPartition(partitionKey{b.catalog.cached(queueKey{DefaultTenant, "q"}).id, "p"})
+	p := b.catalog.cachedPartition(partitionKey{b.catalog.cached(queueKey{contract.DefaultTenant, "q"}).id, "p"})
 	one := make([]byte, segment.HashSize)
 	one[0] = 1
 	for name, n := range map[string]news{
@@ -88,7 +89,7 @@ func TestAPartWhoseWindowWasForgottenIsComparedAnew(t *testing.T) {
 	tb.push(b, "q", "p", 1, 2)
 
 	results := make([]PushResult, 1)
-	g := a.resolveCached(DefaultTenant, groupItems([]PushItem{commitItem("q", "p", 1)}, results, ""))[0]
+	g := a.resolveCached(contract.DefaultTenant, groupItems([]PushItem{commitItem("q", "p", 1)}, results, ""))[0]
 	done := make(chan struct{})
 	g.done = func() { close(done) }
 	lane := a.laneOf(g.partition)
@@ -113,7 +114,7 @@ func TestAnIDKnownAtALookIsStillKnownAfterIt(t *testing.T) {
 	b := tb.services[0]
 	tb.push(b, "q", "p", 0, 1)
 	tb.push(b, "q", "p", 1, 2)
-	g := b.resolveCached(DefaultTenant, groupItems([]PushItem{commitItem("q", "p", 0)}, make([]PushResult, 1), ""))[0]
+	g := b.resolveCached(contract.DefaultTenant, groupItems([]PushItem{commitItem("q", "p", 0)}, make([]PushResult, 1), ""))[0]
 	lane := tb.services[0].laneOf(g.partition)
 	lane.setAside(g.partition)
 	w := lane.windowOf(g.partition)
@@ -142,7 +143,7 @@ func TestALongWindowIsReadWhole(t *testing.T) {
 	for n := range 100 {
 		items = append(items, commitItem("q", "p", n))
 	}
-	results := b.Push(t.Context(), DefaultTenant, "", items)
+	results := b.Push(t.Context(), contract.DefaultTenant, "", items)
 	require.Equal(t, Duplicate, results[0].Status)
 	for _, r := range results[1:] {
 		require.Equal(t, Queued, r.Status)
@@ -176,7 +177,7 @@ func TestWindowsCatchUpTogether(t *testing.T) {
 		items = append(items, commitItem("q", strconv.Itoa(p), 0), commitItem("q", strconv.Itoa(p), 2))
 	}
 	var status []PushStatus
-	for _, r := range b.Push(t.Context(), DefaultTenant, "", items) {
+	for _, r := range b.Push(t.Context(), contract.DefaultTenant, "", items) {
 		status = append(status, r.Status)
 	}
 	require.Equal(t, []PushStatus{Duplicate, Queued, Duplicate, Duplicate, Duplicate, Duplicate}, status)
@@ -192,13 +193,13 @@ func TestManyOldMessagesAreRepeated(t *testing.T) {
 	for n := range 2000 {
 		items = append(items, commitItem("q", "p", n))
 	}
-	first := a.Push(t.Context(), DefaultTenant, "", items)
+	first := a.Push(t.Context(), contract.DefaultTenant, "", items)
 	_, err := a.db.Pool().Exec(t.Context(), `insert into waggle.segment (partition_id, base_offset, created_at, count, size, format, ids, body)
 		select s.partition_id, 2000 + n, clock_timestamp(), 1, s.size, s.format, decode(md5(n::text), 'hex'), null
 		from waggle.segment s, generate_series(0, 299999) n where s.base_offset = 0`)
 	require.NoError(t, err)
 	for _, some := range [][]PushItem{items[:fewIDs], items} {
-		for i, r := range b.Push(t.Context(), DefaultTenant, "", some) {
+		for i, r := range b.Push(t.Context(), contract.DefaultTenant, "", some) {
 			require.Equal(t, Duplicate, r.Status)
 			require.Equal(t, first[i].MessageID, r.MessageID)
 		}
@@ -216,7 +217,7 @@ func TestWindowsThatDoNotFitAreReadAgain(t *testing.T) {
 	}
 	require.Positive(t, testutil.ToFloat64(b.metrics.evicted))
 	require.Less(t, b.lanes[0].bytes.Load(), int64(200_000))
-	require.Equal(t, Duplicate, b.Push(t.Context(), DefaultTenant, "", []PushItem{commitItem("q", "0", 0)})[0].Status)
+	require.Equal(t, Duplicate, b.Push(t.Context(), contract.DefaultTenant, "", []PushItem{commitItem("q", "0", 0)})[0].Status)
 }
 
 // Else ids would leave the window early.
@@ -226,7 +227,7 @@ func TestASlowReadPutsTheClockBackNotAhead(t *testing.T) {
 	proxy := pgtest.NewProxy(t, tb.database.URL)
 	b := tb.addAt(proxy.URL())
 	tb.push(b, "q", "p", 0, 1)
-	q := b.catalog.cached(queueKey{DefaultTenant, "q"})
+	q := b.catalog.cached(queueKey{contract.DefaultTenant, "q"})
 	p := &part{partition: b.catalog.cachedPartition(partitionKey{q.id, "p"}), queue: q}
 	proxy.Delay(100 * time.Millisecond)
 	pages, err := b.lanes[0].readPages(t.Context(), []*loading{{need: &lookup{part: p}, below: math.MaxInt64}}, firstPage)

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
@@ -203,7 +204,7 @@ func (p *part) publish(svc *commitService, a *pg.Appending, history pg.History) 
 	for _, r := range p.tied {
 		r.duplicate(r.leader.result.MessageID)
 	}
-	wake := PushWake{Tenant: p.queue.tenant, Queue: p.queue.name, Partition: p.partition.name}
+	wake := contract.PushWake{Tenant: p.queue.tenant, Queue: p.queue.name, Partition: p.partition.name}
 	wake.Trace = p.tracePushes(svc.spans, a.Base)
 	wake.Claimed = svc.dispatcher.Appended(p.queue, p.partition, a.Base, base-1, p.claimed)
 	svc.sendPushWake(wake)
@@ -364,7 +365,7 @@ func (svc *commitService) placeAgain(ctx context.Context, g *pushGroup, name str
 	g.forgetLooks()
 	if g.placed++; g.placed > maxPlacings {
 		svc.log.Error("push failed: its queue keeps changing", zap.String("code", "WG0413"), zap.String("queue", g.queue.name))
-		g.fail(errContention)
+		g.fail(contract.ErrContention)
 		return
 	}
 	err := svc.db.Reloading(ctx, func(ctx context.Context) error {
@@ -401,7 +402,7 @@ func (p *part) seal(l *lane) bool {
 		if err != nil {
 			cause := errPushNoKey
 			if !l.svc.codec.refusesClearText(p.queue) {
-				cause = CauseOf(err)
+				cause = contract.CauseOf(err)
 				l.svc.log.Error("push failed: not encrypted", zap.String("code", "WG0035"), zap.String("queue", p.queue.name), zap.Error(err))
 			}
 			for _, g := range p.groups {
@@ -414,7 +415,7 @@ func (p *part) seal(l *lane) bool {
 	return true
 }
 
-func (svc *commitService) sendPushWake(wake PushWake) {
+func (svc *commitService) sendPushWake(wake contract.PushWake) {
 	switch {
 	case svc.wakePushed != nil:
 		svc.wakePushed(wake)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/producer"
 	"waggle/broker/segment"
 	"waggle/internal/domain/sequence"
@@ -289,7 +290,7 @@ func (p *part) conflicted() []*pushGroup {
 
 // Announce wakes the peers and counts records that the caller has appended, after EncodeProduce.
 func (svc *commitService) Announce(key queueKey, partition string, records int) {
-	svc.sendPushWake(PushWake{Tenant: key.tenant, Queue: key.name, Partition: partition})
+	svc.sendPushWake(contract.PushWake{Tenant: key.tenant, Queue: key.name, Partition: partition})
 	svc.CountRecords(Queued, records)
 	if q := svc.catalog.cached(key); q != nil {
 		q.activity.pushed(records)

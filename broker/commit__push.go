@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
@@ -110,7 +111,7 @@ func (r *pushRecord) follow(id uuid.UUID, status PushStatus) {
 
 // fail marks every record as failed because of err, and completes the group.
 func (g *pushGroup) fail(err error) {
-	g.cause = CauseOf(err)
+	g.cause = contract.CauseOf(err)
 	for _, r := range g.records {
 		r.failed(g.cause)
 	}
@@ -173,7 +174,7 @@ func refuseAll(items []PushItem, results []PushResult) {
 		if items[i].HasTransactionID {
 			r.hash = segment.HashOf(items[i].TransactionID)
 		}
-		r.failed(errOverloaded)
+		r.failed(contract.ErrOverloaded)
 	}
 }
 
@@ -278,7 +279,7 @@ func (e *encoding) next(item *PushItem, hash segment.Hash, result *PushResult) *
 	r.encoded, r.hash, r.result = e.arena[begin:len(e.arena):len(e.arena)], hash, result
 	r.decrypted = item.Decrypted
 	if item.HasTransactionID && len(item.TransactionID) == 36 && item.TransactionID[14] == '7' {
-		r.derived = derivedFrom(item.TransactionID)
+		r.derived = contract.ParseMessageID(item.TransactionID)
 	}
 	return r
 }
@@ -387,11 +388,11 @@ func (svc *commitService) findPlaces(ctx context.Context, tenant uuid.UUID, grou
 		keys[i] = queueKey{tenant, g.queue}
 	}
 
-	cause = errContention
+	cause = contract.ErrContention
 	// A queue that vanishes between the two steps is made once more.
 	for range maxPlacings {
 		queues, err := svc.catalog.ensure(ctx, keys)
-		if err != nil && !errors.Is(err, ErrLimit) {
+		if err != nil && !errors.Is(err, contract.ErrLimit) {
 			if !pg.HistoryEnded(err) { // otherwise the push looks again
 				svc.log.Error("queues of a push not resolved", zap.String("code", "WG0402"), zap.Error(err))
 			}
@@ -406,7 +407,7 @@ func (svc *commitService) findPlaces(ctx context.Context, tenant uuid.UUID, grou
 			}
 		}
 		partitions, err2 := svc.catalog.ensurePartitions(ctx, tenant, names)
-		if err2 != nil && !errors.Is(err2, ErrLimit) {
+		if err2 != nil && !errors.Is(err2, contract.ErrLimit) {
 			if !pg.HistoryEnded(err2) {
 				svc.log.Error("partitions of a push not resolved", zap.String("code", "WG0403"), zap.Error(err2))
 			}
@@ -440,11 +441,11 @@ func (svc *commitService) findPlaces(ctx context.Context, tenant uuid.UUID, grou
 func (svc *commitService) failUnstorable(groups []*namedGroup) []*namedGroup {
 	kept := groups[:0]
 	for _, g := range groups {
-		if storableName(g.queue) && storableName(g.partition) {
+		if contract.ValidName(g.queue) && contract.ValidName(g.partition) {
 			kept = append(kept, g)
 			continue
 		}
-		svc.log.Warn("push failed: a name cannot be stored", zap.String("code", "WG0406"), zap.Error(errName))
+		svc.log.Warn("push failed: a name cannot be stored", zap.String("code", "WG0406"), zap.Error(contract.ErrName))
 		failGroups([]*namedGroup{g}, errPushName)
 	}
 	return kept

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
@@ -18,7 +19,7 @@ import (
 
 // ErrLookupOutdated means that a queue or the database server changed after StartLookup. Start the lookup again.
 // CauseOf reports it as contention.
-var ErrLookupOutdated = fmt.Errorf("a queue changed during the deduplication check: %w", errContention)
+var ErrLookupOutdated = fmt.Errorf("a queue changed during the deduplication check: %w", contract.ErrContention)
 
 // IDLookup finds out which items a push would drop as duplicates, without storing any. StartLookup checks the cached
 // deduplication windows, and FinishLookups checks what has been appended beyond them.
@@ -81,7 +82,7 @@ func (svc *commitService) StartLookup(ctx context.Context, tenant uuid.UUID, ite
 	}
 
 	err := svc.checkWindows(ctx, l.groups)
-	if errors.Is(err, errAgain) {
+	if errors.Is(err, contract.ErrRetry) {
 		return nil, ErrLookupOutdated
 	}
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/contract"
 	"waggle/fault"
 	"waggle/internal/lib/budget"
 	"waggle/pg"
@@ -69,22 +70,22 @@ func TestCauseOf(t *testing.T) {
 	t.Parallel()
 	sqlstate := func(code string) error { return &pgconn.PgError{Code: code, Message: "secret"} }
 	for reason, errs := range map[string][]error{
-		fault.DatabaseUnreachable:     {sqlstate("57P01"), sqlstate("08006"), io.ErrUnexpectedEOF, Unavailable(errors.New("secret"))},
-		fault.DatabaseReadOnly:        {Unavailable(sqlstate("25006")), schema.ErrStandby, pgconn.ErrReadOnlyConnection},
+		fault.DatabaseUnreachable:     {sqlstate("57P01"), sqlstate("08006"), io.ErrUnexpectedEOF, contract.Unavailable(errors.New("secret"))},
+		fault.DatabaseReadOnly:        {contract.Unavailable(sqlstate("25006")), schema.ErrStandby, pgconn.ErrReadOnlyConnection},
 		fault.DatabaseConnectionLimit: {sqlstate("53300"), &pgconn.PgError{Code: "08P01", Message: "no more connections allowed (max_client_conn)"}},
 		fault.DatabaseAuthentication:  {sqlstate("28P01"), &pgconn.PgError{Code: "08P01", Message: "SASL authentication failed"}},
 		fault.DatabaseDiskFull:        {sqlstate("53100")},
-		fault.DatabaseTimeout:         {sqlstate("57014"), context.DeadlineExceeded, Unavailable(errLate)},
+		fault.DatabaseTimeout:         {sqlstate("57014"), context.DeadlineExceeded, contract.Unavailable(contract.ErrTimeout)},
 		fault.DatabaseError:           {sqlstate("XX001"), sqlstate("")},
-		fault.Contention:              {sqlstate("40P01"), sqlstate("55P03"), errRegistering},
-		fault.Overloaded:              {sqlstate("53200"), errOverloaded},
-		fault.BrokerOutdated:          {Unavailable(pg.ErrFloor)},
-		fault.TenantLimit:             {ErrLimit, errPushLimit},
-		fault.Encryption:              {&SealedError{}, errPushNoKey},
-		fault.Draining:                {errClosed},
+		fault.Contention:              {sqlstate("40P01"), sqlstate("55P03"), contract.ErrRegistering},
+		fault.Overloaded:              {sqlstate("53200"), contract.ErrOverloaded},
+		fault.BrokerOutdated:          {contract.Unavailable(pg.ErrFloor)},
+		fault.TenantLimit:             {contract.ErrLimit, errPushLimit},
+		fault.Encryption:              {&contract.SealedError{}, errPushNoKey},
+		fault.Draining:                {contract.ErrClosed},
 		fault.Internal:                {errors.New("secret")},
 		fault.OutcomeUnknown: {
-			errAnswerLost, errors.Join(sqlstate("57P01"), pg.ErrUnknownOutcome), &pgconn.PgError{Code: "53100", SeverityUnlocalized: "PANIC"},
+			contract.ErrResponseLost, errors.Join(sqlstate("57P01"), pg.ErrUnknownOutcome), &pgconn.PgError{Code: "53100", SeverityUnlocalized: "PANIC"},
 		},
 	} {
 		for _, err := range errs {
@@ -112,7 +113,7 @@ func TestPushesThatWaitedThroughAFailoverArePlacedTogether(t *testing.T) {
 		items[i] = commitItem("q", fmt.Sprint(i), i)
 	}
 	results := make([]PushResult, partitions)
-	groups := b.resolveGroups(t.Context(), DefaultTenant, groupItems(items, results, ""))
+	groups := b.resolveGroups(t.Context(), contract.DefaultTenant, groupItems(items, results, ""))
 	var pending sync.WaitGroup
 	pending.Add(partitions)
 	for _, g := range groups {

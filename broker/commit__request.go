@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/segment"
 	"waggle/fault"
 )
@@ -69,7 +70,7 @@ func (r *PushResult) setCause(cause fault.Cause) {
 }
 
 // refusedClearText is what the producer is told of a queue that refusesClearText.
-const refusedClearText = CodeNoKey + " the queue requires encryption and this broker has no key"
+const refusedClearText = contract.CodeNoKey + " the queue requires encryption and this broker has no key"
 
 var errPushLimit = fault.Cause{Reason: fault.TenantLimit, Detail: "WG0404 the tenant has reached its queue or partition limit"}
 

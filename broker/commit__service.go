@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/tail"
 	"waggle/broker/seal"
 	"waggle/internal/lib/budget"
@@ -21,7 +22,7 @@ type commitConfig struct {
 	// Keys may be nil.
 	Keys *seal.Keyring
 	// Hints notifies the peers.
-	Hints Hints
+	Hints contract.Hints
 	// Tasks runs background work.
 	Tasks *crew
 	// Slots bounds the use of connections.
@@ -45,9 +46,9 @@ type commitConfig struct {
 	// FloorRaised is nil, or is called when the database refuses this build as too old.
 	FloorRaised func()
 	// WakePushed replaces Hints.Wake and WakeTraced after an append, unless it is nil.
-	WakePushed func(PushWake)
+	WakePushed func(contract.PushWake)
 	// WakeTraced replaces Hints.Wake after a traced push, unless it is nil.
-	WakeTraced func(tenant uuid.UUID, queue, partition string, push TracedPush)
+	WakeTraced func(tenant uuid.UUID, queue, partition string, push contract.TracedPush)
 	// Timing is usually defaultCommitTiming().
 	Timing *commitTiming
 	// Metrics registers the package's metrics.
@@ -64,7 +65,7 @@ type commitService struct {
 	db             *pg.DB
 	log            *zap.Logger
 	keys           *seal.Keyring
-	hints          Hints
+	hints          contract.Hints
 	crew           *crew
 	slots          *slots
 	clock          *clock
@@ -76,8 +77,8 @@ type commitService struct {
 	dispatcher     flushDispatcher
 	pushesFailFast bool
 	floorRaised    func()
-	wakePushed     func(PushWake)
-	wakeTraced     func(tenant uuid.UUID, queue, partition string, push TracedPush)
+	wakePushed     func(contract.PushWake)
+	wakeTraced     func(tenant uuid.UUID, queue, partition string, push contract.TracedPush)
 	timing         *commitTiming
 
 	metrics *commitMetrics
@@ -131,7 +132,7 @@ func newCommitComponent(config commitConfig) *commitService {
 	return svc
 }
 
-// Stop makes the lanes flush what is queued and end. Later work fails with errClosed.
+// Stop makes the lanes flush what is queued and end. Later work fails with contract.ErrClosed.
 func (svc *commitService) Stop() {
 	for _, l := range svc.lanes {
 		l.stop()

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/segment"
 	"waggle/pg"
 	"waggle/pg/pgtest"
@@ -33,7 +34,7 @@ func newWriters(t *testing.T, count int, change ...func(*commitConfig)) *writers
 func (tb *writers) addAt(url string, change ...func(*commitConfig)) *commitService {
 	base := newBaseFixture(tb.t, url)
 	config := commitConfig{
-		DB: base.DB, Logger: zap.NewNop(), Hints: noHints{}, Tasks: base.Tasks, Slots: base.Slots, Clock: base.Clock,
+		DB: base.DB, Logger: zap.NewNop(), Hints: contract.NoHints{}, Tasks: base.Tasks, Slots: base.Slots, Clock: base.Clock,
 		Activities: base.Activities, Catalog: base.Catalog, Segments: base.Segments, Codec: base.Codec,
 		Dispatcher: noConsumers{newest: -1}, Timing: defaultCommitTiming(),
 		Lanes: 2, DedupBytes: 256 << 20, PushBytes: 256 << 20,
@@ -57,7 +58,7 @@ func (tb *writers) push(svc *commitService, queue, partition string, from, to in
 		items = append(items, commitItem(queue, partition, n))
 	}
 
-	results := svc.Push(tb.t.Context(), DefaultTenant, "", items)
+	results := svc.Push(tb.t.Context(), contract.DefaultTenant, "", items)
 	for _, result := range results {
 		require.Equal(tb.t, Queued, result.Status)
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"go.opentelemetry.io/otel/trace"
+
+	"waggle/broker/internal/contract"
 )
 
 // flushLinks is how many traced calls one flush is linked with: the SDK keeps no more.
@@ -41,11 +43,11 @@ func (f *flight) startSpan(ctx context.Context, s *spans) trace.Span {
 }
 
 // tracePushes remembers the traced pushes that were appended to a partition from base on, and returns the first of them.
-func (p *part) tracePushes(s *spans, base int64) *TracedPush {
+func (p *part) tracePushes(s *spans, base int64) *contract.TracedPush {
 	if s == nil {
 		return nil
 	}
-	var first *TracedPush
+	var first *contract.TracedPush
 	at := 0
 	for _, g := range p.groups {
 		begin := at
@@ -58,7 +60,7 @@ func (p *part) tracePushes(s *spans, base int64) *TracedPush {
 			continue
 		}
 		c := g.span.SpanContext()
-		push := TracedPush{TraceID: c.TraceID(), SpanID: c.SpanID(), First: base + int64(begin), Last: base + int64(at) - 1}
+		push := contract.TracedPush{TraceID: c.TraceID(), SpanID: c.SpanID(), First: base + int64(begin), Last: base + int64(at) - 1}
 		s.remember(p.queue.LogName(p.partition.name), push)
 		if first == nil {
 			first = &push

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/dedup"
 	"waggle/broker/segment"
 	"waggle/broker/wireid"
@@ -16,7 +17,7 @@ import (
 
 // txPushes is the pushes of one transaction, over all its attempts. It is not safe for concurrent use.
 //
-// Each attempt calls Prepare and Appends before it takes any lock, and Check once the appends have run. Publish follows the commit. errAgain from any step asks for another attempt.
+// Each attempt calls Prepare and Appends before it takes any lock, and Check once the appends have run. Publish follows the commit. contract.ErrRetry from any step asks for another attempt.
 type txPushes struct {
 	svc     *commitService
 	options txOptions
@@ -162,12 +163,12 @@ func (u *txPushes) resolvePushes(ctx context.Context) ([]*pushGroup, error) {
 	if len(ready) != len(u.pushes) {
 		cause := firstCause(u.pushes)
 		if cause == errReroute {
-			return nil, errAgain
+			return nil, contract.ErrRetry
 		}
 		if cause == pg.ErrHistoryChanged {
 			return nil, cause
 		}
-		return nil, &Rollback{Reason: ReasonDatabase, Text: "cannot push to a queue or partition: " + cause.Error(), Cause: cause}
+		return nil, &contract.Rollback{Reason: contract.ReasonDatabase, Text: "cannot push to a queue or partition: " + cause.Error(), Cause: cause}
 	}
 	return ready, nil
 }
@@ -194,7 +195,7 @@ func (u *txPushes) build(ctx context.Context) error {
 	}
 	for _, g := range ready {
 		if !g.requires.metBy(g.queue) {
-			return errAgain
+			return contract.ErrRetry
 		}
 		p := &part{queue: g.queue, partition: g.partition, groups: []*pushGroup{g}, known: g.check.known, epoch: g.check.epoch}
 		known := u.learned[p.partition.id]
@@ -244,7 +245,7 @@ func (u *txPushes) confirm(ctx context.Context) error {
 		}
 		if versions[p.queue.id] != p.queue.version {
 			u.outdated(p, versions[p.queue.id] == 0)
-			return errAgain
+			return contract.ErrRetry
 		}
 		if !u.options.DropDuplicates {
 			return duplicateRollback(p, p.duplicates[0].record)
@@ -254,7 +255,7 @@ func (u *txPushes) confirm(ctx context.Context) error {
 }
 
 func duplicateRollback(p *part, r *pushRecord) error {
-	return &Rollback{Reason: ReasonDuplicate, Text: fmt.Sprintf("QDUP transactionId %q is already stored in partition %q of queue %q; transaction rolled back",
+	return &contract.Rollback{Reason: contract.ReasonDuplicate, Text: fmt.Sprintf("QDUP transactionId %q is already stored in partition %q of queue %q; transaction rolled back",
 		r.result.TransactionID, p.partition.name, p.queue.name)}
 }
 
@@ -272,13 +273,13 @@ func (u *txPushes) refusedAppend(p *part, a *pg.Appending) error {
 	switch a.Outcome {
 	case pg.Gone:
 		u.outdated(p, true)
-		return errAgain
+		return contract.ErrRetry
 	case pg.Stale:
 		u.outdated(p, false)
-		return errAgain
+		return contract.ErrRetry
 	case pg.Clash:
 	default:
-		return errAgain
+		return contract.ErrRetry
 	}
 	u.tell(p, a)
 	know := &learned{head: a.Base, duplicates: map[segment.Hash][16]byte{}}
@@ -304,7 +305,7 @@ func (u *txPushes) refusedAppend(p *part, a *pg.Appending) error {
 		}
 	}
 	u.learned[p.partition.id] = know
-	return errAgain
+	return contract.ErrRetry
 }
 
 // tell lets the lane know what the append showed of the partition's log, like what its own appends show.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/broker/segment"
 )
@@ -26,7 +27,7 @@ func (svc *commitService) routeWithin(ctx context.Context, q *queue, items []Pus
 	if err := svc.slots.inTurn(ctx, q.activity, func() error { return svc.prepareWithin(ctx, q, format, byKey) }); err != nil {
 		return nil, err
 	}
-	return nil, ErrQueueChanged
+	return nil, contract.ErrQueueChanged
 }
 
 // prepareWithin runs in the queue's turn. It caches the result, so that the callers behind it need not write again.
@@ -111,7 +112,7 @@ func (svc *commitService) placeWithin(ctx context.Context, q *queue, groups []*n
 		g.dedupSince = q.options.SQSDedupSince()
 		if g.partition == nil {
 			svc.catalog.outdated(q)
-			return nil, ErrQueueChanged
+			return nil, contract.ErrQueueChanged
 		}
 		placed[i] = g
 	}

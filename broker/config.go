@@ -9,6 +9,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/filter"
 	"waggle/broker/internal/quota"
 	"waggle/broker/seal"
@@ -84,7 +85,7 @@ const (
 
 func (c *Config) setDefaults() {
 	if c.Hints == nil {
-		c.Hints = noHints{}
+		c.Hints = contract.NoHints{}
 	}
 	if c.Lanes <= 0 {
 		c.Lanes = 2
@@ -128,4 +129,14 @@ type CompiledFilter = filter.Filter
 // empty, and an *InvalidFilterError if one is invalid.
 func CompileFilter(topics []string, expression string) (*CompiledFilter, error) {
 	return filter.Compile(topics, expression)
+}
+
+// ParseOptions reads a stored options document, with defaults for what it lacks.
+func ParseOptions(stored []byte) (Options, error) {
+	return contract.ParseOptions(stored)
+}
+
+// ResolveOptions turns a stored options document into every option that this build knows, with its value.
+func ResolveOptions(stored []byte) (map[string]any, error) {
+	return contract.ResolveOptions(stored)
 }

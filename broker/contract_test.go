@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 )
 
@@ -479,7 +480,7 @@ func TestNamesThatCannotBeStoredFailAlone(t *testing.T) {
 	})
 	require.Equal(t, []PushStatus{Failed, Failed, Failed, Queued}, []PushStatus{r[0].Status, r[1].Status, r[2].Status, r[3].Status})
 	_, err := b.Pop(t.Context(), request("q\x00"))
-	require.ErrorIs(t, err, errName)
+	require.ErrorIs(t, err, contract.ErrName)
 	text := "a\x00b"
 	answer, err := b.Pop(t.Context(), PopRequest{Tenant: DefaultTenant, Discovery: true, Namespace: &text})
 	require.NoError(t, err)

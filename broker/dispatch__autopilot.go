@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"waggle/broker/internal/contract"
 )
 
 // The autopilot chooses how many partitions a pop of a named group takes, where the request did not say. Many sparse
@@ -129,7 +131,7 @@ func (s *readySet) filling(batch, most int) (partitions int) {
 
 // asksPilot says that the call leaves something to the autopilot, in a mode in which it has a say.
 func (c *popCall) asksPilot(mode AutopilotMode) bool {
-	return mode != AutopilotOff && c.req.Autopilot && !c.req.Pinned && !c.req.Discovery && c.req.Group != QueueMode
+	return mode != AutopilotOff && c.req.Autopilot && !c.req.Pinned && !c.req.Discovery && c.req.Group != contract.QueueMode
 }
 
 // steer lets the autopilot choose for the call, right before its claim is made; called with mu held.

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
@@ -114,12 +115,12 @@ func (w *watch) buildFailed(s *readySet, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.crew.context().Err() != nil {
-		err = errClosed
+		err = contract.ErrClosed
 	} else if !errors.Is(err, pg.ErrHistoryChanged) {
 		w.log.Warn("ready set not built",
 			zap.String("code", "WG0418"), zap.String("queue", s.queue.name), zap.Error(err))
 	}
-	w.remove(s, unavailable(err))
+	w.remove(s, contract.ReadFailure(err))
 	s.closeBuilt()
 }
 
@@ -237,7 +238,7 @@ func (w *watch) reloadSet(name namedSet, generation int64, gone bool) {
 		return
 	}
 	if gone {
-		w.remove(s, errGone)
+		w.remove(s, contract.ErrGone)
 		w.mu.Unlock()
 		return
 	}

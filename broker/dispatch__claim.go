@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 	"go.opentelemetry.io/otel/trace"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/tail"
 	"waggle/pg"
@@ -95,5 +96,5 @@ func (o popOutcome) Cached(index int) []*tail.Entry {
 
 // mayHaveClaimed reports whether a claim has committed, or has an unknown outcome.
 func (o popOutcome) mayHaveClaimed() bool {
-	return o.job != nil || errors.Is(o.err, errAnswerLost) || errors.Is(o.err, pg.ErrUnknownOutcome)
+	return o.job != nil || errors.Is(o.err, contract.ErrResponseLost) || errors.Is(o.err, pg.ErrUnknownOutcome)
 }

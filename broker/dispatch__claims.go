@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/wireid"
 	"waggle/pg"
 )
@@ -190,7 +191,7 @@ func (w *watch) ClaimFailed(claim flushClaim, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	pause, contended := w.timing.FailureRetry, pg.Classify(err) == pg.Contended
-	if contended || errors.Is(err, errLate) { // others may have them at once
+	if contended || errors.Is(err, contract.ErrTimeout) { // others may have them at once
 		pause = w.timing.LockedRetry
 	}
 	for _, e := range j.entries {
@@ -199,10 +200,10 @@ func (w *watch) ClaimFailed(claim flushClaim, err error) {
 	}
 	c := j.call
 	c.claiming = false
-	mayHaveConsumed := !j.leased && (errors.Is(err, errAnswerLost) || errors.Is(err, pg.ErrUnknownOutcome))
+	mayHaveConsumed := !j.leased && (errors.Is(err, contract.ErrResponseLost) || errors.Is(err, pg.ErrUnknownOutcome))
 	switch {
-	case errors.Is(err, errClosed), mayHaveConsumed, (!c.req.Wait || c.concluding) && !contended:
-		w.finish(c, popOutcome{err: fmt.Errorf("pop failed: %w", unreachable(err))})
+	case errors.Is(err, contract.ErrClosed), mayHaveConsumed, (!c.req.Wait || c.concluding) && !contended:
+		w.finish(c, popOutcome{err: fmt.Errorf("pop failed: %w", contract.MarkUnreachable(err))})
 	case c.leaving:
 		w.finish(c, popOutcome{err: c.leaveErr})
 	}
@@ -227,7 +228,7 @@ func (w *watch) seed(j *claimJob, entries []*readyEntry) {
 	}
 	w.mu.Lock()
 	if errors.Is(err, pg.ErrNoGroup) {
-		w.remove(j.set, errGone)
+		w.remove(j.set, contract.ErrGone)
 	}
 	if err == nil {
 		entries = slices.DeleteFunc(entries, func(e *readyEntry) bool {
@@ -248,7 +249,7 @@ func (w *watch) vanished(e *readyEntry) bool {
 		for el := l.Front(); el != nil; {
 			c := el.Value.(*popCall)
 			if el = el.Next(); !c.claiming { // else it is of the other one that it claims
-				w.finish(c, popOutcome{err: errGone})
+				w.finish(c, popOutcome{err: contract.ErrGone})
 			}
 		}
 	}
@@ -277,7 +278,7 @@ func (w *watch) refresh(s *readySet) {
 	w.mu.Lock()
 	s.refreshing = false
 	if err == nil && q == nil {
-		w.remove(s, errGone)
+		w.remove(s, contract.ErrGone)
 	}
 	if q != nil {
 		s.configured(q)
@@ -309,7 +310,7 @@ func (w *watch) DropAbandoned(claims []flushClaim) []flushClaim {
 	})
 	w.mu.Unlock()
 	for _, j := range late {
-		w.ClaimFailed(j, errLate)
+		w.ClaimFailed(j, contract.ErrTimeout)
 	}
 	return claims
 }

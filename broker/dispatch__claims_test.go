@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/pg"
 )
@@ -22,7 +23,7 @@ func TestWhatHappensDuringAClaimIsNotForgotten(t *testing.T) {
 		s := w.add(q, "g", pg.Group{ID: 1000})
 		e := s.entry(p)
 		e.mark(5)
-		c := callFor(PopRequest{Batch: 1})
+		c := callFor(contract.PopRequest{Batch: 1})
 		return s, e, w.job(s, c, []*readyEntry{e}, nil)
 	}
 	state := func(e *readyEntry) entryState {
@@ -52,7 +53,7 @@ func TestWhatHappensDuringAClaimIsNotForgotten(t *testing.T) {
 		w.ClaimAnswered(j, []pg.Claiming{c.answer})
 		require.Equal(t, c.want, state(e), name)
 		w.mu.Lock()
-		w.remove(s, errGone)
+		w.remove(s, contract.ErrGone)
 		w.mu.Unlock()
 	}
 }
@@ -69,7 +70,7 @@ func TestALateReleaseHidesNothing(t *testing.T) {
 	w.Appended(q, p, 9, 9, nil)
 	claim := func(last int64) (generation int64) {
 		w.mu.Lock()
-		j := w.job(s, callFor(PopRequest{AutoAck: true}), []*readyEntry{s.entry(p)}, nil)
+		j := w.job(s, callFor(contract.PopRequest{AutoAck: true}), []*readyEntry{s.entry(p)}, nil)
 		w.mu.Unlock()
 		w.ClaimAnswered(j, []pg.Claiming{{Outcome: pg.Claimed, Last: last, Newest: 9}})
 		return j.generation
@@ -86,8 +87,8 @@ func TestALateReleaseHidesNothing(t *testing.T) {
 func TestAPopThatGivesUpAsItsClaimEndsKnowsOfTheClaim(t *testing.T) {
 	t.Parallel()
 	w := idleDispatcher(t)
-	for err, mayHaveClaimed := range map[error]bool{errAnswerLost: true, pg.ErrUnknownOutcome: true, errGone: false} {
-		c := callFor(PopRequest{AutoAck: true})
+	for err, mayHaveClaimed := range map[error]bool{contract.ErrResponseLost: true, pg.ErrUnknownOutcome: true, contract.ErrGone: false} {
+		c := callFor(contract.PopRequest{AutoAck: true})
 		w.finish(c, popOutcome{err: err})
 		w.abandon(c)
 		require.Equal(t, mayHaveClaimed, c.abandonedClaim, err)

@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/tail"
 	"waggle/broker/wireid"
@@ -366,7 +367,7 @@ func (w *watch) readRate(s *readySet, gap time.Duration) {
 
 	w.mu.Lock()
 	if errors.Is(err, pg.ErrNoGroup) {
-		w.remove(s, errGone)
+		w.remove(s, contract.ErrGone)
 	}
 	s.throttle = throttle{allowance: allowance.Messages, readAt: began, emptyUntil: time.Now().Add(allowance.Wait)}
 	if allowance.Wait > 0 {

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/tail"
@@ -25,7 +26,7 @@ type dispatchConfig struct {
 	// Objects reads tiered bodies. It may be nil.
 	Objects *objectread.Reader
 	// Hints notifies the peers.
-	Hints Hints
+	Hints contract.Hints
 	// Tasks runs background work.
 	Tasks *crew
 	// Slots bounds the use of connections.
@@ -74,7 +75,7 @@ type watch struct {
 	db          *pg.DB
 	log         *zap.Logger
 	objects     *objectread.Reader
-	hints       Hints
+	hints       contract.Hints
 	crew        *crew
 	slots       *slots
 	clock       *clock

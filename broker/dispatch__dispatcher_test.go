@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 )
 
@@ -16,12 +17,12 @@ func idleDispatcher(t testing.TB) *watch { return dispatcherOn(newIdleFixture(t)
 // dispatcherOn returns a dispatcher that is not started, so it neither polls nor submits claims.
 func dispatcherOn(base *baseFixture) *watch {
 	return newDispatchComponent(dispatchConfig{
-		DB: base.DB, Logger: zap.NewNop(), Hints: noHints{}, Tasks: base.Tasks, Clock: base.Clock,
+		DB: base.DB, Logger: zap.NewNop(), Hints: contract.NoHints{}, Tasks: base.Tasks, Clock: base.Clock,
 		Catalog: base.Catalog, Segments: base.Segments, AnswerBytes: 1, Timing: defaultDispatchTiming(),
 	})
 }
 
-func callFor(req PopRequest) *popCall {
+func callFor(req contract.PopRequest) *popCall {
 	return newPopCall(popRequest{PopRequest: req}, time.Now(), nil)
 }
 
@@ -31,10 +32,10 @@ func TestARoundsNewsConcernOnlyTheirPartition(t *testing.T) {
 	w.hasMesh = true
 	w.took(1) // no claim is made without room for its response
 	s := w.addSet(0)
-	s.messages = newMessageSet(PerKey)
+	s.messages = newMessageSet(contract.PerKey)
 	for id, name := range []string{"a", "b"} {
 		s.entry(&partition{id: int64(id), name: name})
-		w.park(callFor(PopRequest{Pinned: true, Partition: name}), []*readySet{s})
+		w.park(callFor(contract.PopRequest{Pinned: true, Partition: name}), []*readySet{s})
 	}
 
 	w.serveAfterRound(&delivery.Event{Group: &delivery.Group{GroupRef: s.groupRef()}, Ready: []int64{0}})

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/filter"
 	"waggle/pg"
 )
@@ -76,13 +77,13 @@ func (w *watch) filterOf(ctx context.Context, j *claimJob) (*filter.Filter, erro
 	defer cancel()
 	group, found, err := w.db.FindGroup(ctx, j.queue.id, j.set.name)
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	}
 	if !found || group.ID != j.set.key.group {
-		return nil, errAgain
+		return nil, contract.ErrRetry
 	}
 
-	compiled, err := filter.Compile(decodeTopics(group.Settings.Topics), group.Settings.Filter)
+	compiled, err := filter.Compile(contract.DecodeTopics(group.Settings.Topics), group.Settings.Filter)
 	if err != nil {
 		return nil, fmt.Errorf("stored filter of group %q: %s", j.set.name, err.Error())
 	}
@@ -92,12 +93,12 @@ func (w *watch) filterOf(ctx context.Context, j *claimJob) (*filter.Filter, erro
 
 // FilterVersion returns a text that changes with the filter of a pop's group. It is a hint from the caches that the pop
 // has used. It is empty without a filter, and for destinations, which check their filters themselves.
-func (w *watch) FilterVersion(req *PopRequest) string {
+func (w *watch) FilterVersion(req *contract.PopRequest) string {
 	q := w.catalog.cached(queueKey{req.Tenant, req.Queue})
-	if q == nil || strings.HasPrefix(req.Group, DestinationGroup) {
+	if q == nil || strings.HasPrefix(req.Group, contract.DestinationGroup) {
 		return ""
 	}
-	set := w.findRegistered(q, cmp.Or(req.Group, QueueMode))
+	set := w.findRegistered(q, cmp.Or(req.Group, contract.QueueMode))
 	if set == nil {
 		return ""
 	}

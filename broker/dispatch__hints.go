@@ -5,11 +5,12 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
 // HandlePushWake is HandleWake for all consumers but the groups in Claimed.
-func (w *watch) HandlePushWake(wake PushWake) {
+func (w *watch) HandlePushWake(wake contract.PushWake) {
 	if wake.Trace != nil && w.spans != nil {
 		defer w.spans.woken(w.crew.context(), wake).End()
 	}

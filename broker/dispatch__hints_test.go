@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/contract"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg"
 	"waggle/pg/pgtest"
@@ -56,7 +57,7 @@ func (c *crowd) hold(key queueKey, id int64) {
 	c.catalog.storePartition(0, pg.Partition{ID: id, Queue: id, Name: "p"})
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.add(q, QueueMode, pg.Group{ID: id})
+	c.add(q, contract.QueueMode, pg.Group{ID: id})
 }
 
 // reached counts the ready sets that hints have reached since the last call.
@@ -191,7 +192,7 @@ func TestAHintWithoutATenantAsksTheDatabaseOnce(t *testing.T) {
 		peer.CreatePartition(t, key, "new")
 		q, err := b.catalog.find(t.Context(), key)
 		require.NoError(t, err)
-		b.add(q, QueueMode, pg.Group{ID: 1})
+		b.add(q, contract.QueueMode, pg.Group{ID: 1})
 		keys = append(keys, partitionKey{q.id, "new"})
 	}
 	for range maxUnknown - 1 {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
 	"waggle/pg"
@@ -29,7 +30,7 @@ const (
 // messageSet extends a ready set for key and message delivery. It is guarded by watch.mu. Its sequence numbers are
 // those of watch.seq.
 type messageSet struct {
-	mode Delivery
+	mode contract.Delivery
 	feed *delivery.Feed
 
 	// news is when messages last may have become available in any partition. stale asks the next dispatch to renew it.
@@ -74,7 +75,7 @@ type messageClaim struct {
 	claimed delivery.Claimed
 }
 
-func newMessageSet(mode Delivery) *messageSet {
+func newMessageSet(mode contract.Delivery) *messageSet {
 	return &messageSet{
 		mode: mode, feed: delivery.NewFeed(), lists: map[string]listState{}, changed: map[string]struct{}{},
 		news: 1, otherNews: 1,
@@ -113,7 +114,7 @@ func (m *messageSet) askedAt(c *popCall) uint64 {
 }
 
 // serves reports whether the set exists and has the mode. A set's mode never changes.
-func (s *readySet) serves(mode Delivery) bool { return s != nil && s.Mode() == mode }
+func (s *readySet) serves(mode contract.Delivery) bool { return s != nil && s.Mode() == mode }
 
 func (c *popCall) listName() string {
 	if c.req.Pinned {
@@ -274,7 +275,7 @@ func (w *watch) messageJob(s *readySet, c *popCall, pinned *partition) *claimJob
 	w.seq++
 
 	claim := delivery.Claim{
-		Feed: s.messages.feed, Keyed: s.messages.mode == PerKey, Lease: wireid.GroupLease(s.key.group),
+		Feed: s.messages.feed, Keyed: s.messages.mode == contract.PerKey, Lease: wireid.GroupLease(s.key.group),
 		LeaseTime: time.Duration(min(c.req.LeaseSeconds, math.MaxInt32)) * time.Second,
 		Batch:     c.req.Batch, PerKey: max(c.req.PerKey, 1), MaxBytes: maxPopBytes, AutoAck: c.req.AutoAck,
 		Abandoned: &c.gone, Arrived: c.arrived, Deadline: c.downloadDeadline(w.timing), WaitsOnce: len(c.places) > 1,
@@ -339,7 +340,7 @@ func (w *watch) messageClaimEnded(j *claimJob, err error) (unwanted bool) {
 		exhausted = claimed.Drained
 		w.finish(c, popOutcome{job: j})
 	case claimed.AtLimit && c.req.sqs != nil && !c.req.Wait:
-		w.finish(c, popOutcome{err: ErrInFlightLimit})
+		w.finish(c, popOutcome{err: contract.ErrInFlightLimit})
 	case claimed.Incomplete && claimed.Skipping && c.concluding && time.Since(c.arrived) > w.timing.Scan:
 		w.finish(c, popOutcome{})
 	default:
@@ -381,16 +382,16 @@ func (w *watch) messageClaimFailed(j *claimJob, err error) {
 	_, unreadable := errors.AsType[*delivery.UnreadableError](err)
 	switch {
 	case errors.Is(err, pg.ErrNoGroup), errors.Is(err, delivery.ErrModeChanged):
-		w.remove(j.set, errGone)
+		w.remove(j.set, contract.ErrGone)
 		return
 	case errors.Is(err, delivery.ErrOptionsChanged):
-		w.finish(c, popOutcome{err: ErrQueueChanged})
+		w.finish(c, popOutcome{err: contract.ErrQueueChanged})
 		return
 	case unreadable:
 		w.finish(c, popOutcome{err: w.codec.unreadable(j.queue, err)})
 		return
-	case errors.Is(err, errClosed), !c.req.Wait, c.concluding, !j.leased && errors.Is(err, pg.ErrUnknownOutcome):
-		w.finish(c, popOutcome{err: fmt.Errorf("pop failed: %w", unreachable(err))})
+	case errors.Is(err, contract.ErrClosed), !c.req.Wait, c.concluding, !j.leased && errors.Is(err, pg.ErrUnknownOutcome):
+		w.finish(c, popOutcome{err: fmt.Errorf("pop failed: %w", contract.MarkUnreachable(err))})
 	}
 
 	j.set.messages.retryAt = time.Now().Add(w.timing.FailureRetry)

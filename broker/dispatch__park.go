@@ -10,6 +10,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"waggle/broker/internal/contract"
 	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
@@ -65,8 +66,8 @@ type parkedAt struct {
 }
 
 var (
-	// errLateAutoAck is errLate for a call that may have consumed messages.
-	errLateAutoAck = fmt.Errorf("%w: %w", errLate, pg.ErrUnknownOutcome)
+	// errLateAutoAck is contract.ErrTimeout for a call that may have consumed messages.
+	errLateAutoAck = fmt.Errorf("%w: %w", contract.ErrTimeout, pg.ErrUnknownOutcome)
 )
 
 // newPopCall copies the request for one attempt. arrived is when the pop's first attempt began, and span may be nil.
@@ -157,7 +158,7 @@ func (w *watch) finish(c *popCall, outcome popOutcome) {
 	if c.finished {
 		return
 	}
-	if errors.Is(outcome.err, errClosed) && c.req.Wait {
+	if errors.Is(outcome.err, contract.ErrClosed) && c.req.Wait {
 		outcome.err = nil // its client asks again, elsewhere
 	}
 	c.finished = true
@@ -169,7 +170,7 @@ func (w *watch) finish(c *popCall, outcome popOutcome) {
 // messages of that claim cannot be given back. It is called with mu held.
 func (w *watch) interrupt(c *popCall, err error) {
 	// The queue can be created again before the pop begins again. A discovery expects new queues from its start.
-	if errors.Is(err, errGone) && !c.req.Discovery {
+	if errors.Is(err, contract.ErrGone) && !c.req.Discovery {
 		c.displaced = true
 		c.lost = max(c.lost, c.places[0].set.key.queue)
 		w.expecting[c] = struct{}{}
@@ -193,7 +194,7 @@ func (w *watch) serve(ctx context.Context, c *popCall, sets []*readySet, deadlin
 	for _, s := range sets {
 		if s.gone {
 			w.mu.Unlock()
-			return popOutcome{}, errGone
+			return popOutcome{}, contract.ErrGone
 		}
 		s.used = time.Now()
 	}
@@ -219,12 +220,12 @@ func (w *watch) serve(ctx context.Context, c *popCall, sets []*readySet, deadlin
 		}
 		patience = time.Now().Add(w.timing.Grace)
 	}
-	ctx, cancel := context.WithDeadlineCause(ctx, patience, errLate)
+	ctx, cancel := context.WithDeadlineCause(ctx, patience, contract.ErrTimeout)
 	defer cancel()
 	outcome, err := w.conclude(ctx, c, sets)
-	if err != nil && errors.Is(context.Cause(ctx), errLate) {
+	if err != nil && errors.Is(context.Cause(ctx), contract.ErrTimeout) {
 		mayHaveClaimed := c.abandonedClaim || outcome.mayHaveClaimed()
-		err = Unavailable(errLate)
+		err = contract.Unavailable(contract.ErrTimeout)
 		if c.req.AutoAck && mayHaveClaimed {
 			err = errLateAutoAck
 		}
@@ -250,7 +251,7 @@ func (w *watch) waitUntil(ctx context.Context, c *popCall, deadline time.Time) (
 // cancel ends a call whose context has ended. An autoAck claim that was already sent cannot be given back, so the call
 // waits for it and returns its messages: the caller may still be able to deliver them.
 func (w *watch) cancel(ctx context.Context, c *popCall) (popOutcome, error) {
-	if !c.req.AutoAck || errors.Is(context.Cause(ctx), errLate) {
+	if !c.req.AutoAck || errors.Is(context.Cause(ctx), contract.ErrTimeout) {
 		return w.abandon(c), ctx.Err()
 	}
 

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/delivery/store"
 	"waggle/pg"
@@ -331,7 +332,7 @@ func (w *watch) seen(generations map[int64]int64, asked map[int64]bool, doubt bo
 		case !asked[s.key.group]:
 			continue // made meanwhile
 		case !there:
-			w.remove(s, errGone)
+			w.remove(s, contract.ErrGone)
 			continue
 		case generation != s.group.Generation || doubt:
 			s.group.Generation = generation
@@ -339,7 +340,7 @@ func (w *watch) seen(generations map[int64]int64, asked map[int64]bool, doubt bo
 				rebuild = append(rebuild, s)
 			}
 		case waiters == 0 && now.Sub(s.used) > w.timing.IdleSetAge:
-			w.remove(s, errGone)
+			w.remove(s, contract.ErrGone)
 			continue
 		}
 		s.reviveExpired(now)
@@ -364,7 +365,7 @@ func (w *watch) setList() []*readySet {
 func (w *watch) failLookers(err error, began time.Time) {
 	fail := func(c *popCall) {
 		if c.concluding && !c.claiming && c.arrived.Before(began) {
-			w.finish(c, popOutcome{err: Unavailable(err)})
+			w.finish(c, popOutcome{err: contract.Unavailable(err)})
 		}
 	}
 	for _, s := range w.sets {
@@ -385,10 +386,10 @@ func (w *watch) endLooks() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, s := range slices.Collect(maps.Values(w.sets)) {
-		w.remove(s, errClosed)
+		w.remove(s, contract.ErrClosed)
 	}
 	for c := range w.discoveries {
-		w.finish(c, popOutcome{err: errClosed})
+		w.finish(c, popOutcome{err: contract.ErrClosed})
 	}
 	if w.pending != nil {
 		close(w.pending.done)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/internal/lib/chans"
 	"waggle/pg"
 )
@@ -127,9 +128,9 @@ func (s *readySet) GroupID() int64 { return s.key.group }
 func (s *readySet) Name() string { return s.name }
 
 // Mode returns the group's delivery mode. It never changes: a group with a new mode gets a new set.
-func (s *readySet) Mode() Delivery {
+func (s *readySet) Mode() contract.Delivery {
 	if s.messages == nil {
-		return PerPartition
+		return contract.PerPartition
 	}
 	return s.messages.mode
 }

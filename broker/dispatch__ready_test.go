@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
@@ -16,7 +17,7 @@ import (
 func (w *watch) addSet(age time.Duration) *readySet {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	s := w.add(&queue{queueKey: queueKey{DefaultTenant, "q"}, id: 1}, QueueMode, pg.Group{ID: 1, Registered: true})
+	s := w.add(&queue{queueKey: queueKey{contract.DefaultTenant, "q"}, id: 1}, contract.QueueMode, pg.Group{ID: 1, Registered: true})
 	s.made = time.Now().Add(-age)
 	return s
 }
@@ -66,7 +67,7 @@ func TestACallThatNeedsAllOfAQueueEndsTheRests(t *testing.T) {
 	s.entry(&partition{id: 1}).become(leased)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := b.conclude(ctx, callFor(PopRequest{Batch: 200, Partitions: 1}), []*readySet{s})
+	_, err := b.conclude(ctx, callFor(contract.PopRequest{Batch: 200, Partitions: 1}), []*readySet{s})
 	require.ErrorIs(t, err, context.Canceled)
 
 	var rested atomic.Bool
@@ -98,7 +99,7 @@ func TestTheFirstPopOfAGroupWaitsForAPage(t *testing.T) {
 	b := idleDispatcher(t)
 	s := b.addSet(-time.Hour) // the wait for the page does not run out
 	s.entry(&partition{id: 1, queue: s.queue.id, name: "p"}).mark(0)
-	b.park(callFor(PopRequest{Batch: 200, Partitions: 1}), []*readySet{s})
+	b.park(callFor(contract.PopRequest{Batch: 200, Partitions: 1}), []*readySet{s})
 	require.Empty(t, b.dispatch(s))
 	s.paged = true
 	require.Len(t, b.dispatch(s), 1)
@@ -108,8 +109,8 @@ func TestTheFirstPopOfAGroupWaitsForAPage(t *testing.T) {
 func TestAGroupWaitsForThePartitionThatItNames(t *testing.T) {
 	t.Parallel()
 	b := idleDispatcher(t)
-	q := &queue{id: 1, queueKey: queueKey{DefaultTenant, "q"}, made: time.Now()}
-	req := popRequest{PopRequest: PopRequest{Tenant: DefaultTenant, Queue: "q"}}
+	q := &queue{id: 1, queueKey: queueKey{contract.DefaultTenant, "q"}, made: time.Now()}
+	req := popRequest{PopRequest: contract.PopRequest{Tenant: contract.DefaultTenant, Queue: "q"}}
 	req.Group, req.Pinned, req.Partition = "g", true, "p"
 	b.expect(&req, newPopCall(req, time.Now(), nil))
 	for partition, expected := range map[string]bool{"p": true, "other": false, "": true} {
@@ -120,7 +121,7 @@ func TestAGroupWaitsForThePartitionThatItNames(t *testing.T) {
 func TestAppendsAndWakesReachWaitingFetchesWithoutAPoll(t *testing.T) {
 	t.Parallel()
 	b := idleDispatcher(t)
-	key := queueKey{DefaultTenant, "q"}
+	key := queueKey{contract.DefaultTenant, "q"}
 	subscription := b.logs.Subscribe([]pg.LogName{{Tenant: key.tenant, Queue: key.name, Partition: "0"}})
 
 	b.Appended(&queue{queueKey: key}, &partition{name: "0"}, 0, 0, nil)

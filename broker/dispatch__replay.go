@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
@@ -128,7 +129,7 @@ func (w *watch) dueReplays(ctx context.Context, attempt *replayClaim) ([]*partit
 		Queue: s.key.queue, Group: s.key.group, GroupName: s.name, Partitions: attempt.partitions, Lease: attempt.lease,
 	})
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	}
 	if !pending {
 		w.clearReplayFlag(s, attempt.queue)
@@ -136,7 +137,7 @@ func (w *watch) dueReplays(ctx context.Context, attempt *replayClaim) ([]*partit
 
 	partitions, err := w.catalog.partitionsByID(ctx, ids)
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	}
 	var due []*partition
 	for _, id := range ids {

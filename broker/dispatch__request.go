@@ -7,12 +7,13 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 )
 
 // popRequest is a pop with the state that lasts over all its attempts.
 type popRequest struct {
-	PopRequest
+	contract.PopRequest
 	sqs        *receiveTerms
 	parked     chan struct{}
 	registerBy time.Time
@@ -31,7 +32,7 @@ type receiveTerms struct {
 	MaxReceives int
 }
 
-func (r *popRequest) mode() Delivery { return cmp.Or(r.Delivery, PerPartition) }
+func (r *popRequest) mode() contract.Delivery { return cmp.Or(r.Delivery, contract.PerPartition) }
 
 func (r *popRequest) conflates() bool { return r.Conflation != nil && *r.Conflation }
 

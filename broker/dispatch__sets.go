@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/internal/lib/chans"
 	"waggle/pg"
@@ -65,15 +66,15 @@ func (s *readySet) configured(q *queue) {
 }
 
 // open returns the set of the queue's group, making it. A registered group's set is filled in the background.
-// It returns errGone for a queue of a past history.
+// It returns contract.ErrGone for a queue of a past history.
 func (w *watch) open(q *queue, name string, group pg.Group) (*readySet, error) {
 	w.mu.Lock()
 	if !w.db.IsCurrent(q.history) {
 		w.mu.Unlock()
-		return nil, errGone
+		return nil, contract.ErrGone
 	}
 	s := w.sets[setKey{q.id, group.ID}]
-	fresh := s == nil || s.messages != nil && s.messages.mode != Delivery(group.Settings.Delivery)
+	fresh := s == nil || s.messages != nil && s.messages.mode != contract.Delivery(group.Settings.Delivery)
 	switch {
 	case fresh:
 		s = w.add(q, name, group)
@@ -86,7 +87,7 @@ func (w *watch) open(q *queue, name string, group pg.Group) (*readySet, error) {
 	w.mu.Unlock()
 	if fresh && group.Registered {
 		if !w.crew.spawn(func() { w.build(s) }) {
-			w.buildFailed(s, errClosed)
+			w.buildFailed(s, contract.ErrClosed)
 		}
 		time.AfterFunc(w.timing.FirstPageWait, func() {
 			w.mu.Lock()
@@ -113,12 +114,12 @@ func (w *watch) contextOf(s *readySet, timeout time.Duration) (context.Context, 
 // add is called with mu held.
 func (w *watch) add(q *queue, name string, group pg.Group) *readySet {
 	if old := w.named[namedSet{q.id, name}]; old != nil {
-		w.remove(old, errGone) // the group was deleted and made anew
+		w.remove(old, contract.ErrGone) // the group was deleted and made anew
 	}
 	w.interested(q.queueKey)
 	s := newReadySet(q, name, group, w.timing)
 	if pg.TracksMessages(group.ID) {
-		s.messages = newMessageSet(Delivery(group.Settings.Delivery))
+		s.messages = newMessageSet(contract.Delivery(group.Settings.Delivery))
 	}
 	w.sets[s.key] = s
 	w.byQueue[q.id] = append(w.byQueue[q.id], s)
@@ -175,7 +176,7 @@ func (w *watch) forget() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, s := range slices.Collect(maps.Values(w.sets)) {
-		w.remove(s, errGone)
+		w.remove(s, contract.ErrGone)
 	}
 	w.newest = 0
 }
@@ -185,7 +186,7 @@ func (w *watch) queueGone(id int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, s := range slices.Clone(w.byQueue[id]) {
-		w.remove(s, errGone)
+		w.remove(s, contract.ErrGone)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/google/uuid"
+
+	"waggle/broker/internal/contract"
 )
 
 // leaseMemory knows what this broker handed out under which lease, so that acks need not look their offsets up. It
@@ -21,7 +23,7 @@ type leaseMemory struct {
 
 type heldLease struct {
 	id       uuid.UUID
-	consumer Consumer
+	consumer contract.Consumer
 	parts    []heldPart
 	element  *list.Element
 }
@@ -70,7 +72,7 @@ func (h *heldLease) cost() int {
 	return n
 }
 
-func (m *leaseMemory) add(id uuid.UUID, consumer Consumer, parts []heldPart) {
+func (m *leaseMemory) add(id uuid.UUID, consumer contract.Consumer, parts []heldPart) {
 	h := &heldLease{id: id, consumer: consumer, parts: slices.Clone(parts)}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -166,7 +168,7 @@ func (m *leaseMemory) holding(leases iter.Seq[uuid.UUID]) map[leasedPlace][]uuid
 // leaseHolder says who received a lease.
 type leaseHolder struct {
 	// Consumer sent the pop.
-	Consumer Consumer
+	Consumer contract.Consumer
 	// Queue has the leased messages.
 	Queue *queue
 	// Group is the name of the consumer group.

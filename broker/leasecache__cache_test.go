@@ -6,6 +6,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
+
+	"waggle/broker/internal/contract"
 )
 
 func TestLeaseMemory(t *testing.T) {
@@ -13,7 +15,7 @@ func TestLeaseMemory(t *testing.T) {
 	id := uuid.New()
 	p := &partition{id: 3}
 	m := newLeaseMemory(10_000, metricFactory{})
-	m.add(id, Consumer{}, []heldPart{{partition: p, groupName: "g", cursor: 1, low: -1}, {partition: &partition{id: 4}, groupName: "g", cursor: 2}})
+	m.add(id, contract.Consumer{}, []heldPart{{partition: p, groupName: "g", cursor: 1, low: -1}, {partition: &partition{id: 4}, groupName: "g", cursor: 2}})
 	held, ok := m.find(id, 3, "g")
 	require.True(t, ok)
 	require.Equal(t, int64(-1), held.low)
@@ -31,7 +33,7 @@ func TestLeaseMemory(t *testing.T) {
 	bytes, leases := m.stats()
 	require.Equal(t, []int{0, 0}, []int{bytes, leases})
 	for range 1000 {
-		m.add(uuid.New(), Consumer{UserAgent: strings.Repeat("x", 900)}, []heldPart{{partition: p, ids: make([]byte, 100)}})
+		m.add(uuid.New(), contract.Consumer{UserAgent: strings.Repeat("x", 900)}, []heldPart{{partition: p, ids: make([]byte, 100)}})
 	}
 	bytes, leases = m.stats()
 	require.LessOrEqual(t, bytes, 10_000)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/internal/domain/audit"
 	"waggle/pg"
@@ -48,7 +49,7 @@ func auditedSettings(row pg.Queue) audit.Values {
 	settings := parsed.Echo()
 	settings["namespace"] = row.Namespace
 	settings["task"] = row.Task
-	settings[TopicReplicasKey] = parsed.TopicReplicas()
+	settings[contract.TopicReplicasKey] = parsed.TopicReplicas()
 
 	for prefix, object := range map[string]string{"kafka.": parsed.TopicSettings(), "sqs.": parsed.SQS()} {
 		var members audit.Values

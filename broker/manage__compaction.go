@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/tail"
 	"waggle/internal/storage/migration"
 	"waggle/pg"
@@ -24,7 +25,7 @@ func (svc *manageService) admitCompaction(ctx context.Context, sent map[string]a
 
 	err := svc.db.RequireStep(ctx, migration.Compaction)
 	if errors.Is(err, pg.ErrNotFinalized) {
-		return optionNotFinalizedError("compaction")
+		return contract.NotFinalizedError("compaction")
 	}
 	return err
 }

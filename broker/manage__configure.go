@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
@@ -16,15 +17,15 @@ import (
 func (svc *manageService) Configure(ctx context.Context, req ConfigureRequest) (ConfigureAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
-	if !storableName(req.Queue) {
-		return ConfigureAnswer{}, errName
+	if !contract.ValidName(req.Queue) {
+		return ConfigureAnswer{}, contract.ErrName
 	}
 	if err := svc.admitOptions(ctx, req.Options); err != nil {
-		return ConfigureAnswer{}, unreachable(err)
+		return ConfigureAnswer{}, contract.MarkUnreachable(err)
 	}
 	key := queueKey{req.Tenant, req.Queue}
 	if err := svc.admitConfigured(ctx, key); err != nil {
-		return ConfigureAnswer{}, unreachable(err)
+		return ConfigureAnswer{}, contract.MarkUnreachable(err)
 	}
 	ctx = pg.OneHistory(ctx)
 	fresh := newQueue(key)
@@ -33,31 +34,31 @@ func (svc *manageService) Configure(ctx context.Context, req ConfigureRequest) (
 	var before []byte
 	row, err := svc.writeQueue(ctx, fresh, func(tx pg.ConfigureTx, stored pg.Queue, created bool) (pg.Queue, error) {
 		if req.CreateOnly && !created {
-			return stored, ErrQueueExists
+			return stored, contract.ErrQueueExists
 		}
 		if req.IfVersion != 0 && (created || stored.Version != req.IfVersion) {
-			return stored, ErrVersionConflict
+			return stored, contract.ErrVersionConflict
 		}
 		if req.Replace {
 			stored.Namespace, stored.Task = "", ""
 		}
 		if req.Namespace != nil {
-			stored.Namespace = storableText(*req.Namespace)
+			stored.Namespace = contract.CleanText(*req.Namespace)
 		}
 		if req.Task != nil {
-			stored.Task = storableText(*req.Task)
+			stored.Task = contract.CleanText(*req.Task)
 		}
 		before = stored.Options
 		var err error
 		sent := svc.catalog.Defaults().For(req.Options, created, req.Replace)
-		stored.Options, ignored, err = mergeOptions(stored.Options, created, req.Replace, sent)
+		stored.Options, ignored, err = contract.MergeOptions(stored.Options, created, req.Replace, sent)
 		if err != nil {
 			return stored, err
 		}
 		return stored, checkKeyPartitions(ctx, tx, before, stored.Options)
 	})
 	if err != nil {
-		return ConfigureAnswer{}, unreachable(err)
+		return ConfigureAnswer{}, contract.MarkUnreachable(err)
 	}
 	q := svc.catalog.Replace(pg.HistoryOf(ctx), row)
 	svc.watch.QueueChanged(key, row.Version)
@@ -80,7 +81,7 @@ func (svc *manageService) admitConfigured(ctx context.Context, key queueKey) err
 // what comes then locks the queue, its partitions and their cursors: a failure leaves the queue, with fewer of them.
 func (svc *manageService) DeleteQueue(ctx context.Context, tenant uuid.UUID, name string) (existed bool, err error) {
 	ctx = pg.OneHistory(ctx)
-	if !storableName(name) {
+	if !contract.ValidName(name) {
 		return false, nil
 	}
 	row, err := svc.currentRow(ctx, pg.QueueName{Tenant: tenant, Name: name})
@@ -99,7 +100,7 @@ func (svc *manageService) deleteQueue(ctx context.Context, tenant uuid.UUID, nam
 	defer cancel()
 	id, err := svc.db.DeleteQueueRow(ctx, pg.QueueName{Tenant: tenant, Name: name}, only)
 	if err != nil {
-		return false, unreachable(err)
+		return false, contract.MarkUnreachable(err)
 	}
 	svc.catalog.invalidate(queueKey{tenant, name})
 	if id == 0 {

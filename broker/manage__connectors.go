@@ -6,13 +6,14 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
 // replayQueue returns where a dead letter is replayed to. That of a destination goes to its retry queue, which no other group consumes.
 func (svc *manageService) replayQueue(ctx context.Context, tenant uuid.UUID, letter *pg.ListedDeadLetter) (string, error) {
 	suffix := ".retry." + letter.Group
-	if !strings.HasPrefix(letter.Group, DestinationGroup) || strings.HasSuffix(letter.Queue, suffix) {
+	if !strings.HasPrefix(letter.Group, contract.DestinationGroup) || strings.HasSuffix(letter.Queue, suffix) {
 		return letter.Queue, nil
 	}
 	// Only a running destination creates that queue. An ordinary group with such a name keeps the ordinary replay.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/internal/domain/audit"
 	"waggle/pg"
 )
@@ -28,19 +29,19 @@ func (svc *manageService) DeleteMessage(ctx context.Context, tenant uuid.UUID, p
 	if err != nil {
 		message = uuid.Nil
 	}
-	letters, err = svc.db.DeleteBuried(ctx, tenant, partition, storableText(transactionID), message)
-	return letters, unreachable(err)
+	letters, err = svc.db.DeleteBuried(ctx, tenant, partition, contract.CleanText(transactionID), message)
+	return letters, contract.MarkUnreachable(err)
 }
 
 // DeleteDeadLetters removes the dead letters of a queue, of one group where it is given, and counts them. It is done in
 // batches: what a failure leaves is there for the next call.
 func (svc *manageService) DeleteDeadLetters(ctx context.Context, tenant uuid.UUID, queue string, group *string) (letters int64, err error) {
 	ctx = pg.OneHistory(ctx)
-	if !storableName(queue) {
+	if !contract.ValidName(queue) {
 		return 0, nil
 	}
 	if group != nil {
-		text := storableText(*group)
+		text := contract.CleanText(*group)
 		group = &text
 	}
 
@@ -63,7 +64,7 @@ func (svc *manageService) currentRow(ctx context.Context, name pg.QueueName) (in
 
 	rows, err := svc.db.FindQueues(ctx, []pg.QueueName{name})
 	if err != nil || len(rows) == 0 {
-		return noRow, unreachable(err)
+		return noRow, contract.MarkUnreachable(err)
 	}
 	return rows[0].ID, nil
 }
@@ -82,7 +83,7 @@ func (svc *manageService) deleteDeadLetters(ctx context.Context, name pg.QueueNa
 		n, err := svc.db.DeleteDeadLettersOfRow(ctx, name, row, group, deadLetterBatch)
 		letters += n
 		if err != nil || n < deadLetterBatch {
-			return letters, unreachable(err)
+			return letters, contract.MarkUnreachable(err)
 		}
 	}
 }

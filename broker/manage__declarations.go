@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/pg"
 )
@@ -48,7 +49,7 @@ func (svc *manageService) DeclaredQueues(ctx context.Context, tenant uuid.UUID, 
 	defer cancel()
 	rows, err := svc.db.QueuesAfter(ctx, pg.QueueName{Tenant: tenant, Name: after}, limit)
 	if err != nil {
-		return nil, unreachable(err)
+		return nil, contract.MarkUnreachable(err)
 	}
 
 	builtIn := declaredQueue(newConfigured(nil)).Options
@@ -65,7 +66,7 @@ func (svc *manageService) DeclaredQueues(ctx context.Context, tenant uuid.UUID, 
 
 // newConfigured returns the row that Configure creates for a request without options.
 func newConfigured(defaults options.Defaults) pg.Queue {
-	document, _, _ := mergeOptions([]byte("{}"), true, false, defaults) // ParseQueueDefaults has checked them
+	document, _, _ := contract.MergeOptions([]byte("{}"), true, false, defaults) // ParseQueueDefaults has checked them
 	return pg.Queue{Options: document}
 }
 
@@ -77,7 +78,7 @@ func (svc *manageService) PreviewQueue(ctx context.Context, req ConfigureRequest
 	defer cancel()
 	found, err := svc.db.FindQueues(ctx, []pg.QueueName{{Tenant: req.Tenant, Name: req.Queue}})
 	if err != nil {
-		return before, after, unreachable(err)
+		return before, after, contract.MarkUnreachable(err)
 	}
 
 	row := newConfigured(svc.catalog.DefaultsFor(req.Options))
@@ -94,9 +95,9 @@ func (svc *manageService) PreviewQueue(ctx context.Context, req ConfigureRequest
 	}
 	if len(found) == 0 {
 		sent := svc.catalog.DefaultsFor(req.Options).Under(req.Options)
-		row.Options, _, err = mergeOptions([]byte("{}"), true, false, sent)
+		row.Options, _, err = contract.MergeOptions([]byte("{}"), true, false, sent)
 	} else {
-		row.Options, _, err = mergeOptions(row.Options, false, false, req.Options)
+		row.Options, _, err = contract.MergeOptions(row.Options, false, false, req.Options)
 	}
 	if err != nil {
 		return before, after, err
@@ -114,7 +115,7 @@ func (svc *manageService) PreviewQueue(ctx context.Context, req ConfigureRequest
 	case before.Options["keyPartitions"] != after.Options["keyPartitions"]:
 		err = svc.tryKeyPartitions(ctx, queueKey{req.Tenant, req.Queue}, row.Options)
 	}
-	return before, after, unreachable(err)
+	return before, after, contract.MarkUnreachable(err)
 }
 
 // admitPreviewed checks each option that changes alone, so that an error can name it.
@@ -124,12 +125,12 @@ func (svc *manageService) admitPreviewed(ctx context.Context, sent map[string]an
 			continue
 		}
 		if name == "encryptionEnabled" && sent[name] == true && !svc.keys.CanSeal() {
-			return invalidSetting(name, "would fail every push, because this broker has no --encryption-keys-file")
+			return contract.InvalidSetting(name, "would fail every push, because this broker has no --encryption-keys-file")
 		}
 
 		err := svc.admitOptions(ctx, map[string]any{name: sent[name]})
-		if errors.Is(err, ErrNotFinalized) || errors.As(err, new(*OptionNotKnownError)) {
-			return &InvalidOptionError{Invalid: []string{name}, Reason: err.Error()}
+		if errors.Is(err, contract.ErrNotFinalized) || errors.As(err, new(*contract.OptionNotKnownError)) {
+			return &contract.InvalidOptionError{Invalid: []string{name}, Reason: err.Error()}
 		}
 		if err != nil {
 			return err
@@ -179,9 +180,9 @@ func (svc *manageService) DeclaredGroups(ctx context.Context, tenant uuid.UUID, 
 ) ([]DeclaredGroup, error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
-	rows, err := svc.db.GroupsAfter(ctx, pg.QueueName{Tenant: tenant, Name: queue}, storableText(group), limit)
+	rows, err := svc.db.GroupsAfter(ctx, pg.QueueName{Tenant: tenant, Name: queue}, contract.CleanText(group), limit)
 	if err != nil {
-		return nil, unreachable(err)
+		return nil, contract.MarkUnreachable(err)
 	}
 
 	groups := make([]DeclaredGroup, len(rows))
@@ -208,10 +209,10 @@ func (svc *manageService) PreviewGroup(ctx context.Context, req ConfigureGroupRe
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Register)
 	defer cancel()
 
-	req.Group = cmp.Or(req.Group, QueueMode)
+	req.Group = cmp.Or(req.Group, contract.QueueMode)
 	queue, group, err := svc.findGroup(ctx, req.Tenant, req.Queue, req.Group)
 	preview := GroupPreview{Exists: err == nil}
-	if errors.Is(err, ErrNotFound) {
+	if errors.Is(err, contract.ErrNotFound) {
 		group.Settings.Delivery = pg.DeliveryUnset
 	} else if err != nil {
 		return preview, err
@@ -227,7 +228,7 @@ func (svc *manageService) PreviewGroup(ctx context.Context, req ConfigureGroupRe
 		return preview, err
 	}
 	if !preview.Exists {
-		return preview, unreachable(svc.limits.Fits(ctx, req.Tenant, pg.TenantCounts{Groups: earlier + 1}))
+		return preview, contract.MarkUnreachable(svc.limits.Fits(ctx, req.Tenant, pg.TenantCounts{Groups: earlier + 1}))
 	}
 	return preview, groupSettingsError(svc.db.TryGroupSettings(ctx, queue, req.Group, merged))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/filter"
 	"waggle/internal/domain/jobinfo"
@@ -29,7 +30,7 @@ const (
 // GroupSettings are the settings of one consumer group on one queue.
 type GroupSettings struct {
 	// Delivery is the group's mode.
-	Delivery Delivery
+	Delivery contract.Delivery
 	// MaxInFlight limits the leased messages over all consumers and brokers. Zero means no limit.
 	MaxInFlight int
 	// RatePerSecond limits deliveries over all brokers. Zero means no limit.
@@ -68,7 +69,7 @@ type ConfigureGroupRequest struct {
 	SubscriptionFrom string
 
 	// Delivery sets or changes the mode.
-	Delivery *Delivery
+	Delivery *contract.Delivery
 	// MaxInFlight needs key or message delivery.
 	MaxInFlight *int
 	// RatePerSecond may be a fraction.
@@ -99,7 +100,7 @@ func (svc *manageService) ConfigureGroup(ctx context.Context, req ConfigureGroup
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Register)
 	defer cancel()
 
-	req.Group = cmp.Or(req.Group, QueueMode)
+	req.Group = cmp.Or(req.Group, contract.QueueMode)
 	if err := svc.admitGroupSettings(ctx, &req); err != nil {
 		return GroupSettings{}, err
 	}
@@ -111,7 +112,7 @@ func (svc *manageService) ConfigureGroup(ctx context.Context, req ConfigureGroup
 		}
 		return settingsOf(group), groupSettingsError(err)
 	}
-	return GroupSettings{}, errContention
+	return GroupSettings{}, contract.ErrContention
 }
 
 // admitGroupSettings refuses invalid values, and settings whose migration is missing.
@@ -124,18 +125,18 @@ func (svc *manageService) admitGroupSettings(ctx context.Context, req *Configure
 	if req.mergeJobs(pg.JobSettings{}) != (pg.JobSettings{}) {
 		step = migration.JobControl
 	}
-	return unreachable(svc.db.RequireStep(ctx, step))
+	return contract.MarkUnreachable(svc.db.RequireStep(ctx, step))
 }
 
 // groupSettingsError names the settings that the database has refused.
 func groupSettingsError(err error) error {
 	switch {
 	case errors.Is(err, pg.ErrTooManyGroupLimits):
-		return &InvalidOptionError{Invalid: []string{"paused", "ratePerSecond"}, Reason: err.Error()}
+		return &contract.InvalidOptionError{Invalid: []string{"paused", "ratePerSecond"}, Reason: err.Error()}
 	case errors.Is(err, pg.ErrFilterConflates):
-		return &InvalidOptionError{Invalid: []string{"topics", "filter"}, Reason: err.Error()}
+		return &contract.InvalidOptionError{Invalid: []string{"topics", "filter"}, Reason: err.Error()}
 	}
-	return unreachable(err)
+	return contract.MarkUnreachable(err)
 }
 
 func (svc *manageService) configureGroupOnce(ctx context.Context, req *ConfigureGroupRequest) (pg.Group, error) {
@@ -157,7 +158,7 @@ func (svc *manageService) configureGroupOnce(ctx context.Context, req *Configure
 		return pg.Group{}, err
 	}
 
-	first := PopRequest{
+	first := contract.PopRequest{
 		Group:            req.Group,
 		SubscriptionMode: req.SubscriptionMode,
 		SubscriptionFrom: req.SubscriptionFrom,
@@ -180,19 +181,19 @@ func (svc *manageService) configureGroupOnce(ctx context.Context, req *Configure
 // check refuses values that are invalid for any group.
 func (r *ConfigureGroupRequest) check() error {
 	switch {
-	case !storableName(r.Queue), !storableName(r.Group):
-		return errName
-	case r.Delivery != nil && !validDelivery(*r.Delivery):
-		return errInvalidDelivery
+	case !contract.ValidName(r.Queue), !contract.ValidName(r.Group):
+		return contract.ErrName
+	case r.Delivery != nil && !contract.ValidDelivery(*r.Delivery):
+		return contract.ErrInvalidDelivery
 	case r.MaxInFlight != nil && (*r.MaxInFlight < 0 || *r.MaxInFlight > math.MaxInt32):
-		return invalidSetting("maxInFlight", "must be between 0 and 2147483647")
+		return contract.InvalidSetting("maxInFlight", "must be between 0 and 2147483647")
 	case r.RatePerSecond != nil && !(*r.RatePerSecond >= 0 && *r.RatePerSecond <= MaxRatePerSecond):
-		return invalidSetting("ratePerSecond", "must be between 0 and 1000000000")
-	case r.Delivery != nil && *r.Delivery == PerPartition && r.MaxInFlight != nil && *r.MaxInFlight > 0:
+		return contract.InvalidSetting("ratePerSecond", "must be between 0 and 1000000000")
+	case r.Delivery != nil && *r.Delivery == contract.PerPartition && r.MaxInFlight != nil && *r.MaxInFlight > 0:
 		return errPartitionInFlight
 	}
 
-	byPartition := r.Delivery != nil && *r.Delivery == PerPartition
+	byPartition := r.Delivery != nil && *r.Delivery == contract.PerPartition
 	if err := checkJobSettings(r.mergeJobs(pg.JobSettings{}), byPartition); err != nil {
 		return err
 	}
@@ -210,15 +211,15 @@ func checkJobSettings(jobs pg.JobSettings, byPartition bool) error {
 		{"historySeconds", jobs.HistorySeconds, jobinfo.MaxHistorySeconds},
 	} {
 		if setting.value < 0 || setting.value > setting.highest {
-			return invalidSetting(setting.name, fmt.Sprintf("must be between 0 and %d", setting.highest))
+			return contract.InvalidSetting(setting.name, fmt.Sprintf("must be between 0 and %d", setting.highest))
 		}
 		if byPartition && setting.value != 0 {
-			return invalidSetting(setting.name, needsJobs)
+			return contract.InvalidSetting(setting.name, needsJobs)
 		}
 	}
 
 	if byPartition && jobs.Fair {
-		return invalidSetting("fair", needsJobs)
+		return contract.InvalidSetting("fair", needsJobs)
 	}
 	return nil
 }
@@ -256,12 +257,12 @@ func (r *ConfigureGroupRequest) checkFilter() error {
 		return err
 	}
 	for _, topic := range topics {
-		if storableText(topic) != topic {
-			return invalidSetting("topics", "must be valid UTF-8 without NUL characters")
+		if contract.CleanText(topic) != topic {
+			return contract.InvalidSetting("topics", "must be valid UTF-8 without NUL characters")
 		}
 	}
-	if storableText(expression) != expression {
-		return invalidSetting("filter", "must be valid UTF-8 without NUL characters")
+	if contract.CleanText(expression) != expression {
+		return contract.InvalidSetting("filter", "must be valid UTF-8 without NUL characters")
 	}
 	return nil
 }
@@ -281,22 +282,22 @@ func (r *ConfigureGroupRequest) merge(settings pg.GroupSettings) (pg.GroupSettin
 		settings.Paused = *r.Paused
 	}
 	if r.Topics != nil {
-		settings.Topics = encodeTopics(*r.Topics)
+		settings.Topics = contract.EncodeTopics(*r.Topics)
 	}
 	if r.Filter != nil {
 		settings.Filter = *r.Filter
 	}
 
-	if Delivery(settings.Delivery) == PerPartition && settings.MaxInFlight > 0 {
+	if contract.Delivery(settings.Delivery) == contract.PerPartition && settings.MaxInFlight > 0 {
 		return settings, errPartitionInFlight
 	}
 
 	settings.JobSettings = r.mergeJobs(settings.JobSettings)
-	return settings, checkJobSettings(settings.JobSettings, Delivery(settings.Delivery) == PerPartition)
+	return settings, checkJobSettings(settings.JobSettings, contract.Delivery(settings.Delivery) == contract.PerPartition)
 }
 
 var (
-	errPartitionInFlight = invalidSetting(
+	errPartitionInFlight = contract.InvalidSetting(
 		"maxInFlight",
 		"needs key or message delivery: set it to 0, or change delivery",
 	)
@@ -307,7 +308,7 @@ func (svc *manageService) GroupSettings(ctx context.Context, tenant uuid.UUID, q
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Database)
 	defer cancel()
 
-	_, found, err := svc.findGroup(ctx, tenant, queue, cmp.Or(group, QueueMode))
+	_, found, err := svc.findGroup(ctx, tenant, queue, cmp.Or(group, contract.QueueMode))
 	if err != nil {
 		return GroupSettings{}, err
 	}
@@ -316,24 +317,24 @@ func (svc *manageService) GroupSettings(ctx context.Context, tenant uuid.UUID, q
 
 // findGroup reads a queue and one of its groups from the database, or returns ErrNotFound.
 func (svc *manageService) findGroup(ctx context.Context, tenant uuid.UUID, queueName, name string) (int64, pg.Group, error) {
-	if !storableName(queueName) || !storableName(name) {
-		return 0, pg.Group{}, ErrNotFound
+	if !contract.ValidName(queueName) || !contract.ValidName(name) {
+		return 0, pg.Group{}, contract.ErrNotFound
 	}
 
 	queues, err := svc.db.FindQueues(ctx, []pg.QueueName{{Tenant: tenant, Name: queueName}})
 	if err != nil {
-		return 0, pg.Group{}, unavailable(err)
+		return 0, pg.Group{}, contract.ReadFailure(err)
 	}
 	if len(queues) == 0 {
-		return 0, pg.Group{}, ErrNotFound
+		return 0, pg.Group{}, contract.ErrNotFound
 	}
 
 	group, found, err := svc.db.FindGroup(ctx, queues[0].ID, name)
 	if err != nil {
-		return 0, pg.Group{}, unavailable(err)
+		return 0, pg.Group{}, contract.ReadFailure(err)
 	}
 	if !found {
-		return 0, pg.Group{}, ErrNotFound
+		return 0, pg.Group{}, contract.ErrNotFound
 	}
 	return queues[0].ID, group, nil
 }
@@ -341,14 +342,14 @@ func (svc *manageService) findGroup(ctx context.Context, tenant uuid.UUID, queue
 func settingsOf(group pg.Group) GroupSettings {
 	stored := group.Settings
 	settings := GroupSettings{
-		Delivery: Delivery(stored.Delivery), MaxInFlight: stored.MaxInFlight,
+		Delivery: contract.Delivery(stored.Delivery), MaxInFlight: stored.MaxInFlight,
 		RatePerSecond: stored.RatePerSecond, Paused: stored.Paused,
-		Topics: decodeTopics(stored.Topics), Filter: stored.Filter,
+		Topics: contract.DecodeTopics(stored.Topics), Filter: stored.Filter,
 		MaxOpen: stored.MaxOpen, Fair: stored.Fair, MaxInFlightPerPartition: stored.MaxInFlightPerPartition,
 		HistorySeconds: stored.HistorySeconds,
 	}
 	if stored.Delivery == pg.DeliveryUnset {
-		settings.Delivery = PerPartition
+		settings.Delivery = contract.PerPartition
 	}
 	return settings
 }

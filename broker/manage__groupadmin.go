@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/internal/domain/audit"
 	"waggle/internal/domain/grant"
 	"waggle/pg"
@@ -37,9 +38,9 @@ func (svc *manageService) Seek(ctx context.Context, req SeekRequest) (cursors in
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Bulk)
 	defer cancel()
 	if req.Group == "" {
-		req.Group = QueueMode
+		req.Group = contract.QueueMode
 	}
-	if !storableName(req.Queue) || !storableName(req.Group) || req.Partition != nil && !storableName(*req.Partition) {
+	if !contract.ValidName(req.Queue) || !contract.ValidName(req.Group) || req.Partition != nil && !contract.ValidName(*req.Partition) {
 		return 0, ErrNoPartitions
 	}
 	if err := svc.admitSought(ctx, req); err != nil {
@@ -59,21 +60,21 @@ func (svc *manageService) Seek(ctx context.Context, req SeekRequest) (cursors in
 	if errors.Is(err, pg.ErrNoQueue) || errors.Is(err, pg.ErrNoPartition) {
 		return 0, ErrNoPartitions
 	}
-	return moved.Cursors, unreachable(err)
+	return moved.Cursors, contract.MarkUnreachable(err)
 }
 
 // admitSought counts a group that a seek is about to make.
 func (svc *manageService) admitSought(ctx context.Context, req SeekRequest) error {
 	q, err := svc.catalog.find(ctx, queueKey{req.Tenant, req.Queue})
 	if err != nil {
-		return unavailable(err)
+		return contract.ReadFailure(err)
 	}
 	if q == nil {
 		return ErrNoPartitions
 	}
 	_, found, err := svc.db.FindGroup(ctx, q.id, req.Group)
 	if err != nil {
-		return unavailable(err)
+		return contract.ReadFailure(err)
 	}
 	if found {
 		return nil
@@ -93,14 +94,14 @@ type GroupDeletion struct {
 func (svc *manageService) DeleteGroup(ctx context.Context, tenant uuid.UUID, group string, queue *string, registration bool) (out GroupDeletion, err error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Bulk)
 	defer cancel()
-	if !storableName(group) || queue != nil && !storableName(*queue) {
+	if !contract.ValidName(group) || queue != nil && !contract.ValidName(*queue) {
 		return out, nil
 	}
 	var queues []string
 	if queue != nil {
 		queues = []string{*queue}
 	} else if queues, err = svc.db.GroupsNamed(ctx, tenant, group); err != nil {
-		return out, unreachable(err)
+		return out, contract.MarkUnreachable(err)
 	}
 	for _, name := range queues {
 		if err := grant.Require(ctx, grant.ToManage(name)); err != nil {
@@ -113,7 +114,7 @@ func (svc *manageService) DeleteGroup(ctx context.Context, tenant uuid.UUID, gro
 			continue
 		}
 		if err != nil {
-			return out, unreachable(err)
+			return out, contract.MarkUnreachable(err)
 		}
 		out.Cursors += moved.Cursors
 		out.Registration = out.Registration || registration
@@ -127,9 +128,9 @@ func (svc *manageService) DeleteGroup(ctx context.Context, tenant uuid.UUID, gro
 func (svc *manageService) Resubscribe(ctx context.Context, tenant uuid.UUID, group string, at time.Time) (queues int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
-	if !storableName(group) {
+	if !contract.ValidName(group) {
 		return 0, nil
 	}
 	queues, err = svc.db.Resubscribe(ctx, tenant, group, at)
-	return queues, unreachable(err)
+	return queues, contract.MarkUnreachable(err)
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/delivery/store"
 	"waggle/internal/domain/jobinfo"
@@ -13,7 +14,7 @@ import (
 func (svc *manageService) InspectJob(ctx context.Context, job jobinfo.Place) (jobinfo.Standing, error) {
 	at := store.Place{Partition: job.Partition, Offset: job.Offset}
 	standing, err := svc.groupOfJob(ctx, job).Inspect(ctx, at)
-	return standing, unreachable(err)
+	return standing, contract.MarkUnreachable(err)
 }
 
 // CancelJob keeps a job from being delivered again. The state is empty if there is no such message. It needs
@@ -21,7 +22,7 @@ func (svc *manageService) InspectJob(ctx context.Context, job jobinfo.Place) (jo
 func (svc *manageService) CancelJob(ctx context.Context, job jobinfo.Place) (jobinfo.State, error) {
 	at := store.Place{Partition: job.Partition, Offset: job.Offset}
 	state, err := svc.groupOfJob(ctx, job).Cancel(ctx, at, job.TransactionID)
-	return state, unreachable(err)
+	return state, contract.MarkUnreachable(err)
 }
 
 func (svc *manageService) groupOfJob(ctx context.Context, job jobinfo.Place) *delivery.Group {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/internal/domain/audit"
 	"waggle/pg"
@@ -41,20 +42,20 @@ func (svc *manageService) ackOpenMessage(ctx context.Context, ref OpenMessageRef
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Database)
 	defer cancel()
 
-	name := cmp.Or(ref.Group, QueueMode)
+	name := cmp.Or(ref.Group, contract.QueueMode)
 	queue, group, err := svc.findGroup(ctx, ref.Tenant, ref.Queue, name)
 	if err != nil {
 		return err
 	}
-	if !pg.TracksMessages(group.ID) || ref.Offset < 0 || !storableName(ref.Partition) {
-		return ErrNotFound
+	if !pg.TracksMessages(group.ID) || ref.Offset < 0 || !contract.ValidName(ref.Partition) {
+		return contract.ErrNotFound
 	}
 	partitions, err := svc.db.FindPartitions(ctx, []pg.PartitionName{{Queue: queue, Name: ref.Partition}})
 	if err != nil {
-		return unavailable(err)
+		return contract.ReadFailure(err)
 	}
 	if len(partitions) == 0 {
-		return ErrNotFound
+		return contract.ErrNotFound
 	}
 
 	ctx, work := audit.Begin(ctx, ref.change(action, name))
@@ -65,10 +66,10 @@ func (svc *manageService) ackOpenMessage(ctx context.Context, ref OpenMessageRef
 	owner := delivery.GroupRef{ID: group.ID, Queue: queue, Name: name, History: pg.HistoryOf(ctx)}
 	results, err := svc.delivery.Group(owner).Ack([]delivery.Ack{ack})
 	if errors.Is(err, pg.ErrNoGroup) {
-		return ErrNotFound
+		return contract.ErrNotFound
 	}
 	if err != nil {
-		return unreachable(sealedError(ref.Queue, err))
+		return contract.MarkUnreachable(contract.AsSealedError(ref.Queue, err))
 	}
 
 	switch results[0].Outcome {
@@ -78,10 +79,10 @@ func (svc *manageService) ackOpenMessage(ctx context.Context, ref OpenMessageRef
 	case delivery.StillLeased:
 		return ErrMessageLeased
 	case delivery.Unreadable:
-		return sealedError(ref.Queue, results[0].Err)
+		return contract.AsSealedError(ref.Queue, results[0].Err)
 	case delivery.Deferred:
-		return fmt.Errorf("%w: the group is busy", errContention)
+		return fmt.Errorf("%w: the group is busy", contract.ErrContention)
 	default:
-		return ErrNotFound
+		return contract.ErrNotFound
 	}
 }

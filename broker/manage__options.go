@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/internal/domain/ineffective"
 	"waggle/internal/domain/queuesize"
@@ -29,7 +30,7 @@ func checkKeyPartitions(ctx context.Context, tx pg.ConfigureTx, before, after []
 		reason := "keyPartitions cannot go below " + strconv.Itoa(old.KeyPartitions) +
 			", because Kafka clients use the queue: use a new queue for fewer partitions, " +
 			"or run `waggle queue unmark` if they no longer do"
-		return &InvalidOptionError{Invalid: []string{"keyPartitions"}, Reason: reason}
+		return &contract.InvalidOptionError{Invalid: []string{"keyPartitions"}, Reason: reason}
 	}
 	if !old.Keyed() || old.KeyPartitions == changed.KeyPartitions {
 		return nil
@@ -66,7 +67,7 @@ func (svc *manageService) admitOptions(ctx context.Context, sent map[string]any)
 	if err != nil {
 		return err
 	}
-	refused := &OptionNotKnownError{Options: names}
+	refused := &contract.OptionNotKnownError{Options: names}
 	for _, other := range live {
 		if other.Build.Knows < step {
 			refused.Brokers = append(refused.Brokers, other.Name+" ("+other.Build.Version+")")
@@ -80,7 +81,7 @@ func (svc *manageService) admitOptions(ctx context.Context, sent map[string]any)
 	}
 	version, err := svc.db.SchemaVersion(ctx)
 	if err == nil && version < options.Since["deliveryLimit"] {
-		return ErrNotFinalized
+		return contract.ErrNotFinalized
 	}
 	return err
 }
@@ -93,7 +94,7 @@ func (svc *manageService) admitSizeLimit(ctx context.Context, sent map[string]an
 
 	err := svc.db.RequireStep(ctx, migration.Teams)
 	if errors.Is(err, pg.ErrNotFinalized) {
-		return optionNotFinalizedError("maxBytes")
+		return contract.NotFinalizedError("maxBytes")
 	}
 	return err
 }
@@ -151,7 +152,7 @@ func (svc *manageService) previewStorage(ctx context.Context, req ConfigureReque
 	try := func(tx pg.ConfigureTx, row pg.Queue, created bool) (_ pg.Queue, err error) {
 		stored := row.Options
 		sent := svc.catalog.Defaults().For(req.Options, created, false)
-		row.Options, _, err = mergeOptions(stored, created, false, sent)
+		row.Options, _, err = contract.MergeOptions(stored, created, false, sent)
 		if err != nil {
 			return row, err
 		}

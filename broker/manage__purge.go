@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/internal/domain/audit"
 	"waggle/pg"
 )
@@ -17,17 +18,17 @@ import (
 func (svc *manageService) PurgeQueue(ctx context.Context, tenant uuid.UUID, name string) (_ int64, err error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Purge)
 	defer cancel()
-	if !storableName(name) {
-		return 0, ErrNotFound
+	if !contract.ValidName(name) {
+		return 0, contract.ErrNotFound
 	}
 	key := queueKey{tenant, name}
 	svc.catalog.invalidate(key) // another broker may have recreated the queue
 	q, err := svc.catalog.find(ctx, key)
 	if err != nil {
-		return 0, unreachable(err)
+		return 0, contract.MarkUnreachable(err)
 	}
 	if q == nil {
-		return 0, ErrNotFound
+		return 0, contract.ErrNotFound
 	}
 
 	ctx, work := audit.Begin(ctx, audit.Change{Tenant: tenant, Action: "queue.purge", Queue: name})
@@ -36,7 +37,7 @@ func (svc *manageService) PurgeQueue(ctx context.Context, tenant uuid.UUID, name
 	// Delayed SQS messages go first, so that one which fires meanwhile is removed from the log.
 	held, err := svc.db.CancelHeldTimers(ctx, pg.QueueName{Tenant: tenant, Name: name}, q.id)
 	if err != nil {
-		return held, unreachable(err)
+		return held, contract.MarkUnreachable(err)
 	}
 
 	removed, err := svc.db.EmptyQueue(ctx, q.id, q.options.LookupWindow())
@@ -50,5 +51,5 @@ func (svc *manageService) PurgeQueue(ctx context.Context, tenant uuid.UUID, name
 		err = svc.db.ReturnReplays(ctx, q.id)
 	}
 	svc.watch.QueueChanged(key, q.version) // retry delays have ended with their messages
-	return held + removed, unreachable(err)
+	return held + removed, contract.MarkUnreachable(err)
 }

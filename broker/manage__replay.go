@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/wireid"
 	"waggle/internal/domain/audit"
@@ -67,19 +68,19 @@ func (svc *manageService) Replay(ctx context.Context, r ReplayRequest) (_ Replay
 	place := letterPlace{letter.QueueID, letter.PartitionID, letter.Offset, letter.Group}
 	metadata, payload, err := svc.codec.openLetter(place, letter.Payload, letter.Sealed)
 	if err != nil {
-		return Replayed{}, sealedError(letter.Queue, err)
+		return Replayed{}, contract.AsSealedError(letter.Queue, err)
 	}
 	item := PushItem{
 		Queue: letter.Queue, Partition: letter.Partition, Payload: payload, Metadata: metadata,
 		TransactionID: jobinfo.CopyPrefix + strconv.FormatInt(letter.ID, 10), HasTransactionID: true,
 	}
 	if err := svc.markCopy(ctx, letter, &item); err != nil {
-		return Replayed{}, unavailable(err)
+		return Replayed{}, contract.ReadFailure(err)
 	}
 	if r.Queue != nil {
 		item.Queue = *r.Queue
 	} else if item.Queue, err = svc.replayQueue(ctx, r.Tenant, letter); err != nil {
-		return Replayed{}, unavailable(err)
+		return Replayed{}, contract.ReadFailure(err)
 	}
 	if err := grant.Require(ctx, grant.ToProduce(item.Queue)); err != nil {
 		return Replayed{}, err
@@ -93,12 +94,12 @@ func (svc *manageService) Replay(ctx context.Context, r ReplayRequest) (_ Replay
 	takeLetter := func(_ context.Context, tx *pg.BundleTx) error {
 		there, err := tx.TakeDeadLetter(letter.ID)
 		if err == nil && !there {
-			err = ErrNoDeadLetter
+			err = contract.ErrNoDeadLetter
 		}
 		return err
 	}
 	if err := svc.transactions.Run(ctx, bundleSpec{Pushes: pushes, Also: takeLetter}); err != nil {
-		if errors.Is(err, ErrNoDeadLetter) {
+		if errors.Is(err, contract.ErrNoDeadLetter) {
 			return Replayed{}, err
 		}
 		audit.NoteFailure(ctx, err)
@@ -155,7 +156,7 @@ func (svc *manageService) findLetter(ctx context.Context, r ReplayRequest) (*pg.
 	if r.ID == "" {
 		id, err = svc.newestLetter(ctx, r)
 	} else if err != nil {
-		return nil, ErrNoDeadLetter
+		return nil, contract.ErrNoDeadLetter
 	}
 	if err != nil {
 		return nil, err
@@ -163,9 +164,9 @@ func (svc *manageService) findLetter(ctx context.Context, r ReplayRequest) (*pg.
 	letter, err := svc.db.FindDeadLetter(ctx, r.Tenant, id)
 	switch {
 	case err != nil:
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	case letter == nil:
-		return nil, ErrNoDeadLetter
+		return nil, contract.ErrNoDeadLetter
 	}
 	return letter, grant.Require(ctx, grant.ToManage(letter.Queue))
 }
@@ -174,22 +175,22 @@ func (svc *manageService) findLetter(ctx context.Context, r ReplayRequest) (*pg.
 func (svc *manageService) newestLetter(ctx context.Context, r ReplayRequest) (int64, error) {
 	wire, err := uuid.Parse(r.PartitionID)
 	if err != nil {
-		return 0, ErrNoDeadLetter
+		return 0, contract.ErrNoDeadLetter
 	}
 	partition, ok := svc.ids.OpenPartition(wire)
 	if !ok {
-		return 0, ErrNoDeadLetter
+		return 0, contract.ErrNoDeadLetter
 	}
 	message, err := uuid.Parse(r.TransactionID)
 	if err != nil {
 		message = uuid.Nil
 	}
-	buried, err := svc.db.FindBuried(ctx, r.Tenant, partition, storableText(r.TransactionID), message)
+	buried, err := svc.db.FindBuried(ctx, r.Tenant, partition, contract.CleanText(r.TransactionID), message)
 	switch {
 	case err != nil:
-		return 0, unavailable(err)
+		return 0, contract.ReadFailure(err)
 	case buried == nil:
-		return 0, ErrNoDeadLetter
+		return 0, contract.ErrNoDeadLetter
 	}
 	return buried.ID, nil
 }

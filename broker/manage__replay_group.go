@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/internal/domain/audit"
 	"waggle/internal/storage/migration"
@@ -75,14 +76,14 @@ type ReplayCounts struct {
 
 func (s ReplayScope) check() error {
 	if s != "" && s != ScopeQueue && s != ScopeGroup {
-		return invalidSetting("scope", "must be group or queue")
+		return contract.InvalidSetting("scope", "must be group or queue")
 	}
 	return nil
 }
 
 func (r *ReplayRequest) check() error {
 	if r.Scope == ScopeGroup && (r.Queue != nil || r.Partition != nil) {
-		return invalidSetting("scope", "must be queue to replay into another queue or partition")
+		return contract.InvalidSetting("scope", "must be queue to replay into another queue or partition")
 	}
 	return r.Scope.check()
 }
@@ -92,19 +93,19 @@ func (svc *manageService) replayForGroup(ctx context.Context, tenant uuid.UUID, 
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	if err := svc.db.RequireStep(ctx, migration.OpenMessages); err != nil {
-		return Replayed{}, unreachable(err)
+		return Replayed{}, contract.MarkUnreachable(err)
 	}
 
 	letters, err := svc.db.ReplayLetters(ctx, letter.QueueID, []int64{letter.ID}, replayBytes)
 	if err != nil {
-		return Replayed{}, unavailable(err)
+		return Replayed{}, contract.ReadFailure(err)
 	}
 	replayed, err := svc.makeReplays(ctx, queueKey{tenant, letter.Queue}, letter.QueueID, letters)
 	if err != nil {
 		return Replayed{}, err
 	}
 	if replayed == 0 {
-		return Replayed{}, ErrNoDeadLetter
+		return Replayed{}, contract.ErrNoDeadLetter
 	}
 
 	return Replayed{
@@ -139,7 +140,7 @@ func (svc *manageService) ReplayMany(ctx context.Context, r ReplayManyRequest) (
 		}
 	}
 	counts.Remaining, err = svc.db.CountReplayable(ctx, selection)
-	return counts, unreachable(err)
+	return counts, contract.MarkUnreachable(err)
 }
 
 // selectLetters checks the request and finds its queue.
@@ -148,26 +149,26 @@ func (svc *manageService) selectLetters(ctx context.Context, r *ReplayManyReques
 	if err := r.Scope.check(); err != nil {
 		return selection, err
 	}
-	if !storableName(r.Queue) {
-		return selection, ErrNotFound
+	if !contract.ValidName(r.Queue) {
+		return selection, contract.ErrNotFound
 	}
 	if r.Scope == ScopeGroup {
 		if err := svc.db.RequireStep(ctx, migration.OpenMessages); err != nil {
-			return selection, unreachable(err)
+			return selection, contract.MarkUnreachable(err)
 		}
 	}
 
 	queues, err := svc.db.FindQueues(ctx, []pg.QueueName{{Tenant: r.Tenant, Name: r.Queue}})
 	if err != nil {
-		return selection, unavailable(err)
+		return selection, contract.ReadFailure(err)
 	}
 	if len(queues) == 0 {
-		return selection, ErrNotFound
+		return selection, contract.ErrNotFound
 	}
 
 	selection.Queue = queues[0].ID
 	if r.Group != nil {
-		selection.Group = new(storableText(cmp.Or(*r.Group, QueueMode)))
+		selection.Group = new(contract.CleanText(cmp.Or(*r.Group, contract.QueueMode)))
 	}
 	return selection, nil
 }
@@ -180,7 +181,7 @@ func (svc *manageService) replaySelected(ctx context.Context, r *ReplayManyReque
 		ids, err = svc.db.PickReplayable(ctx, selection, false, 1)
 	}
 	if err != nil {
-		return 0, unreachable(err)
+		return 0, contract.MarkUnreachable(err)
 	}
 
 	replayed := 0
@@ -205,7 +206,7 @@ func (svc *manageService) replayNextForQueue(ctx context.Context, tenant uuid.UU
 ) (replayed int, rest []int64, err error) {
 	_, err = svc.Replay(ctx, ReplayRequest{Tenant: tenant, ID: strconv.FormatInt(ids[0], 10)})
 	switch {
-	case errors.Is(err, ErrNoDeadLetter):
+	case errors.Is(err, contract.ErrNoDeadLetter):
 		return 0, ids[1:], nil
 	case err != nil:
 		return 0, nil, err
@@ -218,7 +219,7 @@ func (svc *manageService) replayNextForGroups(ctx context.Context, key queueKey,
 ) (replayed int, rest []int64, err error) {
 	letters, err := svc.db.ReplayLetters(ctx, queue, ids, replayBytes)
 	if err != nil || len(letters) == 0 {
-		return 0, nil, unreachable(err)
+		return 0, nil, contract.MarkUnreachable(err)
 	}
 
 	last := slices.Index(ids, letters[len(letters)-1].ID)
@@ -236,7 +237,7 @@ func (svc *manageService) makeReplays(ctx context.Context, key queueKey, queue i
 		place := letterPlace{queue: queue, partition: l.Partition, offset: l.Offset, group: l.Group}
 		metadata, _, err := svc.codec.openLetter(place, l.Payload, l.Sealed)
 		if err != nil {
-			return 0, fmt.Errorf("dead letter %d: %w", l.ID, sealedError(key.name, err))
+			return 0, fmt.Errorf("dead letter %d: %w", l.ID, contract.AsSealedError(key.name, err))
 		}
 		l.KeyHash = delivery.KeyHash(metadata)
 	}
@@ -247,7 +248,7 @@ func (svc *manageService) makeReplays(ctx context.Context, key queueKey, queue i
 		return err
 	})
 	if err != nil {
-		return 0, unreachable(err)
+		return 0, contract.MarkUnreachable(err)
 	}
 
 	if result.Replayed > 0 {

@@ -3,6 +3,7 @@ package broker
 import (
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/quota"
 	"waggle/broker/seal"
@@ -21,7 +22,7 @@ type manageConfig struct {
 	// Keys may be nil.
 	Keys *seal.Keyring
 	// Hints notifies the peers.
-	Hints Hints
+	Hints contract.Hints
 	// Slots bounds the use of connections.
 	Slots *slots
 	// Activities counts work by queue.
@@ -51,7 +52,7 @@ type manageService struct {
 	ids          *wireid.Codec
 	log          *zap.Logger
 	keys         *seal.Keyring
-	hints        Hints
+	hints        contract.Hints
 	slots        *slots
 	activities   *activities
 	limits       *quota.Limiter

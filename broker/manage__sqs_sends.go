@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
@@ -16,7 +17,7 @@ const sqsFIFOSuffix = ".fifo"
 // partition counts as deleting them instead, because the other partitions still hold their messages. So does a seek to
 // an offset: `waggle copy` passes settled messages that way.
 func (svc *manageService) forgetSkippedSends(ctx context.Context, seek pg.Seek, queueID int64) error {
-	if seek.Group != SQSGroup || seek.Partition != nil || seek.Offset != nil {
+	if seek.Group != contract.SQSGroup || seek.Partition != nil || seek.Offset != nil {
 		return nil
 	}
 
@@ -58,10 +59,10 @@ func (svc *manageService) seekSQSToEnd(ctx context.Context, q *queue) error {
 	defer cancel()
 
 	name := pg.QueueName{Tenant: q.tenant, Name: q.name}
-	seek := pg.Seek{Queue: name, QueueID: q.id, Group: SQSGroup, ToEnd: true, Purges: true}
+	seek := pg.Seek{Queue: name, QueueID: q.id, Group: contract.SQSGroup, ToEnd: true, Purges: true}
 	moved, err := svc.db.SeekGroup(ctx, seek, pg.SeekPageSize)
 	if moved.Cursors > 0 { // some may have been moved before a failure
-		svc.watch.cursorsMoved(q.tenant, q.name, SQSGroup, moved, false)
+		svc.watch.cursorsMoved(q.tenant, q.name, contract.SQSGroup, moved, false)
 		err = errors.Join(err, svc.forgetSkippedSends(ctx, seek, moved.Queue))
 	}
 
@@ -69,8 +70,8 @@ func (svc *manageService) seekSQSToEnd(ctx context.Context, q *queue) error {
 	case errors.Is(err, pg.ErrNoPartition):
 		return nil
 	case errors.Is(err, pg.ErrNoQueue):
-		return ErrUnknownQueue
+		return contract.ErrUnknownQueue
 	default:
-		return unreachable(err)
+		return contract.MarkUnreachable(err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/segment"
 	"waggle/pg"
 )
@@ -42,27 +43,27 @@ func (svc *manageService) Trace(ctx context.Context, req TraceRequest) (uuid.UUI
 	if err != nil {
 		return uuid.Nil, err
 	}
-	group := storableText(req.Group)
+	group := contract.CleanText(req.Group)
 	if group == "" {
-		group = QueueMode
+		group = contract.QueueMode
 	}
-	text := storableText(req.TransactionID)
+	text := contract.CleanText(req.TransactionID)
 	hash := segment.HashOf(text)
 	owned, err := svc.db.WriteTrace(ctx, pg.NewTrace{
 		ID: id, Tenant: req.Tenant, Partition: partition, TransactionHash: hash[:], TransactionID: text, Group: group,
-		EventType: storableText(req.EventType), Data: req.Data, Names: distinctTexts(req.Names),
+		EventType: contract.CleanText(req.EventType), Data: req.Data, Names: distinctTexts(req.Names),
 	})
 	if err == nil && !owned {
 		err = ErrNoMessage
 	}
-	return id, unreachable(err)
+	return id, contract.MarkUnreachable(err)
 }
 
 // distinctTexts makes texts storable and drops empty and repeated ones.
 func distinctTexts(texts []string) []string {
 	out, seen := make([]string, 0, len(texts)), make(map[string]bool, len(texts))
 	for _, text := range texts {
-		if text = storableText(text); text != "" && !seen[text] {
+		if text = contract.CleanText(text); text != "" && !seen[text] {
 			seen[text] = true
 			out = append(out, text)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/wireid"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg"
@@ -273,18 +274,18 @@ func TestWithoutADatabaseNothingIsPromised(t *testing.T) {
 	require.Equal(t, Failed, b.Push(t.Context(), DefaultTenant, "", []PushItem{item("new", "p", 1)})[0].Status)
 	started := time.Now()
 	_, err := b.Pop(t.Context(), request("q"))
-	require.True(t, isUnavailable(err), "%v", err)
+	require.True(t, contract.IsUnavailable(err), "%v", err)
 	err = <-waiting
 	if stoppedFirst { // otherwise the database may still have confirmed an empty answer
 		require.Error(t, err)
 	}
 	require.Less(t, time.Since(started), hangLimit)
 	_, err = b.Configure(t.Context(), ConfigureRequest{Tenant: DefaultTenant, Queue: "q"})
-	require.True(t, isUnavailable(err), "%v", err)
+	require.True(t, contract.IsUnavailable(err), "%v", err)
 	lease, err := wireid.Lease(time.Now(), 1)
 	require.NoError(t, err)
 	_, err = b.Extend(t.Context(), DefaultTenant, lease.String(), 10)
-	require.True(t, isUnavailable(err), "%v", err)
+	require.True(t, contract.IsUnavailable(err), "%v", err)
 	server.Start()
 	require.Eventually(t, func() bool {
 		return b.Push(t.Context(), DefaultTenant, "", []PushItem{item("q", "p", 2)})[0].Status == Queued

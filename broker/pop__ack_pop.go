@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/wireid"
 	"waggle/internal/domain/grant"
 )
@@ -16,7 +17,7 @@ import (
 // AckAndPop is Ack for the request's tenant, followed by Pop. The results are valid whatever becomes of the pop. If an
 // ack has failed, the pop does not wait: the consumer must be able to retry the ack within its lease. With key or
 // message delivery, both usually share one transaction.
-func (svc *popService) AckAndPop(ctx context.Context, group string, items []AckItem, next PopRequest,
+func (svc *popService) AckAndPop(ctx context.Context, group string, items []AckItem, next contract.PopRequest,
 ) ([]AckResult, *PopAnswer, error) {
 	req := popRequest{PopRequest: next}
 	popping, cancel := context.WithCancel(ctx)
@@ -56,10 +57,10 @@ func (svc *popService) AckAndPop(ctx context.Context, group string, items []AckI
 // sharesRound reports whether all acks are for the pop's group, and that uses key or message delivery.
 func (svc *popService) sharesRound(items []AckItem, req *popRequest) bool {
 	q := svc.catalog.cached(queueKey{req.Tenant, req.Queue})
-	if q == nil || req.mode() == PerPartition || req.Discovery || req.AutoAck || svc.watch.PopsPaused() {
+	if q == nil || req.mode() == contract.PerPartition || req.Discovery || req.AutoAck || svc.watch.PopsPaused() {
 		return false
 	}
-	s := svc.watch.findRegistered(q, cmp.Or(req.Group, QueueMode))
+	s := svc.watch.findRegistered(q, cmp.Or(req.Group, contract.QueueMode))
 	if !s.serves(req.mode()) {
 		return false
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
@@ -64,7 +65,7 @@ func (svc *popService) answer(ctx context.Context, outcome popOutcome) (*PopAnsw
 		out.Lease = job.Lease()
 	}
 	var held, closed []heldPart
-	var refusal *SealedError
+	var refusal *contract.SealedError
 	size := int64(0)
 	for i := range outcome.claims {
 		c := &outcome.claims[i]
@@ -124,7 +125,7 @@ func (svc *popService) answer(ctx context.Context, outcome popOutcome) (*PopAnsw
 func (part *PopPart) size() int64 {
 	n := int64(0)
 	for i := range part.Messages {
-		n += int64(sizeOf(&part.Messages[i]))
+		n += int64(contract.SizeOf(&part.Messages[i]))
 	}
 	return n
 }
@@ -135,7 +136,7 @@ func (part *PopPart) fill(from *claimedPart, c *pg.Claiming, hold *heldPart) err
 	if from.selected != nil {
 		count = int64(len(from.selected))
 	}
-	part.Messages = make([]Message, 0, count)
+	part.Messages = make([]contract.Message, 0, count)
 
 	for _, s := range from.segments {
 		if err := part.take(s, from.selected, c, hold, hold.partition.id); err != nil {
@@ -153,7 +154,7 @@ func (part *PopPart) take(s *tail.Entry, selected []int64, c *pg.Claiming, hold 
 		if s.Segment.Removed(i) || selected != nil && (next == len(selected) || selected[next] != at) {
 			continue
 		}
-		m, err := messageAt(s.Segment, i, s.CreatedAt, at, partition)
+		m, err := contract.MessageAt(s.Segment, i, s.CreatedAt, at, partition)
 		if err != nil {
 			return err
 		}
@@ -206,12 +207,12 @@ func (a *PopAnswer) commit(svc *popService, held []heldPart) (size int64, inDoub
 // notCommitted returns the error of an autoAck pop that has committed nothing. If that is certain, the pop restarts.
 func (svc *popService) notCommitted(ctx context.Context, outcome popOutcome, inDoubt bool) error {
 	if inDoubt {
-		return errNotCommitted
+		return contract.ErrAckUnconfirmed
 	}
 	if err := svc.keepOnly(ctx, outcome.job, outcome.claims, -1); err != nil {
 		return err
 	}
-	return errAgain
+	return contract.ErrRetry
 }
 
 // errOverRate restarts a pop whose claim exceeded the rate limit.
@@ -238,9 +239,9 @@ func (svc *popService) chargeRate(ctx context.Context, job *claimJob, answer *Po
 	})
 	switch {
 	case errors.Is(err, pg.ErrNoGroup):
-		return errAgain
+		return contract.ErrRetry
 	case err != nil:
-		return unreachable(err)
+		return contract.MarkUnreachable(err)
 	case allowed:
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/tail"
 	"waggle/internal/storage/objectread"
 	"waggle/internal/storage/objectref"
@@ -92,7 +93,7 @@ func (svc *popService) segmentsOf(ctx context.Context, p *partition, c *pg.Claim
 	if len(absent) > 0 {
 		read, err := svc.db.ReadSegments(ctx, absent)
 		if err != nil {
-			return nil, unavailable(err)
+			return nil, contract.ReadFailure(err)
 		}
 		for k, i := range absentAt {
 			if read[k].Body != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/internal/domain/grant"
 	"waggle/pg"
 )
@@ -16,14 +17,14 @@ func (svc *popService) discover(ctx context.Context, call *popCall) ([]*readySet
 	req := call.Request()
 	for _, text := range []**string{&req.Namespace, &req.Task} {
 		if *text != nil {
-			storable := storableText(**text)
+			storable := contract.CleanText(**text)
 			*text = &storable
 		}
 	}
 	before := svc.catalog.lastGeneration()
 	rows, err := svc.db.DiscoverQueues(ctx, pg.Discovery{Tenant: req.Tenant, Namespace: req.Namespace, Task: req.Task})
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	}
 	call.Discovered(pg.Fingerprint(rows))
 	patience := time.Now().Add(svc.timing.DiscoveryRegister)
@@ -44,8 +45,8 @@ func (svc *popService) discover(ctx context.Context, call *popCall) ([]*readySet
 		registrations := q.activity.Registrations()
 		set, err := svc.openGroup(ctx, q, req)
 		switch {
-		case errors.Is(err, errGone):
-		case errors.Is(err, errRegistering): // the queue is large, or locked
+		case errors.Is(err, contract.ErrGone):
+		case errors.Is(err, contract.ErrRegistering): // the queue is large, or locked
 			call.LeaveOut(q, registrations)
 			req.registerBy = time.Time{}
 			slow = func() (*readySet, error) { return svc.openGroup(ctx, q, req) }

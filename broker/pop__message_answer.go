@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 )
 
@@ -23,7 +24,7 @@ func (svc *popService) answerMessages(ctx context.Context, job *claimJob) (*PopA
 
 	partitions, err := svc.catalog.partitionsByID(ctx, ids)
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	}
 
 	out := &PopAnswer{Group: job.call.Request().Group, Delivery: job.set.Mode()}
@@ -50,10 +51,10 @@ func (svc *popService) answerMessages(ctx context.Context, job *claimJob) (*PopA
 func messagePart(q *queue, p *partition, run []delivery.Delivered) PopPart {
 	part := PopPart{
 		Queue: q.name, Partition: p.name, PartitionID: p.wire, Attempt: run[0].Attempt,
-		Messages: make([]Message, len(run)), Offsets: make([]int64, len(run)), Attempts: make([]int, len(run)),
+		Messages: make([]contract.Message, len(run)), Offsets: make([]int64, len(run)), Attempts: make([]int, len(run)),
 	}
 	for i, delivered := range run {
-		part.Messages[i] = Message(delivered.Content)
+		part.Messages[i] = contract.Message(delivered.Content)
 		part.Offsets[i] = delivered.Offset
 		part.Attempts[i] = delivered.Attempt
 		if delivered.Uncounted == 0 {

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
 
+	"waggle/broker/internal/contract"
 	"waggle/internal/domain/tally"
 	"waggle/pg"
 )
@@ -56,7 +57,7 @@ func (svc *popService) countDelivered(q *queue, req *popRequest, parts []PopPart
 	svc.tally.Add(q.group(req.Group), counts)
 
 	if req.Discovery { // it may wait for thousands of queues, so it counts only where it is served
-		svc.tally.See(q.group(req.Group), workerOf(&req.Consumer))
+		svc.tally.See(q.group(req.Group), contract.WorkerOf(&req.Consumer))
 	}
 }
 
@@ -84,14 +85,14 @@ func linkPushes(tracing *spans, pop trace.Span, outcome popOutcome, answer *PopA
 	q := outcome.job.queue
 	for i := range answer.Parts {
 		part := &answer.Parts[i]
-		tracing.LinkPushes(pop, q.LogName(part.Partition), func(push TracedPush) bool {
+		tracing.LinkPushes(pop, q.LogName(part.Partition), func(push contract.TracedPush) bool {
 			at, _ := slices.BinarySearch(part.Offsets, push.First)
 			return at < len(part.Offsets) && part.Offsets[at] <= push.Last
 		})
 	}
 	for i := range outcome.claims {
 		given := &outcome.claims[i]
-		tracing.LinkPushes(pop, q.LogName(outcome.job.Partition(i).name), func(push TracedPush) bool {
+		tracing.LinkPushes(pop, q.LogName(outcome.job.Partition(i).name), func(push contract.TracedPush) bool {
 			return given.Outcome == pg.Claimed && push.First <= given.Last && push.Last >= given.First
 		})
 	}

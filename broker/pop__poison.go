@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/pg"
 )
@@ -53,9 +54,9 @@ func (svc *popService) limitDeliveries(ctx context.Context, j *claimJob, claims 
 func (svc *popService) reviewFailed(q *queue, err error) error {
 	switch {
 	case errors.Is(err, errStaleLease), errors.Is(err, pg.ErrNoCursor):
-		return errAgain
+		return contract.ErrRetry
 	case !errors.Is(err, pg.ErrNotFinalized):
-		return unreachable(err)
+		return contract.MarkUnreachable(err)
 	}
 	if svc.alarms.Due(q.queueKey, "WG0430") {
 		svc.log.Warn("deliveryLimit is not enforced", zap.String("code", "WG0430"), zap.String("queue", q.name), zap.Error(err))
@@ -77,7 +78,7 @@ func (svc *popService) keepOnly(ctx context.Context, j *claimJob, claims []pg.Cl
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
 	if err := svc.slots.inTurn(ctx, j.queue.activity, func() error { return svc.db.UndoClaims(ctx, j.Lease(), others) }); err != nil {
-		return unreachable(err)
+		return contract.MarkUnreachable(err)
 	}
 	for i := range claims {
 		if c := &claims[i]; i != keep && c.Outcome == pg.Claimed {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/internal/domain/tally"
 	"waggle/internal/lib/retry"
@@ -19,12 +20,12 @@ const (
 // Pop claims messages, or waits for some with Wait. A nil answer means that there was nothing: no such answer is
 // given without a look at the database that began after the call. If ctx ends during an AutoAck claim, Pop waits for
 // that claim and returns its messages.
-func (svc *popService) Pop(ctx context.Context, req PopRequest) (*PopAnswer, error) {
+func (svc *popService) Pop(ctx context.Context, req contract.PopRequest) (*PopAnswer, error) {
 	return svc.pop(ctx, popRequest{PopRequest: req})
 }
 
 // Receive is Pop on the terms of an SQS receive. It also returns the claim, which has each message's delivery history. Both are nil if there are no messages.
-func (svc *popService) Receive(ctx context.Context, req PopRequest, terms receiveTerms) (*PopAnswer, *delivery.Claimed, error) {
+func (svc *popService) Receive(ctx context.Context, req contract.PopRequest, terms receiveTerms) (*PopAnswer, *delivery.Claimed, error) {
 	answer, err := svc.pop(ctx, popRequest{PopRequest: req, sqs: &terms})
 	if err != nil || answer.empty() {
 		return nil, nil, err
@@ -35,7 +36,7 @@ func (svc *popService) Receive(ctx context.Context, req PopRequest, terms receiv
 func (svc *popService) pop(ctx context.Context, req popRequest) (answer *PopAnswer, err error) {
 	arrived := time.Now()
 	if req.Group == "" {
-		req.Group = QueueMode
+		req.Group = contract.QueueMode
 	}
 	req.Batch = min(max(req.Batch, 1), maxPopRecords)
 	if err := svc.checkDelivery(ctx, &req); err != nil {
@@ -71,19 +72,19 @@ func (svc *popService) pop(ctx context.Context, req popRequest) (answer *PopAnsw
 			errors.Is(err, errReplayDue), errors.Is(err, errOnlySkipped) && svc.keepsSkipping(&req, arrived):
 			beginnings--
 			continue
-		case errors.Is(err, ErrQueueChanged): // not a failure: the caller asks again
+		case errors.Is(err, contract.ErrQueueChanged): // not a failure: the caller asks again
 			return nil, err
 		case errors.Is(err, errOnlySkipped):
 			answer, err = svc.nothing(req, nil), nil
-		case errors.Is(err, errGone) && req.Discovery && req.Wait: // somebody deletes queues of the namespace
+		case errors.Is(err, contract.ErrGone) && req.Discovery && req.Wait: // somebody deletes queues of the namespace
 			beginnings--
 			continue
-		case errors.Is(err, errGone) || errors.Is(err, errAgain) || pg.HistoryEnded(err):
+		case errors.Is(err, contract.ErrGone) || errors.Is(err, contract.ErrRetry) || pg.HistoryEnded(err):
 			continue
-		case errors.Is(err, errRegistering) && req.Discovery && !req.Wait && time.Since(arrived) < svc.timing.Database-2*svc.timing.DiscoveryRegister:
+		case errors.Is(err, contract.ErrRegistering) && req.Discovery && !req.Wait && time.Since(arrived) < svc.timing.Database-2*svc.timing.DiscoveryRegister:
 			beginnings-- // it has waited for a second
 			continue
-		case errors.Is(err, errRegistering) && req.Wait:
+		case errors.Is(err, contract.ErrRegistering) && req.Wait:
 			if time.Until(deadline) > svc.timing.Database && !svc.watch.isDraining() {
 				beginnings--
 				continue
@@ -118,7 +119,7 @@ func (svc *popService) waitsForDatabase(req *popRequest, err error) bool {
 
 // rideOut has a pop wait for a database that is away, for Timing.Database at most and not beyond the given time. It tells whether to try again.
 func (svc *popService) rideOut(ctx context.Context, err error, since *time.Time, until time.Time) bool {
-	if !isUnavailable(err) || errors.Is(err, pg.ErrFloor) {
+	if !contract.IsUnavailable(err) || errors.Is(err, pg.ErrFloor) {
 		return false
 	}
 	now := time.Now()
@@ -137,8 +138,8 @@ func (svc *popService) popOnce(ctx context.Context, req *popRequest, arrived, de
 	var sets []*readySet
 	var err error
 	switch {
-	case !storableName(req.Queue), !storableName(req.Partition), !storableName(req.Group):
-		err = errName
+	case !contract.ValidName(req.Queue), !contract.ValidName(req.Partition), !contract.ValidName(req.Group):
+		err = contract.ErrName
 	case req.sqs != nil:
 		sets, err = svc.openWithin(ctx, req)
 	case req.Discovery:
@@ -157,21 +158,21 @@ func (svc *popService) popOnce(ctx context.Context, req *popRequest, arrived, de
 		return svc.nothing(*req, sets), nil
 	}
 	if !req.Discovery {
-		visit := svc.tally.Enter(tally.Group{Queue: sets[0].QueueID(), Name: req.Group}, workerOf(&req.Consumer))
+		visit := svc.tally.Enter(tally.Group{Queue: sets[0].QueueID(), Name: req.Group}, contract.WorkerOf(&req.Consumer))
 		defer visit.Leave()
 	}
 	if replay, err := svc.popReplay(ctx, call, sets); replay != nil || err != nil {
 		return replay, err
 	}
 	outcome, err := svc.watch.serve(ctx, call, sets, deadline)
-	if errors.Is(err, errGone) || call.Displaced() {
+	if errors.Is(err, contract.ErrGone) || call.Displaced() {
 		svc.watch.expect(req, call, sets...) // another queue may have taken the place of the one it waited for
 	}
 	switch {
 	case err != nil:
 		return nil, err
 	case outcome.job == nil && call.HasLeftOut() && !req.Wait && !svc.watch.PopsPaused():
-		return nil, errRegistering // there may be something in the queues that are left out
+		return nil, contract.ErrRegistering // there may be something in the queues that are left out
 	case outcome.job == nil:
 		return svc.nothing(*req, sets), nil
 	}
@@ -187,15 +188,15 @@ func (svc *popService) popOnce(ctx context.Context, req *popRequest, arrived, de
 // deliverClaim returns the messages of a committed claim. If that fails, it gives the lease back.
 func (svc *popService) deliverClaim(ctx context.Context, outcome popOutcome) (*PopAnswer, error) {
 	answer, err := svc.answer(pg.InHistory(ctx, outcome.job.queue.history), outcome)
-	if (isUnavailable(err) || pg.HistoryEnded(err)) && !outcome.job.leased {
-		return nil, errAnswerLost // the messages are consumed, so the call must not look as if nothing had happened
+	if (contract.IsUnavailable(err) || pg.HistoryEnded(err)) && !outcome.job.leased {
+		return nil, contract.ErrResponseLost // the messages are consumed, so the call must not look as if nothing had happened
 	}
 	if err != nil {
 		svc.watch.giveBackClaims(outcome.job, outcome.claims)
 		return nil, err
 	}
 	if answer == nil {
-		return nil, errAgain
+		return nil, contract.ErrRetry
 	}
 	linkPushes(svc.spans, svc.spans.of(ctx), outcome, answer)
 	return answer, nil
@@ -213,11 +214,11 @@ func (svc *popService) openQueue(ctx context.Context, req popRequest) ([]*readyS
 	defer cancel()
 	queues, err := svc.catalog.ensure(ctx, []queueKey{key})
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	}
 	q := queues[key]
 	if q == nil {
-		return nil, errGone
+		return nil, contract.ErrGone
 	}
 	set, err := svc.openGroup(ctx, q, req)
 	if err != nil {
@@ -249,10 +250,10 @@ func (svc *popService) openGroup(ctx context.Context, q *queue, req popRequest) 
 	}
 	if errors.Is(err, pg.ErrNoQueue) {
 		svc.catalog.outdated(q)
-		return nil, errGone
+		return nil, contract.ErrGone
 	}
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	}
 	return svc.watch.open(q, req.Group, group)
 }
@@ -266,7 +267,7 @@ func (svc *popService) pin(ctx context.Context, call *popCall, req *popRequest, 
 	key := queueKey{req.Tenant, req.Queue}
 	q, err := svc.catalog.find(setup, key)
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	}
 	if q == nil {
 		svc.startBefore(req)
@@ -282,7 +283,7 @@ func (svc *popService) pin(ctx context.Context, call *popCall, req *popRequest, 
 	}
 	found, err := svc.catalog.findPartitions(setup, []partitionKey{{q.id, req.Partition}})
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	}
 	if p := found[partitionKey{q.id, req.Partition}]; p != nil {
 		// Whatever is remembered, the claim itself is the look at the database.
@@ -304,10 +305,10 @@ func (svc *popService) startBefore(req *popRequest) {
 // pinnedSet is the set of a group that pops a single partition, which registers the group only with conflation,
 // or with key or message delivery.
 func (svc *popService) pinnedSet(ctx context.Context, q *queue, req popRequest) (*readySet, error) {
-	if req.conflates() || req.mode() != PerPartition {
+	if req.conflates() || req.mode() != contract.PerPartition {
 		return svc.openGroup(ctx, q, req)
 	}
-	if set := svc.watch.find(q, req.Group); set.serves(PerPartition) {
+	if set := svc.watch.find(q, req.Group); set.serves(contract.PerPartition) {
 		return set, nil
 	}
 	return svc.openPinned(ctx, q, req)
@@ -329,10 +330,10 @@ func (svc *popService) openPinned(ctx context.Context, q *queue, req popRequest)
 	}
 	if errors.Is(err, pg.ErrNoQueue) {
 		svc.catalog.outdated(q)
-		return nil, errGone
+		return nil, contract.ErrGone
 	}
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	}
 	set, err := svc.watch.open(q, name, group)
 	if err != nil {
@@ -340,7 +341,7 @@ func (svc *popService) openPinned(ctx context.Context, q *queue, req popRequest)
 	}
 	// The claim to come is the first read; looks must find what comes after it.
 	if err := svc.watch.begin(ctx); err != nil {
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	}
 	return set, nil
 }
@@ -352,11 +353,11 @@ func (svc *popService) openWithin(ctx context.Context, req *popRequest) ([]*read
 
 	q := req.sqs.Queue
 	err := svc.catalog.stillCurrent(ctx, q)
-	if errors.Is(err, ErrQueueChanged) {
+	if errors.Is(err, contract.ErrQueueChanged) {
 		return nil, err
 	}
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	}
 
 	set, err := svc.openGroup(ctx, q, *req)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/contract"
 	"waggle/fault"
 )
 
@@ -16,7 +17,7 @@ func TestStartRules(t *testing.T) {
 		pinned                    bool
 		want                      string
 	}{
-		"queue mode takes everything": {group: QueueMode, mode: "new", from: "now", want: "all"},
+		"queue mode takes everything": {group: contract.QueueMode, mode: "new", from: "now", want: "all"},
 		"the server's default":        {group: "g", server: "new", want: "new"},
 		"the server's other default":  {group: "g", server: "all", want: "all"},
 		"new":                         {group: "g", mode: "new", server: "all", want: "new"},
@@ -33,12 +34,12 @@ func TestStartRules(t *testing.T) {
 		"a date":                               {group: "g", from: "2031-04-05", want: "2031-04-05T00:00:00Z"},
 		"nonsense means new":                   {group: "g", mode: "all", from: "yesterday", want: "new"},
 		"nonsense means all on a pinned pop":   {group: "g", from: "yesterday", pinned: true, want: "all"},
-		"queue mode ignores nonsense, as well": {group: QueueMode, from: "yesterday", want: "all"},
+		"queue mode ignores nonsense, as well": {group: contract.QueueMode, from: "yesterday", want: "all"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := &popService{subscriptionMode: c.server}
-			start := b.start(&PopRequest{Group: c.group, SubscriptionMode: c.mode, SubscriptionFrom: c.from}, c.pinned)
+			start := b.start(&contract.PopRequest{Group: c.group, SubscriptionMode: c.mode, SubscriptionFrom: c.from}, c.pinned)
 			got := [...]string{"all", "new", start.At.UTC().Format("2006-01-02T15:04:05.999Z07:00")}[start.Mode]
 			require.Equal(t, c.want, got)
 		})
@@ -53,14 +54,14 @@ func TestAReadUsesAtMostAQuarterOfTheLease(t *testing.T) {
 func TestUnconfirmedAcksOfAnAutoAckPopAreAnUnknownOutcome(t *testing.T) {
 	const inDoubt = true
 	err := new(popService).notCommitted(t.Context(), popOutcome{}, inDoubt)
-	require.Equal(t, fault.OutcomeUnknown, CauseOf(err).Reason)
+	require.Equal(t, fault.OutcomeUnknown, contract.CauseOf(err).Reason)
 }
 
 func TestOnlyAWaitingPopSkipsBeyondTheScanTime(t *testing.T) {
 	t.Parallel()
 	svc := &popService{watch: &watch{}, timing: defaultPopTiming()}
 	waiting := func(timeout time.Duration) *popRequest {
-		return &popRequest{PopRequest: PopRequest{Wait: true, Timeout: timeout}}
+		return &popRequest{PopRequest: contract.PopRequest{Wait: true, Timeout: timeout}}
 	}
 
 	long := time.Now().Add(-2 * svc.timing.Scan)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
@@ -25,7 +26,7 @@ func (svc *popService) register(ctx context.Context, q *queue, req popRequest) (
 				start = pg.Start{Mode: pg.StartFrom, At: at}
 			}
 			switch {
-			case req.mode() != PerPartition:
+			case req.mode() != contract.PerPartition:
 				group, err = svc.chooseMode(ctx, q, req.Group, req.mode(), start)
 			case conflates:
 				group, err = svc.db.RegisterConflating(ctx, q.id, req.Group, start)
@@ -44,12 +45,12 @@ func (svc *popService) register(ctx context.Context, q *queue, req popRequest) (
 	}
 	select {
 	case <-late:
-		return pg.Group{}, errRegistering
+		return pg.Group{}, contract.ErrRegistering
 	case registered := <-done:
 		return registered.Val.(pg.Group), registered.Err
 	case <-ctx.Done():
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return pg.Group{}, errRegistering
+			return pg.Group{}, contract.ErrRegistering
 		}
 		return pg.Group{}, context.Cause(ctx)
 	}
@@ -58,19 +59,19 @@ func (svc *popService) register(ctx context.Context, q *queue, req popRequest) (
 // checkDelivery refuses a mode that cannot be served.
 func (svc *popService) checkDelivery(ctx context.Context, req *popRequest) error {
 	switch {
-	case req.mode() == PerPartition:
+	case req.mode() == contract.PerPartition:
 		return nil
-	case !validDelivery(req.mode()):
-		return errInvalidDelivery
+	case !contract.ValidDelivery(req.mode()):
+		return contract.ErrInvalidDelivery
 	case req.conflates():
-		return invalidSetting("conflation", "needs partition delivery")
+		return contract.InvalidSetting("conflation", "needs partition delivery")
 	case svc.db.HasStep(migration.OpenMessages):
 		return nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
-	return unreachable(svc.db.RequireStep(ctx, migration.OpenMessages))
+	return contract.MarkUnreachable(svc.db.RequireStep(ctx, migration.OpenMessages))
 }
 
 // matchMode lets a pop select the mode of a group that has none, and refuses a pop in another mode.
@@ -85,21 +86,21 @@ func (svc *popService) matchMode(ctx context.Context, q *queue, req popRequest, 
 		}
 	}
 
-	if stored := Delivery(group.Settings.Delivery); stored != req.mode() {
-		return group, &DeliveryMismatchError{Queue: q.name, Group: req.Group, Stored: stored, Requested: req.mode()}
+	if stored := contract.Delivery(group.Settings.Delivery); stored != req.mode() {
+		return group, &contract.DeliveryMismatchError{Queue: q.name, Group: req.Group, Stored: stored, Requested: req.mode()}
 	}
 	return group, nil
 }
 
 // chooseMode registers the group if needed, and gives it the pop's mode unless it has one.
-func (svc *popService) chooseMode(ctx context.Context, q *queue, group string, mode Delivery, start pg.Start) (pg.Group, error) {
+func (svc *popService) chooseMode(ctx context.Context, q *queue, group string, mode contract.Delivery, start pg.Start) (pg.Group, error) {
 	choose := func(settings pg.GroupSettings) (pg.GroupSettings, error) {
 		if settings.Delivery != pg.DeliveryUnset {
 			return settings, nil
 		}
 
 		settings.Delivery = string(mode)
-		if mode == PerPartition {
+		if mode == contract.PerPartition {
 			settings.MaxInFlight = 0
 			settings.JobSettings = pg.JobSettings{}
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
 	"waggle/pg"
@@ -95,7 +96,7 @@ func (svc *popService) chargeReplay(ctx context.Context, attempt *replayClaim) (
 	if errors.Is(err, pg.ErrNoGroup) {
 		return false, nil
 	}
-	return allowed, unreachable(err)
+	return allowed, contract.MarkUnreachable(err)
 }
 
 // takenReplay is what a transaction did with a partition's first replay.
@@ -103,7 +104,7 @@ type takenReplay struct {
 	cursor pg.Cursor
 	// replay is nil if nothing is delivered.
 	replay  *pg.Replay
-	message Message
+	message contract.Message
 	// poisoned says that the replay was dead-lettered at the delivery limit.
 	poisoned bool
 }
@@ -116,17 +117,17 @@ func (svc *popService) leaseReplayIn(ctx context.Context, attempt *replayClaim, 
 		return svc.takeReplay(tx, attempt, p, &taken)
 	})
 
-	_, sealed := errors.AsType[*SealedError](err)
+	_, sealed := errors.AsType[*contract.SealedError](err)
 	switch {
-	case errors.Is(err, errOptions):
+	case errors.Is(err, contract.ErrOptionsChanged):
 		if _, err := svc.catalog.reload(ctx, q.id); err != nil {
-			return nil, unavailable(err)
+			return nil, contract.ReadFailure(err)
 		}
-		return nil, errAgain
+		return nil, contract.ErrRetry
 	case errors.Is(err, pg.ErrNoCursor), sealed: // a broker that has the key delivers it
 		return nil, nil
 	case err != nil:
-		return nil, unreachable(err)
+		return nil, contract.MarkUnreachable(err)
 	case taken.poisoned:
 		svc.watch.Count(q.activity, delivery.Counts{Poisoned: 1, DeadLetters: 1})
 		return nil, errOnlyPoison
@@ -143,7 +144,7 @@ func (svc *popService) takeReplay(tx *pg.AckTx, attempt *replayClaim, p *partiti
 		return pg.ErrNoCursor
 	}
 	if tx.Cursor.QueueVersion != q.version {
-		return errOptions
+		return contract.ErrOptionsChanged
 	}
 	replay, err := tx.DeliverableReplay(p.id, attempt.set.Name(), attempt.lease)
 	if replay == nil {
@@ -189,14 +190,14 @@ func undoClaim(tx *pg.AckTx, a *replayClaim) error {
 	return nil
 }
 
-func (svc *popService) replayMessage(q *queue, p *partition, group string, replay *pg.Replay) (Message, error) {
+func (svc *popService) replayMessage(q *queue, p *partition, group string, replay *pg.Replay) (contract.Message, error) {
 	place := letterPlace{queue: q.id, partition: p.id, offset: replay.Offset, group: group}
 	metadata, payload, err := svc.codec.openLetter(place, replay.Payload, replay.Sealed)
 	if err != nil {
-		return Message{}, svc.codec.unreadable(q, err)
+		return contract.Message{}, svc.codec.unreadable(q, err)
 	}
 
-	return Message{
+	return contract.Message{
 		ID: replay.MessageID, TransactionID: replay.TransactionID, ProducerSub: replay.ProducerSub,
 		CreatedAt: replay.PushedAt.UTC(), Payload: payload, Metadata: metadata,
 	}, nil
@@ -208,7 +209,7 @@ func (svc *popService) replayAnswer(attempt *replayClaim, p *partition, taken *t
 	req := attempt.call.Request()
 	part := PopPart{
 		Queue: q.name, Partition: p.name, PartitionID: p.wire,
-		Attempt: taken.replay.Attempts + 1, Repeated: 1, Messages: []Message{taken.message},
+		Attempt: taken.replay.Attempts + 1, Repeated: 1, Messages: []contract.Message{taken.message},
 	}
 	out := &PopAnswer{
 		Group: req.Group, Parts: []PopPart{part},

@@ -1,6 +1,10 @@
 package broker
 
-import "github.com/google/uuid"
+import (
+	"github.com/google/uuid"
+
+	"waggle/broker/internal/contract"
+)
 
 // PopAnswer holds at least one part, or none where a conflating group had nothing to get; every other pop that finds
 // nothing has no answer. Release must be called once it has been written.
@@ -18,7 +22,7 @@ type PopAnswer struct {
 	// Autopilot is set where the autopilot has chosen.
 	Autopilot *Piloted
 	// Delivery is PerKey or PerMessage, and empty for partition delivery.
-	Delivery Delivery
+	Delivery contract.Delivery
 
 	handed *handedOut
 }
@@ -33,7 +37,7 @@ type PopPart struct {
 	// Attempt is which delivery it is of the first Repeated messages; that of the others is the first.
 	Attempt  int
 	Repeated int
-	Messages []Message
+	Messages []contract.Message
 	// Offsets and Attempts have one entry for each message with key or message delivery, and are nil otherwise.
 	Offsets  []int64
 	Attempts []int

@@ -4,6 +4,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/singleflight"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/quota"
 	"waggle/broker/internal/tail"
@@ -21,7 +22,7 @@ type popConfig struct {
 	// Objects reads tiered bodies. It may be nil.
 	Objects *objectread.Reader
 	// Hints notifies the peers.
-	Hints Hints
+	Hints contract.Hints
 	// Tasks runs background work.
 	Tasks *crew
 	// Slots bounds the use of connections.
@@ -64,7 +65,7 @@ type popService struct {
 	db               *pg.DB
 	log              *zap.Logger
 	objects          *objectread.Reader
-	hints            Hints
+	hints            contract.Hints
 	crew             *crew
 	slots            *slots
 	clock            *clock

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/filter"
 	"waggle/broker/internal/tail"
@@ -26,7 +27,7 @@ var errOnlySkipped = errors.New("all claimed records were skipped")
 type claimedPart struct {
 	segments []*tail.Entry
 	// unreadable is set instead of segments if they cannot be decrypted.
-	unreadable *SealedError
+	unreadable *contract.SealedError
 	// selected, if not nil, has the offsets to deliver, in order.
 	selected []int64
 }
@@ -230,7 +231,7 @@ func (svc *popService) applyNarrowings(ctx context.Context, j *claimJob, narrowi
 			svc.log.Warn("cursor not moved past skipped records", zap.String("code", "WG0408"),
 				zap.String("queue", j.queue.name), zap.Error(err))
 		}
-		return nil, unreachable(err)
+		return nil, contract.MarkUnreachable(err)
 	}
 
 	slices.Sort(applied)

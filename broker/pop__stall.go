@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"waggle/broker/internal/contract"
 	"waggle/internal/storage/objectread"
 	"waggle/pg"
 )
@@ -32,7 +33,7 @@ func (svc *popService) stopClaims(ctx context.Context, j *claimJob, claims []pg.
 	// the tail cache and has been moved. The client is told the same as if the database had failed that second read.
 	if !j.leased {
 		svc.codec.logUnreadable(j.queue, stops[0].failure)
-		return errAnswerLost
+		return contract.ErrResponseLost
 	}
 
 	narrowings := make([]pg.Narrowing, len(stops))
@@ -67,7 +68,7 @@ func (svc *popService) stopClaims(ctx context.Context, j *claimJob, claims []pg.
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case len(applied) == 0:
-		return errAgain
+		return contract.ErrRetry
 	}
 	return &stalledError{failure: stops[0].failure}
 }

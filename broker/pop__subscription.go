@@ -5,12 +5,13 @@ import (
 	"strings"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
 // start applies the subscription rules to a first pop.
-func (svc *popService) start(req *PopRequest, pinned bool) pg.Start {
-	if req.Group == QueueMode {
+func (svc *popService) start(req *contract.PopRequest, pinned bool) pg.Start {
+	if req.Group == contract.QueueMode {
 		return pg.Start{Mode: pg.StartAll}
 	}
 	if from := req.SubscriptionFrom; from != "" {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/contract"
 	"waggle/fault"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg"
@@ -52,7 +53,7 @@ func TestAClaimWithoutAConnectionIsUnavailable(t *testing.T) {
 			_, err = b.Pop(t.Context(), req)
 			return pg.Unreachable(err)
 		})
-		assert.True(t, isUnavailable(err), "%s: %v", req.Queue, err)
+		assert.True(t, contract.IsUnavailable(err), "%s: %v", req.Queue, err)
 	}
 }
 
@@ -78,7 +79,7 @@ func TestAFailedReadAfterAnAutoAckClaimIsAnUnknownOutcome(t *testing.T) {
 		expired, cancel := context.WithTimeout(t.Context(), 0)
 		defer cancel()
 		_, err := b.pops.deliverClaim(expired, outcome)
-		assert.False(t, isUnavailable(err), err)
+		assert.False(t, contract.IsUnavailable(err), err)
 		assert.Equal(t, fault.OutcomeUnknown, CauseOf(err).Reason, err)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/internal/lib/chans"
 )
 
@@ -30,8 +31,8 @@ func newCrew() *crew {
 // context is for work that no request waits for. It ends with Cancel.
 func (c *crew) context() context.Context { return c.ctx }
 
-// Cancel asks all background work to stop, with errClosed as the cause.
-func (c *crew) Cancel() { c.cancel(errClosed) }
+// Cancel asks all background work to stop, with contract.ErrClosed as the cause.
+func (c *crew) Cancel() { c.cancel(contract.ErrClosed) }
 
 // Every runs round at each interval until Cancel. Rounds do not overlap.
 func (c *crew) Every(interval time.Duration, round func(now time.Time)) {

@@ -9,10 +9,11 @@ import (
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
-func spanContextOf(p TracedPush) trace.SpanContext {
+func spanContextOf(p contract.TracedPush) trace.SpanContext {
 	return trace.NewSpanContext(trace.SpanContextConfig{TraceID: p.TraceID, SpanID: p.SpanID, TraceFlags: trace.FlagsSampled, Remote: true})
 }
 
@@ -28,7 +29,7 @@ type spans struct {
 
 	mu sync.Mutex // guards the rest
 	// recent are the last traced pushes by place, the oldest first; order is a ring of the places in which they came.
-	recent map[pg.LogName][]TracedPush
+	recent map[pg.LogName][]contract.TracedPush
 	order  []pg.LogName
 	next   int
 }
@@ -37,7 +38,7 @@ func newSpans(tracer trace.Tracer) *spans {
 	if tracer == nil {
 		return nil
 	}
-	return &spans{tracer: tracer, recent: map[pg.LogName][]TracedPush{}}
+	return &spans{tracer: tracer, recent: map[pg.LogName][]contract.TracedPush{}}
 }
 
 // of returns the span of the call that the context belongs to, nil for none.
@@ -79,7 +80,7 @@ func (s *spans) flushed(span trace.Span, err error) {
 	span.End()
 }
 
-func (s *spans) remember(at pg.LogName, push TracedPush) {
+func (s *spans) remember(at pg.LogName, push contract.TracedPush) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if slices.Contains(s.recent[at], push) { // frames may come twice
@@ -104,7 +105,7 @@ func (s *spans) forgetOldest(at pg.LogName) {
 }
 
 // woken starts the span of a traced wake.
-func (s *spans) woken(ctx context.Context, wake PushWake) trace.Span {
+func (s *spans) woken(ctx context.Context, wake contract.PushWake) trace.Span {
 	s.remember(pg.LogName{Tenant: wake.Tenant, Queue: wake.Queue, Partition: wake.Partition}, *wake.Trace)
 
 	ctx = trace.ContextWithRemoteSpanContext(ctx, spanContextOf(*wake.Trace))
@@ -122,7 +123,7 @@ func partitionAttributes(queue, partition string) []attribute.KeyValue {
 }
 
 // LinkPushes links a pop's span to the cached pushes of a partition for which delivered is true.
-func (s *spans) LinkPushes(pop trace.Span, at pg.LogName, delivered func(TracedPush) bool) {
+func (s *spans) LinkPushes(pop trace.Span, at pg.LogName, delivered func(contract.TracedPush) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, push := range s.recent[at] {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
@@ -27,7 +28,7 @@ func (svc *produceService) EncodeProduce(ctx context.Context, request ProduceReq
 		batches, err := call.encode()
 		return batches, call.partition.history, err
 	}
-	return nil, 0, errContention
+	return nil, 0, contract.ErrContention
 }
 
 func (c *produceCall) encode() ([][]pg.Append, error) {

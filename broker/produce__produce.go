@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/producer"
 	"waggle/broker/segment"
 	"waggle/internal/domain/sequence"
@@ -64,7 +65,7 @@ func (svc *produceService) Produce(ctx context.Context, request ProduceRequest) 
 	call := newProduceCall(svc, request)
 	room, admitted := svc.commits.admit(ctx, call.bytes)
 	if !admitted {
-		return nil, errOverloaded
+		return nil, contract.ErrOverloaded
 	}
 	defer room.Release()
 
@@ -78,8 +79,8 @@ func (svc *produceService) Produce(ctx context.Context, request ProduceRequest) 
 			break
 		}
 	}
-	call.count(errContention)
-	return nil, errContention
+	call.count(contract.ErrContention)
+	return nil, contract.ErrContention
 }
 
 // produceCall is one call of Produce. Each attempt decides about the batches again.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/producer"
 	"waggle/internal/domain/sequence"
 )
@@ -26,7 +27,7 @@ func (c *produceCall) decide(ctx context.Context) error {
 
 	began := time.Now()
 	key := producer.Key{
-		Epoch: int64(c.partition.history), Partition: c.partition.id, Window: Options(c.queue.options).ProducerWindow(),
+		Epoch: int64(c.partition.history), Partition: c.partition.id, Window: contract.Options(c.queue.options).ProducerWindow(),
 	}
 	c.state = c.svc.producers.Get(key, began)
 

@@ -3,14 +3,15 @@ package broker
 import (
 	"context"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/pg"
 )
 
 // topicQueue returns a marked queue that has the partition and writes at least the given record format.
 func (svc *produceService) topicQueue(ctx context.Context, key queueKey, partition int, format int16) (*queue, error) {
-	if partition < 0 || !storableName(key.name) {
-		return nil, ErrUnknownTopic
+	if partition < 0 || !contract.ValidName(key.name) {
+		return nil, contract.ErrUnknownTopic
 	}
 	usable := func(q *queue) bool {
 		return q.options.Topic() && q.format >= format && partition < q.options.KeyPartitions
@@ -27,7 +28,7 @@ func (svc *produceService) topicQueue(ctx context.Context, key queueKey, partiti
 		case err != nil:
 			return nil, err
 		case q == nil || partition >= q.options.KeyPartitions:
-			return nil, ErrUnknownTopic
+			return nil, contract.ErrUnknownTopic
 		case usable(q):
 			return q, nil
 		case marked == q.id && q.format < format:
@@ -40,7 +41,7 @@ func (svc *produceService) topicQueue(ctx context.Context, key queueKey, partiti
 		}
 		marked = q.id
 	}
-	return nil, errContention
+	return nil, contract.ErrContention
 }
 
 // markTopic runs in the queue's turn. It caches the marked queue, so that the callers behind it need not write again.

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/segment"
 	"waggle/pg/pgtest"
 )
@@ -16,7 +17,7 @@ func TestConcurrentFirstUsesShareTheMarking(t *testing.T) {
 	t.Parallel()
 	base := newBaseFixture(t, pgtest.New(t, pgtest.Finalized()).URL)
 	b := &produceService{db: base.DB, catalog: base.Catalog, slots: base.Slots}
-	key := queueKey{DefaultTenant, "t"}
+	key := queueKey{contract.DefaultTenant, "t"}
 	base.CreatePartition(t, key, "0")
 	_, err := b.db.Pool().Exec(t.Context(), `create table public.markings ();
 		create function public.count_marking() returns trigger language plpgsql

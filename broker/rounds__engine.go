@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/download"
 	"waggle/broker/internal/tail"
@@ -47,7 +48,7 @@ const defaultTrimInterval = time.Second
 // newRoundsComponent returns the engine for key and message delivery. It stops with Config.Tasks.
 func newRoundsComponent(c roundsConfig) *delivery.Engine {
 	engine := delivery.New(delivery.Config{
-		DB: c.DB, Segments: c.Segments, Run: c.runRound, Spawn: c.Tasks.spawn, ErrClosed: errClosed,
+		DB: c.DB, Segments: c.Segments, Run: c.runRound, Spawn: c.Tasks.spawn, ErrClosed: contract.ErrClosed,
 		Policy: c.deliveryPolicy, Decode: c.Codec.decode, Content: contentAt, Replay: c.replayContent,
 		Letter: c.messageLetter, Notify: c.RoundEnded, Holdback: c.Clock.Holdback(), Tick: c.Clock.tick,
 		Keys: c.Keys, CacheBytes: c.CacheBytes,

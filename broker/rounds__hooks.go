@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/delivery/store"
 	"waggle/broker/internal/options"
@@ -31,7 +32,7 @@ func (c *roundsConfig) runRound(ctx context.Context, work *pg.Bundle, lockWasHel
 
 func (c *roundsConfig) deliveryPolicy(group delivery.GroupRef, document []byte) delivery.Policy {
 	options, _ := options.Parse(document) // unreadable options count as defaults, as in the catalog
-	if group.Name == SQSGroup {
+	if group.Name == contract.SQSGroup {
 		options.DeliveryLimit = 0 // its consumers retry by letting leases expire
 	}
 	return delivery.Policy{
@@ -46,12 +47,12 @@ func (c *roundsConfig) deliveryPolicy(group delivery.GroupRef, document []byte) 
 		Quiet:         time.Duration(options.WindowBuffer) * time.Second,
 		Paused:        options.Paused,
 		Tiered:        options.EverTiered(),
-		SplitsKeys:    group.Name == SQSGroup, // each message of a FIFO group has its own visibility
+		SplitsKeys:    group.Name == contract.SQSGroup, // each message of a FIFO group has its own visibility
 	}
 }
 
 func contentAt(entry *tail.Entry, partition, offset int64) (delivery.Content, error) {
-	m, err := messageAt(entry.Segment, int(offset-entry.Base), entry.CreatedAt, offset, partition)
+	m, err := contract.MessageAt(entry.Segment, int(offset-entry.Base), entry.CreatedAt, offset, partition)
 	return delivery.Content(m), err
 }
 
@@ -68,7 +69,7 @@ func (c *roundsConfig) replayContent(group delivery.GroupRef, partition int64, s
 func (c *roundsConfig) messageLetter(group delivery.GroupRef, l delivery.Letter) (pg.DeadLetter, error) {
 	letter := pg.DeadLetter{
 		Queue: group.Queue, Partition: l.Partition, Group: group.Name, Offset: l.Offset, MessageID: l.ID,
-		TransactionID: storableText(l.TransactionID), ProducerSub: storableText(l.ProducerSub), Payload: l.Payload,
+		TransactionID: contract.CleanText(l.TransactionID), ProducerSub: contract.CleanText(l.ProducerSub), Payload: l.Payload,
 		Error: l.Cause, RetryCount: l.Failures, PushedAt: l.CreatedAt,
 	}
 	err := c.Codec.encodeLetter(&letter, l.Metadata, l.Sealed)

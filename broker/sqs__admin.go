@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/pg"
 )
@@ -32,10 +33,10 @@ func (q SQSQueue) EverCompacted() bool { return q.queue.options.EverCompacted() 
 
 // CreateSQSQueue creates a queue with the operator's defaults and the change, and registers SQSGroup in the given
 // mode. If the queue exists, it changes nothing and returns false.
-func (svc *sqsService) CreateSQSQueue(ctx context.Context, tenant uuid.UUID, name string, change SQSChange, mode Delivery,
+func (svc *sqsService) CreateSQSQueue(ctx context.Context, tenant uuid.UUID, name string, change SQSChange, mode contract.Delivery,
 ) (created bool, err error) {
-	if !storableName(name) {
-		return false, errName
+	if !contract.ValidName(name) {
+		return false, contract.ErrName
 	}
 
 	// As for a topic, the default partition is one that Kafka clients can see.
@@ -50,7 +51,7 @@ func (svc *sqsService) CreateSQSQueue(ctx context.Context, tenant uuid.UUID, nam
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Register)
 	defer cancel()
 	if err := svc.limits.Admit(ctx, tenant, pg.TenantCounts{Queues: 1, Groups: 1}); err != nil {
-		return false, unreachable(err)
+		return false, contract.MarkUnreachable(err)
 	}
 
 	q, err := svc.writeSQSQueue(ctx, queueKey{tenant, name}, func(_ pg.Queue, created bool) ([]byte, error) {
@@ -67,7 +68,7 @@ func (svc *sqsService) CreateSQSQueue(ctx context.Context, tenant uuid.UUID, nam
 	}
 
 	err = svc.chooseSQSMode(ctx, q, mode)
-	if errors.Is(err, ErrUnknownQueue) {
+	if errors.Is(err, contract.ErrUnknownQueue) {
 		return true, nil // it has been deleted since
 	}
 	return true, err
@@ -77,24 +78,24 @@ func (svc *sqsService) CreateSQSQueue(ctx context.Context, tenant uuid.UUID, nam
 // options and the text of the object "sqs". It runs under the queue's lock, perhaps several times, and its error is
 // returned unchanged.
 func (svc *sqsService) AlterSQSQueue(ctx context.Context, tenant uuid.UUID, name string,
-	edit func(options Options, settings string) (SQSChange, error),
+	edit func(options contract.Options, settings string) (SQSChange, error),
 ) error {
-	if !storableName(name) {
-		return ErrUnknownQueue
+	if !contract.ValidName(name) {
+		return contract.ErrUnknownQueue
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	_, err := svc.writeSQSQueue(ctx, queueKey{tenant, name}, func(row pg.Queue, created bool) ([]byte, error) {
 		if created {
-			return nil, ErrUnknownQueue
+			return nil, contract.ErrUnknownQueue
 		}
 
 		current, err := options.Parse(row.Options)
 		if err != nil {
 			return nil, err
 		}
-		change, err := edit(Options(current), current.SQS())
+		change, err := edit(contract.Options(current), current.SQS())
 		if err != nil {
 			return nil, err
 		}
@@ -104,13 +105,13 @@ func (svc *sqsService) AlterSQSQueue(ctx context.Context, tenant uuid.UUID, name
 }
 
 // RegisterSQSGroup registers SQSGroup from the oldest message. A group that already has a mode keeps it.
-func (svc *sqsService) RegisterSQSGroup(ctx context.Context, q SQSQueue, mode Delivery) error {
+func (svc *sqsService) RegisterSQSGroup(ctx context.Context, q SQSQueue, mode contract.Delivery) error {
 	ctx, cancel := context.WithTimeout(pg.InHistory(ctx, q.History()), svc.timing.Register)
 	defer cancel()
 
-	group, found, err := svc.db.FindGroup(ctx, q.ID(), SQSGroup)
+	group, found, err := svc.db.FindGroup(ctx, q.ID(), contract.SQSGroup)
 	if err != nil {
-		return unreachable(err)
+		return contract.MarkUnreachable(err)
 	}
 	if group.Registered && group.Settings.Delivery != pg.DeliveryUnset {
 		return nil
@@ -118,7 +119,7 @@ func (svc *sqsService) RegisterSQSGroup(ctx context.Context, q SQSQueue, mode De
 
 	if !found {
 		if err := svc.limits.Admit(ctx, q.Tenant(), pg.TenantCounts{Groups: 1}); err != nil {
-			return unreachable(err)
+			return contract.MarkUnreachable(err)
 		}
 	}
 	return svc.chooseSQSMode(ctx, q.queue, mode)
@@ -127,23 +128,23 @@ func (svc *sqsService) RegisterSQSGroup(ctx context.Context, q SQSQueue, mode De
 // PurgeSQSQueue registers SQSGroup like RegisterSQSGroup, and moves it past all messages, including leased ones.
 // Their deduplication IDs can be used again. It returns ErrUnknownQueue if the queue has been deleted, even if a newer
 // one has its name.
-func (svc *sqsService) PurgeSQSQueue(ctx context.Context, q SQSQueue, mode Delivery) error {
+func (svc *sqsService) PurgeSQSQueue(ctx context.Context, q SQSQueue, mode contract.Delivery) error {
 	if err := svc.RegisterSQSGroup(ctx, q, mode); err != nil {
 		return err
 	}
 	return svc.manage.seekSQSToEnd(ctx, q.queue)
 }
 
-func (svc *sqsService) chooseSQSMode(ctx context.Context, q *queue, mode Delivery) error {
+func (svc *sqsService) chooseSQSMode(ctx context.Context, q *queue, mode contract.Delivery) error {
 	ctx = pg.InHistory(ctx, q.history)
 	err := svc.slots.inTurn(ctx, q.activity, func() error {
-		_, err := svc.pops.chooseMode(ctx, q, SQSGroup, mode, pg.Start{Mode: pg.StartAll})
+		_, err := svc.pops.chooseMode(ctx, q, contract.SQSGroup, mode, pg.Start{Mode: pg.StartAll})
 		return err
 	})
 	if errors.Is(err, pg.ErrNoQueue) {
-		return ErrUnknownQueue
+		return contract.ErrUnknownQueue
 	}
-	return unreachable(err)
+	return contract.MarkUnreachable(err)
 }
 
 // writeSQSQueue stores the options that document returns, in one transaction, and tells the peers.
@@ -157,7 +158,7 @@ func (svc *sqsService) writeSQSQueue(ctx context.Context, key queueKey,
 	}
 	row, err := svc.manage.writeQueue(ctx, newQueue(key), merge)
 	if err != nil {
-		return nil, unreachable(err)
+		return nil, contract.MarkUnreachable(err)
 	}
 
 	q := svc.catalog.Replace(pg.HistoryOf(ctx), row)
@@ -167,7 +168,7 @@ func (svc *sqsService) writeSQSQueue(ctx context.Context, key queueKey,
 
 // apply returns the options document with the change.
 func (c SQSChange) apply(document []byte) ([]byte, error) {
-	document, _, err := mergeOptions(document, false, false, c.Options)
+	document, _, err := contract.MergeOptions(document, false, false, c.Options)
 	if err != nil {
 		return nil, err
 	}

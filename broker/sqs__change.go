@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/wireid"
 	"waggle/internal/domain/tally"
@@ -72,11 +73,11 @@ func (svc *sqsService) ChangeSQS(ctx context.Context, q SQSQueue, changes []SQSH
 
 	for id, ofGroup := range byGroup {
 		if err := svc.changeInGroup(ctx, q.queue, id, ofGroup, outcomes); err != nil {
-			return nil, unreachable(changedWithHistory(err))
+			return nil, contract.MarkUnreachable(changedWithHistory(err))
 		}
 	}
 	svc.countDeletes(q.queue, changes, outcomes)
-	svc.tally.See(q.queue.group(SQSGroup), tally.Sender(ctx))
+	svc.tally.See(q.queue.group(contract.SQSGroup), tally.Sender(ctx))
 	return outcomes, nil
 }
 
@@ -118,7 +119,7 @@ func (svc *sqsService) changeInGroup(ctx context.Context, q *queue, id int64, g 
 	for k, standing := range standings {
 		outcomes[g.indexes[k]] = SQSOutcome(standing)
 		if standing == delivery.Changed && g.changes[k].Settle {
-			svc.acks.tallyEnded(q.group(SQSGroup), g.changes[k].Lease, 1, tally.Counts{Completed: 1})
+			svc.acks.tallyEnded(q.group(contract.SQSGroup), g.changes[k].Lease, 1, tally.Counts{Completed: 1})
 		}
 	}
 	return err

@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/internal/storage/migration"
 	"waggle/pg"
 )
@@ -12,7 +13,7 @@ import (
 // CountQuery selects the messages of SQSGroup in this queue. Held timers are counted only with withTimers.
 func (q SQSQueue) CountQuery(withTimers bool) pg.SQSCountQuery {
 	return pg.SQSCountQuery{
-		Queue: pg.QueueName{Tenant: q.Tenant(), Name: q.Name()}, QueueID: q.ID(), Group: SQSGroup,
+		Queue: pg.QueueName{Tenant: q.Tenant(), Name: q.Name()}, QueueID: q.ID(), Group: contract.SQSGroup,
 		DelaySeconds: int64(q.Options().DelayedProcessing), Compacted: q.EverCompacted(), WithTimers: withTimers,
 	}
 }
@@ -29,9 +30,9 @@ func (svc *sqsService) CountSQSMessages(ctx context.Context, tenant uuid.UUID, n
 
 	ctx, cancel := context.WithTimeout(pg.InHistory(ctx, q.History()), svc.timing.Database)
 	defer cancel()
-	_, found, err := svc.db.FindGroup(ctx, q.ID(), SQSGroup)
+	_, found, err := svc.db.FindGroup(ctx, q.ID(), contract.SQSGroup)
 	if err != nil {
-		return nil, unreachable(err)
+		return nil, contract.MarkUnreachable(err)
 	}
 	if !found {
 		return nil, nil
@@ -39,7 +40,7 @@ func (svc *sqsService) CountSQSMessages(ctx context.Context, tenant uuid.UUID, n
 
 	counts, err := svc.db.CountSQSMessages(ctx, q.CountQuery(true))
 	if err != nil {
-		return nil, unreachable(err)
+		return nil, contract.MarkUnreachable(err)
 	}
 	return &counts, nil
 }

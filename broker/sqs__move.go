@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
@@ -30,7 +31,7 @@ func (svc *sqsService) MoveSQS(ctx context.Context, move SQSMove) (moved bool, e
 	groups := make([]string, len(move.Messages))
 	for i := range move.Messages {
 		m := &move.Messages[i]
-		groups[i] = SQSGroup
+		groups[i] = contract.SQSGroup
 		acks[i] = AckItem{
 			TransactionID: m.TransactionID, PartitionID: svc.ids.Partition(m.receipt.Partition).String(),
 			Offset: &m.receipt.Offset, Lease: m.receipt.Lease.String(), Status: AckCompleted,
@@ -40,8 +41,8 @@ func (svc *sqsService) MoveSQS(ctx context.Context, move SQSMove) (moved bool, e
 	results := make([]PushResult, len(move.Messages))
 	place := func(ctx context.Context) ([]*pushGroup, error) {
 		placed, err := svc.placeMoved(ctx, &move, results)
-		if errors.Is(err, ErrQueueChanged) {
-			return nil, errAgain
+		if errors.Is(err, contract.ErrQueueChanged) {
+			return nil, contract.ErrRetry
 		}
 		return placed, err
 	}
@@ -54,11 +55,11 @@ func (svc *sqsService) MoveSQS(ctx context.Context, move SQSMove) (moved bool, e
 	if err == nil {
 		err = svc.transactions.Run(ctx, bundleSpec{Pushes: pushes, Acks: deletions})
 	}
-	if rollback, ok := errors.AsType[*Rollback](err); ok && rollback.Reason == ReasonAckRejected {
+	if rollback, ok := errors.AsType[*contract.Rollback](err); ok && rollback.Reason == contract.ReasonAckRejected {
 		return false, nil
 	}
 	if err != nil {
-		return false, unreachable(err)
+		return false, contract.MarkUnreachable(err)
 	}
 
 	pushes.countPushes()
@@ -74,7 +75,7 @@ func (svc *sqsService) placeMoved(ctx context.Context, move *SQSMove, results []
 		return nil, err
 	}
 	if target == nil {
-		return nil, ErrUnknownQueue
+		return nil, contract.ErrUnknownQueue
 	}
 
 	items := make([]PushItem, len(move.Messages))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
@@ -31,7 +32,7 @@ func (q SQSQueue) Tenant() uuid.UUID { return q.queue.tenant }
 func (q SQSQueue) Name() string { return q.queue.name }
 
 // Options returns the queue's options.
-func (q SQSQueue) Options() Options { return Options(q.queue.options) }
+func (q SQSQueue) Options() contract.Options { return contract.Options(q.queue.options) }
 
 // Settings returns the JSON text of the object "sqs" in the queue's stored options, or nothing.
 func (q SQSQueue) Settings() string { return q.queue.options.SQS() }
@@ -44,18 +45,18 @@ func (svc *sqsService) CachedSQSQueue(tenant uuid.UUID, name string) (q SQSQueue
 
 // RefreshSQSQueue reads the current version from the database, or returns ErrUnknownQueue.
 func (svc *sqsService) RefreshSQSQueue(ctx context.Context, tenant uuid.UUID, name string) (SQSQueue, error) {
-	if !storableName(name) {
-		return SQSQueue{}, ErrUnknownQueue
+	if !contract.ValidName(name) {
+		return SQSQueue{}, contract.ErrUnknownQueue
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	q, err := svc.catalog.refresh(ctx, queueKey{tenant, name})
 	if err != nil {
-		return SQSQueue{}, unreachable(err)
+		return SQSQueue{}, contract.MarkUnreachable(err)
 	}
 	if q == nil {
-		return SQSQueue{}, ErrUnknownQueue
+		return SQSQueue{}, contract.ErrUnknownQueue
 	}
 	return SQSQueue{queue: q}, nil
 }
@@ -63,7 +64,7 @@ func (svc *sqsService) RefreshSQSQueue(ctx context.Context, tenant uuid.UUID, na
 // changedWithHistory turns the end of an SQSQueue's history into ErrQueueChanged, if nothing was done.
 func changedWithHistory(err error) error {
 	if errors.Is(err, pg.ErrHistoryChanged) && !errors.Is(err, pg.ErrUnknownOutcome) {
-		return ErrQueueChanged
+		return contract.ErrQueueChanged
 	}
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/wireid"
 	"waggle/internal/domain/tally"
 )
@@ -16,7 +17,7 @@ type SQSReceive struct {
 	// Queue is never created.
 	Queue SQSQueue
 	// Delivery is PerKey or PerMessage.
-	Delivery Delivery
+	Delivery contract.Delivery
 	// Batch is the most messages to return. With PerKey, one key is exhausted before the next is taken.
 	Batch int
 	// Visibility is the time for which each message is leased. It may be zero.
@@ -31,7 +32,7 @@ type SQSReceive struct {
 
 // SQSMessage is one delivery of a message.
 type SQSMessage struct {
-	Message
+	contract.Message
 	// Handle names the delivery in ChangeSQS, on any broker.
 	Handle string
 	// Receives counts the deliveries, this one included.
@@ -63,12 +64,12 @@ func (r *SQSReceived) GiveBack() { giveBackAnswer(r.answer) }
 // and *DeliveryMismatchError.
 func (svc *sqsService) ReceiveSQS(ctx context.Context, receive SQSReceive) (*SQSReceived, error) {
 	q := receive.Queue.queue
-	visit := svc.tally.Enter(q.group(SQSGroup), tally.Sender(ctx))
+	visit := svc.tally.Enter(q.group(contract.SQSGroup), tally.Sender(ctx))
 	defer visit.Leave()
 
 	terms := receiveTerms{Queue: q, Visibility: receive.Visibility, MaxReceives: receive.MaxReceives}
-	answer, claimed, err := svc.pops.Receive(ctx, PopRequest{
-		Tenant: q.tenant, Queue: q.name, Group: SQSGroup, SubscriptionMode: "all", Delivery: receive.Delivery,
+	answer, claimed, err := svc.pops.Receive(ctx, contract.PopRequest{
+		Tenant: q.tenant, Queue: q.name, Group: contract.SQSGroup, SubscriptionMode: "all", Delivery: receive.Delivery,
 		Batch: receive.Batch, PerKey: receive.Batch, MaxBytes: maxSQSReceiveBytes,
 		Wait: receive.Wait, Timeout: max(time.Until(receive.Deadline), 0),
 	}, terms)
@@ -83,7 +84,7 @@ func (svc *sqsService) ReceiveSQS(ctx context.Context, receive SQSReceive) (*SQS
 			Lease: answer.Lease, ReceivedAt: claimed.At.UnixMilli(),
 		}
 		received.Messages[i] = SQSMessage{
-			Message: Message(delivered.Content), Handle: svc.ids.Handle(receipt), receipt: receipt,
+			Message: contract.Message(delivered.Content), Handle: svc.ids.Handle(receipt), receipt: receipt,
 			Receives: delivered.Attempt, FirstReceivedAt: time.UnixMicro(delivered.FirstDelivered),
 			Overdue: receive.MaxReceives > 0 && delivered.Attempt > receive.MaxReceives,
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
@@ -45,7 +46,7 @@ func (svc *sqsService) SendSQS(ctx context.Context, send SQSSend) []SQSSent {
 			sent[i].Err = err
 			results[i].Status = Failed
 		case results[i].Cause == errReroute:
-			sent[i].Err = ErrQueueChanged
+			sent[i].Err = contract.ErrQueueChanged
 		case results[i].Status == Failed:
 			sent[i].Err = results[i].Cause
 		default:
@@ -53,7 +54,7 @@ func (svc *sqsService) SendSQS(ctx context.Context, send SQSSend) []SQSSent {
 		}
 	}
 
-	if !errors.Is(err, ErrQueueChanged) { // the caller sends those again
+	if !errors.Is(err, contract.ErrQueueChanged) { // the caller sends those again
 		svc.commits.CountResults(slices.DeleteFunc(results, func(r PushResult) bool { return r.Cause == errReroute }))
 	}
 	return sent
@@ -62,7 +63,7 @@ func (svc *sqsService) SendSQS(ctx context.Context, send SQSSend) []SQSSent {
 func (svc *sqsService) sendSQS(ctx context.Context, send *SQSSend, results []PushResult) error {
 	room, admitted := svc.commits.admit(ctx, bytesOf(send.Items))
 	if !admitted {
-		return errOverloaded
+		return contract.ErrOverloaded
 	}
 	defer room.Release()
 
@@ -84,13 +85,13 @@ func (svc *sqsService) sendSQS(ctx context.Context, send *SQSSend, results []Pus
 // when it is accepted rather than when it is appended. It may return ErrQueueChanged if the queue has been deleted.
 // It also refuses a full queue.
 func (svc *sqsService) ReservePartitions(ctx context.Context, q SQSQueue, names []string) error {
-	if err := svc.commits.checkRoom(q.queue, ErrQueueChanged); err != nil {
+	if err := svc.commits.checkRoom(q.queue, contract.ErrQueueChanged); err != nil {
 		return err
 	}
 
 	var keys []partitionKey
 	for _, name := range names {
-		if !storableName(name) {
+		if !contract.ValidName(name) {
 			return errPushName
 		}
 		if key := (partitionKey{q.ID(), name}); !slices.Contains(keys, key) {
@@ -103,7 +104,7 @@ func (svc *sqsService) ReservePartitions(ctx context.Context, q SQSQueue, names 
 		return changedWithHistory(err)
 	}
 	if len(partitions) < len(keys) {
-		return ErrQueueChanged
+		return contract.ErrQueueChanged
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
@@ -55,7 +56,7 @@ func (svc *sqsService) sendUnique(ctx context.Context, send *SQSSend, items []Pu
 // attemptEnded keeps the originals that the attempt has found.
 func (s *uniqueSend) attemptEnded(err error) {
 	// Any other error means that the synchronous standbys may lack the originals.
-	if errors.Is(err, errAgain) {
+	if errors.Is(err, contract.ErrRetry) {
 		maps.Copy(s.originals, s.found)
 	}
 	s.found = nil
@@ -100,7 +101,7 @@ func (s *uniqueSend) claimDigests(_ context.Context, tx *pg.BundleTx) error {
 		return err
 	}
 	s.found = taken
-	return errAgain
+	return contract.ErrRetry
 }
 
 // fill sets the results of all items after the commit.

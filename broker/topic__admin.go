@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/internal/domain/audit"
 	"waggle/internal/storage/migration"
@@ -35,19 +36,19 @@ type TopicRequest struct {
 	Name string
 	// Change returns the options to set, given the current ones. It runs under the queue's lock, perhaps several times,
 	// and its error is returned unchanged. Nil sets none.
-	Change func(current Options) (map[string]any, error)
+	Change func(current contract.Options) (map[string]any, error)
 	// ValidateOnly makes every check, and stores nothing.
 	ValidateOnly bool
 }
 
 // TopicDefaults returns the options that a new topic starts with.
-func (svc *topicService) TopicDefaults() (Options, error) {
+func (svc *topicService) TopicDefaults() (contract.Options, error) {
 	document, err := svc.newTopicDocument()
 	if err != nil {
-		return Options{}, err
+		return contract.Options{}, err
 	}
 
-	defaults, err := ParseOptions(document)
+	defaults, err := contract.ParseOptions(document)
 	if svc.catalog.TiersNewQueues() {
 		defaults.Storage = objectref.StorageTiered
 	}
@@ -57,19 +58,19 @@ func (svc *topicService) TopicDefaults() (Options, error) {
 // CreateTopic creates a marked queue. Of racing calls, all but one return ErrTopicExists.
 func (svc *topicService) CreateTopic(ctx context.Context, req TopicRequest) (TopicDetails, error) {
 	ctx = pg.OneHistory(ctx)
-	if !storableName(req.Name) {
-		return TopicDetails{}, errName
+	if !contract.ValidName(req.Name) {
+		return TopicDetails{}, contract.ErrName
 	}
 
 	existing, err := svc.catalog.refresh(ctx, queueKey{req.Tenant, req.Name})
 	if err != nil {
-		return TopicDetails{}, unreachable(err)
+		return TopicDetails{}, contract.MarkUnreachable(err)
 	}
 	if existing != nil {
 		return TopicDetails{}, ErrTopicExists
 	}
 	if err := svc.limits.Admit(ctx, req.Tenant, pg.TenantCounts{Queues: 1}); err != nil {
-		return TopicDetails{}, unreachable(err)
+		return TopicDetails{}, contract.MarkUnreachable(err)
 	}
 
 	return svc.writeTopic(ctx, req, func(_ []byte, created bool) ([]byte, error) {
@@ -83,13 +84,13 @@ func (svc *topicService) CreateTopic(ctx context.Context, req TopicRequest) (Top
 // AlterTopic changes the options of a queue and marks it. It returns ErrUnknownTopic rather than create the queue.
 func (svc *topicService) AlterTopic(ctx context.Context, req TopicRequest) (TopicDetails, error) {
 	ctx = pg.OneHistory(ctx)
-	if !storableName(req.Name) {
-		return TopicDetails{}, ErrUnknownTopic
+	if !contract.ValidName(req.Name) {
+		return TopicDetails{}, contract.ErrUnknownTopic
 	}
 
 	return svc.writeTopic(ctx, req, func(stored []byte, created bool) ([]byte, error) {
 		if created {
-			return nil, ErrUnknownTopic
+			return nil, contract.ErrUnknownTopic
 		}
 		return stored, nil
 	})
@@ -99,7 +100,7 @@ func (svc *topicService) AlterTopic(ctx context.Context, req TopicRequest) (Topi
 func (svc *topicService) DeleteTopic(ctx context.Context, tenant uuid.UUID, topic TopicSummary) (existed bool, err error) {
 	ctx = pg.OneHistory(ctx)
 	id, valid := svc.ids.OpenQueue(topic.ID)
-	if !valid || !storableName(topic.Name) {
+	if !valid || !contract.ValidName(topic.Name) {
 		return false, nil
 	}
 	return svc.manage.deleteQueue(ctx, tenant, topic.Name, id)
@@ -110,20 +111,20 @@ func (svc *topicService) DeleteTopic(ctx context.Context, tenant uuid.UUID, topi
 func (svc *topicService) UnmarkTopic(ctx context.Context, tenant uuid.UUID, name string) (removed bool, err error) {
 	ctx, cancel := context.WithTimeout(pg.OneHistory(ctx), svc.timing.Database)
 	defer cancel()
-	if !storableName(name) {
-		return false, ErrUnknownTopic
+	if !contract.ValidName(name) {
+		return false, contract.ErrUnknownTopic
 	}
 	err = svc.db.RequireStep(ctx, migration.KafkaTransactions)
 	if errors.Is(err, pg.ErrNotFinalized) {
-		return false, optionNotFinalizedError("removing a Kafka mark")
+		return false, contract.NotFinalizedError("removing a Kafka mark")
 	}
 	if err != nil {
-		return false, unreachable(err)
+		return false, contract.MarkUnreachable(err)
 	}
 
 	unmark := func(tx pg.ConfigureTx, row pg.Queue, created bool) (_ pg.Queue, err error) {
 		if created {
-			return row, ErrUnknownTopic
+			return row, contract.ErrUnknownTopic
 		}
 		row.Options, err = withoutMark(ctx, tx, row.Options)
 		return row, err
@@ -135,7 +136,7 @@ func (svc *topicService) UnmarkTopic(ctx context.Context, tenant uuid.UUID, name
 		return false, nil
 	}
 	if err != nil {
-		return false, unreachable(err)
+		return false, contract.MarkUnreachable(err)
 	}
 
 	svc.catalog.invalidate(key)
@@ -153,7 +154,7 @@ func withoutMark(ctx context.Context, tx pg.ConfigureTx, document []byte) ([]byt
 		return nil, errNotMarked
 	}
 
-	window := Options(current).ProducerWindow()
+	window := contract.Options(current).ProducerWindow()
 	group, produced, err := tx.KafkaUsers(ctx, current.KeyPartitions, window)
 	switch {
 	case err != nil:
@@ -208,7 +209,7 @@ func (svc *topicService) writeTopic(ctx context.Context, req TopicRequest,
 		return svc.topicDetails(validated), nil
 	}
 	if err != nil {
-		return TopicDetails{}, unreachable(err)
+		return TopicDetails{}, contract.MarkUnreachable(err)
 	}
 
 	svc.catalog.invalidate(key)
@@ -220,7 +221,7 @@ func (svc *topicService) writeTopic(ctx context.Context, req TopicRequest,
 func (req TopicRequest) apply(document []byte) ([]byte, error) {
 	var changes map[string]any
 	if req.Change != nil {
-		current, err := ParseOptions(document)
+		current, err := contract.ParseOptions(document)
 		if err != nil {
 			return nil, err
 		}
@@ -230,7 +231,7 @@ func (req TopicRequest) apply(document []byte) ([]byte, error) {
 		}
 	}
 
-	document, _, err := mergeOptions(document, false, false, changes)
+	document, _, err := contract.MergeOptions(document, false, false, changes)
 	if err != nil {
 		return nil, err
 	}
@@ -240,7 +241,7 @@ func (req TopicRequest) apply(document []byte) ([]byte, error) {
 		return nil, fmt.Errorf("read queue options: %w", err)
 	}
 	members[options.TopicMarker] = true
-	for _, key := range []string{TopicSettingsKey, TopicReplicasKey} {
+	for _, key := range []string{contract.TopicSettingsKey, contract.TopicReplicasKey} {
 		if value, changed := changes[key]; changed {
 			members[key] = value
 		}
@@ -251,6 +252,6 @@ func (req TopicRequest) apply(document []byte) ([]byte, error) {
 // newTopicDocument returns the operator's defaults, with a default partition that Kafka clients can see.
 func (svc *topicService) newTopicDocument() ([]byte, error) {
 	options := svc.catalog.Defaults().Under(map[string]any{options.DefaultPartitionOption: "0"})
-	document, _, err := mergeOptions([]byte("{}"), false, false, options)
+	document, _, err := contract.MergeOptions([]byte("{}"), false, false, options)
 	return document, err
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
@@ -46,7 +47,7 @@ func (svc *topicService) Changed(ctx context.Context, tenant uuid.UUID, entries 
 	defer cancel()
 	safe, age, err := svc.db.SafePointAge(ctx)
 	if err != nil {
-		return Changes{}, unavailable(err)
+		return Changes{}, contract.ReadFailure(err)
 	}
 	out := Changes{Safe: safe, Degraded: age > svc.safeFloor, Entries: make([]ChangedAnswer, len(entries))}
 	if len(entries) == 0 {
@@ -54,11 +55,11 @@ func (svc *topicService) Changed(ctx context.Context, tenant uuid.UUID, entries 
 	}
 	queues, none := make([]string, len(entries)), make([]string, len(entries))
 	for i := range entries {
-		queues[i] = storableText(entries[i].Queue)
+		queues[i] = contract.CleanText(entries[i].Queue)
 	}
 	found, err := svc.db.FetchResolve(ctx, tenant, queues, none)
 	if err != nil {
-		return Changes{}, unavailable(err)
+		return Changes{}, contract.ReadFailure(err)
 	}
 	for i := range entries {
 		if found[i].Queue == 0 {
@@ -66,7 +67,7 @@ func (svc *topicService) Changed(ctx context.Context, tenant uuid.UUID, entries 
 			continue
 		}
 		if err := svc.changedIn(ctx, found[i].Queue, &entries[i], &out.Entries[i]); err != nil {
-			return Changes{}, unavailable(err)
+			return Changes{}, contract.ReadFailure(err)
 		}
 	}
 	return out, nil
@@ -75,7 +76,7 @@ func (svc *topicService) Changed(ctx context.Context, tenant uuid.UUID, entries 
 func (svc *topicService) changedIn(ctx context.Context, queue int64, entry *ChangedEntry, answer *ChangedAnswer) error {
 	after := entry.After
 	if after != nil {
-		storable := storableText(*after)
+		storable := contract.CleanText(*after)
 		after = &storable
 	}
 	rows, err := svc.db.ChangedPartitions(ctx, queue, entry.Since, after, entry.Limit+1)

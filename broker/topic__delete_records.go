@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/internal/domain/audit"
 	"waggle/pg"
 )
@@ -20,15 +21,15 @@ func (svc *topicService) DeleteRecords(ctx context.Context, tenant uuid.UUID, at
 	ctx = pg.OneHistory(ctx)
 	known, err := svc.lookUpTopics(ctx, svc.UseTopic, tenant, []TopicPartition{at})
 	if err != nil {
-		return 0, unavailable(err)
+		return 0, contract.ReadFailure(err)
 	}
 	if len(known.names) == 0 {
-		return 0, ErrUnknownTopic
+		return 0, contract.ErrUnknownTopic
 	}
 
 	states, err := svc.logs.Ends(ctx, known.names)
 	if err != nil {
-		return 0, unavailable(err)
+		return 0, contract.ReadFailure(err)
 	}
 	log := states[0]
 	if err := svc.checkTopic(known, 0, log); err != nil {
@@ -58,10 +59,10 @@ func (svc *topicService) DeleteRecords(ctx context.Context, tenant uuid.UUID, at
 		return err
 	})
 	if errors.Is(err, pg.ErrPartitionGone) {
-		return 0, ErrUnknownTopic
+		return 0, contract.ErrUnknownTopic
 	}
 	if err != nil {
-		return 0, unavailable(err)
+		return 0, contract.ReadFailure(err)
 	}
 
 	// A retry delay ends with its message, so later messages may be ready now.

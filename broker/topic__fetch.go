@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
@@ -69,7 +70,7 @@ type Fetched struct {
 // FetchedRecord is a message and its place.
 type FetchedRecord struct {
 	Offset int64
-	Message
+	contract.Message
 }
 
 const (
@@ -98,7 +99,7 @@ func (svc *topicService) Fetch(ctx context.Context, req FetchRequest) (answers [
 	for _, entry := range req.Entries {
 		sink.memory = min(sink.memory+min(max(entry.MaxBytes, 0), fetchBytes), fetchBytes)
 		request.Entries = append(request.Entries, logread.Entry{
-			Queue: storableText(entry.Queue), Partition: storableText(entry.Partition), Offset: entry.Offset,
+			Queue: contract.CleanText(entry.Queue), Partition: contract.CleanText(entry.Partition), Offset: entry.Offset,
 			MaxBytes: entry.MaxBytes, Verify: entry.Verify, LastMillis: entry.LastMillis,
 		})
 	}
@@ -110,7 +111,7 @@ func (svc *topicService) Fetch(ctx context.Context, req FetchRequest) (answers [
 		return nil, nil, ctx.Err()
 	}
 	if err != nil {
-		return nil, nil, unavailable(err)
+		return nil, nil, contract.ReadFailure(err)
 	}
 
 	hasRecords := slices.ContainsFunc(sink.answers, func(answer Fetched) bool { return len(answer.Records) > 0 })
@@ -133,15 +134,15 @@ func (svc *topicService) Fetch(ctx context.Context, req FetchRequest) (answers [
 		}
 
 		// What can be read does not wait for a missing key.
-		if _, sealed := errors.AsType[*SealedError](err); !sealed || !hasRecords {
+		if _, sealed := errors.AsType[*contract.SealedError](err); !sealed || !hasRecords {
 			release()
-			return nil, nil, unavailable(err)
+			return nil, nil, contract.ReadFailure(err)
 		}
 	}
 
 	if n > 0 && stopped == n {
 		release()
-		return nil, nil, unavailable(logs[0].Unreadable)
+		return nil, nil, contract.ReadFailure(logs[0].Unreadable)
 	}
 	return sink.answers, release, nil
 }
@@ -176,27 +177,27 @@ func (r *recordSink) Take(entry int, partition int64, s *tail.Entry, from int) (
 			continue
 		}
 		offset := s.Base + int64(i)
-		m, err := messageAt(s.Segment, i, s.CreatedAt, offset, partition)
+		m, err := contract.MessageAt(s.Segment, i, s.CreatedAt, offset, partition)
 		if err != nil {
 			return i, err
 		}
 
 		room := min(limit-r.taken[entry], fetchBytes-r.bytes)
-		if n := len(answer.Records); r.Full() || n == fetchRecords || n > 0 && sizeOf(&m) > room {
+		if n := len(answer.Records); r.Full() || n == fetchRecords || n > 0 && contract.SizeOf(&m) > room {
 			return i, nil
 		}
 		if limit < segment.MaxBytes {
 			detach(&m) // a few records would keep all of the segment in memory
 		}
-		r.taken[entry] += sizeOf(&m)
-		r.bytes += sizeOf(&m)
+		r.taken[entry] += contract.SizeOf(&m)
+		r.bytes += contract.SizeOf(&m)
 		answer.Records = append(answer.Records, FetchedRecord{Offset: offset, Message: m})
 	}
 	return s.Segment.Len(), nil
 }
 
 // detach gives the message bytes of its own.
-func detach(m *Message) {
+func detach(m *contract.Message) {
 	m.TransactionID, m.ProducerSub, m.Payload = strings.Clone(m.TransactionID), strings.Clone(m.ProducerSub), bytes.Clone(m.Payload)
 	m.Metadata = bytes.Clone(m.Metadata)
 }

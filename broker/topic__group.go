@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/broker/segment"
 	"waggle/pg"
@@ -55,7 +56,7 @@ func (svc *topicService) DeleteTopicGroup(ctx context.Context, tenant uuid.UUID,
 		return false, nil
 	}
 	if err != nil {
-		return false, unreachable(err)
+		return false, contract.MarkUnreachable(err)
 	}
 
 	changed := gone || moved.Cursors > 0
@@ -80,7 +81,7 @@ func (svc *topicService) pinTopicGroup(ctx context.Context, tenant uuid.UUID, qu
 
 	switch {
 	case errors.Is(err, pg.ErrNoQueue):
-		return ErrUnknownTopic
+		return contract.ErrUnknownTopic
 	case err == nil && pg.TracksMessages(group.ID):
 		return ErrMessageDelivery
 	}

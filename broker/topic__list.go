@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
 	"waggle/pg"
 )
@@ -30,14 +31,14 @@ type TopicSummary struct {
 type TopicDetails struct {
 	TopicSummary
 	// Options has defaults for what was never set.
-	Options Options
+	Options contract.Options
 }
 
 // FindTopics returns those of the tenant's named queues that exist, by name.
 func (svc *topicService) FindTopics(ctx context.Context, tenant uuid.UUID, names []string) (map[string]TopicDetails, error) {
 	var wanted []pg.QueueName
 	for _, name := range names {
-		if storableName(name) {
+		if contract.ValidName(name) {
 			wanted = append(wanted, pg.QueueName{Tenant: tenant, Name: name})
 		}
 	}
@@ -47,7 +48,7 @@ func (svc *topicService) FindTopics(ctx context.Context, tenant uuid.UUID, names
 
 	rows, err := svc.db.FindQueues(ctx, wanted)
 	if err != nil {
-		return nil, unreachable(err)
+		return nil, contract.MarkUnreachable(err)
 	}
 
 	topics := make(map[string]TopicDetails, len(rows))
@@ -72,7 +73,7 @@ func (svc *topicService) FindTopicsByID(ctx context.Context, tenant uuid.UUID, i
 
 	rows, err := svc.db.QueuesByID(ctx, wanted)
 	if err != nil {
-		return nil, unreachable(err)
+		return nil, contract.MarkUnreachable(err)
 	}
 
 	topics := make(map[uuid.UUID]TopicDetails, len(rows))
@@ -89,7 +90,7 @@ func (svc *topicService) FindTopicsByID(ctx context.Context, tenant uuid.UUID, i
 func (svc *topicService) ListTopics(ctx context.Context, tenant uuid.UUID, limit int) ([]TopicSummary, error) {
 	rows, err := svc.db.ListTopics(ctx, tenant, limit)
 	if err != nil {
-		return nil, unreachable(err)
+		return nil, contract.MarkUnreachable(err)
 	}
 
 	topics := make([]TopicSummary, len(rows))
@@ -109,5 +110,5 @@ func (svc *topicService) topicDetails(row pg.Queue) TopicDetails {
 		Marked:     options.Topic(),
 		Replicas:   options.TopicReplicas(),
 	}
-	return TopicDetails{TopicSummary: summary, Options: Options(options)}
+	return TopicDetails{TopicSummary: summary, Options: contract.Options(options)}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/pg"
 )
 
@@ -61,16 +62,16 @@ func (svc *topicService) topicOffsets(ctx context.Context, tenant uuid.UUID, que
 	}
 	known, err := svc.lookUpTopics(ctx, svc.PeekTopic, tenant, partitions)
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	}
 	states, err := svc.logs.Ends(ctx, known.names)
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	}
 
 	answers := make([]TopicOffsets, len(queries))
 	for i := range answers {
-		answers[i].Err = ErrUnknownTopic
+		answers[i].Err = contract.ErrUnknownTopic
 	}
 	var timed []*TopicOffsets
 	var ids []int64
@@ -90,7 +91,7 @@ func (svc *topicService) topicOffsets(ctx context.Context, tenant uuid.UUID, que
 
 	found, err := svc.db.OffsetsAt(ctx, ids, times)
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	}
 	for _, f := range found {
 		timed[f.Index].Found, timed[f.Index].FoundAt = f.Offset, f.CreatedAt
@@ -120,10 +121,10 @@ func (svc *topicService) lookUpTopics(ctx context.Context, lookup TopicLookup, t
 	topics := make(map[string]Topic, len(highest))
 	for name, partition := range highest {
 		topic, err := lookup(ctx, tenant, name, partition)
-		if errors.Is(err, ErrUnknownTopic) && partition > 0 {
+		if errors.Is(err, contract.ErrUnknownTopic) && partition > 0 {
 			topic, err = lookup(ctx, tenant, name, 0)
 		}
-		if err != nil && !errors.Is(err, ErrUnknownTopic) {
+		if err != nil && !errors.Is(err, contract.ErrUnknownTopic) {
 			return knownPartitions{}, err
 		}
 		topics[name] = topic
@@ -149,7 +150,7 @@ func (svc *topicService) checkTopic(known knownPartitions, k int, state pg.LogSt
 
 	svc.catalog.invalidate(queueKey{known.names[k].Tenant, known.names[k].Queue})
 	if state.Queue == 0 {
-		return ErrUnknownTopic
+		return contract.ErrUnknownTopic
 	}
 	return errTopicReplaced
 }

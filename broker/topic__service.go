@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/quota"
 	"waggle/broker/wireid"
@@ -20,7 +21,7 @@ type topicConfig struct {
 	// Logger receives warnings and errors.
 	Logger *zap.Logger
 	// Hints notifies the peers.
-	Hints Hints
+	Hints contract.Hints
 	// Slots bounds the use of connections.
 	Slots *slots
 	// Activities counts work by queue.
@@ -53,7 +54,7 @@ type topicService struct {
 	db         *pg.DB
 	ids        *wireid.Codec
 	log        *zap.Logger
-	hints      Hints
+	hints      contract.Hints
 	slots      *slots
 	activities *activities
 	limits     *quota.Limiter

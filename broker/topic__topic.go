@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/segment"
 	"waggle/pg"
 )
@@ -34,8 +35,8 @@ func (svc *topicService) UseTopic(ctx context.Context, tenant uuid.UUID, name st
 
 // PeekTopic is UseTopic for requests that must not mark the queue.
 func (svc *topicService) PeekTopic(ctx context.Context, tenant uuid.UUID, name string, partition int) (Topic, error) {
-	if partition < 0 || !storableName(name) {
-		return Topic{}, ErrUnknownTopic
+	if partition < 0 || !contract.ValidName(name) {
+		return Topic{}, contract.ErrUnknownTopic
 	}
 
 	q, err := pg.Reloaded(ctx, svc.db, func(ctx context.Context) (*queue, error) {
@@ -49,7 +50,7 @@ func (svc *topicService) PeekTopic(ctx context.Context, tenant uuid.UUID, name s
 		return Topic{}, err
 	}
 	if q == nil || partition >= q.options.KeyPartitions {
-		return Topic{}, ErrUnknownTopic
+		return Topic{}, contract.ErrUnknownTopic
 	}
 	return Topic{QueueID: q.id, Partitions: q.options.KeyPartitions}, nil
 }
@@ -64,8 +65,8 @@ func (svc *topicService) TopicSettings(ctx context.Context, tenant uuid.UUID, at
 	if q := svc.catalog.cached(key); q != nil && !reload {
 		return q.options.TopicSettings(), nil
 	}
-	if at.Partition < 0 || !storableName(at.Topic) {
-		return "", ErrUnknownTopic
+	if at.Partition < 0 || !contract.ValidName(at.Topic) {
+		return "", contract.ErrUnknownTopic
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
@@ -75,7 +76,7 @@ func (svc *topicService) TopicSettings(ctx context.Context, tenant uuid.UUID, at
 		return "", err
 	}
 	if q == nil || at.Partition >= q.options.KeyPartitions {
-		return "", ErrUnknownTopic
+		return "", contract.ErrUnknownTopic
 	}
 	return q.options.TopicSettings(), nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/logread"
 	"waggle/broker/internal/tail"
 	"waggle/broker/segment"
@@ -84,7 +85,7 @@ func (svc *topicService) FetchTopics(ctx context.Context, request TopicFetch) (l
 	partitions := make([]TopicPartition, len(request.Entries))
 	for i := range request.Entries {
 		partitions[i] = request.Entries[i].TopicPartition
-		logs[i].Err = ErrUnknownTopic
+		logs[i].Err = contract.ErrUnknownTopic
 	}
 	lookup := svc.UseTopic
 	if request.Peek {
@@ -92,14 +93,14 @@ func (svc *topicService) FetchTopics(ctx context.Context, request TopicFetch) (l
 	}
 	known, err := svc.lookUpTopics(ctx, lookup, request.Tenant, partitions)
 	if err != nil {
-		return nil, nil, unavailable(err)
+		return nil, nil, contract.ReadFailure(err)
 	}
 
 	read := request.read(known, svc.timing.MaxFetchWait)
 	sink := &runSink{limit: read.Memory, runs: make([][]LogRun, len(read.Entries))}
 	found, release, err := svc.logs.Fetch(ctx, read, sink)
 	if err != nil {
-		return nil, nil, unavailable(err)
+		return nil, nil, contract.ReadFailure(err)
 	}
 
 	for k, log := range found {
@@ -141,7 +142,7 @@ func (f *TopicFetch) read(known knownPartitions, maxWait time.Duration) logread.
 // topicUnreadable logs a segment that cannot be decoded. The records before it are delivered first.
 func (svc *topicService) topicUnreadable(key queueKey, log *TopicLog, err error) {
 	err = svc.codec.unreadable(&queue{queueKey: key}, err)
-	_, logged := errors.AsType[*SealedError](err)
+	_, logged := errors.AsType[*contract.SealedError](err)
 	if _, isTiered := errors.AsType[*objectread.Error](err); isTiered {
 		logged = true
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/contract"
 	"waggle/internal/testkit/wiretap"
 	"waggle/pg"
 	"waggle/pg/pgtest"
@@ -15,7 +16,7 @@ import (
 
 // heldWakes is a mesh that delivers nothing until the test says so.
 type heldWakes struct {
-	noHints
+	contract.NoHints
 	mu    sync.Mutex
 	wakes []PushWake
 }

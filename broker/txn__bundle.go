@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/download"
 	"waggle/fault"
 	"waggle/internal/domain/grant"
@@ -25,7 +26,7 @@ type bundleSpec struct {
 	Pushes *txPushes
 	// Acks may be nil. The caller has authorized them.
 	Acks *txAcks
-	// Also, if set, runs in each attempt under all locks. Its error rolls the attempt back; errAgain starts another.
+	// Also, if set, runs in each attempt under all locks. Its error rolls the attempt back; contract.ErrRetry starts another.
 	Also func(ctx context.Context, tx *pg.BundleTx) error
 	// AttemptEnded, if set, receives the result of each attempt.
 	AttemptEnded func(err error)
@@ -114,10 +115,10 @@ func (u *bundle) run(ctx context.Context) error {
 			}
 			try--
 			continue
-		case try == bundleTries || !errors.Is(err, errAgain) && pg.Classify(err) != pg.Contended:
+		case try == bundleTries || !errors.Is(err, contract.ErrRetry) && pg.Classify(err) != pg.Contended:
 			return err
 		}
-		if errors.Is(err, errAgain) {
+		if errors.Is(err, contract.ErrRetry) {
 			continue
 		}
 		if cause := backoff.Wait(ctx); cause != nil {
@@ -221,31 +222,31 @@ func (u *bundle) decide(ctx context.Context, tx *pg.BundleTx) error {
 
 // failure sorts what ended a bundle: an unreachable database is an error of the call, everything else a rollback.
 func (svc *txnService) failure(err error) error {
-	var rollback *Rollback
-	var closed *SealedError
+	var rollback *contract.Rollback
+	var closed *contract.SealedError
 	switch {
 	case errors.As(err, &rollback):
 		return rollback
-	case errors.As(err, new(*grant.MissingError)), objectread.IsReason(CauseOf(err).Reason):
+	case errors.As(err, new(*grant.MissingError)), objectread.IsReason(contract.CauseOf(err).Reason):
 		return err
 	case errors.As(err, &closed):
-		return &Rollback{Reason: ReasonDatabase, Text: closed.ClientText(), Cause: CauseOf(err)}
-	case CauseOf(err).Reason == fault.MigrationRequired, CauseOf(err).Reason == fault.QueueFull:
-		return &Rollback{Reason: ReasonDatabase, Text: err.Error(), Cause: CauseOf(err)}
+		return &contract.Rollback{Reason: contract.ReasonDatabase, Text: closed.ClientText(), Cause: contract.CauseOf(err)}
+	case contract.CauseOf(err).Reason == fault.MigrationRequired, contract.CauseOf(err).Reason == fault.QueueFull:
+		return &contract.Rollback{Reason: contract.ReasonDatabase, Text: err.Error(), Cause: contract.CauseOf(err)}
 	case errors.Is(err, pg.ErrHistoryChanged) && !errors.Is(err, pg.ErrUnknownOutcome):
-		return Unavailable(err)
+		return contract.Unavailable(err)
 	case pg.Unreachable(err), errors.Is(err, errUnchecked), errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, pg.ErrUnknownOutcome):
-		return Unavailable(err)
+		return contract.Unavailable(err)
 	}
 	svc.log.Error("bundle failed", zap.String("code", "WG0425"), zap.Error(err))
 	text := "the database rejected the transaction; it was rolled back"
 	switch {
 	case errors.Is(err, pg.ErrUnknownOutcome):
 		text = "connection lost during commit: outcome unknown; check whether the transaction was applied before retrying"
-	case errors.Is(err, errAgain):
+	case errors.Is(err, contract.ErrRetry):
 		text = "queues or cursors changed concurrently on every attempt; the transaction was rolled back and can be retried"
 	case pg.Classify(err) == pg.Contended:
 		text = "timed out waiting for locks; the transaction was rolled back and can be retried"
 	}
-	return &Rollback{Reason: ReasonDatabase, Text: text, Cause: CauseOf(err)}
+	return &contract.Rollback{Reason: contract.ReasonDatabase, Text: text, Cause: contract.CauseOf(err)}
 }

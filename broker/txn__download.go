@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"waggle/broker/internal/contract"
 	"waggle/broker/internal/download"
 )
 
@@ -26,7 +27,7 @@ func (u *bundle) fetch(ctx context.Context, absent bodyFetcher) error {
 		return err
 	}
 	if !u.svc.commits.Readmit(ctx, u.room, size) {
-		return &Rollback{Reason: ReasonDatabase, Text: overloadedText, Cause: errOverloaded}
+		return &contract.Rollback{Reason: contract.ReasonDatabase, Text: overloadedText, Cause: contract.ErrOverloaded}
 	}
 	return nil
 }

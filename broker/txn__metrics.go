@@ -1,6 +1,10 @@
 package broker
 
-import "errors"
+import (
+	"errors"
+
+	"waggle/broker/internal/contract"
+)
 
 type txnMetrics struct {
 	transactions counters
@@ -15,11 +19,11 @@ func newTxnMetrics(factory metricFactory) *txnMetrics {
 
 // transacted counts a transaction by how it ended.
 func (m *txnMetrics) transacted(err error) {
-	var rollback *Rollback
+	var rollback *contract.Rollback
 	switch {
 	case err == nil:
 		m.transactions["committed"].Inc()
-	case errors.As(err, &rollback) && rollback.Reason != ReasonDatabase:
+	case errors.As(err, &rollback) && rollback.Reason != contract.ReasonDatabase:
 		m.transactions["rolled_back"].Inc()
 	default:
 		m.transactions["failed"].Inc()

@@ -3,6 +3,7 @@ package broker
 import (
 	"slices"
 
+	"waggle/broker/internal/contract"
 	"waggle/fault"
 	"waggle/pg"
 )
@@ -45,7 +46,7 @@ func (u *bundle) refuseIfFull() error {
 		}
 	}
 	if expired && u.lastError == nil {
-		return errAgain
+		return contract.ErrRetry
 	}
 	return refusal
 }

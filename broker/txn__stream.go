@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"waggle/broker/internal/contract"
 	"waggle/internal/domain/grant"
 	"waggle/pg"
 )
@@ -46,17 +47,17 @@ func (svc *txnService) RegisterStream(ctx context.Context, q StreamQuery, reset 
 	if err != nil {
 		return StreamRegistration{}, err
 	}
-	q.ID, q.Name, q.SourceQueue, q.ConfigHash = id, storableText(q.Name), storableText(q.SourceQueue), storableText(q.ConfigHash)
+	q.ID, q.Name, q.SourceQueue, q.ConfigHash = id, contract.CleanText(q.Name), contract.CleanText(q.SourceQueue), contract.CleanText(q.ConfigHash)
 	if q.SinkQueue != nil {
-		sink := storableText(*q.SinkQueue)
+		sink := contract.CleanText(*q.SinkQueue)
 		q.SinkQueue = &sink
 	}
 	r, err := svc.db.RegisterStream(ctx, q, reset, maxStreams)
 	switch {
 	case errors.Is(err, pg.ErrTooManyStreams):
-		return r, fmt.Errorf("%w: %d stream queries", ErrLimit, maxStreams)
+		return r, fmt.Errorf("%w: %d stream queries", contract.ErrLimit, maxStreams)
 	case err != nil:
-		return r, unavailable(err)
+		return r, contract.ReadFailure(err)
 	}
 	return r, nil
 }
@@ -95,15 +96,15 @@ func (svc *txnService) streamState(ctx context.Context, r StateRequest) ([]State
 	}
 	found, err := svc.db.FindStream(ctx, query, r.Tenant)
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	}
 	if !found {
-		return nil, ErrNotFound
+		return nil, contract.ErrNotFound
 	}
 	rows, err := svc.db.StreamState(ctx, filter)
 	switch {
 	case err != nil:
-		return nil, unavailable(err)
+		return nil, contract.ReadFailure(err)
 	case len(rows) > maxStateRows, len(rows) > 0 && rows[len(rows)-1].Value == nil:
 		return nil, ErrStateTooLarge
 	}
@@ -120,7 +121,7 @@ type streamSource struct {
 func (svc *txnService) streamPlace(ctx context.Context, tenant uuid.UUID, queryID, partitionID string) (uuid.UUID, streamSource, error) {
 	query, err := uuid.Parse(queryID)
 	if err != nil {
-		return query, streamSource{}, ErrNotFound
+		return query, streamSource{}, contract.ErrNotFound
 	}
 	q, p, err := svc.acks.FindPartition(ctx, tenant, partitionID)
 	return query, streamSource{q, p}, err
@@ -167,7 +168,7 @@ type CyclePush struct {
 func (svc *txnService) Cycle(ctx context.Context, c Cycle) (CycleAnswer, error) {
 	room, ok := svc.commits.admit(ctx, bytesOf(c.Pushes))
 	if !ok {
-		return CycleAnswer{}, &Rollback{Reason: ReasonDatabase, Text: overloadedText, Cause: errOverloaded}
+		return CycleAnswer{}, &contract.Rollback{Reason: contract.ReasonDatabase, Text: overloadedText, Cause: contract.ErrOverloaded}
 	}
 	defer room.Release()
 	return pg.Reloaded(ctx, svc.db, func(ctx context.Context) (CycleAnswer, error) { return svc.cycle(ctx, c) })
@@ -206,14 +207,14 @@ func (svc *txnService) cycle(ctx context.Context, c Cycle) (CycleAnswer, error) 
 			return err
 		}
 		if !found {
-			return ErrNotFound
+			return contract.ErrNotFound
 		}
 		tx.WriteState(query, owner.partition.id, writes, deletes)
 		return nil
 	}
 	if err := svc.Run(ctx, bundleSpec{Pushes: pushes, Acks: source, Also: step}); err != nil {
-		if errors.Is(err, ErrNotFound) {
-			return CycleAnswer{}, ErrNotFound
+		if errors.Is(err, contract.ErrNotFound) {
+			return CycleAnswer{}, contract.ErrNotFound
 		}
 		return CycleAnswer{}, svc.failure(err)
 	}
@@ -234,7 +235,7 @@ func lastOps(ops []StateOp) (writes []pg.StateWrite, deletes [][]byte, err error
 	last := make(map[string]int, len(ops))
 	for i, op := range ops {
 		if len(op.Key) > maxStateKey {
-			return nil, nil, &Rollback{Reason: ReasonDatabase, Text: fmt.Sprintf("state key %d is longer than %d bytes", i, maxStateKey), Cause: CauseOf(errName)}
+			return nil, nil, &contract.Rollback{Reason: contract.ReasonDatabase, Text: fmt.Sprintf("state key %d is longer than %d bytes", i, maxStateKey), Cause: contract.CauseOf(contract.ErrName)}
 		}
 		last[op.Key] = i
 	}

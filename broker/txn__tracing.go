@@ -6,6 +6,8 @@ import (
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
+
+	"waggle/broker/internal/contract"
 )
 
 // startSpan begins the span of a bundle's transaction, which carries one call alone. It ends with endSpan.
@@ -22,15 +24,15 @@ func endSpan(s *spans, span trace.Span, err error) {
 	if span == nil {
 		return
 	}
-	var rollback *Rollback
+	var rollback *contract.Rollback
 	switch {
 	case errors.As(err, &rollback):
 		span.SetAttributes(rolledBack.String(rollback.Reason))
 		err = nil
-	case errors.Is(err, errAgain):
+	case errors.Is(err, contract.ErrRetry):
 		span.SetAttributes(rolledBack.String("again"))
 		err = nil
-	case errors.Is(err, ErrNotFound), errors.Is(err, ErrNoDeadLetter):
+	case errors.Is(err, contract.ErrNotFound), errors.Is(err, contract.ErrNoDeadLetter):
 		span.SetAttributes(rolledBack.String("not_found"))
 		err = nil
 	}

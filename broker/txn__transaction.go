@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/google/uuid"
+
+	"waggle/broker/internal/contract"
 )
 
 // Operation is one step of a transaction: a push, or an ack in the name of Group.
@@ -46,12 +48,12 @@ func (svc *txnService) Transact(ctx context.Context, t Transaction) ([]Operation
 		case o.Push != nil:
 			items = append(items, *o.Push)
 		default:
-			acks, groups = append(acks, *o.Ack), append(groups, storableText(o.Group))
+			acks, groups = append(acks, *o.Ack), append(groups, contract.CleanText(o.Group))
 		}
 	}
 	room, ok := svc.commits.admit(ctx, bytesOf(items))
 	if !ok {
-		return nil, &Rollback{Reason: ReasonDatabase, Text: overloadedText, Cause: errOverloaded}
+		return nil, &contract.Rollback{Reason: contract.ReasonDatabase, Text: overloadedText, Cause: contract.ErrOverloaded}
 	}
 	defer room.Release()
 

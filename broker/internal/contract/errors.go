@@ -1,4 +1,4 @@
-package broker
+package contract
 
 import (
 	"context"
@@ -19,19 +19,21 @@ var ErrVersionConflict = errors.New("ifVersion does not match the current versio
 // ErrNotFinalized refuses an option whose state the database cannot hold yet.
 var ErrNotFinalized = errors.New("deliveryLimit needs a finalized database: run `waggle migrate finalize`")
 
-// optionNotFinalizedError is ErrNotFinalized for the option that it names.
-type optionNotFinalizedError string
+// NotFinalizedError is ErrNotFinalized for the option that it names.
+type NotFinalizedError string
 
-func (e optionNotFinalizedError) Error() string {
+func (e NotFinalizedError) Error() string {
 	return string(e) + " needs a finalized database: run `waggle migrate finalize`"
 }
 
-func (optionNotFinalizedError) Is(target error) bool { return target == ErrNotFinalized }
+// Is matches ErrNotFinalized.
+func (NotFinalizedError) Is(target error) bool { return target == ErrNotFinalized }
 
-// OptionNotKnownError refuses options that a live broker does not know: it would do something else with the data.
+// OptionNotKnownError refuses options that a running broker would ignore.
 type OptionNotKnownError struct {
+	// Options are their names.
 	Options []string
-	// Brokers are the names and versions of those that do not.
+	// Brokers are the names and versions of those brokers.
 	Brokers []string
 }
 
@@ -58,8 +60,8 @@ func (e *InvalidOptionError) Error() string {
 // unavailableError marks a failure to get a connection to the database.
 type unavailableError struct{ cause error }
 
-// Unavailable wraps an error that means: no connection to the database could be had. The HTTP side tells it from
-// other failures by its method of the same name.
+// Unavailable wraps an error to say that the database is unavailable. Front ends recognize the result by its method
+// Unavailable() bool.
 func Unavailable(cause error) error { return &unavailableError{cause: cause} }
 
 func (e *unavailableError) Error() string { return "no database connection: " + e.cause.Error() }
@@ -69,17 +71,19 @@ func (e *unavailableError) Unwrap() error { return e.cause }
 // Unavailable tells that the failure is of the kind.
 func (e *unavailableError) Unavailable() bool { return true }
 
-// unreachable marks an error that means: no connection to the database could be had.
-func unreachable(err error) error {
+// MarkUnreachable is Unavailable if the error shows that the statement was not sent. It returns other errors, and nil,
+// unchanged.
+func MarkUnreachable(err error) error {
 	if pg.Unreachable(err) || errors.Is(err, pg.ErrHistoryChanged) && !errors.Is(err, pg.ErrUnknownOutcome) {
 		return Unavailable(err)
 	}
 	return err
 }
 
-// unavailable marks an error of the database, unless it says something else.
-func unavailable(err error) error {
-	for _, other := range []error{errGone, errRegistering, errClosed, ErrLimit, context.Canceled} {
+// ReadFailure is Unavailable for the error of a read, which is always safe to retry. It leaves cancellations and the
+// broker's own refusals unchanged.
+func ReadFailure(err error) error {
+	for _, other := range []error{ErrGone, ErrRegistering, ErrClosed, ErrLimit, context.Canceled} {
 		if errors.Is(err, other) {
 			return err
 		}
@@ -90,11 +94,14 @@ func unavailable(err error) error {
 	return Unavailable(err)
 }
 
-func invalidSetting(name, problem string) error {
+// InvalidSetting returns an *InvalidOptionError for one setting. The problem continues a sentence that begins with the
+// name.
+func InvalidSetting(name, problem string) error {
 	return &InvalidOptionError{Invalid: []string{name}, Reason: name + " " + problem}
 }
 
-var errInvalidDelivery = invalidSetting("delivery", "must be partition, key or message")
+// ErrInvalidDelivery refuses an unknown delivery mode.
+var ErrInvalidDelivery = InvalidSetting("delivery", "must be partition, key or message")
 
 // DeliveryMismatchError refuses a request that does not fit the group's delivery mode.
 type DeliveryMismatchError struct {
@@ -110,7 +117,7 @@ func (e *DeliveryMismatchError) Error() string {
 		e.Group, e.Queue, e.Stored, e.Requested, e.Stored)
 }
 
-// ErrNotFound says that a query or a partition is not the tenant's.
+// ErrNotFound means that the object does not exist, or belongs to another tenant.
 var ErrNotFound = errors.New("not found")
 
 // ErrNoDeadLetter says that there is no such dead letter, or not any more.
@@ -125,10 +132,12 @@ var ErrQueueChanged = errors.New("the queue was changed or deleted")
 // ErrInFlightLimit ends a receive without a wait, when its group may lease no more messages.
 var ErrInFlightLimit = errors.New("the consumer group has reached its limit of leased messages")
 
-// Rollback says why nothing of a bundle happened. Reason is one of the contract's.
+// Rollback is the error of a transaction that was not applied.
 type Rollback struct {
+	// Reason is ReasonDuplicate, ReasonAckRejected or ReasonDatabase.
 	Reason string
-	Text   string
+	// Text explains it to the client.
+	Text string
 	// Cause classifies a ReasonDatabase. With fault.OutcomeUnknown, the bundle may have been applied.
 	Cause fault.Cause
 }
@@ -142,8 +151,8 @@ const (
 	ReasonDatabase    = "db_error"
 )
 
-// isUnavailable reports whether err wraps a result of Unavailable.
-func isUnavailable(err error) bool {
+// IsUnavailable reports whether err wraps a result of Unavailable.
+func IsUnavailable(err error) bool {
 	_, found := errors.AsType[*unavailableError](err)
 	return found
 }

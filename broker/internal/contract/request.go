@@ -1,4 +1,4 @@
-package broker
+package contract
 
 import (
 	"time"
@@ -28,6 +28,7 @@ type PopRequest struct {
 	Pinned    bool
 
 	Discovery bool
+	// Namespace and Task select the queues of a Discovery. Nil matches any.
 	Namespace *string
 	Task      *string
 
@@ -39,15 +40,19 @@ type PopRequest struct {
 	Partitions int
 	// MaxBytes lowers the size limit of the answer when positive. It counts whole segments, and a pop always gets one.
 	MaxBytes int
-	Wait     bool
-	Timeout  time.Duration
-	AutoAck  bool
+	// Wait makes a pop that finds nothing wait for up to Timeout.
+	Wait    bool
+	Timeout time.Duration
+	// AutoAck completes the messages on delivery, without a lease.
+	AutoAck bool
 	// LeaseSeconds overrides the queue's lease time when positive.
-	LeaseSeconds     int
+	LeaseSeconds int
+	// SubscriptionMode is where a new group starts: "new" or "all". Empty means the broker's default.
 	SubscriptionMode string
+	// SubscriptionFrom overrides it with "now" or an ISO 8601 time.
 	SubscriptionFrom string
-	// Conflation is what the request says of the group's policy, nil for nothing: the stored policy counts. At the
-	// first registration it is stored.
+	// Conflation asks for only the newest message of each partition. The group's first pop stores the choice, and later
+	// pops cannot change it.
 	Conflation *bool
 	// BatchDefault and PartitionsDefault say that the request did not name the number: Batch and Partitions hold the
 	// defaults, and the group's policy may put others in their place.
@@ -55,7 +60,7 @@ type PopRequest struct {
 	PartitionsDefault bool
 	// Autopilot lets the broker choose what the request did not name.
 	Autopilot bool
-	// Consumer is remembered with the lease, for whoever asks who has the messages.
+	// Consumer is cached with the lease, for LeasedTo.
 	Consumer Consumer
 	// Delivery must be the group's mode, and sets it on the group's first pop. Empty means PerPartition.
 	Delivery Delivery
@@ -63,13 +68,14 @@ type PopRequest struct {
 	PerKey int
 }
 
-// Consumer is who pops, in texts that its request has anyway: remembering them costs a pop nothing.
+// Consumer identifies the sender of a pop.
 type Consumer struct {
-	// Address is the other end of the connection, a proxy's where one stands in between.
+	// Address is the remote address of the connection, which may be a proxy's.
 	Address string
-	// ForwardedFor is whom a proxy, or the client itself, says that the request comes from.
+	// ForwardedFor is the origin that a proxy or the client reports.
 	ForwardedFor string
-	UserAgent    string
+	// UserAgent names the client library.
+	UserAgent string
 	// Subject is that of the token.
 	Subject string
 	// Name is what the process calls itself, if it says so.
@@ -89,7 +95,8 @@ const (
 	PerMessage Delivery = "message"
 )
 
-func validDelivery(d Delivery) bool { return d == PerPartition || d == PerKey || d == PerMessage }
+// ValidDelivery reports whether d is one of the three modes.
+func ValidDelivery(d Delivery) bool { return d == PerPartition || d == PerKey || d == PerMessage }
 
 // SQSGroup is the consumer group of SQS consumers.
 const SQSGroup = "sqs"
@@ -97,7 +104,8 @@ const SQSGroup = "sqs"
 // DestinationGroup begins the name of a destination's consumer group.
 const DestinationGroup = "destination:"
 
-func workerOf(c *Consumer) tally.Worker {
+// WorkerOf returns the consumer as the group statistics identify it.
+func WorkerOf(c *Consumer) tally.Worker {
 	host := tally.Host(c.Address, c.ForwardedFor)
 	return tally.Worker{Name: c.Name, Host: host, Client: c.UserAgent, Subject: c.Subject}
 }

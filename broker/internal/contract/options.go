@@ -1,4 +1,4 @@
-package broker
+package contract
 
 import (
 	"encoding/json"
@@ -30,8 +30,8 @@ func ResolveOptions(stored []byte) (map[string]any, error) {
 	return o.Echo(), nil
 }
 
-// mergeOptions is options.Merge with this package's error type.
-func mergeOptions(stored []byte, created, replace bool, sent map[string]any) ([]byte, []string, error) {
+// MergeOptions is options.Merge with *InvalidOptionError as its error type.
+func MergeOptions(stored []byte, created, replace bool, sent map[string]any) ([]byte, []string, error) {
 	document, ignored, err := options.Merge(stored, created, replace, sent)
 	if invalid, ok := errors.AsType[*options.InvalidError](err); ok {
 		err = &InvalidOptionError{Invalid: invalid.Invalid, Reason: invalid.Reason}
@@ -63,7 +63,8 @@ const (
 	TopicReplicasKey = "kafkaReplicas"
 )
 
-func encodeTopics(topics []string) string {
+// EncodeTopics returns the stored form of a group's topic patterns, which is empty for none.
+func EncodeTopics(topics []string) string {
 	if len(topics) == 0 {
 		return ""
 	}
@@ -71,7 +72,8 @@ func encodeTopics(topics []string) string {
 	return string(encoded)
 }
 
-func decodeTopics(stored string) (topics []string) {
+// DecodeTopics reads the stored form of a group's topic patterns.
+func DecodeTopics(stored string) (topics []string) {
 	if stored != "" {
 		_ = json.Unmarshal([]byte(stored), &topics) // PostgreSQL has made it from an array of text
 	}

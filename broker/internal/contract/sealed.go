@@ -1,4 +1,4 @@
-package broker
+package contract
 
 import (
 	"errors"
@@ -17,9 +17,9 @@ const (
 	CodeTampered = "WG0033"
 )
 
-// SealedError says that stored data cannot be opened here. Its text is meant for clients and operators: it names the key,
-// never what is in it.
+// SealedError means that this broker cannot decrypt stored data. Its text has the key's ID and no secret.
 type SealedError struct {
+	// Code is CodeNoKey, CodeKeyMissing or CodeTampered.
 	Code  string
 	Queue string
 	// Key is the id of the key that the data names.
@@ -39,8 +39,8 @@ func (e *SealedError) Unwrap() error { return e.cause }
 // ClientText is what a client is told.
 func (e *SealedError) ClientText() string { return e.Error() }
 
-// sealedError gives errors of opening their code; it returns others as they are.
-func sealedError(queue string, err error) error {
+// AsSealedError turns a decryption failure into a *SealedError. It returns other errors unchanged.
+func AsSealedError(queue string, err error) error {
 	var missing *seal.KeyError
 	var tampered *seal.TamperedError
 	switch {

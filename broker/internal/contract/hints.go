@@ -1,17 +1,18 @@
-package broker
+package contract
 
 import (
 	"github.com/google/uuid"
 	"go.opentelemetry.io/otel/trace"
 )
 
-// Hints tell other brokers what happened here. They are sent after the commit, never block, and may be lost.
+// Hints notifies peer brokers after a commit. Its methods must not block. Notifications may be lost, because peers also
+// poll.
 type Hints interface {
-	// Wake says that the partition may have something for its groups.
+	// Wake says that the partition may have messages to deliver.
 	Wake(tenant uuid.UUID, queue, partition string)
 	// Invalidate says that the queue's options have a new version, or that the queue is gone.
 	Invalidate(tenant uuid.UUID, queue string, version int64)
-	// CursorsMoved says that the group's cursors in the queue were moved, or removed, by something else than consuming.
+	// CursorsMoved says that a seek or a deletion has changed the group's cursors.
 	CursorsMoved(tenant uuid.UUID, queue, group string)
 }
 
@@ -35,10 +36,14 @@ type TracedPush struct {
 	First, Last int64
 }
 
-type noHints struct{}
+// NoHints is the Hints of a broker without a mesh.
+type NoHints struct{}
 
-func (noHints) Wake(uuid.UUID, string, string) {}
+// Wake does nothing.
+func (NoHints) Wake(uuid.UUID, string, string) {}
 
-func (noHints) Invalidate(uuid.UUID, string, int64) {}
+// Invalidate does nothing.
+func (NoHints) Invalidate(uuid.UUID, string, int64) {}
 
-func (noHints) CursorsMoved(uuid.UUID, string, string) {}
+// CursorsMoved does nothing.
+func (NoHints) CursorsMoved(uuid.UUID, string, string) {}

@@ -1,4 +1,4 @@
-package broker
+package contract
 
 import (
 	"time"
@@ -9,8 +9,8 @@ import (
 	"waggle/broker/wireid"
 )
 
-// messageAt is the record as clients see it.
-func messageAt(s segment.Segment, i int, createdAt time.Time, offset, partition int64) (Message, error) {
+// MessageAt returns the i-th record of a segment. It derives missing IDs from the record's time and position.
+func MessageAt(s segment.Segment, i int, createdAt time.Time, offset, partition int64) (Message, error) {
 	r := s.Record(i)
 	m := Message{
 		ID: r.ID, TraceID: r.TraceID, ProducerSub: r.ProducerSub, CreatedAt: createdAt, Payload: r.Payload, Metadata: r.Metadata,
@@ -43,11 +43,12 @@ type Message struct {
 	Metadata    segment.Metadata
 }
 
-// size is what the message counts against byte limits.
-func sizeOf(m *Message) int { return len(m.Payload) + len(m.Metadata) }
+// SizeOf returns what the message counts against byte limits.
+func SizeOf(m *Message) int { return len(m.Payload) + len(m.Metadata) }
 
-// derivedFrom reads a text as a message id, in the one spelling that ids have.
-func derivedFrom(transactionID string) *wireid.Place {
+// ParseMessageID returns the position that a message ID encodes, or nil unless the text is such an ID in canonical
+// form.
+func ParseMessageID(transactionID string) *wireid.Place {
 	id, err := uuid.Parse(transactionID)
 	if err != nil || id.String() != transactionID {
 		return nil

@@ -1,0 +1,45 @@
+package broker
+
+import "waggle/broker/internal/contract"
+
+// OptionNotKnownError refuses options that a running broker would ignore.
+type OptionNotKnownError = contract.OptionNotKnownError
+
+// InvalidOptionError refuses the options of a configure.
+type InvalidOptionError = contract.InvalidOptionError
+
+// DeliveryMismatchError refuses a request that does not fit the group's delivery mode.
+type DeliveryMismatchError = contract.DeliveryMismatchError
+
+// Rollback is the error of a transaction that was not applied.
+type Rollback = contract.Rollback
+
+// Hints notifies peer brokers after a commit. Its methods must not block. Notifications may be lost, because peers also poll.
+type Hints = contract.Hints
+
+// PushWake is the hint that follows an append.
+type PushWake = contract.PushWake
+
+// TracedPush is what a traced push appended to one partition.
+type TracedPush = contract.TracedPush
+
+// Message is one delivered record. Payload, TransactionID and ProducerSub must not be changed: they are shared
+// with other readers.
+type Message = contract.Message
+
+// Options are a queue's settings. It has a field for each queue option in docs/reference/options.md, such as
+// LeaseTime for leaseTime. EverEncrypted says that encryption has been on at some time.
+type Options = contract.Options
+
+// PopRequest asks for messages of one partition (Pinned), of one queue, or of all queues with the given
+// namespace and task (Discovery).
+type PopRequest = contract.PopRequest
+
+// Consumer identifies the sender of a pop.
+type Consumer = contract.Consumer
+
+// Delivery is what a consumer group's leases hold.
+type Delivery = contract.Delivery
+
+// SealedError means that this broker cannot decrypt stored data. Its text has the key's ID and no secret.
+type SealedError = contract.SealedError

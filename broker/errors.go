@@ -1,0 +1,63 @@
+package broker
+
+import (
+	"waggle/broker/internal/contract"
+	"waggle/fault"
+)
+
+// CauseOf classifies the error of a failed request for clients. An error that it does not recognize is fault.Internal.
+func CauseOf(err error) fault.Cause {
+	return contract.CauseOf(err)
+}
+
+// ErrQueueExists says that a configure with CreateOnly has found the queue.
+var ErrQueueExists = contract.ErrQueueExists
+
+// ErrVersionConflict says that a configure named a version of the options which is not the stored one.
+var ErrVersionConflict = contract.ErrVersionConflict
+
+// ErrNotFinalized refuses an option whose state the database cannot hold yet.
+var ErrNotFinalized = contract.ErrNotFinalized
+
+// Unavailable wraps an error to say that the database is unavailable. Front ends recognize the result by its method Unavailable() bool.
+func Unavailable(cause error) error {
+	return contract.Unavailable(cause)
+}
+
+// ErrNotFound means that the object does not exist, or belongs to another tenant.
+var ErrNotFound = contract.ErrNotFound
+
+// ErrNoDeadLetter says that there is no such dead letter, or not any more.
+var ErrNoDeadLetter = contract.ErrNoDeadLetter
+
+// ErrUnknownTopic means that a queue does not exist, or that a partition number is not below its keyPartitions.
+var ErrUnknownTopic = contract.ErrUnknownTopic
+
+// ErrQueueChanged means that nothing was done, because an SQSQueue is no longer current. Call RefreshSQSQueue.
+var ErrQueueChanged = contract.ErrQueueChanged
+
+// ErrInFlightLimit ends a receive without a wait, when its group may lease no more messages.
+var ErrInFlightLimit = contract.ErrInFlightLimit
+
+// Rollback reasons, as reported to HTTP clients.
+const (
+	ReasonDuplicate   = contract.ReasonDuplicate
+	ReasonAckRejected = contract.ReasonAckRejected
+	ReasonDatabase    = contract.ReasonDatabase
+)
+
+// ErrUnknownQueue means that the tenant has no queue of that name.
+var ErrUnknownQueue = contract.ErrUnknownQueue
+
+// ErrLimit refuses to create a queue, partition or group beyond the tenant's limit.
+var ErrLimit = contract.ErrLimit
+
+// What an operator reads of queues whose data is encrypted. Each is logged once a minute and queue.
+const (
+	// CodeNoKey: a queue wants encryption and this broker has no key. Nothing is stored.
+	CodeNoKey = contract.CodeNoKey
+	// CodeKeyMissing: stored data is sealed with a key that this broker does not have. Nothing is handed out.
+	CodeKeyMissing = contract.CodeKeyMissing
+	// CodeTampered: stored data does not open with the key that it names.
+	CodeTampered = contract.CodeTampered
+)
