@@ -95,8 +95,8 @@ func (svc *ackService) ackInCurrentHistory(
 
 	for _, s := range sets {
 		accepted := s.accepted(results)
-		s.queue.activity.acked(accepted, int64(len(s.indexes))-accepted)
-		svc.touched.add(s.partitionID)
+		s.queue.activity.CountAcks(accepted, int64(len(s.indexes))-accepted)
+		svc.touched.Add(s.partitionID)
 	}
 	return results
 }
@@ -434,7 +434,7 @@ func stateOf(c pg.Cursor) ackrule.Cursor {
 
 // lockCursor runs decide while it holds the group's cursor.
 func (svc *ackService) lockCursor(ctx context.Context, q *queue, p *partition, group string, decide func(*pg.AckTx) error) error {
-	return svc.slots.inTurn(ctx, q.activity, func() error { return svc.db.AckSet(ctx, q.id, p.id, group, decide) })
+	return svc.slots.ForQueue(ctx, q.activity, func() error { return svc.db.AckSet(ctx, q.id, p.id, group, decide) })
 }
 
 // ackUnderLock holds the cursor's row while the rules decide.

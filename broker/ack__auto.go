@@ -48,7 +48,7 @@ func (svc *ackService) ackRead(lease uuid.UUID, held []heldPart) (lost []heldPar
 
 // hasPassed looks whether an ack whose answer was lost has moved the cursor: then nobody else gets what is held.
 func (svc *ackService) hasPassed(h *heldPart) bool {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(svc.crew.context()), svc.timing.Database)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(svc.crew.Context()), svc.timing.Database)
 	defer cancel()
 	found, err := svc.db.PeekCursors(ctx, []int64{h.queue.id}, []int64{h.partition.id}, h.groupName)
 	return err == nil && found[0].ID == h.cursor && found[0].Committed >= h.last

@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/process"
 	"waggle/broker/wireid"
 	"waggle/internal/domain/grant"
 	"waggle/internal/domain/jobinfo"
@@ -40,7 +41,7 @@ func (svc *ackService) Extend(ctx context.Context, tenant uuid.UUID, lease strin
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	var result ExtendResult
-	err = svc.slots.inTurn(ctx, svc.holderOf(id), func() (err error) {
+	err = svc.slots.ForQueue(ctx, svc.holderOf(id), func() (err error) {
 		result.Renewed, result.ExpiresAt, err = svc.db.ExtendLease(ctx, tenant, id, cursor, min(max(seconds, 1), math.MaxInt32))
 		return err
 	})
@@ -121,7 +122,7 @@ func (svc *ackService) placeProgress(progress []jobinfo.Progress) []delivery.Pro
 }
 
 // holderOf is the activity of the queue whose messages are under the lease. The leases that other brokers gave share one.
-func (svc *ackService) holderOf(lease uuid.UUID) *activity {
+func (svc *ackService) holderOf(lease uuid.UUID) *process.Activity {
 	if holder, known := svc.leases.HolderOf(lease); known {
 		return holder.Queue.activity
 	}

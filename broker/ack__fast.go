@@ -145,7 +145,7 @@ func (svc *ackService) runFast(ctx context.Context, group string, jobs []*fastAc
 		return nil
 	}
 	answered := make(chan *fastAck, len(jobs))
-	span := svc.spans.of(ctx)
+	span := svc.spans.Of(ctx)
 	for _, j := range jobs {
 		j.job.span = span
 		j.job.done = func(a *pg.Acking, err error) {

@@ -1,13 +1,17 @@
 package broker
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"waggle/broker/internal/process"
+)
 
 type ackMetrics struct {
-	acks    counters
+	acks    process.Counters
 	skipped prometheus.Counter
 }
 
-func newAckMetrics(factory metricFactory) *ackMetrics {
+func newAckMetrics(factory process.Metrics) *ackMetrics {
 	return &ackMetrics{
 		acks: factory.Counters("acks_total",
 			"Acknowledged messages by result.", "result", "success", "failed"),
@@ -27,7 +31,7 @@ func (m *ackMetrics) acked(results []AckResult) {
 
 // Count adds one request's accepted and refused acks to the metrics and to the queue's activity.
 func (svc *ackService) Count(q *queue, accepted, refused int64) {
-	q.activity.acked(accepted, refused)
+	q.activity.CountAcks(accepted, refused)
 	svc.metrics.acks["success"].Add(float64(accepted))
 	svc.metrics.acks["failed"].Add(float64(refused))
 }

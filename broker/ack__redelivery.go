@@ -82,7 +82,7 @@ func (svc *ackService) reviewRedelivery(
 		c.Outcome = pg.Empty
 		svc.watch.Count(q.activity, delivery.Counts{Poisoned: 1})
 		svc.tally.Add(q.group(held.groupName), tally.Counts{Failed: 1})
-		svc.touched.add(p.id)
+		svc.touched.Add(p.id)
 		svc.finishSlow(set, cursor, d, nil)
 	}
 	return v, err

@@ -5,6 +5,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
 	"waggle/broker/wireid"
 	"waggle/internal/domain/tally"
@@ -25,17 +26,17 @@ type ackConfig struct {
 	// Hints notifies the peers.
 	Hints contract.Hints
 	// Tasks runs background work.
-	Tasks *crew
+	Tasks *process.Tasks
 	// Slots bounds the use of connections.
-	Slots *slots
+	Slots *process.Slots
 	// Activities counts work by queue.
-	Activities *activities
+	Activities *process.Activities
 	// Touched collects the partitions whose cursors move.
-	Touched *touched
+	Touched *process.Touched
 	// Tally counts jobs and workers by group.
 	Tally *tally.Sheet
 	// Spans is nil without tracing.
-	Spans *spans
+	Spans *process.Spans
 	// Catalog finds queues and partitions.
 	Catalog *catalog
 	// Segments caches decoded segments.
@@ -53,7 +54,7 @@ type ackConfig struct {
 	// Timing is usually defaultAckTiming().
 	Timing *ackTiming
 	// Metrics registers the package's metrics.
-	Metrics metricFactory
+	Metrics process.Metrics
 }
 
 type ackService struct {
@@ -62,12 +63,12 @@ type ackService struct {
 	log        *zap.Logger
 	objects    *objectread.Reader
 	hints      contract.Hints
-	crew       *crew
-	slots      *slots
-	activities *activities
-	touched    *touched
+	crew       *process.Tasks
+	slots      *process.Slots
+	activities *process.Activities
+	touched    *process.Touched
 	tally      *tally.Sheet
-	spans      *spans
+	spans      *process.Spans
 	catalog    *catalog
 	tail       *tail.Cache
 	codec      *codecService

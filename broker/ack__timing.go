@@ -1,6 +1,10 @@
 package broker
 
-import "time"
+import (
+	"time"
+
+	"waggle/broker/internal/process"
+)
 
 // ackTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
 type ackTiming struct {
@@ -13,7 +17,7 @@ type ackTiming struct {
 // defaultAckTiming returns the values for production.
 func defaultAckTiming() *ackTiming {
 	return &ackTiming{
-		Database: dbTimeout,
+		Database: process.DatabaseTimeout,
 		Download: 10 * time.Second,
 	}
 }

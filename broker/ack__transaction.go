@@ -94,7 +94,7 @@ func (u *txAcks) Publish() {
 func (u *txAcks) Finish() []AckResult {
 	results := make([]AckResult, len(u.acks))
 	for _, s := range u.sets {
-		s.queue.activity.acked(int64(len(s.indexes)), 0)
+		s.queue.activity.CountAcks(int64(len(s.indexes)), 0)
 		for k, i := range s.indexes {
 			results[i] = AckResult(s.decision.Results[k])
 		}
@@ -345,7 +345,7 @@ func (s *bundleSet) publish(svc *ackService) {
 	if s.messages != nil {
 		return
 	}
-	svc.touched.add(s.partition.id)
+	svc.touched.Add(s.partition.id)
 	svc.countDecision(s.queue, d)
 	svc.conflated(s.queue, stateOf(s.cursor), *d)
 	if !d.Release {

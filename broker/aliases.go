@@ -1,6 +1,9 @@
 package broker
 
-import "waggle/broker/internal/contract"
+import (
+	"waggle/broker/internal/contract"
+	"waggle/broker/internal/process"
+)
 
 // OptionNotKnownError refuses options that a running broker would ignore.
 type OptionNotKnownError = contract.OptionNotKnownError
@@ -43,3 +46,9 @@ type Delivery = contract.Delivery
 
 // SealedError means that this broker cannot decrypt stored data. Its text has the key's ID and no secret.
 type SealedError = contract.SealedError
+
+// Totals counts the requests and messages of a broker since its start.
+type Totals = process.Totals
+
+// QueueActivity has the counts of one queue for a period.
+type QueueActivity = process.QueueActivity

@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/internal/tail"
 	"waggle/internal/domain/tally"
@@ -17,16 +18,16 @@ type Broker struct {
 	config  Config
 	timing  timings
 	db      *pg.DB
-	metrics metricFactory
+	metrics process.Metrics
 
 	// The components share these.
-	crew       *crew
-	slots      *slots
-	clock      *clock
-	activities *activities
-	touched    *touched
+	crew       *process.Tasks
+	slots      *process.Slots
+	clock      *process.Clock
+	activities *process.Activities
+	touched    *process.Touched
 	tally      *tally.Sheet
-	spans      *spans
+	spans      *process.Spans
 	limits     *quota.Limiter
 	alarms     *alarms
 	tail       *tail.Cache
@@ -56,7 +57,7 @@ func (b *Broker) Close() {
 	b.watch.drain(0)
 	b.crew.Cancel()
 	b.commits.Stop()
-	b.crew.end()
+	b.crew.Wait()
 }
 
 // forget drops everything that was learned from another history of the database.
@@ -64,10 +65,10 @@ func (b *Broker) forget() {
 	b.config.Logger.Warn("database history changed, caches emptied", zap.String("code", "WG0407"))
 	b.catalog.forget()
 	b.tail.Clear()
-	b.clock.forget()
+	b.clock.Reset()
 	b.leases.forget()
 	b.commits.Reset()
-	b.activities.forget()
+	b.activities.Reset()
 	b.tally.Reset()
 	b.watch.Reset()
 }

@@ -10,6 +10,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/options"
+	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/internal/tail"
 	"waggle/broker/wireid"
@@ -25,9 +26,9 @@ type catalogConfig struct {
 	// Logger receives warnings and errors.
 	Logger *zap.Logger
 	// Slots bounds the use of connections.
-	Slots *slots
+	Slots *process.Slots
 	// Activities counts work by queue.
-	Activities *activities
+	Activities *process.Activities
 	// Limits bounds what a tenant may create.
 	Limits *quota.Limiter
 	// Segments caches decoded segments.
@@ -35,7 +36,7 @@ type catalogConfig struct {
 	// QueueDefaults are the options of new queues, or nil.
 	QueueDefaults *QueueDefaults
 	// Metrics registers the package's metrics.
-	Metrics metricFactory
+	Metrics process.Metrics
 }
 
 // catalog remembers queues and partitions. It never answers that something does not exist: that takes a look at the
@@ -47,8 +48,8 @@ type catalog struct {
 	db            *pg.DB
 	ids           *wireid.Codec
 	log           *zap.Logger
-	slots         *slots
-	activities    *activities
+	slots         *process.Slots
+	activities    *process.Activities
 	limits        *quota.Limiter
 	tail          *tail.Cache
 	queueDefaults *QueueDefaults
@@ -191,7 +192,7 @@ func (c *catalog) store(history pg.History, row pg.Queue, generation uint64) *qu
 	}
 	q := &queue{
 		queueKey: queueKey{row.Tenant, row.Name}, id: row.ID, wire: c.ids.Queue(row.ID), namespace: row.Namespace,
-		task: row.Task, options: options, version: row.Version, format: row.WriteFormat, made: row.Made, activity: c.activities.of(row.ID),
+		task: row.Task, options: options, version: row.Version, format: row.WriteFormat, made: row.Made, activity: c.activities.Of(row.ID),
 		groupLimits: parseGroupLimits(row.Options), history: history, readAt: time.Now(),
 	}
 	if options.EverCompacted() {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/process"
 	"waggle/broker/wireid"
 	"waggle/pg"
 )
@@ -65,5 +66,5 @@ func TestAnAlarmRingsOnceAMinuteAndQueue(t *testing.T) {
 func idleCatalog(t *testing.T) *catalog {
 	ids, err := wireid.NewCodec([]byte("test"))
 	require.NoError(t, err)
-	return newCatalogComponent(catalogConfig{IDs: ids, Activities: newActivities(1)})
+	return newCatalogComponent(catalogConfig{IDs: ids, Activities: process.NewActivities(1)})
 }

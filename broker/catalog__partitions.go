@@ -86,7 +86,7 @@ func (c *catalog) ensurePartitions(ctx context.Context, tenant uuid.UUID, keys [
 		return nil, err
 	}
 	for _, row := range rows {
-		c.activities.of(row.Queue).CountPartition()
+		c.activities.Of(row.Queue).CountPartition()
 		out[partitionKey{row.Queue, row.Name}] = c.storePartition(pg.HistoryOf(ctx), row)
 	}
 	return out, nil
@@ -98,7 +98,7 @@ const fewQueues = 50
 // makeEach makes the partitions of each queue in its own turn.
 func (c *catalog) makeEach(ctx context.Context, byQueue map[int64][]pg.PartitionName) (all []pg.Partition, err error) {
 	for queue, missing := range byQueue {
-		err := c.slots.inTurn(ctx, c.activities.of(queue), func() error {
+		err := c.slots.ForQueue(ctx, c.activities.Of(queue), func() error {
 			rows, err := c.db.EnsurePartitions(ctx, missing)
 			all = append(all, rows...)
 			return err

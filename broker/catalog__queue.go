@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/options"
+	"waggle/broker/internal/process"
 	"waggle/fault"
 	"waggle/internal/domain/queuesize"
 	"waggle/internal/domain/tally"
@@ -34,7 +35,7 @@ type queue struct {
 	format    int16
 	made      time.Time
 	readAt    time.Time // on this broker's clock
-	activity  *activity
+	activity  *process.Activity
 	// groupLimits has the partition-delivery groups that have settings or pending replays, by ID.
 	groupLimits map[int64]groupLimit
 }

@@ -11,7 +11,7 @@ import (
 
 // setClock makes what the broker knows of the server's clock wrong: one of the two was set, or the broker's machine was asleep.
 func (b *Broker) setClock(off time.Duration) {
-	b.clock.tick(pg.Reading{Server: time.Now().Add(off), At: time.Now()})
+	b.clock.Observe(pg.Reading{Server: time.Now().Add(off), At: time.Now()})
 }
 
 func TestEveryTransactionReadsTheServersClock(t *testing.T) {
@@ -33,7 +33,7 @@ func TestEveryTransactionReadsTheServersClock(t *testing.T) {
 			n++
 			b.setClock(off)
 			transact()
-			require.InDelta(t, time.Now().UnixMicro(), b.clock.micros(), 60e6, "%s after a step of %v", name, off)
+			require.InDelta(t, time.Now().UnixMicro(), b.clock.Micros(), 60e6, "%s after a step of %v", name, off)
 		}
 	}
 }

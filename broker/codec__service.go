@@ -3,6 +3,7 @@ package broker
 import (
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
 	"waggle/broker/seal"
 )
@@ -18,7 +19,7 @@ type codecConfig struct {
 	// Segments caches decoded segments.
 	Segments *tail.Cache
 	// Metrics registers the package's metrics.
-	Metrics metricFactory
+	Metrics process.Metrics
 }
 
 type codecService struct {

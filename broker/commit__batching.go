@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"waggle/broker/internal/process"
 )
 
 // batchOps are the kinds of calls that share flushes, as the families of the compatible broker call them.
@@ -18,7 +20,7 @@ type batching struct {
 	seconds        [len(batchOps)]prometheus.Observer
 }
 
-func newBatching(factory metricFactory) *batching {
+func newBatching(factory process.Metrics) *batching {
 	s := prometheus.NewSummaryVec(prometheus.SummaryOpts{
 		Name: "queen_batch_rtt_milliseconds", Help: "Flush (group commit) latency by the kind of work in the flush.",
 		Objectives: map[float64]float64{0.5: 0.05, 0.95: 0.01, 0.99: 0.001},

@@ -35,7 +35,7 @@ func (u *txPushes) keepSealed(ctx context.Context) error {
 	// Without the mark, an autoAck pop on a broker that lacks the key would skip the messages.
 	for _, q := range unmarked {
 		mark := func() error { return u.svc.db.MarkEncrypted(ctx, q.id) }
-		if err := u.svc.slots.inTurn(ctx, q.activity, mark); err != nil {
+		if err := u.svc.slots.ForQueue(ctx, q.activity, mark); err != nil {
 			return err
 		}
 		u.svc.catalog.outdated(q)

@@ -130,7 +130,7 @@ func (item *PushItem) routeByKey(q *queue) {
 
 func (svc *commitService) enableFormat(ctx context.Context, q *queue, format int16, byKey bool) error {
 	markers := options.Markers(byKey)
-	err := svc.slots.inTurn(ctx, q.activity, func() error { return svc.db.EnableFormat(ctx, q.id, format, markers) })
+	err := svc.slots.ForQueue(ctx, q.activity, func() error { return svc.db.EnableFormat(ctx, q.id, format, markers) })
 	if errors.Is(err, pg.ErrNotFinalized) {
 		return notFinalized(format)
 	}

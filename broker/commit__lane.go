@@ -133,7 +133,7 @@ func (l *lane) claim(j flushClaim) {
 		return
 	}
 	if len(j.Rows()) > maxSharedClaim {
-		l.svc.crew.spawn(func() { l.claimWide(j) }) // the crew ends after the lane
+		l.svc.crew.Go(func() { l.claimWide(j) }) // the crew ends after the lane
 	} else {
 		l.claims = append(l.claims, j)
 	}
@@ -146,7 +146,7 @@ func (l *lane) claim(j flushClaim) {
 func (l *lane) claimWide(j flushClaim) {
 	l.svc.slots.AcquireWide()
 	defer l.svc.slots.ReleaseWide()
-	if l.svc.crew.context().Err() != nil {
+	if l.svc.crew.Context().Err() != nil {
 		l.svc.dispatcher.ClaimFailed(j, contract.ErrClosed)
 		return
 	}
@@ -315,19 +315,19 @@ func (l *lane) deliver(f *flight) {
 	}
 	started := time.Now()
 	l.svc.metrics.flushing(f)
-	span := f.startSpan(l.svc.crew.context(), l.svc.spans)
-	ctx := l.svc.crew.context()
+	span := f.startSpan(l.svc.crew.Context(), l.svc.spans)
+	ctx := l.svc.crew.Context()
 	if l != l.svc.claims {
 		ctx = l.svc.pushContext()
 	}
 	result, err := l.svc.db.Flush(context.WithoutCancel(ctx), &f.flush)
-	l.svc.spans.flushed(span, err)
+	l.svc.spans.EndFlush(span, err)
 	l.svc.metrics.flushed(f, time.Since(started), err)
 	f.endRiders(result, err)
 	if err == nil {
 		l.failing.Store(false)
 		l.noteDuration(time.Since(started))
-		l.svc.clock.tick(result.Clock)
+		l.svc.clock.Observe(result.Clock)
 		f.answer(result)
 		return
 	}

@@ -23,7 +23,7 @@ func (l *lane) overlap(f *flight) bool {
 	}
 
 	lone := len(f.parts) == 1 && f.parts[0].isSmall() && len(f.acks) == 0 && len(f.claims) == 0
-	if !lone || time.Duration(l.quickest.Load()) < l.svc.timing.OverlapAbove || !l.svc.slots.hasSpareConns() {
+	if !lone || time.Duration(l.quickest.Load()) < l.svc.timing.OverlapAbove || !l.svc.slots.HasSpareConns() {
 		return false
 	}
 	if !l.reserveOverlap() {
@@ -32,7 +32,7 @@ func (l *lane) overlap(f *flight) bool {
 
 	f.solo = true
 	l.setAside(f.parts[0].partition)
-	l.svc.crew.spawn(func() {
+	l.svc.crew.Go(func() {
 		defer l.overlapping.RUnlock()
 		defer l.svc.slots.ReleaseSolo()
 		f.assemble()
@@ -47,7 +47,7 @@ func (l *lane) reserveOverlap() bool {
 		return false
 	}
 
-	if l.svc.crew.context().Err() == nil && l.svc.slots.TryAcquireSolo() {
+	if l.svc.crew.Context().Err() == nil && l.svc.slots.TryAcquireSolo() {
 		return true
 	}
 	l.overlapping.RUnlock()

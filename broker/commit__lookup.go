@@ -223,7 +223,7 @@ func (l *lane) readPages(ctx context.Context, chunk []*loading, limit int) ([][]
 		pages[i] = append(pages[i], row)
 	}
 	if len(rows) > 0 {
-		l.svc.clock.tick(pg.Reading{Server: rows[0].CreatedAt.Add(rows[0].Age), At: time.Now()})
+		l.svc.clock.Observe(pg.Reading{Server: rows[0].CreatedAt.Add(rows[0].Age), At: time.Now()})
 	}
 	return pages, nil
 }

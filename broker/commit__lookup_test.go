@@ -233,7 +233,7 @@ func TestASlowReadPutsTheClockBackNotAhead(t *testing.T) {
 	pages, err := b.lanes[0].readPages(t.Context(), []*loading{{need: &lookup{part: p}, below: math.MaxInt64}}, firstPage)
 	require.NoError(t, err)
 	require.Len(t, pages[0], 1)
-	require.LessOrEqual(t, b.clock.micros(), time.Now().UnixMicro())
+	require.LessOrEqual(t, b.clock.Micros(), time.Now().UnixMicro())
 }
 
 // While a flush reads what others have written, it holds the partition.

@@ -5,22 +5,23 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"waggle/broker/internal/process"
 	"waggle/pg"
 )
 
 type commitMetrics struct {
-	flushes      counters
+	flushes      process.Counters
 	flushSeconds prometheus.Histogram
-	appends      counters
+	appends      process.Counters
 	soloFlushes  prometheus.Counter
 	idProbes     prometheus.Counter
 	evicted      prometheus.Counter
-	pushes       counters
+	pushes       process.Counters
 	flushItems   [len(itemKinds)]prometheus.Observer
 	batching     *batching
 }
 
-func newCommitMetrics(factory metricFactory) *commitMetrics {
+func newCommitMetrics(factory process.Metrics) *commitMetrics {
 	m := &commitMetrics{
 		flushes: factory.Counters("flushes_total",
 			"Flushes (group commits) by outcome.", "result", "committed", "repeated", "failed"),

@@ -11,9 +11,9 @@ import (
 // pushContext is the parent context of statements that pushes wait for.
 func (svc *commitService) pushContext() context.Context {
 	if svc.pushesFailFast {
-		return pg.FailFast(svc.crew.context())
+		return pg.FailFast(svc.crew.Context())
 	}
-	return svc.crew.context()
+	return svc.crew.Context()
 }
 
 // failingFast reports whether pushes have stopped waiting for the database while other requests still wait.

@@ -58,7 +58,7 @@ func (p *part) dedups() bool { return p.queue.options.DedupWindowSeconds > 0 }
 
 // oldest is the created time from which on a record counts as a duplicate.
 func (p *part) oldest(l *lane) int64 {
-	return l.svc.clock.micros() - p.queue.options.DedupWindow().Microseconds()
+	return l.svc.clock.Micros() - p.queue.options.DedupWindow().Microseconds()
 }
 
 // build fills the part's segments with the records that are not known to be duplicates; false when none is left. Nobody
@@ -165,7 +165,7 @@ func (p *part) stands(l *lane, w *dedup.Window, g *pushGroup, r *pushRecord, old
 	if at.Micros < max(oldest, g.dedupSince) {
 		return id, false
 	}
-	if l.svc.clock.outlived(p.partition.id, p.queue.options.DedupWindow(), at, max(w.Head, at.Offset+1)) {
+	if l.svc.clock.Outlived(p.partition.id, p.queue.options.DedupWindow(), at, max(w.Head, at.Offset+1)) {
 		return id, false
 	}
 	// A place that has no id gets the zero id, as the contract has it for an original that cannot be read back.
@@ -191,7 +191,7 @@ func (p *part) publish(svc *commitService, a *pg.Appending, history pg.History) 
 	if p.dedups() {
 		// This starts the deduplication window of records that have inherited an append time in the future.
 		last := dedup.Place{Offset: base - 1, Micros: a.CreatedAt.UnixMicro()}
-		svc.clock.outlived(p.partition.id, p.queue.options.DedupWindow(), last, base)
+		svc.clock.Outlived(p.partition.id, p.queue.options.DedupWindow(), last, base)
 	}
 	for _, r := range p.records {
 		id, err := wireid.Message(a.CreatedAt, offset, p.partition.id)

@@ -49,7 +49,7 @@ func (svc *commitService) AppendBatches(batches recordBatches) ([]int64, error) 
 	if g.cause.Reason != "" {
 		return nil, g.cause
 	}
-	batches.Queue.activity.pushed(produced.records)
+	batches.Queue.activity.CountPush(produced.records)
 	return produced.offsets, nil
 }
 
@@ -293,7 +293,7 @@ func (svc *commitService) Announce(key queueKey, partition string, records int) 
 	svc.sendPushWake(contract.PushWake{Tenant: key.tenant, Queue: key.name, Partition: partition})
 	svc.CountRecords(Queued, records)
 	if q := svc.catalog.cached(key); q != nil {
-		q.activity.pushed(records)
+		q.activity.CountPush(records)
 	}
 }
 

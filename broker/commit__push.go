@@ -151,7 +151,7 @@ func (svc *commitService) store(ctx context.Context, tenant uuid.UUID, groups []
 	}
 	var pending sync.WaitGroup
 	pending.Add(len(ready))
-	span := svc.spans.of(ctx)
+	span := svc.spans.Of(ctx)
 	for _, g := range ready {
 		g.done, g.span = pending.Done, span
 		g.packAhead()
@@ -162,7 +162,7 @@ func (svc *commitService) store(ctx context.Context, tenant uuid.UUID, groups []
 	pending.Wait()
 	for _, g := range ready {
 		if g.cause.Reason != fault.QueueFull && g.cause != errReroute {
-			g.queue.activity.pushed(len(g.records))
+			g.queue.activity.CountPush(len(g.records))
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
 	"waggle/broker/seal"
 	"waggle/internal/lib/budget"
@@ -24,15 +25,15 @@ type commitConfig struct {
 	// Hints notifies the peers.
 	Hints contract.Hints
 	// Tasks runs background work.
-	Tasks *crew
+	Tasks *process.Tasks
 	// Slots bounds the use of connections.
-	Slots *slots
+	Slots *process.Slots
 	// Clock has the database's time.
-	Clock *clock
+	Clock *process.Clock
 	// Activities counts work by queue.
-	Activities *activities
+	Activities *process.Activities
 	// Spans is nil without tracing.
-	Spans *spans
+	Spans *process.Spans
 	// Catalog finds queues and partitions.
 	Catalog *catalog
 	// Segments caches decoded segments.
@@ -52,7 +53,7 @@ type commitConfig struct {
 	// Timing is usually defaultCommitTiming().
 	Timing *commitTiming
 	// Metrics registers the package's metrics.
-	Metrics metricFactory
+	Metrics process.Metrics
 	// Lanes is the number of lanes for appends and acks, at least 1.
 	Lanes int
 	// DedupBytes bounds the deduplication windows of all lanes.
@@ -66,11 +67,11 @@ type commitService struct {
 	log            *zap.Logger
 	keys           *seal.Keyring
 	hints          contract.Hints
-	crew           *crew
-	slots          *slots
-	clock          *clock
-	activities     *activities
-	spans          *spans
+	crew           *process.Tasks
+	slots          *process.Slots
+	clock          *process.Clock
+	activities     *process.Activities
+	spans          *process.Spans
 	catalog        *catalog
 	tail           *tail.Cache
 	codec          *codecService
@@ -124,9 +125,9 @@ func newCommitComponent(config commitConfig) *commitService {
 	svc.claims = newLane(svc, 0)
 	config.Metrics.Gauge("dedup_window_bytes", "Size of the deduplication cache in bytes.", svc.windowBytes)
 
-	svc.crew.spawn(svc.claims.run)
+	svc.crew.Go(svc.claims.run)
 	for _, l := range svc.lanes {
-		svc.crew.spawn(l.run)
+		svc.crew.Go(l.run)
 	}
 	svc.crew.Every(svc.timing.EvictInterval, func(time.Time) { svc.EvictIdle() })
 	return svc

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/process"
 	"waggle/broker/segment"
 	"waggle/pg"
 	"waggle/pg/pgtest"
@@ -133,8 +134,8 @@ func BenchmarkTracingOff(b *testing.B) {
 
 // traceFlush makes the tracing calls of a push and its flush, without a tracer.
 func traceFlush(ctx context.Context, f *flight, p *part) {
-	off := newSpans(nil)
-	off.of(ctx)
-	off.flushed(f.startSpan(ctx, off), nil)
+	off := process.NewSpans(nil)
+	off.Of(ctx)
+	off.EndFlush(f.startSpan(ctx, off), nil)
 	p.tracePushes(off, 0)
 }

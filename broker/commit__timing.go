@@ -1,6 +1,10 @@
 package broker
 
-import "time"
+import (
+	"time"
+
+	"waggle/broker/internal/process"
+)
 
 // commitTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
 type commitTiming struct {
@@ -29,7 +33,7 @@ type commitTiming struct {
 // defaultCommitTiming returns the values for production.
 func defaultCommitTiming() *commitTiming {
 	return &commitTiming{
-		Database:      dbTimeout,
+		Database:      process.DatabaseTimeout,
 		Admission:     2 * time.Second,
 		WindowLoad:    time.Minute,
 		CatchUpAfter:  10 * time.Second,

@@ -7,6 +7,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/process"
 )
 
 // flushLinks is how many traced calls one flush is linked with: the SDK keeps no more.
@@ -35,15 +36,15 @@ func (f *flight) tracedCalls() (calls []trace.Span) {
 
 // startSpan begins the span of a flush. It belongs to the trace of the first traced call that the flush carries; it and the
 // others are linked with each other. Without a traced call there is none.
-func (f *flight) startSpan(ctx context.Context, s *spans) trace.Span {
+func (f *flight) startSpan(ctx context.Context, s *process.Spans) trace.Span {
 	if s == nil {
 		return nil
 	}
-	return s.transaction(ctx, f.tracedCalls(), len(f.parts), len(f.acks), len(f.claims))
+	return s.StartFlush(ctx, f.tracedCalls(), len(f.parts), len(f.acks), len(f.claims))
 }
 
 // tracePushes remembers the traced pushes that were appended to a partition from base on, and returns the first of them.
-func (p *part) tracePushes(s *spans, base int64) *contract.TracedPush {
+func (p *part) tracePushes(s *process.Spans, base int64) *contract.TracedPush {
 	if s == nil {
 		return nil
 	}
@@ -61,7 +62,7 @@ func (p *part) tracePushes(s *spans, base int64) *contract.TracedPush {
 		}
 		c := g.span.SpanContext()
 		push := contract.TracedPush{TraceID: c.TraceID(), SpanID: c.SpanID(), First: base + int64(begin), Last: base + int64(at) - 1}
-		s.remember(p.queue.LogName(p.partition.name), push)
+		s.AddPush(p.queue.LogName(p.partition.name), push)
 		if first == nil {
 			first = &push
 		}

@@ -181,7 +181,7 @@ func (u *txPushes) build(ctx context.Context) error {
 	if len(ready) == 0 {
 		return err
 	}
-	span := u.svc.spans.of(ctx)
+	span := u.svc.spans.Of(ctx)
 	for _, g := range ready {
 		g.span = span
 		g.forgetLooks()

@@ -104,6 +104,6 @@ func (u *txPushes) recordPlaces(tx *pg.BundleTx, messages []Accepted, results []
 // countPushes notes with the queues what a committed bundle stored in them.
 func (u *txPushes) countPushes() {
 	for _, p := range u.parts {
-		p.queue.activity.pushed(len(p.records))
+		p.queue.activity.CountPush(len(p.records))
 	}
 }

@@ -24,7 +24,7 @@ func (svc *commitService) routeWithin(ctx context.Context, q *queue, items []Pus
 		return routed, nil
 	}
 
-	if err := svc.slots.inTurn(ctx, q.activity, func() error { return svc.prepareWithin(ctx, q, format, byKey) }); err != nil {
+	if err := svc.slots.ForQueue(ctx, q.activity, func() error { return svc.prepareWithin(ctx, q, format, byKey) }); err != nil {
 		return nil, err
 	}
 	return nil, contract.ErrQueueChanged
@@ -134,7 +134,7 @@ func (svc *commitService) commitGroups(groups []*pushGroup) {
 
 	for _, g := range groups {
 		if g.cause.Reason == "" {
-			g.queue.activity.pushed(len(g.records))
+			g.queue.activity.CountPush(len(g.records))
 		}
 	}
 }

@@ -2,13 +2,14 @@ package broker
 
 import (
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
 	"waggle/internal/domain/tally"
 )
 
 // timings has the intervals and timeouts of each component.
 type timings struct {
-	process  *processTiming
+	process  *process.Timing
 	commit   *commitTiming
 	produce  *produceTiming
 	dispatch *dispatchTiming
@@ -22,7 +23,7 @@ type timings struct {
 
 func defaultTimings() timings {
 	return timings{
-		process:  defaultProcessTiming(),
+		process:  process.DefaultTiming(),
 		commit:   defaultCommitTiming(),
 		produce:  defaultProduceTiming(),
 		dispatch: defaultDispatchTiming(),
@@ -56,14 +57,14 @@ func (b *Broker) startProcess() {
 	config := &b.config
 	conns := int(b.db.Pool().Config().MaxConns)
 
-	b.metrics = metricFactory{Registerer: config.Registerer}
-	b.crew = newCrew()
-	b.slots = newSlots(b.db, b.crew, config.Lanes, b.timing.process)
-	b.clock = newClock(b.db, b.crew, config.Logger, b.timing.process)
-	b.activities = newActivities(max(conns/2, 1))
-	b.touched = newTouched(b.db, b.crew, b.timing.process)
+	b.metrics = process.Metrics{Registerer: config.Registerer}
+	b.crew = process.NewTasks()
+	b.slots = process.NewSlots(b.db, b.crew, config.Lanes, b.timing.process)
+	b.clock = process.NewClock(b.db, b.crew, config.Logger, b.timing.process)
+	b.activities = process.NewActivities(max(conns/2, 1))
+	b.touched = process.NewTouched(b.db, b.crew, b.timing.process)
 	b.tally = &tally.Sheet{}
-	b.spans = newSpans(config.Tracer)
+	b.spans = process.NewSpans(config.Tracer)
 	b.limits = newLimiter(b.db, config.Limits)
 	b.alarms = &alarms{}
 }

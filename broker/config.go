@@ -11,6 +11,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/filter"
+	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
@@ -118,7 +119,7 @@ func newLimiter(db *pg.DB, limits Limits) *quota.Limiter {
 	limits.Queues = cmp.Or(limits.Queues, DefaultLimits.Queues)
 	limits.Partitions = cmp.Or(limits.Partitions, DefaultLimits.Partitions)
 	limits.Groups = cmp.Or(limits.Groups, DefaultLimits.Groups)
-	return quota.New(pg.TenantCounts(limits), db.CountTenant, dbTimeout)
+	return quota.New(pg.TenantCounts(limits), db.CountTenant, process.DatabaseTimeout)
 }
 
 // CompiledFilter is a group's topics and filter. Its method Match(metadata, payload) reports whether the group receives

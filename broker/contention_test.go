@@ -32,7 +32,7 @@ func (tb *testBundle) labelGoroutines() {
 	pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels("test", tb.t.Name())))
 }
 
-// awaitSemaphoreUsers returns once at least n labelled goroutines hold or wait for a semaphore slot in inTurns. Requests
+// awaitSemaphoreUsers returns once at least n labelled goroutines hold or wait for a semaphore slot in process.withSemaphores. Requests
 // that queue there have no connection yet, so PostgreSQL cannot report them.
 func (tb *testBundle) awaitSemaphoreUsers(n int) {
 	tb.t.Helper()

@@ -18,7 +18,7 @@ const restOfPage = 3
 // build fills a new set from the database, in pages, outside the lanes. Marks that come meanwhile count as well.
 func (w *watch) build(s *readySet) {
 	started := time.Now()
-	ctx, cancel := context.WithTimeout(w.crew.context(), w.timing.Database)
+	ctx, cancel := context.WithTimeout(w.crew.Context(), w.timing.Database)
 	err := w.begin(ctx)
 	cancel()
 	if err != nil {
@@ -48,8 +48,8 @@ func (w *watch) readPage(s *readySet, after string) ([]pg.Readiness, string, err
 	select {
 	case w.building <- struct{}{}:
 		defer func() { <-w.building }()
-	case <-w.crew.context().Done():
-		return nil, "", context.Cause(w.crew.context())
+	case <-w.crew.Context().Done():
+		return nil, "", context.Cause(w.crew.Context())
 	}
 	ctx, cancel := w.contextOf(s, w.timing.PageLoad)
 	defer cancel()
@@ -66,7 +66,7 @@ func (w *watch) rest(s *readySet, took time.Duration) {
 		return
 	}
 	select {
-	case <-w.crew.context().Done():
+	case <-w.crew.Context().Done():
 	case <-hurry:
 	case <-time.After(min(restOfPage*took, time.Second)):
 	}
@@ -114,7 +114,7 @@ func (w *watch) built(s *readySet, page []pg.Readiness, last bool) (done, again 
 func (w *watch) buildFailed(s *readySet, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.crew.context().Err() != nil {
+	if w.crew.Context().Err() != nil {
 		err = contract.ErrClosed
 	} else if !errors.Is(err, pg.ErrHistoryChanged) {
 		w.log.Warn("ready set not built",
@@ -246,6 +246,6 @@ func (w *watch) reloadSet(name namedSet, generation int64, gone bool) {
 	read := w.rebuild(s)
 	w.serveAndUnlock(s)
 	if read {
-		w.crew.spawn(func() { w.build(s) })
+		w.crew.Go(func() { w.build(s) })
 	}
 }

@@ -24,7 +24,7 @@ const (
 // ClaimAnswered hands the call what it got, or lets it wait on.
 func (w *watch) ClaimAnswered(claim flushClaim, answers []pg.Claiming) {
 	j := claim.(*claimJob)
-	if j.misnamed(answers) && w.crew.spawn(func() { w.claimAgain(j, answers[0].Cursor) }) {
+	if j.misnamed(answers) && w.crew.Go(func() { w.claimAgain(j, answers[0].Cursor) }) {
 		return
 	}
 	w.mu.Lock()
@@ -87,10 +87,10 @@ func (w *watch) ClaimAnswered(claim flushClaim, answers []pg.Claiming) {
 		w.giveBackClaims(j, answers)
 	}
 	if len(seed) > 0 {
-		w.crew.spawn(func() { w.seed(j, seed) })
+		w.crew.Go(func() { w.seed(j, seed) })
 	}
 	if stale {
-		w.crew.spawn(func() { w.refresh(j.set) })
+		w.crew.Go(func() { w.refresh(j.set) })
 	}
 }
 
@@ -103,7 +103,7 @@ func (j *claimJob) misnamed(answers []pg.Claiming) bool {
 
 // claimAgain gives a misnamed lease back, so that the next claim names the cursor that there is.
 func (w *watch) claimAgain(j *claimJob, cursor int64) {
-	ctx, cancel := context.WithTimeout(w.crew.context(), w.timing.Database)
+	ctx, cancel := context.WithTimeout(w.crew.Context(), w.timing.Database)
 	defer cancel()
 	if err := w.db.GiveBack(ctx, j.claims[0].Lease, []int64{cursor}); err != nil {
 		w.ClaimFailed(j, err)
@@ -142,7 +142,7 @@ func (w *watch) entryAnswered(j *claimJob, e *readyEntry, a *pg.Claiming) bool {
 			e.become(leased)
 		}
 	case pg.NotVisible:
-		w.retryIn(e, delayed, max(w.clock.untilVisible(e.partition.id, &e.set.queue.options, a), time.Millisecond))
+		w.retryIn(e, delayed, max(w.clock.UntilVisible(e.partition.id, &e.set.queue.options, a), time.Millisecond))
 	case pg.Locked:
 		if e.locked++; e.locked <= quickLocked {
 			e.become(ready)
@@ -223,7 +223,7 @@ func (w *watch) seed(j *claimJob, entries []*readyEntry) {
 		start.Mode = pg.StartAll
 	}
 	there, err := w.db.SeedCursors(ctx, j.set.key.group, ids, start)
-	if err != nil && !errors.Is(err, pg.ErrNoGroup) && w.crew.context().Err() == nil {
+	if err != nil && !errors.Is(err, pg.ErrNoGroup) && w.crew.Context().Err() == nil {
 		w.log.Warn("cursors not made, will try again", zap.String("code", "WG0419"), zap.Error(err))
 	}
 	w.mu.Lock()

@@ -246,7 +246,7 @@ func (w *watch) job(s *readySet, c *popCall, entries []*readyEntry, runs []recal
 			NewestOnly: j.newestOnly, MaxBytes: c.maxBytes,
 		}
 		s.widen(&claim)
-		w.clock.release(&claim)
+		w.clock.ReleaseDelayed(&claim)
 		switch {
 		case runs != nil:
 			claim.Recalled = runs[i].Recalled

@@ -11,6 +11,7 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/logread"
+	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
 	"waggle/internal/domain/tally"
 	"waggle/internal/storage/objectread"
@@ -28,19 +29,19 @@ type dispatchConfig struct {
 	// Hints notifies the peers.
 	Hints contract.Hints
 	// Tasks runs background work.
-	Tasks *crew
+	Tasks *process.Tasks
 	// Slots bounds the use of connections.
-	Slots *slots
+	Slots *process.Slots
 	// Clock has the database's time.
-	Clock *clock
+	Clock *process.Clock
 	// Activities counts work by queue.
-	Activities *activities
+	Activities *process.Activities
 	// Touched collects the partitions whose cursors move.
-	Touched *touched
+	Touched *process.Touched
 	// Tally counts jobs and workers by group.
 	Tally *tally.Sheet
 	// Spans is nil without tracing.
-	Spans *spans
+	Spans *process.Spans
 	// Catalog finds queues and partitions.
 	Catalog *catalog
 	// Segments caches decoded segments.
@@ -66,7 +67,7 @@ type dispatchConfig struct {
 	// Timing is usually defaultDispatchTiming().
 	Timing *dispatchTiming
 	// Metrics registers the package's metrics.
-	Metrics metricFactory
+	Metrics process.Metrics
 }
 
 // watch holds the ready sets and the parked pops, hands the one to the other, and looks at the database for what no
@@ -76,13 +77,13 @@ type watch struct {
 	log         *zap.Logger
 	objects     *objectread.Reader
 	hints       contract.Hints
-	crew        *crew
-	slots       *slots
-	clock       *clock
-	activities  *activities
-	touched     *touched
+	crew        *process.Tasks
+	slots       *process.Slots
+	clock       *process.Clock
+	activities  *process.Activities
+	touched     *process.Touched
 	tally       *tally.Sheet
-	spans       *spans
+	spans       *process.Spans
 	catalog     *catalog
 	tail        *tail.Cache
 	codec       *codecService
@@ -200,8 +201,8 @@ func newDispatchComponent(config dispatchConfig) *watch {
 // Start begins the polls, which end with Config.Tasks. submit queues a claim for a flush, and must not wait for it.
 func (w *watch) Start(submit func(flushClaim)) {
 	w.submit = submit
-	w.crew.spawn(w.run)
-	w.crew.spawn(func() { w.logs.Poll(w.crew.context()) })
+	w.crew.Go(w.run)
+	w.crew.Go(func() { w.logs.Poll(w.crew.Context()) })
 }
 
 // Logs returns the reader for fetches by offset, whose waits end with the same appends, wakes and drain as pops.

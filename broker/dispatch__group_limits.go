@@ -80,7 +80,7 @@ func (w *watch) admit(s *readySet, c *popCall) bool {
 
 	if !t.reading && !time.Now().Before(t.emptyUntil) {
 		gap := w.timing.RateReadGap - time.Since(t.readAt)
-		t.reading = w.crew.spawn(func() { w.readRate(s, gap) })
+		t.reading = w.crew.Go(func() { w.readRate(s, gap) })
 	}
 	return false
 }

@@ -12,7 +12,7 @@ import (
 // HandlePushWake is HandleWake for all consumers but the groups in Claimed.
 func (w *watch) HandlePushWake(wake contract.PushWake) {
 	if wake.Trace != nil && w.spans != nil {
-		defer w.spans.woken(w.crew.context(), wake).End()
+		defer w.spans.StartWake(w.crew.Context(), wake).End()
 	}
 	w.handleWake(&wake.Tenant, wake.Queue, wake.Partition, wake.Claimed)
 }
@@ -55,9 +55,9 @@ func (w *watch) touchUnknown(keys []partitionKey, claimed []int64) {
 		w.Repair()
 		return
 	}
-	started := w.crew.spawn(func() {
+	started := w.crew.Go(func() {
 		defer func() { <-w.unknown }()
-		ctx, cancel := context.WithTimeout(w.crew.context(), w.timing.Database)
+		ctx, cancel := context.WithTimeout(w.crew.Context(), w.timing.Database)
 		defer cancel()
 		found, err := w.catalog.findPartitions(ctx, keys)
 		if err != nil || len(found) == 0 {

@@ -11,10 +11,10 @@ import (
 // roundEnded updates the metrics, and wakes the pops that the round may concern, here and on other brokers.
 func (w *watch) roundEnded(event *delivery.Event) {
 	for _, id := range event.Partitions {
-		w.touched.add(id)
+		w.touched.Add(id)
 	}
 	if counts := event.Counts; counts != (delivery.Counts{}) {
-		w.Count(w.activities.of(event.Group.Queue), counts)
+		w.Count(w.activities.Of(event.Group.Queue), counts)
 		group := tally.Group{Queue: event.Group.Queue, Name: event.Group.Name}
 		w.tally.Add(group, tally.Counts{Failed: int64(counts.Failed)})
 	}
@@ -41,7 +41,7 @@ func (w *watch) dropRemoved(ctx context.Context, queue int64) error {
 
 // dropRemovedSoon is dropRemoved in the background.
 func (w *watch) dropRemovedSoon(queue int64) {
-	w.delivery.Sweep(w.crew.context(), w.db.CurrentHistory(), queue, nil)
+	w.delivery.Sweep(w.crew.Context(), w.db.CurrentHistory(), queue, nil)
 }
 
 // NoteCompacted settles, in the background, the open messages that compaction has removed from one segment of a queue:
@@ -52,5 +52,5 @@ func (w *watch) NoteCompacted(history pg.History, queue int64, segment pg.Place,
 		removals[i].Partition = segment.Partition
 		removals[i].Span = delivery.Span{First: segment.Base + int64(lows[i]), End: segment.Base + int64(highs[i])}
 	}
-	w.delivery.Sweep(w.crew.context(), history, queue, removals)
+	w.delivery.Sweep(w.crew.Context(), history, queue, removals)
 }

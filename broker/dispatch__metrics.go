@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/process"
 )
 
 type dispatchMetrics struct {
@@ -19,15 +20,15 @@ type dispatchMetrics struct {
 	poisoned     prometheus.Counter
 	givenBack    prometheus.Counter
 	rechecks     prometheus.Counter
-	wakes        counters
+	wakes        process.Counters
 	buildSeconds prometheus.Histogram
-	pilots       counters
+	pilots       process.Counters
 	pilotWidth   prometheus.Histogram
 	// fillWaits counts the pops that minPopWaitTime has held, and fillNanos their total wait.
 	fillWaits, fillNanos atomic.Int64
 }
 
-func newDispatchMetrics(factory metricFactory) *dispatchMetrics {
+func newDispatchMetrics(factory process.Metrics) *dispatchMetrics {
 	return &dispatchMetrics{
 		deadLetters: factory.Counter("dead_letters_total", "Messages dead-lettered."),
 		retryDelays: factory.Counter("retry_delays_total", "Acks that withheld a partition for a retry delay."),
@@ -53,7 +54,7 @@ func newDispatchMetrics(factory metricFactory) *dispatchMetrics {
 }
 
 // Count adds what became of a queue's messages to the metrics that all delivery modes share. It ignores Failed.
-func (w *watch) Count(of *activity, counts delivery.Counts) {
+func (w *watch) Count(of *process.Activity, counts delivery.Counts) {
 	w.metrics.deadLetters.Add(float64(counts.DeadLetters))
 	w.metrics.poisoned.Add(float64(counts.Poisoned))
 	w.metrics.filtered.Add(float64(counts.Filtered))

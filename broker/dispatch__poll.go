@@ -88,7 +88,7 @@ func (w *watch) run() {
 	var safe safeRead
 	for {
 		select {
-		case <-w.crew.context().Done():
+		case <-w.crew.Context().Done():
 			w.endLooks()
 			return
 		case <-w.signal:
@@ -133,7 +133,7 @@ func (w *watch) recheck(safe *safeRead) {
 	w.running = waiting
 	w.pending, w.soon, w.began = nil, false, began
 	w.mu.Unlock()
-	ctx, cancel := context.WithTimeout(w.crew.context(), w.timing.Poll)
+	ctx, cancel := context.WithTimeout(w.crew.Context(), w.timing.Poll)
 	defer cancel()
 	err := w.db.Reloading(ctx, func(ctx context.Context) error { return w.lookAt(ctx, safe) })
 	if err == nil {
@@ -162,7 +162,7 @@ func (w *watch) looksEnded(began time.Time, err error) {
 		if failed {
 			w.log.Info("looks at the database succeed again")
 		}
-	case w.crew.context().Err() == nil:
+	case w.crew.Context().Err() == nil:
 		if !failed {
 			w.log.Warn("look at the database failed; parked pops keep waiting", zap.String("code", "WG0415"), zap.Error(err))
 		}
@@ -226,7 +226,7 @@ func (w *watch) lookAt(ctx context.Context, safe *safeRead) error {
 	w.mu.Unlock()
 	w.send(jobs)
 	for _, s := range rebuild {
-		w.crew.spawn(func() { w.build(s) })
+		w.crew.Go(func() { w.build(s) })
 	}
 	return w.reconfigure(ctx, found.Versions)
 }
@@ -417,7 +417,7 @@ func (w *watch) awaitQueue(ctx context.Context, key queueKey, deadline time.Time
 	case <-arrived:
 		return true
 	case <-ctx.Done():
-	case <-w.crew.context().Done():
+	case <-w.crew.Context().Done():
 	case <-drained:
 	case <-timer.C:
 	}

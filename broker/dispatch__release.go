@@ -45,8 +45,8 @@ func (w *watch) giveBack(lease uuid.UUID, parts []heldPart) {
 		}
 		return w.db.GiveBack(ctx, lease, cursors)
 	}
-	w.crew.spawn(func() { // all are of the queue that the claim was for
-		if err := w.slots.insist(parts[0].queue.activity, end); err != nil {
+	w.crew.Go(func() { // all are of the queue that the claim was for
+		if err := w.slots.RetryRelease(parts[0].queue.activity, end); err != nil {
 			w.log.Warn("lease not given back, it will expire", zap.String("code", "WG0409"), zap.Error(err))
 			return
 		}
@@ -66,8 +66,8 @@ func (w *watch) returned(lease uuid.UUID, p heldPart) {
 // releaseLease gives back, in the background, a lease that did not reach its consumer.
 func (w *watch) releaseLease(group delivery.GroupRef, lease uuid.UUID) {
 	w.metrics.givenBack.Inc()
-	w.crew.spawn(func() {
-		err := w.slots.insist(w.activities.of(group.Queue), func(ctx context.Context) error {
+	w.crew.Go(func() {
+		err := w.slots.RetryRelease(w.activities.Of(group.Queue), func(ctx context.Context) error {
 			// In another history the ID may be another group's, but that cannot hold the lease.
 			current, err := w.delivery.Find(ctx, group.ID)
 			if current == nil {
@@ -98,8 +98,8 @@ func (w *watch) giveBackReplay(lease uuid.UUID, held heldPart) {
 	}
 
 	w.metrics.givenBack.Inc()
-	w.crew.spawn(func() {
-		err := w.slots.insist(held.queue.activity, func(ctx context.Context) error {
+	w.crew.Go(func() {
+		err := w.slots.RetryRelease(held.queue.activity, func(ctx context.Context) error {
 			err := w.db.AckSet(ctx, held.queue.id, held.partition.id, held.groupName, undo)
 			if errors.Is(err, pg.ErrNoCursor) {
 				return nil
@@ -130,8 +130,8 @@ func (w *watch) ReleaseLost(claims []flushClaim) {
 
 	for queue, rows := range leased {
 		release := func(ctx context.Context) error { return w.db.ReturnClaims(ctx, rows) }
-		w.crew.spawn(func() {
-			if err := w.slots.insist(w.activities.of(queue), release); err != nil {
+		w.crew.Go(func() {
+			if err := w.slots.RetryRelease(w.activities.Of(queue), release); err != nil {
 				w.log.Warn("leases of a lost flush not given back, they will expire",
 					zap.String("code", "WG0424"), zap.Error(err))
 			}

@@ -59,7 +59,7 @@ func (w *watch) offerReplays(s *readySet) {
 			}
 		}
 	}
-	s.replays.probing = w.crew.spawn(func() { w.probeReplays(attempt) })
+	s.replays.probing = w.crew.Go(func() { w.probeReplays(attempt) })
 }
 
 func (w *watch) probeReplays(attempt *replayClaim) {
@@ -154,12 +154,12 @@ func (w *watch) clearReplayFlag(s *readySet, q *queue) {
 		return
 	}
 
-	w.crew.spawn(func() {
+	w.crew.Go(func() {
 		defer s.replays.clearing.Store(false)
 
 		ctx, cancel := w.contextOf(s, w.timing.Database)
 		defer cancel()
-		if err := w.slots.inTurn(ctx, q.activity, func() error { return w.db.PublishGroupLimits(ctx, q.id) }); err == nil {
+		if err := w.slots.ForQueue(ctx, q.activity, func() error { return w.db.PublishGroupLimits(ctx, q.id) }); err == nil {
 			w.groupLimitsChanged(ctx, q.queueKey, q.id)
 		}
 	})

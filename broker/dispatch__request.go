@@ -9,6 +9,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/process"
 )
 
 // popRequest is a pop with the state that lasts over all its attempts.
@@ -69,7 +70,7 @@ func (r *popRequest) covers(q *queue) bool {
 
 // leftOut is a queue that a discovery did not wait for, and how many registrations had ended there.
 type leftOut struct {
-	activity      *activity
+	activity      *process.Activity
 	registrations int64
 }
 

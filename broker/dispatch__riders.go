@@ -68,7 +68,7 @@ func (r *messageRider) End(result *pg.Flushed, err error) (group int64, leased b
 	w := r.dispatcher
 	group = r.job.set.key.group
 	if err == nil && result.Extended && r.Leased() {
-		w.crew.spawn(func() { r.Rider.End(w.messageClaimDone(r.job)) })
+		w.crew.Go(func() { r.Rider.End(w.messageClaimDone(r.job)) })
 		return group, true
 	}
 

@@ -86,7 +86,7 @@ func (w *watch) open(q *queue, name string, group pg.Group) (*readySet, error) {
 	s.use(q)
 	w.mu.Unlock()
 	if fresh && group.Registered {
-		if !w.crew.spawn(func() { w.build(s) }) {
+		if !w.crew.Go(func() { w.build(s) }) {
 			w.buildFailed(s, contract.ErrClosed)
 		}
 		time.AfterFunc(w.timing.FirstPageWait, func() {
@@ -108,7 +108,7 @@ func (w *watch) setsOf(history pg.History, queue int64) []*readySet {
 
 // contextOf returns a context for background work with the row IDs of a set.
 func (w *watch) contextOf(s *readySet, timeout time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(pg.InHistory(w.crew.context(), s.history), timeout)
+	return context.WithTimeout(pg.InHistory(w.crew.Context(), s.history), timeout)
 }
 
 // add is called with mu held.

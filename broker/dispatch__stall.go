@@ -53,7 +53,7 @@ func (w *watch) stall(j *claimJob, index int, reference []byte, failure *objectr
 	e.become(stalled)
 	s.stalls[e] = pending
 	reference = slices.Clone(reference)
-	w.crew.spawn(func() { w.downloadStalled(j.queue, e, pending, reference) })
+	w.crew.Go(func() { w.downloadStalled(j.queue, e, pending, reference) })
 }
 
 // pauseStalled stalls an entry for a while. It is called with mu held.

@@ -1,6 +1,10 @@
 package broker
 
-import "time"
+import (
+	"time"
+
+	"waggle/broker/internal/process"
+)
 
 // dispatchTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
 type dispatchTiming struct {
@@ -79,7 +83,7 @@ type dispatchTiming struct {
 // defaultDispatchTiming returns the values for production.
 func defaultDispatchTiming() *dispatchTiming {
 	return &dispatchTiming{
-		Database:                  dbTimeout,
+		Database:                  process.DatabaseTimeout,
 		PollInterval:              800 * time.Millisecond,
 		IdlePollInterval:          5 * time.Second,
 		HintPollInterval:          100 * time.Millisecond,

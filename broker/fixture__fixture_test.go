@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
+	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/internal/tail"
 	"waggle/broker/wireid"
@@ -20,13 +21,13 @@ type baseFixture struct {
 	// DB is nil after newIdleFixture, and so are Slots and the catalog's ways to read rows.
 	DB *pg.DB
 	// Tasks ends with the test.
-	Tasks *crew
+	Tasks *process.Tasks
 	// Slots is sized for one lane.
-	Slots *slots
+	Slots *process.Slots
 	// Clock has no reading yet.
-	Clock *clock
+	Clock *process.Clock
 	// Activities allows fixtureQueueSlots for each queue.
-	Activities *activities
+	Activities *process.Activities
 	// Catalog is empty.
 	Catalog *catalog
 	// Segments is empty.
@@ -54,17 +55,17 @@ func newIdleFixture(t testing.TB) *baseFixture { return assembleFixture(t, nil) 
 func assembleFixture(t testing.TB, db *pg.DB) *baseFixture {
 	ids, err := wireid.NewCodec([]byte("test"))
 	require.NoError(t, err)
-	log, timing := zap.NewNop(), defaultProcessTiming()
+	log, timing := zap.NewNop(), process.DefaultTiming()
 
-	b := &baseFixture{DB: db, Tasks: newCrew(), Activities: newActivities(fixtureQueueSlots)}
+	b := &baseFixture{DB: db, Tasks: process.NewTasks(), Activities: process.NewActivities(fixtureQueueSlots)}
 	t.Cleanup(func() {
 		b.Tasks.Cancel()
-		b.Tasks.end()
+		b.Tasks.Wait()
 	})
 	if db != nil {
-		b.Slots = newSlots(db, b.Tasks, 1, timing)
+		b.Slots = process.NewSlots(db, b.Tasks, 1, timing)
 	}
-	b.Clock = newClock(db, b.Tasks, log, timing)
+	b.Clock = process.NewClock(db, b.Tasks, log, timing)
 	b.Segments = tail.New(16<<20, db.IsCurrent)
 	b.Codec = newCodecComponent(codecConfig{Logger: log, Alarms: &alarms{}, Segments: b.Segments})
 	b.Catalog = newCatalogComponent(catalogConfig{

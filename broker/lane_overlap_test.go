@@ -20,8 +20,8 @@ func TestRoundsBorrowSpareConnections(t *testing.T) {
 	j.ack(1, j.take(1, 1, 0), 0, AckCompleted)
 	require.Zero(t, b.db.Stats()["bundle"].AcquireCount())
 
-	require.False(t, j.brokers[0].slots.hasSpareConns(), "its lanes need all flush connections")
-	require.False(t, j.add(j.withSpareConns(j.database.URL, 8)).slots.hasSpareConns(), "the cap leaves none")
+	require.False(t, j.brokers[0].slots.HasSpareConns(), "its lanes need all flush connections")
+	require.False(t, j.add(j.withSpareConns(j.database.URL, 8)).slots.HasSpareConns(), "the cap leaves none")
 }
 
 func TestOverlappingFlushesKeepAPartitionInOrder(t *testing.T) {
@@ -48,7 +48,7 @@ func TestOverlappingFlushesKeepAPartitionInOrder(t *testing.T) {
 
 	j.sendVia(1, "q", "-")
 	go b.Close()
-	<-b.crew.context().Done()
+	<-b.crew.Context().Done()
 	release()
 	require.Equal(t, Queued, (<-pushed)[0].Status)
 	require.Equal(t, Queued, (<-pushed)[0].Status, "a broker that closes still stores what waits")

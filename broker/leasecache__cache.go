@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/process"
 )
 
 // leaseMemory knows what this broker handed out under which lease, so that acks need not look their offsets up. It
@@ -47,7 +48,7 @@ type heldPart struct {
 	repeated int64
 }
 
-func newLeaseMemory(budget int, metrics metricFactory) *leaseMemory {
+func newLeaseMemory(budget int, metrics process.Metrics) *leaseMemory {
 	m := &leaseMemory{budget: budget}
 	m.forget()
 	metrics.Gauge("lease_memory_bytes", "Size of the lease cache in bytes.", func() int {

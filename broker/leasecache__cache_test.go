@@ -8,13 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/process"
 )
 
 func TestLeaseMemory(t *testing.T) {
 	t.Parallel()
 	id := uuid.New()
 	p := &partition{id: 3}
-	m := newLeaseMemory(10_000, metricFactory{})
+	m := newLeaseMemory(10_000, process.Metrics{})
 	m.add(id, contract.Consumer{}, []heldPart{{partition: p, groupName: "g", cursor: 1, low: -1}, {partition: &partition{id: 4}, groupName: "g", cursor: 2}})
 	held, ok := m.find(id, 3, "g")
 	require.True(t, ok)

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"waggle/broker/internal/process"
 	"waggle/internal/testkit/longtest"
 	"waggle/pg/pgtest"
 )
@@ -573,7 +574,7 @@ func TestAPopWaitsForItsGroupAsLongAsItWaits(t *testing.T) {
 	_, err = tx.Exec(t.Context(), "select from waggle.queue for update") // the registration waits for it
 	require.NoError(t, err)
 	committed := make(chan error, 1)
-	time.AfterFunc(dbTimeout+time.Second, func() { committed <- tx.Commit(context.Background()) })
+	time.AfterFunc(process.DatabaseTimeout+time.Second, func() { committed <- tx.Commit(context.Background()) })
 	first := request("q")
 	first.Group, first.SubscriptionMode, first.Wait, first.Timeout = "g", "all", true, time.Minute
 	require.Equal(t, numbers(0, 1), payloads(tb.pop(b, first)))

@@ -165,7 +165,7 @@ func (svc *manageService) configureGroupOnce(ctx context.Context, req *Configure
 	}
 	subscribes := req.SubscriptionMode != "" || req.SubscriptionFrom != ""
 	var group pg.Group
-	err = svc.slots.inTurn(ctx, q.activity, func() (err error) {
+	err = svc.slots.ForQueue(ctx, q.activity, func() (err error) {
 		group, err = svc.db.ConfigureGroup(ctx, q.id, req.Group, svc.pops.start(&first, false), subscribes, req.merge)
 		return err
 	})

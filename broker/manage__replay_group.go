@@ -243,7 +243,7 @@ func (svc *manageService) makeReplays(ctx context.Context, key queueKey, queue i
 	}
 
 	var result pg.GroupReplays
-	err := svc.slots.inTurn(ctx, svc.activities.of(queue), func() (err error) {
+	err := svc.slots.ForQueue(ctx, svc.activities.Of(queue), func() (err error) {
 		result, err = svc.db.ReplayForGroups(ctx, queue, letters, MaxPendingReplays)
 		return err
 	})

@@ -5,6 +5,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
@@ -24,9 +25,9 @@ type manageConfig struct {
 	// Hints notifies the peers.
 	Hints contract.Hints
 	// Slots bounds the use of connections.
-	Slots *slots
+	Slots *process.Slots
 	// Activities counts work by queue.
-	Activities *activities
+	Activities *process.Activities
 	// Limits bounds what a tenant may create.
 	Limits *quota.Limiter
 	// Catalog finds queues and partitions.
@@ -53,8 +54,8 @@ type manageService struct {
 	log          *zap.Logger
 	keys         *seal.Keyring
 	hints        contract.Hints
-	slots        *slots
-	activities   *activities
+	slots        *process.Slots
+	activities   *process.Activities
 	limits       *quota.Limiter
 	catalog      *catalog
 	codec        *codecService

@@ -1,6 +1,10 @@
 package broker
 
-import "time"
+import (
+	"time"
+
+	"waggle/broker/internal/process"
+)
 
 // manageTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
 type manageTiming struct {
@@ -19,9 +23,9 @@ type manageTiming struct {
 // defaultManageTiming returns the values for production.
 func defaultManageTiming() *manageTiming {
 	return &manageTiming{
-		Database: dbTimeout,
-		Bulk:     groupTimeout,
-		Register: registerTimeout,
+		Database: process.DatabaseTimeout,
+		Bulk:     process.BulkTimeout,
+		Register: process.RegisterTimeout,
 		Purge:    5 * time.Minute,
 		Replay:   3 * time.Second,
 	}

@@ -83,7 +83,7 @@ func (svc *popService) answer(ctx context.Context, outcome popOutcome) (*PopAnsw
 		if err := part.fill(&parts[i], c, &hold); err != nil {
 			return nil, err
 		}
-		svc.touched.add(p.id)
+		svc.touched.Add(p.id)
 		if len(part.Messages) == 0 { // only without a lease
 			continue
 		}
@@ -233,7 +233,7 @@ func (svc *popService) chargeRate(ctx context.Context, job *claimJob, answer *Po
 	ctx, cancel := context.WithTimeout(ctx, svc.timing.Database)
 	defer cancel()
 	var allowed bool
-	err := svc.slots.inTurn(ctx, job.queue.activity, func() (err error) {
+	err := svc.slots.ForQueue(ctx, job.queue.activity, func() (err error) {
 		allowed, err = delivery.TakeRate(ctx, svc.db, group, messages)
 		return err
 	})

@@ -8,18 +8,19 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/process"
 	"waggle/internal/domain/tally"
 	"waggle/pg"
 )
 
 type popMetrics struct {
-	pops        counters
+	pops        process.Counters
 	popMessages prometheus.Counter
 	// targeted counts the pops that name a partition, and wildcard the others.
 	targeted, wildcard atomic.Int64
 }
 
-func newPopMetrics(factory metricFactory) *popMetrics {
+func newPopMetrics(factory process.Metrics) *popMetrics {
 	return &popMetrics{
 		pops:        factory.Counters("pops_total", "Pops by outcome.", "result", "messages", "empty", "failed"),
 		popMessages: factory.Counter("pop_messages_total", "Messages delivered to consumers."),
@@ -43,7 +44,7 @@ func (m *popMetrics) popped(answer *PopAnswer, err error) {
 // countDelivered counts the messages of a response, their age by the database's clock, the redeliveries, and the jobs that need no ack.
 func (svc *popService) countDelivered(q *queue, req *popRequest, parts []PopPart) {
 	q.activity.CountPop()
-	now := svc.clock.micros()
+	now := svc.clock.Micros()
 
 	var counts tally.Counts
 	for i := range parts {
@@ -77,7 +78,7 @@ func (p *PopPart) redeliveries(receive *receiveTerms) (count int64) {
 }
 
 // linkPushes links a traced pop to the traced pushes of its messages.
-func linkPushes(tracing *spans, pop trace.Span, outcome popOutcome, answer *PopAnswer) {
+func linkPushes(tracing *process.Spans, pop trace.Span, outcome popOutcome, answer *PopAnswer) {
 	if pop == nil {
 		return
 	}

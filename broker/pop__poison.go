@@ -77,7 +77,7 @@ func (svc *popService) keepOnly(ctx context.Context, j *claimJob, claims []pg.Cl
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), svc.timing.Database)
 	defer cancel()
-	if err := svc.slots.inTurn(ctx, j.queue.activity, func() error { return svc.db.UndoClaims(ctx, j.Lease(), others) }); err != nil {
+	if err := svc.slots.ForQueue(ctx, j.queue.activity, func() error { return svc.db.UndoClaims(ctx, j.Lease(), others) }); err != nil {
 		return contract.MarkUnreachable(err)
 	}
 	for i := range claims {

@@ -99,7 +99,7 @@ func (svc *popService) pop(ctx context.Context, req popRequest) (answer *PopAnsw
 		svc.metrics.popped(answer, err)
 		if answer == nil && err == nil && !req.Discovery {
 			if q := svc.catalog.cached(queueKey{req.Tenant, req.Queue}); q != nil {
-				q.activity.empty()
+				q.activity.CountEmptyPop()
 			}
 		}
 		return answer, err
@@ -134,7 +134,7 @@ func (svc *popService) rideOut(ctx context.Context, err error, since *time.Time,
 
 // popOnce may change where the request starts, for the case that the call begins anew.
 func (svc *popService) popOnce(ctx context.Context, req *popRequest, arrived, deadline time.Time) (*PopAnswer, error) {
-	call := newPopCall(*req, arrived, svc.spans.of(ctx))
+	call := newPopCall(*req, arrived, svc.spans.Of(ctx))
 	var sets []*readySet
 	var err error
 	switch {
@@ -198,7 +198,7 @@ func (svc *popService) deliverClaim(ctx context.Context, outcome popOutcome) (*P
 	if answer == nil {
 		return nil, contract.ErrRetry
 	}
-	linkPushes(svc.spans, svc.spans.of(ctx), outcome, answer)
+	linkPushes(svc.spans, svc.spans.Of(ctx), outcome, answer)
 	return answer, nil
 }
 
@@ -319,7 +319,7 @@ func (svc *popService) openPinned(ctx context.Context, q *queue, req popRequest)
 	group, found, err := svc.db.FindGroup(ctx, q.id, name)
 	if err == nil && !found {
 		if err = svc.limits.Admit(ctx, q.tenant, pg.TenantCounts{Groups: 1}); err == nil {
-			err = svc.slots.inTurn(ctx, q.activity, func() (err error) {
+			err = svc.slots.ForQueue(ctx, q.activity, func() (err error) {
 				group, err = svc.db.PinGroup(ctx, q.id, name)
 				return err
 			})

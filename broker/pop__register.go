@@ -17,9 +17,9 @@ func (svc *popService) register(ctx context.Context, q *queue, req popRequest) (
 	start, conflates := svc.start(&req.PopRequest, req.Pinned), req.conflates()
 	key := fmt.Sprint(q.history, q.id, conflates, req.mode(), ":", req.Group)
 	done := svc.registering.DoChan(key, func() (any, error) {
-		ctx, cancel := context.WithTimeout(pg.InHistory(svc.crew.context(), q.history), svc.timing.Register)
+		ctx, cancel := context.WithTimeout(pg.InHistory(svc.crew.Context(), q.history), svc.timing.Register)
 		defer cancel()
-		asked, at, known := time.Now(), time.UnixMicro(svc.clock.micros()), svc.clock.HasReading()
+		asked, at, known := time.Now(), time.UnixMicro(svc.clock.Micros()), svc.clock.HasReading()
 		var group pg.Group
 		err := svc.slots.ForRegistration(ctx, q.activity, func() (err error) {
 			if start.Mode == pg.StartNew && time.Since(asked) > svc.timing.RegisterDelay && known { // what was pushed while it waited for its turn is new, too
@@ -77,7 +77,7 @@ func (svc *popService) checkDelivery(ctx context.Context, req *popRequest) error
 // matchMode lets a pop select the mode of a group that has none, and refuses a pop in another mode.
 func (svc *popService) matchMode(ctx context.Context, q *queue, req popRequest, group pg.Group) (pg.Group, error) {
 	if group.Settings.Delivery == pg.DeliveryUnset {
-		err := svc.slots.inTurn(ctx, q.activity, func() (err error) {
+		err := svc.slots.ForQueue(ctx, q.activity, func() (err error) {
 			group, err = svc.chooseMode(ctx, q, req.Group, req.mode(), svc.start(&req.PopRequest, req.Pinned))
 			return err
 		})

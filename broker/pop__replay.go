@@ -89,7 +89,7 @@ func (svc *popService) chargeReplay(ctx context.Context, attempt *replayClaim) (
 		return true, nil
 	}
 
-	err = svc.slots.inTurn(ctx, attempt.queue.activity, func() (err error) {
+	err = svc.slots.ForQueue(ctx, attempt.queue.activity, func() (err error) {
 		allowed, err = delivery.TakeRate(ctx, svc.db, group, 1)
 		return err
 	})

@@ -6,6 +6,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/internal/tail"
 	"waggle/internal/domain/tally"
@@ -24,17 +25,17 @@ type popConfig struct {
 	// Hints notifies the peers.
 	Hints contract.Hints
 	// Tasks runs background work.
-	Tasks *crew
+	Tasks *process.Tasks
 	// Slots bounds the use of connections.
-	Slots *slots
+	Slots *process.Slots
 	// Clock has the database's time.
-	Clock *clock
+	Clock *process.Clock
 	// Touched collects the partitions whose cursors move.
-	Touched *touched
+	Touched *process.Touched
 	// Tally counts jobs and workers by group.
 	Tally *tally.Sheet
 	// Spans is nil without tracing.
-	Spans *spans
+	Spans *process.Spans
 	// Limits bounds what a tenant may create.
 	Limits *quota.Limiter
 	// Alarms limits repeated log lines.
@@ -58,7 +59,7 @@ type popConfig struct {
 	// Timing is usually defaultPopTiming().
 	Timing *popTiming
 	// Metrics registers the package's metrics.
-	Metrics metricFactory
+	Metrics process.Metrics
 }
 
 type popService struct {
@@ -66,12 +67,12 @@ type popService struct {
 	log              *zap.Logger
 	objects          *objectread.Reader
 	hints            contract.Hints
-	crew             *crew
-	slots            *slots
-	clock            *clock
-	touched          *touched
+	crew             *process.Tasks
+	slots            *process.Slots
+	clock            *process.Clock
+	touched          *process.Touched
 	tally            *tally.Sheet
-	spans            *spans
+	spans            *process.Spans
 	limits           *quota.Limiter
 	alarms           *alarms
 	catalog          *catalog

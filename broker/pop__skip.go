@@ -197,7 +197,7 @@ func (svc *popService) narrowClaims(ctx context.Context, j *claimJob, claims []p
 		c := &claims[i]
 		n := narrowings[k]
 		held := j.holds(i, c)
-		svc.touched.add(held.partition.id)
+		svc.touched.Add(held.partition.id)
 
 		_, done := slices.BinarySearch(applied, n.Cursor)
 		switch {
@@ -222,7 +222,7 @@ func (svc *popService) applyNarrowings(ctx context.Context, j *claimJob, narrowi
 	defer cancel()
 	lease := j.Lease()
 	var applied []int64
-	err := svc.slots.inTurn(ctx, j.queue.activity, func() (err error) {
+	err := svc.slots.ForQueue(ctx, j.queue.activity, func() (err error) {
 		applied, err = svc.db.NarrowClaims(ctx, lease, narrowings)
 		return err
 	})

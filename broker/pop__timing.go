@@ -1,6 +1,10 @@
 package broker
 
-import "time"
+import (
+	"time"
+
+	"waggle/broker/internal/process"
+)
 
 // popTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
 type popTiming struct {
@@ -29,14 +33,14 @@ type popTiming struct {
 // defaultPopTiming returns the values for production.
 func defaultPopTiming() *popTiming {
 	return &popTiming{
-		Database:          dbTimeout,
+		Database:          process.DatabaseTimeout,
 		Grace:             defaultDispatchTiming().Grace,
 		OutageRetry:       100 * time.Millisecond,
 		Scan:              defaultDispatchTiming().Scan,
 		LeasedRead:        time.Second,
-		ConsumedRead:      2 * dbTimeout,
+		ConsumedRead:      2 * process.DatabaseTimeout,
 		ClaimWait:         50 * time.Millisecond,
-		Register:          registerTimeout,
+		Register:          process.RegisterTimeout,
 		RegisterDelay:     20 * time.Millisecond,
 		DiscoveryRegister: time.Second,
 	}

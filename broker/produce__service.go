@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"waggle/broker/internal/process"
 	"waggle/broker/internal/producer"
 	"waggle/pg"
 )
@@ -12,7 +13,7 @@ type produceConfig struct {
 	// DB is the broker's database.
 	DB *pg.DB
 	// Slots bounds the use of connections.
-	Slots *slots
+	Slots *process.Slots
 	// Catalog finds queues and partitions.
 	Catalog *catalog
 	// Codec decodes and decrypts stored data.
@@ -22,12 +23,12 @@ type produceConfig struct {
 	// Timing is usually defaultProduceTiming().
 	Timing *produceTiming
 	// Tasks runs EvictIdle.
-	Tasks *crew
+	Tasks *process.Tasks
 }
 
 type produceService struct {
 	db      *pg.DB
-	slots   *slots
+	slots   *process.Slots
 	catalog *catalog
 	codec   *codecService
 	commits *commitService

@@ -1,6 +1,10 @@
 package broker
 
-import "time"
+import (
+	"time"
+
+	"waggle/broker/internal/process"
+)
 
 // produceTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
 type produceTiming struct {
@@ -17,7 +21,7 @@ type produceTiming struct {
 // defaultProduceTiming returns the values for production.
 func defaultProduceTiming() *produceTiming {
 	return &produceTiming{
-		Database:      dbTimeout,
+		Database:      process.DatabaseTimeout,
 		StateLoad:     time.Minute,
 		CatchUpAfter:  10 * time.Second,
 		EvictInterval: 100 * time.Millisecond,

@@ -35,7 +35,7 @@ func (svc *produceService) topicQueue(ctx context.Context, key queueKey, partiti
 			return nil, errDowngrading
 		}
 
-		err = svc.slots.inTurn(ctx, q.activity, func() error { return svc.markTopic(ctx, q, format) })
+		err = svc.slots.ForQueue(ctx, q.activity, func() error { return svc.markTopic(ctx, q, format) })
 		if err != nil {
 			return nil, err
 		}

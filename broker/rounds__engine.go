@@ -6,6 +6,7 @@ import (
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/delivery"
 	"waggle/broker/internal/download"
+	"waggle/broker/internal/process"
 	"waggle/broker/internal/tail"
 	"waggle/broker/seal"
 	"waggle/internal/storage/objectread"
@@ -21,11 +22,11 @@ type roundsConfig struct {
 	// Objects reads tiered bodies. It may be nil.
 	Objects *objectread.Reader
 	// Tasks runs background work.
-	Tasks *crew
+	Tasks *process.Tasks
 	// Slots bounds the use of connections.
-	Slots *slots
+	Slots *process.Slots
 	// Clock has the database's time.
-	Clock *clock
+	Clock *process.Clock
 	// Segments caches decoded segments.
 	Segments *tail.Cache
 	// Codec decodes and decrypts stored data.
@@ -33,7 +34,7 @@ type roundsConfig struct {
 	// FloorRaised is nil, or is called when the database refuses this build as too old.
 	FloorRaised func()
 	// Metrics registers the package's metrics.
-	Metrics metricFactory
+	Metrics process.Metrics
 	// RoundEnded receives what each round has done.
 	RoundEnded func(*delivery.Event)
 	// CacheBytes bounds the cache of open messages.
@@ -48,11 +49,11 @@ const defaultTrimInterval = time.Second
 // newRoundsComponent returns the engine for key and message delivery. It stops with Config.Tasks.
 func newRoundsComponent(c roundsConfig) *delivery.Engine {
 	engine := delivery.New(delivery.Config{
-		DB: c.DB, Segments: c.Segments, Run: c.runRound, Spawn: c.Tasks.spawn, ErrClosed: contract.ErrClosed,
+		DB: c.DB, Segments: c.Segments, Run: c.runRound, Spawn: c.Tasks.Go, ErrClosed: contract.ErrClosed,
 		Policy: c.deliveryPolicy, Decode: c.Codec.decode, Content: contentAt, Replay: c.replayContent,
-		Letter: c.messageLetter, Notify: c.RoundEnded, Holdback: c.Clock.Holdback(), Tick: c.Clock.tick,
+		Letter: c.messageLetter, Notify: c.RoundEnded, Holdback: c.Clock.Holdback(), Tick: c.Clock.Observe,
 		Keys: c.Keys, CacheBytes: c.CacheBytes,
-		Downloads: download.NewPool(c.Tasks.context(), c.Objects, c.Tasks.spawn),
+		Downloads: download.NewPool(c.Tasks.Context(), c.Objects, c.Tasks.Go),
 	})
 
 	c.Metrics.Gauge("cached_open_messages", "Open messages of key and message delivery in memory.", func() int {

@@ -21,7 +21,7 @@ func (c *roundsConfig) runRound(ctx context.Context, work *pg.Bundle, lockWasHel
 	if lockWasHeld {
 		err = c.Slots.ForBlockingTransaction(ctx, run)
 	} else {
-		err = c.Slots.onAnyConn(ctx, work, run)
+		err = c.Slots.OnAnyConn(ctx, work, run)
 	}
 
 	if errors.Is(err, pg.ErrFloor) && c.FloorRaised != nil {

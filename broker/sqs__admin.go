@@ -137,7 +137,7 @@ func (svc *sqsService) PurgeSQSQueue(ctx context.Context, q SQSQueue, mode contr
 
 func (svc *sqsService) chooseSQSMode(ctx context.Context, q *queue, mode contract.Delivery) error {
 	ctx = pg.InHistory(ctx, q.history)
-	err := svc.slots.inTurn(ctx, q.activity, func() error {
+	err := svc.slots.ForQueue(ctx, q.activity, func() error {
 		_, err := svc.pops.chooseMode(ctx, q, contract.SQSGroup, mode, pg.Start{Mode: pg.StartAll})
 		return err
 	})

@@ -63,7 +63,7 @@ func (svc *sqsService) MoveSQS(ctx context.Context, move SQSMove) (moved bool, e
 	}
 
 	pushes.countPushes()
-	source.activity.acked(int64(len(acks)), 0)
+	source.activity.CountAcks(int64(len(acks)), 0)
 	svc.commits.CountResults(results)
 	return true, nil
 }

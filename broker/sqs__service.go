@@ -2,6 +2,7 @@ package broker
 
 import (
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/seal"
 	"waggle/broker/wireid"
@@ -18,7 +19,7 @@ type sqsConfig struct {
 	// Keys may be nil.
 	Keys *seal.Keyring
 	// Slots bounds the use of connections.
-	Slots *slots
+	Slots *process.Slots
 	// Tally counts jobs and workers by group.
 	Tally *tally.Sheet
 	// Limits bounds what a tenant may create.
@@ -47,7 +48,7 @@ type sqsService struct {
 	db           *pg.DB
 	ids          *wireid.Codec
 	keys         *seal.Keyring
-	slots        *slots
+	slots        *process.Slots
 	tally        *tally.Sheet
 	limits       *quota.Limiter
 	catalog      *catalog

@@ -1,6 +1,10 @@
 package broker
 
-import "time"
+import (
+	"time"
+
+	"waggle/broker/internal/process"
+)
 
 // sqsTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
 type sqsTiming struct {
@@ -13,7 +17,7 @@ type sqsTiming struct {
 // defaultSqsTiming returns the values for production.
 func defaultSqsTiming() *sqsTiming {
 	return &sqsTiming{
-		Database: dbTimeout,
-		Register: registerTimeout,
+		Database: process.DatabaseTimeout,
+		Register: process.RegisterTimeout,
 	}
 }

@@ -61,7 +61,7 @@ func (b *Broker) TakeActivity() []QueueActivity {
 
 // NoteRemoved counts the messages of a queue that retention took away, and closes those that were open.
 func (b *Broker) NoteRemoved(queue, expired, completed, evicted, steps int64) {
-	b.activities.of(queue).CountRemoved(expired, completed, evicted, steps)
+	b.activities.Of(queue).CountRemoved(expired, completed, evicted, steps)
 	if expired+evicted > 0 {
 		b.watch.dropRemovedSoon(queue)
 	}
@@ -70,7 +70,7 @@ func (b *Broker) NoteRemoved(queue, expired, completed, evicted, steps int64) {
 // TouchPartitions asks the statistics to count partitions again, after their cursors were written elsewhere.
 func (b *Broker) TouchPartitions(ids []int64) {
 	for _, id := range ids {
-		b.touched.add(id)
+		b.touched.Add(id)
 	}
 }
 

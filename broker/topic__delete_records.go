@@ -53,8 +53,8 @@ func (svc *topicService) DeleteRecords(ctx context.Context, tenant uuid.UUID, at
 	defer func() { work.End(ctx, err) }()
 
 	var start int64
-	activity := svc.activities.of(log.Queue)
-	err = svc.slots.inTurn(ctx, activity, func() (err error) {
+	activity := svc.activities.Of(log.Queue)
+	err = svc.slots.ForQueue(ctx, activity, func() (err error) {
 		start, err = svc.db.DeleteRecords(ctx, pg.HistoryOf(ctx), log.Partition, offset)
 		return err
 	})

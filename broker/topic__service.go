@@ -7,6 +7,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/logread"
+	"waggle/broker/internal/process"
 	"waggle/broker/internal/quota"
 	"waggle/broker/wireid"
 	"waggle/pg"
@@ -23,9 +24,9 @@ type topicConfig struct {
 	// Hints notifies the peers.
 	Hints contract.Hints
 	// Slots bounds the use of connections.
-	Slots *slots
+	Slots *process.Slots
 	// Activities counts work by queue.
-	Activities *activities
+	Activities *process.Activities
 	// Limits bounds what a tenant may create.
 	Limits *quota.Limiter
 	// Alarms limits repeated log lines.
@@ -55,8 +56,8 @@ type topicService struct {
 	ids        *wireid.Codec
 	log        *zap.Logger
 	hints      contract.Hints
-	slots      *slots
-	activities *activities
+	slots      *process.Slots
+	activities *process.Activities
 	limits     *quota.Limiter
 	alarms     *alarms
 	catalog    *catalog

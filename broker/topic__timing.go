@@ -1,6 +1,10 @@
 package broker
 
-import "time"
+import (
+	"time"
+
+	"waggle/broker/internal/process"
+)
 
 // topicTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
 type topicTiming struct {
@@ -17,8 +21,8 @@ type topicTiming struct {
 // defaultTopicTiming returns the values for production.
 func defaultTopicTiming() *topicTiming {
 	return &topicTiming{
-		Database:     dbTimeout,
-		DeleteGroup:  groupTimeout,
+		Database:     process.DatabaseTimeout,
+		DeleteGroup:  process.BulkTimeout,
 		MarkAge:      time.Minute,
 		MaxFetchWait: 30 * time.Second,
 	}

@@ -12,6 +12,7 @@ import (
 
 	"waggle/broker/internal/contract"
 	"waggle/broker/internal/download"
+	"waggle/broker/internal/process"
 	"waggle/fault"
 	"waggle/internal/domain/grant"
 	"waggle/internal/lib/budget"
@@ -128,8 +129,8 @@ func (u *bundle) run(ctx context.Context) error {
 }
 
 // activities are those of the queues of the bundle, as far as they are known.
-func (u *bundle) activities() []*activity {
-	var all []*activity
+func (u *bundle) activities() []*process.Activity {
+	var all []*process.Activity
 	for _, q := range append(u.Acks.Queues(), u.Pushes.CachedQueues()...) {
 		all = append(all, q.activity)
 	}
@@ -139,7 +140,7 @@ func (u *bundle) activities() []*activity {
 // noteLocks warns others, unless the lock may be in any of several queues.
 func (u *bundle) noteLocks() {
 	all := u.activities()
-	if slices.ContainsFunc(all, func(a *activity) bool { return a != all[0] }) {
+	if slices.ContainsFunc(all, func(a *process.Activity) bool { return a != all[0] }) {
 		return
 	}
 	for _, a := range all {
@@ -148,7 +149,7 @@ func (u *bundle) noteLocks() {
 }
 
 func (u *bundle) meetsLocks() bool {
-	return slices.ContainsFunc(u.activities(), (*activity).SeemsLocked)
+	return slices.ContainsFunc(u.activities(), (*process.Activity).SeemsLocked)
 }
 
 // send runs the transaction. One that meets a lock which is held for long leaves connections to those that do not.
@@ -207,7 +208,7 @@ func (u *bundle) once(ctx context.Context, held bool) error {
 
 // decide looks at what the first trip found, under all locks, and says what the second one writes.
 func (u *bundle) decide(ctx context.Context, tx *pg.BundleTx) error {
-	u.svc.clock.tick(tx.Clock)
+	u.svc.clock.Observe(tx.Clock)
 	if err := u.Pushes.Check(tx); err != nil {
 		return err
 	}

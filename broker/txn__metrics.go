@@ -4,13 +4,14 @@ import (
 	"errors"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/process"
 )
 
 type txnMetrics struct {
-	transactions counters
+	transactions process.Counters
 }
 
-func newTxnMetrics(factory metricFactory) *txnMetrics {
+func newTxnMetrics(factory process.Metrics) *txnMetrics {
 	return &txnMetrics{
 		transactions: factory.Counters("transactions_total",
 			"Transactions by outcome.", "result", "committed", "rolled_back", "failed"),

@@ -4,6 +4,7 @@ import (
 	"go.uber.org/zap"
 
 	"waggle/broker/internal/delivery"
+	"waggle/broker/internal/process"
 	"waggle/pg"
 )
 
@@ -14,13 +15,13 @@ type txnConfig struct {
 	// Logger receives warnings and errors.
 	Logger *zap.Logger
 	// Slots bounds the use of connections.
-	Slots *slots
+	Slots *process.Slots
 	// Clock has the database's time.
-	Clock *clock
+	Clock *process.Clock
 	// Activities counts work by queue.
-	Activities *activities
+	Activities *process.Activities
 	// Spans is nil without tracing.
-	Spans *spans
+	Spans *process.Spans
 	// Catalog finds queues and partitions.
 	Catalog *catalog
 	// Codec decodes and decrypts stored data.
@@ -36,16 +37,16 @@ type txnConfig struct {
 	// Timing is usually defaultTxnTiming().
 	Timing *txnTiming
 	// Metrics registers the package's metrics.
-	Metrics metricFactory
+	Metrics process.Metrics
 }
 
 type txnService struct {
 	db          *pg.DB
 	log         *zap.Logger
-	slots       *slots
-	clock       *clock
-	activities  *activities
-	spans       *spans
+	slots       *process.Slots
+	clock       *process.Clock
+	activities  *process.Activities
+	spans       *process.Spans
 	catalog     *catalog
 	codec       *codecService
 	delivery    *delivery.Engine

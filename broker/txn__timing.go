@@ -1,6 +1,10 @@
 package broker
 
-import "time"
+import (
+	"time"
+
+	"waggle/broker/internal/process"
+)
 
 // txnTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
 type txnTiming struct {
@@ -19,8 +23,8 @@ type txnTiming struct {
 // defaultTxnTiming returns the values for production.
 func defaultTxnTiming() *txnTiming {
 	return &txnTiming{
-		Database:    dbTimeout,
-		Reset:       groupTimeout,
+		Database:    process.DatabaseTimeout,
+		Reset:       process.BulkTimeout,
 		Download:    10 * time.Second,
 		OutageRetry: 50 * time.Millisecond,
 		LockedFor:   2 * time.Second,

@@ -8,19 +8,20 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"waggle/broker/internal/contract"
+	"waggle/broker/internal/process"
 )
 
 // startSpan begins the span of a bundle's transaction, which carries one call alone. It ends with endSpan.
-func (u *bundle) startSpan(ctx context.Context, s *spans) trace.Span {
-	call := s.of(ctx)
+func (u *bundle) startSpan(ctx context.Context, s *process.Spans) trace.Span {
+	call := s.Of(ctx)
 	if call == nil {
 		return nil
 	}
-	return s.transaction(ctx, []trace.Span{call}, len(u.Pushes.Queues()), len(u.Acks.Queues()), 0)
+	return s.StartFlush(ctx, []trace.Span{call}, len(u.Pushes.Queues()), len(u.Acks.Queues()), 0)
 }
 
 // endSpan ends what startSpan began. What was rolled back because of what stood in the tables is no failure.
-func endSpan(s *spans, span trace.Span, err error) {
+func endSpan(s *process.Spans, span trace.Span, err error) {
 	if span == nil {
 		return
 	}
@@ -36,7 +37,7 @@ func endSpan(s *spans, span trace.Span, err error) {
 		span.SetAttributes(rolledBack.String("not_found"))
 		err = nil
 	}
-	s.flushed(span, err)
+	s.EndFlush(span, err)
 }
 
 // rolledBack says why a bundle's transaction wrote nothing: a reason of the contract, again when it is tried

@@ -1,4 +1,4 @@
-package broker
+package process
 
 import (
 	"context"
@@ -8,11 +8,12 @@ import (
 	"waggle/pg"
 )
 
-// slots divides the database connections between kinds of work, so that work that waits for a row lock cannot take all of them. Each field is a semaphore.
-type slots struct {
+// Slots divides the database connections between kinds of work, so that work that waits for a row lock cannot take all
+// of them. Each field is a semaphore.
+type Slots struct {
 	db     *pg.DB
-	crew   *crew
-	timing *processTiming
+	crew   *Tasks
+	timing *Timing
 	lanes  int
 
 	// solo bounds the flushes that run beside the lanes, and wide those that claim very many partitions.
@@ -23,10 +24,10 @@ type slots struct {
 	bundling, joint chan struct{}
 }
 
-// newSlots sizes the slots for the pools of db, in a broker with that many lanes.
-func newSlots(db *pg.DB, tasks *crew, lanes int, timing *processTiming) *slots {
+// NewSlots sizes the slots for the pools of db, in a broker with that many lanes.
+func NewSlots(db *pg.DB, tasks *Tasks, lanes int, timing *Timing) *Slots {
 	conns := int(db.Pool().Config().MaxConns)
-	return &slots{
+	return &Slots{
 		db:        db,
 		crew:      tasks,
 		timing:    timing,
@@ -52,56 +53,56 @@ func tryAcquire(semaphore chan struct{}) bool {
 	}
 }
 
-// inTurn runs what may wait for locks of a queue. Who waits for a lock holds a connection meanwhile: when somebody keeps those of a queue for
-// long, who deletes it say, its calls must not take the connections of all others.
-func (s *slots) inTurn(ctx context.Context, of *activity, run func() error) error {
-	return inTurns(ctx, run, of.locking, s.locking) // waiting for the queue's own takes nobody else's
+// ForQueue runs a statement that may wait for the locks of one queue. A queue whose locks are held for long, as during
+// its deletion, can then occupy only its share of the connections.
+func (s *Slots) ForQueue(ctx context.Context, of *Activity, run func() error) error {
+	return withSemaphores(ctx, run, of.locking, s.locking) // waiting for the queue's own takes nobody else's
 }
 
 // ForManyQueues runs a statement that may wait for the locks of several queues.
-func (s *slots) ForManyQueues(ctx context.Context, run func() error) error {
-	return inTurns(ctx, run, s.locking)
+func (s *Slots) ForManyQueues(ctx context.Context, run func() error) error {
+	return withSemaphores(ctx, run, s.locking)
 }
 
 // ForRegistration runs the registration of a consumer group, which can take minutes. A queue has one at a time.
-func (s *slots) ForRegistration(ctx context.Context, of *activity, run func() error) error {
+func (s *Slots) ForRegistration(ctx context.Context, of *Activity, run func() error) error {
 	defer of.registrations.Add(1)
-	return inTurns(ctx, run, of.enrolling, s.enrolling, of.locking, s.locking)
+	return withSemaphores(ctx, run, of.enrolling, s.enrolling, of.locking, s.locking)
 }
 
 // ForTransaction runs a transaction that has a short lock timeout.
-func (s *slots) ForTransaction(ctx context.Context, run func() error) error {
-	return inTurns(ctx, run, s.bundling)
+func (s *Slots) ForTransaction(ctx context.Context, run func() error) error {
+	return withSemaphores(ctx, run, s.bundling)
 }
 
 // ForBlockingTransaction runs a transaction that may wait for locks. These leave one connection to ForTransaction.
-func (s *slots) ForBlockingTransaction(ctx context.Context, run func() error) error {
-	return inTurns(ctx, run, s.joint, s.bundling)
+func (s *Slots) ForBlockingTransaction(ctx context.Context, run func() error) error {
+	return withSemaphores(ctx, run, s.joint, s.bundling)
 }
 
 // TryAcquireBlocking takes the slot of a transaction that may wait for locks, if one is free.
-func (s *slots) TryAcquireBlocking() bool { return tryAcquire(s.joint) }
+func (s *Slots) TryAcquireBlocking() bool { return tryAcquire(s.joint) }
 
 // ReleaseBlocking returns the slot of TryAcquireBlocking.
-func (s *slots) ReleaseBlocking() { <-s.joint }
+func (s *Slots) ReleaseBlocking() { <-s.joint }
 
 // AcquireSolo waits for the slot of a flush that runs beside the lanes.
-func (s *slots) AcquireSolo() { s.solo <- struct{}{} }
+func (s *Slots) AcquireSolo() { s.solo <- struct{}{} }
 
 // TryAcquireSolo is AcquireSolo if a slot is free, and otherwise reports false.
-func (s *slots) TryAcquireSolo() bool { return tryAcquire(s.solo) }
+func (s *Slots) TryAcquireSolo() bool { return tryAcquire(s.solo) }
 
 // ReleaseSolo returns the slot of AcquireSolo or TryAcquireSolo.
-func (s *slots) ReleaseSolo() { <-s.solo }
+func (s *Slots) ReleaseSolo() { <-s.solo }
 
 // AcquireWide waits for the single slot of flushes that claim very many partitions.
-func (s *slots) AcquireWide() { s.wide <- struct{}{} }
+func (s *Slots) AcquireWide() { s.wide <- struct{}{} }
 
 // ReleaseWide returns the slot of AcquireWide.
-func (s *slots) ReleaseWide() { <-s.wide }
+func (s *Slots) ReleaseWide() { <-s.wide }
 
-// slotCounts has a number for each kind of slot.
-type slotCounts struct {
+// SlotCounts has a number for each kind of slot.
+type SlotCounts struct {
 	// Queue counts statements that may wait for locks, and Solo flushes beside the lanes.
 	Queue, Solo int
 	// Transaction counts all transactions, and Blocking those that may wait for locks.
@@ -109,17 +110,17 @@ type slotCounts struct {
 }
 
 // InUse counts the slots that are taken.
-func (s *slots) InUse() slotCounts {
-	return slotCounts{Queue: len(s.locking), Solo: len(s.solo), Transaction: len(s.bundling), Blocking: len(s.joint)}
+func (s *Slots) InUse() SlotCounts {
+	return SlotCounts{Queue: len(s.locking), Solo: len(s.solo), Transaction: len(s.bundling), Blocking: len(s.joint)}
 }
 
 // Capacity counts all slots.
-func (s *slots) Capacity() slotCounts {
-	return slotCounts{Queue: cap(s.locking), Solo: cap(s.solo), Transaction: cap(s.bundling), Blocking: cap(s.joint)}
+func (s *Slots) Capacity() SlotCounts {
+	return SlotCounts{Queue: cap(s.locking), Solo: cap(s.solo), Transaction: cap(s.bundling), Blocking: cap(s.joint)}
 }
 
-// inTurns acquires the semaphores in order, and holds them during run.
-func inTurns(ctx context.Context, run func() error, all ...chan struct{}) error {
+// withSemaphores acquires the semaphores in order, and holds them during run.
+func withSemaphores(ctx context.Context, run func() error, all ...chan struct{}) error {
 	for _, turns := range all {
 		select {
 		case turns <- struct{}{}:
@@ -131,16 +132,17 @@ func inTurns(ctx context.Context, run func() error, all ...chan struct{}) error 
 	return run()
 }
 
-// hasSpareConns reports whether each slot of solo and wide stands for a flush connection that no lane needs.
-func (s *slots) hasSpareConns() bool {
+// HasSpareConns reports whether each solo and wide slot stands for a flush connection that no lane needs.
+func (s *Slots) HasSpareConns() bool {
 	return s.db.FlushConns() >= pg.FlushConnsFor(s.lanes) && !s.db.Capped()
 }
 
-// onAnyConn runs a hasty bundle on a connection of its own pool or, while all are busy, on a spare one of the flushes.
-func (s *slots) onAnyConn(ctx context.Context, work *pg.Bundle, run func() error) error {
+// OnAnyConn is ForTransaction that may borrow a spare flush connection while its own pool is busy. It sets
+// work.Borrowed.
+func (s *Slots) OnAnyConn(ctx context.Context, work *pg.Bundle, run func() error) error {
 	var taken, solo, wide chan struct{}
 	var overdue <-chan time.Time
-	if s.hasSpareConns() {
+	if s.HasSpareConns() {
 		overdue = time.After(s.timing.BorrowAfter)
 	}
 
@@ -168,21 +170,21 @@ const (
 	returnTries = 15
 )
 
-// insist tries to end leases of a queue until the database has done so: nobody else gets their messages before they expire. A broker that
-// stops tries once.
-func (s *slots) insist(of *activity, end func(context.Context) error) error {
+// RetryRelease runs a statement that releases leases, as in ForQueue, until it succeeds or has failed 15 times.
+// Otherwise their messages would wait for the expiry. During shutdown it tries once.
+func (s *Slots) RetryRelease(of *Activity, end func(context.Context) error) error {
 	backoff := retry.Policy{Initial: s.timing.FirstReleaseDelay, Max: s.timing.MaxReleaseDelay}.Start()
 	for try := 1; ; try++ {
 		patience := s.timing.Database
-		if s.crew.context().Err() != nil {
+		if s.crew.Context().Err() != nil {
 			patience = s.timing.MaxReleaseDelay
 		}
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(s.crew.context()), patience)
-		err := s.inTurn(ctx, of, func() error { return end(ctx) })
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(s.crew.Context()), patience)
+		err := s.ForQueue(ctx, of, func() error { return end(ctx) })
 		cancel()
-		if err == nil || try == returnTries || s.crew.context().Err() != nil {
+		if err == nil || try == returnTries || s.crew.Context().Err() != nil {
 			return err
 		}
-		_ = backoff.Wait(s.crew.context()) // shutdown ends the wait and leaves one last attempt
+		_ = backoff.Wait(s.crew.Context()) // shutdown ends the wait and leaves one last attempt
 	}
 }

@@ -1,4 +1,4 @@
-package broker
+package process
 
 import (
 	"context"
@@ -8,9 +8,9 @@ import (
 	"waggle/pg"
 )
 
-// touched gathers the partitions whose cursors moved here, for the statistics: they count what changed, and a cursor's
-// move leaves no other trace that could be found without looking at all of them.
-type touched struct {
+// Touched collects the partitions whose cursors have moved. The statistics could otherwise find them only by reading
+// every cursor.
+type Touched struct {
 	db *pg.DB
 
 	mu         sync.Mutex // guards partitions
@@ -22,18 +22,19 @@ const (
 	maxTouched = 20_000
 )
 
-// newTouched starts flushing the marks in the background.
-func newTouched(db *pg.DB, tasks *crew, timing *processTiming) *touched {
-	t := &touched{db: db, partitions: map[int64]struct{}{}}
+// NewTouched starts flushing the marks in the background.
+func NewTouched(db *pg.DB, tasks *Tasks, timing *Timing) *Touched {
+	t := &Touched{db: db, partitions: map[int64]struct{}{}}
 	tasks.Every(timing.TouchInterval, func(time.Time) {
-		ctx, cancel := context.WithTimeout(tasks.context(), timing.Database)
+		ctx, cancel := context.WithTimeout(tasks.Context(), timing.Database)
 		defer cancel()
 		_ = t.FlushTouched(ctx) // the periodic recount finds what is lost here
 	})
 	return t
 }
 
-func (t *touched) add(partition int64) {
+// Add marks a partition by its row ID. Beyond 20,000 pending marks, it leaves the partition to the periodic recount.
+func (t *Touched) Add(partition int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.partitions) < maxTouched {
@@ -41,7 +42,7 @@ func (t *touched) add(partition int64) {
 	}
 }
 
-func (t *touched) take() []int64 {
+func (t *Touched) take() []int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.partitions) == 0 {
@@ -56,7 +57,7 @@ func (t *touched) take() []int64 {
 }
 
 // FlushTouched tells the statistics which partitions' cursors have moved here.
-func (t *touched) FlushTouched(ctx context.Context) error {
+func (t *Touched) FlushTouched(ctx context.Context) error {
 	ids := t.take()
 	if len(ids) == 0 {
 		return nil

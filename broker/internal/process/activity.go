@@ -1,4 +1,4 @@
-package broker
+package process
 
 import (
 	"slices"
@@ -9,9 +9,9 @@ import (
 	"waggle/pg"
 )
 
-// activity counts what was done for one queue since it was last taken. It hangs on the queue, so that counting needs no
-// look-up, and outlives what is remembered of the queue's options.
-type activity struct {
+// Activity counts the work for one queue, and has its share of the connection slots. It outlives the cached versions of
+// the queue.
+type Activity struct {
 	pushRequests, pushMessages           atomic.Int64
 	popRequests, popMessages, popEmpty   atomic.Int64
 	ackRequests, ackSuccess, ackFailed   atomic.Int64
@@ -21,7 +21,8 @@ type activity struct {
 	conflated                            atomic.Int64
 	all                                  *totals
 
-	// locking bounds the calls that may wait for locks of the queue, enrolling those among them that register a group, which takes long.
+	// locking bounds the calls that may wait for locks of the queue, enrolling those among them that register a group,
+	// which takes long.
 	locking, enrolling chan struct{}
 	// lockedUntil is until when transactions expect locks of the queue to be held, in Unix nanoseconds.
 	lockedUntil atomic.Int64
@@ -36,12 +37,11 @@ type totals struct {
 	ackRequests, ackMessages   atomic.Int64
 }
 
-// activities holds those of all queues that this broker has met. Beyond maxActivities queues the rest shares one that
-// nobody reads: a list of what was done must not grow without bound.
-type activities struct {
+// Activities has the Activity of each queue. Beyond 50,000 queues, further ones use Shared, which bounds the memory.
+type Activities struct {
 	mu      sync.Mutex // guards byQueue
-	byQueue map[int64]*activity
-	rest    activity
+	byQueue map[int64]*Activity
+	rest    Activity
 	all     totals
 	// locking is how many calls may wait for locks of one queue.
 	locking int
@@ -51,20 +51,22 @@ type activities struct {
 
 const maxActivities = 50_000
 
-func newActivities(locking int) *activities {
-	a := &activities{byQueue: map[int64]*activity{}, locking: locking}
+// NewActivities returns empty counts. locking is how many statements may wait for the locks of one queue.
+func NewActivities(locking int) *Activities {
+	a := &Activities{byQueue: map[int64]*Activity{}, locking: locking}
 	a.rest.all, a.rest.locking, a.rest.enrolling = &a.all, make(chan struct{}, locking), make(chan struct{}, 1)
 	return a
 }
 
-// forget drops the counts, which another history of the database might credit to other queues.
-func (a *activities) forget() {
+// Reset drops the counts, which another history of the database might credit to other queues.
+func (a *Activities) Reset() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	clear(a.byQueue)
 }
 
-func (a *activities) of(queue int64) *activity {
+// Of returns the activity of the queue with the row ID.
+func (a *Activities) Of(queue int64) *Activity {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	found := a.byQueue[queue]
@@ -72,13 +74,14 @@ func (a *activities) of(queue int64) *activity {
 		if len(a.byQueue) >= maxActivities {
 			return &a.rest
 		}
-		found = &activity{all: &a.all, locking: make(chan struct{}, a.locking), enrolling: make(chan struct{}, 1)}
+		found = &Activity{all: &a.all, locking: make(chan struct{}, a.locking), enrolling: make(chan struct{}, 1)}
 		a.byQueue[queue] = found
 	}
 	return found
 }
 
-func (a *activity) pushed(messages int) {
+// CountPush counts one push to a partition.
+func (a *Activity) CountPush(messages int) {
 	a.pushRequests.Add(1)
 	a.pushMessages.Add(int64(messages))
 	a.all.pushRequests.Add(1)
@@ -86,13 +89,13 @@ func (a *activity) pushed(messages int) {
 }
 
 // CountPop counts a pop that has returned messages. Call CountDelivered for each of its partitions.
-func (a *activity) CountPop() {
+func (a *Activity) CountPop() {
 	a.popRequests.Add(1)
 	a.all.popRequests.Add(1)
 }
 
 // CountDelivered counts the messages of one partition in a response, and the age of the first one.
-func (a *activity) CountDelivered(messages int, lagMillis int64) {
+func (a *Activity) CountDelivered(messages int, lagMillis int64) {
 	a.popMessages.Add(int64(messages))
 	a.all.popMessages.Add(int64(messages))
 	a.lagCount.Add(1)
@@ -106,19 +109,19 @@ func (a *activity) CountDelivered(messages int, lagMillis int64) {
 }
 
 // CountTransaction counts one partition or cursor of a committed transaction.
-func (a *activity) CountTransaction() { a.transactions.Add(1) }
+func (a *Activity) CountTransaction() { a.transactions.Add(1) }
 
 // CountPartition counts a new partition.
-func (a *activity) CountPartition() { a.partitions.Add(1) }
+func (a *Activity) CountPartition() { a.partitions.Add(1) }
 
 // CountDeadLetters counts new dead letters.
-func (a *activity) CountDeadLetters(letters int) { a.letters.Add(int64(letters)) }
+func (a *Activity) CountDeadLetters(letters int) { a.letters.Add(int64(letters)) }
 
 // CountConflated counts messages that a conflating group has passed without a delivery.
-func (a *activity) CountConflated(messages int64) { a.conflated.Add(messages) }
+func (a *Activity) CountConflated(messages int64) { a.conflated.Add(messages) }
 
 // CountRemoved counts the messages that retention has removed, by reason, and its transactions.
-func (a *activity) CountRemoved(expired, completed, evicted, steps int64) {
+func (a *Activity) CountRemoved(expired, completed, evicted, steps int64) {
 	a.expired.Add(expired)
 	a.completed.Add(completed)
 	a.evicted.Add(evicted)
@@ -126,21 +129,23 @@ func (a *activity) CountRemoved(expired, completed, evicted, steps int64) {
 }
 
 // Registrations counts the registrations of consumer groups that have ended, including failed ones.
-func (a *activity) Registrations() int64 { return a.registrations.Load() }
+func (a *Activity) Registrations() int64 { return a.registrations.Load() }
 
 // MarkLocked tells transactions to expect long-held locks in the queue until that time.
-func (a *activity) MarkLocked(until time.Time) { a.lockedUntil.Store(until.UnixNano()) }
+func (a *Activity) MarkLocked(until time.Time) { a.lockedUntil.Store(until.UnixNano()) }
 
 // SeemsLocked reports whether a mark of MarkLocked still applies.
-func (a *activity) SeemsLocked() bool { return a.lockedUntil.Load() > time.Now().UnixNano() }
+func (a *Activity) SeemsLocked() bool { return a.lockedUntil.Load() > time.Now().UnixNano() }
 
-func (a *activity) empty() {
+// CountEmptyPop counts a pop that has returned nothing.
+func (a *Activity) CountEmptyPop() {
 	a.popRequests.Add(1)
 	a.all.popRequests.Add(1)
 	a.popEmpty.Add(1)
 }
 
-func (a *activity) acked(success, failed int64) {
+// CountAcks counts one request's accepted and refused acks.
+func (a *Activity) CountAcks(success, failed int64) {
 	a.ackRequests.Add(1)
 	a.ackSuccess.Add(success)
 	a.ackFailed.Add(failed)
@@ -148,7 +153,7 @@ func (a *activity) acked(success, failed int64) {
 	a.all.ackMessages.Add(success + failed)
 }
 
-func (a *activity) take(queue int64) pg.QueueActivity {
+func (a *Activity) take(queue int64) pg.QueueActivity {
 	return pg.QueueActivity{
 		Queue: queue, PushRequests: a.pushRequests.Swap(0), PushMessages: a.pushMessages.Swap(0),
 		PopRequests: a.popRequests.Swap(0), PopMessages: a.popMessages.Swap(0), PopEmpty: a.popEmpty.Swap(0),
@@ -160,15 +165,15 @@ func (a *activity) take(queue int64) pg.QueueActivity {
 	}
 }
 
-// Totals are what this process has done since its start.
+// Totals counts the requests and messages of a broker since its start.
 type Totals struct {
 	PushRequests, PushMessages int64
 	PopRequests, PopMessages   int64
 	AckRequests, AckMessages   int64
 }
 
-// Totals returns them.
-func (a *activities) Totals() Totals {
+// Totals returns the counts of requests and messages since the start.
+func (a *Activities) Totals() Totals {
 	t := &a.all
 	return Totals{
 		PushRequests: t.pushRequests.Load(), PushMessages: t.pushMessages.Load(), PopRequests: t.popRequests.Load(),
@@ -176,14 +181,14 @@ func (a *activities) Totals() Totals {
 	}
 }
 
-// QueueActivity is what was done for a queue.
+// QueueActivity has the counts of one queue for a period.
 type QueueActivity = pg.QueueActivity
 
-// GiveBackActivity adds what could not be written, so that the next call returns it again.
-func (a *activities) GiveBackActivity(lost []QueueActivity) {
+// GiveBackActivity restores counts that could not be stored, so that they are reported again.
+func (a *Activities) GiveBackActivity(lost []QueueActivity) {
 	for i := range lost {
 		l := &lost[i]
-		queue := a.of(l.Queue)
+		queue := a.Of(l.Queue)
 		queue.pushRequests.Add(l.PushRequests)
 		queue.pushMessages.Add(l.PushMessages)
 		queue.popRequests.Add(l.PopRequests)
@@ -206,19 +211,20 @@ func (a *activities) GiveBackActivity(lost []QueueActivity) {
 	}
 }
 
-// TakeCounts is how many flushes the database did not take, and how many transactions it did, since the last call.
-func (a *activities) TakeCounts() (failures, transactions int64) {
+// TakeCounts returns the numbers of failed flushes and of committed transactions since the last call.
+func (a *Activities) TakeCounts() (failures, transactions int64) {
 	return a.failures.Swap(0), a.bundled.Swap(0)
 }
 
-// GiveBackCounts adds what could not be written, so that the next call returns it again.
-func (a *activities) GiveBackCounts(failures, transactions int64) {
+// GiveBackCounts restores a result of TakeCounts that could not be stored.
+func (a *Activities) GiveBackCounts(failures, transactions int64) {
 	a.failures.Add(failures)
 	a.bundled.Add(transactions)
 }
 
-// Take returns and resets the counts of the queues that had any activity or have waiting pops, in the order of their IDs. waiting has the number of those pops by queue ID.
-func (a *activities) Take(waiting map[int64]int64) []QueueActivity {
+// Take returns and resets the counts of the queues that had any activity or have waiting pops, in the order of their
+// IDs. waiting has the number of those pops by queue ID.
+func (a *Activities) Take(waiting map[int64]int64) []QueueActivity {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
@@ -235,10 +241,10 @@ func (a *activities) Take(waiting map[int64]int64) []QueueActivity {
 }
 
 // Shared returns the activity for work whose queue is unknown. Its counts are never reported.
-func (a *activities) Shared() *activity { return &a.rest }
+func (a *Activities) Shared() *Activity { return &a.rest }
 
 // CountFailedFlush adds a failure to TakeCounts.
-func (a *activities) CountFailedFlush() { a.failures.Add(1) }
+func (a *Activities) CountFailedFlush() { a.failures.Add(1) }
 
 // CountTransaction adds a transaction to TakeCounts.
-func (a *activities) CountTransaction() { a.bundled.Add(1) }
+func (a *Activities) CountTransaction() { a.bundled.Add(1) }

@@ -1,4 +1,4 @@
-package broker
+package process
 
 import (
 	"context"
@@ -9,9 +9,8 @@ import (
 	"waggle/internal/lib/chans"
 )
 
-// crew counts the goroutines of a broker, so that Close can wait for all of them, those included that others of them
-// start meanwhile. Once it has ended nobody can be added.
-type crew struct {
+// Tasks owns the goroutines of a broker, so that shutdown can wait for them.
+type Tasks struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
@@ -21,30 +20,31 @@ type crew struct {
 	ended bool
 }
 
-func newCrew() *crew {
-	c := &crew{}
+// NewTasks returns an empty group. End it with Cancel and then Wait.
+func NewTasks() *Tasks {
+	c := &Tasks{}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.quiet = sync.NewCond(&c.mu)
 	return c
 }
 
-// context is for work that no request waits for. It ends with Cancel.
-func (c *crew) context() context.Context { return c.ctx }
+// Context is for work that no request waits for. It ends with Cancel.
+func (c *Tasks) Context() context.Context { return c.ctx }
 
 // Cancel asks all background work to stop, with contract.ErrClosed as the cause.
-func (c *crew) Cancel() { c.cancel(contract.ErrClosed) }
+func (c *Tasks) Cancel() { c.cancel(contract.ErrClosed) }
 
 // Every runs round at each interval until Cancel. Rounds do not overlap.
-func (c *crew) Every(interval time.Duration, round func(now time.Time)) {
-	c.spawn(func() {
+func (c *Tasks) Every(interval time.Duration, round func(now time.Time)) {
+	c.Go(func() {
 		for now := range chans.Ticks(c.ctx.Done(), interval) {
 			round(now)
 		}
 	})
 }
 
-// spawn runs work on a goroutine; false when the crew has ended. It never refuses one of its own.
-func (c *crew) spawn(work func()) bool {
+// Go runs work on a new goroutine. It reports false once Wait has returned, so it never refuses a running task.
+func (c *Tasks) Go(work func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ended {
@@ -58,7 +58,7 @@ func (c *crew) spawn(work func()) bool {
 	return true
 }
 
-func (c *crew) leave() {
+func (c *Tasks) leave() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.n--; c.n == 0 {
@@ -66,8 +66,8 @@ func (c *crew) leave() {
 	}
 }
 
-// end waits until nobody runs and lets nobody in any more.
-func (c *crew) end() {
+// Wait returns when no task is running, including those that others start meanwhile.
+func (c *Tasks) Wait() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.n > 0 {

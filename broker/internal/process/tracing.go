@@ -1,4 +1,4 @@
-package broker
+package process
 
 import (
 	"context"
@@ -18,13 +18,14 @@ func spanContextOf(p contract.TracedPush) trace.SpanContext {
 }
 
 const (
-	// recentPushes is how many traced pushes, to this broker and to others, are remembered for the pops that deliver them.
+	// recentPushes is how many traced pushes, to this broker and to others, are remembered for the pops that deliver
+	// them.
 	recentPushes = 2048
 )
 
-// spans makes the data plane's part of traces. A nil one makes nothing and costs nothing: each method asks that first.
-// Spans of calls come with the context; those that are not sampled count as none.
-type spans struct {
+// Spans creates the OpenTelemetry spans of flushes and wakes, and links pops to pushes. It is nil without tracing. Of
+// then returns nil, and the other methods are needed only for work that has a span.
+type Spans struct {
 	tracer trace.Tracer
 
 	mu sync.Mutex // guards the rest
@@ -34,15 +35,16 @@ type spans struct {
 	next   int
 }
 
-func newSpans(tracer trace.Tracer) *spans {
+// NewSpans returns nil for a nil tracer.
+func NewSpans(tracer trace.Tracer) *Spans {
 	if tracer == nil {
 		return nil
 	}
-	return &spans{tracer: tracer, recent: map[pg.LogName][]contract.TracedPush{}}
+	return &Spans{tracer: tracer, recent: map[pg.LogName][]contract.TracedPush{}}
 }
 
-// of returns the span of the call that the context belongs to, nil for none.
-func (s *spans) of(ctx context.Context) trace.Span {
+// Of returns the span of the context's request, or nil unless it is sampled.
+func (s *Spans) Of(ctx context.Context) trace.Span {
 	if s == nil {
 		return nil
 	}
@@ -52,7 +54,9 @@ func (s *spans) of(ctx context.Context) trace.Span {
 	return nil
 }
 
-func (s *spans) transaction(ctx context.Context, calls []trace.Span, partitions, acks, claims int) trace.Span {
+// StartFlush starts the span of a commit in the trace of its first request, and links it with the others. It returns
+// nil without requests.
+func (s *Spans) StartFlush(ctx context.Context, calls []trace.Span, partitions, acks, claims int) trace.Span {
 	if len(calls) == 0 {
 		return nil
 	}
@@ -69,8 +73,8 @@ func (s *spans) transaction(ctx context.Context, calls []trace.Span, partitions,
 	return span
 }
 
-// flushed ends what flush began.
-func (s *spans) flushed(span trace.Span, err error) {
+// EndFlush ends a span of StartFlush, which may be nil.
+func (s *Spans) EndFlush(span trace.Span, err error) {
 	if span == nil {
 		return
 	}
@@ -80,7 +84,8 @@ func (s *spans) flushed(span trace.Span, err error) {
 	span.End()
 }
 
-func (s *spans) remember(at pg.LogName, push contract.TracedPush) {
+// AddPush caches a traced push for LinkPushes, and evicts the oldest if the cache is full.
+func (s *Spans) AddPush(at pg.LogName, push contract.TracedPush) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if slices.Contains(s.recent[at], push) { // frames may come twice
@@ -96,7 +101,7 @@ func (s *spans) remember(at pg.LogName, push contract.TracedPush) {
 	s.recent[at] = append(s.recent[at], push)
 }
 
-func (s *spans) forgetOldest(at pg.LogName) {
+func (s *Spans) forgetOldest(at pg.LogName) {
 	if left := s.recent[at][1:]; len(left) > 0 {
 		s.recent[at] = left
 	} else {
@@ -104,9 +109,9 @@ func (s *spans) forgetOldest(at pg.LogName) {
 	}
 }
 
-// woken starts the span of a traced wake.
-func (s *spans) woken(ctx context.Context, wake contract.PushWake) trace.Span {
-	s.remember(pg.LogName{Tenant: wake.Tenant, Queue: wake.Queue, Partition: wake.Partition}, *wake.Trace)
+// StartWake starts the span of a traced wake, and caches its push.
+func (s *Spans) StartWake(ctx context.Context, wake contract.PushWake) trace.Span {
+	s.AddPush(pg.LogName{Tenant: wake.Tenant, Queue: wake.Queue, Partition: wake.Partition}, *wake.Trace)
 
 	ctx = trace.ContextWithRemoteSpanContext(ctx, spanContextOf(*wake.Trace))
 	attributes := trace.WithAttributes(partitionAttributes(wake.Queue, wake.Partition)...)
@@ -123,7 +128,7 @@ func partitionAttributes(queue, partition string) []attribute.KeyValue {
 }
 
 // LinkPushes links a pop's span to the cached pushes of a partition for which delivered is true.
-func (s *spans) LinkPushes(pop trace.Span, at pg.LogName, delivered func(contract.TracedPush) bool) {
+func (s *Spans) LinkPushes(pop trace.Span, at pg.LogName, delivered func(contract.TracedPush) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, push := range s.recent[at] {

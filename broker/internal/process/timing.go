@@ -1,9 +1,9 @@
-package broker
+package process
 
 import "time"
 
-// processTiming has the package's intervals and timeouts. A field must not change while the work that it governs may run.
-type processTiming struct {
+// Timing has the package's intervals and timeouts. A field must not change while the work that it governs may run.
+type Timing struct {
 	// Database bounds ordinary database work.
 	Database time.Duration
 	// NoteClock bounds storing a clock reading for the leader.
@@ -18,10 +18,10 @@ type processTiming struct {
 	TouchInterval time.Duration
 }
 
-// defaultProcessTiming returns the values for production.
-func defaultProcessTiming() *processTiming {
-	return &processTiming{
-		Database:          dbTimeout,
+// DefaultTiming returns the values for production.
+func DefaultTiming() *Timing {
+	return &Timing{
+		Database:          DatabaseTimeout,
 		NoteClock:         4 * time.Second,
 		BorrowAfter:       5 * time.Millisecond,
 		FirstReleaseDelay: 10 * time.Millisecond,
@@ -32,10 +32,10 @@ func defaultProcessTiming() *processTiming {
 
 // Defaults that several components share.
 const (
-	// dbTimeout bounds what a request does in the database outside flushes.
-	dbTimeout = 10 * time.Second
-	// groupTimeout bounds a request that changes every cursor of a group.
-	groupTimeout = time.Minute
-	// registerTimeout bounds the registration of a group.
-	registerTimeout = 2 * time.Minute
+	// DatabaseTimeout bounds what a request does in the database outside flushes.
+	DatabaseTimeout = 10 * time.Second
+	// BulkTimeout bounds a request that changes every cursor of a group.
+	BulkTimeout = time.Minute
+	// RegisterTimeout bounds the registration of a group.
+	RegisterTimeout = 2 * time.Minute
 )
